@@ -40,8 +40,8 @@ const DEFAULT_DEADLINE_MS = 5_000;
 const BACKGROUND_STATUS_MS = 2_000;
 /** How often an unknown leader's address is asked for. */
 const STATUS_INTERVAL_MS = 10_000;
-/** How often it is asked who is there while servers say that they are none of it any more. */
-const URGENT_STATUS_INTERVAL_MS = 1_000;
+/** How often it is asked who is there while the known servers are of no use. */
+const SEARCH_INTERVAL_MS = 1_000;
 
 /** What a client is made of. */
 export interface ClientOptions {
@@ -80,12 +80,7 @@ export class Client {
 
   constructor(options: ClientOptions) {
     this.#options = options;
-    this.#servers = new Servers({
-      ...options,
-      onRemovedServer: () => this.#learnServers(URGENT_STATUS_INTERVAL_MS),
-      // There may be others by now, which have what these have not.
-      onNoneAnswers: () => this.#learnServers(URGENT_STATUS_INTERVAL_MS),
-    });
+    this.#servers = new Servers({ ...options, onLost: () => this.#searchServers() });
     this.#seen = new SeenRevisions(options.clock);
     this.#ids = new RequestIds(options.clientId ?? randomClientId(options.prng));
     this.#methods = this.#core();
@@ -274,16 +269,38 @@ export class Client {
 
   /** In the background, and rarely: a leader's address saves a hop, nothing depends on it. */
   #learnLeaderAddresses(): void {
-    if (this.#servers.missesLeaderAddress) this.#learnServers(STATUS_INTERVAL_MS);
-  }
-
-  #learnServers(intervalMs: number): void {
-    const nowMs = this.#options.clock.nowMs();
-    if (this.#closing.signal.aborted || nowMs - this.#lastStatusMs < intervalMs) return;
-    this.#lastStatusMs = nowMs;
+    if (!this.#servers.missesLeaderAddress || !this.#takeStatusTurn(STATUS_INTERVAL_MS)) return;
     this.cluster.getStatus({}, { deadlineMs: BACKGROUND_STATUS_MS }).catch((error: unknown) => {
       if (!(error instanceof CoordinationError)) throw error;
     });
+  }
+
+  /**
+   * Every known server is asked, not the first that answers: each that has left the cluster knows
+   * only those of its own time, and the way to today's leads through the one that left last.
+   */
+  #searchServers(): void {
+    if (!this.#takeStatusTurn(SEARCH_INTERVAL_MS)) return;
+    for (const address of this.#servers.addresses) void this.#askForServers(address);
+  }
+
+  async #askForServers(address: string): Promise<void> {
+    const { cluster } = this.#servers.channel(address).services;
+    const answer = await cluster.getStatus({}, { timeoutMs: BACKGROUND_STATUS_MS });
+    if (!answer.ok || this.#closing.signal.aborted) return;
+    const { abstention, header, servers } = answer.value;
+    const claim = { presentState: false, isCurrent: false };
+    if (this.#seen.judge(header, this.#seen.floors(), claim) !== "accepted") return;
+    // One that hears no leader may have been removed without knowing it.
+    const isCurrent = abstention === undefined && header.leaderServerId !== undefined;
+    this.#servers.noteServers(servers, { isCurrent });
+  }
+
+  #takeStatusTurn(intervalMs: number): boolean {
+    const nowMs = this.#options.clock.nowMs();
+    if (this.#closing.signal.aborted || nowMs - this.#lastStatusMs < intervalMs) return false;
+    this.#lastStatusMs = nowMs;
+    return true;
   }
 }
 

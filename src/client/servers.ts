@@ -24,8 +24,7 @@ export class Servers {
   readonly #endpoints: readonly string[];
   readonly #makeChannel: ChannelFactory;
   readonly #clock: Clock;
-  readonly #onRemovedServer: () => void;
-  readonly #onNoneAnswers: () => void;
+  readonly #onLost: () => void;
   readonly #channels = new Map<string, ServerChannel>();
   readonly #failedAt = new Map<string, MonotonicMs>();
   readonly #leaders = new Map<GroupId, ServerId>();
@@ -42,18 +41,15 @@ export class Servers {
     readonly channels: ChannelFactory;
     readonly clock: Clock;
     readonly prng: Prng;
-    /** A server says that it was taken out of the cluster: perhaps all that are known here were. */
-    readonly onRemovedServer: () => void;
-    /** All servers that are known were asked for something, and none had an answer. */
-    readonly onNoneAnswers: () => void;
+    /** The cluster may have other servers by now: one was removed, or none had an answer. */
+    readonly onLost: () => void;
   }) {
     assert(options.endpoints.length > 0, "a client needs at least one endpoint");
     this.#endpoints = [...new Set(options.endpoints)];
     this.#addresses = this.#endpoints;
     this.#makeChannel = options.channels;
     this.#clock = options.clock;
-    this.#onRemovedServer = options.onRemovedServer;
-    this.#onNoneAnswers = options.onNoneAnswers;
+    this.#onLost = options.onLost;
     this.#turn = options.prng.nextInteger(0, this.#endpoints.length - 1);
   }
 
@@ -117,13 +113,13 @@ export class Servers {
 
   /** It did not answer, or can't at present: others are asked first for a while. */
   noteFailure(address: string, refusal: Refusal): void {
-    if (refusal.metadata["cause"] === REMOVED_CAUSE) this.#onRemovedServer();
+    if (refusal.metadata["cause"] === REMOVED_CAUSE) this.#onLost();
     this.#failedAt.set(address, this.#clock.nowMs());
     if (this.#lastGood === address) this.#lastGood = undefined;
   }
 
   noteNoneAnswers(): void {
-    this.#onNoneAnswers();
+    this.#onLost();
   }
 
   /**

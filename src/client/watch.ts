@@ -207,6 +207,7 @@ function nextServer(servers: Servers, state: WatchState): string {
   let address = servers.pick({ ...spread, exclude: state.tried });
   if (address === undefined) {
     state.tried.clear();
+    servers.noteNoneAnswers();
     const any = servers.pick({ ...spread, exclude: state.tried });
     address = defined(any, "a client has at least one server");
   }

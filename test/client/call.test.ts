@@ -191,7 +191,7 @@ test("a client whose servers were all removed finds the others through them", as
   await network.clock.advance(4_000);
   await running;
   expect(network.addressesOf("openSession").at(-1)).toBe("d:1");
-  expect(network.callsOf("getStatus")).toHaveLength(1);
+  expect(network.addressesOf("getStatus")).toEqual(["a:1", "b:1"]);
 });
 
 test("what a server that takes no part knows of the others takes no other from a client", async () => {
@@ -287,4 +287,19 @@ test("a server that stays overloaded does not keep a call from others, which hav
   expect(asked.slice(0, 2)).toEqual([full, full]);
   expect(asked[2]).not.toBe(full);
   await running;
+});
+
+test("a client that looks for its servers takes none from another cluster", async () => {
+  const network = new FakeNetwork();
+  network.serve(["a:1", "d:1"], () => answer({ clusterId: "cluster-b" }));
+  const client = network.client(["a:1"]);
+  await renew(client);
+  network.serve(["a:1"], (method) =>
+    method === "getStatus" ? status(["a:1", "d:1"]) : refuse("TRANSIENT"),
+  );
+  const failing = errorOf(renew(client));
+  await network.clock.advance(10_000);
+  await failing;
+  expect(network.addressesOf("getStatus")).toContain("a:1");
+  expect(network.addressesOf("openSession")).not.toContain("d:1");
 });

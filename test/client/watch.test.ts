@@ -383,3 +383,21 @@ test("a watch that is returned while it waits for a frame ends at once, and leav
   expect(network.callsOf("watch")).toHaveLength(1);
   expect(network.clock.pendingCount).toBe(0);
 });
+
+test.each(["removed", "cutOff"])(
+  "a watch follows a trail of servers that are %s, each of which knows only the next",
+  async (cause) => {
+    const network = new FakeNetwork();
+    const trail = [...ADDRESSES, "d:1", "e:1", "f:1"];
+    const abstention = cause === "removed" ? { reason: cause, details: "gone" } : undefined;
+    for (const [at, address] of trail.entries()) {
+      network.serve([address], () => status(trail.slice(0, at + 2), {}, abstention));
+      network.watches.set(address, () => streamOf([refusal("TRANSIENT", { metadata: { cause } })]));
+    }
+    network.watches.set("f:1", () => streamOf([snapshotFrame(5, [])]));
+    const { frames, stop } = follow(network);
+    await network.clock.advance(30_000);
+    expect(frames).not.toEqual([]);
+    stop();
+  },
+);
