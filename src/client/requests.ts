@@ -39,7 +39,7 @@ export type ListRangesInput = Loose<
 export interface ClientOwnership {
   readonly register: Call<Loose<api.RegisterRequest, "requestId" | "start">, api.RegisterAnswer>;
   readonly openSession: Call<api.OpenSessionRequest, api.OpenSessionAnswer>;
-  readonly accept: Call<api.RangeEpochsRequest, api.RangeEpochsAnswer>;
+  readonly accept: Call<api.AcceptRequest, api.RangeEpochsAnswer>;
   readonly renew: Call<api.RenewRequest, api.RenewAnswer>;
   /**
    * An owned range gets a successor; with `handOver` its owner is asked to stop for it. With

@@ -148,13 +148,14 @@ export class TakeOver {
       return false;
     }
     const ranges = due.flatMap(({ epoch, number, record }) => {
-      const { rangeId } = record.descriptor;
-      return this.#keeper.hold(rangeId)?.number === number ? [{ rangeId, epoch, number }] : [];
+      const { descriptorRevision, rangeId } = record.descriptor;
+      const isSame = this.#keeper.hold(rangeId)?.number === number;
+      return isSame ? [{ rangeId, epoch, descriptorRevision, number }] : [];
     });
     if (stopped.aborted || ranges.length === 0) return true;
     try {
       const answer = await client.ownership.accept(
-        { owner, group, ranges: ranges.map(({ epoch, rangeId }) => ({ rangeId, epoch })) },
+        { owner, group, ranges: ranges.map(({ number: _, ...item }) => item) },
         { deadlineMs: ACCEPT_DEADLINE_MS, signal: stopped },
       );
       if (stopped.aborted) return false;
@@ -168,13 +169,19 @@ export class TakeOver {
     }
   }
 
-  /** Whether every range was answered. */
+  /** Whether every range is settled. */
   #onAnswer(
     ranges: readonly AcceptedHold[],
     outcomes: readonly ItemOutcome[],
     revision: Revision,
   ): boolean {
     const outcomeOf = new Map(outcomes.map((outcome) => [outcome.rangeId, outcome]));
+    for (const { epoch, rangeId } of ranges) {
+      const outcome = outcomeOf.get(rangeId);
+      // It is still ours, and has grown by a merge: it is accepted again when that is known here.
+      const hasGrown = outcome?.refused === "STALE_EPOCH" && outcome.currentEpoch === epoch;
+      if (hasGrown) outcomeOf.delete(rangeId);
+    }
     const accepted = ranges.filter(({ rangeId }) => {
       const outcome = outcomeOf.get(rangeId);
       return outcome !== undefined && outcome.refused === undefined;

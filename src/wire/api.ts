@@ -263,6 +263,11 @@ export interface RangeEpoch {
   readonly epoch: Epoch;
 }
 
+export interface AcceptItem extends RangeEpoch {
+  /** Of the range for whose span the epoch is stored. */
+  readonly descriptorRevision: Revision | undefined;
+}
+
 export interface ReleaseItem extends RangeEpoch {
   /** Set: given up only to the successor for whom this was asked. */
   readonly handOverRevision: Revision | undefined;
@@ -279,10 +284,10 @@ export interface ReleaseRequest {
 }
 
 /** Each range on its own. */
-export interface RangeEpochsRequest {
+export interface AcceptRequest {
   readonly owner: Owner;
   readonly group: GroupId;
-  readonly ranges: readonly RangeEpoch[];
+  readonly ranges: readonly AcceptItem[];
 }
 
 export interface ItemOutcome {

@@ -84,17 +84,16 @@ const leaseDuration: MessageCodec<api.LeaseDuration, "LeaseDuration"> = message(
 export const openSessionAnswer: MessageCodec<api.OpenSessionAnswer, "OpenSessionResponse"> =
   message({ header, alreadyOpen: bool, durations: list(leaseDuration) });
 
-const rangeEpoch: MessageCodec<api.RangeEpoch, "RangeEpoch"> = message({
+const acceptItem: MessageCodec<api.AcceptItem, "AcceptItem"> = message({
   rangeId: name,
   epoch: uint64({ min: 1 }),
+  descriptorRevision: unless("0", uint64()),
 });
 
-const rangeEpochs = list(rangeEpoch, { min: 1, max: ITEMS_MAX });
-
-export const acceptRequest: MessageCodec<api.RangeEpochsRequest, "AcceptRequest"> = message({
+export const acceptRequest: MessageCodec<api.AcceptRequest, "AcceptRequest"> = message({
   owner,
   group: uint32(),
-  ranges: rangeEpochs,
+  ranges: list(acceptItem, { min: 1, max: ITEMS_MAX }),
 });
 
 const releaseItem: MessageCodec<api.ReleaseItem, "ReleaseItem"> = message({

@@ -138,7 +138,7 @@ export class FakeDirectory {
         });
       case "accept":
         return this.#entry(() => {
-          const { ranges } = request as api.RangeEpochsRequest;
+          const { ranges } = request as api.AcceptRequest;
           return ok({
             header: header({ revision: model.revision }),
             outcomes: ranges.map((one) => this.#judge(one)),

@@ -321,7 +321,7 @@ test("a view that is too old is refreshed with a snapshot, and renewed from ther
 test("an Accept that is refused ends the hold; one without an answer is repeated", async () => {
   const { directory, seat } = await seated();
   let attempts = 0;
-  directory.override = (method, request: api.RangeEpochsRequest) => {
+  directory.override = (method, request: api.AcceptRequest) => {
     if (method !== "accept") return undefined;
     attempts++;
     if (attempts === 1) return refuse("INTERNAL");
@@ -338,6 +338,23 @@ test("an Accept that is refused ends the hold; one without an answer is repeated
   expect(directory.events.find((event) => event.kind === "ended")).toMatchObject({
     why: "refused",
   });
+});
+
+test("an Accept names its descriptor, and one that a merge has overtaken ends nothing", async () => {
+  const { directory, seat } = await seated();
+  const named: api.AcceptItem[] = [];
+  directory.override = (method, request: api.AcceptRequest) => {
+    if (method !== "accept" || named.push(...request.ranges) > 1) return undefined;
+    const outcomes = request.ranges.map((item) => {
+      return { rangeId: item.rangeId, refused: "STALE_EPOCH" as const, currentEpoch: item.epoch };
+    });
+    return ok({ header: header({ revision: directory.model.revision }), outcomes });
+  };
+  await directory.grant(0);
+  await directory.clock.advance(200);
+  expect(directory.kinds()).not.toContain("ended");
+  const descriptorRevision = seat.holds()[0]?.epoch;
+  expect(named).toMatchObject([{ descriptorRevision }, { descriptorRevision }]);
 });
 
 test("a grant below an epoch that was used here is untrusted, and never accepted (law 17)", async () => {

@@ -5,7 +5,7 @@
 
 import type { Client } from "../../src/client/client.ts";
 import { CoordinationError } from "../../src/client/errors.ts";
-import type { RangeEpoch, RangeEpochsRequest } from "../../src/wire/api.ts";
+import type { RangeEpoch, AcceptRequest } from "../../src/wire/api.ts";
 import { judge, type Operation, type Witness } from "../history/judge.ts";
 import { BrokenProperty } from "./must.ts";
 import type { ShardOracle } from "./oracle.ts";
@@ -45,7 +45,7 @@ export class Operations {
     const methods = ownership as { -readonly [Name in keyof typeof ownership]: unknown };
     for (const kind of ["accept", "release"] as const) {
       const call = ownership[kind];
-      methods[kind] = async (request: RangeEpochsRequest, options?: object) => {
+      methods[kind] = async (request: AcceptRequest, options?: object) => {
         const startedAt = this.#nowMs();
         const held = request.ranges.map((range) => ({
           client: name,

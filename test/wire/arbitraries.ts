@@ -203,7 +203,14 @@ const durations = list(
 const rangeEpochs = fc.record({
   owner,
   group,
-  ranges: list(fc.record({ rangeId: name, epoch: whole<Epoch>(1) }), 1),
+  ranges: list(
+    fc.record({
+      rangeId: name,
+      epoch: whole<Epoch>(1),
+      descriptorRevision: fc.option(whole<Revision>(1), { nil: undefined }),
+    }),
+    1,
+  ),
 });
 const outcomes = fc.record({
   header,

@@ -50,7 +50,11 @@ test("every safe integer passes a 64-bit field exactly, and no other number does
 
 test("two epochs next to each other below 2^53 stay distinct and ordered (B37)", () => {
   const largest = Number.MAX_SAFE_INTEGER as Epoch;
-  const ranges = [largest - 1, largest].map((epoch) => ({ rangeId: "r", epoch: epoch as Epoch }));
+  const ranges = [largest - 1, largest].map((epoch) => ({
+    rangeId: "r",
+    epoch: epoch as Epoch,
+    descriptorRevision: undefined,
+  }));
   const owner = { nodeId: "a", incarnation: 1 as never };
   const row = METHODS.ownership.accept;
   const decoded = row.decodeRequest(row.encodeRequest({ owner, group: 1 as GroupId, ranges }));

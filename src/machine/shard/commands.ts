@@ -1,26 +1,11 @@
 /**
  * What can be asked of a metadata shard. A request is a command and, for client mutations, its id.
- *
- * The binary form is stored in the log: tags are never reused, fields of a shipped command never
- * change; a new meaning is a new tag.
  */
 
 import type { Bytes } from "../../base/bytes.ts";
 import type { Epoch, Incarnation, Revision } from "../../base/brands.ts";
-import {
-  bool,
-  brandedUint,
-  byteString,
-  type Codec,
-  list,
-  optional,
-  struct,
-  text,
-  uint,
-  union,
-} from "../../base/codec.ts";
-import { type RequestId, requestIdCodec } from "../common/request-ids.ts";
-import { type KeyspaceTerms, keyspaceTermsCodec } from "./types.ts";
+import type { RequestId } from "../common/request-ids.ts";
+import type { KeyspaceTerms } from "./types.ts";
 
 export interface ShardRequest {
   /**
@@ -38,6 +23,7 @@ export type ShardCommand =
   | OpenSession
   | Renew
   | Accept
+  | TakeOver
   | Release
   | GiveUp
   | Grant
@@ -131,7 +117,20 @@ export interface RangeEpoch {
   readonly epoch: Epoch;
 }
 
+export interface KnownRange extends RangeEpoch {
+  /** Of the range as the owner knows it (law 24); 0: it does not say. */
+  readonly descriptorRevision: Revision;
+}
+
 /** The owner's high-water of these epochs is durable (laws 6 and 17). Each range on its own. */
+export interface TakeOver {
+  readonly kind: "takeOver";
+  readonly nodeId: string;
+  readonly incarnation: Incarnation;
+  readonly ranges: readonly KnownRange[];
+}
+
+/** As {@link TakeOver}, also for what was merged with the ranges since. Only in logs. */
 export interface Accept {
   readonly kind: "accept";
   readonly nodeId: string;
@@ -158,10 +157,7 @@ export interface GiveUp {
   readonly ranges: readonly GivenUpRange[];
 }
 
-export interface GivenUpRange extends ReleasedRange {
-  /** Of the range as the owner knows it (law 24); 0: it does not say. */
-  readonly descriptorRevision: Revision;
-}
+export type GivenUpRange = ReleasedRange & KnownRange;
 
 export interface ReleasedRange extends RangeEpoch {
   /**
@@ -294,102 +290,3 @@ export interface RefuseWish {
   /** For the operator who wished it. */
   readonly why: string;
 }
-
-const revision = brandedUint<Revision>();
-const epoch = brandedUint<Epoch>();
-const incarnation = brandedUint<Incarnation>();
-const rangeEpochs = list(struct<RangeEpoch>({ rangeId: text, epoch }));
-const releasedRange = struct<ReleasedRange>({ rangeId: text, epoch, handOverRevision: revision });
-const givenUpRange = struct<GivenUpRange>({
-  rangeId: text,
-  epoch,
-  handOverRevision: revision,
-  descriptorRevision: revision,
-});
-const holder = { nodeId: text, incarnation };
-
-const excepted = struct<ExceptedSpan>({
-  keyspaceId: uint,
-  startKey: byteString,
-  endKey: optional(byteString),
-});
-
-export const renewalPairCodec: Codec<RenewalPair> = struct<RenewalPair>({
-  sequence: uint,
-  nonce: uint,
-});
-
-const renewal = struct<Renewal>({
-  ...holder,
-  asOf: revision,
-  except: list(excepted),
-  pair: renewalPairCodec,
-  known: list(renewalPairCodec),
-});
-
-const grantItem = struct<GrantItem>({
-  rangeId: text,
-  expectedEpoch: epoch,
-  expectedDescriptorRevision: revision,
-  nodeId: text,
-  incarnation: optional(incarnation),
-});
-
-const importRow = struct<ImportRow>({ startKey: byteString, intendedNodeId: optional(text) });
-
-const expectedRange = struct<ExpectedRange>({
-  rangeId: text,
-  expectedEpoch: epoch,
-  expectedDescriptorRevision: revision,
-});
-
-export const shardCommandCodec: Codec<ShardCommand> = union<ShardCommand>({
-  createKeyspace: [1, struct({ terms: keyspaceTermsCodec })],
-  defineRanges: [2, struct({ keyspaceId: uint, splitKeys: list(byteString) })],
-  openSession: [3, struct({ ...holder, provenSince: incarnation, addresses: list(text) })],
-  renew: [4, struct({ renewals: list(renewal) })],
-  accept: [5, struct({ ...holder, ranges: rangeEpochs })],
-  release: [6, struct({ ...holder, ranges: list(releasedRange) })],
-  grant: [7, struct({ items: list(grantItem), onlyUnowned: bool, handOver: bool })],
-  withdrawSuccessor: [
-    8,
-    struct({ rangeId: text, expectedEpoch: epoch, expectedDescriptorRevision: revision }),
-  ],
-  expire: [9, struct({})],
-  stageImport: [
-    10,
-    struct({ importId: text, keyspaceId: uint, part: uint, rows: list(importRow) }),
-  ],
-  commitImport: [11, struct({ importId: text, keyspaceId: uint, rowCount: uint })],
-  abortImport: [12, struct({ importId: text, keyspaceId: uint })],
-  grantNow: [16, struct({ items: list(grantItem), why: text })],
-  updateKeyspace: [
-    17,
-    struct({
-      keyspaceId: uint,
-      leaseDurationMs: uint,
-      renewIntervalMs: uint,
-      recordedRevision: revision,
-    }),
-  ],
-  reportUntrusted: [20, struct({ ...holder, ranges: rangeEpochs })],
-  reOnboard: [21, struct({ items: list(grantItem) })],
-  splitRange: [
-    13,
-    struct({
-      rangeId: text,
-      expectedEpoch: epoch,
-      expectedDescriptorRevision: revision,
-      splitKey: byteString,
-      atOnce: bool,
-    }),
-  ],
-  mergeRanges: [14, struct({ left: expectedRange, right: expectedRange, atOnce: bool })],
-  refuseWish: [15, struct({ ...holder, rangeId: text, epoch, wishRevision: revision, why: text })],
-  giveUp: [22, struct({ ...holder, ranges: list(givenUpRange) })],
-});
-
-export const shardRequestCodec: Codec<ShardRequest> = struct<ShardRequest>({
-  requestId: optional(requestIdCodec),
-  command: shardCommandCodec,
-});

@@ -12,8 +12,10 @@ import type {
   Grant,
   GrantItem,
   GrantNow,
+  KnownRange,
   RangeEpoch,
   Release,
+  TakeOver,
   WithdrawSuccessor,
 } from "./commands.ts";
 import type { RecordChange } from "./events.ts";
@@ -190,11 +192,17 @@ export function withdrawSuccessor(
   return { kind: "successorWithdrawn", range: slot.record };
 }
 
-export function acceptRanges(state: ShardState, scope: EntryScope, command: Accept): ShardResult {
+/** A repeat is answered alike, unless a merge has added keys that it does not speak of. */
+export function acceptRanges(
+  state: ShardState,
+  scope: EntryScope,
+  command: Accept | TakeOver,
+): ShardResult {
   const changes = new ChangesByKeyspace();
   const outcomes = command.ranges.map((named) =>
     judgeHeld(state, command, named, (slot) => {
       if (slot.record.acceptedEpoch === named.epoch) return;
+      if (isReshaped(slot.record, named)) return "staleEpoch";
       const before = slot.record;
       changeSlot(state, slot, { record: { ...before, acceptedEpoch: named.epoch } });
       changes.add({ before, after: slot.record });
@@ -220,9 +228,8 @@ export function releaseRanges(
   const vacated: RangeSlot[] = [];
   const outcomes = command.ranges.map((named) =>
     judgeHeld(state, command, named, (slot) => {
-      const { successor, handOverRevision, descriptorRevision } = slot.record;
-      const known = "descriptorRevision" in named ? named.descriptorRevision : 0;
-      if (known !== 0 && known !== descriptorRevision) return "staleEpoch";
+      const { successor, handOverRevision } = slot.record;
+      if (isReshaped(slot.record, named)) return "staleEpoch";
       if (named.handOverRevision !== 0) {
         if (named.handOverRevision !== handOverRevision) return "noSuccessor";
         if (successor === undefined || liveSuccessor(state, successor) === undefined) {
@@ -239,6 +246,12 @@ export function releaseRanges(
   changes.emit(scope, "released");
   grantToSuccessors(state, scope, vacated.toSorted(compareSlots));
   return { kind: "rangesJudged", outcomes };
+}
+
+/** Whether the owner speaks of the range as it was before a split or a merge (law 24). */
+function isReshaped(record: RangeRecord, named: RangeEpoch | KnownRange): boolean {
+  const known = "descriptorRevision" in named ? named.descriptorRevision : 0;
+  return known !== 0 && known !== record.descriptorRevision;
 }
 
 /** Runs `act`, which may refuse, when exactly this incarnation holds it under this very epoch. */

@@ -22,12 +22,8 @@ import type {
   SnapshotRestore,
 } from "../group.ts";
 import { refused, type ShardAnswer, shardAnswerCodec, type ShardResult } from "./answers.ts";
-import {
-  type ShardCommand,
-  shardCommandCodec,
-  type ShardRequest,
-  shardRequestCodec,
-} from "./commands.ts";
+import { shardCommandCodec, shardRequestCodec } from "./command-codec.ts";
+import type { ShardCommand, ShardRequest } from "./commands.ts";
 import { mergeRanges, refuseWish, splitRange } from "./bounds.ts";
 import { openShardCut } from "./cut.ts";
 import { endDue, nextDueMs } from "./due.ts";
@@ -152,6 +148,7 @@ function run(state: ShardState, scope: EntryScope, command: ShardCommand): Shard
     case "renew":
       return renewSessions(state, scope, command);
     case "accept":
+    case "takeOver":
       return acceptRanges(state, scope, command);
     case "release":
     case "giveUp":

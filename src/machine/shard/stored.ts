@@ -17,7 +17,7 @@ import {
 } from "../common/request-ids.ts";
 import type { SnapshotForm } from "../common/snapshot-form.ts";
 import { type HoldChange, holdChangeCodec, type ShardResult, shardResultCodec } from "./answers.ts";
-import { renewalPairCodec } from "./commands.ts";
+import { renewalPairCodec } from "./command-codec.ts";
 import type { Grace } from "./grace.ts";
 import type { DraftRow } from "./map-draft.ts";
 import type {

@@ -29,6 +29,8 @@ import { ask, unexpected } from "./shard-calls.ts";
 /** Records in the answer to one grant, about: below what peers accept as a forwarded result. */
 const GRANT_RECORDS_BYTES_MAX = 768 * 1024;
 
+const UNSTATED = 0 as Revision;
+
 export function ownershipService(
   groups: ClusterGroups,
   renewals: ReadonlyMap<GroupId, RenewalBatcher>,
@@ -117,10 +119,13 @@ function judgeRegistration(
 
 function accept(
   groups: ClusterGroups,
-  { owner, group, ranges }: api.RangeEpochsRequest,
+  { owner, group, ranges }: api.AcceptRequest,
   context: CallContext,
 ): Promise<Result<api.RangeEpochsAnswer, api.Refusal>> {
-  return judgeRanges(groups, group, { kind: "accept", ...owner, ranges }, context);
+  const taken = ranges.map(({ rangeId, epoch, descriptorRevision = UNSTATED }) => {
+    return { rangeId, epoch, descriptorRevision };
+  });
+  return judgeRanges(groups, group, { kind: "takeOver", ...owner, ranges: taken }, context);
 }
 
 function release(
@@ -133,12 +138,11 @@ function release(
     const report = { kind: "reportUntrusted", ...owner, ranges: given } as const;
     return judgeRanges(groups, group, report, context);
   }
-  const none = 0 as Revision;
   const givenUp = ranges.map(({ rangeId, epoch, handOverRevision, descriptorRevision }) => ({
     rangeId,
     epoch,
-    handOverRevision: handOverRevision ?? none,
-    descriptorRevision: descriptorRevision ?? none,
+    handOverRevision: handOverRevision ?? UNSTATED,
+    descriptorRevision: descriptorRevision ?? UNSTATED,
   }));
   return judgeRanges(groups, group, { kind: "giveUp", ...owner, ranges: givenUp }, context);
 }

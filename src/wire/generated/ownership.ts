@@ -1,6 +1,7 @@
 import type * as grpc from '@grpc/grpc-js';
 import type { EnumTypeDefinition, MessageTypeDefinition } from '@grpc/proto-loader';
 
+import type { AcceptItem as _cadastre_v1_AcceptItem, AcceptItem__Output as _cadastre_v1_AcceptItem__Output } from './cadastre/v1/AcceptItem.ts';
 import type { AcceptRequest as _cadastre_v1_AcceptRequest, AcceptRequest__Output as _cadastre_v1_AcceptRequest__Output } from './cadastre/v1/AcceptRequest.ts';
 import type { AcceptResponse as _cadastre_v1_AcceptResponse, AcceptResponse__Output as _cadastre_v1_AcceptResponse__Output } from './cadastre/v1/AcceptResponse.ts';
 import type { BoundsResponse as _cadastre_v1_BoundsResponse, BoundsResponse__Output as _cadastre_v1_BoundsResponse__Output } from './cadastre/v1/BoundsResponse.ts';
@@ -23,7 +24,6 @@ import type { Owner as _cadastre_v1_Owner, Owner__Output as _cadastre_v1_Owner__
 import type { OwnershipClient as _cadastre_v1_OwnershipClient, OwnershipDefinition as _cadastre_v1_OwnershipDefinition } from './cadastre/v1/Ownership.ts';
 import type { OwnershipDetail as _cadastre_v1_OwnershipDetail, OwnershipDetail__Output as _cadastre_v1_OwnershipDetail__Output } from './cadastre/v1/OwnershipDetail.ts';
 import type { ProcessStart as _cadastre_v1_ProcessStart, ProcessStart__Output as _cadastre_v1_ProcessStart__Output } from './cadastre/v1/ProcessStart.ts';
-import type { RangeEpoch as _cadastre_v1_RangeEpoch, RangeEpoch__Output as _cadastre_v1_RangeEpoch__Output } from './cadastre/v1/RangeEpoch.ts';
 import type { RangeRecord as _cadastre_v1_RangeRecord, RangeRecord__Output as _cadastre_v1_RangeRecord__Output } from './cadastre/v1/RangeRecord.ts';
 import type { RangeReplica as _cadastre_v1_RangeReplica, RangeReplica__Output as _cadastre_v1_RangeReplica__Output } from './cadastre/v1/RangeReplica.ts';
 import type { ReadOptions as _cadastre_v1_ReadOptions, ReadOptions__Output as _cadastre_v1_ReadOptions__Output } from './cadastre/v1/ReadOptions.ts';
@@ -52,6 +52,7 @@ type SubtypeConstructor<Constructor extends new (...args: any) => any, Subtype> 
 export interface ProtoGrpcType {
   cadastre: {
     v1: {
+      AcceptItem: MessageTypeDefinition<_cadastre_v1_AcceptItem, _cadastre_v1_AcceptItem__Output>
       AcceptRequest: MessageTypeDefinition<_cadastre_v1_AcceptRequest, _cadastre_v1_AcceptRequest__Output>
       AcceptResponse: MessageTypeDefinition<_cadastre_v1_AcceptResponse, _cadastre_v1_AcceptResponse__Output>
       BoundsResponse: MessageTypeDefinition<_cadastre_v1_BoundsResponse, _cadastre_v1_BoundsResponse__Output>
@@ -77,7 +78,6 @@ export interface ProtoGrpcType {
       Ownership: SubtypeConstructor<typeof grpc.Client, _cadastre_v1_OwnershipClient> & { service: _cadastre_v1_OwnershipDefinition }
       OwnershipDetail: MessageTypeDefinition<_cadastre_v1_OwnershipDetail, _cadastre_v1_OwnershipDetail__Output>
       ProcessStart: MessageTypeDefinition<_cadastre_v1_ProcessStart, _cadastre_v1_ProcessStart__Output>
-      RangeEpoch: MessageTypeDefinition<_cadastre_v1_RangeEpoch, _cadastre_v1_RangeEpoch__Output>
       RangeRecord: MessageTypeDefinition<_cadastre_v1_RangeRecord, _cadastre_v1_RangeRecord__Output>
       RangeReplica: MessageTypeDefinition<_cadastre_v1_RangeReplica, _cadastre_v1_RangeReplica__Output>
       ReadOptions: MessageTypeDefinition<_cadastre_v1_ReadOptions, _cadastre_v1_ReadOptions__Output>

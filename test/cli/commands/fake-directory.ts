@@ -412,7 +412,7 @@ export class FakeDirectory {
     return ok({ header: this.header(), range, replayed: false });
   }
 
-  #release(request: api.RangeEpochsRequest): Result<api.RangeEpochsAnswer, api.Refusal> {
+  #release(request: api.AcceptRequest): Result<api.RangeEpochsAnswer, api.Refusal> {
     const outcomes = request.ranges.map(({ rangeId, epoch }): api.ItemOutcome => {
       const present = this.range(rangeId)?.descriptor;
       if (present === undefined) {

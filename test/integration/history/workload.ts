@@ -222,7 +222,7 @@ export class Workload {
       this.operations.push({ ...base, kind, outcome });
     };
     try {
-      const ranges = [{ rangeId, epoch: epoch as number as Epoch }];
+      const ranges = [{ rangeId, epoch: epoch as number as Epoch, descriptorRevision: undefined }];
       const request = { owner, group: SHARD, ranges };
       const answer = await client.ownership[kind](request, { deadlineMs });
       const refused = answer.outcomes[0]?.refused !== undefined;

@@ -141,6 +141,33 @@ test("what was merged with a range meanwhile is not given up with it (law 24)", 
   expect(giveUp(merged.descriptorRevision)).toBeUndefined();
 });
 
+test("a late Accept does not count for what was merged with its range (laws 17, 24)", () => {
+  const shard = new ShardHarness();
+  shard.keyspace("orders");
+  shard.split(KEYSPACE, "m");
+  shard.open("a");
+  const takeOver = ({ rangeId, epoch, descriptorRevision }: RangeRecord): string | undefined => {
+    const ranges = [{ rangeId, epoch, descriptorRevision }];
+    const holder = { nodeId: "a", incarnation: 1 as Incarnation };
+    const { result } = shard.apply({ kind: "takeOver", ...holder, ranges });
+    return result.kind === "rangesJudged" ? result.outcomes[0]?.refused : result.kind;
+  };
+  // The left one is granted last, so that the merge changes neither its id nor its epoch.
+  for (const { rangeId } of shard.ranges(KEYSPACE).toReversed()) {
+    shard.grant(rangeId, "a");
+    takeOver(shard.range(rangeId));
+  }
+  const [left, right] = shard.ranges(KEYSPACE) as [RangeRecord, RangeRecord];
+  shard.merge(left.rangeId, right.rangeId);
+  expect(takeOver(left)).toBe("staleEpoch");
+  const merged = shard.range(left.rangeId);
+  expect(merged.acceptedEpoch).toBe(right.epoch);
+  expect(takeOver(merged)).toBeUndefined();
+  expect(shard.range(left.rangeId).acceptedEpoch).toBe(left.epoch);
+  shard.splitAt(left.rangeId, "g");
+  expect(takeOver(merged), "a repeat after a split claims nothing new").toBeUndefined();
+});
+
 test("no range is split at its start or outside of it; the holder of the key is named (B25)", () => {
   const { shard, left, right } = twoOwned();
   expect(reasonOf(shard.splitAt(right.rangeId, "m"))).toBe("splitKeyAtBound");

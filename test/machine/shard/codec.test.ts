@@ -22,11 +22,8 @@ import {
   shardAnswerCodec,
   type ShardResult,
 } from "../../../src/machine/shard/answers.ts";
-import {
-  type ShardCommand,
-  type ShardRequest,
-  shardRequestCodec,
-} from "../../../src/machine/shard/commands.ts";
+import { shardRequestCodec } from "../../../src/machine/shard/command-codec.ts";
+import type { ShardCommand, ShardRequest } from "../../../src/machine/shard/commands.ts";
 import { type Owner, type RangeRecord } from "../../../src/machine/shard/types.ts";
 import {
   branded,
@@ -223,6 +220,14 @@ const COMMANDS: readonly Golden<ShardCommand>[] = [
       atOnce: false,
     },
     bytes: "0e  [05 312e322e30  09  0a]  [05 312e322e31  09  0a]  00",
+  },
+  {
+    value: {
+      kind: "takeOver",
+      ...NODE_A,
+      ranges: [{ rangeId: "1.2.0", epoch: 9 as Epoch, descriptorRevision: 10 as Revision }],
+    },
+    bytes: "17  01 61  07  01 [05 312e322e30  09  0a]",
   },
   {
     value: {

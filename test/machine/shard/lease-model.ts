@@ -232,6 +232,7 @@ export class LeaseModel {
       case "mergeRanges":
         this.#merge(command);
         return;
+      case "takeOver":
       case "giveUp":
       case "refuseWish":
       case "expire":

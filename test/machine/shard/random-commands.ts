@@ -37,8 +37,8 @@ export function randomCommand(prng: Prng, shard: ShardHarness): ShardCommand {
       const asked = prng.chance(0.6) ? handOverRevision : prng.pick([NOT_ASKED, NOT_ASKED, 7]);
       return { rangeId, epoch: maybeOld(prng, epoch), handOverRevision: asked as Revision };
     });
-  if (roll < 56) return { kind: "accept", ...holder, ranges };
-  if (roll < 60) return { kind: "release", ...holder, ranges };
+  if (roll < 53) return { kind: "accept", ...holder, ranges };
+  if (roll < 57) return { kind: "release", ...holder, ranges };
   if (roll < 64) {
     const known = ranges.map((one) => ({
       ...one,
@@ -46,6 +46,7 @@ export function randomCommand(prng: Prng, shard: ShardHarness): ShardCommand {
         ? shard.range(one.rangeId).descriptorRevision
         : NOT_ASKED,
     }));
+    if (roll < 60) return { kind: "takeOver", ...holder, ranges: known };
     return { kind: "giveUp", ...holder, ranges: known };
   }
   if (roll < 69) return withdrawCommand(prng, shard, ids);

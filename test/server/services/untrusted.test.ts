@@ -23,7 +23,9 @@ async function moved(cluster: VirtualCluster, keyspace: string): Promise<{ reado
   const own = { owner: n1, group: SHARD };
   await cluster.answer(ownership.grant(grantOf([await itemOf(cluster, keyspace, n1)]), WAIT));
   const { epoch, rangeId } = (await only(cluster, keyspace)).descriptor;
-  await cluster.answer(ownership.accept({ ...own, ranges: [{ rangeId, epoch }] }, WAIT));
+  await cluster.answer(
+    ownership.accept({ ...own, ranges: [{ rangeId, epoch, descriptorRevision: undefined }] }, WAIT),
+  );
   const ranges = [{ rangeId, epoch, handOverRevision: undefined, descriptorRevision: undefined }];
   await cluster.answer(ownership.release({ ...own, ranges, untrusted: false }, WAIT));
   await cluster.answer(ownership.grant(grantOf([await itemOf(cluster, keyspace, n2)]), WAIT));

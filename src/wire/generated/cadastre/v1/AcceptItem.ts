@@ -2,12 +2,14 @@
 
 import type { Long } from '@grpc/proto-loader';
 
-export interface RangeEpoch {
+export interface AcceptItem {
   'rangeId'?: (string);
   'epoch'?: (number | string | Long);
+  'descriptorRevision'?: (number | string | Long);
 }
 
-export interface RangeEpoch__Output {
+export interface AcceptItem__Output {
   'rangeId': (string);
   'epoch': (string);
+  'descriptorRevision': (string);
 }
