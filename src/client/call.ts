@@ -53,6 +53,8 @@ export interface CallSpec<Answer> {
   readonly group: GroupId | undefined;
   /** Whether the answer claims to be the present state (law 19). */
   readonly presentState: boolean;
+  /** It never goes back, and may be old all the same: no request id is made from its revision. */
+  readonly mayLag?: boolean;
   readonly requestId: RequestId | undefined;
   readonly send: (services: ApiServices, context: CallContext) => Promise<Result<Answer, Refusal>>;
 }
@@ -126,8 +128,8 @@ export class Caller {
       let refusal: Refusal;
       if (result.ok) {
         const { header } = result.value;
-        const { presentState, effect } = spec;
-        const isCurrent = presentState || effect === "mutation";
+        const { presentState, mayLag = false, effect } = spec;
+        const isCurrent = (presentState && !mayLag) || effect === "mutation";
         const verdict = seen.judge(header, floors, { presentState, isCurrent });
         if (verdict === "accepted") {
           servers.noteAnswer(address, header);

@@ -41,10 +41,10 @@ type Send<Answer> = CallSpec<Answer>["send"];
 function read<Answer>(
   name: string,
   send: Send<Answer>,
-  rest: { group?: GroupId | undefined; presentState?: boolean } = {},
+  rest: { group?: GroupId | undefined; presentState?: boolean; mayLag?: boolean } = {},
 ): CallSpec<Answer> {
-  const { group, presentState = true } = rest;
-  return { name, effect: "read", group, presentState, requestId: undefined, send };
+  const { group, presentState = true, mayLag = false } = rest;
+  return { name, effect: "read", group, presentState, mayLag, requestId: undefined, send };
 }
 
 function mutation<Answer>(
@@ -59,7 +59,8 @@ function mutation<Answer>(
 export function directoryMethods(core: MethodCore): ClientDirectory {
   const freshness = (keyspace: string, options: api.ReadOptions, pageToken = "") => ({
     group: options.kind === "linearizable" ? core.knownGroupOfKeyspace(keyspace) : undefined,
-    presentState: options.kind !== "local" && pageToken === "",
+    presentState: pageToken === "",
+    mayLag: options.kind === "local",
   });
   return {
     lookup: (input, options = {}) => {
@@ -80,7 +81,7 @@ export function directoryMethods(core: MethodCore): ClientDirectory {
     },
     getRange: (input, options = {}) => {
       const request = { ...input, read: input.read ?? LINEARIZABLE };
-      const rest = { presentState: request.read.kind !== "local" };
+      const rest = { mayLag: request.read.kind === "local" };
       return core.call(
         read("getRange", (s, c) => s.directory.getRange(request, c), rest),
         options,

@@ -45,7 +45,8 @@ export type SubmitFailure = ForwardFailure | "noLeader" | "badAnswer";
 export type ReadLevel =
   | { readonly kind: "linearizable" }
   | { readonly kind: "atLeast"; readonly revision: Revision }
-  | { readonly kind: "local" };
+  /** With a bound: it reflects all that was acknowledged so many ms before, at least 1. */
+  | { readonly kind: "local"; readonly maxStalenessMs?: number };
 
 export type ReadPermission =
   | { readonly kind: "ready" }
@@ -160,7 +161,8 @@ export class GroupAccess<Request, Answer, Event> {
     }
     switch (level.kind) {
       case "local":
-        return { kind: "ready" };
+        if (this.#isCurrentWithin(level.maxStalenessMs)) return { kind: "ready" };
+        return this.#readLinearizable(this.#deadline(timeoutMs));
       case "atLeast":
         return this.#readAtLeast(level.revision, timeoutMs);
       case "linearizable":
@@ -176,6 +178,10 @@ export class GroupAccess<Request, Answer, Event> {
         ? undefined
         : Math.ceil(this.#options.clock.nowMs() - confirmedAtMs);
     return { revisions: Math.max(0, knownCommitIndex - appliedIndex), confirmedMsAgo };
+  }
+
+  #isCurrentWithin(boundMs = Infinity): boolean {
+    return this.#options.clock.nowMs() - (this.replica.currentAtMs ?? -Infinity) <= boundMs;
   }
 
   async #attempt(command: Uint8Array, deadlineMs: MonotonicMs): Promise<SubmitOutcome<Answer>> {

@@ -85,7 +85,8 @@ export interface BoundsWish {
 export type ReadOptions =
   | { readonly kind: "linearizable" }
   | { readonly kind: "atLeast"; readonly revision: Revision }
-  | { readonly kind: "local" };
+  /** With a bound: it reflects all that was acknowledged so many ms before, at least 1. */
+  | { readonly kind: "local"; readonly maxStalenessMs?: number };
 
 export interface Staleness {
   readonly revisions: number;

@@ -153,12 +153,18 @@ const consistency = oneOf(
   { name: "CONSISTENCY_UNSPECIFIED", means: "linearizable" },
 );
 const atLeastRevision = uint64<Revision>();
+/** A bound of 0 must not become none on its way. */
+const maxStaleness = unless(0, {
+  ...uint32(),
+  toProto: (ms: number) => uint32().toProto(ms || -1),
+});
 
-/** Absent: linearizable. A revision that would have no effect is refused, not ignored. */
+/** Absent: linearizable. A field that would have no effect is refused, not ignored. */
 export const readOptions: MessageCodec<api.ReadOptions, "ReadOptions"> = {
   toProto: (read) => ({
     consistency: consistency.toProto(read.kind),
     atLeastRevision: read.kind === "atLeast" ? atLeastRevision.toProto(read.revision) : 0,
+    maxStalenessMs: read.kind === "local" ? maxStaleness.toProto(read.maxStalenessMs) : 0,
   }),
   fromProto: (wire) => {
     if (wire === null || wire === undefined) return { kind: "linearizable" };
@@ -166,8 +172,14 @@ export const readOptions: MessageCodec<api.ReadOptions, "ReadOptions"> = {
     if (kind instanceof Flaw) return kind.within("consistency");
     const revision = atLeastRevision.fromProto(wire.atLeastRevision);
     if (revision instanceof Flaw) return revision.within("at_least_revision");
-    if (kind === "atLeast") return { kind, revision };
-    return revision === 0 ? { kind } : new Flaw("is for AT_LEAST only", "at_least_revision");
+    const maxStalenessMs = maxStaleness.fromProto(wire.maxStalenessMs);
+    if (maxStalenessMs instanceof Flaw) return maxStalenessMs.within("max_staleness_ms");
+    if (revision !== 0 && kind !== "atLeast") {
+      return new Flaw("is for AT_LEAST only", "at_least_revision");
+    }
+    if (maxStalenessMs === undefined) return kind === "atLeast" ? { kind, revision } : { kind };
+    if (kind === "local") return { kind, maxStalenessMs };
+    return new Flaw("is for LOCAL only", "max_staleness_ms");
   },
 };
 

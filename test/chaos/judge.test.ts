@@ -156,9 +156,11 @@ test("a stale reader is accused: it shows the map as it was before what it knew 
 test("a reader that lags and says so is not", () => {
   const { request, ...rest } = lookup(8, 10, OWNED);
   const read = { kind: "local" } as const;
-  const local = { ...rest, request: { ...request, read } };
+  const local = { ...rest, isDirect: true, request: { ...request, read } };
   const tooOld = { ...local, answer: { ...local.answer, header: headerAt(1) } };
   expect(accused(round({ reads: [...READS, local, tooOld] }))).toEqual([]);
+  const byLibrary = { ...tooOld, isDirect: false };
+  expect(accused(round({ reads: [...READS, byLibrary] }))).toEqual(["client-order"]);
 });
 
 test("a client whose present goes back is accused, a direct word of one server is not", () => {

@@ -85,7 +85,7 @@ function judgeReads(
 function judgeClientOrder(reads: readonly ReadSeen[]): readonly Violation[] {
   const floors = new Map<string, number>();
   return reads.flatMap(({ client, method, request, answer, isDirect }) => {
-    const isPresent = request.read.kind !== "local" && (request.pageToken ?? "") === "";
+    const isPresent = (request.pageToken ?? "") === "";
     if (isDirect || !isPresent) return [];
     const { group, revision } = answer.header;
     const key = `${client} ${group}`;

@@ -202,7 +202,7 @@ test("what a server that takes no part knows of the others takes no other from a
     const abstention = gone ? { reason: "removed", details: "gone" } : undefined;
     return status(gone ? ["a:1", "c:1"] : ["a:1", "d:1"], {}, abstention);
   });
-  network.serve(["d:1"], () => answer());
+  network.serve(["d:1"], (method) => (method === "getStatus" ? status(["d:1"]) : answer()));
   const client = network.client(["a:1", "b:1"]);
   await client.cluster.getStatus();
   gone = true;

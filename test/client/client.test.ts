@@ -179,7 +179,7 @@ test("an answer older than what was seen of its group is not taken for the prese
   expect(fresh).not.toBe(old);
 });
 
-test("an older AT_LEAST answer is refused, a LOCAL one and a later page are not", async () => {
+test.each([{ kind: "atLeast", revision: 30 as Revision }, { kind: "local" }] as const)("an older $kind answer is refused, a later page is not (law 19)", async (read) => {
   const network = new FakeNetwork();
   let revision = 50;
   network.serve(ADDRESSES, (method) =>
@@ -188,15 +188,8 @@ test("an older AT_LEAST answer is refused, a LOCAL one and a later page are not"
   const client = network.client(ADDRESSES);
   await client.directory.lookup({ keyspace: "k", key: KEY });
   revision = 40;
-  const local = await client.directory.lookup({
-    keyspace: "k",
-    key: KEY,
-    read: { kind: "local" },
-  });
-  expect(local.header.revision).toBe(40);
   const page = await client.directory.listRanges({ keyspace: "k", pageToken: "next" });
   expect(page.header.revision).toBe(40);
-  const read = { kind: "atLeast", revision: 30 as Revision } as const;
   const failing = errorOf(
     client.directory.lookup({ keyspace: "k", key: KEY, read }, { deadlineMs: 1_000 }),
   );

@@ -122,6 +122,7 @@ const read: fc.Arbitrary<api.ReadOptions> = fc.oneof(
   fc.constant({ kind: "linearizable" } as const),
   fc.record({ kind: fc.constant("atLeast" as const), revision }),
   fc.constant({ kind: "local" } as const),
+  fc.record({ kind: fc.constant("local" as const), maxStalenessMs: uint32(1) }),
 );
 
 const staleness: fc.Arbitrary<api.Staleness | undefined> = fc.option(

@@ -85,6 +85,7 @@ const DIRECTORY: readonly Case[] = [
   ["lookup", { read: { consistency: 2, atLeastRevision: "-1" } }, "read.at_least_revision"],
   ["lookup", { read: { consistency: 1, atLeastRevision: "5" } }, "read.at_least_revision"],
   ["lookup", { read: { consistency: 3, atLeastRevision: "5" } }, "read.at_least_revision"],
+  ["lookup", { read: { consistency: 1, maxStalenessMs: 5 } }, "read.max_staleness_ms"],
   ["lookupBatch", { keys: [] }, "keys"],
   ["lookupBatch", { keys: many(1_001, () => key("k")) }, "keys"],
   ["lookupBatch", { keys: [key("k"), tooLongKey] }, "keys[1]"],

@@ -200,6 +200,21 @@ test("LOCAL answers without a leader, with a staleness that grows while cut off"
   expect((await found(cluster, follower, "k")).staleness).toBeUndefined();
 });
 
+test("LOCAL with a bound needs no leader within it, and is never older (law 20)", async () => {
+  const cluster = await clusterWith();
+  const { follower, leader } = await followerAndLeader(cluster);
+  const read = { ...LOCAL, maxStalenessMs: 3_000 };
+  await found(cluster, follower, "k");
+  cluster.cutOff(follower);
+  const granted = await grant(cluster, leader, [0], await join(cluster, leader, "n1"));
+  expect((await found(cluster, follower, "k", read)).route.descriptor.owner).toBeUndefined();
+  await cluster.clock.advance(3_001);
+  await expect(found(cluster, follower, "k", read)).rejects.toThrow(/TRANSIENT/);
+  cluster.rejoin(follower);
+  const { route } = await found(cluster, follower, "k", read);
+  expect(route.descriptor.epoch).toBe(granted.header.revision);
+});
+
 test("a replica that has never confirmed its position says so", async () => {
   const cluster = await clusterWith();
   const [, , last] = cluster.ids as [ServerId, ServerId, ServerId];

@@ -82,7 +82,9 @@ export class Reader extends Party {
     const revision = this.client.seenRevision(SHARD);
     const kind = this.prng.nextInteger(0, 2);
     if (kind === 0 && revision !== undefined) return { kind: "atLeast", revision };
-    return kind === 1 ? { kind: "local" } : LINEARIZABLE;
+    if (kind !== 1) return LINEARIZABLE;
+    const maxStalenessMs = this.prng.nextInteger(1, 2_000);
+    return this.prng.chance(0.5) ? { kind: "local" } : { kind: "local", maxStalenessMs };
   }
 
   #note(startedAt: number, { descriptor }: Route, revision: number): void {

@@ -6,9 +6,11 @@ import type { Long } from '@grpc/proto-loader';
 export interface ReadOptions {
   'consistency'?: (_cadastre_v1_Consistency);
   'atLeastRevision'?: (number | string | Long);
+  'maxStalenessMs'?: (number);
 }
 
 export interface ReadOptions__Output {
   'consistency': (_cadastre_v1_Consistency__Output);
   'atLeastRevision': (string);
+  'maxStalenessMs': (number);
 }
