@@ -3,12 +3,19 @@
  * and with it all that the same entry does to the range.
  */
 
-import { bytesToHex } from "../base/bytes.ts";
+import { type Bytes, bytesToHex, compareBytes, EMPTY_BYTES } from "../base/bytes.ts";
 import { crc32c } from "../base/crc32c.ts";
 import { byteString, type Codec, encode, optional, struct, text, uint } from "../base/codec.ts";
+import type { OrderedMap } from "../base/ordered-map.ts";
 import { type Span, spansOverlap } from "../base/span.ts";
 import type { RecordChange } from "../machine/shard/events.ts";
 import type { RangeRecord } from "../machine/shard/types.ts";
+
+/** What watches look at in a record: a shard's own, or what a relay was told of it. */
+export type Watched = Pick<
+  RangeRecord,
+  "rangeId" | "keyspaceId" | "startKey" | "endKey" | "owner" | "successor" | "intendedNodeId"
+>;
 
 export interface WatchFilter {
   /** undefined: all keyspaces; the span is then the whole one. */
@@ -18,7 +25,7 @@ export interface WatchFilter {
   readonly nodeId: string | undefined;
 }
 
-export function matchesRecord(filter: WatchFilter, record: RangeRecord): boolean {
+export function matchesRecord(filter: WatchFilter, record: Watched): boolean {
   if (filter.keyspaceId !== undefined) {
     if (record.keyspaceId !== filter.keyspaceId || !spansOverlap(filter.span, record)) return false;
   }
@@ -31,12 +38,35 @@ export function matchesRecord(filter: WatchFilter, record: RangeRecord): boolean
   );
 }
 
-export function matchesChange(filter: WatchFilter, { before, after }: RecordChange): boolean {
+export function matchesChange(
+  filter: WatchFilter,
+  { before, after }: RecordChange<Watched>,
+): boolean {
   return (
     (before !== undefined && matchesRecord(filter, before)) ||
     (after !== undefined && matchesRecord(filter, after))
   );
 }
+
+/** The records that match, in order of keyspace and key. Ranges are listed by their start keys. */
+export function matchingRecords<R extends Watched>(
+  filter: WatchFilter,
+  keyspaces: Iterable<[number, { readonly ranges: Ranges<R> }]>,
+): readonly R[] {
+  const records: R[] = [];
+  for (const [keyspaceId, { ranges }] of keyspaces) {
+    if (filter.keyspaceId !== undefined && filter.keyspaceId !== keyspaceId) continue;
+    const first = ranges.floor(filter.span.startKey)?.[0] ?? EMPTY_BYTES;
+    for (const [startKey, { record }] of ranges.entriesFrom(first)) {
+      const { endKey } = filter.span;
+      if (endKey !== undefined && compareBytes(startKey, endKey) >= 0) break;
+      if (matchesRecord(filter, record)) records.push(record);
+    }
+  }
+  return records;
+}
+
+type Ranges<R> = Pick<OrderedMap<Bytes, { readonly record: R }>, "floor" | "entriesFrom">;
 
 const filterCodec: Codec<WatchFilter> = struct<WatchFilter>({
   keyspaceId: optional(uint),

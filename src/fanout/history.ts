@@ -9,27 +9,39 @@
 import { assert } from "../base/assert.ts";
 import type { Revision } from "../base/brands.ts";
 import type { ShardEvent } from "../machine/shard/events.ts";
+import type { RangeRecord } from "../machine/shard/types.ts";
+
+export interface HistoryBounds {
+  readonly changesMax: number;
+  readonly revisionsMax: number;
+}
+
+/**
+ * What watches can resume from: a minute or more of grants one by one, twenty seconds of ranges
+ * that change by the hundred. A change takes about half a kilobyte.
+ */
+export const HISTORY: HistoryBounds = { changesMax: 200_000, revisionsMax: 100_000 };
 
 /** The events of one entry; entries without any are not listed. */
-export interface RevisionEvents {
+export interface RevisionEvents<R = RangeRecord> {
   readonly revision: Revision;
-  readonly events: readonly ShardEvent[];
+  readonly events: readonly ShardEvent<R>[];
   readonly changeCount: number;
   /** What it takes to walk through all entries before it, kept or not. */
   readonly looksBefore: number;
 }
 
-const DROPPED: RevisionEvents = {
+const DROPPED: RevisionEvents<never> = {
   revision: 0 as Revision,
   events: [],
   changeCount: 0,
   looksBefore: 0,
 };
 
-export class EventHistory {
+export class EventHistory<R = RangeRecord> {
   readonly #changesMax: number;
   readonly #revisionsMax: number;
-  #entries: RevisionEvents[] = [];
+  #entries: RevisionEvents<R>[] = [];
   /** Entries before this position in the array are dropped; compacted now and then. */
   #start = 0;
   #changeCount = 0;
@@ -38,11 +50,7 @@ export class EventHistory {
   #revision: Revision;
 
   /** `start` is the machine's revision when nothing has been applied yet. */
-  constructor(options: {
-    readonly start: Revision;
-    readonly changesMax: number;
-    readonly revisionsMax: number;
-  }) {
+  constructor(options: HistoryBounds & { readonly start: Revision }) {
     this.#changesMax = options.changesMax;
     this.#revisionsMax = options.revisionsMax;
     this.#floor = options.start;
@@ -59,7 +67,7 @@ export class EventHistory {
     return this.#revision;
   }
 
-  add(revision: Revision, events: readonly ShardEvent[]): void {
+  add(revision: Revision, events: readonly ShardEvent<R>[]): void {
     assert(revision > this.#revision, "revisions are added in order");
     this.#revision = revision;
     if (events.length === 0) return;
@@ -93,7 +101,7 @@ export class EventHistory {
   lastEventAt(revision: Revision): Revision {
     assert(revision >= this.#floor, "only kept revisions are read");
     const at = this.#firstAfter(revision) - 1;
-    return at < this.#start ? this.#floor : (this.#entries[at] as RevisionEvents).revision;
+    return at < this.#start ? this.#floor : (this.#entries[at] as RevisionEvents<R>).revision;
   }
 
   /** How long {@link after} is: its entries and their changes. */
@@ -102,11 +110,16 @@ export class EventHistory {
     return next === undefined ? 0 : this.#looks - next.looksBefore;
   }
 
+  /** Whether so much has happened since a revision that it will not be kept for much longer. */
+  isFading(revision: Revision): boolean {
+    return 2 * this.looksAfter(revision) > Math.min(this.#changesMax, 2 * this.#revisionsMax);
+  }
+
   /** Entries with events above a revision, oldest first. The revision must not be below floor. */
-  *after(revision: Revision): Generator<RevisionEvents> {
+  *after(revision: Revision): Generator<RevisionEvents<R>> {
     assert(revision >= this.#floor, "only kept revisions are read");
     for (let at = this.#firstAfter(revision); at < this.#entries.length; at++) {
-      yield this.#entries[at] as RevisionEvents;
+      yield this.#entries[at] as RevisionEvents<R>;
     }
   }
 
@@ -115,7 +128,7 @@ export class EventHistory {
     let high = this.#entries.length;
     while (low < high) {
       const middle = (low + high) >> 1;
-      if ((this.#entries[middle] as RevisionEvents).revision <= revision) low = middle + 1;
+      if ((this.#entries[middle] as RevisionEvents<R>).revision <= revision) low = middle + 1;
       else high = middle;
     }
     return low;
@@ -127,7 +140,7 @@ export class EventHistory {
       (this.#changeCount > this.#changesMax ||
         this.#entries.length - this.#start > this.#revisionsMax)
     ) {
-      const oldest = this.#entries[this.#start] as RevisionEvents;
+      const oldest = this.#entries[this.#start] as RevisionEvents<R>;
       // The place stays for a while, what was in it must not: it may be thousands of records.
       this.#entries[this.#start] = DROPPED;
       this.#start++;

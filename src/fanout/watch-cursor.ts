@@ -8,25 +8,25 @@ import { assert, defined } from "../base/assert.ts";
 import type { Revision } from "../base/brands.ts";
 import type { EventCause, RecordChange, ShardEvent } from "../machine/shard/events.ts";
 import type { RangeRecord } from "../machine/shard/types.ts";
-import { matchesChange, type WatchFilter } from "./filter.ts";
+import { matchesChange, type Watched, type WatchFilter } from "./filter.ts";
 import type { EventHistory } from "./history.ts";
 
-export interface CausedChange extends RecordChange {
+export interface CausedChange<R = RangeRecord> extends RecordChange<R> {
   readonly cause: EventCause;
 }
 
-export interface ChangedRevision {
+export interface ChangedRevision<R = RangeRecord> {
   readonly revision: Revision;
   /** undefined: one revision. Otherwise all above this one, with one change of each range. */
   readonly coalescedAfter?: Revision;
-  readonly changes: readonly CausedChange[];
+  readonly changes: readonly CausedChange<R>[];
 }
 
-export type CursorFrame =
+export type CursorFrame<R = RangeRecord> =
   | {
       readonly kind: "snapshot";
       readonly revision: Revision;
-      readonly records: readonly RangeRecord[];
+      readonly records: readonly R[];
       /** How many of the snapshot's records come before these. */
       readonly at: number;
       readonly first: boolean;
@@ -37,7 +37,7 @@ export type CursorFrame =
       readonly kind: "changes";
       /** The last revision in it. */
       readonly revision: Revision;
-      readonly revisions: readonly ChangedRevision[];
+      readonly revisions: readonly ChangedRevision<R>[];
       /** The last revision goes on in the next frame. */
       readonly continues: boolean;
       /** How many changes of the revision were told before; undefined: whole revisions are told. */
@@ -47,16 +47,16 @@ export type CursorFrame =
   | { readonly kind: "compacted"; readonly oldest: Revision };
 
 /** All matching records at one revision, in key order. */
-export interface Snapshot {
+export interface Snapshot<R = RangeRecord> {
   readonly revision: Revision;
-  readonly records: readonly RangeRecord[];
+  readonly records: readonly R[];
 }
 
-export interface WatchCursorOptions {
+export interface WatchCursorOptions<R = RangeRecord> {
   readonly filter: WatchFilter;
-  readonly history: EventHistory;
+  readonly history: EventHistory<R>;
   /** At a revision that the history reaches back to. */
-  readonly snapshot: () => Snapshot;
+  readonly snapshot: () => Snapshot<R>;
   /** A frame is closed before its records weigh more; a single record always fits. */
   readonly frameBytesMax: number;
   /** Delivered up to here already; undefined starts with a snapshot. */
@@ -69,13 +69,13 @@ export interface WatchCursorOptions {
 /** Changes that may be looked at for one frame: some ms of work. */
 const LOOKS_MAX = 5_000;
 
-export class WatchCursor {
-  readonly #options: WatchCursorOptions;
+export class WatchCursor<R extends Watched = RangeRecord> {
+  readonly #options: WatchCursorOptions<R>;
   #position: Revision | undefined;
-  #snapshot: PendingSnapshot | undefined;
-  #cut: CutRevision | undefined;
+  #snapshot: PendingSnapshot<R> | undefined;
+  #cut: CutRevision<R> | undefined;
 
-  constructor(options: WatchCursorOptions) {
+  constructor(options: WatchCursorOptions<R>) {
     this.#options = options;
     this.#position = options.resumeAfter;
     if (this.#position === undefined) this.#startSnapshot(false);
@@ -127,7 +127,7 @@ export class WatchCursor {
    * The next frame with content, or undefined when nothing matching has happened. Scans history up
    * to its end, so undefined means that the cursor is level with it.
    */
-  next(): CursorFrame | undefined {
+  next(): CursorFrame<R> | undefined {
     if (this.#snapshot !== undefined) return this.#nextOfSnapshot(this.#snapshot);
     if (this.#cut !== undefined) return this.#nextOfCut(this.#cut);
     const position = this.#position;
@@ -141,18 +141,18 @@ export class WatchCursor {
   }
 
   /** Says how far the watch is; only when next() has just answered undefined. */
-  progress(): Extract<CursorFrame, { readonly kind: "progress" }> {
+  progress(): Extract<CursorFrame<R>, { readonly kind: "progress" }> {
     assert(!this.isBehind, "progress is told when everything before it was sent");
     return { kind: "progress", revision: this.#position ?? this.#options.history.revision };
   }
 
-  #startSnapshot(afterCompaction: boolean): PendingSnapshot {
+  #startSnapshot(afterCompaction: boolean): PendingSnapshot<R> {
     const pending = { ...this.#options.snapshot(), at: 0, afterCompaction };
     this.#snapshot = pending;
     return pending;
   }
 
-  #nextOfSnapshot(pending: PendingSnapshot): CursorFrame {
+  #nextOfSnapshot(pending: PendingSnapshot<R>): CursorFrame<R> {
     const { revision, records, at, afterCompaction } = pending;
     const part = records.slice(at, at + this.#countThatFit(records, at));
     const last = at + part.length >= records.length;
@@ -165,12 +165,12 @@ export class WatchCursor {
     return { kind: "snapshot", revision, records: part, at, first, last, afterCompaction };
   }
 
-  #nextChanges(position: Revision): CursorFrame | undefined {
+  #nextChanges(position: Revision): CursorFrame<R> | undefined {
     const { everyRevision, history, filter, frameBytesMax } = this.#options;
-    const revisions: ChangedRevision[] = [];
+    const revisions: ChangedRevision<R>[] = [];
     let room = frameBytesMax;
     for (const { revision, events } of history.after(position)) {
-      const changes: CausedChange[] = [];
+      const changes: CausedChange<R>[] = [];
       for (const change of matchingChanges(filter, events)) {
         room -= changeBytes(change);
         if (room < 0) break;
@@ -197,9 +197,9 @@ export class WatchCursor {
    * again is told of once, in a frame that reaches further than these revisions, if there is such
    * (law 22).
    */
-  #coalesce(position: Revision, revisions: readonly ChangedRevision[]): CursorFrame {
+  #coalesce(position: Revision, revisions: readonly ChangedRevision<R>[]): CursorFrame<R> {
     const { history, filter, frameBytesMax } = this.#options;
-    const byRange = new Map<string | undefined, CausedChange>();
+    const byRange = new Map<string | undefined, CausedChange<R>>();
     let room = frameBytesMax;
     let looks = 0;
     let count = 0;
@@ -208,7 +208,7 @@ export class WatchCursor {
       // A few that change all the time would never fill a frame.
       looks += 1 + changeCount;
       if (count > revisions.length && looks > LOOKS_MAX) break;
-      const changes: CausedChange[] = [];
+      const changes: CausedChange<R>[] = [];
       for (const change of matchingChanges(filter, events)) {
         const before = byRange.get(rangeIdOf(change));
         room -= changeBytes(change) - (before === undefined ? 0 : changeBytes(before));
@@ -229,15 +229,15 @@ export class WatchCursor {
     return this.#tell([{ revision: end, coalescedAfter: position, changes }]);
   }
 
-  #tell(revisions: readonly ChangedRevision[]): CursorFrame {
+  #tell(revisions: readonly ChangedRevision<R>[]): CursorFrame<R> {
     const { revision } = defined(revisions.at(-1), "something has changed");
     this.#position = revision;
     return { kind: "changes", revision, revisions, continues: false, at: undefined };
   }
 
-  #nextOfCut(cut: CutRevision): CursorFrame {
+  #nextOfCut(cut: CutRevision<R>): CursorFrame<R> {
     const { at, revision } = cut;
-    const changes: CausedChange[] = [];
+    const changes: CausedChange<R>[] = [];
     let room = this.#options.frameBytesMax;
     while (cut.next !== undefined) {
       room -= changeBytes(cut.next);
@@ -252,11 +252,11 @@ export class WatchCursor {
     return { kind: "changes", revision, revisions: [{ revision, changes }], continues, at };
   }
 
-  #countThatFit(records: readonly RangeRecord[], from: number): number {
+  #countThatFit(records: readonly R[], from: number): number {
     let room = this.#options.frameBytesMax;
     let count = 0;
     for (let at = from; at < records.length; at++) {
-      room -= recordBytes(records[at] as RangeRecord);
+      room -= recordBytes(records[at] as R);
       if (room < 0 && count > 0) break;
       count++;
     }
@@ -271,10 +271,10 @@ export class WatchCursor {
  *
  * One after the other: an import is one entry, and has more changes than a watch may hold.
  */
-function* matchingChanges(
+function* matchingChanges<R extends Watched>(
   filter: WatchFilter,
-  events: readonly ShardEvent[],
-): Generator<CausedChange, undefined> {
+  events: readonly ShardEvent<R>[],
+): Generator<CausedChange<R>, undefined> {
   const followed = new Set<string | undefined>();
   for (const [at, { cause, changes }] of events.entries()) {
     // Only owners change more than once in an entry.
@@ -288,42 +288,42 @@ function* matchingChanges(
   }
 }
 
-function rangeIdOf({ after, before }: RecordChange): string | undefined {
+function rangeIdOf({ after, before }: RecordChange<Watched>): string | undefined {
   return (after ?? before)?.rangeId;
 }
 
 /** What a record takes on the wire beside its keys, about. */
 const RECORD_OVERHEAD_BYTES = 160;
 
-function recordBytes({ startKey, endKey }: RangeRecord): number {
+function recordBytes({ startKey, endKey }: Watched): number {
   return RECORD_OVERHEAD_BYTES + startKey.length + (endKey?.length ?? 0);
 }
 
-function changeBytes({ before, after }: RecordChange): number {
+function changeBytes({ before, after }: RecordChange<Watched>): number {
   return (before ? recordBytes(before) : 0) + (after ? recordBytes(after) : 0);
 }
 
 /** A revision that does not fit into one frame. */
-interface CutRevision {
+interface CutRevision<R> {
   readonly revision: Revision;
   /** The first that was not told; undefined: all were. */
-  next: CausedChange | undefined;
+  next: CausedChange<R> | undefined;
   /** Those after it. */
-  readonly rest: Generator<CausedChange, undefined>;
+  readonly rest: Generator<CausedChange<R>, undefined>;
   /** So many were told. */
   at: number;
 }
 
-function cutOf(
+function cutOf<R extends Watched>(
   revision: Revision,
   filter: WatchFilter,
-  events: readonly ShardEvent[],
-): CutRevision {
+  events: readonly ShardEvent<R>[],
+): CutRevision<R> {
   const rest = matchingChanges(filter, events);
   return { revision, next: rest.next().value, rest, at: 0 };
 }
 
-interface PendingSnapshot extends Snapshot {
+interface PendingSnapshot<R> extends Snapshot<R> {
   at: number;
   readonly afterCompaction: boolean;
 }

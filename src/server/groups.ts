@@ -5,7 +5,7 @@
 
 import { defined } from "../base/assert.ts";
 import { type GroupId, type LogIndex, ROOT_GROUP, type ServerId } from "../base/brands.ts";
-import { EventHistory } from "../fanout/history.ts";
+import { EventHistory, HISTORY, type HistoryBounds } from "../fanout/history.ts";
 import type { GroupMachine } from "../machine/group.ts";
 import { RootMachine } from "../machine/root/machine.ts";
 import { ShardMachine } from "../machine/shard/machine.ts";
@@ -31,7 +31,7 @@ import { Turns } from "../replica/turns.ts";
 import type { Abstention } from "../wire/api.ts";
 import type { ClusterServers } from "./cluster-servers.ts";
 import type { ServerConfig } from "./config/schema.ts";
-import { Beats } from "./beats.ts";
+import { Beats } from "./watch/beats.ts";
 import type { ClusterGroups, ShardGroup } from "./services/cluster-groups.ts";
 import { ReadSlices } from "./services/read-slices.ts";
 
@@ -61,12 +61,6 @@ export const RAFT_BOUNDS: RaftBounds = {
   promotionLagBytesMax: 1024 * 1024,
 };
 
-/**
- * What watches can resume from: a minute or more of grants one by one, twenty seconds of ranges
- * that change by the hundred. A change takes about half a kilobyte.
- */
-const HISTORY: HistoryBounds = { changesMax: 200_000, revisionsMax: 100_000 };
-
 export interface GroupsOptions {
   readonly config: ServerConfig;
   readonly loaded: readonly LoadedReplica[];
@@ -91,11 +85,6 @@ export interface GroupsOptions {
   readonly history?: HistoryBounds;
   /** Simulations draw small ones. */
   readonly raftBounds?: RaftBounds;
-}
-
-export interface HistoryBounds {
-  readonly changesMax: number;
-  readonly revisionsMax: number;
 }
 
 export interface ServerGroups {

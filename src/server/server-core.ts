@@ -23,15 +23,15 @@ import { type ClusterFacts, clusterService } from "./services/cluster.ts";
 import type { ClusterGroups } from "./services/cluster-groups.ts";
 import { directoryService } from "./services/directory.ts";
 import { keyspacesService } from "./services/keyspaces.ts";
-import { Drain } from "./services/news.ts";
 import { accessesOf } from "./services/operated-group.ts";
-import { OpenWatches } from "./services/open-watches.ts";
 import { ownershipService } from "./services/ownership.ts";
 import { ProxiedReads } from "./services/proxied-reads.ts";
 import { RenewalBatcher } from "./services/renewal-batcher.ts";
-import { SharedFrames } from "./services/shared-frames.ts";
-import { SharedSnapshots } from "./services/shared-snapshots.ts";
 import { RootDuties } from "./services/root-duties.ts";
+import { Drain } from "./watch/news.ts";
+import { OpenWatches } from "./watch/open-watches.ts";
+import { shardFeeds } from "./watch/shard-feed.ts";
+import { watchService } from "./watch/stream.ts";
 
 /** A replica shows that it is current at least this often, also when nobody reads. */
 const READ_INDEX_EVERY_MS = 1_000;
@@ -41,9 +41,7 @@ const PROBE_TIMEOUT_MS = 900;
 const RENEWAL_INTERVAL_MS = 50;
 /** One keyspace's lease terms in an answer, with the longest name. */
 const LEASE_TERM_BYTES = 96;
-const WATCH_PROGRESS_MS = 2_000;
 const WATCH_START_TIMEOUT_MS = 5_000;
-const WATCH_FRAME_BYTES_MAX = 512 * 1024;
 
 export interface ServerCoreOptions extends Omit<GroupsOptions, "onRootApplied" | "servers"> {
   /** By default what the configuration says, and the root. */
@@ -77,7 +75,7 @@ export interface ServerCore extends ServerGroups {
 }
 
 export function createServerCore(options: ServerCoreOptions): ServerCore {
-  const { config, clock, timers, logger, drain, spreadsLeaders = () => true } = options;
+  const { config, clock, timers, logger, spreadsLeaders = () => true } = options;
   let runDuties = (): void => {};
   const servers = options.servers ?? new ClusterServers(config);
   const started = startGroups({ ...options, servers, onRootApplied: () => runDuties() });
@@ -102,16 +100,7 @@ export function createServerCore(options: ServerCoreOptions): ServerCore {
     options.abstention?.() ?? (isRemoved(groups) ? REMOVED : undefined);
   const takesPart = (): boolean => abstention() === undefined;
   const services = {
-    directory: directoryService(groups, {
-      progressMs: WATCH_PROGRESS_MS,
-      startTimeoutMs: WATCH_START_TIMEOUT_MS,
-      frameBytesMax: options.watchFrameBytesMax ?? WATCH_FRAME_BYTES_MAX,
-      sharedFrames: new SharedFrames(),
-      sharedSnapshots: new SharedSnapshots(timers),
-      cutOffMs: READ_INDEX_AGE_MS_MAX,
-      openWatches,
-      drain: new Drain(drain),
-    }),
+    directory: directoryService(groups, watchesOf(groups, options, openWatches)),
     ownership: ownershipService(groups, renewals),
     keyspaces: keyspacesService(groups),
     cluster: clusterService(groups, clusterFacts, logger, openWatches),
@@ -220,6 +209,24 @@ export function clusterFactsOf(
 }
 
 /** What a first leader records as the cluster's identity. */
+function watchesOf(
+  groups: ServerGroups["groups"],
+  { clock, drain, timers, watchFrameBytesMax }: ServerCoreOptions,
+  openWatches: OpenWatches,
+): ApiServices["directory"]["watch"] {
+  return watchService({
+    findFeed: shardFeeds(groups),
+    clock,
+    timers,
+    readSlices: groups.readSlices,
+    startTimeoutMs: WATCH_START_TIMEOUT_MS,
+    frameBytesMax: watchFrameBytesMax,
+    cutOffMs: READ_INDEX_AGE_MS_MAX,
+    openWatches,
+    drain: new Drain(drain),
+  });
+}
+
 function clusterRecord(config: ServerConfig, servers: ClusterServers): ClusterRecord {
   const { cluster } = config;
   return {

@@ -29,14 +29,14 @@ export type EventCause =
   /** Other bounds are wished of the owner, or it has refused them. */
   | "boundsWished";
 
-export interface ShardEvent {
+export interface ShardEvent<R = RangeRecord> {
   readonly cause: EventCause;
   readonly keyspaceId: number;
-  readonly changes: readonly RecordChange[];
+  readonly changes: readonly RecordChange<R>[];
 }
 
 /** undefined before: the range is new; undefined after: it is retired. Never both. */
-export interface RecordChange {
-  readonly before: RangeRecord | undefined;
-  readonly after: RangeRecord | undefined;
+export interface RecordChange<R = RangeRecord> {
+  readonly before: R | undefined;
+  readonly after: R | undefined;
 }

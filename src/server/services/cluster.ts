@@ -22,7 +22,7 @@ import {
   type ShardAccess,
 } from "./cluster-groups.ts";
 import { changeMembers, membershipOf, putServer, removeServer } from "./members.ts";
-import type { OpenWatches } from "./open-watches.ts";
+import type { OpenWatches } from "../watch/open-watches.ts";
 import { transferLeader } from "./transfer-leader.ts";
 
 export interface ClusterFacts {

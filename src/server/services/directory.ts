@@ -25,13 +25,14 @@ import { costOfRecords } from "./read-slices.ts";
 import { awaitTurn, presentKeyspace, reachLevel, readAnswer, readableKeyspace } from "./reading.ts";
 import { recordBytes, Routes, toRangeRecord } from "./records.ts";
 import { refuseUnavailable } from "./refusals.ts";
-import { watch } from "./watch.ts";
-import type { WatchOptions } from "./watch.ts";
 
 /** Routes of one batch, about: long boundaries and addresses must not outgrow an answer. */
 const ROUTES_BYTES_MAX: number = ANSWER_BYTES_MAX / 2;
 
-export function directoryService(groups: ClusterGroups, options: WatchOptions): DirectoryService {
+export function directoryService(
+  groups: ClusterGroups,
+  watch: DirectoryService["watch"],
+): DirectoryService {
   const timed = (context: CallContext): CallContext => countdown(groups, context);
   const routes = new Routes();
   return {
@@ -40,7 +41,7 @@ export function directoryService(groups: ClusterGroups, options: WatchOptions): 
     getRange: (request, context) => getRange(groups, request, timed(context)),
     listRanges: (request, context) => listRanges(groups, request, timed(context)),
     listNodes: (request, context) => listNodes(groups, request, timed(context)),
-    watch: (request, context) => watch(groups, options, request, context),
+    watch,
   };
 }
 

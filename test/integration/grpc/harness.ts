@@ -12,7 +12,7 @@ import { type GrpcServer, startGrpcServer } from "../../../src/server/grpc/grpc-
 import type * as api from "../../../src/wire/api.ts";
 import type { ApiServices } from "../../../src/wire/api-services.ts";
 import { HealthService } from "../../../src/server/services/health.ts";
-import { Drain } from "../../../src/server/services/news.ts";
+import { Drain } from "../../../src/server/watch/news.ts";
 import { methodRows, publicServices } from "../../../src/wire/methods.ts";
 import { refusal } from "../../../src/wire/refusal.ts";
 

@@ -12,7 +12,7 @@ import { WHOLE_SPAN } from "../../../src/base/span.ts";
 import { SLICE_COST } from "../../../src/server/services/read-slices.ts";
 import { SHARD, type VirtualCluster } from "../../sim/virtual-cluster.ts";
 import { clusterWith, grant, join, list, listRequest, services, WAIT } from "./harness.ts";
-import { open, pull } from "./watch-table.ts";
+import { open, pull } from "../watch/watch-table.ts";
 
 const FLOOD = 500;
 const LINEARIZABLE = { kind: "linearizable" } as const;

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { failed, ok } from "../../../src/base/result.ts";
 import { HealthService } from "../../../src/server/services/health.ts";
-import { Drain } from "../../../src/server/services/news.ts";
+import { Drain } from "../../../src/server/watch/news.ts";
 
 const SERVICE = "cadastre.v1.Directory";
 const [SERVING, NOT_SERVING, UNKNOWN] = [ok("serving"), ok("notServing"), ok("serviceUnknown")];

@@ -21,7 +21,7 @@ import {
   services,
   WAIT,
 } from "./harness.ts";
-import { endOf, open, pull, WatchTable } from "./watch-table.ts";
+import { endOf, open, pull, WatchTable } from "../watch/watch-table.ts";
 
 const LETTERS = Array.from({ length: 12 }, (_, at) => String.fromCharCode(97 + at));
 /** A checkpoint after a few entries, and nothing kept behind it. */

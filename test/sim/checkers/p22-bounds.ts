@@ -3,8 +3,8 @@
  * and the recent changes that watches resume from. (Uncommitted entries: raft/invariants.ts, R19.)
  */
 
-import type { EventHistory } from "../../../src/fanout/history.ts";
-import type { HistoryBounds, RaftBounds } from "../../../src/server/groups.ts";
+import type { EventHistory, HistoryBounds } from "../../../src/fanout/history.ts";
+import type { RaftBounds } from "../../../src/server/groups.ts";
 import type { Step } from "../group-history.ts";
 import { must } from "../must.ts";
 

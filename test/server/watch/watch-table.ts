@@ -9,7 +9,7 @@ import type { Result } from "../../../src/base/result.ts";
 import { WHOLE_SPAN } from "../../../src/base/span.ts";
 import type { RangeRecord, Refusal, WatchFrame, WatchRequest } from "../../../src/wire/api.ts";
 import type { VirtualCluster } from "../../sim/virtual-cluster.ts";
-import { services } from "./harness.ts";
+import { services } from "../services/harness.ts";
 
 type Stream = AsyncIterator<Result<WatchFrame, Refusal>>;
 

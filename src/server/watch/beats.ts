@@ -4,7 +4,7 @@
  * have a bounded part of the thread that also keeps leases alive (law 22).
  */
 
-import type { Clock, Timers } from "../replica/ports.ts";
+import type { Clock, Timers } from "../../replica/ports.ts";
 
 /** Told in one turn of the event loop; the sockets are read between two turns. */
 const TURN = 64;

@@ -1,68 +1,78 @@
 /**
- * The watch stream of one client: a cursor over this server's history, pulled at the client's pace.
+ * The watch stream of one client: a cursor over a feed's history, pulled at the client's pace.
  * A client that does not read costs a cursor, never a queue.
  */
 
-import { type Bytes, compareBytes, EMPTY_BYTES } from "../../base/bytes.ts";
-import { generationOf, type Revision } from "../../base/brands.ts";
+import type { Bytes } from "../../base/bytes.ts";
+import type { GroupId, Revision } from "../../base/brands.ts";
 import { failed, ok, type Result } from "../../base/result.ts";
-import {
-  filterFingerprint,
-  filterToText,
-  matchesRecord,
-  type WatchFilter,
-} from "../../fanout/filter.ts";
+import { filterFingerprint, filterToText, type Watched } from "../../fanout/filter.ts";
 import { decodeToken, encodeToken } from "../../fanout/tokens.ts";
 import { type CursorFrame, WatchCursor } from "../../fanout/watch-cursor.ts";
-import { rangesOfNode } from "../../machine/shard/ranges.ts";
-import type { RangeRecord } from "../../machine/shard/types.ts";
+import type { Clock, Timers } from "../../replica/ports.ts";
 import type * as api from "../../wire/api.ts";
-import type { StreamContext } from "../../wire/api-services.ts";
+import type { DirectoryService, StreamContext } from "../../wire/api-services.ts";
 import { refusal } from "../../wire/refusal.ts";
-import { type ClusterGroups, findKeyspace, type ShardGroup } from "./cluster-groups.ts";
+import { type ReadSlices, SLICE_COST } from "../services/read-slices.ts";
+import type { Feed, FindFeed } from "./feed.ts";
 import { type Drain, News } from "./news.ts";
-import { SLICE_COST } from "./read-slices.ts";
-import { shardHeader, toRangeRecord } from "./records.ts";
 import type { OpenWatches } from "./open-watches.ts";
-import { refuseUnavailable } from "./refusals.ts";
-import type { SharedFrames } from "./shared-frames.ts";
-import type { SharedSnapshots } from "./shared-snapshots.ts";
+import { SharedFrames } from "./shared-frames.ts";
+import { SharedSnapshots } from "./shared-snapshots.ts";
 
-export interface WatchOptions {
-  /** A quiet watch hears of its position this often. */
-  readonly progressMs: number;
+/** A quiet watch hears of its position this often. */
+export const PROGRESS_MS = 2_000;
+const FRAME_BYTES_MAX = 512 * 1024;
+
+export interface WatchOptions<R> {
+  readonly findFeed: FindFeed<R>;
+  readonly clock: Clock;
+  readonly timers: Timers;
+  readonly readSlices: ReadSlices;
   /** How long the start of a watch may wait for the keyspace, or for a token of the future. */
   readonly startTimeoutMs: number;
-  readonly frameBytesMax: number;
-  readonly sharedFrames: SharedFrames;
-  readonly sharedSnapshots: SharedSnapshots;
-  /** A replica that has not been current for so long ends its streams. */
+  /** Simulations draw small ones. */
+  readonly frameBytesMax?: number | undefined;
+  /** A feed that has not been current for so long ends its streams. */
   readonly cutOffMs: number;
-  readonly openWatches: OpenWatches;
+  readonly openWatches?: OpenWatches;
   /** When the server drains, streams end, and clients resume elsewhere. */
   readonly drain: Drain;
 }
 
+/** What all watches of a process have in common. */
+interface Watches<R> extends WatchOptions<R> {
+  readonly sharedFrames: SharedFrames;
+  readonly sharedSnapshots: SharedSnapshots<R>;
+}
+
 type Frame = Result<api.WatchFrame, api.Refusal>;
 
-interface StartedWatch {
-  readonly shard: ShardGroup;
+interface StartedWatch<R extends Watched> {
+  readonly feed: Feed<R>;
   /** The same for watches that are told the same from the same place. */
   readonly watcher: string;
   /** Of the filter: every token is bound to it. */
   readonly fingerprint: number;
-  readonly cursor: WatchCursor;
+  readonly cursor: WatchCursor<R>;
+}
+
+export function watchService<R extends Watched>(
+  options: WatchOptions<R>,
+): DirectoryService["watch"] {
+  const sharedSnapshots = new SharedSnapshots<R>(options.timers);
+  const watches = { ...options, sharedFrames: new SharedFrames(), sharedSnapshots };
+  return (request, context) => watch(watches, request, context);
 }
 
 /** Returning the iterator, or aborting the signal, ends the stream at once, also while it waits. */
-export function watch(
-  groups: ClusterGroups,
-  options: WatchOptions,
+function watch<R extends Watched>(
+  options: Watches<R>,
   request: api.WatchRequest,
   { peer = "", signal }: StreamContext,
 ): AsyncGenerator<Frame, undefined, undefined> {
-  const news = new News(groups.timers, options.drain, signal);
-  const stream = frames(groups, options, { request, peer }, news);
+  const news = new News(options.timers, options.drain, signal);
+  const stream = frames(options, { request, peer }, news);
   return {
     next: () => stream.next(),
     return: () => {
@@ -80,87 +90,88 @@ export function watch(
   };
 }
 
-async function* frames(
-  groups: ClusterGroups,
-  options: WatchOptions,
+async function* frames<R extends Watched>(
+  options: Watches<R>,
   { peer, request }: { readonly request: api.WatchRequest; readonly peer: string },
   news: News,
 ): AsyncGenerator<Frame, undefined, undefined> {
-  const started = await startWatch(groups, options, request);
+  const started = await startWatch(options, request);
   if (!started.ok) {
     yield started;
     return;
   }
-  const { cursor, shard } = started.value;
-  const openedAtMs = groups.clock.nowMs();
-  const open = { peer, request, shard, cursor, openedAtMs, frames: 0 };
-  options.openWatches.add(open);
-  news.listen(shard);
+  const { cursor, feed } = started.value;
+  const openedAtMs = options.clock.nowMs();
+  const open = { peer, request, history: feed.history, cursor, openedAtMs, frames: 0 };
+  options.openWatches?.add(open);
+  news.listen(feed);
   try {
-    for await (const frame of changes(groups, options, started.value, news)) {
+    for await (const frame of changes(options, started.value, news)) {
       open.frames++;
       yield frame;
     }
   } finally {
     news.close();
-    options.openWatches.remove(open);
+    options.openWatches?.remove(open);
   }
 }
 
-async function* changes(
-  groups: ClusterGroups,
-  options: WatchOptions,
-  started: StartedWatch,
+async function* changes<R extends Watched>(
+  options: Watches<R>,
+  started: StartedWatch<R>,
   news: News,
 ): AsyncGenerator<Frame, undefined, undefined> {
-  const { shard, fingerprint, cursor } = started;
-  const { clock } = groups;
+  const { feed, fingerprint, cursor } = started;
+  const { clock } = options;
   const openedAtMs = clock.nowMs();
   let toldAtMs = openedAtMs;
+  /** Of the watcher's last token: the cursor moves on without a word while nothing matches. */
+  let tokenAt = cursor.toldTo;
   while (!news.isClosed) {
     if (options.drain.hasBegun) {
       // Another server tells what is left; what this one has looked through in vain it can skip.
       const isLevel = cursor.next() === undefined;
-      if (isLevel) yield ok(toWatchFrame(groups, shard, fingerprint, cursor.progress()));
+      if (isLevel) yield ok(toWatchFrame(feed, fingerprint, cursor.progress()));
       yield failed(draining());
       return;
     }
     // Of many watches at once, when a snapshot was installed here, or a map was imported.
-    if (cursor.takesLong) await groups.readSlices.turn(SLICE_COST);
-    const frame = nextFrame(groups, options, started);
+    if (cursor.takesLong) await options.readSlices.turn(SLICE_COST);
+    const frame = nextFrame(options, started);
     if (frame?.ok === false) {
       yield frame;
       return;
     }
     if (frame === undefined) {
       const nowMs = clock.nowMs();
-      const currentAtMs = shard.access.replica.currentAtMs ?? openedAtMs;
+      const currentAtMs = feed.currentAtMs() ?? openedAtMs;
       const trustedMs = currentAtMs + options.cutOffMs - nowMs;
       if (trustedMs <= 0) {
-        yield failed(cutOff(shard));
+        yield failed(cutOff(feed.group));
         return;
       }
-      const quietMs = toldAtMs + options.progressMs - nowMs;
-      if (quietMs > 0) {
+      const quietMs = toldAtMs + PROGRESS_MS - nowMs;
+      const isFading = tokenAt !== undefined && feed.history.isFading(tokenAt);
+      if (quietMs > 0 && !isFading) {
         await news.wait(Math.min(quietMs, trustedMs));
         continue;
       }
     }
     toldAtMs = clock.nowMs();
-    yield frame ?? ok(toWatchFrame(groups, shard, fingerprint, cursor.progress()));
+    tokenAt = cursor.toldTo;
+    yield frame ?? ok(toWatchFrame(feed, fingerprint, cursor.progress()));
     // Many watches may begin at once, and a frame holds thousands of ranges. Changes are small, and
     // are not held up.
-    if (frame?.value.kind === "snapshot") await groups.readSlices.turn(SLICE_COST);
+    if (frame?.value.kind === "snapshot") await options.readSlices.turn(SLICE_COST);
   }
 }
 
 /** With content, or the refusal that ends the stream; undefined: there is nothing to tell. */
-function nextFrame(
-  groups: ClusterGroups,
-  { sharedFrames }: WatchOptions,
-  { cursor, fingerprint, shard, watcher }: StartedWatch,
+function nextFrame<R extends Watched>(
+  { sharedFrames }: Watches<R>,
+  { cursor, fingerprint, feed, watcher }: StartedWatch<R>,
 ): Frame | undefined {
-  const { history } = shard;
+  const { history } = feed;
   const { position } = cursor;
   const from = position !== undefined && !cursor.startsOver ? position : undefined;
   // Where nothing has happened between two places, the same comes after both.
@@ -176,14 +187,16 @@ function nextFrame(
   const part = partOf(next);
   const partPlace = part && `${watcher} ${part}`;
   const same = partPlace && sharedFrames.find(partPlace);
-  const frame = same || toWatchFrame(groups, shard, fingerprint, next);
+  const frame = same || toWatchFrame(feed, fingerprint, next);
   if (partPlace) sharedFrames.keep(partPlace, frame);
   else if (place && !isCoalesced(next)) sharedFrames.keep(place, frame);
   return ok(frame);
 }
 
 /** Names a part of a snapshot, or of a revision that was cut; undefined: it is neither. */
-function partOf(frame: Exclude<CursorFrame, { readonly kind: "compacted" }>): string | undefined {
+function partOf(
+  frame: Exclude<CursorFrame<unknown>, { readonly kind: "compacted" }>,
+): string | undefined {
   if (frame.kind === "snapshot") {
     return `${frame.afterCompaction ? "anew" : "first"} ${frame.revision} from ${frame.at}`;
   }
@@ -192,27 +205,27 @@ function partOf(frame: Exclude<CursorFrame, { readonly kind: "compacted" }>): st
 }
 
 /** It says from where on, and that is not the same for all who get the same otherwise. */
-function isCoalesced(frame: CursorFrame): boolean {
+function isCoalesced(frame: CursorFrame<unknown>): boolean {
   return frame.kind === "changes" && frame.revisions[0]?.coalescedAfter !== undefined;
 }
 
-async function startWatch(
-  groups: ClusterGroups,
-  options: WatchOptions,
+async function startWatch<R extends Watched>(
+  options: Watches<R>,
   request: api.WatchRequest,
-): Promise<Result<StartedWatch, api.Refusal>> {
-  const { startTimeoutMs, frameBytesMax, sharedSnapshots } = options;
-  const scope = await scopeOf(groups, request, startTimeoutMs);
-  if (!scope.ok) return scope;
-  const { shard, filter } = scope.value;
+): Promise<Result<StartedWatch<R>, api.Refusal>> {
+  const { startTimeoutMs, frameBytesMax = FRAME_BYTES_MAX, sharedSnapshots } = options;
+  const found = await options.findFeed(request.keyspace, startTimeoutMs);
+  if (!found.ok) return found;
+  const { feed, keyspaceId } = found.value;
+  const filter = { keyspaceId, span: request.span, nodeId: request.nodeId };
   const fingerprint = filterFingerprint(filter);
   const { resumeToken } = request;
-  const resumed = await resumePoint(groups, shard, fingerprint, resumeToken, startTimeoutMs);
+  const resumed = await resumePoint(feed, fingerprint, resumeToken, startTimeoutMs);
   if (!resumed.ok) return resumed;
-  const { history } = shard;
+  const { history } = feed;
   const askedAt = history.revision;
-  if (resumed.value === undefined) await groups.readSlices.turn(SLICE_COST);
-  const watcher = `${request.everyRevision} ${shard.access.group} ${filterToText(filter)}`;
+  if (resumed.value === undefined) await options.readSlices.turn(SLICE_COST);
+  const watcher = `${request.everyRevision} ${feed.group} ${filterToText(filter)}`;
   const cursor = new WatchCursor({
     filter,
     history,
@@ -220,7 +233,7 @@ async function startWatch(
       const notBefore = Math.max(askedAt, history.floor) as Revision;
       return sharedSnapshots.take(watcher, notBefore, () => ({
         revision: history.revision,
-        records: matchingRecords(shard, filter),
+        records: feed.records(filter),
       }));
     },
     frameBytesMax,
@@ -228,101 +241,59 @@ async function startWatch(
     failIfCompacted: request.failIfCompacted,
     everyRevision: request.everyRevision,
   });
-  return ok({ shard, fingerprint, cursor, watcher });
-}
-
-async function scopeOf(
-  groups: ClusterGroups,
-  request: api.WatchRequest,
-  timeoutMs: number,
-): Promise<Result<{ shard: ShardGroup; filter: WatchFilter }, api.Refusal>> {
-  const { keyspace, span, nodeId } = request;
-  if (keyspace === undefined) {
-    const shard = groups.shards.values().next().value;
-    if (shard === undefined) return failed(refusal("TRANSIENT", "there is no metadata shard yet"));
-    return ok({ shard, filter: { keyspaceId: undefined, span, nodeId } });
-  }
-  const place = await findKeyspace(groups, keyspace, timeoutMs);
-  if (!place.ok) return place;
-  const { keyspaceId } = place.value.keyspace;
-  return ok({ shard: place.value.shard, filter: { keyspaceId, span, nodeId } });
+  return ok({ feed, fingerprint, cursor, watcher });
 }
 
 /**
- * Where the watch goes on; undefined: with a snapshot. A token of the future waits for this replica
+ * Where the watch goes on; undefined: with a snapshot. A token of the future waits for the feed
  * to get there, up to the timeout (law 21).
  */
-async function resumePoint(
-  groups: ClusterGroups,
-  shard: ShardGroup,
+async function resumePoint<R>(
+  feed: Feed<R>,
   fingerprint: number,
   bytes: Bytes | undefined,
   timeoutMs: number,
 ): Promise<Result<Revision | undefined, api.Refusal>> {
   if (bytes === undefined) {
     // The snapshot must not be older than what the client was told before it asked.
-    const permission = await shard.access.read({ kind: "linearizable" }, timeoutMs);
-    return permission.kind === "ready"
-      ? ok(undefined)
-      : failed(refuseUnavailable(shard.access, permission));
+    const refused = await feed.reach("present", timeoutMs);
+    return refused === undefined ? ok(undefined) : failed(refused);
   }
   const token = decodeToken(bytes);
   if (!token.ok) return failed(badToken(token.error));
   const { clusterId, generation, positions } = token.value;
-  if (clusterId !== groups.clusterId) {
-    const metadata = { cluster_id: groups.clusterId, token_cluster_id: clusterId };
-    const message = `the token is of cluster ${clusterId}, this is ${groups.clusterId}; start anew`;
+  const own = feed.header(feed.history.revision);
+  if (clusterId !== own.clusterId) {
+    const metadata = { cluster_id: own.clusterId, token_cluster_id: clusterId };
+    const message = `the token is of cluster ${clusterId}, this is ${own.clusterId}; start anew`;
     return failed(refusal("CLUSTER_MISMATCH", message, { metadata, field: "resume_token" }));
   }
   const position = positions[0];
-  if (generation !== generationOf(shard.state.revision) || position === undefined) {
+  if (generation !== own.generation || position === undefined) {
     return failed(badToken("it is of another generation of the cluster"));
   }
   if (token.value.filterFingerprint !== fingerprint || positions.length !== 1) {
     return failed(badToken("it was given for another filter"));
   }
-  if (position.group !== shard.access.group) return failed(badToken("it is of another group"));
-  const level = { kind: "atLeast", revision: position.revision } as const;
-  const permission = await shard.access.read(level, timeoutMs);
-  if (permission.kind !== "ready") return failed(refuseUnavailable(shard.access, permission));
-  return ok(position.revision);
+  if (position.group !== feed.group) return failed(badToken("it is of another group"));
+  const refused = await feed.reach(position.revision, timeoutMs);
+  return refused === undefined ? ok(position.revision) : failed(refused);
 }
 
-function matchingRecords({ state }: ShardGroup, filter: WatchFilter): readonly RangeRecord[] {
-  const { nodeId } = filter;
-  if (nodeId !== undefined) {
-    const ofNode = rangesOfNode(state, nodeId).map(({ record }) => record);
-    return ofNode.filter((record) => matchesRecord(filter, record));
-  }
-  const { keyspaces } = state;
-  const records: RangeRecord[] = [];
-  for (const [keyspaceId, { ranges }] of keyspaces.entries()) {
-    if (filter.keyspaceId !== undefined && filter.keyspaceId !== keyspaceId) continue;
-    const first = ranges.floor(filter.span.startKey)?.[0] ?? EMPTY_BYTES;
-    for (const [startKey, { record }] of ranges.entriesFrom(first)) {
-      const { endKey } = filter.span;
-      if (endKey !== undefined && compareBytes(startKey, endKey) >= 0) break;
-      if (matchesRecord(filter, record)) records.push(record);
-    }
-  }
-  return records;
-}
-
-function toWatchFrame(
-  groups: ClusterGroups,
-  shard: ShardGroup,
+function toWatchFrame<R>(
+  feed: Feed<R>,
   fingerprint: number,
-  frame: Exclude<CursorFrame, { readonly kind: "compacted" }>,
+  frame: Exclude<CursorFrame<R>, { readonly kind: "compacted" }>,
 ): api.WatchFrame {
-  const header = shardHeader(groups, shard, frame.revision);
+  const header = feed.header(frame.revision);
   const token = (): Bytes =>
     encodeToken({
-      clusterId: groups.clusterId,
+      clusterId: header.clusterId,
       generation: header.generation,
       filterFingerprint: fingerprint,
       positions: [{ group: header.group, revision: frame.revision }],
     });
-  const toRecord = (record: RangeRecord): api.RangeRecord => toRangeRecord(shard.state, record);
+  const toRecord = (record: R): api.RangeRecord => feed.toRangeRecord(record);
   switch (frame.kind) {
     case "snapshot": {
       const { first, last, afterCompaction } = frame;
@@ -359,9 +330,9 @@ function compacted(oldest: Revision): api.Refusal {
 }
 
 /** Its position would not move, and look like a quiet one (law 21: none missed). */
-function cutOff({ access }: ShardGroup): api.Refusal {
-  const message = `this server is cut off from group ${access.group}'s leader; resume at another`;
-  const metadata = { group: String(access.group) };
+function cutOff(group: GroupId): api.Refusal {
+  const message = `this server is cut off from group ${group}'s leader; resume at another`;
+  const metadata = { group: String(group) };
   return refusal("TRANSIENT", message, { metadata, retryAfterMs: 0 });
 }
 

@@ -21,7 +21,7 @@ import {
   services,
   tiles,
   WAIT,
-} from "./harness.ts";
+} from "../services/harness.ts";
 import { endOf, open, pull, WatchTable } from "./watch-table.ts";
 
 const LETTERS = Array.from({ length: 12 }, (_, at) => String.fromCharCode(97 + at));
@@ -156,6 +156,25 @@ test("below the changes kept: a marked snapshot, or COMPACTED with the oldest po
   const frame = await pull(cluster, lenient);
   expect(frame).toMatchObject({ kind: "snapshot", first: true, last: true, afterCompaction: true });
   expect(frame.kind === "snapshot" && tiles(frame.ranges)).toBe(true);
+});
+
+test("a quiet watch gets a new token before its last one is too old, however soon", async () => {
+  const cluster = await clusterWith(LETTERS, { history: { changesMax: 8, revisionsMax: 8 } });
+  const leader = await cluster.leader(SHARD);
+  const owner = await join(cluster, leader, "n1");
+  const quiet = open(cluster, leader, { span: LAST_SPAN });
+  let { revision } = (await pull(cluster, quiet)).header;
+  const reading = (async () => {
+    for await (const frame of { [Symbol.asyncIterator]: () => quiet }) {
+      if (frame.ok) ({ revision } = frame.value.header);
+    }
+  })();
+  for (const at of LETTERS.keys()) {
+    await grant(cluster, leader, [at], owner);
+    const floor = cluster.core(leader).groups.shards.get(SHARD)?.history.floor;
+    expect(floor).toBeLessThanOrEqual(revision);
+  }
+  await Promise.all([quiet.return?.(), reading]);
 });
 
 test("a quiet watch is told of its progress, and resumes from the mark (B20)", async () => {

@@ -5,7 +5,7 @@
  */
 
 import type { Timers } from "../../replica/ports.ts";
-import type { ShardGroup } from "./cluster-groups.ts";
+import type { Feed } from "./feed.ts";
 
 /** The server's end, told to any number of streams; an AbortSignal searches all at each change. */
 export class Drain {
@@ -50,8 +50,8 @@ export class News {
     return this.#isClosed || this.#signal?.aborted === true;
   }
 
-  listen(shard: ShardGroup): void {
-    this.#stops = [shard.onNews(this.#wake), this.#drain.onBegin(this.#wake)];
+  listen(feed: Pick<Feed<unknown>, "onNews">): void {
+    this.#stops = [feed.onNews(this.#wake), this.#drain.onBegin(this.#wake)];
     this.#signal?.addEventListener("abort", this.#wake);
   }
 

@@ -3,18 +3,18 @@
  * and how far behind.
  */
 
-import type { MonotonicMs } from "../../base/brands.ts";
+import type { MonotonicMs, Revision } from "../../base/brands.ts";
 import { ok } from "../../base/result.ts";
 import type { WatchCursor } from "../../fanout/watch-cursor.ts";
 import type * as api from "../../wire/api.ts";
 import type { ClusterService } from "../../wire/api-services.ts";
 import { OPEN_WATCHES_MAX } from "../../wire/limits.ts";
-import { type ClusterGroups, headerOf, type ShardGroup } from "./cluster-groups.ts";
+import { type ClusterGroups, headerOf } from "../services/cluster-groups.ts";
 
 export interface OpenWatch {
   readonly peer: string;
   readonly request: api.WatchRequest;
-  readonly shard: ShardGroup;
+  readonly history: { readonly revision: Revision };
   readonly cursor: Pick<WatchCursor, "toldTo">;
   readonly openedAtMs: MonotonicMs;
   frames: number;
@@ -47,11 +47,11 @@ export class OpenWatches {
 }
 
 function toRecord(watch: OpenWatch, nowMs: MonotonicMs): api.WatchStatus {
-  const { cursor, frames, openedAtMs, peer, request, shard } = watch;
+  const { cursor, frames, history, openedAtMs, peer, request } = watch;
   const { everyRevision, keyspace, nodeId, span } = request;
   const openMs = Math.round(nowMs - openedAtMs);
   // One that was told nothing yet is sent the map as it is now.
-  const behind = shard.history.revision - (cursor.toldTo ?? shard.history.revision);
+  const behind = history.revision - (cursor.toldTo ?? history.revision);
   const revisionsBehind = Math.max(0, behind);
   return { peer, keyspace, span, nodeId, everyRevision, openMs, revisionsBehind, frames };
 }

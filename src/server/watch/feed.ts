@@ -1,0 +1,32 @@
+/**
+ * What watches are served from: a server's replica of a shard (shard-feed.ts), or a router's copy
+ * of what its own watch was told (router/relay.ts). Frames and tokens are the same from both.
+ */
+
+import type { GroupId, MonotonicMs, Revision } from "../../base/brands.ts";
+import type { Result } from "../../base/result.ts";
+import type { WatchFilter } from "../../fanout/filter.ts";
+import type { EventHistory } from "../../fanout/history.ts";
+import type { Header, RangeRecord, Refusal } from "../../wire/api.ts";
+
+/** The ranges of one group, as records of the type R, and their recent changes. */
+export interface Feed<R> {
+  readonly group: GroupId;
+  readonly history: EventHistory<R>;
+  /** When the history was last known to be complete; undefined: never. */
+  currentAtMs(): MonotonicMs | undefined;
+  /** Calls back soon after ranges have changed. The answer stops it. */
+  onNews(run: () => void): () => void;
+  /** Waits until the history holds a revision, or all that was acknowledged by now. */
+  reach(goal: Revision | "present", timeoutMs: number): Promise<Refusal | undefined>;
+  /** As of the history's revision, in order of keyspace and key. */
+  records(filter: WatchFilter): readonly R[];
+  header(revision: Revision): Header;
+  toRangeRecord(record: R): RangeRecord;
+}
+
+/** Where a keyspace is watched, or without one all of them. */
+export type FindFeed<R> = (
+  keyspace: string | undefined,
+  timeoutMs: number,
+) => Promise<Result<{ readonly feed: Feed<R>; readonly keyspaceId: number | undefined }, Refusal>>;
