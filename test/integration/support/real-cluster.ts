@@ -38,6 +38,7 @@ export interface ClusterHooks {
 
 /** A long run's output would fill the memory. */
 const OUTPUT_CHUNKS_MAX = 10_000;
+const OUTPUT_CHUNKS_SHOWN = 200;
 
 export class RealCluster {
   readonly dir: string;
@@ -179,9 +180,13 @@ export class RealCluster {
   async waitReady(ids: readonly number[] = this.servers.map(({ id }) => id)): Promise<void> {
     for (const id of ids) {
       await until(async () => {
-        if (!this.isRunning(id)) throw new Error(`server ${id} ended:\n${this.output.join("")}`);
+        if (!this.isRunning(id)) throw new Error(`server ${id} ended`);
         return (await this.get(id, "/readyz"))?.ok === true;
-      }, READY_TIMEOUT_MS);
+      }, READY_TIMEOUT_MS).catch(async (cause: unknown) => {
+        const says = (await (await this.get(id, "/readyz"))?.text()) ?? "no answer";
+        const lately = this.output.slice(-OUTPUT_CHUNKS_SHOWN).join("");
+        throw new Error(`server ${id} is not ready: ${says}\n${lately}`, { cause });
+      });
     }
   }
 
