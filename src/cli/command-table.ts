@@ -12,6 +12,7 @@ import { nodeCommand } from "./commands/node.ts";
 import { rangeCommand } from "./commands/range.ts";
 import { releaseCommand } from "./commands/release.ts";
 import { routeCommand } from "./commands/route.ts";
+import { routerCommand } from "./commands/router.ts";
 import { serveCommand } from "./commands/serve.ts";
 import { splitCommand } from "./commands/split.ts";
 import { statusCommand } from "./commands/status.ts";
@@ -24,6 +25,7 @@ import type { CommandModule } from "./context.ts";
 export const COMMANDS: readonly CommandModule[] = [
   devCommand(),
   serveCommand,
+  routerCommand(PROCESS_WORLD),
   statusCommand(PROCESS_WORLD),
   clusterCommand(PROCESS_WORLD),
   keyspaceCommand(PROCESS_WORLD),

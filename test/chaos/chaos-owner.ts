@@ -8,7 +8,7 @@ import type { ChannelFactory } from "../../src/client/channel.ts";
 import type { EpochMap } from "../../src/fence/epoch-map.ts";
 import type { ProcessStart } from "../../src/fence/process-start.ts";
 import type { SeatEvent } from "../../src/fence/seat-events.ts";
-import type { Owner } from "../../src/wire/api.ts";
+import type { Owner, WatchFrame } from "../../src/wire/api.ts";
 import {
   killOwner,
   type SoakOwner,
@@ -18,6 +18,7 @@ import {
 import { realClient } from "../integration/support/clients.ts";
 import { sampleKey } from "../sim/actors/keyspaces.ts";
 import type { Admitted, Guarding } from "../sim/checkers/p16-one-owner.ts";
+import { tapWatches } from "../sim/tap-watches.ts";
 import type { DeafGuard } from "./planted.ts";
 import type { RoundHistory } from "./round-history.ts";
 
@@ -58,6 +59,11 @@ export class ChaosOwner implements Guarding {
     const { channels, endpoints, history, memory, name, nodeId, signal, start } = options;
     const client = realClient(endpoints, name, channels);
     history.operations.listenTo(client, name);
+    tapWatches(client, (scope) => {
+      const frames: WatchFrame[] = [];
+      history.watches.push({ watcher: name, scope, frames });
+      return (frame) => frames.push(frame);
+    });
     try {
       const epochs = volatileMemory(memory);
       const owner = await startOwner(endpoints, nodeId, { client, epochs, start, signal });

@@ -98,6 +98,7 @@ const HAPPENED = [
   "watchCompactions",
   "slowWatchers",
   "watchesCoalesced",
+  "framesRelayed",
   "admissions",
   "stillHeld",
   "uncertain",

@@ -171,6 +171,7 @@ class SeedSimulation {
     importer.repeat(4_000, () => (this.#world.isHealed ? Promise.resolve() : importer.act()));
     this.#membership.start();
     for (const reader of readers) reader.repeat(readEveryMs, () => reader.act());
+    this.#world.router.start();
     for (const watcher of watchers) watcher.start();
     const request = (): void => {
       const [durationMs = 0] = this.#shape.leaseDurationsMs;

@@ -1,6 +1,6 @@
 // Clients of a virtual cluster for tests of single cases: real clients over channels onto whole
 // servers. A call takes 1 ms each way, ends with its server, and can be tampered with on its way
-// back, after it took effect.
+// back, after it took effect. Watches are the server's own, with nothing in between.
 import type { ServerId } from "../../src/base/brands.ts";
 import { Prng } from "../../src/base/prng.ts";
 import { failed, type Result } from "../../src/base/result.ts";
@@ -55,10 +55,11 @@ export class VirtualClients {
 
   channel(address: string): ServerChannel {
     const server = Number(/^server-(\d+):/.exec(address)?.[1]) as ServerId;
-    const services = calledServices(
-      (service, method) => (request: unknown, context: CallContext) =>
-        this.#call({ server, method, request }, service, context),
-    );
+    const services = calledServices((service, method) => {
+      if (method === "watch") return this.#cluster.core(server).services.directory.watch;
+      return (request: unknown, context: CallContext) =>
+        this.#call({ server, method, request }, service, context);
+    });
     return { address, services, close: () => {} };
   }
 

@@ -23,6 +23,7 @@ import { Surveyor } from "./actors/surveyor.ts";
 import { newNode, type OwnerNode, OwnerProcess } from "./actors/owner.ts";
 import type { ActorWorld, Party } from "./actors/party.ts";
 import { Reader } from "./actors/reader.ts";
+import { Router } from "./actors/router.ts";
 import { Watcher, watchScopes } from "./actors/watcher.ts";
 import { StoresChecker } from "./checkers/p09-stores.ts";
 import { ReadsChecker } from "./checkers/p14-reads.ts";
@@ -78,6 +79,7 @@ export class World {
   readonly surveyor: Surveyor;
   readonly importer: Importer;
   readonly readers: readonly Reader[];
+  readonly router: Router;
   readonly watchers: readonly Watcher[];
   processes: OwnerProcess[] = [];
   /** Faults have ended. */
@@ -189,8 +191,10 @@ export class World {
     this.readers = ["reader1", "reader2"].map((name) => {
       return new Reader(this.#actors, { name, samples });
     });
-    this.watchers = watchScopes(nodeIds).map((scope, at) => {
-      return new Watcher(this.#actors, { name: `watcher${at}`, scope, isSlow: at === 1 });
+    this.router = new Router(this.#actors, shape.history);
+    this.watchers = watchScopes(nodeIds).map((scope, at, { length }) => {
+      const channels = at === seed % length ? this.router.channels : undefined;
+      return new Watcher(this.#actors, { name: `watcher${at}`, scope, isSlow: at === 1, channels });
     });
   }
 
@@ -211,6 +215,7 @@ export class World {
       this.importer,
       this.members,
       ...this.readers,
+      this.router,
       ...this.watchers,
     ];
   }

@@ -89,6 +89,7 @@ export class OwnerProcess extends Party implements Guarding {
     this.#options = options;
     this.registered = options.copyOf?.registered;
     world.operations.listenTo(this.client, this.name);
+    this.checkWatches();
     this.#run().catch(world.onBug);
   }
 

@@ -4,13 +4,16 @@
  */
 
 import { Prng } from "../../../src/base/prng.ts";
+import type { ChannelFactory } from "../../../src/client/channel.ts";
 import { Client } from "../../../src/client/client.ts";
 import { CoordinationError } from "../../../src/client/errors.ts";
 import type { ChannelParty, FaultyChannels } from "../../../src/testing/faulty-channels.ts";
 import { ProcessClock } from "../../../src/testing/process-clock.ts";
 import type { VirtualClock } from "../../../src/testing/virtual-clock.ts";
+import { WatchChecker } from "../checkers/p20-watch.ts";
 import type { Operations } from "../operations.ts";
 import type { ShardOracle } from "../oracle.ts";
+import { tapWatches } from "../tap-watches.ts";
 import type { Trace } from "../trace.ts";
 import type { SampleKeys } from "./keyspaces.ts";
 
@@ -33,6 +36,8 @@ export interface PartyOptions {
   readonly rate?: number;
   readonly startMs?: number;
   readonly onRan?: () => void;
+  /** In place of the faulty ones to the servers. */
+  readonly channels?: ChannelFactory | undefined;
 }
 
 /** While nobody answers, more callers would only make more of the same. */
@@ -45,18 +50,32 @@ export class Party implements ChannelParty {
   readonly prng: Prng;
   protected readonly world: ActorWorld;
 
-  constructor(world: ActorWorld, { name, ...time }: PartyOptions) {
+  constructor(world: ActorWorld, { channels, name, ...time }: PartyOptions) {
     this.world = world;
     this.name = name;
     this.clock = new ProcessClock(world.clock, time);
     this.prng = Prng.fromSeed(world.seed * 1_000_003 + hashName(name));
     this.client = new Client({
       endpoints: world.endpoints,
-      channels: world.channels.factory(this),
+      channels: channels ?? world.channels.factory(this),
       clock: this.clock,
       timers: this.clock,
       prng: this.prng.clone(),
       clientId: name.replace("#", "-"),
+    });
+  }
+
+  /** For watches that the product begins, each with a snapshot. */
+  protected checkWatches(): void {
+    tapWatches(this.client, (scope) => {
+      const checker = new WatchChecker(this.world.oracle, scope);
+      return (frame) => {
+        try {
+          checker.onFrame(frame);
+        } catch (error) {
+          this.world.onBug(error);
+        }
+      };
     });
   }
 

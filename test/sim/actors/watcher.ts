@@ -7,7 +7,7 @@ import { utf8ToBytes } from "../../../src/base/bytes.ts";
 import { CoordinationError } from "../../../src/client/errors.ts";
 import type { WatchInput } from "../../../src/client/requests.ts";
 import { WatchChecker } from "../checkers/p20-watch.ts";
-import { type ActorWorld, Party } from "./party.ts";
+import { type ActorWorld, Party, type PartyOptions } from "./party.ts";
 
 const SLOW_MS_MAX = 1_500;
 
@@ -22,13 +22,12 @@ export class Watcher extends Party {
 
   constructor(
     world: ActorWorld,
-    options: {
-      readonly name: string;
+    options: PartyOptions & {
       readonly scope: WatchInput;
       readonly isSlow: boolean;
     },
   ) {
-    super(world, { name: options.name });
+    super(world, { name: options.name, channels: options.channels });
     this.#scope = options.scope;
     this.isSlow = options.isSlow;
     this.#checker = new WatchChecker(world.oracle, options.scope);
@@ -68,6 +67,7 @@ export class Watcher extends Party {
       this.#checker.onFrame(frame);
       this.toldTo = Math.max(this.toldTo, frame.header.revision);
       this.#token = frame.resumeToken;
+      if (frame.header.serverId === 0) trace.count("framesRelayed");
       if (frame.kind === "snapshot") {
         trace.count(frame.afterCompaction ? "watchCompactions" : "watchSnapshots");
       }

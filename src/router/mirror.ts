@@ -1,0 +1,107 @@
+/**
+ * A group's ranges and their recent changes, as one watch of every revision has told them. Pure:
+ * whole frames go in, and cursors read from it as they do from a replica.
+ */
+
+import { defined } from "../base/assert.ts";
+import type { Bytes } from "../base/bytes.ts";
+import { bytesMap, numberMap, type OrderedMap } from "../base/ordered-map.ts";
+import { matchingRecords, type Watched, type WatchFilter } from "../fanout/filter.ts";
+import { EventHistory, type HistoryBounds } from "../fanout/history.ts";
+import type { RecordChange, ShardEvent } from "../machine/shard/events.ts";
+import type { Header, RangeChange, RangeRecord, WatchFrame } from "../wire/api.ts";
+
+export interface Mirrored extends Watched {
+  readonly told: RangeRecord;
+}
+
+type Ranges = OrderedMap<Bytes, { readonly record: Mirrored }>;
+
+export class Mirror {
+  readonly history: EventHistory<Mirrored>;
+  /** Of the last frame. */
+  header: Header;
+  readonly #keyspaceIds: ReadonlyMap<string, number>;
+  readonly #keyspaces = numberMap<number, { readonly ranges: Ranges }>();
+
+  /**
+   * With the header of the snapshot that is applied next. Whoever applies a frame sees to it that
+   * `keyspaceIds` has its keyspaces: tokens are bound to these numbers.
+   */
+  constructor(header: Header, keyspaceIds: ReadonlyMap<string, number>, bounds: HistoryBounds) {
+    this.history = new EventHistory({ start: header.revision, ...bounds });
+    this.header = header;
+    this.#keyspaceIds = keyspaceIds;
+  }
+
+  apply(frame: WatchFrame): void {
+    const { history } = this;
+    const isNewer = frame.header.revision > history.revision;
+    this.header = frame.header;
+    switch (frame.kind) {
+      case "snapshot":
+        this.#keyspaces.clear();
+        for (const range of frame.ranges) this.#put(range);
+        if (isNewer) history.reset(frame.header.revision);
+        return;
+      case "changes":
+        for (const { changes, revision } of frame.revisions) {
+          history.add(revision, this.#carryOut(changes));
+        }
+        return;
+      case "progress":
+        if (isNewer) history.add(frame.header.revision, []);
+    }
+  }
+
+  records(filter: WatchFilter): readonly Mirrored[] {
+    return matchingRecords(filter, this.#keyspaces.entries());
+  }
+
+  /** Answers the events that the changes came from: one for each run of a cause in a keyspace. */
+  #carryOut(changes: readonly RangeChange[]): readonly ShardEvent<Mirrored>[] {
+    const events: (ShardEvent<Mirrored> & { changes: RecordChange<Mirrored>[] })[] = [];
+    for (const change of changes) {
+      const before = change.before && this.#remove(change.before);
+      const after = change.after && this.#put(change.after);
+      const { keyspaceId } = defined(after ?? before, "a change has a record");
+      const last = events.at(-1);
+      if (last?.cause === change.cause && last.keyspaceId === keyspaceId) {
+        last.changes.push({ before, after });
+      } else {
+        events.push({ cause: change.cause, keyspaceId, changes: [{ before, after }] });
+      }
+    }
+    return events;
+  }
+
+  #put(told: RangeRecord): Mirrored {
+    const record = this.#toMirrored(told);
+    this.#rangesOf(record).set(record.startKey, { record });
+    return record;
+  }
+
+  #remove(told: RangeRecord): Mirrored {
+    const record = this.#toMirrored(told);
+    const ranges = this.#rangesOf(record);
+    // The same entry may have put another range in its place already.
+    const isThere = ranges.get(record.startKey)?.record.rangeId === record.rangeId;
+    if (isThere) ranges.delete(record.startKey);
+    return record;
+  }
+
+  #rangesOf({ keyspaceId }: Mirrored): Ranges {
+    const known = this.#keyspaces.get(keyspaceId);
+    if (known !== undefined) return known.ranges;
+    const ranges: Ranges = bytesMap();
+    this.#keyspaces.set(keyspaceId, { ranges });
+    return ranges;
+  }
+
+  #toMirrored(told: RangeRecord): Mirrored {
+    const { descriptor, intendedNodeId, successor } = told;
+    const { keyspace, owner, rangeId, span } = descriptor;
+    const keyspaceId = defined(this.#keyspaceIds.get(keyspace), "a frame's keyspaces are known");
+    return { rangeId, keyspaceId, ...span, owner, successor, intendedNodeId, told };
+  }
+}

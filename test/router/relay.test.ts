@@ -1,0 +1,88 @@
+/** A relay before whole servers. What its watches tell under faults the simulation checks. */
+
+import { expect, test } from "vitest";
+import { CUT_OFF_MS, Relay } from "../../src/router/relay.ts";
+import type { WatchRequest } from "../../src/wire/api.ts";
+import { addKeyspace, clusterWith, grant, join } from "../server/services/harness.ts";
+import { endOf, open, pull, watchRequest } from "../server/watch/watch-table.ts";
+import { VirtualClients } from "../sim/virtual-clients.ts";
+import { SHARD } from "../sim/virtual-cluster.ts";
+
+/** A server ends its watches so long after it last heard a quorum. */
+const SERVER_CUT_OFF_MS = 3_000;
+
+async function relayed() {
+  const cluster = await clusterWith(["g", "m"]);
+  const { clock } = cluster;
+  const stop = new AbortController();
+  const client = new VirtualClients(cluster).client("router");
+  const relay = new Relay({ client, clock, timers: clock, signal: stop.signal });
+  const running = relay.run();
+  await cluster.until(() => relay.isCurrent);
+  const leader = await cluster.leader(SHARD);
+  const watch = (more: Partial<WatchRequest> = {}) =>
+    relay.watch(watchRequest(more), {})[Symbol.asyncIterator]();
+  return { cluster, leader, relay, running, stop, watch };
+}
+
+test("watches of any filter cost the servers one, and are told what a server tells", async () => {
+  const { cluster, leader, watch } = await relayed();
+  await grant(cluster, leader, [1], await join(cluster, leader, "n1"));
+  const span = { startKey: Buffer.from("h"), endKey: undefined };
+  for (const filter of [{}, { keyspace: undefined }, { span }, { nodeId: "n1" }]) {
+    const direct = open(cluster, leader, filter);
+    const { header: _, ...told } = await pull(cluster, direct);
+    await direct.return?.();
+    expect(await pull(cluster, watch(filter))).toMatchObject(told);
+  }
+  expect(cluster.ids.reduce((sum, id) => sum + cluster.core(id).watches(), 0)).toBe(1);
+});
+
+test("a server's token is good at a relay, and the relay's at a server", async () => {
+  const { cluster, leader, watch } = await relayed();
+  const owner = await join(cluster, leader, "n1");
+  const atServer = (more: Partial<WatchRequest>) => open(cluster, leader, more);
+  let frame = await pull(cluster, atServer({}));
+  for (const [at, resume] of [watch, atServer].entries()) {
+    const { revision } = (await grant(cluster, leader, [at], owner)).header;
+    frame = await pull(cluster, resume({ resumeToken: frame.resumeToken }));
+    expect(frame).toMatchObject({ kind: "changes", revisions: [{ revision }] });
+  }
+});
+
+test("a first snapshot is not older than a revision that changed no range (law 19)", async () => {
+  const { cluster, leader, watch } = await relayed();
+  await join(cluster, leader, "n1");
+  const { header } = await pull(cluster, open(cluster, leader));
+  expect((await pull(cluster, watch())).header.revision).toBeGreaterThanOrEqual(header.revision);
+});
+
+test("a keyspace is NOT_FOUND until it is made, and can be watched at once then", async () => {
+  const { cluster, watch } = await relayed();
+  expect(await endOf(cluster, watch({ keyspace: "late" }))).toMatchObject({ reason: "NOT_FOUND" });
+  await addKeyspace(cluster, "late", ["k"]);
+  expect(await pull(cluster, watch({ keyspace: "late" }))).toMatchObject({ ranges: [{}, {}] });
+});
+
+test("a relay that hears nothing ends its watches, takes none, and recovers (B22)", async () => {
+  const { cluster, relay, watch } = await relayed();
+  const stream = watch();
+  const { resumeToken } = await pull(cluster, stream);
+  for (const id of cluster.ids) cluster.cutOff(id);
+  const cutAtMs = cluster.clock.nowMs();
+  expect((await endOf(cluster, stream)).message).toContain("cut off");
+  expect(cluster.clock.nowMs() - cutAtMs).toBeLessThanOrEqual(SERVER_CUT_OFF_MS + CUT_OFF_MS);
+  expect((await endOf(cluster, watch({ resumeToken }))).message).toContain("does not hear");
+  for (const id of cluster.ids) cluster.rejoin(id);
+  await cluster.until(() => relay.isCurrent);
+  expect(await pull(cluster, watch({ resumeToken }))).toMatchObject({ kind: "progress" });
+});
+
+test("a relay that stops sends its watchers elsewhere", async () => {
+  const { cluster, running, stop, watch } = await relayed();
+  const stream = watch();
+  await pull(cluster, stream);
+  stop.abort();
+  expect(await endOf(cluster, stream)).toMatchObject({ reason: "TRANSIENT", retryAfterMs: 0 });
+  await running;
+});
