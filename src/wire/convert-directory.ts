@@ -37,7 +37,7 @@ import {
   zone,
 } from "./convert-common.ts";
 import { ITEMS_MAX, RESUME_TOKEN_BYTES_MAX } from "./limits.ts";
-import type { MessageCodec, Out } from "./shapes.ts";
+import type { ListCodec, MessageCodec, Out } from "./shapes.ts";
 
 export const lookupRequest: MessageCodec<api.LookupRequest, "LookupRequest"> = message({
   keyspace: name,
@@ -85,7 +85,7 @@ export const getRangeAnswer: MessageCodec<api.GetRangeAnswer, "GetRangeResponse"
   staleness: optional(staleness),
 });
 
-export const listRangesRequest: MessageCodec<api.ListRangesRequest, "ListRangesRequest"> = message({
+export const listRangesRequest: ListCodec<api.ListRangesRequest, "ListRangesRequest"> = message({
   keyspace: name,
   span: spanOrWhole,
   nodeId: nameOrNone,
@@ -217,7 +217,7 @@ function frameBody(wire: Out<"WatchFrame">): FrameBody | Flaw {
   }
 }
 
-export const listNodesRequest: MessageCodec<api.PageRequest, "ListNodesRequest"> = message({
+export const listNodesRequest: ListCodec<api.PageRequest, "ListNodesRequest"> = message({
   pageSize,
   pageToken,
 });

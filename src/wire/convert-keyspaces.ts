@@ -29,7 +29,7 @@ import {
   renewMsMax,
   SPLIT_KEYS_MAX,
 } from "./limits.ts";
-import type { MessageCodec } from "./shapes.ts";
+import type { ListCodec, MessageCodec } from "./shapes.ts";
 
 const kind = oneOf({ range: "RANGE", hash: "HASH" });
 
@@ -154,7 +154,7 @@ export const createKeyspaceAnswer: MessageCodec<
   "CreateKeyspaceResponse"
 > = message({ header, keyspace: keyspaceRecord, replayed: bool });
 
-export const listKeyspacesRequest: MessageCodec<api.PageRequest, "ListKeyspacesRequest"> = message({
+export const listKeyspacesRequest: ListCodec<api.PageRequest, "ListKeyspacesRequest"> = message({
   pageSize,
   pageToken,
 });

@@ -33,11 +33,14 @@ export const KNOWN_PAIRS_MAX = 64;
 
 export const PAGE_SIZE_DEFAULT = 1_000;
 export const PAGE_SIZE_MAX = 10_000;
+export const MASK_PATHS_MAX = 64;
 /** A page token holds a key (as text: twice its bytes) and what the page was asked with. */
 export const PAGE_TOKEN_CHARS_MAX: number = 32 * 1024;
 /** A resume token holds a position per group and a hash of the filter. */
 export const RESUME_TOKEN_BYTES_MAX: number = 64 * 1024;
 
+/** Watches that share one stream. */
+export const STREAM_WATCHES_MAX = 256;
 /** Watches that a server lists of those that it serves. */
 export const OPEN_WATCHES_MAX = 1_000;
 

@@ -1,5 +1,5 @@
 /**
- * Every public method in one table, but for the stream of look-ups (lookup-stream.ts): its path,
+ * Every public method in one table, but for those of lookup-stream.ts and watch-many.ts: its path,
  * whether it changes anything, and both of its messages as bytes. The server's and the client's
  * gRPC adapters are loops over it, so that a method is added here and nowhere else.
  *
@@ -30,6 +30,7 @@ import * as ks from "./convert-keyspaces.ts";
 import * as own from "./convert-ownership.ts";
 import { encodeBatchAnswer } from "./encoded-routes.ts";
 import { type LoadedMethod, type Serializer, serviceOf } from "./public-protos.ts";
+import { applyMask, readMaskOf } from "./read-mask.ts";
 import { invalidField, refusal } from "./refusal.ts";
 
 export interface MethodRow<Request, Answer> {
@@ -42,6 +43,8 @@ export interface MethodRow<Request, Answer> {
   /** INVALID names the field. */
   readonly decodeRequest: (bytes: Buffer) => Result<Request, Refusal>;
   readonly encodeAnswer: (answer: Answer) => Buffer;
+  /** Of lists: how the answer to these bytes is encoded, by their read mask. */
+  readonly maskedEncoder?: (request: Buffer) => Result<(answer: Answer) => Buffer, Refusal>;
   /** INTERNAL: the server sent what this client cannot hold exactly. */
   readonly decodeAnswer: (bytes: Buffer) => Result<Answer, Refusal>;
 }
@@ -72,8 +75,16 @@ export const METHODS: MethodTable = {
       encodeAnswer: encodeBatchAnswer,
     },
     getRange: directory.read("GetRange", dir.getRangeRequest, dir.getRangeAnswer),
-    listRanges: directory.read("ListRanges", dir.listRangesRequest, dir.listRangesAnswer),
-    listNodes: directory.read("ListNodes", dir.listNodesRequest, dir.listNodesAnswer),
+    listRanges: directory.list({ field: "ranges", record: "RangeRecord" })(
+      "ListRanges",
+      dir.listRangesRequest,
+      dir.listRangesAnswer,
+    ),
+    listNodes: directory.list({ field: "nodes", record: "NodeRecord" })(
+      "ListNodes",
+      dir.listNodesRequest,
+      dir.listNodesAnswer,
+    ),
     watch: encodedOnce(directory.read("Watch", dir.watchRequest, dir.watchFrame)),
   },
   ownership: {
@@ -107,7 +118,11 @@ export const METHODS: MethodTable = {
       ks.updateKeyspaceRequest,
       ks.updateKeyspaceAnswer,
     ),
-    listKeyspaces: keyspaces.read("ListKeyspaces", ks.listKeyspacesRequest, ks.listKeyspacesAnswer),
+    listKeyspaces: keyspaces.list({ field: "keyspaces", record: "KeyspaceRecord" })(
+      "ListKeyspaces",
+      ks.listKeyspacesRequest,
+      ks.listKeyspacesAnswer,
+    ),
     defineRanges: keyspaces.mutation("DefineRanges", ks.defineRangesRequest, ks.defineRangesAnswer),
     stageImport: keyspaces.mutation("StageImport", ks.stageImportRequest, ks.stageImportAnswer),
     commitImport: keyspaces.mutation("CommitImport", ks.commitImportRequest, ks.commitImportAnswer),
@@ -174,16 +189,45 @@ type MakeRow = <
   answer: Codec<Answer, AnswerIn, AnswerOut>,
 ) => MethodRow<Request, Answer>;
 
+/** Where the answer of a list has its records, and their message. */
+interface Listed {
+  readonly field: string;
+  readonly record: string;
+}
+
 /** Makes the rows of one service; a method that the proto does not have is a bug. */
-function rowsOf(fullName: string): { readonly read: MakeRow; readonly mutation: MakeRow } {
+function rowsOf(fullName: string): {
+  readonly read: MakeRow;
+  readonly list: (listed: Listed) => MakeRow;
+  readonly mutation: MakeRow;
+} {
   const service = serviceOf(fullName);
   const maker =
-    (mutates: boolean): MakeRow =>
+    (mutates: boolean, listed?: Listed): MakeRow =>
     (name, request, answer) => {
       const loaded = defined(service[name], `${fullName} has a method ${name}`);
-      return methodRow(loaded, mutates, request, answer);
+      const row = methodRow(loaded, mutates, request, answer);
+      if (listed === undefined) return row;
+      return { ...row, maskedEncoder: maskedEncoder(loaded, listed, answer.toProto) };
     };
-  return { read: maker(false), mutation: maker(true) };
+  return { read: maker(false), list: (listed) => maker(false, listed), mutation: maker(true) };
+}
+
+function maskedEncoder<Answer>(
+  { requestType, responseType }: LoadedMethod,
+  { field, record }: Listed,
+  toProto: (answer: Answer) => object,
+): NonNullable<MethodRow<never, Answer>["maskedEncoder"]> {
+  const decodeMask = decoder(requestType, readMaskOf(record));
+  return (request) => {
+    const mask = decodeMask(request);
+    if (mask instanceof Flaw) return failed(invalidField(mask));
+    return ok((answer) => {
+      const whole = toProto(answer) as Readonly<Record<string, readonly unknown[]>>;
+      const records = whole[field]?.map((one) => applyMask(mask, one));
+      return responseType.serialize({ ...whole, [field]: records });
+    });
+  };
 }
 
 /** The row of one method. */
@@ -215,7 +259,7 @@ export function methodRow<Request, RequestOut, Answer, AnswerOut>(
 /** The codec's `Out` is what the loader's options give for the message, by generated/. */
 function decoder<Value, Out>(
   { deserialize }: Serializer<object, object>,
-  codec: Codec<Value, object, Out>,
+  codec: Pick<Codec<Value, object, Out>, "fromProto">,
 ): (bytes: Buffer) => Value | Flaw {
   return (bytes) => {
     let plain: object;

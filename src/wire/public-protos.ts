@@ -44,6 +44,22 @@ export function messageIn<In extends object, Out extends object>(
   return definition as unknown as MessageTypeDefinition<In, Out>;
 }
 
+export interface MessageField {
+  readonly name: string;
+  /** Of a field that holds one message; undefined for scalars, lists and maps. */
+  readonly message: string | undefined;
+}
+
+/** Of a message of cadastre.v1, by its short name. */
+export function fieldsOf(message: string): readonly MessageField[] {
+  const { type } = defined(definitions[`cadastre.v1.${message}`], `${message} is a message`);
+  const { field } = type as { field: Record<"name" | "label" | "type" | "typeName", string>[] };
+  return field.map((one) => {
+    const isOne = one.type === "TYPE_MESSAGE" && one.label !== "LABEL_REPEATED";
+    return { name: one.name, message: isOne ? one.typeName : undefined };
+  });
+}
+
 /** The loader's definition of a method, with its path and both of its messages. */
 export interface LoadedMethod {
   readonly path: string;

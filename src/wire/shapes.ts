@@ -29,3 +29,10 @@ export type MessageCodec<Domain, Name extends MessageName> = Codec<
   In<Name>,
   Out<Name> | null | undefined
 >;
+
+/** The conversion of a list's request, but for its mask, which no service sees (read-mask.ts). */
+export type ListCodec<Domain, Name extends MessageName> = Codec<
+  Domain,
+  In<Name>,
+  Omit<Out<Name>, "readMask"> | null | undefined
+>;

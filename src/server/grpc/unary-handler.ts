@@ -51,10 +51,12 @@ async function answerTo(
 ): Promise<Result<Buffer, Refusal>> {
   const request = row.decodeRequest(bytes);
   if (!request.ok) return request;
+  const encoder = row.maskedEncoder?.(bytes);
+  if (encoder?.ok === false) return encoder;
   try {
     const answer = await service(request.value, context);
     if (!answer.ok) return answer;
-    const encoded = row.encodeAnswer(answer.value);
+    const encoded = (encoder?.value ?? row.encodeAnswer)(answer.value);
     return encoded.length <= ANSWER_BYTES_MAX ? ok(encoded) : failed(tooLarge(encoded, row.path));
   } catch (error) {
     return failed(bugToRefusal(error, row.path, reports));

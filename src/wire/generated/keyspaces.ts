@@ -30,6 +30,7 @@ import type { StageImportResponse as _cadastre_v1_StageImportResponse, StageImpo
 import type { Staleness as _cadastre_v1_Staleness, Staleness__Output as _cadastre_v1_Staleness__Output } from './cadastre/v1/Staleness.ts';
 import type { UpdateKeyspaceRequest as _cadastre_v1_UpdateKeyspaceRequest, UpdateKeyspaceRequest__Output as _cadastre_v1_UpdateKeyspaceRequest__Output } from './cadastre/v1/UpdateKeyspaceRequest.ts';
 import type { UpdateKeyspaceResponse as _cadastre_v1_UpdateKeyspaceResponse, UpdateKeyspaceResponse__Output as _cadastre_v1_UpdateKeyspaceResponse__Output } from './cadastre/v1/UpdateKeyspaceResponse.ts';
+import type { FieldMask as _google_protobuf_FieldMask, FieldMask__Output as _google_protobuf_FieldMask__Output } from './google/protobuf/FieldMask.ts';
 
 type SubtypeConstructor<Constructor extends new (...args: any) => any, Subtype> = {
   new(...args: ConstructorParameters<Constructor>): Subtype;
@@ -73,6 +74,11 @@ export interface ProtoGrpcType {
       Staleness: MessageTypeDefinition<_cadastre_v1_Staleness, _cadastre_v1_Staleness__Output>
       UpdateKeyspaceRequest: MessageTypeDefinition<_cadastre_v1_UpdateKeyspaceRequest, _cadastre_v1_UpdateKeyspaceRequest__Output>
       UpdateKeyspaceResponse: MessageTypeDefinition<_cadastre_v1_UpdateKeyspaceResponse, _cadastre_v1_UpdateKeyspaceResponse__Output>
+    }
+  }
+  google: {
+    protobuf: {
+      FieldMask: MessageTypeDefinition<_google_protobuf_FieldMask, _google_protobuf_FieldMask__Output>
     }
   }
 }

@@ -1,12 +1,15 @@
 // Original file: proto/cadastre/v1/directory.proto
 
+import type { FieldMask as _google_protobuf_FieldMask, FieldMask__Output as _google_protobuf_FieldMask__Output } from '../../google/protobuf/FieldMask.ts';
 
 export interface ListNodesRequest {
   'pageSize'?: (number);
   'pageToken'?: (string);
+  'readMask'?: (_google_protobuf_FieldMask | null);
 }
 
 export interface ListNodesRequest__Output {
   'pageSize': (number);
   'pageToken': (string);
+  'readMask': (_google_protobuf_FieldMask__Output | null);
 }
