@@ -106,6 +106,35 @@ export function linkAborts(...signals: readonly (AbortSignal | undefined)[]): Li
   return { signal: controller.signal, abort, release };
 }
 
+/**
+ * A generator whose signal is aborted by any of these, and by `return`: one that waits would not
+ * hear of that before its next item.
+ */
+export function returnable<T>(
+  signals: readonly (AbortSignal | undefined)[],
+  generate: (signal: AbortSignal) => AsyncGenerator<T, void>,
+): AsyncIterableIterator<T, void> {
+  let linked: LinkedAbort | undefined;
+  const items = (async function* () {
+    linked = linkAborts(...signals);
+    try {
+      yield* generate(linked.signal);
+    } finally {
+      linked.release();
+    }
+  })();
+  return {
+    next: () => items.next(),
+    return: () => {
+      linked?.abort();
+      return items.return();
+    },
+    [Symbol.asyncIterator]() {
+      return this;
+    },
+  };
+}
+
 /** Lets one loop pause until its time has come or somebody has news for it. */
 export class Waker {
   #pending = false;

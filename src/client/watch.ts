@@ -18,7 +18,7 @@ import type { Clock, Timers } from "./ports.ts";
 import type { WatchInput } from "./requests.ts";
 import type { SeenRevisions } from "./seen-revisions.ts";
 import type { Servers } from "./servers.ts";
-import { limited, linkAborts, sleep } from "./wait.ts";
+import { limited, linkAborts, returnable, sleep } from "./wait.ts";
 import { FrameAssembler, type Positions } from "./watch-assembler.ts";
 
 /** Servers send progress every few seconds; a stream that is silent for so long is dead. */
@@ -63,33 +63,8 @@ export function watchFrames(
   input: WatchInput,
   options: WatchOptions,
 ): AsyncIterableIterator<WatchFrame, void> {
-  const returned = new AbortController();
-  const frames = framesUntil(returned.signal, context, input, options);
-  return {
-    next: () => frames.next(),
-    return: () => {
-      // A generator that waits would not hear of it before its next frame.
-      returned.abort();
-      return frames.return();
-    },
-    [Symbol.asyncIterator]() {
-      return this;
-    },
-  };
-}
-
-async function* framesUntil(
-  returned: AbortSignal,
-  context: WatchContext,
-  input: WatchInput,
-  options: WatchOptions,
-): AsyncGenerator<WatchFrame, void> {
-  const linked = linkAborts(context.closed, options.signal, returned);
-  try {
-    yield* streams(context, input, options, linked.signal);
-  } finally {
-    linked.release();
-  }
+  const signals = [context.closed, options.signal];
+  return returnable(signals, (signal) => streams(context, input, options, signal));
 }
 
 /** One stream after another. */

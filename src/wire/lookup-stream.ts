@@ -16,9 +16,9 @@ import type {
 import { DEADLINE_MS_DEFAULT, DEADLINE_MS_MAX } from "./limits.ts";
 import { type MethodRow, methodRow } from "./methods.ts";
 import { messageOf, serviceOf } from "./public-protos.ts";
-import { invalidField, refusal } from "./refusal.ts";
+import { invalidField } from "./refusal.ts";
 import type { In, Out } from "./shapes.ts";
-import { refusalToRpcStatus, rpcStatusToRefusal } from "./status-details.ts";
+import { refusalToRpcStatus, streamedRefusal } from "./status-details.ts";
 
 export interface StreamedLookups {
   readonly id: number;
@@ -68,12 +68,7 @@ const answer: Codec<StreamedRoutes, In<"LookupStreamResponse">, Out<"LookupStrea
     const ownId = id.fromProto(wire.id);
     if (ownId instanceof Flaw) return ownId.within("id");
     if (wire.outcome === "refusal" && wire.refusal) {
-      const known = rpcStatusToRefusal(wire.refusal);
-      const unknown = refusal(
-        "TRANSIENT",
-        `refused without a known reason: ${wire.refusal.message}`,
-      );
-      return { id: ownId, outcome: failed(known ?? unknown) };
+      return { id: ownId, outcome: failed(streamedRefusal(wire.refusal)) };
     }
     const batch = lookupBatchAnswer.fromProto(wire.batch);
     return batch instanceof Flaw ? batch.within("batch") : { id: ownId, outcome: ok(batch) };

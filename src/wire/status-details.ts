@@ -287,3 +287,9 @@ function detailsOf(error: unknown): Uint8Array | undefined {
   const value = error.metadata.get(DETAILS_KEY)[0];
   return value instanceof Uint8Array ? value : undefined;
 }
+
+/** Of a status within a stream. For a reason of a later release another server is asked. */
+export function streamedRefusal(status: Parameters<typeof rpcStatusToRefusal>[0]): Refusal {
+  const unknown = `refused without a known reason: ${status.message}`;
+  return rpcStatusToRefusal(status) ?? refuse("TRANSIENT", unknown);
+}

@@ -45,20 +45,21 @@ function whole<T extends number>(min = 0, max = Number.MAX_SAFE_INTEGER): fc.Arb
   ) as unknown as fc.Arbitrary<T>;
 }
 
+const orNone = <T>(one: fc.Arbitrary<T>) => fc.option(one, { nil: undefined });
 const UINT32_LARGEST = 2 ** 32 - 2;
 const uint32 = <T extends number>(min = 0): fc.Arbitrary<T> => whole<T>(min, UINT32_LARGEST);
 const group = uint32<GroupId>();
 const revision = whole<Revision>();
 const epoch = whole<Epoch>();
 const name = fc.stringMatching(/^[A-Za-z0-9_.-]{1,64}$/);
-const nameOrNone = fc.option(name, { nil: undefined });
+const nameOrNone = orNone(name);
 const key = fc.oneof(
   { weight: 20, arbitrary: fc.uint8Array({ maxLength: 24 }) },
   { weight: 2, arbitrary: fc.constant(EMPTY_BYTES) },
   { weight: 1, arbitrary: fc.constant(new Uint8Array(4_096).fill(255)) },
 );
 const keyAboveNone = key.filter((one) => one.length > 0);
-const endKey = fc.option(keyAboveNone, { nil: undefined });
+const endKey = orNone(keyAboveNone);
 const span: fc.Arbitrary<Span> = fc.record({ startKey: key, endKey }).filter(isValidSpan);
 const list = <T>(item: fc.Arbitrary<T>, minLength = 0): fc.Arbitrary<T[]> =>
   fc.array(item, { minLength, maxLength: 4 });
@@ -74,7 +75,7 @@ const header: fc.Arbitrary<api.Header> = fc.record({
   generation: whole<number>(0, GENERATION_LIMIT - 1),
   revision,
   serverId: uint32<ServerId>(),
-  leaderServerId: fc.option(uint32<ServerId>(1), { nil: undefined }),
+  leaderServerId: orNone(uint32<ServerId>(1)),
   term: whole<Term>(),
 });
 
@@ -85,7 +86,7 @@ const requestId: fc.Arbitrary<api.RequestId> = fc
   );
 
 const owner = fc.record({ nodeId: name, incarnation: whole<Incarnation>(1) });
-const ownerOrNone = fc.option(owner, { nil: undefined });
+const ownerOrNone = orNone(owner);
 
 export const descriptor: fc.Arbitrary<api.Descriptor> = fc.record({
   rangeId: name,
@@ -128,7 +129,7 @@ const read: fc.Arbitrary<api.ReadOptions> = fc.oneof(
 const staleness: fc.Arbitrary<api.Staleness | undefined> = fc.option(
   fc.record({
     revisions: whole<number>(),
-    confirmedMsAgo: fc.option(uint32<number>(), { nil: undefined }),
+    confirmedMsAgo: orNone(uint32<number>()),
   }),
   { nil: undefined },
 );
@@ -146,7 +147,7 @@ const watchRequest: fc.Arbitrary<api.WatchRequest> = fc
     keyspace: nameOrNone,
     span,
     nodeId: nameOrNone,
-    resumeToken: fc.option(fc.uint8Array({ minLength: 1, maxLength: 40 }), { nil: undefined }),
+    resumeToken: orNone(fc.uint8Array({ minLength: 1, maxLength: 40 })),
     failIfCompacted: fc.boolean(),
     everyRevision: fc.boolean(),
   })
@@ -164,10 +165,10 @@ const cause = fc.constantFrom<api.Cause>(
   "accepted",
   "restarted",
 );
-const rangeOrNone = fc.option(range, { nil: undefined });
+const rangeOrNone = orNone(range);
 const frameHead = {
   header,
-  resumeToken: fc.option(fc.uint8Array({ minLength: 1, maxLength: 40 }), { nil: undefined }),
+  resumeToken: orNone(fc.uint8Array({ minLength: 1, maxLength: 40 })),
 };
 const watchFrame: fc.Arbitrary<api.WatchFrame> = fc.oneof(
   fc.record({
@@ -184,7 +185,7 @@ const watchFrame: fc.Arbitrary<api.WatchFrame> = fc.oneof(
     revisions: list(
       fc.record({
         revision: whole<Revision>(1),
-        coalescedAfter: fc.option(whole<Revision>(1), { nil: undefined }),
+        coalescedAfter: orNone(whole<Revision>(1)),
         changes: list(fc.record({ before: rangeOrNone, after: rangeOrNone, cause })),
       }),
     ),
@@ -201,17 +202,10 @@ const durations = list(
     servesOn: fc.boolean(),
   }),
 );
-const rangeEpochs = fc.record({
-  owner,
-  group,
-  ranges: list(
-    fc.record({
-      rangeId: name,
-      epoch: whole<Epoch>(1),
-      descriptorRevision: fc.option(whole<Revision>(1), { nil: undefined }),
-    }),
-    1,
-  ),
+const acceptItem = fc.record({
+  rangeId: name,
+  epoch: whole<Epoch>(1),
+  descriptorRevision: orNone(whole<Revision>(1)),
 });
 const outcomes = fc.record({
   header,
@@ -301,7 +295,7 @@ const grantItems = fc.uniqueArray(
     expectedEpoch: epoch,
     expectedDescriptorRevision: whole<Revision>(1),
     nodeId: name,
-    incarnation: fc.option(whole<Incarnation>(1), { nil: undefined }),
+    incarnation: orNone(whole<Incarnation>(1)),
   }),
   { minLength: 1, maxLength: 4, selector: (item) => item.rangeId },
 );
@@ -385,7 +379,7 @@ export const SAMPLES: Samples = {
         incarnation: whole<Incarnation>(1),
         shardGroups: list(uint32<GroupId>(1)),
         replayed: fc.boolean(),
-        predecessor: fc.option(whole<Incarnation>(1), { nil: undefined }),
+        predecessor: orNone(whole<Incarnation>(1)),
         proven: fc.boolean(),
       }),
     },
@@ -393,7 +387,7 @@ export const SAMPLES: Samples = {
       request: fc.record({ owner, group }),
       answer: fc.record({ header, alreadyOpen: fc.boolean(), durations }),
     },
-    accept: { request: rangeEpochs, answer: outcomes },
+    accept: { request: fc.record({ owner, group, ranges: list(acceptItem, 1) }), answer: outcomes },
     renew: {
       request: fc.record({
         owner,
@@ -478,8 +472,8 @@ export const SAMPLES: Samples = {
           fc.record({
             rangeId: name,
             epoch: whole<Epoch>(1),
-            handOverRevision: fc.option(whole<Revision>(1), { nil: undefined }),
-            descriptorRevision: fc.option(whole<Revision>(1), { nil: undefined }),
+            handOverRevision: orNone(whole<Revision>(1)),
+            descriptorRevision: orNone(whole<Revision>(1)),
           }),
           1,
         ),
@@ -540,14 +534,14 @@ export const SAMPLES: Samples = {
             reachable: fc.boolean(),
           }),
         ),
-        abstention: fc.option(fc.record({ reason: name, details: text }), { nil: undefined }),
+        abstention: orNone(fc.record({ reason: name, details: text })),
         groups: list(groupStatus({ group, revision, membership })),
       }),
     },
     transferLeader: {
       request: fc.record({
         group,
-        toServerId: fc.option(uint32<ServerId>(1), { nil: undefined }),
+        toServerId: orNone(uint32<ServerId>(1)),
       }),
       answer: fc.record({
         header,

@@ -3,6 +3,7 @@ import { expect, test } from "vitest";
 import { LOOKUP_STREAM } from "../../src/wire/lookup-stream.ts";
 import { methodRows } from "../../src/wire/methods.ts";
 import { serviceOf } from "../../src/wire/public-protos.ts";
+import { WATCH_MANY } from "../../src/wire/watch-many.ts";
 import { samplesOf } from "./arbitraries.ts";
 
 const SERVICES = [
@@ -15,7 +16,9 @@ const SERVICES = [
 test("every method of the proto files is in the table, once, and nothing else is", () => {
   const loaded = SERVICES.flatMap((service) => Object.values(serviceOf(service)));
   const paths = loaded.map((method) => method.path).toSorted((a, b) => (a < b ? -1 : 1));
-  const rows = [LOOKUP_STREAM, ...methodRows().map(({ row }) => row)].map(({ path }) => path);
+  const rows = [LOOKUP_STREAM, WATCH_MANY, ...methodRows().map(({ row }) => row)].map(
+    ({ path }) => path,
+  );
   expect(rows.toSorted((a, b) => (a < b ? -1 : 1))).toEqual(paths);
 });
 

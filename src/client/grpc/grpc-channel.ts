@@ -25,9 +25,11 @@ import { LOOKUP_STREAM } from "../../wire/lookup-stream.ts";
 import { type MethodRow, methodRows } from "../../wire/methods.ts";
 import { refusal } from "../../wire/refusal.ts";
 import { fromGrpcError } from "../../wire/status-details.ts";
+import { WATCH_MANY } from "../../wire/watch-many.ts";
 import type { ServerChannel } from "../channel.ts";
 import { Connection } from "./connection.ts";
 import { LookupBatches } from "./lookup-batches.ts";
+import { sharedWatches, type SharedWatchesOptions } from "./shared-watches.ts";
 import { WatchIterator } from "./watch-iterator.ts";
 
 export interface GrpcChannelOptions {
@@ -35,6 +37,8 @@ export interface GrpcChannelOptions {
   readonly connectTimeoutMs?: number;
   /** Look-ups that are made in one turn of the event loop go as one batch; default true. */
   readonly gathersLookups?: boolean;
+  /** Watches share streams, 256 on each: for proxies that allow few of them. Default false. */
+  readonly sharesWatchStreams?: boolean;
 }
 
 const CONNECT_TIMEOUT_MS_DEFAULT = 2_000;
@@ -59,9 +63,10 @@ class GrpcChannel implements ServerChannel {
     this.#connection = new Connection(address, connectTimeoutMs);
     const services = this.#makeServices();
     const { directory } = services;
-    this.services = gathersLookups
-      ? { ...services, directory: { ...directory, lookup: this.#gathered(directory.lookup) } }
-      : services;
+    const lookup = gathersLookups ? this.#gathered(directory.lookup) : directory.lookup;
+    const isShared = options.sharesWatchStreams === true;
+    const watch = isShared ? sharedWatches(this.#duplex(WATCH_MANY)) : directory.watch;
+    this.services = { ...services, directory: { ...directory, lookup, watch } };
   }
 
   close(): void {
@@ -83,9 +88,7 @@ class GrpcChannel implements ServerChannel {
     const batches = new LookupBatches({
       address: this.address,
       alone,
-      open: () => this.#openLookups(),
-      toRefusal: (error, call) => this.#toRefusal(error, LOOKUP_STREAM, call),
-      onClosed: (call) => this.#openCalls.delete(call),
+      ...this.#duplex(LOOKUP_STREAM),
     });
     return (request, context) => {
       const timeoutMs = boundedTimeoutMs(context.timeoutMs);
@@ -95,15 +98,18 @@ class GrpcChannel implements ServerChannel {
     };
   }
 
-  #openLookups(): Result<ClientDuplexStream<Buffer, Buffer>, Refusal> {
+  #duplex(row: Pick<Row, "path" | "mutates">): SharedWatchesOptions {
+    return {
+      open: () => this.#openDuplex(row.path),
+      toRefusal: (error, call) => this.#toRefusal(error, row, call),
+      onClosed: (call) => this.#openCalls.delete(call),
+    };
+  }
+
+  #openDuplex(path: string): Result<ClientDuplexStream<Buffer, Buffer>, Refusal> {
     const client = this.#connection.client();
     if (client === undefined) return failed(this.#notDialled());
-    const call = client.makeBidiStreamRequest<Buffer, Buffer>(
-      LOOKUP_STREAM.path,
-      asIs,
-      asIs,
-      new Metadata(),
-    );
+    const call = client.makeBidiStreamRequest<Buffer, Buffer>(path, asIs, asIs, new Metadata());
     this.#openCalls.add(call);
     return ok(call);
   }

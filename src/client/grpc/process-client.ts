@@ -9,7 +9,7 @@ import type { MonotonicMs } from "../../base/brands.ts";
 import { Prng } from "../../base/prng.ts";
 import { Client, type ClientOptions } from "../client.ts";
 import type { Clock, Timers } from "../ports.ts";
-import { grpcChannel } from "./grpc-channel.ts";
+import { grpcChannel, type GrpcChannelOptions } from "./grpc-channel.ts";
 
 const SEED_LIMIT = 2 ** 48 - 1;
 
@@ -33,12 +33,12 @@ export const processTimers: Timers = {
 /** Nothing is sent yet. `endpoints` are host:port, at least one; others are learnt from there. */
 export function connect(
   endpoints: readonly string[],
-  options: Pick<ClientOptions, "clientId" | "defaultDeadlineMs"> = {},
+  options: Pick<ClientOptions, "clientId" | "defaultDeadlineMs"> & GrpcChannelOptions = {},
 ): Client {
   return new Client({
     ...options,
     endpoints,
-    channels: grpcChannel,
+    channels: (address) => grpcChannel(address, options),
     clock: processClock,
     timers: processTimers,
     prng: Prng.fromSeed(randomInt(SEED_LIMIT)),

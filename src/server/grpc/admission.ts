@@ -37,6 +37,7 @@ const RETRY_AFTER_MS = 200;
 /** Streams, each kind with a limit of its own, by the word for many of them. */
 const STREAM_LIMITS = {
   watch: { what: "watches", limit: "watchesMax" },
+  sharedWatches: { what: "streams of several watches", limit: "watchesMax" },
   lookupStream: { what: "streams of look-ups", limit: "lookupStreamsMax" },
   healthWatch: { what: "health watches", limit: "healthWatchesMax" },
   reflection: { what: "reflection streams", limit: "reflectionsMax" },
@@ -51,6 +52,7 @@ export class Admission {
   #calls = 0;
   readonly #streams: Record<StreamClass, number> = {
     watch: 0,
+    sharedWatches: 0,
     lookupStream: 0,
     healthWatch: 0,
     reflection: 0,
@@ -97,7 +99,7 @@ function isStream(kind: AdmissionClass): kind is StreamClass {
   return Object.hasOwn(STREAM_LIMITS, kind);
 }
 
-function overloaded(what: string, limit: number): Refusal {
+export function overloaded(what: string, limit: number): Refusal {
   const text = `this server works on its limit of ${limit} ${what}; back off and try again`;
   return refusal("OVERLOADED", text, {
     retryAfterMs: RETRY_AFTER_MS,

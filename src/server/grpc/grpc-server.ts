@@ -18,6 +18,7 @@ import { LOOKUP_STREAM } from "../../wire/lookup-stream.ts";
 import { methodRows, METHODS } from "../../wire/methods.ts";
 import { refusal } from "../../wire/refusal.ts";
 import type { HealthApi } from "../../wire/standard/health.ts";
+import { WATCH_MANY } from "../../wire/watch-many.ts";
 import { Admission, DEFAULT_LIMITS, type GrpcLimits } from "./admission.ts";
 import type { BugReports } from "./bugs.ts";
 import { bytesMethod } from "./bytes-method.ts";
@@ -25,6 +26,7 @@ import { lookupStreamHandler } from "./lookup-stream-handler.ts";
 import { unaryHandler } from "./unary-handler.ts";
 import { addStandardServices } from "./standard-services.ts";
 import { type OpenStream, WATCH_RULES, watchHandler } from "./watch-handler.ts";
+import { watchManyHandler } from "./watch-many-handler.ts";
 
 export interface GrpcServerOptions extends BugReports {
   readonly services: ApiServices;
@@ -70,10 +72,14 @@ export async function startGrpcServer(options: GrpcServerOptions): Promise<GrpcS
   const streams = new Set<OpenStream>();
   const server = new Server(SERVER_OPTIONS);
   addMethods(server, options, admission, streams);
-  const service = options.services.directory;
+  const duplex = { service: options.services.directory, admission, reports: options, streams };
+  const bothWays = { requestStream: true, responseStream: true };
   server.addService(
-    { lookups: bytesMethod(LOOKUP_STREAM.path, { requestStream: true, responseStream: true }) },
-    { lookups: lookupStreamHandler({ service, admission, reports: options, streams }) },
+    {
+      lookups: bytesMethod(LOOKUP_STREAM.path, bothWays),
+      watches: bytesMethod(WATCH_MANY.path, bothWays),
+    },
+    { lookups: lookupStreamHandler(duplex), watches: watchManyHandler(duplex) },
   );
   addStandardServices(server, { health: options.health, admission, reports: options, streams });
   const injector = server.createConnectionInjector(ServerCredentials.createInsecure());

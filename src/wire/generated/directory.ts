@@ -33,6 +33,8 @@ import type { SnapshotFrame as _cadastre_v1_SnapshotFrame, SnapshotFrame__Output
 import type { Span as _cadastre_v1_Span, Span__Output as _cadastre_v1_Span__Output } from './cadastre/v1/Span.ts';
 import type { Staleness as _cadastre_v1_Staleness, Staleness__Output as _cadastre_v1_Staleness__Output } from './cadastre/v1/Staleness.ts';
 import type { WatchFrame as _cadastre_v1_WatchFrame, WatchFrame__Output as _cadastre_v1_WatchFrame__Output } from './cadastre/v1/WatchFrame.ts';
+import type { WatchManyRequest as _cadastre_v1_WatchManyRequest, WatchManyRequest__Output as _cadastre_v1_WatchManyRequest__Output } from './cadastre/v1/WatchManyRequest.ts';
+import type { WatchManyResponse as _cadastre_v1_WatchManyResponse, WatchManyResponse__Output as _cadastre_v1_WatchManyResponse__Output } from './cadastre/v1/WatchManyResponse.ts';
 import type { WatchRequest as _cadastre_v1_WatchRequest, WatchRequest__Output as _cadastre_v1_WatchRequest__Output } from './cadastre/v1/WatchRequest.ts';
 import type { Any as _google_protobuf_Any, Any__Output as _google_protobuf_Any__Output } from './google/protobuf/Any.ts';
 import type { FieldMask as _google_protobuf_FieldMask, FieldMask__Output as _google_protobuf_FieldMask__Output } from './google/protobuf/FieldMask.ts';
@@ -79,6 +81,8 @@ export interface ProtoGrpcType {
       Span: MessageTypeDefinition<_cadastre_v1_Span, _cadastre_v1_Span__Output>
       Staleness: MessageTypeDefinition<_cadastre_v1_Staleness, _cadastre_v1_Staleness__Output>
       WatchFrame: MessageTypeDefinition<_cadastre_v1_WatchFrame, _cadastre_v1_WatchFrame__Output>
+      WatchManyRequest: MessageTypeDefinition<_cadastre_v1_WatchManyRequest, _cadastre_v1_WatchManyRequest__Output>
+      WatchManyResponse: MessageTypeDefinition<_cadastre_v1_WatchManyResponse, _cadastre_v1_WatchManyResponse__Output>
       WatchRequest: MessageTypeDefinition<_cadastre_v1_WatchRequest, _cadastre_v1_WatchRequest__Output>
     }
   }

@@ -15,6 +15,8 @@ import type { LookupResponse as _cadastre_v1_LookupResponse, LookupResponse__Out
 import type { LookupStreamRequest as _cadastre_v1_LookupStreamRequest, LookupStreamRequest__Output as _cadastre_v1_LookupStreamRequest__Output } from '../../cadastre/v1/LookupStreamRequest.ts';
 import type { LookupStreamResponse as _cadastre_v1_LookupStreamResponse, LookupStreamResponse__Output as _cadastre_v1_LookupStreamResponse__Output } from '../../cadastre/v1/LookupStreamResponse.ts';
 import type { WatchFrame as _cadastre_v1_WatchFrame, WatchFrame__Output as _cadastre_v1_WatchFrame__Output } from '../../cadastre/v1/WatchFrame.ts';
+import type { WatchManyRequest as _cadastre_v1_WatchManyRequest, WatchManyRequest__Output as _cadastre_v1_WatchManyRequest__Output } from '../../cadastre/v1/WatchManyRequest.ts';
+import type { WatchManyResponse as _cadastre_v1_WatchManyResponse, WatchManyResponse__Output as _cadastre_v1_WatchManyResponse__Output } from '../../cadastre/v1/WatchManyResponse.ts';
 import type { WatchRequest as _cadastre_v1_WatchRequest, WatchRequest__Output as _cadastre_v1_WatchRequest__Output } from '../../cadastre/v1/WatchRequest.ts';
 
 export interface DirectoryClient extends grpc.Client {
@@ -73,6 +75,11 @@ export interface DirectoryClient extends grpc.Client {
   watch(argument: _cadastre_v1_WatchRequest, metadata: grpc.Metadata, options?: grpc.CallOptions): grpc.ClientReadableStream<_cadastre_v1_WatchFrame__Output>;
   watch(argument: _cadastre_v1_WatchRequest, options?: grpc.CallOptions): grpc.ClientReadableStream<_cadastre_v1_WatchFrame__Output>;
   
+  WatchMany(metadata: grpc.Metadata, options?: grpc.CallOptions): grpc.ClientDuplexStream<_cadastre_v1_WatchManyRequest, _cadastre_v1_WatchManyResponse__Output>;
+  WatchMany(options?: grpc.CallOptions): grpc.ClientDuplexStream<_cadastre_v1_WatchManyRequest, _cadastre_v1_WatchManyResponse__Output>;
+  watchMany(metadata: grpc.Metadata, options?: grpc.CallOptions): grpc.ClientDuplexStream<_cadastre_v1_WatchManyRequest, _cadastre_v1_WatchManyResponse__Output>;
+  watchMany(options?: grpc.CallOptions): grpc.ClientDuplexStream<_cadastre_v1_WatchManyRequest, _cadastre_v1_WatchManyResponse__Output>;
+  
 }
 
 export interface DirectoryHandlers extends grpc.UntypedServiceImplementation {
@@ -90,6 +97,8 @@ export interface DirectoryHandlers extends grpc.UntypedServiceImplementation {
   
   Watch: grpc.handleServerStreamingCall<_cadastre_v1_WatchRequest__Output, _cadastre_v1_WatchFrame>;
   
+  WatchMany: grpc.handleBidiStreamingCall<_cadastre_v1_WatchManyRequest__Output, _cadastre_v1_WatchManyResponse>;
+  
 }
 
 export interface DirectoryDefinition extends grpc.ServiceDefinition {
@@ -100,4 +109,5 @@ export interface DirectoryDefinition extends grpc.ServiceDefinition {
   LookupBatch: MethodDefinition<_cadastre_v1_LookupBatchRequest, _cadastre_v1_LookupBatchResponse, _cadastre_v1_LookupBatchRequest__Output, _cadastre_v1_LookupBatchResponse__Output>
   LookupStream: MethodDefinition<_cadastre_v1_LookupStreamRequest, _cadastre_v1_LookupStreamResponse, _cadastre_v1_LookupStreamRequest__Output, _cadastre_v1_LookupStreamResponse__Output>
   Watch: MethodDefinition<_cadastre_v1_WatchRequest, _cadastre_v1_WatchFrame, _cadastre_v1_WatchRequest__Output, _cadastre_v1_WatchFrame__Output>
+  WatchMany: MethodDefinition<_cadastre_v1_WatchManyRequest, _cadastre_v1_WatchManyResponse, _cadastre_v1_WatchManyRequest__Output, _cadastre_v1_WatchManyResponse__Output>
 }
