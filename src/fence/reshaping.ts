@@ -71,7 +71,11 @@ function areWhole(parts: readonly Hold[], { descriptor }: RangeRecord): boolean 
 function join(parts: readonly Hold[], record: RangeRecord, freshNumber: () => number): Hold {
   const { epoch } = record.descriptor;
   const accepted = parts.every((part) => part.accepted && part.epoch === epoch);
-  const unserved = parts.find(({ kind }) => kind !== "held" && kind !== "suspect") ?? parts[0];
+  // A part that was lost comes first: it is a break for the whole, when that is served again.
+  const unserved =
+    parts.find(({ kind }) => kind === "expired" || kind === "closed") ??
+    parts.find(({ kind }) => kind !== "held" && kind !== "suspect") ??
+    parts[0];
   const number = freshNumber();
   return {
     record,

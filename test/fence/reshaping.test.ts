@@ -168,6 +168,27 @@ test("what is merged in while an epoch is stored has yet to be stored itself (la
   expect(kindsOf(bench)).toEqual(["r1 held"]);
 });
 
+test("a lapse of one side is a break for what is merged, whatever the other side was (law 15)", () => {
+  const [left, right] = [ours(5, { id: "r1", end: "m" }), ours(5, { id: "r2", start: "m" })];
+  const bench = serving(left, right);
+  const admittedAt = bench.keeper.lastNumber;
+  const waitedFor = holdChange("successorSet", 11, right);
+  renew(bench.at(5_000), 5_000, 11, [waitedFor]);
+  const asked = ours(5, { id: "r1", end: "m", successor: "n2", handOver: 12 });
+  const told = [waitedFor, holdChange("successorSet", 12, asked)];
+  renew(bench.at(9_990), 9_990, 12, told);
+  expect(kindsOf(bench)).toEqual(["r1 draining", "r2 expired"]);
+  renew(bench, 9_990, 16, [
+    ...told,
+    holdChange("successorLifted", 13, left),
+    holdChange("successorLifted", 14, right),
+    holdChange("retired", 15, right),
+    holdChange("reshaped", 15, ours(5, { id: "r1", revision: 15 })),
+  ]);
+  expect(kindsOf(bench)).toEqual(["r1 held"]);
+  expect(bench.keeper.hold("r1")?.unbrokenSince).toBeGreaterThan(admittedAt);
+});
+
 function merged(after: RangeRecord, retired: RangeRecord): RangeChange[] {
   return [
     { before: retired, after: undefined, cause: "merged" },
