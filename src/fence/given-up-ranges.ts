@@ -4,7 +4,7 @@
  */
 
 import type { Revision } from "../base/brands.ts";
-import { spanCovers } from "../base/span.ts";
+import { joinSpans, spanCovers, spansOverlap } from "../base/span.ts";
 import type { KeyspaceSpan, RangeRecord } from "../wire/api.ts";
 import { exceptionsFor } from "./exceptions.ts";
 import type { WatchView } from "./watch-view.ts";
@@ -18,6 +18,26 @@ export class GivenUpRanges {
 
   delete(rangeId: string): void {
     this.#byRange.delete(rangeId);
+  }
+
+  /** Notes and answers those that splits and merges have made of nothing but these ranges. */
+  follow(records: readonly RangeRecord[]): readonly RangeRecord[] {
+    const heirs = records.filter((record) => this.#isHeir(record));
+    for (const heir of heirs) this.note(heir);
+    return heirs;
+  }
+
+  #isHeir({ descriptor }: RangeRecord): boolean {
+    const { descriptorRevision, epoch, keyspace, rangeId, span } = descriptor;
+    const known = this.#byRange.get(rangeId)?.descriptor.descriptorRevision ?? 0;
+    if (descriptorRevision <= Math.max(known, epoch)) return false;
+    const parts = [...this.#byRange.values()]
+      .map((record) => record.descriptor)
+      .filter((part) => part.keyspace === keyspace && spansOverlap(part.span, span));
+    return (
+      parts.some((part) => part.epoch === epoch) &&
+      joinSpans(parts.map((part) => part.span)).some((joined) => spanCovers(joined, span))
+    );
   }
 
   /** What renewals leave out. */

@@ -10,12 +10,13 @@
 
 import type { MonotonicMs, Revision } from "../base/brands.ts";
 import type { Bytes } from "../base/bytes.ts";
+import { joinSpans, type Span, spanCovers } from "../base/span.ts";
 import { CoordinationError, localRefusal } from "../client/errors.ts";
 import { onAbort } from "../client/wait.ts";
-import type { Descriptor, RangeEpoch, WatchFrame } from "../wire/api.ts";
+import type { Descriptor, ItemOutcome, WatchFrame } from "../wire/api.ts";
 import type { Reason } from "../wire/errors.ts";
 import type { EpochMemory } from "./epochs.ts";
-import { HandOvers, hasOtherBounds } from "./hand-over.ts";
+import { HandOvers } from "./hand-over.ts";
 import { type Hold, isHolding } from "./hold.ts";
 import { LeaseKeeper } from "./lease.ts";
 import type { LeaseEvent, TimelessLeaseInput } from "./lease-steps.ts";
@@ -24,6 +25,7 @@ import type { EventRange } from "./seat-events.ts";
 import { GroupSession, type SessionContext } from "./session.ts";
 import { RANGES_PER_CALL, TakeOver } from "./take-over.ts";
 import { type DecideBounds, Wishes } from "./wishes.ts";
+import { HoldWork } from "./work.ts";
 
 /**
  * How long a watch may lag behind a renewal's answer; a healthy one takes some ms. With the third
@@ -41,9 +43,10 @@ export interface DrainLeft {
   readonly remainingMs: number;
 }
 
-/** A range that is given up, as this process knows it (law 24). */
-export interface KnownRange extends RangeEpoch {
-  readonly descriptorRevision: Revision;
+/** A range that is given up, as this process knew it then (law 24). */
+export interface KnownRange extends Descriptor {
+  /** It was ours up to here: an epoch up to this one comes from a merge, not from a new grant. */
+  readonly asOf: number;
 }
 
 export interface GroupSeatContext extends SessionContext {
@@ -145,12 +148,12 @@ export class GroupSeat {
    */
   stopServing(rangeIds: readonly string[] | "all"): readonly KnownRange[] {
     const wanted = rangeIds === "all" ? undefined : new Set(rangeIds);
-    const given = this.keeper.holds().flatMap(({ record, epoch, isGivenUp }) => {
+    const given = this.keeper.holds().flatMap(({ record, isGivenUp }) => {
       const { rangeId } = record.descriptor;
       // Whoever gives it up already tells the directory, and not before its own drain is over.
       const isMeant = !isGivenUp && (wanted === undefined || wanted.has(rangeId));
-      const { descriptorRevision } = record.descriptor;
-      return isMeant ? [{ rangeId, epoch, descriptorRevision }] : [];
+      const asOf = Math.max(this.keeper.asOf ?? 0, record.descriptor.descriptorRevision);
+      return isMeant ? [{ ...record.descriptor, asOf }] : [];
     });
     this.#step({ kind: "givingUp", rangeIds: given.map((range) => range.rangeId) });
     return given;
@@ -160,19 +163,17 @@ export class GroupSeat {
    * What is still under way under ranges that {@link stopServing} has answered, and until when it
    * may be. `onIdle` is called when one of them has nothing under way any more.
    */
-  leftOf(ranges: readonly RangeEpoch[], onIdle: () => void): DrainLeft {
+  leftOf(ranges: readonly KnownRange[], onIdle: () => void): DrainLeft {
     const nowMs = this.#with.clock.nowMs();
-    let requests = 0;
+    const busy = ranges
+      .flatMap((range) => this.#heirsOf(range))
+      .filter((hold) => hold.isGivenUp && isHolding(hold, nowMs) && hold.work.count > 0);
     let remainingMs = 0;
-    for (const { epoch, rangeId } of ranges) {
-      const hold = this.keeper.hold(rangeId);
-      if (hold?.epoch !== epoch || !isHolding(hold, nowMs)) continue;
-      if (hold.work.count === 0) continue;
-      requests += hold.work.count;
+    for (const hold of busy) {
       remainingMs = Math.max(remainingMs, (hold.deadlineMs ?? nowMs) - nowMs);
       hold.work.whenIdle(onIdle);
     }
-    return { requests, remainingMs };
+    return { requests: new HoldWork(busy.map(({ work }) => work)).count, remainingMs };
   }
 
   /**
@@ -181,18 +182,9 @@ export class GroupSeat {
    */
   async giveUp(given: readonly KnownRange[]): Promise<void> {
     const { client, ended, owner, group, stopped } = this.#with;
-    // One may have ended, been granted to us anew or merged with another while the process drained;
-    // or it was split, and what is left of it is given up.
-    const draining = new Map<string, KnownRange>();
-    for (const { epoch, rangeId } of given) {
-      const hold = this.keeper.hold(rangeId);
-      if (hold?.epoch !== epoch || !hold.isGivenUp) continue;
-      const { descriptorRevision } = hold.record.descriptor;
-      draining.set(rangeId, { rangeId, epoch, descriptorRevision });
-    }
-    this.#step({ kind: "released", rangeIds: [...draining.keys()] });
-    const ranges = given.map((range) => draining.get(range.rangeId) ?? range);
-    const reshaped: string[] = [];
+    const ranges = this.#endDrained(given);
+    const kept = given.filter((range) => this.#heirsOf(range).length > 0);
+    const reshaped = new Set(kept.map(({ rangeId }) => rangeId));
     for (let from = 0; from < ranges.length; from += RANGES_PER_CALL) {
       if (stopped.aborted && !ended.aborted) {
         throw refusedHere("SESSION_CLOSED", "another process is this incarnation");
@@ -201,15 +193,47 @@ export class GroupSeat {
         throw refusedHere("TRANSIENT", "this process has not renewed yet");
       }
       const some = ranges.slice(from, from + RANGES_PER_CALL);
-      const told = { owner, group, ranges: some };
+      const named = some.map(({ descriptorRevision, epoch, rangeId }) => {
+        return { rangeId, epoch, descriptorRevision };
+      });
+      const told = { owner, group, ranges: named };
       const { outcomes } = await client.ownership.release(told, { signal: stopped });
       for (const [at, outcome] of outcomes.entries()) {
-        const epoch = some[at]?.epoch;
-        if (epoch !== undefined && hasOtherBounds(outcome, epoch)) reshaped.push(outcome.rangeId);
+        if (isOvertaken(outcome, some[at]?.asOf ?? 0)) reshaped.add(outcome.rangeId);
       }
     }
-    if (reshaped.length === 0) return;
-    throw refusedHere("TRANSIENT", `${reshaped.join(", ")}: split or merged in the meantime`);
+    if (reshaped.size === 0) return;
+    const why = `${[...reshaped].join(", ")}: split or merged in the meantime`;
+    throw refusedHere(
+      "TRANSIENT",
+      why,
+      "what was merged with a kept range stays, the rest runs out",
+    );
+  }
+
+  /** Its own hold, or those that splits and merges have made of it. */
+  #heirsOf({ asOf, keyspace, span }: KnownRange): readonly Hold[] {
+    return this.keeper.within(keyspace, span).filter(({ epoch }) => epoch <= asOf);
+  }
+
+  /** Ends the holds that consist of these ranges alone; answers what to tell the directory. */
+  #endDrained(given: readonly KnownRange[]): readonly KnownRange[] {
+    const parts = new Map<Hold, Span[]>();
+    const drained = new Map<string, KnownRange>();
+    const gone: KnownRange[] = [];
+    for (const range of given) {
+      const heirs = this.#heirsOf(range);
+      if (heirs.length === 0) gone.push(range);
+      for (const hold of heirs.filter(({ isGivenUp }) => isGivenUp)) {
+        const { descriptor } = hold.record;
+        const spans = [...(parts.get(hold) ?? []), range.span];
+        parts.set(hold, spans);
+        const isWhole = joinSpans(spans).some((span) => spanCovers(span, descriptor.span));
+        if (isWhole) drained.set(descriptor.rangeId, { ...descriptor, asOf: range.asOf });
+      }
+    }
+    this.#step({ kind: "released", rangeIds: [...drained.keys()] });
+    return [...drained.values(), ...gone];
   }
 
   /**
@@ -321,9 +345,14 @@ export class GroupSeat {
   }
 }
 
+/** A release was refused for a split or a merge: its id is retired, or its epoch is no news. */
+function isOvertaken({ currentEpoch, refused }: ItemOutcome, asOf: number): boolean {
+  return refused === "NOT_FOUND" || (refused === "STALE_EPOCH" && currentEpoch <= asOf);
+}
+
 /** Of a release that was not even tried. */
-function refusedHere(reason: Reason, why: string): CoordinationError {
-  const refusal = localRefusal(reason, `${why}; the leases run out`);
+function refusedHere(reason: Reason, why: string, then = "the leases run out"): CoordinationError {
+  const refusal = localRefusal(reason, `${why}; ${then}`);
   const failure = { refusal, outcome: "notApplied", attempts: [], requestId: undefined } as const;
   return new CoordinationError(failure);
 }

@@ -184,7 +184,7 @@ function becameOf(
 }
 
 /** A release was refused, although the range is ours under that very epoch: it was reshaped. */
-export function hasOtherBounds({ currentEpoch, refused }: ItemOutcome, epoch: Epoch): boolean {
+function hasOtherBounds({ currentEpoch, refused }: ItemOutcome, epoch: Epoch): boolean {
   return refused === "STALE_EPOCH" && currentEpoch === epoch;
 }
 

@@ -76,6 +76,28 @@ export interface Hold {
   readonly isKept: boolean;
 }
 
+/** A hold without a break has one number, and what was admitted to it is counted together. */
+export type HoldRun = Pick<Hold, "number" | "unbrokenSince" | "work">;
+
+/** Of a range that has just been seen as ours. */
+export function grantedHold(record: RangeRecord, run: HoldRun): Hold {
+  return {
+    record,
+    epoch: record.descriptor.epoch,
+    ...run,
+    kind: "granted",
+    accepted: false,
+    deadlineMs: undefined,
+    suspectAtMs: undefined,
+    affineUntilMs: undefined,
+    handOver: undefined,
+    handOversOver: 0 as Revision,
+    isGivenUp: false,
+    isUntrusted: false,
+    isKept: false,
+  };
+}
+
 /**
  * The moment from which the owner no longer serves (law 10). `firstSentMs` was read before the
  * first transmission of the request that was answered.

@@ -9,7 +9,7 @@
  * a deadline only from the answer to a renewal or to such a grant; an end from anyone.
  */
 
-import { spanCovers } from "../base/span.ts";
+import { type Span, spanCovers } from "../base/span.ts";
 import type { GroupId, MonotonicMs, Revision } from "../base/brands.ts";
 import type {
   GrantAnswer,
@@ -20,7 +20,7 @@ import type {
   WatchFrame,
 } from "../wire/api.ts";
 import { GivenUpRanges, shownFrom } from "./given-up-ranges.ts";
-import { type Hold, holdKindAt, isHolding, withAsked } from "./hold.ts";
+import { grantedHold, type Hold, holdKindAt, type HoldRun, isHolding, withAsked } from "./hold.ts";
 import { HoldTable } from "./hold-table.ts";
 import { EndedEpochs } from "./ended-epochs.ts";
 import type { AcceptedHold, EndCause, LeaseEvent, LeaseInput } from "./lease-steps.ts";
@@ -63,6 +63,11 @@ export class LeaseKeeper {
   /** The hold of the range that contains the key, whatever its state. */
   find(keyspace: string, key: Uint8Array): Hold | undefined {
     return this.#holds.find(keyspace, key);
+  }
+
+  /** Those that overlap a span, in key order. */
+  within(keyspace: string, span: Span): readonly Hold[] {
+    return this.#holds.within(keyspace, span);
   }
 
   /** The same for a key that was in this hold: sooner while nothing has changed about its range. */
@@ -232,11 +237,21 @@ export class LeaseKeeper {
 
   /** Holds follow the splits and merges of one revision. */
   #reshape(records: readonly RangeRecord[], events: LeaseEvent[]): void {
+    const news = records.filter(({ descriptor: { descriptorRevision, rangeId } }) => {
+      return descriptorRevision > (this.hold(rangeId)?.record.descriptor.descriptorRevision ?? 0);
+    });
     const ours = records.filter((record) => !this.#endedEpochs.has(record));
     const freshNumber = (): number => ++this.#lastNumber;
     const reshaping = reshape(this.#holds, ours, freshNumber);
-    if (reshaping === undefined) return;
-    events.push({ kind: "reshaped", ...reshaping });
+    if (reshaping !== undefined) events.push({ kind: "reshaped", ...reshaping });
+    for (const heir of this.#released.follow(news)) {
+      const { epoch, rangeId, span } = heir.descriptor;
+      const hold = this.#holds.get(rangeId);
+      if (hold?.isGivenUp === true && spanCovers(hold.record.descriptor.span, span)) continue;
+      // Some of it has been drained already, and must not be taken over anew.
+      if (hold !== undefined) this.#end(hold, "released", undefined, events);
+      this.#endedEpochs.note(rangeId, epoch, shownFrom(heir));
+    }
   }
 
   /** The record says that the range is ours, as of this revision. */
@@ -256,21 +271,7 @@ export class LeaseKeeper {
     if (hold !== undefined) this.#end(hold, "expired", undefined, events);
     this.#released.delete(rangeId);
     this.#endedEpochs.delete(rangeId);
-    const granted: Hold = {
-      record,
-      epoch,
-      ...this.#newRun(),
-      kind: "granted",
-      accepted: false,
-      deadlineMs: undefined,
-      suspectAtMs: undefined,
-      affineUntilMs: undefined,
-      handOver: undefined,
-      handOversOver: 0 as Revision,
-      isGivenUp: false,
-      isUntrusted: false,
-      isKept: false,
-    };
+    const granted = grantedHold(record, this.#newRun());
     this.#holds.put(granted);
     events.push({ kind: "granted", hold: granted });
     this.#noteAsked(granted, record, asOf, events);
@@ -367,8 +368,7 @@ export class LeaseKeeper {
     events.push({ kind: "ended", hold: { ...hold, kind: "ended" }, why: cause });
   }
 
-  /** A hold without a break has one number, and what was admitted to it is counted together. */
-  #newRun(): Pick<Hold, "number" | "unbrokenSince" | "work"> {
+  #newRun(): HoldRun {
     const number = ++this.#lastNumber;
     return { number, unbrokenSince: number, work: new HoldWork() };
   }

@@ -5,7 +5,8 @@
  *   A key's epoch goes up with every change of owner, and a split or a merge makes none (law 3).
  *   So a range whose keys are all held here, under its own epoch at most, is made of these holds.
  *
- * A part that is being given up makes nothing: the whole is then taken over anew.
+ * What is made of parts that are being given up is given up, too. If only some of them are, they
+ * make nothing: the whole is then taken over anew.
  */
 
 import { compareBytes } from "../base/bytes.ts";
@@ -60,7 +61,8 @@ function areWhole(parts: readonly Hold[], { descriptor }: RangeRecord): boolean 
   for (const { epoch: partEpoch, isGivenUp, isUntrusted, record } of parts) {
     const { span: part, descriptorRevision: known } = record.descriptor;
     const meets = end !== undefined && compareBytes(part.startKey, end) <= 0;
-    if (!meets || isGivenUp || isUntrusted || known > descriptorRevision) return false;
+    const isMixed = isGivenUp !== parts[0]?.isGivenUp;
+    if (!meets || isMixed || isUntrusted || known > descriptorRevision) return false;
     end = part.endKey;
     newest = Math.max(newest, partEpoch);
   }
@@ -93,7 +95,7 @@ function join(parts: readonly Hold[], record: RangeRecord, freshNumber: () => nu
     handOversOver: Math.max(
       ...parts.map(({ handOver, handOversOver }) => handOver?.revision ?? handOversOver),
     ) as Revision,
-    isGivenUp: false,
+    isGivenUp: parts.every((part) => part.isGivenUp),
     isUntrusted: false,
     isKept: parts.every((part) => part.accepted || part.isKept),
     affineUntilMs: earliest(parts.map((part) => part.affineUntilMs)),

@@ -9,7 +9,7 @@ export class HoldWork {
   #whenIdle: Set<() => void> | undefined;
 
   constructor(earlier: readonly HoldWork[] = []) {
-    this.#earlier = earlier.flatMap((work) => work.#open());
+    this.#earlier = [...new Set(earlier.flatMap((work) => work.#open()))];
   }
 
   get count(): number {

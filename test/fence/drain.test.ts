@@ -74,3 +74,55 @@ test("who releases a range learns that a split has overtaken it: the lease runs 
   await directory.clock.settle();
   expect(await releasing).toMatchObject({ reason: "TRANSIENT" });
 });
+
+test("a range that is split while it drains is drained and given up on both sides", async () => {
+  const { directory, seat } = await holding();
+  const onTheRight = admit(seat);
+  const draining = seat.drain(["r0"]);
+  await directory.act(() => directory.model.split(0, "a"));
+  await directory.pass(600);
+  expect(seat.holds()).toMatchObject([{ kind: "draining" }, { kind: "draining" }]);
+  expect(onTheRight.assertStillHeld().ok).toBe(true);
+  onTheRight.finish();
+  await Promise.all([draining, directory.clock.settle()]);
+  expect(seat.holds()).toEqual([]);
+  expect(directory.model.ranges.filter(({ node }) => node !== undefined)).toEqual([]);
+});
+
+test("a request is counted once, however its range is split", async () => {
+  const { directory, seat } = await holding();
+  const admission = admit(seat);
+  await directory.act(() => directory.model.split(0, "a"));
+  const told: number[] = [];
+  const draining = seat.drain("all", ({ requests }) => told.push(requests));
+  admission.finish();
+  await Promise.all([draining, directory.clock.settle()]);
+  expect(told).toEqual([1, 0]);
+});
+
+test("ranges that are merged while both drain are given up as one", async () => {
+  const { directory, seat } = await holding();
+  await directory.grant(1);
+  const drain = (): Promise<void> => directory.act(() => directory.model.merge("none"));
+  await Promise.all([seat.release("all", { drain }), directory.pass(100)]);
+  expect(seat.holds()).toEqual([]);
+  expect(directory.model.ranges).toMatchObject([{ node: undefined }]);
+});
+
+test.each([
+  ["r0", "seen"],
+  ["r1", "seen"],
+  ["r0", "unseen"],
+  ["r1", "unseen"],
+])("who releases %s learns of a merge, %s, with a range that is kept", async (rangeId, how) => {
+  const { directory, seat } = await holding();
+  await directory.grant(1);
+  const drain = async (): Promise<void> => {
+    directory.model.merge("none");
+    if (how === "seen") await directory.act(() => {});
+  };
+  const releasing = errorOf(seat.release([rangeId], { drain }));
+  const [error] = await Promise.all([releasing, directory.pass(100)]);
+  expect(error).toMatchObject({ reason: "TRANSIENT" });
+  expect(directory.model.ranges).toMatchObject([{ node: "n1" }]);
+});

@@ -149,7 +149,8 @@ export class FakeDirectory {
           const { ranges } = request as api.ReleaseRequest;
           const outcomes = ranges.map(({ rangeId, epoch, handOverRevision }) => {
             const refused = model.release(rangeId, epoch, handOverRevision);
-            return { rangeId, refused, currentEpoch: epoch };
+            const currentEpoch = model.ranges.find(({ id }) => id === rangeId)?.epoch ?? epoch;
+            return { rangeId, refused, currentEpoch };
           });
           return ok({ header: header({ revision: model.revision }), outcomes });
         });

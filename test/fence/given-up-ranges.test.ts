@@ -1,7 +1,7 @@
 // What is given up while splits and merges are under way (laws 6, 12, 17, 24).
 import { expect, test } from "vitest";
 import type { RangeChange, RangeRecord } from "../../src/wire/api.ts";
-import { changesFrame, snapshotFrame } from "../client/support.ts";
+import { changesFrame, snapshotFrame, span } from "../client/support.ts";
 import { Bench, durations, holdChange, ms, ours, renewAnswer } from "./support.ts";
 
 function serving(...ranges: readonly RangeRecord[]): Bench {
@@ -80,5 +80,29 @@ test("what was merged into a range that was given up is taken over anew, and ren
     expect(kindsOf(bench)).toEqual(["r1 granted"]);
     expect(bench.keeper.hold("r1")?.isGivenUp).toBe(false);
     expect(bench.keeper.renewal(ms(200))?.except).toEqual([]);
+  }
+});
+
+test("both sides of a range that was given up stay so, each for as long as it is ours", () => {
+  const bench = serving(ours(5, { id: "r1" }));
+  bench.step({ kind: "released", rangeIds: ["r1"] });
+  const left = ours(5, { id: "r1", end: "m", revision: 12 });
+  const right = ours(5, { id: "r2", start: "m", revision: 12 });
+  bench.step({ kind: "frame", frame: snapshotFrame(12, [left, right]) });
+  bench.step({ kind: "frame", frame: snapshotFrame(13, [right]) });
+  expect(kindsOf(bench)).toEqual([]);
+  expect(bench.keeper.renewal(ms(200))?.except).toEqual([{ keyspace: "k", span: span("m", "") }]);
+});
+
+test("what is merged of nothing but ranges that were given up is not taken over", () => {
+  const [left, right] = [ours(5, { id: "r1", end: "m" }), ours(6, { id: "r2", start: "m" })];
+  for (const rangeIds of [["r1"], ["r2"], ["r1", "r2"]]) {
+    const bench = serving(left, right);
+    bench.step({ kind: "givingUp", rangeIds: ["r1", "r2"] });
+    bench.step({ kind: "released", rangeIds });
+    const whole = ours(6, { id: "r1", revision: 12 });
+    bench.step({ kind: "frame", frame: changesFrame([[12, merged(right, left, whole)]]) });
+    expect(kindsOf(bench)).toEqual([]);
+    expect(bench.keeper.renewal(ms(200))?.except).toEqual([{ keyspace: "k", span: span("", "") }]);
   }
 });

@@ -94,8 +94,28 @@ export class ServiceModel {
     });
   }
 
-  /** Both ranges become one, under the larger epoch, in a keyspace whose owners keep the data. */
-  merge(): void {
+  /** The right side is r2. */
+  split(index: number, key: string): void {
+    this.#entry(() => {
+      const left = this.#range(index);
+      const whole = this.record(left);
+      const right = { ...left, id: "r2", start: key };
+      left.end = key;
+      this.ranges.splice(index + 1, 0, right);
+      for (const side of [left, right]) {
+        const after = this.record(side);
+        this.#changes.push({ before: side === left ? whole : undefined, after, cause: "split" });
+        this.#holdChanges.push({
+          kind: "reshaped",
+          revision: revision(this.revision),
+          range: after,
+        });
+      }
+    });
+  }
+
+  /** Both ranges become one, under the larger epoch; by default their owner keeps the data. */
+  merge(data: "local" | "none" = "local"): void {
     this.#entry(() => {
       const [left, right] = this.ranges;
       if (left === undefined || right === undefined) throw new Error("there are two ranges");
@@ -103,7 +123,7 @@ export class ServiceModel {
       this.ranges.pop();
       left.end = right.end;
       left.epoch = Math.max(left.epoch, right.epoch);
-      left.mustHold = left.epoch;
+      if (data === "local") left.mustHold = left.epoch;
       const after = this.record(left);
       this.#changes.push({ before: retired, after: undefined, cause: "merged" });
       this.#changes.push({ before, after, cause: "merged" });
@@ -129,7 +149,8 @@ export class ServiceModel {
     let refused: api.ItemOutcome["refused"];
     this.#entry(() => {
       const range = this.ranges.find((one) => one.id === id);
-      if (range?.epoch !== epoch) refused = "STALE_EPOCH";
+      if (range === undefined) refused = "NOT_FOUND";
+      else if (range.epoch !== epoch) refused = "STALE_EPOCH";
       else if (range.node !== "n1") refused = "NOT_OWNER";
       else if (handOver !== 0 && range.handOver !== handOver) refused = "NO_SUCCESSOR";
       else {
