@@ -40,9 +40,9 @@ export class GivenUpRanges {
     );
   }
 
-  /** What renewals leave out. */
-  exceptions(): readonly KeyspaceSpan[] {
-    return exceptionsFor(this.#byRange.values());
+  /** What renewals leave out: these, and some more. */
+  exceptions(more: readonly RangeRecord[]): readonly KeyspaceSpan[] {
+    return exceptionsFor([...this.#byRange.values(), ...more]);
   }
 
   /** Whether a merge has added keys to it, so that the directory refuses what it is told of it. */

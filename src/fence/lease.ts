@@ -100,10 +100,13 @@ export class LeaseKeeper {
   }
 
   /** The renewal to send now; undefined while nothing is known of what we hold. */
-  renewal(firstSentMs: MonotonicMs): SentRenewal | undefined {
+  renewal(
+    firstSentMs: MonotonicMs,
+    unhealthy: readonly RangeRecord[] = [],
+  ): SentRenewal | undefined {
     const { asOf } = this;
     if (asOf === undefined) return undefined;
-    const except = this.#released.exceptions();
+    const except = this.#released.exceptions(unhealthy);
     return { firstSentMs, asOf, except, view: this.#view.copy() };
   }
 

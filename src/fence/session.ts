@@ -8,7 +8,7 @@ import type { MonotonicMs, Revision } from "../base/brands.ts";
 import { Backoff } from "../client/backoff.ts";
 import { asCoordinationError } from "../client/errors.ts";
 import { sleep, Waker } from "../client/wait.ts";
-import type { LeaseDuration, RenewAnswer } from "../wire/api.ts";
+import type { LeaseDuration, RangeRecord, RenewAnswer } from "../wire/api.ts";
 import type { Reason } from "../wire/errors.ts";
 import type { GroupContext } from "./group-context.ts";
 import type { LeaseKeeper } from "./lease.ts";
@@ -22,6 +22,7 @@ import {
 } from "./renewal-sender.ts";
 import type { SentRenewal } from "./renewal.ts";
 import { refusedEvent } from "./seat-events.ts";
+import type { SeatOptions } from "./seat-options.ts";
 
 /** A session's base duration; a third of it is the longest interval. */
 const SESSION_DURATION_MS = 10_000;
@@ -43,6 +44,7 @@ export interface SessionContext extends GroupContext {
   readonly freshNonce: () => number;
   /** undefined: the client itself, in this thread. */
   readonly openSender: OpenSender | undefined;
+  readonly isHealthy: SeatOptions["isHealthy"];
   /**
    * Another process is this incarnation, said this group: aborts `stopped` in all groups. Resolves
    * when nothing is held in any of them.
@@ -251,11 +253,25 @@ export class GroupSession {
 
   /** undefined while the view has to come, or to be refreshed. */
   #freshRenewal(firstSentMs: MonotonicMs): SentRenewal | undefined {
-    const sent = this.#keeper.renewal(firstSentMs);
+    const sent = this.#keeper.renewal(firstSentMs, this.#unhealthy());
     this.#awaitsView = sent === undefined || sent.asOf === this.#tooOldAsOf;
     if (!this.#awaitsView) return sent;
     this.#on.onViewNeeded(((this.#tooOldAsOf ?? 0) + 1) as Revision);
     return undefined;
+  }
+
+  #unhealthy(): readonly RangeRecord[] {
+    const { group, isHealthy } = this.#with;
+    if (isHealthy === undefined) return [];
+    const records = this.#keeper.holds().map(({ record }) => record);
+    return records.filter(({ descriptor: { epoch, keyspace, rangeId, span } }) => {
+      try {
+        return !isHealthy({ group, keyspace, rangeId, span, epoch });
+      } catch {
+        // One range's trouble must not cost the others their leases.
+        return true;
+      }
+    });
   }
 
   /** Until each deadline; negative: since when it is over. */

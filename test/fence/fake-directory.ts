@@ -3,7 +3,8 @@
 import type { Epoch, Incarnation } from "../../src/base/brands.ts";
 import { ok, type Result } from "../../src/base/result.ts";
 import { spanContains } from "../../src/base/span.ts";
-import { type Seat, type SeatOptions, takeSeat } from "../../src/fence/seat.ts";
+import { type Seat, takeSeat } from "../../src/fence/seat.ts";
+import type { SeatOptions } from "../../src/fence/seat-options.ts";
 import type { SeatEvent } from "../../src/fence/seat-events.ts";
 import type * as api from "../../src/wire/api.ts";
 import { type Answer, FakeNetwork, header, refuse, status } from "../client/support.ts";

@@ -11,7 +11,8 @@ import { utf8ToBytes } from "../../../src/base/bytes.ts";
 import { CoordinationError } from "../../../src/client/errors.ts";
 import type { NodeData } from "../../../src/fence/level/node-data.ts";
 import { NodeDataError } from "../../../src/fence/node-data-error.ts";
-import type { Seat, SeatOptions } from "../../../src/fence/seat.ts";
+import type { Seat } from "../../../src/fence/seat.ts";
+import type { SeatOptions } from "../../../src/fence/seat-options.ts";
 import type { SeatHold } from "../../../src/fence/seat-hold.ts";
 import {
   type SeatEvent,

@@ -10,7 +10,8 @@ import type { Span } from "../../../src/base/span.ts";
 import type { Client } from "../../../src/client/client.ts";
 import { EpochMap } from "../../../src/fence/epoch-map.ts";
 import type { EpochMemory, RememberedEpoch } from "../../../src/fence/epochs.ts";
-import { type Seat, type SeatOptions, takeSeat } from "../../../src/fence/seat.ts";
+import { type Seat, takeSeat } from "../../../src/fence/seat.ts";
+import type { SeatOptions } from "../../../src/fence/seat-options.ts";
 import { systemClock, systemTimers } from "../../../src/server/system.ts";
 import { realClient } from "../support/clients.ts";
 
