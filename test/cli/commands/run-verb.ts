@@ -46,6 +46,8 @@ export interface RunOptions {
   readonly onOutput?: (text: string) => void;
   readonly env?: Readonly<Record<string, string>>;
   readonly cwd?: string;
+  /** Of the client, and so of its id: real servers remember what an id has asked. */
+  readonly seed?: number;
 }
 
 export async function runVerb(
@@ -115,7 +117,7 @@ function worldOf(
           channels,
           clock: { nowMs: () => performance.now() as MonotonicMs },
           timers: systemTimers,
-          prng: Prng.fromSeed(7),
+          prng: Prng.fromSeed(options.seed ?? 7),
           defaultDeadlineMs: context.options.timeoutMs,
         }),
         endpoints,
