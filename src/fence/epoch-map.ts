@@ -6,6 +6,7 @@
 
 import { type Bytes, bytesToHex, compareBytes } from "../base/bytes.ts";
 import type { Epoch } from "../base/brands.ts";
+import { smallest } from "../base/extremes.ts";
 import { bytesMap, type OrderedMap } from "../base/ordered-map.ts";
 import { type Span, spanContains, spanCovers, spansOverlap } from "../base/span.ts";
 import type { RememberedEpoch } from "./epochs.ts";
@@ -49,7 +50,7 @@ export class EpochMap {
       const holding = known.filter((one) => spanContains(one.span, key));
       return Math.max(0, ...holding.map(({ epoch }) => epoch));
     });
-    return Math.min(...fences) as Epoch;
+    return smallest(fences) as Epoch;
   }
 
   /**
@@ -69,7 +70,7 @@ export class EpochMap {
       );
       if (!isNews) continue;
       put.push(next);
-      drop.push(...covered.filter((one) => spanKey(one) !== spanKey(next)));
+      for (const one of covered) if (spanKey(one) !== spanKey(next)) drop.push(one);
     }
     return { put, drop };
   }

@@ -11,6 +11,7 @@
  */
 
 import type { Epoch, Revision } from "../base/brands.ts";
+import { smallest } from "../base/extremes.ts";
 import { Backoff } from "../client/backoff.ts";
 import { asCoordinationError } from "../client/errors.ts";
 import { Waker } from "../client/wait.ts";
@@ -161,7 +162,7 @@ export class HandOvers {
   /** Until the next range's time is up; undefined: none drains. */
   #restMs(open: readonly AskedHold[]): number | undefined {
     if (open.length === 0) return undefined;
-    const untilMs = Math.min(...open.map((hold) => this.#untilMs(hold)));
+    const untilMs = smallest(open.map((hold) => this.#untilMs(hold)));
     return Math.max(0, untilMs - this.#with.clock.nowMs());
   }
 

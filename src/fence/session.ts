@@ -5,6 +5,7 @@
  */
 
 import type { MonotonicMs, Revision } from "../base/brands.ts";
+import { largest, smallest } from "../base/extremes.ts";
 import { Backoff } from "../client/backoff.ts";
 import { asCoordinationError } from "../client/errors.ts";
 import { sleep, Waker } from "../client/wait.ts";
@@ -124,12 +125,12 @@ export class GroupSession {
   /** Until the first deadline; undefined: nothing is held. */
   remainingMs(): number | undefined {
     const rests = this.#rests();
-    return rests.length === 0 ? undefined : Math.min(...rests);
+    return rests.length === 0 ? undefined : smallest(rests);
   }
 
   /** Until the last deadline; 0: nothing is held. */
   longestRestMs(): number {
-    return Math.max(0, ...this.#rests());
+    return Math.max(0, largest(this.#rests()));
   }
 
   /** Runs until stopped; and if this group was the first to tell of a copy, until all runs out. */
