@@ -5,12 +5,12 @@
  */
 
 import { type ChildProcess, spawn } from "node:child_process";
-import { readdirSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { fileURLToPath } from "node:url";
 import { Prng } from "../../../src/base/prng.ts";
 import { ClientWays } from "../../chaos/client-ways.ts";
 import { BINARY, freePorts, until } from "../support/real-cluster.ts";
+import { setWallClock, wallClockEnv } from "../support/wall-clock.ts";
 
 const READY_TIMEOUT_MS = 60_000;
 /** The shortest lease is well over then, and a successor serves. */
@@ -58,7 +58,7 @@ export class NodeProcess {
     const address = `127.0.0.1:${port}`;
     const ways = await ClientWays.start(endpoints, Prng.fromSeed(1));
     const wallClockFile = path.join(folder, `${nodeId}.clock`);
-    writeFileSync(wallClockFile, "+0\n");
+    setWallClock(wallClockFile, 0);
     const words = ["demo", "node", nodeId, "--listen", address];
     words.push("--data-dir", path.join(folder, nodeId), "--endpoints", endpoints.join(","));
     const child = spawn(process.execPath, [BINARY, ...words, "--timeout", "60s"], {
@@ -68,11 +68,7 @@ export class NodeProcess {
         NODE_OPTIONS: `--import ${UNDER_TROUBLE}`,
         CADASTRE_TEST_WAYS: JSON.stringify([...ways.addresses]),
         CADASTRE_TEST_BLOCK_MS: String(BLOCK_MS),
-        LD_PRELOAD: fakeTimeLibrary(),
-        FAKETIME_TIMESTAMP_FILE: wallClockFile,
-        // Seconds after which the file is read again.
-        FAKETIME_CACHE_DURATION: "1",
-        FAKETIME_DONT_FAKE_MONOTONIC: "1",
+        ...wallClockEnv(wallClockFile),
       },
     });
     const node = new NodeProcess({ nodeId, address, ways, child, wallClockFile });
@@ -111,7 +107,7 @@ export class NodeProcess {
 
   /** Ahead of the true time by so much, within a second; its monotonic clock goes on as it was. */
   setWallClock(aheadSeconds: number): void {
-    writeFileSync(this.#wallClockFile, `${aheadSeconds < 0 ? "" : "+"}${aheadSeconds}\n`);
+    setWallClock(this.#wallClockFile, aheadSeconds);
   }
 
   /** When it could first look at what was sent at a moment. */
@@ -129,23 +125,5 @@ export class NodeProcess {
       await exited;
     }
     await this.ways.close();
-  }
-}
-
-/** Of Debian's package. */
-function fakeTimeLibrary(): string {
-  const folders = readdirSync("/usr/lib").map((name) => `/usr/lib/${name}/faketime`);
-  for (const folder of folders) {
-    const file = "libfaketimeMT.so.1";
-    if (listed(folder).includes(file)) return path.join(folder, file);
-  }
-  throw new Error("libfaketime is missing: install Debian's package `faketime`");
-}
-
-function listed(folder: string): readonly string[] {
-  try {
-    return readdirSync(folder);
-  } catch {
-    return [];
   }
 }
