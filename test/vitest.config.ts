@@ -6,7 +6,7 @@ import { fileURLToPath } from "node:url";
 import { defineConfig } from "vitest/config";
 
 const INTEGRATION = "test/integration/**/*.test.ts";
-const BUSY = ["bench", "history", "leaders", "soak", "stop"].map(
+const BUSY = ["bench", "history", "leaders", "soak", "stop", "watchers"].map(
   (folder) => `test/integration/${folder}/*.test.ts`,
 );
 const REAL_TIME = { testTimeout: 120_000, hookTimeout: 120_000 };

@@ -4,7 +4,7 @@
  * all that went before. SOAK_REQUESTS=5000000 is the long form.
  */
 
-import { readdir, readFile, stat } from "node:fs/promises";
+import { readdir, stat } from "node:fs/promises";
 import path from "node:path";
 import { expect, test } from "vitest";
 import { utf8ToBytes } from "../../../src/base/bytes.ts";
@@ -13,7 +13,7 @@ import type { Client } from "../../../src/client/client.ts";
 import type { Descriptor, GrantItem, Owner, RenewRequest } from "../../../src/wire/api.ts";
 import { METHODS } from "../../../src/wire/methods.ts";
 import { realClient } from "../support/clients.ts";
-import { delay, RealCluster } from "../support/real-cluster.ts";
+import { delay, RealCluster, residentBytes } from "../support/real-cluster.ts";
 import type { Pipe } from "../../bench/pipe.ts";
 import { openRawPipe } from "../../bench/raw-pipe.ts";
 import { SENT_AGAIN } from "../../sent-again.ts";
@@ -282,11 +282,6 @@ async function folderBytes(folder: string): Promise<number> {
     }),
   );
   return sizes.reduce((sum, size) => sum + size, 0);
-}
-
-async function residentBytes(pid: number): Promise<number> {
-  const status = await readFile(`/proc/${pid}/status`, "utf8");
-  return Number(/VmRSS:\s+(\d+) kB/.exec(status)?.[1] ?? 0) * 1_024;
 }
 
 function table(samples: readonly Sample[]): string {
