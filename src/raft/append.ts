@@ -10,6 +10,7 @@ import type { LogIndex, ReplicaId, Term } from "../base/brands.ts";
 import { advanceFollowerCommit } from "./commit.ts";
 import type { AppendEntries, AppendEntriesReply, Heartbeat } from "./messages.ts";
 import { appendToLog, truncateLog } from "./own-log.ts";
+import { makePromise } from "./read-lease.ts";
 import { followLeader } from "./role.ts";
 import { type RaftState, sendInTerm } from "./state.ts";
 
@@ -43,7 +44,8 @@ export function onHeartbeat(state: RaftState, from: ReplicaId, heartbeat: Heartb
   followLeader(state, from);
   advanceFollowerCommit(state, heartbeat.commitIndex);
   const { round } = heartbeat;
-  if (round > 0) sendInTerm(state, from, { kind: "heartbeatReply", term, round });
+  if (round === 0) return;
+  sendInTerm(state, from, { kind: "heartbeatReply", term, round, ...makePromise(state) });
 }
 
 /** Entry by entry: keeps what agrees, cuts at the first real conflict, appends the rest. */

@@ -27,6 +27,7 @@ export function canonicalForm(state: RaftState): string {
     state.offeredIndex,
     Number(state.isPast),
     Number(state.isCountedOn),
+    state.promisedUntilMs ?? -1,
     written.term,
     voteNumber(written.votedFor),
     written.commitIndex,
@@ -84,7 +85,7 @@ function leaderForm(role: LeaderRole): string {
     voteNumber(role.transfer?.target),
     role.transfer?.elapsedTicks ?? -1,
   ];
-  const groups = [numbers.join(",")];
+  const groups = [numbers.join(","), role.lease?.roundsBeganMs.join(",") ?? "-"];
   for (const list of [reads.confirming, reads.waiting]) {
     groups.push(list.map((read) => `${read.readId}@${voteNumber(read.from)}`).join(","));
   }

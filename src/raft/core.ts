@@ -31,6 +31,7 @@ import { changeMembership, isHeard, onRemoved, settleMembership } from "./member
 import type { Message } from "./messages.ts";
 import type { Output, Persist } from "./output.ts";
 import { onReadIndexReply, onReadIndexRequest, readHere } from "./read-index.ts";
+import { inheritPromise } from "./read-lease.ts";
 import { onAppendEntriesReply, onFollowerUnreachable, onHeartbeatReply } from "./replication.ts";
 import { adoptTerm } from "./role.ts";
 import {
@@ -69,6 +70,7 @@ export class RaftCore {
   step(input: Input): Output {
     const state = this.#state;
     state.nowMs = input.nowMs;
+    inheritPromise(state);
     if (state.role.kind === "leader") state.role.clock.read(input.nowMs);
     dispatch(state, input);
     settleMembership(state);

@@ -6,7 +6,7 @@
  *
  * Stickiness: who heard from a leader within the shortest election timeout refuses votes and
  * pre-votes and doesn't take over their term, or one cut-off replica could unseat a good leader.
- * Only a vote that the leader itself has asked for passes (transfer.ts).
+ * So does who has promised (read-lease.ts). Only a vote that the leader has asked for passes.
  * Every other message with a higher term is adopted, refusals of all kinds included, so that a
  * replica with a higher term is never left out for good: its refusals reach the leader.
  */
@@ -25,6 +25,7 @@ import type {
 } from "./messages.ts";
 import { isQuorum } from "./quorum.ts";
 import { refuseReadsOf, tickForwardedReads } from "./read-index.ts";
+import { isPromised } from "./read-lease.ts";
 import { adoptTerm, becomeFollower, followLeader } from "./role.ts";
 import {
   type CandidateRole,
@@ -56,6 +57,12 @@ export function tickElection(state: RaftState, role: FollowerRole | CandidateRol
   }
   // A replica whose disk hangs cannot make its own vote durable: it would only raise the term.
   if (state.durability.stalledTicks >= electionTimeoutTicksMin) return;
+  if (isPromised(state)) {
+    // Promises end together: those who made them must not stand together.
+    const delayTicks = state.prng.nextInteger(1, UNREACHABLE_TIMEOUT_TICKS_MAX);
+    role.electionTimeoutTicks = role.electionElapsedTicks + delayTicks;
+    return;
+  }
   startPreVote(state);
 }
 
@@ -69,7 +76,7 @@ export function onLeaderUnreachable(state: RaftState, role: FollowerRole): void 
 }
 
 export function onPreVote(state: RaftState, from: ReplicaId, request: PreVote): void {
-  const isSticky = hearsLeader(state);
+  const isSticky = hearsLeader(state) || isPromised(state);
   if (!isSticky && request.term > state.term) adoptTerm(state, request.term, undefined);
   const isRecent = isUpToDate(state, request);
   if (!isSticky && !isRecent) state.isCountedOn = true;
@@ -85,11 +92,11 @@ export function onPreVoteReply(state: RaftState, from: ReplicaId, reply: PreVote
 }
 
 export function onRequestVote(state: RaftState, from: ReplicaId, request: RequestVote): void {
-  const isSticky = !request.isTransfer && hearsLeader(state);
+  const isSticky = !request.isTransfer && (hearsLeader(state) || isPromised(state));
   if (!isSticky && request.term > state.term) adoptTerm(state, request.term, undefined);
   const isOpenTerm = request.term === state.term && leaderOf(state) === undefined;
   const isFree = state.votedFor === undefined || state.votedFor === from;
-  if (!isOpenTerm || !isFree || !isUpToDate(state, request)) {
+  if (isSticky || !isOpenTerm || !isFree || !isUpToDate(state, request)) {
     sendInTerm(state, from, { kind: "requestVoteReply", term: state.term, granted: false });
     return;
   }

@@ -1,6 +1,6 @@
 /**
  * Everything that can happen to a core. Each input carries the host's monotonic reading, which the
- * core uses for log time (law 7) and for nothing else: timeouts are counted in ticks.
+ * core uses for log time (law 7) and lease reads only: timeouts are counted in ticks.
  */
 
 import type { Bytes } from "../base/bytes.ts";

@@ -2,9 +2,9 @@
  * The numbered invariants of SPEC.md, for tests and simulation: checked after every step.
  *
  * Basic checks look at one state (R6, R8, R9, R12, R19, R21), delta checks at what a step did (R2,
- * R3, R4, R5, R7, R10, R11, R13, R14, R22, R23, R25 to R28). A group's invariants (R1, R15, R16,
- * R17, R18, R20, R24, R29) need the other replicas and the simulated disks: raft-checkers.ts and
- * raft-electable.ts in test/sim.
+ * R3, R4, R5, R7, R10, R11, R13, R14, R22, R23, R25 to R28, R30, R31). A group's invariants (R1,
+ * R15, R16, R17, R18, R20, R24, R29) need the other replicas and the simulated disks:
+ * raft-checkers.ts and raft-electable.ts in test/sim.
  */
 
 import { assert } from "../base/assert.ts";
@@ -37,6 +37,7 @@ export function checkStep(step: CheckedStep): RaftStatus {
   checkTransfer(step, after);
   checkMembership(step, after);
   checkDelivery(step, after);
+  checkLease(step, after);
   checkSnapshots(step, after);
   checkSending(step, after);
   checkAnswers(step, after);
@@ -248,6 +249,21 @@ function checkDelivery({ core, before, output }: CheckedStep, after: RaftStatus)
     assert(after.isLeaderReady, "R14: a leader confirms reads once its term has a commit");
     assert(readIndex <= after.commitIndex, "R14: a read index is committed");
   }
+}
+
+/** Promises are kept, and who answers a read at once has the right to. */
+function checkLease({ config, before, input, output }: CheckedStep, after: RaftStatus): void {
+  const { promisedUntilMs = -Infinity } = before;
+  assert((after.promisedUntilMs ?? -Infinity) >= promisedUntilMs, "R30: no promise is cut short");
+  if (input.nowMs < promisedUntilMs && output.transitions.some(({ kind }) => kind === "voted")) {
+    const said = input.kind === "message" ? input.message : undefined;
+    const isAsked = said?.kind === "requestVote" ? said.isTransfer : said?.kind === "timeoutNow";
+    assert(isAsked, "R30: who has promised votes only in a transfer");
+  }
+  if (input.kind !== "readIndex" || output.readsReady.length === 0) return;
+  if (isQuorum(after.configuration, (voter) => voter === after.self)) return;
+  assert(config.leaseReads, "R31: without lease reads every read has its round");
+  assert(after.transferTarget === undefined, "R31: a transfer ends the lease");
 }
 
 /** What a step may do to the snapshot and to the beginning of the log. */

@@ -16,6 +16,7 @@ import { LogTimeClock } from "./log-time.ts";
 import { Progress } from "./progress.ts";
 import { isQuorum } from "./quorum.ts";
 import { newReadRounds } from "./read-index.ts";
+import { renewLease } from "./read-lease.ts";
 import { appendAsLeader } from "./replication.ts";
 import { stepDown } from "./role.ts";
 import { type LeaderRole, leaderOf, type RaftState } from "./state.ts";
@@ -48,6 +49,7 @@ export function becomeLeader(state: RaftState): void {
     heartbeatElapsedTicks: 0,
     uncommittedBytes: state.log.bytesAfter(state.commitIndex),
     reads: newReadRounds(),
+    lease: state.config.leaseReads ? { roundsBeganMs: [] } : undefined,
     transfer: undefined,
   };
   state.role = leader;
@@ -121,5 +123,6 @@ export function tickLeader(state: RaftState, leader: LeaderRole): void {
   if (leader.heartbeatElapsedTicks < heartbeatTicks) return;
   leader.heartbeatElapsedTicks = 0;
   for (const progress of leader.progress) progress.heartbeatSent();
+  renewLease(state, leader);
   broadcastHeartbeats(state, leader);
 }

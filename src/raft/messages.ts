@@ -115,6 +115,8 @@ export interface HeartbeatReply {
   readonly term: Term;
   /** Echo of the heartbeat's round; 0 when the heartbeat was of an earlier term. */
   readonly round: number;
+  /** So long from the heartbeat on, by its own clock, the sender elects nobody (R30). Never 0. */
+  readonly promiseMs?: number;
 }
 
 /** A follower asks for a read index; readId is fresh for every attempt. */

@@ -47,6 +47,8 @@ export class Progress {
   hasAnswered = false;
   /** Highest read round that it has confirmed. */
   ackedRound = 0;
+  /** Until this reading of the leader's clock it elects nobody else (R31). */
+  promisedUntilMs: number = -Infinity;
   /** Highest commit index that it has been told, as far as sending tells. */
   toldCommitIndex = 0 as LogIndex;
 
@@ -241,6 +243,7 @@ export class Progress {
       this.contactElapsedTicks,
       Number(this.hasAnswered),
       this.ackedRound,
+      this.promisedUntilMs,
       this.toldCommitIndex,
       ...this.#inflight,
     ];
@@ -259,6 +262,7 @@ export class Progress {
     copy.contactElapsedTicks = this.contactElapsedTicks;
     copy.hasAnswered = this.hasAnswered;
     copy.ackedRound = this.ackedRound;
+    copy.promisedUntilMs = this.promisedUntilMs;
     copy.toldCommitIndex = this.toldCommitIndex;
     return copy;
   }

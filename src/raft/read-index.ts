@@ -6,6 +6,7 @@
  * while it is out wait for the next, so one round serves all that came before it was sent. No round
  * starts before an entry of the term is committed: until then the commit index may be old (§8).
  * Followers ask the leader; only the present leader's answer in the present term counts.
+ * A leader that holds a lease (read-lease.ts) needs no round.
  */
 
 import { assert } from "../base/assert.ts";
@@ -14,6 +15,7 @@ import { broadcastHeartbeats } from "./heartbeat.ts";
 import type { ReadIndexReply, ReadIndexRequest } from "./messages.ts";
 import type { Refused } from "./output.ts";
 import { isQuorum } from "./quorum.ts";
+import { advanceRound, hasLease } from "./read-lease.ts";
 import {
   type FollowerRole,
   type LeaderRole,
@@ -77,7 +79,7 @@ export function onReadIndexReply(state: RaftState, from: ReplicaId, reply: ReadI
 export function startRound(state: RaftState, leader: LeaderRole): void {
   const { reads } = leader;
   if (!leader.isReady || reads.confirming.length > 0 || reads.waiting.length === 0) return;
-  reads.round++;
+  advanceRound(state, leader);
   reads.readIndex = state.commitIndex;
   reads.confirming = reads.waiting;
   reads.waiting = [];
@@ -96,10 +98,7 @@ export function confirmRound(state: RaftState, leader: LeaderRole): void {
   assert(reads.readIndex <= state.commitIndex, "a read index was committed when it was noted");
   const confirmed = reads.confirming;
   reads.confirming = [];
-  for (const { readId, from } of confirmed) {
-    if (from !== undefined) replyTo(state, from, readId, reads.readIndex);
-    else state.outbox.readReady({ readId, readIndex: reads.readIndex });
-  }
+  for (const read of confirmed) answerRead(state, read, reads.readIndex);
   startRound(state, leader);
 }
 
@@ -129,11 +128,20 @@ export function tickForwardedReads(state: RaftState, follower: FollowerRole): vo
 
 /** False: the bound on waiting reads is reached. */
 function takeRead(state: RaftState, leader: LeaderRole, read: PendingRead): boolean {
+  if (hasLease(state, leader)) {
+    answerRead(state, read, state.commitIndex);
+    return true;
+  }
   const { confirming, waiting } = leader.reads;
   if (confirming.length + waiting.length >= state.config.pendingReadsMax) return false;
   waiting.push(read);
   startRound(state, leader);
   return true;
+}
+
+function answerRead(state: RaftState, { readId, from }: PendingRead, readIndex: LogIndex): void {
+  if (from !== undefined) replyTo(state, from, readId, readIndex);
+  else state.outbox.readReady({ readId, readIndex });
 }
 
 function forwardRead(state: RaftState, follower: FollowerRole, readId: number): void {

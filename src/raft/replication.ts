@@ -15,6 +15,7 @@ import type { AppendEntries, AppendEntriesReply, HeartbeatReply } from "./messag
 import { appendToLog } from "./own-log.ts";
 import type { Progress } from "./progress.ts";
 import { confirmRound } from "./read-index.ts";
+import { countPromise } from "./read-lease.ts";
 import { offerSnapshot } from "./snapshot.ts";
 import { type LeaderRole, progressOf, type RaftState } from "./state.ts";
 import { type Entry, entryBytes } from "./types.ts";
@@ -62,6 +63,7 @@ export function onHeartbeatReply(
   if (progress === undefined) return;
   progress.answered();
   if (reply.round > progress.ackedRound) progress.ackedRound = reply.round;
+  countPromise(leader, progress, reply);
   if (progress.takeResend()) askAgain(state, progress);
   else sendAppends(state, progress, undefined);
   confirmRound(state, leader);

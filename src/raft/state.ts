@@ -54,8 +54,15 @@ export interface LeaderRole {
   /** Bytes of the entries above the commit index. */
   uncommittedBytes: number;
   readonly reads: ReadRounds;
+  /** undefined without lease reads, and from the first transfer of this term on (R31). */
+  lease: ReadLease | undefined;
   /** Leadership is being moved; proposals are refused meanwhile. */
   transfer: Transfer | undefined;
+}
+
+export interface ReadLease {
+  /** When each of the latest rounds was first sent; the last is the present round's. */
+  readonly roundsBeganMs: MonotonicMs[];
 }
 
 export interface Transfer {
@@ -94,6 +101,11 @@ export interface RaftState {
    * since: perhaps nobody but us can be elected.
    */
   isCountedOn: boolean;
+  /**
+   * Until this reading it elects nobody unless a leader asks for it. Never decreases (R30).
+   * undefined without lease reads, and before the first input.
+   */
+  promisedUntilMs: number | undefined;
   readonly prng: Prng;
   /** Never decreases (R4). */
   term: Term;
@@ -138,6 +150,7 @@ export function createState(config: RaftConfig, restored: RestoredState): RaftSt
     configurations,
     isPast: false,
     isCountedOn: false,
+    promisedUntilMs: undefined,
     prng: Prng.fromSeed(config.seed),
     term: hardState.term,
     votedFor: hardState.votedFor,
@@ -183,6 +196,7 @@ function cloneRole(role: Role): Role {
         progress: role.progress.map((progress) => progress.clone()),
         clock: role.clock.clone(),
         reads: { ...role.reads, confirming: [...confirming], waiting: [...waiting] },
+        lease: role.lease && { roundsBeganMs: [...role.lease.roundsBeganMs] },
         transfer: role.transfer && { ...role.transfer },
       };
     }

@@ -41,6 +41,8 @@ export interface RaftStatus {
   readonly isPast: boolean;
   /** Somebody who counts on its vote was refused it for a newer log, and no leader heard since. */
   readonly isCountedOn: boolean;
+  /** Until this reading it elects nobody unless a leader asks; undefined without lease reads. */
+  readonly promisedUntilMs: number | undefined;
   /** To whom leadership is being moved. */
   readonly transferTarget: ReplicaId | undefined;
   /** Reads that wait here, for a round or for the leader's answer. */
@@ -82,6 +84,7 @@ export function statusOf(state: RaftState): RaftStatus {
     configurationIndex: state.configurations.current.index,
     isPast: state.isPast,
     isCountedOn: state.isCountedOn,
+    promisedUntilMs: state.promisedUntilMs,
     uncommittedBytes: role.kind === "leader" ? role.uncommittedBytes : 0,
     transferTarget: role.kind === "leader" ? role.transfer?.target : undefined,
     pendingReads: pendingReads(role),

@@ -30,6 +30,9 @@ export function transfer(state: RaftState, { target }: Pick<TransferInput, "targ
     outbox.transition({ kind: "transferRefused", term, reason });
     return;
   }
+  // For the rest of the term: a TimeoutNow may arrive long after the transfer was given up, and
+  // the election that it starts passes every promise (R31).
+  role.lease = undefined;
   role.transfer = { target: progress.peer, elapsedTicks: 0 };
   outbox.transition({ kind: "transferStarted", term, target: progress.peer });
   tellWhenCaughtUp(state, role);

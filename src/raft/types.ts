@@ -86,6 +86,8 @@ export interface RaftConfig {
   readonly promotionLagBytesMax: number;
   /** Reads that may wait for confirmation; beyond it they are refused. */
   readonly pendingReadsMax: number;
+  /** Whether it makes promises as a follower, and reads by them as a leader (read-lease.ts). */
+  readonly leaseReads: boolean;
   /** Seeds the election jitter. */
   readonly seed: number;
 }

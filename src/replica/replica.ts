@@ -142,7 +142,7 @@ export class Replica<Request, Answer, Event> {
     return this.#proposals.size;
   }
 
-  /** When the last query was sent that the leader answered after a quorum round. */
+  /** When the last query was sent that the leader answered by a quorum round or its lease. */
   get confirmedAtMs(): MonotonicMs | undefined {
     return this.#reads.confirmedAtMs;
   }

@@ -89,8 +89,10 @@ function messageToProto(message: Message): RaftEnvelope {
       return { appendEntriesReply: appendReplyToProto(message.result) };
     case "heartbeat":
       return { heartbeat: { commitIndex: message.commitIndex, round: message.round } };
-    case "heartbeatReply":
-      return { heartbeatReply: { round: message.round } };
+    case "heartbeatReply": {
+      const { round, promiseMs } = message;
+      return { heartbeatReply: promiseMs === undefined ? { round } : { round, promiseMs } };
+    }
     case "readIndexRequest":
       return { readIndexRequest: { readId: message.readId } };
     case "readIndexReply": {
@@ -158,7 +160,8 @@ function protoToMessage(
   }
   if (proto.heartbeatReply) {
     const round = fields.integer(proto.heartbeatReply.round, "heartbeatReply.round");
-    return { kind: "heartbeatReply", term, round };
+    const promiseMs = fields.integer(proto.heartbeatReply.promiseMs, "heartbeatReply.promiseMs");
+    return { kind: "heartbeatReply", term, round, ...(promiseMs > 0 && { promiseMs }) };
   }
   if (proto.readIndexRequest) {
     const readId = fields.integer(proto.readIndexRequest.readId, "readIndexRequest.readId");

@@ -233,6 +233,10 @@ export function heartbeat(fields: { term: number; commitIndex?: number; round?: 
   return { kind: "heartbeat", commitIndex: 0, round: 1, ...fields } as Message;
 }
 
-export function heartbeatReply(fields: { term: number; round: number }): Message {
+export function heartbeatReply(fields: {
+  term: number;
+  round: number;
+  promiseMs?: number;
+}): Message {
   return { kind: "heartbeatReply", ...fields } as Message;
 }

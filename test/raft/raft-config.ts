@@ -22,6 +22,7 @@ export function raftConfig(changes: ConfigChanges): RaftConfig {
     self: 1 as ReplicaId,
     tickMs: 50,
     heartbeatTicks: 1,
+    leaseReads: false,
     electionTimeoutTicksMin: 10,
     electionTimeoutTicksMax: 20,
     inflightMessagesMax: 16,

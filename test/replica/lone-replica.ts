@@ -36,6 +36,7 @@ export const TICK_MS = 10;
 export const RAFT: Omit<ReplicaOptions<CountRequest, CountAnswer, string>["raft"], "seed"> = {
   tickMs: TICK_MS,
   heartbeatTicks: 1,
+  leaseReads: false,
   electionTimeoutTicksMin: 10,
   electionTimeoutTicksMax: 20,
   inflightMessagesMax: 64,

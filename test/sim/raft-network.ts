@@ -374,6 +374,7 @@ export class RaftNetwork {
       group: 0 as GroupId,
       tickMs: mix.tickMs,
       heartbeatTicks: 1,
+      leaseReads: false,
       electionTimeoutTicksMin: ELECTION_TICKS_MIN,
       electionTimeoutTicksMax: ELECTION_TICKS_MAX,
       inflightMessagesMax: mix.inflightMessagesMax,

@@ -344,6 +344,7 @@ export function configOf(id: ServerId, ids: readonly ServerId[], tickMs = 50): S
       electionTimeoutTicksMin: 12,
       electionTimeoutTicksMax: 24,
       heartbeatTicks: 1,
+      leaseReads: false,
     },
     storage: ROOMY,
     shards: 1,

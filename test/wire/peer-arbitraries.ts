@@ -95,7 +95,10 @@ export const MESSAGES: { readonly [K in Message["kind"]]: fc.Arbitrary<Message> 
     result: appendResult,
   }),
   heartbeat: fc.record({ kind: kind("heartbeat"), term, commitIndex: index, round: integer() }),
-  heartbeatReply: fc.record({ kind: kind("heartbeatReply"), term, round: integer() }),
+  heartbeatReply: fc.record(
+    { kind: kind("heartbeatReply"), term, round: integer(), promiseMs: integer(1) },
+    { requiredKeys: ["kind", "term", "round"] },
+  ),
   readIndexRequest: fc.record({ kind: kind("readIndexRequest"), term, readId: integer() }),
   readIndexReply: fc.record({
     kind: kind("readIndexReply"),

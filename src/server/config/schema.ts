@@ -64,6 +64,8 @@ export interface ServerConfig {
     readonly electionTimeoutTicksMin: number;
     readonly electionTimeoutTicksMax: number;
     readonly heartbeatTicks: number;
+    /** Linearizable reads trust the clocks in place of a round of heartbeats (decision 0023). */
+    readonly leaseReads: boolean;
   };
   readonly storage: {
     /** Bytes of entries between two checkpoints of a group, or its state's if that is larger. */
@@ -91,7 +93,13 @@ export const CONFIG_DEFAULTS = {
   listen: {},
   cluster: { name: "cadastre", join: false },
   log: { level: "info", format: "json" },
-  raft: { tickMs: 50, electionTimeoutTicksMin: 12, electionTimeoutTicksMax: 24, heartbeatTicks: 1 },
+  raft: {
+    tickMs: 50,
+    electionTimeoutTicksMin: 12,
+    electionTimeoutTicksMax: 24,
+    heartbeatTicks: 1,
+    leaseReads: false,
+  },
   storage: {
     checkpointBytesMin: 4_194_304,
     logTrailingBytes: 8_388_608,
@@ -135,6 +143,7 @@ const schema = z.strictObject({
     electionTimeoutTicksMin: z.int().min(1).max(1_000),
     electionTimeoutTicksMax: z.int().min(2).max(2_000),
     heartbeatTicks: z.int().min(1).max(100),
+    leaseReads: z.boolean(),
   }),
   storage: z.strictObject({
     checkpointBytesMin: z

@@ -54,6 +54,7 @@ test("a file with the servers is enough; the rest is defaults", () => {
       electionTimeoutTicksMin: 12,
       electionTimeoutTicksMax: 24,
       heartbeatTicks: 1,
+      leaseReads: false,
     },
     storage: {
       checkpointBytesMin: 4_194_304,
@@ -78,6 +79,11 @@ test("an empty variable says nothing, and a null in the file leaves the default"
     env: { CADASTRE_LOG_LEVEL: "" },
   });
   expect([config.log.level, config.raft.tickMs]).toEqual(["info", 50]);
+});
+
+test("lease reads can be turned on from the environment", () => {
+  const env = { CADASTRE_RAFT_LEASE_READS: "true" };
+  expect(configOf({ text: THREE, env }).raft.leaseReads).toBe(true);
 });
 
 test("flags alone make a cluster of one", () => {

@@ -4,8 +4,10 @@ import type { Long } from '@grpc/proto-loader';
 
 export interface HeartbeatReply {
   'round'?: (number | string | Long);
+  'promiseMs'?: (number | string | Long);
 }
 
 export interface HeartbeatReply__Output {
   'round': (string);
+  'promiseMs': (string);
 }
