@@ -8,6 +8,7 @@ import type { GroupId, ServerId } from "../base/brands.ts";
 import { ROOT_GROUP } from "../base/brands.ts";
 import { replicaOf } from "../replica/host.ts";
 import { configurationOf, NO_CONFIGURATION } from "../raft/configuration.ts";
+import { promiseMsOf } from "../raft/read-lease.ts";
 import type { Logger, SnapshotStore } from "../replica/ports.ts";
 import { inspectDataDir } from "../storage/data-dir.ts";
 import type { StorageError } from "../storage/errors.ts";
@@ -15,6 +16,7 @@ import { createLogStore, type OpenedLogStore, openLogStore } from "../storage/lo
 import { NodeFileStore } from "../storage/node-files.ts";
 import { checkSnapshots, SnapshotFiles } from "../storage/snapshot-files.ts";
 import type { ServerConfig } from "./config/schema.ts";
+import { takeOverPromises } from "./promise-file.ts";
 import { systemTimers } from "./system.ts";
 
 export interface OpenedDataStore extends OpenedLogStore {
@@ -52,6 +54,7 @@ export async function openDataStore(
   const snapshots = new SnapshotFiles({ files, dir: dataDir, clusterId: config.cluster.id });
   try {
     await checkSnapshots(snapshots, opened.replicas);
+    await takeOverPromises(files, systemTimers, promiseMsOf(config.raft));
   } catch (error) {
     await opened.store.close();
     throw error;
