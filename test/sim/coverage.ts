@@ -156,6 +156,9 @@ const INJECTED = [
 /** Done to clocks that need not keep within bounds. */
 const CLOCK_FAULTS = ["suspensions", "rateChanges", "clockJumps"] as const;
 
+/** What is turned on only where clocks keep within bounds. */
+const BY_CLOCKS = ["leaseReads"] as const;
+
 /** What stays broken for good while the rest must work: in liveness mode only. */
 const LASTING = [
   "stoppedForGood",
@@ -167,7 +170,13 @@ const LASTING = [
   "hungDiskForGood",
 ] as const;
 
-export const COVERED = [...HAPPENED, ...INJECTED, ...CLOCK_FAULTS, ...LASTING] as const;
+export const COVERED = [
+  ...HAPPENED,
+  ...BY_CLOCKS,
+  ...INJECTED,
+  ...CLOCK_FAULTS,
+  ...LASTING,
+] as const;
 
 export type Covered = (typeof COVERED)[number];
 export type Coverage = Record<Covered, number>;
@@ -185,6 +194,7 @@ export function missing(coverage: Coverage, { clocks, mode }: Chosen): Covered[]
   const impossible = new Set<Covered>([
     ...(mode === "safety" ? LASTING : []),
     ...(clocks === "within" ? CLOCK_FAULTS : []),
+    ...(clocks === "beyond" ? BY_CLOCKS : []),
   ]);
   return COVERED.filter((what) => coverage[what] === 0 && !impossible.has(what));
 }

@@ -378,7 +378,8 @@ export class SimServers {
       shape.tickMs,
     );
     const cluster = { ...config.cluster, join: joins !== undefined };
-    return { ...config, cluster, storage: shape.storage };
+    const leaseReads = shape.leaseReads === "all" || (shape.leaseReads === "odd" && id % 2 === 1);
+    return { ...config, cluster, raft: { ...config.raft, leaseReads }, storage: shape.storage };
   }
 
   #newServer(id: ServerId, joins: readonly ServerId[] | undefined): SimServer {

@@ -104,6 +104,8 @@ export interface Shape {
   readonly farewellMs: number;
   /** The chance that a leader is cut off, or dies, when it has begun to change the voters. */
   readonly jointTrouble: number;
+  /** Which servers have lease reads on, by their ids. None where clocks break their bound. */
+  readonly leaseReads: "none" | "odd" | "all";
 }
 
 export function drawShape(prng: Prng, { clocks, mode }: Chosen = {}): Shape {
@@ -173,6 +175,7 @@ export function drawShape(prng: Prng, { clocks, mode }: Chosen = {}): Shape {
     farewellMs: prng.pick([300, 5_000, 600_000]),
     jointTrouble: prng.pick([0, 0.5, 1]),
     watchFrameBytesMax: prng.pick([500, 3_000, 524_288]),
+    leaseReads: ownersAreBound ? prng.pick(["none", "none", "none", "odd", "all", "all"]) : "none",
   };
 }
 

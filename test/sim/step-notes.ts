@@ -27,8 +27,10 @@ export function stepToText({ server, group, input, output, after }: Noted): stri
 }
 
 /** Counts what the step shows. */
-export function countStep(trace: Trace, { output, after }: Noted): void {
+export function countStep(trace: Trace, { input, output, after }: Noted): void {
   const { configuration, self } = after;
+  const isReadAtOnce = input.kind === "readIndex" && output.readsReady.length > 0;
+  if (isReadAtOnce && configuration.voters.length > 1) trace.count("leaseReads");
   if (output.install !== undefined) {
     trace.count("snapshotsInstalled");
     if (!isVoter(configuration, self)) trace.count("learnersFromSnapshots");
