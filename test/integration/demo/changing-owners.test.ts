@@ -56,8 +56,8 @@ const TROUBLES: Readonly<Record<string, (from: NodeProcess) => End | Promise<End
       await cluster.waitReady([leader]);
     };
   },
-  "blocked event loop": (from) => {
-    from.blockLoop();
+  "blocked event loop": async (from) => {
+    await from.blockLoop();
     return () => {};
   },
   "late answers": (from) => {

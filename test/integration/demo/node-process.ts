@@ -99,10 +99,13 @@ export class NodeProcess {
   }
 
   /** For BLOCK_MS nothing runs in its main thread; all else of the process goes on. */
-  blockLoop(): void {
-    const from = performance.now();
-    this.#asleepMs = { from, to: from + BLOCK_MS };
+  async blockLoop(): Promise<void> {
+    const to = performance.now() + BLOCK_MS;
+    const saidBefore = this.#output.length;
     this.#child.kill("SIGUSR2");
+    // A signal waits for its turn in the loop, and requests that were sent after it may go first.
+    await until(() => this.#output.includes("loop blocked", saidBefore));
+    this.#asleepMs = { from: performance.now(), to };
   }
 
   /** Ahead of the true time by so much, within a second; its monotonic clock goes on as it was. */
