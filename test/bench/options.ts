@@ -59,7 +59,8 @@ const SHORT: Sizes = {
 
 export const USAGE: string = [
   "usage: npm run bench -- [SCENARIO ...] [--vs etcd] [--json FILE] [--results FILE]",
-  "                        [--rounds N] [--seconds N] [--kills N] [--nodes N] [--short]",
+  "                        [--rounds N] [--seconds N] [--kills N] [--nodes N] [--ranges N]",
+  "                        [--short]",
   "",
   `scenarios: ${SCENARIOS.map(({ name }) => name).join(" ")} (all of them if none is named)`,
   "--vs etcd       the same load on a three-member etcd, in turns",
@@ -68,7 +69,8 @@ export const USAGE: string = [
   "--rounds N      recorded rounds of each contestant (5)",
   "--seconds N     measured in each round (4)",
   "--kills N       leaders killed (11)",
-  "--nodes N       storage nodes that renew, of 100 ranges each (1000)",
+  "--nodes N       storage nodes that renew, and watchers (1000)",
+  "--ranges N      of each storage node that renews (100)",
   "--short         everything for a moment, to see that it works",
 ].join("\n");
 
@@ -101,6 +103,7 @@ export function parseOptions(args: readonly string[]): BenchOptions {
     measureMs: (count("seconds", values.seconds) ?? base.measureMs / 1_000) * 1_000,
     kills: count("kills", values.kills) ?? base.kills,
     nodes: count("nodes", values.nodes) ?? base.nodes,
+    rangesPerNode: count("ranges", values.ranges) ?? base.rangesPerNode,
   };
   return {
     scenarios: scenarios.length === 0 ? SCENARIOS : scenarios,
@@ -127,6 +130,7 @@ function parse(args: readonly string[]) {
         seconds: text,
         kills: text,
         nodes: text,
+        ranges: text,
         short: { type: "boolean" },
       },
     });
