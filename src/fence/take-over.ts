@@ -155,7 +155,15 @@ export class TakeOver {
     if (stopped.aborted || ranges.length === 0) return true;
     try {
       const answer = await client.ownership.accept(
-        { owner, group, ranges: ranges.map(({ number: _, ...item }) => item) },
+        {
+          owner,
+          group,
+          ranges: ranges.map(({ descriptorRevision, epoch, rangeId }) => ({
+            rangeId,
+            epoch,
+            descriptorRevision,
+          })),
+        },
         { deadlineMs: ACCEPT_DEADLINE_MS, signal: stopped },
       );
       if (stopped.aborted) return false;
