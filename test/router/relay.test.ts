@@ -83,6 +83,6 @@ test("a relay that stops sends its watchers elsewhere", async () => {
   const stream = watch();
   await pull(cluster, stream);
   stop.abort();
-  expect(await endOf(cluster, stream)).toMatchObject({ reason: "TRANSIENT", retryAfterMs: 0 });
+  expect((await endOf(cluster, stream)).message).toContain("is stopping; resume at another");
   await running;
 });
