@@ -122,13 +122,16 @@ export class RenewalBatcher {
   #plan(): void {
     if (this.#isPlanned) return;
     this.#isPlanned = true;
-    const waitMs = this.#lastSentMs + this.#intervalMs - this.#clock.nowMs();
+    const dueMs = this.#lastSentMs + this.#intervalMs;
+    const waitMs = dueMs - this.#clock.nowMs();
     const send = (): void => {
       this.#isPlanned = false;
-      this.#send();
+      // A timer counts from the start of its turn of the event loop, and so may be early.
+      if (this.#clock.nowMs() < dueMs) this.#plan();
+      else this.#send();
     };
     if (waitMs <= 0) this.#timers.soon(send);
-    else this.#timers.after(waitMs, send);
+    else this.#timers.after(Math.ceil(waitMs), send);
   }
 
   #send(): void {

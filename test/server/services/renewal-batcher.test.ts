@@ -1,6 +1,6 @@
 /** Renewals share entries: at most one an interval, each with its answer, none forwarded twice. */
 
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import type {
   Epoch,
   GroupId,
@@ -309,4 +309,17 @@ test("other commands are proposed here, with what came of them; a follower refus
   expect(await handle({ requestId: undefined, command })).toEqual(refused);
   expect(proposed).toHaveLength(1);
   expect(world.entries).toEqual([]);
+});
+
+test("a timer that fires early, as Node's do, makes no more entries than one an interval", async () => {
+  const world = new World();
+  const { clock, entries } = world;
+  const after = clock.after.bind(clock);
+  vi.spyOn(clock, "after").mockImplementation((ms, run) => after(Math.max(1, ms - 2), run));
+  for (const nodeId of ["a", "b"]) {
+    world.renew(nodeId);
+    await clock.settle();
+  }
+  await clock.advance(2 * INTERVAL_MS);
+  expect((entries[1]?.atMs ?? 0) - (entries[0]?.atMs ?? 0)).toBe(INTERVAL_MS);
 });
