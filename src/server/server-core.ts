@@ -208,7 +208,6 @@ export function clusterFactsOf(
   };
 }
 
-/** What a first leader records as the cluster's identity. */
 function watchesOf(
   groups: ServerGroups["groups"],
   { clock, drain, timers, watchFrameBytesMax }: ServerCoreOptions,
@@ -227,6 +226,7 @@ function watchesOf(
   });
 }
 
+/** What a first leader records as the cluster's identity. */
 function clusterRecord(config: ServerConfig, servers: ClusterServers): ClusterRecord {
   const { cluster } = config;
   return {
