@@ -6,13 +6,13 @@ import type { WatchRequest } from "../../src/wire/api.ts";
 import { addKeyspace, clusterWith, grant, join } from "../server/services/harness.ts";
 import { endOf, open, pull, watchRequest } from "../server/watch/watch-table.ts";
 import { VirtualClients } from "../sim/virtual-clients.ts";
-import { SHARD } from "../sim/virtual-cluster.ts";
+import { SHARD, type VirtualCluster } from "../sim/virtual-cluster.ts";
 
 /** A server ends its watches so long after it last heard a quorum. */
 const SERVER_CUT_OFF_MS = 3_000;
 
-async function relayed() {
-  const cluster = await clusterWith(["g", "m"]);
+async function relayed(given?: VirtualCluster) {
+  const cluster = given ?? (await clusterWith(["g", "m"]));
   const { clock } = cluster;
   const stop = new AbortController();
   const client = new VirtualClients(cluster).client("router");
@@ -85,4 +85,17 @@ test("a relay that stops sends its watchers elsewhere", async () => {
   stop.abort();
   expect((await endOf(cluster, stream)).message).toContain("is stopping; resume at another");
   await running;
+});
+
+test("a token from before the relay's start gets a snapshot of the present (law 19)", async () => {
+  const cluster = await clusterWith(["g", "m"]);
+  const leader = await cluster.leader(SHARD);
+  const { resumeToken } = await pull(cluster, open(cluster, leader));
+  await join(cluster, leader, "n1");
+  const { watch } = await relayed(cluster);
+  await join(cluster, leader, "n2");
+  const { header } = await pull(cluster, open(cluster, leader));
+  const frame = await pull(cluster, watch({ resumeToken }));
+  expect(frame).toMatchObject({ kind: "snapshot", afterCompaction: true });
+  expect(frame.header.revision).toBeGreaterThanOrEqual(header.revision);
 });

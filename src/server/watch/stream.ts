@@ -219,8 +219,7 @@ async function startWatch<R extends Watched>(
   const { feed, keyspaceId } = found.value;
   const filter = { keyspaceId, span: request.span, nodeId: request.nodeId };
   const fingerprint = filterFingerprint(filter);
-  const { resumeToken } = request;
-  const resumed = await resumePoint(feed, fingerprint, resumeToken, startTimeoutMs);
+  const resumed = await resumePoint(feed, fingerprint, request, startTimeoutMs);
   if (!resumed.ok) return resumed;
   const { history } = feed;
   const askedAt = history.revision;
@@ -251,15 +250,15 @@ async function startWatch<R extends Watched>(
 async function resumePoint<R>(
   feed: Feed<R>,
   fingerprint: number,
-  bytes: Bytes | undefined,
+  { failIfCompacted, resumeToken }: api.WatchRequest,
   timeoutMs: number,
 ): Promise<Result<Revision | undefined, api.Refusal>> {
-  if (bytes === undefined) {
+  if (resumeToken === undefined) {
     // The snapshot must not be older than what the client was told before it asked.
     const refused = await feed.reach("present", timeoutMs);
     return refused === undefined ? ok(undefined) : failed(refused);
   }
-  const token = decodeToken(bytes);
+  const token = decodeToken(resumeToken);
   if (!token.ok) return failed(badToken(token.error));
   const { clusterId, generation, positions } = token.value;
   const own = feed.header(feed.history.revision);
@@ -276,7 +275,9 @@ async function resumePoint<R>(
     return failed(badToken("it was given for another filter"));
   }
   if (position.group !== feed.group) return failed(badToken("it is of another group"));
-  const refused = await feed.reach(position.revision, timeoutMs);
+  // A marked snapshot, too, is refused by a client that has seen a later revision (law 19).
+  const startsOver = position.revision < feed.history.floor && !failIfCompacted;
+  const refused = await feed.reach(startsOver ? "present" : position.revision, timeoutMs);
   return refused === undefined ? ok(position.revision) : failed(refused);
 }
 
