@@ -65,7 +65,7 @@ class GrpcChannel implements ServerChannel {
     const { directory } = services;
     const lookup = gathersLookups ? this.#gathered(directory.lookup) : directory.lookup;
     const isShared = options.sharesWatchStreams === true;
-    const watch = isShared ? sharedWatches(this.#duplex(WATCH_MANY)) : directory.watch;
+    const watch = isShared ? this.#shared(directory.watch) : directory.watch;
     this.services = { ...services, directory: { ...directory, lookup, watch } };
   }
 
@@ -95,6 +95,16 @@ class GrpcChannel implements ServerChannel {
       return timeoutMs <= 0 || context.signal?.aborted === true
         ? Promise.resolve(failed(notInTime(this.address)))
         : batches.lookup(request, { timeoutMs });
+    };
+  }
+
+  /** A message that is too large would end the stream for all; alone it is refused for itself. */
+  #shared(alone: DirectoryService["watch"]): DirectoryService["watch"] {
+    const shared = sharedWatches(this.#duplex(WATCH_MANY));
+    return (request, context) => {
+      const step = { id: Number.MAX_SAFE_INTEGER, kind: "start", request: ok(request) } as const;
+      const fits = WATCH_MANY.encodeRequest(step).length <= REQUEST_BYTES_MAX;
+      return (fits ? shared : alone)(request, context);
     };
   }
 

@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { ok } from "../../../src/base/result.ts";
 import type { GrpcLimits } from "../../../src/server/grpc/admission.ts";
 import { GRPC_STATUS } from "../../../src/wire/errors.ts";
-import { STREAM_WATCHES_MAX } from "../../../src/wire/limits.ts";
+import { REQUEST_BYTES_MAX, STREAM_WATCHES_MAX } from "../../../src/wire/limits.ts";
 import { WATCH_MANY } from "../../../src/wire/watch-many.ts";
 import { frameOf, nextNumber, startHarness, until, WATCH } from "./harness.ts";
 import { rawCall } from "./raw-call.ts";
@@ -59,6 +59,15 @@ test("a watch is refused, returned or aborted for itself, and gives its slot bac
   await stays.return?.();
   await until(() => server.load().watches === 0);
   expect(await nextNumber(watch("e"))).toBe(1);
+});
+
+test("a request that is too large is INVALID, and ends no other watch", async () => {
+  const { watch } = await counting();
+  const stays = watch("a");
+  await nextNumber(stays);
+  const refused = await watch("b".repeat(REQUEST_BYTES_MAX)).next();
+  for (let number = 2; number <= 10; number++) expect(await nextNumber(stays)).toBe(number);
+  expect(refused).toMatchObject({ value: { error: { reason: "INVALID" } } });
 });
 
 test("more watches than one stream carries are served, and all end with the server", async () => {
