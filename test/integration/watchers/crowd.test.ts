@@ -82,6 +82,16 @@ async function crowd(endpoints: readonly string[], count: number): Promise<unkno
   return all;
 }
 
+async function openAndCancel(address: string, times: number): Promise<void> {
+  const client = connect([address]);
+  onCleanup(() => client.close());
+  for (let time = 0; time < times; time++) {
+    const watch = client.watch({ nodeId: "nobody" })[Symbol.asyncIterator]();
+    await watch.next();
+    await watch.return?.();
+  }
+}
+
 async function expectTold(all: readonly unknown[][], revisions: readonly number[]): Promise<void> {
   await until(() => all.every((told) => told.length > revisions.length), PATIENT_MS);
   for (const told of all) expect(told).toEqual(["snapshot", ...revisions]);
@@ -129,9 +139,14 @@ test("1,000 watchers behind two routers in a row cost the servers one watch", as
   const all = await crowd(endpoints, WATCHERS);
   await expectTold(all, [await change(1), await change(1)]);
   expect(await watchesAtServers()).toBe(1);
+  const client = connect(endpoints);
+  onCleanup(() => client.close());
+  const { route } = await client.directory.lookup({ keyspace: KEYSPACE, key: keyOf(0) });
+  expect(route.descriptor).toEqual(ranges[0]);
+  await expect(client.cluster.getStatus()).rejects.toMatchObject({ reason: "DENIED" });
 });
 
-test("who reads nothing, or a byte a second, costs a window and a frame, and is sent away", async () => {
+test("who reads nothing, or a byte a second, costs a window and a frame, and is sent away (B24)", async () => {
   await until(async () => (await watchesAtServers()) === 0);
   const [address = ""] = cluster.endpoints;
   const { encodeRequest, path } = METHODS.directory.watch;
@@ -149,11 +164,13 @@ test("who reads nothing, or a byte a second, costs a window and a frame, and is 
   onCleanup(() => clearInterval(sipping));
   await until(async () => (await watchesAtServers()) === 2);
   const others = await crowd([address], CONNECTIONS);
+  const fickle = Array.from({ length: 20 }, () => openAndCancel(address, 500));
   const revisions: number[] = [];
   for (let changes = 0; changes < STORM_CHANGES; changes += RANGES) {
     revisions.push(await change(RANGES));
     await expectTold(others, revisions);
   }
+  await Promise.all(fickle);
   await until(async () => (await watchesAtServers()) === others.length, PATIENT_MS);
   clearInterval(sipping);
   for (const [name, call] of Object.entries({ never, slowly })) {
