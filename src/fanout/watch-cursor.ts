@@ -102,6 +102,11 @@ export class WatchCursor<R extends Watched = RangeRecord> {
     return this.startsOver || this.#options.history.looksAfter(position) > LOOKS_MAX;
   }
 
+  /** Of the snapshot that is half told; undefined: none is. */
+  get snapshotRecords(): readonly R[] | undefined {
+    return this.#snapshot?.records;
+  }
+
   /** The last revision that is wholly delivered; undefined: there is none. */
   get toldTo(): Revision | undefined {
     return this.#position;

@@ -1,6 +1,6 @@
 /**
  * The watch stream of one client: a cursor over a feed's history, pulled at the client's pace.
- * A client that does not read costs a cursor, never a queue.
+ * A client that does not read costs a cursor and its share of a snapshot, never a queue.
  */
 
 import type { Bytes } from "../../base/bytes.ts";
@@ -19,6 +19,7 @@ import { type Drain, News } from "./news.ts";
 import type { OpenWatches } from "./open-watches.ts";
 import { SharedFrames } from "./shared-frames.ts";
 import { SharedSnapshots } from "./shared-snapshots.ts";
+import { SnapshotBudget } from "./snapshot-budget.ts";
 
 /** A quiet watch hears of its position this often. */
 export const PROGRESS_MS = 2_000;
@@ -33,6 +34,8 @@ export interface WatchOptions<R> {
   readonly startTimeoutMs: number;
   /** Simulations draw small ones. */
   readonly frameBytesMax?: number | undefined;
+  /** In the snapshots that are being sent, together. */
+  readonly snapshotRecordsMax?: number;
   /** A feed that has not been current for so long ends its streams. */
   readonly cutOffMs: number;
   readonly openWatches?: OpenWatches;
@@ -44,6 +47,7 @@ export interface WatchOptions<R> {
 interface Watches<R> extends WatchOptions<R> {
   readonly sharedFrames: SharedFrames;
   readonly sharedSnapshots: SharedSnapshots<R>;
+  readonly snapshotBudget: SnapshotBudget;
 }
 
 type Frame = Result<api.WatchFrame, api.Refusal>;
@@ -61,7 +65,8 @@ export function watchService<R extends Watched>(
   options: WatchOptions<R>,
 ): DirectoryService["watch"] {
   const sharedSnapshots = new SharedSnapshots<R>(options.timers);
-  const watches = { ...options, sharedFrames: new SharedFrames(), sharedSnapshots };
+  const snapshotBudget = new SnapshotBudget(options.snapshotRecordsMax);
+  const watches = { ...options, sharedFrames: new SharedFrames(), sharedSnapshots, snapshotBudget };
   return (request, context) => watch(watches, request, context);
 }
 
@@ -107,11 +112,16 @@ async function* frames<R extends Watched>(
   news.listen(feed);
   try {
     for await (const frame of changes(options, started.value, news)) {
+      if (!options.snapshotBudget.keep(open, cursor.snapshotRecords)) {
+        yield failed(tooManySnapshots());
+        return;
+      }
       open.frames++;
       yield frame;
     }
   } finally {
     news.close();
+    options.snapshotBudget.release(open);
     options.openWatches?.remove(open);
   }
 }
@@ -335,6 +345,11 @@ function cutOff(group: GroupId): api.Refusal {
   const message = `this server is cut off from group ${group}'s leader; resume at another`;
   const metadata = { group: String(group) };
   return refusal("TRANSIENT", message, { metadata, retryAfterMs: 0 });
+}
+
+function tooManySnapshots(): api.Refusal {
+  const message = "too many large snapshots are being sent here; back off, or try another server";
+  return refusal("OVERLOADED", message, { retryAfterMs: PROGRESS_MS });
 }
 
 function draining(): api.Refusal {
