@@ -121,6 +121,17 @@ test("what was merged with another range is refused to its owner, and was not be
   expect(judge([GRANT, refusedAt(12)], { ...WITNESS, changes })).toHaveLength(1);
 });
 
+test("an acceptance may be refused to the owner only if it names the range before a merge", () => {
+  const merged = record({ epoch: 10, owner: "a", revision: 13 });
+  const changes = [change(10, "granted", FREE, OWNED), change(13, "merged", OWNED, merged)];
+  const problems = [10, 13, undefined].map((descriptorRevision) => {
+    const outcome = { kind: "refused", revision: 14 };
+    const refused = { ...hold("accept", 3, 14), descriptorRevision, outcome } as Operation;
+    return judge([GRANT, refused], { ...WITNESS, changes }).length;
+  });
+  expect(problems).toEqual([0, 1, 1]);
+});
+
 test("an unknown outcome may have taken effect, or not", () => {
   const { outcome: _known, ...grant } = GRANT as Extract<Operation, { kind: "grant" }>;
   const unknown: Operation = { ...grant, outcome: { kind: "unknown" } };

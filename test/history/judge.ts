@@ -34,6 +34,8 @@ export type Operation = {
       readonly rangeId: string;
       readonly nodeId: string;
       readonly epoch: number;
+      /** Of the range as its owner knew it, if it said so. */
+      readonly descriptorRevision?: number | undefined;
       readonly outcome:
         | { readonly kind: "done" | "refused"; readonly revision: number }
         | { readonly kind: "unknown" };
@@ -147,6 +149,9 @@ function judgeOne(operation: Operation, map: MapOverTime): string | undefined {
         // Its owner may have known it with other bounds (law 24).
         const isReshaped = (after?.descriptor.descriptorRevision ?? 0) > epoch;
         if (isReshaped && operation.kind === "release") return undefined;
+        const known = operation.descriptorRevision ?? Infinity;
+        const isOutdated = known < (after?.descriptor.descriptorRevision ?? 0);
+        if (isOutdated && after?.acceptedEpoch !== epoch) return undefined;
         return wasHeld && isHeld(after) ? "it was refused to its owner" : undefined;
       }
       if (!wasHeld) return `it was done for ${nodeId}, which did not hold the range`;

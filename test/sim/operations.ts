@@ -54,6 +54,7 @@ export class Operations {
           kind,
           rangeId: range.rangeId,
           epoch: range.epoch,
+          descriptorRevision: range.descriptorRevision,
           nodeId: request.owner.nodeId,
           outcome: { kind: "unknown" } as const,
         }));
