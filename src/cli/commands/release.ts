@@ -120,7 +120,7 @@ async function rangesToRelease(
     const { keyspaces } = await listAllKeyspaces(client, call);
     for (const { name } of keyspaces) {
       const found = await allRanges(client, { keyspace: name, nodeId }, call);
-      ranges.push(...found.filter((range) => range.descriptor.owner?.nodeId === nodeId));
+      for (const range of found) if (range.descriptor.owner?.nodeId === nodeId) ranges.push(range);
     }
   }
   return ranges;

@@ -95,7 +95,7 @@ async function rangesOf(
   const { keyspaces } = await listAllKeyspaces(client, call);
   for (const { name } of keyspaces) {
     const unowned = await allRanges(client, { keyspace: name, unownedOnly: true }, call);
-    ranges.push(...unowned.filter(({ untrustedNodeId }) => untrustedNodeId === nodeId));
+    for (const range of unowned) if (range.untrustedNodeId === nodeId) ranges.push(range);
   }
   return ranges;
 }

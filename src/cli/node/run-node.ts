@@ -1,5 +1,6 @@
 // A reference owner: takes a seat, prints what happens to it, and gives its ranges up at Ctrl-C.
 // It keeps no data and listens nowhere; what it shows is the life of a lease.
+import { largest } from "../../base/extremes.ts";
 import { CoordinationError } from "../../client/errors.ts";
 import type { RenewalThread } from "../../fence/grpc/renewal-thread.ts";
 import type { NodeData } from "../../fence/level/node-data.ts";
@@ -171,7 +172,7 @@ export async function printEvents(
 
 async function closeSeat(seat: Seat, context: CliContext, options: RunNodeOptions): Promise<void> {
   const holds = seat.holds().filter(({ remainingMs }) => (remainingMs ?? 0) > 0);
-  const lastMs = Math.max(0, ...holds.map(({ remainingMs }) => remainingMs ?? 0));
+  const lastMs = Math.max(0, largest(holds.map(({ remainingMs }) => remainingMs ?? 0)));
   if (options.keepOnExit && holds.length > 0) {
     context.note(
       `keeping ${countText(holds.length, "range")}: they stay with ${seat.nodeId} for about ` +

@@ -20,14 +20,12 @@ export function nextDueMs(state: ShardState): number | undefined {
 
 export function endDue(state: ShardState, scope: EntryScope): void {
   const due = collectDue(state, scope);
-  const vacated: RangeSlot[] = [];
-  for (const [session, standing] of due.standings) {
-    vacated.push(...endStanding(state, scope, session, standing));
-  }
+  const vacated = due.standings.flatMap(([session, standing]) =>
+    endStanding(state, scope, session, standing),
+  );
   const singles = due.slots.filter((slot) => slot.record.owner !== undefined);
   endSingles(state, scope, singles);
-  vacated.push(...singles);
-  grantToSuccessors(state, scope, vacated.toSorted(compareSlots));
+  grantToSuccessors(state, scope, [...vacated, ...singles].toSorted(compareSlots));
   for (const importId of due.imports) state.imports.delete(importId);
   state.due.sweep((reminder) => dueMsOf(state, reminder));
 }

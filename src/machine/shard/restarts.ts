@@ -109,7 +109,7 @@ function endRestarted(state: ShardState, scope: EntryScope, dead: Session): Rang
     const slots = [...held.values()];
     const changes = slots.map((slot) => endOwnership(state, scope, slot, "restarted"));
     scope.emit("restarted", keyspaceId, changes);
-    vacated.push(...slots);
+    for (const slot of slots) vacated.push(slot);
   }
   state.sessions.delete(dead.nodeId);
   grantToSuccessors(state, scope, vacated);

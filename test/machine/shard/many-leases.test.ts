@@ -31,26 +31,29 @@ class BusyShard {
   areOwnersDead = false;
   readonly endedAtMs: number[] = [];
 
-  constructor() {
+  readonly #ranges: number;
+
+  constructor(ranges = RANGES, owners = OWNERS) {
+    this.#ranges = ranges;
     const terms = { leaseDurationMs: LEASE_MS, renewIntervalMs: RENEW_MS } as const;
     const kinds = { leaseMode: "exclusive", dataKind: "local" } as const;
     const keyspace = { keyspaceId: 1, name: "orders", ...terms, ...kinds };
     this.apply({ kind: "createKeyspace", terms: keyspace });
-    const key = (at: number): Uint8Array => utf8ToBytes(String(at).padStart(5, "0"));
-    const splitKeys = Array.from({ length: RANGES - 1 }, (_, at) => key(at + 1));
+    const key = (at: number): Uint8Array => utf8ToBytes(String(at).padStart(6, "0"));
+    const splitKeys = Array.from({ length: ranges - 1 }, (_, at) => key(at + 1));
     this.apply({ kind: "defineRanges", keyspaceId: 1, splitKeys });
     const incarnation = 1 as Incarnation;
     const unproven = { incarnation, provenSince: incarnation, addresses: [] };
-    for (const nodeId of OWNERS) this.apply({ kind: "openSession", nodeId, ...unproven });
+    for (const nodeId of owners) this.apply({ kind: "openSession", nodeId, ...unproven });
     const items = [...this.machine.state.rangesById.values()].map(({ record }, at) =>
-      grantItem(record, OWNERS[at % OWNERS.length] as string),
+      grantItem(record, owners[at % owners.length] as string),
     );
     this.apply({ kind: "grant", items, onlyUnowned: true, handOver: false });
   }
 
   get ownedCount(): number {
     const { keyspaces } = this.machine.state;
-    return RANGES - (keyspaces.get(1)?.unownedCount ?? 0);
+    return this.#ranges - (keyspaces.get(1)?.unownedCount ?? 0);
   }
 
   apply(command: ShardCommand | undefined): void {
@@ -59,7 +62,7 @@ class BusyShard {
     const request = command === undefined ? undefined : { requestId: undefined, command };
     const { events } = this.machine.apply(meta, request);
     for (const { cause, changes } of events) {
-      if (cause === "expired") this.endedAtMs.push(...changes.map(() => this.timeMs));
+      if (cause === "expired") changes.forEach(() => this.endedAtMs.push(this.timeMs));
     }
   }
 
@@ -190,3 +193,14 @@ test("a map for many nodes is walked once, and no more when those that are late 
   expect(state.keyspaces.get(keyspaceId)?.unownedCount).toBe(0);
   checkShard(state);
 });
+
+test("one node may lose more ranges by one entry than a call can have arguments", () => {
+  const ranges = 150_000;
+  const shard = new BusyShard(ranges, ["a"]);
+  const restarted = { incarnation: 2 as Incarnation, provenSince: 1 as Incarnation };
+  shard.apply({ kind: "openSession", nodeId: "a", ...restarted, addresses: [] });
+  expect(shard.ownedCount).toBe(ranges);
+  shard.timeMs += LEASE_MS;
+  shard.apply({ kind: "expire" });
+  expect(shard.ownedCount).toBe(0);
+}, 60_000);
