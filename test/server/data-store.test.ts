@@ -1,7 +1,7 @@
 import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import type { ServerConfig } from "../../src/server/config/schema.ts";
+import { CONFIG_DEFAULTS, type ServerConfig } from "../../src/server/config/schema.ts";
 import { openDataStore, type OpenedDataStore } from "../../src/server/data-store.ts";
 import { writeDisowned } from "../../src/storage/data-dir.ts";
 import { isDistrust } from "../../src/storage/errors.ts";
@@ -13,7 +13,7 @@ import { storageErrorOf, submitAndWait, withTempDir } from "../storage/level-har
 function configOf(dataDir: string): ServerConfig {
   const servers = [1, 2, 3].map((id) => ({ id }));
   const config = { server: { id: 1, dataDir }, cluster: { id: "c1", servers }, shards: 1 };
-  return config as unknown as ServerConfig;
+  return { ...CONFIG_DEFAULTS, ...config } as unknown as ServerConfig;
 }
 
 function open(dataDir: string): Promise<OpenedDataStore> {
