@@ -216,6 +216,8 @@ export class FaultyNetwork {
     this.#onHarm("oldMessages");
     const target = this.#members.get(to);
     if (target?.isPeer(from) !== true) return;
+    // No stream carries anything before its Hello, by which a store that fell back is found out.
+    if (!this.#meetings.knows(target, from)) return;
     target.clock.enter(() => this.#deliver(target, from, envelope, bootNonce));
   }
 

@@ -53,6 +53,11 @@ export class PeerMeetings {
     return this.#met.get(one)?.has(other) === true;
   }
 
+  /** Whether a process has met any process of a server. */
+  knows(one: Meeter, server: ServerId): boolean {
+    return [...(this.#met.get(one) ?? [])].some(({ self }) => self === server);
+  }
+
   /** Neither heeds the other any more before they meet anew. Answers whether they had met. */
   part(one: Meeter, other: Meeter): boolean {
     this.#met.get(other)?.delete(one);

@@ -96,6 +96,21 @@ test("nothing is heard before two processes have met, and each has remembered th
   expect(one.received).toHaveLength(1);
 });
 
+test("an old message reaches a new process only after a Hello of its sender", async () => {
+  const bench = new Bench();
+  const [one, two] = [bench.join(ONE, "a"), bench.join(TWO, "b")];
+  await bench.clock.advance(1_000);
+  two.send(accepted);
+  bench.end(ONE, one);
+  const next = bench.join(ONE, "a");
+  bench.network.repeatOldMessage();
+  expect(next.received).toEqual([]);
+  await bench.clock.advance(1_000);
+  bench.end(TWO, two);
+  bench.network.repeatOldMessage();
+  expect(next.received).toHaveLength(1);
+});
+
 test("who missed the word that it is remembered gets it over the next connection", async () => {
   const bench = new Bench();
   bench.join(ONE, "a");
