@@ -47,13 +47,6 @@ export class SessionsChecker {
       const { keyspaceId, leaseDurationMs } = command.terms;
       if (!this.#durations.has(keyspaceId)) this.#durations.set(keyspaceId, leaseDurationMs);
     }
-    if (command?.kind === "updateKeyspace") {
-      const { keyspaceId, leaseDurationMs, recordedRevision } = command;
-      if (recordedRevision > (this.#updated.get(keyspaceId) ?? 0)) {
-        this.#updated.set(keyspaceId, recordedRevision);
-        this.#durations.set(keyspaceId, leaseDurationMs);
-      }
-    }
     const reshaped: RangeChangeSeen[] = [];
     for (const change of seen?.changes ?? []) {
       const isReshaping = change.cause === "split" || change.cause === "merged";
@@ -61,6 +54,14 @@ export class SessionsChecker {
       else this.#onChange(timeMs, change);
     }
     this.#onReshaped(reshaped);
+    // A successor that this entry has granted to came first, under the old duration (law 9).
+    if (command?.kind === "updateKeyspace") {
+      const { keyspaceId, leaseDurationMs, recordedRevision } = command;
+      if (recordedRevision > (this.#updated.get(keyspaceId) ?? 0)) {
+        this.#updated.set(keyspaceId, recordedRevision);
+        this.#durations.set(keyspaceId, leaseDurationMs);
+      }
+    }
     if (command?.kind !== "renew" || answer?.result.kind !== "renewed") return;
     for (const [at, renewal] of command.renewals.entries()) {
       const isExtended = answer.result.answers[at]?.kind === "extended";

@@ -314,6 +314,19 @@ test("18: a lease that expires before its time, and a restart that takes from th
   expect(broken(() => start(true).onApplied(endAt(1_001, "restarted")))).toBe(18);
 });
 
+test("18: what is due at a change of the duration is granted under the old one (law 9)", () => {
+  const sessions = new SessionsChecker(() => true);
+  const none = { command: undefined, answer: undefined, seen: undefined };
+  sessions.onApplied({ ...none, timeMs: 0, command: KEYSPACE });
+  const longer = { leaseDurationMs: 9_000, renewIntervalMs: 500, recordedRevision: 7 as Revision };
+  const command = { kind: "updateKeyspace", keyspaceId: 1, ...longer } as const;
+  const granted = seen(5, { cause: "granted", before: unowned, after: ownedBy(A, 5) });
+  sessions.onApplied({ ...none, timeMs: 1_000, command, seen: granted });
+  const expired = seen(6, { cause: "expired", before: ownedBy(A, 5), after: unowned });
+  expect(broken(() => sessions.onApplied({ ...none, timeMs: 3_999, seen: expired }))).toBe(18);
+  expect(() => sessions.onApplied({ ...none, timeMs: 4_000, seen: expired })).not.toThrow();
+});
+
 test("20: a watch that shows what is not, misses a change, or tells one twice", () => {
   const oracle = oracleWithKeyspace();
   const record = oracle.versions.at("1.1.0", 1);
