@@ -27,6 +27,8 @@ export class Servers {
   readonly #onLost: () => void;
   readonly #channels = new Map<string, ServerChannel>();
   readonly #failedAt = new Map<string, MonotonicMs>();
+  /** When a watch was left that it had told nothing. It may still be good for calls. */
+  readonly #silentAt = new Map<string, MonotonicMs>();
   readonly #leaders = new Map<GroupId, ServerId>();
   /** Where a server answered from; better than what it says of itself, which we may not reach. */
   readonly #answeredFrom = new Map<ServerId, string>();
@@ -77,7 +79,8 @@ export class Servers {
     readonly spread?: boolean;
   }): string | undefined {
     const addresses = this.addresses.filter((address) => !options.exclude.has(address));
-    const healthy = addresses.filter((address) => !this.#failedLately(address));
+    const troubles = options.spread === true ? [this.#failedAt, this.#silentAt] : [this.#failedAt];
+    const healthy = addresses.filter((one) => !troubles.some((at) => this.#isRecent(at.get(one))));
     if (options.spread !== true) {
       for (const preferred of [this.#leaderAddress(options.group), this.#lastGood]) {
         if (preferred !== undefined && healthy.includes(preferred)) return preferred;
@@ -118,6 +121,11 @@ export class Servers {
     if (this.#lastGood === address) this.#lastGood = undefined;
   }
 
+  /** Who begins a watch anew for its silence must not be led to the same few servers for ever. */
+  noteSilentWatch(address: string): void {
+    this.#silentAt.set(address, this.#clock.nowMs());
+  }
+
   noteNoneAnswers(): void {
     this.#onLost();
   }
@@ -141,6 +149,7 @@ export class Servers {
       channel.close();
       this.#channels.delete(address);
       this.#failedAt.delete(address);
+      this.#silentAt.delete(address);
     }
   }
 
@@ -169,8 +178,7 @@ export class Servers {
       : this.#stated.get(server);
   }
 
-  #failedLately(address: string): boolean {
-    const failedAt = this.#failedAt.get(address);
+  #isRecent(failedAt: MonotonicMs | undefined): boolean {
     return failedAt !== undefined && this.#clock.nowMs() - failedAt < FAILURE_MEMORY_MS;
   }
 }

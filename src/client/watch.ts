@@ -86,7 +86,11 @@ async function* streams(
     const address = nextServer(context.servers, state);
     const startMs = context.clock.nowMs();
     const ended = yield* oneStream(context, { input, options, state, address, signal });
-    if (signal.aborted) return;
+    if (signal.aborted) {
+      // A frame that is delivered clears what was tried.
+      if (state.tried.has(address)) context.servers.noteSilentWatch(address);
+      return;
+    }
     const { reason, message } = ended;
     const attempt = { address, reason, message, elapsedMs: context.clock.nowMs() - startMs };
     state.attempts = [...state.attempts, attempt].slice(-ATTEMPTS_KEPT);

@@ -16,6 +16,7 @@ import {
   progressFrame,
   record,
   refusal,
+  refuse,
   silence,
   snapshotFrame,
   status,
@@ -401,3 +402,20 @@ test.each(["removed", "cutOff"])(
     stop();
   },
 );
+
+test("watches that are left unanswered come to every server, also one that failed a call", async () => {
+  const network = new FakeNetwork();
+  network.serve(ADDRESSES, () => refuse("DENIED"));
+  network.serve(["a:1"], () => refuse("TRANSIENT"));
+  const client = network.client(ADDRESSES);
+  while (!network.addressesOf("listNodes").includes("a:1")) {
+    await errorOf(client.directory.listNodes({}));
+  }
+  for (let attempt = 0; attempt < 2 * ADDRESSES.length; attempt++) {
+    const watch = client.watch()[Symbol.asyncIterator]();
+    const waiting = watch.next();
+    await network.clock.advance(500);
+    await Promise.all([watch.return?.(), waiting]);
+  }
+  expect(new Set(network.addressesOf("watch"))).toEqual(new Set(ADDRESSES));
+});

@@ -300,10 +300,12 @@ class SeedSimulation {
       return isServed();
     });
     const idle = this.#world.processes.filter((process) => !process.hasSession);
+    const unrenewed = this.#world.processes.filter((process) => !process.isRenewed);
     const lacks = [
       ...(this.#isSetUp ? [] : ["there are no keyspaces yet"]),
       ...this.#unserved().map((name) => `${name} is served by nobody`),
       ...idle.map(({ name }) => `${name} has no session`),
+      ...unrenewed.map(({ name }) => `${name} has not renewed`),
     ];
     must(served, 24, `all has healed, but ${lacks.slice(0, 5).join(", ")}`);
     return clock.nowMs() - startMs;
