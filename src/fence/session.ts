@@ -246,7 +246,8 @@ export class GroupSession {
     if (isCopied) return { kind: "closed", message };
     if (reason === "VIEW_TOO_OLD") {
       this.#tooOldAsOf = sent.asOf;
-      refreshView();
+      // A watch that has moved on meanwhile works, and the next server may not.
+      if (this.#keeper.asOf === sent.asOf) refreshView();
       return { kind: "next", nextMs: clock.nowMs() };
     }
     return { kind: "next", nextMs: clock.nowMs() + this.#backoff.nextMs() };

@@ -318,6 +318,22 @@ test("a view that is too old is refreshed with a snapshot, and renewed from ther
   expect(seat.isHeld("k", KEY_0)).toBe(true);
 });
 
+test("a watch that has moved on when its view is found too old is not given up", async () => {
+  const { directory } = await seated();
+  let answer: (() => void) | undefined;
+  directory.override = (method) => {
+    if (method !== "renew" || answer !== undefined) return undefined;
+    return new Promise((resolve) => (answer = () => resolve(refuse("VIEW_TOO_OLD"))));
+  };
+  const isAsked = (): boolean => answer !== undefined;
+  while (!isAsked()) await directory.clock.advance(10);
+  await directory.grant(0);
+  answer?.();
+  await directory.pass(1_000);
+  expect(directory.kinds()).toEqual(expect.arrayContaining(["renewalFailed", "held"]));
+  expect(directory.network.callsOf("watch")).toHaveLength(1);
+});
+
 test("an Accept that is refused ends the hold; one without an answer is repeated", async () => {
   const { directory, seat } = await seated();
   let attempts = 0;
