@@ -179,23 +179,26 @@ test("an answer older than what was seen of its group is not taken for the prese
   expect(fresh).not.toBe(old);
 });
 
-test.each([{ kind: "atLeast", revision: 30 as Revision }, { kind: "local" }] as const)("an older $kind answer is refused, a later page is not (law 19)", async (read) => {
-  const network = new FakeNetwork();
-  let revision = 50;
-  network.serve(ADDRESSES, (method) =>
-    method === "getStatus" ? refuse("TRANSIENT") : answer({ revision }),
-  );
-  const client = network.client(ADDRESSES);
-  await client.directory.lookup({ keyspace: "k", key: KEY });
-  revision = 40;
-  const page = await client.directory.listRanges({ keyspace: "k", pageToken: "next" });
-  expect(page.header.revision).toBe(40);
-  const failing = errorOf(
-    client.directory.lookup({ keyspace: "k", key: KEY, read }, { deadlineMs: 1_000 }),
-  );
-  await network.clock.advance(1_100);
-  expect(await failing).toMatchObject({ reason: "TRANSIENT" });
-});
+test.each([{ kind: "atLeast", revision: 30 as Revision }, { kind: "local" }] as const)(
+  "an older $kind answer is refused, a later page is not (law 19)",
+  async (read) => {
+    const network = new FakeNetwork();
+    let revision = 50;
+    network.serve(ADDRESSES, (method) =>
+      method === "getStatus" ? refuse("TRANSIENT") : answer({ revision }),
+    );
+    const client = network.client(ADDRESSES);
+    await client.directory.lookup({ keyspace: "k", key: KEY });
+    revision = 40;
+    const page = await client.directory.listRanges({ keyspace: "k", pageToken: "next" });
+    expect(page.header.revision).toBe(40);
+    const failing = errorOf(
+      client.directory.lookup({ keyspace: "k", key: KEY, read }, { deadlineMs: 1_000 }),
+    );
+    await network.clock.advance(1_100);
+    expect(await failing).toMatchObject({ reason: "TRANSIENT" });
+  },
+);
 
 test("when no server that it knows has an answer, a client asks who else is there", async () => {
   const network = new FakeNetwork();

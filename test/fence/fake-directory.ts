@@ -20,7 +20,7 @@ export class FakeDirectory {
   readonly events: SeatEvent[] = [];
   isSessionOpen = false;
   /** Consulted first; undefined: answer as usual. */
-  override: ((method: string, request: never) => Answer | undefined) | undefined;
+  override: ((method: string, request: never) => Answer | Promise<Answer> | undefined) | undefined;
   #rouse: (() => void)[] = [];
   #lastNonce = 0;
 
@@ -111,7 +111,7 @@ export class FakeDirectory {
     for (const rouse of this.#rouse.splice(0)) rouse();
   }
 
-  #answer(method: string, request: never): Answer {
+  #answer(method: string, request: never): Answer | Promise<Answer> {
     const overridden = this.override?.(method, request);
     if (overridden !== undefined) return overridden;
     const { model } = this;
