@@ -52,7 +52,6 @@ const HAPPENED = [
   "fatalWrites",
   "grants",
   "immediateGrants",
-  "overlaps",
   "keyspaceUpdates",
   "expiries",
   "releases",
@@ -156,8 +155,8 @@ const INJECTED = [
 /** Done to clocks that need not keep within bounds. */
 const CLOCK_FAULTS = ["suspensions", "rateChanges", "clockJumps"] as const;
 
-/** What is turned on only where clocks keep within bounds. */
-const BY_CLOCKS = ["leaseReads"] as const;
+/** What is turned on, or looked for, only where clocks keep within bounds. */
+const BY_CLOCKS = ["leaseReads", "overlaps"] as const;
 
 /** What stays broken for good while the rest must work: in liveness mode only. */
 const LASTING = [
