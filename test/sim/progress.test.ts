@@ -96,9 +96,10 @@ test("26: an office that is still being moved", async () => {
 
 test("27: an owner that lives and loses what it holds", async () => {
   const what = await accusation("steady", (world) => {
-    const [owner] = world.served().values();
-    if (owner === undefined) return;
-    for (const { address } of world.servers.all) world.channels.cut(owner, address, "silent");
+    // All of them: one alone may hold only what was just handed over, whose lapses are excused.
+    for (const owner of world.processes) {
+      for (const { address } of world.servers.all) world.channels.cut(owner, address, "silent");
+    }
   });
   expect(what).toMatch(/property 27: .* in a healthy cluster: expired/);
 }, 120_000);
