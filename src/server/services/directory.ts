@@ -104,7 +104,13 @@ async function getRange(
   if (late !== undefined) return failed(late);
   const { state } = shard.value;
   const slot = state.rangesById.get(request.rangeId);
-  if (slot === undefined) return failed(noSuchRange(request.rangeId));
+  if (slot === undefined) {
+    // An id names the revision that made it. Who has not come that far knows nothing of it.
+    const isAhead = Number(request.rangeId.split(".")[1]) > state.revision;
+    const isBehind = isAhead && request.read.kind !== "linearizable";
+    if (!isBehind) return failed(noSuchRange(request.rangeId));
+    return failed(refuseUnavailable(shard.value.access, { kind: "unavailable", reason: "behind" }));
+  }
   return ok({
     ...readAnswer(groups, shard.value, request.read),
     range: toRangeRecord(state, slot.record),

@@ -269,6 +269,14 @@ test("a batch whose routes outgrow an answer is refused by field, nothing is cut
   expect((await cluster.answer(batch(100))).routes).toHaveLength(100);
 });
 
+test("a replica that has not come to a range's making does not deny the range (B04)", async () => {
+  const cluster = await clusterWith();
+  const { follower } = await followerAndLeader(cluster);
+  const request = { rangeId: `1.${revisionAt(cluster, follower, SHARD) + 100}.0`, read: LOCAL };
+  const answer = services(cluster, follower).directory.getRange(request, WAIT);
+  expect(await cluster.result(answer)).toMatchObject({ error: { reason: "TRANSIENT" } });
+});
+
 test("a range id that is none is INVALID, an unknown one NOT_FOUND", async () => {
   const cluster = await clusterWith();
   const [id] = cluster.ids as [ServerId];
