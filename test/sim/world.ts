@@ -418,7 +418,9 @@ export class World {
   /** What an entry would carry that is appended now; without a leader time stands still. */
   #logTimeMs(): number {
     let timeMs: number = this.shardOracle.shard.state.timeMs;
-    let term = 0;
+    // A leader that was deposed and does not know it commits nothing: its time is not the log's.
+    const history = this.properties.histories.find(({ group }) => group === SHARD);
+    let term = history?.committedInTerm.at(-1) ?? 0;
     for (const { process } of this.servers.running) {
       const core = process?.core?.groups.shards.get(SHARD)?.access.replica.core;
       if (core?.isLeaderReady !== true || core.term < term) continue;
