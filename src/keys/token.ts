@@ -1,5 +1,5 @@
 /**
- * Positions of hash keyspaces with function `given`: signed 64-bit tokens, as decimal text and as
+ * Positions of hash keyspaces, whatever the function: signed 64-bit tokens, as decimal text and as
  * 8-byte keys whose byte order is the tokens' numeric order (big endian, sign bit flipped).
  *
  * Tokens are BigInt and never pass through a number: most of them are no safe integers.

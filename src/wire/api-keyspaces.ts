@@ -12,7 +12,7 @@ import type { Header, RequestId } from "./api-common.ts";
 // ---- Keyspaces
 
 export type KeyspaceKind = "range" | "hash";
-export type HashFunction = "given";
+export type HashFunction = "given" | "xxh64" | "murmur3-cassandra" | "crc16-redis";
 export type LeaseMode = "exclusive" | "affinity";
 export type DataKind = "none" | "shared" | "local";
 

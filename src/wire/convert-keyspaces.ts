@@ -35,13 +35,18 @@ const kind = oneOf({ range: "RANGE", hash: "HASH" });
 
 const hashFunction: Codec<
   api.HashFunction | undefined,
-  "HASH_FUNCTION_UNSPECIFIED" | "GIVEN",
+  "HASH_FUNCTION_UNSPECIFIED" | "GIVEN" | "XXH64" | "MURMUR3_CASSANDRA" | "CRC16_REDIS",
   string
 > = {
-  toProto: (value) => (value === undefined ? "HASH_FUNCTION_UNSPECIFIED" : given.toProto(value)),
-  fromProto: (wire) => (wire === "HASH_FUNCTION_UNSPECIFIED" ? undefined : given.fromProto(wire)),
+  toProto: (value) => (value === undefined ? "HASH_FUNCTION_UNSPECIFIED" : named.toProto(value)),
+  fromProto: (wire) => (wire === "HASH_FUNCTION_UNSPECIFIED" ? undefined : named.fromProto(wire)),
 };
-const given = oneOf({ given: "GIVEN" });
+const named = oneOf({
+  given: "GIVEN",
+  xxh64: "XXH64",
+  "murmur3-cassandra": "MURMUR3_CASSANDRA",
+  "crc16-redis": "CRC16_REDIS",
+});
 
 const leaseMode = oneOf(
   { exclusive: "EXCLUSIVE", affinity: "AFFINITY" },

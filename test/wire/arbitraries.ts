@@ -242,6 +242,12 @@ const keyspaceChoice = fc
   .tuple(
     fc.record({
       kind: fc.constantFrom<api.KeyspaceKind>("range", "hash"),
+      hashFunction: fc.constantFrom<api.HashFunction>(
+        "given",
+        "xxh64",
+        "murmur3-cassandra",
+        "crc16-redis",
+      ),
       leaseMode: fc.constantFrom<api.LeaseMode>("exclusive", "affinity"),
       dataKind: fc.constantFrom<api.DataKind>("none", "shared", "local"),
     }),
@@ -250,7 +256,7 @@ const keyspaceChoice = fc
   .map(([choice, terms]) => ({
     ...choice,
     ...terms,
-    hashFunction: choice.kind === "hash" ? ("given" as const) : undefined,
+    hashFunction: choice.kind === "hash" ? choice.hashFunction : undefined,
   }));
 
 const keyspaceRecord: fc.Arbitrary<api.KeyspaceRecord> = both(

@@ -266,7 +266,7 @@ const KEYSPACES: readonly Case[] = [
   ["createKeyspace", { kind: 3 }, "kind"],
   ["createKeyspace", { kind: "HASH" }, "hash_function"],
   ["createKeyspace", { hashFunction: "GIVEN" }, "hash_function"],
-  ["createKeyspace", { kind: "HASH", hashFunction: 2 }, "hash_function"],
+  ["createKeyspace", { kind: "HASH", hashFunction: 5 }, "hash_function"],
   ["createKeyspace", { leaseMode: 3 }, "lease_mode"],
   ["createKeyspace", { dataKind: 4 }, "data_kind"],
   ["listKeyspaces", { pageSize: 10_001 }, "page_size"],

@@ -54,7 +54,7 @@ export interface ClusterRecord {
 }
 
 export const KEYSPACE_KINDS = ["range", "hash"] as const;
-export const HASH_FUNCTIONS = ["given"] as const;
+export const HASH_FUNCTIONS = ["given", "xxh64", "murmur3-cassandra", "crc16-redis"] as const;
 /** creating: recorded here, its first range may not exist yet in the shard. */
 export const KEYSPACE_STATES = ["creating", "ready"] as const;
 

@@ -172,7 +172,12 @@ test("every answer has the bytes that were written down for it", () => {
 
 test("the words of the stored forms keep their places", () => {
   expect(KEYSPACE_KINDS).toEqual(["range", "hash"]);
-  expect(HASH_FUNCTIONS.slice(0, 1)).toEqual(["given"]);
+  expect(HASH_FUNCTIONS.slice(0, 4)).toEqual([
+    "given",
+    "xxh64",
+    "murmur3-cassandra",
+    "crc16-redis",
+  ]);
   expect(LEASE_MODES).toEqual(["exclusive", "affinity"]);
   expect(DATA_KINDS).toEqual(["none", "shared", "local"]);
   expect(KEYSPACE_STATES).toEqual(["creating", "ready"]);
