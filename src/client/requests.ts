@@ -116,4 +116,10 @@ export interface WatchInput {
   readonly failIfCompacted?: boolean | undefined;
   /** However far behind the watch is, no revision stands for others, too. */
   readonly everyRevision?: boolean | undefined;
+  /**
+   * Frames have `addresses`: of all storage nodes with a session whenever a stream begins, then of
+   * those that changed, no later than the frame that first names the owner, unless its session is
+   * over by then. Keep what has the highest revision: a new stream may tell older ones.
+   */
+  readonly withAddresses?: boolean | undefined;
 }

@@ -25,6 +25,11 @@ interface RevisionParts {
   readonly changes: RangeChange[];
 }
 
+interface Held {
+  readonly frame: WatchFrame;
+  readonly position: Revision;
+}
+
 type SnapshotFrame = Extract<WatchFrame, { kind: "snapshot" }>;
 type ChangesFrame = Extract<WatchFrame, { kind: "changes" }>;
 
@@ -36,6 +41,8 @@ export class FrameAssembler {
   #snapshotIsMarked = false;
   #revisionParts: RevisionParts[] | undefined;
   #partsGroup: GroupId | undefined;
+  /** Whole but for its addresses. */
+  #held: Held | undefined;
 
   /** `positions` rises with every delivered frame; `awaitsSnapshot`: no token was sent. */
   constructor(positions: Positions, awaitsSnapshot: boolean) {
@@ -44,6 +51,7 @@ export class FrameAssembler {
   }
 
   push(frame: WatchFrame): Assembled {
+    if (this.#held !== undefined) return this.#onAddresses(this.#held, frame);
     const cutOff = this.#brokenOff(frame);
     if (cutOff !== undefined) return violation(cutOff);
     switch (frame.kind) {
@@ -105,6 +113,14 @@ export class FrameAssembler {
     return this.#deliver({ ...frame, revisions, continues: false }, before);
   }
 
+  #onAddresses({ frame, position }: Held, next: WatchFrame): Assembled {
+    if (next.kind !== "progress") return violation(`addresses broken off by ${next.kind}`);
+    this.#held = undefined;
+    const { moreAddresses: _, ...whole } = frame;
+    const addresses = [...(frame.addresses ?? []), ...(next.addresses ?? [])];
+    return this.#deliver({ ...(next.moreAddresses ? frame : whole), addresses }, position);
+  }
+
   /** What was cut must be finished by frames of its own kind and group. */
   #brokenOff(frame: WatchFrame): string | undefined {
     const isCut = this.#snapshotParts !== undefined || this.#revisionParts !== undefined;
@@ -116,6 +132,10 @@ export class FrameAssembler {
 
   #deliver(frame: WatchFrame, position: Revision): Assembled {
     if (frame.resumeToken === undefined) return violation("a whole frame without a resume token");
+    if (frame.moreAddresses) {
+      this.#held = { frame, position };
+      return { kind: "more" };
+    }
     this.#positions.set(frame.header.group, position);
     return { kind: "frame", frame };
   }

@@ -202,6 +202,7 @@ function watchRequest(input: WatchInput, resumeToken: Bytes | undefined): WatchR
     resumeToken,
     failIfCompacted: input.failIfCompacted ?? false,
     everyRevision: input.everyRevision ?? false,
+    withAddresses: input.withAddresses ?? false,
   };
 }
 

@@ -24,6 +24,8 @@ export interface AppliedEntry<Answer, Event> {
   readonly answer: Answer | undefined;
   /** What changed, in order; the same on every replica. */
   readonly events: readonly Event[];
+  /** The storage node whose session got its addresses by this entry, if there is one. */
+  readonly addressedNodeId?: string | undefined;
 }
 
 /** A machine's state fixed at one revision, given out piece by piece while entries are applied. */

@@ -9,6 +9,7 @@ import { bytesMap, numberMap, type OrderedMap } from "../base/ordered-map.ts";
 import { matchingRecords, type Watched, type WatchFilter } from "../fanout/filter.ts";
 import { EventHistory, type HistoryBounds } from "../fanout/history.ts";
 import type { RecordChange, ShardEvent } from "../machine/shard/events.ts";
+import { AddressLog } from "../server/watch/address-log.ts";
 import type { Header, RangeChange, RangeRecord, WatchFrame } from "../wire/api.ts";
 
 export interface Mirrored extends Watched {
@@ -19,6 +20,7 @@ type Ranges = OrderedMap<Bytes, { readonly record: Mirrored }>;
 
 export class Mirror {
   readonly history: EventHistory<Mirrored>;
+  readonly addresses: AddressLog = new AddressLog();
   /** Of the last frame. */
   header: Header;
   readonly #keyspaceIds: ReadonlyMap<string, number>;
@@ -38,6 +40,7 @@ export class Mirror {
     const { history } = this;
     const isNewer = frame.header.revision > history.revision;
     this.header = frame.header;
+    for (const told of frame.addresses ?? []) this.addresses.put(told);
     switch (frame.kind) {
       case "snapshot":
         this.#keyspaces.clear();

@@ -72,7 +72,7 @@ export class Relay {
   async run(): Promise<void> {
     const { client, clock, history = HISTORY, signal, timers } = this.#options;
     const manner = { signal, silenceMs: CUT_OFF_MS };
-    for await (const frame of client.watch({ everyRevision: true }, manner)) {
+    for await (const frame of client.watch({ everyRevision: true, withAddresses: true }, manner)) {
       const heardAtMs = clock.nowMs();
       while (!this.#knowsKeyspaces(frame)) {
         await this.#listKeyspaces(START_TIMEOUT_MS);
@@ -83,7 +83,7 @@ export class Relay {
       this.#mirror.apply(frame);
       this.#heardAtMs = heardAtMs;
       for (const waker of this.#starting) waker.wake();
-      if (frame.kind !== "progress") this.#beats.tell();
+      if (frame.kind !== "progress" || frame.addresses !== undefined) this.#beats.tell();
     }
   }
 
@@ -131,6 +131,7 @@ export class Relay {
     return {
       group: mirror.header.group,
       history: mirror.history,
+      addresses: mirror.addresses,
       currentAtMs: () => this.#heardAtMs,
       onNews: (run) => this.#beats.listen(run),
       reach: async (goal, timeoutMs) => {

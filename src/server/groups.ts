@@ -31,6 +31,7 @@ import { Turns } from "../replica/turns.ts";
 import type { Abstention } from "../wire/api.ts";
 import type { ClusterServers } from "./cluster-servers.ts";
 import type { ServerConfig } from "./config/schema.ts";
+import { AddressLog } from "./watch/address-log.ts";
 import { Beats } from "./watch/beats.ts";
 import type { ClusterGroups, ShardGroup } from "./services/cluster-groups.ts";
 import { ReadSlices } from "./services/read-slices.ts";
@@ -151,14 +152,22 @@ function startShard(shared: Shared, group: GroupId): ShardGroup {
   const machine = new ShardMachine(group);
   const history = new EventHistory({ start: machine.revision, ...(shared.history ?? HISTORY) });
   const news = new Beats(shared.clock, shared.timers);
+  const addresses = new AddressLog((nodeId) => machine.state.sessions.has(nodeId));
+  const noteAddresses = (nodeId: string): void => {
+    const session = defined(machine.state.sessions.get(nodeId), "addresses are a session's");
+    const owner = { nodeId, incarnation: session.incarnation };
+    addresses.put({ owner, addresses: session.addresses, revision: machine.revision });
+  };
   const access = startReplica(shared, machine, {
-    onApplied: ({ revision, events }) => {
+    onApplied: ({ revision, events, addressedNodeId }) => {
       history.add(revision, events);
+      if (addressedNodeId !== undefined) noteAddresses(addressedNodeId);
       // Renewals and other entries without events are no news to anybody.
-      if (events.length > 0) news.tell();
+      if (events.length > 0 || addressedNodeId !== undefined) news.tell();
     },
     onReplaced: () => {
       history.reset(machine.revision);
+      for (const nodeId of machine.state.sessions.keys()) noteAddresses(nodeId);
       news.tell();
     },
   });
@@ -168,6 +177,7 @@ function startShard(shared: Shared, group: GroupId): ShardGroup {
       return machine.state;
     },
     history,
+    addresses,
     onNews: (run) => news.listen(run),
   };
 }

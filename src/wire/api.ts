@@ -74,6 +74,14 @@ export type {
   WatchStatus,
   Abstention,
 } from "./api-keyspaces.ts";
+export type {
+  WatchRequest,
+  Cause,
+  RangeChange,
+  RevisionChanges,
+  NodeAddresses,
+  WatchFrame,
+} from "./api-watch.ts";
 
 // ---- Directory
 
@@ -124,65 +132,6 @@ export interface ListRangesAnswer extends ReadAnswer {
   /** Empty: the last page. */
   readonly nextPageToken: string;
 }
-
-export interface WatchRequest {
-  readonly keyspace: string | undefined;
-  readonly span: Span;
-  readonly nodeId: string | undefined;
-  readonly resumeToken: Bytes | undefined;
-  readonly failIfCompacted: boolean;
-  readonly everyRevision: boolean;
-}
-
-export type Cause =
-  | "keyspaceCreated"
-  | "rangesDefined"
-  | "imported"
-  | "granted"
-  | "grantedNow"
-  | "released"
-  | "expired"
-  | "successorSet"
-  | "successorLifted"
-  | "accepted"
-  | "restarted"
-  | "reOnboarded"
-  | "split"
-  | "merged"
-  | "boundsWished";
-
-export interface RangeChange {
-  readonly before: RangeRecord | undefined;
-  readonly after: RangeRecord | undefined;
-  readonly cause: Cause;
-}
-
-export interface RevisionChanges {
-  /** undefined: of one revision. Otherwise of all above this one: each range has one change. */
-  readonly coalescedAfter: Revision | undefined;
-  readonly revision: Revision;
-  readonly changes: readonly RangeChange[];
-}
-
-export type WatchFrame = {
-  readonly header: Header;
-  /** undefined in the middle of a snapshot or of a cut revision: don't act on the frame alone. */
-  readonly resumeToken: Bytes | undefined;
-} & (
-  | {
-      readonly kind: "snapshot";
-      readonly ranges: readonly RangeRecord[];
-      readonly first: boolean;
-      readonly last: boolean;
-      readonly afterCompaction: boolean;
-    }
-  | {
-      readonly kind: "changes";
-      readonly revisions: readonly RevisionChanges[];
-      readonly continues: boolean;
-    }
-  | { readonly kind: "progress" }
-);
 
 export interface PageRequest {
   readonly pageSize: number;

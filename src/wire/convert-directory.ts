@@ -26,6 +26,7 @@ import {
   header,
   labels,
   nameOrNone,
+  owner,
   pageSize,
   pageToken,
   rangeRecord,
@@ -115,6 +116,7 @@ const watchRequestFields: MessageCodec<api.WatchRequest, "WatchRequest"> = messa
   resumeToken,
   failIfCompacted: bool,
   everyRevision: bool,
+  withAddresses: bool,
 });
 
 export const watchRequest: MessageCodec<api.WatchRequest, "WatchRequest"> = checked(
@@ -156,7 +158,7 @@ const revisionChanges: MessageCodec<api.RevisionChanges, "RevisionChanges"> = me
 });
 
 type FrameOf<Kind> = Extract<api.WatchFrame, { readonly kind: Kind }>;
-type Body<Kind> = Omit<FrameOf<Kind>, "kind" | "header" | "resumeToken">;
+type Body<Kind> = Omit<FrameOf<Kind>, keyof api.WatchFrame>;
 
 const snapshotBody: MessageCodec<Body<"snapshot">, "SnapshotFrame"> = message({
   ranges,
@@ -170,11 +172,21 @@ const changesBody: MessageCodec<Body<"changes">, "ChangesFrame"> = message({
   continues: bool,
 });
 
+const nodeAddresses: MessageCodec<api.NodeAddresses, "NodeAddresses"> = message({
+  owner,
+  addresses,
+  revision: uint64({ min: 1 }),
+});
+
+const addressNews = list(nodeAddresses);
+
 export const watchFrame: MessageCodec<api.WatchFrame, "WatchFrame"> = {
   toProto: (frame) => {
     const common = {
       header: header.toProto(frame.header),
       resumeToken: resumeToken.toProto(frame.resumeToken),
+      addresses: addressNews.toProto(frame.addresses ?? []),
+      moreAddresses: frame.moreAddresses ?? false,
     };
     switch (frame.kind) {
       case "snapshot":
@@ -192,7 +204,16 @@ export const watchFrame: MessageCodec<api.WatchFrame, "WatchFrame"> = {
     const token = resumeToken.fromProto(wire.resumeToken);
     if (token instanceof Flaw) return token.within("resume_token");
     const body = frameBody(wire);
-    return body instanceof Flaw ? body : { header: frameHeader, resumeToken: token, ...body };
+    if (body instanceof Flaw) return body;
+    const news = addressNews.fromProto(wire.addresses);
+    if (news instanceof Flaw) return news.within("addresses");
+    return {
+      header: frameHeader,
+      resumeToken: token,
+      ...body,
+      ...(news.length > 0 && { addresses: news }),
+      ...(wire.moreAddresses && { moreAddresses: true }),
+    };
   },
 };
 

@@ -89,7 +89,12 @@ async function ourContestant(bench: Bench): Promise<Contestant> {
   const watched = { keyspace: undefined, span: WHOLE_SPAN, nodeId: undefined };
   // From here on: the map as it is would be most of what they are sent.
   const [first] = await takeOne(bench.ours.client.watch());
-  const manner = { resumeToken: first?.resumeToken, failIfCompacted: false, everyRevision: false };
+  const manner = {
+    resumeToken: first?.resumeToken,
+    failIfCompacted: false,
+    everyRevision: false,
+    withAddresses: false,
+  };
   return {
     crowd: {
       address: follower.grpc,

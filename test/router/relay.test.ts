@@ -99,3 +99,12 @@ test("a token from before the relay's start gets a snapshot of the present (law 
   expect(frame).toMatchObject({ kind: "snapshot", afterCompaction: true });
   expect(frame.header.revision).toBeGreaterThanOrEqual(header.revision);
 });
+
+test("addresses are relayed: all at first, then a new node's", async () => {
+  const { cluster, leader, watch } = await relayed();
+  const first = await join(cluster, leader, "n1");
+  const stream = watch({ withAddresses: true });
+  expect((await pull(cluster, stream)).addresses).toMatchObject([{ owner: first }]);
+  const owner = await join(cluster, leader, "n2");
+  expect((await pull(cluster, stream)).addresses).toMatchObject([{ owner, addresses: ["n2:1"] }]);
+});

@@ -12,9 +12,10 @@ import {
   type Term,
 } from "../../src/base/brands.ts";
 import { type Bytes, compareBytes, EMPTY_BYTES } from "../../src/base/bytes.ts";
-import { isValidSpan, type Span, WHOLE_SPAN } from "../../src/base/span.ts";
+import { isValidSpan, type Span } from "../../src/base/span.ts";
 import { anyWish, boundsPairs } from "./arbitraries-bounds.ts";
 import { groupStatus, watchStatus } from "./arbitraries-cluster.ts";
+import { watchPair } from "./arbitraries-watch.ts";
 import type * as api from "../../src/wire/api.ts";
 import type { ApiServices, ServerStream, Unary } from "../../src/wire/api-services.ts";
 import { LEASE_MS_MAX, LEASE_MS_MIN, RENEW_MS_MIN } from "../../src/wire/limits.ts";
@@ -141,58 +142,6 @@ const labels = fc
     selector: ([label]) => label,
   })
   .map((pairs) => Object.fromEntries(pairs));
-
-const watchRequest: fc.Arbitrary<api.WatchRequest> = fc
-  .record({
-    keyspace: nameOrNone,
-    span,
-    nodeId: nameOrNone,
-    resumeToken: orNone(fc.uint8Array({ minLength: 1, maxLength: 40 })),
-    failIfCompacted: fc.boolean(),
-    everyRevision: fc.boolean(),
-  })
-  .map((one) => (one.keyspace === undefined ? { ...one, span: WHOLE_SPAN } : one));
-
-const cause = fc.constantFrom<api.Cause>(
-  "keyspaceCreated",
-  "rangesDefined",
-  "imported",
-  "granted",
-  "released",
-  "expired",
-  "successorSet",
-  "successorLifted",
-  "accepted",
-  "restarted",
-);
-const rangeOrNone = orNone(range);
-const frameHead = {
-  header,
-  resumeToken: orNone(fc.uint8Array({ minLength: 1, maxLength: 40 })),
-};
-const watchFrame: fc.Arbitrary<api.WatchFrame> = fc.oneof(
-  fc.record({
-    ...frameHead,
-    kind: fc.constant("snapshot" as const),
-    ranges: list(range),
-    first: fc.boolean(),
-    last: fc.boolean(),
-    afterCompaction: fc.boolean(),
-  }),
-  fc.record({
-    ...frameHead,
-    kind: fc.constant("changes" as const),
-    revisions: list(
-      fc.record({
-        revision: whole<Revision>(1),
-        coalescedAfter: orNone(whole<Revision>(1)),
-        changes: list(fc.record({ before: rangeOrNone, after: rangeOrNone, cause })),
-      }),
-    ),
-    continues: fc.boolean(),
-  }),
-  fc.record({ ...frameHead, kind: fc.constant("progress" as const) }),
-);
 
 const durations = list(
   fc.record({
@@ -359,7 +308,15 @@ export const SAMPLES: Samples = {
         nextPageToken: text,
       }),
     },
-    watch: { request: watchRequest, answer: watchFrame },
+    watch: watchPair({
+      nameOrNone,
+      span,
+      header,
+      range,
+      owner,
+      addresses,
+      revision: whole<Revision>(1),
+    }),
   },
   ownership: {
     register: {

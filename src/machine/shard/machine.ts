@@ -80,7 +80,7 @@ export class ShardMachine implements GroupMachine<ShardRequest, ShardAnswer, Sha
     state.requests.pass(meta.timeMs, revision);
     if (request === undefined) state.grace = graceAfter(state.grace, meta.timeMs);
     const answer = request === undefined ? undefined : this.#answer(scope, request);
-    return { revision, answer, events: scope.events };
+    return { revision, answer, events: scope.events, addressedNodeId: scope.addressedNodeId };
   }
 
   nextDueMs(): LogTimeMs | undefined {

@@ -68,6 +68,7 @@ export function openSession(
     changesFloor: isAgain ? scope.revision : ((scope.revision - 1) as Revision),
   };
   state.sessions.set(nodeId, session);
+  scope.addressedNodeId = nodeId;
   if (!isAgain) {
     state.incarnations.set(nodeId, { incarnation, lastRenewal: undefined, isClosed: false });
   }

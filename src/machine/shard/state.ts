@@ -160,6 +160,8 @@ export class EntryScope {
   readonly revision: Revision;
   readonly timeMs: LogTimeMs;
   readonly events: ShardEvent[] = [];
+  /** Whose session got its addresses. */
+  addressedNodeId: string | undefined;
 
   constructor(revision: Revision, timeMs: LogTimeMs) {
     this.revision = revision;

@@ -20,6 +20,7 @@ import { generationOf } from "../../base/brands.ts";
 import type { Header, Refusal } from "../../wire/api.ts";
 import type { CallContext } from "../../wire/api-services.ts";
 import { refusal } from "../../wire/refusal.ts";
+import type { AddressLog } from "../watch/address-log.ts";
 import type { ReadSlices } from "./read-slices.ts";
 import { refuseUnavailable } from "./refusals.ts";
 
@@ -32,9 +33,10 @@ export interface ShardGroup {
   /** The present one, another after a snapshot was installed: not to be kept over an await. */
   readonly state: ShardState;
   readonly history: EventHistory;
+  readonly addresses: AddressLog;
   /**
-   * Calls back soon after what changed a range, an installed snapshot included, once for all that
-   * has come meanwhile (beats.ts). The answer stops it.
+   * Calls back soon after what changed a range or an address, an installed snapshot included, once
+   * for all that has come meanwhile (beats.ts). The answer stops it.
    */
   readonly onNews: (run: () => void) => () => void;
 }

@@ -8,14 +8,17 @@ import type { Result } from "../../base/result.ts";
 import type { WatchFilter } from "../../fanout/filter.ts";
 import type { EventHistory } from "../../fanout/history.ts";
 import type { Header, RangeRecord, Refusal } from "../../wire/api.ts";
+import type { AddressLog } from "./address-log.ts";
 
 /** The ranges of one group, as records of the type R, and their recent changes. */
 export interface Feed<R> {
   readonly group: GroupId;
   readonly history: EventHistory<R>;
+  /** Never behind the history. */
+  readonly addresses: AddressLog;
   /** When the history was last known to be complete; undefined: never. */
   currentAtMs(): MonotonicMs | undefined;
-  /** Calls back soon after ranges have changed. The answer stops it. */
+  /** Calls back soon after ranges or addresses have changed. The answer stops it. */
   onNews(run: () => void): () => void;
   /** Waits until the history holds a revision, or all that was acknowledged by now. */
   reach(goal: Revision | "present", timeoutMs: number): Promise<Refusal | undefined>;

@@ -33,6 +33,7 @@ function feedOf(groups: ClusterGroups, shard: ShardGroup): Feed<RangeRecord> {
   return {
     group: access.group,
     history: shard.history,
+    addresses: shard.addresses,
     currentAtMs: () => access.replica.currentAtMs,
     onNews: (run) => shard.onNews(run),
     reach: async (goal, timeoutMs) => {

@@ -59,6 +59,8 @@ interface StartedWatch<R extends Watched> {
   /** Of the filter: every token is bound to it. */
   readonly fingerprint: number;
   readonly cursor: WatchCursor<R>;
+  /** The sequence of the feed's addresses up to which it was told; Infinity: it wants none. */
+  addressesToldTo: number;
 }
 
 export function watchService<R extends Watched>(
@@ -141,7 +143,7 @@ async function* changes<R extends Watched>(
     if (options.drain.hasBegun) {
       // Another server tells what is left; what this one has looked through in vain it can skip.
       const isLevel = cursor.next() === undefined;
-      if (isLevel) yield ok(toWatchFrame(feed, fingerprint, cursor.progress()));
+      if (isLevel) yield* addressed(started, toWatchFrame(feed, fingerprint, cursor.progress()));
       yield failed(draining());
       return;
     }
@@ -162,18 +164,32 @@ async function* changes<R extends Watched>(
       }
       const quietMs = toldAtMs + PROGRESS_MS - nowMs;
       const isFading = tokenAt !== undefined && feed.history.isFading(tokenAt);
-      if (quietMs > 0 && !isFading) {
+      if (quietMs > 0 && !isFading && !lacksAddresses(started)) {
         await news.wait(Math.min(quietMs, trustedMs));
         continue;
       }
     }
     toldAtMs = clock.nowMs();
     tokenAt = cursor.toldTo;
-    yield frame ?? ok(toWatchFrame(feed, fingerprint, cursor.progress()));
+    const next = frame?.value ?? toWatchFrame(feed, fingerprint, cursor.progress());
+    for (const one of addressed(started, next)) yield one;
     // Many watches may begin at once, and a frame holds thousands of ranges. Changes are small, and
     // are not held up.
     if (frame?.value.kind === "snapshot") await options.readSlices.turn(SLICE_COST);
   }
+}
+
+function lacksAddresses<R extends Watched>({ addressesToldTo, feed }: StartedWatch<R>): boolean {
+  return addressesToldTo < feed.addresses.sequence;
+}
+
+/** The frame with the addresses that the watcher lacks, which count as told from now on. */
+function addressed<R extends Watched>(started: StartedWatch<R>, frame: api.WatchFrame): Frame[] {
+  if (frame.resumeToken === undefined || !lacksAddresses(started)) return [ok(frame)];
+  const { addresses } = started.feed;
+  const all = addresses.attach(frame, started.addressesToldTo);
+  started.addressesToldTo = addresses.sequence;
+  return all.map((one) => ok(one));
 }
 
 /** With content, or the refusal that ends the stream; undefined: there is nothing to tell. */
@@ -250,7 +266,8 @@ async function startWatch<R extends Watched>(
     failIfCompacted: request.failIfCompacted,
     everyRevision: request.everyRevision,
   });
-  return ok({ feed, fingerprint, cursor, watcher });
+  const addressesToldTo = request.withAddresses ? 0 : Infinity;
+  return ok({ feed, fingerprint, cursor, watcher, addressesToldTo });
 }
 
 /**

@@ -18,6 +18,7 @@ import type { LookupRequest as _cadastre_v1_LookupRequest, LookupRequest__Output
 import type { LookupResponse as _cadastre_v1_LookupResponse, LookupResponse__Output as _cadastre_v1_LookupResponse__Output } from './cadastre/v1/LookupResponse.ts';
 import type { LookupStreamRequest as _cadastre_v1_LookupStreamRequest, LookupStreamRequest__Output as _cadastre_v1_LookupStreamRequest__Output } from './cadastre/v1/LookupStreamRequest.ts';
 import type { LookupStreamResponse as _cadastre_v1_LookupStreamResponse, LookupStreamResponse__Output as _cadastre_v1_LookupStreamResponse__Output } from './cadastre/v1/LookupStreamResponse.ts';
+import type { NodeAddresses as _cadastre_v1_NodeAddresses, NodeAddresses__Output as _cadastre_v1_NodeAddresses__Output } from './cadastre/v1/NodeAddresses.ts';
 import type { NodeRecord as _cadastre_v1_NodeRecord, NodeRecord__Output as _cadastre_v1_NodeRecord__Output } from './cadastre/v1/NodeRecord.ts';
 import type { Owner as _cadastre_v1_Owner, Owner__Output as _cadastre_v1_Owner__Output } from './cadastre/v1/Owner.ts';
 import type { OwnershipDetail as _cadastre_v1_OwnershipDetail, OwnershipDetail__Output as _cadastre_v1_OwnershipDetail__Output } from './cadastre/v1/OwnershipDetail.ts';
@@ -66,6 +67,7 @@ export interface ProtoGrpcType {
       LookupResponse: MessageTypeDefinition<_cadastre_v1_LookupResponse, _cadastre_v1_LookupResponse__Output>
       LookupStreamRequest: MessageTypeDefinition<_cadastre_v1_LookupStreamRequest, _cadastre_v1_LookupStreamRequest__Output>
       LookupStreamResponse: MessageTypeDefinition<_cadastre_v1_LookupStreamResponse, _cadastre_v1_LookupStreamResponse__Output>
+      NodeAddresses: MessageTypeDefinition<_cadastre_v1_NodeAddresses, _cadastre_v1_NodeAddresses__Output>
       NodeRecord: MessageTypeDefinition<_cadastre_v1_NodeRecord, _cadastre_v1_NodeRecord__Output>
       Owner: MessageTypeDefinition<_cadastre_v1_Owner, _cadastre_v1_Owner__Output>
       OwnershipDetail: MessageTypeDefinition<_cadastre_v1_OwnershipDetail, _cadastre_v1_OwnershipDetail__Output>

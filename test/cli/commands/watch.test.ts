@@ -158,6 +158,7 @@ test("the filter and the token are sent as they are given", async () => {
     resumeToken: utf8ToBytes("t2"),
     failIfCompacted: true,
     everyRevision: true,
+    withAddresses: false,
   });
 });
 

@@ -151,6 +151,7 @@ export const WATCH: api.WatchRequest = {
   resumeToken: undefined,
   failIfCompacted: false,
   everyRevision: false,
+  withAddresses: false,
 };
 
 /** A progress frame whose token says which frame it is, padded to about this size. */

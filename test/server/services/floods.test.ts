@@ -71,6 +71,7 @@ test("watches that begin at one moment get their snapshots one after the other",
     resumeToken: undefined,
     failIfCompacted: false,
     everyRevision: false,
+    withAddresses: false,
   };
   const atOnce = await mostAtOnce(cluster, async () => {
     const stream = directory.watch(request, {})[Symbol.asyncIterator]();

@@ -21,6 +21,7 @@ export function watchRequest(more: Partial<WatchRequest> = {}): WatchRequest {
     resumeToken: undefined,
     failIfCompacted: false,
     everyRevision: false,
+    withAddresses: false,
     ...more,
   };
 }

@@ -9,6 +9,7 @@ export interface WatchRequest {
   'resumeToken'?: (Buffer | Uint8Array | string);
   'failIfCompacted'?: (boolean);
   'everyRevision'?: (boolean);
+  'withAddresses'?: (boolean);
 }
 
 export interface WatchRequest__Output {
@@ -18,4 +19,5 @@ export interface WatchRequest__Output {
   'resumeToken': (Buffer);
   'failIfCompacted': (boolean);
   'everyRevision': (boolean);
+  'withAddresses': (boolean);
 }
