@@ -18,7 +18,7 @@ import {
   SNAPSHOT_CHUNK_BYTES_MAX,
 } from "../wire/peer-snapshot.ts";
 import type { NetworkContext } from "./peer-link.ts";
-import { TokenBucket } from "./token-bucket.ts";
+import { TokenBucket } from "../base/token-bucket.ts";
 
 /** Sends at once: two followers of five can be brought up while two keep the quorum. */
 const SENDS_MAX = 2;
@@ -55,7 +55,7 @@ export class SnapshotSender {
     this.#options = options;
     const { bytesPerSecond, context } = options;
     const nowMs = context.clock.nowMs();
-    this.#bucket = new TokenBucket({ bytesPerSecond, burstBytes: BURST_BYTES, nowMs });
+    this.#bucket = new TokenBucket({ perSecond: bytesPerSecond, burst: BURST_BYTES, nowMs });
   }
 
   get stats(): SendStats {

@@ -3,9 +3,9 @@
 import { expect, test } from "vitest";
 import type { MonotonicMs } from "../../src/base/brands.ts";
 import { Prng } from "../../src/base/prng.ts";
-import { TokenBucket } from "../../src/net/token-bucket.ts";
+import { TokenBucket } from "../../src/base/token-bucket.ts";
 
-const START = { bytesPerSecond: 1_000, burstBytes: 500, nowMs: 0 as MonotonicMs };
+const START = { perSecond: 1_000, burst: 500, nowMs: 0 as MonotonicMs };
 
 function at(ms: number): MonotonicMs {
   return ms as MonotonicMs;
