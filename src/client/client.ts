@@ -13,7 +13,7 @@ import type * as api from "../wire/api.ts";
 import { reasonRow } from "../wire/errors.ts";
 import { Caller, type CallOptions } from "./call.ts";
 import type { ChannelFactory } from "./channel.ts";
-import { CoordinationError, localRefusal } from "./errors.ts";
+import { CoordinationError, localRefusal, noSuchKeyspace } from "./errors.ts";
 import {
   clusterMethods,
   directoryMethods,
@@ -31,6 +31,8 @@ import type {
   ClientOwnership,
   WatchInput,
 } from "./requests.ts";
+import { RouteCache } from "./routing/route-cache.ts";
+import type { RouteCacheOptions } from "./routing/types.ts";
 import { type ScanInput, scanRanges } from "./scan.ts";
 import { SeenRevisions } from "./seen-revisions.ts";
 import { Servers } from "./servers.ts";
@@ -160,6 +162,17 @@ export class Client {
     return scanRanges(this.directory, input, options);
   }
 
+  /**
+   * Opens a cache of a keyspace's routes. With a saved map it resolves at once, directory or not.
+   * Otherwise it reads the keyspace, which throws as any call does, and waits for the watch's
+   * snapshot until the deadline; keys that have not come by then are looked up on demand.
+   */
+  routes(options: RouteCacheOptions, limits: CallOptions = {}): Promise<RouteCache> {
+    const { clock, timers, prng, defaultDeadlineMs = DEFAULT_DEADLINE_MS } = this.#options;
+    const own = { client: this, clientId: randomClientId(prng), closed: this.#closing.signal };
+    return RouteCache.open({ ...own, clock, timers, prng, defaultDeadlineMs }, options, limits);
+  }
+
   /** Ends watches and calls under way, and closes all channels. */
   close(): void {
     this.#closing.abort();
@@ -248,16 +261,7 @@ export class Client {
       pageToken = page.nextPageToken;
       if (pageToken === "" && !this.#keyspaceGroups.has(keyspace)) break;
     }
-    throw new CoordinationError({
-      refusal: localRefusal(
-        "NOT_FOUND",
-        `there is no keyspace ${keyspace}; create it first, or check the name`,
-        { metadata: { keyspace } },
-      ),
-      outcome: "notApplied",
-      attempts: [],
-      requestId: undefined,
-    });
+    throw noSuchKeyspace(keyspace);
   }
 
   #noteStatus(status: api.ClusterStatus): void {

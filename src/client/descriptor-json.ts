@@ -1,5 +1,5 @@
 /**
- * Descriptors in JSON, as HTTP answers and files of clients carry them: 64-bit numbers are strings,
+ * Descriptors in JSON, as HTTP answers carry them: 64-bit numbers are strings,
  * keys are {"utf8", "hex"}, what is absent is null. Reading is total and checks the bounds of
  * proto/cadastre/v1/common.proto.
  */

@@ -71,6 +71,19 @@ export function localRefusal(
   };
 }
 
+export function noSuchKeyspace(keyspace: string): CoordinationError {
+  return new CoordinationError({
+    refusal: localRefusal(
+      "NOT_FOUND",
+      `there is no keyspace ${keyspace}; create it first, or check the name`,
+      { metadata: { keyspace } },
+    ),
+    outcome: "notApplied",
+    attempts: [],
+    requestId: undefined,
+  });
+}
+
 /** For catch clauses around calls: anything but a CoordinationError is a bug and goes on. */
 export function asCoordinationError(error: unknown): CoordinationError {
   if (error instanceof CoordinationError) return error;

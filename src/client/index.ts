@@ -23,6 +23,22 @@ export type {
   ListRangesInput,
   WatchInput,
 } from "./requests.ts";
+export type { CachedRoute } from "./routing/map/packed-route.ts";
+export type { RouteCache } from "./routing/route-cache.ts";
+export { type Advice, RouteError } from "./routing/route-error.ts";
+export type {
+  Destination,
+  MapStore,
+  OperationId,
+  ReplicaOptions,
+  RouteAttempt,
+  RouteCacheOptions,
+  Routed,
+  RouteEvent,
+  RouteOptions,
+  RouteStats,
+  Send,
+} from "./routing/types.ts";
 export type { ScanInput } from "./scan.ts";
 export { isNewer, type NextStep, nextStep, type Signal, type UsedMapping } from "./signals.ts";
 export type { WatchOptions } from "./watch.ts";

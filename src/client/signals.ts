@@ -6,6 +6,7 @@
  * A request keeps its operation id through all of it: the first attempt may have been carried out.
  */
 
+import type { Revision } from "../base/brands.ts";
 import type { Bytes } from "../base/bytes.ts";
 import { spanContains } from "../base/span.ts";
 import type { Descriptor, Refusal } from "../wire/api.ts";
@@ -72,7 +73,10 @@ export function nextStep({ refusal, isAnswered }: Signal, used: UsedMapping): Ne
       return followed(refusal, used, isPatient);
     case "refreshLater":
       return { kind: action, afterMs };
-    case "refresh":
+    case "refresh": {
+      const isOldNews = reason === "STALE_EPOCH" && tellsNothingNew(refusal, used);
+      return isOldNews ? behind(isPatient) : { kind: action };
+    }
     case "giveUp":
       return { kind: action };
   }
@@ -85,7 +89,25 @@ function followed({ descriptors }: Refusal, used: UsedMapping, isPatient: boolea
   if (hint.owner !== undefined && isNewer(hint, used.descriptor)) {
     return { kind: "follow", descriptor: hint };
   }
+  return isNewer(hint, used.descriptor) ? { kind: "refresh" } : behind(isPatient);
+}
+
+function behind(isPatient: boolean): NextStep {
   return { kind: isPatient ? "sameNode" : "refreshLater", afterMs: undefined };
+}
+
+function tellsNothingNew(refusal: Refusal, used: UsedMapping): boolean {
+  if (Number(refusal.metadata["currentEpoch"]) > used.descriptor.epoch) return false;
+  const told = refusal.descriptors.find((one) => isOfKey(one, used));
+  return told !== undefined && !isNewer(told, used.descriptor);
+}
+
+/** The revision that a refresh must reflect to tell what the node knows; 0: it names no newer. */
+export function floorOf({ descriptors, metadata }: Refusal, used: UsedMapping): Revision {
+  const epoch = Number(metadata["currentEpoch"]);
+  const told = descriptors.find((one) => isOfKey(one, used));
+  const floor = Math.max(Number.isSafeInteger(epoch) ? epoch : 0, told?.descriptorRevision ?? 0);
+  return (floor > used.descriptor.descriptorRevision ? floor : 0) as Revision;
 }
 
 function isOfKey({ keyspace, span }: Descriptor, { descriptor, key }: UsedMapping): boolean {

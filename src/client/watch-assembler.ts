@@ -30,7 +30,7 @@ interface Held {
   readonly position: Revision;
 }
 
-type SnapshotFrame = Extract<WatchFrame, { kind: "snapshot" }>;
+export type SnapshotFrame = Extract<WatchFrame, { kind: "snapshot" }>;
 type ChangesFrame = Extract<WatchFrame, { kind: "changes" }>;
 
 /** For one stream; a new stream gets a new assembler, and half of what was cut is forgotten. */

@@ -19,7 +19,7 @@ import type { WatchInput } from "./requests.ts";
 import type { SeenRevisions } from "./seen-revisions.ts";
 import type { Servers } from "./servers.ts";
 import { limited, linkAborts, returnable, sleep } from "./wait.ts";
-import { FrameAssembler, type Positions } from "./watch-assembler.ts";
+import { FrameAssembler, type Positions, type SnapshotFrame } from "./watch-assembler.ts";
 
 /** Servers send progress every few seconds; a stream that is silent for so long is dead. */
 const SILENCE_MS = 10_000;
@@ -34,6 +34,11 @@ export interface WatchOptions {
   readonly silenceMs?: number | undefined;
   /** Told whenever a stream ended and the watch goes on elsewhere. */
   readonly onInterrupted?: ((attempt: Attempt) => void) | undefined;
+  /**
+   * For maps too large to be held as records: it gets the parts of each snapshot as they come, and
+   * the whole frame then has no ranges. A snapshot that breaks off begins anew.
+   */
+  readonly takeSnapshotPart?: ((part: SnapshotFrame) => Promise<void>) | undefined;
 }
 
 export interface WatchContext {
@@ -114,7 +119,7 @@ async function* oneStream(
 ): AsyncGenerator<WatchFrame, Refusal> {
   const { servers, timers, seen } = context;
   const { state, address, signal } = at;
-  const silenceMs = at.options.silenceMs ?? SILENCE_MS;
+  const { silenceMs = SILENCE_MS, takeSnapshotPart } = at.options;
   const linked = linkAborts(signal);
   const request = watchRequest(at.input, state.token);
   const { directory } = servers.channel(address).services;
@@ -140,7 +145,10 @@ async function* oneStream(
           `${address} is at revision ${header.revision}, older than what was seen`,
         );
       }
-      const assembled = assembler.push(result.value);
+      const frame = result.value;
+      const isTaken = frame.kind === "snapshot" && takeSnapshotPart !== undefined;
+      const assembled = assembler.push(isTaken ? { ...frame, ranges: [] } : frame);
+      if (isTaken && assembled.kind !== "violation") await takeSnapshotPart(frame);
       if (assembled.kind === "more") continue;
       if (assembled.kind === "violation") return interruption(`${address}: ${assembled.what}`);
       servers.noteAnswer(address, header);

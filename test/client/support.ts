@@ -51,13 +51,13 @@ export class FakeNetwork {
     for (const address of addresses) this.handlers.set(address, handler);
   }
 
-  client(endpoints: readonly string[], clientId = "client-1"): Client {
+  client(endpoints: readonly string[], clientId = "client-1", seed = 7): Client {
     return new Client({
       endpoints,
       channels: (address) => this.#channel(address),
       clock: this.clock,
       timers: this.clock,
-      prng: Prng.fromSeed(7),
+      prng: Prng.fromSeed(seed),
       clientId,
     });
   }

@@ -3,6 +3,8 @@
  * storage nodes by a gRPC service of their own.
  */
 
+export { resolveEndpoints } from "./bootstrap.ts";
 export { grpcChannel, type GrpcChannelOptions } from "./grpc-channel.ts";
+export { mapFile } from "./map-file.ts";
 export { callNode, type NodeCall } from "./node-call.ts";
 export { connect, processClock, processTimers } from "./process-client.ts";

@@ -1,0 +1,90 @@
+/**
+ * Keeps a map current by a watch. Ranges tile their keyspace, so what a change leaves covers what
+ * it retires, and a snapshot covers everything: both are only learnt, in slices, and the map is
+ * read meanwhile.
+ */
+
+import type { Span } from "../../base/span.ts";
+import type { Header, RangeChange, RangeRecord, WatchFrame } from "../../wire/api.ts";
+import { asCoordinationError } from "../errors.ts";
+import { sleep } from "../wait.ts";
+import type { Knowledge } from "./knowledge.ts";
+
+/** Three frames have failed to come. */
+const SILENCE_MS = 6_000;
+const REFUSED_PAUSE_MS = 10_000;
+/** Each about a millisecond: a snapshot's ranges lie side by side, changes anywhere. */
+const SNAPSHOT_SLICE = 256;
+const CHANGES_SLICE = 32;
+
+/** Until the cache is closed. */
+export async function feed(known: Knowledge, span: Span): Promise<void> {
+  const { options, world } = known;
+  while (!world.closed.aborted) {
+    try {
+      await follow(known, span);
+    } catch (error) {
+      const { message } = asCoordinationError(error);
+      noteInterrupted(known);
+      // That of another span, or from before a restore, is refused; a snapshot is not.
+      const hadToken = known.resumeToken !== undefined;
+      known.resumeToken = undefined;
+      if (hadToken) continue;
+      options.onEvent?.({ kind: "watchRefused", message });
+      await sleep(world.timers, known.jittered(REFUSED_PAUSE_MS), world.closed);
+    }
+  }
+}
+
+async function follow(known: Knowledge, span: Span): Promise<void> {
+  const { options, resumeToken, world } = known;
+  const frames = world.client.watch(
+    { keyspace: options.keyspace, span, resumeToken, withAddresses: true },
+    {
+      signal: world.closed,
+      silenceMs: SILENCE_MS,
+      onInterrupted: () => noteInterrupted(known),
+      takeSnapshotPart: (part) => learn(known, part.ranges, part.header, SNAPSHOT_SLICE),
+    },
+  );
+  for await (const frame of frames) {
+    const { addresses = [], header } = frame;
+    const atMs = world.clock.nowMs();
+    for (const told of addresses) known.learnAddresses(told);
+    await learn(known, changedRanges(frame), header, CHANGES_SLICE);
+    known.resumeToken = frame.resumeToken;
+    known.heard = { atMs, revision: header.revision, isOpen: true };
+    known.tell();
+  }
+}
+
+function noteInterrupted({ heard }: Knowledge): void {
+  if (heard !== undefined) heard.isOpen = false;
+}
+
+function changedRanges(frame: WatchFrame): readonly RangeRecord[] {
+  if (frame.kind !== "changes") return [];
+  const changes = frame.revisions.flatMap((revision) => revision.changes);
+  return changes.filter(concernsRoutes).flatMap(({ after }) => after ?? []);
+}
+
+function concernsRoutes({ after, before }: RangeChange): boolean {
+  return after?.descriptor.descriptorRevision !== before?.descriptor.descriptorRevision;
+}
+
+async function learn(
+  known: Knowledge,
+  ranges: readonly RangeRecord[],
+  header: Header,
+  slice: number,
+): Promise<void> {
+  const nextTurn = (): Promise<void> =>
+    new Promise((resolve) => {
+      known.world.timers.afterReading(resolve);
+    });
+  for (let at = 0; at < ranges.length; at += slice) {
+    if (at > 0) await nextTurn();
+    const descriptors = ranges.slice(at, at + slice).map(({ descriptor }) => descriptor);
+    known.learnRanges(descriptors, header);
+  }
+}

@@ -1,0 +1,109 @@
+/**
+ * A descriptor as the value of a row, and a route that unpacks it only for who asks. All varints:
+ *
+ *   epoch, the owner's number (0: none), descriptor revision, group, incarnation,
+ *   range id (1 and its three numbers, or 0 and a text), range replicas (2 x number + in sync)
+ */
+
+import type { Epoch, GroupId, Incarnation, Revision } from "../../../base/brands.ts";
+import type { Bytes } from "../../../base/bytes.ts";
+import { ByteReader, ByteWriter } from "../../../base/codec.ts";
+import type { Descriptor, RangeReplica } from "../../../wire/api.ts";
+import { type Block, keyAt, rowCount, valueAt } from "./block.ts";
+import type { Shelf } from "./shelf.ts";
+import type { Target, Targets } from "./targets.ts";
+
+/** Where a key was last known to be served. It does not change when the cache does. */
+export interface CachedRoute {
+  /** To be sent with the request: it is what lets the node refuse a route of the past. */
+  readonly epoch: Epoch;
+  /** undefined: nobody owns the range. */
+  readonly nodeId: string | undefined;
+  /** The node's, in the order that it gave. Empty: it has none, or they are not known yet. */
+  readonly addresses: readonly string[];
+  /** Made at each reading. Its span lacks the keys of which something newer is known. */
+  readonly descriptor: Descriptor;
+}
+
+/** What all rows of a map have in common. */
+export interface Legend {
+  readonly keyspace: string;
+  readonly targets: Targets;
+}
+
+/** As the directory makes them; as numbers they take half the room. */
+const NUMBERED_ID = /^(0|[1-9]\d{0,14})\.(0|[1-9]\d{0,14})\.(0|[1-9]\d{0,14})$/;
+const NOWHERE: readonly string[] = [];
+
+const writer = new ByteWriter();
+
+export function descriptorToValue(descriptor: Descriptor, targets: Targets): Bytes {
+  const { owner } = descriptor;
+  const idParts = NUMBERED_ID.exec(descriptor.rangeId)?.slice(1);
+  writer.clear();
+  writer.uint(descriptor.epoch);
+  writer.uint(owner === undefined ? 0 : targets.of(owner.nodeId).number);
+  writer.uint(descriptor.descriptorRevision);
+  writer.uint(descriptor.group);
+  writer.uint(owner?.incarnation ?? 0);
+  writer.uint(idParts === undefined ? 0 : 1);
+  if (idParts === undefined) writer.text(descriptor.rangeId);
+  else for (const part of idParts) writer.uint(Number(part));
+  for (const { inSync, nodeId } of descriptor.replicas) {
+    writer.uint(2 * targets.of(nodeId).number + Number(inSync));
+  }
+  return writer.finish();
+}
+
+/** Along the log it rises with every change to a key's descriptor, a new epoch included (law 4). */
+export function revisionOfValue(value: Bytes): Revision {
+  return afterOwner(value).uint() as Revision;
+}
+
+export class PackedRoute implements CachedRoute {
+  readonly epoch: Epoch;
+  readonly nodeId: string | undefined;
+  readonly addresses: readonly string[];
+  readonly #legend: Legend;
+  readonly #leaf: Block;
+  readonly #row: number;
+
+  constructor(legend: Legend, shelf: Shelf, leafAt: number, row: number) {
+    const number = shelf.nodeAt(leafAt, row);
+    const owner: Target | undefined = number === 0 ? undefined : legend.targets.all[number - 1];
+    this.epoch = shelf.epochAt(leafAt, row) as Epoch;
+    this.nodeId = owner?.nodeId;
+    this.addresses = owner?.addresses ?? NOWHERE;
+    this.#legend = legend;
+    this.#leaf = shelf.leaves[leafAt] as Block;
+    this.#row = row;
+  }
+
+  get descriptor(): Descriptor {
+    const { epoch, nodeId } = this;
+    const { keyspace, targets } = this.#legend;
+    const [leaf, row] = [this.#leaf, this.#row];
+    const reader = afterOwner(valueAt(leaf, row));
+    const descriptorRevision = reader.uint() as Revision;
+    const group = reader.uint() as GroupId;
+    const incarnation = reader.uint() as Incarnation;
+    const rangeId =
+      reader.uint() === 0 ? reader.text() : `${reader.uint()}.${reader.uint()}.${reader.uint()}`;
+    const replicas: RangeReplica[] = [];
+    while (reader.remaining > 0) {
+      const word = reader.uint();
+      replicas.push({ nodeId: targets.at(word >> 1).nodeId, inSync: word % 2 === 1 });
+    }
+    const endKey = row + 1 < rowCount(leaf) ? keyAt(leaf, row + 1).slice() : undefined;
+    const span = { startKey: keyAt(leaf, row).slice(), endKey };
+    const owner = nodeId === undefined ? undefined : { nodeId, incarnation };
+    return { rangeId, keyspace, span, epoch, owner, replicas, descriptorRevision, group };
+  }
+}
+
+function afterOwner(value: Bytes): ByteReader {
+  const reader = new ByteReader(value);
+  reader.uint();
+  reader.uint();
+  return reader;
+}

@@ -1,0 +1,95 @@
+/**
+ * The storage nodes that a cache sends to: where each one is, and whether it answers. Ranges name
+ * their node by a number, so a new address is one change however many ranges the node owns.
+ */
+
+import { defined } from "../../../base/assert.ts";
+import type { NodeAddresses } from "../../../wire/api.ts";
+
+/** A storage node has answered nobody in this cache. */
+export interface Silence {
+  /** When the first unanswered request was sent, and when the last. */
+  readonly sinceMs: number;
+  lastMs: number;
+  /** Before this the directory is not asked about any of the node's ranges. */
+  askAtMs: number;
+  /** The directory has taken one of them from it: the others are in doubt, too. */
+  hasLostRanges: boolean;
+}
+
+export class Target {
+  readonly nodeId: string;
+  /** From 1. */
+  readonly number: number;
+  /** The same list for as long as they are the same. Empty: not known. */
+  addresses: readonly string[] = [];
+  /** The newest word about them. */
+  told: NodeAddresses | undefined;
+  /** undefined: its last word is newer than any request that it has left unanswered. */
+  silence: Silence | undefined;
+  #answeredAtMs = Number.NEGATIVE_INFINITY;
+  #turn = 0;
+
+  constructor(nodeId: string, number: number) {
+    this.nodeId = nodeId;
+    this.number = number;
+  }
+
+  /** The one to try: the first, until that fails. */
+  get address(): string | undefined {
+    return this.addresses[this.#turn];
+  }
+
+  /** Answers whether the addresses have changed. An older word changes nothing. */
+  learn(told: NodeAddresses): boolean {
+    const known = this.told;
+    const later = told.owner.incarnation - (known?.owner.incarnation ?? -1);
+    if ((later || told.revision - (known?.revision ?? 0)) < 0) return false;
+    this.told = told;
+    if (later > 0) this.silence = undefined;
+    if (told.addresses.join(" ") === this.addresses.join(" ")) return false;
+    this.addresses = told.addresses;
+    this.silence = undefined;
+    this.#turn = 0;
+    return true;
+  }
+
+  /** A refusal is an answer, too: who is overloaded is not dead. */
+  noteAnswer(nowMs: number): void {
+    this.#answeredAtMs = nowMs;
+    this.silence = undefined;
+  }
+
+  /** The node was not found at the address. Of many who say so, the first moves on to the next. */
+  noteSilence(address: string, sentMs: number, patienceMs: number): void {
+    if (sentMs < this.#answeredAtMs || address !== this.address) return;
+    this.#turn = (this.#turn + 1) % this.addresses.length;
+    const askAtMs = sentMs + patienceMs;
+    this.silence ??= { sinceMs: sentMs, lastMs: sentMs, askAtMs, hasLostRanges: false };
+    this.silence.lastMs = sentMs;
+  }
+}
+
+export class Targets {
+  /** By number, less one. */
+  readonly all: Target[] = [];
+  readonly #byId = new Map<string, Target>();
+
+  find(nodeId: string): Target | undefined {
+    return this.#byId.get(nodeId);
+  }
+
+  of(nodeId: string): Target {
+    let target = this.#byId.get(nodeId);
+    if (target === undefined) {
+      target = new Target(nodeId, this.all.length + 1);
+      this.all.push(target);
+      this.#byId.set(nodeId, target);
+    }
+    return target;
+  }
+
+  at(number: number): Target {
+    return defined(this.all[number - 1], "a range names a known node");
+  }
+}

@@ -1,0 +1,311 @@
+/**
+ * One operation on a key, over as many attempts as its deadline allows. What follows a failure is
+ * the contract's table (signals.ts). It cannot go in circles: before each further attempt it has
+ * waited, or learnt a newer route, or spent one of its hops.
+ */
+
+import type { Epoch } from "../../base/brands.ts";
+import type { Bytes } from "../../base/bytes.ts";
+import { failed, type Result } from "../../base/result.ts";
+import { positionOf } from "../../keys/position.ts";
+import type { Descriptor, Refusal } from "../../wire/api.ts";
+import { type Reason, reasonRow } from "../../wire/errors.ts";
+import { KEY_BYTES_MAX } from "../../wire/limits.ts";
+import { Backoff } from "../backoff.ts";
+import { localRefusal } from "../errors.ts";
+import { floorOf, isNewer, type NextStep, nextStep, type Signal } from "../signals.ts";
+import { limited, Waker } from "../wait.ts";
+import { type Doubt, type Doubts, isSameRoute, type Question } from "./doubts.ts";
+import type { Knowledge } from "./knowledge.ts";
+import type { CachedRoute } from "./map/packed-route.ts";
+import type { Target } from "./map/targets.ts";
+import type { Refresher } from "./refresher.ts";
+import { type Advice, RouteError } from "./route-error.ts";
+import type { OperationId, RouteAttempt, Routed, RouteOptions, Send } from "./types.ts";
+import type { Upkeep } from "./upkeep.ts";
+
+const ATTEMPT_MS = 1_000;
+const HOPS_MAX = 3;
+/** A call that ends by its own deadline knows whether it was sent: it is given time to. */
+const OVERDUE_MS = 50;
+/** For the directory, before the cached route is tried again: it may be all there is. */
+const REFRESH_WAIT_MS = 1_000;
+/** For a watch to bring what a storage node has heard of already. */
+const WATCH_LAG_MS = 1_000;
+const MISROUTES: ReadonlySet<Reason> = new Set([
+  "NOT_OWNER",
+  "STALE_EPOCH",
+  "LOST_AUTHORITY",
+  "WRONG_NODE",
+]);
+
+/** What the operations of a cache share. */
+export interface Routing {
+  readonly known: Knowledge;
+  readonly refresher: Refresher;
+  readonly doubts: Doubts;
+  readonly upkeep: Upkeep;
+  misroutes: number;
+}
+
+export interface Task<Value> extends RouteOptions {
+  readonly key: Bytes;
+  readonly send: Send<Value>;
+  readonly operationId: OperationId;
+  readonly signal: AbortSignal;
+  readonly maxStalenessMs: number;
+}
+
+export class Operation<Value> {
+  readonly #with: Routing;
+  readonly #known: Knowledge;
+  readonly #task: Task<Value>;
+  readonly #deadlineMs: number;
+  readonly #endMs: number;
+  readonly #backoff: Backoff;
+  readonly #failures: RouteAttempt[] = [];
+  #position: Bytes;
+  /** What the map said when the present attempt began. */
+  #cached: CachedRoute | undefined;
+  /** A redirect that is being followed. The map gets it only if it leads to an answer. */
+  #hint: Descriptor | undefined;
+  #hops = 0;
+  #last: Refusal | undefined;
+  #doubt: Doubt | undefined;
+
+  constructor(routing: Routing, task: Task<Value>) {
+    const { clock, defaultDeadlineMs, prng } = routing.known.world;
+    this.#with = routing;
+    this.#known = routing.known;
+    this.#task = task;
+    this.#position = task.key;
+    this.#deadlineMs = task.deadlineMs ?? defaultDeadlineMs;
+    this.#endMs = clock.nowMs() + this.#deadlineMs;
+    this.#backoff = new Backoff(prng);
+  }
+
+  /** Throws a RouteError. */
+  async run(): Promise<Routed<Value>> {
+    let replicas: Target[] | undefined;
+    for (;;) {
+      const route = this.#nextRoute();
+      if (route === undefined) {
+        await this.#lookUp();
+        continue;
+      }
+      replicas ??= this.#task.maxStalenessMs > 0 ? this.#replicasOf(route) : [];
+      const replica = replicas.pop();
+      const { targets } = this.#known.map;
+      const target = replica ?? (route.nodeId === undefined ? undefined : targets.of(route.nodeId));
+      const answer = await this.#attempt(route, target);
+      if (answer.ok) return this.#succeed(answer.value, route, target?.nodeId ?? "");
+      // Whatever a range replica says, the owner is there to say it better.
+      if (replica === undefined) await this.#follow(answer.error, route, target);
+    }
+  }
+
+  /** Throws when the operation is over. undefined: nothing is known of the key. */
+  #nextRoute(): CachedRoute | undefined {
+    if (this.#task.signal.aborted) throw this.#error("it was cancelled");
+    if (this.#restMs < 1) throw this.#error(`no owner served it within ${this.#deadlineMs} ms`);
+    const { map, terms } = this.#known;
+    // Anew each time: a saved map may turn out to be of a keyspace with another function.
+    this.#position = positionOf(terms.hashFunction, this.#task.key);
+    if (this.#position.length > KEY_BYTES_MAX) {
+      const message = `a key has at most ${KEY_BYTES_MAX} bytes, not ${this.#position.length}`;
+      throw this.#refused(localRefusal("INVALID", message, { field: "key" }));
+    }
+    const cached = map.find(this.#position);
+    if (!isSameRoute(cached, this.#cached)) {
+      this.#hint = undefined;
+      this.#backoff.reset();
+    }
+    this.#cached = cached;
+    const hint = this.#hint;
+    if (hint?.owner === undefined) return cached;
+    const { addresses, nodeId } = map.targets.of(hint.owner.nodeId);
+    return { epoch: hint.epoch, nodeId, addresses, descriptor: hint };
+  }
+
+  async #lookUp(): Promise<void> {
+    const startMs = this.#nowMs;
+    let refusal: Refusal | undefined;
+    const asked = this.#with.refresher.refresh(this.#position).then((said) => (refusal = said));
+    await this.#pause(Infinity, asked);
+    if (refusal === undefined) return;
+    this.#note(refusal, { nodeId: undefined, address: "", epoch: 0 as Epoch }, startMs);
+    if (reasonRow(refusal.reason).retry === "never") throw this.#refused(refusal);
+    await this.#pause(this.#backoff.nextMs());
+  }
+
+  /** Those worth trying, in a random order, but those in sync last: they are taken from the end. */
+  #replicasOf({ descriptor, nodeId }: CachedRoute): Target[] {
+    const { map, terms, world } = this.#known;
+    const ranked = descriptor.replicas
+      .filter((replica) => replica.nodeId !== nodeId)
+      .map((replica) => ({ ...replica, rank: Number(replica.inSync) + world.prng.nextFraction() }))
+      .toSorted((a, b) => a.rank - b.rank)
+      .map((replica) => map.targets.of(replica.nodeId));
+    const reachable = ranked.filter(({ address, silence }) => {
+      const silentMs = this.#nowMs - (silence?.lastMs ?? -Infinity);
+      return address !== undefined && silentMs > terms.leaseDurationMs;
+    });
+    const mayHaveMoved = reachable.length < ranked.length && !this.#known.isWatched(this.#position);
+    if (mayHaveMoved) void this.#with.upkeep.listNodes();
+    return reachable;
+  }
+
+  async #attempt(route: CachedRoute, target: Target | undefined): Promise<Result<Value, Signal>> {
+    const { attemptMs = ATTEMPT_MS, operationId, send, signal } = this.#task;
+    const { terms, world } = this.#known;
+    const { epoch } = route;
+    const sentMs = this.#nowMs;
+    if (target?.address === undefined) {
+      const refusal = nowhereToSend(route);
+      this.#note(refusal, { nodeId: undefined, address: "", epoch }, sentMs);
+      return failed({ refusal, isAnswered: true });
+    }
+    const { address, nodeId } = target;
+    const timeoutMs = Math.ceil(Math.min(attemptMs, this.#restMs));
+    const maxStalenessMs = nodeId === route.nodeId ? 0 : this.#task.maxStalenessMs;
+    const position = this.#position;
+    const call = send({ address, nodeId, epoch, position, operationId, timeoutMs, maxStalenessMs });
+    const ended = await limited(call, world.timers, timeoutMs + OVERDUE_MS, signal);
+    const answer = ended.kind === "answered" ? ended.value : failed(noAnswer(address));
+    if (!answer.ok) this.#note(answer.error.refusal, { nodeId, address, epoch }, sentMs);
+    if (ended.kind === "aborted") throw this.#error("it was cancelled");
+    if (answer.ok || (answer.error.isAnswered && answer.error.refusal.reason !== "WRONG_NODE")) {
+      target.noteAnswer(this.#nowMs);
+    } else {
+      target.noteSilence(address, sentMs, terms.leaseDurationMs / 3);
+    }
+    return answer;
+  }
+
+  #succeed(value: Value, route: CachedRoute, nodeId: string): Routed<Value> {
+    const hint = this.#hint;
+    const cached = hint && this.#known.map.find(this.#position);
+    if (hint && cached && isNewer(hint, cached.descriptor)) this.#known.map.keepHint(hint);
+    if (this.#doubt !== undefined) this.#with.doubts.lift(this.#doubt);
+    return { value, nodeId, route, failures: this.#failures };
+  }
+
+  /** Throws, or does what is prescribed; afterwards the next attempt may be made. */
+  async #follow(signal: Signal, route: CachedRoute, target: Target | undefined): Promise<void> {
+    const { isAnswered, refusal } = signal;
+    const { descriptor } = route;
+    const position = this.#position;
+    const doubt = this.#with.doubts.about(descriptor);
+    this.#doubt = doubt;
+    doubt.sinceMs = Math.min(doubt.sinceMs, this.#nowMs);
+    const { leaseDurationMs } = this.#known.terms;
+    const failingMs = this.#nowMs - doubt.sinceMs;
+    const used = { key: position, descriptor, failingMs, leaseDurationMs };
+    const step = this.#feasible(nextStep(signal, used));
+    if (step.kind === "giveUp") throw this.#refused(refusal);
+    if (step.kind === "follow") {
+      this.#hops++;
+      this.#hint = step.descriptor;
+      return;
+    }
+    // Patience with silence is the node's and no range's: one that answers others is only slow.
+    const silence = isAnswered ? undefined : target?.silence;
+    const pauseMs = this.#backoff.nextMs(refusal.retryAfterMs);
+    if (isAnswered ? step.kind === "sameNode" : silence === undefined) return this.#pause(pauseMs);
+    const lagMs = this.#known.isWatched(position) ? WATCH_LAG_MS : 0;
+    const firstWaitMs = step.kind === "refresh" ? lagMs : Math.max(lagMs, pauseMs);
+    if (isAnswered) doubt.askAtMs ??= this.#nowMs + firstWaitMs;
+    const floor = floorOf(refusal, used);
+    await this.#refresh({ position, route, doubt, silence, floor }, pauseMs);
+  }
+
+  #feasible(step: NextStep): NextStep {
+    // The epoch may be one that a storage node has made up, which is not the request's fault.
+    const hint = this.#hint ?? this.#known.map.findHint(this.#position);
+    const isHintRefused = hint !== undefined && this.#last?.field === "epoch";
+    if (step.kind === "giveUp") return isHintRefused ? { kind: "refresh" } : step;
+    if (step.kind !== "follow") return step;
+    const target = this.#known.map.targets.find(step.descriptor.owner?.nodeId ?? "");
+    const isLocated = target?.told?.owner.incarnation === step.descriptor.owner?.incarnation;
+    return isLocated && this.#hops < (this.#task.hopsMax ?? HOPS_MAX) ? step : { kind: "refresh" };
+  }
+
+  /** Asks the directory if its time comes within the pause. Without news, the pause is kept. */
+  async #refresh(question: Question, pauseMs: number): Promise<void> {
+    const { doubts } = this.#with;
+    const untilMs = this.#nowMs + pauseMs;
+    const waitMs = doubts.waitMs(question);
+    if (waitMs >= 1) await this.#pause(Math.min(waitMs, pauseMs));
+    if (this.#hasNews || this.#task.signal.aborted) return;
+    const leftMs = doubts.waitMs(question);
+    if (leftMs < 1) await this.#pause(REFRESH_WAIT_MS, doubts.ask(question));
+    if (leftMs === Infinity) this.#known.map.dropHint(question.route.descriptor);
+    if (leftMs < 1 || leftMs === Infinity) this.#hint = undefined;
+    await this.#pause(untilMs - this.#nowMs);
+  }
+
+  /** Ends early with the operation, with a new route, and with `until`. */
+  async #pause(ms: number, until?: Promise<unknown>): Promise<void> {
+    const pauseMs = Math.ceil(Math.min(ms, this.#restMs));
+    if (pauseMs <= 0 || this.#hasNews) return;
+    const waker = new Waker();
+    const forget = this.#known.listen(() => {
+      if (this.#hasNews) waker.wake();
+    });
+    void until?.then(() => waker.wake());
+    await waker.pause(this.#known.world.timers, pauseMs, this.#task.signal);
+    forget();
+  }
+
+  get #hasNews(): boolean {
+    return !isSameRoute(this.#known.map.find(this.#position), this.#cached);
+  }
+
+  get #nowMs(): number {
+    return this.#known.world.clock.nowMs();
+  }
+
+  get #restMs(): number {
+    return this.#endMs - this.#nowMs;
+  }
+
+  #note(
+    refusal: Refusal,
+    mapping: Pick<RouteAttempt, "nodeId" | "address" | "epoch">,
+    sentMs: number,
+  ): void {
+    const { message, reason } = refusal;
+    this.#failures.push({ ...mapping, reason, message, elapsedMs: this.#nowMs - sentMs });
+    this.#last = refusal;
+    if (MISROUTES.has(reason)) this.#with.misroutes++;
+  }
+
+  #refused(refusal: Refusal): RouteError {
+    this.#last = refusal;
+    return this.#error("it was refused", this.#mayBeDone ? "check" : "fail");
+  }
+
+  #error(what: string, advice: Advice = this.#mayBeDone ? "repeat" : "retry"): RouteError {
+    const last = this.#last ?? localRefusal("TRANSIENT", "no route was tried yet");
+    const { operationId } = this.#task;
+    return new RouteError({ what, last, advice, attempts: this.#failures, operationId });
+  }
+
+  get #mayBeDone(): boolean {
+    return this.#failures.some(({ nodeId, reason }) => {
+      return nodeId !== undefined && reasonRow(reason).outcome === "unknown";
+    });
+  }
+}
+
+function nowhereToSend({ descriptor: { rangeId }, nodeId }: CachedRoute): Refusal {
+  const message =
+    nodeId === undefined
+      ? `nobody owns range ${rangeId}, which must be granted`
+      : `no address is known of ${nodeId}, the owner of range ${rangeId}`;
+  return localRefusal("UNOWNED", message, { metadata: { rangeId } });
+}
+
+function noAnswer(address: string): Signal {
+  return { refusal: localRefusal("UNCERTAIN", `${address} did not answer`), isAnswered: false };
+}

@@ -1,0 +1,151 @@
+/**
+ * The one way from a cache to the directory's look-ups (law 23). One call is under way at a time,
+ * under a deadline of its own and no caller's; it takes a token, and one key of each range that is
+ * wanted. Its answer does for everybody whose key it covers and whose floor it meets (law 19).
+ *
+ * After some failures in a row the breaker is open: nobody waits and nothing is sent, until one
+ * call may try again.
+ */
+
+import type { Revision } from "../../base/brands.ts";
+import { type Bytes, bytesToHex } from "../../base/bytes.ts";
+import { spanContains } from "../../base/span.ts";
+import { TokenBucket } from "../../base/token-bucket.ts";
+import type { LookupBatchAnswer, ReadOptions, Refusal } from "../../wire/api.ts";
+import { asCoordinationError, localRefusal } from "../errors.ts";
+import { sleep } from "../wait.ts";
+import type { Knowledge } from "./knowledge.ts";
+
+/** The longest keys fit into a request, and their routes into an answer. */
+export const BATCH_KEYS_MAX = 100;
+const WANTS_MAX = 10_000;
+const DEFAULT_RATE = { perSecond: 50, burst: 100 };
+/** Time for a second server after one that is silent. */
+const LIMITS = { deadlineMs: 2_000, attemptMs: 1_000 };
+const FAILURES_TO_OPEN = 3;
+const OPEN_MS = 2_000;
+
+interface Want {
+  readonly position: Bytes;
+  /** The cached range of the key; without one, the key stands for itself. */
+  readonly rangeId: string;
+  readonly floor: Revision;
+  readonly outcome: Promise<Refusal | undefined>;
+  readonly end: (refusal?: Refusal) => void;
+}
+
+export class Refresher {
+  /** Keys that were asked for. */
+  lookups = 0;
+  readonly #known: Knowledge;
+  readonly #bucket: TokenBucket;
+  /** By key and floor, oldest first. They outlive their callers, whose successors need the same. */
+  readonly #wants = new Map<string, Want>();
+  #isWorking = false;
+  #failures = 0;
+  #breaker: { readonly untilMs: number; readonly refusal: Refusal } | undefined;
+
+  constructor(known: Knowledge) {
+    this.#known = known;
+    const { burst, perSecond } = known.options.lookupRate ?? DEFAULT_RATE;
+    this.#bucket = new TokenBucket({ perSecond, burst, nowMs: known.world.clock.nowMs() });
+  }
+
+  get isBreakerOpen(): boolean {
+    return this.#known.world.clock.nowMs() < (this.#breaker?.untilMs ?? 0);
+  }
+
+  /** Resolves when the directory's word on the key is in the map, or with why it is not. */
+  refresh(position: Bytes, floor = 0 as Revision): Promise<Refusal | undefined> {
+    if (this.isBreakerOpen) return Promise.resolve(this.#breaker?.refusal);
+    const name = `${bytesToHex(position)} ${floor}`;
+    const same = this.#wants.get(name);
+    if (same !== undefined) return same.outcome;
+    if (this.#wants.size >= WANTS_MAX) {
+      const message = `${WANTS_MAX} keys wait for the directory; have the cache fed by a watch`;
+      return Promise.resolve(localRefusal("OVERLOADED", message));
+    }
+    let resolve: Want["end"];
+    const outcome = new Promise<Refusal | undefined>((given) => {
+      resolve = given;
+    });
+    const end: Want["end"] = (refusal) => {
+      this.#wants.delete(name);
+      resolve(refusal);
+    };
+    const rangeId = this.#known.map.find(position)?.descriptor.rangeId ?? name;
+    this.#wants.set(name, { position: Uint8Array.from(position), rangeId, floor, outcome, end });
+    if (!this.#isWorking) this.#known.world.timers.soon(() => void this.#work());
+    this.#isWorking = true;
+    return outcome;
+  }
+
+  async #work(): Promise<void> {
+    const { clock, closed, timers } = this.#known.world;
+    while (this.#wants.size > 0) {
+      const waitMs = this.#bucket.take(1, clock.nowMs());
+      if (waitMs > 0) await sleep(timers, waitMs, closed);
+      const refusal = await this.#ask();
+      this.#failures = refusal === undefined ? 0 : this.#failures + 1;
+      if (refusal === undefined) continue;
+      if (this.#failures >= FAILURES_TO_OPEN) {
+        this.#breaker = { untilMs: clock.nowMs() + this.#known.jittered(OPEN_MS), refusal };
+      }
+      for (const want of this.#wants.values()) want.end(refusal);
+    }
+    this.#isWorking = false;
+  }
+
+  async #ask(): Promise<Refusal | undefined> {
+    const { options, world } = this.#known;
+    const batch = new Map<string, Bytes>();
+    const served = new Set<Want>();
+    let floor = 0 as Revision;
+    for (const want of this.#wants.values()) {
+      const isNew = !batch.has(want.rangeId);
+      if (isNew && batch.size === BATCH_KEYS_MAX) continue;
+      if (isNew) batch.set(want.rangeId, want.position);
+      served.add(want);
+      floor = Math.max(floor, want.floor) as Revision;
+    }
+    const read = this.#levelFor(floor);
+    const request = { keyspace: options.keyspace, keys: [...batch.values()], read };
+    this.lookups += batch.size;
+    let answer: LookupBatchAnswer;
+    try {
+      const limits = { ...LIMITS, signal: world.closed };
+      answer = await world.client.directory.lookupBatch(request, limits);
+    } catch (error) {
+      return asCoordinationError(error).refusal;
+    }
+    if (!this.#known.isOfMap(answer.header)) {
+      return localRefusal("TRANSIENT", "the saved map is of another cluster, and is being dropped");
+    }
+    this.#learn(answer, read);
+    for (const want of this.#wants.values()) {
+      if (!served.has(want) && want.floor > answer.header.revision) continue;
+      const { position } = want;
+      if (answer.routes.some(({ descriptor }) => spanContains(descriptor.span, position)))
+        want.end();
+    }
+    this.#known.tell();
+    return undefined;
+  }
+
+  /** A floor is a storage node's word and may be made up: it spoils no two calls in a row. */
+  #levelFor(floor: Revision): ReadOptions {
+    if (this.#known.options.lookups !== "local") return { kind: "linearizable" };
+    const hasFloor = floor > 0 && this.#failures === 0;
+    return hasFloor ? { kind: "atLeast", revision: floor } : { kind: "local" };
+  }
+
+  #learn({ header, routes }: LookupBatchAnswer, read: ReadOptions): void {
+    const descriptors = routes.map(({ descriptor }) => descriptor);
+    this.#known.learnRanges(descriptors, header, read.kind === "linearizable");
+    for (const { addresses, descriptor } of routes) {
+      const { owner } = descriptor;
+      if (owner === undefined || addresses.length === 0) continue;
+      this.#known.learnAddresses({ owner, addresses, revision: header.revision });
+    }
+  }
+}

@@ -1,0 +1,149 @@
+/**
+ * The routes of one keyspace, at the client: read without a message, and repaired by the signals of
+ * storage nodes. A route may be old; what makes that harmless is its epoch, which the node checks.
+ */
+
+import type { Bytes } from "../../base/bytes.ts";
+import { positionOf } from "../../keys/position.ts";
+import type { CallOptions } from "../call.ts";
+import { linkAborts, type LinkedAbort, Waker } from "../wait.ts";
+import { Doubts } from "./doubts.ts";
+import { emptyMap, Knowledge, type RoutingWorld } from "./knowledge.ts";
+import type { CachedRoute } from "./map/packed-route.ts";
+import type { SavedMap } from "./map/saved-map.ts";
+import { Operation, type Routing } from "./operation.ts";
+import { Refresher } from "./refresher.ts";
+import type {
+  ReplicaOptions,
+  RouteCacheOptions,
+  Routed,
+  RouteOptions,
+  RouteStats,
+  Send,
+} from "./types.ts";
+import { readTerms, restoreMap, Upkeep } from "./upkeep.ts";
+
+/** Opened by `client.routes()`. One for each keyspace is enough for a whole process. */
+export class RouteCache {
+  readonly keyspace: string;
+  readonly #known: Knowledge;
+  readonly #routing: Routing;
+  readonly #closing: LinkedAbort;
+  readonly #running: Promise<void>;
+  #lastSequence = 0;
+
+  private constructor(
+    world: RoutingWorld,
+    options: RouteCacheOptions,
+    start: SavedMap & { readonly isRestored: boolean },
+  ) {
+    this.#closing = linkAborts(world.closed);
+    const known = new Knowledge({ ...world, closed: this.#closing.signal }, options, start);
+    const refresher = new Refresher(known);
+    const upkeep = new Upkeep(known, refresher);
+    const doubts = new Doubts(known, refresher);
+    this.keyspace = options.keyspace;
+    this.#known = known;
+    this.#routing = { known, refresher, upkeep, doubts, misroutes: 0 };
+    this.#running = upkeep.run(start);
+  }
+
+  /** See `Client.routes`. */
+  static async open(
+    world: RoutingWorld,
+    options: RouteCacheOptions,
+    limits: CallOptions,
+  ): Promise<RouteCache> {
+    checkOptions(options);
+    const endMs = world.clock.nowMs() + (limits.deadlineMs ?? world.defaultDeadlineMs);
+    const saved = await restoreMap(options);
+    const start = saved ?? emptyMap(await readTerms(world, options.keyspace, limits));
+    const cache = new RouteCache(world, options, { ...start, isRestored: saved !== undefined });
+    if (saved === undefined && options.watch !== false) await cache.#firstFrame(endMs, limits);
+    return cache;
+  }
+
+  /**
+   * The key's route as far as it is known, hashed first in a hash keyspace; undefined: it is not.
+   * Never waits and never asks, whatever else the cache is doing.
+   */
+  peek(key: Bytes): CachedRoute | undefined {
+    const { map, terms } = this.#known;
+    return map.find(positionOf(terms.hashFunction, key));
+  }
+
+  /**
+   * Has `send` call the key's owner until one answers, and does after each failure what the
+   * contract prescribes (proto/cadastre/v1/errors.proto). `send` may run several times, always with
+   * the same operation id, also after it has got no answer: the node must carry an id out once.
+   *
+   * Needs the directory only for keys that it does not know, and for routes that have failed.
+   * Throws a RouteError at the deadline, when cancelled, and for refusals that no repeat can mend.
+   */
+  withOwner<Value>(
+    key: Bytes,
+    send: Send<Value>,
+    options: RouteOptions = {},
+  ): Promise<Routed<Value>> {
+    return this.withReplica(key, send, { ...options, maxStalenessMs: 0 });
+  }
+
+  /**
+   * For reads that may be old: tries each range replica once, those in sync first and the silent
+   * not at all, and then goes on as {@link withOwner}. Only a replica knows how far it lags, so
+   * `send` must hand it the bound.
+   */
+  async withReplica<Value>(
+    key: Bytes,
+    send: Send<Value>,
+    options: ReplicaOptions,
+  ): Promise<Routed<Value>> {
+    const { clientId, closed } = this.#known.world;
+    const operationId = options.operationId ?? { clientId, sequence: ++this.#lastSequence };
+    const linked = options.signal && linkAborts(closed, options.signal);
+    const task = { ...options, key, send, operationId, signal: linked?.signal ?? closed };
+    try {
+      return await new Operation(this.#routing, task).run();
+    } finally {
+      linked?.release();
+    }
+  }
+
+  stats(): RouteStats {
+    const { heard, map, world } = this.#known;
+    const { misroutes, refresher } = this.#routing;
+    const silent = map.targets.all.filter(({ silence }) => silence !== undefined);
+    return {
+      ranges: map.size,
+      watchAgeMs: heard && world.clock.nowMs() - heard.atMs,
+      lookups: refresher.lookups,
+      misroutes,
+      isBreakerOpen: refresher.isBreakerOpen,
+      silentNodeIds: silent.map(({ nodeId }) => nodeId),
+    };
+  }
+
+  /** Cancels all that it does, as closing the client does; resolves when the map is saved. */
+  close(): Promise<void> {
+    this.#closing.abort();
+    this.#closing.release();
+    return this.#running;
+  }
+
+  async #firstFrame(endMs: number, { signal }: CallOptions): Promise<void> {
+    const { clock, closed, timers } = this.#known.world;
+    const linked = linkAborts(closed, signal);
+    const waker = new Waker();
+    const forget = this.#known.listen(() => waker.wake());
+    await waker.pause(timers, Math.max(0, endMs - clock.nowMs()), linked.signal);
+    forget();
+    linked.release();
+  }
+}
+
+function checkOptions({ lookupRate, refreshEveryMs }: RouteCacheOptions): void {
+  for (const [name, value] of Object.entries({ ...lookupRate, refreshEveryMs })) {
+    if (value === undefined || (value > 0 && value <= 2 ** 30)) continue;
+    throw new RangeError(`${name} is ${value}; give a number above 0 and up to 2^30`);
+  }
+}

@@ -1,0 +1,193 @@
+/**
+ * What a cache does unasked: it checks the map that it has started from, follows the keyspace's
+ * terms and the cluster's servers, refreshes, and saves. No operation waits for any of it.
+ */
+
+import type { Revision } from "../../base/brands.ts";
+import { type Bytes, EMPTY_BYTES } from "../../base/bytes.ts";
+import { Backoff } from "../backoff.ts";
+import type { CallOptions } from "../call.ts";
+import { asCoordinationError, noSuchKeyspace } from "../errors.ts";
+import { sleep } from "../wait.ts";
+import { feed } from "./feed.ts";
+import type { Knowledge, RoutingWorld } from "./knowledge.ts";
+import { bytesToSavedMap, type SavedMap, savedMapToParts, type Terms } from "./map/saved-map.ts";
+import { BATCH_KEYS_MAX, type Refresher } from "./refresher.ts";
+import type { RouteCacheOptions } from "./types.ts";
+
+/** Lease durations and servers change rarely, and nothing but time is lost by old ones. */
+const SURVEY_EVERY_MS = 60_000;
+const FIRST_SAVE_MS = 1_000;
+const SAVE_EVERY_MS = 30_000;
+const NODES_PAUSE_MS = 10_000;
+
+export class Upkeep {
+  readonly #known: Knowledge;
+  readonly #refresher: Refresher;
+  #isListingNodes = false;
+
+  constructor(known: Knowledge, refresher: Refresher) {
+    this.#known = known;
+    this.#refresher = refresher;
+  }
+
+  /** Until the cache is closed, and its map saved. */
+  async run({ isRestored }: { readonly isRestored: boolean }): Promise<void> {
+    await Promise.all([this.#keepSaved(), this.#keepCurrent(isRestored)]);
+  }
+
+  /** Look-ups tell the addresses of owners only: those of range replicas are in the registry. */
+  async listNodes(): Promise<void> {
+    if (this.#isListingNodes) return;
+    this.#isListingNodes = true;
+    const { client, closed: signal } = this.#known.world;
+    await tried(async () => {
+      let pageToken = "";
+      do {
+        const page = await client.directory.listNodes({ pageToken }, { signal });
+        for (const { addresses, incarnation, nodeId } of page.nodes) {
+          // The root's revisions are not the shard's: any word of that one is taken for newer.
+          const revision = 0 as Revision;
+          this.#known.learnAddresses({ owner: { nodeId, incarnation }, addresses, revision });
+        }
+        pageToken = page.nextPageToken;
+      } while (pageToken !== "");
+    });
+    await this.#pause(NODES_PAUSE_MS);
+    this.#isListingNodes = false;
+  }
+
+  async #keepCurrent(isRestored: boolean): Promise<void> {
+    const { options, watchedSpan, world } = this.#known;
+    if (isRestored) {
+      const backoff = new Backoff(world.prng);
+      while (!(await tried(() => this.#checkRestored()))) {
+        if (!(await this.#pause(backoff.nextMs()))) return;
+      }
+    }
+    await Promise.all([
+      this.#keepSurveying(),
+      watchedSpan === undefined ? undefined : feed(this.#known, watchedSpan),
+      options.refreshEveryMs === undefined ? undefined : this.#keepFresh(options.refreshEveryMs),
+    ]);
+  }
+
+  /** Revisions of another history might be larger than any of this one, and never be replaced. */
+  async #checkRestored(): Promise<void> {
+    const { options, revision, terms: saved, world } = this.#known;
+    const { keyspace } = options;
+    const limits = { signal: world.closed };
+    const terms = await readTerms(world, keyspace, limits);
+    const isReached = async (kind: "local" | "linearizable"): Promise<boolean> => {
+      const request = { keyspace, key: EMPTY_BYTES, read: { kind } };
+      return (await world.client.directory.lookup(request, limits)).header.revision >= revision;
+    };
+    const marks = ["clusterId", "createdRevision", "hashFunction"] as const;
+    const isSame = marks.every((mark) => terms[mark] === saved[mark]);
+    if (isSame && ((await isReached("local")) || (await isReached("linearizable")))) {
+      this.#known.terms = terms;
+      return;
+    }
+    this.#known.startOver(terms);
+    noteDropped(options, "it is of another cluster, or of data that this one no longer has");
+  }
+
+  /** A client that never has to ask would know no other server when its only endpoint dies. */
+  async #keepSurveying(): Promise<void> {
+    const { options, world } = this.#known;
+    const limits = { signal: world.closed };
+    for (;;) {
+      await tried(() => world.client.cluster.getStatus({}, limits));
+      if (!(await this.#pause(SURVEY_EVERY_MS))) return;
+      await tried(async () => {
+        this.#known.terms = await readTerms(world, options.keyspace, limits);
+      });
+    }
+  }
+
+  async #keepFresh(everyMs: number): Promise<void> {
+    while (await this.#pause(everyMs)) {
+      for (const keys of this.#startKeys()) {
+        const unwatched = keys.filter((key) => !this.#known.isWatched(key));
+        const refusals = await Promise.all(unwatched.map((key) => this.#refresher.refresh(key)));
+        if (refusals.some((refusal) => refusal !== undefined) || !(await this.#pause(1))) break;
+      }
+    }
+  }
+
+  *#startKeys(): Generator<readonly Bytes[]> {
+    const keys: Bytes[] = [];
+    for (const key of this.#known.map.startKeys()) {
+      if (keys.push(key) === BATCH_KEYS_MAX) yield keys.splice(0);
+    }
+    yield keys;
+  }
+
+  async #keepSaved(): Promise<void> {
+    const known = this.#known;
+    const { keyspace, onEvent, store } = known.options;
+    if (store === undefined) return;
+    for (let pauseMs = FIRST_SAVE_MS, isOpen = true; isOpen;) {
+      isOpen = await this.#pause(pauseMs);
+      if (known.isSaved) continue;
+      known.isSaved = true;
+      pauseMs = SAVE_EVERY_MS;
+      await store.save(savedMapToParts(known)).catch((error: unknown) => {
+        known.isSaved = false;
+        const message = `the map of ${keyspace} was not saved (${String(error)}); check its store`;
+        onEvent?.({ kind: "mapNotSaved", message });
+      });
+    }
+  }
+
+  /** Answers whether the cache is still open. */
+  async #pause(aboutMs: number): Promise<boolean> {
+    const { closed, timers } = this.#known.world;
+    await sleep(timers, this.#known.jittered(aboutMs), closed);
+    return !closed.aborted;
+  }
+}
+
+/** Throws a CoordinationError. */
+export async function readTerms(
+  { client }: RoutingWorld,
+  keyspace: string,
+  limits: CallOptions,
+): Promise<Terms> {
+  let pageToken = "";
+  do {
+    const page = await client.keyspaces.listKeyspaces({ pageToken }, limits);
+    const found = page.keyspaces.find(({ name }) => name === keyspace);
+    if (found !== undefined) return { ...found, clusterId: page.header.clusterId };
+    pageToken = page.nextPageToken;
+  } while (pageToken !== "");
+  throw noSuchKeyspace(keyspace);
+}
+
+/** undefined: there is none that can be used. */
+export async function restoreMap(options: RouteCacheOptions): Promise<SavedMap | undefined> {
+  const bytes = await options.store?.load().catch((error: unknown) => {
+    noteDropped(options, String(error));
+  });
+  if (bytes === undefined) return undefined;
+  const saved = bytesToSavedMap(bytes);
+  if (saved.ok && saved.value.terms.name === options.keyspace) return saved.value;
+  noteDropped(options, saved.ok ? `it is that of ${saved.value.terms.name}` : saved.error);
+  return undefined;
+}
+
+function noteDropped({ keyspace, onEvent }: RouteCacheOptions, why: string): void {
+  const message = `the saved map of ${keyspace} is not used: ${why}; the directory is asked`;
+  onEvent?.({ kind: "mapDropped", message });
+}
+
+/** Answers whether the directory has answered. */
+async function tried(ask: () => Promise<unknown>): Promise<boolean> {
+  try {
+    await ask();
+    return true;
+  } catch (error) {
+    asCoordinationError(error);
+    return false;
+  }
+}

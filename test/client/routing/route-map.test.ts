@@ -1,0 +1,156 @@
+// The packed map against plain models, and its saved form.
+import { expect, test } from "vitest";
+import type { Revision } from "../../../src/base/brands.ts";
+import {
+  bytesToHex,
+  compareBytes,
+  concatBytes,
+  EMPTY_BYTES,
+  floorOfBytes,
+  utf8ToBytes,
+} from "../../../src/base/bytes.ts";
+import { Prng } from "../../../src/base/prng.ts";
+import { RouteMap } from "../../../src/client/routing/map/route-map.ts";
+import { bytesToSavedMap, savedMapToParts } from "../../../src/client/routing/map/saved-map.ts";
+import type { Descriptor, NodeAddresses } from "../../../src/wire/api.ts";
+import { record } from "../support.ts";
+
+const KEYS = 30_000;
+const nameOf = (at: number): string => (at % KEYS === 0 ? "" : `key/${100_000 + at}`);
+
+function range(from: number, to: number, epoch: number): Descriptor {
+  const bounds = { start: nameOf(from), end: nameOf(to) };
+  return record({ id: `${epoch}.${from}`, ...bounds, epoch, node: `n${epoch % 7}` }).descriptor;
+}
+
+function fineMap(count = KEYS): RouteMap {
+  const map = new RouteMap("k");
+  map.learn(
+    Array.from({ length: count }, (_, at) => range(at, at + 1, 1)),
+    "present",
+  );
+  return map;
+}
+
+function toParts(map: RouteMap): Iterable<Uint8Array> {
+  const revision = 5 as Revision;
+  const names = { clusterId: "c", name: "k", hashFunction: undefined };
+  const terms = { ...names, leaseDurationMs: 1, createdRevision: revision };
+  return savedMapToParts({ map, terms, revision, resumeToken: undefined });
+}
+
+test.each([20, 600, 30_000])(
+  "among %i keys of zeros and long common parts each is found",
+  (count) => {
+    const prng = Prng.fromSeed(count);
+    const parts = [[0], [0], [1], [15], [16], [128], [255], [0, 0, 0], [7, 7, 7, 7, 7, 7, 7, 7]];
+    const tail = () =>
+      Array.from({ length: prng.nextInteger(0, 9) }, () => prng.pick(parts)).flat();
+    const draw = () => Uint8Array.from(prng.chance(0.95) ? [9, 9, ...tail()] : tail());
+    const drawn = [EMPTY_BYTES, ...Array.from({ length: count }, draw)];
+    const keys = [...new Map(drawn.map((key) => [bytesToHex(key), key])).values()].toSorted(
+      compareBytes,
+    );
+    const map = new RouteMap("k");
+    const spans = keys.map((startKey, at) => ({ startKey, endKey: keys[at + 1] }));
+    map.learn(
+      spans.map((span, at) => ({ ...range(0, 1, at), span })),
+      "present",
+    );
+    const probes = [...keys, ...Array.from({ length: 20_000 }, draw)];
+    expect(probes.find((key) => map.find(key)?.epoch !== floorOfBytes(keys, key))).toBeUndefined();
+  },
+);
+
+test.each(["1.2.0", "1.02.3", "1.9007199254740993.0", "r"])("the range id %s stays", (rangeId) => {
+  const [map, descriptor] = [new RouteMap("k"), { ...range(0, 1, 2 ** 53 - 1), rangeId }];
+  map.learn([descriptor], "present");
+  expect(map.find(EMPTY_BYTES)?.descriptor).toEqual(descriptor);
+});
+
+test.each([1, 2, 3, 4])(
+  "each key has its newest descriptor, in any order of news (seed %i)",
+  (seed) => {
+    const prng = Prng.fromSeed(seed);
+    const isFull = seed % 2 === 0;
+    const map = fineMap(isFull ? KEYS : 0);
+    const model = Array.from({ length: KEYS }, (_, at) =>
+      isFull ? range(at, at + 1, 1) : undefined,
+    );
+    for (let batch = 0, made = 0; batch < 300; batch++) {
+      let to = prng.chance(0.02) ? 0 : prng.nextInteger(0, KEYS - 1);
+      const news = Array.from({ length: prng.nextInteger(1, 30) }, () => {
+        const from = to < KEYS && prng.chance(0.8) ? to : prng.nextInteger(0, KEYS - 1);
+        const widthMax = prng.chance(0.0005) ? 12_000 : prng.chance(0.02) ? 200 : 3;
+        to = Math.min(KEYS, from + prng.nextInteger(1, widthMax));
+        const told = range(from, to, prng.nextInteger(1, 1_000) * 2 ** 40 + ++made);
+        for (let at = from; at < to; at++)
+          if ((model[at]?.epoch ?? 0) < told.epoch) model[at] = told;
+        return told;
+      });
+      map.learn(news, "present");
+    }
+    const found = model.map((_, at) => map.find(utf8ToBytes(nameOf(at)))?.epoch);
+    expect(found.join()).toBe(model.map((told) => told?.epoch).join());
+    const starts = [...model.keys()].filter((at) => at === 0 || model[at] !== model[at - 1]);
+    const carved = starts.flatMap((from, at) => {
+      const { span } = range(from, starts[at + 1] ?? KEYS, 0);
+      return model[from] === undefined ? [] : [{ ...model[from], span }];
+    });
+    const routes = [...map.startKeys()].map((key) => JSON.stringify(map.find(key)?.descriptor));
+    expect(routes.find((one, at) => one !== JSON.stringify(carved[at]))).toBeUndefined();
+    expect([map.size, routes.length]).toEqual([carved.length, carved.length]);
+  },
+);
+
+test("merges give memory back", () => {
+  const map = fineMap();
+  for (let at = 0; at < KEYS; at += 30) map.learn([range(at, at + 30, 2)], "present");
+  expect(map.leaves().length).toBeLessThan(map.size / 8);
+  map.learn([range(0, KEYS, 3)], "present");
+  expect([map.size, map.leaves().length]).toEqual([1, 1]);
+});
+
+test("a hint outlasts older words of the directory, and only the one that failed is dropped", () => {
+  const map = fineMap(3);
+  const epochs = () => [0, 1, 2].map((at) => map.find(utf8ToBytes(nameOf(at)))?.epoch);
+  map.keepHint(range(0, 2, 8));
+  map.keepHint(range(1, 3, 9));
+  map.learn([range(0, 3, 2)], 7 as Revision);
+  expect(epochs()).toEqual([8, 9, 9]);
+  map.dropHint(range(0, 2, 8));
+  map.learn([range(2, 3, 3)], 9 as Revision);
+  expect(epochs()).toEqual([2, 9, 3]);
+});
+
+test("an older word about a node's addresses changes nothing", () => {
+  const target = new RouteMap("k").targets.of("n");
+  const learn = (incarnation: number, revision: number) => {
+    const addresses: readonly string[] = [`${incarnation}:${revision}`];
+    return target.learn({
+      owner: { nodeId: "n", incarnation },
+      revision,
+      addresses,
+    } as NodeAddresses);
+  };
+  const learnt = [learn(2, 5), learn(2, 4), learn(1, 9), learn(2, 6), learn(3, 0)];
+  expect(learnt).toEqual([true, false, false, true, true]);
+});
+
+test("a map is saved as it was when the saving began", () => {
+  const map = fineMap();
+  const parts = toParts(map);
+  map.learn([range(0, KEYS, 3)], "present");
+  const read = bytesToSavedMap(Buffer.concat([...parts]));
+  const last = read.ok && read.value.map.find(utf8ToBytes("z"))?.descriptor;
+  expect(last).toEqual(range(KEYS - 1, KEYS, 1));
+  expect(read).toMatchObject({ value: { map: { size: KEYS } } });
+});
+
+test("no saved map is read that is cut short or has a byte changed", () => {
+  const bytes = concatBytes(...toParts(fineMap(3)));
+  for (const [at, byte] of bytes.entries()) {
+    expect(bytesToSavedMap(bytes.slice(0, at)).ok).toBe(false);
+    expect(bytesToSavedMap(bytes.with(at, byte ^ 4)).ok).toBe(false);
+  }
+});
