@@ -4,6 +4,7 @@ import { InvalidArgumentError } from "commander";
 
 const UNIT_MS = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000 } as const;
 const DURATION = /^(\d+(?:\.\d+)?)(ms|s|m|h)$/;
+const SRV_NAME = /^srv:[\w.-]+$/;
 const PORT_MAX = 65_535;
 
 /** "500ms", "5s", "1.5m", "2h" in milliseconds, whole and above zero. */
@@ -16,7 +17,7 @@ export function parseDurationMs(text: string): number {
   return ms;
 }
 
-/** "host:port,host:port" as a list. */
+/** "host:port,host:port" as a list; "srv:NAME" stands for the servers of that name in the DNS. */
 export function parseEndpoints(text: string): readonly string[] {
   const endpoints = text
     .split(",")
@@ -24,7 +25,7 @@ export function parseEndpoints(text: string): readonly string[] {
     .filter((part) => part !== "");
   if (endpoints.length === 0)
     throw new InvalidArgumentError("Give host:port, or several with commas.");
-  const bad = endpoints.find((endpoint) => !isHostPort(endpoint));
+  const bad = endpoints.find((endpoint) => !isHostPort(endpoint) && !SRV_NAME.test(endpoint));
   if (bad !== undefined) throw new InvalidArgumentError(`"${bad}" is not host:port.`);
   return endpoints;
 }

@@ -22,11 +22,13 @@ export const PROCESS_WORLD: VerbWorld = {
 };
 
 async function connect(context: CliContext): Promise<Connection> {
-  const endpoints = findEndpoints(context);
-  const [{ connect: connectTo }, { grpcChannel }] = await Promise.all([
-    import("../client/grpc/process-client.ts"),
-    import("../client/grpc/grpc-channel.ts"),
-  ]);
+  const given = findEndpoints(context);
+  const {
+    connect: connectTo,
+    grpcChannel,
+    resolveEndpoints,
+  } = await import("../client/grpc/index.ts");
+  const endpoints = await resolveEndpoints(given);
   const client = connectTo(endpoints, {
     clientId: `cli-${randomUUID()}`,
     defaultDeadlineMs: context.options.timeoutMs,

@@ -66,7 +66,7 @@ export function createProgram(context: CliContext, world: CliWorld): Command {
     .addOption(
       new Option(
         "--endpoints <list>",
-        "servers to talk to, host:port,... (else CADASTRE_ENDPOINTS, else the local cluster)",
+        "servers: host:port,... or srv:NAME (else CADASTRE_ENDPOINTS, else the local cluster)",
       ).argParser(parseEndpoints),
     )
     .addOption(
