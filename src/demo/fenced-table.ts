@@ -7,7 +7,15 @@
  */
 
 import { Level } from "level";
-import { type Bytes, failed, ok, type Refusal, refusal, type Result } from "../client/index.ts";
+import {
+  type Bytes,
+  failed,
+  ok,
+  type OperationId,
+  type Refusal,
+  refusal,
+  type Result,
+} from "../client/index.ts";
 import {
   type Epoch,
   EpochMap,
@@ -20,7 +28,7 @@ import {
   spanKey,
   textToEpoch,
 } from "../fence/index.ts";
-import type { OperationId, PutAnswer, Store, Write } from "./store.ts";
+import type { PutAnswer, Store, Write } from "./store.ts";
 
 export class FencedTable implements Store, EpochMemory {
   readonly #db: Level<string, string>;

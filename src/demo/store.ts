@@ -6,7 +6,7 @@
  * refuses an epoch older than one it has seen for the key, whatever the node believes.
  */
 
-import type { Bytes, Refusal, Result } from "../client/index.ts";
+import type { Bytes, OperationId, Refusal, Result } from "../client/index.ts";
 import type { FenceToken } from "../fence/index.ts";
 
 export interface Store {
@@ -18,15 +18,10 @@ export interface Store {
 }
 
 export interface Write {
+  /** A client numbers its writes from 1, and begins one when the one before has ended. */
   readonly operation: OperationId;
   readonly key: Bytes;
   readonly value: Bytes;
-}
-
-/** A client numbers its writes from 1, and begins one when it has the answer of the one before. */
-export interface OperationId {
-  readonly clientId: string;
-  readonly sequence: number;
 }
 
 export interface PutAnswer {

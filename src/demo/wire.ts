@@ -113,6 +113,7 @@ export class KeyValueStub {
     this.#address = address;
     this.#client = new KeyValue(address, credentials.createInsecure(), {
       "grpc.enable_retries": 0,
+      "grpc.initial_reconnect_backoff_ms": 100,
       "grpc.max_reconnect_backoff_ms": 1_000,
     });
   }

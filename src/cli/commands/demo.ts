@@ -1,9 +1,10 @@
 // `cadastre demo`: the reference storage node, the store that such nodes may share, and their
 // client. For seeing leases and epochs at work; the code to copy is in src/demo.
 import path from "node:path";
-import type { Command } from "commander";
-import { parseAddress } from "../arguments.ts";
+import { type Command, InvalidArgumentError, Option } from "commander";
+import { parseAddress, parseDurationMs, parseWholeNumber } from "../arguments.ts";
 import type { CliContext, CommandModule } from "../context.ts";
+import type { LoadFlags } from "../demo/load.ts";
 import { parseKey, parseName } from "../directory/options.ts";
 import { addExamples } from "../help.ts";
 import type { VerbWorld } from "../verb-world.ts";
@@ -31,6 +32,7 @@ export function demoCommand(world: VerbWorld): CommandModule {
       registerStore(demo, world, context);
       registerPut(demo, world, context);
       registerGet(demo, world, context);
+      registerLoad(demo, world, context);
     },
   };
 }
@@ -105,7 +107,7 @@ function registerPut(demo: Command, world: VerbWorld, context: CliContext): void
       does: "ask the directory who owns it",
     },
     {
-      run: "npx cadastre demo put apple red --keyspace demo --routes .routes.json",
+      run: "npx cadastre demo put apple red --keyspace demo --routes .routes",
       does: "ask the owner that was last known",
     },
   ]);
@@ -131,4 +133,35 @@ function registerGet(demo: Command, world: VerbWorld, context: CliContext): void
   addExamples(get, [
     { run: "npx cadastre demo get apple --keyspace demo", does: "what was written last" },
   ]);
+}
+
+function registerLoad(demo: Command, world: VerbWorld, context: CliContext): void {
+  const between = (min: number, max: number) => (text: string) =>
+    parseWholeNumber(text, { min, max, what: "a number" });
+  const duration = new Option("--duration <time>", "how long").argParser(parseDurationMs);
+  const load = demo
+    .command("load")
+    .description("Read and write through the owners for a while (exit 5: not all was done).")
+    .option("--keyspace <name>", "needed when there are several", parseName)
+    .addOption(duration.default(10_000, "10s"))
+    .option("--clients <n>", "each with one operation at a time", between(1, 10_000), 16)
+    .option("--rate <n>", "operations a second, at most", between(1, 1_000_000), 500)
+    .option("--keys <n>", "different keys", between(1, 10_000_000), 10_000)
+    .option("--skew <s>", "Zipf's exponent; 0: all keys alike", parseSkew, 0.99)
+    .option("--writes <percent>", "the others are reads", between(0, 100), 50)
+    .option("--on-demand", "look routes up when they are needed, without a watch")
+    .option("--history <file>", "every operation as a line of JSON")
+    .action(async (flags: LoadFlags) => {
+      const { generateLoad } = await import("../demo/load.ts");
+      await generateLoad(world, context, flags);
+    });
+  addExamples(load, [
+    { run: "npx cadastre demo load --keyspace demo --duration 1m", does: "move ranges meanwhile" },
+    { run: "npx cadastre demo load --skew 1.5 --history load.jsonl", does: "a few hot keys" },
+  ]);
+}
+
+function parseSkew(text: string): number {
+  if (/^\d(\.\d+)?$/.test(text)) return Number(text);
+  throw new InvalidArgumentError("Give a number from 0 to below 10, for example 0.99.");
 }

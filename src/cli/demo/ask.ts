@@ -1,19 +1,13 @@
 // `cadastre demo put` and `demo get`: one request of a client that knows no more of the map than
 // the directory tells it, or than it has kept in a file from its runs before.
 import { randomUUID } from "node:crypto";
-import { readFile, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { type Bytes, bytesToUtf8, utf8ToBytes } from "../../base/bytes.ts";
-import {
-  descriptorToJson,
-  fieldsOf,
-  itemsOf,
-  jsonToDescriptor,
-} from "../../client/descriptor-json.ts";
-import { processClock, processTimers } from "../../client/grpc/process-client.ts";
-import { type Answered, DemoClient, type Failure } from "../../demo/client.ts";
-import { Routes } from "../../demo/routes.ts";
-import type { KeyspaceRecord, Route } from "../../wire/api.ts";
+import { mapFile } from "../../client/grpc/map-file.ts";
+import type { RouteAttempt, RouteCache, Routed } from "../../client/index.ts";
+import { DemoClient, NodeStubs, storedKey } from "../../demo/client.ts";
+import { positionOf } from "../../keys/position.ts";
+import type { KeyspaceRecord } from "../../wire/api.ts";
 import { KeyValueStub } from "../../demo/wire.ts";
 import { EXIT, reasonRow } from "../../wire/errors.ts";
 import type { CliContext, JsonValue } from "../context.ts";
@@ -35,17 +29,16 @@ export async function putValue(
   context: CliContext,
   options: AskOptions & { readonly value: string },
 ): Promise<void> {
-  await withClient(world, context, options, async (client, { keyspace, key }) => {
-    const answered = await client.put(keyspace.name, key, utf8ToBytes(options.value));
+  await withClient(world, context, options, async (client, { key }) => {
+    const answered = await client.put(key, utf8ToBytes(options.value));
     const { epoch, replayed } = answered.value;
     context.print({
       json: () => ({ ...answerJson(answered), epoch: String(epoch), replayed }),
       text: () => {
-        const owner = answered.descriptor.owner?.nodeId ?? "";
         const repeated = replayed ? ", at an earlier attempt" : "";
         return [
           ...failureLines(answered),
-          `${owner} stored it under epoch ${epoch}${repeated}`,
+          `${answered.nodeId} stored it under epoch ${epoch}${repeated}`,
         ].join("\n");
       },
     });
@@ -61,15 +54,15 @@ export async function putAsOwner(
   context: CliContext,
   options: AskOptions & { readonly value: string; readonly store: string },
 ): Promise<void> {
-  await withClient(world, context, options, async (client, { keyspace, key, connection }) => {
-    const known = client.routes.find(keyspace.name, key);
-    const route =
-      known ?? (await connection.client.directory.lookup({ keyspace: keyspace.name, key })).route;
+  await withClient(world, context, options, async (_, { keyspace, key, connection, cache }) => {
+    const position = positionOf(keyspace.hashFunction, key);
+    const asked = { keyspace: keyspace.name, key: position };
+    const route = cache.peek(key) ?? (await connection.client.directory.lookup(asked)).route;
     const { epoch, owner, span } = route.descriptor;
     const nodeId = owner?.nodeId ?? "nobody";
     const stub = new KeyValueStub(options.store);
     const operation = { clientId: `cli-${randomUUID()}`, sequence: 1 };
-    const write = { operation, key, value: utf8ToBytes(options.value) };
+    const write = { operation, key: storedKey(key, position), value: utf8ToBytes(options.value) };
     const claim = { keyspace: keyspace.name, nodeId, epoch, span };
     const answer = await stub.put(claim, write, context.options.timeoutMs);
     stub.close();
@@ -94,12 +87,12 @@ export async function getValue(
   options: AskOptions,
 ): Promise<void> {
   await withClient(world, context, options, async (client, { keyspace, key }) => {
-    const answered = await client.get(keyspace.name, key);
+    const answered = await client.get(key);
     const value = answered.value;
     context.print({
       json: () => ({
         ...answerJson(answered),
-        key: keyJson(key, keyspace.kind),
+        key: keyJson(key, keyKindOf(keyspace)),
         value: value === undefined ? null : keyJson(value, "range"),
       }),
       text: () => {
@@ -122,73 +115,51 @@ async function withClient(
       readonly keyspace: KeyspaceRecord;
       readonly key: Bytes;
       readonly connection: Connection;
+      readonly cache: RouteCache;
     },
   ) => Promise<void>,
 ): Promise<void> {
   const file = routes === undefined ? undefined : path.resolve(context.cwd, routes);
   await withConnection(world, context, async (connection, call) => {
     const found = await findKeyspace(connection.client, keyspace, call);
-    const client = new DemoClient({
-      directory: connection.client,
-      clock: processClock,
-      timers: processTimers,
-      clientId: `cli-${randomUUID()}`,
-      routes: file === undefined ? undefined : new Routes(await readRoutes(file)),
-      leaseDurationMs: found.leaseDurationMs,
-      deadlineMs: context.options.timeoutMs,
+    const keyBytes = valueOfKind(key, keyKindOf(found), "KEY");
+    const cache = await connection.client.routes({
+      keyspace: found.name,
+      watch: false,
+      store: file === undefined ? undefined : mapFile(file),
+      onEvent: (event) => {
+        if ("message" in event) context.stderr.write(`cadastre: ${event.message}.\n`);
+      },
     });
+    const nodes = new NodeStubs();
+    const clientId = `cli-${randomUUID()}`;
+    const client = new DemoClient({ routes: cache, nodes, clientId, deadlineMs: call.deadlineMs });
     try {
-      const keyBytes = valueOfKind(key, found.kind, "KEY");
-      await run(client, { keyspace: found, key: keyBytes, connection });
+      await run(client, { keyspace: found, key: keyBytes, connection, cache });
     } finally {
-      client.close();
-      if (file !== undefined) await writeFile(file, routesToText(client.routes));
+      nodes.close();
+      await cache.close();
     }
   });
 }
 
-function failureLines({ failures }: Answered<unknown>): string[] {
+/** Only where nothing is hashed is a key a token. */
+function keyKindOf({ hashFunction }: KeyspaceRecord): KeyspaceRecord["kind"] {
+  return hashFunction === "given" ? "hash" : "range";
+}
+
+function failureLines({ failures }: Routed<unknown>): string[] {
   return failures.map(({ epoch, message, nodeId = "nobody", reason }) => {
     return `${nodeId}, asked under epoch ${epoch}: ${reason}: ${message}`;
   });
 }
 
-function answerJson({ descriptor, failures }: Answered<unknown>): Record<string, JsonValue> {
-  const { epoch, owner } = descriptor;
-  return {
-    nodeId: owner?.nodeId ?? null,
-    epoch: String(epoch),
-    failures: failures.map(failureJson),
-  };
+function answerJson({ failures, nodeId, route }: Routed<unknown>): Record<string, JsonValue> {
+  return { nodeId, epoch: String(route.epoch), failures: failures.map(failureJson) };
 }
 
-function failureJson({ address, elapsedMs, epoch, message, nodeId, reason }: Failure): JsonValue {
+export function failureJson(failure: RouteAttempt): JsonValue {
+  const { address, elapsedMs, epoch, message, nodeId, reason } = failure;
   const mapping = { nodeId: nodeId ?? null, address, epoch: String(epoch) };
   return { ...mapping, reason, message, elapsedMs: Math.round(elapsedMs) };
-}
-
-// ---- The file of routes: a line of JSON each.
-
-function routesToText(routes: Routes): string {
-  const lines = routes.all().map(({ addresses, descriptor }) => {
-    return `${JSON.stringify({ addresses, descriptor: descriptorToJson(descriptor) })}\n`;
-  });
-  return lines.join("");
-}
-
-/** What is there are hints: a line that is none is left out. */
-async function readRoutes(file: string): Promise<Route[]> {
-  const text = await readFile(file, "utf8").catch(() => "");
-  return text.split("\n").flatMap((line) => lineToRoute(line) ?? []);
-}
-
-function lineToRoute(line: string): Route | undefined {
-  try {
-    const { addresses, descriptor: json } = fieldsOf(JSON.parse(line));
-    const descriptor = jsonToDescriptor(json);
-    if (descriptor === undefined) return undefined;
-    return { descriptor, addresses: itemsOf(addresses).map(String), intendedNodeId: undefined };
-  } catch {
-    return undefined;
-  }
 }

@@ -47,11 +47,12 @@ export class NodeProcess {
     }
   }
 
-  /** Resolves when it may be granted ranges. It keeps its values itself. */
+  /** Resolves when it may be granted ranges. Without a store it keeps its values itself. */
   static async start(options: {
     readonly nodeId: string;
     readonly endpoints: readonly string[];
     readonly folder: string;
+    readonly store?: string;
   }): Promise<NodeProcess> {
     const { endpoints, folder, nodeId } = options;
     const [port] = await freePorts(1);
@@ -61,6 +62,7 @@ export class NodeProcess {
     setWallClock(wallClockFile, 0);
     const words = ["demo", "node", nodeId, "--listen", address];
     words.push("--data-dir", path.join(folder, nodeId), "--endpoints", endpoints.join(","));
+    if (options.store !== undefined) words.push("--store", options.store);
     const child = spawn(process.execPath, [BINARY, ...words, "--timeout", "60s"], {
       stdio: ["ignore", "pipe", "pipe"],
       env: {
