@@ -1,5 +1,6 @@
 /** What every scenario gets: the two contestants, the sizes of the run, and how to take turns. */
 
+import type { Cleanups } from "./cleanups.ts";
 import type { EtcdCluster } from "./etcd-cluster.ts";
 import { GrantPool } from "./grant-pool.ts";
 import type { H2load } from "./h2load.ts";
@@ -16,6 +17,10 @@ export interface Sizes {
   readonly measureMs: number;
   /** Ranges to grant, which must last for one round. */
   readonly ranges: number;
+  /** In one route cache. */
+  readonly cachedRanges: number;
+  /** Of an owner whose clients might stampede. */
+  readonly ownerLeaseMs: number;
   readonly kills: number;
   readonly pauses: number;
   /** Between two outages, so that the one that was away is a quiet follower again. */
@@ -66,6 +71,7 @@ export interface BenchParts {
   readonly ours: OurCluster;
   readonly peer: EtcdCluster | undefined;
   readonly h2load: H2load | undefined;
+  readonly cleanups: Cleanups;
   readonly sizes: Sizes;
   readonly say: (line: string) => void;
 }
@@ -75,10 +81,12 @@ export class Bench {
   readonly peer: EtcdCluster | undefined;
   readonly sizes: Sizes;
   readonly say: (line: string) => void;
+  readonly cleanups: Cleanups;
   readonly #h2load: H2load | undefined;
   #pool: Promise<GrantPool> | undefined;
 
-  constructor({ ours, peer, h2load, sizes, say }: BenchParts) {
+  constructor({ ours, peer, h2load, cleanups, sizes, say }: BenchParts) {
+    this.cleanups = cleanups;
     this.ours = ours;
     this.peer = peer;
     this.sizes = sizes;

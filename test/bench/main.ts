@@ -73,7 +73,7 @@ async function startPair({ withPeer, sizes }: BenchOptions): Promise<Bench> {
   const hasPeer = withPeer && etcdVersion() !== undefined;
   const peer = hasPeer ? await EtcdCluster.start(cleanups) : undefined;
   const h2load = h2loadVersion() === undefined ? undefined : new H2load(cleanups);
-  return new Bench({ ours, peer, h2load, sizes, say });
+  return new Bench({ ours, peer, h2load, cleanups, sizes, say });
 }
 
 async function runScenario(

@@ -9,6 +9,8 @@ import { lookupStream } from "./lookup-streams.ts";
 import { lookupRate } from "./lookups.ts";
 import { massExpiry } from "./mass-expiry.ts";
 import { renewals } from "./renewals.ts";
+import { routeCached } from "./routing/route-cached.ts";
+import { stampede } from "./routing/stampede.ts";
 import { watchFanout } from "./watch-fanout.ts";
 
 export const SCENARIOS: readonly Scenario[] = [
@@ -24,6 +26,8 @@ export const SCENARIOS: readonly Scenario[] = [
   renewals,
   massExpiry,
   guardCheck,
+  routeCached,
+  stampede,
 ];
 
 const FULL: Sizes = {
@@ -32,6 +36,8 @@ const FULL: Sizes = {
   warmUpMs: 1_000,
   measureMs: 4_000,
   ranges: 60_000,
+  cachedRanges: 1_000_000,
+  ownerLeaseMs: 10_000,
   kills: 11,
   pauses: 5,
   settleMs: 1_000,
@@ -48,6 +54,8 @@ const SHORT: Sizes = {
   warmUpMs: 50,
   measureMs: 150,
   ranges: 2_500,
+  cachedRanges: 5_000,
+  ownerLeaseMs: 2_000,
   kills: 1,
   pauses: 1,
   settleMs: 50,
@@ -69,7 +77,7 @@ export const USAGE: string = [
   "--rounds N      recorded rounds of each contestant (5)",
   "--seconds N     measured in each round (4)",
   "--kills N       leaders killed (11)",
-  "--nodes N       storage nodes that renew, and watchers (1000)",
+  "--nodes N       storage nodes that renew, watchers, and clients that route (1000)",
   "--ranges N      of each storage node that renews (100)",
   "--short         everything for a moment, to see that it works",
 ].join("\n");

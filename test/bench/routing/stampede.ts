@@ -1,0 +1,219 @@
+/**
+ * What the directory is asked when the one owner of all hot ranges is in trouble: first overloaded
+ * for longer than its lease, then killed. Clients, storage nodes and the router are real processes;
+ * the store behind the nodes is played here, and so is the operator who names a successor.
+ */
+
+import { fork } from "node:child_process";
+import { once } from "node:events";
+import path from "node:path";
+import { fileURLToPath } from "node:url";
+import { expectedOf } from "../../../src/client/expected-range.ts";
+import { failed, ok, refusal } from "../../../src/client/index.ts";
+import { serveKeyValue } from "../../../src/demo/wire.ts";
+import { ITEMS_MAX } from "../../../src/wire/limits.ts";
+import { BINARY, freePorts } from "../../integration/support/real-cluster.ts";
+import type { Bench, Finding, RowHead, Scenario } from "../bench.ts";
+import { chunks } from "../grant-pool.ts";
+import { SHARD } from "../our-cluster.ts";
+import { delay, eventually, type Started, startProcess, temporaryFolder } from "../processes.ts";
+import { listRanges } from "../renewal-load.ts";
+import { overRounds } from "../results.ts";
+import { type HerdCount, type HerdOrder, hotKey, KEYSPACE } from "./herd-plan.ts";
+
+const HERD = fileURLToPath(new URL("herd.ts", import.meta.url));
+const PROCESSES = 2;
+const PATIENCE_MS = 90_000;
+
+/** Without a watch or a router each client must itself be told of each range that it uses. */
+const FORMS = [
+  { feed: "watch", rangesEach: 5, how: "caches fed by watches" },
+  { feed: "router", rangesEach: 5, how: "caches on demand behind a router" },
+  { feed: "direct", rangesEach: 1, how: "caches on demand at the servers" },
+] as const;
+type Form = (typeof FORMS)[number];
+
+export const stampede: Scenario = {
+  name: "stampede",
+  needsH2load: false,
+  rows: FORMS.flatMap(({ feed, how }): RowHead[] => [
+    {
+      name: `stampede-${feed}-overload`,
+      what: `${how}, the owner overloaded: keys that the servers are asked for`,
+      unit: "keys",
+      budget: { kind: "atMost", limit: 0 },
+    },
+    {
+      name: `stampede-${feed}-death`,
+      what: `${how}, the owner killed: the same for each range that has changed`,
+      unit: "keys",
+      budget: { kind: "atMost", limit: 2 },
+    },
+  ]),
+  run: async (bench) => new Stampede(bench, await freePorts(3)).run(),
+};
+
+class Stampede {
+  readonly #bench: Bench;
+  readonly #endpoints: readonly string[];
+  readonly #at: { readonly store: string; readonly router: string; readonly metrics: string };
+  readonly #herds = Array.from({ length: PROCESSES }, () => fork(HERD));
+  #isOverloaded = false;
+
+  constructor(bench: Bench, ports: readonly number[]) {
+    const [store = "", router = "", metrics = ""] = ports.map((port) => `127.0.0.1:${port}`);
+    this.#bench = bench;
+    this.#endpoints = bench.ours.servers.map(({ grpc }) => grpc);
+    this.#at = { store, router, metrics };
+    for (const herd of this.#herds) bench.cleanups.add(() => void herd.kill("SIGKILL"));
+  }
+
+  async run(): Promise<readonly Finding[]> {
+    await this.#prepare();
+    let owner = await this.#startNode("first");
+    await this.#grantAll("first");
+    const findings: Finding[] = [];
+    for (const form of FORMS) {
+      const [next] = await Promise.all([this.#startNode(form.feed), this.#startClients(form)]);
+      findings.push(await this.#overload(form, owner), await this.#kill(form, owner));
+      for (const { note } of findings.slice(-2)) this.#bench.say(`stampede: ${form.feed}: ${note}`);
+      owner = next;
+    }
+    return findings;
+  }
+
+  async #prepare(): Promise<void> {
+    const { cleanups, ours, sizes } = this.#bench;
+    const { keyspaces } = ours.client;
+    await keyspaces.createKeyspace({
+      name: KEYSPACE,
+      kind: "range",
+      hashFunction: undefined,
+      leaseMode: "exclusive",
+      dataKind: "shared",
+      leaseDurationMs: sizes.ownerLeaseMs,
+      renewIntervalMs: Math.floor(sizes.ownerLeaseMs / 3),
+    });
+    const splitKeys = Array.from({ length: sizes.nodes - 1 }, (_, at) => hotKey(at + 1));
+    await keyspaces.defineRanges({ keyspace: KEYSPACE, splitKeys });
+    const full = failed(refusal("OVERLOADED", "too much; wait", { retryAfterMs: sizes.settleMs }));
+    const get = () => Promise.resolve(this.#isOverloaded ? full : ok(undefined));
+    const store = await serveKeyValue({ get, put: () => Promise.resolve(full) }, this.#at.store);
+    cleanups.add(() => store.forceShutdown());
+    await this.#start(
+      ["router", "--listen", this.#at.router, "--http", this.#at.metrics],
+      "relaying",
+    );
+  }
+
+  /** Every request is refused, and once for a while not even that. */
+  async #overload(form: Form, owner: Started): Promise<Finding> {
+    const { measureMs, settleMs } = this.#bench.sizes;
+    const before = await this.#count(form);
+    this.#isOverloaded = true;
+    await delay(measureMs);
+    owner.kill("SIGSTOP");
+    await delay(1.2 * settleMs);
+    owner.kill("SIGCONT");
+    await delay(2 * measureMs);
+    this.#isOverloaded = false;
+    await delay(3 * settleMs);
+    return this.#finding(form, before, 1);
+  }
+
+  async #kill(form: Form, owner: Started): Promise<Finding> {
+    const { nodes: clients } = this.#bench.sizes;
+    const before = await this.#count(form);
+    owner.kill("SIGKILL");
+    const changed = await this.#grantAll(form.feed);
+    await eventually("the successor serves every client", PATIENCE_MS, async () => {
+      await delay(200);
+      return (await this.#count(form)).served === clients || undefined;
+    });
+    return this.#finding(form, before, changed);
+  }
+
+  async #finding(form: Form, before: Count, per: number): Promise<Finding> {
+    const { nodes } = this.#bench.sizes;
+    const after = await this.#count(form);
+    const rise = (name: keyof Count): number => after[name] - before[name];
+    const note =
+      `${nodes} clients in ${PROCESSES} processes, on ${form.rangesEach} of ${nodes} ranges;` +
+      ` ${rise("refusals")} failed attempts, ${rise("lookups")} keys looked up,` +
+      ` ${rise("atServers")} of them at the servers`;
+    return { ours: overRounds([rise("atServers") / per]), peer: undefined, note };
+  }
+
+  async #count({ feed }: Form): Promise<Count> {
+    const counts = await this.#order(() => ({ kind: "count", nodeId: feed }));
+    const sum = (name: keyof HerdCount) => counts.reduce((all, one) => all + one[name], 0);
+    const atServers = feed === "router" ? await this.#passedOn() : sum("lookups");
+    return { lookups: sum("lookups"), refusals: sum("refusals"), served: sum("served"), atServers };
+  }
+
+  async #passedOn(): Promise<number> {
+    const text = await (await fetch(`http://${this.#at.metrics}/metrics`)).text();
+    const found = /^cadastre_router_lookups_total\{source="directory"\} (\d+)/m.exec(text);
+    if (found === null) throw new Error("the router does not count its look-ups");
+    return Number(found[1]);
+  }
+
+  async #startClients({ feed, rangesEach }: Form): Promise<void> {
+    const { nodes: ranges, settleMs } = this.#bench.sizes;
+    const endpoints = feed === "router" ? [this.#at.router] : this.#endpoints;
+    const firstOf = (herd: number): number => Math.floor((herd * ranges) / PROCESSES);
+    const all = { endpoints, feed, ranges, rangesEach: Math.min(rangesEach, ranges) };
+    await this.#order((herd) => {
+      const own = { first: firstOf(herd), clients: firstOf(herd + 1) - firstOf(herd) };
+      return { kind: "start", plan: { ...all, ...own, thinkMs: 1.5 * settleMs } };
+    });
+  }
+
+  #order(orderOf: (herd: number) => HerdOrder): Promise<readonly HerdCount[]> {
+    const answers = this.#herds.map(async (herd, at) => {
+      herd.send(orderOf(at));
+      return (
+        await once(herd, "message", { signal: AbortSignal.timeout(PATIENCE_MS) })
+      )[0] as HerdCount;
+    });
+    return Promise.all(answers);
+  }
+
+  /** What has an owner changes hands when its lease ends. Answers how many ranges there are. */
+  async #grantAll(nodeId: string): Promise<number> {
+    const { client } = this.#bench.ours;
+    const ranges = await listRanges(client, [KEYSPACE]);
+    const all = ranges.map((one) => ({ ...expectedOf(one), nodeId, incarnation: undefined }));
+    for (const items of chunks(all, ITEMS_MAX)) {
+      await client.ownership.grant({ group: SHARD, items, onlyUnowned: false });
+    }
+    return ranges.length;
+  }
+
+  async #startNode(nodeId: string): Promise<Started> {
+    const [port] = await freePorts(1);
+    const folder = path.join(temporaryFolder("node", this.#bench.cleanups), nodeId);
+    const flags = [
+      "--listen",
+      `127.0.0.1:${port}`,
+      "--data-dir",
+      folder,
+      "--store",
+      this.#at.store,
+    ];
+    return this.#start(["demo", "node", nodeId, ...flags], "session open");
+  }
+
+  async #start(words: readonly string[], ready: string): Promise<Started> {
+    const args = [BINARY, ...words, "--endpoints", this.#endpoints.join(",")];
+    const started = startProcess({ file: process.execPath, args, cleanups: this.#bench.cleanups });
+    return eventually(`${words[0]} says "${ready}"`, PATIENCE_MS, () => {
+      if (!started.isRunning()) throw new Error(`${words[0]} has ended: ${started.lastWords()}`);
+      return started.lastWords().includes(ready) ? started : undefined;
+    });
+  }
+}
+
+interface Count extends HerdCount {
+  readonly atServers: number;
+}
