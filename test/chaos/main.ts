@@ -9,9 +9,10 @@ import os from "node:os";
 import path from "node:path";
 import { fileURLToPath } from "node:url";
 import { Cleanups } from "../bench/cleanups.ts";
-import { accusationOf, runChaos, tablesOf } from "./chaos.ts";
+import { accusationOf, runChaos, type RunOptions, tablesOf } from "./chaos.ts";
 import { DISTURBANCES } from "./disturbances.ts";
 import { type ChaosOptions, parseOptions, USAGE, UsageError } from "./options.ts";
+import { routedTablesOf, runRouted } from "./routed/run.ts";
 
 const cleanups = new Cleanups();
 let isStopping = false;
@@ -42,7 +43,7 @@ async function run(options: ChaosOptions): Promise<number> {
     else rmSync(logFolder, { recursive: true, force: true });
   });
   say(`seed ${seed}, ${servers} servers, ${minutes} minute(s)`);
-  const report = await runChaos({
+  const plan: RunOptions = {
     minutes,
     servers,
     seed,
@@ -51,13 +52,15 @@ async function run(options: ChaosOptions): Promise<number> {
     logFolder,
     say,
     onCluster: (stop) => void cleanups.add(stop),
-  });
-  process.stdout.write(tablesOf(report));
+  };
+  const report = await (options.isRouted ? runRouted({ ...plan, cleanups }) : runChaos(plan));
+  process.stdout.write("pins" in report ? routedTablesOf(report) : tablesOf(report));
   if (jsonFile !== undefined) {
     writeFileSync(jsonFile, `${JSON.stringify(report, undefined, 2)}\n`);
   }
   keepsLogs = report.violations.length > 0;
   if (!keepsLogs) return 0;
+  if ("pins" in report) return 1;
   process.stdout.write(accusationOf(report, { commit: commit(), servers, only, logFolder }));
   return 1;
 }

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { parseOptions, UsageError } from "./options.ts";
 
 test("without arguments it is a minute of everything on three servers, by a seed to be drawn", () => {
-  const rest = { seed: undefined, jsonFile: undefined };
+  const rest = { isRouted: false, seed: undefined, jsonFile: undefined };
   const nothing = { minutes: 1, only: [], planted: [], servers: 3, ...rest };
   expect(parseOptions([])).toEqual(nothing);
 });
@@ -14,6 +14,7 @@ test("all that can be given is given", () => {
     minutes: 0.5,
     only: ["held-up", "reordered"],
     planted: ["lost-write"],
+    isRouted: false,
     servers: 5,
     seed: 12,
     jsonFile: "a.json",
@@ -28,6 +29,7 @@ test.each([
   ["--servers 4", "--servers is 3 or 5, not 4"],
   ["--only flood", "there is no fault flood"],
   ["--plant flood", "there is no liar flood"],
+  ["--routed --plant lost-write", "no liars"],
   ["--sed 4", "--sed"],
 ])("%s is refused by name", (text, what) => {
   const parse = (): unknown => parseOptions(text.split(" "));

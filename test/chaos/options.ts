@@ -12,6 +12,7 @@ export const USAGE: string = [
   "--servers N   three servers (the usual) or five",
   "--seed S      of the schedule and of what each fault draws; drawn and printed if left out",
   "--plant NAME  a liar, to see it accused; may be given several times",
+  "--routed      requests from route caches through reference nodes to their shared store",
   "--json FILE   {minutes, operations, faults, violations} and more, as JSON",
   "",
   `names: ${DISTURBANCES.map(({ name }) => name).join(" ")}`,
@@ -30,6 +31,7 @@ export interface ChaosOptions {
   /** undefined: to be drawn. */
   readonly seed: number | undefined;
   readonly planted: readonly Planted[];
+  readonly isRouted: boolean;
   readonly jsonFile: string | undefined;
 }
 
@@ -55,7 +57,17 @@ export function parseOptions(args: readonly string[]): ChaosOptions {
     if (isPlanted(name)) return name;
     throw new UsageError(`there is no liar ${name}`);
   });
-  return { minutes, only, planted, servers: servers === "3" ? 3 : 5, seed, jsonFile: json };
+  const { routed: isRouted = false } = values;
+  if (isRouted && planted.length > 0) throw new UsageError("--routed has no liars to --plant");
+  return {
+    minutes,
+    only,
+    planted,
+    isRouted,
+    servers: servers === "3" ? 3 : 5,
+    seed,
+    jsonFile: json,
+  };
 }
 
 function parse(args: readonly string[]) {
@@ -64,6 +76,7 @@ function parse(args: readonly string[]) {
     minutes: text,
     only: { type: "string", multiple: true },
     plant: { type: "string", multiple: true },
+    routed: { type: "boolean" },
     servers: text,
     seed: text,
     json: text,

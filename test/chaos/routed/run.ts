@@ -1,0 +1,293 @@
+/**
+ * `npm run chaos -- --routed`: the whole way of a request. Clients with route caches of every kind,
+ * a router, reference nodes and their shared fenced store, over real servers. In every other round
+ * only storage nodes fail, in the rest the servers and the router, too.
+ *
+ * Clients and store live in this process, which so sees both ends of every write.
+ */
+
+import path from "node:path";
+import { Prng } from "../../../src/base/prng.ts";
+import type { Client, RouteCache } from "../../../src/client/index.ts";
+import { DemoClient, type NodeStub, NodeStubs } from "../../../src/demo/client.ts";
+import { FencedTable } from "../../../src/demo/fenced-table.ts";
+import { type HistoryEntry, keyOfRank, recorded, runLoad } from "../../../src/demo/load.ts";
+import { type KeyValueService, serveKeyValue } from "../../../src/demo/wire.ts";
+import type { Cleanups } from "../../bench/cleanups.ts";
+import { type Started, startProcess, temporaryFolder } from "../../bench/processes.ts";
+import { realClient } from "../../integration/support/clients.ts";
+import { BINARY, delay, freePorts } from "../../integration/support/real-cluster.ts";
+import type { RunOptions } from "../chaos.ts";
+import { ChaosCluster } from "../chaos-cluster.ts";
+import type { Disturbance } from "../disturbance.ts";
+import { MemberChanges } from "../member-changes.ts";
+import { scheduleOf } from "../schedule.ts";
+import type { Violation } from "../violation.ts";
+import { Fleet } from "./fleet.ts";
+import { judgeHistory, Pins, type StoredWrite } from "./judge.ts";
+import { KEYSPACE, LEASE_MS, Operator } from "./operator.ts";
+
+export interface RoutedReport {
+  readonly minutes: number;
+  readonly seed: number;
+  readonly operations: number;
+  readonly outcomes: Readonly<Record<string, number>>;
+  readonly faults: Readonly<Record<string, number>>;
+  /** By the kind of cache. */
+  readonly misroutes: Readonly<Record<string, number>>;
+  readonly lookups: Readonly<Record<string, number>>;
+  /** How often a client has called a dead node while the directory was calm, and for how long. */
+  readonly pins: number;
+  readonly longestPinMs: number;
+  readonly violations: readonly Violation[];
+}
+
+type Options = RunOptions & { readonly cleanups: Cleanups };
+
+const ROUND_MS = 30_000;
+/** Of the usual schedule: a node must stay dead for longer than a client may be pinned to it. */
+const STRETCH = 2;
+const PIN_MS_MAX = LEASE_MS + 2_000;
+/** After the servers are ready again: the grace of a new leader. */
+const SETTLE_MS = 4_000;
+const CLIENTS_PER_CACHE = 8;
+const LOAD = { keys: 1_000, skew: 0.8, writeShare: 0.5, perSecond: 400 };
+const CACHES = [
+  { name: "watch", watch: true, isBehindRouter: false },
+  { name: "demand", watch: false, isBehindRouter: false },
+  { name: "watch-at-router", watch: true, isBehindRouter: true },
+  { name: "demand-at-router", watch: false, isBehindRouter: true },
+];
+
+export async function runRouted(options: Options): Promise<RoutedReport> {
+  const cluster = await ChaosCluster.start({ ...options, prng: Prng.fromSeed(options.seed) });
+  options.cleanups.add(() => cluster.stop());
+  const [store = "", router = ""] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);
+  return new RoutedRun(options, cluster, { store, router }).run();
+}
+
+/** For people. */
+export function routedTablesOf(report: RoutedReport): string {
+  const { longestPinMs, operations, pins, seed, violations } = report;
+  const tables = (["outcomes", "faults", "misroutes", "lookups"] as const).flatMap((title) => {
+    const rows = Object.entries(report[title]).toSorted(([a], [b]) => (a < b ? -1 : 1));
+    return [title, ...rows.map(([name, count]) => `  ${name.padEnd(24)}${`${count}`.padStart(9)}`)];
+  });
+  return [
+    ...tables,
+    `${operations} operations; ${pins} times a client called a dead node, for at most` +
+      ` ${longestPinMs} ms (bound ${PIN_MS_MAX}); seed ${seed}`,
+    ...violations.map(({ check, what }) => `VIOLATION of ${check}: ${what}`),
+    "",
+  ].join("\n");
+}
+
+class RoutedRun {
+  readonly #options: Options;
+  readonly #cluster: ChaosCluster;
+  readonly #at: { readonly store: string; readonly router: string };
+  readonly #folder: string;
+  readonly #fleet: Fleet;
+  readonly #caches = new Map<string, RouteCache>();
+  readonly #stubs = new NodeStubs();
+  readonly #history: HistoryEntry[] = [];
+  readonly #stored: StoredWrite[] = [];
+  readonly #pins = new Pins();
+  readonly #faults: Record<string, number> = {};
+  readonly #violations: Violation[] = [];
+  #router: Started | undefined;
+
+  constructor(options: Options, cluster: ChaosCluster, at: { store: string; router: string }) {
+    this.#options = options;
+    this.#cluster = cluster;
+    this.#at = at;
+    this.#folder = temporaryFolder("routed", options.cleanups);
+    this.#fleet = new Fleet({
+      endpoints: cluster.endpoints,
+      folder: this.#folder,
+      store: at.store,
+    });
+    options.cleanups.add(() => this.#fleet.close());
+  }
+
+  async run(): Promise<RoutedReport> {
+    const { cleanups, minutes, seed } = this.#options;
+    const prng = Prng.fromSeed(seed);
+    const operator = new Operator(this.#client("operator"), this.#fleet, Prng.fromSeed(seed + 1));
+    await operator.prepare();
+    this.#startRouter();
+    await Promise.all([this.#startStore(), this.#fleet.start()]);
+    const clients = await this.#startClients();
+    const [operating, loading] = [new AbortController(), new AbortController()];
+    for (const work of [operating, loading]) cleanups.add(() => work.abort());
+    void operator.run(operating.signal);
+    const record = (entry: HistoryEntry): void => void this.#history.push(entry);
+    const random = (): number => prng.nextFraction();
+    const load = runLoad({ ...LOAD, clients, random, record, signal: loading.signal });
+    const rounds = Math.max(2, Math.round((minutes * 60_000) / ROUND_MS));
+    for (let round = 0; round < rounds; round++)
+      await this.#disturb(round, (minutes * 60_000) / rounds);
+    loading.abort();
+    await load;
+    await this.#readAll(clients);
+    return this.#report(operator.acts);
+  }
+
+  async #disturb(round: number, durationMs: number): Promise<void> {
+    const { say, seed } = this.#options;
+    const cluster = this.#cluster;
+    const isCalm = round % 2 === 0;
+    const all = this.#disturbances().filter(({ name }) => !isCalm || name.startsWith("owner-"));
+    const names = all.map(({ name }) => name);
+    const members = new MemberChanges({ cluster, healedAtMs: 0, say });
+    const field = { cluster, owners: this.#fleet, members };
+    const stretch = isCalm ? STRETCH : 1;
+    say(`round ${round + 1}, after ${this.#history.length} operations`);
+    if (!isCalm) this.#pins.calmSinceMs = Infinity;
+    const plan = {
+      seed: seed + round,
+      durationMs: durationMs / stretch,
+      names,
+      first: ["owner-frozen"],
+    };
+    const steps = scheduleOf(plan).map(async ({ atMs, forMs, name, seed: its }) => {
+      await delay(stretch * atMs);
+      const injected = await all[names.indexOf(name)]?.inject(field, Prng.fromSeed(its));
+      if (injected === undefined) return;
+      this.#faults[name] = (this.#faults[name] ?? 0) + 1;
+      say(`${name} for ${stretch * forMs} ms: ${injected.what}`);
+      await delay(stretch * forMs);
+      await injected.heal();
+    });
+    await Promise.all([...steps, delay(durationMs)]);
+    if (isCalm) return;
+    await cluster.processes.waitReady(cluster.ids);
+    this.#pins.calmSinceMs = performance.now() + SETTLE_MS;
+  }
+
+  #disturbances(): readonly Disturbance[] {
+    const killRouter: Disturbance["inject"] = async () => {
+      const router = this.#router;
+      this.#router = undefined;
+      if (router === undefined) return undefined;
+      if (!router.isRunning()) {
+        this.#violations.push({
+          check: "servers",
+          what: `the router ended: ${router.lastWords()}`,
+        });
+      }
+      router.kill("SIGKILL");
+      await router.ended;
+      return { what: "the router", heal: () => this.#startRouter() };
+    };
+    const freeze: Disturbance["inject"] = (_, prng) => Promise.resolve(this.#fleet.freeze(prng));
+    return [
+      ...this.#options.disturbances.filter(({ needsSpare }) => needsSpare !== true),
+      { name: "owner-frozen", kind: "fault", inject: freeze },
+      { name: "router-killed", kind: "fault", inject: killRouter },
+    ];
+  }
+
+  /** All is healed: every client is served, and the last write to each key is still there. */
+  async #readAll(clients: readonly DemoClient[]): Promise<void> {
+    const reads = clients.map(async (client, first) => {
+      for (let rank = first; rank < LOAD.keys; rank += clients.length) {
+        const entry = await recorded(client, keyOfRank(rank));
+        this.#history.push(entry);
+        if (entry.outcome === "done") continue;
+        const what = `${client.clientId} is not served: ${entry.failures.at(-1)?.message}`;
+        this.#violations.push({ check: "recovery", what });
+        return;
+      }
+    });
+    await Promise.all(reads);
+  }
+
+  #report(acts: Readonly<Record<string, number>>): RoutedReport {
+    const { minutes, seed } = this.#options;
+    const outcomes: Record<string, number> = {};
+    for (const { kind, outcome } of this.#history) {
+      outcomes[`${kind} ${outcome}`] = (outcomes[`${kind} ${outcome}`] ?? 0) + 1;
+    }
+    const byCache = (figure: "misroutes" | "lookups") =>
+      Object.fromEntries([...this.#caches].map(([name, cache]) => [name, cache.stats()[figure]]));
+    const { violations: pinned, ...pins } = this.#pins.report(PIN_MS_MAX);
+    const judged = judgeHistory(this.#history, this.#stored);
+    return {
+      minutes,
+      seed,
+      operations: this.#history.length,
+      outcomes,
+      faults: { ...this.#faults, ...acts },
+      misroutes: byCache("misroutes"),
+      lookups: byCache("lookups"),
+      ...pins,
+      violations: [...judged, ...pinned, ...this.#violations, ...this.#cluster.violations],
+    };
+  }
+
+  async #startClients(): Promise<readonly DemoClient[]> {
+    const clients: DemoClient[] = [];
+    for (const { isBehindRouter, name, watch } of CACHES) {
+      const client = this.#client(name, isBehindRouter ? [this.#at.router] : undefined);
+      const lookups = isBehindRouter ? "local" : "linearizable";
+      const routes = await client.routes(
+        { keyspace: KEYSPACE, watch, lookups },
+        { deadlineMs: 30_000 },
+      );
+      this.#caches.set(name, routes);
+      for (let number = 1; number <= CLIENTS_PER_CACHE; number++) {
+        const clientId = `${name}-${number}`;
+        const nodes = { at: (address: string) => this.#watchedStub(clientId, address) };
+        clients.push(new DemoClient({ routes, nodes, clientId }));
+      }
+    }
+    return clients;
+  }
+
+  #watchedStub(clientId: string, address: string): NodeStub {
+    const calling = (nodeId: string, key: Uint8Array): NodeStub => {
+      const diedAtMs = this.#fleet.deadSinceMs.get(address);
+      const call = { clientId, nodeId, key: textOf(key), sentMs: performance.now() };
+      if (diedAtMs !== undefined) this.#pins.note({ ...call, diedAtMs });
+      return this.#stubs.at(address);
+    };
+    return {
+      get: (claim, key, ms) => calling(claim.nodeId, key).get(claim, key, ms),
+      put: (claim, write, ms) => calling(claim.nodeId, write.key).put(claim, write, ms),
+    };
+  }
+
+  async #startStore(): Promise<void> {
+    const table = await FencedTable.open(path.join(this.#folder, "store"));
+    const service: KeyValueService = {
+      get: (claim, key) => table.get(claim, key),
+      put: async (claim, write) => {
+        const answer = await table.put(claim, write);
+        const { epoch, nodeId } = claim;
+        const stored = { key: textOf(write.key), value: textOf(write.value), nodeId, epoch };
+        const isNew = answer.ok && !answer.value.replayed;
+        if (isNew) this.#stored.push({ ...stored, atMs: performance.now() });
+        return answer;
+      },
+    };
+    const server = await serveKeyValue(service, this.#at.store);
+    this.#options.cleanups.add(() => server.forceShutdown());
+  }
+
+  #startRouter(): void {
+    const endpoints = this.#cluster.endpoints.join(",");
+    const args = [BINARY, "router", "--listen", this.#at.router, "--endpoints", endpoints];
+    this.#router = startProcess({ file: process.execPath, args, cleanups: this.#options.cleanups });
+  }
+
+  #client(name: string, endpoints = this.#cluster.endpoints): Client {
+    const client = realClient(endpoints, name);
+    this.#options.cleanups.add(() => client.close());
+    return client;
+  }
+}
+
+function textOf(bytes: Uint8Array): string {
+  return Buffer.from(bytes).toString();
+}

@@ -1,0 +1,24 @@
+// The short form of chaos from route caches to the shared store, by a seed that is drawn anew.
+import { readdirSync, readFileSync } from "node:fs";
+import path from "node:path";
+import { afterAll, expect, test } from "vitest";
+import type { RoutedReport } from "../../chaos/routed/run.ts";
+import { cleanUp, freshFolder, scriptPath, start } from "../cli/processes.ts";
+
+afterAll(cleanUp);
+
+test("no write is lost or taken twice, and nobody stays with a dead owner", async () => {
+  const temporary = freshFolder();
+  const jsonFile = path.join(freshFolder(), "report.json");
+  const words = ["chaos", "--routed", "--minutes", "0.4", "--json", jsonFile];
+  const chaos = start(scriptPath("../../../src/cli/bootstrap.mjs"), words, {
+    env: { TMPDIR: temporary },
+  });
+  expect(await chaos.ended, chaos.output()).toEqual({ code: 0, signal: null });
+  const report = JSON.parse(readFileSync(jsonFile, "utf8")) as RoutedReport;
+  expect(report.violations).toEqual([]);
+  expect(report.outcomes["put done"]).toBeGreaterThan(20);
+  expect(report.faults["owner-frozen"]).toBeGreaterThan(0);
+  expect(chaos.output()).toMatch(/misroutes\n +demand +\d+/);
+  expect(readdirSync(temporary)).toEqual([]);
+});
