@@ -46,6 +46,16 @@ test.each([
   expect(positionOf("murmur3-cassandra", Buffer.from(hex, "hex"))).toEqual(tokenToKey(token));
 });
 
+// As the C extension of datastax/python-driver 3.25 computes them.
+test.each([
+  [9, 712808515514910092n],
+  [15, -6264688551098331046n],
+  [31, 7904706896177658798n],
+])("in a key of %i bytes both halves of Cassandra's tail are signed", (length, token) => {
+  const key = Uint8Array.from({ length }, (_, at) => 200 + 37 * at);
+  expect(positionOf("murmur3-cassandra", key)).toEqual(tokenToKey(token));
+});
+
 test("Cassandra's smallest token is the empty key's alone", () => {
   expect(positionOf("murmur3-cassandra", new Uint8Array(0))).toEqual(tokenToKey(TOKEN_MIN));
   // Found by running MurmurHash3 backwards from -2^63.

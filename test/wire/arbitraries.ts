@@ -16,6 +16,7 @@ import { isValidSpan, type Span } from "../../src/base/span.ts";
 import { anyWish, boundsPairs } from "./arbitraries-bounds.ts";
 import { groupStatus, watchStatus } from "./arbitraries-cluster.ts";
 import { watchPair } from "./arbitraries-watch.ts";
+import { HASH_FUNCTIONS } from "../../src/machine/root/types.ts";
 import type * as api from "../../src/wire/api.ts";
 import type { ApiServices, ServerStream, Unary } from "../../src/wire/api-services.ts";
 import { LEASE_MS_MAX, LEASE_MS_MIN, RENEW_MS_MIN } from "../../src/wire/limits.ts";
@@ -190,13 +191,7 @@ const leaseTerms = whole<number>(LEASE_MS_MIN, LEASE_MS_MAX).chain((leaseDuratio
 const keyspaceChoice = fc
   .tuple(
     fc.record({
-      kind: fc.constantFrom<api.KeyspaceKind>("range", "hash"),
-      hashFunction: fc.constantFrom<api.HashFunction>(
-        "given",
-        "xxh64",
-        "murmur3-cassandra",
-        "crc16-redis",
-      ),
+      hashFunction: fc.constantFrom(undefined, ...HASH_FUNCTIONS),
       leaseMode: fc.constantFrom<api.LeaseMode>("exclusive", "affinity"),
       dataKind: fc.constantFrom<api.DataKind>("none", "shared", "local"),
     }),
@@ -205,7 +200,7 @@ const keyspaceChoice = fc
   .map(([choice, terms]) => ({
     ...choice,
     ...terms,
-    hashFunction: choice.kind === "hash" ? choice.hashFunction : undefined,
+    kind: choice.hashFunction === undefined ? ("range" as const) : ("hash" as const),
   }));
 
 const keyspaceRecord: fc.Arbitrary<api.KeyspaceRecord> = both(
