@@ -17,6 +17,7 @@ const PUBLIC_ENTRY_POINTS = [
   "src/client/grpc/index.ts",
   "src/fence/index.ts",
   "src/fence/grpc/index.ts",
+  "src/keys/index.ts",
   "src/testing/index.ts",
 ];
 

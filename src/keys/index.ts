@@ -1,0 +1,28 @@
+/**
+ * The public entry point `cadastre/keys`: positions in hash keyspaces, and tuples and buckets as
+ * keys of range keyspaces. Nothing here talks to anybody.
+ */
+
+export type { Bytes } from "../base/bytes.ts";
+export type { Result } from "../base/result.ts";
+export type { Span } from "../base/span.ts";
+export {
+  type BucketScan,
+  type KeyedRow,
+  scanBuckets,
+  type SpanReader,
+} from "./composite/bucket-scan.ts";
+export {
+  type BucketAdvice,
+  bucketKey,
+  bucketOf,
+  type Buckets,
+  bucketsFor,
+  type ObjectBounds,
+  spansOf,
+} from "./composite/buckets.ts";
+export { keyToTuple } from "./composite/tuple-reader.ts";
+export { type Tuple, type TupleElement, tupleSpan, tupleToKey } from "./composite/tuple.ts";
+export { partitionBounds } from "./partitions.ts";
+export { type HashFunction, isHashed, positionOf } from "./position.ts";
+export { keyToToken, tokenToKey } from "./token.ts";
