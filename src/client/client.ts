@@ -159,7 +159,7 @@ export class Client {
    * when the scan took so long that its revision is no longer kept: begin it anew.
    */
   scan(input: ScanInput, options: CallOptions = {}): AsyncIterable<api.RangeRecord> {
-    return scanRanges(this.directory, input, options);
+    return scanRanges(this, input, options);
   }
 
   /**

@@ -5,37 +5,95 @@
 
 import { bytesToHex, type Bytes, compareBytes } from "../base/bytes.ts";
 import { compareEndKeys, type Span, WHOLE_SPAN } from "../base/span.ts";
-import type { ListRangesAnswer, RangeRecord, ReadOptions } from "../wire/api.ts";
+import { isHashed } from "../keys/position.ts";
+import type {
+  KeyspaceRecord,
+  ListRangesAnswer,
+  RangeRecord,
+  ReadOptions,
+  Refusal,
+} from "../wire/api.ts";
 import type { CallOptions } from "./call.ts";
 import { CoordinationError, localRefusal } from "./errors.ts";
-import type { ClientDirectory } from "./requests.ts";
+import type { ClientDirectory, ClientKeyspaces } from "./requests.ts";
 
 /** What to scan. */
 export interface ScanInput {
   readonly keyspace: string;
-  /** Ranges that overlap it; absent: the whole keyspace. */
+  /** Ranges that overlap these positions, in a hash keyspace tokens; absent: all. */
   readonly span?: Span | undefined;
+  /**
+   * Instead of `span` (both: INVALID): the ranges that may hold these keys. Costs a read of the
+   * keyspaces, to learn whether keys are hashed.
+   */
+  readonly keys?: Span | undefined;
+  /**
+   * Hashed `keys` may lie in any range, in no order. "fanOut": all ranges are shown, and the caller
+   * filters and merges what their owners have. "refuse", the default: INVALID.
+   */
+  readonly ifHashed?: "fanOut" | "refuse" | undefined;
   /** Of the first page; the others show the same revision. */
   readonly read?: ReadOptions | undefined;
   /** Ranges in a page, 1 to 10,000; default 1,000. */
   readonly pageSize?: number | undefined;
 }
 
+interface ScanServices {
+  readonly directory: Pick<ClientDirectory, "listRanges">;
+  readonly keyspaces: Pick<ClientKeyspaces, "listKeyspaces">;
+}
+
 /** See {@link Client.scan}. `options` go for each page. */
 export async function* scanRanges(
-  directory: Pick<ClientDirectory, "listRanges">,
-  { span = WHOLE_SPAN, ...input }: ScanInput,
+  services: ScanServices,
+  input: ScanInput,
   options: CallOptions,
 ): AsyncGenerator<RangeRecord, void> {
+  const { keyspace, read, pageSize } = input;
+  const span = await positionsOf(services, input, options);
   const proof = new TilingProof(span);
   let pageToken = "";
   do {
-    const page = await directory.listRanges({ ...input, span, pageToken }, options);
+    const request = { keyspace, read, pageSize, span, pageToken };
+    const page = await services.directory.listRanges(request, options);
     proof.add(page);
     yield* page.ranges;
     pageToken = page.nextPageToken;
   } while (pageToken !== "");
   proof.end();
+}
+
+async function positionsOf(
+  services: ScanServices,
+  { keyspace, span, keys, ifHashed }: ScanInput,
+  options: CallOptions,
+): Promise<Span> {
+  if (keys === undefined) return span ?? WHOLE_SPAN;
+  const invalid = (message: string): Error =>
+    errorOf(localRefusal("INVALID", message, { field: "keys" }));
+  if (span !== undefined) throw invalid("keys and span exclude each other; give one of them");
+  const { hashFunction } = await findKeyspace(services, keyspace, options);
+  if (!isHashed(hashFunction)) return keys;
+  if (ifHashed === "fanOut") return WHOLE_SPAN;
+  throw invalid(
+    `${hashFunction} spreads the keys of "${keyspace}" over all ranges; ` +
+      'to scan them all, give ifHashed: "fanOut"',
+  );
+}
+
+async function findKeyspace(
+  services: ScanServices,
+  name: string,
+  options: CallOptions,
+): Promise<KeyspaceRecord> {
+  let pageToken = "";
+  do {
+    const page = await services.keyspaces.listKeyspaces({ pageToken }, options);
+    const found = page.keyspaces.find((keyspace) => keyspace.name === name);
+    if (found !== undefined) return found;
+    pageToken = page.nextPageToken;
+  } while (pageToken !== "");
+  throw errorOf(localRefusal("NOT_FOUND", `there is no keyspace "${name}"; create it first`));
 }
 
 class TilingProof {
@@ -74,7 +132,10 @@ class TilingProof {
 /** A bug of a server, or of whatever stands between. */
 function broken(what: string): CoordinationError {
   const message = `the ranges that were listed leave a gap or overlap: ${what}; report this`;
-  const refusal = localRefusal("INTERNAL", message);
+  return errorOf(localRefusal("INTERNAL", message));
+}
+
+function errorOf(refusal: Refusal): CoordinationError {
   return new CoordinationError({
     refusal,
     outcome: "notApplied",

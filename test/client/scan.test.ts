@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { ok } from "../../src/base/result.ts";
 import type { ScanInput } from "../../src/client/scan.ts";
-import type { RangeRecord } from "../../src/wire/api.ts";
+import type { HashFunction, KeyspaceRecord, RangeRecord } from "../../src/wire/api.ts";
 import { FakeNetwork, header, type RecordFields, record, refuse, span } from "./support.ts";
 
 interface Page {
@@ -11,10 +11,25 @@ interface Page {
 }
 
 /** Answers the ids of what was shown, and why the scan broke off. */
-async function scan(pages: readonly Page[], input: Partial<ScanInput> = {}): Promise<string[]> {
+async function scan(
+  pages: readonly Page[],
+  input: Partial<ScanInput> = {},
+  hashFunction?: HashFunction,
+): Promise<string[]> {
   const network = new FakeNetwork();
   let at = 0;
+  let keyspacePages = 0;
   network.serve(["a:1"], (method) => {
+    if (method === "listKeyspaces") {
+      // The keyspace is on the second page.
+      const isFirst = keyspacePages++ === 0;
+      const keyspaces = isFirst ? [] : [{ name: "k", hashFunction } as KeyspaceRecord];
+      return ok({
+        header: header({ revision: 50 }),
+        keyspaces,
+        nextPageToken: isFirst ? "more" : "",
+      });
+    }
     const page = method === "listRanges" ? pages[at++] : undefined;
     if (page === undefined) return refuse("COMPACTED");
     const ranges: RangeRecord[] = page.ranges.map((fields) => record(fields));
@@ -56,4 +71,20 @@ test("a gap, an overlap, a missing end and another revision are named", async ()
     "a",
     "INTERNAL",
   ]);
+});
+
+test("keys that are not hashed are scanned where they lie", async () => {
+  const keys = span("h", "p");
+  expect(await scan([{ ranges: [B] }], { keys })).toEqual(["b"]);
+  expect(await scan([{ ranges: [B] }], { keys, ifHashed: "fanOut" }, "given")).toEqual(["b"]);
+  expect(await scan([{ ranges: [B] }], { keys, span: keys })).toEqual(["INVALID"]);
+  expect(await scan([{ ranges: [B] }], { keys, keyspace: "other" })).toEqual(["NOT_FOUND"]);
+});
+
+test("a scan of hashed keys is refused, or is content with no less than all ranges", async () => {
+  const keys = span("h", "p");
+  expect(await scan([{ ranges: [A, B, C] }], { keys }, "xxh64")).toEqual(["INVALID"]);
+  const fanOut = { keys, ifHashed: "fanOut" } as const;
+  expect(await scan([{ ranges: [A, B, C] }], fanOut, "xxh64")).toEqual(["a", "b", "c"]);
+  expect(await scan([{ ranges: [B] }], fanOut, "xxh64")).toEqual(["INTERNAL"]);
 });
