@@ -9,6 +9,7 @@
 
 import { bytesToUtf8, compareBytes, EMPTY_BYTES } from "../base/bytes.ts";
 import { compareEndKeys, type Span, spansEqual } from "../base/span.ts";
+import type { HashFunction } from "../keys/position.ts";
 import { keyToText } from "../keys/text.ts";
 import { type FindingList, linesToText } from "./findings.ts";
 import {
@@ -18,11 +19,13 @@ import {
   ownerCountFinding,
   ownersOf,
 } from "./imported-map.ts";
-import { spanName } from "./span-name.ts";
+import { spanName, type Unit, unitOf } from "./span-name.ts";
 
 export interface ParsedMap {
   readonly format: MapFormat;
   readonly kind: "range" | "hash";
+  /** With kind "hash". */
+  readonly hashFunction?: HashFunction;
   /** In any order; each holds at least one key. */
   readonly ranges: readonly ImportedRange[];
   readonly sourceRanges: number;
@@ -35,18 +38,18 @@ export interface AssembleOptions {
 }
 
 export function assembleMap(parsed: ParsedMap, options: AssembleOptions): ImportedMap {
-  const { format, kind, findings } = parsed;
+  const { format, kind, hashFunction, findings } = parsed;
   const sorted = parsed.ranges.toSorted(compareRanges);
   const ranges = kind === "range" ? closeOuterBounds(sorted, findings, options) : sorted;
   if (ranges.length === 0) findings.error("noRanges", [], "the text holds no range");
-  else checkTiling(ranges, kind, findings);
+  else checkTiling(ranges, unitOf(parsed), findings);
   if (kind === "range") noteBinaryBoundaries(ranges, findings);
   const owners = ownersOf(ranges, parsed.addressOf ?? (() => undefined));
   findings.add(ownerCountFinding(owners));
   return {
     format,
     kind,
-    ...(kind === "hash" ? { hashFunction: "given" as const } : {}),
+    ...(hashFunction === undefined ? {} : { hashFunction }),
     ranges,
     sourceRanges: parsed.sourceRanges,
     findings: findings.toList(),
@@ -107,11 +110,7 @@ function furthestRange(ranges: readonly ImportedRange[]): number {
   return furthest;
 }
 
-function checkTiling(
-  ranges: readonly ImportedRange[],
-  kind: "range" | "hash",
-  findings: FindingList,
-): void {
+function checkTiling(ranges: readonly ImportedRange[], unit: Unit, findings: FindingList): void {
   // The range that reaches furthest so far: not always the one before, when ranges overlap.
   let furthest: ImportedRange | undefined;
   let previous: ImportedRange | undefined;
@@ -121,10 +120,10 @@ function checkTiling(
         findings.error(
           "duplicate",
           linesOfBoth(previous, range),
-          duplicateText(previous, range, kind),
+          duplicateText(previous, range, unit),
         );
       } else {
-        checkJoint(furthest, range, kind, findings);
+        checkJoint(furthest, range, unit, findings);
       }
     }
     previous = range;
@@ -133,38 +132,43 @@ function checkTiling(
     }
   }
   const first = ranges[0];
-  if (kind === "hash" && first !== undefined && furthest !== undefined) {
-    checkRingJoint(first, furthest, findings);
+  if (unit !== "key" && first !== undefined && furthest !== undefined) {
+    checkRingJoint(first, furthest, unit, findings);
   }
 }
 
 function checkJoint(
   before: ImportedRange,
   after: ImportedRange,
-  kind: "range" | "hash",
+  unit: Unit,
   findings: FindingList,
 ): void {
   const lines = linesOfBoth(before, after);
   const { endKey } = before.span;
   const order = endKey === undefined ? -1 : compareBytes(after.span.startKey, endKey);
   if (order < 0) {
-    const [a, b] = [spanName(before.span, kind), spanName(after.span, kind)];
+    const [a, b] = [spanName(before.span, unit), spanName(after.span, unit)];
     findings.error("overlap", lines, `${a} and ${b} overlap (${linesToText(lines)})`);
   } else if (order > 0 && endKey !== undefined) {
-    const hole = spanName({ startKey: endKey, endKey: after.span.startKey }, kind);
+    const hole = spanName({ startKey: endKey, endKey: after.span.startKey }, unit);
     findings.error("gap", lines, `nothing covers ${hole}, between ${linesToText(lines)}`);
   }
 }
 
 /** The one joint of a ring that lies across the ends of the token space. */
-function checkRingJoint(first: ImportedRange, last: ImportedRange, findings: FindingList): void {
+function checkRingJoint(
+  first: ImportedRange,
+  last: ImportedRange,
+  unit: Unit,
+  findings: FindingList,
+): void {
   const holes: Span[] = [];
   if (last.span.endKey !== undefined) holes.push({ startKey: last.span.endKey, endKey: undefined });
   if (first.span.startKey.length > 0) {
     holes.push({ startKey: EMPTY_BYTES, endKey: first.span.startKey });
   }
   if (holes.length === 0) return;
-  const names = holes.map((hole) => spanName(hole, "hash")).join(" and ");
+  const names = holes.map((hole) => spanName(hole, unit)).join(" and ");
   const lines = linesOfBoth(last, first);
   findings.error("gap", lines, `nothing covers ${names}, between ${linesToText(lines)}`);
 }
@@ -173,10 +177,10 @@ function linesOfBoth(a: ImportedRange, b: ImportedRange): number[] {
   return a.source.line === b.source.line ? [a.source.line] : [a.source.line, b.source.line];
 }
 
-function duplicateText(a: ImportedRange, b: ImportedRange, kind: "range" | "hash"): string {
+function duplicateText(a: ImportedRange, b: ImportedRange, unit: Unit): string {
   const owners = [a, b].map((range) => range.owner ?? "nobody");
   const who = owners[0] === owners[1] ? `both of ${owners[0]}` : `of ${owners.join(" and of ")}`;
-  return `${spanName(a.span, kind)} occurs twice, ${who} (${linesToText(linesOfBoth(a, b))})`;
+  return `${spanName(a.span, unit)} occurs twice, ${who} (${linesToText(linesOfBoth(a, b))})`;
 }
 
 function noteBinaryBoundaries(ranges: readonly ImportedRange[], findings: FindingList): void {

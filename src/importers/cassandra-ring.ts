@@ -1,6 +1,6 @@
 /**
  * Cassandra's token ring: `nodetool ring` (with -pp or -r as well, one table per datacenter) and
- * the `TokenRange(...)` lines of `nodetool describering`. Gives a hash map over tokens.
+ * the `TokenRange(...)` lines of `nodetool describering`. Gives a map of Murmur3 tokens.
  *
  * A row of `ring` owns the tokens after its predecessor's up to its own, over all datacenters
  * together: what Cassandra calls the primary range. A table with several tokens starts with a line
@@ -75,6 +75,7 @@ export function parseCassandraRing(input: TextInput, options: CassandraRingOptio
   return {
     format: "cassandra-ring",
     kind: "hash",
+    hashFunction: "murmur3-cassandra",
     ranges: all.flatMap((range) => importedRanges(range, findings)),
     sourceRanges: all.length,
     findings,

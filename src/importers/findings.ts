@@ -29,6 +29,10 @@ export type FindingKind =
   | "ownerCount"
   | "mergedOwners"
   | "joiningOwner"
+  | "failedOwner"
+  | "unknownAddress"
+  | "openSlot"
+  | "contradiction"
   | "severalDatacenters"
   | "datacenterConflict";
 

@@ -8,6 +8,7 @@ import { parseCassandraRing } from "./cassandra-ring.ts";
 import type { ImportedMap, MapFormat } from "./imported-map.ts";
 import { parseJsonl } from "./jsonl.ts";
 import type { TextInput } from "./lines.ts";
+import { parseRedisCluster } from "./redis/cluster.ts";
 import { parseTikvRegions } from "./tikv-regions.ts";
 
 export interface ImportOptions {
@@ -33,6 +34,8 @@ function parse(format: MapFormat, text: TextInput, options: ImportOptions): Pars
       return parseJsonl(text);
     case "cassandra-ring":
       return parseCassandraRing(text, options);
+    case "redis-cluster":
+      return parseRedisCluster(text);
     case "tikv-regions":
       return parseTikvRegions(text);
   }

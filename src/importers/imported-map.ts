@@ -6,11 +6,17 @@
 import { compareBytes } from "../base/bytes.ts";
 import { compareStrings } from "../base/ordered-map.ts";
 import type { Span } from "../base/span.ts";
+import type { HashFunction } from "../keys/position.ts";
 import type { Finding, FindingKind } from "./findings.ts";
 
-export type MapFormat = "jsonl" | "cassandra-ring" | "tikv-regions";
+export type MapFormat = "jsonl" | "cassandra-ring" | "redis-cluster" | "tikv-regions";
 
-export const MAP_FORMATS: readonly MapFormat[] = ["jsonl", "cassandra-ring", "tikv-regions"];
+export const MAP_FORMATS: readonly MapFormat[] = [
+  "jsonl",
+  "cassandra-ring",
+  "redis-cluster",
+  "tikv-regions",
+];
 
 export interface ImportedRange {
   readonly span: Span;
@@ -32,8 +38,8 @@ export interface ImportedOwner {
 export interface ImportedMap {
   readonly format: MapFormat;
   readonly kind: "range" | "hash";
-  /** Present in hash maps: keys are tokens (keys/token.ts). */
-  readonly hashFunction?: "given";
+  /** Present in hash maps: bounds are tokens (keys/token.ts), and this makes one of a key. */
+  readonly hashFunction?: HashFunction;
   /** Sorted by start key. A range that wraps around a ring is two of them, with one source line. */
   readonly ranges: readonly ImportedRange[];
   /** Ranges as the source counts them: a wrapping one once. */

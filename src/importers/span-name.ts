@@ -1,15 +1,25 @@
 /**
- * How findings name a part of the key space: `[a, m)`, or in a ring the tokens it holds, first and
+ * How findings name a part of the key space: `[a, m)`, or the tokens or slots it holds, first and
  * last included.
  */
 
 import { type Bytes, bytesEqual } from "../base/bytes.ts";
 import type { Span } from "../base/span.ts";
+import { SLOT_COUNT } from "../keys/hash/redis-slot.ts";
 import { spanToText } from "../keys/span-text.ts";
 import { keyToToken, TOKEN_MAX, TOKEN_MIN } from "../keys/token.ts";
+import type { ImportedMap } from "./imported-map.ts";
 
-export function spanName(span: Span, kind: "range" | "hash"): string {
-  return kind === "range" ? spanToText(span) : tokensName(span);
+/** What the other system calls a position. */
+export type Unit = "key" | "token" | "slot";
+
+export function unitOf(map: Pick<ImportedMap, "kind" | "hashFunction">): Unit {
+  if (map.kind === "range") return "key";
+  return map.hashFunction === "crc16-redis" ? "slot" : "token";
+}
+
+export function spanName(span: Span, unit: Unit): string {
+  return unit === "key" ? spanToText(span) : tokensName(span, unit);
 }
 
 /** What is wrong with a span that holds no key. */
@@ -19,14 +29,15 @@ export function invertedText(span: Span): string {
   return `${spanToText(span)} holds no key: its start ${order} its end`;
 }
 
-function tokensName(span: Span): string {
-  const first = span.startKey.length === 0 ? TOKEN_MIN : tokenOf(span.startKey);
+function tokensName(span: Span, unit: Unit): string {
+  const [min, max] = unit === "slot" ? [0n, BigInt(SLOT_COUNT - 1)] : [TOKEN_MIN, TOKEN_MAX];
+  const first = span.startKey.length === 0 ? min : tokenOf(span.startKey);
   const end = span.endKey === undefined ? undefined : tokenOf(span.endKey);
   if (first === undefined || (end === undefined && span.endKey !== undefined)) {
     return spanToText(span);
   }
-  const last = end === undefined ? TOKEN_MAX : end - 1n;
-  return first === last ? `token ${first}` : `tokens ${first} to ${last}`;
+  const last = end === undefined ? max : end - 1n;
+  return first === last ? `${unit} ${first}` : `${unit}s ${first} to ${last}`;
 }
 
 function tokenOf(key: Bytes): bigint | undefined {

@@ -5,7 +5,7 @@
 
 import type { Finding, FindingKind } from "./findings.ts";
 import { type ImportedMap, type ImportedRange, isImportable } from "./imported-map.ts";
-import { spanName } from "./span-name.ts";
+import { spanName, unitOf } from "./span-name.ts";
 
 export interface SummaryOptions {
   /** Findings shown of each kind. */
@@ -28,15 +28,15 @@ function sizeLine(map: ImportedMap): string {
   const count = map.ranges.length;
   const split = count - map.sourceRanges;
   const note = split > 0 ? ` (${map.sourceRanges} in the source)` : "";
-  const keys = map.kind === "hash" ? "tokens" : "keys";
-  return `${map.format}: ${count} ${count === 1 ? "range" : "ranges"} of ${keys}${note}`;
+  return `${map.format}: ${count} ${count === 1 ? "range" : "ranges"} of ${unitOf(map)}s${note}`;
 }
 
 function endLines(map: ImportedMap): string[] {
   const [first, last] = [map.ranges[0], map.ranges.at(-1)];
   if (first === undefined || last === undefined) return [];
+  const unit = unitOf(map);
   const line = (range: ImportedRange): string =>
-    `${spanName(range.span, map.kind)} ${range.owner ?? "(no owner)"}, line ${range.source.line}`;
+    `${spanName(range.span, unit)} ${range.owner ?? "(no owner)"}, line ${range.source.line}`;
   return first === last
     ? [`only range: ${line(first)}`]
     : [`first range: ${line(first)}`, `last range: ${line(last)}`];

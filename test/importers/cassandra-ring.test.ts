@@ -4,6 +4,7 @@ import { importMap } from "../../src/importers/import-map.ts";
 import { isImportable } from "../../src/importers/imported-map.ts";
 import { TOKEN_MAX, TOKEN_MIN, tokenToKey } from "../../src/keys/token.ts";
 import { boundaryTokens, findingsOf, fixture, kindsOf, ownerOfKey, rangeTexts } from "./maps.ts";
+import { CASSANDRA_KEYS, cassandraRing } from "./oracles.ts";
 
 const RING = "cassandra-ring";
 
@@ -29,7 +30,7 @@ function percent(share: bigint | undefined): string {
 test("a ring of 3 nodes with 32 tokens each has 96 ranges and tiles (DSE)", () => {
   const map = importFixture("ring-dse67-3node-32vnodes.txt");
   expect(isImportable(map)).toBe(true);
-  expect(map).toMatchObject({ kind: "hash", hashFunction: "given", sourceRanges: 96 });
+  expect(map).toMatchObject({ kind: "hash", hashFunction: "murmur3-cassandra", sourceRanges: 96 });
   // The range that wraps is two of ours.
   expect(map.ranges).toHaveLength(97);
   const lines = new Map<string, Set<number>>();
@@ -119,31 +120,11 @@ test("a ring's holes are not closed by extending outer bounds", () => {
   expect(findingsOf(map, "gap")).toHaveLength(6);
 });
 
-// Facts: [key, its Murmur3 token, the ring's next token, the node that owned the key], as three
-// listings of one cluster of two nodes on one address gave them.
-const OWNED_KEYS = [
-  [1, "-4069959284402364209", "-3838100728625535792", "127.0.0.1:7000"],
-  [2, "-3248873570005575792", "-2993724081134374036", "127.0.0.1:7000"],
-  [3, "9010454139840013625", "-8782219492892387546", "127.0.0.1:7000"],
-  [4, "-2729420104000364805", "-2193895410473243752", "127.0.0.1:8000"],
-  [5, "-7509452495886106294", "-7149455155260244352", "127.0.0.1:8000"],
-  [6, "2705480034054113608", "3165239676399493005", "127.0.0.1:7000"],
-  [7, "1634052884888577606", "1948870471423419075", "127.0.0.1:8000"],
-  [8, "-3799847372828181882", "-2993724081134374036", "127.0.0.1:7000"],
-  [9, "3728482343045213994", "3825934800936405104", "127.0.0.1:8000"],
-  [10, "-6715243485458697746", "-6025439739552686341", "127.0.0.1:7000"],
-] as const;
-
 test("ten keys have the owners that Cassandra named, nodes told apart by their ports", () => {
-  const ownerOfToken = new Map(OWNED_KEYS.map(([, , token, owner]) => [token as string, owner]));
-  const tokens = [...ownerOfToken.keys()].toSorted((a, b) => (BigInt(a) < BigInt(b) ? -1 : 1));
-  const row = (token: string): string =>
-    `${ownerOfToken.get(token)}  rack1       Up     Normal  99.5 KiB        50.00%     ${token}`;
-  const table = ["Datacenter: dc", "==========", ` ${tokens.at(-1)}`, ...tokens.map(row), ""];
-  const map = importMap(RING, table.join("\r\n"));
+  const map = importMap(RING, cassandraRing());
   expect(isImportable(map)).toBe(true);
   expect(map.sourceRanges).toBe(9);
-  for (const [key, token, , owner] of OWNED_KEYS) {
+  for (const [key, token, , owner] of CASSANDRA_KEYS) {
     expect([key, ownerOfKey(map, tokenToKey(BigInt(token)))]).toEqual([key, owner]);
   }
 });

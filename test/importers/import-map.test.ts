@@ -15,6 +15,8 @@ const TEXTS = [
   fixture("ring-3node-1token-mintoken.txt"),
   fixture("invented-ring-2dc-ports.txt"),
   fixture("describering-6ranges-with-gaps-2dc.txt"),
+  fixture("redis/nodes-ipv6-open-slots.txt"),
+  fixture("redis/recorded-shards.txt"),
   fixture("invented-regions-4.txt"),
   fixture("invented-regions-partitions-7.txt"),
   fixture("invented-pd-regions-4.json"),

@@ -4,7 +4,7 @@ import type { CallOptions } from "../../client/call.ts";
 import type { Client } from "../../client/client.ts";
 import { CoordinationError } from "../../client/errors.ts";
 import type { ImportedMap } from "../../importers/imported-map.ts";
-import type { CommitImportAnswer } from "../../wire/api.ts";
+import type { CommitImportAnswer, KeyspaceRecord } from "../../wire/api.ts";
 import { EXIT } from "../../wire/errors.ts";
 import { LEASE_MS_DEFAULT, NAME_CHARS_MAX, RENEWALS_PER_LEASE } from "../../wire/limits.ts";
 import { listAllKeyspaces } from "../directory/keyspaces.ts";
@@ -66,7 +66,7 @@ export function checkOwnerIds(map: ImportedMap): void {
   });
 }
 
-/** Made with the map's kind when it is absent, then true; an existing one must be of that kind. */
+/** Made with the map's kind when it is absent, then true; an existing one must fit the map. */
 async function ensureKeyspace(
   client: Client,
   map: ImportedMap,
@@ -75,9 +75,10 @@ async function ensureKeyspace(
   const { keyspaces } = await listAllKeyspaces(client, options.call);
   const found = keyspaces.find((keyspace) => keyspace.name === options.keyspace);
   if (found !== undefined) {
-    if (found.kind === map.kind) return false;
+    const misfit = misfitOf(found, map);
+    if (misfit === undefined) return false;
     throw new CliError({
-      message: `keyspace ${found.name} is of kind ${found.kind}, the map of kind ${map.kind}`,
+      message: `keyspace ${found.name} ${misfit}`,
       remedy: "import it into another keyspace",
       exit: EXIT.conflict,
     });
@@ -96,6 +97,13 @@ async function ensureKeyspace(
   );
   options.note(`created keyspace ${keyspace.name}, kind ${keyspace.kind}`);
   return true;
+}
+
+/** Under another function every key would go astray. With `given`, callers bring the tokens. */
+function misfitOf({ kind, hashFunction }: KeyspaceRecord, map: ImportedMap): string | undefined {
+  if (kind !== map.kind) return `is of kind ${kind}, the map of kind ${map.kind}`;
+  if (hashFunction === map.hashFunction || hashFunction === "given") return undefined;
+  return `hashes by ${hashFunction}, the map by ${map.hashFunction}`;
 }
 
 async function commit(
