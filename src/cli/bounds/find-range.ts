@@ -2,29 +2,30 @@
 // know ids.
 import type { CallOptions } from "../../client/call.ts";
 import type { Client } from "../../client/client.ts";
-import type { Descriptor, KeyspaceKind } from "../../wire/api.ts";
+import type { Descriptor, KeyspaceRecord } from "../../wire/api.ts";
 import { findKeyspace } from "../directory/keyspaces.ts";
-import { parseKey, parseRangeId, valueOfKind } from "../directory/options.ts";
+import { parseKey, parseRangeId } from "../directory/options.ts";
+import { type KeyOptions, unambiguousPosition } from "../directory/positions.ts";
 
 export interface FoundRange {
   readonly descriptor: Descriptor;
-  readonly kind: KeyspaceKind;
+  readonly keyspace: KeyspaceRecord;
 }
 
 /** With a keyspace the text is a key in it, without one a range id. */
 export async function findRange(
   client: Client,
   text: string,
-  keyspace: string | undefined,
+  options: KeyOptions,
   call: CallOptions,
 ): Promise<FoundRange> {
-  if (keyspace === undefined) {
+  if (options.keyspace === undefined) {
     const { range } = await client.directory.getRange({ rangeId: parseRangeId(text) }, call);
-    const { kind } = await findKeyspace(client, range.descriptor.keyspace, call);
-    return { descriptor: range.descriptor, kind };
+    const keyspace = await findKeyspace(client, range.descriptor.keyspace, call);
+    return { descriptor: range.descriptor, keyspace };
   }
-  const { kind } = await findKeyspace(client, keyspace, call);
-  const key = valueOfKind(parseKey(text), kind, "RANGE|KEY");
-  const { route } = await client.directory.lookup({ keyspace, key }, call);
-  return { descriptor: route.descriptor, kind };
+  const keyspace = await findKeyspace(client, options.keyspace, call);
+  const key = unambiguousPosition(parseKey(text), keyspace, options, "RANGE|KEY");
+  const { route } = await client.directory.lookup({ keyspace: keyspace.name, key }, call);
+  return { descriptor: route.descriptor, keyspace };
 }

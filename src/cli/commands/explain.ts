@@ -9,7 +9,8 @@ import type { GetRangeAnswer, KeyspaceRecord } from "../../wire/api.ts";
 import type { CliContext, CommandModule, JsonValue } from "../context.ts";
 import { findKeyspace } from "../directory/keyspaces.ts";
 import { listAllNodes } from "../directory/nodes.ts";
-import { parseKey, parseName, parseRangeId, valueOfKind } from "../directory/options.ts";
+import { parseKey, parseName, parseRangeId } from "../directory/options.ts";
+import { type KeyOptions, placeKey, tokenOption } from "../directory/positions.ts";
 import { allErrorsAnswer, errorAnswer } from "../explain/explain-error.ts";
 import { explainHolder, leaseRemainingMaxMs, type RangeFacts } from "../explain/explain-range.ts";
 import { addExamples } from "../help.ts";
@@ -59,12 +60,13 @@ function registerRoute(explain: Command, context: CliContext, world: VerbWorld):
     .description("Say into which range a key falls, who owns it until when, and who is next.")
     .addArgument(new Argument("<key>", "as `cadastre route` takes it").argParser(parseKey))
     .option("--keyspace <name>", "needed when there are several", parseName)
-    .action((key: EitherKind<Bytes>, options: { readonly keyspace?: string }) =>
-      explainRoute(world, context, key, options.keyspace),
+    .addOption(tokenOption())
+    .action((key: EitherKind<Bytes>, options: KeyOptions) =>
+      explainRoute(world, context, key, options),
     );
   addExamples(route, [
     { run: "npx cadastre explain route user:42 --keyspace demo", does: "why this owner" },
-    { run: "npx cadastre explain route --keyspace ring -- -42", does: "of a token" },
+    { run: "npx cadastre explain route --keyspace ring --token -- -42", does: "of a token" },
   ]);
 }
 
@@ -84,21 +86,28 @@ async function explainRoute(
   world: VerbWorld,
   context: CliContext,
   keyGiven: EitherKind<Bytes>,
-  keyspaceName: string | undefined,
+  options: KeyOptions,
 ): Promise<void> {
   await withConnection(world, context, async ({ client }, call) => {
-    const keyspace = await findKeyspace(client, keyspaceName, call);
+    const keyspace = await findKeyspace(client, options.keyspace, call);
     const { name, kind } = keyspace;
-    const key = valueOfKind(keyGiven, kind, "KEY");
-    const answer = await rangeOfKey(client, { keyspace: name, key }, call);
+    const { position, hashedKey } = placeKey(keyGiven, keyspace, options, "KEY");
+    const answer = await rangeOfKey(client, { keyspace: name, key: position }, call);
     const { nodes } = await listAllNodes(client, call);
-    const where = keyspaceName === undefined ? `${name}, the only one,` : name;
-    const subject = `${kind === "hash" ? "Token" : "Key"} ${keyText(key, kind)}`;
+    const where = options.keyspace === undefined ? `${name}, the only one,` : name;
+    const origin =
+      hashedKey === undefined
+        ? ""
+        : ` (${keyspace.hashFunction} of ${keyText(hashedKey, "range")})`;
+    const subject = `${kind === "hash" ? "Token" : "Key"} ${keyText(position, kind)}${origin}`;
     const { rangeId } = answer.range.descriptor;
     const why = whyThere(answer, keyspace);
     const place = `${subject} of keyspace ${where} falls into range ${rangeId}: ${why}.`;
     const facts = { answer, keyspace, nodes };
-    printExplanation(context, facts, place, { key: keyJson(key, kind) });
+    printExplanation(context, facts, place, {
+      key: hashedKey === undefined ? keyJson(position, kind) : keyJson(hashedKey, "range"),
+      ...(kind === "hash" ? { position: keyJson(position, kind) } : {}),
+    });
   });
 }
 
@@ -140,7 +149,7 @@ function printExplanation(
   context: CliContext,
   facts: RangeFacts,
   place: string,
-  subject: { readonly key?: JsonValue },
+  subject: { readonly key?: JsonValue; readonly position?: JsonValue },
 ): void {
   const { answer, keyspace } = facts;
   const { sentences, next } = explainHolder(facts);

@@ -3,9 +3,12 @@
 import { readFileSync } from "node:fs";
 import path from "node:path";
 import { type Command, InvalidArgumentError, Option } from "commander";
+import type { Bytes } from "../../base/bytes.ts";
 import type { CallOptions } from "../../client/call.ts";
 import type { Client } from "../../client/client.ts";
 import { CoordinationError } from "../../client/errors.ts";
+import { partitionBounds, PARTITIONS_MAX } from "../../keys/partitions.ts";
+import { type HashFunction, isHashed } from "../../keys/position.ts";
 import type {
   CreateKeyspaceRequest,
   DataKind,
@@ -20,7 +23,7 @@ import {
   RENEW_MS_MIN,
   renewMsMax,
 } from "../../wire/limits.ts";
-import { parseDurationMs } from "../arguments.ts";
+import { parseDurationMs, parseWholeNumber } from "../arguments.ts";
 import type { CliContext, CommandModule } from "../context.ts";
 import { findKeyspace, listAllKeyspaces } from "../directory/keyspaces.ts";
 import { parseName } from "../directory/options.ts";
@@ -44,9 +47,13 @@ export const KEYSPACE_COLUMNS: readonly Column[] = [
   { title: "STATE" },
 ];
 
+/** Up to 16 owners then differ by a quarter at most; beyond that, ranges are split. */
+const PARTITIONS_DEFAULT = 64;
+
 interface CreateOptions {
   readonly kind: KeyspaceKind;
-  readonly hashFunction?: "given";
+  readonly hashFunction?: HashFunction;
+  readonly partitions?: number;
   readonly lease?: number;
   readonly renew?: number;
   readonly mode: LeaseMode;
@@ -82,7 +89,7 @@ export function keyspaceCommand(world: VerbWorld): CommandModule {
 function registerCreate(keyspace: Command, context: CliContext, world: VerbWorld): void {
   const create = keyspace
     .command("create")
-    .description("Make a keyspace: one range, or those between the given split keys.")
+    .description("Make a keyspace: one range, equal partitions of a hash, or as you split it.")
     .argument("<name>", "1 to 64 of A-Z a-z 0-9 _ . -", parseName)
     .addOption(
       new Option("--kind <kind>", "ordered keys, or positions of a hash")
@@ -90,9 +97,18 @@ function registerCreate(keyspace: Command, context: CliContext, world: VerbWorld
         .default("range"),
     )
     .addOption(
-      new Option("--hash-function <name>", "given: the caller gives 64-bit tokens").choices([
-        "given",
-      ]),
+      new Option(
+        "--hash-function <name>",
+        "default: xxh64; given: callers bring 64-bit tokens",
+      ).choices(["xxh64", "murmur3-cassandra", "crc16-redis", "given"] satisfies HashFunction[]),
+    )
+    .addOption(
+      new Option(
+        "--partitions <count>",
+        `equal ranges of tokens (default: ${PARTITIONS_DEFAULT}; with given: 1)`,
+      )
+        .argParser(parsePartitions)
+        .conflicts(["splitAt", "splitFile"]),
     )
     .option("--lease <duration>", "how long a lease lasts (default: 10s)", parseLease)
     .option("--renew <duration>", "how often owners renew (default: a third)", parseDurationMs)
@@ -107,9 +123,10 @@ function registerCreate(keyspace: Command, context: CliContext, world: VerbWorld
         .default("local"),
     )
     .addOption(
-      new Option("--split-at <keys>", "boundaries, with commas (\\x2c in a key)").conflicts(
-        "splitFile",
-      ),
+      new Option(
+        "--split-at <keys>",
+        "boundaries (hash: tokens), with commas (\\x2c in a key)",
+      ).conflicts("splitFile"),
     )
     .option("--split-file <file>", "boundaries, one key a line")
     .action((name: string, options: CreateOptions) =>
@@ -122,7 +139,7 @@ function registerCreate(keyspace: Command, context: CliContext, world: VerbWorld
     },
     {
       run: "npx cadastre keyspace create ring --kind hash --lease 30s",
-      does: "tokens, longer leases",
+      does: "hashed keys, longer leases",
     },
   ]);
 }
@@ -180,6 +197,10 @@ function parseLease(text: string): number {
   throw new InvalidArgumentError(`A lease lasts ${bounds}.`);
 }
 
+function parsePartitions(text: string): number {
+  return parseWholeNumber(text, { min: 1, max: PARTITIONS_MAX, what: "a number of partitions" });
+}
+
 async function createKeyspace(
   world: VerbWorld,
   context: CliContext,
@@ -187,7 +208,7 @@ async function createKeyspace(
   options: CreateOptions,
 ): Promise<void> {
   const settings = settingsOf(name, options);
-  const splitKeys = readSplitKeys(splitTextOf(options, context), options.kind);
+  const splitKeys = splitKeysOf(settings, options, context);
   await withConnection(world, context, async ({ client }, call) => {
     const keyspace = await createOrResume(client, settings, splitKeys.length > 0, call);
     let { rangeCount } = keyspace;
@@ -208,16 +229,14 @@ async function createKeyspace(
 
 function settingsOf(name: string, options: CreateOptions): Settings {
   const { kind, hashFunction, mode, data } = options;
-  if (kind === "range" && hashFunction !== undefined) {
-    throw usageError(
-      "--hash-function: only hash keyspaces have one",
-      "add --kind hash, or leave it out",
-    );
+  if (kind === "range" && (hashFunction ?? options.partitions) !== undefined) {
+    const flag = hashFunction === undefined ? "--partitions" : "--hash-function";
+    throw usageError(`${flag}: only for hash keyspaces`, "add --kind hash, or leave it out");
   }
   return {
     name,
     kind,
-    hashFunction: kind === "hash" ? (hashFunction ?? "given") : undefined,
+    hashFunction: kind === "hash" ? (hashFunction ?? "xxh64") : undefined,
     leaseMode: mode,
     dataKind: data,
     ...termsOf(options, LEASE_MS_DEFAULT),
@@ -239,6 +258,16 @@ function termsOf(
     );
   }
   return { leaseDurationMs, renewIntervalMs };
+}
+
+/** Nobody knows how given tokens are spread, so they are not parted unasked. */
+function splitKeysOf(settings: Settings, options: CreateOptions, context: CliContext): Bytes[] {
+  const { kind, hashFunction } = settings;
+  if (hashFunction === undefined || (options.splitAt ?? options.splitFile) !== undefined) {
+    return readSplitKeys(splitTextOf(options, context), kind);
+  }
+  const count = options.partitions ?? (isHashed(hashFunction) ? PARTITIONS_DEFAULT : 1);
+  return partitionBounds(hashFunction, count);
 }
 
 function splitTextOf(

@@ -6,15 +6,14 @@ import { addBoundsOptions, type BoundsOptions, changeBounds } from "../bounds/ch
 import { findRange } from "../bounds/find-range.ts";
 import type { CliContext, CommandModule } from "../context.ts";
 import { parseName } from "../directory/options.ts";
+import { type KeyOptions, tokenOption } from "../directory/positions.ts";
 import { usageError } from "../failure.ts";
 import { addExamples } from "../help.ts";
 import { rangeJson } from "../render/json.ts";
 import { spanText } from "../render/keys.ts";
 import { type VerbWorld, withConnection } from "../verb-world.ts";
 
-interface MergeOptions extends BoundsOptions {
-  readonly keyspace?: string;
-}
+type MergeOptions = BoundsOptions & KeyOptions;
 
 export function mergeCommand(world: VerbWorld): CommandModule {
   return {
@@ -24,6 +23,7 @@ export function mergeCommand(world: VerbWorld): CommandModule {
         .description("Make one range of a range and the next one, which has the same owner.")
         .argument("<range|key>", "the left one: its id, or with --keyspace a key in it")
         .option("--keyspace <name>", "the first argument is a key in it", parseName)
+        .addOption(tokenOption())
         .action((range: string, options: MergeOptions) =>
           mergeRange(world, context, range, options),
         );
@@ -46,7 +46,9 @@ async function mergeRange(
   options: MergeOptions,
 ): Promise<void> {
   await withConnection(world, context, async ({ client }, call) => {
-    const { descriptor, kind } = await findRange(client, text, options.keyspace, call);
+    const found = await findRange(client, text, options, call);
+    const { descriptor } = found;
+    const { kind } = found.keyspace;
     const { group, keyspace, rangeId, span } = descriptor;
     const { endKey } = span;
     if (endKey === undefined) {

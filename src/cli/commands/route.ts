@@ -7,17 +7,17 @@ import type { KeyspaceKind, LookupAnswer, ReadOptions } from "../../wire/api.ts"
 import { EXIT } from "../../wire/errors.ts";
 import type { CliContext, CommandModule } from "../context.ts";
 import { findKeyspace } from "../directory/keyspaces.ts";
-import { parseKey, parseName, parseRevision, valueOfKind } from "../directory/options.ts";
+import { parseKey, parseName, parseRevision } from "../directory/options.ts";
+import { type KeyOptions, placeKey, tokenOption } from "../directory/positions.ts";
 import { addExamples } from "../help.ts";
 import { durationToText } from "../render/duration.ts";
 import { descriptorJson, readJson } from "../render/json.ts";
-import { type EitherKind, spanText } from "../render/keys.ts";
+import { type EitherKind, keyJson, keyText, spanText } from "../render/keys.ts";
 import { incarnationText, ownerText } from "../render/owner.ts";
 import { countText, fieldLines } from "../render/table.ts";
 import { type VerbWorld, withConnection } from "../verb-world.ts";
 
-interface RouteOptions {
-  readonly keyspace?: string;
+interface RouteOptions extends KeyOptions {
   readonly consistency?: "linearizable" | "local";
   readonly atLeast?: Revision;
 }
@@ -31,10 +31,11 @@ export function routeCommand(world: VerbWorld): CommandModule {
         .addArgument(
           new Argument(
             "<key>",
-            "a key, \\xNN or hex: for bytes; a token in hash keyspaces",
+            "a key, \\xNN or hex: for bytes; a token if the function is `given`",
           ).argParser(parseKey),
         )
         .option("--keyspace <name>", "needed when there are several", parseName)
+        .addOption(tokenOption())
         .addOption(
           new Option("--consistency <level>", "what the answer reflects (default: linearizable)")
             .choices(["linearizable", "local"])
@@ -50,7 +51,7 @@ export function routeCommand(world: VerbWorld): CommandModule {
         );
       addExamples(route, [
         { run: "npx cadastre route user:42 --keyspace demo", does: "who owns this key" },
-        { run: "npx cadastre route --keyspace ring -o json -- -42", does: "who owns this token" },
+        { run: "npx cadastre route --keyspace ring --token -- -42", does: "who owns this token" },
       ]);
     },
   };
@@ -63,19 +64,21 @@ async function showRoute(
   options: RouteOptions,
 ): Promise<void> {
   await withConnection(world, context, async ({ client }, call) => {
-    const { name, kind } = await findKeyspace(client, options.keyspace, call);
-    const key = valueOfKind(keyGiven, kind, "KEY");
+    const keyspace = await findKeyspace(client, options.keyspace, call);
+    const { name, kind } = keyspace;
+    const { position, hashedKey } = placeKey(keyGiven, keyspace, options, "KEY");
     const read = readOptionsOf(options);
-    const answer = await client.directory.lookup({ keyspace: name, key, read }, call);
+    const answer = await client.directory.lookup({ keyspace: name, key: position, read }, call);
     const { descriptor, addresses, intendedNodeId } = answer.route;
     context.print({
       json: () => ({
+        ...(kind === "hash" ? { position: keyJson(position, kind) } : {}),
         range: descriptorJson(descriptor, kind),
         addresses,
         intendedNodeId: intendedNodeId ?? null,
         ...readJson(answer),
       }),
-      text: () => routeText(answer, kind),
+      text: () => routeText(answer, kind, hashedKey === undefined ? undefined : position),
     });
     if (descriptor.owner === undefined) context.setExitCode(EXIT.conflict);
   });
@@ -86,7 +89,7 @@ function readOptionsOf(options: RouteOptions): ReadOptions {
   return { kind: options.consistency ?? "linearizable" };
 }
 
-function routeText(answer: LookupAnswer, kind: KeyspaceKind): string {
+function routeText(answer: LookupAnswer, kind: KeyspaceKind, hash: Bytes | undefined): string {
   const { descriptor, addresses, intendedNodeId } = answer.route;
   const { epoch, owner, rangeId, span } = descriptor;
   const owned: [string, string][] =
@@ -104,6 +107,7 @@ function routeText(answer: LookupAnswer, kind: KeyspaceKind): string {
   return fieldLines([
     ["range", rangeId],
     ["keyspace", descriptor.keyspace],
+    ...(hash === undefined ? [] : [["token", keyText(hash, kind)] as const]),
     ["span", spanText(span, kind)],
     ["epoch", String(epoch)],
     ...owned,

@@ -6,15 +6,15 @@ import { expectedOf } from "../../client/expected-range.ts";
 import { addBoundsOptions, type BoundsOptions, changeBounds } from "../bounds/change-bounds.ts";
 import { findRange } from "../bounds/find-range.ts";
 import type { CliContext, CommandModule } from "../context.ts";
-import { parseKey, parseName, valueOfKind } from "../directory/options.ts";
+import { parseKey, parseName } from "../directory/options.ts";
+import { type KeyOptions, tokenOption, unambiguousPosition } from "../directory/positions.ts";
 import { addExamples } from "../help.ts";
 import { rangeJson } from "../render/json.ts";
 import { type EitherKind, spanText } from "../render/keys.ts";
 import { type VerbWorld, withConnection } from "../verb-world.ts";
 
-interface SplitOptions extends BoundsOptions {
+interface SplitOptions extends BoundsOptions, KeyOptions {
   readonly at: EitherKind<Bytes>;
-  readonly keyspace?: string;
 }
 
 export function splitCommand(world: VerbWorld): CommandModule {
@@ -30,6 +30,7 @@ export function splitCommand(world: VerbWorld): CommandModule {
             .makeOptionMandatory(),
         )
         .option("--keyspace <name>", "the first argument is a key in it", parseName)
+        .addOption(tokenOption())
         .action((range: string, options: SplitOptions) =>
           splitRange(world, context, range, options),
         );
@@ -49,9 +50,9 @@ async function splitRange(
   options: SplitOptions,
 ): Promise<void> {
   await withConnection(world, context, async ({ client }, call) => {
-    const found = await findRange(client, text, options.keyspace, call);
-    const { kind } = found;
-    const splitKey = valueOfKind(options.at, kind, "--at");
+    const found = await findRange(client, text, options, call);
+    const { kind } = found.keyspace;
+    const splitKey = unambiguousPosition(options.at, found.keyspace, options, "--at");
     const { group, keyspace } = found.descriptor;
     const { left, owner } = await changeBounds(
       { client, context, world },

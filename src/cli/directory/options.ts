@@ -61,7 +61,7 @@ export function valueOfKind<T>(value: EitherKind<T>, kind: KeyspaceKind, flag: s
   const result = value[kind];
   if (result.ok) return result.value;
   const remedy =
-    kind === "hash" ? "this keyspace's keys are tokens, signed 64-bit decimal numbers" : undefined;
+    kind === "hash" ? "positions in this keyspace are tokens, signed 64-bit numbers" : undefined;
   throw usageError(`${flag}: ${result.error}`, remedy);
 }
 

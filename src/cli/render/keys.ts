@@ -1,5 +1,5 @@
 // Keys and spans in the form of their keyspace: text (keys/text.ts) in a range keyspace, decimal
-// tokens in a hash keyspace whose positions are given. Arguments come before it is known which of
+// tokens in a hash keyspace (directory/positions.ts). Arguments come before it is known which of
 // the two a keyspace is, so they are read as both at once and refused at once if they are neither.
 import { type Bytes, bytesToHex } from "../../base/bytes.ts";
 import { failed, ok, type Result } from "../../base/result.ts";

@@ -28,7 +28,7 @@ test("boundaries of a hash keyspace are tokens in numeric order", async () => {
   const create = ["keyspace", "create", "ring", "--kind", "hash"];
   const run = await runVerb(fake, [...create, "--split-at", "10,-5,9", "-o", "json"]);
   expect(run.json()).toMatchObject({
-    keyspace: { kind: "hash", hashFunction: "given", rangeCount: "4", unownedCount: "4" },
+    keyspace: { kind: "hash", hashFunction: "xxh64", rangeCount: "4", unownedCount: "4" },
   });
   expect(startsOf(fake, "ring")).toEqual([
     "",
@@ -49,6 +49,9 @@ test.each([
   [["--renew", "4s"], "--renew"],
   [["--lease", "2s", "--renew", "1s"], "--renew"],
   [["--hash-function", "given"], "--hash-function"],
+  [["--partitions", "4"], "--partitions"],
+  [["--kind", "hash", "--partitions", "0"], "--partitions"],
+  [["--kind", "hash", "--partitions", "4", "--split-at", "5"], "--partitions"],
   [["--kind", "hsah"], "--kind"],
   [["--split-at", "g,,m"], "--split-at"],
   [["--split-at", "g,m,g"], "--split-at"],

@@ -1,0 +1,64 @@
+/**
+ * Maps of Cassandra and Redis through the binary and a real server: keys are routed to the nodes
+ * that those systems named themselves.
+ */
+
+import { spawnSync } from "node:child_process";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { bytesToHex } from "../../../src/base/bytes.ts";
+import { positionOf } from "../../../src/keys/index.ts";
+import { fixture } from "../../importers/maps.ts";
+import { CASSANDRA_KEYS, cassandraRing, REDIS_KEYS } from "../../importers/oracles.ts";
+import { realClient } from "../support/clients.ts";
+import { BINARY, RealCluster } from "../support/real-cluster.ts";
+
+let cluster: RealCluster;
+
+beforeAll(async () => {
+  cluster = await RealCluster.start(1);
+});
+
+afterAll(() => cluster.stop());
+
+function cadastre(line: string, input = ""): unknown {
+  const argv = [BINARY, ...line.split(" "), "-o", "json", "--endpoints", cluster.endpoints.join()];
+  const run = spawnSync(process.execPath, argv, { input, encoding: "utf8", timeout: 30_000 });
+  expect(run.stdout, run.stderr).not.toBe("");
+  return JSON.parse(run.stdout);
+}
+
+test("route agrees with Cassandra's token() and getendpoints", () => {
+  const names = "--as 127.0.0.1:7000=7000 --as 127.0.0.1:8000=8000";
+  cadastre(`import - --format cassandra-ring --keyspace ring ${names} --apply`, cassandraRing());
+  for (const [id, token, , address] of CASSANDRA_KEYS) {
+    const cqlInt = id.toString(16).padStart(8, "0");
+    expect(cadastre(`route hex:${cqlInt} --keyspace ring`)).toMatchObject({
+      position: { token },
+      intendedNodeId: address.slice(-4),
+    });
+  }
+});
+
+test("route and the client library agree with the nodes of Redis that served the keys", async () => {
+  const nodes = fixture("redis/recorded-nodes.txt");
+  const idOf = (address: string): string => new RegExp(`(\\w+) ${address}@`).exec(nodes)?.[1] ?? "";
+  cadastre("import - --format redis-cluster --keyspace slots --apply", nodes);
+  const oneOfEachNode = new Map(REDIS_KEYS.map((one) => [one.address, one]));
+  expect(oneOfEachNode.size).toBe(3);
+  for (const { key, slot, address } of oneOfEachNode.values()) {
+    expect(cadastre(`route hex:${bytesToHex(key)} --keyspace slots`)).toMatchObject({
+      position: { token: String(slot) },
+      intendedNodeId: idOf(address),
+    });
+  }
+  const client = realClient(cluster.endpoints, "oracles");
+  try {
+    for (const { key, address } of REDIS_KEYS) {
+      const position = positionOf("crc16-redis", key);
+      const { route } = await client.directory.lookup({ keyspace: "slots", key: position });
+      expect(route.intendedNodeId).toBe(idOf(address));
+    }
+  } finally {
+    client.close();
+  }
+});
