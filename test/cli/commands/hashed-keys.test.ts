@@ -1,6 +1,7 @@
 // The verbs in keyspaces that hash, against a whole server on virtual time.
 import { expect, test } from "vitest";
 import { fixture } from "../../importers/maps.ts";
+import { CASSANDRA_KEYS, cassandraRing } from "../../importers/oracles.ts";
 import { clusterWith, services } from "../../server/services/harness.ts";
 import { SHARD } from "../../sim/virtual-cluster.ts";
 import { FakeDirectory } from "./fake-directory.ts";
@@ -10,7 +11,7 @@ import { runVerb, type VerbRun } from "./run-verb.ts";
 async function verbs(): Promise<(line: string) => Promise<VerbRun>> {
   const cluster = await clusterWith([], { count: 1 });
   const real = services(cluster, await cluster.leader(SHARD));
-  const files = { ring: fixture("ring-1node-1token.txt") };
+  const files = { ring: fixture("ring-1node-1token.txt"), oracle: cassandraRing() };
   const servers = { "server-1:1": real };
   let runs = 0;
   const run = (line: string): Promise<VerbRun> =>
@@ -70,4 +71,14 @@ test("a map does not go into a keyspace that hashes otherwise", async () => {
   expect(refused.err).toContain("hashes by crc16-redis, the map by murmur3-cassandra");
   await run("keyspace create g --kind hash --hash-function given");
   expect((await run("import ring --format cassandra-ring --keyspace g --apply")).exit).toBe(0);
+});
+
+test("route agrees with Cassandra's token() and getendpoints on ten keys", async () => {
+  const run = await verbs();
+  const names = "--as 127.0.0.1:7000=7000 --as 127.0.0.1:8000=8000";
+  await run(`import oracle --format cassandra-ring --keyspace c ${names} --apply`);
+  for (const [id, token, , address] of CASSANDRA_KEYS) {
+    const routed = await run(`route hex:${id.toString(16).padStart(8, "0")} --keyspace c -o json`);
+    expect(routed.json()).toMatchObject({ position: { token }, intendedNodeId: address.slice(-4) });
+  }
 });

@@ -30,7 +30,8 @@ function cadastre(line: string, input = ""): unknown {
 test("route agrees with Cassandra's token() and getendpoints", () => {
   const names = "--as 127.0.0.1:7000=7000 --as 127.0.0.1:8000=8000";
   cadastre(`import - --format cassandra-ring --keyspace ring ${names} --apply`, cassandraRing());
-  for (const [id, token, , address] of CASSANDRA_KEYS) {
+  // A key of each node, the first beyond the last token. test/cli has all ten, without processes.
+  for (const [id, token, , address] of CASSANDRA_KEYS.slice(2, 4)) {
     const cqlInt = id.toString(16).padStart(8, "0");
     expect(cadastre(`route hex:${cqlInt} --keyspace ring`)).toMatchObject({
       position: { token },
