@@ -122,4 +122,6 @@ export interface WatchInput {
    * over by then. Keep what has the highest revision: a new stream may tell older ones.
    */
   readonly withAddresses?: boolean | undefined;
+  /** Progress comes whenever the revision moves, not only every 2 s. For routers: it is costly. */
+  readonly promptProgress?: boolean | undefined;
 }

@@ -211,6 +211,7 @@ function watchRequest(input: WatchInput, resumeToken: Bytes | undefined): WatchR
     failIfCompacted: input.failIfCompacted ?? false,
     everyRevision: input.everyRevision ?? false,
     withAddresses: input.withAddresses ?? false,
+    promptProgress: input.promptProgress ?? false,
   };
 }
 

@@ -24,7 +24,7 @@ import { relayedAnswer, relayedHeader } from "./upstream.ts";
 
 /** Two marks of progress have failed to come. */
 export const CUT_OFF_MS: number = 3 * PROGRESS_MS;
-/** A revision without changes takes one mark's time through each relay: enough for three. */
+/** Enough for the watch upstream to be found silent, and to go on elsewhere. */
 const START_TIMEOUT_MS = 4 * PROGRESS_MS;
 const RETRY_MS = 200;
 
@@ -41,6 +41,7 @@ export class Relay {
   readonly watch: DirectoryService["watch"];
   readonly #options: RelayOptions;
   readonly #beats: Beats;
+  readonly #progress: Beats;
   readonly #keyspaceIds = new Map<string, number>();
   /** Watches that wait for a revision before they begin. */
   readonly #starting = new Set<Waker>();
@@ -52,6 +53,7 @@ export class Relay {
     const { clock, signal, timers } = options;
     this.#options = options;
     this.#beats = new Beats(clock, timers);
+    this.#progress = new Beats(clock, timers);
     this.watch = watchService({
       findFeed: (keyspace, timeoutMs) => this.#findFeed(keyspace, timeoutMs),
       clock,
@@ -72,7 +74,8 @@ export class Relay {
   async run(): Promise<void> {
     const { client, clock, history = HISTORY, signal, timers } = this.#options;
     const manner = { signal, silenceMs: CUT_OFF_MS };
-    for await (const frame of client.watch({ everyRevision: true, withAddresses: true }, manner)) {
+    const input = { everyRevision: true, withAddresses: true, promptProgress: true };
+    for await (const frame of client.watch(input, manner)) {
       const heardAtMs = clock.nowMs();
       while (!this.#knowsKeyspaces(frame)) {
         await this.#listKeyspaces(START_TIMEOUT_MS);
@@ -84,6 +87,7 @@ export class Relay {
       this.#heardAtMs = heardAtMs;
       for (const waker of this.#starting) waker.wake();
       if (frame.kind !== "progress" || frame.addresses !== undefined) this.#beats.tell();
+      this.#progress.tell();
     }
   }
 
@@ -134,6 +138,7 @@ export class Relay {
       addresses: mirror.addresses,
       currentAtMs: () => this.#heardAtMs,
       onNews: (run) => this.#beats.listen(run),
+      onProgress: (run) => this.#progress.listen(run),
       reach: async (goal, timeoutMs) => {
         const endMs = this.#options.clock.nowMs() + timeoutMs;
         if (goal !== "present") return this.#waitFor(mirror, goal, endMs);

@@ -152,6 +152,7 @@ function startShard(shared: Shared, group: GroupId): ShardGroup {
   const machine = new ShardMachine(group);
   const history = new EventHistory({ start: machine.revision, ...(shared.history ?? HISTORY) });
   const news = new Beats(shared.clock, shared.timers);
+  const progress = new Beats(shared.clock, shared.timers);
   const addresses = new AddressLog((nodeId) => machine.state.sessions.has(nodeId));
   const noteAddresses = (nodeId: string): void => {
     const session = defined(machine.state.sessions.get(nodeId), "addresses are a session's");
@@ -164,11 +165,13 @@ function startShard(shared: Shared, group: GroupId): ShardGroup {
       if (addressedNodeId !== undefined) noteAddresses(addressedNodeId);
       // Renewals and other entries without events are no news to anybody.
       if (events.length > 0 || addressedNodeId !== undefined) news.tell();
+      progress.tell();
     },
     onReplaced: () => {
       history.reset(machine.revision);
       for (const nodeId of machine.state.sessions.keys()) noteAddresses(nodeId);
       news.tell();
+      progress.tell();
     },
   });
   return {
@@ -179,6 +182,7 @@ function startShard(shared: Shared, group: GroupId): ShardGroup {
     history,
     addresses,
     onNews: (run) => news.listen(run),
+    onProgress: (run) => progress.listen(run),
   };
 }
 

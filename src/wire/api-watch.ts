@@ -16,6 +16,7 @@ export interface WatchRequest {
   readonly failIfCompacted: boolean;
   readonly everyRevision: boolean;
   readonly withAddresses: boolean;
+  readonly promptProgress: boolean;
 }
 
 export type Cause =

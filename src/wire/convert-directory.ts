@@ -117,6 +117,7 @@ const watchRequestFields: MessageCodec<api.WatchRequest, "WatchRequest"> = messa
   failIfCompacted: bool,
   everyRevision: bool,
   withAddresses: bool,
+  promptProgress: bool,
 });
 
 export const watchRequest: MessageCodec<api.WatchRequest, "WatchRequest"> = checked(

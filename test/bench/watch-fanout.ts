@@ -94,6 +94,7 @@ async function ourContestant(bench: Bench): Promise<Contestant> {
     failIfCompacted: false,
     everyRevision: false,
     withAddresses: false,
+    promptProgress: false,
   };
   return {
     crowd: {

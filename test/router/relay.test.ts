@@ -2,8 +2,16 @@
 
 import { expect, test } from "vitest";
 import { CUT_OFF_MS, Relay } from "../../src/router/relay.ts";
+import { PROGRESS_MS } from "../../src/server/watch/stream.ts";
 import type { WatchRequest } from "../../src/wire/api.ts";
-import { addKeyspace, clusterWith, grant, join } from "../server/services/harness.ts";
+import {
+  addKeyspace,
+  clusterWith,
+  grant,
+  join,
+  services,
+  WAIT,
+} from "../server/services/harness.ts";
 import { endOf, open, pull, watchRequest } from "../server/watch/watch-table.ts";
 import { VirtualClients } from "../sim/virtual-clients.ts";
 import { SHARD, type VirtualCluster } from "../sim/virtual-cluster.ts";
@@ -107,4 +115,19 @@ test("addresses are relayed: all at first, then a new node's", async () => {
   expect((await pull(cluster, stream)).addresses).toMatchObject([{ owner: first }]);
   const owner = await join(cluster, leader, "n2");
   expect((await pull(cluster, stream)).addresses).toMatchObject([{ owner, addresses: ["n2:1"] }]);
+});
+
+test("a revision that changed nothing is told at once to who asks for that, and to no other", async () => {
+  const { cluster, leader, watch } = await relayed();
+  const owner = await join(cluster, leader, "n1");
+  const [prompt, plain] = [watch({ promptProgress: true }), watch()];
+  for (const stream of [prompt, plain]) await pull(cluster, stream);
+  const startMs = cluster.clock.nowMs();
+  const next = prompt.next();
+  const again = services(cluster, leader).ownership.openSession({ owner, group: SHARD }, WAIT);
+  const { revision } = (await cluster.answer(again)).header;
+  expect((await cluster.result(next)).value).toMatchObject({ value: { header: { revision } } });
+  expect(cluster.clock.nowMs() - startMs).toBeLessThan(PROGRESS_MS / 10);
+  await pull(cluster, plain);
+  expect(cluster.clock.nowMs() - startMs).toBeGreaterThan(PROGRESS_MS / 2);
 });

@@ -44,6 +44,7 @@ export function watchPair({ nameOrNone, span, header, range, owner, addresses, r
       failIfCompacted: fc.boolean(),
       everyRevision: fc.boolean(),
       withAddresses: fc.boolean(),
+      promptProgress: fc.boolean(),
     })
     .map((one) => (one.keyspace === undefined ? { ...one, span: WHOLE_SPAN } : one));
 

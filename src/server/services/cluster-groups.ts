@@ -39,6 +39,8 @@ export interface ShardGroup {
    * for all that has come meanwhile (beats.ts). The answer stops it.
    */
   readonly onNews: (run: () => void) => () => void;
+  /** The same after any entry. */
+  readonly onProgress: (run: () => void) => () => void;
 }
 
 export interface ClusterGroups {

@@ -20,6 +20,8 @@ export interface Feed<R> {
   currentAtMs(): MonotonicMs | undefined;
   /** Calls back soon after ranges or addresses have changed. The answer stops it. */
   onNews(run: () => void): () => void;
+  /** The same, and also when only the revision has moved. */
+  onProgress(run: () => void): () => void;
   /** Waits until the history holds a revision, or all that was acknowledged by now. */
   reach(goal: Revision | "present", timeoutMs: number): Promise<Refusal | undefined>;
   /** As of the history's revision, in order of keyspace and key. */

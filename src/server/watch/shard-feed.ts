@@ -36,6 +36,7 @@ function feedOf(groups: ClusterGroups, shard: ShardGroup): Feed<RangeRecord> {
     addresses: shard.addresses,
     currentAtMs: () => access.replica.currentAtMs,
     onNews: (run) => shard.onNews(run),
+    onProgress: (run) => shard.onProgress(run),
     reach: async (goal, timeoutMs) => {
       const level: ReadLevel =
         goal === "present" ? { kind: "linearizable" } : { kind: "atLeast", revision: goal };

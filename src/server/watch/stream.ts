@@ -61,6 +61,7 @@ interface StartedWatch<R extends Watched> {
   readonly cursor: WatchCursor<R>;
   /** The sequence of the feed's addresses up to which it was told; Infinity: it wants none. */
   addressesToldTo: number;
+  readonly promptProgress: boolean;
 }
 
 export function watchService<R extends Watched>(
@@ -111,7 +112,7 @@ async function* frames<R extends Watched>(
   const openedAtMs = options.clock.nowMs();
   const open = { peer, request, history: feed.history, cursor, openedAtMs, frames: 0 };
   options.openWatches?.add(open);
-  news.listen(feed);
+  news.listen(request.promptProgress ? { onNews: (run) => feed.onProgress(run) } : feed);
   try {
     for await (const frame of changes(options, started.value, news)) {
       if (!options.snapshotBudget.keep(open, cursor.snapshotRecords)) {
@@ -164,7 +165,8 @@ async function* changes<R extends Watched>(
       }
       const quietMs = toldAtMs + PROGRESS_MS - nowMs;
       const isFading = tokenAt !== undefined && feed.history.isFading(tokenAt);
-      if (quietMs > 0 && !isFading && !lacksAddresses(started)) {
+      const isDue = started.promptProgress && cursor.toldTo !== tokenAt;
+      if (quietMs > 0 && !isFading && !isDue && !lacksAddresses(started)) {
         await news.wait(Math.min(quietMs, trustedMs));
         continue;
       }
@@ -267,7 +269,8 @@ async function startWatch<R extends Watched>(
     everyRevision: request.everyRevision,
   });
   const addressesToldTo = request.withAddresses ? 0 : Infinity;
-  return ok({ feed, fingerprint, cursor, watcher, addressesToldTo });
+  const { promptProgress } = request;
+  return ok({ feed, fingerprint, cursor, watcher, addressesToldTo, promptProgress });
 }
 
 /**

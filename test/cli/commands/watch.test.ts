@@ -159,6 +159,7 @@ test("the filter and the token are sent as they are given", async () => {
     failIfCompacted: true,
     everyRevision: true,
     withAddresses: false,
+    promptProgress: false,
   });
 });
 

@@ -152,6 +152,7 @@ export const WATCH: api.WatchRequest = {
   failIfCompacted: false,
   everyRevision: false,
   withAddresses: false,
+  promptProgress: false,
 };
 
 /** A progress frame whose token says which frame it is, padded to about this size. */

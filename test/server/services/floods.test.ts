@@ -72,6 +72,7 @@ test("watches that begin at one moment get their snapshots one after the other",
     failIfCompacted: false,
     everyRevision: false,
     withAddresses: false,
+    promptProgress: false,
   };
   const atOnce = await mostAtOnce(cluster, async () => {
     const stream = directory.watch(request, {})[Symbol.asyncIterator]();

@@ -22,6 +22,7 @@ export function watchRequest(more: Partial<WatchRequest> = {}): WatchRequest {
     failIfCompacted: false,
     everyRevision: false,
     withAddresses: false,
+    promptProgress: false,
     ...more,
   };
 }

@@ -10,6 +10,7 @@ export interface WatchRequest {
   'failIfCompacted'?: (boolean);
   'everyRevision'?: (boolean);
   'withAddresses'?: (boolean);
+  'promptProgress'?: (boolean);
 }
 
 export interface WatchRequest__Output {
@@ -20,4 +21,5 @@ export interface WatchRequest__Output {
   'failIfCompacted': (boolean);
   'everyRevision': (boolean);
   'withAddresses': (boolean);
+  'promptProgress': (boolean);
 }
