@@ -10,23 +10,32 @@ interface Sample {
   readonly value: number;
 }
 
-interface Series {
+export interface Series<Snapshot = MetricsSnapshot> {
   readonly name: string;
   readonly type: "gauge" | "counter";
   readonly help: string;
-  samples(snapshot: MetricsSnapshot): readonly Sample[];
+  samples(snapshot: Snapshot): readonly Sample[];
 }
 
 /** The text of all `cadastre_*` series, each line ended. */
 export function metricsText(snapshot: MetricsSnapshot): string {
-  const series = SERIES.map((one) => {
+  const { logSync } = snapshot;
+  return (
+    seriesText(SERIES, snapshot) + (logSync === undefined ? "" : histogramText(LOG_SYNC, logSync))
+  );
+}
+
+export function seriesText<Snapshot>(
+  table: readonly Series<Snapshot>[],
+  snapshot: Snapshot,
+): string {
+  const series = table.map((one) => {
     const lines = one
       .samples(snapshot)
       .map(({ labels, value }) => `${one.name}${labelsText(labels)} ${numberText(value)}\n`);
     return `${headText(one.name, one.type, one.help)}${lines.join("")}`;
   });
-  const { logSync } = snapshot;
-  return `${series.join("")}${logSync === undefined ? "" : histogramText(LOG_SYNC, logSync)}`;
+  return series.join("");
 }
 
 const LOG_SYNC = {
@@ -145,7 +154,7 @@ function groupLabel({ group }: Pick<GroupMetrics, "group">): Labels {
   return { group: String(group) };
 }
 
-function byLabel(
+export function byLabel(
   name: string,
   counts: Readonly<Record<string, number>>,
   labels: Labels,

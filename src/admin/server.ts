@@ -18,6 +18,20 @@ export interface AdminServerOptions {
   readonly onError: (error: unknown) => void;
 }
 
+/** What a process says of itself, each from memory. */
+export interface Surface {
+  liveness(): readonly HealthCheck[];
+  readiness(): readonly HealthCheck[];
+  /** Its own series; those of every process are added. */
+  metricsText(): string;
+  statusJson(): unknown;
+}
+
+export interface SurfaceOptions extends Omit<AdminServerOptions, "port"> {
+  /** Where the address was given, for the remedy of a ListenError. */
+  readonly setting: string;
+}
+
 export interface AdminServer {
   /** "host:port" as it listens in fact. */
   readonly address: string;
@@ -30,7 +44,21 @@ const BODY_BYTES_MAX = 1_024;
 const REQUEST_TIMEOUT_MS = 10_000;
 
 /** Resolves when it listens; rejects with a ListenError. */
-export async function startAdminServer(options: AdminServerOptions): Promise<AdminServer> {
+export function startAdminServer({ port, ...options }: AdminServerOptions): Promise<AdminServer> {
+  const surface: Surface = {
+    liveness: () => livenessChecks(port.health()),
+    readiness: () => readinessChecks(port.health()),
+    metricsText: () => metricsText(port.metrics()),
+    statusJson: () => statusToJson(port.status()),
+  };
+  return serveSurface(surface, { ...options, setting: "listen.http" });
+}
+
+/** The same for any process. */
+export async function serveSurface(
+  surface: Surface,
+  options: SurfaceOptions,
+): Promise<AdminServer> {
   const app = fastify({
     bodyLimit: BODY_BYTES_MAX,
     forceCloseConnections: true,
@@ -40,16 +68,16 @@ export async function startAdminServer(options: AdminServerOptions): Promise<Adm
       void sendError(reply, "INVALID", error.message);
     },
   });
-  addHealthRoutes(app, options.port);
-  addMetricsRoute(app, options.port);
-  app.get("/v1/status", () => statusToJson(options.port.status()));
+  addHealthRoutes(app, surface);
+  addMetricsRoute(app, surface);
+  app.get("/v1/status", () => surface.statusJson());
   addErrorHandlers(app, options.onError);
   const { host, port } = options.listen;
   try {
     await app.listen({ host, port });
   } catch (error) {
     await app.close();
-    throw listenErrorOf(hostPort(host, port), "listen.http", error);
+    throw listenErrorOf(hostPort(host, port), options.setting, error);
   }
   const [bound] = app.addresses();
   const boundPort = typeof bound === "object" ? bound.port : port;
@@ -62,13 +90,9 @@ function hostPort(host: string, port: number): string {
 
 // ---- Health.
 
-function addHealthRoutes(app: FastifyInstance, port: AdminPort): void {
-  app.get("/livez", (request, reply) =>
-    answerChecks(request, reply, livenessChecks(port.health())),
-  );
-  app.get("/readyz", (request, reply) =>
-    answerChecks(request, reply, readinessChecks(port.health())),
-  );
+function addHealthRoutes(app: FastifyInstance, surface: Surface): void {
+  app.get("/livez", (request, reply) => answerChecks(request, reply, surface.liveness()));
+  app.get("/readyz", (request, reply) => answerChecks(request, reply, surface.readiness()));
 }
 
 /** A failed answer always lists the checks: it is read when something is wrong. */
@@ -107,12 +131,12 @@ function checkLine({ name, problem }: HealthCheck, excluded: readonly string[]):
 
 // ---- Metrics.
 
-function addMetricsRoute(app: FastifyInstance, port: AdminPort): void {
+function addMetricsRoute(app: FastifyInstance, surface: Surface): void {
   // A set of its own: several servers may live in one process.
   const series = new Registry();
   collectDefaultMetrics({ register: series });
   app.get("/metrics", async (_request, reply) => {
-    const text = `${await series.metrics()}\n${metricsText(port.metrics())}`;
+    const text = `${await series.metrics()}\n${surface.metricsText()}`;
     return reply.type(series.contentType).send(text);
   });
 }
