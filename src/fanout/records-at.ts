@@ -7,13 +7,13 @@ import { assert, defined } from "../base/assert.ts";
 import { type Bytes, compareBytes } from "../base/bytes.ts";
 import type { Revision } from "../base/brands.ts";
 import { compareEndKeys, type Span, spansOverlap } from "../base/span.ts";
-import type { RangeRecord } from "../machine/shard/types.ts";
+import type { Watched } from "./filter.ts";
 import type { EventHistory } from "./history.ts";
 
 /** The present records of a keyspace, in key order. */
-export interface PresentRecords {
+export interface PresentRecords<R> {
   /** From the range that holds `startKey` on. */
-  from(startKey: Bytes): Iterable<RangeRecord>;
+  from(startKey: Bytes): Iterable<R>;
 }
 
 export interface PastQuery {
@@ -24,11 +24,11 @@ export interface PastQuery {
 }
 
 /** Records that overlap the span, in key order, as of the revision. */
-export function* recordsAt(
-  present: PresentRecords,
-  history: EventHistory,
+export function* recordsAt<R extends Watched>(
+  present: PresentRecords<R>,
+  history: EventHistory<R>,
   query: PastQuery,
-): Generator<RangeRecord> {
+): Generator<R> {
   const { span, revision } = query;
   assert(revision >= history.floor, "only kept revisions can be listed");
   const { touched, past } = undoLaterChanges(history, query);
@@ -47,12 +47,12 @@ export function* recordsAt(
 }
 
 /** What was changed since, and how those records stood then, in key order. */
-function undoLaterChanges(
-  history: EventHistory,
+function undoLaterChanges<R extends Watched>(
+  history: EventHistory<R>,
   { keyspaceId, span, revision }: PastQuery,
-): { readonly touched: ReadonlySet<string>; readonly past: readonly RangeRecord[] } {
+): { readonly touched: ReadonlySet<string>; readonly past: readonly R[] } {
   const touched = new Set<string>();
-  const past: RangeRecord[] = [];
+  const past: R[] = [];
   for (const { events } of history.after(revision)) {
     for (const event of events) {
       if (event.keyspaceId !== keyspaceId) continue;

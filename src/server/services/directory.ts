@@ -73,9 +73,19 @@ async function lookupBatch(
   const { shard, keyspace } = place.value;
   const present = presentKeyspace(shard, keyspace);
   const ofKey = request.keys.map((key) => rangeOfKey(present, key).record);
+  const answer = readAnswer(groups, shard, request.read);
+  return batchAnswer(answer, ofKey, (record) => known.to(shard.state, record));
+}
+
+/** From the record of each key: the distinct routes in key order, unless they are too large. */
+export function batchAnswer<R extends { readonly startKey: Bytes }>(
+  answer: api.ReadAnswer,
+  ofKey: readonly R[],
+  toRoute: (record: R) => api.Route,
+): Result<api.LookupBatchAnswer, api.Refusal> {
   const distinct = [...new Set(ofKey)].toSorted((a, b) => compareBytes(a.startKey, b.startKey));
   const positions = new Map(distinct.map((record, at) => [record, at]));
-  const routes = distinct.map((record) => known.to(shard.state, record));
+  const routes = distinct.map(toRoute);
   const bytes = routes.reduce((sum, route) => sum + routeBytes(route), 0);
   if (bytes > ROUTES_BYTES_MAX) {
     const message = `the routes of these keys have ${bytes} bytes; ask for fewer keys at once`;
@@ -83,7 +93,7 @@ async function lookupBatch(
     return failed(refusal("INVALID", message, { metadata, field: "keys" }));
   }
   return ok({
-    ...readAnswer(groups, shard, request.read),
+    ...answer,
     routes,
     routeOfKey: ofKey.map((record) => defined(positions.get(record), "each record is listed")),
   });

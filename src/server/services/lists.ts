@@ -9,13 +9,14 @@ import { EMPTY_BYTES } from "../../base/bytes.ts";
 import type { Revision } from "../../base/brands.ts";
 import { brandedUint, type Codec, decode, encode, struct, text, uint } from "../../base/codec.ts";
 import { byteString } from "../../base/codec.ts";
+import type { OrderedMap } from "../../base/ordered-map.ts";
 import { failed, ok, type Result } from "../../base/result.ts";
-import { filterFingerprint } from "../../fanout/filter.ts";
+import { filterFingerprint, type Watched } from "../../fanout/filter.ts";
+import type { EventHistory } from "../../fanout/history.ts";
 import { recordsAt } from "../../fanout/records-at.ts";
 import type { NodeRecord } from "../../machine/root/types.ts";
 import { sessionRemainingMs } from "../../machine/shard/sessions.ts";
-import type { Keyspace, ShardState } from "../../machine/shard/state.ts";
-import type { RangeRecord } from "../../machine/shard/types.ts";
+import type { ShardState } from "../../machine/shard/state.ts";
 import { countUntrusted } from "../../machine/shard/untrusted-marks.ts";
 import type * as api from "../../wire/api.ts";
 import type { CallContext } from "../../wire/api-services.ts";
@@ -37,6 +38,13 @@ const PAGE_LOOKS_MAX = 10_000;
 /** What a storage node takes beside its addresses and labels, about. */
 const NODE_OVERHEAD_BYTES = 200;
 
+/** A keyspace's ranges by start key, as of the history's end: a replica's, or a router's. */
+export interface RangeSource<R> {
+  readonly keyspaceId: number;
+  readonly ranges: Pick<OrderedMap<Bytes, { readonly record: R }>, "floor" | "entriesFrom">;
+  readonly history: EventHistory<R>;
+}
+
 interface RangePageToken {
   readonly revision: Revision;
   /** Of keyspace, span, node and unownedOnly: they must be the same on every page. */
@@ -56,45 +64,72 @@ export async function listRanges(
   request: api.ListRangesRequest,
   context: CallContext,
 ): Promise<Result<api.ListRangesAnswer, api.Refusal>> {
-  const isFiltered = request.unownedOnly || request.nodeId !== undefined;
-  const looks = isFiltered ? PAGE_LOOKS_MAX : pageLimit(request);
-  const place = await readableKeyspace(groups, request, context, costOfRecords(looks));
+  const place = await readableKeyspace(groups, request, context, costOfPage(request));
   if (!place.ok) return place;
   const { keyspace, shard } = place.value;
   const { keyspaceId } = keyspace;
-  const { span, nodeId, unownedOnly } = request;
-  const query = filterFingerprint({ keyspaceId, span, nodeId }) * 2 + (unownedOnly ? 1 : 0);
-  const token = request.pageToken === "" ? undefined : parseRangeToken(request.pageToken);
-  if (token !== undefined && (!token.ok || token.value.query !== query)) {
-    return failed(badPageToken(token.ok ? "it belongs to another list" : token.error));
-  }
+  const parsed = rangeTokenOf(request, keyspaceId);
+  if (!parsed.ok) return parsed;
+  const token = parsed.value;
   if (token !== undefined) {
     // All that has changed since the first page is undone for this one.
-    const undone = costOfRecords(shard.history.looksAfter(token.value.revision));
+    const undone = costOfRecords(shard.history.looksAfter(token.revision));
     const late = await awaitTurn(groups, undone, context);
     if (late !== undefined) return failed(late);
   }
-  const revision = token?.value.revision ?? shard.state.revision;
+  const revision = token?.revision ?? shard.state.revision;
   if (revision > shard.state.revision) {
     return failed(refuseUnavailable(shard.access, { kind: "unavailable", reason: "behind" }));
   }
   if (revision < shard.history.floor) return failed(compacted(revision, shard.history.floor));
-  const startKey = token?.value.startKey ?? span.startKey;
-  const local = presentKeyspace(shard, keyspace);
-  const present = { from: (key: Bytes): Iterable<RangeRecord> => presentFrom(local, key) };
-  const from = { startKey, endKey: span.endKey };
-  const past = recordsAt(present, shard.history, { keyspaceId, span: from, revision });
-  const { records, next } = takePage(past, request);
-  const nextPageToken =
-    next === undefined
-      ? ""
-      : bytesToBase64(encode(rangePageToken, { revision, query, startKey: next }));
+  const source = {
+    keyspaceId,
+    ranges: presentKeyspace(shard, keyspace).ranges,
+    history: shard.history,
+  };
+  const { records, nextPageToken } = pageOfRanges(source, request, token);
   return ok({
     ...readAnswer(groups, shard, request.read),
     header: shardHeader(groups, shard, revision),
     ranges: records.map((record) => toRangeRecord(shard.state, record)),
     nextPageToken,
   });
+}
+
+export function costOfPage(request: api.ListRangesRequest): number {
+  const isFiltered = request.unownedOnly || request.nodeId !== undefined;
+  return costOfRecords(isFiltered ? PAGE_LOOKS_MAX : pageLimit(request));
+}
+
+/** undefined: the first page is asked for. */
+export function rangeTokenOf(
+  request: api.ListRangesRequest,
+  keyspaceId: number,
+): Result<RangePageToken | undefined, api.Refusal> {
+  if (request.pageToken === "") return ok(undefined);
+  const token = parseRangeToken(request.pageToken);
+  if (token.ok && token.value.query === queryOf(request, keyspaceId)) return token;
+  return failed(badPageToken(token.ok ? "it belongs to another list" : token.error));
+}
+
+/** As of the token's revision, which the history must hold; without a token, as of its end. */
+export function pageOfRanges<R extends Watched>(
+  { history, keyspaceId, ranges }: RangeSource<R>,
+  request: api.ListRangesRequest,
+  token: RangePageToken | undefined,
+): { readonly records: readonly R[]; readonly nextPageToken: string } {
+  const { revision } = token ?? history;
+  const present = { from: (key: Bytes): Iterable<R> => presentFrom(ranges, key) };
+  const span = { ...request.span, startKey: (token ?? request.span).startKey };
+  const past = recordsAt(present, history, { keyspaceId, span, revision });
+  const { records, next } = takePage(past, request);
+  if (next === undefined) return { records, nextPageToken: "" };
+  const following = { revision, query: queryOf(request, keyspaceId), startKey: next };
+  return { records, nextPageToken: bytesToBase64(encode(rangePageToken, following)) };
+}
+
+function queryOf({ nodeId, span, unownedOnly }: api.ListRangesRequest, keyspaceId: number): number {
+  return filterFingerprint({ keyspaceId, span, nodeId }) * 2 + (unownedOnly ? 1 : 0);
 }
 
 /** Storage nodes in the order of their ids, with what the shards know of their sessions. */
@@ -198,12 +233,12 @@ function parseRangeToken(token: string): Result<RangePageToken, string> {
 }
 
 /** Records that match, until the page ends; `next` is where the following one starts. */
-function takePage(
-  records: Iterable<RangeRecord>,
+function takePage<R extends Watched>(
+  records: Iterable<R>,
   request: api.ListRangesRequest,
-): { readonly records: readonly RangeRecord[]; readonly next: Bytes | undefined } {
+): { readonly records: readonly R[]; readonly next: Bytes | undefined } {
   const limit = pageLimit(request);
-  const page: RangeRecord[] = [];
+  const page: R[] = [];
   let bytes = 0;
   let looks = 0;
   for (const record of records) {
@@ -219,8 +254,8 @@ function takePage(
   return { records: page, next: undefined };
 }
 
-function* presentFrom(keyspace: Keyspace, startKey: Bytes): Generator<RangeRecord> {
-  const first = keyspace.ranges.floor(startKey);
+function* presentFrom<R>(ranges: RangeSource<R>["ranges"], startKey: Bytes): Generator<R> {
+  const first = ranges.floor(startKey);
   const from = first?.[0] ?? EMPTY_BYTES;
-  for (const [, slot] of keyspace.ranges.entriesFrom(from)) yield slot.record;
+  for (const [, slot] of ranges.entriesFrom(from)) yield slot.record;
 }
