@@ -6,17 +6,22 @@
 import { defined } from "../base/assert.ts";
 import type { Bytes } from "../base/bytes.ts";
 import { bytesMap, numberMap, type OrderedMap } from "../base/ordered-map.ts";
+import { Recent } from "../base/recent.ts";
 import { matchingRecords, type Watched, type WatchFilter } from "../fanout/filter.ts";
 import { EventHistory, type HistoryBounds } from "../fanout/history.ts";
 import type { RecordChange, ShardEvent } from "../machine/shard/events.ts";
+import type { RangeSource } from "../server/services/lists.ts";
+import { ROUTES_KEPT } from "../server/services/records.ts";
 import { AddressLog } from "../server/watch/address-log.ts";
-import type { Header, RangeChange, RangeRecord, WatchFrame } from "../wire/api.ts";
+import type { Header, RangeChange, RangeRecord, Route, WatchFrame } from "../wire/api.ts";
 
 export interface Mirrored extends Watched {
   readonly told: RangeRecord;
 }
 
 type Ranges = OrderedMap<Bytes, { readonly record: Mirrored }>;
+
+const NO_ADDRESSES: readonly string[] = [];
 
 export class Mirror {
   readonly history: EventHistory<Mirrored>;
@@ -25,6 +30,7 @@ export class Mirror {
   header: Header;
   readonly #keyspaceIds: ReadonlyMap<string, number>;
   readonly #keyspaces = numberMap<number, { readonly ranges: Ranges }>();
+  readonly #routes = new Recent<Mirrored, Route>(ROUTES_KEPT);
 
   /**
    * With the header of the snapshot that is applied next. Whoever applies a frame sees to it that
@@ -59,6 +65,28 @@ export class Mirror {
 
   records(filter: WatchFilter): readonly Mirrored[] {
     return matchingRecords(filter, this.#keyspaces.entries());
+  }
+
+  /** undefined: it was not told of. Not to be kept over an await: a snapshot replaces it. */
+  keyspace(name: string): RangeSource<Mirrored> | undefined {
+    const keyspaceId = this.#keyspaceIds.get(name);
+    if (keyspaceId === undefined) return undefined;
+    const ranges = this.#keyspaces.get(keyspaceId)?.ranges;
+    return ranges && { keyspaceId, ranges, history: this.history };
+  }
+
+  /** The same object while nothing of it changes, so that its bytes are made once. */
+  routeTo(record: Mirrored): Route {
+    const { descriptor, intendedNodeId } = record.told;
+    const { owner } = descriptor;
+    const node = owner && this.addresses.get(owner.nodeId);
+    const isOwners = node !== undefined && node.owner.incarnation === owner?.incarnation;
+    const addresses = isOwners ? node.addresses : NO_ADDRESSES;
+    const kept = this.#routes.get(record);
+    if (kept?.addresses === addresses) return kept;
+    const route = { descriptor, addresses, intendedNodeId };
+    this.#routes.set(record, route);
+    return route;
   }
 
   /** Answers the events that the changes came from: one for each run of a cause in a keyspace. */

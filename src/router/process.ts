@@ -3,16 +3,20 @@
  * reflection. It keeps nothing on disk.
  */
 
+import { type AdminServer, serveSurface } from "../admin/server.ts";
 import type { Client } from "../client/client.ts";
 import { linkAborts } from "../client/wait.ts";
 import type { Logger } from "../replica/ports.ts";
+import { splitAddress } from "../server/config/schema.ts";
 import { startGrpcServer } from "../server/grpc/grpc-server.ts";
 import { HealthService } from "../server/services/health.ts";
 import { systemClock, systemTimers } from "../server/system.ts";
 import { Drain } from "../server/watch/news.ts";
 import { METHODS, serviceOfPath } from "../wire/methods.ts";
+import { RouterReads } from "./reads.ts";
 import { Relay } from "./relay.ts";
 import { routerServices } from "./services.ts";
+import { routerSurface } from "./surface.ts";
 
 const HEALTH_EVERY_MS = 100;
 /** For reads that are under way when it stops. */
@@ -23,22 +27,26 @@ export interface RouterOptions {
   readonly client: Client;
   /** host:port. */
   readonly listen: string;
+  /** host:port of health and metrics; undefined: none. */
+  readonly http: string | undefined;
+  /** With an older copy it is not ready, and answers all the same. */
+  readonly maxStalenessMs: number;
   readonly logger: Logger;
   readonly signal: AbortSignal;
 }
 
-/** Serves until the signal. Throws a BindError, what {@link Relay.run} throws, and bugs. */
-export async function runRouter({ client, listen, logger, signal }: RouterOptions): Promise<void> {
-  const stop = linkAborts(signal);
-  const relay = new Relay({
-    client,
-    clock: systemClock,
-    timers: systemTimers,
-    signal: stop.signal,
-  });
+/** Serves until the signal. Throws a BindError, a ListenError, and what {@link Relay.run} does. */
+export async function runRouter(options: RouterOptions): Promise<void> {
+  const { client, http, listen, logger, maxStalenessMs } = options;
+  const stop = linkAborts(options.signal);
+  const upstream = { client, clock: systemClock, timers: systemTimers, signal: stop.signal };
+  const relay = new Relay(upstream);
+  const reads = new RouterReads(upstream, relay);
+  const surface = routerSurface({ relay, reads, maxStalenessMs, signal: stop.signal });
+  const isReady = (): boolean => surface.readiness().every(({ problem }) => problem === undefined);
   const health = new HealthService({
     services: [serviceOfPath(METHODS.directory.watch.path)],
-    isReady: () => relay.isCurrent && !stop.signal.aborted,
+    isReady,
     drain: new Drain(stop.signal),
   });
   let bug: Error | undefined;
@@ -46,24 +54,34 @@ export async function runRouter({ client, listen, logger, signal }: RouterOption
     bug ??= error;
     stop.abort();
   };
-  const services = routerServices(client, relay.watch);
+  const services = routerServices(reads, relay.watch, systemClock);
   const port = await startGrpcServer({ services, health, listen, logger, onFatal });
   logger.info("waitsForDirectory", { grpc: port.address });
   let wasCurrent = false;
   const looking = setInterval(() => {
     health.refresh();
-    if (relay.isCurrent === wasCurrent) return;
+    if (isReady() === wasCurrent || stop.signal.aborted) return;
     wasCurrent = !wasCurrent;
     if (wasCurrent) logger.info("relaying", { grpc: port.address });
     else logger.warn("directorySilent", { remedy: "check that its servers run and have a quorum" });
   }, HEALTH_EVERY_MS);
+  let admin: AdminServer | undefined;
   try {
+    if (http !== undefined) {
+      const onError = (error: unknown): void => logger.error("adminRequestFailed", { error });
+      admin = await serveSurface(surface, {
+        listen: splitAddress(http),
+        setting: "--http",
+        onError,
+      });
+    }
     await relay.run();
   } finally {
     clearInterval(looking);
     stop.abort();
     stop.release();
     await port.close(GRACE_MS);
+    await admin?.close();
   }
   if (bug !== undefined) throw bug;
 }

@@ -7,8 +7,6 @@
 import type { MonotonicMs, Revision } from "../base/brands.ts";
 import { EMPTY_BYTES } from "../base/bytes.ts";
 import { failed, ok, type Result } from "../base/result.ts";
-import type { Client } from "../client/client.ts";
-import type { Clock, Timers } from "../client/ports.ts";
 import { sleep, Waker } from "../client/wait.ts";
 import { HISTORY, type HistoryBounds } from "../fanout/history.ts";
 import { ReadSlices } from "../server/services/read-slices.ts";
@@ -19,43 +17,55 @@ import { PROGRESS_MS, watchService } from "../server/watch/stream.ts";
 import type { Refusal, WatchFrame } from "../wire/api.ts";
 import type { DirectoryService } from "../wire/api-services.ts";
 import { refusal } from "../wire/refusal.ts";
+import { KeyspaceList } from "./keyspace-list.ts";
 import { Mirror, type Mirrored } from "./mirror.ts";
-import { relayedAnswer, relayedHeader } from "./upstream.ts";
+import {
+  notHeard,
+  OWN_CALL,
+  relayedAnswer,
+  relayedHeader,
+  RETRY_MS,
+  type Upstream,
+} from "./upstream.ts";
 
 /** Two marks of progress have failed to come. */
 export const CUT_OFF_MS: number = 3 * PROGRESS_MS;
 /** Enough for the watch upstream to be found silent, and to go on elsewhere. */
 const START_TIMEOUT_MS = 4 * PROGRESS_MS;
-const RETRY_MS = 200;
+/** As often as a server confirms its own position. */
+export const CONFIRM_MS = 1_000;
 
-export interface RelayOptions {
-  readonly client: Client;
-  readonly clock: Clock;
-  readonly timers: Timers;
-  /** Ends the relay; its watchers are told to resume elsewhere. */
-  readonly signal: AbortSignal;
+/** All that was acknowledged by a moment lies at or below a revision, and the mirror has that. */
+export interface Confirmed {
+  readonly atMs: number;
+  readonly revision: Revision;
+}
+
+export interface RelayOptions extends Upstream {
   readonly history?: HistoryBounds;
 }
 
 export class Relay {
   readonly watch: DirectoryService["watch"];
+  readonly keyspaces: KeyspaceList;
   readonly #options: RelayOptions;
   readonly #beats: Beats;
   readonly #progress: Beats;
-  readonly #keyspaceIds = new Map<string, number>();
-  /** Watches that wait for a revision before they begin. */
-  readonly #starting = new Set<Waker>();
+  /** Those that wait for the mirror, each with the revision that it needs. */
+  readonly #waiting = new Map<Waker, Revision>();
   /** undefined: before the first snapshot. */
   #mirror: Mirror | undefined;
   #heardAtMs: MonotonicMs | undefined;
+  #confirmed: Confirmed = { atMs: -Infinity, revision: 0 as Revision };
 
   constructor(options: RelayOptions) {
     const { clock, signal, timers } = options;
     this.#options = options;
+    this.keyspaces = new KeyspaceList(options);
     this.#beats = new Beats(clock, timers);
     this.#progress = new Beats(clock, timers);
     this.watch = watchService({
-      findFeed: (keyspace, timeoutMs) => this.#findFeed(keyspace, timeoutMs),
+      findFeed: (keyspace) => this.#findFeed(keyspace),
       clock,
       timers,
       readSlices: new ReadSlices(timers),
@@ -70,22 +80,84 @@ export class Relay {
     return this.#options.clock.nowMs() - (this.#heardAtMs ?? -Infinity) < CUT_OFF_MS;
   }
 
+  /** undefined: before the first snapshot. */
+  get mirror(): Mirror | undefined {
+    return this.#mirror;
+  }
+
+  get confirmed(): Confirmed {
+    return this.#confirmed;
+  }
+
+  /** The mirror has all that was acknowledged so long ago; Infinity: that was never confirmed. */
+  get stalenessMs(): number {
+    return this.#options.clock.nowMs() - this.#confirmed.atMs;
+  }
+
+  has(revision: Revision): boolean {
+    return this.#mirror !== undefined && this.#mirror.history.revision >= revision;
+  }
+
+  /** Waits until the mirror has a revision; false: it has not after so long. */
+  async reach(revision: Revision, timeoutMs: number): Promise<boolean> {
+    if (this.has(revision)) return true;
+    const { signal, timers } = this.#options;
+    const waker = new Waker();
+    this.#waiting.set(waker, revision);
+    await waker.pause(timers, Math.max(0, timeoutMs), signal);
+    this.#waiting.delete(waker);
+    return this.has(revision);
+  }
+
   /** Until the signal. Throws a CoordinationError when the directory has become another one. */
   async run(): Promise<void> {
+    await Promise.all([
+      this.#follow(),
+      this.#repeat(() => this.keyspaces.refresh()),
+      this.#repeat(() => this.#confirm()),
+    ]);
+  }
+
+  async #repeat(step: () => Promise<unknown>): Promise<void> {
+    const { signal, timers } = this.#options;
+    while (!signal.aborted) {
+      await step();
+      await sleep(timers, CONFIRM_MS, signal);
+    }
+  }
+
+  /** By a linearizable read: a frame does not say how long it was on its way (decision 0027). */
+  async #confirm(): Promise<void> {
+    const { client, clock, signal } = this.#options;
+    const atMs = clock.nowMs();
+    if (this.keyspaces.anyReady === undefined && (await this.keyspaces.refresh())) return;
+    const keyspace = this.keyspaces.anyReady;
+    // Without a keyspace there is nothing to have missed.
+    let revision = 0 as Revision;
+    if (keyspace !== undefined) {
+      const call = client.directory.listRanges({ keyspace, pageSize: 1 }, { ...OWN_CALL, signal });
+      const answer = await relayedAnswer(call);
+      if (!answer.ok) return;
+      revision = answer.value.header.revision;
+    }
+    if (await this.reach(revision, START_TIMEOUT_MS)) this.#confirmed = { atMs, revision };
+  }
+
+  async #follow(): Promise<void> {
     const { client, clock, history = HISTORY, signal, timers } = this.#options;
     const manner = { signal, silenceMs: CUT_OFF_MS };
     const input = { everyRevision: true, withAddresses: true, promptProgress: true };
     for await (const frame of client.watch(input, manner)) {
       const heardAtMs = clock.nowMs();
       while (!this.#knowsKeyspaces(frame)) {
-        await this.#listKeyspaces(START_TIMEOUT_MS);
+        await this.keyspaces.refresh();
         if (!this.#knowsKeyspaces(frame)) await sleep(timers, RETRY_MS, signal);
         if (signal.aborted) return;
       }
-      this.#mirror ??= new Mirror(frame.header, this.#keyspaceIds, history);
+      this.#mirror ??= new Mirror(frame.header, this.keyspaces.ids, history);
       this.#mirror.apply(frame);
       this.#heardAtMs = heardAtMs;
-      for (const waker of this.#starting) waker.wake();
+      for (const [waker, revision] of this.#waiting) if (this.has(revision)) waker.wake();
       if (frame.kind !== "progress" || frame.addresses !== undefined) this.#beats.tell();
       this.#progress.tell();
     }
@@ -97,31 +169,15 @@ export class Relay {
       frame.kind === "snapshot"
         ? frame.ranges
         : frame.revisions.flatMap(({ changes }) => changes.flatMap(({ after }) => after ?? []));
-    return ranges.every(({ descriptor }) => this.#keyspaceIds.has(descriptor.keyspace));
+    return ranges.every(({ descriptor }) => this.keyspaces.ids.has(descriptor.keyspace));
   }
 
-  async #listKeyspaces(deadlineMs: number): Promise<Refusal | undefined> {
-    const { client, signal } = this.#options;
-    let pageToken = "";
-    do {
-      const call = client.keyspaces.listKeyspaces({ pageToken }, { deadlineMs, signal });
-      const page = await relayedAnswer(call);
-      if (!page.ok) return page.error;
-      for (const one of page.value.keyspaces) this.#keyspaceIds.set(one.name, one.keyspaceId);
-      pageToken = page.value.nextPageToken;
-    } while (pageToken !== "");
-    return undefined;
-  }
-
-  async #findFeed(keyspace: string | undefined, timeoutMs: number): ReturnType<FindFeed<Mirrored>> {
+  async #findFeed(keyspace: string | undefined): ReturnType<FindFeed<Mirrored>> {
     const mirror = this.#mirror;
-    if (mirror === undefined || !this.isCurrent) {
-      const message = "this router does not hear the directory; try another";
-      return failed(refusal("TRANSIENT", message, { retryAfterMs: RETRY_MS }));
-    }
-    const ids = this.#keyspaceIds;
+    if (mirror === undefined || !this.isCurrent) return failed(notHeard());
+    const { ids } = this.keyspaces;
     const mayBeNew = keyspace === undefined ? ids.size === 0 : !ids.has(keyspace);
-    const refused = mayBeNew ? await this.#listKeyspaces(timeoutMs) : undefined;
+    const refused = mayBeNew ? await this.keyspaces.refresh() : undefined;
     if (refused !== undefined) return failed(refused);
     const feed = this.#feedOf(mirror, keyspace ?? ids.keys().next().value);
     if (keyspace === undefined) return ok({ feed, keyspaceId: undefined });
@@ -161,14 +217,7 @@ export class Relay {
   }
 
   async #waitFor({ history }: Mirror, goal: Revision, endMs: number): Promise<Refusal | undefined> {
-    const { clock, signal, timers } = this.#options;
-    const waker = new Waker();
-    this.#starting.add(waker);
-    while (history.revision < goal && endMs - clock.nowMs() >= 1 && !signal.aborted) {
-      await waker.pause(timers, endMs - clock.nowMs(), signal);
-    }
-    this.#starting.delete(waker);
-    if (history.revision >= goal) return undefined;
+    if (await this.reach(goal, endMs - this.#options.clock.nowMs())) return undefined;
     const revision = String(history.revision);
     const message = `this router has revision ${revision}, not the one asked for; try another`;
     return refusal("TRANSIENT", message, { metadata: { revision }, retryAfterMs: RETRY_MS });

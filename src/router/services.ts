@@ -1,39 +1,38 @@
 /**
- * What a router answers: watches from its relay, other reads by asking the directory. Changes and
+ * What a router answers: watches from its relay, other reads as reads.ts decides. Changes and
  * the cluster's status are refused, so that its clients stay with the routers that they were given.
  */
 
 import { failed } from "../base/result.ts";
-import type { Client } from "../client/client.ts";
-import type { Call } from "../client/requests.ts";
-import type { Header } from "../wire/api.ts";
-import type { ApiServices, DirectoryService, Unary } from "../wire/api-services.ts";
+import type { Clock } from "../client/ports.ts";
+import { countdown } from "../server/services/cluster-groups.ts";
+import type { ApiServices, CallContext, DirectoryService, Unary } from "../wire/api-services.ts";
 import { methodRows } from "../wire/methods.ts";
 import { refusal } from "../wire/refusal.ts";
-import { relayedAnswer } from "./upstream.ts";
+import type { RouterReads } from "./reads.ts";
 
-export function routerServices(client: Client, watch: DirectoryService["watch"]): ApiServices {
+export function routerServices(
+  reads: RouterReads,
+  watch: DirectoryService["watch"],
+  clock: Clock,
+): ApiServices {
   const refusing = refusingServices();
-  const { directory, keyspaces } = client;
+  const timed = (context: CallContext): CallContext => countdown({ clock }, context);
   return {
     ...refusing,
     directory: {
-      lookup: passedOn(directory.lookup),
-      lookupBatch: passedOn(directory.lookupBatch),
-      getRange: passedOn(directory.getRange),
-      listRanges: passedOn(directory.listRanges),
-      listNodes: passedOn(directory.listNodes),
+      lookup: (request, context) => reads.lookup(request, timed(context)),
+      lookupBatch: (request, context) => reads.lookupBatch(request, timed(context)),
+      getRange: (request, context) => reads.getRange(request, timed(context)),
+      listRanges: (request, context) => reads.listRanges(request, timed(context)),
+      listNodes: (request, context) => reads.listNodes(request, timed(context)),
       watch,
     },
-    keyspaces: { ...refusing.keyspaces, listKeyspaces: passedOn(keyspaces.listKeyspaces) },
+    keyspaces: {
+      ...refusing.keyspaces,
+      listKeyspaces: (request, context) => reads.listKeyspaces(request, timed(context)),
+    },
   };
-}
-
-function passedOn<Request, Answer extends { readonly header: Header }>(
-  call: Call<Request, Answer>,
-): Unary<Request, Answer> {
-  return (request, { signal, timeoutMs }) =>
-    relayedAnswer(call(request, { deadlineMs: timeoutMs, signal }));
 }
 
 function refusingServices(): ApiServices {

@@ -5,8 +5,27 @@
 
 import type { ServerId } from "../base/brands.ts";
 import { failed, ok, type Result } from "../base/result.ts";
+import type { CallOptions } from "../client/call.ts";
+import type { Client } from "../client/client.ts";
 import { CoordinationError } from "../client/errors.ts";
-import type { Header, Refusal } from "../wire/api.ts";
+import type { Clock, Timers } from "../client/ports.ts";
+import type { Header, Refusal, Staleness } from "../wire/api.ts";
+import { refusal } from "../wire/refusal.ts";
+
+export const RETRY_MS = 200;
+/** Of what a router asks for itself: a silent server leaves time for the others. */
+export const OWN_CALL: CallOptions = { deadlineMs: 2_500, attemptMs: 1_000 };
+/** The wire's word for "never": 49 days. */
+const NEVER_MS = 2 ** 32 - 1;
+
+export interface Upstream {
+  /** Of the directory, or of other routers. */
+  readonly client: Client;
+  readonly clock: Clock;
+  readonly timers: Timers;
+  /** Ends the router; its watchers are told to resume elsewhere. */
+  readonly signal: AbortSignal;
+}
 
 export function relayedHeader(header: Header): Header {
   return { ...header, serverId: 0 as ServerId, leaderServerId: undefined };
@@ -22,4 +41,14 @@ export async function relayedAnswer<Answer extends { readonly header: Header }>(
     if (!(error instanceof CoordinationError)) throw error;
     return failed(error.refusal);
   }
+}
+
+/** `ageMs` is Infinity where nothing is known. */
+export function stalenessOf(revisions: number, ageMs: number): Staleness {
+  return { revisions, confirmedMsAgo: ageMs < NEVER_MS ? Math.ceil(ageMs) : undefined };
+}
+
+export function notHeard(): Refusal {
+  const message = "this router does not hear the directory; try another";
+  return refusal("TRANSIENT", message, { retryAfterMs: RETRY_MS });
 }

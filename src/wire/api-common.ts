@@ -97,7 +97,7 @@ export interface Staleness {
 /** What an answered read carries beside its data. */
 export interface ReadAnswer {
   readonly header: Header;
-  /** Only with a local read. */
+  /** From a server only with a local read; from a router always. */
   readonly staleness: Staleness | undefined;
 }
 

@@ -7,7 +7,7 @@
 import type { Span } from "../base/span.ts";
 import type { Bytes } from "../base/bytes.ts";
 import type { GroupId, Revision, ServerId, Term } from "../base/brands.ts";
-import type { Header, RequestId } from "./api-common.ts";
+import type { Header, RequestId, Staleness } from "./api-common.ts";
 
 // ---- Keyspaces
 
@@ -67,6 +67,8 @@ export interface ListKeyspacesAnswer {
   readonly header: Header;
   readonly keyspaces: readonly KeyspaceRecord[];
   readonly nextPageToken: string;
+  /** Only from a router that could not ask the directory: the list is its last one. */
+  readonly staleness?: Staleness | undefined;
 }
 
 export interface DefineRangesRequest {

@@ -15,11 +15,12 @@ import {
   message,
   name,
   oneOf,
+  optional,
   toSnakeCase,
   uint32,
   uint64,
 } from "./codec.ts";
-import { header, nameOrNone, pageSize, pageToken, requestId } from "./convert-common.ts";
+import { header, nameOrNone, pageSize, pageToken, requestId, staleness } from "./convert-common.ts";
 import {
   BULK_BYTES_MAX,
   LEASE_MS_DEFAULT,
@@ -29,7 +30,7 @@ import {
   renewMsMax,
   SPLIT_KEYS_MAX,
 } from "./limits.ts";
-import type { ListCodec, MessageCodec } from "./shapes.ts";
+import type { In, ListCodec, MessageCodec, Out } from "./shapes.ts";
 
 const kind = oneOf({ range: "RANGE", hash: "HASH" });
 
@@ -165,7 +166,12 @@ export const listKeyspacesRequest: ListCodec<api.PageRequest, "ListKeyspacesRequ
 });
 
 export const listKeyspacesAnswer: MessageCodec<api.ListKeyspacesAnswer, "ListKeyspacesResponse"> =
-  message({ header, keyspaces: list(keyspaceRecord), nextPageToken: pageToken });
+  message<api.ListKeyspacesAnswer, In<"ListKeyspacesResponse">, Out<"ListKeyspacesResponse">>({
+    header,
+    keyspaces: list(keyspaceRecord),
+    nextPageToken: pageToken,
+    staleness: optional(staleness),
+  });
 
 /** Position of the first key that does not lie above its predecessor; -1: none. */
 function firstNotAscending(keys: readonly Bytes[]): number {

@@ -56,11 +56,20 @@ export class VirtualClients {
   channel(address: string): ServerChannel {
     const server = Number(/^server-(\d+):/.exec(address)?.[1]) as ServerId;
     const services = calledServices((service, method) => {
-      if (method === "watch") return this.#cluster.core(server).services.directory.watch;
+      if (method === "watch") return this.#watchAt(server);
       return (request: unknown, context: CallContext) =>
         this.#call({ server, method, request }, service, context);
     });
     return { address, services, close: () => {} };
+  }
+
+  #watchAt(server: ServerId): ApiServices["directory"]["watch"] {
+    if (this.#cluster.runningIds.includes(server)) {
+      return this.#cluster.core(server).services.directory.watch;
+    }
+    return async function* () {
+      yield failed(localRefusal("TRANSIENT", "nothing was sent"));
+    };
   }
 
   /** As the port promises: TRANSIENT if nothing was sent, UNCERTAIN if no answer came. */

@@ -451,7 +451,12 @@ export const SAMPLES: Samples = {
     },
     listKeyspaces: {
       request: fc.record(page),
-      answer: fc.record({ header, keyspaces: list(keyspaceRecord), nextPageToken: text }),
+      answer: fc.record({
+        header,
+        keyspaces: list(keyspaceRecord),
+        nextPageToken: text,
+        staleness,
+      }),
     },
     defineRanges: {
       request: fc.record({

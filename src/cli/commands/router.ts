@@ -1,20 +1,37 @@
-// `cadastre router`: a process between the directory and many watchers. It holds one watch at the
-// servers, however many it serves.
-import type { Command } from "commander";
-import { parseAddress } from "../arguments.ts";
+// `cadastre router`: a process between the directory and many clients. It holds one watch at the
+// servers, and serves look-ups and watches from what that tells.
+import { type Command, InvalidArgumentError, Option } from "commander";
+import { parseAddress, parseDurationMs } from "../arguments.ts";
 import type { CliContext, CommandModule } from "../context.ts";
 import { CliError } from "../failure.ts";
 import { addExamples } from "../help.ts";
 import { type VerbWorld, withConnection } from "../verb-world.ts";
+
+/** A router confirms its copy once a second: with less it would be ready only now and then. */
+const STALENESS_MS_MIN = 1_500;
+/** Outlasts an election, and a silent server. */
+const STALENESS_MS = 10_000;
+
+interface RouterFlags {
+  readonly listen: string;
+  readonly http?: string;
+  readonly maxStaleness: number;
+}
 
 export function routerCommand(world: VerbWorld): CommandModule {
   return {
     register(program: Command, context: CliContext): void {
       const router = program
         .command("router")
-        .description("Serve many watches from one, and pass other reads on.")
+        .description("Serve look-ups and watches from a copy of the map.")
         .requiredOption("--listen <host:port>", "where clients reach it", parseAddress)
-        .action(({ listen }: { readonly listen: string }) => serve(world, context, listen));
+        .option("--http <host:port>", "where /livez, /readyz and /metrics are served", parseAddress)
+        .addOption(
+          new Option("--max-staleness <duration>", "not ready with an older copy")
+            .argParser(parseStalenessMs)
+            .default(STALENESS_MS, "10s"),
+        )
+        .action((flags: RouterFlags) => serve(world, context, flags));
       addExamples(router, [
         { run: "npx cadastre router --listen 127.0.0.1:7700", does: "for the local cluster" },
         {
@@ -26,7 +43,14 @@ export function routerCommand(world: VerbWorld): CommandModule {
   };
 }
 
-async function serve(world: VerbWorld, context: CliContext, listen: string): Promise<void> {
+function parseStalenessMs(text: string): number {
+  const ms = parseDurationMs(text);
+  if (ms >= STALENESS_MS_MIN) return ms;
+  throw new InvalidArgumentError("Give 1.5s or more: the copy is confirmed once a second.");
+}
+
+async function serve(world: VerbWorld, context: CliContext, flags: RouterFlags): Promise<void> {
+  const { http, listen, maxStaleness: maxStalenessMs } = flags;
   const { runRouter } = await import("../../router/process.ts");
   const { createServerLog } = await import("../../server/logging.ts");
   const format = context.options.output === "json" ? "json" : "pretty";
@@ -34,10 +58,12 @@ async function serve(world: VerbWorld, context: CliContext, listen: string): Pro
   await withConnection(world, context, async ({ client }) => {
     const interrupt = world.catchInterrupt();
     try {
-      await runRouter({ client, listen, logger, signal: interrupt.signal });
+      await runRouter({ client, listen, http, maxStalenessMs, logger, signal: interrupt.signal });
     } catch (error) {
-      if (!(error instanceof Error) || error.name !== "BindError") throw error;
-      const message = `cannot listen on ${listen}: give --listen a free port of this machine`;
+      const name = error instanceof Error ? error.name : undefined;
+      if (name !== "BindError" && name !== "ListenError") throw error;
+      const [flag, address] = name === "BindError" ? ["--listen", listen] : ["--http", http];
+      const message = `cannot listen on ${address}: give ${flag} a free port of this machine`;
       throw new CliError({ message, cause: error });
     } finally {
       interrupt.dispose();

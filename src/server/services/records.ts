@@ -60,7 +60,7 @@ function mustHoldEpoch(state: ShardState, { acceptedEpoch, keyspaceId }: Machine
 }
 
 /** Ranges whose routes are kept, about twice as many at most: some MB. */
-const ROUTES_KEPT = 8_192;
+export const ROUTES_KEPT = 8_192;
 
 /**
  * Routes to ranges. The same range has the same object while nothing about its route has changed,

@@ -2,6 +2,7 @@
 
 import type { ChannelFactory } from "../../../src/client/channel.ts";
 import type { HistoryBounds } from "../../../src/fanout/history.ts";
+import { RouterReads } from "../../../src/router/reads.ts";
 import { Relay } from "../../../src/router/relay.ts";
 import { routerServices } from "../../../src/router/services.ts";
 import { type ActorWorld, Party } from "./party.ts";
@@ -16,8 +17,10 @@ export class Router extends Party {
     const { client, clock } = this;
     const { signal } = new AbortController();
     this.checkWatches();
-    this.#relay = new Relay({ client, clock, timers: clock, signal, history });
-    const services = routerServices(client, this.#relay.watch);
+    const upstream = { client, clock, timers: clock, signal };
+    this.#relay = new Relay({ ...upstream, history });
+    const reads = new RouterReads(upstream, this.#relay);
+    const services = routerServices(reads, this.#relay.watch, clock);
     this.channels = (address) => ({ address, services, close: () => {} });
   }
 

@@ -1,0 +1,85 @@
+/**
+ * A router's copy of the list of keyspaces. No watch tells of them, so it is read again and again;
+ * those who want it read while a read is under way share the next one.
+ */
+
+import type { Revision } from "../base/brands.ts";
+import { failed, ok, type Result } from "../base/result.ts";
+import { badPageToken, nameToken, pageLimit, parseNameToken } from "../server/services/lists.ts";
+import type { ListKeyspacesAnswer, PageRequest, Refusal } from "../wire/api.ts";
+import { PAGE_SIZE_MAX } from "../wire/limits.ts";
+import { notHeard, OWN_CALL, relayedAnswer, stalenessOf, type Upstream } from "./upstream.ts";
+
+export class KeyspaceList {
+  /** By name, of all that were ever listed. */
+  readonly ids: Map<string, number> = new Map();
+  readonly #upstream: Upstream;
+  #copy: ListKeyspacesAnswer | undefined;
+  #currentAtMs = -Infinity;
+  #isReachable = true;
+  #last: Promise<unknown> = Promise.resolve();
+  #next: Promise<Refusal | undefined> | undefined;
+
+  constructor(upstream: Upstream) {
+    this.#upstream = upstream;
+  }
+
+  /** Whether the last read got through to the directory, which takes a quorum of every group. */
+  get isReachable(): boolean {
+    return this.#isReachable;
+  }
+
+  /** Of the root; 0: there is no copy yet. */
+  get revision(): Revision {
+    return this.#copy?.header.revision ?? (0 as Revision);
+  }
+
+  /** The name of one that can be read; undefined: none is known. */
+  get anyReady(): string | undefined {
+    return this.#copy?.keyspaces.find(({ state }) => state === "ready")?.name;
+  }
+
+  /** Answers undefined when the copy has all that was acknowledged before this call. */
+  refresh(): Promise<Refusal | undefined> {
+    this.#next ??= this.#last.then(() => {
+      this.#next = undefined;
+      return this.#read();
+    });
+    this.#last = this.#next;
+    return this.#next;
+  }
+
+  /** Of the copy as it is, with its age. Tokens are those of the servers. */
+  page(request: PageRequest): Result<ListKeyspacesAnswer, Refusal> {
+    if (this.#copy === undefined) return failed(notHeard());
+    const after = parseNameToken(request.pageToken);
+    if (!after.ok) return failed(badPageToken(after.error));
+    const rest = this.#copy.keyspaces.filter(({ name }) => name > after.value);
+    const keyspaces = rest.slice(0, pageLimit(request));
+    const last = keyspaces.length < rest.length ? keyspaces.at(-1) : undefined;
+    return ok({
+      header: this.#copy.header,
+      keyspaces,
+      nextPageToken: last === undefined ? "" : nameToken(last.name),
+      staleness: stalenessOf(0, this.#upstream.clock.nowMs() - this.#currentAtMs),
+    });
+  }
+
+  async #read(): Promise<Refusal | undefined> {
+    const { client, clock, signal } = this.#upstream;
+    const sentAtMs = clock.nowMs();
+    // Ten times as many as a cluster may have.
+    const call = client.keyspaces.listKeyspaces(
+      { pageSize: PAGE_SIZE_MAX },
+      { ...OWN_CALL, signal },
+    );
+    const answer = await relayedAnswer(call);
+    this.#isReachable = answer.ok && answer.value.staleness === undefined;
+    if (!answer.ok) return answer.error;
+    const { keyspaces, staleness } = answer.value;
+    this.#copy = answer.value;
+    this.#currentAtMs = sentAtMs - (staleness ? (staleness.confirmedMsAgo ?? Infinity) : 0);
+    for (const { keyspaceId, name } of keyspaces) this.ids.set(name, keyspaceId);
+    return this.#isReachable ? undefined : notHeard();
+  }
+}

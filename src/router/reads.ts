@@ -1,0 +1,228 @@
+/**
+ * Which reads a router answers from its copy, which it passes on, and how old it says the answers
+ * are (law 20, decision 0027). A client refuses what is older than it has seen (law 19), so what is
+ * passed on is held back for a moment, until the copy is as new.
+ */
+
+import { defined } from "../base/assert.ts";
+import type { Revision } from "../base/brands.ts";
+import type { Bytes } from "../base/bytes.ts";
+import { ok, type Result } from "../base/result.ts";
+import type { Call } from "../client/requests.ts";
+import { limited } from "../client/wait.ts";
+import { batchAnswer } from "../server/services/directory.ts";
+import {
+  costOfPage,
+  pageOfRanges,
+  type RangeSource,
+  rangeTokenOf,
+} from "../server/services/lists.ts";
+import { costOfRecords, ReadSlices } from "../server/services/read-slices.ts";
+import type * as api from "../wire/api.ts";
+import type { CallContext } from "../wire/api-services.ts";
+import type { Mirror, Mirrored } from "./mirror.ts";
+import type { Relay } from "./relay.ts";
+import { relayedAnswer, relayedHeader, stalenessOf, type Upstream } from "./upstream.ts";
+
+/** How long a read waits for what is on its way. A healthy watch needs a few round trips. */
+export const MOMENT_MS = 250;
+
+type Answered<Answer> = Promise<Result<Answer, api.Refusal>>;
+
+interface ReadRequest {
+  readonly read: api.ReadOptions;
+  readonly pageToken?: string;
+}
+
+/** The two ways to an answer. */
+interface Ways<Request, Answer> {
+  /** So many keys are looked up. */
+  readonly keys: number;
+  /** As in read-slices.ts. */
+  readonly cost: number;
+  readonly ask: Call<Request, Answer>;
+  /** undefined: the copy cannot say. */
+  readonly fromCopy: (
+    mirror: Mirror,
+    keyspace: RangeSource<Mirrored>,
+  ) => Result<Answer, api.Refusal> | undefined;
+}
+
+/** Contexts must count down (`countdown`): a read may wait several times. */
+export class RouterReads {
+  /** Keys that were looked up in the copy, and that were asked upstream, answered or not. */
+  readonly lookups: { cache: number; directory: number } = { cache: 0, directory: 0 };
+  readonly #upstream: Upstream;
+  readonly #relay: Relay;
+  readonly #slices: ReadSlices;
+  /** The highest revision of an answer that was passed on. */
+  #handedOn = 0 as Revision;
+
+  constructor(upstream: Upstream, relay: Relay) {
+    this.#upstream = upstream;
+    this.#relay = relay;
+    this.#slices = new ReadSlices(upstream.timers);
+  }
+
+  lookup(request: api.LookupRequest, context: CallContext): Answered<api.LookupAnswer> {
+    return this.#read(request, context, {
+      keys: 1,
+      cost: 1,
+      ask: this.#upstream.client.directory.lookup,
+      fromCopy: (mirror, keyspace) =>
+        ok({ ...this.#stamp(mirror), route: mirror.routeTo(recordOf(keyspace, request.key)) }),
+    });
+  }
+
+  lookupBatch(
+    request: api.LookupBatchRequest,
+    context: CallContext,
+  ): Answered<api.LookupBatchAnswer> {
+    return this.#read(request, context, {
+      keys: request.keys.length,
+      cost: costOfRecords(request.keys.length),
+      ask: this.#upstream.client.directory.lookupBatch,
+      fromCopy: (mirror, keyspace) => {
+        const records = request.keys.map((key) => recordOf(keyspace, key));
+        return batchAnswer(this.#stamp(mirror), records, (record) => mirror.routeTo(record));
+      },
+    });
+  }
+
+  listRanges(request: api.ListRangesRequest, context: CallContext): Answered<api.ListRangesAnswer> {
+    return this.#read(request, context, {
+      keys: 0,
+      cost: costOfPage(request),
+      ask: this.#upstream.client.directory.listRanges,
+      fromCopy: (mirror, keyspace) => {
+        const token = rangeTokenOf(request, keyspace.keyspaceId);
+        if (!token.ok) return token;
+        const { history } = mirror;
+        const { revision } = token.value ?? history;
+        if (revision < history.floor || revision > history.revision) return undefined;
+        const { nextPageToken, records } = pageOfRanges(keyspace, request, token.value);
+        const ranges = records.map(({ told }) => told);
+        return ok({ ...this.#stamp(mirror, revision), ranges, nextPageToken });
+      },
+    });
+  }
+
+  /** Never from the copy: no watch tells how much of a lease is left. */
+  getRange(request: api.GetRangeRequest, context: CallContext): Answered<api.GetRangeAnswer> {
+    return this.#passOn(request, context, {
+      keys: 0,
+      ask: this.#upstream.client.directory.getRange,
+    });
+  }
+
+  async listNodes(request: api.PageRequest, context: CallContext): Answered<api.ListNodesAnswer> {
+    const options = { deadlineMs: context.timeoutMs, signal: context.signal };
+    const answer = await relayedAnswer(this.#upstream.client.directory.listNodes(request, options));
+    const isAhead = answer.ok && answer.value.header.revision > this.#relay.keyspaces.revision;
+    if (isAhead) await this.#refreshKeyspaces(context);
+    return answer;
+  }
+
+  async listKeyspaces(
+    request: api.PageRequest,
+    context: CallContext,
+  ): Answered<api.ListKeyspacesAnswer> {
+    const { keyspaces } = this.#relay;
+    const isPresent = keyspaces.isReachable && (await this.#refreshKeyspaces(context));
+    const page = keyspaces.page(request);
+    return page.ok && isPresent ? ok({ ...page.value, staleness: undefined }) : page;
+  }
+
+  async #refreshKeyspaces(context: CallContext): Promise<boolean> {
+    const { timers } = this.#upstream;
+    const ended = await limited(this.#relay.keyspaces.refresh(), timers, momentOf(context));
+    return ended.kind === "answered" && ended.value === undefined;
+  }
+
+  async #read<
+    Request extends ReadRequest & { readonly keyspace: string },
+    Answer extends api.ReadAnswer,
+  >(request: Request, context: CallContext, ways: Ways<Request, Answer>): Answered<Answer> {
+    const relay = this.#relay;
+    if (!(await this.#suffices(request.read, context))) return this.#passOn(request, context, ways);
+    // The watch lags, and this caller may be one that has seen more. If upstream does not answer
+    // either, the copy is still good for all the others.
+    if (!relay.has(this.#handedOn) && relay.keyspaces.isReachable) {
+      const answer = await this.#passOn(request, context, ways, momentOf(context));
+      if (answer.ok) return answer;
+    }
+    await this.#slices.turn(ways.cost);
+    const { mirror } = relay;
+    const keyspace = mirror?.keyspace(request.keyspace);
+    const answer = mirror && keyspace && ways.fromCopy(mirror, keyspace);
+    if (answer === undefined) return this.#passOn(request, context, ways);
+    this.lookups.cache += ways.keys;
+    return answer;
+  }
+
+  #suffices(read: api.ReadOptions, context: CallContext): boolean | Promise<boolean> {
+    switch (read.kind) {
+      case "linearizable":
+        return false;
+      case "atLeast":
+        return this.#relay.reach(read.revision, momentOf(context));
+      case "local":
+        return this.#relay.stalenessMs <= (read.maxStalenessMs ?? Infinity);
+    }
+  }
+
+  async #passOn<Request extends ReadRequest, Answer extends api.ReadAnswer>(
+    request: Request,
+    context: CallContext,
+    { ask, keys }: Pick<Ways<Request, Answer>, "ask" | "keys">,
+    deadlineMs = context.timeoutMs,
+  ): Answered<Answer> {
+    const { clock } = this.#upstream;
+    const { confirmed } = this.#relay;
+    const sentAtMs = clock.nowMs();
+    this.lookups.directory += keys;
+    const answer = await relayedAnswer(ask(request, { deadlineMs, signal: context.signal }));
+    if (!answer.ok) return answer;
+    const { revision } = answer.value.header;
+    await this.#relay.reach(revision, momentOf(context));
+    if (revision > this.#handedOn) this.#handedOn = revision;
+    const atMs = Math.max(
+      sentAtMs - ageWhenAskedMs(request, answer.value),
+      revision >= confirmed.revision ? confirmed.atMs : -Infinity,
+    );
+    const staleness = stalenessOf(answer.value.staleness?.revisions ?? 0, clock.nowMs() - atMs);
+    return ok({ ...answer.value, staleness });
+  }
+
+  #stamp({ header, history }: Mirror, revision = history.revision): api.ReadAnswer {
+    const { confirmed, stalenessMs } = this.#relay;
+    const seen = this.#upstream.client.seenRevision(header.group) ?? revision;
+    const ageMs = revision >= confirmed.revision ? stalenessMs : Infinity;
+    return {
+      header: { ...relayedHeader(header), revision },
+      staleness: stalenessOf(seen - revision, ageMs),
+    };
+  }
+}
+
+/** At most, by what was asked for and what upstream said; Infinity: neither tells. */
+function ageWhenAskedMs(
+  { pageToken = "", read }: ReadRequest,
+  { staleness }: api.ReadAnswer,
+): number {
+  if (pageToken !== "") return Infinity;
+  if (read.kind === "linearizable") return 0;
+  const boundMs = read.kind === "local" ? read.maxStalenessMs : undefined;
+  // A server tells when its position was confirmed, even if it has yet to apply that.
+  const saidMs = staleness?.revisions === 0 ? staleness.confirmedMsAgo : undefined;
+  return Math.min(boundMs ?? Infinity, saidMs ?? Infinity);
+}
+
+/** Leaves the caller time for what comes after. */
+function momentOf({ timeoutMs }: CallContext): number {
+  return Math.min(MOMENT_MS, timeoutMs / 2);
+}
+
+function recordOf({ ranges }: RangeSource<Mirrored>, key: Bytes): Mirrored {
+  return defined(ranges.floor(key), "ranges tile the keyspace")[1].record;
+}
