@@ -129,6 +129,11 @@ export function ownershipMethods(core: MethodCore): ClientOwnership {
         mutation("openSession", request.group, (s, c) => s.ownership.openSession(request, c)),
         options,
       ),
+    setAddresses: (request, options = {}) =>
+      core.call(
+        mutation("setAddresses", ROOT_GROUP, (s, c) => s.ownership.setAddresses(request, c)),
+        options,
+      ),
     accept: (request, options = {}) =>
       core.call(
         mutation("accept", request.group, (s, c) => s.ownership.accept(request, c)),

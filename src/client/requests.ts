@@ -39,6 +39,8 @@ export type ListRangesInput = Loose<
 export interface ClientOwnership {
   readonly register: Call<Loose<api.RegisterRequest, "requestId" | "start">, api.RegisterAnswer>;
   readonly openSession: Call<api.OpenSessionRequest, api.OpenSessionAnswer>;
+  /** Other addresses for a live incarnation. After a failure it may be half done: repeat it. */
+  readonly setAddresses: Call<api.SetAddressesRequest, { readonly header: api.Header }>;
   readonly accept: Call<api.AcceptRequest, api.RangeEpochsAnswer>;
   readonly renew: Call<api.RenewRequest, api.RenewAnswer>;
   /**

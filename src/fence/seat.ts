@@ -73,6 +73,7 @@ export class Seat {
   #watching: LinkedAbort | undefined;
   readonly #guardWorld: GuardWorld;
   #affineCount = 0;
+  #addressSequence = 0;
   readonly #prng: Prng;
   readonly #running: Promise<unknown>;
   #longestPauseMs = 0;
@@ -147,6 +148,18 @@ export class Seat {
    */
   get affineCount(): number {
     return this.#affineCount;
+  }
+
+  /**
+   * Tells the directory that this process is reached elsewhere: 1 to 8 of "host:port". Epochs and
+   * leases stay as they are. Of calls that overlap, the last one made holds. Throws a
+   * CoordinationError: INVALID, STALE_INCARNATION, SESSION_CLOSED, or an unavailable directory
+   * after the client's deadline; then it may be half done, and is to be called again.
+   */
+  async setAddresses(addresses: readonly string[]): Promise<void> {
+    const owner = { nodeId: this.nodeId, incarnation: this.incarnation };
+    const request = { owner, sequence: ++this.#addressSequence, addresses: [...addresses] };
+    await this.#options.client.ownership.setAddresses(request, { signal: this.#acting.signal });
   }
 
   /** What this process holds now, served or not. */

@@ -49,6 +49,7 @@ export interface DirectoryService {
 export interface OwnershipService {
   readonly register: Unary<api.RegisterRequest, api.RegisterAnswer>;
   readonly openSession: Unary<api.OpenSessionRequest, api.OpenSessionAnswer>;
+  readonly setAddresses: Unary<api.SetAddressesRequest, { readonly header: api.Header }>;
   readonly accept: Unary<api.AcceptRequest, api.RangeEpochsAnswer>;
   readonly renew: Unary<api.RenewRequest, api.RenewAnswer>;
   readonly grant: Unary<api.GrantRequest, api.GrantAnswer>;

@@ -193,6 +193,13 @@ export interface OpenSessionRequest {
   readonly group: GroupId;
 }
 
+export interface SetAddressesRequest {
+  readonly owner: Owner;
+  /** From 1, higher with each change of this incarnation: the highest holds. */
+  readonly sequence: number;
+  readonly addresses: readonly string[];
+}
+
 export interface LeaseDuration {
   readonly keyspace: string;
   readonly durationMs: number;

@@ -49,13 +49,15 @@ const processStart: MessageCodec<api.ProcessStart, "ProcessStart"> = message({
   startCount: uint64({ min: 1 }),
 });
 
+const ownAddresses = checked(addresses, (all) =>
+  all.length === 0 ? new Flaw("has no address; clients need one") : undefined,
+);
+
 export const registerRequest: MessageCodec<api.RegisterRequest, "RegisterRequest"> = message({
   requestId,
   nodeId: name,
   dataUuid: uuid,
-  addresses: checked(addresses, (all) =>
-    all.length === 0 ? new Flaw("has no address; clients need one") : undefined,
-  ),
+  addresses: ownAddresses,
   zone,
   labels,
   capacity: uint64(),
@@ -73,6 +75,14 @@ export const registerAnswer: MessageCodec<api.RegisterAnswer, "RegisterResponse"
 
 export const openSessionRequest: MessageCodec<api.OpenSessionRequest, "OpenSessionRequest"> =
   message({ owner, group: uint32() });
+
+export const setAddressesRequest: MessageCodec<api.SetAddressesRequest, "SetAddressesRequest"> =
+  message({ owner, sequence: uint64({ min: 1 }), addresses: ownAddresses });
+
+export const setAddressesAnswer: MessageCodec<
+  { readonly header: api.Header },
+  "SetAddressesResponse"
+> = message({ header });
 
 const leaseDuration: MessageCodec<api.LeaseDuration, "LeaseDuration"> = message({
   keyspace: name,

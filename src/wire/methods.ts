@@ -90,6 +90,11 @@ export const METHODS: MethodTable = {
   ownership: {
     register: ownership.mutation("Register", own.registerRequest, own.registerAnswer),
     openSession: ownership.mutation("OpenSession", own.openSessionRequest, own.openSessionAnswer),
+    setAddresses: ownership.mutation(
+      "SetAddresses",
+      own.setAddressesRequest,
+      own.setAddressesAnswer,
+    ),
     accept: ownership.mutation("Accept", own.acceptRequest, own.acceptAnswer),
     renew: ownership.mutation("Renew", own.renewRequest, own.renewAnswer),
     grant: ownership.mutation("Grant", own.grantRequest, own.grantAnswer),

@@ -3,11 +3,13 @@
 import { expect, test } from "vitest";
 import { Prng } from "../../src/base/prng.ts";
 import { Client } from "../../src/client/client.ts";
+import { takeSeat } from "../../src/fence/index.ts";
 import { MOMENT_MS, RouterReads } from "../../src/router/reads.ts";
 import { CONFIRM_MS, Relay } from "../../src/router/relay.ts";
 import { routerServices } from "../../src/router/services.ts";
 import { routerSurface } from "../../src/router/surface.ts";
 import type { ReadOptions } from "../../src/wire/api.ts";
+import { MemoryEpochs } from "../fence/support.ts";
 import {
   addKeyspace,
   clusterWith,
@@ -16,6 +18,7 @@ import {
   LINEARIZABLE,
   list,
   LOCAL,
+  register,
   services,
   WAIT,
 } from "../server/services/harness.ts";
@@ -208,4 +211,36 @@ test("a list goes on at the revision of its first page: from the copy, if that r
   expect(await rest((await routerOf(cluster)).connect())).toMatchObject(expected);
   crashAll();
   expect(await rest(connect())).toMatchObject(expected);
+});
+
+test("a seat's new addresses reach look-ups, watches and the root, and change no descriptor", async () => {
+  const { cluster, connect, leader, lookUp } = await routed();
+  const { clock } = cluster;
+  const client = new VirtualClients(cluster).client("n2");
+  const ports = { client, clock, timers: clock, epochs: new MemoryEpochs(), freshNonce: () => 1 };
+  const seat = await cluster.result(
+    takeSeat({ ...ports, nodeId: "n2", dataUuid: "0".repeat(32), addresses: ["n2:1"] }),
+  );
+  await clock.advance(MOMENT_MS);
+  await grant(cluster, leader, [0], { nodeId: "n2" });
+  await cluster.until(() => seat.isHeld("demo", Buffer.from("a")));
+  const frames = connect().watch({ withAddresses: true })[Symbol.asyncIterator]();
+  await cluster.result(frames.next());
+  const [before] = (await lookUp(LOCAL)).routes;
+  for (const addresses of [["n2:2"], ["n2:3", "n2:4"]]) {
+    await cluster.result(seat.setAddresses(addresses));
+    expect((await cluster.result(frames.next())).value).toMatchObject({
+      kind: "progress",
+      addresses: [{ addresses }],
+    });
+    for (const read of [LOCAL, LINEARIZABLE]) {
+      expect((await lookUp(read)).routes[0]).toEqual({ ...before, addresses });
+    }
+    const { nodes } = await cluster.result(client.directory.listNodes({}));
+    expect(nodes[1]).toMatchObject({ incarnation: seat.incarnation, addresses });
+  }
+  await register(cluster, leader, "n2");
+  await expect(cluster.result(seat.setAddresses(["n2:5"]))).rejects.toMatchObject({
+    reason: "STALE_INCARNATION",
+  });
 });

@@ -345,6 +345,10 @@ export const SAMPLES: Samples = {
       request: fc.record({ owner, group }),
       answer: fc.record({ header, alreadyOpen: fc.boolean(), durations }),
     },
+    setAddresses: {
+      request: fc.record({ owner, sequence: whole<number>(1), addresses: list(address, 1) }),
+      answer: fc.record({ header }),
+    },
     accept: { request: fc.record({ owner, group, ranges: list(acceptItem, 1) }), answer: outcomes },
     renew: {
       request: fc.record({

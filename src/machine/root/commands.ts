@@ -16,6 +16,7 @@ import {
   uint,
   union,
 } from "../../base/codec.ts";
+import { addressChangeCodec, type SetAddresses } from "../common/address-change.ts";
 import { type RequestId, requestIdCodec } from "../common/request-ids.ts";
 import {
   type ClusterRecord,
@@ -47,6 +48,7 @@ export type RootCommand =
   | MarkKeyspaceReady
   | UpdateKeyspace
   | RegisterNode
+  | SetAddresses
   | AddServer
   | RecordStore
   | RemoveServer;
@@ -188,6 +190,7 @@ export const rootCommandCodec: Codec<RootCommand> = union<RootCommand>({
   removeServer: [6, struct({ serverId: brandedUint<ServerId>(), step: oneOf(REMOVAL_STEPS) })],
   recordStore: [7, struct({ serverId: brandedUint<ServerId>(), storeUuid: text })],
   updateKeyspace: [8, struct({ keyspaceId: uint, leaseDurationMs: uint, renewIntervalMs: uint })],
+  setAddresses: [9, addressChangeCodec],
 });
 
 export const rootRequestCodec: Codec<RootRequest> = struct<RootRequest>({

@@ -17,6 +17,7 @@ import {
 } from "../../base/brands.ts";
 import { decode, encode } from "../../base/codec.ts";
 import type { Result } from "../../base/result.ts";
+import type { SetAddresses } from "../common/address-change.ts";
 import { digestOfCut } from "../common/record-cut.ts";
 import { RecordRestore } from "../common/record-restore.ts";
 import { answerOnce } from "../common/answer-once.ts";
@@ -151,6 +152,8 @@ export class RootMachine implements GroupMachine<RootRequest, RootAnswer, RootEv
         return this.#updateKeyspace(command);
       case "registerNode":
         return this.#registerNode(command);
+      case "setAddresses":
+        return this.#setAddresses(command);
       case "addServer":
         return addServer(this.state, command, this.#events);
       case "recordStore":
@@ -220,8 +223,19 @@ export class RootMachine implements GroupMachine<RootRequest, RootAnswer, RootEv
     const provenSince = isProven ? known.provenSince : incarnation;
     const node: NodeRecord = { ...facts, incarnation, predecessor, provenSince };
     this.state.nodes.set(nodeId, node);
+    this.state.addressSequences.delete(nodeId);
     this.#events.push({ kind: "nodeRegistered", node });
     return { kind: "nodeRegistered", node };
+  }
+
+  #setAddresses({ addresses, incarnation, nodeId, sequence }: SetAddresses): RootResult {
+    const { addressSequences, nodes } = this.state;
+    const node = nodes.get(nodeId);
+    if (node?.incarnation === incarnation && sequence > (addressSequences.get(nodeId) ?? 0)) {
+      nodes.set(nodeId, { ...node, addresses });
+      addressSequences.set(nodeId, sequence);
+    }
+    return { kind: "done" };
   }
 
   #putKeyspace(keyspace: KeyspaceRecord): void {

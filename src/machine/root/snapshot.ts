@@ -32,7 +32,8 @@ import {
 /** The position tells these, and these are derived or have records of their own. */
 type NotInFields =
   | ("generation" | "revision" | "timeMs")
-  | ("keyspaces" | "keyspaceIds" | "keyspaceUpdates" | "nodes" | "servers" | "requests");
+  | ("keyspaces" | "keyspaceIds" | "keyspaceUpdates")
+  | ("nodes" | "addressSequences" | "servers" | "requests");
 
 type StoredFields = Readonly<Omit<RootState, NotInFields>>;
 
@@ -42,6 +43,8 @@ export type StoredRoot =
   /** Only of one whose lease terms were changed. */
   | { readonly kind: "update"; readonly revision: Revision }
   | { readonly kind: "node"; readonly node: NodeRecord }
+  /** Only of one whose addresses were changed. */
+  | { readonly kind: "addressChange"; readonly sequence: number }
   | { readonly kind: "server"; readonly server: ServerEntry }
   | StoredMemory<RootResult>;
 
@@ -57,6 +60,7 @@ const storedRootCodec: Codec<StoredRoot> = union<StoredRoot>({
   floor: [6, storedFloorCodec],
   server: [7, struct({ server: serverEntryCodec })],
   update: [8, struct({ revision: brandedUint<Revision>() })],
+  addressChange: [9, struct({ sequence: uint })],
 });
 
 /** Versions: 1, the first. 2: servers have records of their own. */
@@ -71,6 +75,7 @@ export function openRootCut(state: RootState, pieceBytes?: number): SnapshotCut 
   const keyspaces = state.keyspaces.freeze();
   const updates = new Map(state.keyspaceUpdates.entries());
   const nodes = state.nodes.freeze();
+  const sequences = new Map(state.addressSequences.entries());
   const servers = state.servers.freeze();
   const requests = state.requests.openCut();
   function* records(): Generator<StoredRoot> {
@@ -81,7 +86,11 @@ export function openRootCut(state: RootState, pieceBytes?: number): SnapshotCut 
       const updated = updates.get(keyspaceId);
       if (updated !== undefined) yield { kind: "update", revision: updated };
     }
-    for (const [, node] of nodes.entries()) yield { kind: "node", node };
+    for (const [nodeId, node] of nodes.entries()) {
+      yield { kind: "node", node };
+      const sequence = sequences.get(nodeId);
+      if (sequence !== undefined) yield { kind: "addressChange", sequence };
+    }
     yield* requests.records();
   }
   const onClose = (): void => {
@@ -122,6 +131,11 @@ export class RootBuilder implements StateBuilder<StoredRoot> {
         return this.#addUpdate(record.revision);
       case "node":
         return this.#addNode(record.node);
+      case "addressChange": {
+        const [nodeId] = defined(this.#state.nodes.last(), "one comes before");
+        this.#state.addressSequences.set(nodeId, record.sequence);
+        return undefined;
+      }
       case "floor":
       case "client":
       case "answer":
@@ -185,8 +199,9 @@ const FOLLOWS: Readonly<Record<StoredRoot["kind"], readonly (StoredRoot["kind"] 
   server: ["fields", "server"],
   keyspace: ["fields", "server", "keyspace", "update"],
   update: ["keyspace"],
-  node: ["fields", "server", "keyspace", "update", "node"],
-  floor: ["fields", "server", "keyspace", "update", "node"],
+  node: ["fields", "server", "keyspace", "update", "node", "addressChange"],
+  addressChange: ["node"],
+  floor: ["fields", "server", "keyspace", "update", "node", "addressChange"],
   client: ["floor", "answer"],
   answer: ["client", "answer"],
 };

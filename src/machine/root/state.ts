@@ -29,6 +29,8 @@ export interface RootState {
   /** Never goes back: ids are not reused. */
   lastKeyspaceId: number;
   readonly nodes: OrderedMap<string, NodeRecord>;
+  /** By node id: of the last change of its present incarnation's addresses, if there was one. */
+  readonly addressSequences: OrderedMap<string, number>;
   /** All that ever were part of the cluster. */
   readonly servers: OrderedMap<ServerId, ServerEntry>;
   readonly requests: RequestMemory<RootResult>;
@@ -46,6 +48,7 @@ export function emptyRoot(generation: number): RootState {
     keyspaceUpdates: numberMap(),
     lastKeyspaceId: 0,
     nodes: stringMap(),
+    addressSequences: stringMap(),
     servers: numberMap<ServerId, ServerEntry>(),
     requests: new RequestMemory(revision, rootResultBytes),
   };

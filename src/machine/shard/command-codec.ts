@@ -16,6 +16,7 @@ import {
   uint,
   union,
 } from "../../base/codec.ts";
+import { addressChangeCodec } from "../common/address-change.ts";
 import { requestIdCodec } from "../common/request-ids.ts";
 import type {
   ExceptedSpan,
@@ -127,6 +128,7 @@ export const shardCommandCodec: Codec<ShardCommand> = union<ShardCommand>({
   refuseWish: [15, struct({ ...holder, rangeId: text, epoch, wishRevision: revision, why: text })],
   giveUp: [22, struct({ ...holder, ranges: list(givenUpRange) })],
   takeOver: [23, struct({ ...holder, ranges: list(knownRange) })],
+  setAddresses: [30, addressChangeCodec],
 });
 
 export const shardRequestCodec: Codec<ShardRequest> = struct<ShardRequest>({

@@ -4,6 +4,7 @@
 
 import type { Bytes } from "../../base/bytes.ts";
 import type { Epoch, Incarnation, Revision } from "../../base/brands.ts";
+import type { SetAddresses } from "../common/address-change.ts";
 import type { RequestId } from "../common/request-ids.ts";
 import type { KeyspaceTerms } from "./types.ts";
 
@@ -21,6 +22,7 @@ export type ShardCommand =
   | UpdateKeyspace
   | DefineRanges
   | OpenSession
+  | SetAddresses
   | Renew
   | Accept
   | TakeOver

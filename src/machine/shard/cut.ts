@@ -28,6 +28,7 @@ import type { RangeSlot } from "./types.ts";
 
 export function openShardCut(state: ShardState, pieceBytes?: number): SnapshotCut {
   const { group, revision, timeMs, leaseOrder, grace } = state;
+  const addressChanges = [...state.addressChanges.values()];
   const incarnations = state.incarnations.freeze();
   const sessions = [...state.sessions.values()].map(pictureOfSession);
   const keyspaces = [...state.keyspaces.values()].map(pictureOfKeyspace);
@@ -38,6 +39,7 @@ export function openShardCut(state: ShardState, pieceBytes?: number): SnapshotCu
   const slots = state.slotImages.open();
   function* records(): Generator<StoredShard> {
     yield { kind: "fields", leaseOrder, grace };
+    for (const change of addressChanges) yield { kind: "addressChange", change };
     for (const [nodeId, newest] of incarnations.entries()) {
       yield { kind: "incarnation", nodeId, ...newest };
     }

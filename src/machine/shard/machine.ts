@@ -38,7 +38,7 @@ import {
   stageImport,
   updateKeyspace,
 } from "./keyspaces.ts";
-import { openSession } from "./restarts.ts";
+import { openSession, setAddresses } from "./restarts.ts";
 import { ShardBuilder } from "./restore.ts";
 import { renewSessions } from "./sessions.ts";
 import { EntryScope, ShardState } from "./state.ts";
@@ -145,6 +145,8 @@ function run(state: ShardState, scope: EntryScope, command: ShardCommand): Shard
       return defineRanges(state, scope, command);
     case "openSession":
       return openSession(state, scope, command);
+    case "setAddresses":
+      return setAddresses(state, scope, command);
     case "renew":
       return renewSessions(state, scope, command);
     case "accept":

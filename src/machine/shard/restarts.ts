@@ -7,6 +7,7 @@ import { type LeaseTerm, refused, type Refused, type ShardResult } from "./answe
 import type { OpenSession } from "./commands.ts";
 import { type Revision, revisionToEpoch } from "../../base/brands.ts";
 import { numberMap } from "../../base/ordered-map.ts";
+import type { SetAddresses } from "../common/address-change.ts";
 import { extend, nextLeaseOrder } from "./leases.ts";
 import { endOwnership, grantAll, grantIntended, grantToSuccessors } from "./ranges.ts";
 import { sessionRemainingMs, toLeaseTerm } from "./sessions.ts";
@@ -43,6 +44,9 @@ export function openSession(
     const durations = leaseTerms(state);
     return { kind: "sessionOpened", alreadyOpen: true, durations, grantedCount: 0 };
   }
+  const change = state.addressChanges.get(nodeId);
+  // A newer one has registered since this was asked, and this one's last addresses are forgotten.
+  if (incarnation < (change?.incarnation ?? 0)) return refused("staleIncarnation", nodeId);
   // One process of a closed incarnation may be dead, but there were two.
   const isDead = present !== undefined && present.incarnation >= command.provenSince;
   if (present !== undefined && (!isDead || newest?.isClosed === true)) {
@@ -58,7 +62,7 @@ export function openSession(
     nodeId,
     incarnation,
     openedRevision: scope.revision,
-    addresses: command.addresses,
+    addresses: (change?.incarnation === incarnation ? change : command).addresses,
     supersededUntilMs: 0,
     standings: numberMap(),
     held: numberMap(),
@@ -78,6 +82,31 @@ export function openSession(
     grantAll(state, scope, session, inherited) + grantIntended(state, scope, session);
   const durations = leaseTerms(state);
   return { kind: "sessionOpened", alreadyOpen: false, durations, grantedCount };
+}
+
+/** For the incarnation's session, and for any that it opens later. */
+export function setAddresses(
+  state: ShardState,
+  scope: EntryScope,
+  command: SetAddresses,
+): ShardResult {
+  const { kind: _, ...change } = command;
+  const { addresses, incarnation, nodeId, sequence } = change;
+  const newest = state.incarnations.get(nodeId);
+  const last = state.addressChanges.get(nodeId);
+  if (incarnation < Math.max(newest?.incarnation ?? 0, last?.incarnation ?? 0)) {
+    return refused("staleIncarnation", nodeId);
+  }
+  const isClosed = newest?.incarnation === incarnation && newest.isClosed;
+  if (isClosed) return refused("sessionClosed", nodeId);
+  if (last?.incarnation === incarnation && sequence <= last.sequence) return { kind: "done" };
+  state.addressChanges.set(nodeId, change);
+  const session = state.sessions.get(nodeId);
+  if (session?.incarnation === incarnation) {
+    session.addresses = addresses;
+    scope.addressedNodeId = nodeId;
+  }
+  return { kind: "done" };
 }
 
 /**

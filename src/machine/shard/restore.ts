@@ -77,10 +77,14 @@ export class ShardBuilder implements StateBuilder<StoredShard> {
   }
 
   #add(stored: StoredShard): string | undefined {
-    const { incarnations, sessions, imports, requests } = this.#state;
+    const { addressChanges, incarnations, sessions, imports, requests } = this.#state;
     switch (stored.kind) {
       case "fields":
         return this.#setFields(stored);
+      case "addressChange":
+        if (!isAbove(addressChanges.last()?.[0], stored.change.nodeId)) return "addresses: order";
+        addressChanges.set(stored.change.nodeId, stored.change);
+        return undefined;
       case "incarnation":
         if (!isAbove(incarnations.last()?.[0], stored.nodeId)) return "incarnations: order";
         incarnations.set(stored.nodeId, {

@@ -17,6 +17,7 @@ import {
   revisionOf,
 } from "../../base/brands.ts";
 import { bytesMap, numberMap, type OrderedMap, stringMap } from "../../base/ordered-map.ts";
+import type { AddressChange } from "../common/address-change.ts";
 import { RequestMemory } from "../common/request-memory.ts";
 import { type HoldChange, type ShardResult, shardResultBytes } from "./answers.ts";
 import type { RenewalPair } from "./commands.ts";
@@ -58,7 +59,7 @@ export interface Session {
   readonly incarnation: Incarnation;
   readonly openedRevision: Revision;
   /** Where the owner of what it holds is reached. */
-  readonly addresses: readonly string[];
+  addresses: readonly string[];
   /** Until then a newer incarnation waits for its end, and nothing more is granted to it. */
   supersededUntilMs: number;
   readonly standings: OrderedMap<number, Standing>;
@@ -129,6 +130,8 @@ export class ShardState {
   readonly sessions: OrderedMap<string, Session> = stringMap();
   /** Of each node, the largest incarnation that has opened a session here. Kept for good. */
   readonly incarnations: OrderedMap<string, NewestIncarnation> = stringMap();
+  /** The last of each node. Kept for good: a late OpenSession may bring older addresses. */
+  readonly addressChanges: OrderedMap<string, AddressChange> = stringMap();
   /** Unowned ranges, by the node that they are intended for. */
   readonly intended: RangesByNode = new Map();
   /** Ranges with a recorded successor, by its node. */

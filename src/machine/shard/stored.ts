@@ -9,6 +9,7 @@
 import { brandedUint, byteString, type Codec } from "../../base/codec.ts";
 import type { Epoch, Incarnation, Revision } from "../../base/brands.ts";
 import { bool, list, optional, struct, text, uint, union } from "../../base/codec.ts";
+import { type AddressChange, addressChangeCodec } from "../common/address-change.ts";
 import {
   storedAnswerCodec,
   storedClientCodec,
@@ -43,7 +44,7 @@ import {
 /** The position tells these; these have records of their own; and these are derived. */
 type NotInFields =
   | ("group" | "generation" | "revision" | "timeMs")
-  | ("keyspaces" | "sessions" | "incarnations" | "imports")
+  | ("keyspaces" | "sessions" | "incarnations" | "addressChanges" | "imports")
   | ("overlaps" | "untrusted" | "requests")
   | ("rangesById" | "intended" | "succeeding" | "due" | "slotImages");
 
@@ -61,6 +62,7 @@ export type StoredImport = Readonly<Omit<Staging, "draft">>;
 /** In the order in which they stand; each is followed by those that belong to it. */
 export type StoredShard =
   | ({ readonly kind: "fields" } & StoredFields)
+  | { readonly kind: "addressChange"; readonly change: AddressChange }
   | ({ readonly kind: "incarnation" } & StoredIncarnation)
   | ({ readonly kind: "session" } & StoredSession)
   | ({ readonly kind: "standing" } & StoredStanding)
@@ -80,18 +82,29 @@ export type StoredKind = StoredShard["kind"];
 /** What each record may come after; undefined is the beginning. */
 export const FOLLOWS: Readonly<Record<StoredKind, readonly (StoredKind | undefined)[]>> = {
   fields: [undefined],
-  incarnation: ["fields", "incarnation"],
+  addressChange: ["fields", "addressChange"],
+  incarnation: ["fields", "addressChange", "incarnation"],
   session: ["incarnation", "standing", "change"],
   standing: ["session", "standing"],
   change: ["standing", "change"],
-  keyspace: ["fields", "incarnation", "standing", "change", "range"],
+  keyspace: ["fields", "addressChange", "incarnation", "standing", "change", "range"],
   update: ["keyspace"],
   range: ["keyspace", "update", "range"],
   overlap: ["range", "overlap"],
   import: ["range", "overlap", "row"],
   row: ["import", "row"],
   untrusted: ["range", "overlap", "row", "untrusted"],
-  floor: ["fields", "incarnation", "standing", "change", "range", "overlap", "row", "untrusted"],
+  floor: [
+    "fields",
+    "addressChange",
+    "incarnation",
+    "standing",
+    "change",
+    "range",
+    "overlap",
+    "row",
+    "untrusted",
+  ],
   client: ["floor", "answer"],
   answer: ["client", "answer"],
 };
@@ -176,6 +189,7 @@ const storedShardCodec: Codec<StoredShard> = union<StoredShard>({
   update: [16, struct({ updatedRevision: revision })],
   overlap: [17, struct<StoredOverlap>({ rangeId: text, epoch, untilMs: uint })],
   untrusted: [20, struct<StoredUntrusted>({ rangeId: text, epoch, nodeId: text })],
+  addressChange: [30, struct({ change: addressChangeCodec })],
 });
 
 /** Versions: 1, the first. */

@@ -11,6 +11,7 @@ import type { RangeOutcome } from "../../machine/shard/answers.ts";
 import type { ShardCommand } from "../../machine/shard/commands.ts";
 import type * as api from "../../wire/api.ts";
 import type { CallContext, OwnershipService } from "../../wire/api-services.ts";
+import { reasonRow } from "../../wire/errors.ts";
 import { refusal } from "../../wire/refusal.ts";
 import { boundsMethods } from "./bounds.ts";
 import {
@@ -39,6 +40,7 @@ export function ownershipService(
   return {
     register: (request, context) => register(groups, request, context),
     openSession: (request, context) => openSession(groups, request, timed(context)),
+    setAddresses: (request, context) => setAddresses(groups, request, timed(context)),
     accept: (request, context) => accept(groups, request, timed(context)),
     release: (request, context) => release(groups, request, timed(context)),
     renew: (request, context) => renew(groups, renewals, request, timed(context)),
@@ -90,9 +92,7 @@ async function openSession(
   context: CallContext,
 ): Promise<Result<api.OpenSessionAnswer, api.Refusal>> {
   const { nodeId, incarnation } = request.owner;
-  const permission = await groups.root.read({ kind: "linearizable" }, context.timeoutMs);
-  if (permission.kind !== "ready") return failed(refuseUnavailable(groups.root, permission));
-  const registered = judgeRegistration(groups.rootState.nodes.get(nodeId), request.owner);
+  const registered = await readRegistration(groups, request.owner, context);
   if (!registered.ok) return registered;
   const { provenSince, addresses } = registered.value;
   const command = { kind: "openSession", nodeId, incarnation, provenSince, addresses } as const;
@@ -103,10 +103,42 @@ async function openSession(
   return ok({ header, alreadyOpen: result.alreadyOpen, durations });
 }
 
-function judgeRegistration(
-  node: NodeRecord | undefined,
+/**
+ * The shards come first. So a session that is opened meanwhile never brings from the root what its
+ * shard has yet to hear of, and a late, older change would overwrite there.
+ */
+async function setAddresses(
+  groups: ClusterGroups,
+  { addresses, owner, sequence }: api.SetAddressesRequest,
+  context: CallContext,
+): ReturnType<OwnershipService["setAddresses"]> {
+  const registered = await readRegistration(groups, owner, context);
+  if (!registered.ok) return registered;
+  const command = { kind: "setAddresses", ...owner, sequence, addresses } as const;
+  for (const [at, group] of [...groups.shards.keys()].entries()) {
+    const told = await ask(groups, group, "done", { command }, context);
+    if (!told.ok) return at === 0 ? told : failed(halfDone(told.error));
+  }
+  const outcome = await groups.root.submit({ requestId: undefined, command }, context.timeoutMs);
+  if (outcome.kind === "failed") return failed(halfDone(refuseSubmit(groups.root, outcome)));
+  return ok({ header: headerOf(groups, groups.root.group, outcome.answer.revision) });
+}
+
+/** What may pass must not say that nothing was changed. */
+function halfDone(cause: api.Refusal): api.Refusal {
+  if (reasonRow(cause.reason).retry === "never") return cause;
+  const message = "not all groups have the new addresses yet; repeat the very same request";
+  return { ...cause, reason: "UNCERTAIN", message };
+}
+
+async function readRegistration(
+  groups: ClusterGroups,
   owner: api.Owner,
-): Result<NodeRecord, api.Refusal> {
+  context: CallContext,
+): Promise<Result<NodeRecord, api.Refusal>> {
+  const permission = await groups.root.read({ kind: "linearizable" }, context.timeoutMs);
+  if (permission.kind !== "ready") return failed(refuseUnavailable(groups.root, permission));
+  const node = groups.rootState.nodes.get(owner.nodeId);
   const metadata = { node_id: owner.nodeId, incarnation: String(owner.incarnation) };
   if (node === undefined || node.incarnation < owner.incarnation) {
     const message = `storage node ${owner.nodeId} is not registered as this incarnation; register`;

@@ -39,6 +39,8 @@ import type { RenewResponse as _cadastre_v1_RenewResponse, RenewResponse__Output
 import type { RenewalPair as _cadastre_v1_RenewalPair, RenewalPair__Output as _cadastre_v1_RenewalPair__Output } from './cadastre/v1/RenewalPair.ts';
 import type { RequestId as _cadastre_v1_RequestId, RequestId__Output as _cadastre_v1_RequestId__Output } from './cadastre/v1/RequestId.ts';
 import type { Route as _cadastre_v1_Route, Route__Output as _cadastre_v1_Route__Output } from './cadastre/v1/Route.ts';
+import type { SetAddressesRequest as _cadastre_v1_SetAddressesRequest, SetAddressesRequest__Output as _cadastre_v1_SetAddressesRequest__Output } from './cadastre/v1/SetAddressesRequest.ts';
+import type { SetAddressesResponse as _cadastre_v1_SetAddressesResponse, SetAddressesResponse__Output as _cadastre_v1_SetAddressesResponse__Output } from './cadastre/v1/SetAddressesResponse.ts';
 import type { Span as _cadastre_v1_Span, Span__Output as _cadastre_v1_Span__Output } from './cadastre/v1/Span.ts';
 import type { SplitRangeRequest as _cadastre_v1_SplitRangeRequest, SplitRangeRequest__Output as _cadastre_v1_SplitRangeRequest__Output } from './cadastre/v1/SplitRangeRequest.ts';
 import type { Staleness as _cadastre_v1_Staleness, Staleness__Output as _cadastre_v1_Staleness__Output } from './cadastre/v1/Staleness.ts';
@@ -93,6 +95,8 @@ export interface ProtoGrpcType {
       RenewalPair: MessageTypeDefinition<_cadastre_v1_RenewalPair, _cadastre_v1_RenewalPair__Output>
       RequestId: MessageTypeDefinition<_cadastre_v1_RequestId, _cadastre_v1_RequestId__Output>
       Route: MessageTypeDefinition<_cadastre_v1_Route, _cadastre_v1_Route__Output>
+      SetAddressesRequest: MessageTypeDefinition<_cadastre_v1_SetAddressesRequest, _cadastre_v1_SetAddressesRequest__Output>
+      SetAddressesResponse: MessageTypeDefinition<_cadastre_v1_SetAddressesResponse, _cadastre_v1_SetAddressesResponse__Output>
       Span: MessageTypeDefinition<_cadastre_v1_Span, _cadastre_v1_Span__Output>
       SplitRangeRequest: MessageTypeDefinition<_cadastre_v1_SplitRangeRequest, _cadastre_v1_SplitRangeRequest__Output>
       Staleness: MessageTypeDefinition<_cadastre_v1_Staleness, _cadastre_v1_Staleness__Output>

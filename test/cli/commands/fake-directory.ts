@@ -220,6 +220,7 @@ export class FakeDirectory {
         release: noted("release", (request) => this.#release(request)),
         splitRange: noted("splitRange", () => NOT_HERE),
         mergeRanges: noted("mergeRanges", () => NOT_HERE),
+        setAddresses: noted("setAddresses", () => NOT_HERE),
         refuseBounds: noted("refuseBounds", () => NOT_HERE),
       },
       keyspaces: {

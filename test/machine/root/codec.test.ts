@@ -202,8 +202,8 @@ test("cut, altered and random answers decode to an error or to another answer", 
 });
 
 test("a tag that this version does not know is an error that names it", () => {
-  const decoded = decode(rootRequestCodec, new Uint8Array([0, 9]));
-  expect(decoded).toEqual({ ok: false, error: "tag 9 is unknown" });
+  const decoded = decode(rootRequestCodec, new Uint8Array([0, 99]));
+  expect(decoded).toEqual({ ok: false, error: "tag 99 is unknown" });
 });
 
 const settings = fc.record({

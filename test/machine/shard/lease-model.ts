@@ -235,6 +235,7 @@ export class LeaseModel {
       case "takeOver":
       case "giveUp":
       case "refuseWish":
+      case "setAddresses":
       case "expire":
       case "stageImport":
       case "commitImport":

@@ -557,3 +557,13 @@ test("a grant through a server that has yet to hear of the keyspace is answered 
   expect(answer).toMatchObject({ replayed: true, outcomes: [{ kind: "granted" }] });
   expect(answer.outcomes[0]?.range.descriptor.keyspace).toBe("late");
 });
+
+test("the root, from which sessions get their addresses, has no new ones before the shard", async () => {
+  const cluster = await clusterWith();
+  const leader = await cluster.leader(SHARD);
+  const request = { owner: await join(cluster, leader, "n1"), sequence: 1, addresses: ["n1:2"] };
+  for (const id of cluster.ids) cluster.stall(id, SHARD);
+  const call = services(cluster, leader).ownership.setAddresses(request, { timeoutMs: 300 });
+  expect(await cluster.result(call)).toMatchObject({ error: { reason: "UNCERTAIN" } });
+  expect(cluster.core(leader).groups.rootState.nodes.get("n1")?.addresses).toEqual(["n1:1"]);
+});

@@ -18,6 +18,8 @@ import type { ReleaseRequest as _cadastre_v1_ReleaseRequest, ReleaseRequest__Out
 import type { ReleaseResponse as _cadastre_v1_ReleaseResponse, ReleaseResponse__Output as _cadastre_v1_ReleaseResponse__Output } from '../../cadastre/v1/ReleaseResponse.ts';
 import type { RenewRequest as _cadastre_v1_RenewRequest, RenewRequest__Output as _cadastre_v1_RenewRequest__Output } from '../../cadastre/v1/RenewRequest.ts';
 import type { RenewResponse as _cadastre_v1_RenewResponse, RenewResponse__Output as _cadastre_v1_RenewResponse__Output } from '../../cadastre/v1/RenewResponse.ts';
+import type { SetAddressesRequest as _cadastre_v1_SetAddressesRequest, SetAddressesRequest__Output as _cadastre_v1_SetAddressesRequest__Output } from '../../cadastre/v1/SetAddressesRequest.ts';
+import type { SetAddressesResponse as _cadastre_v1_SetAddressesResponse, SetAddressesResponse__Output as _cadastre_v1_SetAddressesResponse__Output } from '../../cadastre/v1/SetAddressesResponse.ts';
 import type { SplitRangeRequest as _cadastre_v1_SplitRangeRequest, SplitRangeRequest__Output as _cadastre_v1_SplitRangeRequest__Output } from '../../cadastre/v1/SplitRangeRequest.ts';
 import type { WithdrawSuccessorRequest as _cadastre_v1_WithdrawSuccessorRequest, WithdrawSuccessorRequest__Output as _cadastre_v1_WithdrawSuccessorRequest__Output } from '../../cadastre/v1/WithdrawSuccessorRequest.ts';
 import type { WithdrawSuccessorResponse as _cadastre_v1_WithdrawSuccessorResponse, WithdrawSuccessorResponse__Output as _cadastre_v1_WithdrawSuccessorResponse__Output } from '../../cadastre/v1/WithdrawSuccessorResponse.ts';
@@ -95,6 +97,15 @@ export interface OwnershipClient extends grpc.Client {
   renew(argument: _cadastre_v1_RenewRequest, options: grpc.CallOptions, callback: grpc.requestCallback<_cadastre_v1_RenewResponse__Output>): grpc.ClientUnaryCall;
   renew(argument: _cadastre_v1_RenewRequest, callback: grpc.requestCallback<_cadastre_v1_RenewResponse__Output>): grpc.ClientUnaryCall;
   
+  SetAddresses(argument: _cadastre_v1_SetAddressesRequest, metadata: grpc.Metadata, options: grpc.CallOptions, callback: grpc.requestCallback<_cadastre_v1_SetAddressesResponse__Output>): grpc.ClientUnaryCall;
+  SetAddresses(argument: _cadastre_v1_SetAddressesRequest, metadata: grpc.Metadata, callback: grpc.requestCallback<_cadastre_v1_SetAddressesResponse__Output>): grpc.ClientUnaryCall;
+  SetAddresses(argument: _cadastre_v1_SetAddressesRequest, options: grpc.CallOptions, callback: grpc.requestCallback<_cadastre_v1_SetAddressesResponse__Output>): grpc.ClientUnaryCall;
+  SetAddresses(argument: _cadastre_v1_SetAddressesRequest, callback: grpc.requestCallback<_cadastre_v1_SetAddressesResponse__Output>): grpc.ClientUnaryCall;
+  setAddresses(argument: _cadastre_v1_SetAddressesRequest, metadata: grpc.Metadata, options: grpc.CallOptions, callback: grpc.requestCallback<_cadastre_v1_SetAddressesResponse__Output>): grpc.ClientUnaryCall;
+  setAddresses(argument: _cadastre_v1_SetAddressesRequest, metadata: grpc.Metadata, callback: grpc.requestCallback<_cadastre_v1_SetAddressesResponse__Output>): grpc.ClientUnaryCall;
+  setAddresses(argument: _cadastre_v1_SetAddressesRequest, options: grpc.CallOptions, callback: grpc.requestCallback<_cadastre_v1_SetAddressesResponse__Output>): grpc.ClientUnaryCall;
+  setAddresses(argument: _cadastre_v1_SetAddressesRequest, callback: grpc.requestCallback<_cadastre_v1_SetAddressesResponse__Output>): grpc.ClientUnaryCall;
+  
   SplitRange(argument: _cadastre_v1_SplitRangeRequest, metadata: grpc.Metadata, options: grpc.CallOptions, callback: grpc.requestCallback<_cadastre_v1_BoundsResponse__Output>): grpc.ClientUnaryCall;
   SplitRange(argument: _cadastre_v1_SplitRangeRequest, metadata: grpc.Metadata, callback: grpc.requestCallback<_cadastre_v1_BoundsResponse__Output>): grpc.ClientUnaryCall;
   SplitRange(argument: _cadastre_v1_SplitRangeRequest, options: grpc.CallOptions, callback: grpc.requestCallback<_cadastre_v1_BoundsResponse__Output>): grpc.ClientUnaryCall;
@@ -132,6 +143,8 @@ export interface OwnershipHandlers extends grpc.UntypedServiceImplementation {
   
   Renew: grpc.handleUnaryCall<_cadastre_v1_RenewRequest__Output, _cadastre_v1_RenewResponse>;
   
+  SetAddresses: grpc.handleUnaryCall<_cadastre_v1_SetAddressesRequest__Output, _cadastre_v1_SetAddressesResponse>;
+  
   SplitRange: grpc.handleUnaryCall<_cadastre_v1_SplitRangeRequest__Output, _cadastre_v1_BoundsResponse>;
   
   WithdrawSuccessor: grpc.handleUnaryCall<_cadastre_v1_WithdrawSuccessorRequest__Output, _cadastre_v1_WithdrawSuccessorResponse>;
@@ -147,6 +160,7 @@ export interface OwnershipDefinition extends grpc.ServiceDefinition {
   Register: MethodDefinition<_cadastre_v1_RegisterRequest, _cadastre_v1_RegisterResponse, _cadastre_v1_RegisterRequest__Output, _cadastre_v1_RegisterResponse__Output>
   Release: MethodDefinition<_cadastre_v1_ReleaseRequest, _cadastre_v1_ReleaseResponse, _cadastre_v1_ReleaseRequest__Output, _cadastre_v1_ReleaseResponse__Output>
   Renew: MethodDefinition<_cadastre_v1_RenewRequest, _cadastre_v1_RenewResponse, _cadastre_v1_RenewRequest__Output, _cadastre_v1_RenewResponse__Output>
+  SetAddresses: MethodDefinition<_cadastre_v1_SetAddressesRequest, _cadastre_v1_SetAddressesResponse, _cadastre_v1_SetAddressesRequest__Output, _cadastre_v1_SetAddressesResponse__Output>
   SplitRange: MethodDefinition<_cadastre_v1_SplitRangeRequest, _cadastre_v1_BoundsResponse, _cadastre_v1_SplitRangeRequest__Output, _cadastre_v1_BoundsResponse__Output>
   WithdrawSuccessor: MethodDefinition<_cadastre_v1_WithdrawSuccessorRequest, _cadastre_v1_WithdrawSuccessorResponse, _cadastre_v1_WithdrawSuccessorRequest__Output, _cadastre_v1_WithdrawSuccessorResponse__Output>
 }
