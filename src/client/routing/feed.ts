@@ -5,7 +5,7 @@
  */
 
 import type { Span } from "../../base/span.ts";
-import type { Header, RangeChange, RangeRecord, WatchFrame } from "../../wire/api.ts";
+import type { Header, RangeRecord, WatchFrame } from "../../wire/api.ts";
 import { asCoordinationError } from "../errors.ts";
 import { sleep } from "../wait.ts";
 import type { Knowledge } from "./knowledge.ts";
@@ -62,14 +62,15 @@ function noteInterrupted({ heard }: Knowledge): void {
   if (heard !== undefined) heard.isOpen = false;
 }
 
+/** Each as it is in the end: one entry may take a range and grant it, under one revision. */
 function changedRanges(frame: WatchFrame): readonly RangeRecord[] {
   if (frame.kind !== "changes") return [];
-  const changes = frame.revisions.flatMap((revision) => revision.changes);
-  return changes.filter(concernsRoutes).flatMap(({ after }) => after ?? []);
-}
-
-function concernsRoutes({ after, before }: RangeChange): boolean {
-  return after?.descriptor.descriptorRevision !== before?.descriptor.descriptorRevision;
+  const last = new Map<string, RangeRecord>();
+  for (const { after, before } of frame.revisions.flatMap(({ changes }) => changes)) {
+    if (before !== undefined) last.delete(before.descriptor.rangeId);
+    if (after !== undefined) last.set(after.descriptor.rangeId, after);
+  }
+  return [...last.values()];
 }
 
 async function learn(
