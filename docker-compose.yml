@@ -37,19 +37,19 @@ services:
     hostname: cadastre-1
     ports: ["127.0.0.1:7400:7400", "127.0.0.1:7402:7402"]
     volumes: ["data-1:/var/lib/cadastre"]
-    configs: [{source: config-1, target: /etc/cadastre/config.yaml}]
+    configs: [{ source: config-1, target: /etc/cadastre/config.yaml }]
   cadastre-2:
     <<: *server
     hostname: cadastre-2
     ports: ["127.0.0.1:7410:7400", "127.0.0.1:7412:7402"]
     volumes: ["data-2:/var/lib/cadastre"]
-    configs: [{source: config-2, target: /etc/cadastre/config.yaml}]
+    configs: [{ source: config-2, target: /etc/cadastre/config.yaml }]
   cadastre-3:
     <<: *server
     hostname: cadastre-3
     ports: ["127.0.0.1:7420:7400", "127.0.0.1:7422:7402"]
     volumes: ["data-3:/var/lib/cadastre"]
-    configs: [{source: config-3, target: /etc/cadastre/config.yaml}]
+    configs: [{ source: config-3, target: /etc/cadastre/config.yaml }]
 
 volumes:
   data-1: {}

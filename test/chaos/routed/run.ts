@@ -51,7 +51,9 @@ const PIN_MS_MAX = LEASE_MS + 2_000;
 /** After the servers are ready again: the grace of a new leader. */
 const SETTLE_MS = 4_000;
 const CLIENTS_PER_CACHE = 8;
-const LOAD = { keys: 1_000, skew: 0.8, writeShare: 0.5, perSecond: 400 };
+/** As many again give up so soon, and keep the other nodes busy while one is dead. */
+const HASTY_MS = 200;
+const LOAD = { keys: 1_000, skew: 0.8, writeShare: 0.5, perSecond: 600 };
 const CACHES = [
   { name: "watch", watch: true, isBehindRouter: false },
   { name: "demand", watch: false, isBehindRouter: false },
@@ -117,7 +119,8 @@ class RoutedRun {
     await operator.prepare();
     this.#startRouter();
     await Promise.all([this.#startStore(), this.#fleet.start()]);
-    const clients = await this.#startClients();
+    const { hasty, patient } = await this.#startClients();
+    const clients = [...patient, ...hasty];
     const [operating, loading] = [new AbortController(), new AbortController()];
     for (const work of [operating, loading]) cleanups.add(() => work.abort());
     void operator.run(operating.signal);
@@ -129,7 +132,7 @@ class RoutedRun {
       await this.#disturb(round, (minutes * 60_000) / rounds);
     loading.abort();
     await load;
-    await this.#readAll(clients);
+    await this.#readAll(patient);
     return this.#report(operator.acts);
   }
 
@@ -226,8 +229,9 @@ class RoutedRun {
     };
   }
 
-  async #startClients(): Promise<readonly DemoClient[]> {
-    const clients: DemoClient[] = [];
+  async #startClients(): Promise<Record<"patient" | "hasty", readonly DemoClient[]>> {
+    const patient: DemoClient[] = [];
+    const hasty: DemoClient[] = [];
     for (const { isBehindRouter, name, watch } of CACHES) {
       const client = this.#client(name, isBehindRouter ? [this.#at.router] : undefined);
       const lookups = isBehindRouter ? "local" : "linearizable";
@@ -239,10 +243,12 @@ class RoutedRun {
       for (let number = 1; number <= CLIENTS_PER_CACHE; number++) {
         const clientId = `${name}-${number}`;
         const nodes = { at: (address: string) => this.#watchedStub(clientId, address) };
-        clients.push(new DemoClient({ routes, nodes, clientId }));
+        patient.push(new DemoClient({ routes, nodes, clientId }));
+        const haste = { clientId: `${clientId}-hasty`, deadlineMs: HASTY_MS };
+        hasty.push(new DemoClient({ routes, nodes: this.#stubs, ...haste }));
       }
     }
-    return clients;
+    return { patient, hasty };
   }
 
   #watchedStub(clientId: string, address: string): NodeStub {
