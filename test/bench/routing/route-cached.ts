@@ -8,6 +8,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import v8 from "node:v8";
 import vm from "node:vm";
 import type { Incarnation, Revision } from "../../../src/base/brands.ts";
+import { utf8ToBytes } from "../../../src/base/bytes.ts";
 import { Prng } from "../../../src/base/prng.ts";
 import { ok } from "../../../src/base/result.ts";
 import type { RouteCache } from "../../../src/client/index.ts";
@@ -31,6 +32,7 @@ const NODES = 1_000;
 const FRAME_RANGES = 2_000;
 /** Far more than the processor's caches hold the leaves of. */
 const PROBES = 200_000;
+const KEY_WORDS = 6;
 const CHANGES = 2_000;
 /** As after years of renewals, which makes ids and revisions long. */
 const FIRST_REVISION = 1_000_000_000;
@@ -78,13 +80,17 @@ async function measure({ cachedRanges, measureMs, rounds }: Sizes): Promise<read
     const rangeBytes = ((await usedBytes()) - emptyBytes) / cachedRanges - startOf(1).length;
     const prng = Prng.fromSeed(1);
     const draw = (): number => prng.nextInteger(0, cachedRanges - 1);
-    const probes = Array.from({ length: PROBES }, () => Buffer.from(`${startOf(draw())}/object`));
+    // Side by side, as a socket brings them: as objects they would push the map out of the caches.
+    const keys = Array.from({ length: PROBES }, () => `${startOf(draw())}/object`);
+    const probes = new Int32Array(utf8ToBytes(keys.join("")).buffer);
     const rates: number[] = [];
     for (let round = 0; round <= rounds; round++) {
       rates.push(peeksPerSecond(cache, probes, Math.min(1_000, measureMs)));
       await source.progress();
     }
-    const waitsMs = await waitsDuring(source.snapshot(), () => peekAll(cache, probes.slice(0, 10)));
+    const waitsMs = await waitsDuring(source.snapshot(), () =>
+      peekAll(cache, probes.subarray(0, 10 * KEY_WORDS)),
+    );
     const deltasMs: number[] = [];
     for (let one = 0; one < CHANGES; one++) deltasMs.push(await source.change(draw(), one % 2 > 0));
     const shape = `${cachedRanges} ranges of ${NODES} nodes, keys like ${startOf(1)}`;
@@ -105,20 +111,23 @@ function p99Of(ms: readonly number[], note: string): Finding {
   return { ours, peer: undefined, note: `${note}; p50 ${p50} ms, longest ${longest} ms` };
 }
 
-function peeksPerSecond(cache: RouteCache, probes: readonly Uint8Array[], forMs: number): number {
+function peeksPerSecond(cache: RouteCache, probes: Int32Array, forMs: number): number {
   const before = process.cpuUsage();
   let peeks = 0;
   for (const endMs = performance.now() + forMs; peeks === 0 || performance.now() < endMs;) {
     peekAll(cache, probes);
-    peeks += probes.length;
+    peeks += PROBES;
   }
   const { system, user } = process.cpuUsage(before);
   return (peeks * 1e6) / (user + system);
 }
 
 /** Reads what a request needs of each route. */
-function peekAll(cache: RouteCache, probes: readonly Uint8Array[]): void {
-  for (const key of probes) {
+function peekAll(cache: RouteCache, probes: Int32Array): void {
+  const words = new Int32Array(KEY_WORDS);
+  const key = new Uint8Array(words.buffer);
+  for (let at = 0; at < probes.length;) {
+    for (let word = 0; word < KEY_WORDS; word++) words[word] = probes[at++] as number;
     const route = cache.peek(key);
     if (route?.addresses[0] === undefined || route.epoch === 0) throw new Error("no route");
   }

@@ -4,25 +4,31 @@
  * are ordered as their keys; only between equal heads of longer keys must the keys decide.
  */
 
-import type { Bytes } from "../../../base/bytes.ts";
-import { type Block, floorRow, keyAt, rowCount } from "./block.ts";
+import { type Bytes, EMPTY_BYTES } from "../../../base/bytes.ts";
+import { type Block, floorRow, rowsToBlock } from "./block.ts";
 
 const IS_LONGER = 8;
+const SIGN = 1 << 31;
 
-/** The first 28 bits; what a key lacks counts as zeros. */
+/** The first four bytes, made to compare as a signed number; what a key lacks counts as zeros. */
 export function headHigh(key: Bytes, from: number): number {
-  return (threeBytes(key, from) << 4) | (byteAt(key, from + 3) >> 4);
+  return wordAt(key, from) ^ SIGN;
 }
 
-/** The other 28 and the length, made to compare as a signed number. */
+/** The other three, and the length. */
 export function headLow(key: Bytes, from: number): number {
-  const bits = (byteAt(key, from + 3) << 28) | (threeBytes(key, from + 4) << 4);
-  return (bits | Math.min(key.length - from, IS_LONGER)) ^ (1 << 31);
+  return ((wordAt(key, from + 4) >>> 8) << 4) | Math.min(key.length - from, IS_LONGER);
 }
 
-/** Whether another key with this head may be above or below. */
-export function isCutShort(low: number): boolean {
-  return (low & IS_LONGER) !== 0;
+/** 1 if the head at that place is above this one, else 0: a branch would be guessed wrong. */
+export function above(words: Int32Array, at: number, high: number, low: number): number {
+  const other = words[at] as number;
+  return +(other > high) | (+(other === high) & +((words[at + 1] as number) > low));
+}
+
+/** Whether the two heads leave the order of their keys open. */
+export function isTie(words: Int32Array, at: number, high: number, low: number): boolean {
+  return words[at + 1] === low && words[at] === high && (low & IS_LONGER) !== 0;
 }
 
 export function commonLength(a: Bytes, b: Bytes): number {
@@ -32,45 +38,52 @@ export function commonLength(a: Bytes, b: Bytes): number {
   return length;
 }
 
+/** Of each entry of a table: its head, high and low, and two words for whoever has made it. */
+const ENTRY_WORDS = 4;
+
 /** A block's keys, searched by their heads. */
 export class KeyTable {
+  static readonly ENTRY_WORDS: number = ENTRY_WORDS;
   readonly block: Block;
+  /** An entry for each key, and then the spare words. */
+  readonly words: Int32Array;
+  readonly #count: number;
   readonly #skipped: number;
-  readonly #heads: Int32Array;
 
-  /** So many bytes all keys have in common, but for the first, and all that are searched. */
-  constructor(block: Block, skipped: number) {
-    this.block = block;
+  /** `skipped` bytes are common to all keys but the first, and to all that are searched. */
+  constructor(keys: readonly Bytes[], skipped: number, spareWords = 0) {
+    this.block = rowsToBlock(keys.map((key) => ({ key, value: EMPTY_BYTES })));
+    this.words = new Int32Array(ENTRY_WORDS * keys.length + spareWords);
+    this.#count = keys.length;
     this.#skipped = skipped;
-    this.#heads = new Int32Array(2 * rowCount(block));
-    for (let row = 1; row < rowCount(block); row++) {
-      const key = keyAt(block, row);
-      this.#heads[2 * row] = headHigh(key, skipped);
-      this.#heads[2 * row + 1] = headLow(key, skipped);
-    }
+    keys.forEach((key, row) => {
+      this.words[ENTRY_WORDS * row] = headHigh(key, skipped);
+      this.words[ENTRY_WORDS * row + 1] = headLow(key, skipped);
+    });
   }
 
   /** The last row whose key is not above this one, or else the first. */
   floor(key: Bytes): number {
-    const heads = this.#heads;
+    const { words } = this;
     const high = headHigh(key, this.#skipped);
     const low = headLow(key, this.#skipped);
     let row = 0;
-    // By arithmetic: a branch here would be guessed wrong every other time.
-    for (let count = heads.length >> 1; count > 1; count -= count >> 1) {
-      const at = 2 * (row + (count >> 1));
-      const borrow = +(low < (heads[at + 1] as number));
-      row += (count >> 1) & ~((high - (heads[at] as number) - borrow) >> 31);
+    for (let count = this.#count; count > 1; count -= count >> 1) {
+      const half = count >> 1;
+      row = (row + (half & (above(words, (ENTRY_WORDS * (row + half)) | 0, high, low) - 1))) | 0;
     }
-    const isTie = heads[2 * row + 1] === low && heads[2 * row] === high && isCutShort(low);
-    return isTie ? floorRow(this.block, key, row) : row;
+    return isTie(words, ENTRY_WORDS * row, high, low) ? floorRow(this.block, key, row) : row;
   }
 }
 
-function threeBytes(key: Bytes, from: number): number {
-  return (byteAt(key, from) << 16) | (byteAt(key, from + 1) << 8) | byteAt(key, from + 2);
+function wordAt(key: Bytes, from: number): number {
+  if (from + 4 > key.length) return lastWordAt(key, from);
+  const upper = ((key[from] as number) << 24) | ((key[from + 1] as number) << 16);
+  return upper | ((key[from + 2] as number) << 8) | (key[from + 3] as number);
 }
 
-function byteAt(key: Bytes, at: number): number {
-  return at < key.length ? (key[at] as number) : 0;
+function lastWordAt(key: Bytes, from: number): number {
+  let word = 0;
+  for (let at = from; at < key.length; at++) word |= (key[at] as number) << (24 - 8 * (at - from));
+  return word;
 }

@@ -11,7 +11,7 @@ import { ByteReader, ByteWriter } from "../../../base/codec.ts";
 import type { Descriptor, RangeReplica } from "../../../wire/api.ts";
 import { type Block, keyAt, rowCount, valueAt } from "./block.ts";
 import type { Shelf } from "./shelf.ts";
-import type { Target, Targets } from "./targets.ts";
+import type { Targets } from "./targets.ts";
 
 /** Where a key was last known to be served. It does not change when the cache does. */
 export interface CachedRoute {
@@ -33,7 +33,6 @@ export interface Legend {
 
 /** As the directory makes them; as numbers they take half the room. */
 const NUMBERED_ID = /^(0|[1-9]\d{0,14})\.(0|[1-9]\d{0,14})\.(0|[1-9]\d{0,14})$/;
-const NOWHERE: readonly string[] = [];
 
 const writer = new ByteWriter();
 
@@ -65,24 +64,25 @@ export class PackedRoute implements CachedRoute {
   readonly nodeId: string | undefined;
   readonly addresses: readonly string[];
   readonly #legend: Legend;
-  readonly #leaf: Block;
+  readonly #leaves: readonly Block[];
+  readonly #leafAt: number;
   readonly #row: number;
 
   constructor(legend: Legend, shelf: Shelf, leafAt: number, row: number) {
     const number = shelf.nodeAt(leafAt, row);
-    const owner: Target | undefined = number === 0 ? undefined : legend.targets.all[number - 1];
     this.epoch = shelf.epochAt(leafAt, row) as Epoch;
-    this.nodeId = owner?.nodeId;
-    this.addresses = owner?.addresses ?? NOWHERE;
+    this.nodeId = legend.targets.nodeIds[number];
+    this.addresses = legend.targets.addresses[number] as readonly string[];
     this.#legend = legend;
-    this.#leaf = shelf.leaves[leafAt] as Block;
+    this.#leaves = shelf.leaves;
+    this.#leafAt = leafAt;
     this.#row = row;
   }
 
   get descriptor(): Descriptor {
     const { epoch, nodeId } = this;
     const { keyspace, targets } = this.#legend;
-    const [leaf, row] = [this.#leaf, this.#row];
+    const [leaf, row] = [this.#leaves[this.#leafAt] as Block, this.#row];
     const reader = afterOwner(valueAt(leaf, row));
     const descriptorRevision = reader.uint() as Revision;
     const group = reader.uint() as GroupId;

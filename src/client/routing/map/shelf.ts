@@ -6,21 +6,30 @@
 
 import { type Bytes, EMPTY_BYTES } from "../../../base/bytes.ts";
 import { ByteReader } from "../../../base/codec.ts";
-import { type Block, blockToRows, floorRow, keyAt, rowCount, rowsToBlock } from "./block.ts";
-import { commonLength, headHigh, headLow, isCutShort, KeyTable } from "./heads.ts";
+import { type Block, blockToRows, floorRow, keyAt, rowCount } from "./block.ts";
+import { above, commonLength, headHigh, headLow, isTie, KeyTable } from "./heads.ts";
 
 /** In place of a node's number. */
 export const GAP = -1;
 
+const { ENTRY_WORDS } = KeyTable;
+/** In a leaf's entry. */
+const START = 2;
+const SKIPPED = 3;
 /** Head high and low, epoch high and low, node. */
 const ROW_WORDS = 5;
+const LEAP = 4;
+const LEAP_WORDS = LEAP * ROW_WORDS;
 const EPOCH_SPLIT = 2 ** 30;
 
 export class Shelf {
-  readonly leaves: Block[];
+  /** Never changed, only replaced: routes go on reading from theirs. */
+  leaves: readonly Block[];
   readonly firstKeys: KeyTable;
-  /** For each leaf: where its words begin, and how many bytes its heads skip. Then the end. */
-  readonly #places: Int32Array;
+  /**
+   * Those of `firstKeys`. A leaf's entry says where its rows begin and how many bytes their heads
+   * skip; one more entry, where they all end. The rows follow.
+   */
   readonly #words: Int32Array;
 
   /** `isLast`: it reaches to +inf. What `before` has worked out of the same leaves is copied. */
@@ -29,27 +38,35 @@ export class Shelf {
     const lastLeaf = leaves.at(-1) as Block;
     const endKey = isLast ? EMPTY_BYTES : keyAt(lastLeaf, rowCount(lastLeaf) - 1);
     this.leaves = leaves;
-    this.firstKeys = keyTableOf(firstKeys, commonLength(firstKeys[0] as Bytes, endKey));
-    this.#places = new Int32Array(2 * leaves.length + 1);
+    const skipped = commonLength(firstKeys[0] as Bytes, endKey);
+    const rows = leaves.reduce((sum, leaf) => sum + rowCount(leaf), 0);
+    this.firstKeys = new KeyTable(firstKeys, skipped, ENTRY_WORDS + ROW_WORDS * rows);
+    this.#words = this.firstKeys.words;
+    this.#words[START] = ENTRY_WORDS * (leaves.length + 1);
     firstKeys.forEach((key, at) => {
-      this.#places[2 * at + 1] = commonLength(key, firstKeys[at + 1] ?? endKey);
-      this.#places[2 * at + 2] = this.#startOf(at) + ROW_WORDS * rowCount(leaves[at] as Block);
+      const end = this.#startOf(at) + ROW_WORDS * rowCount(leaves[at] as Block);
+      this.#words[ENTRY_WORDS * at + SKIPPED] = commonLength(key, firstKeys[at + 1] ?? endKey);
+      this.#words[ENTRY_WORDS * (at + 1) + START] = end;
     });
-    this.#words = new Int32Array(this.#startOf(leaves.length));
     leaves.forEach((leaf, at) => {
       const old = before?.leaves.indexOf(leaf) ?? -1;
-      if (before === undefined || old < 0) return this.replace(at, leaf);
+      if (before === undefined || old < 0) return this.#writeWords(at, leaf);
       const words = before.#words.subarray(before.#startOf(old), before.#startOf(old + 1));
       this.#words.set(words, this.#startOf(at));
     });
   }
 
-  /** By a leaf of the same span and as many rows. Values begin with epoch and node, as varints. */
+  /** By a leaf of the same span and as many rows. */
   replace(leafAt: number, leaf: Block): void {
-    const skipped = this.#places[2 * leafAt + 1] as number;
+    this.leaves = this.leaves.with(leafAt, leaf);
+    this.#writeWords(leafAt, leaf);
+  }
+
+  /** Values begin with epoch and node, as varints. */
+  #writeWords(leafAt: number, leaf: Block): void {
+    const skipped = this.#words[ENTRY_WORDS * leafAt + SKIPPED] as number;
     const words = this.#words;
     let at = this.#startOf(leafAt);
-    this.leaves[leafAt] = leaf;
     for (const { key, value } of blockToRows(leaf)) {
       const reader = value.length === 0 ? undefined : new ByteReader(value);
       const epoch = reader?.uint() ?? 0;
@@ -61,21 +78,24 @@ export class Shelf {
     }
   }
 
-  /** Of a key in that leaf's span. Row by row, so that the memory is fetched all at once. */
+  /** Of a key in that leaf's span. In leaps and not by halves, so that the fetches overlap. */
   rowOf(leafAt: number, key: Bytes): number {
     const words = this.#words;
-    const skipped = this.#places[2 * leafAt + 1] as number;
+    const skipped = words[ENTRY_WORDS * leafAt + SKIPPED] as number;
     const high = headHigh(key, skipped);
     const low = headLow(key, skipped);
-    const last = this.#startOf(leafAt + 1) - ROW_WORDS;
-    let at = this.#startOf(leafAt);
+    const start = this.#startOf(leafAt);
+    const end = this.#startOf(leafAt + 1);
     let row = 0;
-    for (; at < last; at += ROW_WORDS, row++) {
-      const borrow = +(low < (words[at + ROW_WORDS + 1] as number));
-      if (high - borrow < (words[at + ROW_WORDS] as number)) break;
+    for (let at = start + LEAP_WORDS; at < end; at += LEAP_WORDS) {
+      row += LEAP & (above(words, at, high, low) - 1);
     }
-    const isTie = words[at + 1] === low && words[at] === high && isCutShort(low);
-    return isTie ? floorRow(this.leaves[leafAt] as Block, key, row) : row;
+    const from = start + ROW_WORDS * row;
+    for (let at = from + ROW_WORDS; at < from + LEAP_WORDS && at < end; at += ROW_WORDS) {
+      row += 1 - above(words, at, high, low);
+    }
+    const at = start + ROW_WORDS * row;
+    return isTie(words, at, high, low) ? floorRow(this.leaves[leafAt] as Block, key, row) : row;
   }
 
   epochAt(leafAt: number, row: number): number {
@@ -88,10 +108,6 @@ export class Shelf {
   }
 
   #startOf(leafAt: number): number {
-    return this.#places[2 * leafAt] as number;
+    return this.#words[ENTRY_WORDS * leafAt + START] as number;
   }
-}
-
-export function keyTableOf(keys: readonly Bytes[], skipped: number): KeyTable {
-  return new KeyTable(rowsToBlock(keys.map((key) => ({ key, value: EMPTY_BYTES }))), skipped);
 }

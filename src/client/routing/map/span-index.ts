@@ -18,8 +18,8 @@ import {
   rowCount,
   rowsToBlock,
 } from "./block.ts";
-import { commonLength, type KeyTable } from "./heads.ts";
-import { keyTableOf, Shelf } from "./shelf.ts";
+import { commonLength, KeyTable } from "./heads.ts";
+import { Shelf } from "./shelf.ts";
 
 /** A search runs through one leaf, and each leaf costs some 200 bytes of its own. */
 const LEAF_ROWS_MAX = 32;
@@ -178,7 +178,7 @@ function rootOf(shelves: readonly Shelf[]): Root {
   const keys = shelves.map(({ firstKeys }) => keyAt(firstKeys.block, 0));
   const [, second = EMPTY_BYTES] = keys;
   const prefix = second.slice(0, commonLength(second, keys.at(-1) as Bytes));
-  return { prefix, firstKeys: keyTableOf(keys, prefix.length) };
+  return { prefix, firstKeys: new KeyTable(keys, prefix.length) };
 }
 
 function gapAt(key: Bytes): Row {

@@ -21,18 +21,23 @@ export class Target {
   readonly nodeId: string;
   /** From 1. */
   readonly number: number;
-  /** The same list for as long as they are the same. Empty: not known. */
-  addresses: readonly string[] = [];
   /** The newest word about them. */
   told: NodeAddresses | undefined;
   /** undefined: its last word is newer than any request that it has left unanswered. */
   silence: Silence | undefined;
+  readonly #book: (readonly string[])[];
   #answeredAtMs = Number.NEGATIVE_INFINITY;
   #turn = 0;
 
-  constructor(nodeId: string, number: number) {
+  constructor(nodeId: string, number: number, book: (readonly string[])[]) {
+    this.#book = book;
     this.nodeId = nodeId;
     this.number = number;
+  }
+
+  /** The same list for as long as they are the same. Empty: not known. */
+  get addresses(): readonly string[] {
+    return this.#book[this.number] as readonly string[];
   }
 
   /** The one to try: the first, until that fails. */
@@ -48,7 +53,7 @@ export class Target {
     this.told = told;
     if (later > 0) this.silence = undefined;
     if (told.addresses.join(" ") === this.addresses.join(" ")) return false;
-    this.addresses = told.addresses;
+    this.#book[this.number] = told.addresses;
     this.silence = undefined;
     this.#turn = 0;
     return true;
@@ -73,6 +78,9 @@ export class Target {
 export class Targets {
   /** By number, less one. */
   readonly all: Target[] = [];
+  /** By number, 0 being nobody: side by side, so that making a route reads no target. */
+  readonly nodeIds: (string | undefined)[] = [undefined];
+  readonly addresses: (readonly string[])[] = [[]];
   readonly #byId = new Map<string, Target>();
 
   find(nodeId: string): Target | undefined {
@@ -82,7 +90,9 @@ export class Targets {
   of(nodeId: string): Target {
     let target = this.#byId.get(nodeId);
     if (target === undefined) {
-      target = new Target(nodeId, this.all.length + 1);
+      target = new Target(nodeId, this.all.length + 1, this.addresses);
+      this.nodeIds.push(nodeId);
+      this.addresses.push([]);
       this.all.push(target);
       this.#byId.set(nodeId, target);
     }
