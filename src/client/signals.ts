@@ -114,9 +114,9 @@ function isOfKey({ keyspace, span }: Descriptor, { descriptor, key }: UsedMappin
   return keyspace === descriptor.keyspace && spanContains(span, key);
 }
 
-/** The node says that it knows of an older epoch than the one it was asked under. */
+/** The node waits to hear from the directory, or knows an older epoch than it was asked under. */
 function isBehind({ metadata }: Refusal, { descriptor }: UsedMapping): boolean {
-  return Number(metadata["currentEpoch"]) < descriptor.epoch;
+  return metadata["cause"] === "behind" || Number(metadata["currentEpoch"]) < descriptor.epoch;
 }
 
 /** Of two descriptors for one key: by epoch, then by descriptor revision (law 4). */

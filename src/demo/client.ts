@@ -13,7 +13,7 @@ export interface DemoClientOptions {
   readonly nodes: Pick<NodeStubs, "at">;
   /** No other client has the same, or ever had. */
   readonly clientId: string;
-  /** For one get or put with all its attempts; default 20,000. */
+  /** For one get or put with all its attempts, from its turn on; default 20,000. */
   readonly deadlineMs?: number | undefined;
 }
 
@@ -49,7 +49,7 @@ export class DemoClient {
       const write = { operation: to.operationId, key: storedKey(key, to.position), value };
       return this.#nodes.at(to.address).put(this.#claim(to), write, to.timeoutMs);
     };
-    const options = { deadlineMs: this.#deadlineMs, operationId };
+    const options = { deadlineMs: this.#deadlineMs, operationId, isFirstTry: true };
     const put = this.#lastPut.then(() => this.#routes.withOwner(key, send, options));
     this.#lastPut = put.catch(() => undefined);
     return put;

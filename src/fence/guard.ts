@@ -214,7 +214,9 @@ function neverGranted(
   return localRefusal("INVALID", message, { metadata, field: "epoch" });
 }
 
-function behind(message: string, metadata: Readonly<Record<string, string>>): Refusal {
+/** Cut off from the directory a node would say so for ever: by the cause clients know to leave. */
+function behind(message: string, facts: Readonly<Record<string, string>>): Refusal {
+  const metadata = { ...facts, cause: "behind" };
   return localRefusal("TRANSIENT", message, { metadata, retryAfterMs: BEHIND_RETRY_MS });
 }
 

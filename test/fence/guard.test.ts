@@ -177,7 +177,8 @@ test("several keys are admitted together or not at all (law 15)", async () => {
 
   // One range is handed over: it waits for the whole, and nothing more is admitted to either.
   await directory.act(() => directory.model.grant(1, "n2", true));
-  expect(seat.guardAll(requests)).toMatchObject({ ok: false, error: { reason: "TRANSIENT" } });
+  const behind = { reason: "TRANSIENT", metadata: { cause: "behind" } };
+  expect(seat.guardAll(requests)).toMatchObject({ ok: false, error: behind });
   expect(directory.model.ranges[1]?.node).toBe("n1");
   expect(joint.value.assertStillHeld().ok).toBe(true);
   joint.value.finish();

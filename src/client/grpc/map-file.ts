@@ -4,9 +4,12 @@
  */
 
 import { randomUUID } from "node:crypto";
-import { mkdir, readFile, rename, rm, writeFile } from "node:fs/promises";
+import { mkdir, readdir, readFile, rename, rm, stat, writeFile } from "node:fs/promises";
 import path from "node:path";
 import type { MapStore } from "../routing/types.ts";
+
+/** No save takes so long: its process was killed. */
+const ABANDONED_MS = 3_600_000;
 
 /** One file for each keyspace. Its folder is made; a crash leaves the old map or the new one. */
 export function mapFile(file: string): MapStore {
@@ -17,8 +20,9 @@ export function mapFile(file: string): MapStore {
         throw error;
       }),
     save: async (parts) => {
-      const draft = `${file}.${randomUUID()}`;
+      const draft = `${file}.draft-${randomUUID()}`;
       await mkdir(path.dirname(file), { recursive: true });
+      await removeAbandonedDrafts(file);
       try {
         await writeFile(draft, parts, { flush: true });
         await rename(draft, file);
@@ -27,4 +31,13 @@ export function mapFile(file: string): MapStore {
       }
     },
   };
+}
+
+async function removeAbandonedDrafts(file: string): Promise<void> {
+  for (const name of await readdir(path.dirname(file))) {
+    if (!name.startsWith(`${path.basename(file)}.draft-`)) continue;
+    const draft = path.join(path.dirname(file), name);
+    const found = await stat(draft).catch(() => undefined);
+    if (found && Date.now() - found.mtimeMs > ABANDONED_MS) await rm(draft, { force: true });
+  }
 }

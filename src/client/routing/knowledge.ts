@@ -48,6 +48,8 @@ export class Knowledge implements SavedMap {
   /** Of the watch's last frame; `isOpen`: its stream has not ended since. */
   heard: { readonly atMs: number; readonly revision: Revision; isOpen: boolean } | undefined;
   isSaved = true;
+  /** False: it was saved by an earlier process, and may be of another cluster. */
+  isChecked = true;
   readonly #listeners = new Set<() => void>();
 
   constructor(world: RoutingWorld, options: RouteCacheOptions, start: SavedMap) {

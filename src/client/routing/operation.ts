@@ -4,7 +4,7 @@
  * waited, or learnt a newer route, or spent one of its hops.
  */
 
-import type { Epoch } from "../../base/brands.ts";
+import type { Epoch, Revision } from "../../base/brands.ts";
 import type { Bytes } from "../../base/bytes.ts";
 import { failed, type Result } from "../../base/result.ts";
 import { positionOf } from "../../keys/position.ts";
@@ -28,6 +28,10 @@ const ATTEMPT_MS = 1_000;
 const HOPS_MAX = 3;
 /** A call that ends by its own deadline knows whether it was sent: it is given time to. */
 const OVERDUE_MS = 50;
+/** So often an attempt that takes long looks whether it is still worth waiting for. */
+const LOOK_MS = 100;
+/** Timers can count no further. */
+const DEADLINE_MS_MAX = 2 ** 30;
 /** For the directory, before the cached route is tried again: it may be all there is. */
 const REFRESH_WAIT_MS = 1_000;
 /** For a watch to bring what a storage node has heard of already. */
@@ -52,6 +56,7 @@ export interface Task<Value> extends RouteOptions {
   readonly key: Bytes;
   readonly send: Send<Value>;
   readonly operationId: OperationId;
+  readonly isFirstTry: boolean;
   readonly signal: AbortSignal;
   readonly maxStalenessMs: number;
 }
@@ -64,6 +69,7 @@ export class Operation<Value> {
   readonly #endMs: number;
   readonly #backoff: Backoff;
   readonly #failures: RouteAttempt[] = [];
+  readonly #wasChecked: boolean;
   #position: Bytes;
   /** What the map said when the present attempt began. */
   #cached: CachedRoute | undefined;
@@ -78,8 +84,9 @@ export class Operation<Value> {
     this.#with = routing;
     this.#known = routing.known;
     this.#task = task;
+    this.#wasChecked = routing.known.isChecked;
     this.#position = task.key;
-    this.#deadlineMs = task.deadlineMs ?? defaultDeadlineMs;
+    this.#deadlineMs = Math.min(task.deadlineMs ?? defaultDeadlineMs, DEADLINE_MS_MAX);
     this.#endMs = clock.nowMs() + this.#deadlineMs;
     this.#backoff = new Backoff(prng);
   }
@@ -156,7 +163,7 @@ export class Operation<Value> {
   }
 
   async #attempt(route: CachedRoute, target: Target | undefined): Promise<Result<Value, Signal>> {
-    const { attemptMs = ATTEMPT_MS, operationId, send, signal } = this.#task;
+    const { attemptMs = ATTEMPT_MS, operationId, send } = this.#task;
     const { terms, world } = this.#known;
     const { epoch } = route;
     const sentMs = this.#nowMs;
@@ -170,16 +177,42 @@ export class Operation<Value> {
     const maxStalenessMs = nodeId === route.nodeId ? 0 : this.#task.maxStalenessMs;
     const position = this.#position;
     const call = send({ address, nodeId, epoch, position, operationId, timeoutMs, maxStalenessMs });
-    const ended = await limited(call, world.timers, timeoutMs + OVERDUE_MS, signal);
-    const answer = ended.kind === "answered" ? ended.value : failed(noAnswer(address));
+    const ending = limited(call, world.timers, timeoutMs + OVERDUE_MS, world.closed);
+    // Also when the caller has left: callers who all give up early must not hide a dead node.
+    const answered = ending.then((ended) => {
+      const answer = ended.kind === "answered" ? ended.value : failed(noAnswer(address));
+      if (isOfNode(answer)) target.noteAnswer(this.#nowMs);
+      else target.noteSilence(address, sentMs, terms.leaseDurationMs / 3);
+      this.#askIfSilent(route, target);
+      return answer;
+    });
+    const answer = (await this.#await(answered, route, target)) ?? failed(noAnswer(address));
     if (!answer.ok) this.#note(answer.error.refusal, { nodeId, address, epoch }, sentMs);
-    if (ended.kind === "aborted") throw this.#error("it was cancelled");
-    if (answer.ok || (answer.error.isAnswered && answer.error.refusal.reason !== "WRONG_NODE")) {
-      target.noteAnswer(this.#nowMs);
-    } else {
-      target.noteSilence(address, sentMs, terms.leaseDurationMs / 3);
-    }
     return answer;
+  }
+
+  /** undefined: cancelled, or the node was silent before, and is not the way any more. */
+  async #await<T>(
+    answered: Promise<T>,
+    route: CachedRoute,
+    target: Target,
+  ): Promise<T | undefined> {
+    for (;;) {
+      const ended = await limited(answered, this.#known.world.timers, LOOK_MS, this.#task.signal);
+      if (ended.kind === "answered") return ended.value;
+      if (ended.kind === "aborted" || (target.silence && this.#hasNews)) return undefined;
+      this.#askIfSilent(route, target);
+    }
+  }
+
+  /** When its time has come; nobody waits for it. */
+  #askIfSilent(route: CachedRoute, { nodeId, silence }: Target): void {
+    if (silence === undefined || nodeId !== route.nodeId) return;
+    if (!isSameRoute(this.#known.map.find(this.#position), route)) return;
+    const { doubts } = this.#with;
+    const doubt = doubts.about(route.descriptor);
+    const question = { position: this.#position, route, doubt, silence, floor: 0 as Revision };
+    if (doubts.waitMs(question) < 1) void doubts.ask(question);
   }
 
   #succeed(value: Value, route: CachedRoute, nodeId: string): Routed<Value> {
@@ -220,10 +253,11 @@ export class Operation<Value> {
   }
 
   #feasible(step: NextStep): NextStep {
-    // The epoch may be one that a storage node has made up, which is not the request's fault.
+    // An epoch that the directory has not told may be none, which is not the request's fault.
     const hint = this.#hint ?? this.#known.map.findHint(this.#position);
-    const isHintRefused = hint !== undefined && this.#last?.field === "epoch";
-    if (step.kind === "giveUp") return isHintRefused ? { kind: "refresh" } : step;
+    const isHearsayRefused =
+      (hint !== undefined || !this.#wasChecked) && this.#last?.field === "epoch";
+    if (step.kind === "giveUp") return isHearsayRefused ? { kind: "refresh" } : step;
     if (step.kind !== "follow") return step;
     const target = this.#known.map.targets.find(step.descriptor.owner?.nodeId ?? "");
     const isLocated = target?.told?.owner.incarnation === step.descriptor.owner?.incarnation;
@@ -292,6 +326,7 @@ export class Operation<Value> {
   }
 
   get #mayBeDone(): boolean {
+    if (!this.#task.isFirstTry) return true;
     return this.#failures.some(({ nodeId, reason }) => {
       return nodeId !== undefined && reasonRow(reason).outcome === "unknown";
     });
@@ -304,6 +339,11 @@ function nowhereToSend({ descriptor: { rangeId }, nodeId }: CachedRoute): Refusa
       ? `nobody owns range ${rangeId}, which must be granted`
       : `no address is known of ${nodeId}, the owner of range ${rangeId}`;
   return localRefusal("UNOWNED", message, { metadata: { rangeId } });
+}
+
+/** Whether the node that was meant has said it. */
+function isOfNode(answer: Result<unknown, Signal>): boolean {
+  return answer.ok || (answer.error.isAnswered && answer.error.refusal.reason !== "WRONG_NODE");
 }
 
 function noAnswer(address: string): Signal {

@@ -20,8 +20,10 @@ import type { Knowledge } from "./knowledge.ts";
 export const BATCH_KEYS_MAX = 100;
 const WANTS_MAX = 10_000;
 const DEFAULT_RATE = { perSecond: 50, burst: 100 };
-/** Time for a second server after one that is silent. */
-const LIMITS = { deadlineMs: 2_000, attemptMs: 1_000 };
+/** At one server. It grows with each failure, in case the directory is only slow. */
+const ATTEMPT_MS = 1_000;
+/** Replicas and routers confirm themselves once a second; one that is cut off mends no route. */
+const REPAIR_STALENESS_MS = 2_500;
 const FAILURES_TO_OPEN = 3;
 const OPEN_MS = 2_000;
 
@@ -108,12 +110,16 @@ export class Refresher {
       served.add(want);
       floor = Math.max(floor, want.floor) as Revision;
     }
-    const read = this.#levelFor(floor);
-    const request = { keyspace: options.keyspace, keys: [...batch.values()], read };
+    const keys = [...batch.values()];
+    const read = this.#levelFor(keys, floor);
+    const request = { keyspace: options.keyspace, keys, read };
     this.lookups += batch.size;
     let answer: LookupBatchAnswer;
     try {
-      const limits = { ...LIMITS, signal: world.closed };
+      const attemptMs = ATTEMPT_MS * (1 + Math.min(this.#failures, FAILURES_TO_OPEN));
+      // Attempts crowd before a deadline, so no two clients may have the same.
+      const deadlineMs = this.#known.jittered(attemptMs + ATTEMPT_MS);
+      const limits = { attemptMs, deadlineMs, signal: world.closed };
       answer = await world.client.directory.lookupBatch(request, limits);
     } catch (error) {
       return asCoordinationError(error).refusal;
@@ -132,11 +138,14 @@ export class Refresher {
     return undefined;
   }
 
-  /** A floor is a storage node's word and may be made up: it spoils no two calls in a row. */
-  #levelFor(floor: Revision): ReadOptions {
-    if (this.#known.options.lookups !== "local") return { kind: "linearizable" };
-    const hasFloor = floor > 0 && this.#failures === 0;
-    return hasFloor ? { kind: "atLeast", revision: floor } : { kind: "local" };
+  /** After a failure any answer will do: a floor may be made up, and the directory be away. */
+  #levelFor(keys: readonly Bytes[], floor: Revision): ReadOptions {
+    const { map, options } = this.#known;
+    if (options.lookups !== "local") return { kind: "linearizable" };
+    const isRepair = keys.some((key) => map.find(key) !== undefined);
+    if (!isRepair || this.#failures > 0) return { kind: "local" };
+    if (floor > 0) return { kind: "atLeast", revision: floor };
+    return { kind: "local", maxStalenessMs: REPAIR_STALENESS_MS };
   }
 
   #learn({ header, routes }: LookupBatchAnswer, read: ReadOptions): void {

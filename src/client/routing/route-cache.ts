@@ -39,13 +39,14 @@ export class RouteCache {
   ) {
     this.#closing = linkAborts(world.closed);
     const known = new Knowledge({ ...world, closed: this.#closing.signal }, options, start);
+    known.isChecked = !start.isRestored;
     const refresher = new Refresher(known);
     const upkeep = new Upkeep(known, refresher);
     const doubts = new Doubts(known, refresher);
     this.keyspace = options.keyspace;
     this.#known = known;
     this.#routing = { known, refresher, upkeep, doubts, misroutes: 0 };
-    this.#running = upkeep.run(start);
+    this.#running = upkeep.run();
   }
 
   /** See `Client.routes`. */
@@ -101,7 +102,15 @@ export class RouteCache {
     const { clientId, closed } = this.#known.world;
     const operationId = options.operationId ?? { clientId, sequence: ++this.#lastSequence };
     const linked = options.signal && linkAborts(closed, options.signal);
-    const task = { ...options, key, send, operationId, signal: linked?.signal ?? closed };
+    const { isFirstTry = options.operationId === undefined } = options;
+    const task = {
+      ...options,
+      key,
+      send,
+      operationId,
+      isFirstTry,
+      signal: linked?.signal ?? closed,
+    };
     try {
       return await new Operation(this.#routing, task).run();
     } finally {

@@ -19,8 +19,8 @@ export interface RouteCacheOptions {
    */
   readonly watch?: boolean | Span | undefined;
   /**
-   * "linearizable" (the default), or "local": any replica or router answers from what it has, at
-   * least as of what a storage node has named. Behind routers only that spares the directory.
+   * "linearizable" (the default), or "local": any replica or router answers from what it has; after
+   * a failure, only if that is recent. Behind routers only this spares the directory.
    */
   readonly lookups?: "linearizable" | "local" | undefined;
   /** Calls to the directory, each for up to 100 ranges; default 50 a second, and 100 at once. */
@@ -83,6 +83,8 @@ export interface RouteOptions {
   readonly hopsMax?: number | undefined;
   /** That of a RouteError, to resolve it, or one of the caller's own; default: a new one. */
   readonly operationId?: OperationId | undefined;
+  /** The given id was never sent. Without this, no error can say that nothing was done. */
+  readonly isFirstTry?: boolean | undefined;
   /** Ends the waiting. What is under way may still be carried out. */
   readonly signal?: AbortSignal | undefined;
 }

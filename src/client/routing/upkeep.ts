@@ -3,7 +3,7 @@
  * terms and the cluster's servers, refreshes, and saves. No operation waits for any of it.
  */
 
-import type { Revision } from "../../base/brands.ts";
+import { generationOf, type Revision } from "../../base/brands.ts";
 import { type Bytes, EMPTY_BYTES } from "../../base/bytes.ts";
 import { Backoff } from "../backoff.ts";
 import type { CallOptions } from "../call.ts";
@@ -32,8 +32,8 @@ export class Upkeep {
   }
 
   /** Until the cache is closed, and its map saved. */
-  async run({ isRestored }: { readonly isRestored: boolean }): Promise<void> {
-    await Promise.all([this.#keepSaved(), this.#keepCurrent(isRestored)]);
+  async run(): Promise<void> {
+    await Promise.all([this.#keepSaved(), this.#keepCurrent()]);
   }
 
   /** Look-ups tell the addresses of owners only: those of range replicas are in the registry. */
@@ -57,14 +57,13 @@ export class Upkeep {
     this.#isListingNodes = false;
   }
 
-  async #keepCurrent(isRestored: boolean): Promise<void> {
+  async #keepCurrent(): Promise<void> {
     const { options, watchedSpan, world } = this.#known;
-    if (isRestored) {
-      const backoff = new Backoff(world.prng);
-      while (!(await tried(() => this.#checkRestored()))) {
-        if (!(await this.#pause(backoff.nextMs()))) return;
-      }
+    const backoff = new Backoff(world.prng);
+    while (!this.#known.isChecked && !(await tried(() => this.#checkRestored()))) {
+      if (!(await this.#pause(backoff.nextMs()))) return;
     }
+    this.#known.isChecked = true;
     await Promise.all([
       this.#keepSurveying(),
       watchedSpan === undefined ? undefined : feed(this.#known, watchedSpan),
@@ -80,7 +79,10 @@ export class Upkeep {
     const terms = await readTerms(world, keyspace, limits);
     const isReached = async (kind: "local" | "linearizable"): Promise<boolean> => {
       const request = { keyspace, key: EMPTY_BYTES, read: { kind } };
-      return (await world.client.directory.lookup(request, limits)).header.revision >= revision;
+      const { header } = await world.client.directory.lookup(request, limits);
+      return (
+        header.revision >= revision && generationOf(header.revision) === generationOf(revision)
+      );
     };
     const marks = ["clusterId", "createdRevision", "hashFunction"] as const;
     const isSame = marks.every((mark) => terms[mark] === saved[mark]);

@@ -1,7 +1,7 @@
 // Operations through a route cache: hints, shared look-ups, budgets, dead owners, errors.
 import { expect, test } from "vitest";
 import { utf8ToBytes } from "../../../src/base/bytes.ts";
-import type { RouteCache, RouteError } from "../../../src/client/index.ts";
+import type { RouteCache, Routed, RouteError } from "../../../src/client/index.ts";
 import { record } from "../support.ts";
 import {
   LEASE_MS,
@@ -69,10 +69,14 @@ test("a shared look-up that has failed is not remembered (B30)", async () => {
   const world = new World();
   const cache = await world.open();
   world.isUp = false;
-  world.clock.after(2_001, () => (world.isUp = true));
-  for (const ended of await world.run(Promise.all([world.begin(cache), world.begin(cache)]))) {
+  const both = Promise.all([world.begin(cache), world.begin(cache)]);
+  await world.clock.runUntil(Infinity, () => cache.stats().lookups === 2);
+  world.isUp = true;
+  for (const ended of await world.run(both)) {
     expect(ended).toMatchObject({ value: "n1", failures: [{ nodeId: undefined }] });
-    expect(ended.tookMs).toBeLessThan(2_100);
+    expect(ended.tookMs - ((ended as Routed<string>).failures[0]?.elapsedMs ?? 0)).toBeLessThan(
+      100,
+    );
   }
 });
 
@@ -95,7 +99,10 @@ test("a refresh under way does not do for who has heard of a later revision (law
   world.commit(MOVED);
   world.nodes = ({ epoch }) => (epoch < 11 ? stale("11") : undefined);
   expect(await world.ask(cache, "b")).toMatchObject({ value: "n2", failures: [{}] });
-  const levels = [{ kind: "local" }, { kind: "atLeast", revision: 11 }];
+  const levels = [
+    { kind: "local", maxStalenessMs: 2_500 },
+    { kind: "atLeast", revision: 11 },
+  ];
   expect(world.lookups.map(({ read }) => read)).toEqual(levels);
 });
 
@@ -159,7 +166,7 @@ test("the breaker leaves a failing directory alone, and closes when that is back
   const cache = await world.open();
   world.isUp = false;
   const waiting = world.begin(cache);
-  expect(await world.clock.runUntil(10_000, () => cache.stats().isBreakerOpen)).toBe(true);
+  expect(await world.clock.runUntil(15_000, () => cache.stats().isBreakerOpen)).toBe(true);
   world.network.calls.length = 0;
   world.isUp = true;
   await world.ask(cache, "x", { deadlineMs: 1_400 });
@@ -287,6 +294,48 @@ test("an error shows every attempt, and the id by which it is resolved", async (
       " me/7 only",
   );
   expect(error.attempts).toHaveLength(3);
+});
+
+test("a repeat that gets nowhere does not say that nothing was done", async () => {
+  const world = new World();
+  const cache = await world.warm();
+  world.nodes = () => REFUSED_CONNECTION;
+  const given = { deadlineMs: 100, operationId: { clientId: "me", sequence: 1 } };
+  expect(await world.ask(cache, "a", given)).toMatchObject({ outcome: "unknown" });
+  const first = await world.ask(cache, "a", { ...given, isFirstTry: true });
+  expect(first).toMatchObject({ outcome: "notApplied" });
+});
+
+test.each([
+  ["cancelled", "hangs"],
+  ["refused by a stranger at its address", { ...said("INVALID"), isAnswered: false }],
+] as const)("a dead owner is left though every operation is %s", async (_, signal) => {
+  const world = new World();
+  const cache = await world.warm();
+  world.commit(MOVED);
+  world.nodes = ({ nodeId }) => (nodeId === "n1" ? signal : undefined);
+  for (let ms = 0; ms < LEASE_MS; ms += 500) {
+    const cancel = new AbortController();
+    void world.begin(cache, "a", { signal: cancel.signal });
+    await world.clock.advance(500);
+    cancel.abort();
+  }
+  expect([cache.peek(A)?.nodeId, world.lookups.length]).toEqual(["n2", 1]);
+});
+
+test.each([true, false])("a long attempt at a dead owner is left; watching: %s", async (watch) => {
+  const world = new World();
+  const cache = await world.warm({ watch });
+  world.nodes = ({ nodeId }) => (nodeId === "n1" ? "hangs" : undefined);
+  world.clock.after(LEASE_MS + 900, () => world.commit(MOVED));
+  expect((await world.ask(cache, "a", { attemptMs: 8_000 })).tookMs).toBeLessThan(LEASE_MS + 2_000);
+});
+
+test("a directory that is slow is waited for longer", async () => {
+  const world = new World();
+  const cache = await world.open();
+  world.lookupMs = 2_500;
+  expect(await world.ask(cache)).toMatchObject({ value: "n1" });
 });
 
 test("a key that is too long fails alone", async () => {

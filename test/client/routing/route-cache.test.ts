@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { utf8ToBytes } from "../../../src/base/bytes.ts";
 import { positionOf } from "../../../src/keys/position.ts";
 import { errorOf, span, token } from "../support.ts";
-import { LEFT, MemoryStore, MOVED, REFUSED_CONNECTION, RIGHT, World } from "./world.ts";
+import { LEFT, MemoryStore, MOVED, REFUSED_CONNECTION, RIGHT, said, World } from "./world.ts";
 
 const A = utf8ToBytes("a");
 const X = utf8ToBytes("x");
@@ -93,7 +93,7 @@ test("a saved map routes without the directory, and its watch resumes when that 
   ]);
 });
 
-test.each([{ clusterId: "other", revision: 50 }, { revision: 4 }])(
+test.each([{ clusterId: "other", revision: 50 }, { revision: 4 }, { revision: 2 ** 44 }])(
   "a saved map is dropped before a directory with %o, whose epochs are lower",
   async (other) => {
     const { store } = await saved();
@@ -106,6 +106,14 @@ test.each([{ clusterId: "other", revision: 50 }, { revision: 4 }])(
     expect(world.events).toMatchObject([{ kind: "mapDropped" }]);
   },
 );
+
+test("an epoch of a saved map that was never granted does not fail the request", async () => {
+  const { store, world } = await saved();
+  world.commit({ ...MOVED, epoch: 3 });
+  world.clusterId = "other";
+  world.nodes = ({ epoch }) => (epoch === 10 ? said("INVALID", { field: "epoch" }) : undefined);
+  expect(await world.ask(await world.open({ store }))).toMatchObject({ value: "n2" });
+});
 
 test("a saved map that is damaged, or of another keyspace, is not used", async () => {
   const { store, world } = await saved();

@@ -43,6 +43,7 @@ const CONTRACT: readonly (readonly [string, Signal | "hangs", Action])[] = [
   ],
   ["TRANSIENT", said("TRANSIENT", later), "stay"],
   ["TRANSIENT, behind", said("TRANSIENT", { metadata: { currentEpoch: "7" } }), "afterALease"],
+  ["TRANSIENT, cut off", said("TRANSIENT", { metadata: { cause: "behind" } }), "afterALease"],
   ["OVERLOADED", said("OVERLOADED", later), "stay"],
   ["UNCERTAIN", said("UNCERTAIN", later), "stay"],
   ["LOST_AUTHORITY", said("LOST_AUTHORITY", later), "afterBackoff"],

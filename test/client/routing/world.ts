@@ -151,7 +151,8 @@ export class World {
   }
 
   get #header(): api.Header {
-    return header({ revision: this.revision, clusterId: this.clusterId });
+    const generation = Math.floor(this.revision / 2 ** 44);
+    return header({ generation, revision: this.revision, clusterId: this.clusterId });
   }
 
   #answer(method: string, { keys = [], read }: Partial<api.LookupBatchRequest>): Answer {

@@ -2,7 +2,7 @@
 import { createSocket } from "node:dgram";
 import { Resolver } from "node:dns/promises";
 import { once } from "node:events";
-import { readdirSync, readFileSync } from "node:fs";
+import { readdirSync, readFileSync, utimesSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { connect, mapFile, resolveEndpoints } from "../../../src/client/grpc/index.ts";
@@ -98,7 +98,10 @@ test("a client begins with an SRV record, and a name without one is refused in a
 });
 
 test("a cold client reads by the map in its file while no server runs", async () => {
-  const folder = path.join(freshFolder(), "maps");
+  const folder = freshFolder();
+  const abandoned = path.join(folder, "hashed.draft-1");
+  writeFileSync(abandoned, "");
+  utimesSync(abandoned, 0, 0);
   const options = { keyspace: "hashed", store: mapFile(path.join(folder, "hashed")) };
   await (await connected().routes(options)).close();
   expect(readdirSync(folder)).toEqual(["hashed"]);
