@@ -148,84 +148,133 @@ test("a successor that was recorded before the stretch that is judged needs nobo
   expect(judge([], { startRevision: 12, start: [OWNED], changes })).not.toEqual([]);
 });
 
-const WRONG: Readonly<Record<string, readonly [readonly Operation[], Witness]>> = {
-  "an acknowledged grant is lost": [[GRANT], { ...WITNESS, changes: [] }],
-  "a grant took effect twice": [
-    RIGHT,
-    { ...WITNESS, changes: [...WITNESS.changes, change(13, "granted", FREED, regrant(13))] },
+const UNKNOWN = { outcome: { kind: "unknown" }, endedAt: Infinity } as const;
+const STALE = { outcome: { kind: "refused", reason: "STALE_EPOCH" } } as const;
+const AWAITED = { ...OWNED, successor: { nodeId: "b", incarnation: 1 as Incarnation } };
+const ALL = WITNESS.changes;
+const GRANTED = change(10, "granted", FREE, OWNED);
+const RECORDED = change(11, "successorSet", OWNED, AWAITED);
+
+function but(operation: Operation, changed: Partial<Operation>): Operation {
+  return { ...operation, ...changed } as Operation;
+}
+
+/** A grant to b of what a owns, answered at 11. */
+function second(kind: "granted" | "successorRecorded" | "alreadyOwner"): Operation {
+  const expected = { expectedEpoch: 10, expectedDescriptorRevision: 10 };
+  return but(GRANT, { ...at(4), ...expected, nodeId: "b", outcome: { kind, revision: 11 } });
+}
+
+function grantedAt13(before: RangeRecord, owner: string, epoch = 13): RevisionChanges {
+  return change(13, "granted", before, record({ epoch, owner, revision: 13 }));
+}
+
+test("a grant may be refused as stale before the one that won is answered", () => {
+  const operations = [but(GRANT, { endedAt: 9 }), but(GRANT, STALE), LOOKUP];
+  expect(judge(operations, { ...WITNESS, changes: [GRANTED] })).toEqual([]);
+});
+
+test("an unknown outcome may record a successor, who is granted the range later", () => {
+  const operations = [GRANT, but(second("granted"), UNKNOWN)];
+  const changes = [GRANTED, RECORDED, grantedAt13(AWAITED, "b")];
+  expect(judge(operations, { ...WITNESS, changes })).toEqual([]);
+});
+
+type Wrong = readonly [accusation: string, readonly Operation[], readonly RevisionChanges[]];
+
+const WRONG: Readonly<Record<string, Wrong>> = {
+  "an acknowledged grant is lost": ["grant is lost", [GRANT], []],
+  "a grant took effect twice": ["nobody asked", RIGHT, [...ALL, grantedAt13(FREED, "a")]],
+  "two calls win one grant": ["two calls", [GRANT, GRANT], [GRANTED]],
+  "a range that was owned is granted": ["was owned by a", [GRANT, second("granted")], [GRANTED]],
+  "a grant passes with another epoch": [
+    "expected an epoch",
+    [but(GRANT, { expectedEpoch: 2 })],
+    [GRANTED],
   ],
-  "a range that was owned is granted": [
-    [
-      ...RIGHT,
-      {
-        ...(GRANT as Extract<Operation, { kind: "grant" }>),
-        ...at(4),
-        expectedEpoch: 10,
-        expectedDescriptorRevision: 10,
-        nodeId: "b",
-        outcome: { kind: "granted", revision: 11 },
-      },
-    ],
-    WITNESS,
+  "a grant passes with a stale descriptor": [
+    "descriptor was stale",
+    [but(GRANT, { expectedDescriptorRevision: 2 })],
+    [GRANTED],
+  ],
+  "a grant was seen before it was asked for": ["not newer", [LOOKUP, but(GRANT, at(5))], [GRANTED]],
+  "a refused grant takes effect": ["nobody asked", [but(GRANT, STALE)], [GRANTED]],
+  "a current descriptor is called stale": [
+    "refused as stale",
+    [but(GRANT, STALE), but(LOOKUP, { epoch: 0, owner: undefined })],
+    [],
+  ],
+  "an open grant acts before it began": [
+    "precedes its call",
+    [LOOKUP, but(GRANT, { ...UNKNOWN, startedAt: 5 })],
+    [GRANTED],
+  ],
+  "an open grant acts though another has won": [
+    "nobody asked",
+    [...RIGHT, but(GRANT, UNKNOWN)],
+    [...ALL, grantedAt13(FREED, "a")],
+  ],
+  "a stranger is told that it owns": ["did not own", [GRANT, second("alreadyOwner")], [GRANTED]],
+  "a successor is lost": ["successor is lost", [GRANT, second("successorRecorded")], [GRANTED]],
+  "a successor comes that nobody named": ["nobody asked", [GRANT], [GRANTED, RECORDED]],
+  "another than the successor succeeds": [
+    "nobody asked",
+    [GRANT, second("successorRecorded")],
+    [GRANTED, RECORDED, grantedAt13(AWAITED, "c")],
+  ],
+  "a withdrawn successor succeeds": [
+    "nobody asked",
+    [GRANT, second("successorRecorded")],
+    [GRANTED, RECORDED, change(12, "successorLifted", AWAITED, OWNED), grantedAt13(OWNED, "b")],
   ],
   "a read is older than what was acknowledged before it": [
-    [...RIGHT, { ...(LOOKUP as object as typeof LOOKUP), ...at(20) } as Operation],
-    WITNESS,
+    "older than 12",
+    [...RIGHT, but(LOOKUP, at(20))],
+    ALL,
   ],
   "a read shows another owner than the map had": [
-    [...RIGHT, { ...LOOKUP, owner: "b" } as Operation],
-    WITNESS,
+    "owner a",
+    [...RIGHT, but(LOOKUP, { owner: "b" })],
+    ALL,
   ],
   "a read shows an epoch that was not there yet": [
-    [...RIGHT, { ...LOOKUP, revision: 9 } as Operation],
-    WITNESS,
+    "had epoch 0",
+    [...RIGHT, but(LOOKUP, { revision: 9 })],
+    ALL,
   ],
-  "a release is lost": [RIGHT, { ...WITNESS, changes: WITNESS.changes.slice(0, 2) }],
-  "an acceptance is lost": [
-    RIGHT.slice(0, 3),
-    { ...WITNESS, changes: WITNESS.changes.slice(0, 1) },
-  ],
+  "a release is lost": ["release is lost", RIGHT, ALL.slice(0, 2)],
+  "a release comes that nobody asked for": ["nobody asked", RIGHT.slice(0, 3), ALL],
+  "an acceptance is lost": ["acceptance is lost", RIGHT.slice(0, 3), [GRANTED]],
   "a release is done for one that did not hold the range": [
-    [...RIGHT.slice(0, 3), { ...hold("release", 7, 12), nodeId: "b" } as Operation],
-    WITNESS,
+    "did not hold",
+    [...RIGHT.slice(0, 3), but(hold("release", 7, 12), { nodeId: "b" })],
+    ALL,
   ],
   "its owner is refused": [
-    [
-      ...RIGHT.slice(0, 2),
-      { ...hold("accept", 5, 11), outcome: { kind: "refused", revision: 11 } } as Operation,
-      hold("release", 7, 12),
-    ],
-    WITNESS,
+    "refused to its owner",
+    [GRANT, but(hold("accept", 5, 11), { outcome: { kind: "refused", revision: 11 } })],
+    [GRANTED],
   ],
   "an epoch goes back": [
+    "epoch 4 after 10",
     RIGHT,
-    {
-      ...WITNESS,
-      changes: [...WITNESS.changes, change(13, "expired", FREED, record({ epoch: 4 }))],
-    },
+    [...ALL, change(13, "expired", FREED, record({ epoch: 4 }))],
+  ],
+  "an epoch rises by itself": [
+    "without a grant",
+    [GRANT],
+    [GRANTED, change(13, "expired", OWNED, record({ epoch: 13 }))],
   ],
   "an owner comes without a new epoch": [
+    "has epoch 10",
     RIGHT,
-    {
-      ...WITNESS,
-      changes: [
-        ...WITNESS.changes,
-        change(13, "granted", FREED, record({ epoch: 10, owner: "b" })),
-      ],
-    },
+    [...ALL, grantedAt13(FREED, "b", 10)],
   ],
-  "the watch repeats a revision": [
-    RIGHT,
-    { ...WITNESS, changes: [...WITNESS.changes, ...WITNESS.changes.slice(2)] },
-  ],
+  "the watch repeats a revision": ["repeats", RIGHT, [...ALL, ...ALL.slice(2)]],
+  "the watch leaves a change out": ["gap", [], [change(12, "expired", OWNED, FREED)]],
 };
 
-for (const [what, [operations, witness]] of Object.entries(WRONG)) {
-  test(`it is noticed when ${what}`, () => {
-    expect(judge(operations, witness)).not.toEqual([]);
-  });
-}
-
-function regrant(revision: number): RangeRecord {
-  return record({ epoch: revision, owner: "a", revision, accepted: 10 });
-}
+test.each(Object.entries(WRONG))("it is noticed when %s", (_, wrong) => {
+  const [accusation, operations, changes] = wrong;
+  expect(judge(operations, { ...WITNESS, changes }).join("\n")).toContain(accusation);
+});

@@ -5,9 +5,10 @@
  * The watch is the witness of what the log did; acknowledged answers must fit it exactly:
  * - every acknowledged grant, acceptance and release is there, at its revision, once;
  * - every change in it was asked for by somebody (acknowledged or of unknown outcome) or expired;
- * - every refusal was right at its revision; every read shows the map as it was at its revision;
+ * - every read shows the map as it was at its revision, and so does a refused acceptance or
+ *   release; a refused grant has no revision, but what it calls stale is so for all later calls;
  * - an answer's revision is at least that of everything acknowledged before the call began;
- * - epochs rise with every grant and never otherwise.
+ * - epochs rise with every grant, and otherwise only by a merge.
  */
 
 import type { Cause, RangeRecord, RevisionChanges } from "../../src/wire/api.ts";
@@ -64,20 +65,26 @@ export interface Witness {
 export function judge(operations: readonly Operation[], witness: Witness): string[] {
   const map = new MapOverTime(witness);
   const problems = [...map.problems];
-  problems.push(...judgeOrder(operations));
+  const floors = floorsOf(operations, revisionOf);
+  problems.push(...judgeOrder(operations, floors), ...judgeStaleness(operations, map));
   for (const operation of operations) {
     const problem = judgeOne(operation, map);
     if (problem !== undefined) problems.push(`${describe(operation)}: ${problem}`);
   }
-  problems.push(...judgeCauses(operations, witness));
+  problems.push(...judgeCauses(operations, witness, floors));
   return problems;
+}
+
+interface Version {
+  readonly revision: number;
+  readonly record: RangeRecord | undefined;
 }
 
 /** The map at every revision, from the watch. */
 class MapOverTime {
   readonly problems: string[] = [];
   /** By range id, ascending by revision; at last undefined, when the range is no more. */
-  readonly #versions = new Map<string, { revision: number; record: RangeRecord | undefined }[]>();
+  readonly #versions = new Map<string, Version[]>();
 
   constructor({ startRevision, start, changes }: Witness) {
     for (const record of start) {
@@ -88,6 +95,7 @@ class MapOverTime {
       if (revision <= last) this.problems.push(`the watch repeats or goes back at ${revision}`);
       last = revision;
       for (const { after, before, cause } of inRevision) {
+        if (before !== undefined) this.#follow(revision, before);
         if (after !== undefined) this.#add(revision, after, cause);
         else if (before !== undefined) this.#retire(revision, before);
       }
@@ -96,11 +104,24 @@ class MapOverTime {
 
   at(rangeId: string, revision: number): RangeRecord | undefined {
     const versions = this.#versions.get(rangeId) ?? [];
-    return versions.findLast((version) => version.revision <= revision)?.record;
+    return versions[firstWhere(versions, (version) => version.revision > revision) - 1]?.record;
+  }
+
+  /** The revision from which this descriptor is stale; Infinity: it never is. */
+  staleFrom(rangeId: string, descriptorRevision: number): number {
+    const versions = this.#versions.get(rangeId) ?? [];
+    const isLater = ({ record }: Version): boolean =>
+      (record?.descriptor.descriptorRevision ?? Infinity) > descriptorRevision;
+    return versions[firstWhere(versions, isLater)]?.revision ?? Infinity;
   }
 
   before(rangeId: string, revision: number): RangeRecord | undefined {
     return this.at(rangeId, revision - 1);
+  }
+
+  #follow(revision: number, { descriptor: { rangeId, descriptorRevision } }: RangeRecord): void {
+    if (this.at(rangeId, revision)?.descriptor.descriptorRevision === descriptorRevision) return;
+    this.problems.push(`range ${rangeId}: the watch has a gap before ${revision}`);
   }
 
   #retire(revision: number, { descriptor }: RangeRecord): void {
@@ -114,16 +135,31 @@ class MapOverTime {
     if (previous !== undefined && epoch < previous.epoch) {
       this.problems.push(`range ${rangeId}: epoch ${epoch} after ${previous.epoch}`);
     }
+    const isGrant = cause === "granted" || cause === "grantedNow";
+    if (epoch > (previous?.epoch ?? epoch) && !isGrant && cause !== "merged") {
+      this.problems.push(`range ${rangeId}: epoch ${epoch} without a grant`);
+    }
     const isNewOwner =
       record.descriptor.owner !== undefined &&
       record.descriptor.owner.nodeId !== previous?.owner?.nodeId;
     // The new right side of a split is its owner's already.
-    if (isNewOwner && cause !== "split" && epoch !== revision) {
+    if ((isGrant || isNewOwner) && cause !== "split" && epoch !== revision) {
       this.problems.push(`range ${rangeId}: a new owner at ${revision} has epoch ${epoch}`);
     }
     versions.push({ revision, record });
     this.#versions.set(rangeId, versions);
   }
+}
+
+/** Binary search: it holds from some place on. The length if nowhere. */
+function firstWhere(versions: readonly Version[], holds: (version: Version) => boolean): number {
+  let [low, high] = [0, versions.length];
+  while (low < high) {
+    const middle = (low + high) >> 1;
+    if (holds(versions[middle] as Version)) high = middle;
+    else low = middle + 1;
+  }
+  return low;
 }
 
 function judgeOne(operation: Operation, map: MapOverTime): string | undefined {
@@ -189,67 +225,103 @@ function judgeGrant(
   }
 }
 
-/** Real-time order: what began after an acknowledgement has a revision that is not older. */
-function judgeOrder(operations: readonly Operation[]): string[] {
-  const answers = operations.flatMap((operation) => {
-    const revision = revisionOf(operation);
-    return revision === undefined ? [] : [{ endedAt: operation.endedAt, revision }];
-  });
-  const floors = new Floors(answers);
+function floorsOf(
+  operations: readonly Operation[],
+  proves: (operation: Operation) => number | undefined,
+): Floors {
+  return new Floors(
+    operations.flatMap((operation) => {
+      const revision = proves(operation);
+      return revision === undefined ? [] : [{ endedAt: operation.endedAt, revision }];
+    }),
+  );
+}
+
+/** Real-time order: what began after an acknowledgement is not older, and a grant is newer. */
+function judgeOrder(operations: readonly Operation[], floors: Floors): string[] {
   return operations.flatMap((operation) => {
     const floor = floors.at(operation.startedAt);
-    const revision = revisionOf(operation);
-    if (revision === undefined || revision >= floor) return [];
-    return [`${describe(operation)}: older than ${floor}, acknowledged before it began`];
+    const isGrant = operation.kind === "grant";
+    if ((revisionOf(operation) ?? Infinity) >= (isGrant ? floor + 1 : floor)) return [];
+    const how = isGrant ? "not newer" : "older";
+    return [`${describe(operation)}: ${how} than ${floor}, acknowledged before it began`];
   });
 }
 
-/** Every grant and release in the watch was asked for, and no request was applied twice. */
-function judgeCauses(operations: readonly Operation[], witness: Witness): string[] {
-  const problems: string[] = [];
-  const happened = eventsOf(witness);
-  const acknowledged = new Set<string>();
-  const unknown = new Map<string, number>();
-  for (const operation of operations) {
-    if (operation.kind === "lookup") continue;
-    const { kind, rangeId, nodeId, outcome } = operation;
-    if ("revision" in outcome) acknowledged.add(`${kind} ${rangeId} ${outcome.revision}`);
-    // The library asks again when an answer is lost. A repeated release finds no owner, a repeated
-    // acceptance nothing to do: what is told then is not where it took effect.
-    const hasNoEvent =
-      "revision" in outcome && !happened.has(`${kind} ${rangeId} ${outcome.revision}`);
-    if (outcome.kind === "unknown" || (kind !== "grant" && hasNoEvent)) {
-      const key = `${kind} ${rangeId} ${nodeId}`;
-      unknown.set(key, (unknown.get(key) ?? 0) + 1);
-    }
-  }
-  const recorded = witness.start.filter(({ successor }) => successor !== undefined);
-  const waiting = new Set(recorded.map(({ descriptor }) => descriptor.rangeId));
+/** To call a descriptor stale is to say that the log has come to the entry that replaced it. */
+function judgeStaleness(operations: readonly Operation[], map: MapOverTime): string[] {
+  const floors = floorsOf(operations, (operation) => {
+    if (operation.kind !== "grant") return undefined;
+    const { outcome, rangeId, expectedDescriptorRevision } = operation;
+    const isStale = outcome.kind === "refused" && outcome.reason === "STALE_EPOCH";
+    return isStale ? map.staleFrom(rangeId, expectedDescriptorRevision) : undefined;
+  });
+  return operations
+    .filter((operation) => (revisionOf(operation) ?? Infinity) < floors.at(operation.startedAt))
+    .map((operation) => `${describe(operation)}: what was refused as stale before is current`);
+}
+
+/** Every grant, successor, acceptance and release in the watch was asked for, each by its call. */
+function judgeCauses(operations: readonly Operation[], witness: Witness, floors: Floors): string[] {
+  const { problems, acknowledged, open } = callsOf(operations, witness);
+  const successors = new Map(
+    witness.start.map(({ descriptor, successor }) => [descriptor.rangeId, successor?.nodeId]),
+  );
   for (const { revision, changes } of witness.changes) {
-    const inherited = new Set<string>();
+    const restarted = new Map<string, string>();
     for (const { before, after, cause } of changes) {
       const rangeId = (after ?? before)?.descriptor.rangeId ?? "";
-      if (cause === "successorSet") waiting.add(rangeId);
-      if (cause === "restarted") inherited.add(rangeId);
-      if (cause === "grantedNow") waiting.delete(rangeId);
+      // Granted without a call are a recorded successor, whom an import has meant it for, and
+      // after a proven restart the node's next process.
+      const heirs = [successors.get(rangeId), before?.intendedNodeId, restarted.get(rangeId)];
+      successors.set(rangeId, after?.successor?.nodeId);
+      if (cause === "restarted") restarted.set(rangeId, nodeOf(before));
       const kind = CAUSED_BY[cause];
-      if (kind === undefined) continue;
-      // A recorded successor is granted by the entry that ends the lease before.
-      if (cause === "granted" && waiting.delete(rangeId)) continue;
-      // An import has asked for it, on behalf of the node when it comes.
-      const isIntended = cause === "granted" && before?.intendedNodeId === nodeOf(after);
-      if (isIntended) continue;
-      // A proven restart: the node's next process gets what the one before it held.
-      if (cause === "granted" && inherited.delete(rangeId)) continue;
+      if (kind === undefined || (cause === "granted" && heirs.includes(nodeOf(after)))) continue;
       if (acknowledged.has(`${kind} ${rangeId} ${revision}`)) continue;
-      const nodeId = nodeOf(cause === "released" ? before : after);
-      const key = `${kind} ${rangeId} ${nodeId}`;
-      const left = unknown.get(key) ?? 0;
-      if (left === 0) problems.push(`nobody asked for "${cause}" of ${rangeId} at ${revision}`);
-      else unknown.set(key, left - 1);
+      const holder = nodeOf(cause === "released" ? before : after);
+      const nodeId = cause === "successorSet" ? after?.successor?.nodeId : holder;
+      const met = before?.descriptor[kind === "grant" ? "descriptorRevision" : "epoch"];
+      const call = open.get(`${kind} ${rangeId} ${nodeId} ${met}`)?.pop();
+      const what = `"${cause}" of ${rangeId} at ${revision}`;
+      if (call === undefined) problems.push(`nobody asked for ${what}`);
+      else if (floors.at(call.startedAt) >= revision) problems.push(`${what} precedes its call`);
     }
   }
   return problems;
+}
+
+interface Calls {
+  readonly problems: string[];
+  /** "kind rangeId revision". */
+  readonly acknowledged: ReadonlySet<string>;
+  /** Those that may have acted anywhere, by "kind rangeId nodeId precondition", earliest last. */
+  readonly open: ReadonlyMap<string, Operation[]>;
+}
+
+function callsOf(operations: readonly Operation[], witness: Witness): Calls {
+  const problems: string[] = [];
+  const happened = eventsOf(witness);
+  const acknowledged = new Set<string>();
+  const open = new Map<string, Operation[]>();
+  for (const operation of operations.toSorted((a, b) => b.startedAt - a.startedAt)) {
+    if (operation.kind === "lookup") continue;
+    const { kind, rangeId, nodeId, outcome } = operation;
+    const event = `${kind} ${rangeId} ${revisionOf(operation)}`;
+    if (outcome.kind === "granted" && acknowledged.has(event)) {
+      problems.push(`${describe(operation)}: one grant answers two calls`);
+    }
+    if ("revision" in outcome) acknowledged.add(event);
+    // The library asks again when an answer is lost. A repeated release finds no owner, a repeated
+    // acceptance nothing to do: what is told then is not where it took effect.
+    if (outcome.kind !== "unknown" && (kind === "grant" || happened.has(event))) continue;
+    const expected = kind === "grant" ? operation.expectedDescriptorRevision : operation.epoch;
+    const key = `${kind} ${rangeId} ${nodeId} ${expected}`;
+    const alike = open.get(key) ?? [];
+    alike.push(operation);
+    open.set(key, alike);
+  }
+  return { problems, acknowledged, open };
 }
 
 /** "kind rangeId revision" of everything that the watch told. */
@@ -267,6 +339,7 @@ function eventsOf({ changes }: Witness): ReadonlySet<string> {
 const CAUSED_BY: Readonly<Record<string, string>> = {
   granted: "grant",
   grantedNow: "grant",
+  successorSet: "grant",
   released: "release",
   accepted: "accept",
 };
