@@ -5,7 +5,8 @@
  */
 
 import type { WatchInput } from "../../src/client/requests.ts";
-import type { Header, ReadOptions, WatchFrame } from "../../src/wire/api.ts";
+import type { Header, LookupAnswer, ReadOptions, WatchFrame } from "../../src/wire/api.ts";
+import { firstStatesOf, judgeBlackBox } from "../history/black-box.ts";
 import { Floors } from "../history/floors.ts";
 import { judge, type Operation } from "../history/judge.ts";
 import { ReadsChecker } from "../sim/checkers/p14-reads.ts";
@@ -48,10 +49,23 @@ export function judgeRound({ map, operations, reads, watches }: RoundSeen): read
     ...judge(operations, map.witness)
       .slice(0, VIOLATIONS_MAX)
       .map((what): Violation => ({ check: "acknowledged-writes", what })),
+    ...judgeBlackBox([...operations, ...reads.flatMap(readToLookups)], firstStatesOf(map.witness))
+      .slice(0, VIOLATIONS_MAX)
+      .map((what): Violation => ({ check: "linearizable", what })),
     ...judgeReads(map, operations, reads).slice(0, VIOLATIONS_MAX),
     ...judgeClientOrder(reads).slice(0, VIOLATIONS_MAX),
     ...watches.flatMap((watch) => judgeWatch(map, watch) ?? []).slice(0, VIOLATIONS_MAX),
   ];
+}
+
+/** One for a linearizable look-up of a single key, none for other reads. */
+function readToLookups(read: ReadSeen): readonly Operation[] {
+  const { client, method, request, startedAt, endedAt } = read;
+  if (method !== "lookup" || request.read.kind !== "linearizable") return [];
+  const { header, route } = read.answer as LookupAnswer;
+  const { rangeId, epoch, owner } = route.descriptor;
+  const shown = { rangeId, epoch, owner: owner?.nodeId, revision: header.revision };
+  return [{ client, kind: "lookup", startedAt, endedAt, ...shown }];
 }
 
 function judgeReads(

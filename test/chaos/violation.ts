@@ -8,6 +8,8 @@ export type CheckName =
   | "acknowledged-writes"
   /** A read shows the map at its revision; a linearizable one nothing older than was known. */
   | "reads"
+  /** The answers about each range fit some order, whatever revisions and watches say. */
+  | "linearizable"
   /** What a client takes for the present state never goes back (law 19). */
   | "client-order"
   /** Ranges tile their keyspace at every revision (law 24). */

@@ -6,6 +6,7 @@
 import type { Client } from "../../src/client/client.ts";
 import { CoordinationError } from "../../src/client/errors.ts";
 import type { RangeEpoch, AcceptRequest } from "../../src/wire/api.ts";
+import { firstStatesOf, judgeBlackBox } from "../history/black-box.ts";
 import { judge, type Operation, type Witness } from "../history/judge.ts";
 import { BrokenProperty } from "./must.ts";
 import type { ShardOracle } from "./oracle.ts";
@@ -83,9 +84,11 @@ export class Operations {
     }
   }
 
-  /** Throws when what was told does not fit what the log did. */
+  /** Throws when what was told does not fit what the log did, or fits no order at all. */
   judge(oracle: ShardOracle): void {
-    const problems = judge(this.list, witnessOf(oracle));
+    const { list } = this;
+    const witness = witnessOf(oracle);
+    const problems = [...judge(list, witness), ...judgeBlackBox(list, firstStatesOf(witness))];
     if (problems.length > 0) throw new BrokenProperty(13, problems.slice(0, 5).join("\n"));
   }
 }

@@ -70,7 +70,7 @@ test("a stale server, a lost grant and a second owner, planted among the honest,
   expect((await chaos.ended).code, chaos.output()).toBe(1);
   const { violations } = Accusations.parse(JSON.parse(readFileSync(jsonFile, "utf8")));
   const accused = new Set(violations.map(({ check }) => check));
-  expect(accused, chaos.output()).toEqual(new Set(Object.values(PLANTED)));
+  expect(accused, chaos.output()).toEqual(new Set([...Object.values(PLANTED), "linearizable"]));
 });
 
 test("a signal in the middle of it ends the servers and leaves nothing behind", async () => {

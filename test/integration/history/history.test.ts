@@ -5,6 +5,7 @@
 
 import { expect, test } from "vitest";
 import { delay, RealCluster } from "../support/real-cluster.ts";
+import { firstStatesOf, judgeBlackBox } from "../../history/black-box.ts";
 import { judge } from "../../history/judge.ts";
 import { SHARD, Workload } from "./workload.ts";
 
@@ -46,6 +47,7 @@ test(
           ` ${witness.changes.length} revisions watched\n`,
       );
       expect(judge(operations, witness)).toEqual([]);
+      expect(judgeBlackBox(operations, firstStatesOf(witness))).toEqual([]);
       expect(count("grant")).toBeGreaterThan(1_000);
     } finally {
       await cluster.stop();
