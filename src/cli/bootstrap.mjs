@@ -25,7 +25,7 @@ const CHECK_MINUTES = "1";
 /** A silent minute looks like a hang, so a long step says that it is still at work. */
 const STILL_WORKING_INTERVAL_MS = 15_000;
 
-const COMMANDS = { start, test, build, lint, check, fix, bench, chaos, sim };
+const COMMANDS = { start, test, build, lint, check, fix, bench, chaos, sim, mutants };
 
 async function main() {
   const [name, ...rest] = process.argv.slice(2);
@@ -137,6 +137,13 @@ async function runOnServers(name, args) {
 async function sim(args) {
   await install();
   return supervise("sim", [...SIMULATION, ...args]);
+}
+
+/** Known bugs of other systems, planted one by one for the simulations to find. */
+async function mutants(args) {
+  await install();
+  const program = path.join(ROOT, "test/sim/mutants/main.ts");
+  return supervise("mutants", ["--import", TYPESCRIPT, program, ...args]);
 }
 
 const FORMATTED = ["src/**/*.{ts,mjs,cjs}", "test/**/*.ts", "*.json"];

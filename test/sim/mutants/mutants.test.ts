@@ -1,0 +1,66 @@
+import { expect, test } from "vitest";
+import { defined } from "../../../src/base/assert.ts";
+import { parseMutant, patchedTexts, readMutants } from "./mutant.ts";
+import { tableWith } from "./table.ts";
+import { type Finding, Trials } from "./trial.ts";
+
+const MUTANTS = readMutants();
+const HEAD = "source: s\nbug: b\n";
+const SMALL = parseMutant("07-small.patch", `${HEAD}@@ src/a.ts\n one\n-two\n+$&\n`);
+const PROCESSES = { timeout: 120_000 };
+
+test.each(MUTANTS)("the patch of row $id applies to the source as it is", (mutant) => {
+  expect(() => patchedTexts(mutant)).not.toThrow();
+});
+
+test("no row is there twice, and at most ten do not apply", () => {
+  expect(new Set(MUTANTS.map(({ id }) => id)).size).toBe(MUTANTS.length);
+  expect(MUTANTS.filter(({ lacks }) => lacks !== undefined).length).toBeLessThanOrEqual(10);
+});
+
+test("a hunk replaces whole lines, in exactly one place", () => {
+  const patched = (text: string): string[] => [...patchedTexts(SMALL, () => text).values()];
+  expect(patched("two\none\ntwo\n")).toEqual(["two\none\n$&\n"]);
+  expect(() => patched("\none\ntwofold\n")).toThrow("fits no place");
+  expect(() => patched("\none\ntwo\none\ntwo\n")).toThrow("fits several places");
+});
+
+test.each(["", "@@ src/a.ts\n same\n", "@@ test/a.ts\n-check\n", "lacks: x\n@@ src/a.ts\n-a\n"])(
+  "a patch changes the product or says why it cannot, unlike %j",
+  (rest) => expect(() => parseMutant("01-bad.patch", HEAD + rest)).toThrow("01-bad.patch"),
+);
+
+test.each<[Finding["kind"], Finding["kind"], boolean]>([
+  ["accused", "passed", true],
+  ["accused", "accused", false],
+  ["passed", "passed", false],
+])("the mutant %s and the source %s: killed is %s", async (ofMutant, ofSource, killed) => {
+  const trials = new Trials({ first: 1, last: 5 }, ({ mutant }) =>
+    Promise.resolve({ kind: mutant ? ofMutant : ofSource, seed: 5, what: "", log: "" }),
+  );
+  expect(await trials.judge(SMALL, ["cores"])).toMatchObject({ killed, seeds: 5 });
+});
+
+test("a run of some rows keeps the results of the others", () => {
+  const three = [7, 8, 9].map((id) => ({ ...SMALL, id }));
+  const former = tableWith("", three, { id: 7, what: "killed" });
+  expect(tableWith(former, three, { id: 8, what: "SURVIVED" })).toContain(
+    "| 7 | s | b | killed |\n| 8 | s | b | SURVIVED |\n| 9 | s | b | not run |",
+  );
+});
+
+test("a vote that is written after its term is found by ordinary seeds", PROCESSES, async () => {
+  const mutant = defined(
+    MUTANTS.find(({ id }) => id === 2),
+    "row 2 has a patch",
+  );
+  const { what } = await new Trials({ first: 1, last: 20 }).judge(mutant, ["cores"]);
+  expect(what).toMatch(/^killed .* R4: /);
+});
+
+test("a patch that merely throws is not killed", PROCESSES, async () => {
+  const hunk = "@@ src/raft/core.ts\n-    dispatch(state, input);\n+    misspelt(state, input);\n";
+  const mutant = parseMutant("01-misspelt.patch", HEAD + hunk);
+  const { what } = await new Trials({ first: 1, last: 1 }).judge(mutant, ["cores"]);
+  expect(what).toMatch(/^VOID .* misspelt is not defined/);
+});
