@@ -25,7 +25,7 @@ const CHECK_MINUTES = "1";
 /** A silent minute looks like a hang, so a long step says that it is still at work. */
 const STILL_WORKING_INTERVAL_MS = 15_000;
 
-const COMMANDS = { start, test, build, lint, check, fix, bench, chaos, sim, mutants };
+const COMMANDS = { start, test, build, lint, check, fix, bench, chaos, sim, mutants, explore };
 
 async function main() {
   const [name, ...rest] = process.argv.slice(2);
@@ -144,6 +144,13 @@ async function mutants(args) {
   await install();
   const program = path.join(ROOT, "test/sim/mutants/main.ts");
   return supervise("mutants", ["--import", TYPESCRIPT, program, ...args]);
+}
+
+/** The interleavings of three cores within small scopes. */
+async function explore(args) {
+  await install();
+  const program = path.join(ROOT, "test/sim/explore/main.ts");
+  return supervise("explore", ["--import", TYPESCRIPT, program, ...args]);
 }
 
 const FORMATTED = ["src/**/*.{ts,mjs,cjs}", "test/**/*.ts", "*.json"];
