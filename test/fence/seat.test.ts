@@ -84,14 +84,34 @@ test("a steady seat renews by its keyspace's interval and holds on with one epoc
   expect(directory.kinds()).not.toContain("suspect");
 });
 
-test("a renewal's attempts are shorter than a third of the lease and change servers (B33)", async () => {
+test.each([0, 400, 800, 1_150])(
+  "B33 (a): a lease of 4 s outlives an election of 1.5 s that begins %i ms after a renewal",
+  async (afterMs) => {
+    const directory = new FakeDirectory();
+    directory.model.leaseMs = 4_000;
+    const seat = await directory.seat();
+    await directory.grant(0);
+    const [before] = seat.holds();
+    await directory.pass(afterMs);
+    directory.cut(directory.network.addressesOf("renew").slice(-1));
+    directory.override = () => refuse("TRANSIENT");
+    await directory.pass(1_500);
+    directory.override = undefined;
+    await directory.pass(8_000);
+    expect(directory.kinds()).not.toContain("expired");
+    expect(seat.holds()).toMatchObject([{ kind: "held", epoch: before?.epoch }]);
+    expect(directory.model.isGrantedToUs("r0", before?.epoch ?? 0)).toBe(true);
+  },
+);
+
+test("B33 (b): a renewal's attempts are shorter than a third of the lease and change servers", async () => {
   const { directory, seat } = await holding();
   const last = directory.network.addressesOf("renew").at(-1) ?? "";
   directory.cut([last]);
   await directory.pass(6_000);
   expect(seat.isHeld("k", KEY_0)).toBe(true);
   for (const { timeoutMs } of directory.network.callsOf("renew")) {
-    expect(timeoutMs).toBeLessThan(LEASE_MS / 3 + 150);
+    expect(timeoutMs).toBeLessThan(LEASE_MS / 3);
   }
   const later = directory.network.addressesOf("renew").slice(-3);
   expect(later).not.toContain(last);
@@ -112,8 +132,9 @@ test("a directory that answers after half an interval is not too slow to renew w
   expect(directory.kinds()).not.toContain("expired");
 });
 
-test("with every server away the loss is decided here, once, at the local deadline (B33)", async () => {
+test("B33 (c): with every server silent the loss is decided here, once, at the local deadline", async () => {
   const { directory, seat } = await holding();
+  const oldEpoch = seat.holds()[0]?.epoch ?? 0;
   const lastSentMs = directory.network.callsOf("renew").at(-1)?.atMs ?? 0;
   const deadlineMs = deadlineOf(lastSentMs as never, LEASE_MS);
   directory.cut(ADDRESSES);
@@ -137,6 +158,7 @@ test("with every server away the loss is decided here, once, at the local deadli
   expect(directory.kinds().filter((kind) => kind === "sessionOpened")).toHaveLength(2);
   await directory.grant(0);
   expect(seat.isHeld("k", KEY_0)).toBe(true);
+  expect(seat.holds()[0]?.epoch).toBeGreaterThan(oldEpoch);
 });
 
 test("a range that lapsed only here is served again as a new hold, under the same epoch", async () => {
