@@ -4,7 +4,7 @@
  */
 
 import type { Epoch, Revision } from "../base/brands.ts";
-import type { RangeRecord } from "../wire/api.ts";
+import type { HoldChange, RangeRecord } from "../wire/api.ts";
 import type { WatchView } from "./watch-view.ts";
 
 export class EndedEpochs {
@@ -12,6 +12,13 @@ export class EndedEpochs {
 
   note(rangeId: string, epoch: Epoch, seenAt: number): void {
     this.#byRange.set(rangeId, { epoch, seenAt });
+  }
+
+  /** An id that a merge has retired stays so, whatever becomes of the merged range (law 24). */
+  noteRetired(changes: readonly HoldChange[]): void {
+    for (const { kind, range, revision } of changes) {
+      if (kind === "retired") this.note(range.descriptor.rangeId, range.descriptor.epoch, revision);
+    }
   }
 
   has({ descriptor: { epoch, rangeId } }: RangeRecord): boolean {

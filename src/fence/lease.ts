@@ -304,6 +304,7 @@ export class LeaseKeeper {
     if (effect === undefined) return;
     this.#noteDurations(answer.durations);
     for (const records of effect.reshaped) this.#reshape(records, events);
+    this.#endedEpochs.noteRetired(answer.changes);
     for (const { rangeId, epoch, why } of effect.ended) {
       const hold = this.#holds.get(rangeId);
       if (hold?.epoch === epoch) this.#end(hold, why, answer.header.revision, events);

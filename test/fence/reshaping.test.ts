@@ -138,6 +138,24 @@ test("a side that a renewal has seen to end is not served again by an older view
   expect(kindsOf(bench)).toEqual(["r1 held"]);
 });
 
+test.each(["expired", "released"])(
+  "an older view does not grant a retired id when the merged range is %s",
+  (how) => {
+    const bench = serving(WHOLE);
+    const whole = ours(5, { id: "r1", revision: 12 });
+    renew(bench, 1_000, 13, [
+      holdChange("reshaped", 11, LEFT),
+      holdChange("reshaped", 11, RIGHT),
+      holdChange("retired", 12, RIGHT),
+      holdChange("reshaped", 12, whole),
+      ...(how === "expired" ? [holdChange("expired", 13, whole)] : []),
+    ]);
+    if (how === "released") bench.step({ kind: "released", rangeIds: ["r1"] });
+    expect(split(bench).map(({ kind }) => kind)).toEqual([]);
+    expect(kindsOf(bench)).toEqual([]);
+  },
+);
+
 test("what is merged with a range that is being given up is taken over anew", () => {
   const [left, right] = [ours(5, { id: "r1", end: "m" }), ours(5, { id: "r2", start: "m" })];
   const bench = serving(left, right);
