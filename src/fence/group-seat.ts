@@ -198,9 +198,7 @@ export class GroupSeat {
       });
       const told = { owner, group, ranges: named };
       const { outcomes } = await client.ownership.release(told, { signal: stopped });
-      for (const [at, outcome] of outcomes.entries()) {
-        if (isOvertaken(outcome, some[at]?.asOf ?? 0)) reshaped.add(outcome.rangeId);
-      }
+      for (const { rangeId } of this.#overtaken(some, outcomes)) reshaped.add(rangeId);
     }
     if (reshaped.size === 0) return;
     const why = `${[...reshaped].join(", ")}: split or merged in the meantime`;
@@ -209,6 +207,24 @@ export class GroupSeat {
       why,
       "what was merged with a kept range stays, the rest runs out",
     );
+  }
+
+  /**
+   * Those whose release was refused for a split or a merge: the id is retired, or the epoch is no
+   * news, or it is that of other keys of ours, which were granted during the drain.
+   */
+  #overtaken(told: readonly KnownRange[], outcomes: readonly ItemOutcome[]): KnownRange[] {
+    let shown: readonly Descriptor[] | undefined;
+    return told.filter(({ asOf, keyspace, span }, at) => {
+      const outcome = outcomes[at];
+      if (outcome?.refused !== "STALE_EPOCH") return outcome?.refused === "NOT_FOUND";
+      if (outcome.currentEpoch <= asOf) return true;
+      shown ??= this.keeper.shown().map(({ descriptor }) => descriptor);
+      return shown.some((other) => {
+        const isOfEpoch = other.epoch === outcome.currentEpoch && other.keyspace === keyspace;
+        return isOfEpoch && !spanCovers(span, other.span);
+      });
+    });
   }
 
   /** Its own hold, or those that splits and merges have made of it. */
@@ -343,11 +359,6 @@ export class GroupSeat {
     if (nextMs === undefined || this.#with.ended.aborted) return;
     this.#cancelClock = this.#with.timers.after(Math.max(0, nextMs - nowMs), () => this.onTime());
   }
-}
-
-/** A release was refused for a split or a merge: its id is retired, or its epoch is no news. */
-function isOvertaken({ currentEpoch, refused }: ItemOutcome, asOf: number): boolean {
-  return refused === "NOT_FOUND" || (refused === "STALE_EPOCH" && currentEpoch <= asOf);
 }
 
 /** Of a release that was not even tried. */

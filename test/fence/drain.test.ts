@@ -126,3 +126,31 @@ test.each([
   expect(error).toMatchObject({ reason: "TRANSIENT" });
   expect(directory.model.ranges).toMatchObject([{ node: "n1" }]);
 });
+
+test.each(["seen", "unseen"])(
+  "who releases a range learns of a merge, %s, with one that was granted during the drain",
+  async (how) => {
+    const { directory, seat } = await holding();
+    const drain = async (): Promise<void> => {
+      await directory.grant(1);
+      directory.model.merge("none");
+      if (how === "seen") await directory.act(() => {});
+      else directory.model.frames.length = 0;
+    };
+    const releasing = errorOf(seat.release(["r0"], { drain }));
+    const [error] = await Promise.all([releasing, directory.pass(500)]);
+    expect(error).toMatchObject({ reason: "TRANSIENT" });
+    expect(directory.model.ranges).toMatchObject([{ node: "n1" }]);
+  },
+);
+
+test("a range that has gone to another node during the drain counts as released", async () => {
+  const { directory, seat } = await holding();
+  const drain = async (): Promise<void> => {
+    await directory.grant(0, "n2");
+    await directory.pass(LEASE_MS);
+    await directory.grant(1);
+  };
+  await seat.release(["r0"], { drain });
+  expect(directory.model.ranges).toMatchObject([{ node: "n2" }, { node: "n1" }]);
+});
