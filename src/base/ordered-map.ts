@@ -13,6 +13,8 @@ import { assert, defined } from "./assert.ts";
 import { type Bytes, compareBytes, floorOfBytes } from "./bytes.ts";
 
 const CHUNK_ENTRIES_MAX = 256;
+/** Of one call: far from what the stack holds. */
+const ARGUMENTS_MAX = 512;
 
 interface Chunk<K, V> {
   readonly keys: K[];
@@ -169,6 +171,16 @@ export class OrderedMap<K, V> {
 
   *values(): Generator<V> {
     for (const chunk of this.#chunks) yield* chunk.values;
+  }
+
+  /** The same as a list, copied by whole chunks. */
+  toValues(): V[] {
+    let values: V[] = [];
+    for (let at = 0; at < this.#chunks.length; at += ARGUMENTS_MAX) {
+      const chunks = this.#chunks.slice(at, at + ARGUMENTS_MAX);
+      values = values.concat(...chunks.map((chunk) => chunk.values));
+    }
+    return values;
   }
 
   #isAboveAll(key: K): boolean {

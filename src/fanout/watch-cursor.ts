@@ -282,6 +282,7 @@ function* matchingChanges<R extends Watched>(
 ): Generator<CausedChange<R>, undefined> {
   const followed = new Set<string | undefined>();
   for (const [at, { cause, changes }] of events.entries()) {
+    if (filter.nodeId !== undefined && changes.nodeIds?.has(filter.nodeId) === false) continue;
     // Only owners change more than once in an entry.
     const mayGoOn = filter.nodeId !== undefined && at < events.length - 1;
     for (const change of changes) {

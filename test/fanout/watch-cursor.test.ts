@@ -12,7 +12,7 @@ import { WHOLE_SPAN } from "../../src/base/span.ts";
 import { filterFingerprint, matchesRecord, type WatchFilter } from "../../src/fanout/filter.ts";
 import { decodeToken, encodeToken } from "../../src/fanout/tokens.ts";
 import { type CursorFrame, type Snapshot, WatchCursor } from "../../src/fanout/watch-cursor.ts";
-import type { RangeRecord } from "../../src/machine/shard/types.ts";
+import { type RangeRecord, sameRecord } from "../../src/machine/shard/types.ts";
 import { inShort, ShardRun } from "./shard-run.ts";
 
 const ENTRIES = 170;
@@ -129,7 +129,7 @@ class Watcher {
         const rangeId = (before ?? after)?.rangeId ?? "";
         const known = this.#table.get(rangeId);
         const isKnown = before !== undefined && matchesRecord(this.filter, before);
-        expect(known).toBe(isKnown ? before : undefined);
+        expect(sameRecord(known, isKnown ? before : undefined)).toBe(true);
         this.#table.delete(rangeId);
         if (after !== undefined && matchesRecord(this.filter, after)) {
           this.#table.set(rangeId, after);

@@ -47,7 +47,7 @@ export class RangeVersions {
   add(revision: Revision, events: readonly ShardEvent[]): RevisionSeen | undefined {
     if (events.length === 0) return undefined;
     const changes = events.flatMap(({ cause, keyspaceId, changes: records }) =>
-      records.map(({ before, after }) => ({ cause, keyspaceId, before, after })),
+      [...records].map(({ before, after }) => ({ cause, keyspaceId, before, after })),
     );
     const seen = { revision, changes };
     this.revisions.push(seen);

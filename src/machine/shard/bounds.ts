@@ -17,7 +17,7 @@ import { judgeExpected } from "./grants.ts";
 import { joinLeases, resumeLease, sessionOf } from "./leases.ts";
 import { addOverlap } from "./overlaps.ts";
 import { forgetIntended, keyspaceOf, noteHold } from "./ranges.ts";
-import { changeSlot } from "./slots.ts";
+import { changeSlot, newSlot } from "./slots.ts";
 import type { EntryScope, ShardState } from "./state.ts";
 import {
   type BoundsWish,
@@ -59,7 +59,7 @@ function carryOutSplit(
   const right = { ...left, rangeId, startKey: splitKey, endKey: before.endKey };
   changeSlot(state, slot, { record: left });
   // The lease is the same on both sides: nothing was taken from its keys, and nothing given.
-  const rightSlot: RangeSlot = { ...slot, record: right };
+  const rightSlot = newSlot(right, slot);
   const keyspace = keyspaceOf(state, slot);
   keyspace.ranges.set(splitKey, rightSlot);
   state.rangesById.set(rangeId, rightSlot);

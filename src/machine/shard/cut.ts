@@ -14,7 +14,7 @@ import { RecordCut } from "../common/record-cut.ts";
 import type { SnapshotCut } from "../group.ts";
 import type { HoldChange } from "./answers.ts";
 import type { DraftRow } from "./map-draft.ts";
-import type { SlotPicture } from "./slots.ts";
+import { pictureAt, type SlotPicture } from "./slots.ts";
 import type { Keyspace, Session, ShardState, Staging } from "./state.ts";
 import {
   SHARD_FORM,
@@ -47,7 +47,9 @@ export function openShardCut(state: ShardState, pieceBytes?: number): SnapshotCu
     for (const { stored, updatedRevision, ranges } of keyspaces) {
       yield { kind: "keyspace", ...stored };
       if (updatedRevision !== 0) yield { kind: "update", updatedRevision };
-      for (const [, slot] of ranges.entries()) yield storedRange(slots.get(slot) ?? slot);
+      for (const [, slot] of ranges.entries()) {
+        yield storedRange(pictureAt(slots.get(slot) ?? slot, revision));
+      }
     }
     for (const [rangeId, overlap] of overlaps) yield { kind: "overlap", rangeId, ...overlap };
     for (const { stored, rows } of imports) {

@@ -10,6 +10,8 @@
 
 import { assert } from "../../base/assert.ts";
 import type { Epoch, Incarnation } from "../../base/brands.ts";
+import type { Deadline } from "./grace.ts";
+import type { RangeSlot } from "./types.ts";
 
 /**
  * A standing or one of its extensions may be due. Each standing has one reminder at a time, which
@@ -24,9 +26,24 @@ export interface StandingReminder {
   queuedMs: number | undefined;
 }
 
+/**
+ * The first deadline of all that one entry has granted under one standing: the renewal that covers
+ * them makes one reminder stale, and not as many as they are.
+ */
+export interface GrantReminder extends Deadline {
+  readonly kind: "grant";
+  readonly nodeId: string;
+  readonly keyspaceId: number;
+  readonly epoch: Epoch;
+  /** Of the last of them. A range with a larger one has another reminder. */
+  order: number;
+  readonly slots: RangeSlot[];
+}
+
 /** `deadlineMs` is that of its subject without any grace, and names the subject with the rest. */
 export type Reminder =
   | StandingReminder
+  | GrantReminder
   /** A range's own deadline, one that no renewal has moved. */
   | {
       readonly kind: "range";

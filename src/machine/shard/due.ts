@@ -5,11 +5,11 @@
 
 import { compareStrings } from "../../base/ordered-map.ts";
 import { effectiveMs } from "./grace.ts";
-import { deadlineMs, leaseEndMs, ownEndMs } from "./leases.ts";
+import { deadlineMs, grantEndMs, isAsGranted, ownEndMs } from "./leases.ts";
 import type { RecordChange } from "./events.ts";
-import type { Reminder } from "./due-queue.ts";
+import type { GrantReminder, Reminder } from "./due-queue.ts";
 import { endOwnership, grantToSuccessors } from "./ranges.ts";
-import { heldIn } from "./sessions.ts";
+import { expireHeld } from "./mass-expiry.ts";
 import type { EntryScope, Session, ShardState, Standing } from "./state.ts";
 import { compareSlots, type RangeSlot } from "./types.ts";
 
@@ -20,18 +20,24 @@ export function nextDueMs(state: ShardState): number | undefined {
 
 export function endDue(state: ShardState, scope: EntryScope): void {
   const due = collectDue(state, scope);
-  const vacated = due.standings.flatMap(([session, standing]) =>
-    endStanding(state, scope, session, standing),
+  for (const [session, { keyspaceId }] of due.standings) {
+    session.standings.delete(keyspaceId);
+    if (session.standings.size === 0) state.sessions.delete(session.nodeId);
+  }
+  const awaited = [...due.standings, ...due.thinned].flatMap(([session, { keyspaceId }]) =>
+    expireHeld(state, scope, session, keyspaceId),
   );
   const singles = due.slots.filter((slot) => slot.record.owner !== undefined);
   endSingles(state, scope, singles);
-  grantToSuccessors(state, scope, [...vacated, ...singles].toSorted(compareSlots));
+  grantToSuccessors(state, scope, [...awaited, ...singles].toSorted(compareSlots));
   for (const importId of due.imports) state.imports.delete(importId);
   state.due.sweep((reminder) => dueMsOf(state, reminder));
 }
 
 interface Due {
   readonly standings: readonly (readonly [Session, Standing])[];
+  /** Standings that go on, though an extension of theirs has run out. */
+  readonly thinned: Due["standings"];
   readonly slots: readonly RangeSlot[];
   readonly imports: readonly string[];
 }
@@ -39,6 +45,7 @@ interface Due {
 /** Everything whose time has come, in the order of names and keys, not of the heap. */
 function collectDue(state: ShardState, scope: EntryScope): Due {
   const standings = new Map<Standing, Session>();
+  const thinned = new Map<Standing, Session>();
   const slots = new Set<RangeSlot>();
   const imports = new Set<string>();
   for (;;) {
@@ -53,11 +60,17 @@ function collectDue(state: ShardState, scope: EntryScope): Due {
           standings.set(standing, session);
           break;
         }
-        endExtensions(state, session, standing, slots);
+        thinned.set(standing, session);
+        standing.extensions = standing.extensions.filter(
+          (extension) => effectiveMs(extension, state.grace) > scope.timeMs,
+        );
         const dueMs = dueMsOf(state, reminder);
         if (dueMs !== undefined) state.due.add(reminder, dueMs);
         break;
       }
+      case "grant":
+        endGrant(state, reminder, slots);
+        break;
       case "range": {
         const slot = state.rangesById.get(reminder.rangeId);
         if (slot !== undefined && deadlineMs(state, slot) <= scope.timeMs) slots.add(slot);
@@ -71,47 +84,29 @@ function collectDue(state: ShardState, scope: EntryScope): Due {
         break;
     }
   }
-  const byName = [...standings].map(([standing, session]) => [session, standing] as const);
   return {
-    standings: byName.toSorted(
-      ([a, x], [b, y]) => compareStrings(a.nodeId, b.nodeId) || x.keyspaceId - y.keyspaceId,
-    ),
+    standings: byName(standings),
+    thinned: byName(thinned),
     slots: [...slots].toSorted(compareSlots),
     imports: [...imports].toSorted(compareStrings),
   };
 }
 
-/** Drops extensions that have run out, and finds the ranges that none of the others covers. */
-function endExtensions(
-  state: ShardState,
-  session: Session,
-  standing: Standing,
-  into: Set<RangeSlot>,
-): void {
-  const { grace, timeMs } = state;
-  for (const slot of heldIn(session, standing.keyspaceId).values()) {
-    if (leaseEndMs(session, slot, grace) <= timeMs) into.add(slot);
-  }
-  standing.extensions = standing.extensions.filter(
-    (extension) => effectiveMs(extension, grace) > timeMs,
-  );
+function byName(standings: ReadonlyMap<Standing, Session>): Due["standings"] {
+  return [...standings]
+    .map(([standing, session]) => [session, standing] as const)
+    .toSorted(
+      ([a, x], [b, y]) => compareStrings(a.nodeId, b.nodeId) || x.keyspaceId - y.keyspaceId,
+    );
 }
 
-/** Ends a standing and all leases under it: one event. The session ends with its last standing. */
-function endStanding(
-  state: ShardState,
-  scope: EntryScope,
-  session: Session,
-  standing: Standing,
-): RangeSlot[] {
-  const { keyspaceId } = standing;
-  const slots = [...heldIn(session, keyspaceId).values()];
-  const changes = slots.map((slot) => endOwnership(state, scope, slot, "expired"));
-  scope.emit("expired", keyspaceId, changes);
-  session.standings.delete(keyspaceId);
-  session.held.delete(keyspaceId);
-  if (session.standings.size === 0) state.sessions.delete(session.nodeId);
-  return slots;
+/** Finds the ranges that no renewal has covered, unless they end with their standing anyway. */
+function endGrant(state: ShardState, grant: GrantReminder, into: Set<RangeSlot>): void {
+  const standing = state.sessions.get(grant.nodeId)?.standings.get(grant.keyspaceId);
+  if (standing === undefined || effectiveMs(standing, state.grace) <= state.timeMs) return;
+  for (const slot of grant.slots) {
+    if (isAsGranted(state, grant, slot) && deadlineMs(state, slot) <= state.timeMs) into.add(slot);
+  }
 }
 
 function endSingles(state: ShardState, scope: EntryScope, slots: readonly RangeSlot[]): void {
@@ -139,6 +134,8 @@ function dueMsOf(state: ShardState, reminder: Reminder): number | undefined {
       }
       return dueMs;
     }
+    case "grant":
+      return grantEndMs(state, reminder);
     case "range": {
       const slot = state.rangesById.get(reminder.rangeId);
       if (slot?.record.owner === undefined || slot.record.epoch !== reminder.epoch) {

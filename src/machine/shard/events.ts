@@ -32,7 +32,14 @@ export type EventCause =
 export interface ShardEvent<R = RangeRecord> {
   readonly cause: EventCause;
   readonly keyspaceId: number;
-  readonly changes: readonly RecordChange<R>[];
+  readonly changes: RecordChanges<R>;
+}
+
+/** A list, or what works its changes out anew at each walk (mass-expiry.ts). */
+export interface RecordChanges<R = RangeRecord> extends Iterable<RecordChange<R>> {
+  readonly length: number;
+  /** If given: its records name no other nodes; no earlier event of the entry has its ranges. */
+  readonly nodeIds?: ReadonlySet<string>;
 }
 
 /** undefined before: the range is new; undefined after: it is retired. Never both. */

@@ -21,7 +21,7 @@ import { effectiveMs, type Grace, outlasts } from "./grace.ts";
 import { deadlineMs, latestOf, sessionOf } from "./leases.ts";
 import { isClosed } from "./ranges.ts";
 import type { Keyspace, NewestIncarnation, Overlap, Session, ShardState } from "./state.ts";
-import { type Owner, type RangeRecord, type RangeSlot, sameOwner } from "./types.ts";
+import { type Owner, type RangeRecord, type RangeSlot, sameOwner, sameRecord } from "./types.ts";
 
 /** The state before an entry, as far as the delta checks look at it. */
 export interface ShardPicture {
@@ -270,7 +270,10 @@ function checkEvents(before: ShardPicture, state: ShardState, events: readonly S
   for (const { changes } of events) {
     for (const change of changes) {
       const { rangeId } = defined(change.before ?? change.after, "MS14: a change has a record");
-      assert(replayed.get(rangeId) === change.before, "MS14: a change starts from what was");
+      assert(
+        sameRecord(replayed.get(rangeId), change.before),
+        "MS14: a change starts from what was",
+      );
       if (isGrant(change)) {
         assert(!granted.has(rangeId), "MS12: an entry grants a range once, or epochs are shared");
         granted.add(rangeId);
@@ -281,7 +284,8 @@ function checkEvents(before: ShardPicture, state: ShardState, events: readonly S
   }
   assert(replayed.size === state.rangesById.size, "MS14: events tell of every range");
   for (const [rangeId, record] of replayed) {
-    assert(state.rangesById.get(rangeId)?.record === record, "MS14: events tell every change");
+    const present = state.rangesById.get(rangeId)?.record;
+    assert(sameRecord(present, record), "MS14: events tell every change");
   }
 }
 
@@ -352,7 +356,7 @@ function checkBounds(
   const grown = new Set<string>();
   for (const { cause, changes } of events) {
     if (cause !== "split" && cause !== "merged") continue;
-    const earlier = changes.flatMap((change) => change.before ?? []);
+    const earlier = [...changes].flatMap((change) => change.before ?? []);
     const epoch = Math.max(...earlier.map((record) => record.epoch));
     const leases = earlier.flatMap(({ rangeId }) => before.ranges.get(rangeId)?.lease ?? []);
     const endMs = Math.max(...leases.map((lease) => lease.endMs));

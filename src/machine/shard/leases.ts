@@ -14,6 +14,7 @@
 import { defined } from "../../base/assert.ts";
 import type { Bytes } from "../../base/bytes.ts";
 import type { OrderedMap } from "../../base/ordered-map.ts";
+import type { GrantReminder } from "./due-queue.ts";
 import { changeSlot } from "./slots.ts";
 import {
   type Deadline,
@@ -45,6 +46,16 @@ export function leaseEndMs(session: Session, slot: RangeSlot, grace: Grace): num
     endMs = Math.max(endMs, effectiveMs(extension, grace));
   }
   return endMs;
+}
+
+/** Whether that end is ahead, for a range under this standing. */
+export function isLeaseAlive(state: ShardState, standing: Standing, slot: RangeSlot): boolean {
+  const { grace, timeMs } = state;
+  if (effectiveMs(ownDeadline(slot), grace) > timeMs) return true;
+  for (const extension of standing.extensions) {
+    if (effectiveMs(extension, grace) > timeMs && countsFor(extension, slot)) return true;
+  }
+  return false;
 }
 
 /** When the range's own deadline is due; undefined: an extension outlasts it, whatever comes. */
@@ -87,12 +98,44 @@ export function startLease(
   session: Session,
   slot: RangeSlot,
 ): void {
-  const { keyspaceId, startKey } = slot.record;
+  const { epoch, keyspaceId, startKey } = slot.record;
   const lease = deadlineAfter(scope.timeMs, durationOf(state, keyspaceId));
-  changeSlot(state, slot, { ...toOwn(lease), detachedOrder: nextLeaseOrder(state) });
-  remindOfRange(state, slot);
+  const order = nextLeaseOrder(state);
+  changeSlot(state, slot, { ...toOwn(lease), detachedOrder: order });
   heldOf(session, keyspaceId).set(startKey, slot);
-  raiseStanding(state, session, standingOf(session, keyspaceId), lease);
+  const standing = standingOf(session, keyspaceId);
+  let grant = scope.grants?.get(standing);
+  if (grant?.deadlineMs === lease.deadlineMs) {
+    grant.order = order;
+    grant.slots.push(slot);
+    return;
+  }
+  const { nodeId } = session;
+  grant = { kind: "grant", nodeId, keyspaceId, epoch, order, slots: [slot], ...lease };
+  (scope.grants ??= new Map()).set(standing, grant);
+  state.due.add(grant, lease.deadlineMs);
+  raiseStanding(state, session, standing, lease);
+}
+
+/** When the ranges of a grant are due; undefined: each is renewed, cut loose or gone. */
+export function grantEndMs(state: ShardState, grant: GrantReminder): number | undefined {
+  const standing = state.sessions.get(grant.nodeId)?.standings.get(grant.keyspaceId);
+  if (standing === undefined) return undefined;
+  const isRenewed = standing.extensions.some(
+    (one) => one.asOf >= grant.epoch && one.order > grant.order && outlasts(one, grant),
+  );
+  if (isRenewed) return undefined;
+  for (let last = grant.slots.at(-1); last !== undefined; last = grant.slots.at(-1)) {
+    if (isAsGranted(state, grant, last)) return effectiveMs(grant, state.grace);
+    grant.slots.pop();
+  }
+  return undefined;
+}
+
+/** Whether the range's own deadline is still that of the grant. Once it is not, it never is. */
+export function isAsGranted(state: ShardState, grant: GrantReminder, slot: RangeSlot): boolean {
+  if (slot.detachedOrder > grant.order) return false;
+  return slot.record.owner !== undefined && state.rangesById.has(slot.record.rangeId);
 }
 
 /** A fresh position among all renewals, grants and detachments. */
@@ -198,10 +241,12 @@ function toOwn({
 
 /** The extensions that count for the range. */
 function extensionsOf(session: Session, slot: RangeSlot): readonly Extension[] {
-  const { epoch, keyspaceId, successor } = slot.record;
-  if (successor !== undefined) return NO_EXTENSIONS;
-  const extensions = session.standings.get(keyspaceId)?.extensions ?? NO_EXTENSIONS;
-  return extensions.filter(({ asOf, order }) => asOf >= epoch && order > slot.detachedOrder);
+  const extensions = session.standings.get(slot.record.keyspaceId)?.extensions ?? NO_EXTENSIONS;
+  return extensions.filter((extension) => countsFor(extension, slot));
+}
+
+function countsFor({ asOf, order }: Extension, { detachedOrder, record }: RangeSlot): boolean {
+  return record.successor === undefined && asOf >= record.epoch && order > detachedOrder;
 }
 
 const NO_EXTENSIONS: readonly Extension[] = [];

@@ -9,6 +9,7 @@ import type { Epoch, GroupId, Revision } from "../../base/brands.ts";
 import { bytesMap, type OrderedMap } from "../../base/ordered-map.ts";
 import type { ImportRow } from "./commands.ts";
 import { addRange, type RangesByNode } from "./by-node.ts";
+import { newSlot } from "./slots.ts";
 import type { RangeRecord, RangeSlot } from "./types.ts";
 
 type Draft<T> = { -readonly [Field in keyof T]: T[Field] };
@@ -64,7 +65,7 @@ export class MapDraft {
       descriptorRevision: 0 as Revision,
     };
     this.#records.push(record);
-    const slot = { record, ownDeadlineMs: 0, ownCapMs: 0, detachedOrder: 0 };
+    const slot = newSlot(record, { ownDeadlineMs: 0, ownCapMs: 0, detachedOrder: 0 });
     this.ranges.set(startKey, slot);
     if (intendedNodeId !== undefined) addRange(this.intended, intendedNodeId, slot);
   }

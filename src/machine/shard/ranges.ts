@@ -11,7 +11,7 @@ import type { RecordChange } from "./events.ts";
 import { addRange, moveRanges, removeRange } from "./by-node.ts";
 import { detach, sessionOf, startLease } from "./leases.ts";
 import type { MapDraft } from "./map-draft.ts";
-import { changeSlot } from "./slots.ts";
+import { changeSlot, vacated } from "./slots.ts";
 import type { EntryScope, Keyspace, Session, ShardState } from "./state.ts";
 import { compareSlots, type RangeSlot } from "./types.ts";
 import type { KeyspaceTerms, Owner, RangeRecord } from "./types.ts";
@@ -68,8 +68,7 @@ export function endOwnership(
   const isAwaited = why === "expired" && isSuperseded(state, session);
   const intendedNodeId = isAwaited ? session.nodeId : undefined;
   if (isAwaited) addRange(state.intended, session.nodeId, slot);
-  const descriptorRevision = scope.revision;
-  const after: RangeRecord = { ...before, owner: undefined, intendedNodeId, descriptorRevision };
+  const after = vacated(before, { intendedNodeId, descriptorRevision: scope.revision });
   changeSlot(state, slot, { record: after });
   keyspaceOf(state, slot).unownedCount++;
   // Of a session that is over nobody asks any more.

@@ -19,6 +19,7 @@ import { addOverlap } from "./overlaps.ts";
 import { type DraftRow, MapDraft, NO_REPLICAS } from "./map-draft.ts";
 import { isClosed, liveSession, ownerOf } from "./ranges.ts";
 import type { Keyspace, Session, ShardState, Staging } from "./state.ts";
+import { newSlot } from "./slots.ts";
 import {
   FOLLOWS,
   LAST_KINDS,
@@ -220,8 +221,7 @@ export class ShardBuilder implements StateBuilder<StoredShard> {
       replicas: stored.replicas.length === 0 ? NO_REPLICAS : stored.replicas,
       descriptorRevision: stored.descriptorRevision,
     };
-    const { ownDeadlineMs, ownCapMs, detachedOrder } = stored;
-    return { record, ownDeadlineMs, ownCapMs, detachedOrder };
+    return newSlot(record, stored);
   }
 
   #shared(owner: Owner | undefined): Owner | undefined {

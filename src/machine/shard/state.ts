@@ -21,7 +21,7 @@ import type { AddressChange } from "../common/address-change.ts";
 import { RequestMemory } from "../common/request-memory.ts";
 import { type HoldChange, type ShardResult, shardResultBytes } from "./answers.ts";
 import type { RenewalPair } from "./commands.ts";
-import { DueQueue, type StandingReminder } from "./due-queue.ts";
+import { DueQueue, type GrantReminder, type StandingReminder } from "./due-queue.ts";
 import type { RangesByNode } from "./by-node.ts";
 import type { MapDraft } from "./map-draft.ts";
 import type { RecordChange, ShardEvent } from "./events.ts";
@@ -165,6 +165,8 @@ export class EntryScope {
   readonly events: ShardEvent[] = [];
   /** Whose session got its addresses. */
   addressedNodeId: string | undefined;
+  /** Of what it has granted so far; for look-ups. */
+  grants: Map<Standing, GrantReminder> | undefined;
 
   constructor(revision: Revision, timeMs: LogTimeMs) {
     this.revision = revision;

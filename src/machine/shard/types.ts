@@ -89,7 +89,7 @@ export interface RangeRecord {
 
 /**
  * A range and its lease: one object for a range's whole life, changed in place, and that only by
- * changeSlot (slots.ts).
+ * slots.ts. Two readings of its record need not be one object.
  */
 export interface RangeSlot {
   readonly record: RangeRecord;
@@ -179,6 +179,12 @@ export function withoutWish(owner: RangeOwner | undefined): Owner | undefined {
 export function sameOwner(a: Owner | undefined, b: Owner | undefined): boolean {
   if (a === undefined || b === undefined) return a === b;
   return a.nodeId === b.nodeId && a.incarnation === b.incarnation;
+}
+
+/** Whether they are readings of one record: each field is the very same. */
+export function sameRecord(a: RangeRecord | undefined, b: RangeRecord | undefined): boolean {
+  if (a === b || a === undefined || b === undefined) return a === b;
+  return (Object.keys(a) as (keyof RangeRecord)[]).every((field) => a[field] === b[field]);
 }
 
 /** By keyspace and key: the order in which several ranges change by one entry. */

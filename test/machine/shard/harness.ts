@@ -25,7 +25,7 @@ import type {
   ShardCommand,
   ShardRequest,
 } from "../../../src/machine/shard/commands.ts";
-import type { ShardEvent } from "../../../src/machine/shard/events.ts";
+import type { RecordChange, ShardEvent } from "../../../src/machine/shard/events.ts";
 import {
   checkShard,
   checkShardDelta,
@@ -47,7 +47,13 @@ export interface Step {
   readonly revision: Revision;
   readonly answer: ShardAnswer;
   readonly result: ShardResult;
-  readonly events: readonly ShardEvent[];
+  readonly events: readonly ListedEvent[];
+}
+
+type ListedEvent = Omit<ShardEvent, "changes"> & { readonly changes: readonly RecordChange[] };
+
+export function listed(event: ShardEvent): ListedEvent {
+  return { ...event, changes: [...event.changes] };
 }
 
 export class ShardHarness {
@@ -67,11 +73,11 @@ export class ShardHarness {
     const { answer, events, revision } = applied;
     if (answer === undefined) throw new Error("a command has an answer");
     checkShardDelta(before, this.machine.state, events, factsOf(command));
-    return { revision, answer, result: answer.result, events };
+    return { revision, answer, result: answer.result, events: events.map(listed) };
   }
 
   /** Applies a leader's noop. */
-  noop(): readonly ShardEvent[] {
+  noop(): readonly ListedEvent[] {
     const before = pictureOfShard(this.machine.state);
     const meta = this.#nextMeta();
     const { answer, events } = this.machine.apply(meta, undefined);
@@ -79,7 +85,7 @@ export class ShardHarness {
     if (answer !== undefined) throw new Error("a noop has no answer");
     const facts = { ...factsOf({ kind: "expire" }), isNoop: true };
     checkShardDelta(before, this.machine.state, events, facts);
-    return events;
+    return events.map(listed);
   }
 
   /** Lets log time pass, then ends what is due, as a leader would. */

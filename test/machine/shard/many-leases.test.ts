@@ -6,6 +6,7 @@
 import { expect, test, vi } from "vitest";
 import type { Incarnation, LogIndex, LogTimeMs, Revision, Term } from "../../../src/base/brands.ts";
 import { utf8ToBytes } from "../../../src/base/bytes.ts";
+import { digestOfCut } from "../../../src/machine/common/record-cut.ts";
 import type { ShardCommand } from "../../../src/machine/shard/commands.ts";
 import { DueQueue } from "../../../src/machine/shard/due-queue.ts";
 import { checkShard } from "../../../src/machine/shard/invariants.ts";
@@ -62,7 +63,7 @@ class BusyShard {
     const request = command === undefined ? undefined : { requestId: undefined, command };
     const { events } = this.machine.apply(meta, request);
     for (const { cause, changes } of events) {
-      if (cause === "expired") changes.forEach(() => this.endedAtMs.push(this.timeMs));
+      if (cause === "expired") [...changes].forEach(() => this.endedAtMs.push(this.timeMs));
     }
   }
 
@@ -106,6 +107,31 @@ test("renewals leave nothing in the queue of what may be due, however long lease
   const { size } = due;
   shard.pass(2 * RENEW_MS);
   expect(due.size).toBeLessThanOrEqual(size);
+});
+
+test("what one entry grants leaves reminders by owner, not by range", () => {
+  // Of each: the grant, its standing in the keyspace, and the session's own.
+  expect(new BusyShard().machine.state.due.size).toBeLessThanOrEqual(3 * OWNERS.length);
+});
+
+test("a cut does not show a mass expiry after it, and shows one before it, whatever follows", () => {
+  const shard = new BusyShard(20);
+  const { machine } = shard;
+  const owned = { digest: machine.digest(), cut: machine.openCut() };
+  const kept = vi.spyOn(machine.state.slotImages, "keep");
+  shard.timeMs += LEASE_MS;
+  shard.apply({ kind: "expire" });
+  expect(shard.ownedCount).toBe(0);
+  expect(kept).not.toHaveBeenCalled();
+  const expired = { digest: machine.digest(), cut: machine.openCut() };
+  const incarnation = 1 as Incarnation;
+  const unproven = { incarnation, provenSince: incarnation, addresses: [] };
+  shard.apply({ kind: "openSession", nodeId: "a", ...unproven });
+  const some = [...machine.state.rangesById.values()].slice(0, 10);
+  const items = some.map(({ record }) => grantItem(record, "a"));
+  shard.apply({ kind: "grant", items, onlyUnowned: true, handOver: false });
+  expect(shard.ownedCount).toBe(10);
+  for (const { cut, digest } of [owned, expired]) expect(digestOfCut(cut)).toBe(digest);
 });
 
 test("B05: a change of leaders costs the same with 2,000 leases, and re-dates none", () => {

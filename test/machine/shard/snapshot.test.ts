@@ -8,7 +8,7 @@ import { ok } from "../../../src/base/result.ts";
 import { checkShard } from "../../../src/machine/shard/invariants.ts";
 import { ShardMachine } from "../../../src/machine/shard/machine.ts";
 import { digestOf, drain, restore, snapshotOf } from "../snapshots.ts";
-import { grantItem, GROUP, ShardHarness } from "./harness.ts";
+import { grantItem, GROUP, ShardHarness, listed } from "./harness.ts";
 import { type RandomEntry, RandomRun } from "./random-run.ts";
 
 const SEEDS = 24;
@@ -98,7 +98,9 @@ test("a renewal that ends before its session's later grant ends the same after a
     restored.expireRequest(),
   );
   expect(answer?.result).toEqual({ kind: "done" });
-  expect(events).toMatchObject([{ cause: "expired", changes: [{ after: { rangeId: first } }] }]);
+  expect(events.map(listed)).toMatchObject([
+    { cause: "expired", changes: [{ after: { rangeId: first } }] },
+  ]);
   expect(restored.nextDueMs()).toBe(5_000);
 });
 
@@ -170,7 +172,7 @@ function expectSameEntry(restored: ShardMachine, entry: RandomEntry): void {
   const inHex = (one: typeof answer): string | undefined =>
     one && bytesToHex(restored.encodeAnswer(one));
   expect(inHex(answer)).toBe(inHex(entry.answer));
-  expect(events).toEqual(entry.events);
+  expect(events.map(listed)).toEqual(entry.events);
 }
 
 function expectSame(run: RandomRun, restored: ShardMachine, seed: number): void {
