@@ -1,7 +1,7 @@
 /**
- * How long a look-up is held up while the leases of many nodes end that have all died at once: the
- * longest at the leader, asked at a steady pace, above the longest in the same time of steady
- * renewals. There is no peer: with one, keys would end, and no ranges be without an owner.
+ * The longest linearizable look-up at the leader, asked at a steady pace, while all leases end at
+ * once: from a renewal interval before their end to one after it. Nothing is subtracted. There is
+ * no peer: with one, keys would end, and no ranges be without an owner.
  */
 
 import type { ServerChannel } from "../../src/client/channel.ts";
@@ -9,9 +9,9 @@ import { grpcChannel } from "../../src/client/grpc/grpc-channel.ts";
 import type { Bench, Finding, Scenario } from "./bench.ts";
 import { delay, eventually } from "./processes.ts";
 import { listRanges, RenewalLoad } from "./renewal-load.ts";
+import { overRounds } from "./results.ts";
 import { percentile } from "./statistics.ts";
 
-const NAME = "expiry";
 const LOOKUP_EVERY_MS = 5;
 const LOOKUP_TIMEOUT_MS = 10_000;
 /** As many leases as are renewed elsewhere, of a tenth of the nodes. */
@@ -24,45 +24,59 @@ export const massExpiry: Scenario = {
   rows: [
     {
       name: "mass-expiry",
-      what: "all nodes die: the longest look-up while their leases end, above that before",
+      what: "all nodes die at once: the longest look-up while their leases end",
+      unit: "ms",
+      budget: { kind: "atMost", limit: 50 },
+    },
+    {
+      name: "mass-expiry-one-node",
+      what: "the same when one node has held all ranges",
       unit: "ms",
       budget: { kind: "atMost", limit: 50 },
     },
   ],
   needsH2load: false,
-  run: async (bench) => [await measure(bench)],
+  run: async (bench) => [
+    await measure(bench, "many", Math.ceil(bench.sizes.nodes / NODES_SHARE)),
+    await measure(bench, "one", 1),
+  ],
 };
 
-async function measure(bench: Bench): Promise<Finding> {
+async function measure(bench: Bench, name: string, nodes: number): Promise<Finding> {
   const { expiryLeaseMs: leaseDurationMs, renewIntervalMs } = bench.sizes;
-  const nodes = Math.ceil(bench.sizes.nodes / NODES_SHARE);
-  const rangesPerNode = bench.sizes.rangesPerNode * NODES_SHARE;
+  const rangesPerNode = Math.ceil((bench.sizes.nodes * bench.sizes.rangesPerNode) / nodes);
   const ranges = nodes * rangesPerNode;
   bench.say(`mass-expiry: granting ${ranges} ranges to ${nodes} nodes`);
   const { grpc } = await bench.ours.leader();
   const sizes = { nodes, rangesPerNode, renewIntervalMs, leaseDurationMs };
-  const load = await RenewalLoad.make(bench.ours, grpc, { name: NAME, ...sizes });
+  const load = await RenewalLoad.make(bench.ours, grpc, { name: `expiry-${name}`, ...sizes });
   const channel = grpcChannel(grpc);
   const first = load.keyspaces[0] ?? "";
   try {
     load.start();
     await delay(renewIntervalMs);
-    const quiet = await lookUpFor(channel, first, leaseDurationMs);
+    load.renewAll();
     await load.stop();
-    const expiring = await lookUpFor(channel, first, leaseDurationMs);
-    await eventually("all leases have ended", LATE_MS, async () => {
-      const listed = await listRanges(bench.ours.client, load.keyspaces);
-      return listed.every(({ owner }) => owner === undefined) || undefined;
-    });
+    const quiet = await lookUpDuring(channel, first, delay(leaseDurationMs - renewIntervalMs));
+    // Log time may be slower than this clock.
+    const ended = delay(renewIntervalMs).then(() =>
+      eventually("a lease has ended", LATE_MS, async () => {
+        const page = await bench.ours.client.directory.listRanges({ keyspace: first, pageSize: 1 });
+        return page.ranges[0]?.descriptor.owner === undefined || undefined;
+      }),
+    );
+    const over = ended.then(() => delay(renewIntervalMs));
+    const expiring = await lookUpDuring(channel, first, over);
+    const listed = await listRanges(bench.ours.client, load.keyspaces);
+    if (listed.some(({ owner }) => owner !== undefined)) throw new Error("a lease has not ended");
     const [before, during] = [Math.max(...quiet), Math.max(...expiring)];
     bench.say(`mass-expiry: ${during.toFixed(1)} ms, before ${before.toFixed(1)} ms`);
-    const value = Math.max(0, during - before);
     const p99 = [quiet, expiring].map((tookMs) => percentile(tookMs, 0.99).toFixed(1));
     const note =
       `${nodes} nodes x ${rangesPerNode} ranges, leases of ${leaseDurationMs} ms; ` +
       `longest ${during.toFixed(1)} ms, before ${before.toFixed(1)} ms; ` +
       `p99 ${p99[1]} ms, before ${p99[0]} ms`;
-    return { ours: { value, spread: { min: value, max: value } }, peer: undefined, note };
+    return { ours: overRounds([during]), peer: undefined, note };
   } finally {
     load.close();
     channel.close();
@@ -70,15 +84,14 @@ async function measure(bench: Bench): Promise<Finding> {
 }
 
 /** Whether the ones before are answered or not. Answers how long each took, in ms. */
-async function lookUpFor(
+async function lookUpDuring(
   channel: ServerChannel,
   keyspace: string,
-  ms: number,
+  wait: Promise<unknown>,
 ): Promise<readonly number[]> {
   const lookups: Promise<number>[] = [];
   const timer = setInterval(() => lookups.push(lookUp(channel, keyspace)), LOOKUP_EVERY_MS);
-  await delay(ms);
-  clearInterval(timer);
+  await wait.finally(() => clearInterval(timer));
   return Promise.all(lookups);
 }
 

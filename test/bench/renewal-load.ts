@@ -101,6 +101,11 @@ export class RenewalLoad implements BackgroundLoad {
     this.#pacer.start();
   }
 
+  /** Out of turn, so that their leases end together. */
+  renewAll(): void {
+    for (const at of this.#renewers.keys()) this.#renew(at);
+  }
+
   async stop(): Promise<number> {
     this.#pacer.stop();
     const seconds = (performance.now() - this.#startedAtMs) / 1_000;
@@ -186,6 +191,8 @@ async function addOwners(
       items.push({ rangeId, ...expected, ...owner });
     }
   }
-  await client.ownership.grant({ group: SHARD, items, onlyUnowned: true });
+  for (const some of chunks(items, ITEMS_MAX)) {
+    await client.ownership.grant({ group: SHARD, items: some, onlyUnowned: true });
+  }
   return owners;
 }
