@@ -152,8 +152,12 @@ export function holdKindAt(
  * alone changes one that is served or drains only by its end. The clock is read here, because a
  * number that is handed on may be allocated.
  */
-export function isBeforeEnd(hold: Hold, clock: Clock): boolean {
-  return hold.deadlineMs !== undefined && clock.nowMs() < hold.deadlineMs;
+export function isBeforeEnd(
+  { deadlineMs }: Hold,
+  clock: Clock & { isBefore?(deadlineMs: MonotonicMs): boolean },
+): boolean {
+  if (deadlineMs === undefined) return false;
+  return clock.isBefore?.(deadlineMs) ?? clock.nowMs() < deadlineMs;
 }
 
 /** When time alone will next change it; undefined: never. */

@@ -12,7 +12,7 @@ import { LeaseKeeper } from "../../src/fence/lease.ts";
 import { OwnerClock } from "../../src/fence/level/owner-clock.ts";
 import type { Header, RangeRecord } from "../../src/wire/api.ts";
 import type { Finding, Scenario, Sizes } from "./bench.ts";
-import { overRounds } from "./results.ts";
+import { type Measured, overRounds } from "./results.ts";
 
 const RANGES = 1_000;
 const KEYSPACE = "bench";
@@ -36,9 +36,15 @@ export const guardCheck: Scenario = {
     },
     {
       name: "guard-check-heap",
-      what: "the same by a clock that stands still: allocated for each request",
+      what: "the same: allocated for each request",
       unit: "bytes",
       budget: { kind: "atMost", limit: 1 },
+    },
+    {
+      name: "guard-check-heap-floor",
+      what: "control: nothing but Date.now(), once for each of the two checks (law 18)",
+      unit: "bytes",
+      budget: { kind: "none" },
     },
   ],
   runAlone: (sizes) => Promise.resolve(measure(sizes)),
@@ -47,15 +53,17 @@ export const guardCheck: Scenario = {
 function measure({ measureMs, rounds, warmUpMs }: Sizes): readonly Finding[] {
   const world = heldWorld();
   const requests = requestsOf();
-  // The compiler needs some time of its own, and on a busy machine gets little.
-  for (let batch = 0; batch < WARM_UP_BATCHES; batch++) checkAll(world, requests);
-  runFor(warmUpMs, world, requests);
-  const readings = Array.from({ length: rounds }, () => runFor(measureMs / 4, world, requests));
+  const run = (batch: () => void): readonly Reading[] => {
+    // The compiler needs some time of its own, and on a busy machine gets little.
+    for (let at = 0; at < WARM_UP_BATCHES; at++) batch();
+    runFor(warmUpMs, batch);
+    return Array.from({ length: rounds }, () => runFor(measureMs / 4, batch));
+  };
+  const readings = run(() => checkAll(world, requests));
+  const floor = bytesOf(run(readWallClock));
   const nowMs = world.clock.nowMs();
   const still = { ...world, clock: { nowMs: () => nowMs } };
-  runFor(warmUpMs, still, requests);
-  const heaps = Array.from({ length: rounds }, () => runFor(measureMs / 4, still, requests));
-  const clockBytes = overRounds(readings.map(({ bytes }) => bytes)).value;
+  const stillBytes = bytesOf(run(() => checkAll(still, requests))).value;
   return [
     {
       ours: overRounds(readings.map(({ us }) => us)),
@@ -63,29 +71,41 @@ function measure({ measureMs, rounds, warmUpMs }: Sizes): readonly Finding[] {
       note: "processor time, by the owner's real clock",
     },
     {
-      ours: overRounds(heaps.map(({ bytes }) => bytes)),
+      ours: bytesOf(readings),
       peer: undefined,
-      note: `${clockBytes.toFixed(0)} bytes with the real clock, whose readings are numbers`,
+      note: `by the owner's real clock; ${stillBytes.toFixed(0)} bytes by one that stands still`,
     },
+    { ours: floor, peer: undefined, note: "the engine allocates the number that it answers" },
   ];
+}
+
+interface Reading {
+  readonly us: number;
+  readonly bytes: number;
+}
+
+function bytesOf(readings: readonly Reading[]): Measured {
+  return overRounds(readings.map(({ bytes }) => bytes));
+}
+
+function readWallClock(): void {
+  for (let at = 0; at < 2 * BATCH; at++) {
+    if (Date.now() < 0) throw new Error("it is after 1970");
+  }
 }
 
 /**
  * Batches until the time is up. Processor time counts, because others may want the processor, too;
  * and of the bytes the median.
  */
-function runFor(
-  limitMs: number,
-  world: GuardWorld,
-  requests: readonly GuardRequest[],
-): { readonly us: number; readonly bytes: number } {
+function runFor(limitMs: number, batch: () => void): Reading {
   const startMs = performance.now();
   const heap: number[] = [];
   let busyUs = 0;
   do {
     const heapBefore = process.memoryUsage().heapUsed;
     const before = process.cpuUsage();
-    checkAll(world, requests);
+    batch();
     const { system, user } = process.cpuUsage(before);
     busyUs += system + user;
     heap.push((process.memoryUsage().heapUsed - heapBefore) / BATCH);

@@ -7,8 +7,7 @@
  *                stops first and renews afterwards
  */
 
-import { uptime } from "node:os";
-import { performance } from "node:perf_hooks";
+import { endianness, uptime } from "node:os";
 import type { MonotonicMs } from "../../base/brands.ts";
 import { GUARD_MS } from "../../base/lease-timing.ts";
 
@@ -24,8 +23,25 @@ export interface ClockSources {
   readonly uptimeMs: () => number;
 }
 
+// Node 20 allocates for what performance.now() and hrtime() answer, but not for a bigint that goes
+// straight into a typed array. Date.now() has no such form: its 16 bytes are all a reading costs.
+const NANOS = new BigUint64Array(1);
+const HALVES = new Uint32Array(NANOS.buffer);
+const [LOW, HIGH] = endianness() === "LE" ? [0, 1] : [1, 0];
+const MILLIS = new Float64Array(1);
+const { hrtime } = process;
+
+/** Into MILLIS: a fraction that a call answers is allocated, unless the call is inlined. */
+function readMonotonic(): void {
+  NANOS[0] = hrtime.bigint();
+  MILLIS[0] = ((HALVES[HIGH] as number) * 2 ** 32 + (HALVES[LOW] as number)) / 1e6;
+}
+
 const PROCESS_CLOCKS: ClockSources = {
-  monotonicMs: () => performance.now(),
+  monotonicMs: () => {
+    readMonotonic();
+    return MILLIS[0] as number;
+  },
   wallMs: () => Date.now(),
   uptimeMs: () => uptime() * 1_000,
 };
@@ -40,6 +56,8 @@ export class OwnerClock {
   /** The same of the uptime, at its largest. */
   #uptimeLeadMs: number;
   #comparedAtMs: number;
+  /** The last reading. A number from the start, so that it is overwritten in place. */
+  #readMs = 0;
 
   constructor(sources: ClockSources = PROCESS_CLOCKS) {
     this.#sources = sources;
@@ -52,12 +70,25 @@ export class OwnerClock {
   }
 
   nowMs(): MonotonicMs {
+    this.#read();
+    return this.#readMs as MonotonicMs;
+  }
+
+  /** `nowMs() < deadlineMs`, without a number being answered, which may be allocated. */
+  isBefore(deadlineMs: MonotonicMs): boolean {
+    this.#read();
+    return this.#readMs < deadlineMs;
+  }
+
+  #read(): void {
     const { monotonicMs, wallMs } = this.#sources;
-    const nowMs = monotonicMs();
+    if (this.#sources === PROCESS_CLOCKS) readMonotonic();
+    else MILLIS[0] = monotonicMs();
+    const nowMs = MILLIS[0] as number;
     const disagreementMs = Math.abs(wallMs() - nowMs - this.#wallLeadMs);
     const isDue = nowMs - this.#comparedAtMs >= UPTIME_INTERVAL_MS;
     if (isDue || disagreementMs >= DISAGREEMENT_MS) this.#compare();
-    return (nowMs + this.#missedMs) as MonotonicMs;
+    this.#readMs = nowMs + this.#missedMs;
   }
 
   /**

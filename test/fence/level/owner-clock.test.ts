@@ -2,6 +2,7 @@
 import { expect, test } from "vitest";
 import { GUARD_MS } from "../../../src/base/lease-timing.ts";
 import { OwnerClock } from "../../../src/fence/level/owner-clock.ts";
+import { ms } from "../support.ts";
 
 /** Three clocks of one machine, in step until something happens to them. */
 class Machine {
@@ -100,4 +101,20 @@ test.each([
   const passedMs = 5_000 + machine.monotonic - ranFrom;
   expect(machine.clock.nowMs() - before).toBe(passedMs);
   expect(machine.clock.nowMs() - before).toBe(passedMs);
+});
+
+test("by default it reads the machine's monotonic clock, in ms", () => {
+  const beforeMs = Number(process.hrtime.bigint()) / 1e6;
+  const nowMs = new OwnerClock().nowMs();
+  expect(nowMs).toBeGreaterThanOrEqual(beforeMs);
+  // The uptime goes in steps, one of which may count as missed.
+  expect(nowMs).toBeLessThanOrEqual(Number(process.hrtime.bigint()) / 1e6 + GUARD_MS);
+});
+
+test("a deadline that a suspend has reached is over at the first check after it", () => {
+  const machine = new Machine();
+  const deadlineMs = ms(machine.clock.nowMs() + 5_000);
+  expect(machine.clock.isBefore(deadlineMs)).toBe(true);
+  machine.wall += 5_000;
+  expect(machine.clock.isBefore(deadlineMs)).toBe(false);
 });
