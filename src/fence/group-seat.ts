@@ -115,6 +115,17 @@ export class GroupSeat {
     return this.#session.shortestLeaseMs();
   }
 
+  /** Renews now, and answers the range's hold if it was extended. */
+  async renew({ keyspace, rangeId }: Descriptor): Promise<Hold> {
+    const extended = await this.#session.renewNow(keyspace);
+    const hold = this.keeper.hold(rangeId);
+    const isOurs = hold !== undefined && !this.#with.stopped.aborted;
+    if (isOurs && extended?.has(rangeId) === true) return hold;
+    throw isOurs && extended === undefined
+      ? refusedHere("TRANSIENT", `no renewal of range ${rangeId} was answered`, "try it again")
+      : refusedHere("LOST_AUTHORITY", `range ${rangeId} was not renewed`, "end the work on it");
+  }
+
   /** Deadlines may have passed. */
   onTime(): void {
     this.#step({ kind: "clock" });
@@ -361,8 +372,12 @@ export class GroupSeat {
   }
 }
 
-/** Of a release that was not even tried. */
-function refusedHere(reason: Reason, why: string, then = "the leases run out"): CoordinationError {
+/** Of what the seat refuses by itself. */
+export function refusedHere(
+  reason: Reason,
+  why: string,
+  then = "the leases run out",
+): CoordinationError {
   const refusal = localRefusal(reason, `${why}; ${then}`);
   const failure = { refusal, outcome: "notApplied", attempts: [], requestId: undefined } as const;
   return new CoordinationError(failure);

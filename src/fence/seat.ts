@@ -16,7 +16,7 @@ import { type LinkedAbort, linkAborts, sleep } from "../client/wait.ts";
 import type { Owner, Refusal, RegisterAnswer } from "../wire/api.ts";
 import type { Reason } from "../wire/errors.ts";
 import { type GivenUp, tellAll, untilDrained } from "./giving-up.ts";
-import { type DrainLeft, GroupSeat } from "./group-seat.ts";
+import { type DrainLeft, GroupSeat, refusedHere } from "./group-seat.ts";
 import type { Admission, JointAdmission } from "./admission.ts";
 import { admit, admitAll, type GuardRequest, type GuardWorld } from "./guard.ts";
 import { holdKindAt, isServable } from "./hold.ts";
@@ -190,7 +190,8 @@ export class Seat {
    * INVALID, NOT_OWNER, LOST_AUTHORITY or UNTRUSTED. Nothing is asked of the directory for it.
    *
    * With `reuse`, an admission that is finished and that nobody else has, nothing is allocated for
-   * a request that is admitted: that admission becomes the new one.
+   * a request that is admitted: that admission becomes the new one. (The engine itself takes 16
+   * bytes for each check's reading of the wall clock.)
    */
   guard(request: GuardRequest, reuse?: Admission): Result<Admission, Refusal> {
     return admit(this.#guardWorld, request, reuse);
@@ -202,6 +203,26 @@ export class Seat {
    */
   guardAll(requests: readonly GuardRequest[]): Result<JointAdmission, Refusal> {
     return admitAll(this.#guardWorld, requests);
+  }
+
+  /**
+   * Renews now, and answers the range's hold with a lease that counts from this call or later: for
+   * work that needs all of a lease, or a range that passes its probe again. The session's other
+   * ranges are renewed along with it, and calls at one time share a renewal. Safe to repeat.
+   *
+   * Throws a CoordinationError: NOT_OWNER (no such range is held), LOST_AUTHORITY (not extended: it
+   * has a successor, fails `isHealthy`, is given up or has ended, or the seat has; a deadline that
+   * it still has stands), TRANSIENT (no renewal was answered within the duration of its lease).
+   */
+  async renew(rangeId: string): Promise<SeatHold> {
+    for (const group of this.#groups) {
+      const known = group.keeper.hold(rangeId);
+      if (known === undefined) continue;
+      const hold = await group.renew(known.record.descriptor);
+      const nowMs = this.#options.clock.nowMs();
+      return toSeatHold(group.keeper.group, hold, holdKindAt(hold, nowMs), nowMs);
+    }
+    throw refusedHere("NOT_OWNER", `range ${rangeId} is not held here`, "name one of holds()");
   }
 
   /**

@@ -11,6 +11,7 @@ import { asCoordinationError } from "../client/errors.ts";
 import { sleep, Waker } from "../client/wait.ts";
 import type { LeaseDuration, RangeRecord, RenewAnswer } from "../wire/api.ts";
 import type { Reason } from "../wire/errors.ts";
+import { AskedRenewals } from "./asked-renewals.ts";
 import type { GroupContext } from "./group-context.ts";
 import type { LeaseKeeper } from "./lease.ts";
 import type { LeaseEvent, TimelessLeaseInput } from "./lease-steps.ts";
@@ -81,10 +82,13 @@ export class GroupSession {
   readonly #on: SessionEvents;
   readonly #waker = new Waker();
   readonly #backoff: Backoff;
+  readonly #asked: AskedRenewals;
   readonly #sender: RenewalSender;
   /** A renewal had no view to send, or one that was too old: this old. */
   #awaitsView = false;
   #isRenewed = false;
+  /** The process has asked for a renewal that has not begun yet: others who ask share it. */
+  #isAskedFor = false;
   /** Answers take longer than a third of the interval: then one attempt has all of it. */
   #isSlow = false;
   #tooOldAsOf: Revision | undefined;
@@ -94,6 +98,7 @@ export class GroupSession {
     this.#keeper = keeper;
     this.#on = events;
     this.#backoff = new Backoff(context.prng);
+    this.#asked = new AskedRenewals(context);
     const onRenewed: OnRenewed = (...renewed) => this.#onRenewed(...renewed);
     const own = (): RenewalSender => new DirectSender(context, onRenewed);
     this.#sender = context.openSender?.(context, onRenewed) ?? own();
@@ -115,6 +120,13 @@ export class GroupSession {
   /** Renews now, instead of when the interval is over. */
   wake(): void {
     this.#waker.wake();
+  }
+
+  /** The same, and answers the ids that were extended; undefined: no answer within a lease. */
+  renewNow(keyspace: string): Promise<ReadonlySet<string> | undefined> {
+    if (!this.#isAskedFor) this.wake();
+    this.#isAskedFor = true;
+    return this.#asked.next(this.#keeper.duration(keyspace)?.durationMs ?? SESSION_DURATION_MS);
   }
 
   /** A renewal may be waiting for a first or a newer view. */
@@ -195,6 +207,7 @@ export class GroupSession {
   async #renewOnce(): Promise<RenewOutcome> {
     const { clock, prng, stopped } = this.#with;
     const intervalMs = this.#intervalMs();
+    this.#isAskedFor = false;
     const startMs = clock.nowMs();
     const sent = this.#freshRenewal(startMs);
     if (sent === undefined) return { kind: "next", nextMs: startMs + intervalMs };
@@ -221,6 +234,7 @@ export class GroupSession {
     const told = answer.changes.at(-1)?.revision;
     if (told !== undefined) this.#on.onViewNeeded(told);
     const extended = events.find((event) => event.kind === "extended");
+    this.#asked.onRenewed(sent.firstSentMs, extended?.rangeIds ?? []);
     emit({
       kind: "renewed",
       group,
