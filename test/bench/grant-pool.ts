@@ -177,12 +177,13 @@ export async function addNode(client: Client, nodeId: string): Promise<Owner> {
 export async function inParallel<T>(
   items: readonly T[],
   work: (item: T) => Promise<void>,
+  atOnce: number = PARALLEL_MAX,
 ): Promise<void> {
   const left = items.values();
   const run = async (): Promise<void> => {
     for (const item of left) await work(item);
   };
-  await Promise.all(Array.from({ length: PARALLEL_MAX }, run));
+  await Promise.all(Array.from({ length: atOnce }, run));
 }
 
 export function chunks<T>(items: readonly T[], size: number): readonly (readonly T[])[] {

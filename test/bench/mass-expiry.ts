@@ -52,18 +52,20 @@ async function measure(bench: Bench, name: string, nodes: number): Promise<Findi
   const load = await RenewalLoad.make(bench.ours, grpc, { name: `expiry-${name}`, ...sizes });
   const channel = grpcChannel(grpc);
   const first = load.keyspaces[0] ?? "";
+  const hasEnded = async (): Promise<boolean> => {
+    const page = await bench.ours.client.directory.listRanges({ keyspace: first, pageSize: 1 });
+    return page.ranges[0]?.descriptor.owner === undefined;
+  };
   try {
     load.start();
     await delay(renewIntervalMs);
     load.renewAll();
     await load.stop();
+    if (await hasEnded()) throw new Error("granting took longer than a lease");
     const quiet = await lookUpDuring(channel, first, delay(leaseDurationMs - renewIntervalMs));
     // Log time may be slower than this clock.
     const ended = delay(renewIntervalMs).then(() =>
-      eventually("a lease has ended", LATE_MS, async () => {
-        const page = await bench.ours.client.directory.listRanges({ keyspace: first, pageSize: 1 });
-        return page.ranges[0]?.descriptor.owner === undefined || undefined;
-      }),
+      eventually("a lease has ended", LATE_MS, async () => (await hasEnded()) || undefined),
     );
     const over = ended.then(() => delay(renewIntervalMs));
     const expiring = await lookUpDuring(channel, first, over);

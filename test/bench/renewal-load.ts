@@ -22,6 +22,8 @@ import { Pacer } from "./pacer.ts";
 import { eventually } from "./processes.ts";
 
 const CONNECTIONS = 8;
+/** Each is of a thousand ranges: with many, attempts time out and their repeats add to the load. */
+const GRANTS_AT_ONCE = 3;
 const CALL_TIMEOUT_MS = 10_000;
 
 export interface RenewalLoadOptions {
@@ -77,10 +79,14 @@ export class RenewalLoad implements BackgroundLoad {
     const owners: Owner[] = [];
     const nodesAtOnce = Math.max(1, Math.floor(ITEMS_MAX / rangesPerNode));
     const parts = chunks(descriptors, nodesAtOnce * rangesPerNode);
-    await inParallel([...parts.entries()], async ([part, ranges]) => {
-      const ofNodes = chunks(ranges, rangesPerNode);
-      owners.push(...(await addOwners(client, `${name}-${part}-`, ofNodes)));
-    });
+    await inParallel(
+      [...parts.entries()],
+      async ([part, ranges]) => {
+        const ofNodes = chunks(ranges, rangesPerNode);
+        owners.push(...(await addOwners(client, `${name}-${part}-`, ofNodes)));
+      },
+      GRANTS_AT_ONCE,
+    );
     const { header } = await client.directory.listRanges({
       keyspace: keyspaces[0] ?? "",
       pageSize: 1,
