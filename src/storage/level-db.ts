@@ -6,6 +6,9 @@
  * copies keys and values at once and is one atomic record of the write-ahead file; `sync: true` is
  * an fdatasync of that file; keys come back in byte order. The chained form is used because the
  * array form costs ten times as much on the main thread.
+ *
+ * LevelDB forgets a failed append and puts the next write behind the torn record, where no open
+ * finds it. So it is given one write at a time, and none after one that it rejected.
  */
 
 import { mkdir, stat } from "node:fs/promises";
@@ -105,6 +108,10 @@ async function identifyFolder(
 class LevelKeyValueStore implements KeyValueStore {
   readonly #db: NativeLevel;
   readonly #onClosed: () => void;
+  /** Once rejected, so is every later one. */
+  #lastWrite = Promise.resolve();
+  /** Writes that wait, are under way, or were rejected. */
+  #unwrittenCount = 0;
 
   constructor(db: NativeLevel, onClosed: () => void) {
     this.#db = db;
@@ -116,14 +123,14 @@ class LevelKeyValueStore implements KeyValueStore {
     return {
       put: (key, value) => void batch.put(key, value),
       delete: (key) => void batch.del(key),
-      write: () => batch.write({ sync: true }),
+      write: () => this.#inTurn(() => batch.write({ sync: true })),
     };
   }
 
   async deleteUnsynced(keys: readonly Bytes[]): Promise<void> {
     const batch = this.#db.batch();
     for (const key of keys) batch.del(key);
-    await batch.write({ sync: false });
+    await this.#inTurn(() => batch.write({ sync: false }));
   }
 
   compact(firstKey: Bytes, lastKey: Bytes): Promise<void> {
@@ -147,8 +154,16 @@ class LevelKeyValueStore implements KeyValueStore {
   }
 
   async close(): Promise<void> {
+    await Promise.allSettled([this.#lastWrite]);
     await this.#db.close();
     this.#onClosed();
+  }
+
+  /** Begins at once if it can: the disk then works while the caller goes on. */
+  #inTurn(write: () => Promise<void>): Promise<void> {
+    const written = this.#unwrittenCount++ === 0 ? write() : this.#lastWrite.then(write);
+    this.#lastWrite = written.then(() => void this.#unwrittenCount--);
+    return this.#lastWrite;
   }
 }
 

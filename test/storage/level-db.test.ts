@@ -12,17 +12,37 @@ afterEach(() => {
 
 test("every write of a store, from its creation on, asks for sync", async () => {
   await withTempDir(async (dir) => {
-    const probe = new Level(join(dir, "probe"));
-    await probe.open();
-    const batches = Object.getPrototypeOf(probe.batch()) as { write(options: object): unknown };
-    await probe.close();
-    const write = vi.spyOn(batches, "write");
+    const write = await spyOnWrites(dir);
     await createStore(dir, [replicaOf(0)]);
     const { store } = await openStore(dir);
     await submitAndWait(store, stepOf({ hardState: hardStateOf(1) }));
     await submitAndWait(store, stepOf({ hardState: hardStateOf(2) }));
     await store.close();
     expect(write.mock.calls).toEqual([[{ sync: true }], [{ sync: true }], [{ sync: true }]]);
+  });
+});
+
+test.each([
+  ["synced", "unsynced"],
+  ["unsynced", "synced"],
+] as const)("behind a rejected %s write no %s one reaches LevelDB", async (first, second) => {
+  await withTempDir(async (dir) => {
+    const write = await spyOnWrites(dir);
+    const db = await openLevelDb(join(dir, "db"), "createNew");
+    const writes = {
+      synced: () => db.openBatch().write(),
+      unsynced: () => db.deleteUnsynced([Uint8Array.of(1)]),
+    };
+    const reason = new Error("no space");
+    write.mockRejectedValueOnce(reason);
+    const rejected = { status: "rejected", reason };
+    expect(await Promise.allSettled([writes[first](), writes[second]()])).toEqual([
+      rejected,
+      rejected,
+    ]);
+    await expect(writes[second]()).rejects.toBe(reason);
+    expect(write).toHaveBeenCalledTimes(1);
+    await db.close();
   });
 });
 
@@ -63,6 +83,14 @@ test("the space of deleted records is given back by a compaction of their keys",
     await again.close();
   });
 });
+
+async function spyOnWrites(dir: string) {
+  const probe = new Level(join(dir, "probe"));
+  await probe.open();
+  const batches = Object.getPrototypeOf(probe.batch()) as { write(options: object): unknown };
+  await probe.close();
+  return vi.spyOn(batches, "write");
+}
 
 function bytesIn(folder: string): number {
   return readdirSync(folder).reduce((sum, name) => sum + statSync(join(folder, name)).size, 0);
