@@ -70,6 +70,11 @@ export async function createAcknowledged(
   await publishWhole(files, FILE, content);
 }
 
+/** Of a creation that was not completed. Durable with the next sync of the data directory. */
+export function removeAcknowledged(files: FileStore): Promise<void> {
+  return files.remove(FILE);
+}
+
 /** Overwrites one slot, durably. */
 export function writeSlot(
   files: FileStore,

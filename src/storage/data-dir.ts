@@ -11,7 +11,7 @@ import { rename } from "node:fs/promises";
 import { join } from "node:path";
 import { type Bytes, bytesToUtf8, utf8ToBytes } from "../base/bytes.ts";
 import { crc32c } from "../base/crc32c.ts";
-import { readAcknowledged } from "./acknowledged-file.ts";
+import { readAcknowledged, removeAcknowledged } from "./acknowledged-file.ts";
 import { damaged, fromLevelError, missing, StorageError } from "./errors.ts";
 import { type FileStore, publishWhole } from "./files.ts";
 import { type KeyValueStore, openLevelDb } from "./level-db.ts";
@@ -83,8 +83,13 @@ async function isEmptyStore(db: KeyValueStore): Promise<boolean> {
   return true;
 }
 
-/** Puts the remains of an interrupted creation out of the way; they are not deleted. */
-export async function setAside(dataDir: string, suffix: string): Promise<void> {
+/**
+ * Puts the LevelDB of an interrupted creation out of the way; it is not deleted. Its second record,
+ * which holds no promise, goes first: left alone by a crash, it would tell of a lost store.
+ */
+export async function setAside(files: FileStore, dataDir: string, suffix: string): Promise<void> {
+  await removeAcknowledged(files);
+  await syncPath(dataDir);
   await rename(raftDirOf(dataDir), `${raftDirOf(dataDir)}.unfinished-${suffix}`);
   await syncPath(dataDir);
 }

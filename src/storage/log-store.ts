@@ -139,7 +139,7 @@ export async function createLogStore(
       throw new StorageError("alreadyInitialised", { dir, what: `a server lives in ${dir}` });
     }
     await createDirectory(dir);
-    if (found === "neverInitialised") await setAside(dir, identity.storeUuid);
+    if (found === "neverInitialised") await setAside(files, dir, identity.storeUuid);
     const db = await disk.openDb(raftDir, "createNew");
     await closeOnFailure(db, () => writeFirstRecords(db, files, { identity, replicas }));
     await db.close();

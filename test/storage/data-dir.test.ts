@@ -11,9 +11,12 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { inspectDataDir } from "../../src/storage/data-dir.ts";
 import { openLevelDb } from "../../src/storage/level-db.ts";
+import { createLogStore } from "../../src/storage/log-store.ts";
+import { NodeFileStore } from "../../src/storage/node-files.ts";
 import { hardStateOf, replicaOf, stepOf } from "../conformance/log-steps.ts";
 import {
   createStore,
+  IDENTITY,
   openStore,
   storageErrorOf,
   submitAndWait,
@@ -88,6 +91,20 @@ test.each<[string, (dir: string) => Promise<void> | void]>([
     expect(await inspectDataDir(dir)).toBe("initialised");
     await (await openStore(dir)).store.close();
     expect(readdirSync(dir).some((name) => name.startsWith("raft.unfinished-"))).toBe(true);
+  });
+});
+
+test("a creation that ended when it had set the remains of another aside can be repeated", async () => {
+  await withTempDir(async (dir) => {
+    await createWithoutMarker(dir);
+    const disk = {
+      files: new NodeFileStore(dir),
+      openDb: () => Promise.reject(new Error("ended")),
+    };
+    const replicas = [replicaOf(0)];
+    await storageErrorOf(createLogStore({ dir, identity: IDENTITY, replicas }, disk), "ioError");
+    await createStore(dir, replicas);
+    await (await openStore(dir)).store.close();
   });
 });
 
