@@ -16,6 +16,8 @@ import { crc32c } from "../base/crc32c.ts";
 const BLOCK_BYTES = 32 * 1024;
 const HEADER_BYTES = 7;
 const TYPE_AT = 6;
+/** Types: a write is one record, or a first (2), middle ones (3) and a last. */
+const LAST_PART = 4;
 const CRC_MASK_DELTA = 0xa282ead8;
 
 /** What is wrong with the contents of a write-ahead file; undefined when nothing is. */
@@ -39,7 +41,7 @@ type RecordAt =
   | { readonly kind: "blank" | "cut" | "rotten" };
 
 function recordAt(block: Bytes, at: number): RecordAt {
-  const payloadBytes = byteAt(block, at + 4) | (byteAt(block, at + 5) << 8);
+  const payloadBytes = lengthAt(block, at);
   const end = at + HEADER_BYTES + payloadBytes;
   const type = byteAt(block, at + TYPE_AT);
   if (end > block.length) return { kind: "cut" };
@@ -67,7 +69,9 @@ function explain(
       const isLastBlock = bad.blockStart + BLOCK_BYTES >= file.length;
       const block = file.subarray(bad.blockStart, bad.blockStart + BLOCK_BYTES);
       const isAtEnd = isLastBlock && !holdsRecord(block, bad.at + 1);
-      return isAtEnd ? undefined : `a record of impossible length at ${where}`;
+      return isAtEnd && mayBeCutOff(block, bad.at)
+        ? undefined
+        : `a record of impossible length at ${where}`;
     }
     case "intact":
       return undefined;
@@ -80,6 +84,23 @@ function holdsRecord(block: Bytes, from: number): boolean {
     if (recordAt(block, at).kind === "intact") return true;
   }
   return false;
+}
+
+/** Not with a header that LevelDB never writes, nor if it is whole but for a bit of its length. */
+function mayBeCutOff(block: Bytes, at: number): boolean {
+  const payloadBytes = lengthAt(block, at);
+  if (at + HEADER_BYTES + payloadBytes > BLOCK_BYTES) return false;
+  if (byteAt(block, at + TYPE_AT) > LAST_PART) return false;
+  const expected = unmask(readUint32LittleEndian(block, at));
+  for (let bit = 1; bit <= payloadBytes; bit *= 2) {
+    const end = at + HEADER_BYTES + (payloadBytes & ~bit);
+    if (crc32c(block.subarray(at + TYPE_AT, end)) === expected) return false;
+  }
+  return true;
+}
+
+function lengthAt(block: Bytes, at: number): number {
+  return byteAt(block, at + 4) | (byteAt(block, at + 5) << 8);
 }
 
 function byteAt(block: Bytes, at: number): number {

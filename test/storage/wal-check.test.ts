@@ -52,13 +52,26 @@ test("zeros behind the last record are sound: a size that was durable before its
   expect(findWalDamage(extended)).toBeUndefined();
 });
 
-test("every flipped bit is found, but in the length of the last record", () => {
+test("every flipped bit is found, in the length of the last record too", () => {
   for (let bit = 0; bit < small.length * 8; bit++) {
-    const byte = bit >> 3;
     const flipped = flip(small, bit);
-    if (byte === lastStart + 4 || byte === lastStart + 5) continue;
     expect(findWalDamage(flipped), `bit ${bit}`).toBeDefined();
   }
+});
+
+test("a flipped length is found in front of a write that was cut off", () => {
+  const file = Uint8Array.of(...small, ...small.subarray(0, 20));
+  expect(findWalDamage(file)).toBeUndefined();
+  for (let bit = (lastStart + 4) * 8; bit < (lastStart + 6) * 8; bit++) {
+    expect(findWalDamage(flip(file, bit)), `bit ${bit}`).toBeDefined();
+  }
+});
+
+test.each([
+  ["a length beyond its block", [0xff, 0x7f, 1]],
+  ["an unknown type", [0xff, 0x01, 5]],
+])("a last header with %s is not that of a write that was cut off", (_, lengthAndType) => {
+  expect(findWalDamage(Uint8Array.of(...small, 1, 2, 3, 4, ...lengthAndType, 9))).toBeDefined();
 });
 
 test("every flipped bit of a sample of a large file is found, in its lengths too", () => {
