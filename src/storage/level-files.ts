@@ -11,7 +11,9 @@
 import { access, constants, readdir } from "node:fs/promises";
 import { join } from "node:path";
 import { codeOf, damaged, fromLevelError } from "./errors.ts";
+import { liveFilesOf } from "./manifest.ts";
 import { readBytesIfPresent, readIfPresent, syncPath } from "./paths.ts";
+import { findTableDamage } from "./table-check.ts";
 import { findWalDamage } from "./wal-check.ts";
 
 const TEXT_LOGS = ["LOG", "LOG.old"];
@@ -24,7 +26,7 @@ const WAL_NAME = /^\d+\.log$/;
  * asked about and never opened: closing it would drop a lock that this process holds (law 13).
  */
 export async function checkFilesBeforeOpen(raftDir: string): Promise<void> {
-  await checkCurrentManifest(raftDir);
+  const manifest = await readManifest(raftDir);
   await checkTextLogs(raftDir);
   for (const name of await readdir(raftDir)) {
     await assertUsable(join(raftDir, name), constants.R_OK | constants.W_OK);
@@ -32,6 +34,11 @@ export async function checkFilesBeforeOpen(raftDir: string): Promise<void> {
     const file = await readBytesIfPresent(join(raftDir, name));
     const found = file === undefined ? undefined : findWalDamage(file);
     if (found !== undefined) throw damaged(raftDir, `${found} of ${name}`);
+  }
+  const found = await findLiveDamage(raftDir, manifest);
+  // A manifest that changed meanwhile belongs to a store in use, as its lock is going to say.
+  if (found !== undefined && manifest.equals(await readManifest(raftDir))) {
+    throw damaged(raftDir, found);
   }
 }
 
@@ -48,14 +55,33 @@ export async function checkTextLogs(raftDir: string): Promise<void> {
   }
 }
 
-/** Whether CURRENT names a manifest that is there, as in every store that was ever opened. */
-async function checkCurrentManifest(raftDir: string): Promise<void> {
-  const manifest = (await readIfPresent(join(raftDir, "CURRENT")))?.trim();
-  if (manifest === undefined) throw damaged(raftDir, "no file CURRENT");
-  const isNamed = /^MANIFEST-\d+$/.test(manifest);
-  if (!isNamed || (await readIfPresent(join(raftDir, manifest))) === undefined) {
-    throw damaged(raftDir, "a file CURRENT that names no manifest");
+/** The one that CURRENT names, which is there in every store that was ever opened. */
+async function readManifest(raftDir: string): Promise<Buffer> {
+  const name = (await readIfPresent(join(raftDir, "CURRENT")))?.trim();
+  if (name === undefined) throw damaged(raftDir, "no file CURRENT");
+  const isNamed = /^MANIFEST-\d+$/.test(name);
+  const manifest = isNamed ? await readBytesIfPresent(join(raftDir, name)) : undefined;
+  if (manifest === undefined) throw damaged(raftDir, "a file CURRENT that names no manifest");
+  return manifest;
+}
+
+/** What is wrong with the files that a manifest names; undefined when nothing is. */
+async function findLiveDamage(raftDir: string, manifest: Buffer): Promise<string | undefined> {
+  const live = liveFilesOf(manifest);
+  if (live === undefined) return "a manifest that cannot be read";
+  // Until the one before it is deleted, a crash may take the name of a new and empty one.
+  const hasWal = (await readdir(raftDir)).some(
+    (name) => WAL_NAME.test(name) && Number.parseInt(name, 10) <= live.firstWal,
+  );
+  if (!hasWal) return `no write-ahead file number ${live.firstWal}`;
+  for (const number of live.tables) {
+    const name = `${String(number).padStart(6, "0")}.ldb`;
+    const table = await readBytesIfPresent(join(raftDir, name));
+    if (table === undefined) return `no table ${name}`;
+    const found = findTableDamage(table);
+    if (found !== undefined) return `${found} of ${name}`;
   }
+  return undefined;
 }
 
 /** A process that uses the store may delete a file between its listing and this. */

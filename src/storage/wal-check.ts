@@ -12,13 +12,13 @@
 
 import type { Bytes } from "../base/bytes.ts";
 import { crc32c } from "../base/crc32c.ts";
+import { checksumAt } from "./level-format.ts";
 
 const BLOCK_BYTES = 32 * 1024;
 const HEADER_BYTES = 7;
 const TYPE_AT = 6;
 /** Types: a write is one record, or a first (2), middle ones (3) and a last. */
-const LAST_PART = 4;
-const CRC_MASK_DELTA = 0xa282ead8;
+const [ONLY_PART, LAST_PART] = [1, 4];
 
 /** What is wrong with the contents of a write-ahead file; undefined when nothing is. */
 export function findWalDamage(file: Bytes): string | undefined {
@@ -36,6 +36,22 @@ export function findWalDamage(file: Bytes): string | undefined {
   return undefined;
 }
 
+/** What was written to such a file, write by write, up to the first record that is not intact. */
+export function* wholeWritesOf(file: Bytes): Generator<Bytes> {
+  const parts: Bytes[] = [];
+  for (let blockStart = 0; blockStart < file.length; blockStart += BLOCK_BYTES) {
+    const block = file.subarray(blockStart, blockStart + BLOCK_BYTES);
+    for (let at = 0; at + HEADER_BYTES <= block.length;) {
+      const record = recordAt(block, at);
+      if (record.kind !== "intact") return;
+      parts.push(block.subarray(at + HEADER_BYTES, record.end));
+      const type = byteAt(block, at + TYPE_AT);
+      if (type === ONLY_PART || type === LAST_PART) yield Buffer.concat(parts.splice(0));
+      at = record.end;
+    }
+  }
+}
+
 type RecordAt =
   | { readonly kind: "intact"; readonly end: number }
   | { readonly kind: "blank" | "cut" | "rotten" };
@@ -46,7 +62,7 @@ function recordAt(block: Bytes, at: number): RecordAt {
   const type = byteAt(block, at + TYPE_AT);
   if (end > block.length) return { kind: "cut" };
   if (type === 0 && payloadBytes === 0) return { kind: "blank" };
-  const expected = unmask(readUint32LittleEndian(block, at));
+  const expected = checksumAt(block, at);
   if (crc32c(block.subarray(at + TYPE_AT, end)) !== expected) {
     return { kind: "rotten" };
   }
@@ -91,7 +107,7 @@ function mayBeCutOff(block: Bytes, at: number): boolean {
   const payloadBytes = lengthAt(block, at);
   if (at + HEADER_BYTES + payloadBytes > BLOCK_BYTES) return false;
   if (byteAt(block, at + TYPE_AT) > LAST_PART) return false;
-  const expected = unmask(readUint32LittleEndian(block, at));
+  const expected = checksumAt(block, at);
   for (let bit = 1; bit <= payloadBytes; bit *= 2) {
     const end = at + HEADER_BYTES + (payloadBytes & ~bit);
     if (crc32c(block.subarray(at + TYPE_AT, end)) === expected) return false;
@@ -105,16 +121,4 @@ function lengthAt(block: Bytes, at: number): number {
 
 function byteAt(block: Bytes, at: number): number {
   return block[at] as number;
-}
-
-function readUint32LittleEndian(block: Bytes, at: number): number {
-  const low = byteAt(block, at) | (byteAt(block, at + 1) << 8);
-  const high = byteAt(block, at + 2) | (byteAt(block, at + 3) << 8);
-  return low + high * 2 ** 16;
-}
-
-/** LevelDB stores checksums rotated and shifted, so that a checksum of checksums stays good. */
-function unmask(masked: number): number {
-  const rotated = (masked - CRC_MASK_DELTA) >>> 0;
-  return ((rotated >>> 17) | (rotated << 15)) >>> 0;
 }

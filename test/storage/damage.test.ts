@@ -10,7 +10,7 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { bytesEqual } from "../../src/base/bytes.ts";
 import { entryKey, hardStateKey } from "../../src/storage/keys.ts";
-import type { KeyValue } from "../../src/storage/level-db.ts";
+import { type KeyValue, openLevelDb } from "../../src/storage/level-db.ts";
 import { entryOf, groupOf, indexOf, replicaOf, stepOf } from "../conformance/log-steps.ts";
 import {
   createStore,
@@ -136,6 +136,12 @@ test("rot in a table, which LevelDB does not look for, is found", async () => {
     const tables = filesOf(dir, /\.ldb$/);
     const table = tables.find((path) => readFileSync(path).includes(needle)) ?? "none";
     flipByte(table, readFileSync(table).indexOf(needle));
+    const ofBlock = await storageErrorOf(openStore(dir), "damaged");
+    expect(ofBlock.message).toMatch(/a block with a wrong checksum at byte 0 of \d+\.ldb/);
+    // A compaction copies the rot under a new checksum: then only the record's own can tell.
+    const db = await openLevelDb(join(dir, "raft"), "openExisting");
+    await db.compact(ENTRY_1, ENTRY_3);
+    await db.close();
     const error = await storageErrorOf(openStore(dir), "damaged");
     expect(error.place).toEqual({ group: 0, index: 2 });
   });
