@@ -25,7 +25,7 @@ const CHECK_MINUTES = "1";
 /** A silent minute looks like a hang, so a long step says that it is still at work. */
 const STILL_WORKING_INTERVAL_MS = 15_000;
 
-const COMMANDS = { start, test, build, lint, check, fix, bench, chaos, sim, mutants, explore };
+const COMMANDS = { start, test, build, lint, check, fix, bench, chaos, disks, sim, mutants, explore };
 
 async function main() {
   const [name, ...rest] = process.argv.slice(2);
@@ -131,6 +131,13 @@ async function runOnServers(name, args) {
   await compile();
   const main = path.join(ROOT, "test", name, "main.ts");
   return supervise(name, ["--import", TYPESCRIPT, main, ...args]);
+}
+
+/** What the log store makes of the files that crashes and bad disks leave. */
+async function disks(args) {
+  await install();
+  const main = path.join(ROOT, "test/disk/main.ts");
+  return supervise("disks", ["--import", TYPESCRIPT, main, ...args]);
 }
 
 /** The deterministic simulation of the whole: many seeds, or one in words. */

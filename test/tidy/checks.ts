@@ -201,7 +201,7 @@ export function checkTests(sources: readonly Source[]): string[] {
 }
 
 function mayWait(filePath: string): boolean {
-  return /^test\/(integration|chaos|bench)\//.test(filePath);
+  return /^test\/(integration|chaos|bench|disk)\//.test(filePath);
 }
 
 // Where and how the work is done is nobody's business who reads the code. Written in pieces, so
