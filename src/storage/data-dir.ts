@@ -9,7 +9,7 @@
 
 import { rename } from "node:fs/promises";
 import { join } from "node:path";
-import { type Bytes, bytesToUtf8, utf8ToBytes } from "../base/bytes.ts";
+import { bytesToUtf8, utf8ToBytes } from "../base/bytes.ts";
 import { crc32c } from "../base/crc32c.ts";
 import { readAcknowledged, removeAcknowledged } from "./acknowledged-file.ts";
 import { damaged, fromLevelError, missing, StorageError } from "./errors.ts";
@@ -26,6 +26,8 @@ export const CREATION_SEQUENCE = 1;
 const MARKER = "raft.initialised";
 const DISOWNED = "disowned";
 const MARKER_FIRST_LINE = `cadastre log store ${STORE_FORMAT}`;
+/** From format 2 on each has a checksum of its own, which tells it from a rotten number. */
+const MARKER_CHECKSUM_START = STORE_FORMAT - 2;
 
 /**
  * "absent": nothing of a log store. "neverInitialised": the remains of a creation that was
@@ -103,9 +105,11 @@ export function writeMarker(files: FileStore, storeUuid: string): Promise<void> 
 export async function readMarker(files: FileStore, dataDir: string): Promise<string> {
   const content = await files.readWhole(MARKER);
   const text = content === undefined ? undefined : bytesToUtf8(content);
-  const [firstLine, storeUuid = ""] = (text ?? "").split("\n");
+  const [firstLine = "", storeUuid = ""] = (text ?? "").split("\n");
   if (text === markerText(storeUuid)) return storeUuid;
-  if (/^cadastre log store \d+$/.test(firstLine ?? "") && firstLine !== MARKER_FIRST_LINE) {
+  const format = Number(/^cadastre log store (\d+)$/.exec(firstLine)?.[1] ?? STORE_FORMAT);
+  const hasOurChecksum = text?.replace(firstLine, MARKER_FIRST_LINE) === markerText(storeUuid);
+  if (format === 1 || (format !== STORE_FORMAT && !hasOurChecksum)) {
     const what = `the log store in ${dataDir} has an unknown format (${firstLine})`;
     throw new StorageError("formatUnknown", { dir: dataDir, what });
   }
@@ -129,6 +133,6 @@ export async function checkNotDisowned(files: FileStore, dataDir: string): Promi
 }
 
 function markerText(storeUuid: string): string {
-  const body: Bytes = utf8ToBytes(storeUuid);
-  return `${MARKER_FIRST_LINE}\n${storeUuid}\n${crc32c(body).toString(16).padStart(8, "0")}\n`;
+  const checksum = crc32c(utf8ToBytes(storeUuid), MARKER_CHECKSUM_START);
+  return `${MARKER_FIRST_LINE}\n${storeUuid}\n${checksum.toString(16).padStart(8, "0")}\n`;
 }

@@ -66,6 +66,19 @@ test("a marker of a later format asks for a later program", async () => {
   });
 });
 
+test("every flipped bit of the marker is damage, in the number of its format too", async () => {
+  await withUsedStore(async (dir) => {
+    const path = join(dir, "raft.initialised");
+    const sound = readFileSync(path);
+    for (const [at, byte] of sound.entries()) {
+      for (let bit = 0; bit < 8; bit++) {
+        writeFileSync(path, sound.with(at, byte ^ (1 << bit)), { flag: "r+" });
+        await storageErrorOf(openStore(dir), "damaged");
+      }
+    }
+  });
+});
+
 test("the store folder of another data directory is refused", async () => {
   await withUsedStore(async (dir) => {
     await withTempDir(async (other) => {
