@@ -25,7 +25,20 @@ const CHECK_MINUTES = "1";
 /** A silent minute looks like a hang, so a long step says that it is still at work. */
 const STILL_WORKING_INTERVAL_MS = 15_000;
 
-const COMMANDS = { start, test, build, lint, check, fix, bench, chaos, disks, sim, mutants, explore };
+const COMMANDS = {
+  start,
+  test,
+  build,
+  lint,
+  check,
+  fix,
+  bench,
+  chaos,
+  disks,
+  sim,
+  mutants,
+  explore,
+};
 
 async function main() {
   const [name, ...rest] = process.argv.slice(2);
