@@ -25,6 +25,8 @@ import type { OperationId, RouteAttempt, Routed, RouteOptions, Send } from "./ty
 import type { Upkeep } from "./upkeep.ts";
 
 const ATTEMPT_MS = 1_000;
+/** A node whose queue is longer than an attempt would answer nobody, and repeats keep it so. */
+const SILENT_FACTOR = 3;
 const HOPS_MAX = 3;
 /** A call that ends by its own deadline knows whether it was sent: it is given time to. */
 const OVERDUE_MS = 50;
@@ -173,7 +175,8 @@ export class Operation<Value> {
       return failed({ refusal, isAnswered: true });
     }
     const { address, nodeId } = target;
-    const timeoutMs = Math.ceil(Math.min(attemptMs, this.#restMs));
+    const limitMs = target.silence === undefined ? attemptMs : SILENT_FACTOR * attemptMs;
+    const timeoutMs = Math.ceil(Math.min(limitMs, this.#restMs));
     const maxStalenessMs = nodeId === route.nodeId ? 0 : this.#task.maxStalenessMs;
     const position = this.#position;
     const call = send({ address, nodeId, epoch, position, operationId, timeoutMs, maxStalenessMs });

@@ -77,7 +77,7 @@ export interface OperationId {
 export interface RouteOptions {
   /** For all attempts together, in ms; default: the client's, 5,000. */
   readonly deadlineMs?: number | undefined;
-  /** After so long an attempt counts as unanswered, in ms; default 1,000. */
+  /** For one attempt, in ms, and three times that at a node that is silent; default 1,000. */
   readonly attemptMs?: number | undefined;
   /** How many redirects are followed on the word of storage nodes alone; default 3. */
   readonly hopsMax?: number | undefined;

@@ -331,6 +331,14 @@ test.each([true, false])("a long attempt at a dead owner is left; watching: %s",
   expect((await world.ask(cache, "a", { attemptMs: 8_000 })).tookMs).toBeLessThan(LEASE_MS + 2_000);
 });
 
+test("an owner that is slower than an attempt is waited for, and not doubted", async () => {
+  const world = new World();
+  const cache = await world.warm();
+  const slowly = cache.withOwner(A, (to) => world.after(1_500).then(() => world.send(to)));
+  expect(await world.run(slowly)).toMatchObject({ value: "n1" });
+  expect(world.lookups).toEqual([]);
+});
+
 test("a directory that is slow is waited for longer", async () => {
   const world = new World();
   const cache = await world.open();
