@@ -15,7 +15,7 @@ import { RouteMap } from "./map/route-map.ts";
 import type { SavedMap, Terms } from "./map/saved-map.ts";
 import type { RouteCacheOptions } from "./types.ts";
 
-/** A frame is due every 2 s. */
+/** A frame is due every 2 s. Under a long lease a busy server is given half the lease. */
 const WATCH_TRUSTED_MS = 3_000;
 
 /** What a cache takes from the client that opens it. */
@@ -66,7 +66,8 @@ export class Knowledge implements SavedMap {
   /** Whether a change to the key's range would be told unasked. */
   isWatched(position: Bytes): boolean {
     const { heard, watchedSpan, world } = this;
-    if (heard?.isOpen !== true || world.clock.nowMs() - heard.atMs > WATCH_TRUSTED_MS) return false;
+    const trustedMs = Math.max(WATCH_TRUSTED_MS, this.terms.leaseDurationMs / 2);
+    if (heard?.isOpen !== true || world.clock.nowMs() - heard.atMs > trustedMs) return false;
     return watchedSpan !== undefined && spanContains(watchedSpan, position);
   }
 

@@ -132,8 +132,8 @@ export class Operation<Value> {
     this.#cached = cached;
     const hint = this.#hint;
     if (hint?.owner === undefined) return cached;
-    const { addresses, nodeId } = map.targets.of(hint.owner.nodeId);
-    return { epoch: hint.epoch, nodeId, addresses, descriptor: hint };
+    const { address, addresses, nodeId } = map.targets.of(hint.owner.nodeId);
+    return { epoch: hint.epoch, nodeId, address, addresses, descriptor: hint };
   }
 
   async #lookUp(): Promise<void> {

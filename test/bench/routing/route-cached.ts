@@ -129,7 +129,7 @@ function peekAll(cache: RouteCache, probes: Int32Array): void {
   for (let at = 0; at < probes.length;) {
     for (let word = 0; word < KEY_WORDS; word++) words[word] = probes[at++] as number;
     const route = cache.peek(key);
-    if (route?.addresses[0] === undefined || route.epoch === 0) throw new Error("no route");
+    if (route?.address === undefined || route.epoch === 0) throw new Error("no route");
   }
 }
 

@@ -15,7 +15,7 @@ import { bytesToSavedMap, savedMapToParts } from "../../../src/client/routing/ma
 import type { Descriptor, NodeAddresses } from "../../../src/wire/api.ts";
 import { record } from "../support.ts";
 
-const KEYS = 30_000;
+const KEYS = 45_000;
 const nameOf = (at: number): string => (at % KEYS === 0 ? "" : `key/${100_000 + at}`);
 
 function range(from: number, to: number, epoch: number): Descriptor {
@@ -39,7 +39,7 @@ function toParts(map: RouteMap): Iterable<Uint8Array> {
   return savedMapToParts({ map, terms, revision, resumeToken: undefined });
 }
 
-test.each([20, 600, 30_000])(
+test.each([20, 600, 100_000])(
   "among %i keys of zeros and long common parts each is found",
   (count) => {
     const prng = Prng.fromSeed(count);
@@ -81,7 +81,7 @@ test.each([1, 2, 3, 4])(
       let to = prng.chance(0.02) ? 0 : prng.nextInteger(0, KEYS - 1);
       const news = Array.from({ length: prng.nextInteger(1, 30) }, () => {
         const from = to < KEYS && prng.chance(0.8) ? to : prng.nextInteger(0, KEYS - 1);
-        const widthMax = prng.chance(0.0005) ? 12_000 : prng.chance(0.02) ? 200 : 3;
+        const widthMax = prng.chance(0.0005) ? 20_000 : prng.chance(0.02) ? 200 : 3;
         to = Math.min(KEYS, from + prng.nextInteger(1, widthMax));
         const told = range(from, to, prng.nextInteger(1, 1_000) * 2 ** 40 + ++made);
         for (let at = from; at < to; at++)

@@ -111,7 +111,9 @@ describe.each(Object.keys(STATES))("a cache that is %s", (state) => {
       expect(new Set(sent.map(({ operationId }) => JSON.stringify(operationId))).size).toBe(1);
       expect(sent.length).toBeLessThanOrEqual(action === "giveUp" ? 1 : ATTEMPTS_MAX);
       expect(ended.tookMs).toBeLessThanOrEqual(DEADLINE_MS + 60);
-      if (!arrives && action !== "giveUp") expect(sent.length).toBeGreaterThan(4);
+      // It goes on trying to the end: an attempt takes 3 s at most, a refresh and a pause 1 s.
+      const triedMs = (sent.at(-1)?.atMs ?? 0) - (sent[0]?.atMs ?? 0);
+      if (!arrives && action !== "giveUp") expect(triedMs).toBeGreaterThan(DEADLINE_MS - 5_100);
       if (action === "follow") expect(ended.tookMs).toBeLessThan(5);
       if (action === "stay" && !isTold) {
         expect((sent[1]?.atMs ?? 0) - (sent[0]?.atMs ?? 0)).toBeGreaterThanOrEqual(RETRY_MS);

@@ -1,34 +1,74 @@
 /**
- * Keys as two small numbers each, to be searched without reading the keys. A *head* is the seven
- * bytes after what a block's keys have in common, and how many bytes there are, up to eight. Heads
- * are ordered as their keys; only between equal heads of longer keys must the keys decide.
+ * Keys as numbers, to be searched without reading the keys. A *head* is the six bytes after what a
+ * block's keys have in common, and how many bytes there are, up to seven. Heads are ordered as
+ * their keys; only between equal heads of longer keys must the keys decide.
+ *
+ * Searches count by arithmetic: a branch would be guessed wrong every other time.
  */
 
 import { type Bytes, EMPTY_BYTES } from "../../../base/bytes.ts";
 import { type Block, floorRow, rowsToBlock } from "./block.ts";
 
-const IS_LONGER = 8;
-const SIGN = 1 << 31;
+const HEAD_BYTES = 6;
+/** A head, f64, and eight bytes for whoever has made the table. */
+const ENTRY_BYTES = 16;
 
-/** The first four bytes, made to compare as a signed number; what a key lacks counts as zeros. */
-export function headHigh(key: Bytes, from: number): number {
-  return wordAt(key, from) ^ SIGN;
+/** A block's keys, searched by their heads. */
+export class KeyTable {
+  static readonly ENTRY_BYTES: number = ENTRY_BYTES;
+  readonly block: Block;
+  /** An entry for each key, and then the spare bytes. */
+  readonly view: DataView;
+  readonly #count: number;
+  readonly #skipped: number;
+
+  /** `skipped` bytes are common to all keys but the first, and to all that are searched. */
+  constructor(keys: readonly Bytes[], skipped: number, spareBytes = 0) {
+    this.block = rowsToBlock(keys.map((key) => ({ key, value: EMPTY_BYTES })));
+    this.view = new DataView(new ArrayBuffer(ENTRY_BYTES * keys.length + spareBytes));
+    this.#count = keys.length;
+    this.#skipped = skipped;
+    keys.forEach((key, row) => this.view.setFloat64(ENTRY_BYTES * row, headOf(key, skipped), true));
+  }
+
+  /** The last row whose key is not above this one, or else the first. */
+  floor(key: Bytes): number {
+    const { view } = this;
+    const head = headOf(key, this.#skipped);
+    let at = 0;
+    let count = this.#count;
+    // By quarters: three readings that do not wait for each other take hardly longer than one.
+    for (; count >= 4; count = (count >> 2) + (count & 3)) {
+      const step = (ENTRY_BYTES * (count >> 2)) | 0;
+      const quarters =
+        +(view.getFloat64((at + step) | 0, true) <= head) +
+        +(view.getFloat64((at + 2 * step) | 0, true) <= head) +
+        +(view.getFloat64((at + 3 * step) | 0, true) <= head);
+      at = (at + Math.imul(quarters, step)) | 0;
+    }
+    let row = (at / ENTRY_BYTES) | 0;
+    while (--count > 0) row += +(view.getFloat64(at + ENTRY_BYTES * count, true) <= head);
+    const isTie = view.getFloat64(ENTRY_BYTES * row, true) === head && isCutShort(head);
+    return isTie ? floorRow(this.block, key, row) : row;
+  }
 }
 
-/** The other three, and the length. */
-export function headLow(key: Bytes, from: number): number {
-  return ((wordAt(key, from + 4) >>> 8) << 4) | Math.min(key.length - from, IS_LONGER);
+/** Below 2^51. What a key lacks counts as zeros. */
+export function headOf(key: Bytes, from: number): number {
+  const length = (key.length - from) | 0;
+  if (length < HEAD_BYTES) return shortHeadOf(key, from);
+  const high =
+    ((key[from] as number) << 16) | ((key[from + 1] as number) << 8) | (key[from + 2] as number);
+  const low =
+    ((key[from + 3] as number) << 16) |
+    ((key[from + 4] as number) << 8) |
+    (key[from + 5] as number);
+  return high * 2 ** 27 + ((low << 3) | HEAD_BYTES | +(length > HEAD_BYTES));
 }
 
-/** 1 if the head at that place is above this one, else 0: a branch would be guessed wrong. */
-export function above(words: Int32Array, at: number, high: number, low: number): number {
-  const other = words[at] as number;
-  return +(other > high) | (+(other === high) & +((words[at + 1] as number) > low));
-}
-
-/** Whether the two heads leave the order of their keys open. */
-export function isTie(words: Int32Array, at: number, high: number, low: number): boolean {
-  return words[at + 1] === low && words[at] === high && (low & IS_LONGER) !== 0;
+/** Whether another key with this head may be above or below. */
+export function isCutShort(head: number): boolean {
+  return (head & 7) > HEAD_BYTES;
 }
 
 export function commonLength(a: Bytes, b: Bytes): number {
@@ -38,52 +78,10 @@ export function commonLength(a: Bytes, b: Bytes): number {
   return length;
 }
 
-/** Of each entry of a table: its head, high and low, and two words for whoever has made it. */
-const ENTRY_WORDS = 4;
-
-/** A block's keys, searched by their heads. */
-export class KeyTable {
-  static readonly ENTRY_WORDS: number = ENTRY_WORDS;
-  readonly block: Block;
-  /** An entry for each key, and then the spare words. */
-  readonly words: Int32Array;
-  readonly #count: number;
-  readonly #skipped: number;
-
-  /** `skipped` bytes are common to all keys but the first, and to all that are searched. */
-  constructor(keys: readonly Bytes[], skipped: number, spareWords = 0) {
-    this.block = rowsToBlock(keys.map((key) => ({ key, value: EMPTY_BYTES })));
-    this.words = new Int32Array(ENTRY_WORDS * keys.length + spareWords);
-    this.#count = keys.length;
-    this.#skipped = skipped;
-    keys.forEach((key, row) => {
-      this.words[ENTRY_WORDS * row] = headHigh(key, skipped);
-      this.words[ENTRY_WORDS * row + 1] = headLow(key, skipped);
-    });
+function shortHeadOf(key: Bytes, from: number): number {
+  let head = 0;
+  for (let at = from; at < from + HEAD_BYTES; at++) {
+    head = head * 256 + (at < key.length ? (key[at] as number) : 0);
   }
-
-  /** The last row whose key is not above this one, or else the first. */
-  floor(key: Bytes): number {
-    const { words } = this;
-    const high = headHigh(key, this.#skipped);
-    const low = headLow(key, this.#skipped);
-    let row = 0;
-    for (let count = this.#count; count > 1; count -= count >> 1) {
-      const half = count >> 1;
-      row = (row + (half & (above(words, (ENTRY_WORDS * (row + half)) | 0, high, low) - 1))) | 0;
-    }
-    return isTie(words, ENTRY_WORDS * row, high, low) ? floorRow(this.block, key, row) : row;
-  }
-}
-
-function wordAt(key: Bytes, from: number): number {
-  if (from + 4 > key.length) return lastWordAt(key, from);
-  const upper = ((key[from] as number) << 24) | ((key[from + 1] as number) << 16);
-  return upper | ((key[from + 2] as number) << 8) | (key[from + 3] as number);
-}
-
-function lastWordAt(key: Bytes, from: number): number {
-  let word = 0;
-  for (let at = from; at < key.length; at++) word |= (key[at] as number) << (24 - 8 * (at - from));
-  return word;
+  return head * 8 + (key.length - from);
 }

@@ -19,6 +19,8 @@ export interface CachedRoute {
   readonly epoch: Epoch;
   /** undefined: nobody owns the range. */
   readonly nodeId: string | undefined;
+  /** The one of `addresses` to try: the first, until that has failed. */
+  readonly address: string | undefined;
   /** The node's, in the order that it gave. Empty: it has none, or they are not known yet. */
   readonly addresses: readonly string[];
   /** Made at each reading. Its span lacks the keys of which something newer is known. */
@@ -62,6 +64,7 @@ export function revisionOfValue(value: Bytes): Revision {
 export class PackedRoute implements CachedRoute {
   readonly epoch: Epoch;
   readonly nodeId: string | undefined;
+  readonly address: string | undefined;
   readonly addresses: readonly string[];
   readonly #legend: Legend;
   readonly #leaves: readonly Block[];
@@ -72,6 +75,7 @@ export class PackedRoute implements CachedRoute {
     const number = shelf.nodeAt(leafAt, row);
     this.epoch = shelf.epochAt(leafAt, row) as Epoch;
     this.nodeId = legend.targets.nodeIds[number];
+    this.address = legend.targets.preferred[number];
     this.addresses = legend.targets.addresses[number] as readonly string[];
     this.#legend = legend;
     this.#leaves = shelf.leaves;

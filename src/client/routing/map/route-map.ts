@@ -81,7 +81,7 @@ export class RouteMap implements Legend {
 
   #findIn(index: SpanIndex, position: Bytes): CachedRoute | undefined {
     const shelf = index.shelfOf(position);
-    const leafAt = shelf.firstKeys.floor(position);
+    const leafAt = shelf.floor(position);
     const row = shelf.rowOf(leafAt, position);
     if (shelf.nodeAt(leafAt, row) === GAP) return undefined;
     return new PackedRoute(this, shelf, leafAt, row);

@@ -7,107 +7,109 @@
 import { type Bytes, EMPTY_BYTES } from "../../../base/bytes.ts";
 import { ByteReader } from "../../../base/codec.ts";
 import { type Block, blockToRows, floorRow, keyAt, rowCount } from "./block.ts";
-import { above, commonLength, headHigh, headLow, isTie, KeyTable } from "./heads.ts";
+import { commonLength, headOf, isCutShort, KeyTable } from "./heads.ts";
 
 /** In place of a node's number. */
 export const GAP = -1;
 
-const { ENTRY_WORDS } = KeyTable;
-/** In a leaf's entry. */
-const START = 2;
-const SKIPPED = 3;
-/** Head high and low, epoch high and low, node. */
-const ROW_WORDS = 5;
-const LEAP = 4;
-const LEAP_WORDS = LEAP * ROW_WORDS;
-const EPOCH_SPLIT = 2 ** 30;
+/** A leaf's entry says where its rows begin, and how many bytes their heads skip. */
+const { ENTRY_BYTES } = KeyTable;
+const START_AT = 8;
+const SKIPPED_AT = 12;
+/** A row is a head, f64, an epoch, f64, and a node, i32. */
+const ROW_BYTES = 20;
+const EPOCH_AT = 8;
+const NODE_AT = 16;
+/** Rows that together are no longer than a line of the processor's cache. */
+const LEAP = 3;
 
-export class Shelf {
+/** The table of its leaves' first keys. Its spare bytes: an entry for the end, and the rows. */
+export class Shelf extends KeyTable {
   /** Never changed, only replaced: routes go on reading from theirs. */
   leaves: readonly Block[];
-  readonly firstKeys: KeyTable;
-  /**
-   * Those of `firstKeys`. A leaf's entry says where its rows begin and how many bytes their heads
-   * skip; one more entry, where they all end. The rows follow.
-   */
-  readonly #words: Int32Array;
 
   /** `isLast`: it reaches to +inf. What `before` has worked out of the same leaves is copied. */
-  constructor(leaves: Block[], isLast: boolean, before?: Shelf) {
+  constructor(leaves: readonly Block[], isLast: boolean, before?: Shelf) {
     const firstKeys = leaves.map((leaf) => keyAt(leaf, 0));
     const lastLeaf = leaves.at(-1) as Block;
     const endKey = isLast ? EMPTY_BYTES : keyAt(lastLeaf, rowCount(lastLeaf) - 1);
-    this.leaves = leaves;
     const skipped = commonLength(firstKeys[0] as Bytes, endKey);
     const rows = leaves.reduce((sum, leaf) => sum + rowCount(leaf), 0);
-    this.firstKeys = new KeyTable(firstKeys, skipped, ENTRY_WORDS + ROW_WORDS * rows);
-    this.#words = this.firstKeys.words;
-    this.#words[START] = ENTRY_WORDS * (leaves.length + 1);
-    firstKeys.forEach((key, at) => {
-      const end = this.#startOf(at) + ROW_WORDS * rowCount(leaves[at] as Block);
-      this.#words[ENTRY_WORDS * at + SKIPPED] = commonLength(key, firstKeys[at + 1] ?? endKey);
-      this.#words[ENTRY_WORDS * (at + 1) + START] = end;
-    });
+    super(firstKeys, skipped, ENTRY_BYTES + ROW_BYTES * rows);
+    this.leaves = leaves;
+    this.view.setInt32(START_AT, ENTRY_BYTES * (leaves.length + 1), true);
     leaves.forEach((leaf, at) => {
-      const old = before?.leaves.indexOf(leaf) ?? -1;
-      if (before === undefined || old < 0) return this.#writeWords(at, leaf);
-      const words = before.#words.subarray(before.#startOf(old), before.#startOf(old + 1));
-      this.#words.set(words, this.#startOf(at));
+      const common = commonLength(firstKeys[at] as Bytes, firstKeys[at + 1] ?? endKey);
+      const end = this.#startOf(at) + ROW_BYTES * rowCount(leaf);
+      this.view.setInt32(ENTRY_BYTES * at + SKIPPED_AT, common, true);
+      this.view.setInt32(ENTRY_BYTES * (at + 1) + START_AT, end, true);
     });
+    for (let at = 0; at < leaves.length;) {
+      const copied = before === undefined ? 0 : this.#copyRun(before, at);
+      if (copied === 0) this.#writeRows(at, leaves[at] as Block);
+      at += Math.max(1, copied);
+    }
   }
 
   /** By a leaf of the same span and as many rows. */
   replace(leafAt: number, leaf: Block): void {
     this.leaves = this.leaves.with(leafAt, leaf);
-    this.#writeWords(leafAt, leaf);
-  }
-
-  /** Values begin with epoch and node, as varints. */
-  #writeWords(leafAt: number, leaf: Block): void {
-    const skipped = this.#words[ENTRY_WORDS * leafAt + SKIPPED] as number;
-    const words = this.#words;
-    let at = this.#startOf(leafAt);
-    for (const { key, value } of blockToRows(leaf)) {
-      const reader = value.length === 0 ? undefined : new ByteReader(value);
-      const epoch = reader?.uint() ?? 0;
-      words[at++] = headHigh(key, skipped);
-      words[at++] = headLow(key, skipped);
-      words[at++] = Math.floor(epoch / EPOCH_SPLIT);
-      words[at++] = epoch % EPOCH_SPLIT;
-      words[at++] = reader?.uint() ?? GAP;
-    }
+    this.#writeRows(leafAt, leaf);
   }
 
   /** Of a key in that leaf's span. In leaps and not by halves, so that the fetches overlap. */
   rowOf(leafAt: number, key: Bytes): number {
-    const words = this.#words;
-    const skipped = words[ENTRY_WORDS * leafAt + SKIPPED] as number;
-    const high = headHigh(key, skipped);
-    const low = headLow(key, skipped);
+    const { view } = this;
+    const head = headOf(key, view.getInt32(ENTRY_BYTES * leafAt + SKIPPED_AT, true));
     const start = this.#startOf(leafAt);
     const end = this.#startOf(leafAt + 1);
-    let row = 0;
-    for (let at = start + LEAP_WORDS; at < end; at += LEAP_WORDS) {
-      row += LEAP & (above(words, at, high, low) - 1);
+    let leaps = -1;
+    for (let at = start; at < end; at = (at + LEAP * ROW_BYTES) | 0) {
+      leaps = (leaps + +(view.getFloat64(at, true) <= head)) | 0;
     }
-    const from = start + ROW_WORDS * row;
-    for (let at = from + ROW_WORDS; at < from + LEAP_WORDS && at < end; at += ROW_WORDS) {
-      row += 1 - above(words, at, high, low);
+    let row = LEAP * leaps;
+    const from = start + ROW_BYTES * row;
+    for (let at = from + ROW_BYTES; at < from + LEAP * ROW_BYTES && at < end; at += ROW_BYTES) {
+      row += +(view.getFloat64(at, true) <= head);
     }
-    const at = start + ROW_WORDS * row;
-    return isTie(words, at, high, low) ? floorRow(this.leaves[leafAt] as Block, key, row) : row;
+    const isTie = view.getFloat64(start + ROW_BYTES * row, true) === head && isCutShort(head);
+    return isTie ? floorRow(this.leaves[leafAt] as Block, key, row) : row;
   }
 
   epochAt(leafAt: number, row: number): number {
-    const at = this.#startOf(leafAt) + ROW_WORDS * row;
-    return (this.#words[at + 2] as number) * EPOCH_SPLIT + (this.#words[at + 3] as number);
+    return this.view.getFloat64(this.#startOf(leafAt) + ROW_BYTES * row + EPOCH_AT, true);
   }
 
   nodeAt(leafAt: number, row: number): number {
-    return this.#words[this.#startOf(leafAt) + ROW_WORDS * row + 4] as number;
+    return this.view.getInt32(this.#startOf(leafAt) + ROW_BYTES * row + NODE_AT, true);
+  }
+
+  /** Values begin with epoch and node, as varints. */
+  #writeRows(leafAt: number, leaf: Block): void {
+    const { view } = this;
+    const skipped = view.getInt32(ENTRY_BYTES * leafAt + SKIPPED_AT, true);
+    blockToRows(leaf).forEach(({ key, value }, row) => {
+      const at = this.#startOf(leafAt) + ROW_BYTES * row;
+      const reader = value.length === 0 ? undefined : new ByteReader(value);
+      view.setFloat64(at, headOf(key, skipped), true);
+      view.setFloat64(at + EPOCH_AT, reader?.uint() ?? 0, true);
+      view.setInt32(at + NODE_AT, reader?.uint() ?? GAP, true);
+    });
+  }
+
+  /** The rows of the leaves from this one on that both have in a row. Answers of how many. */
+  #copyRun(other: Shelf, from: number): number {
+    const { leaves, view } = other;
+    const first = leaves.indexOf(this.leaves[from] as Block);
+    if (first < 0) return 0;
+    let end = first;
+    while (end < leaves.length && leaves[end] === this.leaves[from + end - first]) end++;
+    const rows = new Uint8Array(view.buffer).subarray(other.#startOf(first), other.#startOf(end));
+    new Uint8Array(this.view.buffer).set(rows, this.#startOf(from));
+    return end - first;
   }
 
   #startOf(leafAt: number): number {
-    return this.#words[ENTRY_WORDS * leafAt + START] as number;
+    return this.view.getInt32(ENTRY_BYTES * leafAt + START_AT, true);
   }
 }

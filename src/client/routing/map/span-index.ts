@@ -24,7 +24,8 @@ import { Shelf } from "./shelf.ts";
 /** A search runs through one leaf, and each leaf costs some 200 bytes of its own. */
 const LEAF_ROWS_MAX = 32;
 const LEAF_ROWS_MIN = 12;
-const SHELF_LEAVES_MAX = 128;
+/** With fewer a search meets more objects; with more a split, which copies its shelf, is slow. */
+const SHELF_LEAVES_MAX = 512;
 /** Writes in key order share one unpacking, up to so many rows. */
 const DRAFT_ROWS_MAX = 2_048;
 
@@ -39,7 +40,7 @@ export interface Write {
 interface Root {
   /** Of the first keys of all shelves but the first. */
   readonly prefix: Bytes;
-  readonly firstKeys: KeyTable;
+  readonly table: KeyTable;
 }
 
 /** Neighbouring leaves, unpacked. */
@@ -92,14 +93,14 @@ export class SpanIndex {
   }
 
   #shelfAt(key: Bytes): number {
-    const { firstKeys, prefix } = this.#root;
-    if (commonLength(prefix, key) === prefix.length) return firstKeys.floor(key);
+    const { prefix, table } = this.#root;
+    if (commonLength(prefix, key) === prefix.length) return table.floor(key);
     return compareBytes(key, prefix) < 0 ? 0 : this.#shelves.length - 1;
   }
 
   #leafOf(key: Bytes): Block {
-    const { firstKeys, leaves } = this.shelfOf(key);
-    return leaves[firstKeys.floor(key)] as Block;
+    const shelf = this.shelfOf(key);
+    return shelf.leaves[shelf.floor(key)] as Block;
   }
 
   #unpack({ endKey, startKey }: Span): Draft {
@@ -175,10 +176,10 @@ function shelve(all: readonly Block[], isLast: boolean, before?: Shelf): Shelf[]
 }
 
 function rootOf(shelves: readonly Shelf[]): Root {
-  const keys = shelves.map(({ firstKeys }) => keyAt(firstKeys.block, 0));
+  const keys = shelves.map(({ block }) => keyAt(block, 0));
   const [, second = EMPTY_BYTES] = keys;
   const prefix = second.slice(0, commonLength(second, keys.at(-1) as Bytes));
-  return { prefix, firstKeys: new KeyTable(keys, prefix.length) };
+  return { prefix, table: new KeyTable(keys, prefix.length) };
 }
 
 function gapAt(key: Bytes): Row {

@@ -25,11 +25,11 @@ export class Target {
   told: NodeAddresses | undefined;
   /** undefined: its last word is newer than any request that it has left unanswered. */
   silence: Silence | undefined;
-  readonly #book: (readonly string[])[];
+  readonly #book: Targets;
   #answeredAtMs = Number.NEGATIVE_INFINITY;
   #turn = 0;
 
-  constructor(nodeId: string, number: number, book: (readonly string[])[]) {
+  constructor(nodeId: string, number: number, book: Targets) {
     this.#book = book;
     this.nodeId = nodeId;
     this.number = number;
@@ -37,12 +37,12 @@ export class Target {
 
   /** The same list for as long as they are the same. Empty: not known. */
   get addresses(): readonly string[] {
-    return this.#book[this.number] as readonly string[];
+    return this.#book.addresses[this.number] as readonly string[];
   }
 
   /** The one to try: the first, until that fails. */
   get address(): string | undefined {
-    return this.addresses[this.#turn];
+    return this.#book.preferred[this.number];
   }
 
   /** Answers whether the addresses have changed. An older word changes nothing. */
@@ -53,9 +53,9 @@ export class Target {
     this.told = told;
     if (later > 0) this.silence = undefined;
     if (told.addresses.join(" ") === this.addresses.join(" ")) return false;
-    this.#book[this.number] = told.addresses;
+    this.#book.addresses[this.number] = told.addresses;
     this.silence = undefined;
-    this.#turn = 0;
+    this.#prefer(0);
     return true;
   }
 
@@ -68,10 +68,15 @@ export class Target {
   /** The node was not found at the address. Of many who say so, the first moves on to the next. */
   noteSilence(address: string, sentMs: number, patienceMs: number): void {
     if (sentMs < this.#answeredAtMs || address !== this.address) return;
-    this.#turn = (this.#turn + 1) % this.addresses.length;
+    this.#prefer((this.#turn + 1) % this.addresses.length);
     const askAtMs = sentMs + patienceMs;
     this.silence ??= { sinceMs: sentMs, lastMs: sentMs, askAtMs, hasLostRanges: false };
     this.silence.lastMs = sentMs;
+  }
+
+  #prefer(turn: number): void {
+    this.#turn = turn;
+    this.#book.preferred[this.number] = this.addresses[turn];
   }
 }
 
@@ -81,6 +86,7 @@ export class Targets {
   /** By number, 0 being nobody: side by side, so that making a route reads no target. */
   readonly nodeIds: (string | undefined)[] = [undefined];
   readonly addresses: (readonly string[])[] = [[]];
+  readonly preferred: (string | undefined)[] = [undefined];
   readonly #byId = new Map<string, Target>();
 
   find(nodeId: string): Target | undefined {
@@ -90,7 +96,8 @@ export class Targets {
   of(nodeId: string): Target {
     let target = this.#byId.get(nodeId);
     if (target === undefined) {
-      target = new Target(nodeId, this.all.length + 1, this.addresses);
+      target = new Target(nodeId, this.all.length + 1, this);
+      this.preferred.push(undefined);
       this.nodeIds.push(nodeId);
       this.addresses.push([]);
       this.all.push(target);
