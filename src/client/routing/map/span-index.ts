@@ -25,7 +25,7 @@ import { Shelf } from "./shelf.ts";
 const LEAF_ROWS_MAX = 32;
 const LEAF_ROWS_MIN = 12;
 /** With fewer a search meets more objects; with more a split, which copies its shelf, is slow. */
-const SHELF_LEAVES_MAX = 512;
+const SHELF_LEAVES_MAX = 384;
 /** Writes in key order share one unpacking, up to so many rows. */
 const DRAFT_ROWS_MAX = 2_048;
 
