@@ -23,6 +23,8 @@ class Slot implements RangeSlot {
   written: RangeRecord;
   /** What has become of the written record since. */
   vacancy: Vacancy | undefined;
+  /** Both together, once it was read: readers tell records apart by identity. */
+  #vacant: RangeRecord | undefined;
   ownDeadlineMs: number;
   ownCapMs: number;
   detachedOrder: number;
@@ -36,12 +38,14 @@ class Slot implements RangeSlot {
   }
 
   get record(): RangeRecord {
-    return this.vacancy === undefined ? this.written : vacated(this.written, this.vacancy);
+    if (this.vacancy === undefined) return this.written;
+    return (this.#vacant ??= vacated(this.written, this.vacancy));
   }
 
   set record(record: RangeRecord) {
     this.written = record;
     this.vacancy = undefined;
+    this.#vacant = undefined;
   }
 }
 
@@ -85,7 +89,7 @@ export function pictureAt(slot: RangeSlot, revision: Revision): SlotPicture {
   return { record: isLater ? written : slot.record, ownDeadlineMs, ownCapMs, detachedOrder };
 }
 
-/** Field by field, which is faster than a spread: it is done at every read. */
+/** Field by field, which is faster than a spread. */
 export function vacated(before: RangeRecord, vacancy: Vacancy): RangeRecord {
   return {
     rangeId: before.rangeId,

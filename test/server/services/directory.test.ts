@@ -240,6 +240,18 @@ test("a batch is answered in the order of its keys, routes in key order, each on
   }
 });
 
+test("a range whose lease has run out is one route, too", async () => {
+  const cluster = await clusterWith();
+  const { leader } = await followerAndLeader(cluster);
+  await grant(cluster, leader, [0], await join(cluster, leader, "n1"));
+  await cluster.clock.advance(12_000);
+  const request = { keyspace: "demo", keys: ["a", "b"].map(utf8ToBytes), read: LINEARIZABLE };
+  const answer = services(cluster, leader).directory.lookupBatch(request, WAIT);
+  expect((await cluster.answer(answer)).routes).toMatchObject([
+    { descriptor: { owner: undefined } },
+  ]);
+});
+
 test("a batch whose routes outgrow an answer is refused by field, nothing is cut", async () => {
   const keys = Array.from({ length: 600 }, (_, at) => String(at).padStart(3, "0"));
   const cluster = await clusterWith();
