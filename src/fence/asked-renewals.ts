@@ -7,6 +7,9 @@
 import type { MonotonicMs } from "../base/brands.ts";
 import { Waker } from "../client/wait.ts";
 import type { GroupContext } from "./group-context.ts";
+import type { SentRenewal } from "./renewal.ts";
+
+type Context = Pick<GroupContext, "clock" | "stopped" | "timers">;
 
 interface Asked {
   readonly atMs: MonotonicMs;
@@ -15,10 +18,10 @@ interface Asked {
 }
 
 export class AskedRenewals {
-  readonly #with: GroupContext;
+  readonly #with: Context;
   readonly #waiting = new Set<Asked>();
 
-  constructor(context: GroupContext) {
+  constructor(context: Context) {
     this.#with = context;
   }
 
@@ -32,11 +35,11 @@ export class AskedRenewals {
     return asked.extended;
   }
 
-  onRenewed(firstSentMs: MonotonicMs, rangeIds: readonly string[]): void {
+  onRenewed({ firstSentMs, madeMs = firstSentMs }: SentRenewal, rangeIds: readonly string[]): void {
     if (this.#waiting.size === 0) return;
     const extended = new Set(rangeIds);
     for (const asked of this.#waiting) {
-      if (asked.atMs > firstSentMs) continue;
+      if (asked.atMs > madeMs) continue;
       asked.extended = extended;
       asked.waker.wake();
     }

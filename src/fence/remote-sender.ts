@@ -79,7 +79,8 @@ export class RemoteSender implements RenewalSender {
     this.#forget(number, undefined);
     // Since then the seat's clock has gone on by at least as much.
     const firstSentMs = (asked.sent.firstSentMs + sentMs - asked.commonMs) as MonotonicMs;
-    this.#with.onRenewed({ ...asked.sent, firstSentMs }, answer, this.#heardAt(asked, heardMs));
+    const sent = { ...asked.sent, firstSentMs, madeMs: asked.sent.firstSentMs };
+    this.#with.onRenewed(sent, answer, this.#heardAt(asked, heardMs));
   }
 
   /**

@@ -12,6 +12,8 @@ import type { HoldChange, KeyspaceSpan, RangeRecord, RenewAnswer } from "../wire
 export interface SentRenewal {
   /** Read before the first transmission; the same for every retransmission. */
   readonly firstSentMs: MonotonicMs;
+  /** If another thread has sent it: when its view and its exceptions were chosen, before that. */
+  readonly madeMs?: MonotonicMs;
   readonly asOf: Revision;
   readonly except: readonly KeyspaceSpan[];
   /** All that this incarnation held at `asOf`, by range id. */

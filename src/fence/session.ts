@@ -234,7 +234,7 @@ export class GroupSession {
     const told = answer.changes.at(-1)?.revision;
     if (told !== undefined) this.#on.onViewNeeded(told);
     const extended = events.find((event) => event.kind === "extended");
-    this.#asked.onRenewed(sent.firstSentMs, extended?.rangeIds ?? []);
+    this.#asked.onRenewed(sent, extended?.rangeIds ?? []);
     emit({
       kind: "renewed",
       group,

@@ -1,5 +1,6 @@
 // The holder's side of renewals that another thread sends.
 import { expect, test } from "vitest";
+import { AskedRenewals } from "../../src/fence/asked-renewals.ts";
 import { RemoteSender } from "../../src/fence/remote-sender.ts";
 import type { RenewalAsk } from "../../src/fence/renewal-stand-in.ts";
 import type { SentRenewal } from "../../src/fence/renewal.ts";
@@ -14,13 +15,21 @@ class Bench {
   readonly asks: RenewalAsk[] = [];
   /** The `asOf` of each renewal that was told to be answered. */
   readonly renewed: number[] = [];
+  readonly asked = new AskedRenewals({
+    clock: this.clock,
+    timers: this.clock,
+    stopped: new AbortController().signal,
+  });
   readonly sender = new RemoteSender({
     clock: this.clock,
     common: this.clock,
     owner: OWNER,
     group: GROUP,
     stopped: new AbortController().signal,
-    onRenewed: ({ asOf }) => this.renewed.push(asOf),
+    onRenewed: (sent) => {
+      this.renewed.push(sent.asOf);
+      this.asked.onRenewed(sent, []);
+    },
     ask: (ask) => this.asks.push(ask),
     catchUp: () => false,
   });
@@ -38,7 +47,7 @@ class Bench {
   }
 
   answer(number: number): void {
-    const times = { sentMs: ms(5_000), heardMs: ms(5_000) };
+    const times = { sentMs: this.clock.nowMs(), heardMs: this.clock.nowMs() };
     this.sender.hear({ kind: "renewed", number, ...times, answer: renewAnswer(200) });
   }
 }
@@ -53,4 +62,15 @@ test("while the directory is away, only what may still be answered is remembered
   bench.answer(1);
   bench.answer(10);
   expect(bench.renewed).toEqual([101, 110]);
+});
+
+test("a renewal that the thread repeats does not answer who has asked since it was made", async () => {
+  const bench = new Bench();
+  await bench.fail(101, 1);
+  await bench.clock.advance(100);
+  const next = bench.asked.next(1_000);
+  await bench.clock.advance(100);
+  bench.answer(1);
+  await bench.clock.advance(1_000);
+  expect([bench.renewed, await next]).toEqual([[101], undefined]);
 });
