@@ -92,7 +92,7 @@ export class RouterReads {
   listRanges(request: api.ListRangesRequest, context: CallContext): Answered<api.ListRangesAnswer> {
     return this.#read(request, context, {
       keys: 0,
-      cost: costOfPage(request),
+      cost: costOfPage(request) + this.#costOfUndoing(request),
       ask: this.#upstream.client.directory.listRanges,
       fromCopy: (mirror, keyspace) => {
         const token = rangeTokenOf(request, keyspace.keyspaceId);
@@ -131,6 +131,15 @@ export class RouterReads {
     const isPresent = keyspaces.isReachable && (await this.#refreshKeyspaces(context));
     const page = keyspaces.page(request);
     return page.ok && isPresent ? ok({ ...page.value, staleness: undefined }) : page;
+  }
+
+  /** All that has changed since a list's first page is undone for each later one. */
+  #costOfUndoing(request: api.ListRangesRequest): number {
+    const { mirror } = this.#relay;
+    const keyspace = mirror?.keyspace(request.keyspace);
+    const token = keyspace && rangeTokenOf(request, keyspace.keyspaceId);
+    if (mirror === undefined || token?.ok !== true || token.value === undefined) return 0;
+    return costOfRecords(mirror.history.looksAfter(token.value.revision));
   }
 
   async #refreshKeyspaces(context: CallContext): Promise<boolean> {
