@@ -191,16 +191,27 @@ test.each([REFUSED_CONNECTION, "hangs"] as const)(
   },
 );
 
+test("a cache whose watch is heard does not ask about a dead owner, nor about its empty place", async () => {
+  const world = new World();
+  const cache = await world.warm({ watch: true });
+  world.nodes = ({ nodeId }) => (nodeId === "n1" ? REFUSED_CONNECTION : undefined);
+  world.clock.after(LEASE_MS, () => world.commit({ ...LEFT, node: undefined, revision: 11 }));
+  world.clock.after(2 * LEASE_MS, () => world.commit({ ...MOVED, epoch: 12 }));
+  expect(await world.ask(cache)).toMatchObject({ value: "n2" });
+  expect(world.lookups).toEqual([]);
+});
+
 test("a silent owner that has lost one range is doubted for all", async () => {
   const world = new World();
   const keys = splitInto(world, 20);
   const cache = await world.warm();
+  world.lookupMs = 100;
   splitInto(world, 20, { epoch: 20, node: "n2" });
   world.nodes = ({ nodeId }) => (nodeId === "n1" ? REFUSED_CONNECTION : undefined);
   for (const { tookMs } of await world.run(
     Promise.all(keys.map((key) => world.begin(cache, key))),
   )) {
-    expect(tookMs).toBeLessThan(LEASE_MS / 3 + 1_100);
+    expect(tookMs).toBeLessThan(LEASE_MS / 3 + 1_100 + 3 * world.lookupMs);
   }
 });
 

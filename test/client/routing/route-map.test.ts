@@ -3,6 +3,7 @@ import { expect, test } from "vitest";
 import type { Revision } from "../../../src/base/brands.ts";
 import {
   bytesToHex,
+  bytesToUtf8,
   compareBytes,
   concatBytes,
   EMPTY_BYTES,
@@ -10,6 +11,7 @@ import {
   utf8ToBytes,
 } from "../../../src/base/bytes.ts";
 import { Prng } from "../../../src/base/prng.ts";
+import { keyAt } from "../../../src/client/routing/map/block.ts";
 import { RouteMap } from "../../../src/client/routing/map/route-map.ts";
 import { bytesToSavedMap, savedMapToParts } from "../../../src/client/routing/map/saved-map.ts";
 import type { Descriptor, NodeAddresses } from "../../../src/wire/api.ts";
@@ -105,9 +107,12 @@ test.each([1, 2, 3, 4])(
 
 test("merges give memory back", () => {
   const map = fineMap();
-  for (let at = 0; at < KEYS; at += 30) map.learn([range(at, at + 30, 2)], "present");
+  const starts = map.leaves().map((leaf) => Number(bytesToUtf8(keyAt(leaf, 0))?.slice(5)));
+  // Each within one leaf, which is left with a few rows; and then granted once more.
+  for (const at of starts) map.learn([range(at, at + 28, 2)], "present");
+  for (const at of starts) map.learn([range(at, at + 28, 3)], "present");
   expect(map.leaves().length).toBeLessThan(map.size / 8);
-  map.learn([range(0, KEYS, 3)], "present");
+  map.learn([range(0, KEYS, 4)], "present");
   expect([map.size, map.leaves().length]).toEqual([1, 1]);
 });
 
