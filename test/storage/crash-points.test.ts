@@ -66,6 +66,7 @@ async function live(dir: string, disk: CrashingDisk, told: Told): Promise<void> 
   await takeCheckpoint(snapshots, submit);
   await install(snapshots, submit, await sentFile());
   await submit({ hardState: hardStateOf(4, 2, 20), entries: entries(21, 22, 3) });
+  await disk.compacted(2);
   await opened.store.close();
 }
 

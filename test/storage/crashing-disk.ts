@@ -29,6 +29,8 @@ export interface CrashAt {
   readonly crash: Crash;
 }
 
+const COMPACTION = "compact LevelDB";
+
 interface Effect<T> {
   readonly whole: () => Promise<T>;
   /** Half of it, for calls that are not atomic. */
@@ -56,6 +58,7 @@ export class CrashingDisk implements StoreDisk {
   readonly #removed = new Map<string, Bytes>();
   /** Files that have a durable name, and less of them synced than was written. */
   readonly #hollow = new Map<string, number>();
+  #onCompaction: () => void = () => undefined;
   #hasEnded = false;
   #end: () => void = () => undefined;
 
@@ -78,6 +81,16 @@ export class CrashingDisk implements StoreDisk {
     return mode === "createNew" ? this.#point("create LevelDB", { whole: open }) : open();
   };
 
+  /** They run in the background: who does not wait for them has more points or fewer, by luck. */
+  compacted(times: number): Promise<void> {
+    return new Promise((resolve) => {
+      this.#onCompaction = () => {
+        if (this.finished.filter((name) => name === COMPACTION).length >= times) resolve();
+      };
+      this.#onCompaction();
+    });
+  }
+
   /** The disk as the next process finds it. */
   async release(): Promise<void> {
     if (this.#crashAt?.crash === "power") await this.#losePower();
@@ -96,7 +109,9 @@ export class CrashingDisk implements StoreDisk {
         });
       },
       compact: (first, last) =>
-        this.#point("compact LevelDB", { whole: () => inner.compact(first, last) }),
+        this.#point(COMPACTION, { whole: () => inner.compact(first, last) }).then(() =>
+          this.#onCompaction(),
+        ),
       scan: () => inner.scan(),
       close: () => this.#close(inner),
     };
