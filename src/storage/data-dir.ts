@@ -19,6 +19,7 @@ import { NodeFileStore } from "./node-files.ts";
 import { isUsableDirectory, readIfPresent, syncPath } from "./paths.ts";
 import { STORE_FORMAT } from "./records.ts";
 import { recoverStore } from "./recovery.ts";
+import { hasSnapshots } from "./snapshot-files.ts";
 
 /** A store's first write, of its creation, is number 1. */
 export const CREATION_SEQUENCE = 1;
@@ -48,13 +49,15 @@ export async function inspectDataDir(dataDir: string): Promise<DataDirState> {
   if (!(await isUsableDirectory(dataDir))) return "absent";
   if ((await readIfPresent(join(dataDir, MARKER))) !== undefined) return "initialised";
   const raftDir = raftDirOf(dataDir);
-  const record = await readAcknowledged(new NodeFileStore(dataDir), dataDir);
+  const files = new NodeFileStore(dataDir);
+  const record = await readAcknowledged(files, dataDir);
+  const hadState = await hasSnapshots(files);
   if (!(await isUsableDirectory(raftDir))) {
-    if (record === undefined) return "absent";
+    if (record === undefined && !hadState) return "absent";
     throw missing(dataDir, "its log store");
   }
   const wasTold = record?.slot.groups.some(({ term }) => term > 0) === true;
-  if (wasTold || (await isUsedStore(raftDir))) {
+  if (hadState || wasTold || (await isUsedStore(raftDir))) {
     throw damaged(raftDir, "a store in use whose marker raft.initialised is missing");
   }
   return "neverInitialised";

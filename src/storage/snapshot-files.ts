@@ -236,3 +236,8 @@ function pathOf({ group, position }: SnapshotName): string {
 function publishedName(name: SnapshotName): string {
   return pathOf(name) + PUBLISHED;
 }
+
+/** Of any group and cluster, sound or not. */
+export async function hasSnapshots(files: FileStore): Promise<boolean> {
+  return (await files.list(FOLDER)).some(({ name }) => name.endsWith(PUBLISHED));
+}

@@ -32,6 +32,17 @@ test("a directory is absent until a creation begins in it, whatever else it hold
   });
 });
 
+test("a snapshot tells of a store that was used, whatever else is lost (law 30)", async () => {
+  await withTempDir(async (dir) => {
+    mkdirSync(join(dir, "snapshots"));
+    expect(await inspectDataDir(dir)).toBe("absent");
+    writeFileSync(join(dir, "snapshots", "1-9-2-0.snapshot"), "");
+    await storageErrorOf(inspectDataDir(dir), "missing");
+    mkdirSync(join(dir, "raft"));
+    await storageErrorOf(inspectDataDir(dir), "damaged");
+  });
+});
+
 test("a creation makes the directories that it needs, and is not repeated", async () => {
   await withTempDir(async (base) => {
     const dir = join(base, "a", "b");
