@@ -10,6 +10,7 @@
 
 import { access, constants, readdir } from "node:fs/promises";
 import { join } from "node:path";
+import { isDeepStrictEqual } from "node:util";
 import { codeOf, damaged, fromLevelError } from "./errors.ts";
 import { liveFilesOf } from "./manifest.ts";
 import { readBytesIfPresent, readIfPresent, syncPath } from "./paths.ts";
@@ -26,7 +27,8 @@ const WAL_NAME = /^\d+\.log$/;
  * asked about and never opened: closing it would drop a lock that this process holds (law 13).
  */
 export async function checkFilesBeforeOpen(raftDir: string): Promise<void> {
-  const manifest = await readManifest(raftDir);
+  const named = await findManifestDamage(raftDir);
+  if (named !== undefined) throw damaged(raftDir, named);
   await checkTextLogs(raftDir);
   for (const name of await readdir(raftDir)) {
     await assertUsable(join(raftDir, name), constants.R_OK | constants.W_OK);
@@ -35,11 +37,20 @@ export async function checkFilesBeforeOpen(raftDir: string): Promise<void> {
     const found = file === undefined ? undefined : findWalDamage(file);
     if (found !== undefined) throw damaged(raftDir, `${found} of ${name}`);
   }
-  const found = await findLiveDamage(raftDir, manifest);
+}
+
+/** What is wrong with a store's manifest, or with the files that it names; undefined: nothing. */
+export async function findManifestDamage(folder: string): Promise<string | undefined> {
+  const before = await readManifest(folder);
+  if (before.name === undefined) return "no file CURRENT";
+  const { bytes } = before;
+  const found = bytes
+    ? await findLiveDamage(folder, bytes)
+    : "a file CURRENT that names no manifest";
   // A manifest that changed meanwhile belongs to a store in use, as its lock is going to say.
-  if (found !== undefined && manifest.equals(await readManifest(raftDir))) {
-    throw damaged(raftDir, found);
-  }
+  return found !== undefined && isDeepStrictEqual(before, await readManifest(folder))
+    ? found
+    : undefined;
 }
 
 /** Throws when LevelDB noted that it dropped something. */
@@ -56,13 +67,12 @@ export async function checkTextLogs(raftDir: string): Promise<void> {
 }
 
 /** The one that CURRENT names, which is there in every store that was ever opened. */
-async function readManifest(raftDir: string): Promise<Buffer> {
-  const name = (await readIfPresent(join(raftDir, "CURRENT")))?.trim();
-  if (name === undefined) throw damaged(raftDir, "no file CURRENT");
-  const isNamed = /^MANIFEST-\d+$/.test(name);
-  const manifest = isNamed ? await readBytesIfPresent(join(raftDir, name)) : undefined;
-  if (manifest === undefined) throw damaged(raftDir, "a file CURRENT that names no manifest");
-  return manifest;
+async function readManifest(
+  folder: string,
+): Promise<{ readonly name: string | undefined; readonly bytes: Buffer | undefined }> {
+  const name = (await readIfPresent(join(folder, "CURRENT")))?.trim();
+  const isNamed = name !== undefined && /^MANIFEST-\d+$/.test(name);
+  return { name, bytes: isNamed ? await readBytesIfPresent(join(folder, name)) : undefined };
 }
 
 /** What is wrong with the files that a manifest names; undefined when nothing is. */

@@ -16,6 +16,7 @@ import type { Epoch } from "../../base/brands.ts";
 import { concatBytes, utf8ToBytes } from "../../base/bytes.ts";
 import { crc32c } from "../../base/crc32c.ts";
 import type { Span } from "../../base/span.ts";
+import { findManifestDamage } from "../../storage/level-files.ts";
 import { readBytesIfPresent } from "../../storage/paths.ts";
 import { findWalDamage } from "../../storage/wal-check.ts";
 import { EpochMap, spanKey } from "../epoch-map.ts";
@@ -65,7 +66,7 @@ export async function openNodeData(dataDir: string): Promise<NodeData> {
   const claim = await claimFolder(folder);
   let store: Level<string, string>;
   try {
-    await checkNewestWrites(folder);
+    await checkFiles(folder);
     // It begins to open by itself once it is made.
     store = new Level(folder, { keyEncoding: "utf8", valueEncoding: "utf8" });
     await store.open();
@@ -113,10 +114,11 @@ async function claimFolder(folder: string): Promise<string> {
  * LevelDB drops those of its newest writes that it can't read, and opens all the same; so it does
  * when their file is gone. Once it has written tables, it never is without such a file.
  */
-async function checkNewestWrites(folder: string): Promise<void> {
+async function checkFiles(folder: string): Promise<void> {
   const names = await readdir(folder);
   const logs = names.filter((name) => name.endsWith(".log"));
-  if (logs.length === 0 && names.some((name) => name.endsWith(".ldb"))) {
+  const hasTables = names.some((name) => name.endsWith(".ldb"));
+  if (logs.length === 0 && hasTables) {
     throw untrusted("missing", `${folder}: the file of its newest writes is gone`);
   }
   for (const name of logs) {
@@ -124,6 +126,9 @@ async function checkNewestWrites(folder: string): Promise<void> {
     const found = file === undefined ? undefined : findWalDamage(file);
     if (found !== undefined) throw damaged(folder, `${found} of ${name}`);
   }
+  // Nor does it look at the checksums of its tables.
+  const found = hasTables ? await findManifestDamage(folder) : undefined;
+  if (found !== undefined) throw damaged(folder, found);
 }
 
 /** Counts this start, durably, before anything is done with the data. */

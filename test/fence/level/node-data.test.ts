@@ -240,3 +240,25 @@ async function storedKeys(): Promise<string[]> {
   });
   return keys;
 }
+
+test("no flipped bit in a table makes an epoch forgotten unnoticed (law 17)", async () => {
+  const data = await openNodeData(dataDir);
+  await data.remember([ONE, TWO]);
+  await data.close();
+  // An opening makes a table of the write-ahead file.
+  await (await openNodeData(dataDir)).close();
+  const names = readdirSync(path.join(dataDir, STORE_FOLDER));
+  const table = path.join(STORE_FOLDER, names.find((name) => name.endsWith(".ldb")) ?? "");
+  const bytes = readFileSync(path.join(dataDir, table));
+  for (let at = 0; at < bytes.length; at += 3) {
+    await withDataDir(async (copy) => {
+      cpSync(dataDir, copy, { recursive: true });
+      writeFileSync(path.join(copy, table), bytes.with(at, (bytes[at] as number) ^ 16));
+      const opened = await openNodeData(copy).catch((error: NodeDataError) => error);
+      if (opened instanceof NodeDataError) return;
+      const known = [ONE, TWO].map((one) => opened.highWater("k", one.span));
+      await opened.close();
+      expect(known, `byte ${at}`).toEqual([ONE.epoch, TWO.epoch]);
+    });
+  }
+});
