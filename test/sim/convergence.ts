@@ -26,6 +26,8 @@ export function laggardsOf(world: World, working: readonly SimServer[]): (() => 
 export function unsettledGroups(world: World): string[] {
   return world.properties.histories.flatMap(({ group, configuration }) => {
     const isUnsettled = world.servers.running.some((server) => {
+      // Who stands still can't end anything; that nobody follows it is property 28.
+      if (server.clock.isPaused) return false;
       const status = replicaIn(server, group)?.core.status();
       return status?.isLeaderReady === true && status.transferTarget !== undefined;
     });

@@ -5,6 +5,7 @@
 
 import { expect, test } from "vitest";
 import { Prng } from "../../src/base/prng.ts";
+import { unsettledGroups } from "./convergence.ts";
 import { type Moment, runSeed, SeedFailure } from "./run-seed.ts";
 import type { SimServer } from "./sim-server.ts";
 import { drawShape, type Shape } from "./shape.ts";
@@ -92,6 +93,18 @@ test("26: an office that is still being moved", async () => {
     void shardOf(leader).transferLeadership(shardOf(follower).self);
   });
   expect(what).toBe("property 26: what was begun does not end in group 1");
+}, 120_000);
+
+test("26: a server that froze while it moved its office is not waited for", async () => {
+  const unsettled: string[][] = [];
+  await accusation("settled", (world) => {
+    const leader = leaderOf(world);
+    void shardOf(leader).transferLeadership();
+    unsettled.push(unsettledGroups(world));
+    leader.clock.pause();
+    unsettled.push(unsettledGroups(world));
+  });
+  expect(unsettled).toEqual([["group 1"], []]);
 }, 120_000);
 
 test("27: an owner that lives and loses what it holds", async () => {
