@@ -41,28 +41,31 @@ function toParts(map: RouteMap): Iterable<Uint8Array> {
   return savedMapToParts({ map, terms, revision, resumeToken: undefined });
 }
 
-test.each([20, 600, 100_000])(
-  "among %i keys of zeros and long common parts each is found",
-  (count) => {
-    const prng = Prng.fromSeed(count);
-    const parts = [[0], [0], [1], [15], [16], [128], [255], [0, 0, 0], [7, 7, 7, 7, 7, 7, 7, 7]];
-    const tail = () =>
-      Array.from({ length: prng.nextInteger(0, 9) }, () => prng.pick(parts)).flat();
-    const draw = () => Uint8Array.from(prng.chance(0.95) ? [9, 9, ...tail()] : tail());
-    const drawn = [EMPTY_BYTES, ...Array.from({ length: count }, draw)];
-    const keys = [...new Map(drawn.map((key) => [bytesToHex(key), key])).values()].toSorted(
-      compareBytes,
-    );
-    const map = new RouteMap("k");
-    const spans = keys.map((startKey, at) => ({ startKey, endKey: keys[at + 1] }));
-    map.learn(
-      spans.map((span, at) => ({ ...range(0, 1, at), span })),
-      "present",
-    );
-    const probes = [...keys, ...Array.from({ length: 20_000 }, draw)];
-    expect(probes.find((key) => map.find(key)?.epoch !== floorOfBytes(keys, key))).toBeUndefined();
-  },
-);
+test.each([
+  [20, "in order"],
+  [600, "in order"],
+  [100_000, "in order"],
+  [600, "one by one in any order"],
+  [20_000, "one by one in any order"],
+])("among %i keys of zeros and long common parts, learnt %s, each is found", (count, how) => {
+  const prng = Prng.fromSeed(count);
+  const parts = [[0], [0], [1], [15], [16], [128], [255], [0, 0, 0], [7, 7, 7, 7, 7, 7, 7, 7]];
+  const tail = () => Array.from({ length: prng.nextInteger(0, 9) }, () => prng.pick(parts)).flat();
+  const draw = () => Uint8Array.from(prng.chance(0.95) ? [9, 9, ...tail()] : tail());
+  const drawn = [EMPTY_BYTES, ...Array.from({ length: count }, draw)];
+  const keys = [...new Map(drawn.map((key) => [bytesToHex(key), key])).values()].toSorted(
+    compareBytes,
+  );
+  const map = new RouteMap("k");
+  const spans = keys.map((startKey, at) => ({ startKey, endKey: keys[at + 1] }));
+  const ranges = spans.map((span, at) => ({ ...range(0, 1, at), span }));
+  if (how === "in order") map.learn(ranges.splice(0), "present");
+  while (ranges.length > 0) {
+    map.learn(ranges.splice(prng.nextInteger(0, ranges.length - 1), 1), "present");
+  }
+  const probes = [...keys, ...Array.from({ length: 20_000 }, draw)];
+  expect(probes.find((key) => map.find(key)?.epoch !== floorOfBytes(keys, key))).toBeUndefined();
+});
 
 test.each(["1.2.0", "1.02.3", "1.9007199254740993.0", "r"])("the range id %s stays", (rangeId) => {
   const [map, descriptor] = [new RouteMap("k"), { ...range(0, 1, 2 ** 53 - 1), rangeId }];

@@ -31,6 +31,25 @@ export function rowsToBlock(rows: readonly Row[]): Block {
   return block;
 }
 
+/** A copy with one more row, of an empty value, behind that one. No row is unpacked for it. */
+export function withKeyBehind(block: Block, before: number, key: Bytes): Block {
+  const old = new Uint8Array(block.buffer);
+  const [count, cut, cellBytes] = [rowCount(block), valueEnd(block, before), 2 + key.length];
+  const bytes = new Uint8Array(old.length + 4 + cellBytes);
+  const made = new DataView(bytes.buffer);
+  for (let row = 0; row < count; row++) {
+    const moved = Number(row > before);
+    made.setUint32(4 * (row + moved), cellOffset(block, row) + 4 + moved * cellBytes, true);
+  }
+  const cell = cut + 4;
+  made.setUint32(4 * (before + 1), cell, true);
+  bytes.set(old.subarray(4 * count, cut), 4 * (count + 1));
+  made.setUint16(cell, key.length, true);
+  bytes.set(key, cell + 2);
+  bytes.set(old.subarray(cut), cell + cellBytes);
+  return made;
+}
+
 /** Views into the block, not copies. */
 export function blockToRows(block: Block): Row[] {
   const rows: Row[] = [];

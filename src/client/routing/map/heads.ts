@@ -7,7 +7,7 @@
  */
 
 import { type Bytes, EMPTY_BYTES } from "../../../base/bytes.ts";
-import { type Block, floorRow, rowsToBlock } from "./block.ts";
+import { type Block, floorRow, rowsToBlock, withKeyBehind } from "./block.ts";
 
 const HEAD_BYTES = 6;
 /** A head, f64, and eight bytes for whoever has made the table. */
@@ -16,10 +16,10 @@ const ENTRY_BYTES = 16;
 /** A block's keys, searched by their heads. */
 export class KeyTable {
   static readonly ENTRY_BYTES: number = ENTRY_BYTES;
-  readonly block: Block;
+  block: Block;
   /** An entry for each key, and then the spare bytes. */
   readonly view: DataView;
-  readonly #count: number;
+  #count: number;
   readonly #skipped: number;
 
   /** `skipped` bytes are common to all keys but the first, and to all that are searched. */
@@ -50,6 +50,15 @@ export class KeyTable {
     while (--count > 0) row += +(view.getFloat64(at + ENTRY_BYTES * count, true) <= head);
     const isTie = view.getFloat64(ENTRY_BYTES * row, true) === head && isCutShort(head);
     return isTie ? floorRow(this.block, key, row) : row;
+  }
+
+  /** One more key. All behind its entry moves up, and the last spare bytes are lost. */
+  protected insertBehind(before: number, key: Bytes): void {
+    const at = ENTRY_BYTES * (before + 1);
+    new Uint8Array(this.view.buffer).copyWithin(at + ENTRY_BYTES, at);
+    this.view.setFloat64(at, headOf(key, this.#skipped), true);
+    this.block = withKeyBehind(this.block, before, key);
+    this.#count++;
   }
 }
 

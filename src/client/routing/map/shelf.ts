@@ -22,11 +22,15 @@ const EPOCH_AT = 8;
 const NODE_AT = 16;
 /** Rows that together are no longer than a line of the processor's cache. */
 const LEAP = 3;
+/** Room for some dozens of splits, after which the shelf is made anew. */
+const SPARE_ROWS = 96;
 
 /** The table of its leaves' first keys. Its spare bytes: an entry for the end, and the rows. */
 export class Shelf extends KeyTable {
   /** Never changed, only replaced: routes go on reading from theirs. */
   leaves: readonly Block[];
+  /** Empty: +inf. */
+  readonly #endKey: Bytes;
 
   /** `isLast`: it reaches to +inf. What `before` has worked out of the same leaves is copied. */
   constructor(leaves: readonly Block[], isLast: boolean, before?: Shelf) {
@@ -35,8 +39,9 @@ export class Shelf extends KeyTable {
     const endKey = isLast ? EMPTY_BYTES : keyAt(lastLeaf, rowCount(lastLeaf) - 1);
     const skipped = commonLength(firstKeys[0] as Bytes, endKey);
     const rows = leaves.reduce((sum, leaf) => sum + rowCount(leaf), 0);
-    super(firstKeys, skipped, ENTRY_BYTES + ROW_BYTES * rows);
+    super(firstKeys, skipped, ENTRY_BYTES + ROW_BYTES * (rows + SPARE_ROWS));
     this.leaves = leaves;
+    this.#endKey = endKey.slice();
     this.view.setInt32(START_AT, ENTRY_BYTES * (leaves.length + 1), true);
     leaves.forEach((leaf, at) => {
       const common = commonLength(firstKeys[at] as Bytes, firstKeys[at + 1] ?? endKey);
@@ -51,10 +56,23 @@ export class Shelf extends KeyTable {
     }
   }
 
-  /** By a leaf of the same span and as many rows. */
-  replace(leafAt: number, leaf: Block): void {
-    this.leaves = this.leaves.with(leafAt, leaf);
-    this.#writeRows(leafAt, leaf);
+  /** By leaves that together have its span. False: there is no room, and nothing has changed. */
+  replace(leafAt: number, parts: readonly Block[]): boolean {
+    const rows = parts.reduce((sum, part) => sum + rowCount(part), 0);
+    const growth = ROW_BYTES * rows - (this.#startOf(leafAt + 1) - this.#startOf(leafAt));
+    const end = this.#startOf(this.leaves.length) + growth + ENTRY_BYTES * (parts.length - 1);
+    if (end > this.view.byteLength) return false;
+    if (growth !== 0) {
+      const behind = this.#startOf(leafAt + 1);
+      new Uint8Array(this.view.buffer).copyWithin(behind + growth, behind);
+      this.#moveStarts(leafAt + 1, growth);
+    }
+    this.leaves = this.leaves.toSpliced(leafAt, 1, ...parts);
+    for (let at = leafAt; at < leafAt + parts.length; at++) {
+      if (at + 1 < leafAt + parts.length) this.#divide(at);
+      this.#writeRows(at, this.leaves[at] as Block);
+    }
+    return true;
   }
 
   /** Of a key in that leaf's span. In leaps and not by halves, so that the fetches overlap. */
@@ -82,6 +100,31 @@ export class Shelf extends KeyTable {
 
   nodeAt(leafAt: number, row: number): number {
     return this.view.getInt32(this.#startOf(leafAt) + ROW_BYTES * row + NODE_AT, true);
+  }
+
+  /** The leaf's entry, which stands for the next leaf as well, becomes two. */
+  #divide(leafAt: number): void {
+    const { view } = this;
+    const [leaf, next] = this.leaves.slice(leafAt, leafAt + 2) as [Block, Block];
+    this.insertBehind(leafAt, keyAt(next, 0));
+    const start = this.#startOf(leafAt) + ROW_BYTES * rowCount(leaf);
+    view.setInt32(ENTRY_BYTES * (leafAt + 1) + START_AT, start, true);
+    this.#moveStarts(0, ENTRY_BYTES);
+    this.#noteSkipped(leafAt);
+    this.#noteSkipped(leafAt + 1);
+  }
+
+  #moveStarts(from: number, bytes: number): void {
+    for (let at = from; at <= rowCount(this.block); at++) {
+      this.view.setInt32(ENTRY_BYTES * at + START_AT, this.#startOf(at) + bytes, true);
+    }
+  }
+
+  #noteSkipped(leafAt: number): void {
+    const isLast = leafAt + 1 === rowCount(this.block);
+    const endKey = isLast ? this.#endKey : keyAt(this.block, leafAt + 1);
+    const common = commonLength(keyAt(this.block, leafAt), endKey);
+    this.view.setInt32(ENTRY_BYTES * leafAt + SKIPPED_AT, common, true);
   }
 
   /** Values begin with epoch and node, as varints. */

@@ -24,7 +24,7 @@ import { Shelf } from "./shelf.ts";
 /** A search runs through one leaf, and each leaf costs some 200 bytes of its own. */
 const LEAF_ROWS_MAX = 32;
 const LEAF_ROWS_MIN = 12;
-/** With fewer a search meets more objects; with more a split, which copies its shelf, is slow. */
+/** When it is made. With fewer a search meets more objects; with more a split moves more rows. */
 const SHELF_LEAVES_MAX = 384;
 /** Writes in key order share one unpacking, up to so many rows. */
 const DRAFT_ROWS_MAX = 2_048;
@@ -106,7 +106,8 @@ export class SpanIndex {
   #unpack({ endKey, startKey }: Span): Draft {
     const firstShelf = this.#shelfAt(startKey);
     const endShelf = endKey === undefined ? this.#shelves.length : this.#shelfAt(endKey) + 1;
-    const leaves = this.#shelves.slice(firstShelf, endShelf).flatMap((shelf) => shelf.leaves);
+    const lists = this.#shelves.slice(firstShelf, endShelf).map((shelf) => shelf.leaves);
+    const leaves = lists.length === 1 ? (lists[0] as readonly Block[]) : lists.flat();
     let from = leaves.indexOf(this.#leafOf(startKey));
     const end = endKey === undefined ? leaves.length : leaves.indexOf(this.#leafOf(endKey)) + 1;
     // A leaf that merges have emptied joins the one before it.
@@ -129,9 +130,7 @@ export class SpanIndex {
     });
     this.#size += countValues(packed) - countValues(leaves.slice(from, from + count));
     const shelf = defined(this.#shelves[shelves.from], "a draft has a shelf");
-    const [old, first] = [leaves[from] as Block, packed[0] as Block];
-    const isInPlace = count === 1 && packed.length === 1 && rowCount(old) === rowCount(first);
-    if (isInPlace) return shelf.replace(from, first);
+    if (count === 1 && shelf.replace(from, packed)) return;
     const all = [...leaves.slice(0, from), ...packed, ...leaves.slice(from + count)];
     const made = shelve(all, shelves.from + shelves.count === this.#shelves.length, shelf);
     this.#shelves.splice(shelves.from, shelves.count, ...made);
