@@ -4,6 +4,7 @@
  */
 
 import type { GroupId, ServerId } from "../../src/base/brands.ts";
+import { Prng } from "../../src/base/prng.ts";
 import { replicaOf } from "../../src/replica/host.ts";
 import type { CutKind } from "../../src/testing/faulty-network.ts";
 import type { ProcessClock } from "../../src/testing/process-clock.ts";
@@ -12,6 +13,7 @@ import type { Covered } from "./coverage.ts";
 import { CRASH_POINTS, type SimServer } from "./sim-server.ts";
 import type { FaultName, Shape } from "./shape.ts";
 import { hitStore } from "./store-faults.ts";
+import { EARLY_COPIES, type Troubles } from "./troubles.ts";
 import { SHARD } from "./virtual-cluster.ts";
 import type { World } from "./world.ts";
 
@@ -25,25 +27,34 @@ const EARLY_COPY = 0.3;
 export class Faults {
   readonly #world: World;
   readonly #shape: Shape;
+  readonly #troubles: Troubles;
+  /** Draws when which fault comes, and nothing that depends on how the run goes. */
+  readonly #schedule: Prng;
+  #drawn = 0;
   /** Everything has healed: nothing is broken any more, and nothing that waits is mended. */
   #isOver = false;
   /** Never started again. */
   readonly #stopped = new Set<ServerId>();
 
-  constructor(world: World, shape: Shape) {
+  constructor(world: World, troubles: Troubles, seed: number) {
     this.#world = world;
-    this.#shape = shape;
+    this.#shape = world.shape;
+    this.#troubles = troubles;
+    this.#schedule = Prng.fromSeed(seed * 101 + 11);
   }
 
   /** Begins to break things, one now and then. */
   start(): void {
-    const { clock, prng, trace } = this.#world;
+    const { clock, trace } = this.#world;
     const { faultEveryMs, faults } = this.#shape;
-    clock.after(faultEveryMs * (0.2 + 1.6 * prng.nextFraction()), () => {
+    clock.after(faultEveryMs * (0.2 + 1.6 * this.#schedule.nextFraction()), () => {
       if (this.#isOver) return;
       this.start();
-      const fault = prng.pick(faults);
-      trace.say(`fault: ${fault}`);
+      const fault = this.#schedule.pick(faults);
+      const name = `${++this.#drawn}:${fault}`;
+      this.#world.prng = Prng.fromSeed(this.#schedule.nextInteger(0, 2 ** 30));
+      if (!this.#troubles.admit(name)) return;
+      trace.say(`fault: ${name}`);
       this.#inject(fault);
     });
   }
@@ -371,6 +382,7 @@ export class Faults {
   onRegistered(owner: OwnerProcess): void {
     const mayBeCopied = !this.#isOver && this.#shape.faults.includes("ownerCopy");
     if (!mayBeCopied || !this.#world.prng.chance(EARLY_COPY)) return;
+    if (!this.#troubles.admit(EARLY_COPIES)) return;
     this.#world.clock.after(this.#world.prng.nextFraction() * 20, () => {
       if (!this.#isOver && !owner.isDead && !owner.isClosing) this.#world.copyOwner(owner);
     });

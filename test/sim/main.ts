@@ -1,6 +1,7 @@
 /**
  * The deterministic simulation of the whole: `npm run sim`. Runs seeds, prints what failed with how
- * to repeat it, and what was covered. The exit code is 0 only when nothing failed.
+ * to repeat it, minimises the first failures, and tells what was covered. The exit code is 0 only
+ * when nothing failed.
  *
  * With --seed one seed runs in this process and prints every event, a line each.
  */
@@ -10,8 +11,10 @@ import { writeFileSync } from "node:fs";
 import os from "node:os";
 import { fileURLToPath } from "node:url";
 import { addCoverage, type Coverage, missing, newCoverage } from "./coverage.ts";
+import { minimise } from "./minimise.ts";
 import { parseOptions, type SimOptions, USAGE, UsageError } from "./options.ts";
-import { runSeed, SeedFailure } from "./run-seed.ts";
+import { type Failure, runSeed, SeedFailure } from "./run-seed.ts";
+import type { Chosen } from "./shape.ts";
 import { runOnWorkers, type SeedResult, serveSeeds } from "./workers.ts";
 
 /** So many seeds meet everything that the simulation can do. */
@@ -21,15 +24,15 @@ const PROGRESS_MS = 10_000;
 
 class Tally {
   readonly coverage: Coverage = newCoverage();
-  readonly failed: { readonly seed: number; readonly what: string }[] = [];
+  readonly failed: Failure[] = [];
   passed = 0;
   events = 0;
   virtualMs = 0;
 
   add(result: SeedResult): void {
     if (result.kind === "failed") {
-      const { seed, what } = result;
-      this.failed.push({ seed, what });
+      const { seed, what, troubles } = result;
+      this.failed.push({ seed, what, troubles });
       return;
     }
     const { run } = result;
@@ -63,7 +66,8 @@ async function main(options: SimOptions): Promise<number> {
   if (options.isVerbose) await runVerbosely(options, tally);
   else await runMany(options, tally);
   const lacking = tally.seeds >= COVERING_SEEDS ? missing(tally.coverage, options) : [];
-  const { seeds, passed, failed, coverage } = tally;
+  const { seeds, passed, coverage } = tally;
+  const failed = tally.failed.map(({ seed, what }) => ({ seed, what }));
   if (options.jsonFile !== undefined) {
     const report = { seeds, passed, failed, coverage };
     writeFileSync(options.jsonFile, `${JSON.stringify(report, undefined, 2)}\n`);
@@ -75,23 +79,26 @@ async function main(options: SimOptions): Promise<number> {
   return failed.length === 0 && lacking.length === 0 ? 0 : 1;
 }
 
-async function runVerbosely({ first, mode, clocks }: SimOptions, tally: Tally): Promise<void> {
+async function runVerbosely(
+  { first, mode, clocks, keep }: SimOptions,
+  tally: Tally,
+): Promise<void> {
   const print = (line: string): void => void process.stdout.write(`${line}\n`);
   try {
-    const run = await runSeed(first, { mode, clocks, print });
+    const run = await runSeed(first, { mode, clocks, keep, print });
     tally.add({ kind: "passed", run });
     const { coverage: _, ...facts } = run;
     print(JSON.stringify(facts));
   } catch (error) {
     if (!(error instanceof SeedFailure)) throw error;
-    const { seed, what, message } = error;
+    const { seed, what, troubles, message } = error;
     print(message);
-    tally.add({ kind: "failed", seed, what, log: message });
+    tally.add({ kind: "failed", seed, what, troubles, log: message });
   }
 }
 
 async function runMany(options: SimOptions, tally: Tally): Promise<void> {
-  const { first, seeds, minutes, mode, clocks } = options;
+  const { first, seeds, minutes, mode, clocks, keep } = options;
   const startMs = performance.now();
   const endMs = minutes === undefined ? Number.POSITIVE_INFINITY : startMs + minutes * 60_000;
   let next = first;
@@ -100,7 +107,7 @@ async function runMany(options: SimOptions, tally: Tally): Promise<void> {
     workers: options.workers ?? os.availableParallelism(),
     program: fileURLToPath(import.meta.url),
     nodeArgs: process.execArgv,
-    chosen: { mode, clocks },
+    chosen: { mode, clocks, keep },
     nextSeed: () => {
       const isOver = seeds === undefined ? performance.now() >= endMs : next - first >= seeds;
       return isOver ? undefined : next++;
@@ -119,19 +126,28 @@ async function runMany(options: SimOptions, tally: Tally): Promise<void> {
     `seeds ${first} to ${next - 1} in ${seconds.toFixed(1)} s;` +
       ` ${perSeed(tally.events)} events and ${perSeed(tally.virtualMs)} virtual ms each`,
   );
+  for (const failure of tally.failed.slice(0, LOGS_PRINTED)) {
+    say(`minimising seed ${failure.seed}, which had ${failure.troubles.length} troubles`);
+    const needed = await minimise(failure, { mode, clocks });
+    say(`it needs ${needed.length}: ${commandOf(failure.seed, { mode, clocks, keep: needed })}`);
+  }
 }
 
 /** Seed, commit and command; for the first ones the last events, too. */
 function printFailure(
   { seed, what, log }: Extract<SeedResult, { kind: "failed" }>,
-  { mode, clocks }: SimOptions,
+  chosen: Chosen,
   tally: Tally,
 ): void {
   if (tally.failed.length <= LOGS_PRINTED) process.stdout.write(`${log}\n`);
-  const modeArgument = mode === undefined ? "" : ` --mode ${mode}`;
-  const clocksArgument = clocks === undefined ? "" : ` --clocks ${clocks}`;
   say(`seed ${seed} FAILED at commit ${commit()}: ${what}`);
-  say(`again: npm run sim -- --seed ${seed}${modeArgument}${clocksArgument}`);
+  say(`again: ${commandOf(seed, chosen)}`);
+}
+
+function commandOf(seed: number, { mode, clocks, keep }: Chosen): string {
+  const given = { seed, mode, clocks, keep: keep?.length === 0 ? "none" : keep?.join(",") };
+  const args = Object.entries(given).filter(([, value]) => value !== undefined);
+  return `npm run sim -- ${args.map(([name, value]) => `--${name} ${value}`).join(" ")}`;
 }
 
 function commit(): string {

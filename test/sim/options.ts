@@ -3,10 +3,12 @@
  */
 
 import { type Chosen, CLOCKS, MODES } from "./shape.ts";
+import { isTrouble } from "./troubles.ts";
 
 export const USAGE =
   "usage: npm run sim -- [--seeds N | --minutes M | --seed S] [--first S]" +
-  " [--mode safety|liveness] [--clocks within|beyond] [--workers W] [--json FILE]";
+  " [--mode safety|liveness] [--clocks within|beyond] [--keep TROUBLE,...|none]" +
+  " [--workers W] [--json FILE]";
 
 const SEEDS_DEFAULT = 100;
 const WORKERS_MAX = 64;
@@ -50,6 +52,7 @@ export function parseOptions(args: readonly string[]): SimOptions {
     isVerbose: seed !== undefined,
     mode: oneOf(MODES, given, "--mode"),
     clocks: oneOf(CLOCKS, given, "--clocks"),
+    keep: troubles(given.get("--keep")),
     workers: wholeNumber(given, "--workers", 1, WORKERS_MAX),
     jsonFile: given.get("--json"),
   };
@@ -62,9 +65,17 @@ const NAMES: ReadonlySet<string> = new Set([
   "--first",
   "--mode",
   "--clocks",
+  "--keep",
   "--workers",
   "--json",
 ]);
+
+function troubles(text: string | undefined): string[] | undefined {
+  const names = text === "none" ? [] : text?.split(",");
+  const wrong = names?.find((name) => !isTrouble(name));
+  if (wrong === undefined) return names;
+  throw new UsageError(`--keep takes names like 7:powerCut or clockRates, not ${wrong}`);
+}
 
 function oneOf<Word extends string>(
   words: readonly Word[],

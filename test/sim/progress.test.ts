@@ -97,12 +97,16 @@ test("26: an office that is still being moved", async () => {
 
 test("26: a server that froze while it moved its office is not waited for", async () => {
   const unsettled: string[][] = [];
-  await accusation("settled", (world) => {
+  await accusation("steady", (world) => {
     const leader = leaderOf(world);
-    void shardOf(leader).transferLeadership();
-    unsettled.push(unsettledGroups(world));
-    leader.clock.pause();
-    unsettled.push(unsettledGroups(world));
+    world.network.cut(leader.id, idleOf(world).id, "silent");
+    void shardOf(leader).transferLeadership(shardOf(idleOf(world)).self);
+    world.clock.after(10, () => {
+      unsettled.push(unsettledGroups(world));
+      leader.clock.pause();
+      unsettled.push(unsettledGroups(world));
+      world.onBug(new Error("enough was seen"));
+    });
   });
   expect(unsettled).toEqual([["group 1"], []]);
 }, 120_000);

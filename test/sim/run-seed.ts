@@ -14,6 +14,7 @@ import { laggardsOf, ledByStalled, overgrown, unsettledGroups } from "./converge
 import { MembershipRun } from "./membership-run.ts";
 import { must } from "./must.ts";
 import { type Chosen, drawShape, type Mode, type Shape } from "./shape.ts";
+import { Troubles } from "./troubles.ts";
 import { World } from "./world.ts";
 
 const FAULTY_MS = 14_000;
@@ -55,16 +56,21 @@ export class SeedFailure extends Error {
   readonly seed: number;
   /** In one line. */
   readonly what: string;
+  /** What it had suffered until then. */
+  readonly troubles: readonly string[];
 
-  constructor(seed: number, what: string, message: string, cause: unknown) {
+  constructor({ seed, what, troubles }: Failure, message: string, cause: unknown) {
     super(message, { cause });
     this.seed = seed;
     this.what = what;
+    this.troubles = troubles;
   }
 }
 
-/** When something can be planted: all has healed; leaders must stay; all that was asked is done. */
-export type Moment = "healed" | "steady" | "settled";
+export type Failure = Pick<SeedFailure, "seed" | "what" | "troubles">;
+
+/** When something can be planted: faults begin; all has healed; leaders must stay; all is done. */
+export type Moment = "begun" | "healed" | "steady" | "settled";
 
 export interface SeedOptions extends Chosen {
   readonly print?: ((line: string) => void) | undefined;
@@ -79,6 +85,7 @@ export async function runSeed(seed: number, options: SeedOptions = {}): Promise<
 class SeedSimulation {
   readonly #seed: number;
   readonly #plant: SeedOptions["plant"];
+  readonly #troubles: Troubles;
   readonly #shape: Shape;
   readonly #world: World;
   readonly #faults: Faults;
@@ -97,7 +104,8 @@ class SeedSimulation {
   constructor(seed: number, { print, plant, ...chosen }: SeedOptions) {
     this.#seed = seed;
     this.#plant = plant;
-    this.#shape = drawShape(Prng.fromSeed(seed), chosen);
+    this.#troubles = new Troubles(chosen.keep);
+    this.#shape = this.#troubles.calm(drawShape(Prng.fromSeed(seed), chosen));
     this.#world = new World({
       seed,
       shape: this.#shape,
@@ -106,7 +114,7 @@ class SeedSimulation {
       onJointBegun: (server, group) => this.#faults.onJointBegun(server, group),
       onSeatEvent: (owner, event) => this.#onSeatEvent(owner, event),
     });
-    this.#faults = new Faults(this.#world, this.#shape);
+    this.#faults = new Faults(this.#world, this.#troubles, seed);
     this.#membership = new MembershipRun(this.#world, this.#shape.membersEveryMs);
   }
 
@@ -157,6 +165,7 @@ class SeedSimulation {
     }
     for (const node of nodes) this.#world.startOwner(node);
     this.#faults.start();
+    this.#reach("begun");
   }
 
   #startActors(): void {
@@ -383,6 +392,8 @@ class SeedSimulation {
     const where = `seed ${this.#seed} failed at ${clock.nowMs().toFixed(2)} virtual ms`;
     const shape = JSON.stringify(this.#shape);
     const message = `${trace.lastLines()}\n${shape}\n${stack}\n${where}: ${what}`;
-    return new SeedFailure(this.#seed, what.split("\n")[0] ?? what, message, error);
+    const [line = what] = what.split("\n");
+    const troubles = [...this.#troubles.met];
+    return new SeedFailure({ seed: this.#seed, what: line, troubles }, message, error);
   }
 }

@@ -29,6 +29,8 @@ export type Clocks = (typeof CLOCKS)[number];
 export interface Chosen {
   readonly mode?: Mode | undefined;
   readonly clocks?: Clocks | undefined;
+  /** Of the seed's troubles (troubles.ts) only these happen. */
+  readonly keep?: readonly string[] | undefined;
 }
 
 export const FAULTS = [

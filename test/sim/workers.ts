@@ -4,12 +4,12 @@
  */
 
 import { type ChildProcess, fork } from "node:child_process";
-import { runSeed, SeedFailure, type SeedRun } from "./run-seed.ts";
+import { type Failure, runSeed, SeedFailure, type SeedRun } from "./run-seed.ts";
 import type { Chosen } from "./shape.ts";
 
 export type SeedResult =
   | { readonly kind: "passed"; readonly run: SeedRun }
-  | { readonly kind: "failed"; readonly seed: number; readonly what: string; readonly log: string };
+  | ({ readonly kind: "failed"; readonly log: string } & Failure);
 
 interface Task {
   readonly seed: number;
@@ -29,10 +29,16 @@ async function runOne({ seed, chosen }: Task): Promise<SeedResult> {
     return { kind: "passed", run: await runSeed(seed, chosen) };
   } catch (error) {
     if (error instanceof SeedFailure) {
-      return { kind: "failed", seed, what: error.what, log: error.message };
+      return {
+        kind: "failed",
+        seed,
+        what: error.what,
+        troubles: error.troubles,
+        log: error.message,
+      };
     }
     const log = error instanceof Error ? (error.stack ?? error.message) : String(error);
-    return { kind: "failed", seed, what: log.split("\n")[0] ?? log, log };
+    return { kind: "failed", seed, what: log.split("\n")[0] ?? log, troubles: [], log };
   }
 }
 

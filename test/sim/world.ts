@@ -60,7 +60,8 @@ export interface WorldOptions {
 
 export class World {
   readonly clock: VirtualClock = new VirtualClock();
-  readonly prng: Prng;
+  /** Begun anew at every fault, so that one which is left out does not change the later ones. */
+  prng: Prng;
   readonly trace: Trace;
   readonly network: FaultyNetwork;
   readonly snapshots: FaultySnapshots;
