@@ -2,8 +2,11 @@
  * One seed's run: clients and faults on a simulated group for 30 virtual seconds; then the group
  * heals and progress is demanded: a leader that stays, a commit everywhere, reads answered.
  *
- * In half of the runs a minority never heals: it stays stopped, paused, deaf, mute, cut off, or
+ * In half of the runs a minority is left out: it stays stopped, paused, deaf, mute, cut off, or
  * with a hung disk, and the others must get on all the same: faults that end hide livelocks.
+ *
+ * So do faults that follow each other, as the next election clears what the last one left stuck. A
+ * run therefore ends with mishaps: one fault at a time, with progress demanded under it and after.
  */
 
 import { assert } from "../../src/base/assert.ts";
@@ -34,8 +37,11 @@ const PROGRESS_TIMEOUTS = 12;
 const CATCH_UP_MS = 6;
 /** Election timeouts for which it keeps that leader afterwards. */
 const STABLE_TIMEOUTS = 5;
+const MISHAPS = 4;
+/** About what a transfer takes in a healed group: a mishap strikes at any point of it. */
+const TRANSFER_MS = 3;
 
-/** What a minority may be left with for good. */
+/** What a minority may be left with while progress is demanded. */
 const LASTING_FAULTS = [
   "stopped",
   "paused",
@@ -78,13 +84,13 @@ class RaftSimulation {
   #isHealed = false;
   #nextProposalId = 1;
   #nextReadId = 1;
-  /** Once healed: what was proposed since; where some of it was delivered; where reads were. */
+  /** Since service was demanded: what was proposed; where some was delivered; where reads were. */
   readonly #wanted = new Map<string, ReplicaId>();
   readonly #deliveredAt = new Set<ReplicaId>();
   /** The leader that took one of them delivered it, and so could answer its client. */
   #isAnswered = false;
   readonly #readAt = new Set<ReplicaId>();
-  /** Who never heals, and whether they are linked to one other each. */
+  /** Who is left with a fault, and whether they are linked to one other each. */
   readonly #outsiders = new Set<SimReplica>();
   #isChain = false;
   #leftWith = "nothing";
@@ -112,7 +118,10 @@ class RaftSimulation {
       // A group of one or two is quiet: it gets more time for as much to happen.
       while (this.#queue.happened < EVENTS_MIN) this.#queue.runUntil(this.#queue.nowMs + 5_000);
       this.#heal();
+      if (this.#prng.chance(0.5)) this.#leaveOutsiders();
       this.#demandProgress();
+      this.#recover();
+      for (let i = 0; i < MISHAPS; i++) this.#sufferMishap();
     } catch (error) {
       const what = error instanceof Error ? (error.stack ?? error.message) : String(error);
       throw new SimulationError(
@@ -372,20 +381,51 @@ class RaftSimulation {
       else network.resume(replica);
       network.wakeDisk(replica);
     }
-    if (this.#prng.chance(0.5)) this.#leaveOutsiders();
+    this.#outsiders.clear();
+    this.#isChain = false;
+    this.#leftWith = "nothing";
   }
 
   #leaveOutsiders(): void {
     const { replicas } = this.#network;
-    const fault = this.#prng.pick(LASTING_FAULTS);
     const count = this.#prng.nextInteger(1, Math.max(1, Math.floor((replicas.length - 1) / 2)));
     for (let tries = 0; tries < 10 && this.#outsiders.size < count; tries++) {
       // Faults of the leader are the hard ones.
       const isFirst = tries === 0 && this.#prng.chance(0.5);
-      const outsider = isFirst ? this.#replicaToAsk() : this.#anyReplica();
-      const others = [...this.#outsiders, outsider];
-      if (!outsider.isLost && this.#operator.canLose(others)) this.#outsiders.add(outsider);
+      this.#addOutsider(isFirst ? this.#replicaToAsk() : this.#anyReplica());
     }
+    this.#afflictOutsiders();
+  }
+
+  /** The leader or another member fails, often while the office moves from one to the other. */
+  #sufferMishap(): void {
+    const configuration = this.#settledConfiguration();
+    assert(configuration !== undefined, "a mishap finds the group at work");
+    const leader = this.#replicaToAsk();
+    const others = this.#insiders(configuration).filter((each) => each !== leader);
+    if (others.length === 0) return;
+    const other = this.#prng.pick(others);
+    if (this.#prng.chance(0.7)) this.#network.give(leader, { kind: "transfer", target: other.id });
+    this.#queue.runUntil(this.#queue.nowMs + this.#prng.nextFraction() * TRANSFER_MS);
+    this.#addOutsider(this.#prng.pick([leader, other]));
+    this.#afflictOutsiders();
+    this.#demandService();
+    this.#recover();
+  }
+
+  #recover(): void {
+    this.#heal();
+    this.#demandService();
+  }
+
+  /** Only if the others can go on. */
+  #addOutsider(replica: SimReplica): void {
+    const isSpared = replica.isLost || !this.#operator.canLose([...this.#outsiders, replica]);
+    if (!isSpared) this.#outsiders.add(replica);
+  }
+
+  #afflictOutsiders(): void {
+    const fault = this.#prng.pick(LASTING_FAULTS);
     for (const outsider of this.#outsiders) this.#afflict(outsider, fault);
     this.#isChain = fault === "oneLink";
     this.#leftWith = `${fault}: ${[...this.#outsiders].map(({ id }) => id).join(", ")}`;
@@ -488,9 +528,14 @@ class RaftSimulation {
     }
   }
 
-  #demandProgress(): void {
+  /** Proposals from now on are committed, and reads answered. Gives when that was due. */
+  #demandService(): number {
+    this.#wanted.clear();
+    this.#deliveredAt.clear();
+    this.#readAt.clear();
+    this.#isAnswered = false;
     const timeoutMs = ELECTION_TICKS_MAX * this.#mix.tickMs;
-    const { replicas, coverage, checkers } = this.#network;
+    const { replicas } = this.#network;
     const indexes = replicas.map(({ running }) => running?.core.lastIndex ?? 0);
     const committed = replicas.map(({ running }) => running?.core.commitIndex ?? 0);
     const catchUpMs = CATCH_UP_MS * (Math.max(...indexes) - Math.min(...committed));
@@ -506,6 +551,13 @@ class RaftSimulation {
     assert(this.#isAnswered, "a client of a healed group has its answer");
     assert(this.#hasProgressed(this.#deliveredAt), "a healed group commits everywhere");
     assert(this.#hasProgressed(this.#readAt), "a healed group answers reads everywhere");
+    return endMs;
+  }
+
+  #demandProgress(): void {
+    const timeoutMs = ELECTION_TICKS_MAX * this.#mix.tickMs;
+    const { coverage, checkers } = this.#network;
+    const endMs = this.#demandService();
     // An outsider that led with a hung disk has resigned by then.
     if (this.#outsiders.size > 0) this.#queue.runUntil(endMs);
     const { elections } = coverage;
