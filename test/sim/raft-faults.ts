@@ -47,6 +47,8 @@ export interface FaultMix {
   /** Persist steps that share one write. */
   readonly diskStepsMax: number;
   readonly faults: readonly FaultKind[];
+  /** Whether a fault of one replica mostly hits one that leads. */
+  readonly huntsLeaders: boolean;
   readonly faultEveryMs: number;
   /** Changes of members that are asked for, beside the faults; 0: none. */
   readonly changeEveryMs: number;
@@ -79,6 +81,7 @@ export function drawFaultMix(prng: Prng): FaultMix {
     diskMsMax: prng.pick([0, 2, 20, 200]),
     diskStepsMax: prng.pick([1, 3, 1_000]),
     faults: faults.length === 0 ? ["crash"] : faults,
+    huntsLeaders: prng.chance(0.5),
     faultEveryMs: prng.pick([300, 700, 1_500]),
     changeEveryMs: prng.pick([0, 150, 600, 2_000]),
     proposeEveryMs: prng.pick([20, 60, 200]),

@@ -234,7 +234,7 @@ class RaftSimulation {
   }
 
   #inject(fault: FaultKind): void {
-    const replica = this.#anyReplica();
+    const replica = this.#mix.huntsLeaders ? this.#replicaToAsk() : this.#anyReplica();
     switch (fault) {
       case "crash":
         this.#crash(replica);
