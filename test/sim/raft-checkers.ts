@@ -1,5 +1,5 @@
 /**
- * The invariants of a whole group (SPEC.md: R1, R4, R5, R7, R11, R15 to R18, R20, R24, R26),
+ * The invariants of a whole group (SPEC.md: R1, R4, R5, R7, R11, R15 to R18, R20, R24, R26, R31),
  * checked as it runs. They see every replica and every simulated disk, which no replica does.
  *
  * Incremental: each step is compared with what is on record, never with all the history. Entries
@@ -40,6 +40,8 @@ export class RaftCheckers {
   readonly #leaders = new Map<number, ReplicaId>();
   readonly #votesSent = new Map<string, ReplicaId>();
   readonly #termsSent = new Map<ReplicaId, number>();
+  /** Terms whose leader has told somebody to stand: that word may arrive at any later time. */
+  readonly #termsHandedOn = new Set<Term>();
   readonly #known = new Map<string, KnownEntry>();
   /** The one committed sequence; index i is at i - 1. */
   readonly #committed: Entry[] = [];
@@ -89,6 +91,7 @@ export class RaftCheckers {
     this.#checkLeader(step);
     this.#checkCommitted(step);
     this.#checkReads(step.output);
+    this.#checkLease(step);
     this.#checkSnapshots(step);
   }
 
@@ -99,6 +102,7 @@ export class RaftCheckers {
     const { term, votedFor } = disk.hardState;
     assert(message.term <= term, "R7: a sent term is on disk");
     this.#termsSent.set(from, Math.max(message.term, this.#termsSent.get(from) ?? 0));
+    if (message.kind === "timeoutNow") this.#termsHandedOn.add(message.term);
     const votes =
       message.kind === "requestVote" || (message.kind === "requestVoteReply" && message.granted);
     if (votes) {
@@ -249,6 +253,13 @@ export class RaftCheckers {
       assert(this.#reads.has(id), "each read is answered once");
       this.#reads.delete(id);
     }
+  }
+
+  /** A read that did not wait had no round: nothing may be under way that passes promises. */
+  #checkLease({ before, after, output }: Observation): void {
+    if (output.readsReady.length === 0 || before.pendingReads > 0) return;
+    if (isQuorum(after.configuration, (voter) => voter === after.self)) return;
+    assert(!this.#termsHandedOn.has(after.term), "R31: who has told another to stand has no lease");
   }
 
   /** A received snapshot is checked as a position: the entries below it were never here. */

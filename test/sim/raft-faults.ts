@@ -26,6 +26,7 @@ export type FaultKind = (typeof FAULT_KINDS)[number];
 export interface FaultMix {
   readonly voters: number;
   readonly tickMs: number;
+  readonly leaseReads: boolean;
   readonly inflightMessagesMax: number;
   readonly appendBytesMax: number;
   readonly uncommittedBytesMax: number;
@@ -64,6 +65,8 @@ export function drawFaultMix(prng: Prng): FaultMix {
   return {
     voters: prng.chance(0.25) ? 5 : 3,
     tickMs: 50,
+    // They rely on clocks.
+    leaseReads: !faults.includes("clockJump") && prng.chance(0.6),
     inflightMessagesMax: prng.pick([1, 2, 4, 16]),
     appendBytesMax: prng.pick([1, 80, 300, 4_096]),
     uncommittedBytesMax: prng.pick([150, 1_000, 1_000_000]),

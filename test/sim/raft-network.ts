@@ -131,7 +131,8 @@ export class RaftNetwork {
   /** Whoever were to restart now, somebody could be elected. */
   checkElectable(prng: Prng): void {
     const stored = this.replicas.filter(({ isLost }) => !isLost);
-    checkElectable(stored, this.#limits(), prng);
+    // No clock runs there, so no promise would end.
+    checkElectable(stored, { ...this.#limits(), leaseReads: false }, prng);
   }
 
   /** Starts a replica from its disk. */
@@ -374,7 +375,7 @@ export class RaftNetwork {
       group: 0 as GroupId,
       tickMs: mix.tickMs,
       heartbeatTicks: 1,
-      leaseReads: false,
+      leaseReads: mix.leaseReads,
       electionTimeoutTicksMin: ELECTION_TICKS_MIN,
       electionTimeoutTicksMax: ELECTION_TICKS_MAX,
       inflightMessagesMax: mix.inflightMessagesMax,
