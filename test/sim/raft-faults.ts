@@ -23,6 +23,9 @@ export const FAULT_KINDS = [
 
 export type FaultKind = (typeof FAULT_KINDS)[number];
 
+/** More than a run writes. */
+const AMPLE_LOG_BYTES = 10_000_000;
+
 export interface FaultMix {
   readonly voters: number;
   readonly tickMs: number;
@@ -39,6 +42,8 @@ export interface FaultMix {
   readonly logHeldBytesMax: number;
   /** How long a checkpoint and a transfer take, at most. */
   readonly snapshotMsMax: number;
+  /** What a transfer takes on top of that: a large state is outrun by checkpoints every time. */
+  readonly fetchMsMin: number;
   /** Chances per message. */
   readonly loss: number;
   readonly duplication: number;
@@ -62,6 +67,7 @@ export interface FaultMix {
 
 export function drawFaultMix(prng: Prng): FaultMix {
   const faults = FAULT_KINDS.filter(() => prng.chance(0.5));
+  const logHeldBytesMax = prng.pick([2_000, 20_000, AMPLE_LOG_BYTES]);
   return {
     voters: prng.chance(0.25) ? 5 : 3,
     tickMs: 50,
@@ -75,8 +81,10 @@ export function drawFaultMix(prng: Prng): FaultMix {
     pendingReadsMax: prng.pick([1, 4, 64]),
     checkpointEvery: prng.pick([0, 3, 20, 100]),
     logTrailingBytes: prng.pick([0, 200, 2_000]),
-    logHeldBytesMax: prng.pick([2_000, 20_000, 10_000_000]),
+    logHeldBytesMax,
     snapshotMsMax: prng.pick([5, 100, 1_500]),
+    // A log that cannot hold what comes during a transfer brings nobody up (R23).
+    fetchMsMin: logHeldBytesMax === AMPLE_LOG_BYTES ? prng.pick([0, 1_000]) : 0,
     loss: prng.pick([0, 0, 0.02, 0.1, 0.3]),
     duplication: prng.pick([0, 0.02, 0.2]),
     longDelay: prng.pick([0, 0.02, 0.1]),

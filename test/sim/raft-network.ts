@@ -155,7 +155,7 @@ export class RaftNetwork {
       else this.give(replica, { kind: "tick" });
       this.#queue.after(this.#mix.tickMs, tick);
     };
-    this.#queue.after(this.#prng.nextFraction() * this.#mix.tickMs, tick);
+    this.#queue.after(this.#upToMs(this.#mix.tickMs), tick);
   }
 
   /** Power is lost: of what was being written, a random prefix is on disk. */
@@ -253,7 +253,7 @@ export class RaftNetwork {
 
   #apply(replica: SimReplica, { index, term, timeMs }: LogPosition): void {
     replica.applying = { index, term, timeMs };
-    this.#later(replica, 2, () => {
+    this.#later(replica, this.#upToMs(2), () => {
       this.give(replica, { kind: "applied", index: replica.applying.index });
       this.#considerCheckpoint(replica);
     });
@@ -268,7 +268,7 @@ export class RaftNetwork {
     if (status.appliedIndex !== replica.applying.index) return;
     const position = replica.applying;
     replica.isCheckpointing = true;
-    this.#later(replica, snapshotMsMax, () => {
+    this.#later(replica, this.#upToMs(snapshotMsMax), () => {
       replica.isCheckpointing = false;
       replica.disk.addFile(position);
       this.coverage.checkpoints++;
@@ -280,7 +280,7 @@ export class RaftNetwork {
   #fetch(replica: SimReplica, { from, position }: Fetch): void {
     if (replica.fetching !== undefined) return;
     replica.fetching = position;
-    this.#later(replica, this.#mix.snapshotMsMax, () => {
+    this.#later(replica, this.#mix.fetchMsMin + this.#upToMs(this.#mix.snapshotMsMax), () => {
       replica.fetching = undefined;
       const source = this.find(from);
       const isCut =
@@ -295,9 +295,13 @@ export class RaftNetwork {
     });
   }
 
-  #later(replica: SimReplica, msMax: number, run: () => void): void {
+  #upToMs(msMax: number): number {
+    return this.#prng.nextFraction() * msMax;
+  }
+
+  #later(replica: SimReplica, delayMs: number, run: () => void): void {
     const { incarnation } = replica;
-    this.#queue.after(this.#prng.nextFraction() * msMax, () => {
+    this.#queue.after(delayMs, () => {
       if (replica.incarnation === incarnation) run();
     });
   }
@@ -324,7 +328,7 @@ export class RaftNetwork {
       }
       this.#startWrite(replica);
     };
-    this.#queue.after(this.#prng.nextFraction() * replica.diskMs, finish);
+    this.#queue.after(this.#upToMs(replica.diskMs), finish);
   }
 
   /** A paused process removes nothing: it may have to hear yet what it has just written. */
@@ -353,7 +357,7 @@ export class RaftNetwork {
 
   #delayMs(): number {
     if (this.isCalm) return this.#prng.nextFraction();
-    const delayMs = this.#prng.nextFraction() * this.#mix.delayMsMax;
+    const delayMs = this.#upToMs(this.#mix.delayMsMax);
     return this.#prng.chance(this.#mix.longDelay) ? delayMs + 40 * this.#mix.tickMs : delayMs;
   }
 
