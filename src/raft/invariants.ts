@@ -2,7 +2,7 @@
  * The numbered invariants of SPEC.md, for tests and simulation: checked after every step.
  *
  * Basic checks look at one state (R6, R8, R9, R12, R19, R21), delta checks at what a step did (R2,
- * R3, R4, R5, R7, R10, R11, R13, R14, R22, R23, R25 to R28, R30, R31). A group's invariants (R1,
+ * R3, R4, R5, R7, R10, R11 to R14, R22, R23, R25 to R28, R30, R31). A group's invariants (R1,
  * R15, R16, R17, R18, R20, R24, R29) need the other replicas and the simulated disks:
  * raft-checkers.ts and raft-electable.ts in test/sim.
  */
@@ -34,6 +34,7 @@ export function checkStep(step: CheckedStep): RaftStatus {
   checkVotes(step, after);
   checkLog(step, after);
   checkCommit(step, after);
+  checkProgress(step, after);
   checkTransfer(step, after);
   checkMembership(step, after);
   checkDelivery(step, after);
@@ -182,6 +183,17 @@ function acknowledgedBy(
   const { result } = input.message;
   if (result.kind !== "accepted") return undefined;
   return { from: input.from, matchIndex: result.matchIndex };
+}
+
+/** The search for where two logs match narrows from both sides, and so comes to an end. */
+function checkProgress({ before }: CheckedStep, after: RaftStatus): void {
+  for (const { peer, mode, matchIndex, nextIndex } of after.progress) {
+    const former = before.progress.find((each) => each.peer === peer);
+    if (former === undefined) continue;
+    assert(matchIndex >= former.matchIndex, "R12: what is known to match stays known");
+    const isSearching = mode === "probe" && former.mode === "probe";
+    assert(!isSearching || nextIndex <= former.nextIndex, "R12: probes only move back");
+  }
 }
 
 /** What a leader may do while it moves its office. */
