@@ -278,7 +278,9 @@ export class RaftNetwork {
 
   /** Fetches a file, if its owner still has it and can be reached when the transfer ends. */
   #fetch(replica: SimReplica, { from, position }: Fetch): void {
-    if (replica.fetching !== undefined) return;
+    // Of two that overlap, the later finds a replica that has moved on.
+    const mayOverlap = !this.isCalm && this.#prng.chance(this.#mix.duplication);
+    if (replica.fetching !== undefined && !mayOverlap) return;
     replica.fetching = position;
     this.#later(replica, this.#mix.fetchMsMin + this.#upToMs(this.#mix.snapshotMsMax), () => {
       replica.fetching = undefined;
