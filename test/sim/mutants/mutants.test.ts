@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { defined } from "../../../src/base/assert.ts";
 import { parseMutant, patchedTexts, readMutants } from "./mutant.ts";
 import { tableWith } from "./table.ts";
-import { type Finding, Trials } from "./trial.ts";
+import { type Finding, SIMULATIONS, Trials } from "./trial.ts";
 
 const MUTANTS = readMutants();
 const HEAD = "source: s\nbug: b\n";
@@ -39,6 +39,25 @@ test.each<[Finding["kind"], Finding["kind"], boolean]>([
     Promise.resolve({ kind: mutant ? ofMutant : ofSource, seed: 5, what: "", log: "" }),
   );
   expect(await trials.judge(SMALL, ["cores"])).toMatchObject({ killed, seeds: 5 });
+});
+
+test("both simulations have their early seeds first, and the source has no seed twice", async () => {
+  const runs: string[] = [];
+  const trials = new Trials({ first: 1, last: 3_000 }, ({ mutant, simulation, first, last }) => {
+    runs.push(`${mutant?.id ?? "source"} ${simulation} ${first}-${last}`);
+    const failsAt = simulation === "whole" ? (mutant?.id ?? 8) : Infinity;
+    const kind = failsAt <= last ? "accused" : "passed";
+    return Promise.resolve({ kind, seed: Math.min(failsAt, last), what: "", log: "" });
+  });
+  const verdicts = [];
+  for (const id of [5, 300, 7]) verdicts.push(await trials.judge({ ...SMALL, id }, SIMULATIONS));
+  expect(verdicts).toMatchObject([
+    { killed: true, seeds: 205 },
+    { killed: false, seeds: 3_300 },
+    { killed: true, seeds: 207 },
+  ]);
+  const controls = runs.filter((run) => run.startsWith("source"));
+  expect(controls).toEqual(["source whole 1-5", "source whole 6-300"]);
 });
 
 test("a run of some rows keeps the results of the others", () => {

@@ -35,6 +35,8 @@ export interface Verdict {
 
 /** A seed takes a few seconds at most; one that takes this long is in a loop. */
 const SILENCE_MS_MAX = 120_000;
+/** Most mutants die within so many seeds: each simulation has these before any has the rest. */
+const EARLY_SEEDS = 200;
 
 export function runTrial(trial: Trial): Promise<Finding> {
   const execArgv = ["--import", new URL("../../typescript.mjs", import.meta.url).href];
@@ -69,7 +71,8 @@ export function runTrial(trial: Trial): Promise<Finding> {
 export class Trials {
   readonly #seeds: Pick<Trial, "first" | "last">;
   readonly #run: typeof runTrial;
-  readonly #passedUpTo = new Map<Simulation, number>();
+  /** How far the source as it is was run. */
+  readonly #controls = new Map<Simulation, Finding>();
 
   constructor(seeds: Pick<Trial, "first" | "last">, run: typeof runTrial = runTrial) {
     this.#seeds = seeds;
@@ -78,10 +81,16 @@ export class Trials {
 
   async judge(mutant: Mutant, simulations: readonly Simulation[]): Promise<Verdict> {
     const { first, last } = this.#seeds;
+    const early = { first, last: Math.min(last, first + EARLY_SEEDS - 1) };
+    const rounds = early.last === last ? [early] : [early, { first: early.last + 1, last }];
+    const trials = rounds.flatMap((round) =>
+      simulations.map((simulation) => ({ mutant, simulation, ...round })),
+    );
     let seeds = 0;
-    for (const simulation of simulations) {
-      const found = await this.#run({ mutant, simulation, first, last });
-      seeds += found.seed - first + 1;
+    for (const trial of trials) {
+      const { simulation } = trial;
+      const found = await this.#run(trial);
+      seeds += found.seed - trial.first + 1;
       if (found.kind === "passed") continue;
       const doubt =
         found.kind === "broke" ? "no checker spoke" : await this.#control(simulation, found.seed);
@@ -95,11 +104,13 @@ export class Trials {
 
   /** undefined: the source as it is passes. Each seed is run once for all mutants. */
   async #control(simulation: Simulation, last: number): Promise<string | undefined> {
-    const first = (this.#passedUpTo.get(simulation) ?? this.#seeds.first - 1) + 1;
-    if (first > last) return undefined;
-    const { kind, seed } = await this.#run({ mutant: undefined, simulation, first, last });
-    if (kind !== "passed") return `seed ${seed} fails without the mutant`;
-    this.#passedUpTo.set(simulation, last);
-    return undefined;
+    let found = this.#controls.get(simulation);
+    if (found === undefined || (found.kind === "passed" && found.seed < last)) {
+      const first = found === undefined ? this.#seeds.first : found.seed + 1;
+      found = await this.#run({ mutant: undefined, simulation, first, last });
+      this.#controls.set(simulation, found);
+    }
+    const isClean = found.kind === "passed" || found.seed > last;
+    return isClean ? undefined : `seed ${found.seed} fails without the mutant`;
   }
 }
