@@ -86,6 +86,8 @@ export interface GroupsOptions {
   readonly history?: HistoryBounds;
   /** Simulations draw small ones. */
   readonly raftBounds?: RaftBounds;
+  /** Simulations hold the line up. */
+  readonly slices?: ApplySlices;
 }
 
 export interface ServerGroups {
@@ -113,7 +115,7 @@ export function startGroups(options: GroupsOptions): ServerGroups {
     checkpointBytesMin: config.storage.checkpointBytesMin,
     serverOf,
   };
-  const slices = new ApplySlices({ clock, timers });
+  const slices = options.slices ?? new ApplySlices({ clock, timers });
   const shared: Shared = { ...options, snapshots, slices, leaderChanges };
   const rootMachine = new RootMachine();
   const onRootChanged = (): void => {

@@ -89,8 +89,8 @@ export interface FaultyChannelsOptions {
     address: string,
     call: ServedCall,
   ) => (answer: ServedAnswer) => void;
-  /** Told of every frame that a service gives. */
-  readonly onFrame?: (frame: WatchFrame) => void;
+  /** Told when a service begins a watch; what it gives is told of every frame, delivered or not. */
+  readonly onWatch?: (request: WatchRequest) => (frame: WatchFrame) => void;
   /** A service has thrown: a bug. */
   readonly onBug: (error: unknown) => void;
 }
@@ -280,10 +280,11 @@ export class FaultyChannels {
   ): Promise<void> {
     const { world } = this.#options;
     const { signal } = at.closing;
+    const onFrame = this.#options.onWatch?.(at.request);
     let lastMs = 0;
     for await (const frame of process.services.directory.watch(at.request, { signal })) {
       if (process.clock.isKilled) return;
-      if (frame.ok) this.#options.onFrame?.(frame.value);
+      if (frame.ok) onFrame?.(frame.value);
       await at.inbox.room();
       lastMs = Math.max(lastMs, world.nowMs() + this.#delayMs());
       world.after(lastMs - world.nowMs(), () => {

@@ -10,7 +10,7 @@ import type { CutKind } from "../../src/testing/faulty-network.ts";
 import type { ProcessClock } from "../../src/testing/process-clock.ts";
 import type { OwnerProcess } from "./actors/owner.ts";
 import type { Covered } from "./coverage.ts";
-import { CRASH_POINTS, type SimServer } from "./sim-server.ts";
+import { CRASH_POINTS, type SimServer, type SnapshotOrigin } from "./sim-server.ts";
 import type { FaultName, Shape } from "./shape.ts";
 import { hitStore } from "./store-faults.ts";
 import { EARLY_COPIES, type Troubles } from "./troubles.ts";
@@ -22,7 +22,15 @@ const LONG_FAULT_MS = 12_000;
 const CRASH_LOOP_LIVES = 5;
 /** That a server is away for so long that its peers' logs begin behind what it has. */
 const LONG_OUTAGE = 0.15;
+/** That the others take a checkpoint while a server is away, however short their logs. */
+const MISSED_CHECKPOINT = 0.5;
 const EARLY_COPY = 0.3;
+/** By then the others have mostly elected one of themselves. */
+const DEPOSED_TICKS = 20;
+/** Of the trouble with fetched snapshots: checkpoints are far more. */
+const CHECKPOINT_SHARE = 0.1;
+/** Time for entries to pile up, for an outage, and for a snapshot after it. */
+const APPLY_STALL_MS = 3_000;
 
 export class Faults {
   readonly #world: World;
@@ -59,6 +67,18 @@ export class Faults {
     });
   }
 
+  /** One that leaves no margin for others comes when they have had their time. */
+  planLast(afterMs: number): void {
+    const { clock, trace } = this.#world;
+    const { lastFault } = this.#shape;
+    if (lastFault === undefined) return;
+    clock.after(afterMs, () => {
+      if (this.#isOver) return;
+      trace.say(`fault: ${lastFault}`);
+      this.#inject(lastFault);
+    });
+  }
+
   /** Nothing more is broken; what was begun is left to whoever heals. */
   end(): void {
     this.#isOver = true;
@@ -77,8 +97,35 @@ export class Faults {
     const startAgain = (): void => {
       if (servers.isDown(server) && !this.#stopped.has(server.id)) servers.start(server);
     };
-    if (this.#isOver) clock.after(50, startAgain);
-    else clock.after(prng.chance(LONG_OUTAGE) ? LONG_FAULT_MS : this.#lastsMs(), startAgain);
+    if (this.#isOver) return void clock.after(50, startAgain);
+    const downMs = prng.chance(LONG_OUTAGE) ? LONG_FAULT_MS : this.#lastsMs();
+    clock.after(downMs, startAgain);
+    if (prng.chance(MISSED_CHECKPOINT)) this.#checkpointAfter(downMs / 2);
+  }
+
+  /** A leader is about to end a lease, which the next leader may find alive. */
+  onDue(server: SimServer): void {
+    const { prng, servers, trace } = this.#world;
+    const { dueTrouble, tickMs } = this.#shape;
+    if (this.#isOver || !prng.chance(dueTrouble)) return;
+    trace.say(`fault: server ${server.id} has found something due`);
+    trace.count("dueLeaderCuts");
+    const links = linksBetween(servers.ids, (id) => id === server.id);
+    this.#cut(links, DEPOSED_TICKS * tickMs);
+  }
+
+  /** File, pointer and log change within a write or two, which crashes at random seldom hit. */
+  onSnapshot(server: SimServer, origin: SnapshotOrigin): void {
+    const { clock, prng, servers, trace } = this.#world;
+    const chance = this.#shape.snapshotTrouble * (origin === "taken" ? CHECKPOINT_SHARE : 1);
+    if (this.#isOver || !prng.chance(chance)) return;
+    clock.after(prng.nextFraction() * 1.5 * server.disk.quality.syncMsMax, () => {
+      if (this.#isOver) return;
+      trace.say(`fault: server ${server.id} has ${origin} a snapshot`);
+      trace.count("snapshotCrashes");
+      if (prng.chance(0.5)) servers.kill(server);
+      else servers.cutPower(server);
+    });
   }
 
   /**
@@ -132,6 +179,8 @@ export class Faults {
       case "syncError":
       case "hungDisk":
         return this.#disturbDisk(fault);
+      case "applyStall":
+        return this.#stallApplying(this.#world.prng.pick(this.#world.servers.all));
       case "leaderTransfer":
         return this.#transferLeadership();
       case "storeFault":
@@ -142,6 +191,8 @@ export class Faults {
       case "ownerRelease":
       case "ownerCopy":
         return this.#disturbOwner(fault);
+      case "successorCrash":
+        return this.#crashSuccessor();
       case "storeCrash":
         this.#world.trace.count("storeCrashes");
         this.#world.store.crash();
@@ -316,6 +367,26 @@ export class Faults {
     });
   }
 
+  /** Its machine falls behind its log, and mostly its log behind the others' checkpoints, too. */
+  #stallApplying({ id, process }: SimServer): void {
+    const { clock, prng, servers, trace } = this.#world;
+    trace.count("applyStalls");
+    process?.applyLine?.holdUp(APPLY_STALL_MS);
+    clock.after(APPLY_STALL_MS / 6, () => {
+      if (this.#isOver || prng.chance(0.2)) return;
+      const links = linksBetween(servers.ids, (other) => other === id);
+      this.#cut(links, APPLY_STALL_MS / 3);
+      this.#checkpointAfter(APPLY_STALL_MS / 6);
+    });
+  }
+
+  #checkpointAfter(ms: number): void {
+    const { clock, servers } = this.#world;
+    clock.after(ms, () => {
+      for (const server of servers.running) server.hasCostlyEntry = !this.#isOver;
+    });
+  }
+
   // ---- Disks
 
   #disturbDisk(fault: "slowDisk" | "appendError" | "syncError" | "hungDisk"): void {
@@ -376,6 +447,18 @@ export class Faults {
       case "ownerCopy":
         this.#world.copyOwner(owner);
     }
+  }
+
+  /** One that waits for a range is a new incarnation before the lease is over. */
+  #crashSuccessor(): void {
+    const { processes, shardOracle, trace } = this.#world;
+    const slots = [...shardOracle.shard.state.rangesById.values()];
+    const waiting = new Set(slots.map(({ record }) => record.successor?.nodeId));
+    const owner = processes.find(({ nodeId }) => waiting.has(nodeId));
+    if (owner === undefined || this.#world.isCopied(owner) || !this.#world.isLast(owner)) return;
+    trace.count("successorCrashes");
+    this.#world.endOwner(owner);
+    this.startOwner(owner.nodeId);
   }
 
   /** A copy may be the first to renew. */

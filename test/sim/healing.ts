@@ -63,6 +63,7 @@ function revive({ servers }: World, shape: Shape, server: SimServer): void {
   if (disk.isHung) servers.kill(server);
   if (servers.isDown(server)) servers.start(server);
   server.clock.resume();
+  server.process?.applyLine?.release();
   if (!shape.ownersAreBound) server.rate = 1;
   server.clock.setRate(server.rate);
 }

@@ -21,7 +21,7 @@ function seedOf(isFitting: (shape: Shape) => boolean = () => true): number {
     const isCalm = shape.servers === 3 && shape.membersEveryMs === 0 && shape.ownersAreBound;
     const hasStores = !shape.faults.includes("storeFault") && !shape.faults.includes("ownerCopy");
     const isQuick = shape.requestEveryMs === 300 && shape.readEveryMs >= 400;
-    if (isCalm && hasStores && isQuick && isFitting(shape)) return seed;
+    if (isCalm && hasStores && !shape.lastFault && isQuick && isFitting(shape)) return seed;
   }
 }
 

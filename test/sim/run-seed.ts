@@ -111,7 +111,9 @@ class SeedSimulation {
       shape: this.#shape,
       print,
       onServerDown: (server) => this.#faults.onServerDown(server),
+      onDue: (server) => this.#faults.onDue(server),
       onJointBegun: (server, group) => this.#faults.onJointBegun(server, group),
+      onSnapshot: (server, origin) => this.#faults.onSnapshot(server, origin),
       onSeatEvent: (owner, event) => this.#onSeatEvent(owner, event),
     });
     this.#faults = new Faults(this.#world, this.#troubles, seed);
@@ -166,6 +168,7 @@ class SeedSimulation {
     for (const node of nodes) this.#world.startOwner(node);
     this.#faults.start();
     this.#reach("begun");
+    this.#faults.planLast(0.8 * FAULTY_MS);
   }
 
   #startActors(): void {

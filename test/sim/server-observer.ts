@@ -5,10 +5,12 @@
 
 import type { GroupId } from "../../src/base/brands.ts";
 import type { EventHistory } from "../../src/fanout/history.ts";
-import type { GroupMachine } from "../../src/machine/group.ts";
+import { Digest } from "../../src/machine/common/digest.ts";
+import type { GroupMachine, SnapshotCut } from "../../src/machine/group.ts";
 import { isJoint } from "../../src/raft/configuration.ts";
 import { checkStep } from "../../src/raft/invariants.ts";
 import type { RaftConfig } from "../../src/raft/types.ts";
+import type { GroupSnapshots } from "../../src/replica/group-snapshots.ts";
 import type { LogStore, Transport } from "../../src/replica/ports.ts";
 import type { Replica } from "../../src/replica/replica.ts";
 import type { ServerConfig } from "../../src/server/config/schema.ts";
@@ -20,7 +22,7 @@ import type { StoresChecker } from "./checkers/p09-stores.ts";
 import { checkHistory } from "./checkers/p22-bounds.ts";
 import type { GroupProperties, Properties } from "./group-properties.ts";
 import type { Shape } from "./shape.ts";
-import type { CrashPoint, SimServer } from "./sim-server.ts";
+import type { CrashPoint, SimServer, SnapshotOrigin } from "./sim-server.ts";
 import { countStep, stepToNumbers, stepToText } from "./step-notes.ts";
 import type { Trace } from "./trace.ts";
 import { ROOT } from "./virtual-cluster.ts";
@@ -35,10 +37,17 @@ export interface ServerObserverOptions {
   readonly onPassed: (server: SimServer, point: CrashPoint) => void;
   /** A leader has begun to change the voters; nobody has heard of it yet. */
   readonly onJointBegun: (server: SimServer, group: GroupId) => void;
+  /** A snapshot's file is whole, and the write that names it is about to begin. */
+  readonly onSnapshot: (server: SimServer, origin: SnapshotOrigin) => void;
+  /** A leader has appended the entry by which something ends; nobody has heard of it yet. */
+  readonly onDue: (server: SimServer) => void;
+  readonly onBug: (error: unknown) => void;
 }
 
 /** Histories are counted at every so many entries. */
 const HISTORY_EVERY = 64;
+/** More than a checkpointer leaves for a restart to replay. */
+const COSTLY_MS = 2_000;
 
 export class ServerObserver {
   readonly #options: ServerObserverOptions;
@@ -90,7 +99,16 @@ export class ServerObserver {
     for (const { access, history } of shards.values()) {
       this.#replica(server, clock, access.replica, config);
       this.#history(server, access.replica.machine, history);
+      this.#work(server, access.replica.snapshots);
     }
+  }
+
+  #work(server: SimServer, snapshots: GroupSnapshots): void {
+    const applied = snapshots.applied.bind(snapshots);
+    snapshots.applied = (work) => {
+      applied(server.hasCostlyEntry ? { ...work, ms: COSTLY_MS } : work);
+      server.hasCostlyEntry = false;
+    };
   }
 
   /** What it keeps for watches after the entries before this one. */
@@ -145,6 +163,13 @@ export class ServerObserver {
       const isElected = isLeader && before.role !== "leader";
       const isJointBegun = isJoint(after.configuration) && !isJoint(before.configuration);
       if (isLeader && isJointBegun) this.#options.onJointBegun(server, group);
+      if (output.persist?.snapshot !== undefined) {
+        this.#options.onSnapshot(server, input.kind === "snapshotTaken" ? "taken" : "fetched");
+      }
+      if (group !== ROOT && output.proposed.length > 0) {
+        const dueMs = replica.machine.nextDueMs() ?? Infinity;
+        if (dueMs <= (core.leaderTimeMs ?? 0)) this.#options.onDue(server);
+      }
       before = after;
       if (isElected) onPassed(server, "leads");
       return output;
@@ -185,7 +210,16 @@ export class ServerObserver {
       properties.onState(who, machine.revision, machine.digest());
       isDigesting = false;
       trace.count("checkpoints");
-      return openCut(pieceBytes);
+      // It is written while entries are applied, and few are ever read again.
+      const cut = openCut(pieceBytes ?? this.#options.shape.checkpoints.pieceBytes);
+      return digested(cut, (digest) => {
+        try {
+          properties.onState(`the checkpoint of ${who}`, cut.revision, digest);
+        } catch (error) {
+          // Thrown, it would pass for a failure of the disk.
+          this.#options.onBug(error);
+        }
+      });
     };
   }
 
@@ -193,4 +227,19 @@ export class ServerObserver {
     const { root, shard } = this.#options.properties();
     return group === ROOT ? root : shard;
   }
+}
+
+/** The same cut, which tells at its end what it has given. */
+function digested(cut: SnapshotCut, onWhole: (digest: string) => void): SnapshotCut {
+  const digest = new Digest();
+  return {
+    revision: cut.revision,
+    next: () => {
+      const piece = cut.next();
+      if (piece === undefined) onWhole(digest.hex());
+      else digest.update(piece);
+      return piece;
+    },
+    close: () => cut.close(),
+  };
 }

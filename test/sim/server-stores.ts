@@ -2,6 +2,7 @@
 
 import type { Configuration } from "../../src/raft/configuration.ts";
 import { replicaOf } from "../../src/replica/host.ts";
+import type { SnapshotWriter } from "../../src/replica/ports.ts";
 import type { ServerConfig } from "../../src/server/config/schema.ts";
 import type { OpenedDataStore } from "../../src/server/data-store.ts";
 import { checkNotDisowned, readMarker, writeMarker } from "../../src/storage/data-dir.ts";
@@ -21,6 +22,8 @@ export interface OpenStoreOptions {
   readonly configuration: Configuration;
   /** Of the store, likewise. */
   readonly storeUuid: string;
+  /** What it takes to write a piece of a checkpoint. */
+  readonly pieceMs: number;
   readonly onFatal: (error: StorageError) => void;
 }
 
@@ -48,7 +51,7 @@ export async function openStore(
 async function open(
   server: SimServer,
   clock: ProcessClock,
-  { config, configuration, storeUuid, onFatal }: OpenStoreOptions,
+  { config, configuration, storeUuid, pieceMs, onFatal }: OpenStoreOptions,
 ): Promise<SimDataStore> {
   const { id } = server;
   const clusterId = config.cluster.id;
@@ -73,5 +76,15 @@ async function open(
   }
   const snapshots = new SnapshotFiles({ files, dir: DIR, clusterId });
   await checkSnapshots(snapshots, opened.replicas);
+  const create = snapshots.create.bind(snapshots);
+  snapshots.create = (name) => slowed(create(name), () => clock.passing(pieceMs));
   return { ...opened, snapshots, files };
+}
+
+function slowed(writer: SnapshotWriter, wait: () => Promise<void>): SnapshotWriter {
+  return {
+    append: (piece) => writer.append(piece).then(wait),
+    publish: () => writer.publish(),
+    abort: () => writer.abort(),
+  };
 }

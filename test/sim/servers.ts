@@ -25,6 +25,7 @@ import type { FaultyNetwork } from "../../src/testing/faulty-network.ts";
 import type { FaultySnapshots } from "../../src/testing/faulty-snapshots.ts";
 import { ProcessClock } from "../../src/testing/process-clock.ts";
 import type { VirtualClock } from "../../src/testing/virtual-clock.ts";
+import { ApplyLine } from "./apply-line.ts";
 import type { StoresChecker } from "./checkers/p09-stores.ts";
 import type { Properties } from "./group-properties.ts";
 import { must } from "./must.ts";
@@ -41,6 +42,7 @@ import {
   newSimServer,
   replicaIn,
   type SimServer,
+  type SnapshotOrigin,
 } from "./sim-server.ts";
 import type { Trace } from "./trace.ts";
 import { configOf, ROOT } from "./virtual-cluster.ts";
@@ -56,7 +58,9 @@ export interface SimServersOptions {
   readonly stores: StoresChecker;
   /** A server's process has ended by itself or was killed. */
   readonly onDown: (server: SimServer, why: "killed" | "fatalWrite") => void;
+  readonly onDue: (server: SimServer) => void;
   readonly onJointBegun: (server: SimServer, group: GroupId) => void;
+  readonly onSnapshot: (server: SimServer, origin: SnapshotOrigin) => void;
   readonly onBug: (error: unknown) => void;
 }
 
@@ -190,6 +194,7 @@ export class SimServers {
       config,
       configuration: server.joins === undefined ? this.born : NO_CONFIGURATION,
       storeUuid: `store-${seed}-${id}-${server.starts}`,
+      pieceMs: shape.checkpoints.pieceMs,
       onFatal: (error) => this.#onFatal(server, clock, error),
     });
     if (opened instanceof StorageError) {
@@ -288,6 +293,8 @@ export class SimServers {
       onForward: (_from, call) => hosted.core?.onForward(call) ?? Promise.resolve(NOT_LEADER),
     });
     const store = stores.isFallen(id) ? opened.store : model.wrap(opened.store);
+    const applyLine = new ApplyLine(clock);
+    if (server.starts > 1) applyLine.holdUp(shape.replayMs);
     const core = createServerCore({
       servers,
       storeUuid: opened.identity.storeUuid,
@@ -312,11 +319,12 @@ export class SimServers {
       history: shape.history,
       watchFrameBytesMax: shape.watchFrameBytesMax,
       raftBounds: shape.raftBounds,
+      slices: applyLine.slices,
     });
     this.#observer.groups(server, clock, core, config);
     hosted.core = core;
     startTicker({ tickMs: shape.tickMs, clock, timers: clock, onTick: () => core.tick() });
-    server.process = { clock, core, services: core.services };
+    server.process = { clock, core, services: core.services, applyLine };
   }
 
   /**

@@ -48,6 +48,7 @@ export const FAULTS = [
   "clusterPowerCut",
   "serverPause",
   "serverStop",
+  "applyStall",
   "leaderTransfer",
   "slowDisk",
   "appendError",
@@ -56,6 +57,7 @@ export const FAULTS = [
   "storeFault",
   "ownerPause",
   "ownerCrash",
+  "successorCrash",
   "ownerReplacement",
   "ownerClose",
   "ownerRelease",
@@ -65,6 +67,8 @@ export const FAULTS = [
 ] as const;
 /** What leases alone can't stand, and fencing must: only where owners are not bound. */
 export const UNBOUND_FAULTS = ["suspension", "rateChange", "clockJump"] as const;
+
+const BUSY_SHARE = 0.3;
 
 export type FaultName = (typeof FAULTS)[number] | (typeof UNBOUND_FAULTS)[number];
 
@@ -93,6 +97,8 @@ export interface Shape {
   /** How long an owner lets its work end when a range is handed over. */
   readonly drainMs: number;
   readonly faults: readonly FaultName[];
+  /** Once, shortly before faults end. */
+  readonly lastFault?: FaultName | undefined;
   readonly faultEveryMs: number;
   readonly faultLastsMs: number;
   /** Faults begin with the cluster, not after it has come up. */
@@ -106,11 +112,24 @@ export interface Shape {
   readonly farewellMs: number;
   /** The chance that a leader is cut off, or dies, when it has begun to change the voters. */
   readonly jointTrouble: number;
+  /** The chance that a server dies while it installs a snapshot; less so, while it takes one. */
+  readonly snapshotTrouble: number;
+  /** The chance that a leader is cut off when it is about to end a lease. */
+  readonly dueTrouble: number;
+  /** After a restart nothing is applied for so long: other groups replay their logs. */
+  readonly replayMs: number;
+  /** Small and slow pieces stand for a large state: entries are applied while it is written. */
+  readonly checkpoints: { readonly pieceBytes: number; readonly pieceMs: number };
   /** Which servers have lease reads on, by their ids. None where clocks break their bound. */
   readonly leaseReads: "none" | "odd" | "all";
 }
 
-export function drawShape(prng: Prng, { clocks, mode }: Chosen = {}): Shape {
+export function drawShape(prng: Prng, chosen: Chosen = {}): Shape {
+  const shape = drawFreely(prng, chosen);
+  return prng.chance(BUSY_SHARE) ? madeBusy(prng, shape) : shape;
+}
+
+function drawFreely(prng: Prng, { clocks, mode }: Chosen): Shape {
   const drawn = prng.chance(0.8) ? "within" : "beyond";
   const ownersAreBound = (clocks ?? drawn) === "within";
   const possible = ownersAreBound ? FAULTS : [...FAULTS, ...UNBOUND_FAULTS];
@@ -176,8 +195,36 @@ export function drawShape(prng: Prng, { clocks, mode }: Chosen = {}): Shape {
     membersEveryMs: prng.pick([0, 0, 0, 100, 500, 1_500]),
     farewellMs: prng.pick([300, 5_000, 600_000]),
     jointTrouble: prng.pick([0, 0.5, 1]),
+    snapshotTrouble: prng.pick([0, 0.5, 0.8]),
+    dueTrouble: prng.pick([0, 0.3, 0.7]),
+    replayMs: prng.pick([0, 500, 1_000]),
+    checkpoints: prng.pick([
+      { pieceBytes: 200, pieceMs: 1 },
+      { pieceBytes: 200, pieceMs: 5 },
+      { pieceBytes: 32_768, pieceMs: 0 },
+    ]),
     watchFrameBytesMax: prng.pick([500, 3_000, 524_288]),
     leaseReads: ownersAreBound ? prng.pick(["none", "none", "none", "odd", "all", "all"]) : "none",
+  };
+}
+
+/**
+ * Under many faults little is granted before they end. Here links are sound and faults are few, so
+ * that they meet leases, successors and watches, while logs and histories are cut all the time.
+ */
+function madeBusy(prng: Prng, shape: Shape): Shape {
+  return {
+    ...shape,
+    storage: { ...shape.storage, checkpointBytesMin: 200, logTrailingBytes: 0 },
+    history: { changesMax: 4, revisionsMax: 4 },
+    peers: { ...shape.peers, delayMsMax: 2, loss: 0 },
+    channels: { ...shape.channels, delayMsMax: 10, loss: 0, answerLoss: 0 },
+    faults: [prng.pick(shape.faults), "applyStall", "successorCrash"],
+    lastFault: "storeFault",
+    faultEveryMs: 1_500,
+    faultLastsMs: 1_500,
+    startsInTrouble: false,
+    operateEveryMs: 200,
   };
 }
 

@@ -12,6 +12,7 @@ import { ProcessClock } from "../../src/testing/process-clock.ts";
 import type { VirtualClock } from "../../src/testing/virtual-clock.ts";
 import { VirtualDisk } from "../../src/testing/virtual-disk.ts";
 import { VirtualFiles } from "../../src/testing/virtual-files.ts";
+import type { ApplyLine } from "./apply-line.ts";
 import type { Shape } from "./shape.ts";
 import { StoreModel } from "./store-model.ts";
 
@@ -19,9 +20,12 @@ import { StoreModel } from "./store-model.ts";
 export const CRASH_POINTS = ["sends", "submits", "hearsDurable", "applies", "leads"] as const;
 export type CrashPoint = (typeof CRASH_POINTS)[number];
 
+export type SnapshotOrigin = "taken" | "fetched";
+
 interface ServerProcess extends ServingProcess {
   /** undefined: it takes no part, for good, and its services say so. */
   readonly core: ServerCore | undefined;
+  readonly applyLine?: ApplyLine;
 }
 
 /** What can befall a store. An image that it is put back to is one of an earlier time. */
@@ -45,6 +49,8 @@ export interface SimServer {
   process: ServerProcess | undefined;
   /** Dies at the so-manieth passing of a point. */
   crashAt: { readonly point: CrashPoint; left: number } | undefined;
+  /** What it applies next counts as so much work that a checkpoint is due. */
+  hasCostlyEntry: boolean;
   isCreated: boolean;
   /** Every other server has remembered its store; of one that joins, some other has. */
   isAdmitted: boolean;
@@ -89,6 +95,7 @@ export function newSimServer(
     clock,
     process: undefined,
     crashAt: undefined,
+    hasCostlyEntry: false,
     isCreated: false,
     isAdmitted: false,
     hitBy: undefined,

@@ -32,6 +32,9 @@ const STORE_FAULT_NAMES: Readonly<Record<StoreFault, Covered>> = {
   rolledBack: "storesRolledBack",
 };
 
+/** Twice those that no store can tell of itself. */
+const DRAWN: readonly StoreFault[] = [...STORE_FAULTS, "lost", "rolledBack"];
+
 /** Once all have met, and of so few that what the others hold is enough. */
 export function hitStore(world: World, later: (run: () => void) => void): void {
   const { margins, members, prng, servers, trace } = world;
@@ -39,12 +42,13 @@ export function hitStore(world: World, later: (run: () => void) => void): void {
   const server = prng.pick(servers.all.filter(({ hitBy }) => hitBy === undefined));
   if (!server.isAdmitted || !margins.canLose(new Set([...members.lost, server.id]))) return;
   const image = imageOf(server);
-  const fault = prng.pick(STORE_FAULTS);
+  const fault = prng.pick(DRAWN);
   server.hitBy = fault;
   const hit = (): void => {
     trace.count(STORE_FAULT_NAMES[fault]);
     servers.kill(server);
     befall(server, fault, image);
+    if (fault === "lost") members.addAgain(server).catch(world.onBug);
   };
   // Something must have been promised since the image.
   if (fault === "logRolledBack" || fault === "rolledBack") later(hit);

@@ -11,6 +11,10 @@ import { FAULTS, type Shape, UNBOUND_FAULTS } from "./shape.ts";
 const CONDITIONS: Readonly<Record<string, (shape: Shape) => Partial<Shape>>> = {
   memberChanges: () => ({ membersEveryMs: 0 }),
   jointTrouble: () => ({ jointTrouble: 0 }),
+  snapshotTrouble: () => ({ snapshotTrouble: 0 }),
+  dueTrouble: () => ({ dueTrouble: 0 }),
+  lastFault: () => ({ lastFault: undefined }),
+  slowReplay: () => ({ replayMs: 0 }),
   badPeerLinks: () => ({ peers: PERFECT_LINKS }),
   badClientLinks: () => ({ channels: PERFECT_CHANNELS }),
   brokenSnapshots: ({ snapshots }) => ({ snapshots: { ...snapshots, breaks: 0 } }),

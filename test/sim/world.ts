@@ -14,6 +14,7 @@ import { FaultyChannels } from "../../src/testing/faulty-channels.ts";
 import { FaultyNetwork } from "../../src/testing/faulty-network.ts";
 import { FaultySnapshots } from "../../src/testing/faulty-snapshots.ts";
 import { VirtualClock } from "../../src/testing/virtual-clock.ts";
+import type { RenewRequest } from "../../src/wire/api.ts";
 import { FencedStore } from "./actors/fenced-store.ts";
 import { Importer } from "./actors/importer.ts";
 import { SampleKeys } from "./actors/keyspaces.ts";
@@ -33,6 +34,8 @@ import {
   OneOwnerChecker,
   type ServiceView,
 } from "./checkers/p16-one-owner.ts";
+import { renewalJudge } from "./checkers/p18-renewals.ts";
+import { streamJudge } from "./checkers/p20-streams.ts";
 import { ClusterProperties, type ClusterPropertiesOptions } from "./cluster-properties.ts";
 import { Margins } from "./margins.ts";
 import { must } from "./must.ts";
@@ -40,7 +43,7 @@ import { Operations } from "./operations.ts";
 import { ShardOracle } from "./oracle.ts";
 import { SimServers } from "./servers.ts";
 import type { Shape } from "./shape.ts";
-import type { SimServer } from "./sim-server.ts";
+import type { SimServer, SnapshotOrigin } from "./sim-server.ts";
 import { Trace } from "./trace.ts";
 import { SHARD } from "./virtual-cluster.ts";
 
@@ -54,7 +57,9 @@ export interface WorldOptions {
   /** For a verbose run. */
   readonly print?: ((line: string) => void) | undefined;
   readonly onServerDown: (server: SimServer, why: "killed" | "fatalWrite") => void;
+  readonly onDue: (server: SimServer) => void;
   readonly onJointBegun: (server: SimServer, group: GroupId) => void;
+  readonly onSnapshot: (server: SimServer, origin: SnapshotOrigin) => void;
   readonly onSeatEvent: (owner: OwnerProcess, event: SeatEvent) => void;
 }
 
@@ -128,7 +133,9 @@ export class World {
       properties: () => this.properties,
       stores: new StoresChecker(),
       onDown: (server, why) => this.#onServerDown(server, why),
+      onDue: options.onDue,
       onJointBegun: options.onJointBegun,
+      onSnapshot: options.onSnapshot,
       onBug: this.onBug,
     });
     this.properties = new ClusterProperties({
@@ -379,12 +386,16 @@ export class World {
       onHarm: this.trace.count.bind(this.trace),
       onServe: (party, address, call) => {
         const judge = reads.onServe(call);
+        const renewal = call.method === "renew" ? (call.request as RenewRequest) : undefined;
+        const judgeRenewal = renewal && renewalJudge(this.shardOracle.shard, renewal.owner);
         return (answer) => {
           const said = answer.ok ? `ok at ${answer.value.header.revision}` : answer.error.reason;
           this.trace.say(`${party.name} ${call.method} at ${address}: ${said}`);
           judge(answer);
+          judgeRenewal?.(answer);
         };
       },
+      onWatch: (request) => streamJudge(this.shardOracle, request),
       onBug: this.onBug,
     });
   }

@@ -163,7 +163,7 @@ test("a reader that reads nothing makes its sender wait", async () => {
     prng: Prng.fromSeed(3),
     quality: PERFECT_CHANNELS,
     serverAt: () => bench.server,
-    onFrame: () => given++,
+    onWatch: () => () => given++,
     onBug: (error) => expect.fail(String(error)),
   });
   const { directory } = watching.factory(bench.party)(ADDRESS).services;

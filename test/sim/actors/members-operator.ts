@@ -20,7 +20,7 @@ import type { ClusterProperties } from "../cluster-properties.ts";
 import type { Margins } from "../margins.ts";
 import type { SimServers } from "../servers.ts";
 import { replicaIn, type SimServer } from "../sim-server.ts";
-import { nonsense } from "./nonsense.ts";
+import { askForOtherStore, nonsense } from "./nonsense.ts";
 import { operatingChannels } from "./operating.ts";
 import { type ActorWorld, Party } from "./party.ts";
 
@@ -117,6 +117,14 @@ export class MembersOperator extends Party {
       const context = { timeoutMs: CALL_MS };
       await this.service(next.address).changeMembers({ ...change, asOf, dryRun: false }, context);
       return;
+    }
+  }
+
+  /** What comes to mind first when a store is lost; whoever is asked must refuse it. */
+  async addAgain(server: SimServer): Promise<void> {
+    const { servers, properties } = this.#options;
+    for (const { address } of servers.running) {
+      await askForOtherStore(this.service(address), server, properties);
     }
   }
 

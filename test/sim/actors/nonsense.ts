@@ -8,6 +8,7 @@ import type { ChangeMembersRequest } from "../../../src/wire/api.ts";
 import type { ClusterProperties } from "../cluster-properties.ts";
 import { must } from "../must.ts";
 import type { SimServers } from "../servers.ts";
+import type { SimServer } from "../sim-server.ts";
 import type { Trace } from "../trace.ts";
 
 const CALL_MS = 3_000;
@@ -65,15 +66,8 @@ export async function nonsense(asker: Asker, scene: Scene): Promise<void> {
       return await askForLaggard(service, scene);
     case "withoutQuorum":
       return await askWithoutQuorum(service, scene);
-    case "otherStore": {
-      const { id, address } = scene.prng.pick(scene.servers.all);
-      const server = { serverId: id, grpcAddress: address, peerAddress: address };
-      const request = { ...server, httpAddress: address, storeUuid: "another store" };
-      if (scene.properties.recordOf(id) === undefined) return;
-      const answer = await service.putServer(request, CONTEXT);
-      must(!answer.ok, 9, `server ${id} is recorded with another store`);
-      return;
-    }
+    case "otherStore":
+      return await askForOtherStore(service, scene.prng.pick(scene.servers.all), scene.properties);
     case "comeBack": {
       const { servers, properties } = scene;
       const past = servers.ids.find((id) => properties.recordOf(id)?.isLeaving === true);
@@ -87,6 +81,19 @@ export async function nonsense(asker: Asker, scene: Scene): Promise<void> {
       await service.removeServer({ serverId }, CONTEXT);
     }
   }
+}
+
+/** A known server is added again, as if it were new. */
+export async function askForOtherStore(
+  service: ClusterService,
+  { id, address }: SimServer,
+  properties: ClusterProperties,
+): Promise<void> {
+  if (properties.recordOf(id) === undefined) return;
+  const server = { serverId: id, grpcAddress: address, peerAddress: address };
+  const request = { ...server, httpAddress: address, storeUuid: "another store" };
+  const answer = await service.putServer(request, CONTEXT);
+  must(!answer.ok, 9, `server ${id} is recorded with another store`);
 }
 
 const CONTEXT = { timeoutMs: CALL_MS };

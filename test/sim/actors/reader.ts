@@ -11,6 +11,8 @@ import type { SampleKeys } from "./keyspaces.ts";
 import { type ActorWorld, Party } from "./party.ts";
 
 const DIRECT_MS = 2_000;
+/** Between two pages: enough for a short history to leave their revision behind. */
+const DAWDLE_MS_MAX = 3_000;
 const LINEARIZABLE: ReadOptions = { kind: "linearizable" };
 
 export class Reader extends Party {
@@ -75,6 +77,7 @@ export class Reader extends Party {
       const page = await this.client.directory.listRanges({ keyspace, pageSize: 2, pageToken });
       pageToken = page.nextPageToken;
       if (pageToken !== "") this.world.trace.count("pagedLists");
+      if (this.prng.chance(0.5)) await this.clock.passing(this.prng.nextInteger(1, DAWDLE_MS_MAX));
     } while (pageToken !== "");
   }
 

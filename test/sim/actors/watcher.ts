@@ -6,10 +6,12 @@
 import { utf8ToBytes } from "../../../src/base/bytes.ts";
 import { CoordinationError } from "../../../src/client/errors.ts";
 import type { WatchInput } from "../../../src/client/requests.ts";
+import { PROGRESS_MS } from "../../../src/server/watch/stream.ts";
 import { WatchChecker } from "../checkers/p20-watch.ts";
 import { type ActorWorld, Party, type PartyOptions } from "./party.ts";
 
-const SLOW_MS_MAX = 1_500;
+/** So long that progress falls due at a server whose frames wait for room. */
+const SLOW_MS_MAX = 2 * PROGRESS_MS;
 
 export class Watcher extends Party {
   readonly #scope: WatchInput;

@@ -24,9 +24,10 @@ export class WatchChecker {
   /** Everything in scope up to here was told; undefined: nothing yet. */
   #toldTo: number | undefined;
 
-  constructor(oracle: MapHistory, scope: WatchInput) {
+  constructor(oracle: MapHistory, scope: WatchInput, resumedAfter?: number) {
     this.#oracle = oracle;
     this.#scope = scope;
+    this.#toldTo = resumedAfter;
   }
 
   /** The next frame that the client hands out. */

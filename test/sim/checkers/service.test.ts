@@ -10,6 +10,9 @@ import type {
   Term,
 } from "../../../src/base/brands.ts";
 import { EMPTY_BYTES, utf8ToBytes } from "../../../src/base/bytes.ts";
+import { failed, ok } from "../../../src/base/result.ts";
+import { WHOLE_SPAN } from "../../../src/base/span.ts";
+import { encodeToken } from "../../../src/fanout/tokens.ts";
 import type { ShardCommand } from "../../../src/machine/shard/commands.ts";
 import { ShardMachine } from "../../../src/machine/shard/machine.ts";
 import type { Owner, RangeRecord } from "../../../src/machine/shard/types.ts";
@@ -19,6 +22,7 @@ import type { DurableStep, LoadedReplica, LogStore } from "../../../src/replica/
 import { LOG_START } from "../../../src/raft/types.ts";
 import { INITIAL_HARD_STATE } from "../../../src/raft/types.ts";
 import type { Header, WatchFrame } from "../../../src/wire/api.ts";
+import { refusal } from "../../../src/wire/refusal.ts";
 import { ShardOracle } from "../oracle.ts";
 import type { RangeChangeSeen, RevisionSeen } from "../range-versions.ts";
 import { StoreModel } from "../store-model.ts";
@@ -29,7 +33,9 @@ import { ReadsChecker } from "./p14-reads.ts";
 import { checkTiling } from "./p15-tiling.ts";
 import { type Admitted, checkReleased, type Guarding, OneOwnerChecker } from "./p16-one-owner.ts";
 import { EpochsChecker } from "./p17-epochs.ts";
+import { renewalJudge } from "./p18-renewals.ts";
 import { SessionsChecker } from "./p18-sessions.ts";
+import { streamJudge } from "./p20-streams.ts";
 import { WatchChecker } from "./p20-watch.ts";
 
 const A: Owner = { nodeId: "a", incarnation: 1 as Owner["incarnation"] };
@@ -325,6 +331,35 @@ test("18: what is due at a change of the duration is granted under the old one (
   const expired = seen(6, { cause: "expired", before: ownedBy(A, 5), after: unowned });
   expect(broken(() => sessions.onApplied({ ...none, timeMs: 3_999, seen: expired }))).toBe(18);
   expect(() => sessions.onApplied({ ...none, timeMs: 4_000, seen: expired })).not.toThrow();
+});
+
+test("18: a renewal that is answered from the past, or denied its open session", () => {
+  const oracle = oracleWithKeyspace();
+  const none = failed(refusal("NO_SESSION", "open one"));
+  const tooEarly = renewalJudge(oracle.shard, A);
+  const opening = { ...A, provenSince: A.incarnation, addresses: [] };
+  oracle.onCommitted(entryOf(2, { kind: "openSession", ...opening }));
+  tooEarly(none);
+  const judge = renewalJudge(oracle.shard, A);
+  expect(broken(() => judge(none))).toBe(18);
+  judge(ok({ header: { revision: 3 } as Header }));
+  expect(broken(() => judge(ok({ header: { revision: 2 } as Header })))).toBe(18);
+});
+
+test("20: a resumed stream that falls behind its token, or passes over a change", () => {
+  const oracle = oracleWithKeyspace();
+  oracle.onCommitted(entryOf(2, { kind: "defineRanges", keyspaceId: 1, splitKeys: [] }));
+  const positions = [{ group: SHARD, revision: 1 as Revision }];
+  const token = { clusterId: "c", generation: 0, filterFingerprint: 0, positions };
+  const resumeToken = encodeToken(token);
+  const request = { keyspace: undefined, span: WHOLE_SPAN, nodeId: undefined, resumeToken };
+  const progress = (revision: number): void => {
+    const header = { group: SHARD, revision } as Header;
+    streamJudge(oracle, request)({ kind: "progress", header, resumeToken });
+  };
+  progress(1);
+  expect(broken(() => progress(0))).toBe(20);
+  expect(broken(() => progress(2))).toBe(20);
 });
 
 test("20: a watch that shows what is not, misses a change, or tells one twice", () => {

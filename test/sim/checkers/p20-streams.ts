@@ -1,0 +1,28 @@
+/**
+ * Property 20, of each stream as its server sends it. A client leaves a stream that goes back and
+ * resumes elsewhere without a word, and never reads the end of most: what it hands out shows less.
+ */
+
+import { FrameAssembler } from "../../../src/client/watch-assembler.ts";
+import { decodeToken } from "../../../src/fanout/tokens.ts";
+import type { WatchFrame, WatchRequest } from "../../../src/wire/api.ts";
+import { BrokenProperty, must } from "../must.ts";
+import type { MapHistory } from "../range-versions.ts";
+import { SHARD } from "../virtual-cluster.ts";
+import { WatchChecker } from "./p20-watch.ts";
+
+export function streamJudge(
+  oracle: MapHistory,
+  request: Pick<WatchRequest, "keyspace" | "span" | "nodeId" | "resumeToken">,
+): (frame: WatchFrame) => void {
+  const token = request.resumeToken && decodeToken(request.resumeToken);
+  must(token?.ok !== false, 20, "a token that was given out cannot be read");
+  const positions = new Map(token?.value.positions.map(({ group, revision }) => [group, revision]));
+  const checker = new WatchChecker(oracle, request, positions.get(SHARD));
+  const assembler = new FrameAssembler(positions, token === undefined);
+  return (frame) => {
+    const assembled = assembler.push(frame);
+    if (assembled.kind === "violation") throw new BrokenProperty(20, assembled.what);
+    if (assembled.kind === "frame") checker.onFrame(assembled.frame);
+  };
+}
