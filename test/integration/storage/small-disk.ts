@@ -38,6 +38,19 @@ export async function withSmallDisk(
   }
 }
 
+/** Writes a file until its file system is full. */
+export function fillWithBallast(file: string): void {
+  const ballast = openSync(file, "w");
+  const zeros = new Uint8Array(MIB);
+  try {
+    for (;;) writeSync(ballast, zeros);
+  } catch (error) {
+    if (codeOf(error) !== "ENOSPC") throw error;
+  } finally {
+    closeSync(ballast);
+  }
+}
+
 type Releasable = SmallDisk & { readonly release: () => void };
 
 function mounted(dir: string): Releasable | undefined {
@@ -49,16 +62,7 @@ function mounted(dir: string): Releasable | undefined {
   return {
     dir,
     failure: "diskFull",
-    fill: () => {
-      const ballast = openSync(join(dir, "ballast"), "w");
-      try {
-        for (;;) writeSync(ballast, new Uint8Array(4096));
-      } catch (error) {
-        if (codeOf(error) !== "ENOSPC") throw error;
-      } finally {
-        closeSync(ballast);
-      }
-    },
+    fill: () => fillWithBallast(join(dir, "ballast")),
     grow: () => void execFileSync("mount", ["-o", `remount,size=${LARGE_MIB}m`, dir], QUIET),
     release: () => void execFileSync("umount", [dir], QUIET),
   };

@@ -194,15 +194,18 @@ export class RealCluster {
   async leaderOf(group: number): Promise<number | undefined> {
     for (const { id } of this.servers) {
       if (!this.isRunning(id)) continue;
-      const response = await this.get(id, "/v1/status");
-      if (response?.ok !== true) continue;
-      const status = (await response.json()) as {
-        groups: { group: number; leaderServerId: number }[];
-      };
-      const leader = status.groups.find((one) => one.group === group)?.leaderServerId ?? 0;
+      const status = await this.status<{ groups: { group: number; leaderServerId: number }[] }>(id);
+      const leader = status?.groups.find((one) => one.group === group)?.leaderServerId ?? 0;
       if (leader !== 0 && this.isRunning(leader)) return leader;
     }
     return undefined;
+  }
+
+  /** What a server says of itself; undefined also when it dies in the middle of that. */
+  async status<Status>(id: number): Promise<Status | undefined> {
+    const response = await this.get(id, "/v1/status");
+    if (response?.ok !== true) return undefined;
+    return (await response.json().catch(() => undefined)) as Status | undefined;
   }
 
   async get(id: number, url: string): Promise<Response | undefined> {
@@ -242,11 +245,20 @@ export async function until(
   condition: () => Promise<boolean> | boolean,
   timeoutMs = 20_000,
 ): Promise<void> {
+  if (!(await comesTrue(condition, timeoutMs))) throw new Error(`not so after ${timeoutMs} ms`);
+}
+
+/** The same for what may well not happen. */
+export async function comesTrue(
+  condition: () => Promise<boolean> | boolean,
+  timeoutMs: number,
+): Promise<boolean> {
   const deadlineMs = performance.now() + timeoutMs;
   while (!(await condition())) {
-    if (performance.now() > deadlineMs) throw new Error(`not so after ${timeoutMs} ms`);
+    if (performance.now() > deadlineMs) return false;
     await delay(20);
   }
+  return true;
 }
 
 export function delay(ms: number): Promise<void> {

@@ -1,6 +1,6 @@
 /** A wall clock for other processes that a test sets; their monotonic clocks go on as they were. */
 
-import { readdirSync, writeFileSync } from "node:fs";
+import { readdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import path from "node:path";
 
 /** The environment of a process that goes by the file. */
@@ -16,7 +16,17 @@ export function wallClockEnv(wallClockFile: string): Record<string, string> {
 
 /** Ahead of the true time by so much, within a second. */
 export function setWallClock(wallClockFile: string, aheadSeconds: number): void {
-  writeFileSync(wallClockFile, `${aheadSeconds < 0 ? "" : "+"}${aheadSeconds}\n`);
+  // Whoever reads it meanwhile must not find it empty.
+  const draft = `${wallClockFile}.draft`;
+  writeFileSync(draft, `${aheadSeconds < 0 ? "" : "+"}${aheadSeconds}\n`);
+  renameSync(draft, wallClockFile);
+}
+
+/** Removes what the library leaves behind of a process that was killed. */
+export function sweepWallClock(pid: number): void {
+  for (const name of ["faketime_shm", "sem.faketime_sem"]) {
+    rmSync(`/dev/shm/${name}_${pid}`, { force: true });
+  }
 }
 
 /** Of Debian's package. */
