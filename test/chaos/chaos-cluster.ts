@@ -6,8 +6,9 @@
  */
 
 import { execFile } from "node:child_process";
-
+import { symlinkSync } from "node:fs";
 import { fileURLToPath } from "node:url";
+import { defined } from "../../src/base/assert.ts";
 import type { Prng } from "../../src/base/prng.ts";
 import {
   BINARY,
@@ -16,29 +17,38 @@ import {
   type ServerAddresses,
   until,
 } from "../integration/support/real-cluster.ts";
+import { setWallClock, wallClockEnv } from "../integration/support/wall-clock.ts";
+import { ChaosServer } from "./chaos-server.ts";
+import type { Instrument } from "./host/instruments.ts";
+import { Tmpfs } from "./host/tmpfs.ts";
 import { Links } from "./links.ts";
 import type { ChangingCluster } from "./member-changes.ts";
-import { ServerLog } from "./server-log.ts";
 import type { Violation } from "./violation.ts";
 
 export interface ChaosClusterOptions {
   readonly servers: number;
   /** How many may join later (0). */
   readonly spares?: number;
+  /** What the servers are to be fitted for (nothing). */
+  readonly disturbances?: readonly { readonly instrument?: Instrument }[];
   readonly prng: Prng;
   /** Where the servers' logs are kept. */
   readonly logFolder: string;
 }
 
-/** Checkpoints come often; the log behind them is as long as usual, so that watches can resume. */
 const BY_WAYS = fileURLToPath(new URL("by-ways.cjs", import.meta.url));
+const STALL = fileURLToPath(new URL("host/stall.cjs", import.meta.url));
+/** Checkpoints come often; the log behind them is as long as usual, so that watches can resume. */
 const STORAGE = { checkpointBytesMin: 262_144 };
 
 export class ChaosCluster implements ChangingCluster {
   readonly links: Links;
   readonly processes: RealCluster;
-  readonly #logs: ReadonlyMap<number, ServerLog>;
-  readonly #ends: Ends;
+  /** What the servers have said or done that they should not have, so far; it only grows. */
+  readonly violations: Violation[] = [];
+  readonly #options: ChaosClusterOptions;
+  /** All that were ever started. */
+  readonly #servers = new Map<number, ChaosServer>();
   readonly #roster: Roster;
   readonly #stopping = new AbortController();
   /** How many spares are to be left for later. */
@@ -47,22 +57,16 @@ export class ChaosCluster implements ChangingCluster {
   private constructor(parts: {
     readonly links: Links;
     readonly processes: RealCluster;
-    readonly logs: ReadonlyMap<number, ServerLog>;
-    readonly ends: Ends;
+    readonly options: ChaosClusterOptions;
     readonly roster: Roster;
   }) {
     this.links = parts.links;
     this.processes = parts.processes;
-    this.#logs = parts.logs;
-    this.#ends = parts.ends;
+    this.#options = parts.options;
     this.#roster = parts.roster;
   }
 
   static async start(options: ChaosClusterOptions): Promise<ChaosCluster> {
-    const logs = new Map<number, ServerLog>();
-    const ends = new Ends();
-    /** By server id, when there are ways between them. */
-    const environments = new Map<number, Readonly<Record<string, string>>>();
     const roster = new Roster();
     const config = (own: ServerAddresses) => ({
       log: { level: "info", format: "json" },
@@ -71,23 +75,16 @@ export class ChaosCluster implements ChangingCluster {
     });
     const count = options.servers + (options.spares ?? 0);
     const processes = await RealCluster.prepare(count, config, {
-      envOf: (id) => environments.get(id) ?? {},
-      onOutput: (id, text) => logs.get(id)?.hear(text),
-      onEnded: (id, code, signal) => {
-        logs.get(id)?.end();
-        ends.note(id, signal ?? `exit code ${code}`);
-      },
+      envOf: (id) => cluster.#environmentOf(cluster.server(id)),
+      onOutput: (id, text) => cluster.server(id).log.hear(text),
+      onEnded: (id, code, signal) => cluster.server(id).onEnded(code, signal),
     });
     roster.found(processes.servers.slice(0, options.servers));
     roster.spares.push(...processes.servers.slice(options.servers));
     const links = await Links.start(processes.servers, options.prng);
-    for (const { id } of processes.servers) {
-      logs.set(id, new ServerLog(options.logFolder, id));
-      environments.set(id, environmentOf(id, processes.servers, links));
-    }
-    const cluster = new ChaosCluster({ links, processes, logs, ends, roster });
+    const cluster: ChaosCluster = new ChaosCluster({ links, processes, options, roster });
     try {
-      await Promise.all(cluster.ids.map((id) => processes.startServer(id)));
+      await Promise.all(cluster.ids.map((id) => cluster.#install(id).start()));
       await processes.waitReady(cluster.ids);
       // Else a cut would cut nothing.
       await until(() => links.areUsed(cluster.ids));
@@ -120,35 +117,20 @@ export class ChaosCluster implements ChangingCluster {
     this.#kept = count;
   }
 
-  /** What the servers have said or done that they should not have, so far. */
-  get violations(): readonly Violation[] {
-    const logged = [...this.#logs].flatMap(([id, { errors }]) =>
-      errors.map((line): Violation => ({ check: "servers", what: `server ${id} logs ${line}` })),
-    );
-    return [...this.#ends.violations, ...logged];
-  }
-
-  async kill(id: number): Promise<void> {
-    this.#ends.expect(id);
-    await this.processes.kill(id);
-  }
-
-  /** Not those that have gone for good. */
-  async restart(id: number): Promise<void> {
-    if (!this.#mayRun(id)) return;
-    await this.processes.startServer(id);
-    if (!this.#mayRun(id)) await this.kill(id);
+  server(id: number): ChaosServer {
+    return defined(this.#servers.get(id), "the server was started");
   }
 
   async startSpare(): Promise<ServerAddresses | undefined> {
-    const spare = this.hasSpare ? this.#roster.admit() : undefined;
-    if (spare !== undefined) await this.restart(spare.id);
+    const spare =
+      this.hasSpare && !this.#stopping.signal.aborted ? this.#roster.admit() : undefined;
+    if (spare !== undefined) await this.#install(spare.id).start();
     return spare;
   }
 
-  async retire(id: number): Promise<void> {
+  retire(id: number): Promise<void> {
     this.#roster.dismiss(id);
-    if (this.processes.isRunning(id)) await this.kill(id);
+    return this.server(id).retire();
   }
 
   operate(args: readonly string[], patienceMs: number): Promise<string | undefined> {
@@ -164,15 +146,40 @@ export class ChaosCluster implements ChangingCluster {
     });
   }
 
-  #mayRun(id: number): boolean {
-    return this.ids.includes(id) && !this.#stopping.signal.aborted;
-  }
-
   async stop(): Promise<void> {
     this.#stopping.abort();
-    for (const id of this.ids) if (this.processes.isRunning(id)) this.#ends.expect(id);
+    await Promise.all([...this.#servers.values()].map((server) => server.retire()));
     await this.processes.stop();
     await this.links.close();
+  }
+
+  #install(id: number): ChaosServer {
+    const { processes, violations } = this;
+    const { logFolder } = this.#options;
+    const server = new ChaosServer({ id, processes, logFolder, violations });
+    this.#servers.set(id, server);
+    setWallClock(server.clockFile, 0);
+    // Every other one keeps a disk whose syncs take time.
+    if (this.#uses("tmpfs") && id % 2 === 0) {
+      server.tmpfs = new Tmpfs();
+      symlinkSync(server.tmpfs.dir, server.dataDir);
+    }
+    return server;
+  }
+
+  #environmentOf({ clockFile, id, stallFile }: ChaosServer): Readonly<Record<string, string>> {
+    const others = this.processes.servers.filter((other) => other.id !== id);
+    const ways = others.map(({ id: to, peer }) => [peer, this.links.addressFor({ from: id, to })]);
+    return {
+      NODE_OPTIONS: `--require "${BY_WAYS}" --require "${STALL}"`,
+      CHAOS_WAYS: JSON.stringify(Object.fromEntries(ways)),
+      CHAOS_STALL: stallFile,
+      ...(this.#uses("faketime") ? wallClockEnv(clockFile) : {}),
+    };
+  }
+
+  #uses(instrument: Instrument): boolean {
+    return this.#options.disturbances?.some((one) => one.instrument === instrument) === true;
   }
 }
 
@@ -205,32 +212,4 @@ class Roster {
     const servers = this.#joined.get(id);
     return { servers: servers ?? this.#founders, join: servers !== undefined };
   }
-}
-
-/** Which processes are to end, and which have ended by themselves. */
-class Ends {
-  readonly violations: Violation[] = [];
-  readonly #expected = new Set<number>();
-
-  expect(id: number): void {
-    this.#expected.add(id);
-  }
-
-  note(id: number, how: string): void {
-    if (this.#expected.delete(id)) return;
-    this.violations.push({ check: "servers", what: `server ${id} has ended by itself (${how})` });
-  }
-}
-
-function environmentOf(
-  id: number,
-  servers: readonly ServerAddresses[],
-  links: Links,
-): Readonly<Record<string, string>> {
-  const others = servers.filter((other) => other.id !== id);
-  const ways = others.map(({ id: to, peer }) => [peer, links.addressFor({ from: id, to })]);
-  return {
-    NODE_OPTIONS: `--require "${BY_WAYS}"`,
-    CHAOS_WAYS: JSON.stringify(Object.fromEntries(ways)),
-  };
 }

@@ -6,6 +6,7 @@ import { ChaosCluster } from "./chaos-cluster.ts";
 import type { Disturbance } from "./disturbance.ts";
 import type { Planted } from "./planted.ts";
 import { prepareKeyspace, Round, type RoundReport } from "./round.ts";
+import { OPENERS } from "./schedule.ts";
 import { judgeStored } from "./stored.ts";
 import type { Violation } from "./violation.ts";
 
@@ -31,6 +32,7 @@ export interface RunReport {
   readonly seed: number;
   readonly operations: number;
   readonly operationsByKind: Readonly<Record<string, OutcomeCounts>>;
+  /** Those that have bitten. */
   readonly faults: Readonly<Record<string, number>>;
   /** Servers that came or went by an operator's command; each counts as an operation as well. */
   readonly memberChanges: number;
@@ -41,14 +43,13 @@ export interface RunReport {
 
 /** What is remembered of a round fits into memory with room to spare. */
 const ROUND_MINUTES_MAX = 1;
-const SPARES_PER_MINUTE = 2;
 
 export async function runChaos(options: RunOptions): Promise<RunReport> {
   const { disturbances, logFolder, minutes, onCluster, planted, say, seed, servers } = options;
   const prng = Prng.fromSeed(seed);
   const changesMembers = disturbances.some(({ needsSpare }) => needsSpare);
-  const spares = changesMembers ? 1 + Math.ceil(minutes * SPARES_PER_MINUTE) : 0;
-  const cluster = await ChaosCluster.start({ servers, spares, prng, logFolder });
+  const spares = changesMembers ? 1 + Math.ceil(minutes * OPENERS) : 0;
+  const cluster = await ChaosCluster.start({ servers, spares, disturbances, prng, logFolder });
   onCluster?.(() => cluster.stop());
   try {
     await prepareKeyspace(cluster.endpoints);

@@ -70,9 +70,9 @@ export class Links {
     };
   }
 
-  /** Breaks the connections by which these ways are gone. */
-  reset(ways: readonly Way[]): void {
-    for (const way of ways) this.#proxy(way).reset();
+  /** Breaks the connections by which these ways are gone. Answers how many. */
+  reset(ways: readonly Way[]): number {
+    return ways.reduce((broken, way) => broken + this.#proxy(way).reset(), 0);
   }
 
   async close(): Promise<void> {

@@ -11,6 +11,7 @@ import { fileURLToPath } from "node:url";
 import { Cleanups } from "../bench/cleanups.ts";
 import { accusationOf, runChaos, type RunOptions, tablesOf } from "./chaos.ts";
 import { DISTURBANCES } from "./disturbances.ts";
+import { leftOutOf } from "./host/instruments.ts";
 import { type ChaosOptions, parseOptions, USAGE, UsageError } from "./options.ts";
 import { routedTablesOf, runRouted } from "./routed/run.ts";
 
@@ -35,6 +36,11 @@ process.exit();
 async function run(options: ChaosOptions): Promise<number> {
   const { jsonFile, minutes, only, planted, servers } = options;
   const seed = options.seed ?? Math.floor(Math.random() * 2 ** 32);
+  const wanted = DISTURBANCES.filter(({ name }) => only.length === 0 || only.includes(name));
+  const leftOut = await leftOutOf(wanted);
+  const omissions = Object.entries(leftOut).map(([name, why]) => `LEFT OUT: ${name}: ${why}`);
+  for (const line of omissions) say(line);
+  if (omissions.length === wanted.length) return 1;
   const logFolder = mkdtempSync(path.join(os.tmpdir(), "cadastre-chaos-"));
   // Whatever does not end well, they are all that is left of it.
   let keepsLogs = true;
@@ -48,15 +54,16 @@ async function run(options: ChaosOptions): Promise<number> {
     servers,
     seed,
     planted,
-    disturbances: DISTURBANCES.filter(({ name }) => only.length === 0 || only.includes(name)),
+    disturbances: wanted.filter(({ name }) => !(name in leftOut)),
     logFolder,
     say,
     onCluster: (stop) => void cleanups.add(stop),
   };
   const report = await (options.isRouted ? runRouted({ ...plan, cleanups }) : runChaos(plan));
   process.stdout.write("pins" in report ? routedTablesOf(report) : tablesOf(report));
+  for (const line of omissions) process.stdout.write(`${line}\n`);
   if (jsonFile !== undefined) {
-    writeFileSync(jsonFile, `${JSON.stringify(report, undefined, 2)}\n`);
+    writeFileSync(jsonFile, `${JSON.stringify({ ...report, leftOut }, undefined, 2)}\n`);
   }
   keepsLogs = report.violations.length > 0;
   if (!keepsLogs) return 0;

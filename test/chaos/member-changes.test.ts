@@ -128,3 +128,14 @@ test("nothing begins without a spare, or when it could not be through in time", 
   expect(await changes.addAndRemove(1, Prng.fromSeed(1))).toBeUndefined();
   expect(cluster.acts).toEqual([]);
 });
+
+test("no store is harmed before the last one is replaced, nor without a spare", async () => {
+  const cluster = new FakeCluster();
+  cluster.spares = 2;
+  const changes = changesOf(cluster);
+  const harm = (id: number) => Promise.resolve(cluster.acts.push(`harm ${id}`) > 0);
+  await Promise.all([1, 2, 3].map((id) => changes.replaceHarmed(id, harm, Prng.fromSeed(id))));
+  expect(cluster.acts.join(", ")).toBe(
+    "harm 1, start 4, replace 1 host:4, retire 1, harm 2, start 5, replace 2 host:5, retire 2",
+  );
+});

@@ -69,22 +69,24 @@ export class MemberChanges {
    */
   replace(wanted: number, prng: Prng): Promise<string | undefined> {
     return this.#inTurn(async () => {
-      const { cluster, say } = this.#options;
       const old = this.#present(wanted, prng);
-      const isDead = prng.chance(DEAD_CHANCE);
-      if (isDead) {
-        await cluster.retire(old);
+      if (prng.chance(DEAD_CHANCE)) {
+        await this.#options.cluster.retire(old);
         await this.#sleep(LINGERS_MS_MAX * prng.nextFraction());
       }
-      const spare = await cluster.startSpare();
-      if (spare === undefined) return undefined;
-      const what = `server ${old}${isDead ? ", dead already," : ""} by server ${spare.id}`;
-      say(`to be replaced: ${what}`);
-      const isDone = await this.#change(["replace", String(old), spare.grpc], prng);
-      if (!isDone) return `${what}: not done`;
-      this.#count("server replaced");
-      if (!isDead) await this.#retireLater(old, prng);
-      return what;
+      return this.#replace(old, prng);
+    });
+  }
+
+  /** The same after `harm`, which answers whether it has made that necessary. */
+  replaceHarmed(
+    wanted: number,
+    harm: (id: number) => Promise<boolean>,
+    prng: Prng,
+  ): Promise<string | undefined> {
+    return this.#inTurn(async () => {
+      const old = this.#present(wanted, prng);
+      return (await harm(old)) ? this.#replace(old, prng) : undefined;
     });
   }
 
@@ -107,6 +109,20 @@ export class MemberChanges {
       await this.#retireLater(gone, prng);
       return what;
     });
+  }
+
+  async #replace(old: number, prng: Prng): Promise<string | undefined> {
+    const { cluster, say } = this.#options;
+    const isDead = !cluster.ids.includes(old);
+    const spare = await cluster.startSpare();
+    if (spare === undefined) return undefined;
+    const what = `server ${old}${isDead ? ", dead already," : ""} by server ${spare.id}`;
+    say(`to be replaced: ${what}`);
+    const isDone = await this.#change(["replace", String(old), spare.grpc], prng);
+    if (!isDone) return `${what}: not done`;
+    this.#count("server replaced");
+    if (!isDead) await this.#retireLater(old, prng);
+    return what;
   }
 
   /** When the one before is through; nothing, if there is no time or no server left. */

@@ -88,7 +88,7 @@ export const NETWORK_FAULTS: readonly Disturbance[] = [
     name: "owner-cut-off",
     kind: "fault",
     // Long enough, now and then, for its leases to end while the group works on.
-    inject: (field, prng) => Promise.resolve(field.owners.impose(prng, CUT)),
+    inject: (field, prng) => Promise.resolve(watched(CUT, (one) => field.owners.impose(prng, one))),
   },
   {
     name: "owner-held-up",
@@ -96,7 +96,7 @@ export const NETWORK_FAULTS: readonly Disturbance[] = [
     inject: (field, prng) => {
       const msMax = prng.pick(DELAYS_MS_MAX);
       const held = { kind: "held", msMin: msMax / 2, msMax } as const;
-      return Promise.resolve(field.owners.impose(prng, held));
+      return Promise.resolve(watched(held, (one) => field.owners.impose(prng, one)));
     },
   },
   {
@@ -104,17 +104,32 @@ export const NETWORK_FAULTS: readonly Disturbance[] = [
     kind: "fault",
     inject: (field, prng) => {
       const everyMs = prng.nextInteger(FLAP_MS.min, FLAP_MS.max);
-      const flap = (): void => field.cluster.links.reset(someWays(field, prng));
+      let broken = 0;
+      const flap = (): void => void (broken += field.cluster.links.reset(someWays(field, prng)));
       const timer = setInterval(flap, everyMs);
       flap();
-      return Promise.resolve({ what: `every ${everyMs} ms`, heal: () => clearInterval(timer) });
+      return Promise.resolve({
+        what: `every ${everyMs} ms`,
+        heal: () => clearInterval(timer),
+        hasBitten: () => broken > 0,
+      });
     },
   },
 ];
 
 function impose({ cluster }: Field, ways: readonly Way[], passage: Passage): Injected | undefined {
   if (ways.length === 0) return undefined;
-  return { what: textOf(ways), heal: cluster.links.impose(ways, passage) };
+  return watched(passage, (one) => ({ what: textOf(ways), heal: cluster.links.impose(ways, one) }));
+}
+
+/** A passage bites when something meets it. */
+function watched(
+  passage: Passage,
+  inject: (passage: Passage) => Injected | undefined,
+): Injected | undefined {
+  let wasMet = false;
+  const injected = inject({ ...passage, onMet: () => (wasMet = true) });
+  return injected && { ...injected, hasBitten: () => wasMet };
 }
 
 function allWays({ cluster: { ids } }: Field): readonly Way[] {

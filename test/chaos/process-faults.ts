@@ -31,12 +31,11 @@ async function killServers(
 ): Promise<Injected | undefined> {
   const running = ids.filter((id) => cluster.processes.isRunning(id));
   if (running.length === 0) return undefined;
-  await Promise.all(running.map((id) => cluster.kill(id)));
+  await Promise.all(running.map((id) => cluster.server(id).kill()));
   return {
     what: `server ${running.join(", ")}`,
     heal: async () => {
-      const down = running.filter((id) => !cluster.processes.isRunning(id));
-      await Promise.all(down.map((id) => cluster.restart(id)));
+      await Promise.all(running.map((id) => cluster.server(id).start()));
     },
   };
 }

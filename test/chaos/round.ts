@@ -22,7 +22,7 @@ import { MemberChanges } from "./member-changes.ts";
 import { Owners } from "./owners.ts";
 import { lyingChannels, type Planted } from "./planted.ts";
 import { RoundHistory } from "./round-history.ts";
-import { scheduleOf, type Step } from "./schedule.ts";
+import { openersOf, scheduleOf, type Step } from "./schedule.ts";
 import type { Violation } from "./violation.ts";
 import { WitnessedMap } from "./witnessed-map.ts";
 
@@ -197,17 +197,15 @@ export class Round {
   async #disturb(): Promise<MemberChanges> {
     const { cluster, durationMs, disturbances, say, seed } = this.#options;
     const names = disturbances.map(({ name }) => name);
-    const first = disturbances.filter(({ opensRound }) => opensRound).map(({ name }) => name);
-    const startedAtMs = performance.now();
-    const healedAtMs = startedAtMs + durationMs;
+    const changes = disturbances.filter(({ needsSpare }) => needsSpare).map(({ name }) => name);
+    const first = openersOf(changes, seed).toReversed();
+    const healedAtMs = performance.now() + durationMs;
     const members = new MemberChanges({ cluster, healedAtMs, say });
-    const running: Promise<void>[] = [];
-    for (const step of scheduleOf({ seed, durationMs, names, first })) {
-      await delay(Math.max(0, startedAtMs + step.atMs - performance.now()));
-      running.push(this.#carryOut(step, members));
-    }
-    await delay(Math.max(0, healedAtMs - performance.now()));
-    await Promise.all(running);
+    const steps = scheduleOf({ seed, durationMs, names, first }).map(async (step) => {
+      await delay(step.atMs);
+      await this.#carryOut(step, members);
+    });
+    await Promise.all([...steps, delay(durationMs)]);
     return members;
   }
 
@@ -218,11 +216,12 @@ export class Round {
     const untilMs = performance.now() + forMs;
     const injected = await disturbance?.inject(field, Prng.fromSeed(seed));
     if (injected === undefined) return;
-    this.#faults.set(name, (this.#faults.get(name) ?? 0) + 1);
-    if (disturbance?.kind === "operation") return say(`${name}: ${injected.what}`);
-    say(`${name} for ${forMs} ms: ${injected.what}`);
-    await delay(Math.max(0, untilMs - performance.now()));
+    const lasts = disturbance?.kind === "fault";
+    say(`${name}${lasts ? ` for ${forMs} ms` : ""}: ${injected.what}`);
+    if (lasts) await delay(Math.max(0, untilMs - performance.now()));
     await injected.heal();
+    if (injected.hasBitten?.() === false) return say(`${name} has not bitten`);
+    this.#faults.set(name, (this.#faults.get(name) ?? 0) + 1);
   }
 
   // ---- The end

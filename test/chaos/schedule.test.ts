@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { DISTURBANCES } from "./disturbances.ts";
-import { scheduleOf } from "./schedule.ts";
+import { openersOf, scheduleOf } from "./schedule.ts";
 
 const NAMES = DISTURBANCES.map(({ name }) => name);
 const SEEDS = Array.from({ length: 50 }, (_, seed) => seed);
@@ -58,4 +58,14 @@ test("half a minute is enough for most of what there is", () => {
 test("with one name there is nothing else", () => {
   const steps = scheduleOf({ seed: 3, durationMs: 60_000, names: ["held-up"] });
   expect(new Set(steps.map(({ name }) => name))).toEqual(new Set(["held-up"]));
+});
+
+test("any two rounds in a row are opened by all four changes of members", () => {
+  const names = DISTURBANCES.filter(({ needsSpare }) => needsSpare).map(({ name }) => name);
+  for (const seed of SEEDS) {
+    const openers = [...openersOf(names, seed), ...openersOf(names, seed + 1)];
+    expect(new Set(openers)).toEqual(new Set(names));
+  }
+  expect(openersOf(["one"], 7)).toEqual(["one"]);
+  expect(openersOf([], 7)).toEqual([]);
 });

@@ -29,6 +29,8 @@ const GAP_MS = { min: 100, max: 2_500 } as const;
 const PEACE_MS = 4_000;
 const PEACE_CHANCE = 0.1;
 const AT_ONCE_MAX = 2;
+/** So many changes of members fit into a round. */
+export const OPENERS = 2;
 
 /** Ascending by beginning; all are over when the time is. */
 export function scheduleOf(options: ScheduleOptions): readonly Step[] {
@@ -46,6 +48,12 @@ export function scheduleOf(options: ScheduleOptions): readonly Step[] {
     if (steps.length === 0) deck = [...deck.filter((name) => !first.includes(name)), ...first];
     steps.push({ name: deck.pop() ?? "", atMs, forMs, seed: prng.nextUint32() });
   }
+}
+
+/** Those of the names whose turn it is: rounds with successive seeds go through all of them. */
+export function openersOf(names: readonly string[], seed: number): readonly string[] {
+  const at = ((seed % names.length) * OPENERS) % names.length;
+  return [...names.slice(at), ...names.slice(0, at)].slice(0, OPENERS);
 }
 
 /** From when on fewer than the most are under way, of what has begun so far. */

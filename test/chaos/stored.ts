@@ -4,6 +4,7 @@
  */
 
 import type { ServerId } from "../../src/base/brands.ts";
+import { StorageError } from "../../src/storage/errors.ts";
 import { CLUSTER_ID, delay } from "../integration/support/real-cluster.ts";
 import { type StoredGroup, storedGroups } from "../integration/support/stored-state.ts";
 import type { ChaosCluster } from "./chaos-cluster.ts";
@@ -28,19 +29,27 @@ export async function judgeStored(cluster: ChaosCluster): Promise<readonly Viola
     for (const group of GROUPS)
       applied.set(`${id} ${group}`, await appliedIndex(cluster, id, group));
   }
-  await Promise.all(cluster.ids.map((id) => cluster.kill(id)));
+  await Promise.all(cluster.ids.map((id) => cluster.server(id).kill()));
   const replicas: StoredReplica[] = [];
+  const unreadable: Violation[] = [];
   for (const id of cluster.ids) {
     const expected = { clusterId: CLUSTER_ID, serverId: id as ServerId };
-    const groups = await storedGroups(cluster.processes.dataDir(id), expected);
+    const groups = await storedGroups(cluster.processes.dataDir(id), expected).catch(
+      (error: unknown) => {
+        if (!(error instanceof StorageError)) throw error;
+        unreadable.push({ check: "replicas", what: `server ${id}: ${error.message}` });
+        return [];
+      },
+    );
     for (const stored of groups) {
       const at = applied.get(`${id} ${stored.group}`) ?? 0;
       replicas.push({ serverId: id, appliedIndex: at, stored });
     }
   }
-  return GROUPS.flatMap((group) =>
+  const unequal = GROUPS.flatMap((group) =>
     judgeReplicas(replicas.filter(({ stored }) => stored.group === group)),
   );
+  return [...unreadable, ...unequal];
 }
 
 /** Of one group. */

@@ -10,10 +10,14 @@
 import { type AddressInfo, connect, createServer, type Server, type Socket } from "node:net";
 import type { Prng } from "../../src/base/prng.ts";
 
-export type Passage =
+export type Passage = (
   | { readonly kind: "open" }
   | { readonly kind: "held"; readonly msMin: number; readonly msMax: number }
-  | { readonly kind: "swallowed" };
+  | { readonly kind: "swallowed" }
+) & {
+  /** Something has arrived while this was in force. */
+  readonly onMet?: () => void;
+};
 
 /** "out": from who dialled to who was dialled; "back": what the dialled one answers. */
 export type Direction = "out" | "back";
@@ -64,9 +68,11 @@ export class TcpProxy {
     for (const connection of this.#connections) connection.setPassage(direction, passage);
   }
 
-  /** Breaks every connection, so that both ends see it at once. */
-  reset(): void {
+  /** Breaks every connection, so that both ends see it at once. Answers how many. */
+  reset(): number {
+    const { size } = this.#connections;
     for (const connection of this.#connections) connection.destroy();
+    return size;
   }
 
   async close(): Promise<void> {
@@ -178,6 +184,7 @@ class Pipe {
   }
 
   #onArrived(what: Buffer | "end"): void {
+    this.#passage.onMet?.();
     if (this.#passage.kind === "swallowed") {
       this.#isTorn = true;
       if (what !== "end") this.#options.onSwallowed(what.length);

@@ -24,7 +24,7 @@ export type CheckName =
   | "replicas"
   /** Every request is answered, refused or called unknown by its deadline. */
   | "answers"
-  /** A server logs no error and does not end by itself. */
+  /** A server logs an error, ends or abstains when its disk demands it, and only then. */
   | "servers"
   /** A change of members that was begun is through in time. */
   | "members"

@@ -157,10 +157,11 @@ class RoutedRun {
       await delay(stretch * atMs);
       const injected = await all[names.indexOf(name)]?.inject(field, Prng.fromSeed(its));
       if (injected === undefined) return;
-      this.#faults[name] = (this.#faults[name] ?? 0) + 1;
       say(`${name} for ${stretch * forMs} ms: ${injected.what}`);
       await delay(stretch * forMs);
       await injected.heal();
+      if (injected.hasBitten?.() === false) return say(`${name} has not bitten`);
+      this.#faults[name] = (this.#faults[name] ?? 0) + 1;
     });
     await Promise.all([...steps, delay(durationMs)]);
     if (isCalm) return;

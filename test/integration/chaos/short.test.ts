@@ -20,6 +20,8 @@ const Report = z.strictObject({
   operations: z.int(),
   operationsByKind: z.record(z.string(), Counts),
   faults: z.record(z.string(), z.int()),
+  // Only what takes privileges may be missing.
+  leftOut: z.record(z.string().regex(/^(disk-full|sync-.*)$/), z.string()),
   memberChanges: z.int(),
   revisions: z.int(),
   slowestRecoveryMs: z.number(),
