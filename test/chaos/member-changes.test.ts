@@ -139,3 +139,13 @@ test("no store is harmed before the last one is replaced, nor without a spare", 
     "harm 1, start 4, replace 1 host:4, retire 1, harm 2, start 5, replace 2 host:5, retire 2",
   );
 });
+
+test("one store a round is harmed however late its turn comes, and has its time from then", async () => {
+  const cluster = new FakeCluster();
+  cluster.nowMs = HEALED_AT_MS + CHANGE_MS;
+  cluster.failuresLeft = 1;
+  const changes = changesOf(cluster);
+  const harm = () => Promise.resolve(true);
+  for (const id of [1, 2]) await changes.replaceHarmed(id, harm, Prng.fromSeed(id));
+  expect(changes.completed).toEqual(new Map([["server replaced", 1]]));
+});

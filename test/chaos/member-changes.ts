@@ -56,6 +56,10 @@ export class MemberChanges {
   readonly #sleep: (ms: number) => Promise<void>;
   /** Ends when nobody is at work. */
   #turn: Promise<unknown> = Promise.resolve();
+  /** Of the present turn. */
+  #begunAtMs = 0;
+  /** The first harm has its turn however late: slow changes before it would crowd it out. */
+  #isHarmOwed = true;
 
   constructor(options: MemberChangesOptions) {
     this.#options = options;
@@ -84,10 +88,12 @@ export class MemberChanges {
     harm: (id: number) => Promise<boolean>,
     prng: Prng,
   ): Promise<string | undefined> {
+    const isOwed = this.#isHarmOwed;
+    this.#isHarmOwed = false;
     return this.#inTurn(async () => {
       const old = this.#present(wanted, prng);
       return (await harm(old)) ? this.#replace(old, prng) : undefined;
-    });
+    }, isOwed);
   }
 
   /** The cluster grows by one voter, and shrinks by one. */
@@ -126,11 +132,12 @@ export class MemberChanges {
   }
 
   /** When the one before is through; nothing, if there is no time or no server left. */
-  #inTurn(run: () => Promise<string | undefined>): Promise<string | undefined> {
+  #inTurn(run: () => Promise<string | undefined>, isOwed = false): Promise<string | undefined> {
     const { cluster, healedAtMs } = this.#options;
     const mine = this.#turn.then(() => {
-      const isEarly = this.#nowMs() < healedAtMs - LAST_BEGINNING_MS;
-      return isEarly && cluster.hasSpare ? run() : undefined;
+      this.#begunAtMs = this.#nowMs();
+      const isEarly = this.#begunAtMs < healedAtMs - LAST_BEGINNING_MS;
+      return (isEarly || isOwed) && cluster.hasSpare ? run() : undefined;
     });
     this.#turn = mine.catch(() => {});
     return mine;
@@ -152,7 +159,7 @@ export class MemberChanges {
     for (;;) {
       const failure = await cluster.operate(args, patienceMs);
       if (failure === undefined) return true;
-      if (this.#nowMs() > healedAtMs + CHANGE_MS) {
+      if (this.#nowMs() > Math.max(healedAtMs, this.#begunAtMs) + CHANGE_MS) {
         const what = `cluster ${args.join(" ")}: not done ${CHANGE_MS} ms after the healing`;
         this.violations.push({ check: "members", what: `${what}: ${failure}` });
         return false;
