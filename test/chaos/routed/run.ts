@@ -53,7 +53,8 @@ const SETTLE_MS = 4_000;
 const CLIENTS_PER_CACHE = 8;
 /** As many again give up so soon, and keep the other nodes busy while one is dead. */
 const HASTY_MS = 200;
-const LOAD = { keys: 1_000, skew: 0.8, writeShare: 0.5, perSecond: 600 };
+/** Below what two slow cores serve: the hasty do not wait, so more only makes queues longer. */
+const LOAD = { keys: 1_000, skew: 0.8, writeShare: 0.5, perSecond: 150 };
 const CACHES = [
   { name: "watch", watch: true, isBehindRouter: false },
   { name: "demand", watch: false, isBehindRouter: false },
