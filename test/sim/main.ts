@@ -75,6 +75,8 @@ async function main(options: SimOptions): Promise<number> {
   if (!options.isVerbose) printCoverage(coverage);
   for (const { seed, what } of failed) say(`seed ${seed}: ${what}`);
   if (lacking.length > 0) say(`never happened in ${seeds} seeds: ${lacking.join(", ")}`);
+  // It may take long, and is interrupted without loss: the report is written.
+  if (!options.isVerbose) await printMinimised(tally.failed, options);
   say(`${passed} of ${seeds} seeds passed`);
   return failed.length === 0 && lacking.length === 0 ? 0 : 1;
 }
@@ -126,7 +128,11 @@ async function runMany(options: SimOptions, tally: Tally): Promise<void> {
     `seeds ${first} to ${next - 1} in ${seconds.toFixed(1)} s;` +
       ` ${perSeed(tally.events)} events and ${perSeed(tally.virtualMs)} virtual ms each`,
   );
-  for (const failure of tally.failed.slice(0, LOGS_PRINTED)) {
+}
+
+async function printMinimised(failed: readonly Failure[], { mode, clocks }: Chosen): Promise<void> {
+  const reducible = failed.filter(({ troubles }) => troubles.length > 0);
+  for (const failure of reducible.slice(0, LOGS_PRINTED)) {
     say(`minimising seed ${failure.seed}, which had ${failure.troubles.length} troubles`);
     const needed = await minimise(failure, { mode, clocks });
     say(`it needs ${needed.length}: ${commandOf(failure.seed, { mode, clocks, keep: needed })}`);
