@@ -48,6 +48,18 @@ test("a late answer does not bring back the parent of a split, and neighbours st
   expect(world.lookups).toHaveLength(1);
 });
 
+test("a hint from before a split does not cover the half that is known better (B29)", async () => {
+  const world = new World();
+  const cache = await world.warm();
+  const half = { ...LEFT, id: "r3", start: "g", epoch: 13, node: "n3" };
+  world.commit({ ...MOVED, end: "g", revision: 12 }, half);
+  world.nodes = ({ nodeId }) => (nodeId === "n1" ? stale("13") : undefined);
+  expect(await world.ask(cache, "h")).toMatchObject({ value: "n3" });
+  world.nodes = ({ nodeId }) => (nodeId === "n1" ? redirect(MOVED) : undefined);
+  await world.ask(cache, "a");
+  expect(["a", "h"].map((key) => cache.peek(utf8ToBytes(key))?.nodeId)).toEqual(["n2", "n3"]);
+});
+
 test("a hundred callers share a look-up that outlives the first of them (B30)", async () => {
   const world = new World();
   const cache = await world.open();

@@ -9,6 +9,7 @@
 import type { Revision } from "../../../base/brands.ts";
 import { type Bytes, EMPTY_BYTES } from "../../../base/bytes.ts";
 import type { Descriptor } from "../../../wire/api.ts";
+import { isNewer } from "../../signals.ts";
 import { type Block, hasValue, keyAt, rowCount } from "./block.ts";
 import {
   type CachedRoute,
@@ -42,8 +43,12 @@ export class RouteMap implements Legend {
     return this.findHint(position) ?? this.#findIn(this.#told, position);
   }
 
+  /** One from before a split spans keys of which the directory may have told something newer. */
   findHint(position: Bytes): CachedRoute | undefined {
-    return this.#hints.size === 0 ? undefined : this.#findIn(this.#hints, position);
+    const hint = this.#hints.size === 0 ? undefined : this.#findIn(this.#hints, position);
+    const told = hint && this.#findIn(this.#told, position);
+    if (hint === undefined || told === undefined || hint.epoch > told.epoch) return hint;
+    return isNewer(hint.descriptor, told.descriptor) ? hint : undefined;
   }
 
   /** Without hints, as they are now. */
