@@ -76,7 +76,13 @@ export class Upkeep {
     const { options, revision, terms: saved, world } = this.#known;
     const { keyspace } = options;
     const limits = { signal: world.closed };
-    const terms = await readTerms(world, keyspace, limits);
+    const terms = await readTerms(world, keyspace, limits).catch((error: unknown) => {
+      if (asCoordinationError(error).reason === "NOT_FOUND" && this.#known.map.size > 0) {
+        this.#known.startOver(saved);
+        noteDropped(options, "this cluster has no such keyspace");
+      }
+      throw error;
+    });
     const isReached = async (kind: "local" | "linearizable"): Promise<boolean> => {
       const request = { keyspace, key: EMPTY_BYTES, read: { kind } };
       const { header } = await world.client.directory.lookup(request, limits);

@@ -107,6 +107,16 @@ test.each([{ clusterId: "other", revision: 50 }, { revision: 4 }, { revision: 2 
   },
 );
 
+test("a saved map is dropped before a directory that has no such keyspace", async () => {
+  const { store } = await saved();
+  const world = new World();
+  world.keyspace = "other";
+  const cache = await world.open({ store });
+  await world.clock.advance(5_000);
+  expect(cache.peek(A)).toBeUndefined();
+  expect(world.events).toMatchObject([{ kind: "mapDropped" }]);
+});
+
 test("an epoch of a saved map that was never granted does not fail the request", async () => {
   const { store, world } = await saved();
   world.commit({ ...MOVED, epoch: 3 });

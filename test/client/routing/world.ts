@@ -58,6 +58,7 @@ export class World {
   ranges = [record(LEFT), record(RIGHT)];
   revision = 10;
   clusterId = "cluster-a";
+  keyspace = "k";
   hashFunction: api.HashFunction | undefined;
   isUp = true;
   /** Until an answer arrives that was made at once. */
@@ -164,7 +165,7 @@ export class World {
         return { descriptor, addresses: this.addresses.get(descriptor.owner?.nodeId ?? "") ?? [] };
       });
     const terms = { hashFunction: this.hashFunction, leaseDurationMs: LEASE_MS };
-    const keyspaces = [{ name: "k", group: 1, createdRevision: 2, ...terms }];
+    const keyspaces = [{ name: this.keyspace, group: 1, createdRevision: 2, ...terms }];
     const nodes = this.#nodeAddresses().map(({ addresses, owner }) => ({ ...owner, addresses }));
     return ok({ header: this.#header, routes, keyspaces, nodes, nextPageToken: "" });
   }
