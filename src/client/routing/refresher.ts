@@ -32,6 +32,8 @@ interface Want {
   /** The cached range of the key; without one, the key stands for itself. */
   readonly rangeId: string;
   readonly floor: Revision;
+  /** Answers for its range that have not covered it: the range is split, maybe into many. */
+  misses: number;
   readonly outcome: Promise<Refusal | undefined>;
   readonly end: (refusal?: Refusal) => void;
 }
@@ -76,7 +78,8 @@ export class Refresher {
       resolve(refusal);
     };
     const rangeId = this.#known.map.find(position)?.descriptor.rangeId ?? name;
-    this.#wants.set(name, { position: Uint8Array.from(position), rangeId, floor, outcome, end });
+    const want = { position: Uint8Array.from(position), rangeId, floor, misses: 0, outcome, end };
+    this.#wants.set(name, want);
     if (!this.#isWorking) this.#known.world.timers.soon(() => void this.#work());
     this.#isWorking = true;
     return outcome;
@@ -100,20 +103,23 @@ export class Refresher {
 
   async #ask(): Promise<Refusal | undefined> {
     const { options, world } = this.#known;
-    const batch = new Map<string, Bytes>();
+    const keys: Bytes[] = [];
+    const keysOfRange = new Map<string, number>();
     const served = new Set<Want>();
     let floor = 0 as Revision;
     for (const want of this.#wants.values()) {
-      const isNew = !batch.has(want.rangeId);
-      if (isNew && batch.size === BATCH_KEYS_MAX) continue;
-      if (isNew) batch.set(want.rangeId, want.position);
+      const taken = keysOfRange.get(want.rangeId) ?? 0;
+      // 1, 1, 2, 4...: no more keys at once than were asked for before.
+      if (taken < 2 ** (want.misses - 1) && keys.length < BATCH_KEYS_MAX) {
+        keys.push(want.position);
+        keysOfRange.set(want.rangeId, taken + 1);
+      } else if (taken === 0) continue;
       served.add(want);
       floor = Math.max(floor, want.floor) as Revision;
     }
-    const keys = [...batch.values()];
     const read = this.#levelFor(keys, floor);
     const request = { keyspace: options.keyspace, keys, read };
-    this.lookups += batch.size;
+    this.lookups += keys.length;
     let answer: LookupBatchAnswer;
     try {
       const attemptMs = ATTEMPT_MS * (1 + Math.min(this.#failures, FAILURES_TO_OPEN));
@@ -133,6 +139,7 @@ export class Refresher {
       const { position } = want;
       if (answer.routes.some(({ descriptor }) => spanContains(descriptor.span, position)))
         want.end();
+      else if (served.has(want)) want.misses++;
     }
     this.#known.tell();
     return undefined;

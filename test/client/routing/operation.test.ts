@@ -102,6 +102,17 @@ test("many keys of a stale range cost one key's look-up, and one more for its ne
   expect(world.lookups.map(({ keys }) => keys.length)).toEqual([1, 1]);
 });
 
+test("a range that has become a thousand is not found out one call at a time", async () => {
+  const world = new World();
+  world.commit({ ...LEFT, end: "" });
+  const cache = await world.warm();
+  const keys = splitInto(world, 1_000, { epoch: 20, node: "n2" });
+  world.nodes = ({ epoch }) => (epoch < 20 ? stale("20") : undefined);
+  const all = Promise.all(keys.map((key) => world.begin(cache, key, { deadlineMs: 5_000 })));
+  expect((await world.run(all)).filter((ended) => "value" in ended).length).toBe(1_000);
+  expect(world.lookups.length).toBeLessThan(20);
+});
+
 test("a refresh under way does not do for who has heard of a later revision (law 19)", async () => {
   const world = new World();
   const cache = await world.warm({ lookups: "local" });
