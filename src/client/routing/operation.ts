@@ -175,9 +175,12 @@ export class Operation<Value> {
       return failed({ refusal, isAnswered: true });
     }
     const { address, nodeId } = target;
-    const limitMs = target.silence === undefined ? attemptMs : SILENT_FACTOR * attemptMs;
+    const isOwner = nodeId === route.nodeId;
+    // Other reads keep away from a silent replica while this one tries it.
+    if (target.silence) target.silence.lastMs = sentMs;
+    const limitMs = isOwner && target.silence ? SILENT_FACTOR * attemptMs : attemptMs;
     const timeoutMs = Math.ceil(Math.min(limitMs, this.#restMs));
-    const maxStalenessMs = nodeId === route.nodeId ? 0 : this.#task.maxStalenessMs;
+    const maxStalenessMs = isOwner ? 0 : this.#task.maxStalenessMs;
     const position = this.#position;
     const call = send({ address, nodeId, epoch, position, operationId, timeoutMs, maxStalenessMs });
     const ending = limited(call, world.timers, timeoutMs + OVERDUE_MS, world.closed);

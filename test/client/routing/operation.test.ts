@@ -410,3 +410,18 @@ test("a read goes to replicas in sync, then to others, then to the owner, and av
   await world.clock.advance(LEASE_MS);
   expect(await read(50)).toBe("n3/50 n2/50 n1/0");
 });
+
+test("replicas that stay silent are tried again by one read each, and for one attempt", async () => {
+  const world = new World();
+  const replicas = ["n2", "n3"].map((nodeId) => ({ nodeId, inSync: true }));
+  const left = record(LEFT);
+  world.ranges = [{ ...left, descriptor: { ...left.descriptor, replicas } }, record(RIGHT)];
+  const cache = await world.warm({ watch: true });
+  world.nodes = ({ nodeId }) => (nodeId === "n1" ? undefined : "hangs");
+  const read = () => cache.withReplica(A, world.send, { maxStalenessMs: 50 });
+  await world.run(read());
+  await world.clock.advance(LEASE_MS);
+  world.sent.length = 0;
+  await world.run(Promise.all(Array.from({ length: 20 }, read)));
+  expect(world.sent.filter(({ nodeId }) => nodeId !== "n1").length).toBeLessThanOrEqual(3);
+});
