@@ -21,15 +21,16 @@ const CHANGES_SLICE = 32;
 export async function feed(known: Knowledge, span: Span): Promise<void> {
   const { options, world } = known;
   while (!world.closed.aborted) {
+    const { resumeToken } = known;
+    const startMs = world.clock.nowMs();
     try {
       await follow(known, span);
     } catch (error) {
       const { message } = asCoordinationError(error);
       noteInterrupted(known);
       // That of another span, or from before a restore, is refused; a snapshot is not.
-      const hadToken = known.resumeToken !== undefined;
       known.resumeToken = undefined;
-      if (hadToken) continue;
+      if (resumeToken !== undefined || world.clock.nowMs() - startMs > REFUSED_PAUSE_MS) continue;
       options.onEvent?.({ kind: "watchRefused", message });
       await sleep(world.timers, known.jittered(REFUSED_PAUSE_MS), world.closed);
     }

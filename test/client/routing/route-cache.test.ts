@@ -1,8 +1,9 @@
 // What a cache does unasked: its watch, addresses, refreshes, and the map that it leaves behind.
 import { expect, test } from "vitest";
 import { utf8ToBytes } from "../../../src/base/bytes.ts";
+import { failed, ok } from "../../../src/base/result.ts";
 import { positionOf } from "../../../src/keys/position.ts";
-import { errorOf, span, token } from "../support.ts";
+import { errorOf, refusal, snapshotFrame, span, token } from "../support.ts";
 import { LEFT, MemoryStore, MOVED, REFUSED_CONNECTION, RIGHT, said, World } from "./world.ts";
 
 const A = utf8ToBytes("a");
@@ -23,6 +24,21 @@ test("a watch fills the cache before it opens, and follows grants and merges", a
   expect(cache.peek(X)?.descriptor).toEqual(world.ranges[0]?.descriptor);
   expect(before).toMatchObject({ nodeId: "n1", addresses: ["n1:1"], descriptor: { epoch: 10 } });
   expect(cache.stats()).toMatchObject({ ranges: 1, lookups: 0, watchAgeMs: 30 });
+});
+
+test("a watch that is refused after each snapshot is not begun again at once", async () => {
+  const world = new World();
+  for (const address of ["d:1", "d:2"]) {
+    world.network.watches.set(address, async function* () {
+      await world.after(10);
+      yield ok(snapshotFrame(10, world.ranges));
+      yield failed(refusal("INTERNAL"));
+    });
+  }
+  await world.open({ watch: true });
+  await world.clock.advance(5_000);
+  expect(world.network.callsOf("watch").length).toBe(1);
+  expect(world.events).toMatchObject([{ kind: "watchRefused" }]);
 });
 
 test("what lies outside a watched span is looked up", async () => {
