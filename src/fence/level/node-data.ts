@@ -67,8 +67,8 @@ export async function openNodeData(dataDir: string): Promise<NodeData> {
   let store: Level<string, string>;
   try {
     await checkFiles(folder);
-    // It begins to open by itself once it is made.
-    store = new Level(folder, { keyEncoding: "utf8", valueEncoding: "utf8" });
+    // It begins to open by itself once it is made. A compressed table could not be verified.
+    store = new Level(folder, { keyEncoding: "utf8", valueEncoding: "utf8", compression: false });
     await store.open();
   } catch (error) {
     openFolders.delete(claim);

@@ -262,3 +262,17 @@ test("no flipped bit in a table makes an epoch forgotten unnoticed (law 17)", as
     });
   }
 });
+
+test("a table of many epochs, whose index LevelDB would compress, is verified to its first byte", async () => {
+  const data = await openNodeData(dataDir);
+  const keys = Array.from({ length: 200 }, (_, at) => `user${10_000 + at}`);
+  await data.remember(keys.map((key) => ({ ...ONE, span: span(key, `${key}z`) })));
+  await data.close();
+  await (await openNodeData(dataDir)).close();
+  const folder = path.join(dataDir, STORE_FOLDER);
+  const table = path.join(folder, readdirSync(folder).find((name) => name.endsWith(".ldb")) ?? "");
+  const bytes = readFileSync(table);
+  writeFileSync(table, bytes.with(0, (bytes[0] as number) ^ 1));
+  const error = await errorOf(openNodeData(dataDir));
+  expect((error as Error).message).toContain("a block with a wrong checksum at byte 0");
+});
