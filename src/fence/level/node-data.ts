@@ -153,7 +153,10 @@ class LevelNodeData implements NodeData {
   readonly #store: Level<string, string>;
   readonly #closeStore: () => Promise<void>;
   readonly #epochs: EpochMap;
-  /** Writes go one after another, so that a change is computed from what is really stored. */
+  /**
+   * Writes go one after another, so that a change is computed from what is really stored. Once one
+   * is rejected, so is every later one: LevelDB would put it behind the torn record.
+   */
   #lastWrite: Promise<void> = Promise.resolve();
 
   constructor(opened: {
@@ -189,13 +192,12 @@ class LevelNodeData implements NodeData {
   }
 
   #inTurn(write: () => Promise<void>): Promise<void> {
-    const written = this.#lastWrite.then(write);
-    this.#lastWrite = written.catch(() => undefined);
-    return written;
+    this.#lastWrite = this.#lastWrite.then(write);
+    return this.#lastWrite;
   }
 
   async close(): Promise<void> {
-    await this.#lastWrite;
+    await Promise.allSettled([this.#lastWrite]);
     await this.#closeStore();
   }
 

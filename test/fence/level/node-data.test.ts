@@ -15,7 +15,7 @@ import {
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { Level } from "level";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { openNodeData } from "../../../src/fence/level/node-data.ts";
 import { NodeDataError } from "../../../src/fence/node-data-error.ts";
 import type { ProcessStart } from "../../../src/fence/process-start.ts";
@@ -275,4 +275,22 @@ test("a table of many epochs, whose index LevelDB would compress, is verified to
   writeFileSync(table, bytes.with(0, (bytes[0] as number) ^ 1));
   const error = await errorOf(openNodeData(dataDir));
   expect((error as Error).message).toContain("a block with a wrong checksum at byte 0");
+});
+
+test("behind a rejected write nothing reaches LevelDB, which would put it behind a torn record", async () => {
+  const probe = new Level(path.join(dataDir, "probe"));
+  await probe.open();
+  const batches = Object.getPrototypeOf(probe.batch()) as { write(): Promise<void> };
+  await probe.close();
+  const reason = new Error("no space");
+  const write = vi.spyOn(batches, "write").mockRejectedValueOnce(reason);
+  onTestFinished(() => write.mockRestore());
+  const data = await openNodeData(dataDir);
+  const { size } = statSync(newestFile(dataDir));
+  await expect(data.remember([ONE])).rejects.toBe(reason);
+  await expect(data.remember([TWO])).rejects.toBe(reason);
+  await expect(data.voidProof()).rejects.toBe(reason);
+  await data.close();
+  expect(statSync(newestFile(dataDir)).size).toBe(size);
+  await (await openNodeData(dataDir)).close();
 });
