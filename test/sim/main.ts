@@ -13,7 +13,8 @@ import { fileURLToPath } from "node:url";
 import { addCoverage, type Coverage, missing, newCoverage } from "./coverage.ts";
 import { minimise } from "./minimise.ts";
 import { parseOptions, type SimOptions, USAGE, UsageError } from "./options.ts";
-import { type Failure, runSeed, SeedFailure } from "./run-seed.ts";
+import { runSeed } from "./run-seed.ts";
+import { type Failure, SeedFailure } from "./seed-failure.ts";
 import type { Chosen } from "./shape.ts";
 import { runOnWorkers, type SeedResult, serveSeeds } from "./workers.ts";
 
@@ -134,7 +135,7 @@ async function printMinimised(failed: readonly Failure[], { mode, clocks }: Chos
   const reducible = failed.filter(({ troubles }) => troubles.length > 0);
   for (const failure of reducible.slice(0, LOGS_PRINTED)) {
     say(`minimising seed ${failure.seed}, which had ${failure.troubles.length} troubles`);
-    const needed = await minimise(failure, { mode, clocks });
+    const needed = await minimise(failure, (keep) => runSeed(failure.seed, { mode, clocks, keep }));
     say(`it needs ${needed.length}: ${commandOf(failure.seed, { mode, clocks, keep: needed })}`);
   }
 }

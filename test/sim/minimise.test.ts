@@ -4,7 +4,8 @@ import { Prng } from "../../src/base/prng.ts";
 import { minimise, shrink } from "./minimise.ts";
 import { BrokenProperty } from "./must.ts";
 import { parseOptions } from "./options.ts";
-import { runSeed, SeedFailure } from "./run-seed.ts";
+import { runSeed } from "./run-seed.ts";
+import { SeedFailure } from "./seed-failure.ts";
 import { drawShape } from "./shape.ts";
 import type { World } from "./world.ts";
 
@@ -41,7 +42,8 @@ test("a seed that fails by a power cut is left with one, though it fails otherwi
   const failure = await runSeed(seedOfPowerCuts(), options).catch((error: unknown) => error);
   if (!(failure instanceof SeedFailure)) expect.fail("what is planted fails every run");
   expect(failure.troubles.length).toBeGreaterThan(10);
-  expect(await minimise(failure, options)).toEqual([expect.stringMatching(/^\d+:powerCut$/)]);
+  const needed = await minimise(failure, (keep) => runSeed(failure.seed, { ...options, keep }));
+  expect(needed).toEqual([expect.stringMatching(/^\d+:powerCut$/)]);
 }, 120_000);
 
 test("--keep takes troubles or none, and refuses what is misspelt", () => {

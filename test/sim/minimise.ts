@@ -3,7 +3,7 @@
  * it fails in the same way (delta debugging on complements; Zeller and Hildebrandt, 2002).
  */
 
-import { type Failure, runSeed, SeedFailure, type SeedOptions } from "./run-seed.ts";
+import { type Failure, SeedFailure } from "./seed-failure.ts";
 
 /** A part of `items` that still `fails`, and does not without any single one of its own. */
 export async function shrink<Item>(
@@ -23,14 +23,14 @@ export async function shrink<Item>(
   return kept;
 }
 
-/** The troubles that a failure needs. `options` are those of the run that had it. */
+/** The troubles that a failure needs. `rerun` runs its seed with these alone. */
 export async function minimise(
-  { seed, what, troubles }: Failure,
-  options: SeedOptions,
+  { what, troubles }: Failure,
+  rerun: (keep: readonly string[]) => unknown,
 ): Promise<readonly string[]> {
   return await shrink(troubles, async (keep) => {
     try {
-      await runSeed(seed, { ...options, keep });
+      await rerun(keep);
       return false;
     } catch (error) {
       if (!(error instanceof SeedFailure)) throw error;

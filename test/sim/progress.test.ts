@@ -6,7 +6,8 @@
 import { expect, test } from "vitest";
 import { Prng } from "../../src/base/prng.ts";
 import { unsettledGroups } from "./convergence.ts";
-import { type Moment, runSeed, SeedFailure } from "./run-seed.ts";
+import { type Moment, runSeed } from "./run-seed.ts";
+import { SeedFailure } from "./seed-failure.ts";
 import type { SimServer } from "./sim-server.ts";
 import { drawShape, type Shape } from "./shape.ts";
 import { ROOT, SHARD } from "./virtual-cluster.ts";

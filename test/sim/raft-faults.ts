@@ -4,6 +4,7 @@
  */
 
 import type { Prng } from "../../src/base/prng.ts";
+import type { Troubles } from "./troubles.ts";
 
 export const FAULT_KINDS = [
   "crash",
@@ -100,4 +101,23 @@ export function drawFaultMix(prng: Prng): FaultMix {
     readEveryMs: prng.pick([20, 100, 400]),
     noticesBreaks: prng.chance(0.5),
   };
+}
+
+/** Each lasting condition with what a mix has in its absence. */
+const CONDITIONS: Readonly<Record<string, Partial<FaultMix>>> = {
+  memberChanges: { changeEveryMs: 0 },
+  checkpoints: { checkpointEvery: 0 },
+  leaseReads: { leaseReads: false },
+  loss: { loss: 0 },
+  duplication: { duplication: 0 },
+  longDelays: { longDelay: 0 },
+};
+
+/** The mix without the conditions that are not kept. */
+export function calm(mix: FaultMix, troubles: Troubles): FaultMix {
+  const calmed = { ...mix };
+  for (const [name, absence] of Object.entries(CONDITIONS)) {
+    if (!troubles.admit(name)) Object.assign(calmed, absence);
+  }
+  return calmed;
 }

@@ -23,10 +23,12 @@ import type { RaftCore } from "../../src/raft/core.ts";
 import type { Output } from "../../src/raft/output.ts";
 import { isQuorum } from "../../src/raft/quorum.ts";
 import { EventQueue } from "./raft-event-queue.ts";
-import { drawFaultMix, type FaultKind, type FaultMix } from "./raft-faults.ts";
+import { calm, drawFaultMix, type FaultKind, type FaultMix } from "./raft-faults.ts";
 import { RaftOperator } from "./raft-members.ts";
 import { CALM_DISK_MS, ELECTION_TICKS_MAX, RaftNetwork, type SimReplica } from "./raft-network.ts";
 import type { RaftCoverage } from "./raft-trace.ts";
+import { SeedFailure } from "./seed-failure.ts";
+import { Troubles } from "./troubles.ts";
 
 /** Virtual time of the faulty part. */
 const FAULTY_MS = 30_000;
@@ -62,14 +64,12 @@ export interface RaftRun {
   readonly coverage: RaftCoverage;
 }
 
-/** A run that broke an invariant or made no progress, with what is needed to repeat it. */
-export class SimulationError extends Error {
-  override readonly name = "SimulationError";
-}
-
-/** Runs a seed. Throws {@link SimulationError} when something that must hold did not. */
-export function runRaftSeed(seed: number): RaftRun {
-  return new RaftSimulation(seed).run();
+/**
+ * Runs a seed; with `keep`, only these of its troubles happen. Throws {@link SeedFailure} when
+ * something that must hold did not.
+ */
+export function runRaftSeed(seed: number, keep?: readonly string[]): RaftRun {
+  return new RaftSimulation(seed, new Troubles(keep)).run();
 }
 
 class RaftSimulation {
@@ -77,6 +77,7 @@ class RaftSimulation {
   readonly #prng: Prng;
   /** Of checks that look on: the run is the same without them. */
   readonly #checkPrng: Prng;
+  readonly #troubles: Troubles;
   readonly #mix: FaultMix;
   readonly #queue = new EventQueue();
   readonly #network: RaftNetwork;
@@ -95,11 +96,12 @@ class RaftSimulation {
   #isChain = false;
   #leftWith = "nothing";
 
-  constructor(seed: number) {
+  constructor(seed: number, troubles: Troubles) {
     this.#seed = seed;
+    this.#troubles = troubles;
     this.#prng = Prng.fromSeed(seed);
     this.#checkPrng = Prng.fromSeed(seed);
-    this.#mix = drawFaultMix(this.#prng);
+    this.#mix = calm(drawFaultMix(this.#prng), troubles);
     this.#network = new RaftNetwork(this.#prng, this.#mix, this.#queue, (replica, output) =>
       this.#onOutput(replica, output),
     );
@@ -112,24 +114,20 @@ class RaftSimulation {
       for (const replica of this.#network.replicas) this.#network.start(replica);
       this.#scheduleProposals();
       this.#scheduleReads();
-      this.#scheduleFault();
+      this.#scheduleFault(1);
       if (this.#mix.changeEveryMs > 0) this.#scheduleChange();
       this.#queue.runUntil(FAULTY_MS);
       // A group of one or two is quiet: it gets more time for as much to happen.
       while (this.#queue.happened < EVENTS_MIN) this.#queue.runUntil(this.#queue.nowMs + 5_000);
       this.#heal();
-      if (this.#prng.chance(0.5)) this.#leaveOutsiders();
+      if (this.#prng.chance(0.5) && this.#troubles.admit("outsiders")) this.#leaveOutsiders();
       this.#demandProgress();
       this.#recover();
-      for (let i = 0; i < MISHAPS; i++) this.#sufferMishap();
+      for (let i = 1; i <= MISHAPS; i++) {
+        if (this.#troubles.admit(`${i}:mishap`)) this.#sufferMishap();
+      }
     } catch (error) {
-      const what = error instanceof Error ? (error.stack ?? error.message) : String(error);
-      throw new SimulationError(
-        `seed ${this.#seed} failed at ${this.#queue.nowMs.toFixed(2)} ms\n${what}\n` +
-          `${trace.lastLines()}\n${JSON.stringify(this.#mix)}, left with ${this.#leftWith}\n` +
-          `again: SIM_SEED=${this.#seed} npx vitest run -c test/vitest.config.ts raft-network`,
-        { cause: error },
-      );
+      throw this.#failure(error);
     }
     return {
       traceHash: trace.hash,
@@ -138,6 +136,17 @@ class RaftSimulation {
       committed: checkers.committedCount,
       coverage,
     };
+  }
+
+  #failure(error: unknown): SeedFailure {
+    const { message, stack = message } = error instanceof Error ? error : new Error(String(error));
+    const [what = message] = message.split("\n");
+    const log =
+      `seed ${this.#seed} failed at ${this.#queue.nowMs.toFixed(2)} ms\n${stack}\n` +
+      `${this.#network.trace.lastLines()}\n` +
+      `${JSON.stringify(this.#mix)}, left with ${this.#leftWith}`;
+    const troubles = [...this.#troubles.met];
+    return new SeedFailure({ seed: this.#seed, what, troubles }, log, error);
   }
 
   // ---- Clients
@@ -208,12 +217,15 @@ class RaftSimulation {
 
   // ---- Faults
 
-  #scheduleFault(): void {
+  #scheduleFault(nth: number): void {
     this.#queue.after(this.#exponentialMs(this.#mix.faultEveryMs), () => {
       if (this.#isHealed) return;
       this.#network.checkElectable(this.#checkPrng);
-      this.#inject(this.#prng.pick(this.#mix.faults));
-      this.#scheduleFault();
+      // What is left out shifts all later draws: a fault that is kept has its kind from its name.
+      const kinds = [this.#prng.pick(this.#mix.faults), ...this.#mix.faults];
+      const fault = kinds.find((kind) => this.#troubles.admit(`${nth}:${kind}`));
+      if (fault !== undefined) this.#inject(fault);
+      this.#scheduleFault(nth + 1);
     });
   }
 

@@ -13,6 +13,7 @@ import { heal, type Healed } from "./healing.ts";
 import { laggardsOf, ledByStalled, overgrown, unsettledGroups } from "./convergence.ts";
 import { MembershipRun } from "./membership-run.ts";
 import { must } from "./must.ts";
+import { SeedFailure } from "./seed-failure.ts";
 import { type Chosen, drawShape, type Mode, type Shape } from "./shape.ts";
 import { Troubles } from "./troubles.ts";
 import { World } from "./world.ts";
@@ -49,25 +50,6 @@ export interface SeedRun {
   readonly servedAfterMs: number;
   readonly coverage: Coverage;
 }
-
-/** A run that broke a promise; the message has what is needed to understand it. */
-export class SeedFailure extends Error {
-  override readonly name = "SeedFailure";
-  readonly seed: number;
-  /** In one line. */
-  readonly what: string;
-  /** What it had suffered until then. */
-  readonly troubles: readonly string[];
-
-  constructor({ seed, what, troubles }: Failure, message: string, cause: unknown) {
-    super(message, { cause });
-    this.seed = seed;
-    this.what = what;
-    this.troubles = troubles;
-  }
-}
-
-export type Failure = Pick<SeedFailure, "seed" | "what" | "troubles">;
 
 /** When something can be planted: faults begin; all has healed; leaders must stay; all is done. */
 export type Moment = "begun" | "healed" | "steady" | "settled";

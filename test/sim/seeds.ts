@@ -9,3 +9,8 @@ export function seedsToRun(usualCount: number): readonly number[] {
   const to = last ?? first ?? usualCount;
   return Array.from({ length: to - from + 1 }, (_, at) => from + at);
 }
+
+/** From the text of SIM_KEEP: names with commas between them, or "none". undefined: all. */
+export function troublesToKeep(text: string | undefined): readonly string[] | undefined {
+  return text === "none" ? [] : text?.split(",");
+}

@@ -4,7 +4,8 @@
  */
 
 import { type ChildProcess, fork } from "node:child_process";
-import { type Failure, runSeed, SeedFailure, type SeedRun } from "./run-seed.ts";
+import { runSeed, type SeedRun } from "./run-seed.ts";
+import { type Failure, SeedFailure } from "./seed-failure.ts";
 import type { Chosen } from "./shape.ts";
 
 export type SeedResult =
