@@ -67,6 +67,18 @@ test.each([
   expect(probes.find((key) => map.find(key)?.epoch !== floorOfBytes(keys, key))).toBeUndefined();
 });
 
+test.each(["a/", "key/0", "key/2", "z/"])(
+  "ranges split off under %s, beside the prefix that all others have, are found",
+  (prefix) => {
+    const map = fineMap(1_000);
+    const starts = Array.from({ length: 80 }, (_, at) => `${prefix}${100 + at}`);
+    const split = starts.map((start, at) => record({ start, end: `${start}z`, epoch: 2 + at }));
+    for (const { descriptor } of split) map.learn([descriptor], "present");
+    const found = starts.map((start) => map.find(utf8ToBytes(`${start}m`))?.epoch);
+    expect(found).toEqual(split.map(({ descriptor }) => descriptor.epoch));
+  },
+);
+
 test.each(["1.2.0", "1.02.3", "1.9007199254740993.0", "r"])("the range id %s stays", (rangeId) => {
   const [map, descriptor] = [new RouteMap("k"), { ...range(0, 1, 2 ** 53 - 1), rangeId }];
   map.learn([descriptor], "present");

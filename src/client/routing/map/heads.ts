@@ -12,6 +12,7 @@ import { type Block, floorRow, rowsToBlock, withKeyBehind } from "./block.ts";
 const HEAD_BYTES = 6;
 /** A head, f64, and eight bytes for whoever has made the table. */
 const ENTRY_BYTES = 16;
+const BELOW_ALL_HEADS = -1;
 
 /** A block's keys, searched by their heads. */
 export class KeyTable {
@@ -20,20 +21,35 @@ export class KeyTable {
   /** An entry for each key, and then the spare bytes. */
   readonly view: DataView;
   #count: number;
+  readonly #shared: number;
+  /** Of all keys but the first, which may lie anywhere below; heads begin behind it. */
+  readonly #prefix: Bytes;
+  /** Its length, without the trip to it. */
   readonly #skipped: number;
 
-  /** `skipped` bytes are common to all keys but the first, and to all that are searched. */
-  constructor(keys: readonly Bytes[], skipped: number, spareBytes = 0) {
+  /** The first `shared` bytes are the same in these keys and in all that are searched. */
+  constructor(keys: readonly Bytes[], shared: number, spareBytes = 0) {
+    const [, second = EMPTY_BYTES] = keys;
     this.block = rowsToBlock(keys.map((key) => ({ key, value: EMPTY_BYTES })));
     this.view = new DataView(new ArrayBuffer(ENTRY_BYTES * keys.length + spareBytes));
     this.#count = keys.length;
-    this.#skipped = skipped;
-    keys.forEach((key, row) => this.view.setFloat64(ENTRY_BYTES * row, headOf(key, skipped), true));
+    this.#shared = shared;
+    this.#prefix = second.slice(0, commonLength(second, keys.at(-1) as Bytes));
+    this.#skipped = this.#prefix.length;
+    keys.forEach((key, row) => {
+      const head = row === 0 ? BELOW_ALL_HEADS : headOf(key, this.#skipped);
+      this.view.setFloat64(ENTRY_BYTES * row, head, true);
+    });
   }
 
   /** The last row whose key is not above this one, or else the first. */
   floor(key: Bytes): number {
     const { view } = this;
+    for (let byte = this.#shared; byte < this.#skipped; byte++) {
+      const difference =
+        byte < key.length ? (key[byte] as number) - (this.#prefix[byte] as number) : -1;
+      if (difference !== 0) return difference < 0 ? 0 : this.#count - 1;
+    }
     const head = headOf(key, this.#skipped);
     let at = 0;
     let count = this.#count;
@@ -50,6 +66,10 @@ export class KeyTable {
     while (--count > 0) row += +(view.getFloat64(at + ENTRY_BYTES * count, true) <= head);
     const isTie = view.getFloat64(ENTRY_BYTES * row, true) === head && isCutShort(head);
     return isTie ? floorRow(this.block, key, row) : row;
+  }
+
+  protected mayInsert(key: Bytes): boolean {
+    return commonLength(this.#prefix, key) === this.#skipped;
   }
 
   /** One more key. All behind its entry moves up, and the last spare bytes are lost. */

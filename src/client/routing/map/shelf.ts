@@ -37,9 +37,9 @@ export class Shelf extends KeyTable {
     const firstKeys = leaves.map((leaf) => keyAt(leaf, 0));
     const lastLeaf = leaves.at(-1) as Block;
     const endKey = isLast ? EMPTY_BYTES : keyAt(lastLeaf, rowCount(lastLeaf) - 1);
-    const skipped = commonLength(firstKeys[0] as Bytes, endKey);
+    const shared = commonLength(firstKeys[0] as Bytes, endKey);
     const rows = leaves.reduce((sum, leaf) => sum + rowCount(leaf), 0);
-    super(firstKeys, skipped, ENTRY_BYTES + ROW_BYTES * (rows + SPARE_ROWS));
+    super(firstKeys, shared, ENTRY_BYTES + ROW_BYTES * (rows + SPARE_ROWS));
     this.leaves = leaves;
     this.#endKey = endKey.slice();
     this.view.setInt32(START_AT, ENTRY_BYTES * (leaves.length + 1), true);
@@ -56,12 +56,13 @@ export class Shelf extends KeyTable {
     }
   }
 
-  /** By leaves that together have its span. False: there is no room, and nothing has changed. */
+  /** By leaves that together have its span. False: they do not fit in, and nothing has changed. */
   replace(leafAt: number, parts: readonly Block[]): boolean {
     const rows = parts.reduce((sum, part) => sum + rowCount(part), 0);
     const growth = ROW_BYTES * rows - (this.#startOf(leafAt + 1) - this.#startOf(leafAt));
     const end = this.#startOf(this.leaves.length) + growth + ENTRY_BYTES * (parts.length - 1);
     if (end > this.view.byteLength) return false;
+    if (!parts.slice(1).every((part) => this.mayInsert(keyAt(part, 0)))) return false;
     if (growth !== 0) {
       const behind = this.#startOf(leafAt + 1);
       new Uint8Array(this.view.buffer).copyWithin(behind + growth, behind);

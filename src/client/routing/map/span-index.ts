@@ -18,7 +18,7 @@ import {
   rowCount,
   rowsToBlock,
 } from "./block.ts";
-import { commonLength, KeyTable } from "./heads.ts";
+import { KeyTable } from "./heads.ts";
 import { Shelf } from "./shelf.ts";
 
 /** A search runs through one leaf, and each leaf costs some 200 bytes of its own. */
@@ -37,12 +37,6 @@ export interface Write {
   readonly replaces: (old: Bytes) => boolean;
 }
 
-interface Root {
-  /** Of the first keys of all shelves but the first. */
-  readonly prefix: Bytes;
-  readonly table: KeyTable;
-}
-
 /** Neighbouring leaves, unpacked. */
 interface Draft {
   readonly shelves: { readonly from: number; readonly count: number };
@@ -56,7 +50,7 @@ interface Draft {
 
 export class SpanIndex {
   readonly #shelves: Shelf[];
-  #root: Root;
+  #root: KeyTable;
   #size: number;
 
   /** With what {@link leaves} has answered; without, it is one gap. */
@@ -77,7 +71,7 @@ export class SpanIndex {
   }
 
   shelfOf(key: Bytes): Shelf {
-    return this.#shelves[this.#shelfAt(key)] as Shelf;
+    return this.#shelves[this.#root.floor(key)] as Shelf;
   }
 
   write(writes: Iterable<Write>): void {
@@ -92,20 +86,14 @@ export class SpanIndex {
     if (draft !== undefined) this.#pack(draft);
   }
 
-  #shelfAt(key: Bytes): number {
-    const { prefix, table } = this.#root;
-    if (commonLength(prefix, key) === prefix.length) return table.floor(key);
-    return compareBytes(key, prefix) < 0 ? 0 : this.#shelves.length - 1;
-  }
-
   #leafOf(key: Bytes): Block {
     const shelf = this.shelfOf(key);
     return shelf.leaves[shelf.floor(key)] as Block;
   }
 
   #unpack({ endKey, startKey }: Span): Draft {
-    const firstShelf = this.#shelfAt(startKey);
-    const endShelf = endKey === undefined ? this.#shelves.length : this.#shelfAt(endKey) + 1;
+    const firstShelf = this.#root.floor(startKey);
+    const endShelf = endKey === undefined ? this.#shelves.length : this.#root.floor(endKey) + 1;
     const lists = this.#shelves.slice(firstShelf, endShelf).map((shelf) => shelf.leaves);
     const leaves = lists.length === 1 ? (lists[0] as readonly Block[]) : lists.flat();
     let from = leaves.indexOf(this.#leafOf(startKey));
@@ -174,11 +162,9 @@ function shelve(all: readonly Block[], isLast: boolean, before?: Shelf): Shelf[]
   });
 }
 
-function rootOf(shelves: readonly Shelf[]): Root {
-  const keys = shelves.map(({ block }) => keyAt(block, 0));
-  const [, second = EMPTY_BYTES] = keys;
-  const prefix = second.slice(0, commonLength(second, keys.at(-1) as Bytes));
-  return { prefix, table: new KeyTable(keys, prefix.length) };
+function rootOf(shelves: readonly Shelf[]): KeyTable {
+  const firstKeys = shelves.map(({ block }) => keyAt(block, 0));
+  return new KeyTable(firstKeys, 0);
 }
 
 function gapAt(key: Bytes): Row {
