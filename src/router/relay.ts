@@ -28,7 +28,7 @@ import {
   type Upstream,
 } from "./upstream.ts";
 
-/** Two marks of progress have failed to come. */
+/** Two marks of progress have failed to come, or five confirmations. */
 export const CUT_OFF_MS: number = 3 * PROGRESS_MS;
 /** Enough for the watch upstream to be found silent, and to go on elsewhere. */
 const START_TIMEOUT_MS = 4 * PROGRESS_MS;
@@ -55,7 +55,6 @@ export class Relay {
   readonly #waiting = new Map<Waker, Revision>();
   /** undefined: before the first snapshot. */
   #mirror: Mirror | undefined;
-  #heardAtMs: MonotonicMs | undefined;
   #confirmed: Confirmed = { atMs: -Infinity, revision: 0 as Revision };
 
   constructor(options: RelayOptions) {
@@ -75,9 +74,9 @@ export class Relay {
     });
   }
 
-  /** Whether it has the map, and hears of its changes. */
+  /** Whether it has the map, and hears of its changes in time: frames may come, and all be old. */
   get isCurrent(): boolean {
-    return this.#options.clock.nowMs() - (this.#heardAtMs ?? -Infinity) < CUT_OFF_MS;
+    return this.#mirror !== undefined && this.stalenessMs < CUT_OFF_MS;
   }
 
   /** undefined: before the first snapshot. */
@@ -144,11 +143,10 @@ export class Relay {
   }
 
   async #follow(): Promise<void> {
-    const { client, clock, history = HISTORY, signal, timers } = this.#options;
+    const { client, history = HISTORY, signal, timers } = this.#options;
     const manner = { signal, silenceMs: CUT_OFF_MS };
     const input = { everyRevision: true, withAddresses: true, promptProgress: true };
     for await (const frame of client.watch(input, manner)) {
-      const heardAtMs = clock.nowMs();
       while (!this.#knowsKeyspaces(frame)) {
         await this.keyspaces.refresh();
         if (!this.#knowsKeyspaces(frame)) await sleep(timers, RETRY_MS, signal);
@@ -156,7 +154,6 @@ export class Relay {
       }
       this.#mirror ??= new Mirror(frame.header, this.keyspaces.ids, history);
       this.#mirror.apply(frame);
-      this.#heardAtMs = heardAtMs;
       for (const [waker, revision] of this.#waiting) if (this.has(revision)) waker.wake();
       if (frame.kind !== "progress" || frame.addresses !== undefined) this.#beats.tell();
       this.#progress.tell();
@@ -192,7 +189,7 @@ export class Relay {
       group: mirror.header.group,
       history: mirror.history,
       addresses: mirror.addresses,
-      currentAtMs: () => this.#heardAtMs,
+      currentAtMs: () => this.#confirmed.atMs as MonotonicMs,
       onNews: (run) => this.#beats.listen(run),
       onProgress: (run) => this.#progress.listen(run),
       reach: async (goal, timeoutMs) => {

@@ -3,9 +3,10 @@
 import { expect, test } from "vitest";
 import { Prng } from "../../src/base/prng.ts";
 import { Client } from "../../src/client/client.ts";
+import type { Attempt } from "../../src/client/errors.ts";
 import { takeSeat } from "../../src/fence/index.ts";
 import { MOMENT_MS, RouterReads } from "../../src/router/reads.ts";
-import { CONFIRM_MS, Relay } from "../../src/router/relay.ts";
+import { CONFIRM_MS, CUT_OFF_MS, Relay } from "../../src/router/relay.ts";
 import { routerServices } from "../../src/router/services.ts";
 import { routerSurface } from "../../src/router/surface.ts";
 import type { ReadOptions } from "../../src/wire/api.ts";
@@ -122,6 +123,27 @@ test("a router that hears a lagging router all the time still tells its true age
   expect(second.failing()).toEqual(["staleness"]);
   link.delayMs = 0;
   await cluster.until(() => second.failing().length === 0);
+});
+
+test("a router that goes on hearing old news ends its watches, and takes none", async () => {
+  const { change, cluster, connect, leader, link, pass } = await routed();
+  const interruptions: string[] = [];
+  const onInterrupted = ({ message }: Attempt): void => void interruptions.push(message);
+  let toldTo = 0;
+  void (async () => {
+    for await (const { header } of connect().watch({}, { onInterrupted })) toldTo = header.revision;
+  })();
+  await cluster.until(() => toldTo > 0);
+  link.delayMs = CUT_OFF_MS / 2;
+  const revision = await change();
+  for (let second = 0; second < 20; second++) {
+    await join(cluster, leader, `late-${second}`);
+    await pass(1_000);
+  }
+  expect(interruptions[0]).toContain("cut off");
+  expect(interruptions.at(-1)).toContain("does not hear");
+  link.delayMs = 0;
+  await cluster.until(() => toldTo >= revision);
 });
 
 test("who has read linearizably is answered LOCAL, though the directory died right then", async () => {
