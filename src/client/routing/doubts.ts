@@ -4,7 +4,8 @@
  *
  * A range is asked about less and less often while the directory knows no better. A silent node is
  * asked about once after a third of its lease, for all its ranges, and if it still owns them, next
- * when that lease must be over (decision 0028).
+ * when that lease must be over. Beside a watch it is asked about only when the watch is overdue
+ * with the end of that lease (decision 0028).
  */
 
 import type { Revision } from "../../base/brands.ts";
@@ -22,6 +23,8 @@ const DOUBTS_KEPT = 4_096;
 const REGRANT_MS = { min: 400, max: 900 };
 /** Under a long lease the node may come back elsewhere, or an operator may step in. */
 const SILENT_PAUSE_MS_MAX = 10_000;
+/** For a watch to bring what has happened at the directory. */
+export const WATCH_LAG_MS = 1_000;
 
 /** About one descriptor. */
 export interface Doubt {
@@ -70,22 +73,25 @@ export class Doubts {
     doubt.backoff.reset();
   }
 
-  /** Until the question may be asked, in ms. Infinity: the watch will tell, or has told. */
-  waitMs({ doubt, floor, position, silence }: Question): number {
-    const { heard, world } = this.#known;
-    if (this.#known.isWatched(position) && floor <= (heard?.revision ?? 0)) return Infinity;
-    return Math.max(doubt.askAtMs ?? 0, silence?.askAtMs ?? 0) - world.clock.nowMs();
+  /** Whether the watch should tell the answer, or has told it. */
+  isLeftToWatch({ floor, position }: Question): boolean {
+    return this.#known.isWatched(position) && floor <= (this.#known.heard?.revision ?? 0);
+  }
+
+  /** Until the question may be asked, in ms. Infinity: never, as long as the watch is heard. */
+  waitMs(question: Question): number {
+    const { doubt, silence } = question;
+    const overdueMs = silence === undefined ? Infinity : this.#leaseEndMs(silence) + WATCH_LAG_MS;
+    const earliestMs = this.isLeftToWatch(question) ? overdueMs : 0;
+    const atMs = Math.max(earliestMs, doubt.askAtMs ?? 0, silence?.askAtMs ?? 0);
+    return atMs - this.#known.world.clock.nowMs();
   }
 
   /** Resolves when the directory has answered, or has failed to. */
-  async ask({ doubt, floor, position, route, silence }: Question): Promise<void> {
-    const { clock, prng } = this.#known.world;
-    if (silence?.hasLostRanges === false) {
-      const leaseEndMs = silence.sinceMs + this.#known.terms.leaseDurationMs;
-      const regrantedMs = leaseEndMs + prng.nextInteger(REGRANT_MS.min, REGRANT_MS.max);
-      const nowMs = clock.nowMs();
-      if (nowMs < leaseEndMs) silence.askAtMs = Math.min(regrantedMs, nowMs + SILENT_PAUSE_MS_MAX);
-    }
+  async ask(question: Question): Promise<void> {
+    const { doubt, floor, position, route, silence } = question;
+    const { clock } = this.#known.world;
+    if (silence !== undefined) this.#putOffNext(question, silence);
     const refusal = await this.#refresher.refresh(position, floor);
     // Without the directory even a hint that has failed is better than what it was laid over.
     if (refusal === undefined) this.#known.map.dropHint(route.descriptor);
@@ -98,6 +104,24 @@ export class Doubts {
     if (refusal === undefined) doubt.sinceMs = nowMs;
     // Of many who have waited for one answer, the first sets the time of the next.
     if (!isChanged && (doubt.askAtMs ?? 0) <= nowMs) doubt.askAtMs = nowMs + doubt.backoff.nextMs();
+  }
+
+  /** The answer about one range of a silent node will do for all, unless that one has changed. */
+  #putOffNext(question: Question, silence: Silence): void {
+    const { clock, prng } = this.#known.world;
+    const [nowMs, leaseEndMs] = [clock.nowMs(), this.#leaseEndMs(silence)];
+    if (silence.hasLostRanges) return;
+    if (this.isLeftToWatch(question)) {
+      silence.askAtMs = nowMs + SILENT_PAUSE_MS_MAX;
+    } else if (nowMs < leaseEndMs) {
+      const regrantedMs = leaseEndMs + prng.nextInteger(REGRANT_MS.min, REGRANT_MS.max);
+      silence.askAtMs = Math.min(regrantedMs, nowMs + SILENT_PAUSE_MS_MAX);
+    }
+  }
+
+  /** At the latest, if the node died when it fell silent. */
+  #leaseEndMs({ sinceMs }: Silence): number {
+    return sinceMs + this.#known.terms.leaseDurationMs;
   }
 }
 

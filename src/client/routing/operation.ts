@@ -15,7 +15,7 @@ import { Backoff } from "../backoff.ts";
 import { localRefusal } from "../errors.ts";
 import { floorOf, isNewer, type NextStep, nextStep, type Signal } from "../signals.ts";
 import { limited, Waker } from "../wait.ts";
-import { type Doubt, type Doubts, isSameRoute, type Question } from "./doubts.ts";
+import { type Doubt, type Doubts, isSameRoute, type Question, WATCH_LAG_MS } from "./doubts.ts";
 import type { Knowledge } from "./knowledge.ts";
 import type { CachedRoute } from "./map/packed-route.ts";
 import type { Target } from "./map/targets.ts";
@@ -36,8 +36,6 @@ const LOOK_MS = 100;
 const DEADLINE_MS_MAX = 2 ** 30;
 /** For the directory, before the cached route is tried again: it may be all there is. */
 const REFRESH_WAIT_MS = 1_000;
-/** For a watch to bring what a storage node has heard of already. */
-const WATCH_LAG_MS = 1_000;
 const MISROUTES: ReadonlySet<Reason> = new Set([
   "NOT_OWNER",
   "STALE_EPOCH",
@@ -277,10 +275,11 @@ export class Operation<Value> {
     const waitMs = doubts.waitMs(question);
     if (waitMs >= 1) await this.#pause(Math.min(waitMs, pauseMs));
     if (this.#hasNews || this.#task.signal.aborted) return;
-    const leftMs = doubts.waitMs(question);
-    if (leftMs < 1) await this.#pause(REFRESH_WAIT_MS, doubts.ask(question));
-    if (leftMs === Infinity) this.#known.map.dropHint(question.route.descriptor);
-    if (leftMs < 1 || leftMs === Infinity) this.#hint = undefined;
+    const isDue = doubts.waitMs(question) < 1;
+    const isLeftToWatch = doubts.isLeftToWatch(question);
+    if (isLeftToWatch) this.#known.map.dropHint(question.route.descriptor);
+    if (isDue) await this.#pause(REFRESH_WAIT_MS, doubts.ask(question));
+    if (isDue || isLeftToWatch) this.#hint = undefined;
     await this.#pause(untilMs - this.#nowMs);
   }
 

@@ -224,6 +224,38 @@ test("a cache whose watch is heard does not ask about a dead owner, nor about it
   expect(world.lookups).toEqual([]);
 });
 
+test.each([
+  ["progress", REFUSED_CONNECTION],
+  ["progress", "hangs"],
+  ["silence", REFUSED_CONNECTION],
+  ["silence", "hangs"],
+] as const)(
+  "a watch that is stuck at %s holds nobody at a dead owner (%#)",
+  async (how, silence) => {
+    const world = new World();
+    const keys = splitInto(world, 20);
+    const cache = await world.warm({ watch: true });
+    world.nodes = ({ nodeId }) => (nodeId === "n1" ? silence : undefined);
+    world.clock.after(LEASE_MS - 1, () => (world.stuckWatch = how));
+    world.clock.after(LEASE_MS, () => splitInto(world, 20, { epoch: 20, node: "n2" }));
+    for (const ended of await world.run(Promise.all(keys.map((key) => world.begin(cache, key))))) {
+      expect(ended).toMatchObject({ value: "n2" });
+      expect(ended.tookMs).toBeLessThan(LEASE_MS + 2_000);
+    }
+    expect(world.lookups.flatMap((lookup) => lookup.keys)).toHaveLength(20);
+  },
+);
+
+test("beside a watch, an owner that only clients can't reach costs a key in ten seconds", async () => {
+  const world = new World();
+  const keys = splitInto(world, 20);
+  const cache = await world.warm({ watch: true });
+  world.nodes = () => REFUSED_CONNECTION;
+  const limits = { deadlineMs: LEASE_MS + 30_000 };
+  await world.run(Promise.all(keys.map((key) => world.begin(cache, key, limits))));
+  expect(world.lookups.flatMap((lookup) => lookup.keys)).toHaveLength(3);
+});
+
 test("a silent owner that has lost one range is doubted for all", async () => {
   const world = new World();
   const keys = splitInto(world, 20);

@@ -61,6 +61,8 @@ export class World {
   keyspace = "k";
   hashFunction: api.HashFunction | undefined;
   isUp = true;
+  /** Watches that have begun tell no more changes; with "progress" they still send frames. */
+  stuckWatch: "progress" | "silence" | undefined;
   /** Until an answer arrives that was made at once. */
   lookupMs = 1;
   /** undefined: served. */
@@ -193,6 +195,10 @@ export class World {
       yield ok({ ...frame, header: this.#header, addresses: this.#nodeAddresses() });
       toldTo = revision;
       await waker.pause(this.clock, 2_000, signal);
+      while (this.stuckWatch !== undefined && !signal.aborted) {
+        if (this.stuckWatch === "progress") yield ok(progressFrame(revision));
+        await waker.pause(this.clock, 2_000, signal);
+      }
     }
     yield failed(refusal("TRANSIENT"));
   }
