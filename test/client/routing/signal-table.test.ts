@@ -3,7 +3,7 @@
 import { describe, expect, test } from "vitest";
 import { type RouteCache, RouteError, type Signal } from "../../../src/client/index.ts";
 import { REASON_NAMES } from "../../../src/wire/errors.ts";
-import { record } from "../support.ts";
+import { record, span } from "../support.ts";
 import {
   LEASE_MS,
   LEFT,
@@ -73,6 +73,8 @@ const STATES: Readonly<Record<string, (world: World) => Promise<RouteCache>>> = 
     world.sent.length = 0;
     return cache;
   },
+  "content with local answers": (world) => world.warm({ lookups: "local" }),
+  "watching other keys": (world) => world.warm({ watch: span("x", "z") }),
   watching: (world) => world.warm({ watch: true }),
   "with a silent watch": async (world) => {
     world.network.watches.clear();
@@ -126,4 +128,14 @@ describe.each(Object.keys(STATES))("a cache that is %s", (state) => {
       expect(askedMs[0]).toBeLessThanOrEqual(toMs + (state === "watching" ? 1_000 : 0));
     }
   });
+});
+
+test("a cache that is cold while the directory is down sends nothing, and says so", async () => {
+  const world = new World();
+  const cache = await world.open();
+  world.isUp = false;
+  const ended = await world.ask(cache, "a", { deadlineMs: DEADLINE_MS });
+  expect(ended).toMatchObject({ advice: "retry", outcome: "notApplied" });
+  expect(world.sent).toEqual([]);
+  expect(cache.stats().lookups).toBeLessThanOrEqual(3 + DEADLINE_MS / 2_000);
 });
