@@ -33,7 +33,10 @@ import type { PutAnswer, Store, Write } from "./store.ts";
 export class FencedTable implements Store, EpochMemory {
   readonly #db: Level<string, string>;
   readonly #epochs = new EpochMap();
-  /** Writes go one by one: what was checked before a batch still holds when that is written. */
+  /**
+   * Writes go one by one: what was checked before a batch still holds when that is written. Once one
+   * is rejected, so are all: LevelDB would put them behind a torn record, and lose them when opened.
+   */
   #lastWrite: Promise<unknown> = Promise.resolve();
 
   private constructor(db: Level<string, string>) {
@@ -99,7 +102,7 @@ export class FencedTable implements Store, EpochMemory {
   }
 
   async close(): Promise<void> {
-    await this.#lastWrite;
+    await Promise.allSettled([this.#lastWrite]);
     await this.#db.close();
   }
 
@@ -130,7 +133,7 @@ export class FencedTable implements Store, EpochMemory {
 
   #inTurn<T>(write: () => Promise<T>): Promise<T> {
     const written = this.#lastWrite.then(write);
-    this.#lastWrite = written.catch(() => undefined);
+    this.#lastWrite = written;
     return written;
   }
 }

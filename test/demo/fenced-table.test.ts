@@ -1,7 +1,8 @@
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import path from "node:path";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { Level } from "level";
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import type { Epoch } from "../../src/base/brands.ts";
 import { utf8ToBytes } from "../../src/base/bytes.ts";
 import { FencedTable } from "../../src/demo/fenced-table.ts";
@@ -98,4 +99,19 @@ test("of writes that race with a take-over, those that were accepted are seen by
   const seen = await valueOf("k", 11);
   const accepted = (await Promise.all(writes)).filter(({ ok }) => ok).length;
   expect(seen).toBe(String(accepted));
+});
+
+test("behind a write that the disk has rejected none is acknowledged", async () => {
+  const probe = new Level(path.join(folder, "probe"));
+  await probe.open();
+  const batches = Object.getPrototypeOf(probe.batch()) as { write(): Promise<void> };
+  await probe.close();
+  const reason = new Error("no space");
+  const failing = vi.spyOn(batches, "write").mockRejectedValueOnce(reason);
+  onTestFinished(() => failing.mockRestore());
+  await expect(table.put(token(10), write("k", "red"))).rejects.toBe(reason);
+  await expect(table.put(token(10), write("k", "green", 2))).rejects.toBe(reason);
+  await expect(table.remember([token(11)])).rejects.toBe(reason);
+  await restart();
+  expect(await table.put(token(10), write("k", "blue", 3))).toMatchObject({ ok: true });
 });
