@@ -1,7 +1,7 @@
 /**
  * One call to a storage node's own gRPC service, whatever its proto: with the answer, or with the
- * signal that {@link nextStep} is asked about. grpc-js is told to make it once; repeats are the
- * caller's, who keeps the operation id.
+ * signal that {@link nextStep} is asked about. Repeats are the caller's, who keeps the
+ * operation id.
  */
 
 import type { ClientUnaryCall, requestCallback } from "@grpc/grpc-js";
@@ -20,6 +20,9 @@ export interface NodeCall {
  * `start` makes the call with a deadline of its own, and hands on the callback:
  *
  *     callNode({ address, mutates: true }, (done) => stub.put(request, { deadline }, done));
+ *
+ * Make the stub with `"grpc.enable_retries": 0`. Of a call that grpc-js has repeated only the last
+ * attempt is known, so a write that was carried out could be said never to have been sent.
  */
 export function callNode<Answer>(
   call: NodeCall,
