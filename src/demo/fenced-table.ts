@@ -34,8 +34,8 @@ export class FencedTable implements Store, EpochMemory {
   readonly #db: Level<string, string>;
   readonly #epochs = new EpochMap();
   /**
-   * Writes go one by one: what was checked before a batch still holds when that is written. Once one
-   * is rejected, so are all: LevelDB would put them behind a torn record, and lose them when opened.
+   * Writes go one by one: what was checked before a batch still holds when that is written. Once
+   * one is rejected, so are all: LevelDB would put them behind a torn record, and lose them there.
    */
   #lastWrite: Promise<unknown> = Promise.resolve();
 

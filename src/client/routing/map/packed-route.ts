@@ -62,11 +62,10 @@ export function revisionOfValue(value: Bytes): Revision {
 }
 
 export class PackedRoute implements CachedRoute {
-  // Declared only: fields would each be set twice, which is felt in a peek.
-  declare readonly epoch: Epoch;
-  declare readonly nodeId: string | undefined;
-  declare readonly address: string | undefined;
-  declare readonly addresses: readonly string[];
+  readonly epoch: Epoch;
+  readonly nodeId: string | undefined;
+  readonly address: string | undefined;
+  readonly addresses: readonly string[];
   readonly #legend: Legend;
   readonly #leaves: readonly Block[];
   readonly #leafAt: number;
