@@ -22,6 +22,10 @@ export class BulkQueue {
     return this.#bytes;
   }
 
+  has(group: GroupId): boolean {
+    return this.#groups.has(group);
+  }
+
   push(item: Waiting): void {
     const { group } = item.envelope;
     const queue = this.#groups.get(group) ?? new Fifo();
@@ -31,13 +35,13 @@ export class BulkQueue {
     this.#bytes += item.bytes;
   }
 
-  /** The oldest message of the group that has most waiting: who floods the queue pays for it. */
+  /** The newest message of the group that has most waiting: who floods the queue pays for it. */
   dropOne(): void {
     let most: [GroupId, Fifo] | undefined;
     for (const one of this.#groups) if (one[1].bytes > (most?.[1].bytes ?? -1)) most = one;
     if (most === undefined) return;
     const [group, queue] = most;
-    this.#shift(queue);
+    this.#taken(queue.pop());
     if (queue.length === 0) this.#groups.delete(group);
   }
 
@@ -64,14 +68,14 @@ export class BulkQueue {
 
   /** The group's oldest; its next turn comes after all others'. */
   #take(group: GroupId, queue: Fifo): Waiting {
-    const item = this.#shift(queue);
+    const item = this.#taken(queue.shift());
     this.#groups.delete(group);
     if (queue.length > 0) this.#groups.set(group, queue);
     return item;
   }
 
-  #shift(queue: Fifo): Waiting {
-    const item = defined(queue.shift(), "a group with a turn has a message");
+  #taken(removed: Waiting | undefined): Waiting {
+    const item = defined(removed, "a group with a turn has a message");
     this.#length--;
     this.#bytes -= item.bytes;
     return item;

@@ -45,6 +45,13 @@ export class Fifo {
     return item;
   }
 
+  /** Takes the newest back. */
+  pop(): Waiting | undefined {
+    const item = this.length === 0 ? undefined : this.#items.pop();
+    this.#bytes -= item?.bytes ?? 0;
+    return item;
+  }
+
   /** Moves messages of up to bytesMax together; the first one regardless, if so wished. */
   moveTo(frame: Envelope[], bytesMax: number, evenOneTooLarge: boolean): number {
     let bytes = 0;

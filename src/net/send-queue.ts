@@ -1,10 +1,14 @@
 /**
  * Messages that wait for one peer, in two classes. Urgent: everything small (heartbeats, votes,
- * replies, reads). Bulk: append messages with entries. Both are bounded; when one is full an old
- * message is dropped and counted, since raft sends again and newer messages say more.
+ * replies, reads). Bulk: append messages with entries. Both are bounded, and what is dropped is
+ * counted; raft sends it again. Of urgent ones the oldest goes, since newer ones say more. Of bulk
+ * the newest, since an append is of use only after all that came before it.
  *
- * Within a class a group's order is kept. Urgent overtakes bulk, and in bulk groups take turns;
- * nothing in raft relies on the order.
+ * Urgent overtakes bulk, and in bulk groups take turns. Raft is safe in any order, but a group's
+ * appends must keep theirs, also those without entries, or a slow follower never catches up:
+ *   1. a heartbeat passes without an answer, and an empty append asks whether all has arrived;
+ *   2. it overtakes what waits here, and is refused;
+ *   3. the leader sends its whole window again, behind the first, until the queue overflows.
  */
 
 import type { Envelope } from "../raft/messages.ts";
@@ -48,7 +52,7 @@ export class SendQueue {
 
   push(envelope: Envelope): void {
     const bytes = envelopeBytes(envelope);
-    if (!isBulk(envelope)) {
+    if (!this.#isBulk(envelope)) {
       this.#urgent.push({ envelope, bytes });
       if (this.#urgent.length > this.#tuning.urgentMessagesMax) {
         this.#urgent.shift();
@@ -78,8 +82,8 @@ export class SendQueue {
       return frame;
     }
     this.#urgent.moveTo(frame, frameBytesMax, true);
-    const taken = this.#bulk.moveTo(frame, mixedBulkBytesMax, false);
-    this.#bulkIsOwed = taken === 0 && this.#bulk.length > 0;
+    this.#bulk.moveTo(frame, mixedBulkBytesMax, false);
+    this.#bulkIsOwed = this.#bulk.length > 0;
     return frame;
   }
 
@@ -91,8 +95,9 @@ export class SendQueue {
     this.#bulk.clear();
     this.#bulkIsOwed = false;
   }
-}
 
-function isBulk({ message }: Envelope): boolean {
-  return message.kind === "appendEntries" && message.entries.length > 0;
+  #isBulk({ group, message }: Envelope): boolean {
+    if (message.kind !== "appendEntries") return false;
+    return message.entries.length > 0 || this.#bulk.has(group);
+  }
 }

@@ -43,14 +43,14 @@ test("a group that has had its turn waits for the others', also from frame to fr
   expect(frames).toEqual(["1/a0 2/a0", "3/a0 1/a1", "2/a1 3/a1", "1/a2 2/a2", "3/a2"]);
 });
 
-test("who floods the queue loses its own oldest messages, and no turn", () => {
+test("who floods the queue loses its own newest messages, and no turn", () => {
   const queue = new SendQueue({ ...DEFAULT_TUNING, bulkBytesMax: 350 * KIB });
   queue.push(appendOf(1, 0, 100 * KIB));
   queue.push(appendOf(2, 0, 100 * KIB));
   for (let at = 1; at <= 4; at++) queue.push(appendOf(1, at, 100 * KIB));
   expect(queue.droppedBulk).toBe(3);
-  expect(names(queue.takeFrame())).toBe("1/a3 2/a0");
-  expect(names(queue.takeFrame())).toBe("1/a4");
+  expect(names(queue.takeFrame())).toBe("1/a0 2/a0");
+  expect(names(queue.takeFrame())).toBe("1/a1");
   expect(queue.isEmpty).toBe(true);
 });
 
@@ -100,7 +100,7 @@ test("each group's order is kept, nothing is lost, and lengths and bytes are tho
           const flooding = mostBytes(waiting);
           if (flooding === undefined) continue;
           queue.dropOne();
-          waiting.get(flooding)?.shift();
+          waiting.get(flooding)?.pop();
         }
         const all = [...waiting].flatMap(([of, items]) => items.map(() => 10 + of));
         expect(queue.length).toBe(all.length);

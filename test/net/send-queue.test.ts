@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import type { GroupId } from "../../src/base/brands.ts";
 import type { Envelope } from "../../src/raft/messages.ts";
 import { SendQueue } from "../../src/net/send-queue.ts";
 import { DEFAULT_TUNING } from "../../src/net/tuning.ts";
@@ -64,16 +65,19 @@ test("at most one bulk frame goes before an urgent message, and bulk never starv
   expect(names(queue.takeFrame())).toBe("h4");
 });
 
-test("an append without entries is a probe and urgent", () => {
-  expect(frames(queueOf(append(1, [100 * KIB]), append(2, [])))).toEqual(["a2", "a1"]);
+test("an append without entries overtakes the entries of other groups, and not of its own", () => {
+  const [entries, probe] = [append(1, [100 * KIB]), append(2, [])];
+  expect(frames(queueOf(entries, probe))).toEqual(["a1 a2"]);
+  const group = (probe.group + 1) as GroupId;
+  expect(frames(queueOf(entries, { ...probe, group }))).toEqual(["a2", "a1"]);
 });
 
-test("bulk is bounded in bytes: the oldest is dropped and counted", () => {
+test("bulk is bounded in bytes: the newest is dropped and counted", () => {
   const queue = new SendQueue({ ...DEFAULT_TUNING, bulkBytesMax: 300 * KIB });
   for (let i = 1; i <= 5; i++) queue.push(append(i, [100 * KIB]));
   expect(queue.droppedBulk).toBe(3);
   expect(queue.bytes).toBeLessThanOrEqual(300 * KIB);
-  expect(frames(queue)).toEqual(["a4 a5"]);
+  expect(frames(queue)).toEqual(["a1 a2"]);
   expect(queue.bytes).toBe(0);
 });
 
@@ -84,7 +88,7 @@ test("both classes are bounded in messages, and neither pushes out the other", (
     queue.push(append(i, [1]));
   }
   expect([queue.droppedUrgent, queue.droppedBulk]).toEqual([1, 2]);
-  expect(frames(queue)).toEqual(["h2 h3 a3"]);
+  expect(frames(queue)).toEqual(["h2 h3 a1"]);
 });
 
 test("order within a class survives thousands of messages in and out", () => {

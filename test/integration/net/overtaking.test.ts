@@ -60,7 +60,7 @@ test.each([
   expect(indexesOf(to)).toEqual(Array.from({ length: BULK_MESSAGES }, (_, i) => i));
 });
 
-test("a peer that does not read costs a bounded queue, whose oldest bulk goes first", async () => {
+test("a peer that does not read costs a bounded queue, whose newest bulk goes first", async () => {
   const { one, two, proxy } = await pairThroughProxy();
   proxy.freeze();
   const messages = 800;
@@ -74,9 +74,7 @@ test("a peer that does not read costs a bounded queue, whose oldest bulk goes fi
 
   proxy.thaw();
   await until("the rest arrives", () => two.received.length === messages - droppedBulk);
-  const indexes = indexesOf(two);
-  expect(indexes).toEqual([...indexes].sort((a, b) => a - b));
-  expect(indexes.at(-1)).toBe(messages - 1);
+  expect(indexesOf(two)).toEqual(Array.from({ length: messages - droppedBulk }, (_, i) => i));
 });
 
 function statsOf(server: TestServer): PeerStats {
