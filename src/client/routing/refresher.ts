@@ -20,8 +20,13 @@ import type { Knowledge } from "./knowledge.ts";
 export const BATCH_KEYS_MAX = 100;
 const WANTS_MAX = 10_000;
 const DEFAULT_RATE = { perSecond: 50, burst: 100 };
-/** At one server. It grows with each failure, in case the directory is only slow. */
-const ATTEMPT_MS = 1_000;
+/**
+ * At one server. Many caches ask at once when an owner has died, and who gives up soon asks twice.
+ * It grows with each failure, in case the directory is only slow.
+ */
+const ATTEMPT_MS = 2_000;
+/** A call has so much more, for another server. */
+const SECOND_ATTEMPT_MS = 1_000;
 /** Replicas and routers confirm themselves once a second; one that is cut off mends no route. */
 const REPAIR_STALENESS_MS = 2_500;
 const FAILURES_TO_OPEN = 3;
@@ -124,7 +129,7 @@ export class Refresher {
     try {
       const attemptMs = ATTEMPT_MS * (1 + Math.min(this.#failures, FAILURES_TO_OPEN));
       // Attempts crowd before a deadline, so no two clients may have the same.
-      const deadlineMs = this.#known.jittered(attemptMs + ATTEMPT_MS);
+      const deadlineMs = this.#known.jittered(attemptMs + SECOND_ATTEMPT_MS);
       const limits = { attemptMs, deadlineMs, signal: world.closed };
       answer = await world.client.directory.lookupBatch(request, limits);
     } catch (error) {

@@ -13,6 +13,9 @@ import { type HerdCount, type HerdOrder, type HerdPlan, hotKey, KEYSPACE } from 
 
 const CLIENTS_PER_CONNECTION = 50;
 
+// grpc-js makes two traces of each failed call, on the cores that the servers need.
+Error.stackTraceLimit = 0;
+
 class Herd {
   readonly #plan: HerdPlan;
   readonly #channels = new Map<string, ServerChannel>();
