@@ -1,4 +1,4 @@
-/** A run of chaos: one cluster, as many rounds as the time asks for, and what came of them. */
+/** A run of chaos: one cluster, rounds until the time is over or one fails, and their report. */
 
 import { Prng } from "../../src/base/prng.ts";
 import type { Outcome, OutcomeCounts } from "./calls.ts";
@@ -57,16 +57,19 @@ export async function runChaos(options: RunOptions): Promise<RunReport> {
     const rounds = Math.round(minutes / roundMinutes);
     const durationMs = roundMinutes * 60_000;
     const tally = new Tally();
+    let roundSeed = seed;
     for (let round = 0; round < rounds; round++) {
-      const roundSeed = seed + round;
+      roundSeed = seed + round;
       cluster.keepSpares(Math.floor((spares * (rounds - 1 - round)) / rounds));
       say(`round ${round + 1} of ${rounds}, seed ${roundSeed}`);
       const shared = { cluster, disturbances, planted, durationMs, say };
       const report = await new Round({ ...shared, round, seed: roundSeed }).run();
       tally.add(report, cluster.violations, roundSeed);
       say(`served again after ${report.recoveredAfterMs.toFixed(0)} ms`);
+      // What is half changed or does not serve would bury the cause under its consequences.
+      if (report.violations.length > 0) break;
     }
-    tally.addStored(await judgeStored(cluster), seed + rounds - 1);
+    tally.addStored(await judgeStored(cluster), roundSeed);
     return { minutes, seed, ...tally.report() };
   } finally {
     await cluster.stop();

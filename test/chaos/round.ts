@@ -6,7 +6,7 @@
 
 import { utf8ToBytes } from "../../src/base/bytes.ts";
 import { Prng } from "../../src/base/prng.ts";
-import { CoordinationError } from "../../src/client/errors.ts";
+import { asCoordinationError, CoordinationError } from "../../src/client/errors.ts";
 import { grpcChannel } from "../../src/client/grpc/grpc-channel.ts";
 import { realClient } from "../integration/support/clients.ts";
 import { delay } from "../integration/support/real-cluster.ts";
@@ -240,7 +240,11 @@ export class Round {
 
   /** Reads the map a last time, and waits until every watch has been told of everything. */
   async #finish(): Promise<void> {
-    const revision = await this.#listAll();
+    const revision = await this.#listAll().catch((error: unknown) => {
+      const what = `no last list: ${asCoordinationError(error).message}`;
+      this.#history.violations.push({ check: "recovery", what });
+    });
+    if (revision === undefined) return;
     const goal = Math.max(revision, this.#history.toldRevision);
     await Promise.all([
       this.#whenTrue(`the witness is at ${goal}`, () => this.#map.revision >= goal, "watch"),
@@ -261,8 +265,8 @@ export class Round {
     const options = { deadlineMs: RECOVERY_MS };
     // Of the servers that a client knew when the round began, none may be left.
     const client = realClient(this.#options.cluster.endpoints, `last-${this.#options.round}`);
-    const answer = await client.directory.listRanges(request, options);
-    client.close();
+    const listing = client.directory.listRanges(request, options);
+    const answer = await listing.finally(() => client.close());
     const endedAt = performance.now();
     this.#history.reads.push({
       client: "the last list",
