@@ -139,7 +139,10 @@ export class Relay {
       if (!answer.ok) return;
       revision = answer.value.header.revision;
     }
-    if (await this.reach(revision, START_TIMEOUT_MS)) this.#confirmed = { atMs, revision };
+    // The next read does not wait for this: the lag of the watch would count twice.
+    void this.reach(revision, START_TIMEOUT_MS).then((has) => {
+      if (has && atMs > this.#confirmed.atMs) this.#confirmed = { atMs, revision };
+    });
   }
 
   async #follow(): Promise<void> {

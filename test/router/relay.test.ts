@@ -1,7 +1,10 @@
 /** A relay before whole servers. What its watches tell under faults the simulation checks. */
 
+import { PassThrough } from "node:stream";
 import { expect, test } from "vitest";
-import { CUT_OFF_MS, Relay } from "../../src/router/relay.ts";
+import type { Client } from "../../src/client/client.ts";
+import type { Timers } from "../../src/client/ports.ts";
+import { CONFIRM_MS, CUT_OFF_MS, Relay } from "../../src/router/relay.ts";
 import { PROGRESS_MS } from "../../src/server/watch/stream.ts";
 import type { WatchRequest } from "../../src/wire/api.ts";
 import {
@@ -19,11 +22,13 @@ import { SHARD, type VirtualCluster } from "../sim/virtual-cluster.ts";
 /** A server ends its watches so long after it last heard a quorum. */
 const SERVER_CUT_OFF_MS = 3_000;
 
-async function relayed(given?: VirtualCluster) {
+/** Frames are `lagMs` on their way, many at once. */
+async function relayed(given?: VirtualCluster, lagMs = 0) {
   const cluster = given ?? (await clusterWith(["g", "m"]));
   const { clock } = cluster;
   const stop = new AbortController();
   const client = new VirtualClients(cluster).client("router");
+  if (lagMs > 0) delayFrames(client, clock, lagMs);
   const relay = new Relay({ client, clock, timers: clock, signal: stop.signal });
   const running = relay.run();
   await cluster.until(() => relay.isCurrent);
@@ -31,6 +36,17 @@ async function relayed(given?: VirtualCluster) {
   const watch = (more: Partial<WatchRequest> = {}) =>
     relay.watch(watchRequest(more), {})[Symbol.asyncIterator]();
   return { cluster, leader, relay, running, stop, watch };
+}
+
+function delayFrames(client: Client, timers: Timers, lagMs: number): void {
+  const watch = client.watch.bind(client);
+  client.watch = async function* (...args) {
+    const arrived = new PassThrough({ objectMode: true });
+    void (async () => {
+      for await (const frame of watch(...args)) timers.after(lagMs, () => arrived.write(frame));
+    })();
+    yield* arrived;
+  };
 }
 
 test("watches of any filter cost the servers one, and are told what a server tells", async () => {
@@ -84,6 +100,18 @@ test("a relay that hears nothing ends its watches, takes none, and recovers (B22
   for (const id of cluster.ids) cluster.rejoin(id);
   await cluster.until(() => relay.isCurrent);
   expect(await pull(cluster, watch({ resumeToken }))).toMatchObject({ kind: "progress" });
+});
+
+test("a steady lag counts once in the age of the copy, and ends no watch", async () => {
+  const lagMs = CUT_OFF_MS / 2;
+  const { cluster, leader, relay } = await relayed(undefined, lagMs);
+  let oldestMs = 0;
+  for (let step = 0; step < 60; step++) {
+    await join(cluster, leader, `n${step}`);
+    await cluster.clock.advance(CONFIRM_MS / 5);
+    oldestMs = Math.max(oldestMs, relay.stalenessMs);
+  }
+  expect(oldestMs).toBeLessThan(lagMs + 1.5 * CONFIRM_MS);
 });
 
 test("a relay that stops sends its watchers elsewhere", async () => {
