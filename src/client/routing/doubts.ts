@@ -73,9 +73,10 @@ export class Doubts {
     doubt.backoff.reset();
   }
 
-  /** Whether the watch should tell the answer, or has told it. */
-  isLeftToWatch({ floor, position }: Question): boolean {
-    return this.#known.isWatched(position) && floor <= (this.#known.heard?.revision ?? 0);
+  /** Whether the watch should tell the answer, or has told it; not if it is behind the route. */
+  isLeftToWatch({ floor, position, route }: Question): boolean {
+    const revision = Math.max(floor, route.descriptor.descriptorRevision);
+    return this.#known.isWatched(position) && revision <= (this.#known.heard?.revision ?? 0);
   }
 
   /** Until the question may be asked, in ms. Infinity: never, as long as the watch is heard. */

@@ -246,6 +246,18 @@ test.each([
   },
 );
 
+test("a watch that is stuck holds nobody at a range that was found without an owner", async () => {
+  const world = new World();
+  const cache = await world.warm({ watch: true });
+  world.nodes = ({ nodeId }) => (nodeId === "n1" ? REFUSED_CONNECTION : undefined);
+  world.stuckWatch = "progress";
+  world.clock.after(LEASE_MS, () => world.commit({ id: "r1", end: "m", epoch: 10, revision: 11 }));
+  world.clock.after(LEASE_MS + 1_500, () => world.commit({ ...MOVED, epoch: 12 }));
+  const ended = await world.ask(cache);
+  expect(ended).toMatchObject({ value: "n2" });
+  expect(ended.tookMs).toBeLessThan(LEASE_MS + 3_000);
+});
+
 test("beside a watch, an owner that only clients can't reach costs a key in ten seconds", async () => {
   const world = new World();
   const keys = splitInto(world, 20);
