@@ -28,7 +28,7 @@ import {
   type Upstream,
 } from "./upstream.ts";
 
-/** Two marks of progress have failed to come, or five confirmations. */
+/** Two marks of progress have failed to come. */
 export const CUT_OFF_MS: number = 3 * PROGRESS_MS;
 /** Enough for the watch upstream to be found silent, and to go on elsewhere. */
 const START_TIMEOUT_MS = 4 * PROGRESS_MS;
@@ -55,6 +55,9 @@ export class Relay {
   readonly #waiting = new Map<Waker, Revision>();
   /** undefined: before the first snapshot. */
   #mirror: Mirror | undefined;
+  #heardAtMs = -Infinity;
+  /** What the directory had has not come in time: frames may keep coming, and all be old. */
+  #isLagging = false;
   #confirmed: Confirmed = { atMs: -Infinity, revision: 0 as Revision };
 
   constructor(options: RelayOptions) {
@@ -74,9 +77,14 @@ export class Relay {
     });
   }
 
-  /** Whether it has the map, and hears of its changes in time: frames may come, and all be old. */
+  /** Whether it has the map, and hears of its changes in time. */
   get isCurrent(): boolean {
-    return this.#mirror !== undefined && this.stalenessMs < CUT_OFF_MS;
+    return this.#options.clock.nowMs() - this.#currentAtMs < CUT_OFF_MS;
+  }
+
+  /** Not by its staleness: a directory that is too busy to confirm it must not lose its routers. */
+  get #currentAtMs(): MonotonicMs {
+    return (this.#isLagging ? -Infinity : this.#heardAtMs) as MonotonicMs;
   }
 
   /** undefined: before the first snapshot. */
@@ -141,15 +149,17 @@ export class Relay {
     }
     // The next read does not wait for this: the lag of the watch would count twice.
     void this.reach(revision, START_TIMEOUT_MS).then((has) => {
+      this.#isLagging = !has;
       if (has && atMs > this.#confirmed.atMs) this.#confirmed = { atMs, revision };
     });
   }
 
   async #follow(): Promise<void> {
-    const { client, history = HISTORY, signal, timers } = this.#options;
+    const { client, clock, history = HISTORY, signal, timers } = this.#options;
     const manner = { signal, silenceMs: CUT_OFF_MS };
     const input = { everyRevision: true, withAddresses: true, promptProgress: true };
     for await (const frame of client.watch(input, manner)) {
+      const heardAtMs = clock.nowMs();
       while (!this.#knowsKeyspaces(frame)) {
         await this.keyspaces.refresh();
         if (!this.#knowsKeyspaces(frame)) await sleep(timers, RETRY_MS, signal);
@@ -157,6 +167,7 @@ export class Relay {
       }
       this.#mirror ??= new Mirror(frame.header, this.keyspaces.ids, history);
       this.#mirror.apply(frame);
+      this.#heardAtMs = heardAtMs;
       for (const [waker, revision] of this.#waiting) if (this.has(revision)) waker.wake();
       if (frame.kind !== "progress" || frame.addresses !== undefined) this.#beats.tell();
       this.#progress.tell();
@@ -192,7 +203,7 @@ export class Relay {
       group: mirror.header.group,
       history: mirror.history,
       addresses: mirror.addresses,
-      currentAtMs: () => this.#confirmed.atMs as MonotonicMs,
+      currentAtMs: () => this.#currentAtMs,
       onNews: (run) => this.#beats.listen(run),
       onProgress: (run) => this.#progress.listen(run),
       reach: async (goal, timeoutMs) => {

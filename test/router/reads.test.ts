@@ -134,14 +134,15 @@ test("a router that goes on hearing old news ends its watches, and takes none", 
     for await (const { header } of connect().watch({}, { onInterrupted })) toldTo = header.revision;
   })();
   await cluster.until(() => toldTo > 0);
-  link.delayMs = CUT_OFF_MS / 2;
+  // Never silent, but each frame waits behind the one before.
+  link.delayMs = CUT_OFF_MS - 500;
   const revision = await change();
   for (let second = 0; second < 20; second++) {
     await join(cluster, leader, `late-${second}`);
     await pass(1_000);
   }
   expect(interruptions[0]).toContain("cut off");
-  expect(interruptions.at(-1)).toContain("does not hear");
+  expect(interruptions[1]).toContain("does not hear");
   link.delayMs = 0;
   await cluster.until(() => toldTo >= revision);
 });

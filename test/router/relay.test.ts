@@ -3,10 +3,12 @@
 import { PassThrough } from "node:stream";
 import { expect, test } from "vitest";
 import type { Client } from "../../src/client/client.ts";
+import { CoordinationError } from "../../src/client/errors.ts";
 import type { Timers } from "../../src/client/ports.ts";
 import { CONFIRM_MS, CUT_OFF_MS, Relay } from "../../src/router/relay.ts";
 import { PROGRESS_MS } from "../../src/server/watch/stream.ts";
 import type { WatchRequest } from "../../src/wire/api.ts";
+import { refusal } from "../../src/wire/refusal.ts";
 import {
   addKeyspace,
   clusterWith,
@@ -35,7 +37,7 @@ async function relayed(given?: VirtualCluster, lagMs = 0) {
   const leader = await cluster.leader(SHARD);
   const watch = (more: Partial<WatchRequest> = {}) =>
     relay.watch(watchRequest(more), {})[Symbol.asyncIterator]();
-  return { cluster, leader, relay, running, stop, watch };
+  return { client, cluster, leader, relay, running, stop, watch };
 }
 
 function delayFrames(client: Client, timers: Timers, lagMs: number): void {
@@ -112,6 +114,21 @@ test("a steady lag counts once in the age of the copy, and ends no watch", async
     oldestMs = Math.max(oldestMs, relay.stalenessMs);
   }
   expect(oldestMs).toBeLessThan(lagMs + 1.5 * CONFIRM_MS);
+});
+
+test("a directory that is too busy for reads, and still tells its changes, ends no watch", async () => {
+  const { client, cluster, leader, relay, watch } = await relayed();
+  const stream = watch();
+  await pull(cluster, stream);
+  const busy = { refusal: refusal("OVERLOADED", "busy"), outcome: "notApplied" } as const;
+  const error = new CoordinationError({ ...busy, attempts: [], requestId: undefined });
+  Object.assign(client.directory, { listRanges: () => Promise.reject(error) });
+  await cluster.clock.advance(3 * CUT_OFF_MS);
+  expect(relay.stalenessMs).toBeGreaterThan(2 * CUT_OFF_MS);
+  expect(relay.isCurrent).toBe(true);
+  await grant(cluster, leader, [1], await join(cluster, leader, "n1"));
+  await cluster.clock.advance(100);
+  expect(await pull(cluster, stream)).toMatchObject({ kind: "changes" });
 });
 
 test("a relay that stops sends its watchers elsewhere", async () => {
