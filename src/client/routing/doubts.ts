@@ -82,8 +82,7 @@ export class Doubts {
   /** Until the question may be asked, in ms. Infinity: never, as long as the watch is heard. */
   waitMs(question: Question): number {
     const { doubt, silence } = question;
-    const overdueMs = silence === undefined ? Infinity : this.#leaseEndMs(silence) + WATCH_LAG_MS;
-    const earliestMs = this.isLeftToWatch(question) ? overdueMs : 0;
+    const earliestMs = this.isLeftToWatch(question) ? this.#overdueMs(silence) : 0;
     const atMs = Math.max(earliestMs, doubt.askAtMs ?? 0, silence?.askAtMs ?? 0);
     return atMs - this.#known.world.clock.nowMs();
   }
@@ -99,6 +98,7 @@ export class Doubts {
     const isChanged = !isSameRoute(this.#known.map.find(position), route);
     if (silence !== undefined && (isChanged || refusal !== undefined)) {
       silence.askAtMs = 0;
+      silence.watchedAskAtMs = 0;
       silence.hasLostRanges ||= isChanged;
     }
     const nowMs = clock.nowMs();
@@ -113,11 +113,17 @@ export class Doubts {
     const [nowMs, leaseEndMs] = [clock.nowMs(), this.#leaseEndMs(silence)];
     if (silence.hasLostRanges) return;
     if (this.isLeftToWatch(question)) {
-      silence.askAtMs = nowMs + SILENT_PAUSE_MS_MAX;
+      silence.watchedAskAtMs = nowMs + SILENT_PAUSE_MS_MAX;
     } else if (nowMs < leaseEndMs) {
       const regrantedMs = leaseEndMs + prng.nextInteger(REGRANT_MS.min, REGRANT_MS.max);
       silence.askAtMs = Math.min(regrantedMs, nowMs + SILENT_PAUSE_MS_MAX);
     }
+  }
+
+  /** When a watch should have told of a silent node's end. */
+  #overdueMs(silence: Silence | undefined): number {
+    if (silence === undefined) return Infinity;
+    return Math.max(this.#leaseEndMs(silence) + WATCH_LAG_MS, silence.watchedAskAtMs);
   }
 
   /** At the latest, if the node died when it fell silent. */

@@ -258,6 +258,16 @@ test("a watch that is stuck holds nobody at a range that was found without an ow
   expect(ended.tookMs).toBeLessThan(LEASE_MS + 3_000);
 });
 
+test("a cache whose watch falls silent does not wait out the pause that it set beside it", async () => {
+  const world = new World();
+  const cache = await world.warm({ watch: true });
+  world.nodes = ({ nodeId }) => (nodeId === "n1" ? REFUSED_CONNECTION : undefined);
+  const grantedMs = LEASE_MS + 1_500;
+  world.clock.after(LEASE_MS, () => (world.stuckWatch = "silence"));
+  world.clock.after(grantedMs, () => world.commit(MOVED));
+  expect((await world.ask(cache)).tookMs).toBeLessThan(LEASE_MS + LEASE_MS / 2);
+});
+
 test("beside a watch, an owner that only clients can't reach costs a key in ten seconds", async () => {
   const world = new World();
   const keys = splitInto(world, 20);

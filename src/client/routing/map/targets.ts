@@ -13,6 +13,8 @@ export interface Silence {
   lastMs: number;
   /** Before this the directory is not asked about any of the node's ranges. */
   askAtMs: number;
+  /** The same, as long as a watch is heard. */
+  watchedAskAtMs: number;
   /** The directory has taken one of them from it: the others are in doubt, too. */
   hasLostRanges: boolean;
 }
@@ -70,7 +72,13 @@ export class Target {
     if (sentMs < this.#answeredAtMs || address !== this.address) return;
     this.#prefer((this.#turn + 1) % this.addresses.length);
     const askAtMs = sentMs + patienceMs;
-    this.silence ??= { sinceMs: sentMs, lastMs: sentMs, askAtMs, hasLostRanges: false };
+    this.silence ??= {
+      sinceMs: sentMs,
+      lastMs: sentMs,
+      askAtMs,
+      watchedAskAtMs: 0,
+      hasLostRanges: false,
+    };
     this.silence.lastMs = sentMs;
   }
 
