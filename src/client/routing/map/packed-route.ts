@@ -10,7 +10,6 @@ import type { Bytes } from "../../../base/bytes.ts";
 import { ByteReader, ByteWriter } from "../../../base/codec.ts";
 import type { Descriptor, RangeReplica } from "../../../wire/api.ts";
 import { type Block, keyAt, rowCount, valueAt } from "./block.ts";
-import type { Shelf } from "./shelf.ts";
 import type { Targets } from "./targets.ts";
 
 /** Where a key was last known to be served. It does not change when the cache does. */
@@ -71,14 +70,21 @@ export class PackedRoute implements CachedRoute {
   readonly #leafAt: number;
   readonly #row: number;
 
-  constructor(legend: Legend, shelf: Shelf, leafAt: number, row: number) {
-    const number = shelf.nodeAt(leafAt, row);
-    this.epoch = shelf.epochAt(leafAt, row) as Epoch;
+  /** `epoch` and the node's `number` are those of the row, which is not read for them. */
+  constructor(
+    legend: Legend,
+    leaves: readonly Block[],
+    leafAt: number,
+    row: number,
+    epoch: number,
+    number: number,
+  ) {
+    this.epoch = epoch as Epoch;
     this.nodeId = legend.targets.nodeIds[number];
     this.address = legend.targets.preferred[number];
     this.addresses = legend.targets.addresses[number] as readonly string[];
     this.#legend = legend;
-    this.#leaves = shelf.leaves;
+    this.#leaves = leaves;
     this.#leafAt = leafAt;
     this.#row = row;
   }

@@ -15,10 +15,8 @@ import {
   type CachedRoute,
   descriptorToValue,
   type Legend,
-  PackedRoute,
   revisionOfValue,
 } from "./packed-route.ts";
-import { GAP } from "./shelf.ts";
 import { SpanIndex, type Write } from "./span-index.ts";
 import { Targets } from "./targets.ts";
 
@@ -85,11 +83,7 @@ export class RouteMap implements Legend {
   }
 
   #findIn(index: SpanIndex, position: Bytes): CachedRoute | undefined {
-    const shelf = index.shelfOf(position);
-    const leafAt = shelf.floor(position);
-    const row = shelf.rowOf(leafAt, position);
-    if (shelf.nodeAt(leafAt, row) === GAP) return undefined;
-    return new PackedRoute(this, shelf, leafAt, row);
+    return index.shelfOf(position).routeOf(position, this);
   }
 
   #toWrite(descriptor: Descriptor): Write {

@@ -8,9 +8,10 @@ import { type Bytes, EMPTY_BYTES } from "../../../base/bytes.ts";
 import { ByteReader } from "../../../base/codec.ts";
 import { type Block, blockToRows, floorRow, keyAt, rowCount } from "./block.ts";
 import { commonLength, headOf, isCutShort, KeyTable } from "./heads.ts";
+import { type CachedRoute, type Legend, PackedRoute } from "./packed-route.ts";
 
 /** In place of a node's number. */
-export const GAP = -1;
+const GAP = -1;
 
 /** A leaf's entry says where its rows begin, and how many bytes their heads skip. */
 const { ENTRY_BYTES } = KeyTable;
@@ -22,6 +23,7 @@ const EPOCH_AT = 8;
 const NODE_AT = 16;
 /** Rows that together are no longer than a line of the processor's cache. */
 const LEAP = 3;
+const LEAP_BYTES = LEAP * ROW_BYTES;
 /** Room for some dozens of splits, after which the shelf is made anew. */
 const SPARE_ROWS = 96;
 
@@ -76,31 +78,33 @@ export class Shelf extends KeyTable {
     return true;
   }
 
-  /** Of a key in that leaf's span. In leaps and not by halves, so that the fetches overlap. */
-  rowOf(leafAt: number, key: Bytes): number {
-    const { view } = this;
+  /**
+   * Of a key in its span; undefined: a gap. Rows are searched in leaps and not by halves, so that
+   * the fetches overlap. As one function it is an eighth faster than in parts.
+   */
+  routeOf(key: Bytes, legend: Legend): CachedRoute | undefined {
+    const { leaves, view } = this;
+    const leafAt = this.floor(key);
     const head = headOf(key, view.getInt32(ENTRY_BYTES * leafAt + SKIPPED_AT, true));
-    const start = this.#startOf(leafAt);
-    const end = this.#startOf(leafAt + 1);
-    let leaps = -1;
-    for (let at = start; at < end; at = (at + LEAP * ROW_BYTES) | 0) {
+    const start = view.getInt32(ENTRY_BYTES * leafAt + START_AT, true);
+    const end = view.getInt32(ENTRY_BYTES * (leafAt + 1) + START_AT, true);
+    let leaps = 0;
+    for (let at = (start + LEAP_BYTES) | 0; at < end; at = (at + LEAP_BYTES) | 0) {
       leaps = (leaps + +(view.getFloat64(at, true) <= head)) | 0;
     }
-    let row = LEAP * leaps;
-    const from = start + ROW_BYTES * row;
-    for (let at = from + ROW_BYTES; at < from + LEAP * ROW_BYTES && at < end; at += ROW_BYTES) {
-      row += +(view.getFloat64(at, true) <= head);
-    }
-    const isTie = view.getFloat64(start + ROW_BYTES * row, true) === head && isCutShort(head);
-    return isTie ? floorRow(this.leaves[leafAt] as Block, key, row) : row;
-  }
-
-  epochAt(leafAt: number, row: number): number {
-    return this.view.getFloat64(this.#startOf(leafAt) + ROW_BYTES * row + EPOCH_AT, true);
-  }
-
-  nodeAt(leafAt: number, row: number): number {
-    return this.view.getInt32(this.#startOf(leafAt) + ROW_BYTES * row + NODE_AT, true);
+    const second = (start + LEAP_BYTES * leaps + ROW_BYTES) | 0;
+    const third = (second + ROW_BYTES) | 0;
+    let row =
+      (LEAP * leaps +
+        +(second < end && view.getFloat64(second, true) <= head) +
+        +(third < end && view.getFloat64(third, true) <= head)) |
+      0;
+    const isTie = view.getFloat64((start + ROW_BYTES * row) | 0, true) === head && isCutShort(head);
+    if (isTie) row = floorRow(leaves[leafAt] as Block, key, row);
+    const at = (start + ROW_BYTES * row) | 0;
+    const node = view.getInt32(at + NODE_AT, true);
+    if (node === GAP) return undefined;
+    return new PackedRoute(legend, leaves, leafAt, row, view.getFloat64(at + EPOCH_AT, true), node);
   }
 
   /** The leaf's entry, which stands for the next leaf as well, becomes two. */
