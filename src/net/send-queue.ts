@@ -1,8 +1,8 @@
 /**
  * Messages that wait for one peer, in two classes. Urgent: everything small (heartbeats, votes,
- * replies, reads). Bulk: append messages with entries. Both are bounded, and what is dropped is
- * counted; raft sends it again. Of urgent ones the oldest goes, since newer ones say more. Of bulk
- * the newest, since an append is of use only after all that came before it.
+ * replies, reads). Bulk: appends with entries, and those that follow them. Both are bounded, and
+ * what is dropped is counted; raft sends it again. Of urgent ones the oldest goes, since newer ones
+ * say more. Of bulk the newest, since an append is of use only after all that came before it.
  *
  * Urgent overtakes bulk, and in bulk groups take turns. Raft is safe in any order, but a group's
  * appends must keep theirs, also those without entries, or a slow follower never catches up:
