@@ -21,7 +21,7 @@ const SKIPPED_AT = 12;
 const ROW_BYTES = 20;
 const EPOCH_AT = 8;
 const NODE_AT = 16;
-/** Rows that together are no longer than a line of the processor's cache. */
+/** Rows that together fit a line of the processor's cache. `routeOf` spells the three out. */
 const LEAP = 3;
 const LEAP_BYTES = LEAP * ROW_BYTES;
 /** Room for some dozens of splits, after which the shelf is made anew. */
@@ -80,7 +80,7 @@ export class Shelf extends KeyTable {
 
   /**
    * Of a key in its span; undefined: a gap. Rows are searched in leaps and not by halves, so that
-   * the fetches overlap. As one function it is an eighth faster than in parts.
+   * the fetches overlap. As one function it is about a tenth faster than in parts.
    */
   routeOf(key: Bytes, legend: Legend): CachedRoute | undefined {
     const { leaves, view } = this;
