@@ -14,6 +14,7 @@ import { Prng } from "../../../src/base/prng.ts";
 import { keyAt } from "../../../src/client/routing/map/block.ts";
 import { RouteMap } from "../../../src/client/routing/map/route-map.ts";
 import { bytesToSavedMap, savedMapToParts } from "../../../src/client/routing/map/saved-map.ts";
+import { SLOT_ROWS } from "../../../src/client/routing/map/slots.ts";
 import type { Descriptor, NodeAddresses } from "../../../src/wire/api.ts";
 import { record } from "../support.ts";
 
@@ -85,6 +86,35 @@ test.each(["1.2.0", "1.02.3", "1.9007199254740993.0", "r"])("the range id %s sta
   expect(map.find(EMPTY_BYTES)?.descriptor).toEqual(descriptor);
 });
 
+test("epochs are found whole on both sides of what a slot holds", () => {
+  const epochs = [31, 32, 43, 44].flatMap((bits) => [2 ** bits - 1, 2 ** bits]);
+  const map = new RouteMap("k");
+  map.learn(
+    epochs.map((epoch, at) => range(at, at + 1, epoch)),
+    "present",
+  );
+  const found = epochs.map((_, at) => map.find(utf8ToBytes(nameOf(at))));
+  expect(found.map((route) => [route?.epoch, route?.nodeId])).toEqual(
+    epochs.map((epoch) => [epoch, `n${epoch % 7}`]),
+  );
+});
+
+test("keys that have more in common than a link can say are found", () => {
+  const starts = Array.from({ length: 300 }, (_, at) => `${"x".repeat(1_030)}${100 + at}`);
+  const told = starts.map((start, at) => record({ start, end: `${start}z`, epoch: 1 + at }));
+  const map = new RouteMap("k");
+  for (const { descriptor } of told) map.learn([descriptor], "present");
+  const found = starts.map((start) => map.find(utf8ToBytes(`${start}m`))?.epoch);
+  expect(found).toEqual(starts.map((_, at) => 1 + at));
+});
+
+test("a route stays what it was when its leaf and its slot are used for others", () => {
+  const map = fineMap(100);
+  const route = map.find(utf8ToBytes(nameOf(40)));
+  map.learn([range(0, 90, 2), range(95, 96, 3)], "present");
+  expect([route?.epoch, route?.descriptor]).toEqual([1, range(40, 41, 1)]);
+});
+
 test.each([1, 2, 3, 4])(
   "each key has its newest descriptor, in any order of news (seed %i)",
   (seed) => {
@@ -119,6 +149,17 @@ test.each([1, 2, 3, 4])(
     expect([map.size, routes.length]).toEqual([carved.length, carved.length]);
   },
 );
+
+test("splits leave no leaves half empty", () => {
+  const map = fineMap(3_200);
+  for (let at = 5; at < 3_200; at += 32) {
+    map.learn(
+      [record({ start: `${nameOf(at)}m`, end: nameOf(at + 1), epoch: 2 }).descriptor],
+      "present",
+    );
+  }
+  expect(map.size / map.leaves().length).toBeGreaterThan((2 / 3) * SLOT_ROWS);
+});
 
 test("merges give memory back", () => {
   const map = fineMap();

@@ -31,25 +31,6 @@ export function rowsToBlock(rows: readonly Row[]): Block {
   return block;
 }
 
-/** A copy with one more row, of an empty value, behind that one. No row is unpacked for it. */
-export function withKeyBehind(block: Block, before: number, key: Bytes): Block {
-  const old = new Uint8Array(block.buffer);
-  const [count, cut, cellBytes] = [rowCount(block), valueEnd(block, before), 2 + key.length];
-  const bytes = new Uint8Array(old.length + 4 + cellBytes);
-  const made = new DataView(bytes.buffer);
-  for (let row = 0; row < count; row++) {
-    const moved = Number(row > before);
-    made.setUint32(4 * (row + moved), cellOffset(block, row) + 4 + moved * cellBytes, true);
-  }
-  const cell = cut + 4;
-  made.setUint32(4 * (before + 1), cell, true);
-  bytes.set(old.subarray(4 * count, cut), 4 * (count + 1));
-  made.setUint16(cell, key.length, true);
-  bytes.set(key, cell + 2);
-  bytes.set(old.subarray(cut), cell + cellBytes);
-  return made;
-}
-
 /** Views into the block, not copies. */
 export function blockToRows(block: Block): Row[] {
   const rows: Row[] = [];
@@ -82,10 +63,20 @@ export function floorRow(block: Block, key: Bytes, lastRow: number): number {
   let low = 1;
   let high = lastRow + 1;
   for (let row = lastRow; low < high; row = (low + high) >> 1) {
-    if (isCellAbove(block, cellOffset(block, row), key)) high = row;
+    if (isKeyAbove(block, row, key)) high = row;
     else low = row + 1;
   }
   return low - 1;
+}
+
+export function isKeyAbove(block: Block, row: number, key: Bytes): boolean {
+  const cell = cellOffset(block, row);
+  const length = block.getUint16(cell, true);
+  for (let at = 0; at < length && at < key.length; at++) {
+    const difference = block.getUint8(cell + 2 + at) - (key[at] as number);
+    if (difference !== 0) return difference > 0;
+  }
+  return length > key.length;
 }
 
 function valueOffset(block: Block, row: number): number {
@@ -99,13 +90,4 @@ function valueEnd(block: Block, row: number): number {
 
 function cellOffset(block: Block, row: number): number {
   return block.getUint32(4 * row, true);
-}
-
-function isCellAbove(block: Block, cell: number, key: Bytes): boolean {
-  const length = block.getUint16(cell, true);
-  for (let at = 0; at < length && at < key.length; at++) {
-    const difference = block.getUint8(cell + 2 + at) - (key[at] as number);
-    if (difference !== 0) return difference > 0;
-  }
-  return length > key.length;
 }

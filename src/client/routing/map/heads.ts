@@ -1,85 +1,135 @@
 /**
- * Keys as numbers, to be searched without reading the keys. A *head* is the six bytes after what a
- * block's keys have in common, and how many bytes there are, up to seven. Heads are ordered as
- * their keys; only between equal heads of longer keys must the keys decide.
+ * Keys as numbers, to be searched without reading the keys. A *head* is the six bytes after what
+ * some keys have in common, and how many bytes there are, up to seven. Heads are ordered as their
+ * keys; only between equal heads of longer keys must the keys decide.
  *
- * Searches count by arithmetic: a branch would be guessed wrong every other time.
+ * Searches count by arithmetic, since a branch would be guessed wrong every other time. They are
+ * long functions and say `| 0`: a head that is passed to a call is boxed, and sums are checked.
  */
 
-import { type Bytes, EMPTY_BYTES } from "../../../base/bytes.ts";
-import { type Block, floorRow, rowsToBlock, withKeyBehind } from "./block.ts";
+import { assert } from "../../../base/assert.ts";
+import type { Bytes } from "../../../base/bytes.ts";
+import { type Block, isKeyAbove } from "./block.ts";
 
 const HEAD_BYTES = 6;
-/** A head, f64, and eight bytes for whoever has made the table. */
-const ENTRY_BYTES = 16;
-const BELOW_ALL_HEADS = -1;
+/** A head, f64, and a link, u32. */
+const ENTRY_BYTES = 12;
+const LINK_AT = 8;
+/** A link's low bits. To skip less than is common does no harm. */
+const SKIPPED_BITS = 10;
+const SKIPPED_MAX = 2 ** SKIPPED_BITS - 1;
 
-/** A block's keys, searched by their heads. */
-export class KeyTable {
-  static readonly ENTRY_BYTES: number = ENTRY_BYTES;
-  block: Block;
-  /** An entry for each key, and then the spare bytes. */
-  readonly view: DataView;
-  #count: number;
-  readonly #shared: number;
-  /** Of all keys but the first, which may lie anywhere below; heads begin behind it. */
-  readonly #prefix: Bytes;
-  /** Its length, without the trip to it. */
-  readonly #skipped: number;
+/**
+ * The heads of leaves' first keys, side by side. Each has a *link*: where the search goes on, and
+ * how many bytes the heads skip there.
+ */
+export class HeadTable {
+  #view = new DataView(new ArrayBuffer(0));
+  #count = 0;
+  readonly #leafOf: (entry: number) => Block;
+  readonly #below: HeadTable | undefined;
 
-  /** The first `shared` bytes are the same in these keys and in all that are searched. */
-  constructor(keys: readonly Bytes[], shared: number, spareBytes = 0) {
-    const [, second = EMPTY_BYTES] = keys;
-    this.block = rowsToBlock(keys.map((key) => ({ key, value: EMPTY_BYTES })));
-    this.view = new DataView(new ArrayBuffer(ENTRY_BYTES * keys.length + spareBytes));
-    this.#count = keys.length;
-    this.#shared = shared;
-    this.#prefix = second.slice(0, commonLength(second, keys.at(-1) as Bytes));
-    this.#skipped = this.#prefix.length;
-    keys.forEach((key, row) => {
-      const head = row === 0 ? BELOW_ALL_HEADS : headOf(key, this.#skipped);
-      this.view.setFloat64(ENTRY_BYTES * row, head, true);
-    });
+  /** With a table below, links lead to runs of its entries, and one more entry to their end. */
+  constructor(leafOf: (entry: number) => Block, below?: HeadTable) {
+    this.#leafOf = leafOf;
+    this.#below = below;
   }
 
-  /** The last row whose key is not above this one, or else the first. */
-  floor(key: Bytes): number {
-    const { view } = this;
-    for (let byte = this.#shared; byte < this.#skipped; byte++) {
-      const difference =
-        byte < key.length ? (key[byte] as number) - (this.#prefix[byte] as number) : -1;
-      if (difference !== 0) return difference < 0 ? 0 : this.#count - 1;
+  get count(): number {
+    return this.#count;
+  }
+
+  /** Down to the lowest table: its last entry whose key is not above this one. */
+  static floor(top: HeadTable, key: Bytes, skippedAtTop: number): number {
+    let skipped = skippedAtTop | 0;
+    let from = 0;
+    let left = (top.#count - 1) | 0;
+    for (let table = top; ; table = table.#below) {
+      const view = table.#view;
+      const head = headOf(key, skipped);
+      let first = Math.imul(ENTRY_BYTES, from);
+      // By quarters: three readings that do not wait for each other take hardly longer than one.
+      for (; left >= 4; left = ((left >> 2) + (left & 3)) | 0) {
+        const step = Math.imul(ENTRY_BYTES, left >> 2);
+        const quarters =
+          +(view.getFloat64((first + step) | 0, true) <= head) +
+          +(view.getFloat64((first + 2 * step) | 0, true) <= head) +
+          +(view.getFloat64((first + 3 * step) | 0, true) <= head);
+        first = (first + Math.imul(quarters, step)) | 0;
+      }
+      let at = first;
+      for (let next = 1; next < left; next++) {
+        const isPassed = view.getFloat64((first + Math.imul(ENTRY_BYTES, next)) | 0, true) <= head;
+        at = (at + Math.imul(ENTRY_BYTES, +isPassed)) | 0;
+      }
+      if (isTie(view.getFloat64(at, true), head)) {
+        at = Math.imul(ENTRY_BYTES, table.#breakTie(key, from, at / ENTRY_BYTES));
+      }
+      if (table.#below === undefined) return (at / ENTRY_BYTES) | 0;
+      const link = view.getInt32((at + LINK_AT) | 0, true);
+      skipped = skippedOf(link);
+      from = nextOf(link);
+      left = (nextOf(view.getInt32((at + ENTRY_BYTES + LINK_AT) | 0, true)) - from) | 0;
     }
-    const head = headOf(key, this.#skipped);
-    let at = 0;
-    let count = this.#count;
-    // By quarters: three readings that do not wait for each other take hardly longer than one.
-    for (; count >= 4; count = (count >> 2) + (count & 3)) {
-      const step = (ENTRY_BYTES * (count >> 2)) | 0;
-      const quarters =
-        +(view.getFloat64((at + step) | 0, true) <= head) +
-        +(view.getFloat64((at + 2 * step) | 0, true) <= head) +
-        +(view.getFloat64((at + 3 * step) | 0, true) <= head);
-      at = (at + Math.imul(quarters, step)) | 0;
+  }
+
+  linkAt(entry: number): number {
+    return this.#view.getInt32((Math.imul(ENTRY_BYTES, entry) + LINK_AT) | 0, true);
+  }
+
+  nextAt(entry: number): number {
+    return nextOf(this.linkAt(entry));
+  }
+
+  skippedAt(entry: number): number {
+    return skippedOf(this.linkAt(entry));
+  }
+
+  setHead(entry: number, head: number): void {
+    this.#view.setFloat64(ENTRY_BYTES * entry, head, true);
+  }
+
+  setLink(entry: number, next: number, commonBytes: number): void {
+    assert(next < 2 ** (32 - SKIPPED_BITS), "a map has at most four million leaves");
+    const link = (next << SKIPPED_BITS) | Math.min(commonBytes, SKIPPED_MAX);
+    this.#view.setInt32(ENTRY_BYTES * entry + LINK_AT, link, true);
+  }
+
+  /** Makes room. The added entries are yet to be set. */
+  splice(from: number, removed: number, added: number): void {
+    if (removed === added) return;
+    const end = ENTRY_BYTES * this.#count;
+    this.#count += added - removed;
+    let bytes = new Uint8Array(this.#view.buffer);
+    if (ENTRY_BYTES * this.#count > bytes.length) {
+      const old = bytes;
+      bytes = new Uint8Array(ENTRY_BYTES * Math.ceil(1.25 * this.#count));
+      bytes.set(old);
+      this.#view = new DataView(bytes.buffer);
     }
-    let row = (at / ENTRY_BYTES) | 0;
-    while (--count > 0) row += +(view.getFloat64(at + ENTRY_BYTES * count, true) <= head);
-    const isTie = view.getFloat64(ENTRY_BYTES * row, true) === head && isCutShort(head);
-    return isTie ? floorRow(this.block, key, row) : row;
+    bytes.copyWithin(ENTRY_BYTES * (from + added), ENTRY_BYTES * (from + removed), end);
   }
 
-  protected mayInsert(key: Bytes): boolean {
-    return commonLength(this.#prefix, key) === this.#skipped;
+  /** By their keys, among the entries with the head of `last` and the one before these. */
+  #breakTie(key: Bytes, from: number, last: number): number {
+    const headAt = (entry: number): number => this.#view.getFloat64(ENTRY_BYTES * entry, true);
+    let low = last;
+    while (low > from && headAt(low) === headAt(last)) low--;
+    for (let high = last; low < high;) {
+      const middle = (low + high + 1) >> 1;
+      if (isKeyAbove(this.#leafOf(middle), 0, key)) high = middle - 1;
+      else low = middle;
+    }
+    return low;
   }
+}
 
-  /** One more key. All behind its entry moves up, and the last spare bytes are lost. */
-  protected insertBehind(before: number, key: Bytes): void {
-    const at = ENTRY_BYTES * (before + 1);
-    new Uint8Array(this.view.buffer).copyWithin(at + ENTRY_BYTES, at);
-    this.view.setFloat64(at, headOf(key, this.#skipped), true);
-    this.block = withKeyBehind(this.block, before, key);
-    this.#count++;
-  }
+export function nextOf(link: number): number {
+  return link >>> SKIPPED_BITS;
+}
+
+export function skippedOf(link: number): number {
+  return link & SKIPPED_MAX;
 }
 
 /** Below 2^51. What a key lacks counts as zeros. */
@@ -95,9 +145,9 @@ export function headOf(key: Bytes, from: number): number {
   return high * 2 ** 27 + ((low << 3) | HEAD_BYTES | +(length > HEAD_BYTES));
 }
 
-/** Whether another key with this head may be above or below. */
-export function isCutShort(head: number): boolean {
-  return (head & 7) > HEAD_BYTES;
+/** Whether either of two keys with these heads may be the higher one. */
+export function isTie(a: number, b: number): boolean {
+  return a === b && (a & 7) > HEAD_BYTES;
 }
 
 export function commonLength(a: Bytes, b: Bytes): number {

@@ -55,6 +55,13 @@ export function descriptorToValue(descriptor: Descriptor, targets: Targets): Byt
   return writer.finish();
 }
 
+/** undefined: the value is empty. */
+export function ownerOfValue(value: Bytes): [epoch: number, node: number] | undefined {
+  if (value.length === 0) return undefined;
+  const reader = new ByteReader(value);
+  return [reader.uint(), reader.uint()];
+}
+
 /** Along the log it rises with every change to a key's descriptor, a new epoch included (law 4). */
 export function revisionOfValue(value: Bytes): Revision {
   return afterOwner(value).uint() as Revision;
@@ -66,33 +73,24 @@ export class PackedRoute implements CachedRoute {
   readonly address: string | undefined;
   readonly addresses: readonly string[];
   readonly #legend: Legend;
-  readonly #leaves: readonly Block[];
-  readonly #leafAt: number;
+  readonly #leaf: Block;
   readonly #row: number;
 
   /** `epoch` and the node's `number` are those of the row, which is not read for them. */
-  constructor(
-    legend: Legend,
-    leaves: readonly Block[],
-    leafAt: number,
-    row: number,
-    epoch: number,
-    number: number,
-  ) {
+  constructor(legend: Legend, leaf: Block, row: number, epoch: number, number: number) {
     this.epoch = epoch as Epoch;
     this.nodeId = legend.targets.nodeIds[number];
     this.address = legend.targets.preferred[number];
     this.addresses = legend.targets.addresses[number] as readonly string[];
     this.#legend = legend;
-    this.#leaves = leaves;
-    this.#leafAt = leafAt;
+    this.#leaf = leaf;
     this.#row = row;
   }
 
   get descriptor(): Descriptor {
     const { epoch, nodeId } = this;
     const { keyspace, targets } = this.#legend;
-    const [leaf, row] = [this.#leaves[this.#leafAt] as Block, this.#row];
+    const [leaf, row] = [this.#leaf, this.#row];
     const reader = afterOwner(valueAt(leaf, row));
     const descriptorRevision = reader.uint() as Revision;
     const group = reader.uint() as GroupId;

@@ -38,13 +38,13 @@ export class RouteMap implements Legend {
   }
 
   find(position: Bytes): CachedRoute | undefined {
-    return this.findHint(position) ?? this.#findIn(this.#told, position);
+    return this.findHint(position) ?? this.#told.routeOf(position, this);
   }
 
   /** One from before a split spans keys of which the directory may have told something newer. */
   findHint(position: Bytes): CachedRoute | undefined {
-    const hint = this.#hints.size === 0 ? undefined : this.#findIn(this.#hints, position);
-    const told = hint && this.#findIn(this.#told, position);
+    const hint = this.#hints.size === 0 ? undefined : this.#hints.routeOf(position, this);
+    const told = hint && this.#told.routeOf(position, this);
     if (hint === undefined || told === undefined || hint.epoch > told.epoch) return hint;
     return isNewer(hint.descriptor, told.descriptor) ? hint : undefined;
   }
@@ -80,10 +80,6 @@ export class RouteMap implements Legend {
     if (this.#hints.size === 0) return;
     const replaces = (hint: Bytes): boolean => revisionOfValue(hint) === descriptorRevision;
     this.#hints.write([{ span, value: EMPTY_BYTES, replaces }]);
-  }
-
-  #findIn(index: SpanIndex, position: Bytes): CachedRoute | undefined {
-    return index.shelfOf(position).routeOf(position, this);
   }
 
   #toWrite(descriptor: Descriptor): Write {

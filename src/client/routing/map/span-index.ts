@@ -2,30 +2,20 @@
  * A value for every key, kept by spans that never overlap: a row holds from its key up to the next
  * row's, and an empty value is a gap. What is written is carved out of what was there.
  *
- * Three levels: the root leads to a shelf, and that to a leaf. Every leaf but the last
- * ends with a gap at the next one's first key, so that a leaf alone tells the span of each row.
+ * Rows lie in leaves. Every leaf but the last ends with a gap at the next one's first key, so that
+ * a leaf alone tells the span of each row.
  */
 
 import { defined } from "../../../base/assert.ts";
 import { type Bytes, bytesEqual, compareBytes, EMPTY_BYTES } from "../../../base/bytes.ts";
 import { compareEndKeys, type Span } from "../../../base/span.ts";
-import {
-  type Block,
-  blockToRows,
-  hasValue,
-  keyAt,
-  type Row,
-  rowCount,
-  rowsToBlock,
-} from "./block.ts";
-import { KeyTable } from "./heads.ts";
-import { Shelf } from "./shelf.ts";
+import { type Block, blockToRows, hasValue, type Row, rowCount, rowsToBlock } from "./block.ts";
+import { evenParts, LeafTable } from "./leaf-table.ts";
+import type { CachedRoute, Legend } from "./packed-route.ts";
+import { SLOT_ROWS } from "./slots.ts";
 
-/** A search runs through one leaf, and each leaf costs some 200 bytes of its own. */
-const LEAF_ROWS_MAX = 32;
+/** Each leaf costs a slot and some 200 bytes, however few rows it has. */
 const LEAF_ROWS_MIN = 12;
-/** When it is made. With fewer a search meets more objects; with more a split moves more rows. */
-const SHELF_LEAVES_MAX = 384;
 /** Writes in key order share one unpacking, up to so many rows. */
 const DRAFT_ROWS_MAX = 2_048;
 
@@ -39,9 +29,6 @@ export interface Write {
 
 /** Neighbouring leaves, unpacked. */
 interface Draft {
-  readonly shelves: { readonly from: number; readonly count: number };
-  /** All of those shelves'. */
-  readonly leaves: readonly Block[];
   readonly from: number;
   readonly count: number;
   readonly rows: Row[];
@@ -49,14 +36,12 @@ interface Draft {
 }
 
 export class SpanIndex {
-  readonly #shelves: Shelf[];
-  #root: KeyTable;
+  readonly #table: LeafTable;
   #size: number;
 
   /** With what {@link leaves} has answered; without, it is one gap. */
   constructor(leaves: readonly Block[] = [rowsToBlock([gapAt(EMPTY_BYTES)])]) {
-    this.#shelves = shelve(leaves, true);
-    this.#root = rootOf(this.#shelves);
+    this.#table = new LeafTable(leaves);
     this.#size = countValues(leaves);
   }
 
@@ -67,11 +52,12 @@ export class SpanIndex {
 
   /** In key order. Later writes change nothing of the answer. */
   leaves(): readonly Block[] {
-    return this.#shelves.flatMap(({ leaves }) => leaves);
+    return [...this.#table.leaves];
   }
 
-  shelfOf(key: Bytes): Shelf {
-    return this.#shelves[this.#root.floor(key)] as Shelf;
+  /** undefined: a gap. */
+  routeOf(key: Bytes, legend: Legend): CachedRoute | undefined {
+    return this.#table.routeOf(key, legend);
   }
 
   write(writes: Iterable<Write>): void {
@@ -86,18 +72,10 @@ export class SpanIndex {
     if (draft !== undefined) this.#pack(draft);
   }
 
-  #leafOf(key: Bytes): Block {
-    const shelf = this.shelfOf(key);
-    return shelf.leaves[shelf.floor(key)] as Block;
-  }
-
   #unpack({ endKey, startKey }: Span): Draft {
-    const firstShelf = this.#root.floor(startKey);
-    const endShelf = endKey === undefined ? this.#shelves.length : this.#root.floor(endKey) + 1;
-    const lists = this.#shelves.slice(firstShelf, endShelf).map((shelf) => shelf.leaves);
-    const leaves = lists.length === 1 ? (lists[0] as readonly Block[]) : lists.flat();
-    let from = leaves.indexOf(this.#leafOf(startKey));
-    const end = endKey === undefined ? leaves.length : leaves.indexOf(this.#leafOf(endKey)) + 1;
+    const { leaves } = this.#table;
+    let from = this.#table.floor(startKey);
+    const end = endKey === undefined ? leaves.length : this.#table.floor(endKey) + 1;
     // A leaf that merges have emptied joins the one before it.
     if (from > 0 && rowCount(leaves[from] as Block) < LEAF_ROWS_MIN) from--;
     const rows: Row[] = [];
@@ -105,24 +83,27 @@ export class SpanIndex {
       rows.pop();
       rows.push(...blockToRows(leaf));
     }
-    const isLast = endShelf === this.#shelves.length && end === leaves.length;
-    const shelves = { from: firstShelf, count: endShelf - firstShelf };
-    const draftEnd = isLast ? undefined : rows.pop()?.key;
-    return { shelves, leaves, from, count: end - from, rows, endKey: draftEnd };
+    const draftEnd = end === leaves.length ? undefined : rows.pop()?.key;
+    return { from, count: end - from, rows, endKey: draftEnd };
   }
 
-  #pack({ count, endKey, from, leaves, rows, shelves }: Draft): void {
-    const packed = evenParts(rows, LEAF_ROWS_MAX).map((part, at, parts) => {
+  /** A leaf that overflows shares with the one before: two become three, and none is half empty. */
+  #withRoom(draft: Draft): Draft {
+    const { count, from, rows } = draft;
+    if (from === 0 || count > 1 || rows.length <= SLOT_ROWS || rows.length > 1.5 * SLOT_ROWS)
+      return draft;
+    const before = blockToRows(this.#table.leaves[from - 1] as Block).slice(0, -1);
+    return { ...draft, from: from - 1, count: 2, rows: [...before, ...rows] };
+  }
+
+  #pack(draft: Draft): void {
+    const { count, endKey, from, rows } = this.#withRoom(draft);
+    const packed = evenParts(rows, SLOT_ROWS).map((part, at, parts) => {
       const nextKey = parts[at + 1]?.[0]?.key ?? endKey;
       return rowsToBlock(nextKey === undefined ? part : [...part, gapAt(nextKey)]);
     });
-    this.#size += countValues(packed) - countValues(leaves.slice(from, from + count));
-    const shelf = defined(this.#shelves[shelves.from], "a draft has a shelf");
-    if (count === 1 && shelf.replace(from, packed)) return;
-    const all = [...leaves.slice(0, from), ...packed, ...leaves.slice(from + count)];
-    const made = shelve(all, shelves.from + shelves.count === this.#shelves.length, shelf);
-    this.#shelves.splice(shelves.from, shelves.count, ...made);
-    if (shelves.count > 1 || made.length > 1) this.#root = rootOf(this.#shelves);
+    this.#size += countValues(packed) - countValues(this.#table.leaves.slice(from, from + count));
+    this.#table.splice(from, count, packed);
   }
 }
 
@@ -156,17 +137,6 @@ function cutAt(rows: Row[], key: Bytes): number {
   return at + 1;
 }
 
-function shelve(all: readonly Block[], isLast: boolean, before?: Shelf): Shelf[] {
-  return evenParts(all, SHELF_LEAVES_MAX).map((leaves, at, parts) => {
-    return new Shelf(leaves, isLast && at === parts.length - 1, before);
-  });
-}
-
-function rootOf(shelves: readonly Shelf[]): KeyTable {
-  const firstKeys = shelves.map(({ block }) => keyAt(block, 0));
-  return new KeyTable(firstKeys, 0);
-}
-
 function gapAt(key: Bytes): Row {
   return { key, value: EMPTY_BYTES };
 }
@@ -177,10 +147,4 @@ function countValues(leaves: readonly Block[]): number {
     for (let row = 0; row < rowCount(leaf); row++) if (hasValue(leaf, row)) count++;
   }
   return count;
-}
-
-function evenParts<T>(items: readonly T[], lengthMax: number): T[][] {
-  const count = Math.ceil(items.length / lengthMax);
-  const bound = (part: number): number => Math.floor((part * items.length) / count);
-  return Array.from({ length: count }, (_, part) => items.slice(bound(part), bound(part + 1)));
 }
