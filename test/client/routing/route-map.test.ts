@@ -15,6 +15,7 @@ import { keyAt } from "../../../src/client/routing/map/block.ts";
 import { RouteMap } from "../../../src/client/routing/map/route-map.ts";
 import { bytesToSavedMap, savedMapToParts } from "../../../src/client/routing/map/saved-map.ts";
 import { SLOT_ROWS } from "../../../src/client/routing/map/slots.ts";
+import { SpanIndex } from "../../../src/client/routing/map/span-index.ts";
 import type { Descriptor, NodeAddresses } from "../../../src/wire/api.ts";
 import { record } from "../support.ts";
 
@@ -164,12 +165,25 @@ test("splits leave no leaves half empty", () => {
 test("merges give memory back", () => {
   const map = fineMap();
   const starts = map.leaves().map((leaf) => Number(bytesToUtf8(keyAt(leaf, 0))?.slice(5)));
-  // Each within one leaf, which is left with a few rows; and then granted once more.
+  // Each within one leaf, which is left with a few rows.
   for (const at of starts) map.learn([range(at, at + 28, 2)], "present");
-  for (const at of starts) map.learn([range(at, at + 28, 3)], "present");
   expect(map.leaves().length).toBeLessThan(map.size / 8);
   map.learn([range(0, KEYS, 4)], "present");
   expect([map.size, map.leaves().length]).toEqual([1, 1]);
+});
+
+test.each([1, 100])("what is taken away, %i spans at a time, leaves no leaves behind", (batch) => {
+  const index = new SpanIndex();
+  const write = (at: number, value: Uint8Array) => {
+    return { span: range(2 * at, 2 * at + 1, 1).span, value, replaces: () => true };
+  };
+  for (let round = 0; round < 30; round++) {
+    const places = Array.from({ length: 100 }, (_, at) => 100 * round + at);
+    index.write(places.map((at) => write(at, Uint8Array.of(1, 1))));
+    while (places.length > 0)
+      index.write(places.splice(0, batch).map((at) => write(at, EMPTY_BYTES)));
+  }
+  expect([index.size, index.leaves().length]).toEqual([0, 1]);
 });
 
 test("a hint outlasts older words of the directory, and only the one that failed is dropped", () => {

@@ -11,7 +11,7 @@ import { commonLength, headOf, HeadTable } from "./heads.ts";
 import type { CachedRoute, Legend } from "./packed-route.ts";
 import { Slots } from "./slots.ts";
 
-/** A leaf that is added or removed has all heads of its shelf worked out anew. */
+/** When the bounds of a leaf change, all heads of its shelf are worked out anew. */
 const SHELF_LEAVES_MAX = 256;
 const SHELF_LEAVES_MIN = 64;
 const SPREAD_ARGUMENTS_MAX = 10_000;

@@ -16,7 +16,7 @@ import { SLOT_ROWS } from "./slots.ts";
 
 /** Each leaf costs a slot and some 200 bytes, however few rows it has. */
 const LEAF_ROWS_MIN = 12;
-/** Writes in key order share one unpacking, up to so many rows. */
+/** Writes in key order share one unpacking, while that has no more rows than this. */
 const DRAFT_ROWS_MAX = 2_048;
 
 export interface Write {
@@ -60,6 +60,7 @@ export class SpanIndex {
     return this.#table.routeOf(key, legend);
   }
 
+  /** A write takes about a microsecond for each row in its span, replaced or not. */
   write(writes: Iterable<Write>): void {
     let draft: Draft | undefined;
     for (const write of writes) {
@@ -74,10 +75,8 @@ export class SpanIndex {
 
   #unpack({ endKey, startKey }: Span): Draft {
     const { leaves } = this.#table;
-    let from = this.#table.floor(startKey);
+    const from = this.#table.floor(startKey);
     const end = endKey === undefined ? leaves.length : this.#table.floor(endKey) + 1;
-    // A leaf that merges have emptied joins the one before it.
-    if (from > 0 && rowCount(leaves[from] as Block) < LEAF_ROWS_MIN) from--;
     const rows: Row[] = [];
     for (const leaf of leaves.slice(from, end)) {
       rows.pop();
@@ -87,17 +86,22 @@ export class SpanIndex {
     return { from, count: end - from, rows, endKey: draftEnd };
   }
 
-  /** A leaf that overflows shares with the one before: two become three, and none is half empty. */
-  #withRoom(draft: Draft): Draft {
+  /** A leaf that overflows, or has few rows left, shares with the one before. */
+  #shared(draft: Draft): Draft {
     const { count, from, rows } = draft;
-    if (from === 0 || count > 1 || rows.length <= SLOT_ROWS || rows.length > 1.5 * SLOT_ROWS)
-      return draft;
+    const wouldHalve = rows.length > SLOT_ROWS && rows.length <= 1.5 * SLOT_ROWS;
+    const shares = (wouldHalve && count === 1) || rows.length < LEAF_ROWS_MIN;
+    if (from === 0 || !shares) return draft;
     const before = blockToRows(this.#table.leaves[from - 1] as Block).slice(0, -1);
-    return { ...draft, from: from - 1, count: 2, rows: [...before, ...rows] };
+    return { ...draft, from: from - 1, count: count + 1, rows: [...before, ...rows] };
   }
 
   #pack(draft: Draft): void {
-    const { count, endKey, from, rows } = this.#withRoom(draft);
+    const { count, endKey, from, rows: joined } = this.#shared(draft);
+    // Where leaves met, a gap may follow a gap.
+    const rows = joined.filter(
+      ({ value }, at) => value.length > 0 || joined[at - 1]?.value.length !== 0,
+    );
     const packed = evenParts(rows, SLOT_ROWS).map((part, at, parts) => {
       const nextKey = parts[at + 1]?.[0]?.key ?? endKey;
       return rowsToBlock(nextKey === undefined ? part : [...part, gapAt(nextKey)]);
