@@ -211,7 +211,8 @@ async function createKeyspace(
   const splitKeys = splitKeysOf(settings, options, context);
   await withConnection(world, context, async ({ client }, call) => {
     const keyspace = await createOrResume(client, settings, splitKeys.length > 0, call);
-    let { rangeCount } = keyspace;
+    // Not the count in the answer: that server may not have applied the first range yet.
+    let rangeCount = 1;
     if (splitKeys.length > 0) {
       const defined = await client.keyspaces.defineRanges({ keyspace: name, splitKeys }, call);
       ({ rangeCount } = defined);

@@ -439,7 +439,8 @@ export class FakeDirectory {
     const made = this.keyspaces.get(request.name);
     if (made === undefined) throw new Error("a keyspace was not made");
     this.keyspaces.set(request.name, { ...made, ...settings });
-    const keyspace = this.#counted({ ...made, ...settings });
+    // Only lists promise counts: the server's replica of the shard may not have the keyspace yet.
+    const keyspace = { ...made, ...settings, rangeCount: 0, unownedCount: 0 };
     return ok({ header: this.header(), keyspace, replayed: false });
   }
 

@@ -23,6 +23,11 @@ test("a keyspace is made with its boundaries in order, and the settings in force
   expect(startsOf(fake, "demo")).toEqual(["", "67", "6d", "74"]);
 });
 
+test("a keyspace without boundaries has one range, though the answer counts none", async () => {
+  const run = await runVerb(new FakeDirectory(), ["keyspace", "create", "demo"]);
+  expect(run.out).toContain("Created keyspace demo: 1 range,");
+});
+
 test("boundaries of a hash keyspace are tokens in numeric order", async () => {
   const fake = new FakeDirectory();
   const create = ["keyspace", "create", "ring", "--kind", "hash"];
