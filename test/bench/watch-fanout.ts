@@ -158,6 +158,8 @@ async function toldAfter(bench: Bench, contestant: Contestant): Promise<Reading>
     await delay(warmUpMs);
     told.begin();
     await delay(measureMs);
+    // The short form's moment may pass without an answer on a busy machine.
+    await eventually("somebody is told", SETTLE_MS, () => told.isAnyTold || undefined);
     const reading = told.end();
     const problem = crowd.problem ?? problems[0];
     if (problem !== undefined) throw new Error(problem);
@@ -185,6 +187,10 @@ class Told {
 
   get isHeardByAll(): boolean {
     return this.#heard === this.#upTo.length;
+  }
+
+  get isAnyTold(): boolean {
+    return this.#counts.some((count) => count > 0);
   }
 
   begin(): void {
@@ -218,7 +224,6 @@ class Told {
   end(): Reading {
     const seconds = (performance.now() - this.#beganMs) / 1_000;
     const total = this.#counts.reduce((sum, count) => sum + count, 0);
-    if (total === 0) throw new Error("nobody was told anything");
     let left = total * 0.99;
     const p99Ms = this.#counts.findIndex((count) => (left -= count) <= 0);
     return { p99Ms, perSecond: total / seconds };
