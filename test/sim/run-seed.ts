@@ -365,8 +365,7 @@ class SeedSimulation {
 
   #serves(rangeId: string, nodeId: string): boolean {
     return this.#world.processes.some(
-      (process) =>
-        process.nodeId === nodeId && process.admitted().some((one) => one.rangeId === rangeId),
+      (process) => process.nodeId === nodeId && process.admitted(rangeId).length > 0,
     );
   }
 

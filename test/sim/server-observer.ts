@@ -151,9 +151,10 @@ export class ServerObserver {
       const output = runStep(input);
       if (clock.isKilled) return output;
       const after = checkStep({ config, core, before, input, output });
-      const step = { server: server.id, group, core, before, after, input, output };
+      const trueMs = world.nowMs();
+      const step = { server: server.id, group, core, before, after, input, output, trueMs };
       trace.note(stepToNumbers(step), () => stepToText(step));
-      properties.onStep({ ...step, trueMs: world.nowMs() });
+      properties.onStep(step);
       countStep(trace, step);
       const isLeader = after.role === "leader";
       if (isLeader && after.commitIndex > before.commitIndex) {

@@ -8,6 +8,9 @@ import { runSeed, type SeedRun } from "./run-seed.ts";
 import { type Failure, SeedFailure } from "./seed-failure.ts";
 import type { Chosen } from "./shape.ts";
 
+/** In MiB, twice V8's most: a seed's garbage then dies young, which saves about a tenth. */
+const YOUNG_GENERATION = ["--min-semi-space-size=32", "--max-semi-space-size=32"];
+
 export type SeedResult =
   | { readonly kind: "passed"; readonly run: SeedRun }
   | ({ readonly kind: "failed"; readonly log: string } & Failure);
@@ -58,7 +61,7 @@ export interface PoolOptions {
 export async function runOnWorkers(options: PoolOptions): Promise<void> {
   const { workers, program, nodeArgs } = options;
   const pool = Array.from({ length: workers }, () => {
-    return fork(program, ["--worker"], { execArgv: [...nodeArgs] });
+    return fork(program, ["--worker"], { execArgv: [...nodeArgs, ...YOUNG_GENERATION] });
   });
   try {
     await Promise.all(pool.map((worker) => drive(worker, options)));

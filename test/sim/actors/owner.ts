@@ -102,11 +102,12 @@ export class OwnerProcess extends Party implements Guarding {
     return this.original !== undefined;
   }
 
-  admitted(): Admitted[] {
+  admitted(onlyRangeId?: string): Admitted[] {
     const { seat } = this;
     if (seat === undefined || this.isDead) return [];
     return seat.holds().flatMap((hold) => {
       const { keyspace, rangeId, span, epoch, kind, remainingMs } = hold;
+      if (onlyRangeId !== undefined && rangeId !== onlyRangeId) return [];
       return this.world.samples.within(keyspace, span).flatMap(({ key, name }) => {
         const admission = seat.guard({ keyspace, key, epoch });
         const isAdmitted = admission.ok;
