@@ -24,14 +24,12 @@ const Rows = z.array(
 
 afterAll(cleanUp);
 
-function run(folder: string, ...args: string[]) {
-  return start(BOOTSTRAP, ["bench", ...args], { env: { TMPDIR: folder } });
-}
-
 test("every scenario is measured without a failed call, and nothing is left behind", async () => {
   const [temporary, results] = [freshFolder(), freshFolder()];
   const jsonFile = path.join(results, "rows.json");
-  const bench = run(temporary, "--short", "--json", jsonFile);
+  const bench = start(BOOTSTRAP, ["bench", "--short", "--json", jsonFile], {
+    env: { TMPDIR: temporary },
+  });
   expect(await bench.ended, bench.output()).toEqual({ code: 0, signal: null });
   const rows = Rows.parse(JSON.parse(readFileSync(jsonFile, "utf8")));
   const expected = SCENARIOS.flatMap((scenario) => scenario.rows.map(({ name }) => name));
@@ -41,22 +39,5 @@ test("every scenario is measured without a failed call, and nothing is left behi
     else expect(value, name).not.toBeNull();
     expect(bench.output()).toContain(`| ${name} |`);
   }
-  expect(readdirSync(temporary)).toEqual([]);
-});
-
-test("a signal in the middle of it ends the servers and leaves nothing behind", async () => {
-  const temporary = freshFolder();
-  const bench = run(temporary, "grants-256", "--seconds", "100");
-  await bench.says("grants-256: starting");
-  bench.child.kill("SIGINT");
-  expect((await bench.ended).code).toBe(130);
-  expect(readdirSync(temporary)).toEqual([]);
-});
-
-test("a command line that is not understood starts nothing", async () => {
-  const temporary = freshFolder();
-  const bench = run(temporary, "no-such-scenario");
-  expect((await bench.ended).code).toBe(2);
-  expect(bench.stderr()).toContain("there is no scenario no-such-scenario");
   expect(readdirSync(temporary)).toEqual([]);
 });

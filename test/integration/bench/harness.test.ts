@@ -1,0 +1,29 @@
+// What the benchmark's command says and leaves behind when it is not understood or stopped.
+import { readdirSync } from "node:fs";
+import { afterAll, expect, test } from "vitest";
+import { cleanUp, freshFolder, scriptPath, start } from "../cli/processes.ts";
+
+const BOOTSTRAP = scriptPath("../../../src/cli/bootstrap.mjs");
+
+afterAll(cleanUp);
+
+function run(folder: string, ...args: string[]) {
+  return start(BOOTSTRAP, ["bench", ...args], { env: { TMPDIR: folder } });
+}
+
+test("a signal in the middle of it ends the servers and leaves nothing behind", async () => {
+  const temporary = freshFolder();
+  const bench = run(temporary, "grants-256", "--seconds", "100");
+  await bench.says("grants-256: starting");
+  bench.child.kill("SIGINT");
+  expect((await bench.ended).code).toBe(130);
+  expect(readdirSync(temporary)).toEqual([]);
+});
+
+test("a command line that is not understood starts nothing", async () => {
+  const temporary = freshFolder();
+  const bench = run(temporary, "no-such-scenario");
+  expect((await bench.ended).code).toBe(2);
+  expect(bench.stderr()).toContain("there is no scenario no-such-scenario");
+  expect(readdirSync(temporary)).toEqual([]);
+});
