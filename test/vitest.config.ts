@@ -1,15 +1,38 @@
-// How the tests run. Unit tests go in parallel on two workers. Files under test/integration start
-// processes and open ports, so they run afterwards, with limits for real disks: two at a time, as
-// they mostly wait, and then one by one those that keep the processors busy or measure.
-// `npm test` adds a JSON report and counts from it; a run without tests fails.
+// How the tests run (decision 0030). Unit tests go in parallel on two workers. Files under
+// test/integration start processes and open ports, so they run afterwards, with limits for real
+// disks: two at a time, as they mostly wait, and then one by one those that keep the processors
+// busy or measure. `npm test` leaves the projects named long to `npm test -- --all`, adds a JSON
+// report and counts from it; a run without tests fails.
 import { fileURLToPath } from "node:url";
 import { defineConfig } from "vitest/config";
 
-const INTEGRATION = "test/integration/**/*.test.ts";
-const BUSY = ["bench", "history", "leaders", "soak", "stop", "watchers"].map(
-  (folder) => `test/integration/${folder}/*.test.ts`,
+const TYPESCRIPT = new URL("typescript.mjs", import.meta.url).href;
+
+const INTEGRATION = tests("integration/**/*");
+const BUSY = tests("integration/{bench,history,leaders,soak,stop,watchers}/*");
+/** Of the integration tests `npm test` has these three lists; a new file is long unless named. */
+const SHORT = tests(
+  "integration/grpc/*",
+  "integration/demo/{changing-owners,deaf-owner}",
+  "integration/net/{broken-connections,overtaking}",
+  "integration/storage/{lock,real-disks}",
 );
-const REAL_TIME = { testTimeout: 120_000, hookTimeout: 120_000 };
+/** Longer than all that run beside it: projects begin in the order of their names. */
+const CHAOS = tests("integration/chaos/short");
+const SHORT_AND_BUSY = tests("integration/bench/{raw-pipe,short}");
+/** Tests of the scripts and of the simulation itself, which start processes or run whole seeds. */
+const LONG_UNIT = tests("cli/bootstrap", "sim/{determinism,progress}");
+
+const UNIT = {
+  testTimeout: 20_000,
+  sequence: { groupOrder: 0 },
+  // As Node's own modules, loaded once in each worker.
+  isolate: false,
+  execArgv: ["--enable-source-maps", "--import", TYPESCRIPT],
+  experimental: { viteModuleRunner: false, nodeLoader: false },
+};
+const WAITING = { testTimeout: 120_000, hookTimeout: 120_000, sequence: { groupOrder: 1 } };
+const ALONE = { ...WAITING, fileParallelism: false, maxWorkers: 1, sequence: { groupOrder: 2 } };
 
 export default defineConfig({
   root: fileURLToPath(new URL("..", import.meta.url)),
@@ -18,34 +41,17 @@ export default defineConfig({
     passWithNoTests: false,
     allowOnly: false,
     projects: [
-      {
-        test: {
-          name: "unit",
-          include: ["test/**/*.test.ts"],
-          exclude: [INTEGRATION],
-          testTimeout: 20_000,
-          sequence: { groupOrder: 0 },
-        },
-      },
-      {
-        test: {
-          name: "integration",
-          include: [INTEGRATION],
-          exclude: BUSY,
-          ...REAL_TIME,
-          sequence: { groupOrder: 1 },
-        },
-      },
-      {
-        test: {
-          name: "busy",
-          include: BUSY,
-          fileParallelism: false,
-          maxWorkers: 1,
-          ...REAL_TIME,
-          sequence: { groupOrder: 2 },
-        },
-      },
-    ],
+      { name: "unit", include: tests("**/*"), exclude: [...INTEGRATION, ...LONG_UNIT], ...UNIT },
+      { name: "chaos", include: CHAOS, ...WAITING },
+      { name: "integration", include: SHORT, ...WAITING },
+      { name: "busy", include: SHORT_AND_BUSY, ...ALONE },
+      { name: "long-unit", include: LONG_UNIT, ...UNIT },
+      { name: "long", include: INTEGRATION, exclude: [...CHAOS, ...SHORT, ...BUSY], ...WAITING },
+      { name: "long-busy", include: BUSY, exclude: SHORT_AND_BUSY, ...ALONE },
+    ].map((test) => ({ test })),
   },
 });
+
+function tests(...names: string[]): string[] {
+  return names.map((name) => `test/${name}.test.ts`);
+}

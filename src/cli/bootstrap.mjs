@@ -67,26 +67,33 @@ async function start(args) {
   return supervise("start", [path.join(ROOT, "src/cli/cadastre.cjs"), ...dev, ...args]);
 }
 
-/** All tests and the simulation's short form; with arguments, the tests that they choose. */
+/**
+ * The tests and the simulation's short form; with --all the long tests too; with other arguments,
+ * the tests that they choose.
+ */
 async function test(args) {
   await install();
   await compile();
-  const parts = args.length > 0 ? [await runTests(args)] : await runEverything();
+  const isAll = args.length === 1 && args[0] === "--all";
+  const parts =
+    args.length === 0 || isAll
+      ? await runBesideSeeds(isAll ? [] : ["--project=!long*"])
+      : [await runTests(args)];
+  if (args.length === 0) say("`npm test -- --all` runs the long tests of whole clusters as well");
   const sum = (kind) => parts.reduce((total, part) => total + part[kind], 0);
   console.log(`${sum("passed")} passed, ${sum("failed")} failed`);
   return sum("failed") === 0 ? 0 : 1;
 }
 
 /** Tests with real processes mostly wait: the seeds take what these leave of the processors. */
-async function runEverything() {
-  const unit = await runTests(["--project=unit"]);
+async function runBesideSeeds(args) {
   say(`${TEST_SEEDS} seeds of the simulation run beside the other tests`);
   const seeds = runSeeds(["--seeds", TEST_SEEDS], { isInBackground: true });
   // Whoever waits for them hears of it; nobody does if the tests did not come to an end.
   seeds.catch(() => {});
-  const integration = await runTests(["--project=integration", "--project=busy"]);
+  const tests = await runTests(args);
   say("the seeds that are left follow");
-  return [unit, integration, await seeds];
+  return [tests, await seeds];
 }
 
 async function build() {
@@ -108,7 +115,7 @@ async function check() {
     types: () => runTool("tsc", ["-p", "test/tsconfig.json"]),
     lint: () => runTool("oxlint", ["src", "test"]),
     format: () => runTool("oxfmt", ["--check", ...FORMATTED]),
-    "unit tests": async () => (await runTests(["--project", "unit"])).failed,
+    "unit tests": async () => (await runTests(["--project=*unit"])).failed,
     simulation: async () => (await runSeeds(["--minutes", CHECK_MINUTES])).failed,
   };
   const failed = [];

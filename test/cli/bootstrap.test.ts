@@ -154,13 +154,12 @@ describe("a test run ends with its count, from the report and not from the text"
     expect(clone.calls()).toEqual([NPM_CI, "tsc", "vitest raft"]);
   });
 
-  /** Of the unit tests, and of those with real processes. */
   const fiveTests = { report: report(5, 0, [passedFile]), exitCode: 0 };
   test.each([
-    ["all passed", { passed: 200, failed: [] }, 0, "210 passed, 0 failed"],
-    ["one failed", { passed: 199, failed: [{ seed: 7, what: "x" }] }, 1, "209 passed, 1 failed"],
-    ["they did not cover", { passed: 200, failed: [] }, 1, "210 passed, 1 failed"],
-    ["no report", undefined, 1, "10 passed, 1 failed"],
+    ["all passed", { passed: 200, failed: [] }, 0, "205 passed, 0 failed"],
+    ["one failed", { passed: 199, failed: [{ seed: 7, what: "x" }] }, 1, "204 passed, 1 failed"],
+    ["they did not cover", { passed: 200, failed: [] }, 1, "205 passed, 1 failed"],
+    ["no report", undefined, 1, "5 passed, 1 failed"],
   ])("with the simulation's seeds, if %s", async (_, prepared, simExitCode, lastLine) => {
     clone.write("prepared.json", JSON.stringify(fiveTests));
     const seeds = { report: prepared, exitCode: simExitCode };
@@ -168,20 +167,27 @@ describe("a test run ends with its count, from the report and not from the text"
     const { exitCode, stdout } = await clone.run("bootstrap.mjs", "test");
     expect(stdout.trimEnd().split("\n").at(-1)).toBe(lastLine);
     expect(exitCode).toBe(lastLine.endsWith(" 0 failed") ? 0 : 1);
-    expect(clone.calls().slice(0, 3)).toEqual([NPM_CI, "tsc", "vitest --project=unit"]);
-    const beside = ["sim --seeds 200", "vitest --project=busy"];
-    expect(new Set(clone.calls().slice(3))).toEqual(new Set(beside));
+    const beside = ["sim --seeds 200", "vitest --project=!long*"];
+    expect(new Set(clone.calls().slice(2))).toEqual(new Set(beside));
   });
 
-  test("that is told to end begins nothing more", async () => {
+  test("with --all leaves no project out, and has the seeds too", async () => {
     clone.write("prepared.json", JSON.stringify(fiveTests));
+    clone.write("prepared-seeds.json", JSON.stringify({ report: { passed: 200, failed: [] } }));
+    const { stdout } = await clone.run("bootstrap.mjs", "test", "--all");
+    expect(stdout).toBe("205 passed, 0 failed\n");
+    expect(clone.calls().join()).not.toContain("--project");
+  });
+
+  test("that is told to end does not pass", async () => {
+    clone.write("prepared.json", JSON.stringify(fiveTests));
+    clone.write("prepared-seeds.json", JSON.stringify({ report: { passed: 200, failed: [] } }));
     clone.write("vitest-waits", "");
     const child = clone.launch("bootstrap.mjs", ["test"]);
     const ended = endOf(child);
     await hasSaid(child, "waiting");
     child.kill("SIGTERM");
     expect((await ended).exitCode).toBe(1);
-    expect(clone.calls()).toEqual([NPM_CI, "tsc", "vitest --project=unit"]);
   });
 
   test("a broken build", async () => {
