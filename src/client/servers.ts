@@ -17,8 +17,10 @@ import type { Clock } from "./ports.ts";
 /** Long enough that calls don't queue up at a dead server, short enough to notice its return. */
 const FAILURE_MEMORY_MS = 5_000;
 
-/** Of a refusal by a server that is no part of the cluster any more. */
-const REMOVED_CAUSE = "removed";
+/** Whether the server that refused is no part of the cluster any more. */
+export function isRemoved(refusal: Refusal): boolean {
+  return refusal.metadata["cause"] === "removed";
+}
 
 export class Servers {
   readonly #endpoints: readonly string[];
@@ -116,7 +118,7 @@ export class Servers {
 
   /** It did not answer, or can't at present: others are asked first for a while. */
   noteFailure(address: string, refusal: Refusal): void {
-    if (refusal.metadata["cause"] === REMOVED_CAUSE) this.#onLost();
+    if (isRemoved(refusal)) this.#onLost();
     this.#failedAt.set(address, this.#clock.nowMs());
     if (this.#lastGood === address) this.#lastGood = undefined;
   }

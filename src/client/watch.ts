@@ -17,7 +17,7 @@ import { type Attempt, CoordinationError, localRefusal } from "./errors.ts";
 import type { Clock, Timers } from "./ports.ts";
 import type { WatchInput } from "./requests.ts";
 import type { SeenRevisions } from "./seen-revisions.ts";
-import type { Servers } from "./servers.ts";
+import { isRemoved, type Servers } from "./servers.ts";
 import { limited, linkAborts, returnable, sleep } from "./wait.ts";
 import { FrameAssembler, type Positions, type SnapshotFrame } from "./watch-assembler.ts";
 
@@ -87,8 +87,9 @@ async function* streams(
     tried: new Set(),
     attempts: [],
   };
+  let spread = true;
   while (!signal.aborted) {
-    const address = nextServer(context.servers, state);
+    const address = nextServer(context.servers, state, spread);
     const startMs = context.clock.nowMs();
     const ended = yield* oneStream(context, { input, options, state, address, signal });
     if (signal.aborted) {
@@ -102,8 +103,17 @@ async function* streams(
     decide(ended, input, state);
     context.servers.noteFailure(address, ended);
     options.onInterrupted?.(attempt);
-    await sleep(context.timers, state.backoff.nextMs(ended.retryAfterMs ?? 0), signal);
+    // Where one was removed, many may be: back to who has answered last.
+    spread = !isRemoved(ended);
+    await sleep(context.timers, pauseMs(context.servers, state, ended), signal);
   }
+}
+
+/** That one server can't at present is no reason to keep the others waiting; overload is. */
+function pauseMs(servers: Servers, state: WatchState, ended: Refusal): number {
+  const hasUntried = servers.addresses.some((address) => !state.tried.has(address));
+  const goesElsewhere = reasonRow(ended.reason).retry === "otherServer" && hasUntried;
+  return state.backoff.nextMs(goesElsewhere ? 0 : (ended.retryAfterMs ?? 0));
 }
 
 /** One stream, until it ends: yields whole frames, returns why it ended. */
@@ -189,14 +199,13 @@ function decide(ended: Refusal, input: WatchInput, state: WatchState): void {
   });
 }
 
-function nextServer(servers: Servers, state: WatchState): string {
-  const spread = { group: undefined, spread: true };
-  let address = servers.pick({ ...spread, exclude: state.tried });
+function nextServer(servers: Servers, state: WatchState, spread: boolean): string {
+  const wish = { group: undefined, spread, exclude: state.tried };
+  let address = servers.pick(wish);
   if (address === undefined) {
     state.tried.clear();
     servers.noteNoneAnswers();
-    const any = servers.pick({ ...spread, exclude: state.tried });
-    address = defined(any, "a client has at least one server");
+    address = defined(servers.pick(wish), "a client has at least one server");
   }
   state.tried.add(address);
   return address;

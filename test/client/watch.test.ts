@@ -371,6 +371,36 @@ test("a watch whose servers were all removed goes on at those that they name", a
   stop();
 });
 
+test("a watch that a removed server refuses goes straight to the one that has answered", async () => {
+  const network = new FakeNetwork();
+  const gone = ["a:1", "b:1", "c:1", "d:1", "e:1", "f:1", "g:1"];
+  const isRemoved = { metadata: { cause: "removed" }, retryAfterMs: 1_000 };
+  network.serve(gone, () => refuse("TRANSIENT"));
+  network.serve(["h:1"], () => status([]));
+  for (const one of gone)
+    network.watches.set(one, () => streamOf([refusal("TRANSIENT", isRemoved)]));
+  network.watches.set("h:1", () => streamOf([snapshotFrame(500, [])]));
+  const client = network.client([...gone, "h:1"]);
+  await Promise.all([client.cluster.getStatus({}), network.clock.advance(10_000)]);
+  const first = client.watch()[Symbol.asyncIterator]().next();
+  await network.clock.advance(100);
+  expect(network.addressesOf("watch")).toEqual(["a:1", "h:1"]);
+  expect((await first).value).toMatchObject({ kind: "snapshot" });
+});
+
+test.each([
+  ["TRANSIENT", ADDRESSES.length],
+  ["OVERLOADED", 1],
+] as const)("after %s with a pause, %i servers are asked within it", async (reason, count) => {
+  const network = new FakeNetwork();
+  const refused = [refusal(reason, { retryAfterMs: 1_000 })];
+  for (const address of ADDRESSES) network.watches.set(address, () => streamOf(refused));
+  const { stop } = follow(network);
+  await network.clock.advance(999);
+  expect(network.callsOf("watch")).toHaveLength(count);
+  stop();
+});
+
 test("a watch that is returned while it waits for a frame ends at once, and leaves nothing", async () => {
   const network = new FakeNetwork();
   serveStreams(network, [[snapshotFrame(10, [])]]);
