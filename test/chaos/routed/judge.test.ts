@@ -52,15 +52,3 @@ test.each([
   }
   expect(pins.report(5_000).violations).toHaveLength(count);
 });
-
-test.each([
-  [6_500, 0],
-  [6_501, 1],
-])("a new leader at 0.5 s ends no lease before 4.5 s; a call at %i ms: %i accused", (ms, count) => {
-  const pins = new Pins();
-  const call = { clientId: "c", key: "k", nodeId: "n1", diedAtMs: 0 };
-  pins.note({ ...call, sentMs: 0 });
-  pins.noteNewLeader(500, 3_000);
-  pins.note({ ...call, sentMs: ms });
-  expect(pins.report(5_000).violations).toHaveLength(count);
-});

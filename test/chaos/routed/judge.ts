@@ -3,7 +3,6 @@
  * out. Both are recorded by one clock, and no value is written twice.
  */
 
-import { GRACE_MS } from "../../../src/base/lease-timing.ts";
 import type { HistoryEntry } from "../../../src/demo/load.ts";
 import type { Violation } from "../violation.ts";
 
@@ -78,11 +77,6 @@ export class Pins {
   /** Infinity: it is not. */
   calmSinceMs = 0;
   readonly #pins = new Map<string, { readonly firstMs: number; lastedMs: number }>();
-
-  /** Leaders also change unprovoked. The grace lets a lease end as if renewed then (law 11). */
-  noteNewLeader(atMs: number, leaseMs: number): void {
-    this.calmSinceMs = Math.max(this.calmSinceMs, atMs + GRACE_MS - leaseMs);
-  }
 
   note({ clientId, diedAtMs, key, nodeId, sentMs }: DeadCall): void {
     if (sentMs < this.calmSinceMs) return;

@@ -17,9 +17,6 @@ const RANGES_ABOUT = 26;
 export class Operator {
   /** What the directory has taken, by name. */
   readonly acts: Record<string, number> = {};
-  /** Told when the keyspace's group is found under another leader. */
-  onNewLeader: () => void = () => {};
-  #leader: number | undefined;
   readonly #client: Client;
   readonly #fleet: Fleet;
   readonly #prng: Prng;
@@ -48,10 +45,7 @@ export class Operator {
   }
 
   async #look(): Promise<string | undefined> {
-    const { header, ranges } = await this.#client.directory.listRanges({ keyspace: KEYSPACE });
-    const leader = header.leaderServerId ?? this.#leader;
-    if (leader !== this.#leader) this.onNewLeader();
-    this.#leader = leader;
+    const { ranges } = await this.#client.directory.listRanges({ keyspace: KEYSPACE });
     const all = ranges.map(({ descriptor }) => descriptor);
     const unowned = all.filter(({ owner }) => owner === undefined);
     const prng = this.#prng;

@@ -117,7 +117,6 @@ class RoutedRun {
     const { cleanups, minutes, seed } = this.#options;
     const prng = Prng.fromSeed(seed);
     const operator = new Operator(this.#client("operator"), this.#fleet, Prng.fromSeed(seed + 1));
-    operator.onNewLeader = () => this.#pins.noteNewLeader(performance.now(), LEASE_MS);
     await operator.prepare();
     this.#startRouter();
     await Promise.all([this.#startStore(), this.#fleet.start()]);
