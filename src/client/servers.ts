@@ -17,6 +17,8 @@ import type { Clock } from "./ports.ts";
 /** Long enough that calls don't queue up at a dead server, short enough to notice its return. */
 const FAILURE_MEMORY_MS = 5_000;
 
+export type WatchPlace = "spread" | "lastGood";
+
 /** Whether the server that refused is no part of the cluster any more. */
 export function isRemoved(refusal: Refusal): boolean {
   return refusal.metadata["cause"] === "removed";
@@ -72,18 +74,19 @@ export class Servers {
   }
 
   /**
-   * The best server that is not excluded; undefined when all are. `spread` ignores leaders and the
-   * last good server: for watches, which every replica serves.
+   * The best server that is not excluded; undefined when all are. A `watch` shuns servers whose
+   * watches were silent; one that is "spread" ignores the last good one: every replica serves it.
    */
   pick(options: {
     readonly group: GroupId | undefined;
     readonly exclude: ReadonlySet<string>;
-    readonly spread?: boolean;
+    readonly watch?: WatchPlace;
   }): string | undefined {
     const addresses = this.addresses.filter((address) => !options.exclude.has(address));
-    const troubles = options.spread === true ? [this.#failedAt, this.#silentAt] : [this.#failedAt];
+    const troubles =
+      options.watch === undefined ? [this.#failedAt] : [this.#failedAt, this.#silentAt];
     const healthy = addresses.filter((one) => !troubles.some((at) => this.#isRecent(at.get(one))));
-    if (options.spread !== true) {
+    if (options.watch !== "spread") {
       for (const preferred of [this.#leaderAddress(options.group), this.#lastGood]) {
         if (preferred !== undefined && healthy.includes(preferred)) return preferred;
       }

@@ -17,7 +17,7 @@ import { type Attempt, CoordinationError, localRefusal } from "./errors.ts";
 import type { Clock, Timers } from "./ports.ts";
 import type { WatchInput } from "./requests.ts";
 import type { SeenRevisions } from "./seen-revisions.ts";
-import { isRemoved, type Servers } from "./servers.ts";
+import { isRemoved, type Servers, type WatchPlace } from "./servers.ts";
 import { limited, linkAborts, returnable, sleep } from "./wait.ts";
 import { FrameAssembler, type Positions, type SnapshotFrame } from "./watch-assembler.ts";
 
@@ -87,9 +87,9 @@ async function* streams(
     tried: new Set(),
     attempts: [],
   };
-  let spread = true;
+  let place: WatchPlace = "spread";
   while (!signal.aborted) {
-    const address = nextServer(context.servers, state, spread);
+    const address = nextServer(context.servers, state, place);
     const startMs = context.clock.nowMs();
     const ended = yield* oneStream(context, { input, options, state, address, signal });
     if (signal.aborted) {
@@ -104,14 +104,14 @@ async function* streams(
     context.servers.noteFailure(address, ended);
     options.onInterrupted?.(attempt);
     // Where one was removed, many may be: back to who has answered last.
-    spread = !isRemoved(ended);
-    await sleep(context.timers, pauseMs(context.servers, state, ended), signal);
+    place = isRemoved(ended) ? "lastGood" : "spread";
+    await sleep(context.timers, pauseMs(context.servers, state, address, ended), signal);
   }
 }
 
 /** That one server can't at present is no reason to keep the others waiting; overload is. */
-function pauseMs(servers: Servers, state: WatchState, ended: Refusal): number {
-  const hasUntried = servers.addresses.some((address) => !state.tried.has(address));
+function pauseMs(servers: Servers, state: WatchState, at: string, ended: Refusal): number {
+  const hasUntried = servers.addresses.some((one) => one !== at && !state.tried.has(one));
   const goesElsewhere = reasonRow(ended.reason).retry === "otherServer" && hasUntried;
   return state.backoff.nextMs(goesElsewhere ? 0 : (ended.retryAfterMs ?? 0));
 }
@@ -199,8 +199,8 @@ function decide(ended: Refusal, input: WatchInput, state: WatchState): void {
   });
 }
 
-function nextServer(servers: Servers, state: WatchState, spread: boolean): string {
-  const wish = { group: undefined, spread, exclude: state.tried };
+function nextServer(servers: Servers, state: WatchState, watch: WatchPlace): string {
+  const wish = { group: undefined, watch, exclude: state.tried };
   let address = servers.pick(wish);
   if (address === undefined) {
     state.tried.clear();

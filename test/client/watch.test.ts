@@ -388,6 +388,39 @@ test("a watch that a removed server refuses goes straight to the one that has an
   expect((await first).value).toMatchObject({ kind: "snapshot" });
 });
 
+test("from a removed server a watch does not go back to one whose watch was silent", async () => {
+  const network = new FakeNetwork();
+  const isRemoved = { metadata: { cause: "removed" } };
+  network.serve(["a:1", "b:1", "h:1"], () => refuse("TRANSIENT"));
+  network.serve(["silent:1"], () => status([]));
+  network.watches.set("silent:1", () => streamOf([]));
+  network.watches.set("h:1", () => streamOf([snapshotFrame(500, [])]));
+  for (const one of ["a:1", "b:1"]) {
+    network.watches.set(one, () => streamOf([refusal("TRANSIENT", isRemoved)]));
+  }
+  const client = network.client(["a:1", "b:1", "h:1", "silent:1"]);
+  await Promise.all([client.cluster.getStatus({}), network.clock.advance(10_000)]);
+  for (let begun = 0; begun < 2; begun++) {
+    const frames = client.watch()[Symbol.asyncIterator]();
+    void frames.next();
+    await network.clock.advance(1_000);
+    await frames.return?.();
+  }
+  expect(network.addressesOf("watch")).toEqual(["a:1", "silent:1", "b:1", "h:1"]);
+});
+
+test("the only server's pause is waited out, also after it has delivered", async () => {
+  const network = new FakeNetwork();
+  const items = [snapshotFrame(500, []), refusal("TRANSIENT", { retryAfterMs: 1_000 })];
+  network.watches.set("a:1", () => streamOf(items));
+  const frames = network.client(["a:1"]).watch()[Symbol.asyncIterator]();
+  await frames.next();
+  void frames.next();
+  await network.clock.advance(999);
+  expect(network.callsOf("watch")).toHaveLength(1);
+  await frames.return?.();
+});
+
 test.each([
   ["TRANSIENT", ADDRESSES.length],
   ["OVERLOADED", 1],
