@@ -1,7 +1,7 @@
 /**
  * The numbers that owners and servers agree on. The first two make leases exclusive (laws 7 and
- * 10): a leader's log time never runs ahead of real time by more than they allow. The third makes
- * them survive a change of leaders (law 11), and no safety rests on it.
+ * 10): a leader's log time never runs ahead of real time by more than they allow. The graces make
+ * them survive a change of leaders (law 11), and no safety rests on those.
  */
 
 /** Over one lease, a clock's measure of elapsed time is within this factor of real time. */
@@ -20,3 +20,8 @@ export const GUARD_MS = 250;
  * dead owner's ranges wait for it, too.
  */
 export const GRACE_MS = 4_000;
+/**
+ * The same after a transfer of leadership. No server has fallen silent then, so no owner waits in
+ * vain: this is for repeating a renewal that was refused meanwhile (decision 0031).
+ */
+export const SUCCESSION_GRACE_MS = 500;

@@ -15,6 +15,8 @@ export interface EntryMeta {
   readonly index: LogIndex;
   readonly term: Term;
   readonly timeMs: LogTimeMs;
+  /** It is the noop of a leader to which the one before has handed over. */
+  readonly isSuccession?: boolean;
 }
 
 export interface AppliedEntry<Answer, Event> {

@@ -70,7 +70,7 @@ function followerForm(role: FollowerRole): string {
 function candidateForm(role: CandidateRole): string {
   const granted = role.granted.toSorted((a, b) => a - b).join(",");
   const timer = `${role.electionElapsedTicks},${role.electionTimeoutTicks ?? -1}`;
-  return `${role.kind}:${timer}:${granted}`;
+  return `${role.kind}:${timer}:${granted}${role.isTransfer ? ":told" : ""}`;
 }
 
 function leaderForm(role: LeaderRole): string {

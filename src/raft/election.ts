@@ -143,7 +143,7 @@ export function countOwnVote(state: RaftState): void {
 
 function startPreVote(state: RaftState): void {
   const { term, log, role: former } = state;
-  const role = newCandidate("preCandidate");
+  const role = newCandidate({ kind: "preCandidate", isTransfer: false });
   state.role = role;
   refuseReadsOf(state, former);
   state.outbox.transition({ kind: "becamePreCandidate", term });
@@ -179,7 +179,7 @@ function startElection(state: RaftState, { isTransfer }: { readonly isTransfer: 
   const { log } = state;
   state.term = (state.term + 1) as Term;
   state.votedFor = state.self;
-  state.role = newCandidate("candidate");
+  state.role = newCandidate({ kind: "candidate", isTransfer });
   const { term } = state;
   state.outbox.transition({ kind: "becameCandidate", term });
   state.outbox.transition({ kind: "voted", term, for: state.self });
@@ -196,7 +196,7 @@ function countVote(state: RaftState, role: CandidateRole, voter: ReplicaId): voi
   const { configuration } = state.configurations.current;
   if (!isQuorum(configuration, (each) => role.granted.includes(each))) return;
   if (role.kind === "preCandidate") startElection(state, { isTransfer: false });
-  else becomeLeader(state);
+  else becomeLeader(state, role);
 }
 
 function otherVoters({ configurations, self }: RaftState): readonly ReplicaId[] {
@@ -239,6 +239,15 @@ function isUpToDate(
   return asker.lastIndex >= log.lastIndex;
 }
 
-function newCandidate(kind: CandidateRole["kind"]): CandidateRole {
-  return { kind, granted: [], electionElapsedTicks: 0, electionTimeoutTicks: undefined };
+function newCandidate({
+  isTransfer,
+  kind,
+}: Pick<CandidateRole, "kind" | "isTransfer">): CandidateRole {
+  return {
+    kind,
+    isTransfer,
+    granted: [],
+    electionElapsedTicks: 0,
+    electionTimeoutTicks: undefined,
+  };
 }

@@ -19,7 +19,7 @@ import { newReadRounds } from "./read-index.ts";
 import { renewLease } from "./read-lease.ts";
 import { appendAsLeader } from "./replication.ts";
 import { stepDown } from "./role.ts";
-import { type LeaderRole, leaderOf, type RaftState } from "./state.ts";
+import { type CandidateRole, type LeaderRole, leaderOf, type RaftState } from "./state.ts";
 import { tickTransfer } from "./transfer.ts";
 import { ENTRY_OVERHEAD_BYTES } from "./types.ts";
 
@@ -30,7 +30,7 @@ import { ENTRY_OVERHEAD_BYTES } from "./types.ts";
 const DISK_STALL_TIMEOUTS = 4;
 
 /** A quorum voted for us in this term, our own durable vote included. */
-export function becomeLeader(state: RaftState): void {
+export function becomeLeader(state: RaftState, { isTransfer }: CandidateRole): void {
   assert(state.votedFor === state.self, "a leader voted for itself (R6)");
   assert(state.durability.term === state.term, "a leader's term is on its disk (R7)");
   const nextIndex = (state.log.lastIndex + 1) as LogIndex;
@@ -57,7 +57,7 @@ export function becomeLeader(state: RaftState): void {
   appendAsLeader(state, leader, {
     index: nextIndex,
     term: state.term,
-    kind: "noop",
+    kind: isTransfer ? "succession" : "noop",
     timeMs: clock.timeMs,
     payload: EMPTY_BYTES,
   });

@@ -37,6 +37,8 @@ export interface ForwardedRead {
 /** A pre-candidate asks whether it could win (Ongaro §9.6); a candidate stands (§5.2). */
 export interface CandidateRole {
   readonly kind: "preCandidate" | "candidate";
+  /** The leader has told it to stand. Of this one election only. */
+  readonly isTransfer: boolean;
   /** Who said yes. A candidate's own vote is in it only once it is durable (R6). */
   readonly granted: ReplicaId[];
   electionElapsedTicks: number;

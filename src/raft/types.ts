@@ -9,11 +9,12 @@ import type { GroupId, LogIndex, LogTimeMs, ReplicaId, Term } from "../base/bran
 import type { Configuration } from "./configuration.ts";
 
 /**
- * What an entry is for. "noop" opens a leader's term (§8) and carries no payload; "command" carries
- * bytes that only the machine understands; "configuration" says who takes part from it on (§6), in
- * the form of configuration.ts.
+ * What an entry is for. "noop" opens a leader's term (§8) and carries no payload; "succession" is
+ * the noop of one to whom the leader before has handed over (Ongaro §3.10); "command" carries bytes
+ * that only the machine understands; "configuration" says who takes part from it on (§6), in the
+ * form of configuration.ts.
  */
-export const ENTRY_KINDS = ["noop", "command", "configuration"] as const;
+export const ENTRY_KINDS = ["noop", "command", "configuration", "succession"] as const;
 export type EntryKind = (typeof ENTRY_KINDS)[number];
 
 /** One entry of a group's log. Immutable from the moment it is appended. */

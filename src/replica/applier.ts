@@ -131,6 +131,7 @@ export class Applier<Request, Answer, Event> {
   #apply(entry: Entry): void {
     const { machine, onApplied, onAnswer, onUnreadable } = this.#options;
     const { index, term, timeMs } = entry;
+    const isSuccession = entry.kind === "succession";
     let request: Request | undefined;
     if (entry.kind === "command") {
       const decoded = machine.decodeRequest(entry.payload);
@@ -145,7 +146,7 @@ export class Applier<Request, Answer, Event> {
       // To a machine it is an entry of no effect: what is due at its time has ended (law 9).
       request = machine.expireRequest();
     }
-    const applied = machine.apply({ index, term, timeMs }, request);
+    const applied = machine.apply({ index, term, timeMs, isSuccession }, request);
     this.#position = { index, term, timeMs };
     onApplied(applied);
     onAnswer(index, term, applied.answer);

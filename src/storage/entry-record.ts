@@ -32,7 +32,12 @@ const FIXED_BYTES = 1 + 4 + 8 + 8 + 1 + 8 + 8;
 /** Chain value before the first entry of a log. */
 export const CHAIN_START = 0;
 
-const KIND_CODES: Record<EntryKind, number> = { noop: 1, command: 2, configuration: 3 };
+const KIND_CODES: Record<EntryKind, number> = {
+  noop: 1,
+  command: 2,
+  configuration: 3,
+  succession: 4,
+};
 
 export interface EntryRecord {
   readonly group: GroupId;

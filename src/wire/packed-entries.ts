@@ -18,7 +18,12 @@ export const PACKED_ENTRIES_BYTES_MAX: number = 2 * 1024 * 1024;
 /** What an entry takes beside its payload. */
 export const ENTRY_OVERHEAD_BYTES = 21;
 
-const KIND_BYTES: Readonly<Record<EntryKind, number>> = { noop: 1, command: 2, configuration: 3 };
+const KIND_BYTES: Readonly<Record<EntryKind, number>> = {
+  noop: 1,
+  command: 2,
+  configuration: 3,
+  succession: 4,
+};
 const HIGH = 2 ** 32;
 /** High halves of safe integers stay below this. */
 const HIGH_END = 2 ** 21;
@@ -128,7 +133,8 @@ function headerProblem(
   const length = view.getUint32(offset + 17);
   if (length > ENTRY_PAYLOAD_BYTES_MAX) return ["payload", `has ${length} bytes, too many`];
   if (offset + ENTRY_OVERHEAD_BYTES + length > view.byteLength) return ["payload", "is cut off"];
-  if (kind === "noop" && length > 0) return ["payload", "is not empty, but the kind is noop"];
+  const opensTerm = kind === "noop" || kind === "succession";
+  if (opensTerm && length > 0) return ["payload", `is not empty, but the kind is ${kind}`];
   return undefined;
 }
 

@@ -34,9 +34,9 @@ import { packEntries, packedEntriesBytes, unpackEntries } from "./packed-entries
 
 /**
  * What two servers must agree on before they talk. 1: the first form. 2: configurations in entries
- * and in snapshot offers.
+ * and in snapshot offers. 3: entries of the kind "succession".
  */
-export const PEER_PROTOCOL_VERSION = 2;
+export const PEER_PROTOCOL_VERSION = 3;
 
 /** At least the encoded size of a message without entries or a configuration. */
 const ENVELOPE_BYTES_MAX = 96;

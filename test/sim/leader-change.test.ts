@@ -1,5 +1,5 @@
-// B01: a renewal that was acknowledged just before the leader died counts at the next leader.
-// Whole servers and real clients on virtual time.
+// Leases across a change of leaders. B01: a renewal that was acknowledged just before the leader
+// died counts at the next one. Whole servers and real clients on virtual time.
 import { expect, test } from "vitest";
 import type { Client } from "../../src/client/client.ts";
 import { CoordinationError } from "../../src/client/errors.ts";
@@ -64,6 +64,13 @@ class Scene {
     const renewal = { owner, group: SHARD, asOf: header.revision, except: [], ...SENT_AGAIN };
     await this.run(client.ownership.renew(renewal));
     return sentMs;
+  }
+
+  /** Of the shard, to whoever has most of its log. */
+  async moveLeadership(): Promise<void> {
+    const { groups } = this.cluster.core(await this.cluster.leader(SHARD));
+    const moved = groups?.shards.get(SHARD)?.access.replica.transferLeadership();
+    expect(moved && (await this.run(moved))).toBe("moved");
   }
 
   async descriptor({ client }: Node): Promise<Descriptor> {
@@ -139,4 +146,19 @@ test("B01: what a dead leader has acknowledged counts: nobody else is granted be
 
 test("B01: an owner that renews in time through the next leader keeps its epoch", async () => {
   for (let seed = 1; seed <= 5; seed++) await runCase(seed, true);
+}, 60_000);
+
+test("a transfer of leadership keeps a dead owner's range for at most a second more", async () => {
+  for (const diedBeforeMs of [0, 1_500, 3_000, LEASE_MS - 200]) {
+    const scene = new Scene(diedBeforeMs + 1);
+    const [a, b] = await scene.start();
+    expect(await scene.acquire(a)).toBe(true);
+    const sentMs = await scene.renew(a);
+    await scene.cluster.clock.advance(diedBeforeMs);
+    await scene.renew(b);
+    await scene.moveLeadership();
+    const tookMs = (await scene.acquireAtLast(b)) - sentMs;
+    expect(tookMs).toBeGreaterThanOrEqual(LEASE_MS);
+    expect(tookMs).toBeLessThanOrEqual(LEASE_MS + 1_000);
+  }
 }, 60_000);

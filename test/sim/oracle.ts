@@ -39,7 +39,7 @@ export interface OracleOptions<Request, Answer, Event> {
     applied: AppliedEntry<Answer, Event>,
   ) => void;
   /** Runs the entry; stands around it in the shard's oracle. */
-  readonly around?: (run: () => void, request: Request | undefined) => void;
+  readonly around?: (run: () => void, request: Request | undefined, isSuccession: boolean) => void;
 }
 
 export class Oracle<Request, Answer, Event> {
@@ -65,6 +65,7 @@ export class Oracle<Request, Answer, Event> {
   onCommitted(entry: Entry): void {
     const { machine, onApplied, around } = this.#options;
     const { index, term, timeMs } = entry;
+    const isSuccession = entry.kind === "succession";
     let request: Request | undefined;
     if (entry.kind === "command") {
       const decoded = machine.decodeRequest(entry.payload);
@@ -74,13 +75,13 @@ export class Oracle<Request, Answer, Event> {
       request = machine.expireRequest();
     }
     const run = (): void => {
-      const applied = machine.apply({ index, term, timeMs }, request);
+      const applied = machine.apply({ index, term, timeMs, isSuccession }, request);
       this.#hashes.push(this.#hash(applied));
       if (index % DIGEST_EVERY === 0) this.#digests.set(index, machine.digest());
       onApplied?.(entry, request, applied);
     };
     if (around === undefined) run();
-    else around(run, request);
+    else around(run, request, isSuccession);
   }
 
   /** A replica has applied an entry. */
@@ -135,7 +136,7 @@ export class ShardOracle extends Oracle<ShardRequest, ShardAnswer, ShardEvent> {
     let events: readonly ShardEvent[] = [];
     super({
       machine,
-      around: (run, request) => {
+      around: (run, request, isSuccession) => {
         const before = pictureOfShard(machine.state);
         events = [];
         run();
@@ -143,7 +144,7 @@ export class ShardOracle extends Oracle<ShardRequest, ShardAnswer, ShardEvent> {
           checkShard(machine.state);
           const facts = factsOf(request?.command ?? { kind: "expire" });
           const isNoop = request === undefined;
-          checkShardDelta(before, machine.state, events, { ...facts, isNoop });
+          checkShardDelta(before, machine.state, events, { ...facts, isNoop, isSuccession });
         } catch (error) {
           throw new BrokenProperty(18, error instanceof Error ? error.message : String(error));
         }

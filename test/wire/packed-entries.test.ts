@@ -59,12 +59,13 @@ test.each<[string, Entry[], string]>([
   ["a term above the sender's", [entry(10, { term: 5 as Term })], "[0].term"],
   ["a time that goes back", [entry(10), entry(11, { timeMs: 999 as LogTimeMs })], "[1].timeMs"],
   ["a noop with a payload", [entry(10, { kind: "noop" })], "[0].payload"],
+  ["a succession with a payload", [entry(10, { kind: "succession" })], "[0].payload"],
 ])("%s is refused", (_, entries, field) => {
   expect(unpack(packEntries(entries))).toMatchObject({ field: `appendEntries.entries${field}` });
 });
 
 test.each([
-  ["an unknown kind", "04" + "0000000000000003" + "00000000000003e8" + "00000000", "[0].kind"],
+  ["an unknown kind", "05" + "0000000000000003" + "00000000000003e8" + "00000000", "[0].kind"],
   ["a term above 2^53", "02" + "0020000000000000" + "00000000000003e8" + "00000000", "[0].term"],
   [
     "a configuration that is none",

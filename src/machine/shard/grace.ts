@@ -9,8 +9,8 @@
  * renewals have set deadlines for one lease, each that was over stays over.
  */
 
-import { GRACE_MS } from "../../base/lease-timing.ts";
-import type { LogTimeMs } from "../../base/brands.ts";
+import { GRACE_MS, SUCCESSION_GRACE_MS } from "../../base/lease-timing.ts";
+import type { EntryMeta } from "../group.ts";
 
 /** Until when something lasts, in log time; D is the one in force at its renewal or grant. */
 export interface Deadline {
@@ -55,7 +55,11 @@ export function outlasts(a: Deadline, b: Deadline): boolean {
 }
 
 /** After a leader's noop at a time at which what is due has ended already: that stays ended. */
-export function graceAfter(grace: Grace, noopMs: LogTimeMs): Grace {
-  const isInForce = grace.untilMs > noopMs;
-  return { fromMs: isInForce ? grace.fromMs : noopMs, untilMs: noopMs + GRACE_MS };
+export function graceAfter(grace: Grace, { isSuccession, timeMs }: EntryMeta): Grace {
+  const isInForce = grace.untilMs > timeMs;
+  const untilMs = Math.max(
+    grace.untilMs,
+    timeMs + (isSuccession === true ? SUCCESSION_GRACE_MS : GRACE_MS),
+  );
+  return { fromMs: isInForce ? grace.fromMs : timeMs, untilMs };
 }

@@ -5,7 +5,7 @@
  */
 
 import { assert, defined } from "../../base/assert.ts";
-import { GRACE_MS } from "../../base/lease-timing.ts";
+import { GRACE_MS, SUCCESSION_GRACE_MS } from "../../base/lease-timing.ts";
 import { bytesEqual, bytesToHex } from "../../base/bytes.ts";
 import { isValidSpan, spansEqual } from "../../base/span.ts";
 import {
@@ -204,6 +204,8 @@ function checkSession(state: ShardState, session: Session): void {
 export interface EntryFacts {
   /** A leader's noop. */
   readonly isNoop: boolean;
+  /** And that leader was handed its office. */
+  readonly isSuccession?: boolean;
   /** Whose sessions it renewed. */
   readonly renewedNodeIds: ReadonlySet<string>;
   readonly releasedRangeIds: ReadonlySet<string>;
@@ -222,9 +224,9 @@ export function checkShardDelta(
   assert(state.revision === before.revision + 1, "MS11: the revision goes up by one");
   assert(state.timeMs >= before.timeMs, "MS11: log time never goes back");
   const { untilMs } = state.grace;
-  const wanted = facts.isNoop ? state.timeMs + GRACE_MS : before.grace.untilMs;
-  assert(untilMs === wanted, "MS17: a leader's noop gives grace, nothing else");
-  assert(untilMs >= before.grace.untilMs, "MS17: and never takes it back");
+  const givenMs = state.timeMs + (facts.isSuccession === true ? SUCCESSION_GRACE_MS : GRACE_MS);
+  const wanted = Math.max(before.grace.untilMs, facts.isNoop ? givenMs : 0);
+  assert(untilMs === wanted, "MS17: only a leader's noop gives grace, and none is taken back");
   const loss = lossOfMemory(before.requests, state.requests);
   assert(loss === undefined, `MS21: ${loss}`);
   checkEvents(before, state, events);

@@ -78,7 +78,7 @@ export class ShardMachine implements GroupMachine<ShardRequest, ShardAnswer, Sha
     const scope = new EntryScope(revision, meta.timeMs);
     endDue(state, scope);
     state.requests.pass(meta.timeMs, revision);
-    if (request === undefined) state.grace = graceAfter(state.grace, meta.timeMs);
+    if (request === undefined) state.grace = graceAfter(state.grace, meta);
     const answer = request === undefined ? undefined : this.#answer(scope, request);
     return { revision, answer, events: scope.events, addressedNodeId: scope.addressedNodeId };
   }

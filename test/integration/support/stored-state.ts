@@ -84,5 +84,5 @@ export function applyEntry(machine: GroupMachine<unknown, unknown, unknown>, ent
     if (!decoded.ok) throw new Error(`entry ${index}: ${decoded.error}`);
     request = decoded.value;
   }
-  machine.apply({ index, term, timeMs }, request);
+  machine.apply({ index, term, timeMs, isSuccession: kind === "succession" }, request);
 }

@@ -20,6 +20,23 @@ test("a lease that would end within the grace ends with it (law 11)", () => {
   expect(shard.advance(1).events.map(({ cause }) => cause)).toEqual(["expired"]);
 });
 
+test("a leader that was handed its office gives half a second", () => {
+  const { shard, rangeId } = shardWithOwner(6_000);
+  shard.timeMs = 5_900;
+  shard.noop({ isSuccession: true });
+  expect(shard.deadline(rangeId)).toBe(6_400);
+  expect(shard.advance(499).events).toEqual([]);
+  expect(shard.advance(1).events.map(({ cause }) => cause)).toEqual(["expired"]);
+});
+
+test("a transfer takes nothing back of the grace after an election", () => {
+  const { shard, rangeId } = shardWithOwner(6_000);
+  noopAt(shard, 5_000);
+  shard.timeMs = 6_500;
+  shard.noop({ isSuccession: true });
+  expect(shard.deadline(rangeId)).toBe(5_000 + GRACE_MS);
+});
+
 test("a lease that lasts longer than the grace is not touched by it", () => {
   const { shard, rangeId } = shardWithOwner(6_000);
   noopAt(shard, 1_999);

@@ -77,13 +77,13 @@ export class ShardHarness {
   }
 
   /** Applies a leader's noop. */
-  noop(): readonly ListedEvent[] {
+  noop({ isSuccession = false } = {}): readonly ListedEvent[] {
     const before = pictureOfShard(this.machine.state);
-    const meta = this.#nextMeta();
+    const meta = { ...this.#nextMeta(), isSuccession };
     const { answer, events } = this.machine.apply(meta, undefined);
     checkShard(this.machine.state);
     if (answer !== undefined) throw new Error("a noop has no answer");
-    const facts = { ...factsOf({ kind: "expire" }), isNoop: true };
+    const facts = { ...factsOf({ kind: "expire" }), isNoop: true, isSuccession };
     checkShardDelta(before, this.machine.state, events, facts);
     return events.map(listed);
   }

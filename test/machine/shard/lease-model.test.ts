@@ -157,8 +157,9 @@ class Comparison {
   /** Now and then several in a row, as in a cluster that can't keep a leader. */
   #changeLeader(): void {
     do {
-      const ended = this.#shard.noop();
-      this.#model.applyNoop(this.#shard.timeMs);
+      const how = { isSuccession: this.#prng.chance(0.3) };
+      const ended = this.#shard.noop(how);
+      this.#model.applyNoop(this.#shard.timeMs, how);
       this.#compareState();
       this.#notePictures();
       this.#count(ended.length > 0 ? "endedAtNoop" : "noop");

@@ -23,6 +23,7 @@ const BASE_MS = 10_000;
 const BASE = 0;
 /** What a new leader gives. */
 const GRACE_MS = 4_000;
+const SUCCESSION_GRACE_MS = 500;
 
 /** What a renewal or a grant gave: its moment plus D, and plus 2D, by the D in force then. */
 interface Given {
@@ -104,11 +105,14 @@ export class LeaseModel {
   }
 
   /** A new leader opens its term: what is due ends, then everything else gets grace. */
-  applyNoop(timeMs: number): void {
+  applyNoop(timeMs: number, { isSuccession }: { isSuccession: boolean }): void {
     this.revision++;
     this.timeMs = timeMs;
     this.#endDue();
-    this.#graceUntilMs = timeMs + GRACE_MS;
+    this.#graceUntilMs = Math.max(
+      this.#graceUntilMs,
+      timeMs + (isSuccession ? SUCCESSION_GRACE_MS : GRACE_MS),
+    );
   }
 
   /** Law 11, word by word: the best of all that was given. */
