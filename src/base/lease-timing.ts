@@ -21,7 +21,7 @@ export const GUARD_MS = 250;
  */
 export const GRACE_MS = 4_000;
 /**
- * The same after a transfer of leadership. No server has fallen silent then, so no owner waits in
- * vain: this is for repeating a renewal that was refused meanwhile (decision 0031).
+ * The same after a transfer of leadership. No server has fallen silent then: this is for repeating
+ * a renewal that was refused meanwhile (decision 0031).
  */
 export const SUCCESSION_GRACE_MS = 500;

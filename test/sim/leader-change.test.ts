@@ -148,7 +148,7 @@ test("B01: an owner that renews in time through the next leader keeps its epoch"
   for (let seed = 1; seed <= 5; seed++) await runCase(seed, true);
 }, 60_000);
 
-test("a transfer of leadership keeps a dead owner's range for at most a second more", async () => {
+test("while others renew, a transfer keeps a dead owner's range for at most a second more", async () => {
   for (const diedBeforeMs of [0, 1_500, 3_000, LEASE_MS - 200]) {
     const scene = new Scene(diedBeforeMs + 1);
     const [a, b] = await scene.start();
