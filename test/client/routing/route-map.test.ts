@@ -151,7 +151,7 @@ test.each([1, 2, 3, 4])(
   },
 );
 
-test("splits leave no leaves half empty", () => {
+test("splits leave leaves four fifths full", () => {
   const map = fineMap(3_200);
   for (let at = 5; at < 3_200; at += 32) {
     map.learn(
@@ -159,7 +159,7 @@ test("splits leave no leaves half empty", () => {
       "present",
     );
   }
-  expect(map.size / map.leaves().length).toBeGreaterThan((2 / 3) * SLOT_ROWS);
+  expect(map.size / map.leaves().length).toBeGreaterThan((4 / 5) * SLOT_ROWS);
 });
 
 test("merges give memory back", () => {

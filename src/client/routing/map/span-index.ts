@@ -16,6 +16,8 @@ import { SLOT_ROWS } from "./slots.ts";
 
 /** Each leaf costs a slot and some 200 bytes, however few rows it has. */
 const LEAF_ROWS_MIN = 12;
+/** So many and the one that overflows must be full before a leaf is added: splits waste little. */
+const SHARERS_MAX = 4;
 /** Writes in key order share one unpacking, while that has no more rows than this. */
 const DRAFT_ROWS_MAX = 2_048;
 
@@ -86,14 +88,27 @@ export class SpanIndex {
     return { from, count: end - from, rows, endKey: draftEnd };
   }
 
-  /** A leaf that overflows, or has few rows left, shares with the one before. */
+  /** A leaf that overflows, or has few rows left, shares with those before. */
   #shared(draft: Draft): Draft {
     const { count, from, rows } = draft;
-    const wouldHalve = rows.length > SLOT_ROWS && rows.length <= 1.5 * SLOT_ROWS;
-    const shares = (wouldHalve && count === 1) || rows.length < LEAF_ROWS_MIN;
-    if (from === 0 || !shares) return draft;
-    const before = blockToRows(this.#table.leaves[from - 1] as Block).slice(0, -1);
-    return { ...draft, from: from - 1, count: count + 1, rows: [...before, ...rows] };
+    const overflows = count === 1 && rows.length > SLOT_ROWS && rows.length <= 1.5 * SLOT_ROWS;
+    const wanted = overflows ? this.#leavesForRoom(draft) : Number(rows.length < LEAF_ROWS_MIN);
+    const sharers = this.#table.leaves.slice(Math.max(0, from - wanted), from);
+    if (sharers.length === 0) return draft;
+    const before = sharers.flatMap((leaf) => blockToRows(leaf).slice(0, -1));
+    const added = sharers.length;
+    return { ...draft, from: from - added, count: count + added, rows: [...before, ...rows] };
+  }
+
+  /** How many leaves before a draft of one it takes until all rows fit, or there are too many. */
+  #leavesForRoom({ from, rows }: Draft): number {
+    let count = 0;
+    let excess = rows.length - SLOT_ROWS;
+    while (excess > 0 && count < Math.min(from, SHARERS_MAX)) {
+      count++;
+      excess -= SLOT_ROWS - (rowCount(this.#table.leaves[from - count] as Block) - 1);
+    }
+    return count;
   }
 
   #pack(draft: Draft): void {
