@@ -54,6 +54,12 @@ export const routeCached: Scenario = {
       budget: { kind: "atMost", limit: 64 },
     },
     {
+      name: "route-cached-size-split",
+      what: "the same after a tenth of the ranges was split, one by one",
+      unit: "bytes",
+      budget: { kind: "atMost", limit: 64 },
+    },
+    {
       name: "route-cached-delta",
       what: "a frame with a grant or a split is applied, p99",
       unit: "ms",
@@ -77,7 +83,9 @@ async function measure({ cachedRanges, measureMs, rounds }: Sizes): Promise<read
     const opening = client.routes({ keyspace: "k" });
     await source.snapshot();
     const cache = await opening;
-    const rangeBytes = ((await usedBytes()) - emptyBytes) / cachedRanges - startOf(1).length;
+    const bytesEach = async (): Promise<number> =>
+      ((await usedBytes()) - emptyBytes) / cache.stats().ranges - startOf(1).length;
+    const rangeBytes = await bytesEach();
     const prng = Prng.fromSeed(1);
     const draw = (): number => prng.nextInteger(0, cachedRanges - 1);
     // Side by side, as a socket brings them: as objects they would push the map out of the caches.
@@ -93,10 +101,13 @@ async function measure({ cachedRanges, measureMs, rounds }: Sizes): Promise<read
     );
     const deltasMs: number[] = [];
     for (let one = 0; one < CHANGES; one++) deltasMs.push(await source.change(draw(), one % 2 > 0));
+    for (let one = 0; one < cachedRanges / 10; one++) await source.change(draw(), true);
+    const splitBytes = await bytesEach();
     const shape = `${cachedRanges} ranges of ${NODES} nodes, keys like ${startOf(1)}`;
     return [
       { ours: overRounds(rates.slice(1)), peer: undefined, note: `${shape}; processor time` },
       { ours: overRounds([rangeBytes]), peer: undefined, note: "heap and buffers, collected" },
+      { ours: overRounds([splitBytes]), peer: undefined, note: `${cache.stats().ranges} ranges` },
       p99Of(deltasMs, `${CHANGES} frames`),
       p99Of(waitsMs, `every peek in ${waitsMs.length} turns had its route`),
     ];
