@@ -19,6 +19,7 @@ import type { World } from "./world.ts";
 
 /** Longer than a session lasts without renewals. */
 const LONG_FAULT_MS = 12_000;
+const LOOK_FOR_SESSION_MS = 500;
 const CRASH_LOOP_LIVES = 5;
 /** That a server is away for so long that its peers' logs begin behind what it has. */
 const LONG_OUTAGE = 0.15;
@@ -76,6 +77,21 @@ export class Faults {
       if (this.#isOver) return;
       trace.say(`fault: ${lastFault}`);
       this.#inject(lastFault);
+    });
+  }
+
+  /** The first owner that has a session stands still from then on. */
+  planAbsence(): void {
+    const { clock, trace } = this.#world;
+    if (this.#shape.absentOwner !== true) return;
+    clock.after(LOOK_FOR_SESSION_MS, () => {
+      if (this.#isOver) return;
+      const owner = this.#world.processes.find(({ hasSession }) => hasSession);
+      if (owner === undefined) return this.planAbsence();
+      trace.say(`fault: ${owner.nodeId} is absent`);
+      trace.count("ownerPauses");
+      this.#world.operator.absentNodeId = owner.nodeId;
+      this.#pause(owner.clock, LONG_FAULT_MS);
     });
   }
 

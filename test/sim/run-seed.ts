@@ -151,6 +151,7 @@ class SeedSimulation {
     this.#faults.start();
     this.#reach("begun");
     this.#faults.planLast(0.8 * FAULTY_MS);
+    this.#faults.planAbsence();
   }
 
   #startActors(): void {

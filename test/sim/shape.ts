@@ -69,6 +69,7 @@ export const FAULTS = [
 export const UNBOUND_FAULTS = ["suspension", "rateChange", "clockJump"] as const;
 
 const BUSY_SHARE = 0.3;
+const ABSENT_SHARE = 0.15;
 
 export type FaultName = (typeof FAULTS)[number] | (typeof UNBOUND_FAULTS)[number];
 
@@ -99,6 +100,8 @@ export interface Shape {
   readonly faults: readonly FaultName[];
   /** Once, shortly before faults end. */
   readonly lastFault?: FaultName | undefined;
+  /** One owner stands still for so long that its session ends, which other faults seldom do. */
+  readonly absentOwner?: boolean;
   readonly faultEveryMs: number;
   readonly faultLastsMs: number;
   /** Faults begin with the cluster, not after it has come up. */
@@ -126,7 +129,8 @@ export interface Shape {
 
 export function drawShape(prng: Prng, chosen: Chosen = {}): Shape {
   const shape = drawFreely(prng, chosen);
-  return prng.chance(BUSY_SHARE) ? madeBusy(prng, shape) : shape;
+  const chosenShape = prng.chance(BUSY_SHARE) ? madeBusy(prng, shape) : shape;
+  return { ...chosenShape, absentOwner: prng.chance(ABSENT_SHARE) };
 }
 
 function drawFreely(prng: Prng, { clocks, mode }: Chosen): Shape {

@@ -14,6 +14,7 @@ const CONDITIONS: Readonly<Record<string, (shape: Shape) => Partial<Shape>>> = {
   snapshotTrouble: () => ({ snapshotTrouble: 0 }),
   dueTrouble: () => ({ dueTrouble: 0 }),
   lastFault: () => ({ lastFault: undefined }),
+  absentOwner: () => ({ absentOwner: false }),
   slowReplay: () => ({ replayMs: 0 }),
   badPeerLinks: () => ({ peers: PERFECT_LINKS }),
   badClientLinks: () => ({ channels: PERFECT_CHANNELS }),

@@ -27,6 +27,9 @@ const RESOLVE_MS = 8_000;
 const LEASES_MS = [1_500, 2_100, 3_000] as const;
 
 export class Operator extends Administrator {
+  /** No act gives it a range: each grant would keep its session alive (law 11). */
+  absentNodeId: string | undefined;
+
   /** As last listed. */
   ranges: readonly RangeRecord[] = [];
 
@@ -66,7 +69,8 @@ export class Operator extends Administrator {
     if (range.successor !== undefined && this.prng.chance(0.2)) return this.#withdraw(range);
     if (this.prng.chance(0.05)) return this.#update(range.descriptor.keyspace);
     const kind = this.prng.pick(["wait", "handOver", "wait", "handOver", "now"] as const);
-    return this.grant(range, this.prng.pick(this.nodeIds), kind);
+    const present = this.nodeIds.filter((nodeId) => nodeId !== this.absentNodeId);
+    return this.grant(range, this.prng.pick(present), kind);
   }
 
   /** A node hangs: another gets one of its ranges, without waiting for the lease (law 12). */
