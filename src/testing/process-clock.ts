@@ -19,6 +19,8 @@ export class ProcessClock implements Clock, Timers {
   #rate: number;
   /** A moment at which both readings are known; the rate holds from there on. */
   #anchor: { readonly worldMs: number; readonly ownMs: number };
+  /** Each sets a waiting timer anew, which a faster clock would let come late. */
+  readonly #armed = new Set<() => void>();
   #state: "running" | "paused" | "suspended" | "killed" = "running";
   #held: (() => void)[] = [];
   readonly #onRan: () => void;
@@ -66,7 +68,15 @@ export class ProcessClock implements Clock, Timers {
     let isCancelled = false;
     let cancel: () => void = () => {};
     const arm = (waitMs: number): void => {
-      cancel = this.#world.after(waitMs / this.#rate + LATE_MS, () => this.enter(fire));
+      this.#armed.add(hasten);
+      cancel = this.#world.after(waitMs / this.#rate + LATE_MS, () => {
+        this.#armed.delete(hasten);
+        this.enter(fire);
+      });
+    };
+    const hasten = (): void => {
+      cancel();
+      arm(Math.max(0, dueMs - this.nowMs()));
     };
     const fire = (): void => {
       if (isCancelled) return;
@@ -78,6 +88,7 @@ export class ProcessClock implements Clock, Timers {
     arm(delayMs);
     return () => {
       isCancelled = true;
+      this.#armed.delete(hasten);
       cancel();
     };
   }
@@ -130,8 +141,10 @@ export class ProcessClock implements Clock, Timers {
   /** From now on it runs at another rate. */
   setRate(rate: number): void {
     assert(rate > 0, "clocks never run backwards");
+    const isFaster = rate > this.#rate;
     this.#moveAnchor(0);
     this.#rate = rate;
+    if (isFaster) for (const hasten of this.#armed) hasten();
   }
 
   /** Shows so much more from now on than it would have. */

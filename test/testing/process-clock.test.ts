@@ -73,3 +73,19 @@ test("nothing reaches a killed process, held back or new", async () => {
   await world.advance(10);
   expect(ran).toEqual([]);
 });
+
+test("a timer that waits while its clock gets faster comes in time, and once", async () => {
+  const world = new VirtualClock();
+  const clock = new ProcessClock(world, { rate: 0.5 });
+  const ran: string[] = [];
+  clock.after(100, () => ran.push("kept"));
+  clock.after(100, () => ran.push("cancelled"))();
+  await world.advance(100);
+  clock.setRate(1);
+  await world.advance(49);
+  expect(ran).toEqual([]);
+  await world.advance(2);
+  expect(ran).toEqual(["kept"]);
+  await world.advance(200);
+  expect(ran).toEqual(["kept"]);
+});
