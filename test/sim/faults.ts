@@ -80,7 +80,7 @@ export class Faults {
     });
   }
 
-  /** The first owner that has a session stands still from then on. */
+  /** The first owner that has a session stands still for longer than that lasts. */
   planAbsence(): void {
     const { clock, trace } = this.#world;
     if (this.#shape.absentOwner !== true) return;
