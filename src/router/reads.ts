@@ -21,11 +21,8 @@ import { costOfRecords, ReadSlices } from "../server/services/read-slices.ts";
 import type * as api from "../wire/api.ts";
 import type { CallContext } from "../wire/api-services.ts";
 import type { Mirror, Mirrored } from "./mirror.ts";
-import type { Relay } from "./relay.ts";
+import { MOMENT_MS, type Relay } from "./relay.ts";
 import { relayedAnswer, relayedHeader, stalenessOf, type Upstream } from "./upstream.ts";
-
-/** How long a read waits for what is on its way. A healthy watch needs a few round trips. */
-export const MOMENT_MS = 250;
 
 type Answered<Answer> = Promise<Result<Answer, api.Refusal>>;
 

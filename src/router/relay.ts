@@ -19,6 +19,7 @@ import type { DirectoryService } from "../wire/api-services.ts";
 import { refusal } from "../wire/refusal.ts";
 import { KeyspaceList } from "./keyspace-list.ts";
 import { Mirror, type Mirrored } from "./mirror.ts";
+import { Rivals } from "./rivals.ts";
 import {
   notHeard,
   OWN_CALL,
@@ -32,8 +33,11 @@ import {
 export const CUT_OFF_MS: number = 3 * PROGRESS_MS;
 /** Enough for the watch upstream to be found silent, and to go on elsewhere. */
 const START_TIMEOUT_MS = 4 * PROGRESS_MS;
-/** As often as a server confirms its own position. */
-export const CONFIRM_MS = 1_000;
+/** A watch that is stuck goes unnoticed for so long, and a moment more. */
+export const CONFIRM_MS = 500;
+/** How long what is on its way is waited for. A healthy watch needs a few round trips. */
+export const MOMENT_MS = 250;
+const KEYSPACES_MS = 1_000;
 
 /** All that was acknowledged by a moment lies at or below a revision, and the mirror has that. */
 export interface Confirmed {
@@ -49,6 +53,7 @@ export class Relay {
   readonly watch: DirectoryService["watch"];
   readonly keyspaces: KeyspaceList;
   readonly #options: RelayOptions;
+  readonly #rivals: Rivals;
   readonly #beats: Beats;
   readonly #progress: Beats;
   /** Those that wait for the mirror, each with the revision that it needs. */
@@ -64,6 +69,12 @@ export class Relay {
     const { clock, signal, timers } = options;
     this.#options = options;
     this.keyspaces = new KeyspaceList(options);
+    this.#rivals = new Rivals({
+      ...options,
+      silenceMs: CUT_OFF_MS,
+      prepare: (frame, ended) => this.#learnKeyspaces(frame, ended),
+      take: (frame, heardAtMs) => this.#take(frame, heardAtMs),
+    });
     this.#beats = new Beats(clock, timers);
     this.#progress = new Beats(clock, timers);
     this.watch = watchService({
@@ -119,17 +130,17 @@ export class Relay {
   /** Until the signal. Throws a CoordinationError when the directory has become another one. */
   async run(): Promise<void> {
     await Promise.all([
-      this.#follow(),
-      this.#repeat(() => this.keyspaces.refresh()),
-      this.#repeat(() => this.#confirm()),
+      this.#rivals.run(),
+      this.#repeat(KEYSPACES_MS, () => this.keyspaces.refresh()),
+      this.#repeat(CONFIRM_MS, () => this.#confirm()),
     ]);
   }
 
-  async #repeat(step: () => Promise<unknown>): Promise<void> {
+  async #repeat(pauseMs: number, step: () => Promise<unknown>): Promise<void> {
     const { signal, timers } = this.#options;
     while (!signal.aborted) {
       await step();
-      await sleep(timers, CONFIRM_MS, signal);
+      await sleep(timers, pauseMs, signal);
     }
   }
 
@@ -152,26 +163,29 @@ export class Relay {
       this.#isLagging = !has;
       if (has && atMs > this.#confirmed.atMs) this.#confirmed = { atMs, revision };
     });
+    // One that is no longer current may need a snapshot, and must not begin that again and again.
+    void this.reach(revision, MOMENT_MS).then((has) => {
+      if (has) this.#rivals.noteTimely();
+      else if (this.isCurrent) this.#rivals.noteLate();
+    });
   }
 
-  async #follow(): Promise<void> {
-    const { client, clock, history = HISTORY, signal, timers } = this.#options;
-    const manner = { signal, silenceMs: CUT_OFF_MS };
-    const input = { everyRevision: true, withAddresses: true, promptProgress: true };
-    for await (const frame of client.watch(input, manner)) {
-      const heardAtMs = clock.nowMs();
-      while (!this.#knowsKeyspaces(frame)) {
-        await this.keyspaces.refresh();
-        if (!this.#knowsKeyspaces(frame)) await sleep(timers, RETRY_MS, signal);
-        if (signal.aborted) return;
-      }
-      this.#mirror ??= new Mirror(frame.header, this.keyspaces.ids, history);
-      this.#mirror.apply(frame);
-      this.#heardAtMs = heardAtMs;
-      for (const [waker, revision] of this.#waiting) if (this.has(revision)) waker.wake();
-      if (frame.kind !== "progress" || frame.addresses !== undefined) this.#beats.tell();
-      this.#progress.tell();
+  async #learnKeyspaces(frame: WatchFrame, signal: AbortSignal): Promise<void> {
+    while (!signal.aborted && !this.#knowsKeyspaces(frame)) {
+      await this.keyspaces.refresh();
+      if (!this.#knowsKeyspaces(frame)) await sleep(this.#options.timers, RETRY_MS, signal);
     }
+  }
+
+  #take(frame: WatchFrame, heardAtMs: number): boolean {
+    this.#mirror ??= new Mirror(frame.header, this.keyspaces.ids, this.#options.history ?? HISTORY);
+    const before = this.#mirror.history.revision;
+    this.#mirror.apply(frame);
+    this.#heardAtMs = heardAtMs;
+    for (const [waker, revision] of this.#waiting) if (this.has(revision)) waker.wake();
+    if (frame.kind !== "progress" || frame.addresses !== undefined) this.#beats.tell();
+    this.#progress.tell();
+    return this.#mirror.history.revision > before;
   }
 
   #knowsKeyspaces(frame: WatchFrame): boolean {

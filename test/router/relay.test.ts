@@ -1,7 +1,8 @@
 /** A relay before whole servers. What its watches tell under faults the simulation checks. */
 
 import { PassThrough } from "node:stream";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
+import type { ServerId } from "../../src/base/brands.ts";
 import type { Client } from "../../src/client/client.ts";
 import { CoordinationError } from "../../src/client/errors.ts";
 import type { Timers } from "../../src/client/ports.ts";
@@ -114,6 +115,56 @@ test("a steady lag counts once in the age of the copy, and ends no watch", async
     oldestMs = Math.max(oldestMs, relay.stalenessMs);
   }
   expect(oldestMs).toBeLessThan(lagMs + 1.5 * CONFIRM_MS);
+});
+
+test.each([
+  ["is cut off", (cluster: VirtualCluster, id: ServerId) => cluster.cutOff(id)],
+  ["falls behind", (cluster: VirtualCluster, id: ServerId) => cluster.stall(id, SHARD)],
+])("a follower that %s holds a change back from a relay for under a second", async (_, harm) => {
+  for (let phaseMs = 0; phaseMs < 1_000; phaseMs += 130) {
+    const { cluster, leader: first, relay, watch } = await relayed();
+    const away = { group: SHARD, toServerId: undefined };
+    const moved = services(cluster, first).cluster.transferLeader(away, WAIT);
+    const leader = (await cluster.answer(moved)).leaderServerId;
+    const feeding = () => cluster.ids.filter((id) => cluster.core(id).watches() > 0);
+    const owner = await join(cluster, leader, "n1");
+    const stream = watch();
+    await pull(cluster, stream);
+    await cluster.clock.advance(phaseMs);
+    expect(feeding()).toEqual([first]);
+    harm(cluster, first);
+    for (const at of [0, 1]) {
+      const { revision } = (await grant(cluster, leader, [at], owner)).header;
+      await cluster.until(() => relay.has(revision), 1_000);
+      expect(await pull(cluster, stream)).toMatchObject({ revisions: [{ revision }] });
+    }
+    await cluster.clock.advance(PROGRESS_MS);
+    expect(feeding()).toHaveLength(1);
+  }
+});
+
+test("a steady lag costs ever fewer second watches", async () => {
+  const { client, cluster, leader } = await relayed(undefined, 1_000);
+  const watch = vi.spyOn(client, "watch");
+  for (let step = 0; step < 200; step++) {
+    await join(cluster, leader, `n${step}`);
+    await cluster.clock.advance(100);
+  }
+  // Of some forty reads the 1st, 2nd, 4th, 8th, 16th and 32nd.
+  expect(watch).toHaveBeenCalledTimes(6);
+});
+
+test("a second watch that meets another cluster does not end a relay whose first is sound", async () => {
+  const { client, cluster, leader, relay, running, stop } = await relayed(undefined, 1_000);
+  const foreign = { refusal: refusal("CLUSTER_MISMATCH", "?"), outcome: "notApplied" } as const;
+  const watch = vi.spyOn(client, "watch").mockImplementation(() => {
+    throw new CoordinationError({ ...foreign, attempts: [], requestId: undefined });
+  });
+  const { header } = await grant(cluster, leader, [1], await join(cluster, leader, "n1"));
+  await cluster.until(() => relay.has(header.revision));
+  expect(watch).toHaveBeenCalled();
+  stop.abort();
+  await running;
 });
 
 test("a directory that is too busy for reads, and still tells its changes, ends no watch", async () => {

@@ -7,7 +7,7 @@ import { CliError } from "../failure.ts";
 import { addExamples } from "../help.ts";
 import { type VerbWorld, withConnection } from "../verb-world.ts";
 
-/** A router confirms its copy once a second: with less it would be ready only now and then. */
+/** A router confirms its copy twice a second: with less, one slow read would make it unready. */
 const STALENESS_MS_MIN = 1_500;
 /** Outlasts an election, and a silent server. */
 const STALENESS_MS = 10_000;
@@ -46,7 +46,7 @@ export function routerCommand(world: VerbWorld): CommandModule {
 function parseStalenessMs(text: string): number {
   const ms = parseDurationMs(text);
   if (ms >= STALENESS_MS_MIN) return ms;
-  throw new InvalidArgumentError("Give 1.5s or more: the copy is confirmed once a second.");
+  throw new InvalidArgumentError("Give 1.5s or more: the copy is confirmed twice a second.");
 }
 
 async function serve(world: VerbWorld, context: CliContext, flags: RouterFlags): Promise<void> {

@@ -67,9 +67,12 @@ export class Party implements ChannelParty {
 
   /** For watches that the product begins, each with a snapshot. */
   protected checkWatches(): void {
+    const revisions = new WeakMap<Uint8Array, number>();
     tapWatches(this.client, (scope) => {
-      const checker = new WatchChecker(this.world.oracle, scope);
+      const resumedAfter = scope.resumeToken && revisions.get(scope.resumeToken);
+      const checker = new WatchChecker(this.world.oracle, scope, resumedAfter);
       return (frame) => {
+        if (frame.resumeToken) revisions.set(frame.resumeToken, frame.header.revision);
         try {
           checker.onFrame(frame);
         } catch (error) {
