@@ -11,7 +11,12 @@ import type { Revision } from "../../base/brands.ts";
 import { type Bytes, bytesToHex } from "../../base/bytes.ts";
 import { spanContains } from "../../base/span.ts";
 import { TokenBucket } from "../../base/token-bucket.ts";
-import type { LookupBatchAnswer, ReadOptions, Refusal } from "../../wire/api.ts";
+import type {
+  LookupBatchAnswer,
+  LookupBatchRequest,
+  ReadOptions,
+  Refusal,
+} from "../../wire/api.ts";
 import { asCoordinationError, localRefusal } from "../errors.ts";
 import { sleep } from "../wait.ts";
 import type { Knowledge } from "./knowledge.ts";
@@ -27,7 +32,13 @@ const DEFAULT_RATE = { perSecond: 50, burst: 100 };
 const ATTEMPT_MS = 2_000;
 /** A call has so much more, for another server. */
 const SECOND_ATTEMPT_MS = 1_000;
-/** Replicas and routers confirm themselves once a second; one that is cut off mends no route. */
+/**
+ * For the first try at a router, which needs no quorum: one that is frozen must not hold anybody at
+ * a dead owner. Not just after a slow call, so that slow routers are not asked twice each time.
+ */
+const PROMPT_MS = 500;
+const SLOW_MEMORY_MS = 1_000;
+/** Replicas and routers confirm themselves every second; one that is cut off mends no route. */
 const REPAIR_STALENESS_MS = 2_500;
 const FAILURES_TO_OPEN = 3;
 const OPEN_MS = 2_000;
@@ -52,6 +63,7 @@ export class Refresher {
   readonly #wants = new Map<string, Want>();
   #isWorking = false;
   #failures = 0;
+  #slowAtMs = -Infinity;
   #breaker: { readonly untilMs: number; readonly refusal: Refusal } | undefined;
 
   constructor(known: Knowledge) {
@@ -107,7 +119,6 @@ export class Refresher {
   }
 
   async #ask(): Promise<Refusal | undefined> {
-    const { options, world } = this.#known;
     const keys: Bytes[] = [];
     const keysOfRange = new Map<string, number>();
     const served = new Set<Want>();
@@ -123,15 +134,11 @@ export class Refresher {
       floor = Math.max(floor, want.floor) as Revision;
     }
     const read = this.#levelFor(keys, floor);
-    const request = { keyspace: options.keyspace, keys, read };
+    const request = { keyspace: this.#known.options.keyspace, keys, read };
     this.lookups += keys.length;
     let answer: LookupBatchAnswer;
     try {
-      const attemptMs = ATTEMPT_MS * (1 + Math.min(this.#failures, FAILURES_TO_OPEN));
-      // Attempts crowd before a deadline, so no two clients may have the same.
-      const deadlineMs = this.#known.jittered(attemptMs + SECOND_ATTEMPT_MS);
-      const limits = { attemptMs, deadlineMs, signal: world.closed };
-      answer = await world.client.directory.lookupBatch(request, limits);
+      answer = await this.#call(request);
     } catch (error) {
       return asCoordinationError(error).refusal;
     }
@@ -148,6 +155,28 @@ export class Refresher {
     }
     this.#known.tell();
     return undefined;
+  }
+
+  /** Throws a CoordinationError. The client sends a second call elsewhere than one that failed. */
+  async #call(request: LookupBatchRequest): Promise<LookupBatchAnswer> {
+    const { client, clock, closed: signal, timers } = this.#known.world;
+    const wasSlow = clock.nowMs() - this.#slowAtMs < SLOW_MEMORY_MS;
+    if (!wasSlow && request.read.kind !== "linearizable") {
+      try {
+        return await client.directory.lookupBatch(request, { deadlineMs: PROMPT_MS, signal });
+      } catch (error) {
+        const { reason, refusal, retry } = asCoordinationError(error);
+        if (retry === "never") throw error;
+        if (reason === "OVERLOADED") await sleep(timers, refusal.retryAfterMs ?? 0, signal);
+      }
+    }
+    const attemptMs = ATTEMPT_MS * (1 + Math.min(this.#failures, FAILURES_TO_OPEN));
+    // Attempts crowd before a deadline, so no two clients may have the same.
+    const deadlineMs = this.#known.jittered(attemptMs + SECOND_ATTEMPT_MS);
+    const sentMs = clock.nowMs();
+    return client.directory.lookupBatch(request, { attemptMs, deadlineMs, signal }).finally(() => {
+      if (clock.nowMs() - sentMs >= PROMPT_MS) this.#slowAtMs = clock.nowMs();
+    });
   }
 
   /** After a failure any answer will do: a floor may be made up, and the directory be away. */

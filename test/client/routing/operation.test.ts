@@ -246,6 +246,48 @@ test.each([
   },
 );
 
+test.each([
+  [false, REFUSED_CONNECTION],
+  [false, "hangs"],
+  [true, REFUSED_CONNECTION],
+  [true, "hangs"],
+] as const)(
+  "a frozen router holds nobody at a dead owner; watching: %s (%#)",
+  async (watch, how) => {
+    for (let frozenAtMs = 0; frozenAtMs < LEASE_MS; frozenAtMs += LEASE_MS / 10) {
+      const world = new World();
+      const cache = await world.warm({ watch, lookups: "local" });
+      world.nodes = ({ nodeId }) => (nodeId === "n1" ? how : undefined);
+      const freeze = { isFrozen: true, stuckWatch: "silence" };
+      world.clock.after(frozenAtMs, () => Object.assign(world, freeze));
+      world.clock.after(LEASE_MS, () => world.commit(MOVED));
+      const ended = await world.ask(cache);
+      expect(ended).toMatchObject({ value: "n2" });
+      expect(ended.tookMs).toBeLessThan(LEASE_MS + 2_000);
+    }
+  },
+);
+
+test("a router that was slow, and then froze, holds nobody at a dead owner", async () => {
+  const world = new World();
+  const cache = await world.warm({ lookups: "local" });
+  world.nodes = ({ nodeId }) => (nodeId === "n1" ? REFUSED_CONNECTION : undefined);
+  world.lookupMs = 750;
+  world.clock.after(LEASE_MS, () => {
+    Object.assign(world, { isFrozen: true, lookupMs: 1 }).commit(MOVED);
+  });
+  expect((await world.ask(cache)).tookMs).toBeLessThan(LEASE_MS + 2_000);
+});
+
+test("routers that are slow are asked once in vain, and not at each look-up", async () => {
+  const world = new World();
+  const keys = splitInto(world, 5);
+  const cache = await world.open({ lookups: "local" });
+  world.lookupMs = 1_200;
+  for (const key of keys) expect(await world.ask(cache, key)).toMatchObject({ value: "n1" });
+  expect(world.lookups).toHaveLength(keys.length + 1);
+});
+
 test("a watch that is stuck holds nobody at a range that was found without an owner", async () => {
   const world = new World();
   const cache = await world.warm({ watch: true });

@@ -63,6 +63,8 @@ export class World {
   isUp = true;
   /** Watches that have begun tell no more changes; with "progress" they still send frames. */
   stuckWatch: "progress" | "silence" | undefined;
+  /** The server that has answered last answers no more calls, once this is set. */
+  isFrozen = false;
   /** Until an answer arrives that was made at once. */
   lookupMs = 1;
   /** undefined: served. */
@@ -71,13 +73,17 @@ export class World {
   #clients = 0;
 
   constructor() {
-    this.network.serve(["d:1", "d:2"], async (method, request) => {
-      const answer = this.isUp ? this.#answer(method, request) : refuse("TRANSIENT");
-      await this.after(method === "lookupBatch" ? this.lookupMs : 1);
-      return answer;
-    });
-    for (const at of ["d:1", "d:2"])
+    let last = "";
+    for (const at of ["d:1", "d:2"]) {
+      this.network.serve([at], async (method, request) => {
+        if (!this.isFrozen) last = at;
+        else if (at === last) await new Promise(() => {});
+        const answer = this.isUp ? this.#answer(method, request) : refuse("TRANSIENT");
+        await this.after(method === "lookupBatch" ? this.lookupMs : 1);
+        return answer;
+      });
       this.network.watches.set(at, (...args) => this.#watch(...args));
+    }
   }
 
   get lookups(): readonly (api.LookupBatchRequest & { readonly atMs: number })[] {
