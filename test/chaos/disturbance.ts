@@ -9,6 +9,7 @@ import { delay } from "../integration/support/real-cluster.ts";
 import type { ChaosCluster } from "./chaos-cluster.ts";
 import type { ChaosServer } from "./chaos-server.ts";
 import type { Instrument } from "./host/instruments.ts";
+import type { Way } from "./links.ts";
 import type { MemberChanges } from "./member-changes.ts";
 import type { Passage } from "./tcp-proxy.ts";
 
@@ -30,6 +31,9 @@ export interface OwnersField {
 export interface Injected {
   /** Who was hit, for the log of the run. */
   readonly what: string;
+  /** The servers that cannot do their part meanwhile, and the ways that cannot be relied on. */
+  readonly servers?: readonly number[];
+  readonly ways?: readonly Way[];
   /** Undoes it. Called once, whatever else was done meanwhile. */
   readonly heal: () => Promise<void> | void;
   /** Asked after the healing; it counts only if so. Left out where having done it is the proof. */

@@ -110,6 +110,7 @@ export const NETWORK_FAULTS: readonly Disturbance[] = [
       flap();
       return Promise.resolve({
         what: `every ${everyMs} ms`,
+        ways: allWays(field),
         heal: () => clearInterval(timer),
         hasBitten: () => broken > 0,
       });
@@ -119,7 +120,11 @@ export const NETWORK_FAULTS: readonly Disturbance[] = [
 
 function impose({ cluster }: Field, ways: readonly Way[], passage: Passage): Injected | undefined {
   if (ways.length === 0) return undefined;
-  return watched(passage, (one) => ({ what: textOf(ways), heal: cluster.links.impose(ways, one) }));
+  return watched(passage, (one) => ({
+    what: textOf(ways),
+    ways,
+    heal: cluster.links.impose(ways, one),
+  }));
 }
 
 /** A passage bites when something meets it. */

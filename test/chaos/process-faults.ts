@@ -34,6 +34,7 @@ async function killServers(
   await Promise.all(running.map((id) => cluster.server(id).kill()));
   return {
     what: `server ${running.join(", ")}`,
+    servers: running,
     heal: async () => {
       await Promise.all(running.map((id) => cluster.server(id).start()));
     },
@@ -45,6 +46,7 @@ function stopServer({ cluster }: Field, id: number): Promise<Injected | undefine
   cluster.processes.signal(id, "SIGSTOP");
   return Promise.resolve({
     what: `server ${id}`,
+    servers: [id],
     heal: () => cluster.processes.signal(id, "SIGCONT"),
   });
 }

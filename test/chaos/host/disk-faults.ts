@@ -10,7 +10,7 @@ import type { ChaosServer, Life } from "../chaos-server.ts";
 import { type Disturbance, drawReady, type Injected } from "../disturbance.ts";
 import { type SyncTracer, traceSyncs } from "./sync-tracer.ts";
 
-type DiskFault = Required<Injected>;
+type DiskFault = Required<Pick<Injected, "what" | "heal" | "hasBitten">>;
 
 /** Less than a heartbeat, less than an election timeout, and more than one. */
 const DELAYS_MS = [30, 300, 1_500] as const;
@@ -43,7 +43,8 @@ function atDisk(
     const { life } = server;
     const fault = inject(server, life, prng);
     const isOver = (): boolean => fault.hasBitten() || server.life !== life;
-    return { ...fault, heal: () => comesTrue(isOver, OVERTIME_MS).then(fault.heal) };
+    const heal = (): Promise<void> => comesTrue(isOver, OVERTIME_MS).then(fault.heal);
+    return { ...fault, servers: [server.id], heal };
   };
 }
 

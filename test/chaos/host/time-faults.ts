@@ -49,5 +49,5 @@ async function stallLoop(field: Field, prng: Prng): Promise<Injected | undefined
     wasTaken = existsSync(taken);
     rmSync(taken, { force: true });
   };
-  return { what: `server ${server.id}`, heal, hasBitten: () => wasTaken };
+  return { what: `server ${server.id}`, servers: [server.id], heal, hasBitten: () => wasTaken };
 }

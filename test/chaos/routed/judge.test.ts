@@ -1,7 +1,7 @@
 // The judge of routed chaos accuses each way of being wrong, and no history that is only odd.
 import { expect, test } from "vitest";
 import type { HistoryEntry } from "../../../src/demo/load.ts";
-import { judgeHistory, Pins, type StoredWrite } from "./judge.ts";
+import { judgeHistory, type StoredWrite } from "./judge.ts";
 
 const A: StoredWrite = { key: "k", value: "a", nodeId: "n1", epoch: 5, atMs: 10 };
 const B: StoredWrite = { key: "k", value: "b", nodeId: "n2", epoch: 6, atMs: 20 };
@@ -39,16 +39,4 @@ test("a read beside a write may see either value, and an uncertain write may com
   const reads = [op("get", "a", 18), op("get", "b", 18), op("get", undefined, 30, "notApplied")];
   const writes = [op("put", "a", 8), op("put", "b", 1, "unknown"), op("put", "c", 1, "unknown")];
   expect(judgeHistory([...reads, ...writes], [A, B])).toEqual([]);
-});
-
-test.each([
-  [0, 1],
-  [2_000, 0],
-])("calls to a dead node over 6 s, the directory calm from %i ms: %i accused", (calmMs, count) => {
-  const pins = new Pins();
-  pins.calmSinceMs = calmMs;
-  for (const sentMs of [0, 3_000, 6_000]) {
-    pins.note({ clientId: "c", key: "k", nodeId: "n1", diedAtMs: 0, sentMs });
-  }
-  expect(pins.report(5_000).violations).toHaveLength(count);
 });

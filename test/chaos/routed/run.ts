@@ -1,7 +1,7 @@
 /**
  * `npm run chaos -- --routed`: the whole way of a request. Clients with route caches of every kind,
- * a router, reference nodes and their shared fenced store, over real servers. In every other round
- * only storage nodes fail, in the rest the servers and the router, too.
+ * two routers, reference nodes and their shared fenced store, over real servers. Storage nodes fail
+ * all the time, and in every other round servers and routers, too.
  *
  * Clients and store live in this process, which so sees both ends of every write.
  */
@@ -9,25 +9,28 @@
 import path from "node:path";
 import { Prng } from "../../../src/base/prng.ts";
 import type { Client, RouteCache } from "../../../src/client/index.ts";
-import { DemoClient, type NodeStub, NodeStubs } from "../../../src/demo/client.ts";
+import { DemoClient, NodeStubs } from "../../../src/demo/client.ts";
 import { FencedTable } from "../../../src/demo/fenced-table.ts";
 import { type HistoryEntry, keyOfRank, recorded, runLoad } from "../../../src/demo/load.ts";
 import { type KeyValueService, serveKeyValue } from "../../../src/demo/wire.ts";
 import type { Cleanups } from "../../bench/cleanups.ts";
-import { type Started, startProcess, temporaryFolder } from "../../bench/processes.ts";
+import { temporaryFolder } from "../../bench/processes.ts";
 import { realClient } from "../../integration/support/clients.ts";
-import { BINARY, delay, freePorts } from "../../integration/support/real-cluster.ts";
+import { delay, freePorts } from "../../integration/support/real-cluster.ts";
 import type { RunOptions } from "../chaos.ts";
 import { ChaosCluster } from "../chaos-cluster.ts";
 import type { Disturbance } from "../disturbance.ts";
 import { MemberChanges } from "../member-changes.ts";
-import { scheduleOf } from "../schedule.ts";
+import { scheduleOf, type ScheduleOptions } from "../schedule.ts";
 import type { Violation } from "../violation.ts";
 import { Fleet } from "./fleet.ts";
-import { judgeHistory, Pins, type StoredWrite } from "./judge.ts";
+import { judgeHistory, type StoredWrite } from "./judge.ts";
 import { KEYSPACE, LEASE_MS, Operator } from "./operator.ts";
+import { PinWatch } from "./pin-watch.ts";
+import type { PinsReport } from "./pins.ts";
+import { Tier } from "./tier.ts";
 
-export interface RoutedReport {
+export interface RoutedReport extends PinsReport {
   readonly minutes: number;
   readonly seed: number;
   readonly operations: number;
@@ -36,9 +39,6 @@ export interface RoutedReport {
   /** By the kind of cache. */
   readonly misroutes: Readonly<Record<string, number>>;
   readonly lookups: Readonly<Record<string, number>>;
-  /** How often a client has called a dead node while the directory was calm, and for how long. */
-  readonly pins: number;
-  readonly longestPinMs: number;
   readonly violations: readonly Violation[];
 }
 
@@ -47,9 +47,9 @@ type Options = RunOptions & { readonly cleanups: Cleanups };
 const ROUND_MS = 30_000;
 /** Of the usual schedule: a node must stay dead for longer than a client may be pinned to it. */
 const STRETCH = 2;
+/** So far apart, two schedules of a round are not in step. */
+const OTHER_SEEDS = 1_000_000;
 const PIN_MS_MAX = LEASE_MS + 2_000;
-/** After the servers are ready again: the grace of a new leader. */
-const SETTLE_MS = 4_000;
 const CLIENTS_PER_CACHE = 8;
 /** As many again give up so soon, and keep the other nodes busy while one is dead. */
 const HASTY_MS = 200;
@@ -65,15 +65,23 @@ const CACHES = [
 export async function runRouted(options: Options): Promise<RoutedReport> {
   const cluster = await ChaosCluster.start({ ...options, prng: Prng.fromSeed(options.seed) });
   options.cleanups.add(() => cluster.stop());
-  const [store = "", router = ""] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);
-  return new RoutedRun(options, cluster, { store, router }).run();
+  const [store = "", ...routers] = (await freePorts(3)).map((port) => `127.0.0.1:${port}`);
+  return new RoutedRun(options, cluster, { store, routers }).run();
 }
 
 /** For people. */
 export function routedTablesOf(report: RoutedReport): string {
   const { longestPinMs, operations, pins, seed, violations } = report;
-  const tables = (["outcomes", "faults", "misroutes", "lookups"] as const).flatMap((title) => {
-    const rows = Object.entries(report[title]).toSorted(([a], [b]) => (a < b ? -1 : 1));
+  const { faults, longestPinMsBeside, lookups, misroutes, outcomes } = report;
+  const all = {
+    outcomes,
+    faults,
+    misroutes,
+    lookups,
+    "longest pin beside, ms": longestPinMsBeside,
+  };
+  const tables = Object.entries(all).flatMap(([title, figures]) => {
+    const rows = Object.entries(figures).toSorted(([a], [b]) => (a < b ? -1 : 1));
     return [title, ...rows.map(([name, count]) => `  ${name.padEnd(24)}${`${count}`.padStart(9)}`)];
   });
   return [
@@ -88,22 +96,22 @@ export function routedTablesOf(report: RoutedReport): string {
 class RoutedRun {
   readonly #options: Options;
   readonly #cluster: ChaosCluster;
-  readonly #at: { readonly store: string; readonly router: string };
+  readonly #store: string;
   readonly #folder: string;
   readonly #fleet: Fleet;
+  readonly #tier: Tier;
+  readonly #watch: PinWatch;
   readonly #caches = new Map<string, RouteCache>();
   readonly #stubs = new NodeStubs();
   readonly #history: HistoryEntry[] = [];
   readonly #stored: StoredWrite[] = [];
-  readonly #pins = new Pins();
   readonly #faults: Record<string, number> = {};
   readonly #violations: Violation[] = [];
-  #router: Started | undefined;
 
-  constructor(options: Options, cluster: ChaosCluster, at: { store: string; router: string }) {
+  constructor(options: Options, cluster: ChaosCluster, at: { store: string; routers: string[] }) {
     this.#options = options;
     this.#cluster = cluster;
-    this.#at = at;
+    this.#store = at.store;
     this.#folder = temporaryFolder("routed", options.cleanups);
     this.#fleet = new Fleet({
       endpoints: cluster.endpoints,
@@ -111,6 +119,8 @@ class RoutedRun {
       store: at.store,
     });
     options.cleanups.add(() => this.#fleet.close());
+    this.#tier = new Tier({ ...options, addresses: at.routers, endpoints: cluster.endpoints });
+    this.#watch = new PinWatch(cluster, this.#fleet);
   }
 
   async run(): Promise<RoutedReport> {
@@ -118,13 +128,13 @@ class RoutedRun {
     const prng = Prng.fromSeed(seed);
     const operator = new Operator(this.#client("operator"), this.#fleet, Prng.fromSeed(seed + 1));
     await operator.prepare();
-    this.#startRouter();
-    await Promise.all([this.#startStore(), this.#fleet.start()]);
+    await Promise.all([this.#startStore(), this.#fleet.start(), this.#tier.start()]);
     const { hasty, patient } = await this.#startClients();
     const clients = [...patient, ...hasty];
     const [operating, loading] = [new AbortController(), new AbortController()];
     for (const work of [operating, loading]) cleanups.add(() => work.abort());
     void operator.run(operating.signal);
+    void this.#watch.run(operating.signal);
     const record = (entry: HistoryEntry): void => void this.#history.push(entry);
     const random = (): number => prng.nextFraction();
     const load = runLoad({ ...LOAD, clients, random, record, signal: loading.signal });
@@ -137,60 +147,48 @@ class RoutedRun {
     return this.#report(operator.acts);
   }
 
+  /** Storage nodes have a schedule of their own, so that their deaths meet all other faults. */
   async #disturb(round: number, durationMs: number): Promise<void> {
-    const { say, seed } = this.#options;
+    const { disturbances, say, seed } = this.#options;
     const cluster = this.#cluster;
+    const freeze: Disturbance["inject"] = (_, prng) => Promise.resolve(this.#fleet.freeze(prng));
+    const all: readonly Disturbance[] = [
+      ...disturbances.filter(({ needsSpare }) => needsSpare !== true),
+      { name: "owner-frozen", kind: "fault", inject: freeze },
+      ...this.#tier.disturbances,
+    ];
     const isCalm = round % 2 === 0;
-    const all = this.#disturbances().filter(({ name }) => !isCalm || name.startsWith("owner-"));
-    const names = all.map(({ name }) => name);
+    const ofOwners = all.filter(isOfOwners);
+    const ofOthers = all.filter((one) => !isOfOwners(one));
+    say(`round ${round + 1}, after ${this.#history.length} operations`);
+    await Promise.all([
+      this.#deal(ofOwners, { seed: seed + round, durationMs, first: ["owner-frozen"] }),
+      isCalm || this.#deal(ofOthers, { seed: seed + round + OTHER_SEEDS, durationMs }),
+      delay(durationMs),
+    ]);
+    if (!isCalm) await cluster.processes.waitReady(cluster.ids);
+  }
+
+  async #deal(deck: readonly Disturbance[], plan: Omit<ScheduleOptions, "names">): Promise<void> {
+    const { say } = this.#options;
+    const cluster = this.#cluster;
     const members = new MemberChanges({ cluster, healedAtMs: 0, say });
     const field = { cluster, owners: this.#fleet, members };
-    const stretch = isCalm ? STRETCH : 1;
-    say(`round ${round + 1}, after ${this.#history.length} operations`);
-    if (!isCalm) this.#pins.calmSinceMs = Infinity;
-    const plan = {
-      seed: seed + round,
-      durationMs: durationMs / stretch,
-      names,
-      first: ["owner-frozen"],
-    };
-    const steps = scheduleOf(plan).map(async ({ atMs, forMs, name, seed: its }) => {
-      await delay(stretch * atMs);
-      const injected = await all[names.indexOf(name)]?.inject(field, Prng.fromSeed(its));
+    const names = deck.map(({ name }) => name);
+    const schedule = scheduleOf({ ...plan, names, durationMs: plan.durationMs / STRETCH });
+    const steps = schedule.map(async ({ atMs, forMs, name, seed }) => {
+      await delay(STRETCH * atMs);
+      const injected = await deck[names.indexOf(name)]?.inject(field, Prng.fromSeed(seed));
       if (injected === undefined) return;
-      say(`${name} for ${stretch * forMs} ms: ${injected.what}`);
-      await delay(stretch * forMs);
+      const noteHealed = isOfOwners({ name }) ? undefined : this.#watch.noteFault(name, injected);
+      say(`${name} for ${STRETCH * forMs} ms: ${injected.what}`);
+      await delay(STRETCH * forMs);
       await injected.heal();
+      await noteHealed?.();
       if (injected.hasBitten?.() === false) return say(`${name} has not bitten`);
       this.#faults[name] = (this.#faults[name] ?? 0) + 1;
     });
-    await Promise.all([...steps, delay(durationMs)]);
-    if (isCalm) return;
-    await cluster.processes.waitReady(cluster.ids);
-    this.#pins.calmSinceMs = performance.now() + SETTLE_MS;
-  }
-
-  #disturbances(): readonly Disturbance[] {
-    const killRouter: Disturbance["inject"] = async () => {
-      const router = this.#router;
-      this.#router = undefined;
-      if (router === undefined) return undefined;
-      if (!router.isRunning()) {
-        this.#violations.push({
-          check: "servers",
-          what: `the router ended: ${router.lastWords()}`,
-        });
-      }
-      router.kill("SIGKILL");
-      await router.ended;
-      return { what: "the router", heal: () => this.#startRouter() };
-    };
-    const freeze: Disturbance["inject"] = (_, prng) => Promise.resolve(this.#fleet.freeze(prng));
-    return [
-      ...this.#options.disturbances.filter(({ needsSpare }) => needsSpare !== true),
-      { name: "owner-frozen", kind: "fault", inject: freeze },
-      { name: "router-killed", kind: "fault", inject: killRouter },
-    ];
+    await Promise.all(steps);
   }
 
   /** All is healed: every client is served, and the last write to each key is still there. */
@@ -216,8 +214,9 @@ class RoutedRun {
     }
     const byCache = (figure: "misroutes" | "lookups") =>
       Object.fromEntries([...this.#caches].map(([name, cache]) => [name, cache.stats()[figure]]));
-    const { violations: pinned, ...pins } = this.#pins.report(PIN_MS_MAX);
+    const { violations: pinned, ...pins } = this.#watch.pins.report(PIN_MS_MAX);
     const judged = judgeHistory(this.#history, this.#stored);
+    const ofProcesses = [...this.#tier.violations, ...this.#cluster.violations];
     return {
       minutes,
       seed,
@@ -227,7 +226,7 @@ class RoutedRun {
       misroutes: byCache("misroutes"),
       lookups: byCache("lookups"),
       ...pins,
-      violations: [...judged, ...pinned, ...this.#violations, ...this.#cluster.violations],
+      violations: [...judged, ...pinned, ...this.#violations, ...ofProcesses],
     };
   }
 
@@ -235,7 +234,7 @@ class RoutedRun {
     const patient: DemoClient[] = [];
     const hasty: DemoClient[] = [];
     for (const { isBehindRouter, name, watch } of CACHES) {
-      const client = this.#client(name, isBehindRouter ? [this.#at.router] : undefined);
+      const client = this.#client(name, isBehindRouter ? this.#tier.addresses : undefined);
       const lookups = isBehindRouter ? "local" : "linearizable";
       const routes = await client.routes(
         { keyspace: KEYSPACE, watch, lookups },
@@ -244,26 +243,14 @@ class RoutedRun {
       this.#caches.set(name, routes);
       for (let number = 1; number <= CLIENTS_PER_CACHE; number++) {
         const clientId = `${name}-${number}`;
-        const nodes = { at: (address: string) => this.#watchedStub(clientId, address) };
+        const tier = isBehindRouter ? this.#tier : undefined;
+        const nodes = this.#watch.nodesFor({ clientId, routes, stubs: this.#stubs, tier });
         patient.push(new DemoClient({ routes, nodes, clientId }));
         const haste = { clientId: `${clientId}-hasty`, deadlineMs: HASTY_MS };
         hasty.push(new DemoClient({ routes, nodes: this.#stubs, ...haste }));
       }
     }
     return { patient, hasty };
-  }
-
-  #watchedStub(clientId: string, address: string): NodeStub {
-    const calling = (nodeId: string, key: Uint8Array): NodeStub => {
-      const diedAtMs = this.#fleet.deadSinceMs.get(address);
-      const call = { clientId, nodeId, key: textOf(key), sentMs: performance.now() };
-      if (diedAtMs !== undefined) this.#pins.note({ ...call, diedAtMs });
-      return this.#stubs.at(address);
-    };
-    return {
-      get: (claim, key, ms) => calling(claim.nodeId, key).get(claim, key, ms),
-      put: (claim, write, ms) => calling(claim.nodeId, write.key).put(claim, write, ms),
-    };
   }
 
   async #startStore(): Promise<void> {
@@ -279,14 +266,8 @@ class RoutedRun {
         return answer;
       },
     };
-    const server = await serveKeyValue(service, this.#at.store);
+    const server = await serveKeyValue(service, this.#store);
     this.#options.cleanups.add(() => server.forceShutdown());
-  }
-
-  #startRouter(): void {
-    const endpoints = this.#cluster.endpoints.join(",");
-    const args = [BINARY, "router", "--listen", this.#at.router, "--endpoints", endpoints];
-    this.#router = startProcess({ file: process.execPath, args, cleanups: this.#options.cleanups });
   }
 
   #client(name: string, endpoints = this.#cluster.endpoints): Client {
@@ -294,6 +275,10 @@ class RoutedRun {
     this.#options.cleanups.add(() => client.close());
     return client;
   }
+}
+
+function isOfOwners({ name }: Pick<Disturbance, "name">): boolean {
+  return name.startsWith("owner-");
 }
 
 function textOf(bytes: Uint8Array): string {

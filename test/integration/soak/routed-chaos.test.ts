@@ -19,6 +19,7 @@ test("no write is lost or taken twice, and nobody stays with a dead owner", asyn
   expect(report.violations).toEqual([]);
   expect(report.outcomes["put done"]).toBeGreaterThan(20);
   expect(report.faults["owner-frozen"]).toBeGreaterThan(0);
+  expect(report.pins).toBeGreaterThan(0);
   expect(chaos.output()).toMatch(/misroutes\n +demand +\d+/);
   expect(readdirSync(temporary)).toEqual([]);
 });

@@ -1,0 +1,136 @@
+/**
+ * How long clients stay with a storage node that is killed or frozen, and how much of that is held
+ * against the product. Pure: all times are given, in ms of one clock.
+ */
+
+import { GRACE_MS } from "../../../src/base/lease-timing.ts";
+import type { Injected } from "../disturbance.ts";
+import type { Violation } from "../violation.ts";
+
+export type Hit = Pick<Injected, "servers" | "ways">;
+
+/** What a server says of its replica of the shard. */
+export interface Standing {
+  readonly serverId: number;
+  readonly term: number;
+  readonly isLeader: boolean;
+}
+
+/** By a clock that stands still while the shard is excused. */
+export interface SteadyTime {
+  readonly nowMs: number;
+  /** Of the last leader that a fault has brought in. */
+  readonly graceEndMs: number;
+}
+
+/**
+ * The time in which leases must run out. It stands still while the shard has no leader with a
+ * majority (law 7), and the next leader gives grace (law 11). Both need an injected fault of
+ * servers for their cause: a stall, an election or a transfer without one excuses nothing.
+ */
+export class Steadiness {
+  time: SteadyTime = { nowMs: 0, graceEndMs: -Infinity };
+  /** The faults at work. */
+  readonly hits = new Set<Hit>();
+  readonly #serverIds: readonly number[];
+  #term = 0;
+  #leaderId: number | undefined;
+  /** The last leader was lost beside a fault. */
+  #isVacancyExcused = false;
+  #lookedAtMs: number;
+
+  constructor(serverIds: readonly number[], startMs: number) {
+    this.#serverIds = serverIds;
+    this.#lookedAtMs = startMs;
+  }
+
+  hear({ isLeader, serverId, term }: Standing): void {
+    if (term < this.#term) return;
+    if (term > this.#term || (serverId === this.#leaderId && !isLeader)) {
+      this.#leaderId = undefined;
+      this.#isVacancyExcused ||= [...this.hits].some(({ servers, ways }) => servers ?? ways);
+    }
+    this.#term = term;
+    if (!isLeader) return;
+    this.#leaderId = serverId;
+    if (this.#isVacancyExcused)
+      this.time = { ...this.time, graceEndMs: this.time.nowMs + GRACE_MS };
+    this.#isVacancyExcused = false;
+  }
+
+  /** What holds now is taken to have held since the last look. */
+  look(nowMs: number): void {
+    const isExcused = this.#leaderId === undefined ? this.#isVacancyExcused : !this.#hasMajority();
+    const passedMs = isExcused ? 0 : nowMs - this.#lookedAtMs;
+    this.time = { ...this.time, nowMs: this.time.nowMs + passedMs };
+    this.#lookedAtMs = nowMs;
+  }
+
+  #hasMajority(): boolean {
+    const leader = this.#leaderId;
+    const hits = [...this.hits];
+    const lost = hits.flatMap(({ servers = [], ways = [] }) => [
+      ...servers,
+      ...ways.filter(({ from }) => from === leader).map(({ to }) => to),
+      ...ways.filter(({ to }) => to === leader).map(({ from }) => from),
+    ]);
+    const sound = this.#serverIds.filter((id) => !lost.includes(id));
+    const isSound = leader !== undefined && sound.includes(leader);
+    return isSound && sound.length > this.#serverIds.length / 2;
+  }
+}
+
+/** A client calls a dead node, or waits for its answer and knows no better. */
+export interface DeadCall {
+  readonly clientId: string;
+  /** The same for the attempts of one operation. */
+  readonly key: string;
+  readonly nodeId: string;
+  readonly diedAtMs: number;
+  readonly time: SteadyTime;
+  /** The names of the faults of servers and routers that are at work. */
+  readonly beside: readonly string[];
+}
+
+export interface PinsReport {
+  /** How often a client has turned to a dead node. */
+  readonly pins: number;
+  readonly longestPinMs: number;
+  /** The longest that went on beside a fault of a server or router, by its name. */
+  readonly longestPinMsBeside: Readonly<Record<string, number>>;
+}
+
+/**
+ * Each lasts from a client's first call for a key. What a grace adds to the lease that runs from
+ * then is not counted; it adds a second lease at most (law 11).
+ */
+export class Pins {
+  readonly #leaseMs: number;
+  readonly #pins = new Map<string, { readonly firstMs: number; lastedMs: number }>();
+  readonly #beside: Record<string, number> = {};
+
+  constructor(leaseMs: number) {
+    this.#leaseMs = leaseMs;
+  }
+
+  note({ beside, clientId, diedAtMs, key, nodeId, time }: DeadCall): void {
+    const name = `${clientId} to ${nodeId}, dead since ${Math.round(diedAtMs)}, for ${key}`;
+    const pin = this.#pins.get(name) ?? { firstMs: time.nowMs, lastedMs: 0 };
+    const addedMs = Math.max(0, time.graceEndMs - pin.firstMs - this.#leaseMs);
+    const lastedMs = Math.ceil(time.nowMs - pin.firstMs - Math.min(addedMs, this.#leaseMs));
+    pin.lastedMs = Math.max(pin.lastedMs, lastedMs);
+    this.#pins.set(name, pin);
+    for (const fault of beside) this.#beside[fault] = Math.max(this.#beside[fault] ?? 0, lastedMs);
+  }
+
+  report(boundMs: number): PinsReport & { readonly violations: readonly Violation[] } {
+    const violations: Violation[] = [];
+    let longestPinMs = 0;
+    for (const [name, { lastedMs }] of this.#pins) {
+      longestPinMs = Math.max(longestPinMs, lastedMs);
+      const what = `pinned for ${lastedMs} ms: ${name}`;
+      if (lastedMs > boundMs) violations.push({ check: "recovery", what });
+    }
+    return { pins: this.#pins.size, longestPinMs, longestPinMsBeside: this.#beside, violations };
+  }
+}
