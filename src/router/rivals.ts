@@ -55,7 +55,8 @@ export class Rivals {
   noteLate(): void {
     if (!Number.isInteger(Math.log2(++this.#late))) return;
     this.#keepOnly(this.#watches[0]);
-    this.#begin();
+    // Once the one that was ended has had the client shun its server.
+    this.#options.timers.after(0, () => this.#begin());
   }
 
   #begin(): void {

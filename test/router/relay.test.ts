@@ -143,6 +143,38 @@ test.each([
   }
 });
 
+test("a second watch that has brought nothing is followed by one at another server", async () => {
+  const cluster = await clusterWith(["g", "m"]);
+  const clients = new VirtualClients(cluster);
+  const { clock, ids } = cluster;
+  const begunAt: string[] = [];
+  const channel = clients.channel.bind(clients);
+  clients.channel = (address) => {
+    const sound = channel(address);
+    const watch: typeof sound.services.directory.watch = async function* (...args) {
+      if (begunAt.push(address) > 1) await new Promise(() => {});
+      yield (
+        await sound.services.directory
+          .watch(...args)
+          [Symbol.asyncIterator]()
+          .next()
+      ).value;
+      await new Promise(() => {});
+    };
+    const { cluster: admin, directory, keyspaces, ownership } = sound.services;
+    const reads = { listRanges: directory.listRanges, watch } as typeof directory;
+    return { ...sound, services: { cluster: admin, directory: reads, keyspaces, ownership } };
+  };
+  const { signal } = new AbortController();
+  const relay = new Relay({ client: clients.client("router"), clock, timers: clock, signal });
+  void relay.run();
+  await cluster.until(() => relay.isCurrent);
+  await join(cluster, await cluster.leader(SHARD), "n1");
+  // Each leaves its server shunned, until only that of the first watch is not.
+  await cluster.until(() => begunAt.length === ids.length + 2, CUT_OFF_MS);
+  expect(begunAt.filter((address, at) => address === begunAt[at - 1])).toEqual([]);
+});
+
 test("a steady lag costs ever fewer second watches", async () => {
   const { client, cluster, leader } = await relayed(undefined, 1_000);
   const watch = vi.spyOn(client, "watch");
