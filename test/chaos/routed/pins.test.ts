@@ -43,6 +43,18 @@ test("time stands still from a leader's fault to its successor, who gives grace 
 });
 
 test.each([
+  [1_000, 1_000 + 4_000],
+  [3_000, -Infinity],
+])("an election %i ms after a fault's end gives grace until %d", (afterMs, graceEndMs) => {
+  const steadiness = steadyShard({ servers: [1] });
+  steadiness.look(500);
+  steadiness.hits.clear();
+  steadiness.look(500 + afterMs);
+  steadiness.hear({ serverId: 2, term: 2, isLeader: true });
+  expect(steadiness.time).toEqual({ nowMs: afterMs, graceEndMs });
+});
+
+test.each([
   ["steps down", { serverId: 1, term: 1, isLeader: false }],
   ["hands over", { serverId: 2, term: 2, isLeader: true }],
 ])("a leader that %s beside no fault of servers excuses nothing", (_, said) => {

@@ -7,6 +7,9 @@ import { GRACE_MS } from "../../../src/base/lease-timing.ts";
 import type { Injected } from "../disturbance.ts";
 import type { Violation } from "../violation.ts";
 
+/** An election that a fault has set off may be seen so long after its end: two timeouts. */
+const AFTERMATH_MS = 2_400;
+
 export type Hit = Pick<Injected, "servers" | "ways">;
 
 /** What a server says of its replica of the shard. */
@@ -38,6 +41,8 @@ export class Steadiness {
   /** The last leader was lost beside a fault. */
   #isVacancyExcused = false;
   #lookedAtMs: number;
+  /** Of the last look that found a fault of servers. */
+  #troubledAtMs = -Infinity;
 
   constructor(serverIds: readonly number[], startMs: number) {
     this.#serverIds = serverIds;
@@ -48,7 +53,8 @@ export class Steadiness {
     if (term < this.#term) return;
     if (term > this.#term || (serverId === this.#leaderId && !isLeader)) {
       this.#leaderId = undefined;
-      this.#isVacancyExcused ||= [...this.hits].some(({ servers, ways }) => servers ?? ways);
+      this.#isVacancyExcused ||=
+        this.#isTroubled() || this.#lookedAtMs - this.#troubledAtMs < AFTERMATH_MS;
     }
     this.#term = term;
     if (!isLeader) return;
@@ -64,6 +70,11 @@ export class Steadiness {
     const passedMs = isExcused ? 0 : nowMs - this.#lookedAtMs;
     this.time = { ...this.time, nowMs: this.time.nowMs + passedMs };
     this.#lookedAtMs = nowMs;
+    if (this.#isTroubled()) this.#troubledAtMs = nowMs;
+  }
+
+  #isTroubled(): boolean {
+    return [...this.hits].some(({ servers, ways }) => servers ?? ways);
   }
 
   #hasMajority(): boolean {
