@@ -167,7 +167,9 @@ export class Refresher {
       } catch (error) {
         const { reason, refusal, retry } = asCoordinationError(error);
         if (retry === "never") throw error;
-        if (reason === "OVERLOADED") await sleep(timers, refusal.retryAfterMs ?? 0, signal);
+        const pauseMs = reason === "OVERLOADED" ? (refusal.retryAfterMs ?? 0) : 0;
+        if (pauseMs > ATTEMPT_MS) throw error;
+        if (pauseMs > 0) await sleep(timers, pauseMs, signal);
       }
     }
     const attemptMs = ATTEMPT_MS * (1 + Math.min(this.#failures, FAILURES_TO_OPEN));

@@ -1,8 +1,9 @@
 // Operations through a route cache: hints, shared look-ups, budgets, dead owners, errors.
 import { expect, test } from "vitest";
 import { utf8ToBytes } from "../../../src/base/bytes.ts";
+import { failed } from "../../../src/base/result.ts";
 import type { RouteCache, Routed, RouteError } from "../../../src/client/index.ts";
-import { record } from "../support.ts";
+import { record, refusal } from "../support.ts";
 import {
   LEASE_MS,
   LEFT,
@@ -277,6 +278,20 @@ test("a router that was slow, and then froze, holds nobody at a dead owner", asy
     Object.assign(world, { isFrozen: true, lookupMs: 1 }).commit(MOVED);
   });
   expect((await world.ask(cache)).tookMs).toBeLessThan(LEASE_MS + 2_000);
+});
+
+test.each([
+  [800, 800],
+  [60_000, 0],
+])("a router that asks for %i ms of peace holds look-ups up for %i", async (retryAfterMs, ms) => {
+  const world = new World();
+  const cache = await world.open({ lookups: "local" });
+  const full = failed(refusal("OVERLOADED", { retryAfterMs }));
+  world.network.serve(["d:1", "d:2"], () => Promise.resolve(full));
+  await world.ask(cache, "a", { deadlineMs: 1_000 });
+  const [first = 0, second = Infinity] = world.lookups.map(({ atMs }) => atMs);
+  expect(second - first).toBeGreaterThanOrEqual(ms);
+  expect(second - first).toBeLessThan(ms + 100);
 });
 
 test("routers that are slow are asked once in vain, and not at each look-up", async () => {
