@@ -240,16 +240,16 @@ export class Client {
   /**
    * Whether an id had expired before any attempt could have been applied: it was made from the
    * revision of a server that was far behind. Then nothing was run by it, and a new one may be made
-   * from the revision that the refusal tells.
+   * from the revision that the refusal tells. The caller's next one is made from that in any case.
    */
   #hasExpiredUnused(error: CoordinationError, group: GroupId, id: api.RequestId): boolean {
     if (error.reason !== "EXPIRED_ID") return false;
-    const earlier = error.attempts.slice(0, -1);
-    if (earlier.some(({ reason }) => reasonRow(reason).outcome === "unknown")) return false;
     const revision = Number(error.refusal.metadata["revision"]);
     if (!Number.isSafeInteger(revision) || revision <= id.seenRevision) return false;
     this.#seen.observe(group, revision as Revision, true);
-    return true;
+    return error.attempts
+      .slice(0, -1)
+      .every(({ reason }) => reasonRow(reason).outcome !== "unknown");
   }
 
   async #groupOfKeyspace(keyspace: string, options: CallOptions): Promise<GroupId> {

@@ -43,19 +43,17 @@ const DRAIN_MS = 5_000;
  * nothing.
  */
 export async function takeSeat(options: SeatOptions): Promise<Seat> {
-  const { client, nodeId, dataUuid, addresses } = options;
-  const registered = await client.ownership.register(
-    {
-      nodeId,
-      dataUuid,
-      addresses,
-      zone: options.zone ?? "",
-      labels: options.labels ?? {},
-      capacity: options.capacity ?? 0,
-      start: options.start,
-    },
-    { deadlineMs: options.registerDeadlineMs ?? REGISTER_DEADLINE_MS, signal: options.signal },
-  );
+  const { client, clock, nodeId, dataUuid, addresses, signal, start } = options;
+  const { zone = "", labels = {}, capacity = 0 } = options;
+  const request = { nodeId, dataUuid, addresses, zone, labels, capacity, start };
+  const endMs = clock.nowMs() + (options.registerDeadlineMs ?? REGISTER_DEADLINE_MS);
+  const register = (): Promise<RegisterAnswer> =>
+    client.ownership.register(request, { deadlineMs: endMs - clock.nowMs(), signal });
+  const registered = await register().catch((error: unknown) => {
+    // A server that has just started tells an old revision, and the request's id is made from it.
+    if (error instanceof CoordinationError && error.reason === "EXPIRED_ID") return register();
+    throw error;
+  });
   return new Seat(options, registered);
 }
 
