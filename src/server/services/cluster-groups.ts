@@ -8,11 +8,10 @@ import { failed, ok, type Result } from "../../base/result.ts";
 import type { EventHistory } from "../../fanout/history.ts";
 import type { RootAnswer, RootEvent, RootRequest } from "../../machine/root/commands.ts";
 import type { RootState } from "../../machine/root/state.ts";
-import type { KeyspaceRecord } from "../../machine/root/types.ts";
 import type { ShardAnswer } from "../../machine/shard/answers.ts";
 import type { ShardRequest } from "../../machine/shard/commands.ts";
 import type { ShardEvent } from "../../machine/shard/events.ts";
-import type { Keyspace, ShardState } from "../../machine/shard/state.ts";
+import type { ShardState } from "../../machine/shard/state.ts";
 import type { Owner } from "../../machine/shard/types.ts";
 import type { Clock, Timers } from "../../replica/ports.ts";
 import type { GroupAccess } from "../../replica/group-access.ts";
@@ -57,12 +56,10 @@ export interface ClusterGroups {
   readonly readSlices: ReadSlices;
 }
 
-/** A keyspace that is ready, and the shard that holds its ranges. */
+/** A keyspace, and the shard that holds its ranges; this replica may not have them yet. */
 export interface KeyspacePlace {
-  readonly keyspace: KeyspaceRecord;
+  readonly keyspaceId: number;
   readonly shard: ShardGroup;
-  /** Its ranges; absent while this replica has not applied their creation. */
-  readonly local: Keyspace | undefined;
 }
 
 /**
@@ -109,14 +106,16 @@ export function shardOf(groups: ClusterGroups, group: GroupId): Result<ShardGrou
 
 /**
  * Finds a keyspace by name. One that is not known here is looked for again after a linearizable
- * read of the root: it may have been created a moment ago, at another server.
+ * read of the root: it may have been created a moment ago, at another server. A server that hears
+ * no leader of the root goes by its shards: it may be the only one that hears theirs.
  */
 export async function findKeyspace(
   groups: ClusterGroups,
   name: string,
   timeoutMs: number,
 ): Promise<Result<KeyspacePlace, Refusal>> {
-  const known = readyKeyspace(groups, name);
+  const isRootAway = groups.root.leaderServerId === undefined;
+  const known = readyKeyspace(groups, name) ?? (isRootAway ? inShards(groups, name) : undefined);
   if (known !== undefined) return ok(known);
   const permission = await groups.root.read({ kind: "linearizable" }, timeoutMs);
   if (permission.kind !== "ready") return failed(refuseUnavailable(groups.root, permission));
@@ -139,8 +138,17 @@ function readyKeyspace(groups: ClusterGroups, name: string): KeyspacePlace | und
   // One shard per keyspace until spans change groups.
   const group = keyspace.spans[0]?.group;
   const shard = group === undefined ? undefined : groups.shards.get(group);
-  if (shard === undefined) return undefined;
-  return { keyspace, shard, local: shard.state.keyspaces.get(keyspace.keyspaceId) };
+  return shard && { keyspaceId: keyspace.keyspaceId, shard };
+}
+
+/** A shard makes only what the root has recorded, and a name is never given to another. */
+function inShards({ shards }: ClusterGroups, name: string): KeyspacePlace | undefined {
+  for (const shard of shards.values()) {
+    for (const [keyspaceId, { terms }] of shard.state.keyspaces.entries()) {
+      if (terms.name === name) return { keyspaceId, shard };
+    }
+  }
+  return undefined;
 }
 
 const NO_ADDRESSES: readonly string[] = [];

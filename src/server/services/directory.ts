@@ -53,8 +53,8 @@ async function lookup(
 ): Promise<Result<api.LookupAnswer, api.Refusal>> {
   const place = await readableKeyspace(groups, request, context, 1);
   if (!place.ok) return place;
-  const { shard, keyspace } = place.value;
-  const { record } = rangeOfKey(presentKeyspace(shard, keyspace), request.key);
+  const { shard } = place.value;
+  const { record } = rangeOfKey(presentKeyspace(place.value), request.key);
   return ok({
     ...readAnswer(groups, shard, request.read),
     route: routes.to(shard.state, record),
@@ -70,8 +70,8 @@ async function lookupBatch(
   const cost = costOfRecords(request.keys.length);
   const place = await readableKeyspace(groups, request, context, cost);
   if (!place.ok) return place;
-  const { shard, keyspace } = place.value;
-  const present = presentKeyspace(shard, keyspace);
+  const { shard } = place.value;
+  const present = presentKeyspace(place.value);
   const ofKey = request.keys.map((key) => rangeOfKey(present, key).record);
   const answer = readAnswer(groups, shard, request.read);
   return batchAnswer(answer, ofKey, (record) => known.to(shard.state, record));

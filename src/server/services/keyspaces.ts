@@ -83,7 +83,7 @@ async function updateKeyspace(
   const { requestId, keyspace: name, leaseDurationMs, renewIntervalMs } = request;
   const place = await findKeyspace(groups, name, context.timeoutMs);
   if (!place.ok) return place;
-  const { keyspaceId } = place.value.keyspace;
+  const { keyspaceId } = place.value;
   const terms = { leaseDurationMs, renewIntervalMs };
   const command = { kind: "updateKeyspace", keyspaceId, ...terms } as const;
   const outcome = await groups.root.submit({ requestId, command }, context.timeoutMs);
@@ -230,8 +230,8 @@ async function askKeyspace<K extends ShardResult["kind"]>(
 ): Promise<Result<Answered<K>, api.Refusal>> {
   const place = await findKeyspace(groups, call.keyspace, context.timeoutMs);
   if (!place.ok) return place;
-  const { keyspace, shard } = place.value;
-  const command = commandFor(keyspace.keyspaceId);
+  const { keyspaceId, shard } = place.value;
+  const command = commandFor(keyspaceId);
   const { kind, requestId } = call;
   const request = requestId === undefined ? { command } : { requestId, command };
   return ask(groups, shard.access.group, kind, request, context);

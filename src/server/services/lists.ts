@@ -66,8 +66,7 @@ export async function listRanges(
 ): Promise<Result<api.ListRangesAnswer, api.Refusal>> {
   const place = await readableKeyspace(groups, request, context, costOfPage(request));
   if (!place.ok) return place;
-  const { keyspace, shard } = place.value;
-  const { keyspaceId } = keyspace;
+  const { keyspaceId, shard } = place.value;
   const parsed = rangeTokenOf(request, keyspaceId);
   if (!parsed.ok) return parsed;
   const token = parsed.value;
@@ -84,7 +83,7 @@ export async function listRanges(
   if (revision < shard.history.floor) return failed(compacted(revision, shard.history.floor));
   const source = {
     keyspaceId,
-    ranges: presentKeyspace(shard, keyspace).ranges,
+    ranges: presentKeyspace(place.value).ranges,
     history: shard.history,
   };
   const { records, nextPageToken } = pageOfRanges(source, request, token);

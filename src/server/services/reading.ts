@@ -4,7 +4,7 @@
  */
 
 import { defined } from "../../base/assert.ts";
-import { failed, ok, type Result } from "../../base/result.ts";
+import { failed, type Result } from "../../base/result.ts";
 import type { Keyspace } from "../../machine/shard/state.ts";
 import type { ReadPermission } from "../../replica/group-access.ts";
 import type * as api from "../../wire/api.ts";
@@ -31,15 +31,15 @@ export async function readableKeyspace(
   request: { readonly keyspace: string; readonly read: api.ReadOptions },
   context: CallContext,
   cost: number,
-): Promise<Result<Omit<KeyspacePlace, "local">, api.Refusal>> {
+): Promise<Result<KeyspacePlace, api.Refusal>> {
   const place = await findKeyspace(groups, request.keyspace, context.timeoutMs);
   if (!place.ok) return place;
-  const { keyspace, shard } = place.value;
+  const { keyspaceId, shard } = place.value;
   const permission = await reachLevel(shard, request.read, context);
   if (permission.kind !== "ready") return failed(refuseUnavailable(shard.access, permission));
   const late = await awaitTurn(groups, cost, context);
   if (late !== undefined) return failed(late);
-  if (shard.state.keyspaces.has(keyspace.keyspaceId)) return ok({ keyspace, shard });
+  if (shard.state.keyspaces.has(keyspaceId)) return place;
   const message = `this server has not caught up with keyspace "${request.keyspace}"; try another`;
   const metadata = { keyspace: request.keyspace };
   return failed(refusal("TRANSIENT", message, { metadata, retryAfterMs: 100 }));
@@ -70,10 +70,7 @@ export async function reachLevel(
  * The ranges of a keyspace that was found readable, as they are now. Looked up anew after every
  * wait: an installed snapshot brings another state, and the old one would be read as the new.
  */
-export function presentKeyspace(
-  shard: ShardGroup,
-  { keyspaceId }: Pick<KeyspacePlace["keyspace"], "keyspaceId">,
-): Keyspace {
+export function presentKeyspace({ keyspaceId, shard }: KeyspacePlace): Keyspace {
   return defined(shard.state.keyspaces.get(keyspaceId), "a keyspace stays in its shard");
 }
 

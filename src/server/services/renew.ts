@@ -74,7 +74,7 @@ async function findExcepted(
   for (const [at, { keyspace, span }] of request.except.entries()) {
     const place = await findKeyspace(groups, keyspace, context.timeoutMs);
     if (!place.ok) return failed({ ...place.error, field: `except[${at}].keyspace` });
-    const { keyspaceId } = place.value.keyspace;
+    const { keyspaceId } = place.value;
     byKeyspace.set(keyspaceId, [...(byKeyspace.get(keyspaceId) ?? []), span]);
   }
   const except = [...byKeyspace].flatMap(([keyspaceId, spans]) =>

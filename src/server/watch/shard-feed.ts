@@ -23,8 +23,8 @@ export function shardFeeds(groups: ClusterGroups): FindFeed<RangeRecord> {
     }
     const place = await findKeyspace(groups, name, timeoutMs);
     if (!place.ok) return place;
-    const { keyspace, shard } = place.value;
-    return ok({ feed: feedOf(groups, shard), keyspaceId: keyspace.keyspaceId });
+    const { keyspaceId, shard } = place.value;
+    return ok({ feed: feedOf(groups, shard), keyspaceId });
   };
 }
 

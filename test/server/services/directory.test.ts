@@ -381,3 +381,25 @@ test("a read of a revision to come ends when its server stops", async () => {
   cluster.core(follower).groups.shards.get(SHARD)?.access.replica.stop();
   expect(await cluster.result(ended)).toMatchObject({ ok: false, error: { reason: "TRANSIENT" } });
 });
+
+test("a server that hears the shard and not the root serves a keyspace that is new to it", async () => {
+  const cluster = await clusterWith([]);
+  const { follower, leader } = await followerAndLeader(cluster);
+  const [root = leader] = others(cluster, follower, leader);
+  const move = { group: ROOT, toServerId: root };
+  const before = await cluster.leader(ROOT);
+  if (before !== root)
+    await cluster.answer(services(cluster, before).cluster.transferLeader(move, WAIT));
+  cluster.network.cut(follower, root);
+  await addKeyspace(cluster, "late", ["k"]);
+  await cluster.until(() => cluster.core(follower).groups.root.leaderServerId === undefined);
+  const lookUp = (keyspace: string) => {
+    const request = { keyspace, key: utf8ToBytes("z"), read: LINEARIZABLE };
+    return cluster.result(services(cluster, follower).directory.lookup(request, WAIT));
+  };
+  expect(await lookUp("late")).toMatchObject({
+    value: { route: { descriptor: { keyspace: "late", span: { startKey: utf8ToBytes("k") } } } },
+  });
+  // Only the root can say that there is none.
+  expect(await lookUp("later")).toMatchObject({ error: { reason: "TRANSIENT" } });
+});
