@@ -240,7 +240,7 @@ export class Client {
   /**
    * Whether an id had expired before any attempt could have been applied: it was made from the
    * revision of a server that was far behind. Then nothing was run by it, and a new one may be made
-   * from the revision that the refusal tells. The caller's next one is made from that in any case.
+   * from the revision that the refusal tells. That is noted even if this id may not be replaced.
    */
   #hasExpiredUnused(error: CoordinationError, group: GroupId, id: api.RequestId): boolean {
     if (error.reason !== "EXPIRED_ID") return false;
