@@ -74,6 +74,8 @@ const SILENCE_MS = 2_000;
 /** Old messages that are kept to be delivered once more, much later. */
 const OLD_MESSAGES_MAX = 200;
 const RECONNECT_MS_MAX = 500;
+/** After so long net/ sends an empty frame over an idle stream. */
+const KEEP_ALIVE_MS = 500;
 
 export class FaultyNetwork {
   readonly #world: VirtualClock;
@@ -156,6 +158,7 @@ export class FaultyNetwork {
         this.#tellUnreachable(peer, self, 1);
       }
       if (!this.#meetings.haveMet(member, other)) this.#renew(self, peer);
+      else this.#world.after(KEEP_ALIVE_MS, () => this.#tellServers(member, other));
     }
   }
 
@@ -241,6 +244,7 @@ export class FaultyNetwork {
       if (sender === undefined || target === undefined) return;
       if (this.#meetings.haveMet(sender, target)) {
         this.#meetings.reconnect(sender, target);
+        this.#tellServers(sender, target);
         sender.clock.enter(() => sender.events.onPeerReachable(to));
       } else if (this.#mayMeet(from, to) && !this.isCut(to, from)) {
         this.#meetings.begin(sender, target, () => {
@@ -248,6 +252,17 @@ export class FaultyNetwork {
           target.clock.enter(() => target.events.onPeerReachable(from));
         });
       }
+    });
+  }
+
+  /** An empty frame carries the list of servers, too. */
+  #tellServers(sender: NetworkMember, target: NetworkMember): void {
+    sender.clock.enter(() => {
+      const servers = sender.standing.servers();
+      const isOpen =
+        this.#meetings.haveMet(sender, target) && !this.isCut(sender.self, target.self);
+      if (servers !== undefined && isOpen)
+        target.clock.enter(() => target.standing.onServers(servers));
     });
   }
 

@@ -90,7 +90,7 @@ test("what is sent in one turn leaves in one frame", async () => {
   expect(rounds).toEqual(Array.from({ length: 100 }, (_, i) => i));
 });
 
-test("a server hears of newer servers on the stream that it has, once", async () => {
+test("a server hears of newer servers on the stream that it has, though idle, and once", async () => {
   const heard: number[] = [];
   const known: ServerList[] = [];
   const two = await startServer({ self: 2, peers: NOWHERE, standing: { servers: () => known[0] } });
@@ -101,6 +101,7 @@ test("a server hears of newer servers on the stream that it has, once", async ()
   });
   await connected(one, two);
   known.push({ revision: 9 as Revision, servers: [] });
+  await until("a sign of life brings it", () => heard.length > 0);
   for (const round of [1, 2, 3]) {
     two.network.transport.send(id.server(1), heartbeat(round));
     await until("it arrives", () => one.received.length === round);

@@ -1,6 +1,6 @@
 // The peer network with faults: without them it is a network, with them each does its harm.
-import { expect, test } from "vitest";
-import type { ServerId } from "../../src/base/brands.ts";
+import { expect, test, vi } from "vitest";
+import type { Revision, ServerId } from "../../src/base/brands.ts";
 import { Prng } from "../../src/base/prng.ts";
 import {
   FaultyNetwork,
@@ -8,7 +8,7 @@ import {
   type NetworkHarm,
   PERFECT_LINKS,
 } from "../../src/testing/faulty-network.ts";
-import { volatileStanding } from "../../src/net/standing.ts";
+import { type Standing, volatileStanding } from "../../src/net/standing.ts";
 import { ProcessClock } from "../../src/testing/process-clock.ts";
 import { VirtualClock } from "../../src/testing/virtual-clock.ts";
 import {
@@ -25,6 +25,7 @@ interface TestNetwork {
   readonly network: FaultyNetwork;
   readonly harm: Map<NetworkHarm, number>;
   readonly servers: readonly [ConformanceServer, ConformanceServer, ConformanceServer];
+  readonly standings: readonly Standing[];
   rounds(to: number): number[];
 }
 
@@ -37,15 +38,18 @@ function newNetwork(quality: Partial<LinkQuality> = {}): TestNetwork {
     quality: { ...PERFECT_LINKS, ...quality },
     onHarm: (what) => harm.set(what, (harm.get(what) ?? 0) + 1),
   });
+  const standings: Standing[] = [];
   const join = (number: number): ConformanceServer => {
     const self = id.server(number);
+    const standing = volatileStanding(`store-${number}`);
+    standings.push(standing);
     const events = recordingEvents();
     const server = { self, ...events, onForward: REFUSE_FORWARD };
     const { transport, forwarder } = network.join({
       self,
       clock: new ProcessClock(clock),
       bootNonce: `process-${number}`,
-      standing: volatileStanding(`store-${number}`),
+      standing,
       isPeer: () => true,
       events,
       onForward: (from, call) => joined.onForward(from, call),
@@ -58,7 +62,7 @@ function newNetwork(quality: Partial<LinkQuality> = {}): TestNetwork {
     (servers[to - 1]?.received ?? []).map(({ envelope: { message } }) =>
       message.kind === "heartbeat" ? message.round : 0,
     );
-  return { clock, network, harm, servers, rounds };
+  return { clock, network, harm, servers, standings, rounds };
 }
 
 transportConformance(async () => {
@@ -139,4 +143,20 @@ test("an old message comes again, to whatever process is there by then", async (
   net.network.repeatOldMessage();
   expect(net.rounds(2)).toEqual([1, 1]);
   expect(net.harm.get("oldMessages")).toBe(1);
+});
+
+test.each([false, true])("an idle peer hears of newer servers; cut at first: %s", async (isCut) => {
+  const { clock, network, standings } = newNetwork();
+  const list = { revision: 9 as Revision, servers: [] };
+  const onServers = vi.fn();
+  await clock.advance(1_000);
+  Object.assign(standings[0] ?? {}, { servers: () => list });
+  Object.assign(standings[1] ?? {}, { onServers });
+  if (isCut) network.cut(id.server(1), id.server(2), "silent");
+  network.peersChanged(id.server(1));
+  await clock.advance(1_000);
+  expect(onServers).toHaveBeenCalledTimes(isCut ? 0 : 1);
+  network.healAll();
+  await clock.advance(1_000);
+  expect(onServers.mock.calls).toEqual([[list]]);
 });
