@@ -23,6 +23,8 @@ import { FrameAssembler, type Positions, type SnapshotFrame } from "./watch-asse
 
 /** Servers send progress every few seconds; a stream that is silent for so long is dead. */
 const SILENCE_MS = 10_000;
+/** Two marks of progress have failed to come: who leaves the stream then shuns its server. */
+const QUIET_MS = 4_000;
 /** Enough to say what went on before an error, however long the watch lasted. */
 const ATTEMPTS_KEPT = 16;
 
@@ -60,6 +62,8 @@ interface WatchState {
   readonly backoff: Backoff;
   readonly tried: Set<string>;
   attempts: Attempt[];
+  /** When the consumer last took a frame. */
+  deliveredAtMs: number;
 }
 
 /** See {@link Client.watch}. Returning the iterator ends the watch at once, also while it waits. */
@@ -86,6 +90,7 @@ async function* streams(
     backoff: new Backoff(context.prng),
     tried: new Set(),
     attempts: [],
+    deliveredAtMs: context.clock.nowMs(),
   };
   let place: WatchPlace = "spread";
   while (!signal.aborted) {
@@ -93,8 +98,9 @@ async function* streams(
     const startMs = context.clock.nowMs();
     const ended = yield* oneStream(context, { input, options, state, address, signal });
     if (signal.aborted) {
+      const isQuiet = context.clock.nowMs() - state.deliveredAtMs > QUIET_MS;
       // A frame that is delivered clears what was tried.
-      if (state.tried.has(address)) context.servers.noteSilentWatch(address);
+      if (isQuiet || state.tried.has(address)) context.servers.noteSilentWatch(address);
       return;
     }
     const { reason, message } = ended;
@@ -163,6 +169,7 @@ async function* oneStream(
       if (assembled.kind === "violation") return interruption(`${address}: ${assembled.what}`);
       servers.noteAnswer(address, header);
       yield delivered(assembled.frame, state);
+      state.deliveredAtMs = context.clock.nowMs();
     }
   } finally {
     linked.abort();

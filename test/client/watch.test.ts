@@ -388,12 +388,15 @@ test("a watch that a removed server refuses goes straight to the one that has an
   expect((await first).value).toMatchObject({ kind: "snapshot" });
 });
 
-test("from a removed server a watch does not go back to one whose watch was silent", async () => {
+test.each([
+  ["was silent", [], 1_000],
+  ["fell silent", [snapshotFrame(500, [])], 5_000],
+])("from a removed server a watch does not go back to one that %s", async (_, told, leftAtMs) => {
   const network = new FakeNetwork();
   const isRemoved = { metadata: { cause: "removed" } };
   network.serve(["a:1", "b:1", "h:1"], () => refuse("TRANSIENT"));
   network.serve(["silent:1"], () => status([]));
-  network.watches.set("silent:1", () => streamOf([]));
+  network.watches.set("silent:1", () => streamOf(told));
   network.watches.set("h:1", () => streamOf([snapshotFrame(500, [])]));
   for (const one of ["a:1", "b:1"]) {
     network.watches.set(one, () => streamOf([refusal("TRANSIENT", isRemoved)]));
@@ -402,8 +405,8 @@ test("from a removed server a watch does not go back to one whose watch was sile
   await Promise.all([client.cluster.getStatus({}), network.clock.advance(10_000)]);
   for (let begun = 0; begun < 2; begun++) {
     const frames = client.watch()[Symbol.asyncIterator]();
-    void frames.next();
-    await network.clock.advance(1_000);
+    void frames.next().then(() => frames.next());
+    await network.clock.advance(leftAtMs);
     await frames.return?.();
   }
   expect(network.addressesOf("watch")).toEqual(["a:1", "silent:1", "b:1", "h:1"]);
