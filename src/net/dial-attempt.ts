@@ -9,7 +9,7 @@ import type { PeerFrame__Output } from "../wire/generated/cadastre/peer/v1/PeerF
 import { invalidArgumentText } from "../wire/fields.ts";
 import { type Hello, helloToProto, protoToHello } from "../wire/peer-forward.ts";
 import { readableCause } from "../wire/status-details.ts";
-import { type Refusal, refusalOf } from "./handshake.ts";
+import { KNOCKED, type Refusal, refusalOf } from "./handshake.ts";
 import { openPeerChannel, type PeerChannel } from "./peer-channel.ts";
 import type { NetworkContext, PeerLink } from "./peer-link.ts";
 import type { FrameStream } from "./peer-stream.ts";
@@ -62,7 +62,8 @@ export class DialAttempt {
     if (this.#isSettled) return;
     const answer = this.#readHello(frame);
     if (typeof answer === "string") {
-      this.#warn(frame.refusal ? "refusedByPeer" : "helloRefused", answer);
+      const event = frame.refusal ? "refusedByPeer" : "helloRefused";
+      if (frame.refusal?.reason !== KNOCKED) this.#warn(event, answer);
       this.#fail(answer);
       return;
     }

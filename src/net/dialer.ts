@@ -8,7 +8,6 @@
  */
 
 import { DialAttempt } from "./dial-attempt.ts";
-import { localIds } from "./handshake.ts";
 import type { NetworkContext, PeerLink } from "./peer-link.ts";
 
 export class Dialer {
@@ -45,24 +44,10 @@ export class Dialer {
   }
 
   #dial(): void {
-    const { bootNonce, standing } = this.#context;
-    const { peer, acknowledged } = this.#link;
-    const ids = localIds(this.#context, peer);
-    const { storeUuid } = standing;
-    const { isJoined } = standing;
-    const servers = standing.servers();
     const attempt = new DialAttempt({
       link: this.#link,
       address: this.#address,
-      hello: {
-        ...ids,
-        bootNonce,
-        attempt: ++this.#attempts,
-        storeUuid,
-        isJoined,
-        servers,
-        acknowledged,
-      },
+      hello: this.#link.hello(++this.#attempts),
       context: this.#context,
       onAccepted: () => {
         this.#failuresInRow = 0;

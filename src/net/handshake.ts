@@ -31,6 +31,9 @@ export type RefusalReason =
   | "noHello"
   | "malformed";
 
+/** The answer to a knock that was heard: no trouble at either end (knocker.ts). */
+export const KNOCKED: RefusalReason = "wrongDirection";
+
 export interface LocalIds {
   readonly self: ServerId;
   readonly clusterId: string;

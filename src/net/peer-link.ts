@@ -10,7 +10,8 @@ import type { ServerId } from "../base/brands.ts";
 import type { Envelope } from "../raft/messages.ts";
 import type { Clock, Logger, Timers, TransportEvents } from "../replica/ports.ts";
 import { invalidArgumentText } from "../wire/fields.ts";
-import type { Hello, SeenAcknowledged } from "../wire/peer-forward.ts";
+import type { Hello } from "../wire/peer-forward.ts";
+import { localIds } from "./handshake.ts";
 import type { LogLimit } from "./log-limit.ts";
 import { type FrameStream, PeerStream } from "./peer-stream.ts";
 import { SendQueue } from "./send-queue.ts";
@@ -70,10 +71,14 @@ export class PeerLink {
     this.#queue = new SendQueue(context.tuning);
   }
 
+  get isReachable(): boolean {
+    return this.#state === "reachable";
+  }
+
   get stats(): PeerStats {
     return {
       peer: this.peer,
-      isReachable: this.#state === "reachable",
+      isReachable: this.isReachable,
       streams: this.#streams,
       framesSent: this.#endedFrames + (this.#stream?.framesSent ?? 0),
       messagesSent: this.#endedMessages + (this.#stream?.messagesSent ?? 0),
@@ -105,9 +110,13 @@ export class PeerLink {
     return accepted?.bootNonce === hello.bootNonce && hello.attempt <= accepted.attempt;
   }
 
-  /** What the peer was seen to acknowledge, by whichever of its processes. */
-  get acknowledged(): readonly SeenAcknowledged[] {
-    return this.#seen.all;
+  /** This server's, with what the peer was seen to acknowledge by whichever of its processes. */
+  hello(attempt: number): Hello {
+    const { bootNonce, standing } = this.#context;
+    const { storeUuid, isJoined } = standing;
+    const known = { servers: standing.servers(), acknowledged: this.#seen.all };
+    const ids = localIds(this.#context, this.peer);
+    return { ...ids, bootNonce, attempt, storeUuid, isJoined, ...known };
   }
 
   /** The Hello exchange is complete. `onEnd` is called when it breaks, not when it is replaced. */

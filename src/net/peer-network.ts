@@ -22,6 +22,7 @@ import type {
 import { Dialer } from "./dialer.ts";
 import { GrpcForwarder } from "./forwarder.ts";
 import { dials } from "./handshake.ts";
+import { Knocker } from "./knocker.ts";
 import { LogLimit } from "./log-limit.ts";
 import { type NetworkContext, PeerLink, type PeerStats } from "./peer-link.ts";
 import { type OnForward, PeerServer } from "./peer-server.ts";
@@ -87,8 +88,8 @@ export async function createPeerNetwork(options: PeerNetworkOptions): Promise<Pe
 
 interface Peer {
   readonly link: PeerLink;
-  /** Present when this server has the smaller id. */
-  readonly dialer: Dialer | undefined;
+  /** A dialer where this server has the smaller id; undefined: it takes no part. */
+  readonly caller: Dialer | Knocker | undefined;
   address: string;
 }
 
@@ -165,7 +166,7 @@ class GrpcPeerNetwork implements PeerNetwork {
       if (peer === undefined) this.#add(id, address);
       else {
         peer.address = address;
-        peer.dialer?.setAddress(address);
+        peer.caller?.setAddress(address);
       }
     }
     for (const [id, peer] of this.#peers) {
@@ -178,8 +179,8 @@ class GrpcPeerNetwork implements PeerNetwork {
 
   abstain(): void {
     this.#isAbstaining = true;
-    for (const { link, dialer } of this.#peers.values()) {
-      dialer?.close();
+    for (const { link, caller } of this.#peers.values()) {
+      caller?.close();
       link.close();
       link.markUnreachable("this server takes no part");
     }
@@ -202,9 +203,9 @@ class GrpcPeerNetwork implements PeerNetwork {
     const link = new PeerLink(id, this.#context);
     const { self, standing } = this.#context;
     const isAbstaining = this.#isAbstaining || standing.distrust() !== undefined;
-    const isDialled = dials(self, id) && !isAbstaining;
-    const dialer = isDialled ? new Dialer(link, address, this.#context) : undefined;
-    this.#peers.set(id, { link, dialer, address });
+    const Caller = dials(self, id) ? Dialer : Knocker;
+    const caller = isAbstaining ? undefined : new Caller(link, address, this.#context);
+    this.#peers.set(id, { link, caller, address });
   }
 
   async #close(): Promise<void> {
@@ -216,7 +217,7 @@ class GrpcPeerNetwork implements PeerNetwork {
   }
 }
 
-function closePeer({ link, dialer }: Peer): void {
-  dialer?.close();
+function closePeer({ link, caller }: Peer): void {
+  caller?.close();
   link.close();
 }

@@ -11,6 +11,7 @@ import {
   type ServerUnaryCall,
   status,
 } from "@grpc/grpc-js";
+import { defined } from "../base/assert.ts";
 import type { ServerId } from "../base/brands.ts";
 import type { Result } from "../base/result.ts";
 import type { ForwardAnswer, ForwardCall } from "../replica/ports.ts";
@@ -28,7 +29,7 @@ import {
   protoToHello,
 } from "../wire/peer-forward.ts";
 import { protoToFetchSnapshot } from "../wire/peer-snapshot.ts";
-import { type Refusal, dials, distrusted, localIds, refusalOf, removed } from "./handshake.ts";
+import { type Refusal, dials, distrusted, KNOCKED, refusalOf, removed } from "./handshake.ts";
 import { type Listener, listen } from "./listener.ts";
 import type { NetworkContext, PeerLink } from "./peer-link.ts";
 import { PEER_SERVICE } from "./peer-channel.ts";
@@ -167,7 +168,7 @@ export class PeerServer {
     if (refusal !== undefined) return refusal;
     if (!dials(hello.from, context.self)) {
       const details = `wrong direction: server ${context.self} dials server ${hello.from}`;
-      return { code: status.FAILED_PRECONDITION, reason: "wrongDirection", details };
+      return { code: status.FAILED_PRECONDITION, reason: KNOCKED, details };
     }
     const byStores = refusalByStores(hello, context);
     if (byStores !== undefined) return byStores;
@@ -179,19 +180,10 @@ export class PeerServer {
   }
 
   #accept(call: Incoming, remote: string, hello: Hello): void {
-    const { context, linkTo } = this.#options;
-    const link = linkTo(hello.from);
-    const { bootNonce, standing } = context;
-    const { storeUuid } = standing;
-    const { acknowledged = [] } = link ?? {};
-    const ids = localIds(context, hello.from);
-    const { attempt } = hello;
-    const { isJoined } = standing;
-    const servers = standing.servers();
-    const answer = { ...ids, bootNonce, attempt, storeUuid, isJoined, servers, acknowledged };
-    call.write({ hello: helloToProto(answer) });
+    const link = defined(this.#options.linkTo(hello.from), "who is accepted is a peer");
+    call.write({ hello: helloToProto(link.hello(hello.attempt)) });
     const cut = (): void => this.#listener?.cut(remote);
-    link?.attach(call, { hello, cut, isCalled: false, onEnd: () => {} });
+    link.attach(call, { hello, cut, isCalled: false, onEnd: () => {} });
     call.resume();
   }
 
@@ -199,7 +191,8 @@ export class PeerServer {
   #refuse(call: Incoming, remote: string, refusal: Refusal): void {
     const { logLimit, timers, tuning } = this.#options.context;
     const { code, reason, details } = refusal;
-    logLimit.warn("peerRefused", `${reason} ${hostOf(remote)}`, { remote, reason, details });
+    const subject = `${reason} ${hostOf(remote)}`;
+    if (reason !== KNOCKED) logLimit.warn("peerRefused", subject, { remote, reason, details });
     call.write({ refusal: { reason, details } });
     call.emit("error", { code, details });
     const cancel = timers.after(tuning.connectTimeoutMs, () => this.#listener?.cut(remote));

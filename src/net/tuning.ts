@@ -19,6 +19,8 @@ export interface PeerTuning {
   /** Wait between dials: doubles from min to max, each drawn from its upper half. */
   readonly backoffMsMin: number;
   readonly backoffMsMax: number;
+  /** Between knocks at a peer that does not dial; one that knows this server is faster. */
+  readonly knockMs: number;
   /** A frame is closed when it reaches this; one larger message travels alone. */
   readonly frameBytesMax: number;
   /** Bulk up to this much may share a frame with urgent messages: it does not delay them. */
@@ -43,6 +45,7 @@ export const DEFAULT_TUNING: PeerTuning = {
   keepAliveMs: 500,
   backoffMsMin: 100,
   backoffMsMax: 1_000,
+  knockMs: 1_500,
   frameBytesMax: 256 * 1024,
   mixedBulkBytesMax: 16 * 1024,
   urgentMessagesMax: 8_192,

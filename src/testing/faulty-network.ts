@@ -167,6 +167,11 @@ export class FaultyNetwork {
     return this.#members.get(self)?.isPeer(peer) === true;
   }
 
+  /** Whether a server knocks at those on its list that do not dial it. */
+  knocks(self: ServerId): boolean {
+    return this.#members.get(self)?.standing.servers() !== undefined;
+  }
+
   /** Whether each of two servers has the other on its list. */
   arePeers(one: ServerId, other: ServerId): boolean {
     const [member, peer] = [this.#members.get(one), this.#members.get(other)];

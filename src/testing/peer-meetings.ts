@@ -9,6 +9,7 @@
 import type { ServerId } from "../base/brands.ts";
 import { dials, localIds, type Refusal, refusalOf, removed } from "../net/handshake.ts";
 import { heedRefusal, refusalByStores, SeenByGroup, type Standing } from "../net/standing.ts";
+import { DEFAULT_TUNING } from "../net/tuning.ts";
 import type { Envelope } from "../raft/messages.ts";
 import type { SeenAcknowledged } from "../wire/peer-forward.ts";
 import type { ProcessClock } from "./process-clock.ts";
@@ -68,7 +69,8 @@ export class PeerMeetings {
   begin(one: Meeter, other: Meeter, onMet: () => void): void {
     const [dialler, called] = inRoles(one, other);
     dialler.clock.enter(() => {
-      if (dialler.standing.distrust() !== undefined || !dialler.isPeer(called.self)) return;
+      if (dialler.standing.distrust() !== undefined) return;
+      if (!dialler.isPeer(called.self)) return this.#knock(called, dialler);
       const hello = this.#helloOf(dialler, called);
       this.#tell(dialler, called, () => this.#onHello(dialler, called, hello, onMet));
     });
@@ -86,6 +88,22 @@ export class PeerMeetings {
   /** A process has got a message from a peer's process of that nonce. */
   note(receiver: Meeter, from: ServerId, envelope: Envelope, bootNonce: string): void {
     this.#seenOf(receiver, from).note(envelope, bootNonce);
+  }
+
+  /** Of one that is not dialled. What it tells may have the other one begin anew. */
+  #knock(knocker: Meeter, other: Meeter): void {
+    const knock = (): void => {
+      const { standing } = knocker;
+      const servers = standing.servers();
+      if (standing.distrust() !== undefined || !knocker.isPeer(other.self)) return;
+      if (servers === undefined) return;
+      this.#tell(knocker, other, () => {
+        other.standing.onServers(servers);
+        const isPast = !other.isPeer(knocker.self) && other.standing.isRemoved(knocker.self);
+        if (isPast) this.#refuse(other, knocker, removed(knocker.self));
+      });
+    };
+    this.#options.world.after(DEFAULT_TUNING.knockMs, () => knocker.clock.enter(knock));
   }
 
   // ---- The called end

@@ -23,6 +23,7 @@ import {
   id,
   peerList,
   startPair,
+  startProxy,
   startServer,
   type TestServer,
   until,
@@ -160,6 +161,50 @@ test("a Hello from a peer that should be dialled is refused", async () => {
   stream.write({ hello: { ...HELLO, fromServer: 2, toServer: 1 } });
   await until("it is refused", () => stream.error() !== undefined);
   expect(stream.error()?.details).toMatch(/wrong direction/);
+});
+
+const KNOCKING = {
+  standing: { servers: (): ServerList => ({ revision: 9 as Revision, servers: [] }) },
+  tuning: { knockMs: 5 },
+};
+
+test.each([
+  ["does not know it", {}],
+  ["knows an old address", { 4: "127.0.0.1:1" }],
+])("a server knocks at a peer that %s, and is dialled; no log has its direction", async (_, peers) => {
+  let knocks = 0;
+  const onServers = (): void => {
+    if (++knocks === 3) one.network.setPeers(peerList({ 4: four.network.address }));
+  };
+  const one = await startServer({ self: 1, peers, standing: { onServers } });
+  const four = await startServer({ self: 4, peers: { 1: one.network.address }, ...KNOCKING });
+  await until("it is dialled", () => four.told.includes("reachable 1"));
+  expect(four.told).toEqual(["reachable 1"]);
+  expect(JSON.stringify([one.log, four.log])).not.toContain("wrong direction");
+});
+
+test("a server that was removed long ago is told so when it knocks", async () => {
+  let isTold = false;
+  const one = await startServer({ self: 1, standing: { isRemoved: () => true } });
+  const standing = { ...KNOCKING.standing, onRemoved: () => void (isTold = true) };
+  await startServer({ self: 4, peers: { 1: one.network.address }, ...KNOCKING, standing });
+  await until("it is told", () => isTold);
+});
+
+test("who is dialled, abstains, has closed or knows nothing of the root does not knock", async () => {
+  const [door, clock] = await Promise.all([startProxy(undefined), startProxy(undefined)]);
+  const peers = { 1: door.address };
+  const tuning = { knockMs: 50, connectTimeoutMs: 50 };
+  const dialled = await startServer({ self: 2, peers: NOWHERE, ...KNOCKING });
+  await connected(await startServer({ self: 1, peers: { 2: dialled.network.address } }), dialled);
+  dialled.network.setPeers(peerList(peers));
+  (await startServer({ self: 3, peers, ...KNOCKING })).network.abstain();
+  await (await startServer({ self: 4, peers, ...KNOCKING })).network.close();
+  await startServer({ self: 5, peers, tuning });
+  await startServer({ self: 6, peers: { 1: clock.address }, ...KNOCKING, tuning });
+  await until("another one has knocked again and again", () => clock.accepted() >= 3);
+  for (const proxy of [door, clock]) proxy.close();
+  expect(door.accepted()).toBe(0);
 });
 
 test("a stream that begins with a batch is refused and delivers nothing", async () => {

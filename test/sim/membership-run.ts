@@ -62,10 +62,10 @@ export class MembershipRun {
     return working.filter((server) => {
       const { id } = server;
       if (properties.recordOf(id)?.isRemoved !== true || saysRemoved(server)) return false;
-      // Whoever is still talked to, or dials somebody.
-      return members.some(
-        (other) => network.arePeers(id, other.id) || (id < other.id && network.lists(id, other.id)),
-      );
+      // Whoever is still talked to, dials somebody, or knocks.
+      const calls = (other: SimServer): boolean =>
+        network.lists(id, other.id) && (id < other.id || network.knocks(id));
+      return members.some((other) => network.arePeers(id, other.id) || calls(other));
     });
   }
 }

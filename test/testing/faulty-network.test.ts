@@ -160,3 +160,29 @@ test.each([false, true])("an idle peer hears of newer servers; cut at first: %s"
   await clock.advance(1_000);
   expect(onServers.mock.calls).toEqual([[list]]);
 });
+
+test("a server that is not dialled knocks, and is met by what it tells", async () => {
+  const clock = new VirtualClock();
+  const prng = Prng.fromSeed(7);
+  const network = new FaultyNetwork({ world: clock, prng, quality: PERFECT_LINKS });
+  let hasHeard = false;
+  const join = (self: ServerId, standing: Partial<Standing>, isPeer: () => boolean) =>
+    network.join({
+      self,
+      clock: new ProcessClock(clock),
+      bootNonce: `process-${self}`,
+      standing: { ...volatileStanding(`store-${self}`), ...standing },
+      isPeer,
+      events: recordingEvents(),
+      onForward: REFUSE_FORWARD,
+    });
+  const onServers = (): void => {
+    if (hasHeard) return;
+    hasHeard = true;
+    network.peersChanged(ONE);
+  };
+  join(ONE, { onServers }, () => hasHeard);
+  join(TWO, { servers: () => ({ revision: 9 as Revision, servers: [] }) }, () => true);
+  await clock.advance(3_000);
+  expect(network.haveMet(ONE, TWO)).toBe(true);
+});

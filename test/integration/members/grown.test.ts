@@ -72,6 +72,21 @@ test(
   120_000,
 );
 
+test(
+  "a server that slept through a replacement makes a majority with the newcomer alone",
+  () =>
+    withCluster(3, async (cluster) => {
+      await cluster.kill(1);
+      const { grpc } = await cluster.join();
+      await change(cluster, "replace", "3", grpc);
+      await cluster.waitReady([4]);
+      await Promise.all([2, 3].map((id) => cluster.kill(id)));
+      await cluster.startServer(1);
+      await cluster.waitReady([1, 4]);
+    }),
+  120_000,
+);
+
 test("a newcomer that lists one server meets the others by its word, whoever leads", () => {
   let listed: ServerAddresses | undefined;
   const config: ConfigOf = (own) =>
