@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { accusationOf, type RunReport, Tally, tablesOf } from "./chaos.ts";
+import { accusationOf, repetitionOf, type RunReport, Tally, tablesOf } from "./chaos.ts";
 
 const REPORT: RunReport = {
   minutes: 2.5,
@@ -16,6 +16,8 @@ const REPORT: RunReport = {
   ],
 };
 
+const CIRCUMSTANCES = { commit: "abc", servers: 5, only: ["held-up"], logFolder: "logs" };
+
 test("a run ends with a table of its operations by outcome, and of its faults", () => {
   const lines = tablesOf(REPORT)
     .split("\n")
@@ -27,14 +29,19 @@ test("a run ends with a table of its operations by outcome, and of its faults", 
 });
 
 test("violations are named with their seed, commit and logs, and the command that repeats the first one's round", () => {
-  const circumstances = { commit: "abc", servers: 5, only: ["held-up"], logFolder: "logs" };
-  const text = accusationOf(REPORT, circumstances);
+  const text = accusationOf(REPORT, { ...CIRCUMSTANCES, isRouted: false });
   expect(text).toContain("VIOLATION of reads (seed 42): client-1: too old");
   expect(text).toContain("VIOLATION of servers (seed 43): server 2 has ended");
   expect(text).toContain("commit abc; the servers' logs are in logs");
   const [, minutes, rest] = /--minutes (\S+) (.*)$/m.exec(text) ?? [];
   expect(Number(minutes)).toBeCloseTo(2.5 / 3);
   expect(rest).toBe("--servers 5 --only held-up --seed 42");
+});
+
+test("a routed run is repeated as a whole", () => {
+  expect(repetitionOf(REPORT, { ...CIRCUMSTANCES, isRouted: true })).toContain(
+    "npm run chaos -- --routed --minutes 2.5 --servers 5 --only held-up --seed 40\n",
+  );
 });
 
 test("rounds add up, and what a server has done wrong is told of the round in which it did", () => {
@@ -50,6 +57,7 @@ test("rounds add up, and what a server has done wrong is told of the round in wh
   tally.add({ ...round, recoveredAfterMs: 20, violations: [] }, [], 5);
   tally.add({ ...round, recoveredAfterMs: 30, violations: [stale] }, [ended], 6);
   tally.add({ ...round, recoveredAfterMs: 10, violations: [] }, [ended], 7);
+  tally.addViolations([], [ended, ended], 7);
   expect(tally.report()).toEqual({
     operations: 18,
     operationsByKind: { grant: { applied: 3, notApplied: 6, unknown: 9 } },
@@ -60,6 +68,7 @@ test("rounds add up, and what a server has done wrong is told of the round in wh
     violations: [
       { ...ended, seed: 6 },
       { ...stale, seed: 6 },
+      { ...ended, seed: 7 },
     ],
   });
 });

@@ -69,7 +69,7 @@ export async function runChaos(options: RunOptions): Promise<RunReport> {
       // What is half changed or does not serve would bury the cause under its consequences.
       if (report.violations.length > 0) break;
     }
-    tally.addStored(await judgeStored(cluster), roundSeed);
+    tally.addViolations(await judgeStored(cluster), cluster.violations, roundSeed);
     return { minutes, seed, ...tally.report() };
   } finally {
     await cluster.stop();
@@ -99,16 +99,17 @@ export class Tally {
     for (const [name, count] of report.faults) {
       this.#faults[name] = (this.#faults[name] ?? 0) + count;
     }
-    const fresh = ofServers.slice(this.#serverViolations);
-    this.#serverViolations = ofServers.length;
-    for (const one of [...fresh, ...report.violations]) this.#violations.push({ ...one, seed });
+    this.addViolations(report.violations, ofServers, seed);
     this.#revisions += report.revisions;
     this.#memberChanges += report.memberChanges;
     this.#slowestRecoveryMs = Math.max(this.#slowestRecoveryMs, report.recoveredAfterMs);
   }
 
-  addStored(violations: readonly Violation[], seed: number): void {
-    for (const one of violations) this.#violations.push({ ...one, seed });
+  /** `ofServers` are all since the run began. */
+  addViolations(found: readonly Violation[], ofServers: readonly Violation[], seed: number): void {
+    const fresh = ofServers.slice(this.#serverViolations);
+    this.#serverViolations = ofServers.length;
+    for (const one of [...fresh, ...found]) this.#violations.push({ ...one, seed });
   }
 
   report(): Omit<RunReport, "minutes" | "seed"> {
@@ -152,24 +153,34 @@ export function tablesOf({ faults, operationsByKind, ...report }: RunReport): st
 /** How to come by what was found once more. */
 export interface Circumstances {
   readonly commit: string;
+  readonly isRouted: boolean;
   readonly servers: number;
   readonly only: readonly string[];
   readonly logFolder: string;
 }
 
-/** Every violation with its seed, and the command that makes the same faults again. */
+/** Every violation with its seed, and the command that makes the first one's round again. */
 export function accusationOf(report: RunReport, circumstances: Circumstances): string {
-  const { commit, logFolder, only, servers } = circumstances;
   const { minutes, violations } = report;
-  const names = only.map((name) => ` --only ${name}`).join("");
   const seed = violations[0]?.seed ?? report.seed;
-  const how = `--minutes ${roundMinutesOf(minutes)} --servers ${servers}${names} --seed ${seed}`;
   return [
     ...violations.map(
       ({ check, what, seed: its }) => `VIOLATION of ${check} (seed ${its}): ${what}`,
     ),
+    repetitionOf({ minutes: roundMinutesOf(minutes), seed }, circumstances),
+  ].join("\n");
+}
+
+/** Where to look, and the command that makes the same faults again. */
+export function repetitionOf(
+  { minutes, seed }: Pick<RunReport, "minutes" | "seed">,
+  { commit, isRouted, logFolder, only, servers }: Circumstances,
+): string {
+  const names = only.map((name) => ` --only ${name}`).join("");
+  const how = `--minutes ${minutes} --servers ${servers}${names} --seed ${seed}`;
+  return [
     `commit ${commit}; the servers' logs are in ${logFolder}`,
-    `the same faults again: npm run chaos -- ${how}`,
+    `the same faults again: npm run chaos -- ${isRouted ? "--routed " : ""}${how}`,
     "",
   ].join("\n");
 }

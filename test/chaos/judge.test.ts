@@ -150,7 +150,7 @@ test("a right round is accepted", () => {
 
 test("a stale reader is accused: it shows the map as it was before what it knew (law 19)", () => {
   const stale = { ...lookup(8, 10, OWNED), client: "other" };
-  expect(accused(round({ reads: [...READS, stale] }))).toEqual(["linearizable", "reads"]);
+  expect(accused(round({ reads: [...READS, stale] }))).toEqual(["linearizable", "positions", "reads"]);
 });
 
 test("a reader that lags and says so is not", () => {
@@ -172,19 +172,19 @@ test("a client whose present goes back is accused, a direct word of one server i
 });
 
 test("a read that shows what was never so is accused", () => {
-  expect(accused(round({ reads: [lookup(7, 14, OWNED)] }))).toEqual(["linearizable", "reads"]);
+  expect(accused(round({ reads: [lookup(7, 14, OWNED)] }))).toEqual(["linearizable", "positions", "reads"]);
 });
 
 test("an acknowledged write that is lost is accused", () => {
   const frames = [...FRAMES.slice(0, 3), frame(15, { kind: "progress" })];
-  expect(accused(round({ frames, reads: [] }))).toEqual(["acknowledged-writes"]);
+  expect(accused(round({ frames, reads: [] }))).toEqual(["positions"]);
 });
 
 test("a range that is granted twice at once is accused, by its epoch and by its owners", () => {
   const twice = changed(14, "granted", OWNED, range({ epoch: 10, owner: "b", revision: 14 }));
   const frames = [...FRAMES.slice(0, 2), twice];
   const seen = round({ frames, operations: [grant(1, 10, "a", FREE)], reads: [] });
-  expect(accused(seen)).toEqual(["acknowledged-writes", "epochs"]);
+  expect(accused(seen)).toEqual(["epochs", "positions"]);
 });
 
 test("an epoch that comes again is accused", () => {

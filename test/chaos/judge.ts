@@ -44,12 +44,13 @@ export interface RoundSeen {
 const VIOLATIONS_MAX = 5;
 
 export function judgeRound({ map, operations, reads, watches }: RoundSeen): readonly Violation[] {
+  const history = [...operations, ...reads.flatMap(readToLookups)];
   return [
     ...map.violations.slice(0, VIOLATIONS_MAX),
-    ...judge(operations, map.witness)
+    ...judge(history, map.witness)
       .slice(0, VIOLATIONS_MAX)
-      .map((what): Violation => ({ check: "acknowledged-writes", what })),
-    ...judgeBlackBox([...operations, ...reads.flatMap(readToLookups)], firstStatesOf(map.witness))
+      .map((what): Violation => ({ check: "positions", what })),
+    ...judgeBlackBox(history, firstStatesOf(map.witness))
       .slice(0, VIOLATIONS_MAX)
       .map((what): Violation => ({ check: "linearizable", what })),
     ...judgeReads(map, operations, reads).slice(0, VIOLATIONS_MAX),

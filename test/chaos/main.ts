@@ -9,7 +9,7 @@ import os from "node:os";
 import path from "node:path";
 import { fileURLToPath } from "node:url";
 import { Cleanups } from "../bench/cleanups.ts";
-import { accusationOf, runChaos, type RunOptions, tablesOf } from "./chaos.ts";
+import { accusationOf, repetitionOf, runChaos, type RunOptions, tablesOf } from "./chaos.ts";
 import { DISTURBANCES } from "./disturbances.ts";
 import { leftOutOf } from "./host/instruments.ts";
 import { type ChaosOptions, parseOptions, USAGE, UsageError } from "./options.ts";
@@ -34,7 +34,7 @@ process.exit();
 
 /** Answers the exit code. */
 async function run(options: ChaosOptions): Promise<number> {
-  const { jsonFile, minutes, only, planted, servers } = options;
+  const { isRouted, jsonFile, minutes, only, planted, servers } = options;
   const seed = options.seed ?? Math.floor(Math.random() * 2 ** 32);
   const wanted = DISTURBANCES.filter(({ name }) => only.length === 0 || only.includes(name));
   const leftOut = await leftOutOf(wanted);
@@ -59,16 +59,18 @@ async function run(options: ChaosOptions): Promise<number> {
     say,
     onCluster: (stop) => void cleanups.add(stop),
   };
-  const report = await (options.isRouted ? runRouted({ ...plan, cleanups }) : runChaos(plan));
+  const report = await (isRouted ? runRouted({ ...plan, cleanups }) : runChaos(plan));
   process.stdout.write("pins" in report ? routedTablesOf(report) : tablesOf(report));
   for (const line of omissions) process.stdout.write(`${line}\n`);
+  const neverBit = plan.disturbances.flatMap(({ name }) => (name in report.faults ? [] : name));
+  if (neverBit.length > 0) process.stdout.write(`NEVER BIT: ${neverBit.join(" ")}\n`);
   if (jsonFile !== undefined) {
-    writeFileSync(jsonFile, `${JSON.stringify({ ...report, leftOut }, undefined, 2)}\n`);
+    writeFileSync(jsonFile, `${JSON.stringify({ ...report, leftOut, neverBit }, undefined, 2)}\n`);
   }
   keepsLogs = report.violations.length > 0;
   if (!keepsLogs) return 0;
-  if ("pins" in report) return 1;
-  process.stdout.write(accusationOf(report, { commit: commit(), servers, only, logFolder }));
+  const how = { commit: commit(), isRouted, servers, only, logFolder };
+  process.stdout.write("pins" in report ? repetitionOf(report, how) : accusationOf(report, how));
   return 1;
 }
 

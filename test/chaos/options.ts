@@ -8,7 +8,7 @@ export const USAGE: string = [
   "usage: npm run chaos -- [--minutes M] [--only NAME] [--servers 3|5] [--seed S] [--json FILE]",
   "",
   "--minutes M   how long faults come and go (1); the judge and the healing take longer",
-  "--only NAME   nothing but this; may be given several times",
+  "--only NAME   nothing but this; may be given several times; --routed keeps its own faults",
   "--servers N   three servers (the usual) or five",
   "--seed S      of the schedule and of what each fault draws; drawn and printed if left out",
   "--plant NAME  a liar, to see it accused; may be given several times",

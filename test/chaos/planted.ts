@@ -16,7 +16,7 @@ export const PLANTED = {
   /** A server that answers linearizable look-ups from an old map. */
   "stale-reader": "reads",
   /** A server that acknowledges grants which it has told nobody of. */
-  "lost-write": "acknowledged-writes",
+  "lost-write": "positions",
   /** A storage node that goes on serving what was granted to another. */
   "second-owner": "one-owner",
 } as const satisfies Readonly<Record<string, CheckName>>;

@@ -12,7 +12,7 @@ import { ApplySlices } from "../../src/replica/apply-slices.ts";
 import { Applier } from "../../src/replica/applier.ts";
 import { systemClock, systemTimers } from "../../src/server/system.ts";
 import { applyEntry } from "../integration/support/stored-state.ts";
-import { judgeReplicas, type StoredReplica } from "./stored.ts";
+import { judgeCatchingUp, judgeReplicas, type StoredReplica } from "./stored.ts";
 
 /** Its state at an index is named by the index, unless another one is given. */
 function replica(
@@ -25,6 +25,17 @@ function replica(
   const stored = { group: 1 as GroupId, snapshotIndex, lastIndex: last, digestAt };
   return { serverId, appliedIndex: applied, stored };
 }
+
+test.each([
+  ["all have caught up", [7, 7, 7], []],
+  ["one stays behind", [7, 4, 7], ["server 2 stays at 4 of 7 in group 0"]],
+  ["nobody tells", [0, 0], [1, 2].map((id) => `server ${id} stays at 0 of 1 in group 0`)],
+])("before the disks are compared, %s", async (_, ofRoot, accusations) => {
+  const appliedOf = (id: number, group: number): Promise<number> =>
+    Promise.resolve(group === 0 ? (ofRoot[id - 1] ?? 0) : 90);
+  const violations = await judgeCatchingUp([1, 2, 3].slice(0, ofRoot.length), appliedOf, 0);
+  expect(violations.map(({ what }) => what)).toEqual(accusations);
+});
 
 test("equal states are accepted, also where one lags or has a later snapshot or an open tail", () => {
   const replicas = [

@@ -23,11 +23,11 @@ const CATCH_UP_MS = 20_000;
 
 /** Kills all servers, and looks at what they leave. */
 export async function judgeStored(cluster: ChaosCluster): Promise<readonly Violation[]> {
-  await caughtUp(cluster);
+  const appliedOf = (id: number, group: number) => appliedIndex(cluster, id, group);
+  const behind = await judgeCatchingUp(cluster.ids, appliedOf, CATCH_UP_MS);
   const applied = new Map<string, number>();
   for (const id of cluster.ids) {
-    for (const group of GROUPS)
-      applied.set(`${id} ${group}`, await appliedIndex(cluster, id, group));
+    for (const group of GROUPS) applied.set(`${id} ${group}`, await appliedOf(id, group));
   }
   await Promise.all(cluster.ids.map((id) => cluster.server(id).kill()));
   const replicas: StoredReplica[] = [];
@@ -49,7 +49,7 @@ export async function judgeStored(cluster: ChaosCluster): Promise<readonly Viola
   const unequal = GROUPS.flatMap((group) =>
     judgeReplicas(replicas.filter(({ stored }) => stored.group === group)),
   );
-  return [...unreadable, ...unequal];
+  return [...behind, ...unreadable, ...unequal];
 }
 
 /** Of one group. */
@@ -78,15 +78,24 @@ export function judgeReplicas(replicas: readonly StoredReplica[]): readonly Viol
   return [{ check: "replicas", what: `group ${group} differs at ${index}: servers ${sides}` }];
 }
 
-async function caughtUp(cluster: ChaosCluster): Promise<void> {
-  const endMs = performance.now() + CATCH_UP_MS;
+/** Every server applies what any has applied by now: else there is nothing to compare it with. */
+export async function judgeCatchingUp(
+  ids: readonly number[],
+  appliedOf: (id: number, group: number) => Promise<number>,
+  patienceMs: number,
+): Promise<readonly Violation[]> {
+  const endMs = performance.now() + patienceMs;
+  const violations: Violation[] = [];
   for (const group of GROUPS) {
-    for (;;) {
-      const all = await Promise.all(cluster.ids.map((id) => appliedIndex(cluster, id, group)));
-      if (new Set(all).size === 1 || performance.now() > endMs) break;
-      await delay(50);
+    const goal = Math.max(1, ...(await Promise.all(ids.map((id) => appliedOf(id, group)))));
+    for (const id of ids) {
+      while ((await appliedOf(id, group)) < goal && performance.now() < endMs) await delay(50);
+      const applied = await appliedOf(id, group);
+      const what = `server ${id} stays at ${applied} of ${goal} in group ${group}`;
+      if (applied < goal) violations.push({ check: "replicas", what });
     }
   }
+  return violations;
 }
 
 async function appliedIndex(cluster: ChaosCluster, id: number, group: number): Promise<number> {

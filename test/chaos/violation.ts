@@ -4,7 +4,9 @@ import { BrokenProperty } from "../sim/must.ts";
 
 /** What was told first, then what is stored, then how the run itself went. */
 export type CheckName =
-  /** What was acknowledged stands in the log at its revision, and nothing that nobody asked for. */
+  /** Every answer stands in the log at its revision, and nothing that nobody asked for. */
+  | "positions"
+  /** The store behind the storage nodes has what was acknowledged, and nothing that was denied. */
   | "acknowledged-writes"
   /** A read shows the map at its revision; a linearizable one nothing older than was known. */
   | "reads"

@@ -20,6 +20,7 @@ const Report = z.strictObject({
   faults: z.record(z.string(), z.int()),
   // Only what takes privileges may be missing.
   leftOut: z.record(z.string().regex(/^(disk-full|sync-.*)$/), z.string()),
+  neverBit: z.array(z.string()),
   memberChanges: z.int(),
   revisions: z.int(),
   slowestRecoveryMs: z.number(),
@@ -47,8 +48,9 @@ test("two minutes of faults break nothing", { timeout: TIMEOUT_MS }, async () =>
   expect(report.operationsByKind["server replaced"]?.applied).toBeGreaterThan(0);
   expect(memberChanges).toBeGreaterThan(0);
   expect(operations).toBeGreaterThan(2_000);
+  const named = [...Object.keys({ ...report.faults, ...report.leftOut }), ...report.neverBit];
+  expect(new Set(named)).toEqual(new Set(DISTURBANCES.map(({ name }) => name)));
   for (const name of Object.keys(report.faults)) {
-    expect(DISTURBANCES.map((one) => one.name)).toContain(name);
     expect(chaos.output()).toMatch(new RegExp(`${name}(?: for \\d+ ms)?: `));
   }
   for (const what of ["grant", "accept", "renew", "lookup linearizable"]) {
