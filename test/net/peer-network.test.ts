@@ -171,17 +171,20 @@ const KNOCKING = {
 test.each([
   ["does not know it", {}],
   ["knows an old address", { 4: "127.0.0.1:1" }],
-])("a server knocks at a peer that %s, and is dialled; no log has its direction", async (_, peers) => {
-  let knocks = 0;
-  const onServers = (): void => {
-    if (++knocks === 3) one.network.setPeers(peerList({ 4: four.network.address }));
-  };
-  const one = await startServer({ self: 1, peers, standing: { onServers } });
-  const four = await startServer({ self: 4, peers: { 1: one.network.address }, ...KNOCKING });
-  await until("it is dialled", () => four.told.includes("reachable 1"));
-  expect(four.told).toEqual(["reachable 1"]);
-  expect(JSON.stringify([one.log, four.log])).not.toContain("wrong direction");
-});
+])(
+  "a server knocks at a peer that %s, and is dialled; no log has its direction",
+  async (_, peers) => {
+    let knocks = 0;
+    const onServers = (): void => {
+      if (++knocks === 3) one.network.setPeers(peerList({ 4: four.network.address }));
+    };
+    const one = await startServer({ self: 1, peers, standing: { onServers } });
+    const four = await startServer({ self: 4, peers: { 1: one.network.address }, ...KNOCKING });
+    await until("it is dialled", () => four.told.includes("reachable 1"));
+    expect(four.told).toEqual(["reachable 1"]);
+    expect(JSON.stringify([one.log, four.log])).not.toContain("wrong direction");
+  },
+);
 
 test("a server that was removed long ago is told so when it knocks", async () => {
   let isTold = false;

@@ -12,7 +12,7 @@ import os from "node:os";
 import { fileURLToPath } from "node:url";
 import { addCoverage, type Coverage, missing, newCoverage } from "./coverage.ts";
 import { minimise } from "./minimise.ts";
-import { parseOptions, type SimOptions, USAGE, UsageError } from "./options.ts";
+import { commandOf, parseOptions, type SimOptions, USAGE, UsageError } from "./options.ts";
 import { runSeed } from "./run-seed.ts";
 import { type Failure, SeedFailure } from "./seed-failure.ts";
 import type { Chosen } from "./shape.ts";
@@ -66,7 +66,8 @@ async function main(options: SimOptions): Promise<number> {
   const tally = new Tally();
   if (options.isVerbose) await runVerbosely(options, tally);
   else await runMany(options, tally);
-  const lacking = tally.seeds >= COVERING_SEEDS ? missing(tally.coverage, options) : [];
+  const isCovering = tally.seeds >= COVERING_SEEDS;
+  const lacking = isCovering ? missing(tally.coverage, options) : [];
   const { seeds, passed, coverage } = tally;
   const failed = tally.failed.map(({ seed, what }) => ({ seed, what }));
   if (options.jsonFile !== undefined) {
@@ -75,6 +76,8 @@ async function main(options: SimOptions): Promise<number> {
   }
   if (!options.isVerbose) printCoverage(coverage);
   for (const { seed, what } of failed) say(`seed ${seed}: ${what}`);
+  if (!options.isVerbose && !isCovering)
+    say(`coverage is demanded from ${COVERING_SEEDS} seeds on`);
   if (lacking.length > 0) say(`never happened in ${seeds} seeds: ${lacking.join(", ")}`);
   // It may take long, and is interrupted without loss: the report is written.
   if (!options.isVerbose) await printMinimised(tally.failed, options);
@@ -149,12 +152,6 @@ function printFailure(
   if (tally.failed.length <= LOGS_PRINTED) process.stdout.write(`${log}\n`);
   say(`seed ${seed} FAILED at commit ${commit()}: ${what}`);
   say(`again: ${commandOf(seed, chosen)}`);
-}
-
-function commandOf(seed: number, { mode, clocks, keep }: Chosen): string {
-  const given = { seed, mode, clocks, keep: keep?.length === 0 ? "none" : keep?.join(",") };
-  const args = Object.entries(given).filter(([, value]) => value !== undefined);
-  return `npm run sim -- ${args.map(([name, value]) => `--${name} ${value}`).join(" ")}`;
 }
 
 function commit(): string {

@@ -111,3 +111,10 @@ function positiveNumber(given: ReadonlyMap<string, string>, name: string): numbe
   if (!isFitting) throw new UsageError(`${name} is a positive number, not ${text}`);
   return number;
 }
+
+/** What runs one seed again. */
+export function commandOf(seed: number, { mode, clocks, keep }: Chosen): string {
+  const given = { seed, mode, clocks, keep: keep?.length === 0 ? "none" : keep?.join(",") };
+  const args = Object.entries(given).filter(([, value]) => value !== undefined);
+  return `npm run sim -- ${args.map(([name, value]) => `--${name} ${value}`).join(" ")}`;
+}

@@ -4,6 +4,7 @@
  */
 
 import { type ChildProcess, fork } from "node:child_process";
+import { commandOf } from "./options.ts";
 import { runSeed, type SeedRun } from "./run-seed.ts";
 import { type Failure, SeedFailure } from "./seed-failure.ts";
 import type { Chosen } from "./shape.ts";
@@ -86,7 +87,7 @@ function drive(worker: ChildProcess, { chosen, nextSeed, onResult }: PoolOptions
     worker.once("error", reject);
     worker.once("exit", (code, signal) => {
       if (present === undefined) return;
-      reject(new Error(`a worker ended (${signal ?? code}) while it ran seed ${present}`));
+      reject(new Error(`a worker ended (${signal ?? code}); again: ${commandOf(present, chosen)}`));
     });
     next();
   });

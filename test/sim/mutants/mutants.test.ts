@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { defined } from "../../../src/base/assert.ts";
 import { parseMutant, patchedTexts, readMutants } from "./mutant.ts";
-import { tableWith } from "./table.ts";
+import { tableWith, unwrittenRows } from "./table.ts";
 import { type Finding, SIMULATIONS, Trials } from "./trial.ts";
 
 const MUTANTS = readMutants();
@@ -13,7 +13,8 @@ test.each(MUTANTS)("the patch of row $id applies to the source as it is", (mutan
   expect(() => patchedTexts(mutant)).not.toThrow();
 });
 
-test("no row is there twice, and at most ten do not apply", () => {
+test("every row is there once, and at most ten do not apply", () => {
+  expect(unwrittenRows(MUTANTS)).toEqual([]);
   expect(new Set(MUTANTS.map(({ id }) => id)).size).toBe(MUTANTS.length);
   expect(MUTANTS.filter(({ lacks }) => lacks !== undefined).length).toBeLessThanOrEqual(10);
 });
