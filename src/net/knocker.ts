@@ -42,7 +42,10 @@ export class Knocker {
     const link = this.#link;
     const context = this.#context;
     const again = (): void => this.#wait();
-    if (link.isReachable || context.standing.servers() === undefined) return again();
+    const { standing } = context;
+    // Nobody needs a removed one to dial, and its address may be another's by now.
+    const isMissed = !link.isReachable && !standing.isRemoved(link.peer);
+    if (!isMissed || standing.servers() === undefined) return again();
     const attempt = new DialAttempt({
       link,
       address: this.#address,

@@ -32,5 +32,8 @@ export function followServers(options: FollowedServersOptions): () => void {
   };
   servers.onChange(follow);
   if (servers.list !== undefined) follow();
-  return () => cancel();
+  return () => {
+    servers.onChange(() => {});
+    cancel();
+  };
 }

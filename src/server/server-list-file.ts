@@ -1,7 +1,7 @@
 /**
  * The servers that this one knew when it last ran, in a file of its data directory: after a restart
  * nothing of the root is applied before a leader is heard, and the leader may be one that only the
- * root told of. What cannot be read is no loss: peers tell it again.
+ * root told of. What cannot be read is told again by any peer that knows this server.
  */
 
 import type { Bytes } from "../base/bytes.ts";

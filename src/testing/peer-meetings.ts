@@ -96,7 +96,7 @@ export class PeerMeetings {
       const { standing } = knocker;
       const servers = standing.servers();
       if (standing.distrust() !== undefined || !knocker.isPeer(other.self)) return;
-      if (servers === undefined) return;
+      if (servers === undefined || standing.isRemoved(other.self)) return;
       this.#tell(knocker, other, () => {
         other.standing.onServers(servers);
         const isPast = !other.isPeer(knocker.self) && other.standing.isRemoved(knocker.self);

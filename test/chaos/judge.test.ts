@@ -150,7 +150,11 @@ test("a right round is accepted", () => {
 
 test("a stale reader is accused: it shows the map as it was before what it knew (law 19)", () => {
   const stale = { ...lookup(8, 10, OWNED), client: "other" };
-  expect(accused(round({ reads: [...READS, stale] }))).toEqual(["linearizable", "positions", "reads"]);
+  expect(accused(round({ reads: [...READS, stale] }))).toEqual([
+    "linearizable",
+    "positions",
+    "reads",
+  ]);
 });
 
 test("a reader that lags and says so is not", () => {
@@ -172,7 +176,11 @@ test("a client whose present goes back is accused, a direct word of one server i
 });
 
 test("a read that shows what was never so is accused", () => {
-  expect(accused(round({ reads: [lookup(7, 14, OWNED)] }))).toEqual(["linearizable", "positions", "reads"]);
+  expect(accused(round({ reads: [lookup(7, 14, OWNED)] }))).toEqual([
+    "linearizable",
+    "positions",
+    "reads",
+  ]);
 });
 
 test("an acknowledged write that is lost is accused", () => {

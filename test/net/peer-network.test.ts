@@ -194,7 +194,7 @@ test("a server that was removed long ago is told so when it knocks", async () =>
   await until("it is told", () => isTold);
 });
 
-test("who is dialled, abstains, has closed or knows nothing of the root does not knock", async () => {
+test("nobody knocks who is dialled, abstains, has closed or knows no servers, nor at a removed one", async () => {
   const [door, clock] = await Promise.all([startProxy(undefined), startProxy(undefined)]);
   const peers = { 1: door.address };
   const tuning = { knockMs: 50, connectTimeoutMs: 50 };
@@ -204,7 +204,9 @@ test("who is dialled, abstains, has closed or knows nothing of the root does not
   (await startServer({ self: 3, peers, ...KNOCKING })).network.abstain();
   await (await startServer({ self: 4, peers, ...KNOCKING })).network.close();
   await startServer({ self: 5, peers, tuning });
-  await startServer({ self: 6, peers: { 1: clock.address }, ...KNOCKING, tuning });
+  const standing = { ...KNOCKING.standing, isRemoved: () => true };
+  await startServer({ self: 6, peers, ...KNOCKING, standing });
+  await startServer({ self: 7, peers: { 1: clock.address }, ...KNOCKING, tuning });
   await until("another one has knocked again and again", () => clock.accepted() >= 3);
   for (const proxy of [door, clock]) proxy.close();
   expect(door.accepted()).toBe(0);

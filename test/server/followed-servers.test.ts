@@ -71,3 +71,11 @@ test("what was known before is followed at once, and the end ends the farewells"
   await bench.clock.advance(2 * FAREWELL_MS);
   expect(bench.peers).toEqual([1, 2, 3]);
 });
+
+test("what is learnt after the end is neither followed nor written", () => {
+  const bench = new Bench();
+  bench.follow();
+  bench.end();
+  bench.servers.learn(listed(5, [3]));
+  expect([bench.peers, bench.written]).toEqual([[], []]);
+});
