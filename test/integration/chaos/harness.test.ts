@@ -30,7 +30,9 @@ test("a stale server, a lost grant and a second owner, planted among the honest,
 test("a signal in the middle of it ends the servers and leaves nothing behind", async () => {
   const temporary = freshFolder();
   const only = ["--only", "held-up", "--only", "server-replaced"];
-  const chaos = run(temporary, "--minutes", "5", ...only);
+  // With this seed the fault comes at once; with others only after eight seconds.
+  const chaos = run(temporary, "--minutes", "5", "--seed", "20", ...only);
+  await chaos.says("round 1 of 5");
   await chaos.says("held-up for ");
   chaos.child.kill("SIGINT");
   expect((await chaos.ended).code).toBe(130);
