@@ -121,25 +121,18 @@ export function freshFolder(): string {
   return folder;
 }
 
-/** A port from which three servers, ten ports apart, find theirs free. */
+/**
+ * A port from which three servers, ten ports apart, find theirs free. It is below those that the
+ * system gives to outgoing connections, which could take one before its server listens, and below
+ * those of real-cluster.ts.
+ */
 export async function freeBasePort(): Promise<number> {
   for (let attempt = 0; attempt < 50; attempt++) {
-    const base = await freePort();
+    const base = 10_000 + Math.floor(Math.random() * 9_900);
     const ports = [0, 10, 20].flatMap((offset) => [0, 1, 2].map((kind) => base + offset + kind));
-    if ((ports.at(-1) ?? 0) > 65_535) continue;
     if ((await Promise.all(ports.map(isFree))).every(Boolean)) return base;
   }
   throw new Error("no run of free ports");
-}
-
-function freePort(): Promise<number> {
-  return new Promise((resolve) => {
-    const server = createServer().listen(0, "127.0.0.1", () => {
-      const address = server.address();
-      const port = typeof address === "object" && address !== null ? address.port : 0;
-      server.close(() => resolve(port));
-    });
-  });
 }
 
 function isFree(port: number): Promise<boolean> {
