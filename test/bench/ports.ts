@@ -2,8 +2,9 @@
 
 import { createServer } from "node:net";
 
-const FIRST_PORT = 20_000;
-const LAST_PORT = 31_900;
+/** Below those of real-cluster.ts, whose servers may start beside these. */
+const FIRST_PORT = 10_000;
+const LAST_PORT = 19_900;
 const ATTEMPTS = 100;
 
 /** A base such that it and every port at these offsets from it is free now. */

@@ -7,7 +7,7 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { readClusterFile, type ClusterServerEntry } from "../../../src/cli/dev/cluster-file.ts";
 import {
   cleanUp,
-  freeBasePort,
+  freeClusterPort,
   freshFolder,
   isAlive,
   scriptPath,
@@ -27,7 +27,7 @@ let launcher: Running;
 
 beforeAll(async () => {
   folder = freshFolder();
-  const port = String(await freeBasePort());
+  const port = String(await freeClusterPort());
   launcher = start(BINARY, ["dev", "--data-dir", folder, "--base-port", port]);
   await until(() => launcher.output().includes("Ctrl-C stops the cluster"), "ready", 60_000);
 });
@@ -138,7 +138,7 @@ test("the survivor of three is alive, not ready with the reason, and ready again
 test("a second process on a server's data directory is refused, and harms nothing", async () => {
   const config = readFileSync(path.join(folder, "s1.yaml"), "utf8");
   const other = path.join(folder, "other.yaml");
-  const free = await freeBasePort();
+  const free = await freeClusterPort();
   const listen = (text: string, kind: string, port: number): string =>
     text.replace(new RegExp(`(listen:[^]*?${kind}: )\\S+`), `$1127.0.0.1:${port}`);
   writeFileSync(

@@ -7,7 +7,7 @@ import { readClusterFile, type ClusterFile } from "../../../src/cli/dev/cluster-
 import { isPaused } from "../../../src/cli/dev/processes.ts";
 import {
   cleanUp,
-  freeBasePort,
+  freeClusterPort,
   freshFolder,
   isAlive,
   scriptPath,
@@ -38,7 +38,7 @@ async function startCluster(
   args: readonly string[] = [],
   options: Parameters<typeof start>[2] = {},
 ): Promise<Running> {
-  const basePort = String(await freeBasePort());
+  const basePort = String(await freeClusterPort());
   const flags = ["--data-dir", folder, "--base-port", basePort, ...args];
   const launcher = start(LAUNCHER, ["dev", ...flags], options);
   await launcher.says(args.includes("json") ? '"event":"ready"' : "is ready");
@@ -101,7 +101,7 @@ test("Ctrl-C of a terminal, which all processes get, is one orderly stop", async
 
 test("a signal while it starts ends it, too", async () => {
   const folder = freshFolder();
-  const port = String(await freeBasePort());
+  const port = String(await freeClusterPort());
   const launcher = start(LAUNCHER, ["dev", "--data-dir", folder, "--base-port", port]);
   await launcher.says("started server 3");
   launcher.child.kill("SIGINT");
@@ -257,7 +257,7 @@ test("a second launcher on the same folder is refused and harms nothing", async 
 
 test("a busy port is named before any server starts", async () => {
   const folder = freshFolder();
-  const base = await freeBasePort();
+  const base = await freeClusterPort();
   const taken = createServer();
   await new Promise<void>((resolve) => taken.listen(base + 11, "127.0.0.1", resolve));
   const { code, output } = await dev(folder, "--base-port", String(base));

@@ -1,10 +1,10 @@
 // Starts programs of the CLI as real processes, and waits for what they say and do.
 import { spawn, type ChildProcess, type StdioOptions } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
-import { createServer } from "node:net";
 import os from "node:os";
 import path from "node:path";
 import { fileURLToPath } from "node:url";
+import { freeBasePort } from "../../bench/ports.ts";
 
 const DEADLINE_MS = 20_000;
 
@@ -121,26 +121,9 @@ export function freshFolder(): string {
   return folder;
 }
 
-/**
- * A port from which three servers, ten ports apart, find theirs free. It is below those that the
- * system gives to outgoing connections, which could take one before its server listens, and below
- * those of real-cluster.ts.
- */
-export async function freeBasePort(): Promise<number> {
-  for (let attempt = 0; attempt < 50; attempt++) {
-    const base = 10_000 + Math.floor(Math.random() * 9_900);
-    const ports = [0, 10, 20].flatMap((offset) => [0, 1, 2].map((kind) => base + offset + kind));
-    if ((await Promise.all(ports.map(isFree))).every(Boolean)) return base;
-  }
-  throw new Error("no run of free ports");
-}
-
-function isFree(port: number): Promise<boolean> {
-  return new Promise((resolve) => {
-    const server = createServer();
-    server.once("error", () => resolve(false));
-    server.listen(port, "127.0.0.1", () => server.close(() => resolve(true)));
-  });
+/** A port from which three servers, ten ports apart, find theirs free. */
+export function freeClusterPort(): Promise<number> {
+  return freeBasePort([0, 10, 20].flatMap((server) => [0, 1, 2].map((kind) => server + kind)));
 }
 
 /** Ends whatever a test has left. Servers end with their launcher. */
