@@ -30,7 +30,7 @@ test("a stale server, a lost grant and a second owner, planted among the honest,
 test("a signal in the middle of it ends the servers and leaves nothing behind", async () => {
   const temporary = freshFolder();
   const only = ["--only", "held-up", "--only", "server-replaced"];
-  // With this seed the fault comes at once; with others only after eight seconds.
+  // With this seed the fault comes at once; with others after up to eight seconds.
   const chaos = run(temporary, "--minutes", "5", "--seed", "20", ...only);
   await chaos.says("round 1 of 5");
   await chaos.says("held-up for ");
