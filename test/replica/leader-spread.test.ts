@@ -85,7 +85,10 @@ test("the fuller server goes first, of equals the one with the smaller number", 
 // ago, by its own delay, and counts its quiet time from what it has seen.
 
 const STEP_MS = 2_000;
-/** Two delays and a step are less than a settling time, as heartbeats are. */
+/**
+ * As late as rule 3 can bear: the fuller server hears of a change that late, the next hears of its
+ * move a step and as much later, and together that is just a settling time. Heartbeats are faster.
+ */
 const DELAY_STEPS_MAX = 2;
 
 interface Cluster {
@@ -177,9 +180,30 @@ function fewestMoves(start: readonly number[]): number {
     .reduce((sum, count, at) => sum + Math.max(0, count - share - (at < larger ? 1 : 0)), 0);
 }
 
+/** So many steps with one server (or none) unsteady, then a group's new leader; by remainders. */
+interface Election {
+  readonly steps: number;
+  readonly group: number;
+  readonly leader: number;
+  readonly unsteady: number;
+  readonly allowed: boolean;
+}
+
+/** The fuller server hears last of an election, and its move must still reach the next in time. */
+const LATEST_NEWS: [{ leaders: number[]; delays: number[] }, Election[]] = [
+  { leaders: [1, 1, 2, 1, 1, 1], delays: [0, 0, 2, 2] },
+  [
+    { steps: 1, group: 0, leader: 2, unsteady: 0, allowed: false },
+    { steps: 6, group: 1, leader: 3, unsteady: 0, allowed: true },
+    { steps: 1, group: 2, leader: 3, unsteady: 0, allowed: false },
+    { steps: 1, group: 3, leader: 2, unsteady: 0, allowed: false },
+    { steps: 2, group: 1, leader: 3, unsteady: 0, allowed: false },
+  ],
+];
+
 test("after whatever elections and failures, what everybody knows of is spread move by move", () => {
   const events = fc.array(
-    fc.record({
+    fc.record<Election>({
       steps: fc.integer({ min: 1, max: 20 }),
       group: fc.nat(),
       leader: fc.nat(),
@@ -210,9 +234,9 @@ test("after whatever elections and failures, what everybody knows of is spread m
       for (const { steps, group, leader, unsteady, allowed } of changes) {
         const steady = all.filter((server) => server !== (unsteady % (all.length + 1)) + 1);
         run(steps, steady, allowed);
-        const elected = [...(cluster.history.at(-1) ?? [])];
-        elected[group % elected.length] = (leader % all.length) + 1;
-        cluster.history.push(elected);
+        // Within the last step: one of its own, in which nobody looks, would add to every delay.
+        const present = cluster.history.at(-1) ?? [];
+        present[group % present.length] = (leader % all.length) + 1;
       }
       run(stepsFor(leaders, all.length), all, true);
       const end = counts(cluster.history.at(-1) ?? [], all);
@@ -221,6 +245,6 @@ test("after whatever elections and failures, what everybody knows of is spread m
       run(100, all, true);
       expect(cluster.moves).toHaveLength(before);
     }),
-    { numRuns: 100 },
+    { numRuns: 100, examples: [LATEST_NEWS] },
   );
 });
