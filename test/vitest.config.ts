@@ -9,7 +9,10 @@ import { defineConfig } from "vitest/config";
 const TYPESCRIPT = new URL("typescript.mjs", import.meta.url).href;
 
 const INTEGRATION = tests("integration/**/*");
-const BUSY = tests("integration/{bench,history,leaders,soak,stop,watchers}/*");
+const BUSY = tests(
+  "integration/{bench,history,leaders,soak,stop,watchers}/*",
+  "integration/{chaos/harness,members/growth}",
+);
 /** Of the integration tests `npm test` has these three lists; a new file is long unless named. */
 const SHORT = tests(
   "integration/grpc/*",

@@ -1,5 +1,5 @@
 // Chaos itself: liars that must be found, and what its command says when it is not understood or
-// stopped.
+// stopped. It runs alone: a storage node that gets no processor holds nothing, and so can't lie.
 import { readdirSync, readFileSync } from "node:fs";
 import path from "node:path";
 import { afterAll, expect, test } from "vitest";
@@ -24,7 +24,8 @@ test("a stale server, a lost grant and a second owner, planted among the honest,
   expect((await chaos.ended).code, chaos.output()).toBe(1);
   const { violations } = Accusations.parse(JSON.parse(readFileSync(jsonFile, "utf8")));
   const accused = new Set(violations.map(({ check }) => check));
-  expect(accused, chaos.output()).toEqual(new Set([...Object.values(PLANTED), "linearizable"]));
+  const message = `accused: ${[...accused].join(", ")}\n${chaos.output()}`;
+  expect(accused, message).toEqual(new Set([...Object.values(PLANTED), "linearizable"]));
 });
 
 test("a signal in the middle of it ends the servers and leaves nothing behind", async () => {
