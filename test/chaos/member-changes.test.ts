@@ -149,3 +149,16 @@ test("one store a round is harmed however late its turn comes, and has its time 
   for (const id of [1, 2]) await changes.replaceHarmed(id, harm, Prng.fromSeed(id));
   expect(changes.completed).toEqual(new Map([["server replaced", 1]]));
 });
+
+test.each([
+  { failures: CHANGE_MS / COMMAND_MS - 1, accused: 0 },
+  { failures: CHANGE_MS / COMMAND_MS, accused: 1 },
+])("a change has its time from the end of the harm: $failures commands fail", async (expected) => {
+  const cluster = new FakeCluster();
+  cluster.nowMs = HEALED_AT_MS;
+  cluster.failuresLeft = expected.failures;
+  const changes = changesOf(cluster);
+  const harm = () => Promise.resolve((cluster.nowMs += CHANGE_MS) > 0);
+  await changes.replaceHarmed(1, harm, Prng.fromSeed(1));
+  expect(changes.violations).toHaveLength(expected.accused);
+});

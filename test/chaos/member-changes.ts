@@ -56,7 +56,7 @@ export class MemberChanges {
   readonly #sleep: (ms: number) => Promise<void>;
   /** Ends when nobody is at work. */
   #turn: Promise<unknown> = Promise.resolve();
-  /** Of the present turn. */
+  /** Of the present change. */
   #begunAtMs = 0;
   /** The first harm has its turn however late: slow changes before it would crowd it out. */
   #isHarmOwed = true;
@@ -92,7 +92,10 @@ export class MemberChanges {
     this.#isHarmOwed = false;
     return this.#inTurn(async () => {
       const old = this.#present(wanted, prng);
-      return (await harm(old)) ? this.#replace(old, prng) : undefined;
+      if (!(await harm(old))) return undefined;
+      // The harm is a fault like others, and takes two restarts: the healing is not before its end.
+      this.#begunAtMs = this.#nowMs();
+      return this.#replace(old, prng);
     }, isOwed);
   }
 
