@@ -26,8 +26,7 @@ import type { RoundHistory } from "./round-history.ts";
 
 export interface LoadClientOptions {
   readonly name: string;
-  readonly endpoints: readonly string[];
-  /** Those who are there just now, to be asked one by one. */
+  /** Those who are there just now: to begin with, and to be asked one by one. */
   readonly presentEndpoints: () => readonly string[];
   readonly channels: ChannelFactory;
   readonly prng: Prng;
@@ -61,8 +60,8 @@ export class LoadClient {
 
   constructor(options: LoadClientOptions) {
     this.#options = options;
-    const { channels, endpoints, name } = options;
-    this.#client = realClient(endpoints, name, channels);
+    const { channels, name, presentEndpoints } = options;
+    this.#client = realClient(presentEndpoints(), name, channels);
   }
 
   /** Until the signal, and then to the end of what is under way. */

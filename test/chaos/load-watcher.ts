@@ -14,7 +14,8 @@ import type { RoundHistory } from "./round-history.ts";
 
 export interface LoadWatcherOptions {
   readonly name: string;
-  readonly endpoints: readonly string[];
+  /** For each new client. */
+  readonly presentEndpoints: () => readonly string[];
   readonly prng: Prng;
   readonly history: RoundHistory;
   readonly scope: WatchInput;
@@ -50,8 +51,8 @@ export class LoadWatcher {
   }
 
   async #follow(signal: AbortSignal): Promise<void> {
-    const { endpoints, keyspace, prng, scope } = this.#options;
-    const client = realClient(endpoints, this.name);
+    const { keyspace, presentEndpoints, prng, scope } = this.#options;
+    const client = realClient(presentEndpoints(), this.name);
     const leaving = AbortSignal.timeout(prng.nextInteger(STAYS_MS.min, STAYS_MS.max));
     const options = { signal: AbortSignal.any([signal, leaving]) };
     const input = {

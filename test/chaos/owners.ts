@@ -20,7 +20,8 @@ import { type Violation, violationOf } from "./violation.ts";
 
 export interface OwnersOptions {
   readonly nodeIds: readonly string[];
-  readonly endpoints: readonly string[];
+  /** For each new process. */
+  readonly presentEndpoints: () => readonly string[];
   /** Where there may be servers while the round lasts. */
   readonly possibleEndpoints: readonly string[];
   readonly history: RoundHistory;
@@ -115,7 +116,7 @@ export class Owners implements OwnersField {
   }
 
   async #startProcess(node: Node, hasLock: boolean): Promise<void> {
-    const { endpoints, history } = this.#options;
+    const { history, presentEndpoints } = this.#options;
     const { deaf, memory, nodeId, ways } = node;
     const { signal } = this.#ending;
     while (!signal.aborted) {
@@ -123,7 +124,7 @@ export class Owners implements OwnersField {
       const lock = { bootId: BOOT_ID, lockFile: `1:${Number(nodeId.replace(/\D/g, ""))}` };
       const start = hasLock ? { ...lock, startCount: node.starts } : undefined;
       const { channels } = ways;
-      const shared = { endpoints, channels, history, signal, deaf };
+      const shared = { endpoints: presentEndpoints(), channels, history, signal, deaf };
       const process = { name, nodeId, memory, start, ...shared };
       try {
         node.process = await ChaosOwner.start(process);

@@ -94,7 +94,9 @@ export class Round {
     const { endpoints, possibleEndpoints } = cluster;
     this.#options = options;
     this.#prng = Prng.fromSeed(seed);
-    const shared = { endpoints, history: this.#history, keyspace: KEYSPACE };
+    // Of the servers that are there when the round begins, none may be left at its end.
+    const presentEndpoints = (): readonly string[] => cluster.endpoints;
+    const shared = { presentEndpoints, history: this.#history, keyspace: KEYSPACE };
     const drawn = (): Prng => Prng.fromSeed(this.#prng.nextUint32());
     const nodeIds = Array.from({ length: NODES }, (_, at) => `node-${round}-${at + 1}`);
     const isFirstDeaf = planted.includes("second-owner");
@@ -107,10 +109,9 @@ export class Round {
     });
     this.#clients = Array.from({ length: CLIENTS }, (_, at) => {
       const name = `client-${round}-${at + 1}`;
-      const presentEndpoints = (): readonly string[] => cluster.endpoints;
       const lies = { planted, staleServer: endpoints[0], losesGrants: at === 0 };
       const channels = lyingChannels(lies, grpcChannel);
-      const own = { name, keys: KEYS, nodeIds, channels, prng: drawn(), presentEndpoints };
+      const own = { name, keys: KEYS, nodeIds, channels, prng: drawn() };
       return new LoadClient({ ...shared, ...own });
     });
   }
@@ -263,7 +264,6 @@ export class Round {
     const request = { keyspace: KEYSPACE, read };
     const startedAt = performance.now();
     const options = { deadlineMs: RECOVERY_MS };
-    // Of the servers that a client knew when the round began, none may be left.
     const client = realClient(this.#options.cluster.endpoints, `last-${this.#options.round}`);
     const listing = client.directory.listRanges(request, options);
     const answer = await listing.finally(() => client.close());
