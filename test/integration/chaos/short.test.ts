@@ -1,7 +1,7 @@
 // The short form of chaos: two minutes of everything, by a seed that is drawn anew each time.
 import { readdirSync, readFileSync } from "node:fs";
 import path from "node:path";
-import { afterAll, expect, test } from "vitest";
+import { afterAll, expect, onTestFailed, test } from "vitest";
 import { z } from "zod";
 import { DISTURBANCES } from "../../chaos/disturbances.ts";
 import { cleanUp, freshFolder, scriptPath, start } from "../cli/processes.ts";
@@ -34,7 +34,9 @@ test("two minutes of faults break nothing", { timeout: TIMEOUT_MS }, async () =>
   const jsonFile = path.join(results, "report.json");
   const args = ["chaos", "--minutes", String(MINUTES), "--json", jsonFile];
   const chaos = start(BOOTSTRAP, args, { env: { TMPDIR: temporary } });
-  expect(await chaos.ended, chaos.output()).toEqual({ code: 0, signal: null });
+  // Also when the time runs out: the seed is nowhere else.
+  onTestFailed(() => void process.stdout.write(chaos.output()));
+  expect(await chaos.ended).toEqual({ code: 0, signal: null });
   const report = Report.parse(JSON.parse(readFileSync(jsonFile, "utf8")));
   const times = Object.values(report.faults).reduce((sum, count) => sum + count, 0);
   const { memberChanges, operations, seed, revisions, slowestRecoveryMs } = report;
