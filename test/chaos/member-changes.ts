@@ -93,7 +93,7 @@ export class MemberChanges {
     return this.#inTurn(async () => {
       const old = this.#present(wanted, prng);
       if (!(await harm(old))) return undefined;
-      // The harm is a fault like others, and takes two restarts: the healing is not before its end.
+      // The harm is a fault like others: the healing is not before its end.
       this.#begunAtMs = this.#nowMs();
       return this.#replace(old, prng);
     }, isOwed);

@@ -1,5 +1,5 @@
 // Chaos itself: liars that must be found, and what its command says when it is not understood or
-// stopped. It runs alone: a storage node that gets no processor holds nothing, and so can't lie.
+// stopped. It runs alone: starved of the processor, the second owner may go unaccused.
 import { readdirSync, readFileSync } from "node:fs";
 import path from "node:path";
 import { afterAll, expect, test } from "vitest";
