@@ -1,6 +1,7 @@
 // What the scripts of package.json start, and how that ends with them. Plain JavaScript on Node's
 // own modules, as bootstrap.mjs, which uses it.
 import { spawn } from "node:child_process";
+import fs from "node:fs";
 import os from "node:os";
 import path from "node:path";
 import { fileURLToPath } from "node:url";
@@ -18,10 +19,14 @@ export function run(file, args) {
   return untilEnd(spawn(file, args, { cwd: ROOT, stdio: "inherit" }));
 }
 
-/** As run, with the lowest priority; what it prints follows in one piece at its end. */
+/**
+ * As run, with the lowest priority; what it prints follows in one piece at its end. It has a
+ * session of its own, which no Ctrl-C reaches: the channel tells it when we are gone.
+ */
 export async function runInBackground(file, args) {
-  const child = spawn(file, args, { cwd: ROOT, stdio: ["ignore", "pipe", "pipe"] });
-  os.setPriority(child.pid, os.constants.priority.PRIORITY_LOW);
+  const stdio = ["ignore", "pipe", "pipe", "ipc"];
+  const child = spawn(file, args, { cwd: ROOT, detached: true, stdio });
+  giveWay(child.pid);
   const printed = [];
   for (const stream of [child.stdout, child.stderr]) {
     stream.on("data", (chunk) => printed.push(chunk));
@@ -33,6 +38,20 @@ export async function runInBackground(file, args) {
   await isClosed;
   process.stdout.write(Buffer.concat(printed));
   return exitCode;
+}
+
+/**
+ * Linux may share the processors among sessions first, and look at priorities only within each
+ * (autogroups, sched(7)): there the lowest priority still takes half from what is supervised.
+ */
+function giveWay(pid) {
+  const { PRIORITY_LOW } = os.constants.priority;
+  os.setPriority(pid, PRIORITY_LOW);
+  try {
+    fs.writeFileSync(`/proc/${pid}/autogroup`, String(PRIORITY_LOW));
+  } catch {
+    // Another system, or one that does not allow it: the process's own priority is all there is.
+  }
 }
 
 /** Who asks us to end ends the child, and what would come after it. */

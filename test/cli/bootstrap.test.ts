@@ -1,5 +1,6 @@
 // What `npm start` and `npm test` do on a fresh clone and on a ready one, and how the binary starts
 // from there: in the small clone of small-clone.ts.
+import { existsSync, readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { z } from "zod";
@@ -18,6 +19,11 @@ afterEach(() => {
 
 function said(stdout: string): z.infer<typeof Said> {
   return Said.parse(JSON.parse(stdout.split("\n")[0] ?? ""));
+}
+
+/** What Linux says of the share of this session; empty where sessions have none. */
+function ownAutogroup(): string {
+  return existsSync("/proc/self/autogroup") ? readFileSync("/proc/self/autogroup", "utf8") : "";
 }
 
 describe("a start", () => {
@@ -177,6 +183,16 @@ describe("a test run ends with its count, from the report and not from the text"
     const { stdout } = await clone.run("bootstrap.mjs", "test", "--all");
     expect(stdout).toBe("205 passed, 0 failed\n");
     expect(clone.calls().join()).not.toContain("--project");
+  });
+
+  test("has the seeds give way, to processes of other sessions too", async () => {
+    clone.write("prepared.json", JSON.stringify(fiveTests));
+    clone.write("prepared-seeds.json", JSON.stringify({ report: { passed: 200, failed: [] } }));
+    const before = ownAutogroup();
+    await clone.run("bootstrap.mjs", "test");
+    const group: unknown = before === "" ? "" : expect.stringMatching(/ nice 19\n$/);
+    expect(JSON.parse(clone.read("priority.json"))).toEqual({ nice: 19, group });
+    expect(ownAutogroup()).toBe(before);
   });
 
   test("that is told to end does not pass", async () => {

@@ -61,9 +61,16 @@ const PARTS: Record<string, string> = {
     }
   `,
 
-  // Writes the report that the test prepared, and ends as it says.
+  // The same, and notes how much of the processors it is given.
   "test/sim/main.ts": `
     import fs from "node:fs";
+    import os from "node:os";
+    import { setImmediate } from "node:timers/promises";
+    // Whoever has started this and then the tests has said all that there is about priorities.
+    while (!fs.readFileSync("calls.txt", "utf8").includes("vitest")) await setImmediate();
+    const hasGroup = fs.existsSync("/proc/self/autogroup");
+    const group = hasGroup ? fs.readFileSync("/proc/self/autogroup", "utf8") : "";
+    fs.writeFileSync("priority.json", JSON.stringify({ nice: os.getPriority(), group }));
     const args = process.argv.slice(2);
     const at = args.indexOf("--json");
     fs.appendFileSync("calls.txt", ["sim", ...args.slice(0, at)].join(" ") + "\\n");
@@ -141,13 +148,17 @@ export class SmallClone {
     return fs.existsSync(path.join(this.root, file));
   }
 
+  read(file: string): string {
+    return fs.readFileSync(path.join(this.root, file), "utf8");
+  }
+
   folders(): string[] {
     return fs.readdirSync(this.root);
   }
 
   calls(): string[] {
     if (!this.has("calls.txt")) return [];
-    return fs.readFileSync(path.join(this.root, "calls.txt"), "utf8").trimEnd().split("\n");
+    return this.read("calls.txt").trimEnd().split("\n");
   }
 
   launch(script: "bootstrap.mjs" | "cadastre.cjs", args: readonly string[]): ChildProcess {

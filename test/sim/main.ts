@@ -51,6 +51,7 @@ class Tally {
 if (process.argv[2] === "--worker") {
   serveSeeds();
 } else {
+  endWithParent();
   try {
     process.exitCode = await main(parseOptions(process.argv.slice(2)));
   } catch (error) {
@@ -59,6 +60,14 @@ if (process.argv[2] === "--worker") {
     say(`${text}${isUsage ? `\n${USAGE}` : ""}`);
     process.exitCode = isUsage ? 2 : 1;
   }
+}
+
+/** Whoever holds a channel to us takes us along, also while we are still being loaded. */
+function endWithParent(): void {
+  if (process.send === undefined) return;
+  if (!process.connected) process.exit(1);
+  process.once("disconnect", () => process.exit(1));
+  process.channel?.unref();
 }
 
 /** Answers the exit code. */
