@@ -13,18 +13,16 @@ const BUSY = tests(
   "integration/{bench,history,leaders,soak,stop,watchers}/*",
   "integration/{chaos/harness,members/growth}",
 );
-/** Of the integration tests `npm test` has these three lists; a new file is long unless named. */
+/** Of the integration tests `npm test` has these two lists; a new file is long unless named. */
 const SHORT = tests(
   "integration/grpc/*",
   "integration/demo/{changing-owners,deaf-owner}",
   "integration/net/{broken-connections,overtaking}",
   "integration/storage/{lock,real-disks}",
 );
-/** Longer than all that run beside it: projects begin in the order of their names. */
-const CHAOS = tests("integration/chaos/short");
-const SHORT_AND_BUSY = tests("integration/bench/{raw-pipe,short}");
+const SHORT_AND_BUSY = tests("integration/bench/{raw-pipe,short}", "integration/chaos/short");
 /** Tests of the scripts and of the simulation itself, which start processes or run whole seeds. */
-const LONG_UNIT = tests("cli/bootstrap", "sim/{determinism,progress}");
+const LONG_UNIT = tests("cli/bootstrap", "sim/{determinism,main,progress}");
 
 const UNIT = {
   testTimeout: 20_000,
@@ -45,11 +43,15 @@ export default defineConfig({
     allowOnly: false,
     projects: [
       { name: "unit", include: tests("**/*"), exclude: [...INTEGRATION, ...LONG_UNIT], ...UNIT },
-      { name: "chaos", include: CHAOS, ...WAITING },
       { name: "integration", include: SHORT, ...WAITING },
       { name: "busy", include: SHORT_AND_BUSY, ...ALONE },
       { name: "long-unit", include: LONG_UNIT, ...UNIT },
-      { name: "long", include: INTEGRATION, exclude: [...CHAOS, ...SHORT, ...BUSY], ...WAITING },
+      {
+        name: "long",
+        include: INTEGRATION,
+        exclude: [...SHORT, ...SHORT_AND_BUSY, ...BUSY],
+        ...WAITING,
+      },
       { name: "long-busy", include: BUSY, exclude: SHORT_AND_BUSY, ...ALONE },
     ].map((test) => ({ test })),
   },
