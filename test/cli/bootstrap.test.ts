@@ -21,9 +21,13 @@ function said(stdout: string): z.infer<typeof Said> {
   return Said.parse(JSON.parse(stdout.split("\n")[0] ?? ""));
 }
 
-/** What Linux says of the share of this session; empty where sessions have none. */
-function ownAutogroup(): string {
-  return existsSync("/proc/self/autogroup") ? readFileSync("/proc/self/autogroup", "utf8") : "";
+/**
+ * What Linux says of the share of this session: undefined where sessions have none, and empty in
+ * the machine's first session, whose children get one with a session of their own all the same.
+ */
+function ownAutogroup(): string | undefined {
+  const file = "/proc/self/autogroup";
+  return existsSync(file) ? readFileSync(file, "utf8") : undefined;
 }
 
 describe("a start", () => {
@@ -190,7 +194,7 @@ describe("a test run ends with its count, from the report and not from the text"
     clone.write("prepared-seeds.json", JSON.stringify({ report: { passed: 200, failed: [] } }));
     const before = ownAutogroup();
     await clone.run("bootstrap.mjs", "test");
-    const group: unknown = before === "" ? "" : expect.stringMatching(/ nice 19\n$/);
+    const group: unknown = before === undefined ? "" : expect.stringMatching(/ nice 19\n$/);
     expect(JSON.parse(clone.read("priority.json"))).toEqual({ nice: 19, group });
     expect(ownAutogroup()).toBe(before);
   });
