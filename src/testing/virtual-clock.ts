@@ -11,6 +11,8 @@ import type { MonotonicMs } from "../base/brands.ts";
 import type { Clock, Timers } from "../replica/ports.ts";
 import { EventHeap } from "./event-heap.ts";
 
+const MACROTASKS_AT_A_TIME_MAX = 64;
+
 interface PendingTimer {
   readonly run: () => void;
   isCancelled: boolean;
@@ -80,13 +82,14 @@ export class VirtualClock implements Clock, Timers {
    * have settled, whether that was enough. Answers whether it was; if not, time is at endMs.
    */
   async runUntil(endMs: number, isEnough: () => boolean): Promise<boolean> {
-    await nextMacrotask();
-    while (this.#runWaiting() || this.#runTimer(endMs)) {
-      await nextMacrotask();
-      if (isEnough()) return true;
-    }
-    this.#nowMs = Math.max(this.#nowMs, endMs);
-    return false;
+    let hasRun = false;
+    return await inMacrotasks(() => {
+      if (hasRun && isEnough()) return true;
+      hasRun = this.#runWaiting() || this.#runTimer(endMs);
+      if (hasRun) return undefined;
+      this.#nowMs = Math.max(this.#nowMs, endMs);
+      return false;
+    });
   }
 
   /** Moves time on without running anything: a process that stood still. */
@@ -130,5 +133,35 @@ export class VirtualClock implements Clock, Timers {
 function nextMacrotask(): Promise<void> {
   return new Promise((resolve) => {
     setImmediate(resolve);
+  });
+}
+
+/**
+ * Runs a step again and again, each in a macrotask of its own, until it answers or throws. They are
+ * asked for many at a time: promises settle between two all the same, and Node does not ask the
+ * system for input, which takes as long as a small step.
+ */
+function inMacrotasks<Answer>(step: () => Answer | undefined): Promise<Answer> {
+  return new Promise((resolve, reject) => {
+    let isOver = false;
+    let asked = 0;
+    let left = 0;
+    const askForMore = (): void => {
+      asked = left = Math.min(2 * asked + 1, MACROTASKS_AT_A_TIME_MAX);
+      for (let at = 0; at < asked; at++) setImmediate(run);
+    };
+    const run = (): void => {
+      if (isOver) return;
+      try {
+        const answer = step();
+        isOver = answer !== undefined;
+        if (answer !== undefined) resolve(answer);
+        else if (--left === 0) askForMore();
+      } catch (error) {
+        isOver = true;
+        reject(error);
+      }
+    };
+    askForMore();
   });
 }

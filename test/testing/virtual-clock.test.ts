@@ -35,6 +35,35 @@ test("promises settle between two timers, and soon runs before what is after rea
   expect(ran).toEqual(["timer", "promise", "soon", "after reading", "next timer"]);
 });
 
+test("however many timers are due, all that one began has settled before the next", async () => {
+  const clock = new VirtualClock();
+  let settled = 0;
+  const settledBefore: number[] = [];
+  const work = async (): Promise<void> => {
+    settledBefore.push(settled);
+    await Promise.resolve();
+    await new Promise((resolve) => process.nextTick(resolve));
+    settled++;
+  };
+  const counts = Array.from({ length: 500 }, (_, at) => at);
+  for (const _ of counts) clock.after(1, () => void work());
+  await clock.advance(1);
+  expect(settledBefore).toEqual(counts);
+});
+
+test.each(["is enough", "throws"])("nothing runs after the timer that %s", async (how) => {
+  const clock = new VirtualClock();
+  const run = (): void => {
+    if (how === "throws" && clock.nowMs() === 100) throw new Error("broken");
+  };
+  for (let ms = 1; ms <= 200; ms++) clock.after(ms, run);
+  let asked = 0;
+  const end = await clock.runUntil(200, () => how === "is enough" && ++asked === 100).catch(String);
+  expect(end).toBe(how === "throws" ? "Error: broken" : true);
+  await clock.settle();
+  expect(clock.pendingCount).toBe(100);
+});
+
 test("a frozen process finds its timers overdue", async () => {
   const clock = new VirtualClock();
   const ran: number[] = [];
