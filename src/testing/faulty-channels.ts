@@ -182,7 +182,7 @@ export class FaultyChannels {
         party.clock.after(0.5, () => end(failed(unreachable())));
         return;
       }
-      const sent = { ...call, sentMs, end, open: 0, isRefused: false };
+      const sent = { sentMs, end, open: 0, isRefused: false, ...call };
       const deliver = (): void => {
         if (!this.#isUp(party, address, process)) return;
         process.clock.enter(() => this.#serve(party, address, process, sent));

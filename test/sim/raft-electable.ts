@@ -37,7 +37,7 @@ export function checkElectable(
     const restored = disk.restore();
     const hardState = { ...restored.hardState, commitIndex: restored.snapshot.index };
     const seed = prng.nextUint32();
-    return new RaftCore({ ...config, self: id, seed }, { ...restored, hardState });
+    return new RaftCore({ self: id, seed, ...config }, { ...restored, hardState });
   });
   const up = withoutSome(cores, prng);
   const ticksMax = ELECTION_TIMEOUTS_MAX * config.electionTimeoutTicksMax;
@@ -76,7 +76,7 @@ function speak(up: readonly RaftCore[], sent: readonly Sent[]): void {
 
 /** A step with its write, which is durable at once, and what is sent on both accounts. */
 function stepped(core: RaftCore, given: Given): readonly Sent[] {
-  const { persist, sendNow, sendAfterPersist } = core.step({ ...given, nowMs: 0 as MonotonicMs });
+  const { persist, sendNow, sendAfterPersist } = core.step({ nowMs: 0 as MonotonicMs, ...given });
   const sent = [...sendNow, ...sendAfterPersist].map((outbound) => ({ from: core.self, outbound }));
   if (persist === undefined) return sent;
   const { lastTerm, lastIndex } = persist;

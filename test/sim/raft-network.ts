@@ -218,7 +218,8 @@ export class RaftNetwork {
     const { running } = replica;
     if (running === undefined) return;
     const nowMs = (this.#queue.nowMs + replica.clockOffsetMs) as MonotonicMs;
-    const input: Input = { ...given, nowMs };
+    // The spread comes last: V8 is three times as slow to add a field to one.
+    const input: Input = { nowMs, ...given };
     const { core, config } = running;
     const before = core.status();
     const output = core.step(input);
@@ -372,7 +373,7 @@ export class RaftNetwork {
   }
 
   #configOf(self: ReplicaId): RaftConfig {
-    return { ...this.#limits(), self, seed: this.#prng.nextUint32() };
+    return { self, seed: this.#prng.nextUint32(), ...this.#limits() };
   }
 
   #limits(): Omit<RaftConfig, "self" | "seed"> {

@@ -26,7 +26,7 @@ export function pictureOfMemory<Answer>(memory: RequestMemory<Answer>): MemoryPi
   const clients: (ClientPicture<Answer> & { readonly answers: StoredAnswer<Answer>[] })[] = [];
   for (const record of cut.records()) {
     if (record.kind === "floor") floor = record.floor;
-    else if (record.kind === "client") clients.push({ ...record, answers: [] });
+    else if (record.kind === "client") clients.push({ answers: [], ...record });
     else clients.at(-1)?.answers.push(record);
   }
   cut.close();

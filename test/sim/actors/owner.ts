@@ -105,10 +105,10 @@ export class OwnerProcess extends Party implements Guarding {
   admitted(onlyRangeId?: string): Admitted[] {
     const { seat } = this;
     if (seat === undefined || this.isDead) return [];
-    return seat.holds().flatMap((hold) => {
-      const { keyspace, rangeId, span, epoch, kind, remainingMs } = hold;
-      if (onlyRangeId !== undefined && rangeId !== onlyRangeId) return [];
-      return this.world.samples.within(keyspace, span).flatMap(({ key, name }) => {
+    const admitted: Admitted[] = [];
+    for (const { keyspace, rangeId, span, epoch, kind, remainingMs } of seat.holds()) {
+      if (onlyRangeId !== undefined && rangeId !== onlyRangeId) continue;
+      for (const { key, name } of this.world.samples.within(keyspace, span)) {
         const admission = seat.guard({ keyspace, key, epoch });
         const isAdmitted = admission.ok;
         if (isAdmitted) admission.value.finish();
@@ -117,10 +117,11 @@ export class OwnerProcess extends Party implements Guarding {
         must(isConsistent, 16, `${this.name}: guard, isHeld and holds disagree on ${name}`);
         // What was admitted may still end while a hand-over drains.
         const isHolding = isAdmitted || kind === "draining";
-        if (!isHolding || remainingMs === undefined) return [];
-        return [{ name, rangeId, epoch, remainingMs: remainingMs / this.clock.rate }];
-      });
-    });
+        if (!isHolding || remainingMs === undefined) continue;
+        admitted.push({ name, rangeId, epoch, remainingMs: remainingMs / this.clock.rate });
+      }
+    }
+    return admitted;
   }
 
   admits(name: string): boolean {

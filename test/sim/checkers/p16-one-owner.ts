@@ -11,7 +11,7 @@
 import type { Epoch } from "../../../src/base/brands.ts";
 import { CLOCK_RATE_ERROR, GUARD_MS } from "../../../src/base/lease-timing.ts";
 import type { Owner } from "../../../src/machine/shard/types.ts";
-import { must } from "../must.ts";
+import { BrokenProperty, must } from "../must.ts";
 import type { RevisionSeen } from "../range-versions.ts";
 
 /** What a guard admits now, or lets end that it has admitted. */
@@ -154,9 +154,8 @@ export class OneOwnerChecker {
     must(service.isGranted, 16, `${process.name} admits ${rangeId} under ${epoch}, long ended`);
     const serviceMs = service.leaseMs / (1 + CLOCK_RATE_ERROR);
     const ownerMs = remainingMs + GUARD_MS / (1 + CLOCK_RATE_ERROR);
-    const isEarlier = ownerMs <= serviceMs + ROUNDING_MS;
-    must(
-      isEarlier,
+    if (ownerMs <= serviceMs + ROUNDING_MS) return;
+    throw new BrokenProperty(
       16,
       `${process.name} serves ${rangeId} for ${remainingMs} ms, the group for ${serviceMs} ms`,
     );
