@@ -1,43 +1,14 @@
-// The short form of the benchmark: every scenario for a moment on real servers, without a peer. The
-// numbers mean nothing and are not looked at; that none of the calls failed is what is tested.
-import { readdirSync, readFileSync } from "node:fs";
-import path from "node:path";
+// The short form of the benchmark: one scenario each of writes, reads and watches.
 import { afterAll, expect, test } from "vitest";
-import { z } from "zod";
 import { SCENARIOS } from "../../bench/options.ts";
-import { cleanUp, freshFolder, scriptPath, start } from "../cli/processes.ts";
-
-const BOOTSTRAP = scriptPath("../../../src/cli/bootstrap.mjs");
-
-const Rows = z.array(
-  z.strictObject({
-    name: z.string(),
-    value: z.number().nullable(),
-    unit: z.string().min(1),
-    budget: z.string().nullable(),
-    ok: z.boolean().nullable(),
-    peer: z.null(),
-    ratio: z.null(),
-    note: z.string(),
-  }),
-);
+import { cleanUp } from "../cli/processes.ts";
+import { expectMeasured } from "./measured.ts";
 
 afterAll(cleanUp);
 
-test("every scenario is measured without a failed call, and nothing is left behind", async () => {
-  const [temporary, results] = [freshFolder(), freshFolder()];
-  const jsonFile = path.join(results, "rows.json");
-  const bench = start(BOOTSTRAP, ["bench", "--short", "--json", jsonFile], {
-    env: { TMPDIR: temporary },
-  });
-  expect(await bench.ended, bench.output()).toEqual({ code: 0, signal: null });
-  const rows = Rows.parse(JSON.parse(readFileSync(jsonFile, "utf8")));
-  const expected = SCENARIOS.flatMap((scenario) => scenario.rows.map(({ name }) => name));
-  expect(rows.map(({ name }) => name)).toEqual(expected);
-  for (const { name, value, note } of rows) {
-    if (note.startsWith("SKIPPED: h2load is not installed")) expect(value).toBeNull();
-    else expect(value, name).not.toBeNull();
-    expect(bench.output()).toContain(`| ${name} |`);
-  }
-  expect(readdirSync(temporary)).toEqual([]);
+test("grants, look-ups and watches are measured without a failed call", async () => {
+  const names = ["grant-1", "lookups-256-grpcjs", "watch-fanout"];
+  const scenarios = SCENARIOS.filter(({ name }) => names.includes(name));
+  expect(scenarios).toHaveLength(names.length);
+  await expectMeasured(scenarios);
 });

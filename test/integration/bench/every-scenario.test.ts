@@ -1,0 +1,11 @@
+// The whole benchmark, each scenario for a moment.
+import { afterAll, test } from "vitest";
+import { SCENARIOS } from "../../bench/options.ts";
+import { cleanUp } from "../cli/processes.ts";
+import { expectMeasured } from "./measured.ts";
+
+afterAll(cleanUp);
+
+test("every scenario is measured without a failed call, and nothing is left behind", async () => {
+  await expectMeasured(SCENARIOS);
+});
