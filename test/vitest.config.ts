@@ -5,6 +5,7 @@
 // report and counts from it; a run without tests fails.
 import { fileURLToPath } from "node:url";
 import { defineConfig } from "vitest/config";
+import { ENGINE_FLAGS } from "./engine.ts";
 
 const TYPESCRIPT = new URL("typescript.mjs", import.meta.url).href;
 
@@ -15,24 +16,38 @@ const BUSY = tests(
 );
 /** Of the integration tests `npm test` has these two lists; a new file is long unless named. */
 const SHORT = tests(
-  "integration/grpc/*",
-  "integration/demo/{changing-owners,deaf-owner}",
-  "integration/net/{broken-connections,overtaking}",
-  "integration/storage/{lock,real-disks}",
+  "integration/grpc/{unary,watch}",
+  "integration/demo/changing-owners",
+  "integration/storage/real-disks",
 );
-const SHORT_AND_BUSY = tests("integration/bench/{raw-pipe,short}", "integration/chaos/short");
-/** Tests of the scripts and of the simulation itself, which start processes or run whole seeds. */
-const LONG_UNIT = tests("cli/bootstrap", "sim/{determinism,main,progress}");
+const SHORT_AND_BUSY = tests("integration/{bench,chaos}/short");
+const LONG_UNIT = tests(
+  // Of the scripts and of the simulation itself, which start processes or run whole seeds.
+  "cli/bootstrap",
+  "sim/{determinism,main,minimise,progress}",
+  // Of great sizes or of many random histories.
+  "cli/commands/grant",
+  "client/routing/route-map",
+  "fence/lease-property",
+  "importers/import-map",
+  "machine/shard/{lease-model,many-leases,random-entries,snapshot,snapshot-form}",
+  "storage/{crash-points,entry-ring,log-store}",
+  "testing/virtual-disk",
+);
+
+/** Tests speak to this machine alone, and Node 20 reads extra certificates at every start. */
+const env = { NODE_EXTRA_CA_CERTS: "" };
 
 const UNIT = {
+  env,
   testTimeout: 20_000,
   sequence: { groupOrder: 0 },
   // As Node's own modules, loaded once in each worker.
   isolate: false,
-  execArgv: ["--enable-source-maps", "--import", TYPESCRIPT],
+  execArgv: [...ENGINE_FLAGS, "--enable-source-maps", "--import", TYPESCRIPT],
   experimental: { viteModuleRunner: false, nodeLoader: false },
 };
-const WAITING = { testTimeout: 120_000, hookTimeout: 120_000, sequence: { groupOrder: 1 } };
+const WAITING = { env, testTimeout: 120_000, hookTimeout: 120_000, sequence: { groupOrder: 1 } };
 const ALONE = { ...WAITING, fileParallelism: false, maxWorkers: 1, sequence: { groupOrder: 2 } };
 
 export default defineConfig({

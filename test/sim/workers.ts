@@ -4,13 +4,11 @@
  */
 
 import { type ChildProcess, fork } from "node:child_process";
+import { ENGINE_FLAGS } from "../engine.ts";
 import { commandOf } from "./options.ts";
 import { runSeed, type SeedRun } from "./run-seed.ts";
 import { type Failure, SeedFailure } from "./seed-failure.ts";
 import type { Chosen } from "./shape.ts";
-
-/** In MiB, twice V8's most: a seed's garbage then dies young, which saves about a tenth. */
-const YOUNG_GENERATION = ["--min-semi-space-size=32", "--max-semi-space-size=32"];
 
 export type SeedResult =
   | { readonly kind: "passed"; readonly run: SeedRun }
@@ -62,7 +60,7 @@ export interface PoolOptions {
 export async function runOnWorkers(options: PoolOptions): Promise<void> {
   const { workers, program, nodeArgs } = options;
   const pool = Array.from({ length: workers }, () => {
-    return fork(program, ["--worker"], { execArgv: [...nodeArgs, ...YOUNG_GENERATION] });
+    return fork(program, ["--worker"], { execArgv: [...nodeArgs, ...ENGINE_FLAGS] });
   });
   try {
     await Promise.all(pool.map((worker) => drive(worker, options)));

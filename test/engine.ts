@@ -1,0 +1,18 @@
+/**
+ * How Node is started for processes that run simulations and unit tests. Nothing here changes what
+ * a program does, and nothing that is measured runs so.
+ */
+
+export const ENGINE_FLAGS: readonly string[] = [
+  // In MiB, four times V8's most: a seed's garbage then dies young.
+  "--min-semi-space-size=64",
+  "--max-semi-space-size=64",
+  "--initial-old-space-size=256",
+  // Node's own code in few large pages, where the system has them.
+  "--use-largepages=silent",
+  // All processors are busy: helpers gain no time, and cost some.
+  "--single-threaded-gc",
+  // Much code is warm and little is hot: compile later, and in smaller pieces.
+  "--interrupt-budget=200000",
+  "--max-inlined-bytecode-size-cumulative=200",
+];
