@@ -282,10 +282,10 @@ class SeedSimulation {
     const startMs = clock.nowMs();
     const isServed = (): boolean =>
       this.#isSetUp &&
+      this.#unserved().length === 0 &&
       this.#world.processes.every(
         (process) => process.hasSession && process.isRenewed && this.#world.hasOpenSession(process),
-      ) &&
-      this.#unserved().length === 0;
+      );
     const copiesMs = this.#world.hasCopies ? COPIES_RUN_OUT_MS : 0;
     const limitMs = SERVED_WITHIN_MS + ELECTION_TICKS * this.#shape.tickMs + copiesMs;
     let nextMs: number = startMs;
