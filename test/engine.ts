@@ -3,10 +3,11 @@
  * a program does, and nothing that is measured runs so.
  */
 
-export const ENGINE_FLAGS: readonly string[] = [
-  // In MiB, four times V8's most: a seed's garbage then dies young.
-  "--min-semi-space-size=64",
-  "--max-semi-space-size=64",
+/** In MiB, four times what Node 20 has at most: a seed's garbage then dies young. */
+const YOUNG_GENERATION = ["--min-semi-space-size=64", "--max-semi-space-size=64"];
+
+/** These come and go with V8, and Node does not start with one that it does not know. */
+const OF_NODE_20 = [
   "--initial-old-space-size=256",
   // Node's own code in few large pages, where the system has them.
   "--use-largepages=silent",
@@ -16,3 +17,7 @@ export const ENGINE_FLAGS: readonly string[] = [
   "--interrupt-budget=200000",
   "--max-inlined-bytecode-size-cumulative=200",
 ];
+
+export const ENGINE_FLAGS: readonly string[] = process.versions.node.startsWith("20.")
+  ? [...YOUNG_GENERATION, ...OF_NODE_20]
+  : YOUNG_GENERATION;
