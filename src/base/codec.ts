@@ -6,7 +6,7 @@
  * The forms are stored and sent, so a changed declaration needs a new version (golden tests).
  */
 
-import { assert } from "./assert.ts";
+import { assert, InvariantError } from "./assert.ts";
 import { type Bytes, bytesToUtf8, utf8ToBytes } from "./bytes.ts";
 import { failed, ok, type Result } from "./result.ts";
 
@@ -21,6 +21,11 @@ export type ValueOf<C> = C extends Codec<infer T> ? T : never;
 /** Bytes that are not a value of the expected type. Never leaves this module. */
 class DecodeError extends Error {
   override readonly name = "DecodeError";
+}
+
+/** In place of an assertion, whose words would be put together for every value that is written. */
+function broken(whatMustHold: string, value: number | string): never {
+  throw new InvariantError(`${whatMustHold}: ${value}`);
 }
 
 export function encode<T>(codec: Codec<T>, value: T): Bytes {
@@ -45,8 +50,12 @@ export function decode<T>(codec: Codec<T>, bytes: Bytes): Result<T, string> {
 /** A text below it has a length of one byte, whatever it holds in ASCII. */
 const SHORT_TEXT = 0x80;
 
+/** V8 keeps so much in its own heap; to allocate more takes longer than to write most values. */
+const FIRST_BUFFER_BYTES = 64;
+const GROWN_BUFFER_BYTES_MIN = 256;
+
 export class ByteWriter {
-  #buffer = new Uint8Array(256);
+  #buffer = new Uint8Array(FIRST_BUFFER_BYTES);
   #length = 0;
 
   byte(value: number): void {
@@ -55,7 +64,7 @@ export class ByteWriter {
   }
 
   uint(value: number): void {
-    assert(Number.isSafeInteger(value) && value >= 0, `an encoded number is in bounds: ${value}`);
+    if (!Number.isSafeInteger(value) || value < 0) broken("an encoded number is in bounds", value);
     this.#reserve(8);
     let rest = value;
     while (rest >= 0x80) {
@@ -115,8 +124,9 @@ export class ByteWriter {
 
   #reserve(count: number): void {
     if (this.#length + count <= this.#buffer.length) return;
-    const larger = new Uint8Array(Math.max(this.#buffer.length * 2, this.#length + count));
-    larger.set(this.#buffer.subarray(0, this.#length));
+    const doubled = Math.max(this.#buffer.length * 2, GROWN_BUFFER_BYTES_MIN);
+    const larger = new Uint8Array(Math.max(doubled, this.#length + count));
+    larger.set(this.#buffer);
     this.#buffer = larger;
   }
 }
@@ -254,7 +264,7 @@ export function oneOf<const Words extends readonly string[]>(words: Words): Code
   return {
     write: (writer, value) => {
       const position = words.indexOf(value);
-      assert(position >= 0, `a word is in the list: ${value}`);
+      if (position < 0) broken("a word is in the list", value);
       writer.byte(position);
     },
     read: (reader) => {
@@ -270,15 +280,18 @@ type FieldsOf<T> = { readonly [K in keyof T]-?: Codec<T[K]> };
 
 /** An object with these fields, in the order of the declaration. */
 export function struct<T extends object>(fields: FieldsOf<T>): Codec<T> {
-  const entries = Object.entries(fields as unknown as Fields);
+  const entries = Object.entries(fields as unknown as Fields).map(([name, codec]) => ({
+    name,
+    codec,
+  }));
   return {
     write: (writer, value) => {
       const record = value as Readonly<Record<string, never>>;
-      for (const [name, codec] of entries) codec.write(writer, record[name] as never);
+      for (const { name, codec } of entries) codec.write(writer, record[name] as never);
     },
     read: (reader) => {
       const record: Record<string, unknown> = {};
-      for (const [name, codec] of entries) record[name] = codec.read(reader);
+      for (const { name, codec } of entries) record[name] = codec.read(reader);
       return record as T;
     },
   };
@@ -322,7 +335,7 @@ export function union<U extends { readonly kind: string }>(variants: Variants<U>
   return {
     write: (writer, value) => {
       const variant = byKind[value.kind];
-      assert(variant !== undefined, `a variant is declared: ${value.kind}`);
+      if (variant === undefined) broken("a variant is declared", value.kind);
       writer.byte(variant[0]);
       variant[1].write(writer, value);
     },

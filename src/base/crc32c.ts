@@ -8,13 +8,12 @@
 import type { Bytes } from "./bytes.ts";
 
 const POLYNOMIAL = 0x82f63b78;
-const tables = makeTables();
+const [t0, t1, t2, t3, t4, t5, t6, t7] = makeTables();
 
 /** The checksum of bytes, continued from `previous` (0 at the start). An unsigned 32-bit number. */
 export function crc32c(bytes: Bytes, previous = 0): number {
   let crc = ~previous;
   let i = 0;
-  const [t0, t1, t2, t3, t4, t5, t6, t7] = tables;
   for (const end = bytes.length - 7; i < end; i += 8) {
     crc ^=
       (bytes[i] as number) |

@@ -7,7 +7,7 @@
 export type PrngState = [number, number, number, number];
 
 export class Prng {
-  #state: PrngState;
+  readonly #state: PrngState;
 
   constructor(state: PrngState) {
     this.#state = [...state];
@@ -23,14 +23,14 @@ export class Prng {
 
   /** Uniform in [0, 2^32). */
   nextUint32(): number {
-    const [a, b, c, counter] = this.#state;
-    const result = (((a + b) | 0) + counter) | 0;
-    this.#state = [
-      b ^ (b >>> 9),
-      (c + (c << 3)) | 0,
-      (((c << 21) | (c >>> 11) | 0) + result) | 0,
-      (counter + 1) | 0,
-    ];
+    const state = this.#state;
+    const b = state[1];
+    const c = state[2];
+    const result = (((state[0] + b) | 0) + state[3]) | 0;
+    state[0] = b ^ (b >>> 9);
+    state[1] = (c + (c << 3)) | 0;
+    state[2] = (((c << 21) | (c >>> 11) | 0) + result) | 0;
+    state[3] = (state[3] + 1) | 0;
     return result >>> 0;
   }
 
