@@ -134,7 +134,7 @@ class GrpcChannel implements ServerChannel {
       if (timeoutMs <= 0 || context.signal?.aborted === true) {
         return Promise.resolve(failed(notInTime(this.address)));
       }
-      return this.#call(client, row, bytes.value, { ...context, timeoutMs });
+      return this.#call(client, row, bytes.value, { signal: context.signal, timeoutMs });
     };
   }
 

@@ -67,15 +67,28 @@ export interface KeyspacePlace {
  * that the whole answers before the caller's time has run out.
  */
 export function countdown(groups: Pick<ClusterGroups, "clock">, context: CallContext): CallContext {
-  const endMs = groups.clock.nowMs() + context.timeoutMs;
-  return {
-    get timeoutMs(): number {
-      return Math.max(0, endMs - groups.clock.nowMs());
-    },
-    get signal(): AbortSignal | undefined {
-      return context.signal;
-    },
-  };
+  return new Countdown(groups.clock, context);
+}
+
+/** A class, since an object literal with getters gets a shape of its own at every call. */
+class Countdown implements CallContext {
+  readonly #clock: ClusterGroups["clock"];
+  readonly #context: CallContext;
+  readonly #endMs: number;
+
+  constructor(clock: ClusterGroups["clock"], context: CallContext) {
+    this.#clock = clock;
+    this.#context = context;
+    this.#endMs = clock.nowMs() + context.timeoutMs;
+  }
+
+  get timeoutMs(): number {
+    return Math.max(0, this.#endMs - this.#clock.nowMs());
+  }
+
+  get signal(): AbortSignal | undefined {
+    return this.#context.signal;
+  }
 }
 
 export function headerOf(groups: ClusterGroups, group: GroupId, revision?: Revision): Header {
