@@ -12,7 +12,13 @@
 
 import { assert } from "../../base/assert.ts";
 import type { LogTimeMs, Revision } from "../../base/brands.ts";
-import { compareStrings, numberMap, OrderedMap, stringMap } from "../../base/ordered-map.ts";
+import {
+  compareStrings,
+  type FrozenMap,
+  numberMap,
+  OrderedMap,
+  stringMap,
+} from "../../base/ordered-map.ts";
 import { type Milestone, RequestFloor } from "./request-floor.ts";
 import type { Remembered, RequestId, RequestRefusal, StoredMemory } from "./request-ids.ts";
 
@@ -134,26 +140,11 @@ export class RequestMemory<Answer> {
     const floor = this.#floor.store();
     const marks = this.#marks.freeze();
     const answers = this.#answers.freeze();
-    function* records(): Generator<StoredMemory<Answer>> {
-      yield { kind: "floor", ...floor };
-      const clients = marks.entries();
-      let present: string | undefined;
-      for (const [{ clientId, sequence }, remembered] of answers.entries()) {
-        if (clientId !== present) {
-          const client = clients.next();
-          assert(client.done !== true && client.value[0] === clientId, "a client has a mark");
-          yield { kind: "client", clientId, mark: client.value[1] };
-          present = clientId;
-        }
-        const { seenRevision, fingerprint, answer, revision } = remembered;
-        yield { kind: "answer", sequence, seenRevision, fingerprint, answer, revision };
-      }
-    }
     const close = (): void => {
       marks.close();
       answers.close();
     };
-    return { records, close };
+    return { records: () => recordsOf(floor, marks, answers), close };
   }
 
   /** Adds what was stored at an entry, in its order; answers what is wrong, or undefined. */
@@ -221,6 +212,26 @@ export class RequestMemory<Answer> {
     this.#answers.delete(remembered);
     this.#byRevision.delete(remembered.revision);
     this.#answerBytes -= this.#bytesOf(remembered.answer);
+  }
+}
+
+function* recordsOf<Answer>(
+  floor: ReturnType<RequestFloor["store"]>,
+  marks: FrozenMap<string, number>,
+  answers: FrozenMap<AnswerKey, Remembered<Answer>>,
+): Generator<StoredMemory<Answer>> {
+  yield { kind: "floor", ...floor };
+  const clients = marks.entries();
+  let present: string | undefined;
+  for (const [{ clientId, sequence }, remembered] of answers.entries()) {
+    if (clientId !== present) {
+      const client = clients.next();
+      assert(client.done !== true && client.value[0] === clientId, "a client has a mark");
+      yield { kind: "client", clientId, mark: client.value[1] };
+      present = clientId;
+    }
+    const { seenRevision, fingerprint, answer, revision } = remembered;
+    yield { kind: "answer", sequence, seenRevision, fingerprint, answer, revision };
   }
 }
 
