@@ -163,12 +163,15 @@ export class Seat {
   /** What this process holds now, served or not. */
   holds(): readonly SeatHold[] {
     const nowMs = this.#options.clock.nowMs();
-    return this.#groups.flatMap(({ keeper }) =>
-      keeper.holds().map((hold) => {
-        const kind = this.#stopping.signal.aborted ? "ended" : holdKindAt(hold, nowMs);
-        return toSeatHold(keeper.group, hold, kind, nowMs);
-      }),
-    );
+    const isStopped = this.#stopping.signal.aborted;
+    const holds: SeatHold[] = [];
+    for (const { keeper } of this.#groups) {
+      for (const hold of keeper.holds()) {
+        const kind = isStopped ? "ended" : holdKindAt(hold, nowMs);
+        holds.push(toSeatHold(keeper.group, hold, kind, nowMs));
+      }
+    }
+    return holds;
   }
 
   /** Whether the key may be served at this moment, whatever the caller knows of its epoch. */
