@@ -30,6 +30,8 @@ export class ConfigurationHistory {
 
   /** In force at an index, which is not below the snapshot. */
   at(index: LogIndex): PlacedConfiguration {
+    const { current } = this;
+    if (current.index <= index) return current;
     const found = this.#placed.findLast((placed) => placed.index <= index);
     assert(found !== undefined, "what lies below the snapshot is not asked for");
     return found;
