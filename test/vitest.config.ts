@@ -21,10 +21,12 @@ const SHORT = tests(
   "integration/storage/real-disks",
 );
 const SHORT_AND_BUSY = tests("integration/{bench,chaos}/short");
+/** In a worker that has run other tests V8 has seen too many shapes, and is slower by half. */
+const CORES = tests("sim/raft-network");
 const LONG_UNIT = tests(
   // Of the scripts and of the simulation itself, which start processes or run whole seeds.
   "cli/bootstrap",
-  "sim/{determinism,main,minimise,progress}",
+  "sim/{determinism,explore/mutants,main,minimise,progress}",
   // Of great sizes or of many random histories.
   "cli/commands/grant",
   "client/routing/route-map",
@@ -57,7 +59,13 @@ export default defineConfig({
     passWithNoTests: false,
     allowOnly: false,
     projects: [
-      { name: "unit", include: tests("**/*"), exclude: [...INTEGRATION, ...LONG_UNIT], ...UNIT },
+      { name: "cores-unit", include: CORES, ...UNIT },
+      {
+        name: "unit",
+        include: tests("**/*"),
+        exclude: [...INTEGRATION, ...CORES, ...LONG_UNIT],
+        ...UNIT,
+      },
       { name: "integration", include: SHORT, ...WAITING },
       { name: "busy", include: SHORT_AND_BUSY, ...ALONE },
       { name: "long-unit", include: LONG_UNIT, ...UNIT },
