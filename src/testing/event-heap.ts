@@ -3,58 +3,67 @@
  * the order in which a run of millions of events takes them costs little, and is always the same.
  */
 
-import { defined } from "../base/assert.ts";
-
-interface Scheduled<Event> {
-  readonly atMs: number;
-  readonly order: number;
-  readonly event: Event;
-}
+import { assert } from "../base/assert.ts";
 
 export class EventHeap<Event> {
-  readonly #heap: Scheduled<Event>[] = [];
+  /** Three lists of one order: comparing then follows no pointer. */
+  readonly #times: number[] = [];
+  readonly #orders: number[] = [];
+  readonly #events: Event[] = [];
   #added = 0;
 
   /** When the next event is due; undefined when there is none. */
   get nextMs(): number | undefined {
-    return this.#heap[0]?.atMs;
+    return this.#times.length === 0 ? undefined : this.#times[0];
   }
 
   add(atMs: number, event: Event): void {
-    const heap = this.#heap;
-    const scheduled = { atMs, order: this.#added++, event };
-    let at = heap.length;
-    heap.push(scheduled);
+    let at = this.#times.length;
+    this.#put(at, atMs, this.#added, event);
     while (at > 0) {
       const parent = (at - 1) >> 1;
-      if (!isBefore(scheduled, heap[parent] as Scheduled<Event>)) break;
-      heap[at] = heap[parent] as Scheduled<Event>;
+      if (this.#isBefore(parent, atMs, this.#added)) break;
+      this.#move(parent, at);
       at = parent;
     }
-    heap[at] = scheduled;
+    this.#put(at, atMs, this.#added++, event);
   }
 
   /** Removes the next event, of which there must be one. */
   take(): Event {
-    const heap = this.#heap;
-    const next = defined(heap[0], "something is scheduled");
-    const last = heap.pop() as Scheduled<Event>;
-    if (heap.length === 0) return next.event;
+    assert(this.#times.length > 0, "something is scheduled");
+    const next = this.#events[0] as Event;
+    const atMs = this.#times.pop() as number;
+    const order = this.#orders.pop() as number;
+    const last = this.#events.pop() as Event;
+    const size = this.#times.length;
+    if (size === 0) return next;
     let at = 0;
-    for (;;) {
-      let child = 2 * at + 1;
-      if (child >= heap.length) break;
-      const right = heap[child + 1];
-      if (right !== undefined && isBefore(right, heap[child] as Scheduled<Event>)) child++;
-      if (!isBefore(heap[child] as Scheduled<Event>, last)) break;
-      heap[at] = heap[child] as Scheduled<Event>;
+    for (let child = 1; child < size; child = 2 * at + 1) {
+      const leftMs = this.#times[child] as number;
+      const leftOrder = this.#orders[child] as number;
+      if (child + 1 < size && this.#isBefore(child + 1, leftMs, leftOrder)) child++;
+      if (!this.#isBefore(child, atMs, order)) break;
+      this.#move(child, at);
       at = child;
     }
-    heap[at] = last;
-    return next.event;
+    this.#put(at, atMs, order, last);
+    return next;
   }
-}
 
-function isBefore(a: Scheduled<unknown>, b: Scheduled<unknown>): boolean {
-  return a.atMs < b.atMs || (a.atMs === b.atMs && a.order < b.order);
+  #isBefore(at: number, atMs: number, order: number): boolean {
+    const ownMs = this.#times[at] as number;
+    return ownMs < atMs || (ownMs === atMs && (this.#orders[at] as number) < order);
+  }
+
+  #move(from: number, to: number): void {
+    const event = this.#events[from] as Event;
+    this.#put(to, this.#times[from] as number, this.#orders[from] as number, event);
+  }
+
+  #put(at: number, atMs: number, order: number, event: Event): void {
+    this.#times[at] = atMs;
+    this.#orders[at] = order;
+    this.#events[at] = event;
+  }
 }

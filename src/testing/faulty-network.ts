@@ -69,6 +69,8 @@ interface OldMessage {
   readonly bootNonce: string;
 }
 
+/** Above the id of any server of a test. */
+const SERVER_IDS_MAX = 2 ** 16;
 /** As long as net/ takes to declare a silent stream dead. */
 const SILENCE_MS = 2_000;
 /** Old messages that are kept to be delivered once more, much later. */
@@ -83,7 +85,7 @@ export class FaultyNetwork {
   readonly #onHarm: (harm: NetworkHarm) => void;
   #quality: LinkQuality;
   readonly #members = new Map<ServerId, NetworkMember>();
-  readonly #links = new Map<string, Link>();
+  readonly #links = new Map<number, Link>();
   readonly #oldMessages: OldMessage[] = [];
   readonly #meetings: PeerMeetings;
   readonly #mayMeet: (one: ServerId, other: ServerId) => boolean;
@@ -230,11 +232,11 @@ export class FaultyNetwork {
   }
 
   #link(from: ServerId, to: ServerId): Link {
-    const name = `${from}>${to}`;
-    let link = this.#links.get(name);
+    const pair = from * SERVER_IDS_MAX + to;
+    let link = this.#links.get(pair);
     if (link === undefined) {
       link = { cut: undefined, generation: 0, lastArrivalMs: 0 };
-      this.#links.set(name, link);
+      this.#links.set(pair, link);
     }
     return link;
   }

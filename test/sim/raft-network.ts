@@ -16,6 +16,7 @@ import { RaftCore } from "../../src/raft/core.ts";
 import type { Input } from "../../src/raft/input.ts";
 import { checkStep } from "../../src/raft/invariants.ts";
 import type { Fetch, Outbound, Output } from "../../src/raft/output.ts";
+import type { RaftStatus } from "../../src/raft/status.ts";
 import {
   LOG_START,
   type LogPosition,
@@ -44,7 +45,8 @@ const CLIENT_INPUTS: readonly Given["kind"][] = ["readIndex", "propose", "change
 export interface SimReplica {
   readonly id: ReplicaId;
   readonly disk: SimDisk;
-  running: { readonly core: RaftCore; readonly config: RaftConfig } | undefined;
+  /** `status`: as the last step has left the core. */
+  running: { readonly core: RaftCore; readonly config: RaftConfig; status: RaftStatus } | undefined;
   /** Counts starts and stops: what was meant for an earlier one is lost. */
   incarnation: number;
   isPaused: boolean;
@@ -147,7 +149,7 @@ export class RaftNetwork {
     replica.isCheckpointing = false;
     this.checkers.restarted(replica.id, core);
     replica.incarnation++;
-    replica.running = { core, config };
+    replica.running = { core, config, status: core.status() };
     const { incarnation } = replica;
     const tick = (): void => {
       if (replica.incarnation !== incarnation) return;
@@ -220,12 +222,14 @@ export class RaftNetwork {
     const nowMs = (this.#queue.nowMs + replica.clockOffsetMs) as MonotonicMs;
     // The spread comes last: V8 is three times as slow to add a field to one.
     const input: Input = { nowMs, ...given };
-    const { core, config } = running;
-    const before = core.status();
+    const { core, config, status: before } = running;
     const output = core.step(input);
     const { nowMs: trueMs } = this.#queue;
-    this.trace.record({ atMs: trueMs, replica: replica.id, input, output }, core.status());
+    const traced = { atMs: trueMs, replica: replica.id, input, output };
+    this.trace.keep(traced);
     const after = checkStep({ config, core, before, input, output });
+    running.status = after;
+    this.trace.digest(traced, after);
     this.checkers.observe({ core, before, after, output, trueMs });
     countStep(this.coverage, output, after.role === "leader");
     countMembers(this.coverage, before, after);
@@ -342,7 +346,7 @@ export class RaftNetwork {
   #send(from: ReplicaId, outbound: Outbound): void {
     this.checkers.sending(from, outbound);
     this.#keepOld(from, outbound);
-    if (this.cuts.has(`${from}>${outbound.to}`)) return;
+    if (this.cuts.size > 0 && this.cuts.has(`${from}>${outbound.to}`)) return;
     if (!this.isCalm && this.#prng.chance(this.#mix.loss)) {
       this.coverage.lostMessages++;
       return;

@@ -27,7 +27,12 @@ export class TraceLog {
     return this.#hash >>> 0;
   }
 
-  record(step: TracedStep, after: RaftStatus): void {
+  /** Before the step is checked, so that one which fails is among the last lines. */
+  keep(step: TracedStep): void {
+    this.#last[this.#count++ % LINES_KEPT] = step;
+  }
+
+  digest(step: TracedStep, after: RaftStatus): void {
     this.#mix(Math.floor(step.atMs * 1_000));
     this.#mix(step.replica);
     this.#mix(step.input.kind.length);
@@ -36,7 +41,6 @@ export class TraceLog {
     this.#mix(after.commitIndex);
     this.#mix(after.persistedIndex);
     this.#mix(step.output.sendNow.length * 16 + step.output.sendAfterPersist.length);
-    this.#last[this.#count++ % LINES_KEPT] = step;
   }
 
   /** The last steps, oldest first, one a line. */

@@ -308,7 +308,7 @@ class SeedSimulation {
 
   #unserved(): string[] {
     const served = this.#world.served();
-    return this.#world.samples.all.flatMap(({ name }) => (served.has(name) ? [] : [name]));
+    return this.#world.samples.all.map(({ name }) => name).filter((name) => !served.has(name));
   }
 
   /** Three ranges change hands while everything else stays where it is. */

@@ -27,8 +27,11 @@ export function sampleKey(keyspace: string, startKey: Bytes): SampleKey {
 export class SampleKeys {
   readonly all: SampleKey[] = [];
   readonly keyspaces: string[] = [];
+  /** A span is asked about after every event of who holds it. */
+  #bySpan = new WeakMap<Span, { readonly keyspace: string; readonly keys: readonly SampleKey[] }>();
 
   add(keyspace: string, splitKeys: readonly string[] = SPLIT_KEYS): void {
+    this.#bySpan = new WeakMap();
     this.keyspaces.push(keyspace);
     for (const start of new Set(["", ...splitKeys, ...INNER_KEYS])) {
       this.all.push(sampleKey(keyspace, utf8ToBytes(start)));
@@ -42,6 +45,10 @@ export class SampleKeys {
   }
 
   within(keyspace: string, span: Span): readonly SampleKey[] {
-    return this.all.filter((one) => one.keyspace === keyspace && spanContains(span, one.key));
+    const known = this.#bySpan.get(span);
+    if (known?.keyspace === keyspace) return known.keys;
+    const keys = this.all.filter((one) => one.keyspace === keyspace && spanContains(span, one.key));
+    this.#bySpan.set(span, { keyspace, keys });
+    return keys;
   }
 }
