@@ -8,7 +8,7 @@ import type { MapFormat } from "../../importers/imported-map.ts";
 import { importMap } from "../../importers/import-map.ts";
 import { renameOwners } from "../../importers/rename-owners.ts";
 import { summaryLines } from "../../importers/summary.ts";
-import type { CommitImportAnswer } from "../../wire/api.ts";
+import type { CommitImportAnswer, KeyspaceRecord } from "../../wire/api.ts";
 import { EXIT } from "../../wire/errors.ts";
 import type { CliContext, CommandModule, JsonValue } from "../context.ts";
 import { gatherPairs, parseName } from "../directory/options.ts";
@@ -26,6 +26,7 @@ interface ImportVerbOptions {
   readonly format: MapFormat;
   readonly apply?: boolean;
   readonly as?: Readonly<Record<string, string>>;
+  readonly data?: KeyspaceRecord["dataKind"];
   readonly extend?: boolean;
   readonly datacenter?: string;
 }
@@ -49,6 +50,12 @@ export function importCommand(world: VerbWorld): CommandModule {
         )
         .option("--apply", "bring it in; else only check it (exit 1: it cannot be imported)")
         .option("--as <old=new>", "the storage node of an owner, once for each", gatherPairs)
+        .addOption(
+          new Option(
+            "--data <kind>",
+            "where a new keyspace's data is kept; none: owners keep none (default: local)",
+          ).choices(["none", "shared", "local"]),
+        )
         .option("--extend", "stretch the first and last range to the ends of the key space")
         .option("--datacenter <name>", "cassandra-ring: only this datacenter's tokens")
         .action((file: string, options: ImportVerbOptions) =>
@@ -106,6 +113,7 @@ async function apply(
     return await withConnection(world, context, ({ client }, call) =>
       sendImport(client, map, {
         keyspace: options.keyspace,
+        dataKind: options.data,
         importId: `import-${randomUUID()}`,
         call,
         signal: interrupt.signal,

@@ -18,6 +18,8 @@ const NAMES_SHOWN_MAX = 5;
 
 export interface SendImportOptions {
   readonly keyspace: string;
+  /** An existing keyspace must have this data kind. Undefined: any, and "local" for a new one. */
+  readonly dataKind: KeyspaceRecord["dataKind"] | undefined;
   /** Made by the caller, never reused. */
   readonly importId: string;
   readonly call: CallOptions;
@@ -75,6 +77,13 @@ async function ensureKeyspace(
   const { keyspaces } = await listAllKeyspaces(client, options.call);
   const found = keyspaces.find((keyspace) => keyspace.name === options.keyspace);
   if (found !== undefined) {
+    if (options.dataKind !== undefined && options.dataKind !== found.dataKind) {
+      throw new CliError({
+        message: `keyspace ${found.name} has --data ${found.dataKind}, not ${options.dataKind}`,
+        remedy: "leave --data out, or import into another keyspace",
+        exit: EXIT.conflict,
+      });
+    }
     const misfit = misfitOf(found, map);
     if (misfit === undefined) return false;
     throw new CliError({
@@ -89,7 +98,7 @@ async function ensureKeyspace(
       kind: map.kind,
       hashFunction: map.hashFunction,
       leaseMode: "exclusive",
-      dataKind: "local",
+      dataKind: options.dataKind ?? "local",
       leaseDurationMs: LEASE_MS_DEFAULT,
       renewIntervalMs: Math.floor(LEASE_MS_DEFAULT / RENEWALS_PER_LEASE),
     },

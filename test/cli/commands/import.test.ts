@@ -58,6 +58,26 @@ test("--apply makes the keyspace, stages, commits, and renames owners", async ()
   expect(ranges.map(({ intendedNodeId }) => intendedNodeId)).toEqual(["n1", "n2", undefined]);
 });
 
+test.each([
+  [[], "local"],
+  [["--data", "none"], "none"],
+  [["--data", "shared"], "shared"],
+])("--apply %j creates the keyspace with data kind %s", async (options, dataKind) => {
+  const fake = new FakeDirectory();
+  const run = await importFile(fake, GOOD, ["--apply", ...options]);
+  expect(run.exit).toBe(0);
+  expect(fake.keyspaces.get("demo")?.dataKind).toBe(dataKind);
+});
+
+test("--data that contradicts an existing keyspace is a conflict", async () => {
+  const fake = new FakeDirectory();
+  await importFile(fake, GOOD, ["--apply", "--data", "shared"]);
+  const run = await importFile(fake, GOOD, ["--apply", "--data", "none"]);
+  expect(run.exit).toBe(4);
+  expect(run.err).toContain("keyspace demo has --data shared, not none");
+  expect((await importFile(fake, GOOD, ["--apply"])).exit).toBe(0);
+});
+
 test("parts are staged in order, from 0, and the commit names the number of rows", async () => {
   const fake = new FakeDirectory();
   const keys = Array.from({ length: 25_000 }, (_, at) => `k${String(at).padStart(6, "0")}`);
