@@ -11,4 +11,9 @@ export interface ProcessStart {
   readonly lockFile: string;
   /** From 1; raised by one, durably beside the data, at every start. */
   readonly startCount: number;
+  /**
+   * The lock stays held when this process opens and closes the file again: true of `flock`, false
+   * of `fcntl` locks such as LevelDB's. Without it the start proves nothing.
+   */
+  readonly lockSurvivesClose?: boolean | undefined;
 }

@@ -176,6 +176,7 @@ export interface ProcessStart {
   /** "device:inode". */
   readonly lockFile: string;
   readonly startCount: number;
+  readonly lockSurvivesClose?: boolean | undefined;
 }
 
 export interface RegisterAnswer {

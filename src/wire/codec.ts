@@ -177,6 +177,12 @@ function same<T>(value: T): T {
 
 export const bool: Codec<boolean, boolean, boolean> = { toProto: same, fromProto: same };
 
+/** A boolean that callers may leave out, which is the same as false. */
+export const flag: Codec<boolean | undefined, boolean, boolean> = {
+  toProto: (value) => value === true,
+  fromProto: (wire) => wire || undefined,
+};
+
 interface TextRules {
   readonly min?: number;
   readonly max: number;

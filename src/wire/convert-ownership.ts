@@ -8,6 +8,7 @@ import {
   bool,
   checked,
   type Codec,
+  flag,
   Flaw,
   list,
   message,
@@ -43,10 +44,15 @@ const uuid: Codec<string, string, string> = {
   },
 };
 
-const processStart: MessageCodec<api.ProcessStart, "ProcessStart"> = message({
+const processStart: MessageCodec<api.ProcessStart, "ProcessStart"> = message<
+  api.ProcessStart,
+  In<"ProcessStart">,
+  Out<"ProcessStart">
+>({
   bootId: uuid,
   lockFile: text({ max: 41, pattern: /^\d{1,20}:\d{1,20}$/, form: "a device and an inode, D:I" }),
   startCount: uint64({ min: 1 }),
+  lockSurvivesClose: flag,
 });
 
 const ownAddresses = checked(addresses, (all) =>

@@ -122,7 +122,9 @@ export class Owners implements OwnersField {
     while (!signal.aborted) {
       const name = `${nodeId}-${++node.starts}`;
       const lock = { bootId: BOOT_ID, lockFile: `1:${Number(nodeId.replace(/\D/g, ""))}` };
-      const start = hasLock ? { ...lock, startCount: node.starts } : undefined;
+      const start = hasLock
+        ? { ...lock, startCount: node.starts, lockSurvivesClose: true }
+        : undefined;
       const { channels } = ways;
       const shared = { endpoints: presentEndpoints(), channels, history, signal, deaf };
       const process = { name, nodeId, memory, start, ...shared };

@@ -328,6 +328,7 @@ export const SAMPLES: Samples = {
             bootId: fc.stringMatching(/^[0-9a-f]{32}$/),
             lockFile: fc.stringMatching(/^\d{1,20}:\d{1,20}$/),
             startCount: whole<number>(1),
+            lockSurvivesClose: fc.constantFrom(true, undefined),
           }),
           { nil: undefined },
         ),

@@ -3,9 +3,9 @@
  * uuid that binds the node id to these data, how often they were opened (law 13), and the epochs
  * under which they were used (law 17).
  *
- * LevelDB's lock is held by the kernel for the life of the process: a second process on the same
- * directory is refused by name. Every record carries a CRC-32C of its key and value; a
- * damaged one stops the opening, because an epoch that is forgotten fences nothing.
+ * The directory is locked for the life of the process (storage/directory-lock.ts), so a second
+ * process is refused by name. Every record carries a CRC-32C of its key and value; a damaged one
+ * stops the opening, because an epoch that is forgotten fences nothing.
  */
 
 import { randomUUID } from "node:crypto";
@@ -16,6 +16,7 @@ import type { Epoch } from "../../base/brands.ts";
 import { concatBytes, utf8ToBytes } from "../../base/bytes.ts";
 import { crc32c } from "../../base/crc32c.ts";
 import type { Span } from "../../base/span.ts";
+import { type DirectoryLock, lockDirectory } from "../../storage/directory-lock.ts";
 import { findManifestDamage } from "../../storage/level-files.ts";
 import { readBytesIfPresent } from "../../storage/paths.ts";
 import { findWalDamage } from "../../storage/wal-check.ts";
@@ -24,7 +25,7 @@ import { epochToText, textToEpoch } from "../epoch-text.ts";
 import type { EpochMemory, RememberedEpoch } from "../epochs.ts";
 import { NodeDataError, untrusted } from "../node-data-error.ts";
 import type { ProcessStart } from "../process-start.ts";
-import { lockedFileOf, readBootId } from "./start-facts.ts";
+import { readBootId } from "./start-facts.ts";
 
 /** Beside whatever else the node keeps in its data directory. */
 const STORE_FOLDER = "cadastre-node";
@@ -39,7 +40,7 @@ export interface NodeData extends EpochMemory {
   readonly dataUuid: string;
   /**
    * For the registration of a seat: with it, a process that follows one that died gets that one's
-   * ranges at once. undefined where the kernel has no boot id: leases run out instead.
+   * ranges at once. undefined without a boot id or the `flock` program: leases run out instead.
    */
   readonly start: ProcessStart | undefined;
   /**
@@ -65,22 +66,28 @@ export async function openNodeData(dataDir: string): Promise<NodeData> {
   const folder = path.join(dataDir, STORE_FOLDER);
   const claim = await claimFolder(folder);
   let store: Level<string, string>;
+  let lock: DirectoryLock | undefined;
   try {
+    const attempt = await lockDirectory(folder);
+    if (attempt.kind === "busy") throw locked(folder, "another process");
+    if (attempt.kind === "held") lock = attempt;
     await checkFiles(folder);
     // It begins to open by itself once it is made. A compressed table could not be verified.
     store = new Level(folder, { keyEncoding: "utf8", valueEncoding: "utf8", compression: false });
     await store.open();
   } catch (error) {
+    lock?.release();
     openFolders.delete(claim);
     throw error instanceof NodeDataError ? error : fromOpenError(error, folder);
   }
   const closeStore = async (): Promise<void> => {
     await store.close();
+    lock?.release();
     openFolders.delete(claim);
   };
   try {
     const loaded = await load(store, folder);
-    const start = await noteStart(store, folder, loaded.startCount);
+    const start = await noteStart(store, lock, loaded.startCount);
     return new LevelNodeData({ store, closeStore, start, ...loaded });
   } catch (error) {
     await closeStore();
@@ -134,13 +141,14 @@ async function checkFiles(folder: string): Promise<void> {
 /** Counts this start, durably, before anything is done with the data. */
 async function noteStart(
   store: Level<string, string>,
-  folder: string,
+  lock: DirectoryLock | undefined,
   before: number,
 ): Promise<ProcessStart | undefined> {
   const startCount = before + 1;
   await putStartCount(store, startCount);
-  const [bootId, lockFile] = await Promise.all([readBootId(), lockedFileOf(folder)]);
-  return bootId === undefined ? undefined : { bootId, lockFile, startCount };
+  const bootId = await readBootId();
+  if (bootId === undefined || lock === undefined) return undefined;
+  return { bootId, lockFile: lock.fileId, startCount, lockSurvivesClose: true };
 }
 
 async function putStartCount(store: Level<string, string>, count: number): Promise<void> {

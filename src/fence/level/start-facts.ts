@@ -1,14 +1,11 @@
 /**
- * What this machine says of a process that has a store open: which boot of the kernel it is, and
- * which file the kernel keeps locked for the process. Reading neither opens the locked file.
+ * Which boot of the kernel this process runs on. A lock proves a process dead only within one boot
+ * of one machine.
  */
 
-import { readFile, stat } from "node:fs/promises";
-import path from "node:path";
+import { readFile } from "node:fs/promises";
 
 const BOOT_ID_FILE = "/proc/sys/kernel/random/boot_id";
-/** LevelDB's own; it locks the whole file for as long as the store is open. */
-const LOCK_FILE = "LOCK";
 
 /**
  * Drawn by the kernel at each boot, as 32 hex digits with dashes; undefined where there is no such
@@ -21,13 +18,4 @@ export async function readBootId(): Promise<string | undefined> {
   } catch {
     return undefined;
   }
-}
-
-/**
- * "device:inode" of the file by which the open store in this folder is locked. A copy of the folder
- * has another, and so has a folder whose lock file was deleted and made anew.
- */
-export async function lockedFileOf(folder: string): Promise<string> {
-  const { dev, ino } = await stat(path.join(folder, LOCK_FILE), { bigint: true });
-  return `${dev}:${ino}`;
 }

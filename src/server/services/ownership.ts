@@ -55,7 +55,7 @@ async function register(
   request: api.RegisterRequest,
   context: CallContext,
 ): Promise<Result<api.RegisterAnswer, api.Refusal>> {
-  const { requestId, nodeId, dataUuid, addresses, zone, capacity, start } = request;
+  const { requestId, nodeId, dataUuid, addresses, zone, capacity } = request;
   const labels = Object.entries(request.labels)
     .map(([name, value]) => ({ name, value }))
     .toSorted((a, b) => compareStrings(a.name, b.name));
@@ -63,7 +63,7 @@ async function register(
     kind: "registerNode",
     nodeId,
     dataUuid: dataUuid.replaceAll("-", "").toLowerCase(),
-    start,
+    start: provableStart(request.start),
     addresses,
     zone,
     labels,
@@ -83,6 +83,15 @@ async function register(
     shardGroups: groups.rootState.cluster?.shardGroups ?? [...groups.shards.keys()],
     replayed,
   });
+}
+
+/**
+ * A process can lose an `fcntl` lock and live on, so holding one proves nothing about the previous
+ * holder. Such a start is dropped here and not in the machine, so that old logs replay unchanged.
+ */
+function provableStart(start: api.ProcessStart | undefined): NodeRecord["start"] {
+  if (start?.lockSurvivesClose !== true) return undefined;
+  return { bootId: start.bootId, lockFile: start.lockFile, startCount: start.startCount };
 }
 
 /** The root's record of the registration, which the session goes by, is read first (law 13). */

@@ -99,9 +99,10 @@ test("every start is counted, with the boot and the locked file of this process 
     starts.push(data.start);
     await data.close();
   }
-  const { dev, ino } = statSync(path.join(dataDir, STORE_FOLDER, "LOCK"), { bigint: true });
+  const { dev, ino } = statSync(path.join(dataDir, STORE_FOLDER, "PROCESS.lock"), { bigint: true });
   const lockFile = `${dev}:${ino}`;
-  expect(starts).toEqual([1, 2, 3].map((startCount) => ({ bootId: boot, lockFile, startCount })));
+  const lock = { bootId: boot, lockFile, lockSurvivesClose: true };
+  expect(starts).toEqual([1, 2, 3].map((startCount) => ({ ...lock, startCount })));
 });
 
 test("a copy of the directory has another locked file, so that it proves nothing (law 13)", async () => {
@@ -160,6 +161,31 @@ test("a second user of the directory is refused by name, and the first keeps the
   expect(said.trim()).toBe("LEVEL_LOCKED");
   await data.close();
   await (await openNodeData(dataDir)).close();
+});
+
+/** What a second process gets when it opens the directory: its start, or the error's code. */
+function openElsewhere(env: NodeJS.ProcessEnv = process.env): unknown {
+  const module = new URL("../../../src/fence/level/node-data.ts", import.meta.url).href;
+  const script = `
+    const { openNodeData } = await import(${JSON.stringify(module)});
+    const got = await openNodeData(process.argv[1]).then((data) => data.start, (e) => e.code);
+    console.log(JSON.stringify(got ?? "no proof"));`;
+  const loader = new URL("../../typescript.mjs", import.meta.url).href;
+  const args = ["--import", loader, "--input-type=module", "-e", script, dataDir];
+  return JSON.parse(execFileSync(process.execPath, args, { env, encoding: "utf8" }));
+}
+
+test("a process that backs up its own directory keeps it locked (law 13)", async () => {
+  const data = await openNodeData(dataDir);
+  onTestFinished(() => data.close());
+  const folder = path.join(dataDir, STORE_FOLDER);
+  for (const name of readdirSync(folder)) readFileSync(path.join(folder, name));
+  expect(openElsewhere()).toBe("locked");
+});
+
+test("without the flock program the directory opens, and the start proves nothing (law 13)", () => {
+  expect(openElsewhere({ ...process.env, PATH: "" })).toBe("no proof");
+  expect(openElsewhere()).toMatchObject({ startCount: 2, lockSurvivesClose: true });
 });
 
 test("while another process has the directory open, it is refused by name", async () => {

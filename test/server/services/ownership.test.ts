@@ -134,7 +134,12 @@ test("a registration that proves the end of the one before gets its ranges at on
   const cluster = await clusterWith();
   const { leader, follower } = await followerAndLeader(cluster);
   const { ownership } = services(cluster, follower);
-  const start = { bootId: "b".repeat(32), lockFile: "8:77", startCount: 4 };
+  const start = {
+    bootId: "b".repeat(32),
+    lockFile: "8:77",
+    startCount: 4,
+    lockSurvivesClose: true,
+  };
   const old = await register(cluster, leader, "n1", { start });
   await cluster.answer(ownership.openSession({ owner: old, group: SHARD }, WAIT));
   await grant(cluster, leader, [0], old);
@@ -152,7 +157,7 @@ test("a registration says what it proves, and which one was before it (law 13)",
   const { ownership } = services(cluster, await cluster.leader(ROOT));
   const facts = { nodeId: "n1", dataUuid: "0".repeat(32), addresses: ["n1:1"], zone: "" };
   const registerWith = (startCount: number): Promise<RegisterAnswer> => {
-    const start = { bootId: "b".repeat(32), lockFile: "8:77", startCount };
+    const start = { bootId: "b".repeat(32), lockFile: "8:77", startCount, lockSurvivesClose: true };
     const rest = { requestId: freshId(), labels: {}, capacity: 0, start };
     return cluster.answer(ownership.register({ ...facts, ...rest }, WAIT));
   };

@@ -246,7 +246,7 @@ export class OwnerProcess extends Party implements Guarding {
     if (!hasLock) return undefined;
     const startCount = ++node.starts;
     const bootId = String(node.boots).padStart(32, "0");
-    return { bootId, lockFile: `1:${node.nodeId.slice(1)}`, startCount };
+    return { bootId, lockFile: `1:${node.nodeId.slice(1)}`, startCount, lockSurvivesClose: true };
   }
 
   #epochMemory(): EpochMemory {

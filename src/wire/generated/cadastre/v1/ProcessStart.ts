@@ -6,10 +6,12 @@ export interface ProcessStart {
   'bootId'?: (string);
   'lockFile'?: (string);
   'startCount'?: (number | string | Long);
+  'lockSurvivesClose'?: (boolean);
 }
 
 export interface ProcessStart__Output {
   'bootId': (string);
   'lockFile': (string);
   'startCount': (string);
+  'lockSurvivesClose': (boolean);
 }
