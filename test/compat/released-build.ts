@@ -1,0 +1,63 @@
+/**
+ * The released version of Cadastre, built from git history. The build is cached in a temporary
+ * folder and uses this checkout's node_modules, so it needs no network.
+ */
+
+import { execFile } from "node:child_process";
+import { createHash } from "node:crypto";
+import { existsSync } from "node:fs";
+import { mkdtemp, rename, rm, symlink } from "node:fs/promises";
+import { tmpdir, userInfo } from "node:os";
+import path from "node:path";
+import { promisify } from "node:util";
+import { ROOT } from "../integration/support/real-cluster.ts";
+
+export const RELEASED_COMMIT = "87d69fa";
+
+export interface Build {
+  /** Holds package.json, dist, proto and src. */
+  readonly root: string;
+  /** The `cadastre` binary, to be run with Node. */
+  readonly binary: string;
+}
+
+const run = promisify(execFile);
+
+export function buildAt(root: string): Build {
+  return { root, binary: path.join(root, "src/cli/cadastre.cjs") };
+}
+
+/** Builds the release, unless an earlier run has. Several test processes may call it at once. */
+export async function releasedBuild(): Promise<Build> {
+  // The cached folder links to this checkout's node_modules, so each checkout has its own.
+  const checkout = createHash("sha256").update(`${userInfo().uid}:${ROOT}`).digest("hex");
+  const root = path.join(tmpdir(), `cadastre-${RELEASED_COMMIT}-${checkout.slice(0, 12)}`);
+  if (existsSync(path.join(root, "dist/cli/main.js"))) return buildAt(root);
+  const draft = await mkdtemp(`${root}-`);
+  try {
+    await extractRelease(draft);
+    await symlink(path.join(ROOT, "node_modules"), path.join(draft, "node_modules"));
+    const compiler = path.join(ROOT, "node_modules/typescript/bin/tsc");
+    await run(process.execPath, [compiler, "-p", "tsconfig.json", "--noCheck"], { cwd: draft });
+    await rename(draft, root).catch((cause: unknown) => {
+      if (existsSync(path.join(root, "dist/cli/main.js"))) return;
+      throw new Error(`${root} holds an incomplete build; delete it`, { cause });
+    });
+  } finally {
+    await rm(draft, { recursive: true, force: true });
+  }
+  return buildAt(root);
+}
+
+async function extractRelease(folder: string): Promise<void> {
+  const archive = path.join(folder, "release.tar");
+  const files = ["package.json", "tsconfig.json", "proto", "src"];
+  await run("git", ["archive", "--output", archive, RELEASED_COMMIT, ...files], {
+    cwd: ROOT,
+  }).catch((cause: unknown) => {
+    const remedy = "these tests need git and a full clone (git fetch --unshallow)";
+    throw new Error(`cannot read commit ${RELEASED_COMMIT}: ${remedy}`, { cause });
+  });
+  await run("tar", ["-xf", archive], { cwd: folder });
+  await rm(archive);
+}
