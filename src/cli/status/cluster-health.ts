@@ -23,7 +23,7 @@ export interface GroupHealth {
   readonly appliedIndex: number;
   /** Those that vote. */
   readonly replicas: number;
-  /** Of these, on servers that answer here, or that the group's leader reaches. */
+  /** Of these, on servers that answer here, or that the leader (else a follower of it) reaches. */
   readonly aliveReplicas: number;
   readonly quorum: number;
 }
@@ -136,19 +136,27 @@ function groupHealth(
   const newestFirst = views.toSorted((a, b) => b.view.term - a.view.term);
   const leading = newestFirst.find(({ view }) => view.role === "leader");
   const answered = new Set(views.map(({ status }) => status.header.serverId));
+  const newest = newestFirst[0]?.view;
+  const leaderServerId =
+    leading?.status.header.serverId ?? claimedLeader(newest, statuses, answered);
+  // If the leader does not answer here, its followers tell which servers are up.
+  const followers = views.filter(
+    ({ view }) => leaderServerId !== undefined && view.leaderServerId === leaderServerId,
+  );
   const reached = new Set(
-    (leading?.status.servers ?? []).filter((one) => one.reachable).map((one) => one.serverId),
+    (leading === undefined ? followers : [leading])
+      .flatMap(({ status }) => status.servers.filter((one) => one.reachable))
+      .map((one) => one.serverId),
   );
   const holders = votersOf(leading?.view ?? latestOf(views.map(({ view }) => view)), members);
   const alive = [...holders].filter(
     (server) => active.has(server) && (answered.has(server) || reached.has(server)),
   );
-  const newest = newestFirst[0]?.view;
   const largest = (of: (view: GroupStatus) => number): number =>
     Math.max(0, ...views.map(({ view }) => of(view)));
   return {
     group,
-    leaderServerId: leading?.status.header.serverId ?? claimedLeader(newest, statuses, answered),
+    leaderServerId,
     term: newest?.term ?? (0 as Term),
     commitIndex: largest((view) => view.commitIndex),
     appliedIndex: leading?.view.appliedIndex ?? largest((view) => view.appliedIndex),

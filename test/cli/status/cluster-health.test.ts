@@ -110,6 +110,14 @@ test("a server that does not answer here, but is reached by the leader, counts a
   expect(health).toMatchObject({ verdict: "degraded", canLose: 1 });
 });
 
+test("when only a follower answers here, the servers that it reaches count as alive", () => {
+  const health = clusterHealth([dead(1), answer(2, { leader: 1 }), dead(3)]);
+  expect(health).toMatchObject({ verdict: "degraded", canLose: 1, answering: 1 });
+  expect(health.groups).toMatchObject([{ leaderServerId: 1, aliveReplicas: 3 }]);
+  const withoutThird = clusterHealth([dead(1), answer(2, { leader: 1, reaches: [1, 2] }), dead(3)]);
+  expect(withoutThird).toMatchObject({ verdict: "degraded", canLose: 0 });
+});
+
 test("one of three: no quorum, whatever it still believes of its leader", () => {
   const alone = answer(2, { leader: 1, reaches: [2] });
   const health = clusterHealth([dead(1), alone, dead(3)]);
