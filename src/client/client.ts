@@ -113,7 +113,7 @@ export class Client {
    */
   async newRequestId(group: GroupId, options: CallOptions = {}): Promise<api.RequestId> {
     if (this.#seen.recentRevision(group, RECENT_REVISION_MS) === undefined) {
-      this.#noteStatus(await readStatus(this.#methods, group, options));
+      this.#noteStatus(await readStatus(this.#methods, group, options), group);
     }
     const seenRevision = this.#seen.revision(group);
     if (seenRevision === undefined) {
@@ -264,11 +264,14 @@ export class Client {
     throw noSuchKeyspace(keyspace);
   }
 
-  #noteStatus(status: api.ClusterStatus): void {
+  /** Only the revision of `caughtUpGroup` is recent: the server may be replaying the others. */
+  #noteStatus(status: api.ClusterStatus, caughtUpGroup?: GroupId): void {
     // One that takes no part may have known the others long ago.
     const isCurrent = status.abstention === undefined;
     this.#servers.noteServers(status.servers, { isCurrent });
-    for (const { group, revision } of status.groups) this.#seen.observe(group, revision, true);
+    for (const { group, revision } of status.groups) {
+      this.#seen.observe(group, revision, group === caughtUpGroup);
+    }
   }
 
   /** In the background, and rarely: a leader's address saves a hop, nothing depends on it. */

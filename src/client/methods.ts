@@ -60,7 +60,7 @@ export function directoryMethods(core: MethodCore): ClientDirectory {
   const freshness = (keyspace: string, options: api.ReadOptions, pageToken = "") => ({
     group: options.kind === "linearizable" ? core.knownGroupOfKeyspace(keyspace) : undefined,
     presentState: pageToken === "",
-    mayLag: options.kind === "local",
+    mayLag: options.kind !== "linearizable",
   });
   return {
     lookup: (input, options = {}) => {
@@ -81,7 +81,7 @@ export function directoryMethods(core: MethodCore): ClientDirectory {
     },
     getRange: (input, options = {}) => {
       const request = { ...input, read: input.read ?? LINEARIZABLE };
-      const rest = { mayLag: request.read.kind === "local" };
+      const rest = { mayLag: request.read.kind !== "linearizable" };
       return core.call(
         read("getRange", (s, c) => s.directory.getRange(request, c), rest),
         options,
@@ -269,13 +269,14 @@ export function clusterMethods(
   };
 }
 
-/** Of a group's leader, if its address is known: that one does not lag behind. */
+/** With a group, the answering server has caught up with it. Its leader is asked first. */
 export function readStatus(
   core: MethodCore,
   group: GroupId | undefined,
   options: CallOptions,
 ): Promise<api.ClusterStatus> {
-  const send: Send<api.ClusterStatus> = (s, c) => s.cluster.getStatus({}, c);
+  const request = group === undefined ? {} : { linearizableGroup: group };
+  const send: Send<api.ClusterStatus> = (s, c) => s.cluster.getStatus(request, c);
   return core.call(read("getStatus", send, { group, presentState: false }), options);
 }
 

@@ -163,6 +163,11 @@ export interface Membership {
   readonly changeCount: number;
 }
 
+export interface GetStatusRequest {
+  /** The server catches up with this group before it answers, as for a linearizable read. */
+  readonly linearizableGroup?: GroupId;
+}
+
 export interface ClusterStatus {
   readonly header: Header;
   readonly clusterName: string;

@@ -71,7 +71,7 @@ export interface KeyspacesService {
 }
 
 export interface ClusterService {
-  readonly getStatus: Unary<Readonly<Record<string, never>>, api.ClusterStatus>;
+  readonly getStatus: Unary<api.GetStatusRequest, api.ClusterStatus>;
   readonly transferLeader: Unary<api.TransferLeaderRequest, api.TransferLeaderAnswer>;
   readonly changeMembers: Unary<api.ChangeMembersRequest, api.ChangeMembersAnswer>;
   readonly putServer: Unary<api.PutServerRequest, api.ServersAnswer>;

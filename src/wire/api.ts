@@ -62,6 +62,7 @@ export type {
   ServerStatus,
   GroupStatus,
   ClusterStatus,
+  GetStatusRequest,
   ChangeMembersAnswer,
   ChangeMembersRequest,
   Membership,

@@ -3,7 +3,7 @@
  * types are in api-keyspaces.ts, the building blocks in codec.ts.
  */
 
-import type { ServerId } from "../base/brands.ts";
+import type { GroupId, ServerId } from "../base/brands.ts";
 import { MEMBERS_MAX } from "../raft/configuration.ts";
 import type * as api from "./api.ts";
 import {
@@ -28,9 +28,13 @@ import {
 } from "./limits.ts";
 import type { MessageCodec } from "./shapes.ts";
 
-export const getStatusRequest: MessageCodec<Readonly<Record<string, never>>, "GetStatusRequest"> = {
-  toProto: () => ({}),
-  fromProto: () => ({}),
+export const getStatusRequest: MessageCodec<api.GetStatusRequest, "GetStatusRequest"> = {
+  toProto: ({ linearizableGroup }) =>
+    linearizableGroup === undefined ? {} : { linearizableGroup },
+  fromProto: (wire) =>
+    wire?.linearizableGroup === undefined
+      ? {}
+      : { linearizableGroup: wire.linearizableGroup as GroupId },
 };
 
 const address: Codec<string, string, string> = text({ max: ADDRESS_CHARS_MAX });

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { utf8ToBytes } from "../../src/base/bytes.ts";
 import type { Epoch, GroupId, Revision } from "../../src/base/brands.ts";
 import type { Client } from "../../src/client/client.ts";
-import type { RequestId } from "../../src/wire/api.ts";
+import type { GetStatusRequest, RequestId } from "../../src/wire/api.ts";
 import { type Answer, answer, errorOf, FakeNetwork, header, refuse, status } from "./support.ts";
 
 const ADDRESSES = ["a:1", "b:1", "c:1"];
@@ -143,4 +143,19 @@ test("a revision to make an id from is asked of the group's leader, who does not
   const id = await run(network, client.newRequestId(GROUP));
   expect(id.seenRevision).toBe(500);
   expect(network.addressesOf("getStatus").at(-1)).toBe("c:1");
+});
+
+test("no id is made from a revision that a replaying server told in a status or an AT_LEAST read", async () => {
+  const network = new FakeNetwork();
+  network.serve(ADDRESSES, (method, request: GetStatusRequest) => {
+    if (method !== "getStatus") return answer({ revision: method === "grant" ? 501 : 7 });
+    return status(ADDRESSES, { 0: 5, 1: request.linearizableGroup === GROUP ? 500 : 6 });
+  });
+  const client = network.client(ADDRESSES);
+  await run(network, client.cluster.getStatus(), 100);
+  await run(network, client.newRequestId(0 as GroupId), 100);
+  const read = { kind: "atLeast", group: GROUP, revision: 3 as Revision } as const;
+  await run(network, client.directory.lookup({ keyspace: "k", key: utf8ToBytes("a"), read }), 100);
+  await run(network, grant(client));
+  expect(idsOf(network)).toMatchObject([{ seenRevision: 500 }]);
 });

@@ -486,7 +486,7 @@ export const SAMPLES: Samples = {
   },
   cluster: {
     getStatus: {
-      request: fc.constant({}),
+      request: fc.oneof(fc.constant({}), fc.record({ linearizableGroup: group })),
       answer: fc.record({
         header,
         clusterName: text,

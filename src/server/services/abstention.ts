@@ -24,7 +24,7 @@ export function refuseAbstaining({ reason, details }: Abstention): Refusal {
 
 /**
  * The same services while there is no abstention. Without `services` there always is one. The
- * status is answered in any case.
+ * status is answered in any case, unless the caller needs a current revision from it.
  */
 export function gatedServices(
   services: ApiServices | undefined,
@@ -44,7 +44,12 @@ export function gatedServices(
     (gated[service] ??= {})[method] = gate;
   }
   const { cluster, ...others } = gated as unknown as ApiServices;
-  return { ...others, cluster: { ...cluster, getStatus } };
+  const gatedStatus: ClusterService["getStatus"] = (request, context) => {
+    const abstains = request.linearizableGroup === undefined ? undefined : abstention();
+    if (abstains !== undefined) return Promise.resolve(failed(refuseAbstaining(abstains)));
+    return getStatus(request, context);
+  };
+  return { ...others, cluster: { ...cluster, getStatus: gatedStatus } };
 }
 
 function gatedUnary(

@@ -1,6 +1,6 @@
 /**
  * The Cluster service. Its status is what this server knows of itself and of the others, without
- * waiting for anyone: it answers when nothing else does.
+ * waiting for anyone unless the caller asks for that: it answers when nothing else does.
  */
 
 import {
@@ -10,7 +10,7 @@ import {
   type ServerId,
   type Term,
 } from "../../base/brands.ts";
-import { ok } from "../../base/result.ts";
+import { failed, ok } from "../../base/result.ts";
 import { serverOf } from "../../replica/host.ts";
 import type { Logger } from "../../replica/ports.ts";
 import type * as api from "../../wire/api.ts";
@@ -22,6 +22,8 @@ import {
   type ShardAccess,
 } from "./cluster-groups.ts";
 import { changeMembers, membershipOf, putServer, removeServer } from "./members.ts";
+import { accessOf } from "./operated-group.ts";
+import { refuseUnavailable } from "./refusals.ts";
 import type { OpenWatches } from "../watch/open-watches.ts";
 import { transferLeader } from "./transfer-leader.ts";
 
@@ -42,7 +44,14 @@ export function clusterService(
 ): ClusterService {
   return {
     listWatches: () => openWatches.list(groups),
-    getStatus: () => Promise.resolve(ok(clusterStatus(groups, facts))),
+    getStatus: async ({ linearizableGroup: group }, { timeoutMs }) => {
+      const access = group === undefined ? undefined : accessOf(groups, group);
+      if (access !== undefined) {
+        const permission = await access.read({ kind: "linearizable" }, timeoutMs);
+        if (permission.kind !== "ready") return failed(refuseUnavailable(access, permission));
+      }
+      return ok(clusterStatus(groups, facts));
+    },
     transferLeader: (request, context) => transferLeader(groups, request, context),
     changeMembers: async (request, context) => {
       const answer = await changeMembers(groups, request, context);

@@ -114,3 +114,9 @@ test("a stream that is closed while it waits closes what is behind it at once", 
   expect(closed).toEqual(["directory.watch"]);
   expect(await frames.next()).toMatchObject({ done: true });
 });
+
+test("a quarantined server sends a caller that needs a current revision to another server", async () => {
+  const { services } = gated(() => QUARANTINE);
+  const answer = await services["cluster"]?.["getStatus"]?.({ linearizableGroup: 1 }, {});
+  expect(answer).toEqual({ ok: false, error: refusal });
+});

@@ -156,3 +156,23 @@ test("metrics count proposals, watches and renewals by how they ended", async ()
   expect(shard).toMatchObject({ isLeader: false, hasLeader: true, proposalsPending: 0 });
   expect(shard?.proposals).toEqual({ applied: 3, notApplied: 0, unknown: 0 });
 });
+
+test("a restarted server asked for a group's current revision catches up first, or refuses", async () => {
+  const cluster = await clusterWith();
+  const { leader, follower } = await followerAndLeader(cluster);
+  cluster.crash(follower);
+  await grant(cluster, leader, [0], await join(cluster, leader, "n1"));
+  const granted = revisionAt(cluster, leader, SHARD);
+  cluster.restart(follower);
+  const ask = () =>
+    cluster.result(
+      services(cluster, follower).cluster.getStatus({ linearizableGroup: SHARD }, WAIT),
+    );
+  expect(revisionAt(cluster, follower, SHARD)).toBeLessThan(granted);
+  let answer = await ask();
+  while (!answer.ok) answer = await cluster.clock.advance(10).then(ask);
+  const shard = answer.value.groups.find(({ group }) => group === SHARD);
+  expect(shard?.revision).toBeGreaterThanOrEqual(granted);
+  cluster.cutOff(follower);
+  expect(await ask()).toMatchObject({ ok: false, error: { reason: "TRANSIENT" } });
+});

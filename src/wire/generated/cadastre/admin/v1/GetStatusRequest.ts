@@ -2,7 +2,11 @@
 
 
 export interface GetStatusRequest {
+  'linearizableGroup'?: (number);
+  '_linearizableGroup'?: "linearizableGroup";
 }
 
 export interface GetStatusRequest__Output {
+  'linearizableGroup'?: (number);
+  '_linearizableGroup'?: "linearizableGroup";
 }
