@@ -1,6 +1,7 @@
 // What the CLI says when it fails: one line with cause and remedy, an exit code of the one table
 // (wire/errors.ts), and with `-o json` an object on stderr. Verbs throw CliError for what they
 // find themselves; refusals of the directory keep their own reason.
+import { printableLine } from "../base/printable.ts";
 import { EXIT, isReason, reasonRow } from "../wire/errors.ts";
 
 /** BSD's EX_SOFTWARE: a bug in this program, never a state of the world. */
@@ -60,7 +61,7 @@ export function failureLine(failure: Failure): string {
   const unknown = failure.outcome === "unknown" ? " (it may have been applied)" : "";
   const cause = `${failure.message}${unknown}`.replaceAll(/\s*\n\s*/g, "; ");
   const remedy = failure.remedy === undefined ? "" : ` ${sentence(capitalized(failure.remedy))}`;
-  return `cadastre: ${sentence(cause)}${remedy}`;
+  return printableLine(`cadastre: ${sentence(cause)}${remedy}`);
 }
 
 /** The stable form for scripts. */

@@ -2,6 +2,7 @@
 // everything that goes wrong. It knows no process, so that tests run it whole.
 import { styleText } from "node:util";
 import { Command, CommanderError, Option } from "commander";
+import { printableLine } from "../base/printable.ts";
 import { EXIT } from "../wire/errors.ts";
 import { parseDurationMs, parseEndpoints } from "./arguments.ts";
 import {
@@ -14,6 +15,7 @@ import {
 } from "./context.ts";
 import { failureJson, failureLine, failureOf, usageError, type Failure } from "./failure.ts";
 import { addExamples, commandPath, HELP_STYLE } from "./help.ts";
+import { printableSink } from "./render/printable-sink.ts";
 
 /** What a run of the program is given of the world. */
 export interface CliWorld {
@@ -22,7 +24,19 @@ export interface CliWorld {
   readonly env: Readonly<Record<string, string | undefined>>;
   readonly cwd: string;
   readonly commands: readonly CommandModule[];
+  /** Called before a service verb runs: from then on, failed output must not stop the process. */
+  readonly onService?: () => void;
 }
+
+/** Verbs that others depend on while they run. What they print is a log, not their result. */
+const SERVICE_VERBS: readonly string[] = [
+  "serve",
+  "router",
+  "dev",
+  "node run",
+  "demo node",
+  "demo store",
+];
 
 const DEFAULT_TIMEOUT = "5s";
 
@@ -81,10 +95,17 @@ export function createProgram(context: CliContext, world: CliWorld): Command {
     { run: "npx cadastre keyspace create demo", does: "make a keyspace" },
   ]);
   for (const command of world.commands) command.register(program, context);
-  program.hook("preAction", () => {
+  program.hook("preAction", (_program, verb) => {
+    if (SERVICE_VERBS.includes(verbName(verb))) world.onService?.();
     if (context instanceof Run) context.begin(program.opts());
   });
   return program;
+}
+
+/** The words after `cadastre`: "node run". */
+function verbName(verb: Command): string {
+  const parent = verb.parent;
+  return parent?.parent ? `${verbName(parent)} ${verb.name()}` : verb.name();
 }
 
 interface RawOptions {
@@ -106,8 +127,8 @@ class Run implements CliContext {
 
   constructor(world: CliWorld, argv: readonly string[]) {
     this.#world = world;
-    this.stdout = world.stdout;
-    this.stderr = world.stderr;
+    this.stdout = printableSink(world.stdout, () => this.#options.color);
+    this.stderr = printableSink(world.stderr, () => this.#options.color);
     this.env = world.env;
     this.cwd = world.cwd;
     // Good enough for a mistake that keeps the command line from being parsed.
@@ -142,7 +163,7 @@ class Run implements CliContext {
   }
 
   note(line: string): void {
-    if (this.#options.output !== "json") this.stderr.write(`${line}\n`);
+    if (this.#options.output !== "json") this.stderr.write(`${printableLine(line)}\n`);
   }
 
   setExitCode(exit: number): void {

@@ -1,8 +1,10 @@
 // Logging of one server: a pino logger behind the `Logger` port, as JSON lines or as one short
-// line per event for people. Lines are written in the background, so that a reader that stands
-// still cannot stop the server; what a process says last is written before it ends.
+// line per event for people. Lines are written in the background, so that a stalled or failing
+// output cannot stop the server; what a process says last is written before it ends.
 import pino from "pino";
+import { printableLine } from "../base/printable.ts";
 import type { Logger } from "../replica/ports.ts";
+import { standardOutput } from "./background-output.ts";
 import { renderRecord } from "./log-line.ts";
 
 export interface ServerLog extends Logger {
@@ -30,12 +32,8 @@ export interface ServerLogOptions {
   readonly sink?: LogSink;
 }
 
-/** Lines that wait for a reader; beyond this many bytes new ones are dropped. */
-const BACKLOG_BYTES_MAX = 4 * 1024 * 1024;
-
 export function createServerLog(options: ServerLogOptions): ServerLog {
-  const sink = options.sink ?? stdoutSink();
-  const stream = options.format === "json" ? sink : prettySink(sink);
+  const sink = options.sink ?? standardOutput(1);
   const logger = pino(
     {
       level: options.level,
@@ -43,7 +41,7 @@ export function createServerLog(options: ServerLogOptions): ServerLog {
       timestamp: pino.stdTimeFunctions.isoTime,
       formatters: { level: (label) => ({ level: label }) },
     },
-    stream,
+    formattedSink(sink, options.format),
   );
   return new PinoLog(logger, sink);
 }
@@ -111,30 +109,19 @@ function plain(value: unknown): unknown {
   return typeof value === "bigint" ? value.toString() : value;
 }
 
-function stdoutSink(): LogSink {
-  const options = { dest: 1, sync: false, minLength: 0, maxLength: BACKLOG_BYTES_MAX };
-  const stream = pino.destination(options);
-  let isIdle = true;
-  stream.on("drain", () => {
-    isIdle = true;
-  });
+/** JSON leaves DEL, C1 and bidi controls as they are, so both forms are escaped here. */
+function formattedSink(sink: LogSink, format: ServerLogOptions["format"]): LogSink {
   return {
     write: (line) => {
-      isIdle = false;
-      stream.write(line);
-    },
-    flushSync: () => stream.flushSync(),
-    drained: () => (isIdle ? Promise.resolve() : new Promise((r) => stream.once("drain", r))),
-  };
-}
-
-function prettySink(sink: LogSink): LogSink {
-  return {
-    write: (line) => {
-      const minutes = -new Date().getTimezoneOffset();
-      sink.write(`${renderRecord(JSON.parse(line) as Record<string, unknown>, minutes)}\n`);
+      const text = format === "json" ? line.trimEnd() : prettyLine(line);
+      sink.write(`${printableLine(text)}\n`);
     },
     flushSync: () => sink.flushSync(),
     drained: () => sink.drained(),
   };
+}
+
+function prettyLine(json: string): string {
+  const minutes = -new Date().getTimezoneOffset();
+  return renderRecord(JSON.parse(json) as Record<string, unknown>, minutes);
 }

@@ -79,3 +79,10 @@ test("the pretty form is one short line", () => {
   expect(sink.lines).toHaveLength(1);
   expect(sink.lines[0]).toMatch(/^\d\d:\d\d:\d\d\.\d{3} s2 WARN net: peer unreachable peer=3\n$/);
 });
+
+test.each(["json", "pretty"] as const)("a %s line holds no raw control character", (format) => {
+  const sink = recorder();
+  logTo(sink, { format }).info("refused", { why: "a\n\u009b\u202eb", "odd\u001b": 1 });
+  expect(sink.lines[0]).toContain(String.raw`"a\n\u009b\u202eb"`);
+  expect(sink.lines[0]).toMatch(/^[ -~]+\n$/);
+});

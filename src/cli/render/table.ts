@@ -1,7 +1,8 @@
 // Plain tables for people: titles, then rows, columns two spaces apart, no lines drawn, and no
 // line that ends in spaces. Text is measured in terminal cells: a key may hold wide or combining
-// characters.
+// characters. Control characters in cells are escaped, so one row is always one line.
 import { stripVTControlCharacters, styleText } from "node:util";
+import { printableLine } from "../../base/printable.ts";
 
 export interface Column {
   readonly title: string;
@@ -28,7 +29,8 @@ export class Table {
   }
 
   /** The next rows as lines. Each row has one cell for each column. */
-  lines(rows: readonly (readonly string[])[]): string[] {
+  lines(rawRows: readonly (readonly string[])[]): string[] {
+    const rows = rawRows.map((row) => row.map(printableLine));
     for (const row of rows) {
       for (const [at, cell] of row.entries()) {
         this.#widths[at] = Math.max(this.#widths[at] ?? 0, textWidth(cell));
@@ -65,7 +67,7 @@ export function fieldLines(fields: readonly (readonly [string, string])[]): stri
   const width = Math.max(0, ...fields.map(([name]) => textWidth(name)));
   return fields.map(([name, value]) => {
     const padding = " ".repeat(width - textWidth(name));
-    return `${name}${padding}${GAP}${value}`.trimEnd();
+    return `${name}${padding}${GAP}${printableLine(value)}`.trimEnd();
   });
 }
 

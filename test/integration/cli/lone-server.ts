@@ -1,0 +1,32 @@
+// One real server as a cluster of its own, started through a wrapper that sets its surroundings.
+import { BINARY, freePorts } from "../support/real-cluster.ts";
+import { freshFolder, type Running, start, until } from "./processes.ts";
+
+export interface LoneServer {
+  readonly running: Running;
+  readonly grpc: string;
+  readonly http: string;
+  readonly dataDir: string;
+}
+
+/** Resolves when the server is ready. `cleanUp` ends it. */
+export async function startLoneServer(
+  options: Parameters<typeof start>[2] = {},
+): Promise<LoneServer> {
+  const [grpc = "", peer = "", http = ""] = (await freePorts(3)).map((port) => `127.0.0.1:${port}`);
+  const dataDir = freshFolder();
+  const flags = ["--id", "1", "--data-dir", dataDir, "--grpc", grpc, "--peer", peer];
+  const running = start(BINARY, ["serve", ...flags, "--http", http], options);
+  await until(() => isReady(http), "the server is ready");
+  return { running, grpc, http, dataDir };
+}
+
+export async function isReady(http: string): Promise<boolean> {
+  try {
+    const answer = await fetch(`http://${http}/readyz`);
+    await answer.text();
+    return answer.ok;
+  } catch {
+    return false;
+  }
+}
