@@ -7,6 +7,7 @@ import { type GroupId, ROOT_GROUP } from "../base/brands.ts";
 import { WHOLE_SPAN } from "../base/span.ts";
 import type * as api from "../wire/api.ts";
 import type { CallOptions, CallSpec } from "./call.ts";
+import { hashedAnswer } from "./hashed-answer.ts";
 import type {
   ClientCluster,
   ClientDirectory,
@@ -67,7 +68,7 @@ export function directoryMethods(core: MethodCore): ClientDirectory {
       const request = { ...input, read: input.read ?? LINEARIZABLE };
       const rest = freshness(request.keyspace, request.read);
       return core.call(
-        read("lookup", (s, c) => s.directory.lookup(request, c), rest),
+        read("lookup", (s, c) => hashedAnswer(input.hashKey, s.directory.lookup(request, c)), rest),
         options,
       );
     },
@@ -75,7 +76,11 @@ export function directoryMethods(core: MethodCore): ClientDirectory {
       const request = { ...input, read: input.read ?? LINEARIZABLE };
       const rest = freshness(request.keyspace, request.read);
       return core.call(
-        read("lookupBatch", (s, c) => s.directory.lookupBatch(request, c), rest),
+        read(
+          "lookupBatch",
+          (s, c) => hashedAnswer(input.hashKeys, s.directory.lookupBatch(request, c)),
+          rest,
+        ),
         options,
       );
     },

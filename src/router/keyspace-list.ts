@@ -6,7 +6,7 @@
 import type { Revision } from "../base/brands.ts";
 import { failed, ok, type Result } from "../base/result.ts";
 import { badPageToken, nameToken, pageLimit, parseNameToken } from "../server/services/lists.ts";
-import type { ListKeyspacesAnswer, PageRequest, Refusal } from "../wire/api.ts";
+import type { KeyspaceRecord, ListKeyspacesAnswer, PageRequest, Refusal } from "../wire/api.ts";
 import { PAGE_SIZE_MAX } from "../wire/limits.ts";
 import { notHeard, OWN_CALL, relayedAnswer, stalenessOf, type Upstream } from "./upstream.ts";
 
@@ -15,6 +15,7 @@ export class KeyspaceList {
   readonly ids: Map<string, number> = new Map();
   readonly #upstream: Upstream;
   #copy: ListKeyspacesAnswer | undefined;
+  #byId: ReadonlyMap<number, KeyspaceRecord> = new Map();
   #currentAtMs = -Infinity;
   #isReachable = true;
   #last: Promise<unknown> = Promise.resolve();
@@ -37,6 +38,11 @@ export class KeyspaceList {
   /** The name of one that can be read; undefined: none is known. */
   get anyReady(): string | undefined {
     return this.#copy?.keyspaces.find(({ state }) => state === "ready")?.name;
+  }
+
+  /** undefined: the copy does not list it. */
+  byId(keyspaceId: number): KeyspaceRecord | undefined {
+    return this.#byId.get(keyspaceId);
   }
 
   /** Answers undefined when the copy has all that was acknowledged before this call. */
@@ -78,6 +84,7 @@ export class KeyspaceList {
     if (!answer.ok) return answer.error;
     const { keyspaces, staleness } = answer.value;
     this.#copy = answer.value;
+    this.#byId = new Map(keyspaces.map((keyspace) => [keyspace.keyspaceId, keyspace]));
     this.#currentAtMs = sentAtMs - (staleness ? (staleness.confirmedMsAgo ?? Infinity) : 0);
     for (const { keyspaceId, name } of keyspaces) this.ids.set(name, keyspaceId);
     return this.#isReachable ? undefined : notHeard();

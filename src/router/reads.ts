@@ -4,19 +4,17 @@
  * passed on is held back for a moment, until the copy is as new.
  */
 
-import { defined } from "../base/assert.ts";
 import type { Revision } from "../base/brands.ts";
-import type { Bytes } from "../base/bytes.ts";
 import { ok, type Result } from "../base/result.ts";
 import type { Call } from "../client/requests.ts";
 import { limited } from "../client/wait.ts";
-import { batchAnswer } from "../server/services/directory.ts";
 import {
   costOfPage,
   pageOfRanges,
   type RangeSource,
   rangeTokenOf,
 } from "../server/services/lists.ts";
+import { answerBatch, answerLookup, type LookupSource } from "../server/services/lookups.ts";
 import { costOfRecords, ReadSlices } from "../server/services/read-slices.ts";
 import type * as api from "../wire/api.ts";
 import type { CallContext } from "../wire/api-services.ts";
@@ -66,8 +64,10 @@ export class RouterReads {
       keys: 1,
       cost: 1,
       ask: this.#upstream.client.directory.lookup,
-      fromCopy: (mirror, keyspace) =>
-        ok({ ...this.#stamp(mirror), route: mirror.routeTo(recordOf(keyspace, request.key)) }),
+      fromCopy: (mirror, keyspace) => {
+        const source = this.#sourceOf(mirror, keyspace);
+        return source && answerLookup(source, request);
+      },
     });
   }
 
@@ -80,8 +80,8 @@ export class RouterReads {
       cost: costOfRecords(request.keys.length),
       ask: this.#upstream.client.directory.lookupBatch,
       fromCopy: (mirror, keyspace) => {
-        const records = request.keys.map((key) => recordOf(keyspace, key));
-        return batchAnswer(this.#stamp(mirror), records, (record) => mirror.routeTo(record));
+        const source = this.#sourceOf(mirror, keyspace);
+        return source && answerBatch(source, request);
       },
     });
   }
@@ -128,6 +128,16 @@ export class RouterReads {
     const isPresent = keyspaces.isReachable && (await this.#refreshKeyspaces(context));
     const page = keyspaces.page(request);
     return page.ok && isPresent ? ok({ ...page.value, staleness: undefined }) : page;
+  }
+
+  #sourceOf(
+    mirror: Mirror,
+    { keyspaceId, ranges }: RangeSource<Mirrored>,
+  ): LookupSource<Mirrored> | undefined {
+    const listed = this.#relay.keyspaces.byId(keyspaceId);
+    if (listed === undefined) return undefined;
+    const { hashFunction } = listed;
+    return { stamp: this.#stamp(mirror), hashFunction, ranges, toRoute: (r) => mirror.routeTo(r) };
   }
 
   /** All that has changed since a list's first page is undone for each later one. */
@@ -227,8 +237,4 @@ function ageWhenAskedMs(
 /** Leaves the caller time for what comes after. */
 function momentOf({ timeoutMs }: CallContext): number {
   return Math.min(MOMENT_MS, timeoutMs / 2);
-}
-
-function recordOf({ ranges }: RangeSource<Mirrored>, key: Bytes): Mirrored {
-  return defined(ranges.floor(key), "ranges tile the keyspace")[1].record;
 }

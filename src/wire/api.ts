@@ -90,21 +90,29 @@ export interface LookupRequest {
   readonly keyspace: string;
   readonly key: Bytes;
   readonly read: ReadOptions;
+  /** The server hashes `key`. Without it, a key of a hash keyspace must be a position. */
+  readonly hashKey?: boolean | undefined;
 }
 
 export interface LookupAnswer extends ReadAnswer {
   readonly route: Route;
+  /** Where the key lies; only with `hashKey`. */
+  readonly position?: Bytes | undefined;
 }
 
 export interface LookupBatchRequest {
   readonly keyspace: string;
   readonly keys: readonly Bytes[];
   readonly read: ReadOptions;
+  /** As `hashKey` of a single lookup, for all keys. */
+  readonly hashKeys?: boolean | undefined;
 }
 
 export interface LookupBatchAnswer extends ReadAnswer {
   readonly routes: readonly Route[];
   readonly routeOfKey: readonly number[];
+  /** Where each key lies; only with `hashKeys`. */
+  readonly positions?: readonly Bytes[] | undefined;
 }
 
 export interface GetRangeRequest {

@@ -3,6 +3,7 @@
  * oneof in the proto and a union inside.
  */
 
+import type { Bytes } from "../base/bytes.ts";
 import { WHOLE_SPAN } from "../base/span.ts";
 import type * as api from "./api.ts";
 import {
@@ -38,37 +39,66 @@ import {
   zone,
 } from "./convert-common.ts";
 import { ITEMS_MAX, RESUME_TOKEN_BYTES_MAX } from "./limits.ts";
-import type { ListCodec, MessageCodec, Out } from "./shapes.ts";
+import type { In, ListCodec, MessageCodec, Out } from "./shapes.ts";
 
-export const lookupRequest: MessageCodec<api.LookupRequest, "LookupRequest"> = message({
+const flag: Codec<boolean | undefined, boolean, boolean> = {
+  toProto: (value) => value === true,
+  fromProto: (wire) => (wire ? true : undefined),
+};
+
+const position: Codec<Bytes | undefined, Bytes | undefined, Bytes | undefined> = {
+  toProto: (value) => value,
+  fromProto: (wire) => wire && key.fromProto(wire),
+};
+
+const keyList = list(key, { max: ITEMS_MAX });
+
+const positions: Codec<readonly Bytes[] | undefined, Bytes[], readonly Bytes[]> = {
+  toProto: (values = []) => keyList.toProto(values),
+  fromProto: (wire) => (wire.length === 0 ? undefined : keyList.fromProto(wire)),
+};
+
+export const lookupRequest: MessageCodec<api.LookupRequest, "LookupRequest"> = message<
+  api.LookupRequest,
+  In<"LookupRequest">,
+  Out<"LookupRequest">
+>({
   keyspace: name,
   key,
   read: readOptions,
+  hashKey: flag,
 });
 
-export const lookupAnswer: MessageCodec<api.LookupAnswer, "LookupResponse"> = message({
+export const lookupAnswer: MessageCodec<api.LookupAnswer, "LookupResponse"> = message<
+  api.LookupAnswer,
+  In<"LookupResponse">,
+  Omit<Out<"LookupResponse">, "_position">
+>({
   header,
   route,
   staleness: optional(staleness),
+  position,
 });
 
 export const lookupBatchRequest: MessageCodec<api.LookupBatchRequest, "LookupBatchRequest"> =
-  message({
+  message<api.LookupBatchRequest, In<"LookupBatchRequest">, Out<"LookupBatchRequest">>({
     keyspace: name,
     keys: list(key, { min: 1, max: ITEMS_MAX }),
     read: readOptions,
+    hashKeys: flag,
   });
 
 export const lookupBatchAnswer: MessageCodec<api.LookupBatchAnswer, "LookupBatchResponse"> =
-  message(
+  message<api.LookupBatchAnswer, In<"LookupBatchResponse">, Out<"LookupBatchResponse">>(
     {
       header,
       routes: list(route),
       routeOfKey: list(uint32()),
       staleness: optional(staleness),
+      positions,
     },
     ({ routes, routeOfKey }) => {
-      const strayAt = routeOfKey.findIndex((position) => position >= routes.length);
+      const strayAt = routeOfKey.findIndex((index) => index >= routes.length);
       return strayAt === -1 ? undefined : new Flaw("names no route", `route_of_key[${strayAt}]`);
     },
   );

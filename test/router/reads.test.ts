@@ -23,6 +23,7 @@ import {
   services,
   WAIT,
 } from "../server/services/harness.ts";
+import { addHashKeyspace } from "../server/services/hash-keyspace.ts";
 import { VirtualClients } from "../sim/virtual-clients.ts";
 import { SHARD, VirtualCluster } from "../sim/virtual-cluster.ts";
 
@@ -266,4 +267,21 @@ test("a seat's new addresses reach look-ups, watches and the root, and change no
   await expect(cluster.result(seat.setAddresses(["n2:5"]))).rejects.toMatchObject({
     reason: "STALE_INCARNATION",
   });
+});
+
+test.each([LOCAL, LINEARIZABLE])("a router hashes keys as a server does: %o", async (read) => {
+  const cluster = await clusterWith();
+  await addHashKeyspace(cluster, "ring", "xxh64");
+  const { connect, lookups } = await routerOf(cluster);
+  const { directory } = connect();
+  const asked = { keyspace: "ring", key: Buffer.from("abc"), read };
+  const position = Uint8Array.from(Buffer.from("c4bc2cf5ad770999", "hex"));
+  const { route } = await cluster.result(directory.lookup({ ...asked, key: position }));
+  const one = directory.lookup({ ...asked, hashKey: true });
+  expect(await cluster.result(one)).toMatchObject({ route, position });
+  const many = directory.lookupBatch({ ...asked, keys: [asked.key], hashKeys: true });
+  expect(await cluster.result(many)).toMatchObject({ routes: [route], positions: [position] });
+  expect(lookups[read === LOCAL ? "cache" : "directory"]).toBe(3);
+  const unhashed = directory.lookup(asked).catch((error: unknown) => error);
+  expect(await cluster.result(unhashed)).toMatchObject({ reason: "INVALID" });
 });

@@ -51,6 +51,7 @@ const orNone = <T>(one: fc.Arbitrary<T>) => fc.option(one, { nil: undefined });
 const UINT32_LARGEST = 2 ** 32 - 2;
 const uint32 = <T extends number>(min = 0): fc.Arbitrary<T> => whole<T>(min, UINT32_LARGEST);
 const group = uint32<GroupId>();
+const flag = fc.constantFrom(true, undefined);
 const revision = whole<Revision>();
 const epoch = whole<Epoch>();
 const name = fc.stringMatching(/^[A-Za-z0-9_.-]{1,64}$/);
@@ -253,17 +254,18 @@ const grantItems = fc.uniqueArray(
 export const SAMPLES: Samples = {
   directory: {
     lookup: {
-      request: fc.record({ keyspace: name, key, read }),
-      answer: fc.record({ header, route, staleness }),
+      request: fc.record({ keyspace: name, key, read, hashKey: flag }),
+      answer: fc.record({ header, route, staleness, position: fc.option(key, { nil: undefined }) }),
     },
     lookupBatch: {
-      request: fc.record({ keyspace: name, keys: list(key, 1), read }),
+      request: fc.record({ keyspace: name, keys: list(key, 1), read, hashKeys: flag }),
       answer: fc.record({ header, routes: list(route, 1), staleness }).chain((answer) =>
         fc.record({
           header: fc.constant(answer.header),
           routes: fc.constant(answer.routes),
           routeOfKey: list(fc.nat({ max: answer.routes.length - 1 })),
           staleness: fc.constant(answer.staleness),
+          positions: fc.option(list(key, 1), { nil: undefined }),
         }),
       ),
     },

@@ -45,6 +45,7 @@ interface Caller {
 interface Batch {
   readonly keyspace: string;
   readonly read: ReadOptions;
+  readonly hashKeys: boolean;
   /** In the order of their keys; undefined: its time was over before the answer came. */
   readonly callers: (Caller | undefined)[];
   bytes: number;
@@ -81,16 +82,17 @@ export class LookupBatches {
     });
   }
 
-  #batchFor({ key, keyspace, read }: LookupRequest): Batch {
+  #batchFor({ hashKey: hashKeys = false, key, keyspace, read }: LookupRequest): Batch {
     const last = this.#gathering.findLast(
-      (batch) => batch.keyspace === keyspace && isSameLevel(batch.read, read),
+      (batch) =>
+        batch.keyspace === keyspace && batch.hashKeys === hashKeys && isSameLevel(batch.read, read),
     );
     const hasRoom =
       last !== undefined &&
       last.callers.length < ITEMS_MAX &&
       last.bytes + key.length <= BATCH_BYTES_MAX;
     if (hasRoom) return last;
-    const batch = { keyspace, read, callers: [], bytes: 0 };
+    const batch = { keyspace, read, hashKeys, callers: [], bytes: 0 };
     this.#gathering.push(batch);
     return batch;
   }
@@ -106,14 +108,14 @@ export class LookupBatches {
     const stream = this.#openStream();
     if (!stream.ok) return settleAll(batch, stream);
     const id = ++this.#lastId;
-    const { callers, keyspace, read } = batch;
+    const { callers, hashKeys, keyspace, read } = batch;
     const asked = callers.flatMap((caller) => caller ?? []);
     const keys = asked.map(({ request }) => request.key);
     const leftMs = Math.max(...asked.map(({ endMs }) => endMs)) - performance.now();
     const timeoutMs = Math.max(1, Math.ceil(leftMs));
     clearTimeout(this.#idle);
     this.#sent.set(id, { ...batch, timer: this.#armTimer(id, asked) });
-    const lookups = { id, timeoutMs, batch: ok({ keyspace, keys, read }) };
+    const lookups = { id, timeoutMs, batch: ok({ keyspace, keys, read, hashKeys }) };
     stream.value.write(LOOKUP_STREAM.encodeRequest(lookups));
   }
 
@@ -170,11 +172,11 @@ export class LookupBatches {
       const isOfAll = outcome.error.reason !== "INVALID" || batch.callers.length === 1;
       return isOfAll ? settleAll(batch, outcome) : this.#askAlone(batch);
     }
-    const { header, routeOfKey, routes, staleness } = outcome.value;
+    const { header, positions, routeOfKey, routes, staleness } = outcome.value;
     for (const [at, caller] of batch.callers.entries()) {
       const route = routes[routeOfKey[at] ?? -1];
       if (route === undefined) caller?.settle(failed(this.#incomplete()));
-      else caller?.settle(ok({ header, route, staleness }));
+      else caller?.settle(ok({ header, route, staleness, position: positions?.[at] }));
     }
   }
 

@@ -8,9 +8,10 @@
  */
 
 import type { Revision } from "../../base/brands.ts";
-import { type Bytes, bytesToHex } from "../../base/bytes.ts";
+import { type Bytes, bytesToHex, compareBytes, EMPTY_BYTES } from "../../base/bytes.ts";
 import { spanContains } from "../../base/span.ts";
 import { TokenBucket } from "../../base/token-bucket.ts";
+import { positionProblem } from "../../keys/position-check.ts";
 import type {
   LookupBatchAnswer,
   LookupBatchRequest,
@@ -79,6 +80,8 @@ export class Refresher {
   /** Resolves when the directory's word on the key is in the map, or with why it is not. */
   refresh(position: Bytes, floor = 0 as Revision): Promise<Refusal | undefined> {
     if (this.isBreakerOpen) return Promise.resolve(this.#breaker?.refusal);
+    const problem = this.#problemOf(position);
+    if (problem !== undefined) return Promise.resolve(problem);
     const name = `${bytesToHex(position)} ${floor}`;
     const same = this.#wants.get(name);
     if (same !== undefined) return same.outcome;
@@ -100,6 +103,17 @@ export class Refresher {
     if (!this.#isWorking) this.#known.world.timers.soon(() => void this.#work());
     this.#isWorking = true;
     return outcome;
+  }
+
+  /** The server would reject the whole batch for one impossible position, so it fails alone. */
+  #problemOf(position: Bytes): Refusal | undefined {
+    const { isChecked, map, terms } = this.#known;
+    const problem = isChecked ? positionProblem(terms.hashFunction, position) : undefined;
+    if (problem === undefined) return undefined;
+    const startKey = map.find(position)?.descriptor.span.startKey ?? EMPTY_BYTES;
+    if (compareBytes(startKey, position) === 0) return undefined;
+    const message = `in hash keyspace "${terms.name}" ${problem}; make it with tokenToKey`;
+    return localRefusal("INVALID", message, { field: "key" });
   }
 
   async #work(): Promise<void> {
@@ -136,11 +150,15 @@ export class Refresher {
     const read = this.#levelFor(keys, floor);
     const request = { keyspace: this.#known.options.keyspace, keys, read };
     this.lookups += keys.length;
+    const wasChecked = this.#known.isChecked;
     let answer: LookupBatchAnswer;
     try {
       answer = await this.#call(request);
     } catch (error) {
-      return asCoordinationError(error).refusal;
+      const { refusal } = asCoordinationError(error);
+      // An unchecked saved map may have hashed the keys with another keyspace's function.
+      const mayBeOfOldMap = refusal.reason === "INVALID" && !wasChecked;
+      return mayBeOfOldMap ? { ...refusal, reason: "TRANSIENT" } : refusal;
     }
     if (!this.#known.isOfMap(answer.header)) {
       return localRefusal("TRANSIENT", "the saved map is of another cluster, and is being dropped");

@@ -3,31 +3,26 @@
  * one turn after the level was reached, so an answer reflects exactly one revision of its shard.
  */
 
-import { defined } from "../../base/assert.ts";
-import { type Bytes, compareBytes } from "../../base/bytes.ts";
 import { failed, ok, type Result } from "../../base/result.ts";
-import type { Keyspace } from "../../machine/shard/state.ts";
 import type { RangeSlot } from "../../machine/shard/types.ts";
 import { remainingMs } from "../../machine/shard/leases.ts";
 import type * as api from "../../wire/api.ts";
 import type { CallContext, DirectoryService } from "../../wire/api-services.ts";
-import { ANSWER_BYTES_MAX } from "../../wire/limits.ts";
 import { refusal } from "../../wire/refusal.ts";
 import {
   addressesOf,
   type ClusterGroups,
   countdown,
+  type KeyspacePlace,
   type ShardGroup,
   shardOf,
 } from "./cluster-groups.ts";
 import { listNodes, listRanges } from "./lists.ts";
+import { answerBatch, answerLookup, type LookupSource } from "./lookups.ts";
 import { costOfRecords } from "./read-slices.ts";
 import { awaitTurn, presentKeyspace, reachLevel, readAnswer, readableKeyspace } from "./reading.ts";
-import { recordBytes, Routes, toRangeRecord } from "./records.ts";
+import { Routes, toRangeRecord } from "./records.ts";
 import { refuseUnavailable } from "./refusals.ts";
-
-/** Routes of one batch, about: long boundaries and addresses must not outgrow an answer. */
-const ROUTES_BYTES_MAX: number = ANSWER_BYTES_MAX / 2;
 
 export function directoryService(
   groups: ClusterGroups,
@@ -53,49 +48,43 @@ async function lookup(
 ): Promise<Result<api.LookupAnswer, api.Refusal>> {
   const place = await readableKeyspace(groups, request, context, 1);
   if (!place.ok) return place;
-  const { shard } = place.value;
-  const { record } = rangeOfKey(presentKeyspace(place.value), request.key);
-  return ok({
-    ...readAnswer(groups, shard, request.read),
-    route: routes.to(shard.state, record),
-  });
+  const source = sourceOf(groups, routes, place.value, request.read, request.hashKey);
+  return source.ok ? answerLookup(source.value, request) : source;
 }
 
 async function lookupBatch(
   groups: ClusterGroups,
-  known: Routes,
+  routes: Routes,
   request: api.LookupBatchRequest,
   context: CallContext,
 ): Promise<Result<api.LookupBatchAnswer, api.Refusal>> {
   const cost = costOfRecords(request.keys.length);
   const place = await readableKeyspace(groups, request, context, cost);
   if (!place.ok) return place;
-  const { shard } = place.value;
-  const present = presentKeyspace(place.value);
-  const ofKey = request.keys.map((key) => rangeOfKey(present, key).record);
-  const answer = readAnswer(groups, shard, request.read);
-  return batchAnswer(answer, ofKey, (record) => known.to(shard.state, record));
+  const source = sourceOf(groups, routes, place.value, request.read, request.hashKeys);
+  return source.ok ? answerBatch(source.value, request) : source;
 }
 
-/** From the record of each key: the distinct routes in key order, unless they are too large. */
-export function batchAnswer<R extends { readonly startKey: Bytes }>(
-  answer: api.ReadAnswer,
-  ofKey: readonly R[],
-  toRoute: (record: R) => api.Route,
-): Result<api.LookupBatchAnswer, api.Refusal> {
-  const distinct = [...new Set(ofKey)].toSorted((a, b) => compareBytes(a.startKey, b.startKey));
-  const positions = new Map(distinct.map((record, at) => [record, at]));
-  const routes = distinct.map(toRoute);
-  const bytes = routes.reduce((sum, route) => sum + routeBytes(route), 0);
-  if (bytes > ROUTES_BYTES_MAX) {
-    const message = `the routes of these keys have ${bytes} bytes; ask for fewer keys at once`;
-    const metadata = { bytes: String(bytes) };
-    return failed(refusal("INVALID", message, { metadata, field: "keys" }));
+function sourceOf(
+  groups: ClusterGroups,
+  routes: Routes,
+  place: KeyspacePlace,
+  read: api.ReadOptions,
+  mustHash = false,
+): Result<LookupSource<RangeSlot["record"]>, api.Refusal> {
+  const { keyspaceId, shard } = place;
+  // A server cut off from the root may know a keyspace only from its shard, which does not record
+  // the hash function. It still answers for positions.
+  const settings = groups.rootState.keyspaces.get(keyspaceId)?.settings;
+  if (settings === undefined && mustHash) {
+    const message = "this server does not know the keyspace's hash function yet; try another";
+    return failed(refusal("TRANSIENT", message));
   }
   return ok({
-    ...answer,
-    routes,
-    routeOfKey: ofKey.map((record) => defined(positions.get(record), "each record is listed")),
+    stamp: readAnswer(groups, shard, read),
+    hashFunction: settings?.hashFunction,
+    ranges: presentKeyspace(place).ranges,
+    toRoute: (record) => routes.to(shard.state, record),
   });
 }
 
@@ -127,15 +116,6 @@ async function getRange(
     leaseRemainingMs: remainingMs(state, slot),
     addresses: addressesOf(state, slot.record.owner),
   });
-}
-
-function routeBytes({ descriptor, addresses }: api.Route): number {
-  return addresses.reduce((sum, address) => sum + address.length, recordBytes(descriptor.span));
-}
-
-function rangeOfKey(keyspace: Keyspace, key: Bytes): RangeSlot {
-  const [, slot] = defined(keyspace.ranges.floor(key), "ranges tile the keyspace");
-  return slot;
 }
 
 /** A range id begins with the group that made it. */

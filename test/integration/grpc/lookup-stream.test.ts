@@ -215,3 +215,19 @@ test("a stream that was refused keeps its place while its reader takes nothing",
   await next.send(LOOKUP_STREAM.encodeRequest({ id: 2, timeoutMs: 5_000, batch }));
   await until(() => next.messages.length === 1);
 });
+
+test("keys that the server is to hash are a batch of their own, and get their positions", async () => {
+  const { batches, channel } = await start((batch) => {
+    const answer = routesOf(batch);
+    const positions = batch.hashKeys ? batch.keys.map((key) => Uint8Array.of(9, ...key)) : [];
+    return answer.ok ? { ...answer, value: { ...answer.value, positions } } : answer;
+  });
+  const { directory } = channel(GATHERED).services;
+  const requests = [1, 2, 3].map((n) => ({ ...LOOKUP, key: Uint8Array.of(n), hashKey: n !== 2 }));
+  const answers = await Promise.all(
+    requests.map((request) => directory.lookup(request, { timeoutMs: 5_000 })),
+  );
+  const positions = answers.map((answer) => answer.ok && answer.value.position);
+  expect(positions).toEqual([Uint8Array.of(9, 1), undefined, Uint8Array.of(9, 3)]);
+  expect(batches.map(({ keys }) => keys.length)).toEqual([2, 1]);
+});

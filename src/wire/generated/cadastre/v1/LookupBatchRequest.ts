@@ -6,10 +6,12 @@ export interface LookupBatchRequest {
   'keyspace'?: (string);
   'keys'?: (Buffer | Uint8Array | string)[];
   'read'?: (_cadastre_v1_ReadOptions | null);
+  'hashKeys'?: (boolean);
 }
 
 export interface LookupBatchRequest__Output {
   'keyspace': (string);
   'keys': (Buffer)[];
   'read': (_cadastre_v1_ReadOptions__Output | null);
+  'hashKeys': (boolean);
 }

@@ -9,6 +9,7 @@ export interface LookupBatchResponse {
   'routes'?: (_cadastre_v1_Route)[];
   'routeOfKey'?: (number)[];
   'staleness'?: (_cadastre_v1_Staleness | null);
+  'positions'?: (Buffer | Uint8Array | string)[];
 }
 
 export interface LookupBatchResponse__Output {
@@ -16,4 +17,5 @@ export interface LookupBatchResponse__Output {
   'routes': (_cadastre_v1_Route__Output)[];
   'routeOfKey': (number)[];
   'staleness': (_cadastre_v1_Staleness__Output | null);
+  'positions': (Buffer)[];
 }

@@ -6,10 +6,12 @@ export interface LookupRequest {
   'keyspace'?: (string);
   'key'?: (Buffer | Uint8Array | string);
   'read'?: (_cadastre_v1_ReadOptions | null);
+  'hashKey'?: (boolean);
 }
 
 export interface LookupRequest__Output {
   'keyspace': (string);
   'key': (Buffer);
   'read': (_cadastre_v1_ReadOptions__Output | null);
+  'hashKey': (boolean);
 }

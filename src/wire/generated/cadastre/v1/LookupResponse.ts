@@ -8,10 +8,14 @@ export interface LookupResponse {
   'header'?: (_cadastre_v1_Header | null);
   'route'?: (_cadastre_v1_Route | null);
   'staleness'?: (_cadastre_v1_Staleness | null);
+  'position'?: (Buffer | Uint8Array | string);
+  '_position'?: "position";
 }
 
 export interface LookupResponse__Output {
   'header': (_cadastre_v1_Header__Output | null);
   'route': (_cadastre_v1_Route__Output | null);
   'staleness': (_cadastre_v1_Staleness__Output | null);
+  'position'?: (Buffer);
+  '_position'?: "position";
 }
