@@ -8,7 +8,7 @@ import type { Clock, Timers } from "../client/ports.ts";
 import type { EpochMemory } from "./epochs.ts";
 import type { ProcessStart } from "./process-start.ts";
 import type { OpenSender } from "./renewal-sender.ts";
-import type { EventRange } from "./seat-events.ts";
+import type { EventRange, SeatEvent } from "./seat-events.ts";
 import type { DecideBounds } from "./wishes.ts";
 
 /** What a seat is made of. */
@@ -58,6 +58,11 @@ export interface SeatOptions {
    * {@link watchLoopPauses}. With it the seat warns of leases that are too short for this process.
    */
   readonly longestPauseMs?: (() => number) | undefined;
+  /**
+   * Called synchronously with every event. Unlike `events()`, it never misses one in a burst. It
+   * must not throw or call the seat.
+   */
+  readonly onEvent?: ((event: SeatEvent) => void) | undefined;
   /** Jitter; by default seeded from the node id. */
   readonly prng?: Prng | undefined;
   /**

@@ -342,7 +342,9 @@ export class Seat {
   }
 
   #emit(event: TimelessSeatEvent): void {
-    this.#queue.push({ ...event, atMs: this.#options.clock.nowMs() });
+    const timed = { ...event, atMs: this.#options.clock.nowMs() };
+    this.#queue.push(timed);
+    this.#options.onEvent?.(timed);
     if (event.kind === "renewed") this.#judgePauses();
   }
 
