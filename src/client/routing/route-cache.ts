@@ -3,7 +3,7 @@
  * storage nodes. A route may be old; what makes that harmless is its epoch, which the node checks.
  */
 
-import type { Bytes } from "../../base/bytes.ts";
+import { type Key, keyToBytes } from "../../base/key.ts";
 import { positionOf } from "../../keys/position.ts";
 import type { CallOptions } from "../call.ts";
 import { linkAborts, type LinkedAbort, Waker } from "../wait.ts";
@@ -68,9 +68,9 @@ export class RouteCache {
    * The key's route as far as it is known, hashed first in a hash keyspace; undefined: it is not.
    * Never waits and never asks, whatever else the cache is doing.
    */
-  peek(key: Bytes): CachedRoute | undefined {
+  peek(key: Key): CachedRoute | undefined {
     const { map, terms } = this.#known;
-    return map.find(positionOf(terms.hashFunction, key));
+    return map.find(positionOf(terms.hashFunction, keyToBytes(key)));
   }
 
   /**
@@ -82,7 +82,7 @@ export class RouteCache {
    * Throws a RouteError at the deadline, when cancelled, and for refusals that no repeat can mend.
    */
   withOwner<Value>(
-    key: Bytes,
+    key: Key,
     send: Send<Value>,
     options: RouteOptions = {},
   ): Promise<Routed<Value>> {
@@ -95,7 +95,7 @@ export class RouteCache {
    * `send` must hand it the bound.
    */
   async withReplica<Value>(
-    key: Bytes,
+    key: Key,
     send: Send<Value>,
     options: ReplicaOptions,
   ): Promise<Routed<Value>> {
@@ -105,7 +105,7 @@ export class RouteCache {
     const { isFirstTry = options.operationId === undefined } = options;
     const task = {
       ...options,
-      key,
+      key: keyToBytes(key),
       send,
       operationId,
       isFirstTry,

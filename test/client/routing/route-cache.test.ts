@@ -74,6 +74,14 @@ test("keys of a hash keyspace are routed by their positions", async () => {
   expect(cache.peek(A)?.nodeId).toBe("n2");
 });
 
+test("a string stands for its UTF-8 bytes as a key", async () => {
+  const world = new World();
+  const cache = await world.open({ watch: true });
+  expect([cache.peek("apple")?.nodeId, cache.peek("éclair")?.nodeId]).toEqual(["n1", "n2"]);
+  const routed = await cache.withOwner("éclair", ({ position }) => Promise.resolve(ok(position)));
+  expect(routed).toMatchObject({ nodeId: "n2", value: utf8ToBytes("éclair") });
+});
+
 test("periodic refreshes find what no request has met, and not all at once", async () => {
   const world = new World();
   const caches = [];

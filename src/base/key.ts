@@ -1,0 +1,13 @@
+/**
+ * Keys as callers may give them: bytes, or a string that stands for its UTF-8 encoding.
+ * Everything below the public methods works on bytes.
+ */
+
+import { type Bytes, utf8ToBytes } from "./bytes.ts";
+
+export type Key = Bytes | string;
+
+/** Bytes are returned as they are, not copied. */
+export function keyToBytes(key: Key): Bytes {
+  return typeof key === "string" ? utf8ToBytes(key) : key;
+}
