@@ -1,7 +1,7 @@
 /**
- * The public entry point cadastre/testing: time that only moves when told to, networks without
- * sockets and disks without files, with faults and without, for tests of what is built on
- * Cadastre's ports. All chance comes from seeded generators.
+ * The public entry point cadastre/testing. `createTestCluster` runs a cluster inside a unit test.
+ * The rest is for simulations: virtual time, networks without sockets and disks without files, with
+ * faults that come from seeded generators.
  */
 
 export { Prng } from "../base/prng.ts";
@@ -12,6 +12,7 @@ export { MemoryLogStore } from "./memory-log-store.ts";
 export { MemorySnapshotNetwork, MemorySnapshotStore } from "./memory-snapshots.ts";
 export { MemoryNetwork } from "./memory-transport.ts";
 export { ProcessClock } from "./process-clock.ts";
+export { createTestCluster, type TestCluster, type TestClusterOptions } from "./test-cluster.ts";
 export { VirtualClock } from "./virtual-clock.ts";
 export { VirtualFiles } from "./virtual-files.ts";
 export { VirtualDisk } from "./virtual-disk.ts";

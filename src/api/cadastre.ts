@@ -1,0 +1,76 @@
+/**
+ * The handle that `connect` returns. It owns one client of the cluster, and the storage nodes and
+ * route caches that were opened through it.
+ */
+
+import type { Client } from "../client/client.ts";
+import type { KeyspaceRecord } from "../wire/api.ts";
+import { ensureKeyspace, type KeyspaceOptions } from "./ensure-keyspace.ts";
+import { checkLimits, localError } from "./errors.ts";
+import type { Host } from "./host.ts";
+import type { JoinOptions } from "./node/join-options.ts";
+import { StorageNode } from "./node/storage-node.ts";
+import { Routes, type RoutesOptions } from "./routes.ts";
+
+/** One is enough for a process. Its methods throw a CoordinationError when the cluster refuses. */
+export class Cadastre {
+  /** The full API of `cadastre/client`, on the same connections. */
+  readonly client: Client;
+  readonly #host: Host;
+  /** Includes the nodes that are still joining. */
+  readonly #nodes = new Set<Promise<StorageNode>>();
+  #closing: Promise<void> | undefined;
+
+  constructor(host: Host) {
+    this.client = host.client;
+    this.#host = host;
+  }
+
+  /**
+   * Creates the keyspace unless it exists. Every process may call it at every start, also at the
+   * same time. Throws ALREADY_EXISTS if it exists with another kind, hash function, data or mode.
+   */
+  async ensureKeyspace(name: string, options: KeyspaceOptions = {}): Promise<KeyspaceRecord> {
+    this.#checkOpen();
+    return ensureKeyspace(this.#host, name, options);
+  }
+
+  /**
+   * Registers this process as a storage node. Ranges follow in the background, so add listeners
+   * before the next `await`. Also throws a NodeDataError if the data directory cannot be used.
+   */
+  async join(options: JoinOptions): Promise<StorageNode> {
+    this.#checkOpen();
+    const forget = (): void => void this.#nodes.delete(joining);
+    const joining = StorageNode.join(this.#host, options, forget);
+    this.#nodes.add(joining);
+    joining.catch(forget);
+    return joining;
+  }
+
+  /** Opens a cache of the keyspace's routes, which a watch keeps current. */
+  async routes(keyspace: string, options: RoutesOptions = {}): Promise<Routes> {
+    this.#checkOpen();
+    const { maxResponseBytes, ...cacheOptions } = options;
+    checkLimits({ maxResponseBytes });
+    const cache = await this.client.routes({ ...cacheOptions, keyspace });
+    return new Routes(cache, this.#host.agent, maxResponseBytes);
+  }
+
+  /** Lets the remaining nodes leave, then closes all routes and connections. Never rejects. */
+  close(): Promise<void> {
+    this.#closing ??= this.#close();
+    return this.#closing;
+  }
+
+  async #close(): Promise<void> {
+    await Promise.allSettled([...this.#nodes].map(async (node) => (await node).leave()));
+    this.client.close();
+    this.#host.agent.destroy();
+  }
+
+  #checkOpen(): void {
+    if (this.#closing === undefined) return;
+    throw localError("INVALID", "this connection is closed; call connect() again");
+  }
+}

@@ -1,0 +1,110 @@
+/**
+ * The claim: what a request tells a storage node about the route it took. HTTP carries it in
+ * headers and gRPC in metadata, under the same names. It carries the key and not the key's hash, so
+ * a client with the wrong hash function cannot put a key on the wrong node.
+ */
+
+import type { Bytes } from "../base/bytes.ts";
+import { type Key, keyToBytes } from "../base/key.ts";
+import { failed, ok, type Result } from "../base/result.ts";
+import { localRefusal } from "../client/errors.ts";
+import type { OperationId } from "../client/routing/types.ts";
+import type { Refusal } from "../wire/api.ts";
+import { KEY_BYTES_MAX, NAME_CHARS_MAX } from "../wire/limits.ts";
+
+export interface Claim {
+  readonly keyspace: string;
+  /** At most 4,096 bytes. The node hashes it if the keyspace is hashed. */
+  readonly key: Key;
+  /** The epoch of the route that the client used. */
+  readonly epoch: number;
+  /** The node that the client meant to reach. */
+  readonly nodeId?: string | undefined;
+  /** The same in every attempt: 1 to 128 visible ASCII characters. Without it, no deduplication. */
+  readonly operationId?: string | OperationId | undefined;
+}
+
+/** A claim whose fields are within their limits. */
+export interface CheckedClaim extends Claim {
+  readonly key: Bytes;
+  readonly operationId: string | undefined;
+}
+
+const FIELDS = ["keyspace", "key", "epoch", "node", "operation"];
+const NAME = new RegExp(`^[\\w.-]{1,${NAME_CHARS_MAX}}$`);
+const OPERATION_ID = /^[!-~]{1,128}$/;
+
+/** Accepts anything in the fields, because they come from the network. */
+export function checkClaim(claim: Claim): Result<CheckedClaim, Refusal> {
+  const { epoch, keyspace, nodeId } = claim;
+  if (!isName(keyspace)) return invalid("keyspace", "a keyspace name");
+  if (nodeId !== undefined && !isName(nodeId)) return invalid("node", "a node id");
+  if (!Number.isSafeInteger(epoch) || epoch < 1) return invalid("epoch", "the route's epoch");
+  const key = keyToBytes(claim.key);
+  if (!(key instanceof Uint8Array) || key.length > KEY_BYTES_MAX) {
+    return invalid("key", `a key of at most ${KEY_BYTES_MAX} bytes`);
+  }
+  const given = claim.operationId ?? undefined;
+  const operationId = given === undefined ? undefined : operationIdToText(given);
+  if (operationId !== undefined && !OPERATION_ID.test(operationId)) {
+    return invalid("operation", "1 to 128 visible ASCII characters");
+  }
+  return ok({ keyspace, key, epoch, nodeId, operationId });
+}
+
+export function isName(text: unknown): text is string {
+  return typeof text === "string" && NAME.test(text);
+}
+
+export function isAddress(text: unknown): text is string {
+  return typeof text === "string" && /^[^\s/]+:\d{1,5}$/.test(text);
+}
+
+/** Sequence 0 marks an id that the caller chose as a string. */
+export function operationIdToText(id: string | OperationId): string {
+  if (typeof id === "string") return id;
+  return id.sequence === 0 ? id.clientId : `${id.clientId}/${id.sequence}`;
+}
+
+export function claimToHeaders(claim: CheckedClaim): Record<string, string> {
+  const { nodeId, operationId } = claim;
+  const key = Buffer.from(claim.key)
+    .toString("latin1")
+    .replace(/[^\w.~-]/g, (byte) => `%${byte.charCodeAt(0).toString(16).padStart(2, "0")}`);
+  return {
+    "cadastre-keyspace": claim.keyspace,
+    "cadastre-key": key,
+    "cadastre-epoch": String(claim.epoch),
+    ...(nodeId !== undefined && { "cadastre-node": nodeId }),
+    ...(operationId !== undefined && { "cadastre-operation": operationId }),
+  };
+}
+
+export function headersToClaim(
+  headers: Readonly<Record<string, unknown>>,
+): Result<CheckedClaim, Refusal> {
+  const [keyspace, key, epoch, nodeId, operationId] = FIELDS.map((field) => {
+    const value = headers[`cadastre-${field}`];
+    return typeof value === "string" ? value : undefined;
+  });
+  if (keyspace === undefined || key === undefined || epoch === undefined) {
+    const message =
+      "the request lacks the cadastre-keyspace, cadastre-key or cadastre-epoch header; " +
+      "send it through cadastre.routes(), or add them";
+    return failed(localRefusal("INVALID", message));
+  }
+  if (/%(?![\da-f]{2})/i.test(key)) return invalid("key", "a percent-encoded key");
+  const bytes = key.replace(/%(..)/g, (_, hex: string) => String.fromCharCode(parseInt(hex, 16)));
+  return checkClaim({
+    keyspace,
+    key: Buffer.from(bytes, "latin1"),
+    epoch: /^\d+$/.test(epoch) ? Number(epoch) : Number.NaN,
+    nodeId,
+    operationId,
+  });
+}
+
+function invalid(field: string, wanted: string): Result<never, Refusal> {
+  const message = `the request's ${field} is invalid; send ${wanted}`;
+  return failed(localRefusal("INVALID", message, { field }));
+}

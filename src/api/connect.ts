@@ -1,0 +1,54 @@
+/**
+ * `connect`: the entry point for an ordinary process, with gRPC to the cluster, a LevelDB store in
+ * each node's data directory, and the process's own clocks and signals.
+ */
+
+import { Agent } from "node:http";
+import { connect as connectClient, processTimers } from "../client/grpc/process-client.ts";
+import { startRenewalThread } from "../fence/grpc/renewal-thread.ts";
+import { openNodeData } from "../fence/level/node-data.ts";
+import { OwnerClock } from "../fence/level/owner-clock.ts";
+import { Cadastre } from "./cadastre.ts";
+import { isAddress } from "./claim.ts";
+import { checkLimits } from "./errors.ts";
+import { onSignals } from "./signals.ts";
+
+/** Below the 5 s after which Node's HTTP server closes an idle connection. */
+const IDLE_CONNECTION_MS = 4_000;
+
+export interface ConnectOptions {
+  /** How long one call to the cluster may take, with its retries. Default: 10,000 ms. */
+  readonly timeoutMs?: number | undefined;
+}
+
+/**
+ * Returns a handle to a cluster. Nothing is sent until the handle is used.
+ *
+ * @param endpoints One or more servers as `host:port`, in an array or separated by commas. The
+ *   other servers are discovered from these.
+ */
+export function connect(
+  endpoints: string | readonly string[],
+  { timeoutMs = 10_000 }: ConnectOptions = {},
+): Cadastre {
+  const servers = [endpoints]
+    .flat()
+    .join(",")
+    .trim()
+    .split(/\s*,\s*/);
+  const bad = servers.find((one): boolean => !isAddress(one));
+  if (bad !== undefined) {
+    throw new TypeError(`"${bad}" is not a server address; give host:port, as in 127.0.0.1:7400`);
+  }
+  checkLimits({ timeoutMs });
+  return new Cadastre({
+    client: connectClient(servers, { defaultDeadlineMs: timeoutMs }),
+    clock: new OwnerClock(),
+    timers: processTimers,
+    agent: new Agent({ keepAlive: true, timeout: IDLE_CONNECTION_MS }),
+    openNodeData,
+    startRenewalThread: () => startRenewalThread(servers),
+    onSignals,
+    onHttpListener: () => {},
+  });
+}

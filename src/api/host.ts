@@ -1,0 +1,27 @@
+/**
+ * What the `cadastre` entry point needs from its environment. connect.ts supplies the real process,
+ * and `createTestCluster` supplies in-memory stand-ins.
+ */
+
+import type { Agent, RequestListener } from "node:http";
+import type { Client } from "../client/client.ts";
+import type { Clock, Timers } from "../client/ports.ts";
+import type { RenewalThread } from "../fence/grpc/renewal-thread.ts";
+import type { NodeData } from "../fence/level/node-data.ts";
+
+export interface Host {
+  readonly client: Client;
+  /** Keeps counting while the machine is suspended, because leases are measured with it. */
+  readonly clock: Clock;
+  readonly timers: Timers;
+  /** Opens the connections of `routes.fetch`. */
+  readonly agent: Agent;
+  /** Throws a NodeDataError. */
+  openNodeData(dataDir: string): Promise<NodeData>;
+  /** Returns undefined where there are no threads. */
+  startRenewalThread(): RenewalThread | undefined;
+  /** Calls `leave` when one of the signals arrives. The returned function unsubscribes. */
+  onSignals(signals: readonly NodeJS.Signals[], leave: () => Promise<void>): () => void;
+  /** Reports that the node at this address has an HTTP handler. */
+  onHttpListener(address: string, listener: RequestListener): void;
+}

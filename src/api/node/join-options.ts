@@ -1,0 +1,75 @@
+/**
+ * The options of `cadastre.join`, and the checks that run before a data directory is created
+ * or anything is registered.
+ */
+
+import { noSuchKeyspace } from "../../client/errors.ts";
+import type { EpochMemory } from "../../fence/epochs.ts";
+import type { SeatOptions } from "../../fence/seat-options.ts";
+import type { KeyspaceRecord } from "../../wire/api.ts";
+import { isAddress, isName } from "../claim.ts";
+import { checkLimits } from "../errors.ts";
+import type { DeduplicationLimits } from "./operations.ts";
+
+type PassedToSeat = "zone" | "labels" | "capacity" | "drainMs" | "decideBounds" | "isHealthy";
+
+export interface JoinOptions extends Pick<SeatOptions, PassedToSeat> {
+  /** 1 to 64 characters of [A-Za-z0-9_.-]. The first join binds it to the data directory. */
+  readonly id: string;
+  /** Where clients reach this node, as `host:port`. You do the listening. */
+  readonly address: string;
+  /** The keyspaces that this node serves, which must exist. Default: all, future ones too. */
+  readonly keyspaces?: readonly string[] | undefined;
+  /**
+   * Holds the node's identity and its fencing high-water marks. With `local` data, give the
+   * directory of the data, so that both are kept or lost together. It may be left out if every
+   * keyspace is named and none is `local`; the default is `./.cadastre-node-ID`.
+   */
+  readonly dataDir?: string | undefined;
+  /** Keeps the high-water marks in your own store instead of in `dataDir`. */
+  readonly epochs?: EpochMemory | undefined;
+  /**
+   * On these signals the node leaves. Afterwards the process exits, unless the application listens
+   * for the signal too. `false` installs no listener. Default: SIGTERM and SIGINT.
+   */
+  readonly leaveOnSignals?: readonly NodeJS.Signals[] | false | undefined;
+  /** How long `leave` waits for other nodes to take the ranges. Default: 20,000 ms. */
+  readonly leaveTimeoutMs?: number | undefined;
+  /** Requests beyond this many are rejected with OVERLOADED. Default: 1,024. */
+  readonly maxInFlight?: number | undefined;
+  /** How many results are kept for repeated operations. */
+  readonly deduplication?: DeduplicationLimits | undefined;
+  /** Renews from a worker thread, so leases survive a blocked event loop. Default: false. */
+  readonly renewalThread?: boolean | undefined;
+}
+
+/** Throws a TypeError or a RangeError. The cluster checks the other fields at registration. */
+export function checkJoinOptions(options: JoinOptions): void {
+  const { address, deduplication, id, keyspaces, leaveTimeoutMs, maxInFlight } = options;
+  if (!isName(id)) {
+    throw new TypeError(`id is ${JSON.stringify(id)}; use 1 to 64 of A-Z a-z 0-9 _ . -`);
+  }
+  if (!isAddress(address)) {
+    throw new TypeError(`address is ${JSON.stringify(address)}; give host:port`);
+  }
+  if (keyspaces !== undefined && !(Array.isArray(keyspaces) && keyspaces.every(isName))) {
+    throw new TypeError('keyspaces is not a list of names; give one such as ["kv"]');
+  }
+  checkLimits({ leaveTimeoutMs, maxInFlight, ...deduplication });
+}
+
+/** Throws NOT_FOUND for an unknown keyspace, and a TypeError if there is no safe default. */
+export function dataDirOf(
+  { dataDir, epochs, id, keyspaces = [] }: JoinOptions,
+  records: ReadonlyMap<string, KeyspaceRecord>,
+): string {
+  const unknown = keyspaces.find((name) => !records.has(name));
+  if (unknown !== undefined) throw noSuchKeyspace(unknown);
+  if (dataDir !== undefined) return dataDir;
+  const local = keyspaces.find((name) => records.get(name)?.dataKind === "local");
+  if (epochs === undefined && (local !== undefined || keyspaces.length === 0)) {
+    const which = local === undefined ? "this node may serve" : `keyspace ${local} has`;
+    throw new TypeError(`${which} local data; give dataDir, the directory that holds the data`);
+  }
+  return `.cadastre-node-${id}`;
+}

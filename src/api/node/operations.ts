@@ -1,0 +1,103 @@
+/**
+ * The deduplication memory of one storage node: operations that are running, and the results of
+ * recent ones. Results are bounded by count and by size, and the oldest go first. Running
+ * operations are never evicted; the node's limit on requests in flight bounds them.
+ */
+
+import type { Epoch } from "../../base/brands.ts";
+
+/** What an entry costs beside its id and result, roughly. */
+const ENTRY_BYTES = 256;
+const SLOT_BYTES = 16;
+
+export interface Operation {
+  /** The epoch under which the handler was admitted. */
+  readonly epoch: Epoch;
+  readonly result: Promise<unknown>;
+  /** The lease was checked after the handler had finished, and still held under `epoch`. */
+  isConfirmed: boolean;
+}
+
+export interface DeduplicationLimits {
+  /** Default: 100,000. */
+  readonly maxOperations?: number | undefined;
+  /** For ids and results together, estimated. Default: 64 MiB. */
+  readonly maxBytes?: number | undefined;
+}
+
+export class Operations {
+  readonly #maxOperations: number;
+  readonly #maxBytes: number;
+  readonly #running = new Map<string, Operation>();
+  /** Oldest first. */
+  readonly #finished = new Map<string, { operation: Operation; bytes: number }>();
+  /** Kept between evictions, because a new iterator would step over every deleted entry again. */
+  readonly #oldest = this.#finished.keys();
+  #bytes = 0;
+
+  constructor({ maxOperations = 100_000, maxBytes = 64 * 1024 * 1024 }: DeduplicationLimits) {
+    this.#maxOperations = maxOperations;
+    this.#maxBytes = maxBytes;
+  }
+
+  /** The operation that a request admitted under `epoch` repeats, if there is one. */
+  find(id: string, epoch: Epoch): Operation | undefined {
+    const finished = this.#finished.get(id)?.operation;
+    if (finished === undefined) return this.#running.get(id);
+    if (finished.isConfirmed || finished.epoch === epoch) return finished;
+    // It ended without a lease, and another owner may have served the key since. Its result proves
+    // nothing, so it has to run again.
+    this.#forget(id);
+    return undefined;
+  }
+
+  /** An operation that throws is forgotten, so a repeat runs it again. */
+  start(id: string, epoch: Epoch, work: () => unknown, shouldKeep: boolean): Operation {
+    const run = async (): Promise<unknown> => await work();
+    const result = run()
+      .then((value) => {
+        if (shouldKeep) this.#keep(id, operation, value);
+        return value;
+      })
+      .finally(() => this.#running.delete(id));
+    const operation: Operation = { epoch, result, isConfirmed: false };
+    this.#running.set(id, operation);
+    return operation;
+  }
+
+  #keep(id: string, operation: Operation, value: unknown): void {
+    const bytes = ENTRY_BYTES + id.length + estimateBytes(value);
+    if (bytes > this.#maxBytes) return;
+    this.#finished.set(id, { operation, bytes });
+    this.#bytes += bytes;
+    while (this.#finished.size > this.#maxOperations || this.#bytes > this.#maxBytes) {
+      this.#forget(this.#oldest.next().value ?? id);
+    }
+  }
+
+  #forget(id: string): void {
+    this.#bytes -= this.#finished.get(id)?.bytes ?? 0;
+    this.#finished.delete(id);
+  }
+}
+
+/** The memory that a value keeps alive, as far as its enumerable parts show. */
+function estimateBytes(root: unknown): number {
+  let bytes = 0;
+  const seen = new Set<object>();
+  const pending = [root];
+  while (pending.length > 0) {
+    const value = pending.pop();
+    bytes += SLOT_BYTES;
+    if (typeof value === "string") bytes += 2 * value.length;
+    if (typeof value !== "object" || value === null || seen.has(value)) continue;
+    seen.add(value);
+    if (ArrayBuffer.isView(value)) pending.push(value.buffer);
+    else if (value instanceof ArrayBuffer) bytes += value.byteLength;
+    else {
+      const isCollection = value instanceof Map || value instanceof Set;
+      for (const part of isCollection ? value : Object.values(value)) pending.push(part);
+    }
+  }
+  return bytes;
+}

@@ -1,0 +1,199 @@
+/**
+ * The ranges that a storage node serves, as its application sees them. It turns the seat's events
+ * into `acquired`, `lost` and `reshaped`, and keeps requests out of a range until the listeners
+ * for it have finished. Listeners for the same keys run in the order of their events.
+ */
+
+import type { Epoch } from "../../base/brands.ts";
+import { compareBytes } from "../../base/bytes.ts";
+import { compareEndKeys, type Span, spansOverlap } from "../../base/span.ts";
+import type { Timers } from "../../client/ports.ts";
+import { sleep } from "../../client/wait.ts";
+import type { EventRange, SeatEvent } from "../../fence/seat-events.ts";
+import type { KnownKeyspaces } from "./known-keyspaces.ts";
+
+const LISTENER_RETRY_MS = 1_000;
+
+export interface OwnedRange {
+  readonly keyspace: string;
+  readonly rangeId: string;
+  /** In a hash keyspace the bounds are positions, not keys. */
+  readonly span: Span;
+  readonly epoch: Epoch;
+}
+
+export interface AcquiredRange extends OwnedRange {
+  /** Differs between a deleted keyspace and a new one of the same name. */
+  readonly keyspaceId: number;
+  /**
+   * No node has served these keys in this keyspace before. Whatever this node still stores for the
+   * span belongs to a deleted keyspace and must be dropped.
+   */
+  readonly isNew: boolean;
+}
+
+export interface NodeEvents {
+  /**
+   * This node owns the range now. Requests for it wait until the promises that the listeners
+   * return have resolved. If a listener fails, all are called again a second later.
+   */
+  acquired: [range: AcquiredRange];
+  /** No more requests for the range are admitted. Another node may be serving it already. */
+  lost: [range: OwnedRange];
+  /** Owned ranges were split or merged. No key changed its owner. */
+  reshaped: [change: { readonly before: OwnedRange[]; readonly after: OwnedRange[] }];
+  /** A handler or listener failed, and the node goes on. Default: `process.emitWarning`. */
+  warning: [error: Error];
+  /** The last event. It has an error if the node did not stop by `leave` or `abandon`. */
+  stopped: [error: Error | undefined];
+}
+
+export interface OwnedRangesParts {
+  readonly keyspaces: KnownKeyspaces;
+  readonly timers: Timers;
+  readonly stopped: AbortSignal;
+  /** Calls the listeners and waits for them. Returns false if one failed. */
+  readonly notify: <Name extends keyof NodeEvents>(
+    name: Name,
+    ...args: NodeEvents[Name]
+  ) => Promise<boolean>;
+}
+
+interface Entry {
+  readonly range: OwnedRange;
+  /** Resolves when its listeners are done, with whether they were called. */
+  announced: Promise<boolean>;
+  isReady: boolean;
+  isLost: boolean;
+}
+
+export class OwnedRanges {
+  readonly #parts: OwnedRangesParts;
+  readonly #entries = new Map<string, Entry>();
+  /** Ranges whose `lost` listeners have not finished. */
+  readonly #losing = new Map<OwnedRange, Promise<void>>();
+
+  constructor(parts: OwnedRangesParts) {
+    this.#parts = parts;
+  }
+
+  isReady(rangeId: string): boolean {
+    return this.#entries.get(rangeId)?.isReady === true;
+  }
+
+  list(): OwnedRange[] {
+    return [...this.#entries.values()].flatMap(({ isReady, range }) => (isReady ? [range] : []));
+  }
+
+  /** Resolves when the `lost` listeners for all events so far have finished. */
+  async whenIdle(): Promise<void> {
+    await Promise.all(this.#losing.values());
+  }
+
+  /** Runs inside the seat's step, so the listeners are only ever called later. */
+  onEvent(event: SeatEvent): void {
+    if (event.kind === "granted") this.#parts.keyspaces.refresh();
+    else if (event.kind === "held") this.#acquire(toRange(event), isNewRange(event));
+    else if (event.kind === "expired" || event.kind === "ended") this.#lose(event.rangeId);
+    else if (event.kind === "reshaped") this.#reshape(event.before, event.after);
+    else if (event.kind === "stopped") for (const id of this.#entries.keys()) this.#lose(id);
+  }
+
+  #acquire(range: OwnedRange, isNew: boolean): void {
+    // A hand-over that was withdrawn, or a merge, ends with "held" although nothing was lost.
+    if (this.#entries.has(range.rangeId)) return;
+    const { keyspaces, notify, stopped, timers } = this.#parts;
+    const earlier = [keyspaces.whenFresh()];
+    for (const [other, done] of this.#losing) if (overlap(range, other)) earlier.push(done);
+    this.#add(range, async (entry) => {
+      await Promise.all(earlier);
+      const keyspaceId = keyspaces.get(range.keyspace)?.keyspaceId;
+      if (keyspaceId === undefined || stopped.aborted) return false;
+      while (!(await notify("acquired", { ...range, keyspaceId, isNew }))) {
+        await sleep(timers, LISTENER_RETRY_MS, stopped);
+        if (entry.isLost || stopped.aborted) return true;
+      }
+      entry.isReady = true;
+      return true;
+    });
+  }
+
+  #add(range: OwnedRange, announce: (entry: Entry) => Promise<boolean>): void {
+    const announced = Promise.resolve().then(() => announce(entry));
+    const entry: Entry = { range, announced, isReady: false, isLost: false };
+    this.#entries.set(range.rangeId, entry);
+  }
+
+  #lose(rangeId: string): void {
+    const entry = this.#entries.get(rangeId);
+    if (entry === undefined) return;
+    this.#entries.delete(rangeId);
+    entry.isLost = true;
+    this.#announceLoss(entry, entry.range);
+  }
+
+  #announceLoss({ announced }: Entry, range: OwnedRange): void {
+    const done = announced.then(async (wasAnnounced) => {
+      if (wasAnnounced) await this.#parts.notify("lost", range);
+      this.#losing.delete(range);
+    });
+    this.#losing.set(range, done);
+  }
+
+  /**
+   * A new range continues the old ones only if all its parts were being served. Any other new range
+   * gets a "held" event later, so the served keys that went into it count as lost until then.
+   */
+  #reshape(before: readonly EventRange[], after: readonly EventRange[]): void {
+    const parts = before.flatMap(({ rangeId }) => this.#entries.get(rangeId) ?? []);
+    const unserved = before.filter(({ rangeId }) => !this.#entries.has(rangeId));
+    const heirs = after.filter((heir) => !unserved.some((one) => overlap(one, heir))).map(toRange);
+    for (const part of parts) {
+      const { range } = part;
+      this.#entries.delete(range.rangeId);
+      const kept = heirs.filter((heir) => overlap(heir, range)).map(({ span }) => span);
+      part.isLost = kept.length === 0;
+      for (const span of subtract(range.span, kept)) this.#announceLoss(part, { ...range, span });
+    }
+    if (heirs.length === 0) return;
+    const kept = parts.filter(({ isLost }) => !isLost);
+    const change = { before: kept.map(({ range }) => range), after: heirs };
+    const announced = Promise.all(kept.map((part) => part.announced)).then(async (were) => {
+      if (!were.every(Boolean)) return false;
+      await this.#parts.notify("reshaped", change);
+      return true;
+    });
+    for (const heir of heirs) {
+      this.#add(heir, async (entry) => {
+        const wasAnnounced = await announced;
+        entry.isReady = wasAnnounced && kept.every(({ isReady }) => isReady);
+        return wasAnnounced;
+      });
+    }
+  }
+}
+
+function isNewRange(event: Extract<SeatEvent, { kind: "held" }>): boolean {
+  return "isNew" in event && event.isNew === true && !event.again;
+}
+
+function toRange({ epoch, keyspace, rangeId, span }: EventRange): OwnedRange {
+  return { keyspace, rangeId, span, epoch };
+}
+
+function overlap(a: OwnedRange, b: OwnedRange): boolean {
+  return a.keyspace === b.keyspace && spansOverlap(a.span, b.span);
+}
+
+/** What is left of a span without some disjoint spans, each of which overlaps it. */
+function subtract(whole: Span, holes: readonly Span[]): Span[] {
+  const rest: Span[] = [];
+  let startKey = whole.startKey;
+  for (const hole of holes.toSorted((a, b) => compareBytes(a.startKey, b.startKey))) {
+    if (compareBytes(startKey, hole.startKey) < 0) rest.push({ startKey, endKey: hole.startKey });
+    if (hole.endKey === undefined) return rest;
+    startKey = hole.endKey;
+  }
+  if (compareEndKeys(startKey, whole.endKey) < 0) rest.push({ startKey, endKey: whole.endKey });
+  return rest;
+}

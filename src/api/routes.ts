@@ -1,0 +1,141 @@
+/**
+ * The client side of a keyspace: sends requests to the owner of a key over HTTP, gRPC or any other
+ * transport. The route cache decides where each attempt goes and what follows a failure.
+ */
+
+import type { Agent } from "node:http";
+import { type ClientUnaryCall, Metadata, type requestCallback } from "@grpc/grpc-js";
+import { type Key, keyToBytes } from "../base/key.ts";
+import { failed, type Result } from "../base/result.ts";
+import { callNode } from "../client/grpc/node-call.ts";
+import type { CachedRoute } from "../client/routing/map/packed-route.ts";
+import type { RouteCache } from "../client/routing/route-cache.ts";
+import type {
+  Destination,
+  OperationId,
+  RouteCacheOptions,
+  Routed,
+  RouteOptions,
+  RouteStats,
+} from "../client/routing/types.ts";
+import type { Signal } from "../client/signals.ts";
+import type { Refusal } from "../wire/api.ts";
+import { type CheckedClaim, checkClaim, claimToHeaders } from "./claim.ts";
+import { checkLimits } from "./errors.ts";
+import { type FetchOptions, prepareRequest, sendRequest } from "./http/fetch.ts";
+
+/** Twice the default lease, so that a request outlasts a failover. */
+const DEADLINE_MS = 20_000;
+const RESPONSE_BYTES_MAX = 64 * 1024 * 1024;
+
+export interface RoutesOptions extends Omit<RouteCacheOptions, "keyspace"> {
+  /** The largest response body that `fetch` accepts. Default: 64 MiB. */
+  readonly maxResponseBytes?: number | undefined;
+}
+
+export interface SendOptions extends Pick<RouteOptions, "attemptMs" | "hopsMax"> {
+  /** For all attempts together. Default: 20,000 ms. */
+  readonly deadlineMs?: number | undefined;
+  /** That of a RouteError, to repeat its operation, or an idempotency key of your own. */
+  readonly operationId?: string | OperationId | undefined;
+  readonly signal?: AbortSignal | null | undefined;
+}
+
+/** Where one attempt goes. Send `claim` along and pass it to `node.run` on the other side. */
+export interface Target extends Destination {
+  readonly claim: CheckedClaim;
+}
+
+/** The arguments for one call of a grpc-js stub. */
+export interface GrpcTarget {
+  readonly address: string;
+  readonly metadata: Metadata;
+  readonly deadline: number;
+}
+
+/** Every method that sends throws a RouteError if no owner has answered by the deadline. */
+export class Routes {
+  readonly keyspace: string;
+  readonly #cache: RouteCache;
+  readonly #agent: Agent;
+  readonly #maxResponseBytes: number;
+
+  constructor(cache: RouteCache, agent: Agent, maxResponseBytes: number = RESPONSE_BYTES_MAX) {
+    this.keyspace = cache.keyspace;
+    this.#cache = cache;
+    this.#agent = agent;
+    this.#maxResponseBytes = maxResponseBytes;
+  }
+
+  /** The cached route of a key, or undefined. Never waits. */
+  peek(key: Key): CachedRoute | undefined {
+    return this.#cache.peek(key);
+  }
+
+  /**
+   * Sends an HTTP request to the key's owner, which serves it with `node.http` or `node.fastify`.
+   * Resolves with the handler's response, whatever its status.
+   */
+  async fetch(key: Key, options: FetchOptions & SendOptions = {}): Promise<Response> {
+    const request = await prepareRequest(options);
+    const transport = { agent: this.#agent, maxResponseBytes: this.#maxResponseBytes };
+    const { value } = await this.withOwner(
+      key,
+      (to) => sendRequest(transport, to, to.claim, request),
+      options,
+    );
+    return value;
+  }
+
+  /**
+   * Calls a unary method that the key's owner serves with `node.grpc`. Create the stubs with
+   * `"grpc.enable_retries": 0`, or a write that was applied could be reported as never sent.
+   */
+  async grpc<Answer>(
+    key: Key,
+    start: (to: GrpcTarget, done: requestCallback<Answer>) => ClientUnaryCall,
+    options: SendOptions = {},
+  ): Promise<Answer> {
+    const send = ({ address, claim, timeoutMs }: Target): Promise<Result<Answer, Signal>> => {
+      const metadata = Metadata.fromHttp2Headers(claimToHeaders(claim));
+      const to = { address, metadata, deadline: Date.now() + timeoutMs };
+      return callNode({ address, mutates: true }, (done) => start(to, done));
+    };
+    return (await this.withOwner(key, send, options)).value;
+  }
+
+  /**
+   * Calls `send` until an owner answers. `send` makes one attempt over any transport and returns
+   * what `node.run` returned at the node, or a Signal if no answer came.
+   */
+  async withOwner<Value>(
+    key: Key,
+    send: (to: Target) => Promise<Result<Value, Refusal | Signal>>,
+    options: SendOptions = {},
+  ): Promise<Routed<Value>> {
+    const { attemptMs, deadlineMs = DEADLINE_MS, hopsMax, operationId: given } = options;
+    checkLimits({ attemptMs, deadlineMs });
+    const bytes = keyToBytes(key);
+    if (!(bytes instanceof Uint8Array)) throw new TypeError("a key is a string or a Uint8Array");
+    const attempt = async (to: Destination): Promise<Result<Value, Signal>> => {
+      const claim = checkClaim({ ...to, keyspace: this.keyspace, key: bytes });
+      const result = claim.ok ? await send({ ...to, claim: claim.value }) : claim;
+      if (result.ok) return result;
+      const { error } = result;
+      return failed("isAnswered" in error ? error : { refusal: error, isAnswered: true });
+    };
+    const operationId = typeof given === "string" ? { clientId: given, sequence: 0 } : given;
+    const signal = options.signal ?? undefined;
+    const limits = { attemptMs, deadlineMs, hopsMax, operationId, signal };
+    return this.#cache.withOwner(bytes, attempt, limits);
+  }
+
+  stats(): RouteStats {
+    return this.#cache.stats();
+  }
+
+  /** Ends the watch and cancels the requests in flight. */
+  close(): Promise<void> {
+    return this.#cache.close();
+  }
+}

@@ -1,0 +1,23 @@
+/**
+ * The public entry point `cadastre`: connect, create a keyspace, run a storage node and route
+ * requests to it. It is built on `cadastre/client` and `cadastre/fence`.
+ */
+
+export type { Cadastre } from "./api/cadastre.ts";
+export type { Claim } from "./api/claim.ts";
+export { connect, type ConnectOptions } from "./api/connect.ts";
+export type { KeyspaceOptions } from "./api/ensure-keyspace.ts";
+export type { HttpAnswer, HttpContext, HttpHandler, HttpOptions } from "./api/http/answer.ts";
+export type { FetchOptions } from "./api/http/fetch.ts";
+export { Rejection, type RequestContext, type RunOptions } from "./api/node/gate.ts";
+export type { JoinOptions } from "./api/node/join-options.ts";
+export type { AcquiredRange, NodeEvents, OwnedRange } from "./api/node/owned-ranges.ts";
+export type { StorageNode } from "./api/node/storage-node.ts";
+export type { GrpcTarget, Routes, RoutesOptions, SendOptions, Target } from "./api/routes.ts";
+export type { Key } from "./base/key.ts";
+export { failed, ok, type Result } from "./base/result.ts";
+export { CoordinationError } from "./client/errors.ts";
+export { RouteError } from "./client/routing/route-error.ts";
+export type { FenceToken } from "./fence/admission.ts";
+export { NodeDataError } from "./fence/node-data-error.ts";
+export type { KeyspaceRecord, Refusal } from "./wire/api.ts";

@@ -1,0 +1,47 @@
+/**
+ * Data directories of storage nodes, in memory. A directory keeps its identity and its high-water
+ * marks between openings, and is locked while it is open, as one on disk is.
+ */
+
+import { randomUUID } from "node:crypto";
+import { EpochMap } from "../fence/epoch-map.ts";
+import type { NodeData } from "../fence/level/node-data.ts";
+import { NodeDataError } from "../fence/node-data-error.ts";
+
+interface Directory {
+  readonly dataUuid: string;
+  readonly lockFile: string;
+  readonly epochs: EpochMap;
+  startCount: number;
+  isOpen: boolean;
+}
+
+export class MemoryNodeData {
+  readonly #bootId = randomUUID();
+  readonly #directories = new Map<string, Directory>();
+
+  async open(name: string): Promise<NodeData> {
+    const directory = this.#directories.get(name) ?? {
+      dataUuid: randomUUID(),
+      lockFile: `0:${this.#directories.size + 1}`,
+      epochs: new EpochMap(),
+      startCount: 0,
+      isOpen: false,
+    };
+    if (directory.isOpen) {
+      throw new NodeDataError("locked", `${name} is in use; give each node its own dataDir`);
+    }
+    this.#directories.set(name, directory);
+    directory.isOpen = true;
+    const { dataUuid, epochs, lockFile } = directory;
+    return {
+      dataUuid,
+      start: { bootId: this.#bootId, lockFile, startCount: ++directory.startCount },
+      remember: async (used) => epochs.apply(epochs.changeFor(used)),
+      highWater: (keyspace, span) => epochs.highWater(keyspace, span),
+      lowWater: (keyspace, span) => epochs.lowWater(keyspace, span),
+      voidProof: async () => void directory.startCount++,
+      close: async () => void (directory.isOpen = false),
+    };
+  }
+}

@@ -1,0 +1,80 @@
+/**
+ * `createTestCluster`: a real one-server cluster inside the test's process, for unit tests of code
+ * that is built on `cadastre`. It opens no port, writes no file and listens for no signal.
+ */
+
+import { randomInt } from "node:crypto";
+import { Cadastre } from "../api/cadastre.ts";
+import type { StorageNode } from "../api/node/storage-node.ts";
+import type { JoinOptions } from "../api/node/join-options.ts";
+import { Prng } from "../base/prng.ts";
+import { Client } from "../client/client.ts";
+import type { Clock, Timers } from "../client/ports.ts";
+import { systemClock, systemTimers } from "../server/system.ts";
+import { MemoryHttp } from "./memory-http.ts";
+import { MemoryNodeData } from "./memory-node-data.ts";
+import { MEMORY_ENDPOINT, MemoryServer } from "./memory-server.ts";
+
+export interface TestClusterOptions {
+  /** A VirtualClock lets a test skip over leases. Default: real time. */
+  readonly clock?: (Clock & Timers) | undefined;
+}
+
+export interface TestCluster {
+  /**
+   * As `connect` of `cadastre`. `routes.fetch` reaches a node's `http` or `fastify` handler without
+   * a server. A `dataDir` is only a name: joining with the same one again is a restart.
+   */
+  connect(): Cadastre;
+  /** Stops all nodes, all connections and the cluster. */
+  close(): Promise<void>;
+}
+
+/** The cluster can be used at once. */
+export function createTestCluster(options: TestClusterOptions = {}): TestCluster {
+  const clock = options.clock ?? systemClock;
+  const timers = options.clock ?? systemTimers;
+  const server = new MemoryServer(clock, timers);
+  const http = new MemoryHttp();
+  const directories = new MemoryNodeData();
+  const connections: TestConnection[] = [];
+  return {
+    connect: () => {
+      const connection = new TestConnection({
+        client: new Client({
+          clock,
+          timers,
+          endpoints: [MEMORY_ENDPOINT],
+          channels: () => server.channel(),
+          prng: Prng.fromSeed(randomInt(2 ** 47)),
+        }),
+        clock,
+        timers,
+        agent: http.agent(),
+        openNodeData: (dataDir) => directories.open(dataDir),
+        startRenewalThread: () => undefined,
+        onSignals: () => () => {},
+        onHttpListener: (address, listener) => http.serve(address, listener),
+      });
+      connections.push(connection);
+      return connection;
+    },
+    close: async () => {
+      const nodes = connections.flatMap(({ nodes }) => nodes);
+      await Promise.all(nodes.map((node) => node.abandon()));
+      await Promise.all(connections.map((connection) => connection.close()));
+      server.stop();
+    },
+  };
+}
+
+/** Remembers its nodes, so that closing the cluster need not wait for hand-overs. */
+class TestConnection extends Cadastre {
+  readonly nodes: StorageNode[] = [];
+
+  override async join(options: JoinOptions): Promise<StorageNode> {
+    const node = await super.join(options);
+    this.nodes.push(node);
+    return node;
+  }
+}

@@ -1,0 +1,145 @@
+// The `cadastre` entry point where it needs real processes and sockets: signals, gRPC, raw HTTP.
+import { once } from "node:events";
+import { createServer } from "node:http";
+import { connect as connectTcp } from "node:net";
+import { Client, credentials, Server, ServerCredentials } from "@grpc/grpc-js";
+import { afterAll, afterEach, beforeAll, expect, onTestFinished, test } from "vitest";
+import { type Cadastre, connect, Rejection, type StorageNode } from "../../../src/index.ts";
+import { cleanUp, freshFolder, scriptPath, start, until } from "../cli/processes.ts";
+import { freePorts, RealCluster } from "../support/real-cluster.ts";
+
+let cluster: RealCluster;
+let cadastre: Cadastre;
+beforeAll(async () => {
+  cluster = await RealCluster.start(1);
+  cadastre = connect(cluster.endpoints);
+});
+afterEach(cleanUp);
+afterAll(async () => {
+  await cadastre.close();
+  await cluster.stop();
+});
+
+async function grantAll(id: string): Promise<void> {
+  const { directory, ownership } = cadastre.client;
+  await until(
+    async () => (await directory.listNodes({})).nodes.some((n) => n.nodeId === id && n.sessionOpen),
+    "open",
+  );
+  for (const { descriptor: d } of (await directory.listRanges({ keyspace: id })).ranges) {
+    await ownership.grant({
+      group: d.group,
+      onlyUnowned: true,
+      items: [
+        {
+          rangeId: d.rangeId,
+          expectedEpoch: d.epoch,
+          expectedDescriptorRevision: d.descriptorRevision,
+          nodeId: id,
+          incarnation: undefined,
+        },
+      ],
+    });
+  }
+}
+
+/** A node, and a keyspace of the same name that only this node serves. */
+async function soleNode(id: string): Promise<{ node: StorageNode; port: number }> {
+  const [port = 0] = await freePorts(1);
+  await cadastre.ensureKeyspace(id, { partitions: 2, data: "none" });
+  const address = `127.0.0.1:${port}`;
+  const options = { id, address, keyspaces: [id], dataDir: freshFolder() };
+  const node = await cadastre.join({ ...options, leaveOnSignals: false });
+  await grantAll(id);
+  await until(() => node.ranges().length === 2, "the node serves its keyspace");
+  return { node, port };
+}
+
+test.each([
+  { mode: "default", signal: "SIGTERM", ends: "SIGTERM", says: "acquired lost" },
+  { mode: "default", signal: "SIGINT", ends: "SIGINT", says: "acquired lost" },
+  { mode: "own", signal: "SIGTERM", ends: 0, says: "acquired lost the application has finished" },
+  { mode: "off", signal: "SIGTERM", ends: "SIGTERM", says: "acquired" },
+] as const)(
+  "$signal with $mode signal handling ends by $ends",
+  async ({ mode, signal, ...then }) => {
+    const id = `${mode}-${signal}`;
+    const args = [cluster.endpoints.join(","), id, mode];
+    const app = start(scriptPath("../api/signalled-node.mjs"), args, { cwd: freshFolder() });
+    await app.says("joined");
+    await grantAll(id);
+    await app.says("acquired");
+    app.child.kill(signal);
+    const ended = await app.ended;
+    expect(ended.signal ?? ended.code).toBe(then.ends);
+    expect(app.output().trim().replaceAll("\n", " ")).toBe(`joined ${then.says}`);
+    const { ranges } = await cadastre.client.directory.listRanges({ keyspace: id });
+    expect(ranges[0]?.descriptor.owner?.nodeId).toBe(mode === "off" ? id : undefined);
+  },
+);
+
+test("a gRPC method is routed, deduplicated, and can reject or fail", async () => {
+  const { node } = await soleNode("grpc");
+  const [path, encode, decode] = ["/t.Echo/Say", (text: string) => Buffer.from(text), String];
+  const warnings: string[] = [];
+  let runs = 0;
+  const handler = node.grpc<string, string>(({ key }, { request }) => {
+    if (request === "missing") throw new Rejection("NOT_FOUND", `no ${key}`);
+    if (request === "bug") throw new Error("a bug");
+    return `${request} ${key} ${++runs}`;
+  });
+  node.on("warning", ({ message }) => warnings.push(message));
+  const server = new Server();
+  server.register(path, handler, encode, decode, "unary");
+  await new Promise((resolve) => {
+    server.bindAsync(node.address, ServerCredentials.createInsecure(), resolve);
+  });
+  const stub = new Client(node.address, credentials.createInsecure(), { "grpc.enable_retries": 0 });
+  onTestFinished(() => (stub.close(), server.forceShutdown()));
+  const routes = await cadastre.routes("grpc");
+  const say = (text: string, operationId = text): Promise<string> =>
+    routes.grpc<string>(
+      "é, è",
+      ({ deadline, metadata }, done) =>
+        stub.makeUnaryRequest(path, encode, decode, text, metadata, { deadline }, done),
+      { operationId },
+    );
+  expect([await say("hi"), await say("hi"), await say("hi", "again")]).toEqual(
+    [1, 1, 2].map((run) => `hi é, è ${run}`),
+  );
+  await expect(say("missing")).rejects.toMatchObject({ reason: "NOT_FOUND" });
+  await expect(say("bug")).rejects.toMatchObject({ reason: "INTERNAL", advice: "check" });
+  expect(warnings).toEqual(["a bug"]);
+  await node.leave();
+});
+
+test("plain HTTP clients are told what is missing, and a broken upload runs nothing", async () => {
+  const { node, port } = await soleNode("http");
+  const routes = await cadastre.routes("http");
+  const refusedConnection = routes.fetch("a b", { method: "PUT", deadlineMs: 300 });
+  await expect(refusedConnection).rejects.toMatchObject({ outcome: "notApplied" });
+  const bodies: string[] = [];
+  const listener = node.http(({ body, key }) => (bodies.push(String(body)), { body: key }));
+  const server = createServer(listener).listen(port, "127.0.0.1");
+  onTestFinished(() => server.close().closeAllConnections());
+  await once(server, "listening");
+  const url = `http://${node.address}/`;
+  const bare = await fetch(url);
+  expect([bare.status, await bare.text()]).toEqual([400, expect.stringContaining("cadastre-key")]);
+
+  const headers = {
+    "cadastre-keyspace": "http",
+    "cadastre-key": "a%20b",
+    "cadastre-epoch": String(routes.peek("a b")?.epoch),
+  };
+  const lines = Object.entries(headers).map(([name, value]) => `${name}: ${value}\r\n`);
+  const socket = connectTcp(port, "127.0.0.1");
+  socket.write(`PUT / HTTP/1.1\r\nhost: n\r\ncontent-length: 9\r\n${lines.join("")}\r\nhalf`);
+  await once(server, "request");
+  socket.destroy();
+  expect(await (await fetch(url, { method: "PUT", headers, body: "whole" })).text()).toBe("a b");
+  const badKey = await fetch(url, { headers: { ...headers, "cadastre-key": "%z" } });
+  const large = await routes.fetch("a b", { method: "PUT", body: new Uint8Array(8 << 20) });
+  expect([badKey.status, large.status, bodies]).toEqual([400, 413, ["whole"]]);
+  await node.leave();
+});
