@@ -9,6 +9,7 @@ import os from "node:os";
 import path from "node:path";
 import nodeVersion from "./node-version.cjs";
 import { ROOT, run, runInBackground, StepFailed, supervise } from "./child-processes.mjs";
+import { elapsedSince, say, step } from "./progress.mjs";
 
 const BUILD_INPUTS = ["src", "proto", "tsconfig.json", "package-lock.json"];
 const TOOLS = {
@@ -22,13 +23,12 @@ const TYPESCRIPT = new URL("../../test/typescript.mjs", import.meta.url).href;
 const SIMULATION = ["--import", TYPESCRIPT, path.join(ROOT, "test/sim/main.ts")];
 const TEST_SEEDS = "200";
 const CHECK_MINUTES = "1";
-/** A silent minute looks like a hang, so a long step says that it is still at work. */
-const STILL_WORKING_INTERVAL_MS = 15_000;
 
 const COMMANDS = {
   start,
   test,
   build,
+  prepare,
   lint,
   check,
   fix,
@@ -101,6 +101,22 @@ async function build() {
   const built = await compile();
   if (!built) say("dist is up to date");
   return 0;
+}
+
+/**
+ * npm runs this before it packs the package, which includes an install from a git URL, and after
+ * an install in the checkout. `npm ci` and an install without the compiler build nothing.
+ */
+async function prepare() {
+  const command = process.env.npm_command;
+  const has = (relative) => fs.existsSync(path.join(ROOT, relative));
+  if (command === "ci" || (command === "install" && has("node_modules") && !has(TOOLS.tsc))) {
+    return 0;
+  }
+  // The flags of the outer npm are in the environment, and would apply to our `npm ci` too.
+  const flags = { dry_run: "false", global: "false", include: "dev" };
+  for (const [name, value] of Object.entries(flags)) process.env[`npm_config_${name}`] = value;
+  return build();
 }
 
 async function lint(args) {
@@ -348,30 +364,7 @@ function runTool(tool, args) {
   return run(process.execPath, [path.join(ROOT, TOOLS[tool]), ...args]);
 }
 
-// ---- Words.
-
-async function step(what, work) {
-  const startedAtMs = performance.now();
-  say(what);
-  const timer = setInterval(
-    () => say(`still ${what} (${elapsedSince(startedAtMs)})`),
-    STILL_WORKING_INTERVAL_MS,
-  );
-  try {
-    await work();
-  } finally {
-    clearInterval(timer);
-  }
-  say(`done ${what} (${elapsedSince(startedAtMs)})`);
-}
-
-function say(line) {
-  console.error(`cadastre: ${line}`);
-}
-
-function elapsedSince(startedAtMs) {
-  return `${((performance.now() - startedAtMs) / 1000).toFixed(1)} s`;
-}
+// ---- Files.
 
 function readText(relative) {
   try {

@@ -111,6 +111,7 @@ const SCRIPTS = [
   "bootstrap.mjs",
   "cadastre.cjs",
   "child-processes.mjs",
+  "progress.mjs",
   "node-version.cjs",
   "npm-parent.cjs",
 ];
