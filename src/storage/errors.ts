@@ -36,6 +36,8 @@ export const STORAGE_ERROR_CODES = [
   "notADirectory",
   "permissionDenied",
   "diskFull",
+  /** The process or the system is out of file descriptors. */
+  "tooManyFiles",
   "ioError",
 ] as const;
 
@@ -59,6 +61,7 @@ const REMEDIES: Record<StorageErrorCode, string> = {
   notADirectory: "give a path that is a directory or does not exist yet",
   permissionDenied: "let the server's user read and write the directory and its files",
   diskFull: "free space on that file system, then start the server again",
+  tooManyFiles: "raise the limit on open files (`ulimit -n`), then start the server again",
   ioError: "check the disk and the system log, then start the server again",
 };
 
@@ -139,6 +142,10 @@ export function fromLevelError(error: unknown, dir: string): StorageError {
   const code = codeOf(error);
   // A failed open arrives as "not open", with the reason as its cause.
   if (code === "LEVEL_DATABASE_NOT_OPEN" && cause !== undefined) return fromLevelError(cause, dir);
+  if (isOutOfDescriptors(error)) {
+    const what = `too many files are open to use ${dir}`;
+    return new StorageError("tooManyFiles", { dir, what, cause: error });
+  }
   switch (code ?? "") {
     case "LEVEL_LOCKED":
       return new StorageError("dataDirInUse", { dir, what: `${dir} is in use`, cause: error });
@@ -170,6 +177,13 @@ export function fromLevelError(error: unknown, dir: string): StorageError {
         cause: error,
       });
   }
+}
+
+/** LevelDB passes on only the system's text, and by now descriptors may be free again. */
+function isOutOfDescriptors(error: unknown): boolean {
+  const code = codeOf(error) ?? "";
+  if (code === "EMFILE" || code === "ENFILE") return true;
+  return code.startsWith("LEVEL_") && /Too many open files( in system)?$/.test(textOf(error));
 }
 
 function diskFull(cause: unknown, dir: string): StorageError {

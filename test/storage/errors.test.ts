@@ -24,7 +24,16 @@ test.each<[string, unknown, StorageErrorCode]>([
   ["a forbidden path", errorWith("EACCES"), "permissionDenied"],
   ["a read-only file system", errorWith("EROFS"), "permissionDenied"],
   ["a path through a file", errorWith("ENOTDIR"), "notADirectory"],
-  ["a system error that has no row", errorWith("EMFILE"), "ioError"],
+  ["a system error that has no row", errorWith("EIO"), "ioError"],
+  ["no descriptor left", errorWith("EMFILE"), "tooManyFiles"],
+  ["none left in the system", errorWith("ENFILE"), "tooManyFiles"],
+  [
+    "none left for LevelDB",
+    Object.assign(new Error("IO error: 000007.log: Too many open files"), {
+      code: "LEVEL_IO_ERROR",
+    }),
+    "tooManyFiles",
+  ],
   ["a string", "broken", "ioError"],
   ["nothing", undefined, "ioError"],
   ["null", null, "ioError"],
