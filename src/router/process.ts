@@ -7,7 +7,8 @@ import { type AdminServer, serveSurface } from "../admin/server.ts";
 import type { Client } from "../client/client.ts";
 import { linkAborts } from "../client/wait.ts";
 import type { Logger } from "../replica/ports.ts";
-import { splitAddress } from "../server/config/schema.ts";
+import { type ClientLimits, splitAddress } from "../server/config/schema.ts";
+import { limitHttpConnections } from "../server/connection-limit.ts";
 import { startGrpcServer } from "../server/grpc/grpc-server.ts";
 import { HealthService } from "../server/services/health.ts";
 import { systemClock, systemTimers } from "../server/system.ts";
@@ -31,13 +32,14 @@ export interface RouterOptions {
   readonly http: string | undefined;
   /** With an older copy it is not ready, and answers all the same. */
   readonly maxStalenessMs: number;
+  readonly limits?: ClientLimits;
   readonly logger: Logger;
   readonly signal: AbortSignal;
 }
 
 /** Serves until the signal. Throws a BindError, a ListenError, and what {@link Relay.run} does. */
 export async function runRouter(options: RouterOptions): Promise<void> {
-  const { client, http, listen, logger, maxStalenessMs } = options;
+  const { client, http, limits = {}, listen, logger, maxStalenessMs } = options;
   const stop = linkAborts(options.signal);
   const upstream = { client, clock: systemClock, timers: systemTimers, signal: stop.signal };
   const relay = new Relay(upstream);
@@ -55,7 +57,7 @@ export async function runRouter(options: RouterOptions): Promise<void> {
     stop.abort();
   };
   const services = routerServices(reads, relay.watch, systemClock);
-  const port = await startGrpcServer({ services, health, listen, logger, onFatal });
+  const port = await startGrpcServer({ services, health, listen, limits, logger, onFatal });
   logger.info("waitsForDirectory", { grpc: port.address });
   let wasCurrent = false;
   const looking = setInterval(() => {
@@ -66,6 +68,7 @@ export async function runRouter(options: RouterOptions): Promise<void> {
     else logger.warn("directorySilent", { remedy: "check that its servers run and have a quorum" });
   }, HEALTH_EVERY_MS);
   let admin: AdminServer | undefined;
+  let endHttpLimit: (() => void) | undefined;
   try {
     if (http !== undefined) {
       const onError = (error: unknown): void => logger.error("adminRequestFailed", { error });
@@ -74,6 +77,7 @@ export async function runRouter(options: RouterOptions): Promise<void> {
         setting: "--http",
         onError,
       });
+      endHttpLimit = limitHttpConnections(admin.address, logger);
     }
     await relay.run();
   } finally {
@@ -82,6 +86,7 @@ export async function runRouter(options: RouterOptions): Promise<void> {
     stop.release();
     await port.close(GRACE_MS);
     await admin?.close();
+    endHttpLimit?.();
   }
   if (bug !== undefined) throw bug;
 }

@@ -22,6 +22,7 @@ import { publicServices } from "../wire/methods.ts";
 import type { AdminFacts } from "./admin-port.ts";
 import { ClusterServers } from "./cluster-servers.ts";
 import { type ServerConfig, splitAddress } from "./config/schema.ts";
+import { limitHttpConnections } from "./connection-limit.ts";
 import { openDataStore, type OpenedDataStore } from "./data-store.ts";
 import { followServers } from "./followed-servers.ts";
 import { type GrpcServer, startGrpcServer } from "./grpc/grpc-server.ts";
@@ -311,6 +312,7 @@ class ServerProcess implements RunningServer {
       services,
       health,
       listen: this.#config.listen.grpc,
+      limits: this.#config.limits ?? {},
       logger: this.#logger,
       onFatal: (error: InvariantError) => this.#fail(error),
     });
@@ -325,7 +327,7 @@ class ServerProcess implements RunningServer {
       onError: (error) => this.#logger.error("adminRequestFailed", { error }),
     });
     // Closed last: until the process ends whoever asks /readyz is told that it stops.
-    this.#closers.unshift(() => admin.close());
+    this.#closers.unshift(limitHttpConnections(admin.address, this.#logger), () => admin.close());
     return admin;
   }
 }

@@ -3,7 +3,7 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { parseAddress, parseDurationMs } from "../arguments.ts";
 import type { CliContext, CommandModule } from "../context.ts";
-import { CliError } from "../failure.ts";
+import { CliError, usageError } from "../failure.ts";
 import { addExamples } from "../help.ts";
 import { type VerbWorld, withConnection } from "../verb-world.ts";
 
@@ -53,12 +53,16 @@ async function serve(world: VerbWorld, context: CliContext, flags: RouterFlags):
   const { http, listen, maxStaleness: maxStalenessMs } = flags;
   const { runRouter } = await import("../../router/process.ts");
   const { createServerLog } = await import("../../server/logging.ts");
+  const { loadLimits } = await import("../../server/config/load.ts");
+  const limits = loadLimits(context.env);
+  if (!limits.ok) throw usageError(limits.error.join("; "));
   const format = context.options.output === "json" ? "json" : "pretty";
   const logger = createServerLog({ serverName: "router", level: "info", format });
   await withConnection(world, context, async ({ client }) => {
     const interrupt = world.catchInterrupt();
     try {
-      await runRouter({ client, listen, http, maxStalenessMs, logger, signal: interrupt.signal });
+      const settings = { listen, http, maxStalenessMs, limits: limits.value };
+      await runRouter({ ...settings, client, logger, signal: interrupt.signal });
     } catch (error) {
       const name = error instanceof Error ? error.name : undefined;
       if (name !== "BindError" && name !== "ListenError") throw error;

@@ -60,6 +60,7 @@ export function completeConfig(merged: MergedConfig): Result<CompletedConfig, re
     raft: merged.raft,
     storage: merged.storage,
     shards: merged.shards,
+    limits: merged.limits,
   };
   return ok({ config, warnings: openListenWarnings(addresses) });
 }

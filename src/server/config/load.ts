@@ -2,14 +2,16 @@
 // that over the defaults, key by key. Every problem is one line that names the key's path and,
 // where it came from outside the file, its source. Reads nothing; the caller brings the texts.
 import { parse, parseDocument } from "yaml";
-import type { z } from "zod";
+import { z } from "zod";
 import { failed, ok, type Result } from "../../base/result.ts";
 import { completeConfig } from "./complete.ts";
 import { nearMiss } from "./near-miss.ts";
 import {
+  type ClientLimits,
   CONFIG_DEFAULTS,
   configSchema,
   knownKeysAt,
+  limitsSchema,
   type MergedConfig,
   type ServerConfig,
 } from "./schema.ts";
@@ -43,6 +45,15 @@ export function loadConfig(sources: ConfigSources): Result<LoadedConfig, readonl
   if (!completed.ok) return failed(completed.error);
   const warnings = [...unknownVariables(sources.env), ...completed.value.warnings];
   return ok({ config: completed.value.config, warnings });
+}
+
+/** The `limits` section alone, from the environment: a router has no configuration file. */
+export function loadLimits(env: ConfigSources["env"]): Result<ClientLimits, readonly string[]> {
+  const tree: Tree = { limits: {} };
+  const origins = applySettings(tree, { env, flags: {} });
+  const parsed = z.object({ limits: limitsSchema }).safeParse(tree);
+  if (parsed.success) return ok(parsed.data.limits);
+  return failed(parsed.error.issues.flatMap((issue) => problemsOf(issue, tree, origins)));
 }
 
 type Tree = { [key: string]: unknown };

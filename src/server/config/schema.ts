@@ -26,6 +26,18 @@ export interface MergedConfig {
   readonly raft: ServerConfig["raft"];
   readonly storage: ServerConfig["storage"];
   readonly shards: number;
+  readonly limits: ClientLimits;
+}
+
+/** What clients may hold on the gRPC port. The port has a default for each that is left out. */
+export interface ClientLimits {
+  readonly connectionsMax?: number;
+  readonly streamsMax?: number;
+  readonly streamsPerConnectionMax?: number;
+  readonly watchesMax?: number;
+  readonly watchesPerConnectionMax?: number;
+  readonly bufferedBytesMax?: number;
+  readonly bufferedBytesPerConnectionMax?: number;
 }
 
 export type ServerAddresses = {
@@ -77,6 +89,7 @@ export interface ServerConfig {
   };
   /** Metadata shards that a first start makes, beside the root. */
   readonly shards: number;
+  readonly limits?: ClientLimits;
 }
 
 const KIB = 1_024;
@@ -106,6 +119,7 @@ export const CONFIG_DEFAULTS = {
     snapshotBytesPerSecond: 33_554_432,
   },
   shards: 1,
+  limits: {},
 } as const;
 
 const QUOTE_IT = "must be text; YAML reads bare digits as a number, so put it in quotes";
@@ -117,6 +131,24 @@ const clusterServerSchema = z.strictObject({
   grpc: addressFrom(1),
   peer: addressFrom(1),
   http: addressFrom(1),
+});
+
+const countSchema = z.int().min(1).max(1_000_000).exactOptional();
+/** Room for the largest request and the largest answer. */
+const bufferSchema = z
+  .int()
+  .min(4_096 * KIB)
+  .max(64 * GIB)
+  .exactOptional();
+
+export const limitsSchema: z.ZodType<ClientLimits> = z.strictObject({
+  connectionsMax: countSchema,
+  streamsMax: countSchema,
+  streamsPerConnectionMax: countSchema,
+  watchesMax: countSchema,
+  watchesPerConnectionMax: countSchema,
+  bufferedBytesMax: bufferSchema,
+  bufferedBytesPerConnectionMax: bufferSchema,
 });
 
 const schema = z.strictObject({
@@ -161,6 +193,7 @@ const schema = z.strictObject({
       .max(4 * GIB),
   }),
   shards: z.int().min(1).max(SHARDS_MAX),
+  limits: limitsSchema,
 });
 
 export const configSchema: z.ZodType<MergedConfig> = schema;

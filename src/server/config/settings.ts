@@ -33,6 +33,13 @@ export const SETTINGS: readonly Setting[] = [
   setting("storage.logTrailingBytes", "number", "bytes of log kept behind a checkpoint"),
   setting("storage.snapshotBytesPerSecond", "number", "how fast snapshots are sent, in bytes"),
   setting("shards", "number", "metadata shards that a first start makes"),
+  setting("limits.connectionsMax", "number", "client connections"),
+  setting("limits.streamsMax", "number", "open calls and watches"),
+  setting("limits.streamsPerConnectionMax", "number", "the same, on one connection"),
+  setting("limits.watchesMax", "number", "watches"),
+  setting("limits.watchesPerConnectionMax", "number", "watches on one connection"),
+  setting("limits.bufferedBytesMax", "number", "buffered bytes of requests, and of answers"),
+  setting("limits.bufferedBytesPerConnectionMax", "number", "the same, on one connection"),
 ];
 
 function setting(path: string, kind: Setting["kind"], help: string, flag?: string): Setting {

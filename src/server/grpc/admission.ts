@@ -14,6 +14,8 @@ export interface GrpcLimits {
   /** Of these, only for Renew, Accept, Release and OpenSession. */
   readonly inFlightReserved: number;
   readonly watchesMax: number;
+  /** Of these, for one client connection, so that one client cannot take them all. */
+  readonly watchesPerConnectionMax: number;
   /** Of Directory.LookupStream. Each batch takes a call's slot beside. */
   readonly lookupStreamsMax: number;
   /** Of the health service. Apart from the others, so that probes work on a full server. */
@@ -25,7 +27,8 @@ export interface GrpcLimits {
 export const DEFAULT_LIMITS: GrpcLimits = {
   inFlightMax: 4_096,
   inFlightReserved: 1_024,
-  watchesMax: 4_096,
+  watchesMax: 8_192,
+  watchesPerConnectionMax: 4_096,
   lookupStreamsMax: 4_096,
   healthWatchesMax: 4_096,
   reflectionsMax: 32,
@@ -49,6 +52,7 @@ export type AdmissionClass = "keepsRanges" | "other" | "probe" | StreamClass;
 
 export class Admission {
   readonly #limits: GrpcLimits;
+  readonly #watchesOf = new WeakMap<object, number>();
   #calls = 0;
   readonly #streams: Record<StreamClass, number> = {
     watch: 0,
@@ -73,11 +77,17 @@ export class Admission {
   }
 
   /** Takes a slot, or says why not. A taken slot is given back with {@link leave}, once. */
-  enter(kind: AdmissionClass): Refusal | undefined {
+  enter(kind: AdmissionClass, connection?: object): Refusal | undefined {
     if (kind === "probe") return undefined;
     if (isStream(kind)) {
       const { what, limit } = STREAM_LIMITS[kind];
       if (this.#streams[kind] >= this.#limits[limit]) return overloaded(what, this.#limits[limit]);
+      if (kind === "watch" && connection !== undefined) {
+        const { watchesPerConnectionMax: most } = this.#limits;
+        if (this.#countWatches(connection, 0) >= most)
+          return overloaded("watches on one connection", most);
+        this.#countWatches(connection, 1);
+      }
       this.#streams[kind]++;
       return undefined;
     }
@@ -88,10 +98,17 @@ export class Admission {
     return undefined;
   }
 
-  leave(kind: AdmissionClass): void {
+  leave(kind: AdmissionClass, connection?: object): void {
     if (kind === "probe") return;
+    if (kind === "watch" && connection !== undefined) this.#countWatches(connection, -1);
     const left = isStream(kind) ? --this.#streams[kind] : --this.#calls;
     assert(left >= 0, "a slot is given back once");
+  }
+
+  #countWatches(connection: object, change: number): number {
+    const watches = (this.#watchesOf.get(connection) ?? 0) + change;
+    this.#watchesOf.set(connection, watches);
+    return watches;
   }
 }
 

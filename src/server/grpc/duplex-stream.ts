@@ -7,6 +7,7 @@ import type { ServerDuplexStream } from "@grpc/grpc-js";
 import type { Refusal } from "../../wire/api.ts";
 import { refusalToStatus } from "../../wire/status-details.ts";
 import type { Admission, StreamClass } from "./admission.ts";
+import { meterOf, type StreamMeter } from "./stream-meter.ts";
 import type { OpenStream } from "./watch-handler.ts";
 
 export interface DuplexOptions {
@@ -21,6 +22,7 @@ export interface DuplexOptions {
 }
 
 export class DuplexStream implements OpenStream {
+  readonly meter: StreamMeter;
   readonly #call: ServerDuplexStream<Buffer, Buffer>;
   readonly #options: DuplexOptions;
   #isOver = false;
@@ -28,6 +30,8 @@ export class DuplexStream implements OpenStream {
   private constructor(call: ServerDuplexStream<Buffer, Buffer>, options: DuplexOptions) {
     this.#call = call;
     this.#options = options;
+    this.meter = meterOf(call);
+    call.on("data", () => this.meter.takeRequest());
     options.streams.add(this);
     // After every end, but not before the reader has taken all: until then it costs memory here.
     call.on("cancelled", () => {
@@ -49,6 +53,11 @@ export class DuplexStream implements OpenStream {
 
   get isOver(): boolean {
     return this.#isOver;
+  }
+
+  /** Writes an answer, which counts against the connection until the client has taken it. */
+  write(answer: Buffer, onTaken: () => void): void {
+    this.meter.write(this.#call, answer, onTaken);
   }
 
   /** For whoever closes the server. */

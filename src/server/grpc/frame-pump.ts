@@ -11,6 +11,7 @@ import type { MethodRow } from "../../wire/methods.ts";
 import { refusal } from "../../wire/refusal.ts";
 import type { StreamClass } from "./admission.ts";
 import { type BugReports, bugToRefusal } from "./bugs.ts";
+import type { StreamMeter } from "./stream-meter.ts";
 
 /** What differs between the kinds of streams. */
 export interface StreamRules {
@@ -31,6 +32,7 @@ export interface PumpOptions<Request, Frame> {
 /** Where frames go: a stream of their own, or a share of one. */
 export interface FrameSink {
   readonly peer: string;
+  readonly meter: StreamMeter;
   write(frame: Buffer, onTaken: () => void): void;
   /** "done": all is said. Not called when the reader is gone. */
   finish(ending: Refusal | "done"): void;
@@ -97,13 +99,32 @@ export class FramePump<Request, Frame> {
       if (next === ENDED) return;
       if (next.done === true) return this.end(rules.atEnd ?? "done");
       if (!next.value.ok) return this.end(next.value.error);
-      this.#write(this.#options.row.encodeAnswer(next.value.value));
+      const frame = this.#options.row.encodeAnswer(next.value.value);
+      const noRoom = this.#sink.meter.refusalFor(frame);
+      if (noRoom === undefined) this.#write(frame);
+      else await this.#writeWhenRoom(frame, noRoom);
       while (this.#unsentBytes > rules.unsentBytesMax && this.#ending === undefined) {
         const stalled = setTimeout(() => this.end(STALLED), STALLED_MS);
         await this.#unlessEnded(new Promise<void>((resolve) => (this.#onSent = resolve)));
         clearTimeout(stalled);
       }
     }
+  }
+
+  async #writeWhenRoom(frame: Buffer, noRoom: Refusal): Promise<void> {
+    const { connection } = this.#sink.meter;
+    let onWritten = (): void => {};
+    const waiting = {
+      frame,
+      hasRoom: () => connection.hasAnswerRoom(),
+      send: () => {
+        this.#write(frame);
+        onWritten();
+      },
+    };
+    if (!connection.waiting.add(waiting)) return this.end(noRoom);
+    await this.#unlessEnded(new Promise<void>((resolve) => (onWritten = resolve)));
+    connection.waiting.remove(waiting);
   }
 
   /** A write that a cancellation overtakes is never called back; nobody waits for it then. */

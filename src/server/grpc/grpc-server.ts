@@ -19,9 +19,16 @@ import { methodRows, METHODS } from "../../wire/methods.ts";
 import { refusal } from "../../wire/refusal.ts";
 import type { HealthApi } from "../../wire/standard/health.ts";
 import { WATCH_MANY } from "../../wire/watch-many.ts";
+import { connectionCounts } from "../descriptor-limit.ts";
 import { Admission, DEFAULT_LIMITS, type GrpcLimits } from "./admission.ts";
 import type { BugReports } from "./bugs.ts";
 import { bytesMethod } from "./bytes-method.ts";
+import {
+  ClientConnections,
+  type ConnectionLimits,
+  DEFAULT_CONNECTION_LIMITS,
+} from "./client-connections.ts";
+import { http2ServerOf } from "./http2-internals.ts";
 import { lookupStreamHandler } from "./lookup-stream-handler.ts";
 import { unaryHandler } from "./unary-handler.ts";
 import { addStandardServices } from "./standard-services.ts";
@@ -34,7 +41,8 @@ export interface GrpcServerOptions extends BugReports {
   readonly health: HealthApi;
   /** host:port; port 0 takes any free one. */
   readonly listen: string;
-  readonly limits?: Partial<GrpcLimits>;
+  /** `connectionsMax` is lowered to what the descriptor limit allows. */
+  readonly limits?: Partial<GrpcLimits & ConnectionLimits & { readonly connectionsMax: number }>;
 }
 
 export interface GrpcServer {
@@ -68,9 +76,19 @@ const KEEPS_RANGES: ReadonlySet<string> = new Set([
 
 /** Rejects with BindError when the address cannot be had; nothing is left open then. */
 export async function startGrpcServer(options: GrpcServerOptions): Promise<GrpcServer> {
-  const admission = new Admission({ ...DEFAULT_LIMITS, ...options.limits });
+  const connectionsMax = connectionCounts(options.limits?.connectionsMax).grpc;
+  const limits = {
+    ...DEFAULT_LIMITS,
+    ...DEFAULT_CONNECTION_LIMITS,
+    ...options.limits,
+    connectionsMax,
+  };
+  const admission = new Admission(limits);
   const streams = new Set<OpenStream>();
-  const server = new Server(SERVER_OPTIONS);
+  const server = new Server({
+    ...SERVER_OPTIONS,
+    "grpc.max_concurrent_streams": limits.streamsPerConnectionMax,
+  });
   addMethods(server, options, admission, streams);
   const duplex = { service: options.services.directory, admission, reports: options, streams };
   const bothWays = { requestStream: true, responseStream: true };
@@ -83,14 +101,19 @@ export async function startGrpcServer(options: GrpcServerOptions): Promise<GrpcS
   );
   addStandardServices(server, { health: options.health, admission, reports: options, streams });
   const injector = server.createConnectionInjector(ServerCredentials.createInsecure());
+  const connections = new ClientConnections(http2ServerOf(server), limits, options.logger);
   const listener = await listenForClients(options.listen, (socket) =>
-    injector.injectConnection(socket),
-  );
+    connections.accept(socket, () => injector.injectConnection(socket)),
+  ).catch((error: unknown) => {
+    connections.close();
+    throw error;
+  });
   let closing: Promise<void> | undefined;
   return {
     address: listener.address,
     load: () => ({ calls: admission.calls, watches: admission.watches }),
-    close: (graceMs) => (closing ??= closeServer(server, listener, streams, graceMs)),
+    close: (graceMs) =>
+      (closing ??= closeServer(server, listener, streams, graceMs).then(() => connections.close())),
   };
 }
 

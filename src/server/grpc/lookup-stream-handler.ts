@@ -82,7 +82,10 @@ class LookupStream {
     }
     this.#batches++;
     if (!this.#hasRoom) this.#call.pause();
+    const { meter } = this.#stream;
+    meter.keepRequest(bytes.length);
     void this.#answer(request.value).then((answer) => {
+      meter.keepRequest(-bytes.length);
       this.#answers.push(answer);
       this.#goOn();
     });
@@ -93,9 +96,12 @@ class LookupStream {
   }
 
   #write(answer: StreamedRoutes): void {
-    const bytes = LOOKUP_STREAM.encodeAnswer(answer);
+    let bytes = LOOKUP_STREAM.encodeAnswer(answer);
+    const noRoom = this.#stream?.meter.refusalFor(bytes);
+    if (noRoom !== undefined)
+      bytes = LOOKUP_STREAM.encodeAnswer({ id: answer.id, outcome: failed(noRoom) });
     this.#unsentBytes += bytes.length;
-    this.#call.write(bytes, () => {
+    this.#stream?.write(bytes, () => {
       this.#unsentBytes -= bytes.length;
       this.#goOn();
     });

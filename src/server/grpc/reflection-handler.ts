@@ -30,7 +30,7 @@ export function reflectionHandler(
       if (stream.isOver) return;
       try {
         call.pause();
-        call.write(options.reflector.answer(request), () => call.resume());
+        stream.write(options.reflector.answer(request), () => call.resume());
       } catch (error) {
         stream.refuse(bugToRefusal(error, options.path, options.reports));
       }

@@ -14,6 +14,7 @@ import { refusalToStatus } from "../../wire/status-details.ts";
 import type { Admission, AdmissionClass } from "./admission.ts";
 import { type BugReports, bugToRefusal } from "./bugs.ts";
 import { openScope } from "./call-context.ts";
+import { meterOf } from "./stream-meter.ts";
 
 export interface UnaryHandlerOptions {
   readonly row: MethodRow<unknown, unknown>;
@@ -28,6 +29,9 @@ export function unaryHandler(
 ): (call: ServerUnaryCall<Buffer, Buffer>, reply: sendUnaryData<Buffer>) => void {
   const { admission, admissionClass } = options;
   return (call, reply) => {
+    const meter = meterOf(call);
+    if (meter.wasRefused) return;
+    meter.takeRequest(call.request.length);
     const full = admission.enter(admissionClass);
     if (full !== undefined) {
       reply(refusalToStatus(full));
@@ -37,8 +41,12 @@ export function unaryHandler(
     void answerTo(call.request, scope.context, options).then((answer) => {
       admission.leave(admissionClass);
       scope.settle();
-      if (answer.ok) reply(null, answer.value);
-      else reply(refusalToStatus(answer.error));
+      if (!answer.ok) return reply(refusalToStatus(answer.error));
+      // A change has been applied by now, so its answer is sent even without room.
+      const noRoom = options.row.mutates ? undefined : meter.refusalFor(answer.value);
+      if (noRoom !== undefined) return reply(refusalToStatus(noRoom));
+      meter.holdAnswer(answer.value);
+      reply(null, answer.value);
     });
   };
 }

@@ -9,6 +9,7 @@ import { refusal } from "../../wire/refusal.ts";
 import { refusalToStatus } from "../../wire/status-details.ts";
 import type { Admission } from "./admission.ts";
 import { FramePump, type PumpOptions, type StreamRules } from "./frame-pump.ts";
+import { meterOf } from "./stream-meter.ts";
 
 /** Small frames may gather, and the stream never just ends. */
 export const WATCH_RULES: StreamRules = {
@@ -41,17 +42,21 @@ export function watchHandler(
   const { row, admission, streams } = options;
   const { admissionClass } = options.rules;
   return (call) => {
-    const full = admission.enter(admissionClass);
+    const meter = meterOf(call);
+    if (meter.wasRefused) return;
+    meter.takeRequest(call.request.length);
+    const full = admission.enter(admissionClass, meter.connection);
     const request = full === undefined ? row.decodeRequest(call.request) : failed(full);
     if (!request.ok) {
-      if (full === undefined) admission.leave(admissionClass);
+      if (full === undefined) admission.leave(admissionClass, meter.connection);
       call.emit("error", refusalToStatus(request.error));
       return;
     }
     const stream = new FramePump(
       {
         peer: call.getPeer(),
-        write: (frame, onTaken) => call.write(frame, onTaken),
+        meter,
+        write: (frame, onTaken) => meter.write(call, frame, onTaken),
         finish: (ending) =>
           ending === "done" ? call.end() : call.emit("error", refusalToStatus(ending)),
       },
@@ -62,6 +67,8 @@ export function watchHandler(
     // A reader that takes nothing holds what was written for it, whatever became of the stream.
     const isLeft = new Promise<void>((resolve) => call.on("cancelled", () => resolve()));
     const isOver = stream.run(request.value).then(() => streams?.delete(stream));
-    void Promise.all([isLeft, isOver]).then(() => admission.leave(admissionClass));
+    void Promise.all([isLeft, isOver]).then(() =>
+      admission.leave(admissionClass, meter.connection),
+    );
   };
 }

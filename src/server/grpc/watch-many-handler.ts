@@ -16,6 +16,7 @@ import { type Admission, overloaded } from "./admission.ts";
 import type { BugReports } from "./bugs.ts";
 import { DuplexStream } from "./duplex-stream.ts";
 import { FramePump, type FrameSink } from "./frame-pump.ts";
+import { meterOf } from "./stream-meter.ts";
 import { type OpenStream, WATCH_RULES } from "./watch-handler.ts";
 
 /** Last words that the connection has not taken; with so many the client is not read from. */
@@ -91,13 +92,14 @@ class SharedStream {
   #start(id: number, request: Result<WatchRequest, Refusal>): void {
     if (!request.ok) return this.#end(id, request.error);
     const { admission, reports, service } = this.#options;
+    const meter = meterOf(this.#call);
     const full =
       this.#watches.size < STREAM_WATCHES_MAX
-        ? admission.enter("watch")
+        ? admission.enter("watch", meter.connection)
         : overloaded("watches on one stream", STREAM_WATCHES_MAX);
     if (full !== undefined) return this.#end(id, full);
     // The slot is free when the service has ended and nothing of the watch lies here any more.
-    const leave = atSecondCall(() => admission.leave("watch"));
+    const leave = atSecondCall(() => admission.leave("watch", meter.connection));
     const onFlushed = (): void => {
       if (this.#unflushed.delete(onFlushed)) leave();
     };
@@ -105,11 +107,12 @@ class SharedStream {
     const untaken: (() => void)[] = [];
     const sink: FrameSink = {
       peer: this.#call.getPeer(),
+      meter,
       write: (frame, onTaken) => {
         if (this.#stream?.isOver !== false) return;
         const onEither = atSecondCall(onTaken);
         untaken.push(onEither);
-        this.#call.write(frameOfWatch(id, frame), onEither);
+        this.#stream.write(frameOfWatch(id, frame), onEither);
       },
       finish: (ending) => this.#end(id, ending === "done" ? CANCELLED : ending, onFlushed),
     };
@@ -123,7 +126,7 @@ class SharedStream {
     this.#watches.delete(id);
     if (this.#stream?.isOver !== false) return;
     if (++this.#unsentEnds >= UNSENT_ENDS_MAX) this.#call.pause();
-    this.#call.write(WATCH_MANY.encodeAnswer({ id, outcome: failed(reason) }), () => {
+    this.#stream.write(WATCH_MANY.encodeAnswer({ id, outcome: failed(reason) }), () => {
       onFlushed?.();
       if (--this.#unsentEnds < UNSENT_ENDS_MAX) this.#call.resume();
     });

@@ -7,8 +7,11 @@ import { failed, type Result } from "../../../src/base/result.ts";
 import { type GrpcChannelOptions, grpcChannel } from "../../../src/client/grpc/grpc-channel.ts";
 import type { ServerChannel } from "../../../src/client/channel.ts";
 import type { Logger } from "../../../src/replica/ports.ts";
-import type { GrpcLimits } from "../../../src/server/grpc/admission.ts";
-import { type GrpcServer, startGrpcServer } from "../../../src/server/grpc/grpc-server.ts";
+import {
+  type GrpcServer,
+  type GrpcServerOptions,
+  startGrpcServer,
+} from "../../../src/server/grpc/grpc-server.ts";
 import type * as api from "../../../src/wire/api.ts";
 import type { ApiServices } from "../../../src/wire/api-services.ts";
 import { HealthService } from "../../../src/server/services/health.ts";
@@ -55,7 +58,7 @@ export function servicesOf(overrides: Overrides): ApiServices {
 
 export async function startHarness(
   overrides: Overrides,
-  options: { readonly limits?: Partial<GrpcLimits>; readonly listen?: string } = {},
+  options: { readonly limits?: GrpcServerOptions["limits"]; readonly listen?: string } = {},
 ): Promise<Harness> {
   const logged: string[] = [];
   const fatal: InvariantError[] = [];

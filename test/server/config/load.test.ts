@@ -62,6 +62,7 @@ test("a file with the servers is enough; the rest is defaults", () => {
       snapshotBytesPerSecond: 33_554_432,
     },
     shards: 1,
+    limits: {},
   });
 });
 

@@ -7,6 +7,7 @@ const LIMITS = {
   inFlightReserved: 2,
   lookupStreamsMax: 2,
   watchesMax: 1,
+  watchesPerConnectionMax: 1,
   healthWatchesMax: 1,
   reflectionsMax: 1,
 };
