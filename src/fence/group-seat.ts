@@ -13,13 +13,14 @@ import type { Bytes } from "../base/bytes.ts";
 import { joinSpans, type Span, spanCovers } from "../base/span.ts";
 import { CoordinationError, localRefusal } from "../client/errors.ts";
 import { onAbort } from "../client/wait.ts";
-import type { Descriptor, ItemOutcome, WatchFrame } from "../wire/api.ts";
+import type { Descriptor, WatchFrame } from "../wire/api.ts";
 import type { Reason } from "../wire/errors.ts";
 import type { EpochMemory } from "./epochs.ts";
 import { HandOvers } from "./hand-over.ts";
 import { type Hold, isHolding } from "./hold.ts";
 import { LeaseKeeper } from "./lease.ts";
 import type { LeaseEvent, TimelessLeaseInput } from "./lease-steps.ts";
+import { overtaken } from "./overtaken.ts";
 import type { Reshaping } from "./reshaping.ts";
 import type { EventRange } from "./seat-events.ts";
 import { GroupSession, type SessionContext } from "./session.ts";
@@ -209,7 +210,10 @@ export class GroupSeat {
       });
       const told = { owner, group, ranges: named };
       const { outcomes } = await client.ownership.release(told, { signal: stopped });
-      for (const { rangeId } of this.#overtaken(some, outcomes)) reshaped.add(rangeId);
+      if (outcomes.some(({ refused }) => refused === "SESSION_CLOSED")) {
+        throw refusedHere("SESSION_CLOSED", "another process is this incarnation");
+      }
+      for (const { rangeId } of await overtaken(this.#with, some, outcomes)) reshaped.add(rangeId);
     }
     if (reshaped.size === 0) return;
     const why = `${[...reshaped].join(", ")}: split or merged in the meantime`;
@@ -218,24 +222,6 @@ export class GroupSeat {
       why,
       "what was merged with a kept range stays, the rest runs out",
     );
-  }
-
-  /**
-   * Those whose release was refused for a split or a merge: the id is retired, or the epoch is no
-   * news, or it is that of other keys of ours, which were granted during the drain.
-   */
-  #overtaken(told: readonly KnownRange[], outcomes: readonly ItemOutcome[]): KnownRange[] {
-    let shown: readonly Descriptor[] | undefined;
-    return told.filter(({ asOf, keyspace, span }, at) => {
-      const outcome = outcomes[at];
-      if (outcome?.refused !== "STALE_EPOCH") return outcome?.refused === "NOT_FOUND";
-      if (outcome.currentEpoch <= asOf) return true;
-      shown ??= this.keeper.shown().map(({ descriptor }) => descriptor);
-      return shown.some((other) => {
-        const isOfEpoch = other.epoch === outcome.currentEpoch && other.keyspace === keyspace;
-        return isOfEpoch && !spanCovers(span, other.span);
-      });
-    });
   }
 
   /** Its own hold, or those that splits and merges have made of it. */

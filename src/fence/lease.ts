@@ -51,11 +51,6 @@ export class LeaseKeeper {
     return this.#view.asOf;
   }
 
-  /** What the watch has shown as ours, whether it is still held here or not. */
-  shown(): readonly RangeRecord[] {
-    return [...this.#view.copy().values()];
-  }
-
   /** In no particular order; ended holds are gone. */
   holds(): readonly Hold[] {
     return this.#holds.all();

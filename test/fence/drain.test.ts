@@ -144,6 +144,34 @@ test.each(["seen", "unseen"])(
   },
 );
 
+test("who releases a range learns of a merge with a grant that its watch has not shown", async () => {
+  const { directory, seat } = await holding();
+  const drain = (): Promise<void> => {
+    directory.model.grant(1, "n1");
+    directory.model.merge("none");
+    directory.model.frames.length = 0;
+    return Promise.resolve();
+  };
+  const releasing = errorOf(seat.release(["r0"], { drain }));
+  const [error] = await Promise.all([releasing, directory.pass(500)]);
+  expect(error).toMatchObject({ reason: "TRANSIENT" });
+  expect(directory.model.ranges).toMatchObject([{ node: "n1" }]);
+});
+
+test("a release that a closed session refuses is not reported as done", async () => {
+  const { directory, seat } = await holding();
+  directory.override = (method, { ranges }: api.ReleaseRequest) => {
+    if (method !== "release") return undefined;
+    const outcomes = ranges.map(({ epoch: currentEpoch, rangeId }) => {
+      return { rangeId, refused: "SESSION_CLOSED", currentEpoch };
+    });
+    return ok({ header: header({ revision: directory.model.revision }), outcomes });
+  };
+  const releasing = errorOf(seat.release(["r0"]));
+  await directory.clock.settle();
+  expect(await releasing).toMatchObject({ reason: "SESSION_CLOSED" });
+});
+
 test("a range that has gone to another node during the drain counts as released", async () => {
   const { directory, seat } = await holding();
   const drain = async (): Promise<void> => {
