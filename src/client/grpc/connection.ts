@@ -5,6 +5,7 @@
  */
 
 import { type ChannelOptions, Client, connectivityState, credentials } from "@grpc/grpc-js";
+import { TIMER_MS_MAX } from "../../base/long-timer.ts";
 import { ANSWER_BYTES_MAX } from "../../wire/limits.ts";
 
 const CHANNEL_OPTIONS: ChannelOptions = {
@@ -32,7 +33,7 @@ export class Connection {
 
   constructor(address: string, connectTimeoutMs: number) {
     this.#address = address;
-    this.#connectTimeoutMs = connectTimeoutMs;
+    this.#connectTimeoutMs = Math.min(connectTimeoutMs, TIMER_MS_MAX);
   }
 
   /** The client to start a call with now; undefined: closed, or not a possible address. */
@@ -45,6 +46,10 @@ export class Connection {
     }
     if (this.#watchdog === undefined && !this.#isReady(this.#client)) this.#watch(this.#client);
     return this.#client;
+  }
+
+  get isReady(): boolean {
+    return this.#client !== undefined && this.#isReady(this.#client);
   }
 
   close(): void {

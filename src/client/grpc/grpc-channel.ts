@@ -12,7 +12,7 @@ import {
   Metadata,
 } from "@grpc/grpc-js";
 import { failed, ok, type Result } from "../../base/result.ts";
-import type { Refusal } from "../../wire/api.ts";
+import type { Refusal, WatchFrame } from "../../wire/api.ts";
 import type {
   ApiServices,
   CallContext,
@@ -29,6 +29,7 @@ import { WATCH_MANY } from "../../wire/watch-many.ts";
 import type { ServerChannel } from "../channel.ts";
 import { Connection } from "./connection.ts";
 import { LookupBatches } from "./lookup-batches.ts";
+import { ResetBudget } from "./reset-budget.ts";
 import { sharedWatches, type SharedWatchesOptions } from "./shared-watches.ts";
 import { WatchIterator } from "./watch-iterator.ts";
 
@@ -37,7 +38,10 @@ export interface GrpcChannelOptions {
   readonly connectTimeoutMs?: number;
   /** Look-ups that are made in one turn of the event loop go as one batch; default true. */
   readonly gathersLookups?: boolean;
-  /** Watches share streams, 256 on each: for proxies that allow few of them. Default false. */
+  /**
+   * All watches share streams, 256 on each: for proxies that allow few of them. By default the
+   * first 256 have a stream each, and only those beyond that share.
+   */
   readonly sharesWatchStreams?: boolean;
 }
 
@@ -56,6 +60,9 @@ class GrpcChannel implements ServerChannel {
   readonly services: ApiServices;
   readonly #connection: Connection;
   readonly #openCalls = new Set<OpenCall>();
+  /** Those of the open calls that carry one watch. */
+  readonly #watchStreams = new Set<OpenCall>();
+  readonly #resets = new ResetBudget();
 
   constructor(address: string, options: GrpcChannelOptions) {
     const { connectTimeoutMs = CONNECT_TIMEOUT_MS_DEFAULT, gathersLookups = true } = options;
@@ -64,8 +71,9 @@ class GrpcChannel implements ServerChannel {
     const services = this.#makeServices();
     const { directory } = services;
     const lookup = gathersLookups ? this.#gathered(directory.lookup) : directory.lookup;
-    const isShared = options.sharesWatchStreams === true;
-    const watch = isShared ? this.#shared(directory.watch) : directory.watch;
+    const shared = this.#shared(directory.watch);
+    const watch =
+      options.sharesWatchStreams === true ? shared : this.#aloneOrShared(directory.watch, shared);
     this.services = { ...services, directory: { ...directory, lookup, watch } };
   }
 
@@ -100,7 +108,7 @@ class GrpcChannel implements ServerChannel {
 
   /** A message that is too large would end the stream for all; alone it is refused for itself. */
   #shared(alone: DirectoryService["watch"]): DirectoryService["watch"] {
-    const shared = sharedWatches(this.#duplex(WATCH_MANY));
+    const shared = sharedWatches({ ...this.#duplex(WATCH_MANY), resets: this.#resets });
     return (request, context) => {
       const step = { id: Number.MAX_SAFE_INTEGER, kind: "start", request: ok(request) } as const;
       const fits = WATCH_MANY.encodeRequest(step).length <= REQUEST_BYTES_MAX;
@@ -108,7 +116,28 @@ class GrpcChannel implements ServerChannel {
     };
   }
 
-  #duplex(row: Pick<Row, "path" | "mutates">): SharedWatchesOptions {
+  /** Decides when a watch is first read, since that is when its stream is opened. */
+  #aloneOrShared(
+    alone: DirectoryService["watch"],
+    shared: DirectoryService["watch"],
+  ): DirectoryService["watch"] {
+    return (request, context) => ({
+      [Symbol.asyncIterator]: () => {
+        let frames: AsyncIterator<Result<WatchFrame, Refusal>> | undefined;
+        const chosen = (): AsyncIterator<Result<WatchFrame, Refusal>> => {
+          if (frames !== undefined) return frames;
+          const watch = this.#resets.prepay(this.#watchStreams.size) ? alone : shared;
+          return (frames = watch(request, context)[Symbol.asyncIterator]());
+        };
+        return {
+          next: () => chosen().next(),
+          return: async () => (await chosen().return?.()) ?? { done: true, value: undefined },
+        };
+      },
+    });
+  }
+
+  #duplex(row: Pick<Row, "path" | "mutates">): Omit<SharedWatchesOptions, "resets"> {
     return {
       open: () => this.#openDuplex(row.path),
       toRefusal: (error, call) => this.#toRefusal(error, row, call),
@@ -160,7 +189,12 @@ class GrpcChannel implements ServerChannel {
           else resolve(row.decodeAnswer(answer));
         },
       );
-      const cancel = (): void => call.cancel();
+      const cancel = (): void => {
+        // Without a connection the call has no stream to reset, and it must not be sent later.
+        if (!this.#connection.isReady || this.#resets.spend()) return call.cancel();
+        const abandoned = { address: this.address, mutates: row.mutates, wasSent: true };
+        resolve(failed(fromGrpcError(new Error("cancelled"), abandoned)));
+      };
       this.#openCalls.add(call);
       signal?.addEventListener("abort", cancel);
     });
@@ -173,7 +207,10 @@ class GrpcChannel implements ServerChannel {
           open: () => this.#openStream(row, request),
           decode: row.decodeAnswer,
           toRefusal: (error, call) => this.#toRefusal(error, row, call),
-          onClosed: (call) => this.#openCalls.delete(call),
+          onClosed: (call) => {
+            this.#openCalls.delete(call);
+            this.#watchStreams.delete(call);
+          },
           signal,
         }),
     });
@@ -192,6 +229,7 @@ class GrpcChannel implements ServerChannel {
       new Metadata(),
     );
     this.#openCalls.add(call);
+    this.#watchStreams.add(call);
     return ok(call);
   }
 

@@ -11,6 +11,7 @@ import type { DirectoryService } from "../../wire/api-services.ts";
 import { STREAM_WATCHES_MAX } from "../../wire/limits.ts";
 import { WATCH_MANY, type WatchStep } from "../../wire/watch-many.ts";
 import { onAbort, returnable } from "../wait.ts";
+import type { ResetBudget } from "./reset-budget.ts";
 
 type Call = ClientDuplexStream<Buffer, Buffer>;
 type Frame = Result<WatchFrame, Refusal>;
@@ -19,6 +20,7 @@ export interface SharedWatchesOptions {
   readonly open: () => Result<Call, Refusal>;
   readonly toRefusal: (error: unknown, call: Call) => Refusal;
   readonly onClosed: (call: Call) => void;
+  readonly resets: ResetBudget;
 }
 
 export function sharedWatches(options: SharedWatchesOptions): DirectoryService["watch"] {
@@ -111,9 +113,16 @@ class SharedStream {
   #leave(id: number): void {
     if (!this.#listeners.delete(id)) return;
     if (this.#listeners.size > 0) return this.#send({ id, kind: "cancel" });
+    const { onClosed, resets } = this.#options;
+    if (this.isOver || resets.spend()) {
+      this.#call.cancel();
+      onClosed(this.#call);
+    } else {
+      // The server ends a half-closed stream once its last watch has ended.
+      this.#send({ id, kind: "cancel" });
+      this.#call.once("status", () => onClosed(this.#call)).end();
+    }
     this.isOver = true;
-    this.#call.cancel();
-    this.#options.onClosed(this.#call);
   }
 
   #fail(reason: Refusal): void {
