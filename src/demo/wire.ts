@@ -113,6 +113,8 @@ export class KeyValueStub {
     this.#address = address;
     this.#client = new KeyValue(address, credentials.createInsecure(), {
       "grpc.enable_retries": 0,
+      // Otherwise grpc-js sends every call to the proxy in http_proxy or https_proxy.
+      "grpc.enable_http_proxy": 0,
       "grpc.initial_reconnect_backoff_ms": 100,
       "grpc.max_reconnect_backoff_ms": 1_000,
     });

@@ -22,7 +22,8 @@ export interface NodeCall {
  *     callNode({ address, mutates: true }, (done) => stub.put(request, { deadline }, done));
  *
  * Make the stub with `"grpc.enable_retries": 0`. Of a call that grpc-js has repeated only the last
- * attempt is known, so a write that was carried out could be said never to have been sent.
+ * attempt is known, so a write that was carried out could be said never to have been sent. Set
+ * `"grpc.enable_http_proxy": 0` too, or `http_proxy` in the environment diverts the calls.
  */
 export function callNode<Answer>(
   call: NodeCall,
