@@ -89,7 +89,11 @@ function followed({ descriptors }: Refusal, used: UsedMapping, isPatient: boolea
   if (hint.owner !== undefined && isNewer(hint, used.descriptor)) {
     return { kind: "follow", descriptor: hint };
   }
-  return isNewer(hint, used.descriptor) ? { kind: "refresh" } : behind(isPatient);
+  if (isNewer(hint, used.descriptor)) return { kind: "refresh" };
+  // A node that names itself is not waiting for a grant: it has restarted, and the descriptor is
+  // that of its earlier incarnation. Only the directory can tell who owns the range now.
+  const namesItself = hint.owner?.nodeId === used.descriptor.owner?.nodeId;
+  return behind(isPatient && !namesItself);
 }
 
 function behind(isPatient: boolean): NextStep {

@@ -64,7 +64,8 @@ test("a redirect is followed to the child of a split that holds the key", () => 
 
 test("a redirect that is not newer comes from a node that is behind (B29)", () => {
   const older = record({ epoch: 7, node: "n3" }).descriptor;
-  for (const descriptor of [older, USED.descriptor]) {
+  const asOld = { ...USED.descriptor, owner: older.owner };
+  for (const descriptor of [older, asOld]) {
     const signal = {
       refusal: refusal("NOT_OWNER", { descriptors: [descriptor] }),
       isAnswered: true,

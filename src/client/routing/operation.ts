@@ -32,10 +32,11 @@ const HOPS_MAX = 3;
 const OVERDUE_MS = 50;
 /** So often an attempt that takes long looks whether it is still worth waiting for. */
 const LOOK_MS = 100;
-/** Timers can count no further. */
-const DEADLINE_MS_MAX = 2 ** 30;
+/** `send` may hand an attempt's time to a plain timer, which overflows at 2^31 ms. */
+const ATTEMPT_MS_MAX = 2 ** 30;
 /** For the directory, before the cached route is tried again: it may be all there is. */
 const REFRESH_WAIT_MS = 1_000;
+const NOTHING_TRIED: Refusal = localRefusal("TRANSIENT", "no route was tried yet");
 const MISROUTES: ReadonlySet<Reason> = new Set([
   "NOT_OWNER",
   "STALE_EPOCH",
@@ -86,7 +87,7 @@ export class Operation<Value> {
     this.#task = task;
     this.#wasChecked = routing.known.isChecked;
     this.#position = task.key;
-    this.#deadlineMs = Math.min(task.deadlineMs ?? defaultDeadlineMs, DEADLINE_MS_MAX);
+    this.#deadlineMs = task.deadlineMs ?? defaultDeadlineMs;
     this.#endMs = clock.nowMs() + this.#deadlineMs;
     this.#backoff = new Backoff(prng);
   }
@@ -114,7 +115,7 @@ export class Operation<Value> {
   /** Throws when the operation is over. undefined: nothing is known of the key. */
   #nextRoute(): CachedRoute | undefined {
     if (this.#task.signal.aborted) throw this.#error("it was cancelled");
-    if (this.#restMs < 1) throw this.#error(`no owner served it within ${this.#deadlineMs} ms`);
+    if (!(this.#restMs >= 1)) throw this.#timedOut();
     const { map, terms } = this.#known;
     // Anew each time: a saved map may turn out to be of a keyspace with another function.
     this.#position = positionOf(terms.hashFunction, this.#task.key);
@@ -177,7 +178,7 @@ export class Operation<Value> {
     // Other reads keep away from a silent replica while this one tries it.
     if (target.silence) target.silence.lastMs = sentMs;
     const limitMs = isOwner && target.silence ? SILENT_FACTOR * attemptMs : attemptMs;
-    const timeoutMs = Math.ceil(Math.min(limitMs, this.#restMs));
+    const timeoutMs = Math.ceil(Math.min(limitMs, this.#restMs, ATTEMPT_MS_MAX));
     const maxStalenessMs = isOwner ? 0 : this.#task.maxStalenessMs;
     const position = this.#position;
     const call = send({ address, nodeId, epoch, position, operationId, timeoutMs, maxStalenessMs });
@@ -324,8 +325,20 @@ export class Operation<Value> {
     return this.#error("it was refused", this.#mayBeDone ? "check" : "fail");
   }
 
+  /** The last attempt may have gone to a node, while the cause is that no route can be repaired. */
+  #timedOut(): RouteError {
+    const { outage } = this.#with.refresher;
+    if (outage !== undefined) {
+      const last = this.#last ?? NOTHING_TRIED;
+      const cause = outage === last.message ? "" : ` (${outage})`;
+      const message = `${last.message}; the directory is unavailable${cause}`;
+      this.#last = { ...last, message, metadata: { ...last.metadata, directory: "unavailable" } };
+    }
+    return this.#error(`no owner served it within ${this.#deadlineMs} ms`);
+  }
+
   #error(what: string, advice: Advice = this.#mayBeDone ? "repeat" : "retry"): RouteError {
-    const last = this.#last ?? localRefusal("TRANSIENT", "no route was tried yet");
+    const last = this.#last ?? NOTHING_TRIED;
     const { operationId } = this.#task;
     return new RouteError({ what, last, advice, attempts: this.#failures, operationId });
   }

@@ -18,6 +18,7 @@ import type {
   ReadOptions,
   Refusal,
 } from "../../wire/api.ts";
+import { reasonRow } from "../../wire/errors.ts";
 import { asCoordinationError, localRefusal } from "../errors.ts";
 import { sleep } from "../wait.ts";
 import type { Knowledge } from "./knowledge.ts";
@@ -43,6 +44,8 @@ const SLOW_MEMORY_MS = 1_000;
 const REPAIR_STALENESS_MS = 2_500;
 const FAILURES_TO_OPEN = 3;
 const OPEN_MS = 2_000;
+/** Longer than the pauses between lookups while the directory keeps failing. */
+const FAILURE_MEMORY_MS = 5_000;
 
 interface Want {
   readonly position: Bytes;
@@ -65,6 +68,10 @@ export class Refresher {
   #isWorking = false;
   #failures = 0;
   #slowAtMs = -Infinity;
+  /** When the call that is under way began. */
+  #askedAtMs: number | undefined;
+  /** Of the last call, if it failed. */
+  #failure: { readonly atMs: number; readonly refusal: Refusal } | undefined;
   #breaker: { readonly untilMs: number; readonly refusal: Refusal } | undefined;
 
   constructor(known: Knowledge) {
@@ -75,6 +82,15 @@ export class Refresher {
 
   get isBreakerOpen(): boolean {
     return this.#known.world.clock.nowMs() < (this.#breaker?.untilMs ?? 0);
+  }
+
+  /** Why the directory seems unavailable, for an error message; undefined: nothing suggests it. */
+  get outage(): string | undefined {
+    const nowMs = this.#known.world.clock.nowMs();
+    const failure = this.#failure;
+    if (failure && nowMs - failure.atMs < FAILURE_MEMORY_MS) return failure.refusal.message;
+    const waitedMs = nowMs - (this.#askedAtMs ?? nowMs);
+    return waitedMs >= PROMPT_MS ? `no answer for ${Math.round(waitedMs)} ms` : undefined;
   }
 
   /** Resolves when the directory's word on the key is in the map, or with why it is not. */
@@ -121,7 +137,11 @@ export class Refresher {
     while (this.#wants.size > 0) {
       const waitMs = this.#bucket.take(1, clock.nowMs());
       if (waitMs > 0) await sleep(timers, waitMs, closed);
+      this.#askedAtMs = clock.nowMs();
       const refusal = await this.#ask();
+      this.#askedAtMs = undefined;
+      const isOutage = refusal !== undefined && reasonRow(refusal.reason).retry !== "never";
+      this.#failure = isOutage ? { atMs: clock.nowMs(), refusal } : undefined;
       this.#failures = refusal === undefined ? 0 : this.#failures + 1;
       if (refusal === undefined) continue;
       if (this.#failures >= FAILURES_TO_OPEN) {

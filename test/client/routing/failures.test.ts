@@ -1,6 +1,7 @@
 // Route cache failures that must neither spread to other operations nor hide their cause.
 import { expect, test } from "vitest";
-import { World } from "./world.ts";
+import type { RouteError } from "../../../src/client/index.ts";
+import { LEFT, MOVED, redirect, REFUSED_CONNECTION, said, World } from "./world.ts";
 
 test("a key that is no token of a keyspace with given tokens fails alone", async () => {
   const world = new World();
@@ -9,4 +10,53 @@ test("a key that is no token of a keyspace with given tokens fails alone", async
   const both = Promise.all([world.begin(cache, "abc"), world.begin(cache, "abcdefgh")]);
   expect(await world.run(both)).toMatchObject([{ reason: "INVALID" }, { value: "n1" }]);
   expect(world.lookups.flatMap(({ keys }) => keys)).toHaveLength(1);
+});
+
+test.each([LEFT, { ...LEFT, epoch: 7 }, { ...LEFT, epoch: 11 }])(
+  "a node whose NOT_OWNER names that same node is left for the directory's answer: %o",
+  async (named) => {
+    const world = new World();
+    const cache = await world.warm();
+    world.commit({ ...MOVED, epoch: 12 });
+    world.nodes = ({ nodeId }) => (nodeId === "n1" ? redirect(named) : undefined);
+    expect(await world.ask(cache, "a", { deadlineMs: 1_000 })).toMatchObject({ value: "n2" });
+    expect(world.lookups).toHaveLength(1);
+  },
+);
+
+test("while the directory agrees with such a node, it is asked less and less often", async () => {
+  const world = new World();
+  const cache = await world.warm();
+  world.nodes = () => redirect(LEFT);
+  const error = (await world.ask(cache, "a", { deadlineMs: 10_000 })) as RouteError;
+  expect(error).toMatchObject({ reason: "NOT_OWNER" });
+  expect(error.message).not.toContain("directory");
+  expect(world.lookups.length).toBeLessThan(6 + 10_000 / 500);
+});
+
+test.each([
+  ["refuses the request", said("LOST_AUTHORITY"), 5_000],
+  ["refuses the request", said("LOST_AUTHORITY"), 1_000],
+  ["is dead", REFUSED_CONNECTION, 5_000],
+])("when the owner %s and the directory is down, the error says so", async (_, signal, ms) => {
+  const world = new World();
+  const cache = await world.warm();
+  world.isUp = false;
+  world.nodes = () => signal;
+  const error = (await world.ask(cache, "a", { deadlineMs: ms })) as RouteError;
+  expect(error.reason).toBe(signal.refusal.reason);
+  expect(error.message).toContain("the directory is unavailable");
+  expect(error.refusal.metadata["directory"]).toBe("unavailable");
+  world.isUp = true;
+  await world.clock.advance(10_000);
+  const later = (await world.ask(cache, "a", { deadlineMs: ms })) as RouteError;
+  expect(later.message).not.toContain("directory");
+});
+
+test("an operation that ends while its first lookup is unanswered names the directory", async () => {
+  const world = new World();
+  const cache = await world.open();
+  world.isUp = false;
+  const error = (await world.ask(cache, "a", { deadlineMs: 1_000 })) as RouteError;
+  expect(error.message).toContain("the directory is unavailable (no answer for");
 });
