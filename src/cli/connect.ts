@@ -4,6 +4,7 @@
 import { randomUUID } from "node:crypto";
 import { readFile } from "node:fs/promises";
 import path from "node:path";
+import { startTimer } from "../base/long-timer.ts";
 import type { CliContext } from "./context.ts";
 import { usageError } from "./failure.ts";
 import { findEndpoints } from "./local-cluster.ts";
@@ -17,7 +18,7 @@ export const PROCESS_WORLD: VerbWorld = {
   wallNow: () => new Date(),
   sleep: (ms) =>
     new Promise((resolve) => {
-      setTimeout(resolve, ms);
+      startTimer(ms, resolve);
     }),
 };
 

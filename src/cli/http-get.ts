@@ -1,6 +1,7 @@
 // One small HTTP request to a server of this machine or cluster, with a deadline. No pool, no
 // redirects: for health, status and the launcher's control endpoint.
 import { request } from "node:http";
+import { TIMER_MS_MAX } from "../base/long-timer.ts";
 
 export interface HttpAnswer {
   readonly status: number;
@@ -25,7 +26,7 @@ export function httpCall(args: {
         method: args.method ?? "GET",
         headers: { ...args.headers },
         agent: false,
-        signal: AbortSignal.timeout(args.timeoutMs),
+        signal: AbortSignal.timeout(Math.min(args.timeoutMs, TIMER_MS_MAX)),
       },
       (answer) => {
         let body = "";

@@ -37,7 +37,7 @@ const ATTEMPT_MS_MIN = 5;
 
 /** Limits of one call. All are safe to leave out. */
 export interface CallOptions {
-  /** For all attempts together, in ms. */
+  /** For all attempts together, in ms; Infinity: no deadline. */
   readonly deadlineMs?: number | undefined;
   /** For each attempt at one server, in ms; default 2,000. */
   readonly attemptMs?: number | undefined;
@@ -117,7 +117,8 @@ export class Caller {
     for (;;) {
       if (isAborted(signal)) throw cancelled(progress);
       const restMs = progress.endMs - clock.nowMs();
-      if (restMs < ATTEMPT_MS_MIN) throw deadlineEnded(progress);
+      // Negated, so that a deadline of NaN ends the call too.
+      if (!(restMs >= ATTEMPT_MS_MIN)) throw deadlineEnded(progress);
       const address = progress.stayAt ?? this.#nextServer(spec.group, progress);
       progress.stayAt = undefined;
       const floors = seen.floors();

@@ -5,6 +5,7 @@
 
 import { performance } from "node:perf_hooks";
 import type { MonotonicMs } from "../base/brands.ts";
+import { startTimer } from "../base/long-timer.ts";
 import type { Clock, Timers } from "../replica/ports.ts";
 
 /** CLOCK_MONOTONIC, from the start of the process. Stops while the machine is suspended. */
@@ -13,10 +14,7 @@ export const systemClock: Clock = {
 };
 
 export const systemTimers: Timers = {
-  after: (delayMs, run) => {
-    const timer = setTimeout(run, delayMs);
-    return () => clearTimeout(timer);
-  },
+  after: startTimer,
   // What lay in the sockets when the loop came back is read in the poll phase between the two.
   afterReading: (run) => {
     setImmediate(() => setImmediate(run));
@@ -28,13 +26,13 @@ export const systemTimers: Timers = {
 
 /** Whether `work` was done in time, on the real clock; a failure of it passes through. */
 export async function within(timeoutMs: number, work: Promise<void>): Promise<boolean> {
-  let timer: NodeJS.Timeout | undefined;
+  let cancel: (() => void) | undefined;
   const timedOut = new Promise<false>((resolve) => {
-    timer = setTimeout(() => resolve(false), timeoutMs);
+    cancel = startTimer(timeoutMs, () => resolve(false));
   });
   try {
     return await Promise.race([work.then(() => true), timedOut]);
   } finally {
-    clearTimeout(timer);
+    cancel?.();
   }
 }

@@ -153,10 +153,10 @@ const consistency = oneOf(
   { name: "CONSISTENCY_UNSPECIFIED", means: "linearizable" },
 );
 const atLeastRevision = uint64<Revision>();
-/** A bound of 0 must not become none on its way. */
+/** A bound of 0 must not become none on its way; one beyond 49 days is sent as 49 days. */
 const maxStaleness = unless(0, {
   ...uint32(),
-  toProto: (ms: number) => uint32().toProto(ms || -1),
+  toProto: (ms: number) => uint32().toProto(Math.min(ms, UINT32_MAX - 1) || -1),
 });
 
 /** Absent: linearizable. A field that would have no effect is refused, not ignored. */

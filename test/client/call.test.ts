@@ -303,3 +303,9 @@ test("a client that looks for its servers takes none from another cluster", asyn
   expect(network.addressesOf("getStatus")).toContain("a:1");
   expect(network.addressesOf("openSession")).not.toContain("d:1");
 });
+
+test("a deadline of NaN ends a call instead of retrying it for ever", async () => {
+  const network = new FakeNetwork();
+  const call = network.client(["a:1"]).cluster.getStatus({}, { deadlineMs: Number.NaN });
+  expect(await errorOf(call)).toMatchObject({ reason: "TRANSIENT", attempts: [] });
+});

@@ -3,6 +3,7 @@
 import { randomUUID } from "node:crypto";
 import path from "node:path";
 import { type Bytes, bytesToUtf8, utf8ToBytes } from "../../base/bytes.ts";
+import { TIMER_MS_MAX } from "../../base/long-timer.ts";
 import { mapFile } from "../../client/grpc/map-file.ts";
 import type { RouteAttempt, RouteCache, Routed } from "../../client/index.ts";
 import { DemoClient, NodeStubs, storedKey } from "../../demo/client.ts";
@@ -64,7 +65,7 @@ export async function putAsOwner(
     const operation = { clientId: `cli-${randomUUID()}`, sequence: 1 };
     const write = { operation, key: storedKey(key, position), value: utf8ToBytes(options.value) };
     const claim = { keyspace: keyspace.name, nodeId, epoch, span };
-    const answer = await stub.put(claim, write, context.options.timeoutMs);
+    const answer = await stub.put(claim, write, Math.min(context.options.timeoutMs, TIMER_MS_MAX));
     stub.close();
     if (!answer.ok) {
       const { message, reason } = answer.error.refusal;

@@ -5,6 +5,7 @@ import { open } from "node:fs/promises";
 import path from "node:path";
 import { createHistogram, type RecordableHistogram } from "node:perf_hooks";
 import { finished } from "node:stream/promises";
+import { startTimer } from "../../base/long-timer.ts";
 import type { RouteStats } from "../../client/index.ts";
 import { linkAborts } from "../../client/wait.ts";
 import { DemoClient, NodeStubs } from "../../demo/client.ts";
@@ -64,11 +65,13 @@ export async function generateLoad(
     };
     const interrupt = world.catchInterrupt();
     interrupt.signal.addEventListener("abort", () => void routes.close());
-    const { signal } = linkAborts(interrupt.signal, AbortSignal.timeout(flags.duration));
+    const ending = linkAborts(interrupt.signal);
+    const cancelTimer = startTimer(flags.duration, () => ending.abort());
     const shape = { ...flags, writeShare: flags.writes / 100, perSecond: flags.rate };
     try {
-      await runLoad({ ...shape, clients, random: Math.random, record, signal });
+      await runLoad({ ...shape, clients, random: Math.random, record, signal: ending.signal });
     } finally {
+      cancelTimer();
       interrupt.dispose();
       nodes.close();
     }

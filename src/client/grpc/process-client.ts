@@ -6,6 +6,7 @@
 import { randomInt } from "node:crypto";
 import { performance } from "node:perf_hooks";
 import type { MonotonicMs } from "../../base/brands.ts";
+import { startTimer } from "../../base/long-timer.ts";
 import { Prng } from "../../base/prng.ts";
 import { Client, type ClientOptions } from "../client.ts";
 import type { Clock, Timers } from "../ports.ts";
@@ -18,10 +19,7 @@ export const processClock: Clock = { nowMs: () => performance.now() as Monotonic
 
 /** For clients and seats. */
 export const processTimers: Timers = {
-  after: (delayMs, run) => {
-    const timer = setTimeout(run, delayMs);
-    return () => clearTimeout(timer);
-  },
+  after: startTimer,
   afterReading: (run) => {
     setImmediate(() => setImmediate(run));
   },

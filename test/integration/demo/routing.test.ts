@@ -2,7 +2,7 @@
 import { createSocket } from "node:dgram";
 import { Resolver } from "node:dns/promises";
 import { once } from "node:events";
-import { readdirSync, readFileSync, utimesSync, writeFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, utimesSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { connect, mapFile, resolveEndpoints } from "../../../src/client/grpc/index.ts";
@@ -68,6 +68,25 @@ test("the load generator writes and reads hashed keys, and keeps every operation
     if (kind === "put") values.set(key, value);
     else expect(value).toBe(values.get(key) ?? null);
   }
+});
+
+test("timeouts and durations beyond 2^31 ms, and Infinity, do not end anything early", async () => {
+  const options = { defaultDeadlineMs: Infinity, connectTimeoutMs: Infinity };
+  const client = connect(cluster.endpoints, options);
+  onTestFinished(() => client.close());
+  const read = { kind: "local", maxStalenessMs: Infinity } as const;
+  const asked = { keyspace: "hashed", key: KEY, hashKey: true, read };
+  const { route } = await client.directory.lookup(asked, { attemptMs: 2 ** 32 });
+  const routes = await client.routes({ keyspace: "hashed" });
+  expect(routes.peek(KEY)?.descriptor.rangeId).toBe(route.descriptor.rangeId);
+
+  const file = path.join(freshFolder(), "history.jsonl");
+  const words = "demo load --duration 1000h --timeout 1000h --clients 1 --history".split(" ");
+  const load = start(BINARY, [...words, file, "--endpoints", cluster.endpoints.join()]);
+  await until(() => existsSync(file) && readFileSync(file, "utf8").split("\n").length > 20);
+  load.child.kill("SIGINT");
+  await load.ended;
+  expect(load.output()).toMatch(/^operations +\d+ done/);
 });
 
 test("a node's new address reaches a cache by its watch, under the same descriptor", async () => {
