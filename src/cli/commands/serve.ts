@@ -1,12 +1,16 @@
 // `cadastre serve`: one server in this process, configured by flags, environment and a file. The
 // flags come from the table of settings; the server itself is loaded only when it is started.
-import { readFile } from "node:fs/promises";
+import { existsSync } from "node:fs";
 import type { Command } from "commander";
+import { expandHome, variableOf } from "../../server/config/expand.ts";
 import { SETTINGS } from "../../server/config/settings.ts";
 import type { LoadedConfig } from "../../server/config/load.ts";
 import type { CliContext, CommandModule } from "../context.ts";
-import { CliError, usageError } from "../failure.ts";
+import { usageError } from "../failure.ts";
 import { addExamples } from "../help.ts";
+
+const PROBLEMS_SHOWN = 20;
+const PROBLEM_CHARS_MAX = 400;
 
 export const serveCommand: CommandModule = {
   register(program: Command, context: CliContext): void {
@@ -37,30 +41,40 @@ type ServeOptions = Readonly<Record<string, string | undefined>>;
 
 async function loadServeConfig(options: ServeOptions, context: CliContext): Promise<LoadedConfig> {
   const { loadConfig } = await import("../../server/config/load.ts");
-  const fileName = options["config"] ?? context.env["CADASTRE_CONFIG"];
-  const file = fileName === undefined ? undefined : await readConfig(fileName);
+  const fileName = options["config"] ?? variableOf(context.env, "CADASTRE_CONFIG");
+  const file = fileName === undefined ? undefined : await readConfig(fileName, context);
   const flags: Record<string, string | undefined> = {};
   for (const { flag } of SETTINGS) {
     if (flag !== undefined) flags[flag] = options[camelCase(flag)];
   }
-  const loaded = loadConfig({ ...(file === undefined ? {} : { file }), env: context.env, flags });
+  const loaded = loadConfig({
+    ...(file === undefined ? {} : { file }),
+    env: context.env,
+    flags,
+    exists: existsSync,
+  });
   if (loaded.ok) return loaded.value;
   const where = file === undefined ? "configuration" : file.name;
-  throw usageError(`${where}: ${loaded.error.join("; ")}`);
+  const shown = loaded.error.slice(0, PROBLEMS_SHOWN).map(clipped);
+  const more = loaded.error.length - shown.length;
+  throw usageError(`${where}: ${shown.join("; ")}${more > 0 ? `; and ${more} more` : ""}`);
 }
 
-async function readConfig(name: string): Promise<{ name: string; text: string }> {
-  try {
-    return { name, text: await readFile(name, "utf8") };
-  } catch (error) {
-    const code = error instanceof Error && "code" in error ? String(error.code) : "";
-    throw new CliError({
-      message: `cannot read the configuration file ${name} (${code})`,
-      remedy: "check the path in --config",
-      exit: 2,
-      cause: error,
-    });
-  }
+/** A problem quotes the key or value, which may be as long as the file. */
+function clipped(problem: string): string {
+  return problem.length > PROBLEM_CHARS_MAX ? `${problem.slice(0, PROBLEM_CHARS_MAX)}...` : problem;
+}
+
+async function readConfig(
+  given: string,
+  context: CliContext,
+): Promise<{ name: string; text: string }> {
+  const { readConfigFile } = await import("../../server/config/config-file.ts");
+  const expanded = expandHome(given, context.env);
+  const name = expanded.ok && !existsSync(given) ? expanded.value : given;
+  const text = await readConfigFile(name);
+  if (!text.ok) throw usageError(text.error.message, text.error.remedy);
+  return { name, text: text.value };
 }
 
 /** As commander names the values of options. */

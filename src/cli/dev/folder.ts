@@ -113,7 +113,8 @@ export function writeServerConfigs(
   const servers = serverAddresses(marker);
   return servers.map((server) => {
     const { id, grpc, peer, http } = server;
-    const dataDir = path.join(folder, `s${id}`);
+    // The server would expand a single dollar sign as a variable.
+    const dataDir = path.join(folder, `s${id}`).replaceAll("$", () => "$$");
     const text = stringify({
       server: { id, dataDir },
       listen: { grpc, peer, http },

@@ -5,6 +5,7 @@ import { parse, parseDocument } from "yaml";
 import { z } from "zod";
 import { failed, ok, type Result } from "../../base/result.ts";
 import { completeConfig } from "./complete.ts";
+import { expandHome, expandVariables, hideBraces, restoreBraces, variableOf } from "./expand.ts";
 import { nearMiss } from "./near-miss.ts";
 import {
   type ClientLimits,
@@ -16,6 +17,7 @@ import {
   type ServerConfig,
 } from "./schema.ts";
 import { SETTINGS, type Setting } from "./settings.ts";
+import { respell } from "./spelling.ts";
 
 export interface ConfigSources {
   /** The text of the YAML file, and its name for errors. */
@@ -23,6 +25,8 @@ export interface ConfigSources {
   readonly env: Readonly<Record<string, string | undefined>>;
   /** By flag name as in SETTINGS; absent and undefined mean not given. */
   readonly flags: Readonly<Record<string, string | undefined>>;
+  /** Whether something exists at a path. Nothing does when left out. */
+  readonly exists?: (path: string) => boolean;
 }
 
 export interface LoadedConfig {
@@ -37,13 +41,22 @@ export function loadConfig(sources: ConfigSources): Result<LoadedConfig, readonl
   if (!file.ok) return file;
   const tree = mergeDeep(CONFIG_DEFAULTS, file.value);
   const origins = applySettings(tree, sources);
-  const parsed = configSchema.safeParse(tree);
+  const notes: Notes = { problems: [], warnings: [] };
+  const resolved = mapTexts(tree, [], (text, path) =>
+    resolveText(text, path, { sources, origins, notes }),
+  );
+  if (notes.problems.length > 0) return failed(notes.problems);
+  const parsed = configSchema.safeParse(resolved);
   if (!parsed.success) {
-    return failed(parsed.error.issues.flatMap((issue) => problemsOf(issue, tree, origins)));
+    return failed(parsed.error.issues.flatMap((issue) => problemsOf(issue, resolved, origins)));
   }
   const completed = completeConfig(parsed.data satisfies MergedConfig);
   if (!completed.ok) return failed(completed.error);
-  const warnings = [...unknownVariables(sources.env), ...completed.value.warnings];
+  const warnings = [
+    ...notes.warnings,
+    ...unknownVariables(sources.env),
+    ...completed.value.warnings,
+  ];
   return ok({ config: completed.value.config, warnings });
 }
 
@@ -51,22 +64,26 @@ export function loadConfig(sources: ConfigSources): Result<LoadedConfig, readonl
 export function loadLimits(env: ConfigSources["env"]): Result<ClientLimits, readonly string[]> {
   const tree: Tree = { limits: {} };
   const origins = applySettings(tree, { env, flags: {} });
-  const parsed = z.object({ limits: limitsSchema }).safeParse(tree);
+  const limits = mapTexts(tree["limits"], ["limits"], respell);
+  const parsed = z.object({ limits: limitsSchema }).safeParse({ limits });
   if (parsed.success) return ok(parsed.data.limits);
-  return failed(parsed.error.issues.flatMap((issue) => problemsOf(issue, tree, origins)));
+  return failed(parsed.error.issues.flatMap((issue) => problemsOf(issue, { limits }, origins)));
 }
 
 type Tree = { [key: string]: unknown };
 
 function parseFile(file: ConfigSources["file"]): Result<Tree, readonly string[]> {
   if (file === undefined) return ok({});
-  const document = parseDocument(file.text, { prettyErrors: true });
+  const document = parseDocument(hideBraces(file.text), { prettyErrors: true });
   if (document.errors.length > 0) {
+    const lines = file.text.split("\n");
     return failed(
       document.errors.map((error) => {
         const line = error.linePos?.[0].line;
         const what = error.message.split(/ at line|\n/)[0] ?? "not YAML";
-        return `${file.name}${line === undefined ? "" : `:${line}`}: ${what}`;
+        const hasOddSpace = /[^\P{Zs} ]/u.test(lines[(line ?? 0) - 1] ?? "");
+        const hint = hasOddSpace ? " (the line has a no-break space; use a plain one)" : "";
+        return `${file.name}${line === undefined ? "" : `:${line}`}: ${what}${hint}`;
       }),
     );
   }
@@ -100,7 +117,7 @@ function applySettings(tree: Tree, sources: ConfigSources): ReadonlyMap<string, 
   const origins = new Map<string, string>();
   for (const setting of SETTINGS) {
     const flagText = setting.flag === undefined ? undefined : sources.flags[setting.flag];
-    const text = flagText ?? nonEmpty(sources.env[setting.variable]);
+    const text = flagText ?? variableOf(sources.env, setting.variable);
     if (text === undefined) continue;
     origins.set(setting.path, flagText === undefined ? setting.variable : `--${setting.flag}`);
     const keys = setting.path.split(".");
@@ -117,30 +134,76 @@ function applySettings(tree: Tree, sources: ConfigSources): ReadonlyMap<string, 
 
 /** The text of a variable or flag as a value; nonsense is left for the schema to refuse. */
 function settingValue(setting: Setting, text: string): unknown {
-  switch (setting.kind) {
-    case "text":
-      return text;
-    case "number":
-      return /^-?\d+(\.\d+)?$/.test(text) ? Number(text) : text;
-    case "yaml":
-      try {
-        return parse(text) as unknown;
-      } catch {
-        return text;
-      }
+  if (setting.kind !== "yaml") return text;
+  try {
+    return parse(text) as unknown;
+  } catch {
+    return text;
   }
 }
 
-/** An empty variable is how compose and units spell "not set". */
-function nonEmpty(text: string | undefined): string | undefined {
-  return text === "" ? undefined : text;
+// ---- From texts to values.
+
+interface Notes {
+  readonly problems: string[];
+  readonly warnings: string[];
+}
+
+/** No setting lies deeper than `cluster.servers[0].id`. */
+const DEPTH_MAX = 4;
+
+function mapTexts(
+  value: unknown,
+  path: readonly PropertyKey[],
+  map: (text: string, path: readonly PropertyKey[]) => unknown,
+): unknown {
+  if (typeof value === "string") return map(value, path);
+  if (path.length >= DEPTH_MAX) return value;
+  if (Array.isArray(value)) return value.map((item, at) => mapTexts(item, [...path, at], map));
+  if (!isTree(value)) return value;
+  const entries = Object.entries(value);
+  return Object.fromEntries(entries.map(([key, one]) => [key, mapTexts(one, [...path, key], map)]));
+}
+
+function resolveText(
+  raw: string,
+  path: readonly PropertyKey[],
+  {
+    sources,
+    origins,
+    notes,
+  }: {
+    readonly sources: ConfigSources;
+    readonly origins: ReadonlyMap<string, string>;
+    readonly notes: Notes;
+  },
+): unknown {
+  const name = pathText(path);
+  const origin = origins.get(pathText(path.slice(0, 2)));
+  const written = restoreBraces(raw);
+  const isFolder = name === "server.dataDir";
+  // Whoever sets a variable or a flag has had a shell to expand it.
+  let text = origin === undefined ? expandVariables(written, sources.env) : ok(written);
+  if (isFolder && text.ok) text = expandHome(text.value, sources.env);
+  if (text.ok && text.value.includes("\ufffd"))
+    text = failed("is not valid UTF-8; save it as UTF-8");
+  // Release 0.1.0 expanded nothing. A server must not come up empty beside the data it wrote then.
+  const isUnchanged = text.ok && text.value === written;
+  if (isFolder && !isUnchanged && sources.exists?.(written) === true) {
+    const found = `a folder named ${written} exists, so the path is not expanded`;
+    notes.warnings.push(`${name}: ${found}; move it to use the expanded path`);
+    return written;
+  }
+  if (text.ok) return respell(text.value, path);
+  notes.problems.push(`${name}${origin === undefined ? "" : ` (${origin})`}: ${text.error}`);
+  return written;
 }
 
 // ---- Problems.
 
 function problemsOf(
   issue: z.core.$ZodIssue,
-  tree: Tree,
+  tree: unknown,
   origins: ReadonlyMap<string, string>,
 ): readonly string[] {
   const path = pathText(issue.path);
@@ -216,6 +279,7 @@ function valueAt(tree: unknown, path: readonly PropertyKey[]): unknown {
 function nameOf(value: unknown): string {
   if (Array.isArray(value)) return "a list";
   if (typeof value === "object" && value !== null) return "keys and values";
+  if (typeof value === "number") return String(value);
   return JSON.stringify(value) ?? "nothing";
 }
 

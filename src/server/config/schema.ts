@@ -200,21 +200,29 @@ export const configSchema: z.ZodType<MergedConfig> = schema;
 
 /** The keys that may stand at a path of the configuration; none where no object may stand. */
 export function knownKeysAt(path: readonly PropertyKey[]): readonly string[] {
+  const object = schemaAt(path);
+  return object instanceof z.ZodObject ? Object.keys(object.shape as Shape) : [];
+}
+
+/** What may stand at a path of the configuration. */
+export function schemaAt(path: readonly PropertyKey[]): z.ZodType {
   let at: z.ZodType = schema;
   for (const part of path) {
-    const next = bare(at);
-    if (next instanceof z.ZodArray) at = next.element as z.ZodType;
-    else if (next instanceof z.ZodObject) at = (next.shape as Shape)[String(part)] ?? z.never();
-    else return [];
+    if (at instanceof z.ZodArray) {
+      at = at.element as z.ZodType;
+    } else {
+      const shape: Shape = at instanceof z.ZodObject ? (at.shape as Shape) : {};
+      at = bare(Object.entries(shape).find(([key]) => key === part)?.[1] ?? z.never());
+    }
   }
-  const object = bare(at);
-  return object instanceof z.ZodObject ? Object.keys(object.shape as Shape) : [];
+  return at;
 }
 
 type Shape = Readonly<Record<string, z.ZodType>>;
 
 function bare(type: z.ZodType): z.ZodType {
-  return type instanceof z.ZodOptional ? (type.unwrap() as z.ZodType) : type;
+  const isOptional = type instanceof z.ZodOptional || type instanceof z.ZodExactOptional;
+  return isOptional ? (type.unwrap() as z.ZodType) : type;
 }
 
 function addressFrom(portMin: number): z.ZodString {
