@@ -1,15 +1,15 @@
 # The image of one Cadastre server, which also holds the command line client.
 # Built from the top of the repository: docker build -f deploy/Dockerfile -t cadastre .
-FROM node:20-slim AS build
+FROM node:24-slim AS build
 WORKDIR /app
 COPY package.json package-lock.json .npmrc ./
 RUN npm ci --ignore-scripts --no-audit --no-fund
 COPY tsconfig.json ./
 COPY proto proto
 COPY src src
-RUN node src/cli/bootstrap.mjs build && npm prune --omit=dev --no-audit --no-fund
+RUN node src/cli/bootstrap.mjs build && npm prune --omit=dev --ignore-scripts --no-audit --no-fund
 
-FROM node:20-slim
+FROM node:24-slim
 ENV NODE_ENV=production
 WORKDIR /app
 COPY --from=build /app/package.json ./

@@ -7,7 +7,7 @@ import { expect, test } from "vitest";
 import { parse } from "yaml";
 import { z } from "zod";
 import { COMMANDS } from "../../src/cli/command-table.ts";
-import { loadConfig } from "../../src/server/config/load.ts";
+import { loadConfig, type LoadedConfig } from "../../src/server/config/load.ts";
 import { SETTINGS } from "../../src/server/config/settings.ts";
 import { run } from "../cli/run-cli.ts";
 
@@ -17,44 +17,32 @@ const read = (file: string): string => readFileSync(path.join(root, file), "utf8
 const Compose = z.object({
   services: z.record(
     z.string(),
-    z.object({
+    z.looseObject({
       build: z.object({ context: z.string(), dockerfile: z.string() }),
+      command: z.array(z.string()),
       hostname: z.string(),
       ports: z.array(z.string()),
       volumes: z.array(z.string()),
-      configs: z.array(z.object({ source: z.string(), target: z.string() })),
       healthcheck: z.object({ test: z.array(z.string()) }),
       environment: z.record(z.string(), z.string()),
       read_only: z.literal(true),
     }),
   ),
   volumes: z.record(z.string(), z.unknown()),
-  configs: z.record(z.string(), z.object({ content: z.string() })),
-});
-
-const ServerConfig = z.strictObject({
-  server: z.strictObject({ id: z.number().int(), dataDir: z.string() }),
-  listen: z.strictObject({ grpc: z.string(), peer: z.string(), http: z.string() }),
-  cluster: z.strictObject({
-    name: z.string(),
-    servers: z.array(
-      z.strictObject({
-        id: z.number().int(),
-        grpc: z.string(),
-        peer: z.string(),
-        http: z.string(),
-      }),
-    ),
-  }),
 });
 
 const compose = Compose.parse(parse(read("docker-compose.yml"), { merge: true }));
 const services = Object.values(compose.services);
 const dockerfile = read("deploy/Dockerfile");
 
-function configOf(service: (typeof services)[number]): z.infer<typeof ServerConfig> {
-  const source = service.configs[0]?.source ?? "";
-  return ServerConfig.parse(parse(compose.configs[source]?.content ?? ""));
+function loadedOf({ environment }: (typeof services)[number]): LoadedConfig {
+  const loaded = loadConfig({ env: environment, flags: {} });
+  if (!loaded.ok) throw new Error(loaded.error.join("\n"));
+  return loaded.value;
+}
+
+function configOf(service: (typeof services)[number]): LoadedConfig["config"] {
+  return loadedOf(service).config;
 }
 
 function distinct(values: readonly unknown[]): number {
@@ -78,7 +66,7 @@ test("host ports are open to this machine only, since the cluster has no TLS", (
   }
 });
 
-test("each embedded config names all three servers by their host names, the same everywhere", () => {
+test("each configuration names all three servers by their host names, the same everywhere", () => {
   const [first, ...others] = services.map((service) => configOf(service).cluster);
   expect(first?.servers).toEqual(
     services.map((service, index) => ({
@@ -95,15 +83,24 @@ test("each embedded config names all three servers by their host names, the same
   }
 });
 
-test("a server takes its embedded config and its environment as they are", () => {
-  for (const { configs, environment } of services) {
-    const source = configs[0]?.source ?? "";
-    const text = compose.configs[source]?.content ?? "";
-    const loaded = loadConfig({ file: { name: source, text }, env: environment, flags: {} });
-    if (!loaded.ok) throw new Error(loaded.error.join("\n"));
-    expect(loaded.value.config.cluster.servers).toHaveLength(3);
-    expect(loaded.value.warnings).toEqual([expect.stringContaining("without TLS")]);
+test("a server starts from its environment alone, and warns only that there is no TLS", () => {
+  for (const service of services) {
+    expect(service.command).toEqual(["serve"]);
+    expect(loadedOf(service).warnings).toEqual([expect.stringContaining("without TLS")]);
   }
+});
+
+test("no service has configs, which a read-only container refuses, or shares an image tag", () => {
+  for (const service of services) {
+    expect(service).not.toHaveProperty("configs");
+    expect(service).not.toHaveProperty("image");
+  }
+});
+
+test("the image installs without scripts, since `prepare` needs files that are copied later", () => {
+  const installs = dockerfile.match(/npm (?:ci|prune)[^&\n]*/g) ?? [];
+  expect(installs).toHaveLength(2);
+  for (const install of installs) expect(install).toContain("--ignore-scripts");
 });
 
 test("the image's command gives flags that serve has, and holds all that the binary loads", async () => {
@@ -120,12 +117,9 @@ test("the image's command gives flags that serve has, and holds all that the bin
   for (const [, file = ""] of required) expect(file).toMatch(/^\.\/[a-z-]+\.cjs$/);
 });
 
-test("a server keeps its data on its volume, and reads the config that its command names", () => {
-  const command = /^CMD (\[.*\])$/m.exec(dockerfile)?.[1] ?? "";
-  const words = z.array(z.string()).parse(JSON.parse(command));
+test("a server keeps its data on its volume", () => {
   for (const service of services) {
     expect(service.volumes[0]?.split(":")[1]).toBe(configOf(service).server.dataDir);
-    expect(words).toEqual(["serve", "--config", service.configs[0]?.target]);
   }
 });
 
