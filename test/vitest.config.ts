@@ -36,6 +36,9 @@ const LONG_UNIT = tests(
   "storage/{crash-points,entry-ring,log-store}",
   "testing/virtual-disk",
 );
+/** Tests over other projects' files. They run only when this variable names the folder of those. */
+const SAMPLES = tests("samples/*");
+const hasSamples = (process.env["CADASTRE_SAMPLE_MAPS"] ?? "") !== "";
 
 /** Tests speak to this machine alone, and Node 20 reads extra certificates at every start. */
 const env = { NODE_EXTRA_CA_CERTS: "" };
@@ -63,9 +66,10 @@ export default defineConfig({
       {
         name: "unit",
         include: tests("**/*"),
-        exclude: [...INTEGRATION, ...CORES, ...LONG_UNIT],
+        exclude: [...INTEGRATION, ...CORES, ...SAMPLES, ...LONG_UNIT],
         ...UNIT,
       },
+      ...(hasSamples ? [{ name: "samples", include: SAMPLES, ...UNIT }] : []),
       { name: "integration", include: SHORT, ...WAITING },
       { name: "busy", include: SHORT_AND_BUSY, ...ALONE },
       { name: "long-unit", include: LONG_UNIT, ...UNIT },

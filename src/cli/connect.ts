@@ -2,11 +2,9 @@
 // finds, Ctrl-C, files and the standard input. gRPC is loaded when a verb connects, not before:
 // every command line reads this file.
 import { randomUUID } from "node:crypto";
-import { readFile } from "node:fs/promises";
-import path from "node:path";
 import { startTimer } from "../base/long-timer.ts";
 import type { CliContext } from "./context.ts";
-import { usageError } from "./failure.ts";
+import { readInput } from "./import/read-input.ts";
 import { findEndpoints } from "./local-cluster.ts";
 import { StopSignals, signalExitCode } from "./stop-signals.ts";
 import type { Connection, Interrupt, VerbWorld } from "./verb-world.ts";
@@ -43,16 +41,4 @@ function catchInterrupt(): Interrupt {
   void signals.first.then(() => controller.abort());
   signals.onRepeated((signal) => process.exit(signalExitCode(signal)));
   return { signal: controller.signal, dispose: () => signals.dispose() };
-}
-
-async function readInput(file: string, context: CliContext): Promise<Uint8Array> {
-  try {
-    if (file !== "-") return await readFile(path.resolve(context.cwd, file));
-    const chunks: Buffer[] = [];
-    for await (const chunk of process.stdin) chunks.push(chunk as Buffer);
-    return Buffer.concat(chunks);
-  } catch (error) {
-    const code = error instanceof Error && "code" in error ? String(error.code) : String(error);
-    throw usageError(`cannot read ${file} (${code})`);
-  }
 }

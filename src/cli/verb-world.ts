@@ -26,8 +26,8 @@ export interface VerbWorld {
   connect(context: CliContext): Promise<Connection>;
   /** From now on, until disposed, requests to stop go here and don't end the process. */
   catchInterrupt(): Interrupt;
-  /** The file's bytes, or those of the standard input for "-". Throws a CliError. */
-  readInput(path: string, context: CliContext): Promise<Uint8Array>;
+  /** The file's bytes in chunks, or those of the standard input for "-". Throws a CliError. */
+  readInput(path: string, context: CliContext): Iterable<Uint8Array>;
   wallNow(): Date;
   /** Waits before something is looked at again. */
   sleep(ms: number): Promise<void>;

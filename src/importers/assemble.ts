@@ -9,23 +9,20 @@
 
 import { bytesToUtf8, compareBytes, EMPTY_BYTES } from "../base/bytes.ts";
 import { compareEndKeys, type Span, spansEqual } from "../base/span.ts";
-import type { HashFunction } from "../keys/position.ts";
-import { keyToText } from "../keys/text.ts";
+import { isTidbKey } from "../keys/tidb.ts";
 import { type FindingList, linesToText } from "./findings.ts";
 import {
   type ImportedMap,
   type ImportedRange,
+  KEYSPACE_OF,
   type MapFormat,
   ownerCountFinding,
   ownersOf,
 } from "./imported-map.ts";
-import { spanName, type Unit, unitOf } from "./span-name.ts";
+import { keyName, spanName, type Unit, unitOf } from "./span-name.ts";
 
 export interface ParsedMap {
   readonly format: MapFormat;
-  readonly kind: "range" | "hash";
-  /** With kind "hash". */
-  readonly hashFunction?: HashFunction;
   /** In any order; each holds at least one key. */
   readonly ranges: readonly ImportedRange[];
   readonly sourceRanges: number;
@@ -38,11 +35,12 @@ export interface AssembleOptions {
 }
 
 export function assembleMap(parsed: ParsedMap, options: AssembleOptions): ImportedMap {
-  const { format, kind, hashFunction, findings } = parsed;
+  const { format, findings } = parsed;
+  const { kind, hashFunction } = KEYSPACE_OF[format];
   const sorted = parsed.ranges.toSorted(compareRanges);
   const ranges = kind === "range" ? closeOuterBounds(sorted, findings, options) : sorted;
   if (ranges.length === 0) findings.error("noRanges", [], "the text holds no range");
-  else checkTiling(ranges, unitOf(parsed), findings);
+  else checkTiling(ranges, unitOf(KEYSPACE_OF[format]), findings);
   if (kind === "range") noteBinaryBoundaries(ranges, findings);
   const owners = ownersOf(ranges, parsed.addressOf ?? (() => undefined));
   findings.add(ownerCountFinding(owners));
@@ -75,7 +73,7 @@ function closeOuterBounds(
   const severity = options.extendOuterBounds ? "warning" : "error";
   const [first, last] = [ranges[0], ranges[furthestRange(ranges)]];
   if (first !== undefined && first.span.startKey.length > 0) {
-    const key = keyToText(first.span.startKey);
+    const key = keyName(first.span.startKey);
     const bound = `the first range (line ${first.source.line}) starts at ${key}`;
     const message = options.extendOuterBounds
       ? `${bound} and is extended to -inf`
@@ -83,7 +81,7 @@ function closeOuterBounds(
     findings.add({ kind: "notCoveringStart", severity, message, lines: [first.source.line] });
   }
   if (last?.span.endKey !== undefined) {
-    const key = keyToText(last.span.endKey);
+    const key = keyName(last.span.endKey);
     const bound = `the last range (line ${last.source.line}) ends at ${key}`;
     const message = options.extendOuterBounds
       ? `${bound} and is extended to +inf`
@@ -91,13 +89,11 @@ function closeOuterBounds(
     findings.add({ kind: "notCoveringEnd", severity, message, lines: [last.source.line] });
   }
   if (!options.extendOuterBounds) return ranges;
-  return ranges.map((range) => ({
-    ...range,
-    span: {
-      startKey: range === first ? EMPTY_BYTES : range.span.startKey,
-      endKey: range === last ? undefined : range.span.endKey,
-    },
-  }));
+  return ranges.map((range) => {
+    if (range !== first && range !== last) return range;
+    const startKey = range === first ? EMPTY_BYTES : range.span.startKey;
+    return { ...range, span: { startKey, endKey: range === last ? undefined : range.span.endKey } };
+  });
 }
 
 /** The index of the range that ends last. */
@@ -151,7 +147,7 @@ function checkJoint(
     findings.error("overlap", lines, `${a} and ${b} overlap (${linesToText(lines)})`);
   } else if (order > 0 && endKey !== undefined) {
     const hole = spanName({ startKey: endKey, endKey: after.span.startKey }, unit);
-    findings.error("gap", lines, `nothing covers ${hole}, between ${linesToText(lines)}`);
+    noteGap(hole, lines, findings);
   }
 }
 
@@ -170,7 +166,13 @@ function checkRingJoint(
   if (holes.length === 0) return;
   const names = holes.map((hole) => spanName(hole, unit)).join(" and ");
   const lines = linesOfBoth(last, first);
-  findings.error("gap", lines, `nothing covers ${names}, between ${linesToText(lines)}`);
+  noteGap(names, lines, findings);
+}
+
+/** A line that could not be read may cover the gap, and that line is already an error. */
+function noteGap(what: string, lines: readonly number[], findings: FindingList): void {
+  if (findings.has("malformedLine")) return;
+  findings.error("gap", lines, `nothing covers ${what}, between ${linesToText(lines)}`);
 }
 
 function linesOfBoth(a: ImportedRange, b: ImportedRange): number[] {
@@ -187,11 +189,11 @@ function noteBinaryBoundaries(ranges: readonly ImportedRange[], findings: Findin
   const boundaries = ranges.map((range) => ({ key: range.span.startKey, range }));
   const last = ranges.at(-1);
   if (last?.span.endKey !== undefined) boundaries.push({ key: last.span.endKey, range: last });
-  const binary = boundaries.filter(({ key }) => bytesToUtf8(key) === undefined);
+  const binary = boundaries.filter(({ key }) => !isTidbKey(key) && bytesToUtf8(key) === undefined);
   const first = binary[0];
   if (first === undefined) return;
   const count = binary.length === 1 ? "1 boundary is" : `${binary.length} boundaries are`;
   const lines = binary.map(({ range }) => range.source.line);
-  const where = `${keyToText(first.key)} (line ${first.range.source.line})`;
+  const where = `${keyName(first.key)} (line ${first.range.source.line})`;
   findings.info("binaryBoundary", lines, `${count} not UTF-8 text; the first is ${where}`);
 }

@@ -12,12 +12,14 @@ import { compareStrings } from "../base/ordered-map.ts";
 import { failed, ok, type Result } from "../base/result.ts";
 import { textToToken } from "../keys/token.ts";
 import type { ParsedMap } from "./assemble.ts";
-import { FindingList, linesToText } from "./findings.ts";
+import { type FindingList, linesToText, MapRejected } from "./findings.ts";
 import type { ImportedRange } from "./imported-map.ts";
-import { type Line, linesOf, type TextInput } from "./lines.ts";
+import { MapSize } from "./limits.ts";
+import { type Line, linesOf, type TextInput, wholeLine } from "./lines.ts";
 import { checkOwnerName } from "./owner-name.ts";
 import { type RingRange, ringRangeToSpans, ringRangeToText } from "./ring-tokens.ts";
 import { checkTable, type RingTable, tablesToRanges } from "./ring-table.ts";
+import { openListing } from "./text/terminal.ts";
 
 export interface CassandraRingOptions {
   /** Reads this datacenter's table only, as a ring of its own. */
@@ -29,7 +31,6 @@ const ROW_LENGTH_MAX = 4_000;
 
 const SKIPPED = new RegExp(
   [
-    String.raw`^\s*$`,
     String.raw`^=+\s*$`,
     String.raw`^\s*(?:warning:|note:|to view status|schema version:|keyspace:)`,
     String.raw`^\s*tokenrange:\s*$`,
@@ -37,11 +38,15 @@ const SKIPPED = new RegExp(
   ].join("|"),
   "i",
 );
+const START = /^(?:Datacenter:|Address\s|Schema Version:|TokenRange|Note:)/;
+/** RandomPartitioner's tokens have up to 127 bits. ByteOrderedPartitioner's are keys in hex. */
+const RANDOM_TOKEN = /(?:^|[\s:])\d{21,39}(?:$|, end_token)|end_token:\d{21,39},/;
+const ORDERED_TOKEN = /Token\(bytes\[|(?:^|(?:Up|Down)\s.*\s)(?=\d*[a-f])[0-9a-f]{8,}$/;
 const DATACENTER = /^Datacenter:\s*(\S.*?)\s*$/;
 const HEADER = /^Address\s.*\bToken\s*$/;
 const LAST_TOKEN = /^\s*(-?\d+)\s*$/;
 const ROW =
-  /^(\S+)\s+\S.*?\s*(?:Up|Down|\?)\s+(Normal|Leaving|Joining|Moving|\?)\s+\S.*\s(-?\d+)\s*$/;
+  /^([\w[][\w.:%/[\]-]*)\s+\S.*?\s*(?:Up|Down|\?)\s+(Normal|Leaving|Joining|Moving|\?)\s+\S.*\s(-?\d+)\s*$/;
 const TOKEN_RANGE =
   /^\s*TokenRange\(start_token:(-?\d+),\s*end_token:(-?\d+),\s*endpoints:\[([^\]]*)\].*\)\s*$/;
 const ENDPOINT_DETAILS = /\bhost:([^,)\s]{1,255}),\s*datacenter:([^,)\s]{1,255})/g;
@@ -52,16 +57,28 @@ interface RingText {
   /** Datacenters in which each host was said to be. */
   readonly datacentersOfHost: Map<string, Set<string>>;
   readonly findings: FindingList;
+  readonly size: MapSize;
 }
 
-export function parseCassandraRing(input: TextInput, options: CassandraRingOptions): ParsedMap {
-  const findings = new FindingList();
-  const text: RingText = { tables: [], described: [], datacentersOfHost: new Map(), findings };
-  for (const line of linesOf(input)) {
-    const read = readLine(line, text);
+export function parseCassandraRing(
+  input: TextInput,
+  findings: FindingList,
+  options: CassandraRingOptions,
+): ParsedMap {
+  const size = new MapSize();
+  const text: RingText = {
+    tables: [],
+    described: [],
+    datacentersOfHost: new Map(),
+    findings,
+    size,
+  };
+  for (const line of openListing(linesOf(input), START, findings).lines) {
+    const trimmed = { ...line, text: wholeLine(line).trim() };
+    const read = readLine(trimmed, text);
     if (read.ok) continue;
-    const kind = line.isEnded ? "malformedLine" : "truncated";
-    findings.error(kind, [line.number], `line ${line.number}: ${read.error}`);
+    rejectOtherPartitioners(trimmed);
+    findings.unreadable(line, read.error);
   }
   for (const table of text.tables) checkTable(table, findings);
   const ringRanges = tablesToRanges(text.tables, options.datacenter, findings);
@@ -74,13 +91,22 @@ export function parseCassandraRing(input: TextInput, options: CassandraRingOptio
   const all = [...ringRanges, ...text.described];
   return {
     format: "cassandra-ring",
-    kind: "hash",
-    hashFunction: "murmur3-cassandra",
     ranges: all.flatMap((range) => importedRanges(range, findings)),
     sourceRanges: all.length,
     findings,
     addressOf: (owner) => owner,
   };
+}
+
+function rejectOtherPartitioners({ text, number }: Line): void {
+  const start = text.slice(0, ROW_LENGTH_MAX);
+  const isRandom = RANDOM_TOKEN.test(start);
+  if (!isRandom && !ORDERED_TOKEN.test(start)) return;
+  const partitioner = isRandom ? "RandomPartitioner" : "ByteOrderedPartitioner";
+  const message =
+    `line ${number}: this is a token of ${partitioner}, and only Murmur3Partitioner's rings ` +
+    "are read; write the ranges as jsonl instead";
+  throw new MapRejected("unsupportedPartitioner", number, message);
 }
 
 function readLine(line: Line, into: RingText): Result<undefined, string> {
@@ -90,6 +116,7 @@ function readLine(line: Line, into: RingText): Result<undefined, string> {
   if (text.length > ROW_LENGTH_MAX) return failed("too long for a row of a ring");
   const datacenter = DATACENTER.exec(text)?.[1];
   if (datacenter !== undefined) {
+    into.size.add(number);
     into.tables.push({ datacenter, line: number, rows: [], lastToken: undefined });
     return ok(undefined);
   }
@@ -101,6 +128,7 @@ function readLine(line: Line, into: RingText): Result<undefined, string> {
   if (HEADER.test(text)) return ok(undefined);
   const lastToken = LAST_TOKEN.exec(text)?.[1];
   if (lastToken !== undefined) return readLastToken(lastToken, number, table);
+  into.size.add(number);
   return readRow(line, table);
 }
 
@@ -142,6 +170,7 @@ function readTokenRange(line: Line, into: RingText): Result<undefined, string> {
     const message = `line ${line.number}: the range has no endpoint`;
     into.findings.warning("missingOwner", [line.number], message);
   }
+  into.size.add(line.number);
   into.described.push({
     previous: previous.value,
     token: token.value,
@@ -150,6 +179,7 @@ function readTokenRange(line: Line, into: RingText): Result<undefined, string> {
   });
   for (const [, host = "", datacenter = ""] of line.text.matchAll(ENDPOINT_DETAILS)) {
     const known = into.datacentersOfHost.get(host) ?? new Set();
+    if (!known.has(datacenter)) into.size.add(line.number);
     into.datacentersOfHost.set(host, known.add(datacenter));
   }
   return ok(undefined);

@@ -19,12 +19,19 @@ export type FindingKind =
   | "truncated"
   | "countMismatch"
   | "unsorted"
+  | "otherFormat"
+  | "unsupportedPartitioner"
+  // More than the servers or the importer take.
+  | "limitExceeded"
+  | "invalidNodeId"
   // Worth knowing; the map may be fit for import.
   | "wrapping"
   | "binaryBoundary"
   | "emptyBoundary"
   | "rawHexBoundary"
-  | "textOrder"
+  | "tidbKeys"
+  | "encodedKeys"
+  | "skippedText"
   | "missingOwner"
   | "ownerCount"
   | "mergedOwners"
@@ -51,6 +58,20 @@ export const FINDINGS_PER_KIND_MAX = 1_000;
 /** Lines named by a finding that sums up many. */
 export const LINES_PER_FINDING_MAX = 100;
 
+/** After this many unreadable lines the input is taken to be something else, and reading stops. */
+export const MALFORMED_LINES_MAX = 10_000;
+
+/** Thrown by a reader when reading on is pointless. It becomes the map's last error. */
+export class MapRejected extends Error {
+  override readonly name = "MapRejected";
+  readonly finding: Finding;
+
+  constructor(kind: FindingKind, line: number, message: string) {
+    super(message);
+    this.finding = { kind, severity: "error", message, lines: [line] };
+  }
+}
+
 const SEVERITY_ORDER: Record<Severity, number> = { error: 0, warning: 1, info: 2 };
 
 /** Gathers findings while a text is read. */
@@ -73,8 +94,18 @@ export class FindingList {
   add(finding: Finding): void {
     const count = (this.#counts.get(finding.kind) ?? 0) + 1;
     this.#counts.set(finding.kind, count);
+    if (finding.kind === "malformedLine" && count === MALFORMED_LINES_MAX) {
+      const message = `stopped after ${count} unreadable lines: check the file and its format`;
+      throw new MapRejected("limitExceeded", finding.lines[0] ?? 0, message);
+    }
     if (count > FINDINGS_PER_KIND_MAX) return;
     this.#kept.push({ ...finding, lines: finding.lines.slice(0, LINES_PER_FINDING_MAX) });
+  }
+
+  /** An unreadable last line without a line end counts as cut off. */
+  unreadable(line: { readonly number: number; readonly isEnded: boolean }, why: string): void {
+    const kind = line.isEnded ? "malformedLine" : "truncated";
+    this.error(kind, [line.number], `line ${line.number}: ${why}`);
   }
 
   has(kind: FindingKind): boolean {
@@ -97,7 +128,8 @@ export function sortFindings(findings: readonly Finding[]): Finding[] {
 }
 
 /** `line 3`, `lines 3, 4 and 9`, `lines 3, 4, 5 and 12 more`. */
-export function linesToText(lines: readonly number[]): string {
+export function linesToText(all: readonly number[]): string {
+  const lines = [...new Set(all)];
   const shown = lines.length <= 4 ? lines : lines.slice(0, 3);
   const last = shown.length < lines.length ? `${lines.length - shown.length} more` : undefined;
   const parts = [...shown.map(String), ...(last === undefined ? [] : [last])];

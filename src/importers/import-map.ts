@@ -1,11 +1,13 @@
 /**
- * The door of the importers: text of another system's map in, ranges and findings out. Total: any
- * text gives a map, and what is wrong with it is among its findings.
+ * The door of the importers: text of another system's map in, ranges and findings out. Any text
+ * gives a map, and what is wrong with it is among its findings. Bytes that are not text throw
+ * NotTextError.
  */
 
 import { assembleMap, type ParsedMap } from "./assemble.ts";
 import { parseCassandraRing } from "./cassandra-ring.ts";
-import type { ImportedMap, MapFormat } from "./imported-map.ts";
+import { FindingList, MapRejected } from "./findings.ts";
+import { type ImportedMap, KEYSPACE_OF, type MapFormat } from "./imported-map.ts";
 import { parseJsonl } from "./jsonl.ts";
 import type { TextInput } from "./lines.ts";
 import { parseRedisCluster } from "./redis/cluster.ts";
@@ -25,18 +27,38 @@ export function importMap(
   options: ImportOptions = {},
 ): ImportedMap {
   const { extendOuterBounds = false } = options;
-  return assembleMap(parse(format, text, options), { extendOuterBounds });
+  const findings = new FindingList();
+  try {
+    return assembleMap(parse(format, text, findings, options), { extendOuterBounds });
+  } catch (error) {
+    if (!(error instanceof MapRejected)) throw error;
+    findings.add(error.finding);
+    return {
+      format,
+      ...KEYSPACE_OF[format],
+      ranges: [],
+      sourceRanges: 0,
+      owners: [],
+      findings: findings.toList(),
+      findingCounts: findings.toCounts(),
+    };
+  }
 }
 
-function parse(format: MapFormat, text: TextInput, options: ImportOptions): ParsedMap {
+function parse(
+  format: MapFormat,
+  text: TextInput,
+  findings: FindingList,
+  options: ImportOptions,
+): ParsedMap {
   switch (format) {
     case "jsonl":
-      return parseJsonl(text);
+      return parseJsonl(text, findings);
     case "cassandra-ring":
-      return parseCassandraRing(text, options);
+      return parseCassandraRing(text, findings, options);
     case "redis-cluster":
-      return parseRedisCluster(text);
+      return parseRedisCluster(text, findings);
     case "tikv-regions":
-      return parseTikvRegions(text);
+      return parseTikvRegions(text, findings);
   }
 }

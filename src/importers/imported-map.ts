@@ -3,7 +3,7 @@
  * with it. Only a map that tiles -inf..+inf can be imported (law 24).
  */
 
-import { compareBytes } from "../base/bytes.ts";
+import { type Bytes, bytesEqual, compareBytes } from "../base/bytes.ts";
 import { compareStrings } from "../base/ordered-map.ts";
 import type { Span } from "../base/span.ts";
 import type { HashFunction } from "../keys/position.ts";
@@ -17,6 +17,15 @@ export const MAP_FORMATS: readonly MapFormat[] = [
   "redis-cluster",
   "tikv-regions",
 ];
+
+/** The kind of keyspace that each format describes. */
+export const KEYSPACE_OF: Readonly<Record<MapFormat, Pick<ImportedMap, "kind" | "hashFunction">>> =
+  {
+    jsonl: { kind: "range" },
+    "cassandra-ring": { kind: "hash", hashFunction: "murmur3-cassandra" },
+    "redis-cluster": { kind: "hash", hashFunction: "crc16-redis" },
+    "tikv-regions": { kind: "range" },
+  };
 
 export interface ImportedRange {
   readonly span: Span;
@@ -54,6 +63,21 @@ export interface ImportedMap {
 /** Whether the map may become a keyspace: no errors, and its ranges tile -inf..+inf. */
 export function isImportable(map: ImportedMap): boolean {
   return !map.findings.some((finding) => finding.severity === "error") && tiles(map.ranges);
+}
+
+/** The map with one more error, which concerns the map as a whole. */
+export function withError(map: ImportedMap, kind: FindingKind, message: string): ImportedMap {
+  return {
+    ...map,
+    findings: [{ kind, severity: "error", message, lines: [] }, ...map.findings],
+    findingCounts: new Map(map.findingCounts).set(kind, 1),
+  };
+}
+
+/** In a sorted map a range starts where the previous one ends, so both can share one key. */
+export function sharingStart(span: Span, previousEnd: Bytes | undefined): Span {
+  const isShared = previousEnd !== undefined && bytesEqual(previousEnd, span.startKey);
+  return isShared ? { startKey: previousEnd, endKey: span.endKey } : span;
 }
 
 export function tiles(ranges: readonly ImportedRange[]): boolean {

@@ -5,7 +5,7 @@
  * KEY is a string in text form (keys/text.ts), or `{"utf8": ...}`, `{"hex": ...}`, or both. An
  * open end is absent, null, or the empty key; an absent or null owner is nobody. Lines that are
  * blank or start with `#` are skipped. Unknown and repeated fields are refused, so that a misspelt
- * "owner" is not an unowned range.
+ * "owner" is not an unowned range. The objects may also be indented or in a list, as from `jq`.
  */
 
 import { type Bytes, EMPTY_BYTES } from "../base/bytes.ts";
@@ -13,31 +13,38 @@ import { failed, ok, type Result } from "../base/result.ts";
 import { isValidSpan, type Span } from "../base/span.ts";
 import { jsonToKey, keyToText } from "../keys/text.ts";
 import type { ParsedMap } from "./assemble.ts";
-import { FindingList, linesToText } from "./findings.ts";
-import type { ImportedMap, ImportedRange } from "./imported-map.ts";
-import { type Line, linesOf, type TextInput } from "./lines.ts";
+import { type FindingList, linesToText } from "./findings.ts";
+import { type ImportedMap, type ImportedRange, sharingStart } from "./imported-map.ts";
+import { MapSize } from "./limits.ts";
+import { type Line, linesOf, peek, type TextInput, wholeLine } from "./lines.ts";
 import { checkOwnerName } from "./owner-name.ts";
 import { invertedText } from "./span-name.ts";
+import { INVALID_BYTE, INVALID_KEY_REMEDY, NotTextError } from "./text/decode.ts";
+import { jsonObjects, parseFields } from "./text/json-objects.ts";
+import { isNoise, withoutEscapeSequences, withoutMargins } from "./text/terminal.ts";
 
 /** Every string of a JSON text, and whether it is a field's name. */
 const JSON_STRINGS = /"(?:[^"\\]|\\.)*"(\s*:)?/g;
 
-export function parseJsonl(input: TextInput): ParsedMap {
-  const findings = new FindingList();
+/** A string, which is kept as it is, or an odd space or invisible character outside one. */
+const STRING_OR_MARK = /("(?:[^"\\]|\\.)*"?)|[\p{Z}\p{Cf}\p{Cc}]/gu;
+
+export function parseJsonl(input: TextInput, findings: FindingList): ParsedMap {
+  const size = new MapSize();
   const ranges: ImportedRange[] = [];
   const emptyBoundaryLines: number[] = [];
   const ownerlessLines: number[] = [];
-  for (const line of linesOf(input)) {
-    if (/^\s*(?:#|$)/.test(line.text)) continue;
+  for (const line of recordsOf(input, findings)) {
     const row = readRow(line);
     if (!row.ok) {
       // A text that was cut ends in the middle of a line; one that is merely wrong does not.
-      const wasCut = !line.isEnded && !line.text.trimEnd().endsWith("}");
-      const kind = wasCut ? "truncated" : "malformedLine";
-      findings.error(kind, [line.number], `line ${line.number}: ${row.error}`);
+      const isEnded = line.isEnded || line.text.trimEnd().endsWith("}");
+      findings.unreadable({ ...line, isEnded }, row.error);
       continue;
     }
-    const { span, owner, hasEmptyBoundary } = row.value;
+    const { owner, hasEmptyBoundary } = row.value;
+    const span = sharingStart(row.value.span, ranges.at(-1)?.span.endKey);
+    size.add(line.number, span);
     if (hasEmptyBoundary) emptyBoundaryLines.push(line.number);
     if (!isValidSpan(span)) {
       findings.error("inverted", [line.number], `line ${line.number}: ${invertedText(span)}`);
@@ -54,7 +61,7 @@ export function parseJsonl(input: TextInput): ParsedMap {
     const where = linesToText(ownerlessLines);
     findings.info("missingOwner", ownerlessLines, `ranges without an owner: ${where}`);
   }
-  return { format: "jsonl", kind: "range", ranges, sourceRanges: ranges.length, findings };
+  return { format: "jsonl", ranges, sourceRanges: ranges.length, findings };
 }
 
 /** The map's ranges in this form, one line each, line ends included. Reading it gives them back. */
@@ -69,6 +76,36 @@ export function* mapToJsonl(map: Pick<ImportedMap, "ranges">): Generator<string>
   }
 }
 
+/** One object at a time, with the line on which it starts. */
+function* recordsOf(input: TextInput, findings: FindingList): Generator<Line> {
+  const { head, all } = peek(dataLines(input), () => true);
+  if (!/^\s*(?:\{\s*$|\[\s*(?:\{|$))/.test(head[0]?.text ?? "")) {
+    for (const line of all) yield { ...line, text: wholeLine(line) };
+    return;
+  }
+  for (const { text, line } of jsonObjects(all, findings))
+    yield { text, number: line, isEnded: true };
+}
+
+function* dataLines(input: TextInput): Generator<Line> {
+  for (const line of linesOf(input)) {
+    const text = line.isFragment ? line.text : withoutMargins(withoutMarks(line.text));
+    const isSkipped =
+      !/^\s*["{[]\s*["{]/.test(text) && (/^\s*#/.test(text) || isNoise(text.trim()));
+    if (isSkipped && !line.isFragment) continue;
+    if (INVALID_BYTE.test(text)) {
+      throw new NotTextError(`is not UTF-8 text at line ${line.number}`, INVALID_KEY_REMEDY);
+    }
+    yield { ...line, text };
+  }
+}
+
+function withoutMarks(text: string): string {
+  if (!/[^\t -~]/.test(text)) return text;
+  const plain = withoutEscapeSequences(text);
+  return plain.replaceAll(STRING_OR_MARK, (_, string: string | undefined) => string ?? " ");
+}
+
 interface Row {
   readonly span: Span;
   readonly owner: string | undefined;
@@ -76,12 +113,12 @@ interface Row {
 }
 
 function readRow(line: Line): Result<Row, string> {
-  const fields = parseObject(line.text);
-  if (!fields.ok) return fields;
-  const { start, end, owner, ...others } = fields.value;
+  const fields = parseFields(line.text);
+  if (fields === undefined) return failed("not a JSON object");
+  const { start, end, owner, ...others } = fields;
   const other = Object.keys(others)[0];
-  if (other !== undefined) return failed(`unknown field ${JSON.stringify(other)}`);
-  if (fieldNames(line.text) > countFields(fields.value)) return failed("a field occurs twice");
+  if (other !== undefined) return failed(`unknown field ${JSON.stringify(other.slice(0, 100))}`);
+  if (fieldNames(line.text) > countFields(fields)) return failed("a field occurs twice");
   const startKey = readBound(start);
   if (!startKey.ok) return failed(`"start": ${startKey.error}`);
   const endKey = readBound(end);
@@ -94,17 +131,6 @@ function readRow(line: Line): Result<Row, string> {
     owner: ownerName.value,
     hasEmptyBoundary: startKey.value?.length === 0 || endKey.value?.length === 0,
   });
-}
-
-function parseObject(text: string): Result<Record<string, unknown>, string> {
-  let value: unknown;
-  try {
-    value = JSON.parse(text);
-  } catch {
-    return failed("not a JSON object");
-  }
-  const isObject = typeof value === "object" && value !== null && !Array.isArray(value);
-  return isObject ? ok(value as Record<string, unknown>) : failed("not a JSON object");
 }
 
 /** Field names in the text: JSON.parse silently keeps the last of two equal ones. */

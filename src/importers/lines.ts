@@ -1,9 +1,11 @@
 /**
- * Texts as numbered lines, whole or in chunks.
+ * Texts as numbered lines, whole or in chunks. Chunks may be cut anywhere, also inside a line end.
  *
- * Chunks may be cut anywhere (as a file is read), also between the two characters of a line end.
- * A byte order mark at the start is dropped, a carriage return at the end of a line as well.
+ * A line ends at LF, CRLF, CR, or the CR CR LF of a file that was converted twice. A byte order
+ * mark at the start of a line is dropped, because concatenated files have one for each part.
  */
+
+import { limitExceeded, LINE_CHARS_MAX, TEXT_CHARS_MAX } from "./limits.ts";
 
 /** A text, or its pieces in order; the pieces need not end at line ends. */
 export type TextInput = string | Iterable<string>;
@@ -14,33 +16,75 @@ export interface Line {
   readonly text: string;
   /** Whether a line end follows; false for a last line that may have been cut. */
   readonly isEnded: boolean;
+  /** Set on each fragment of a line that is longer than LINE_CHARS_MAX. */
+  readonly isFragment?: true;
 }
 
+/** Long lines come in fragments; a reader that needs whole lines calls {@link wholeLine}. */
 export function* linesOf(input: TextInput): Generator<Line> {
   let rest = "";
-  let number = 0;
-  for (const chunk of typeof input === "string" ? [input] : input) {
-    const text = rest === "" ? chunk : rest + chunk;
-    let from = 0;
-    for (let end = text.indexOf("\n"); end !== -1; end = text.indexOf("\n", from)) {
+  let number = 1;
+  let isLong = false;
+  const line = (text: string, isEnded: boolean): Line =>
+    isLong
+      ? { number, text, isEnded, isFragment: true }
+      : { number, text: text.startsWith("\ufeff") ? text.slice(1) : text, isEnded };
+  let length = 0;
+  for (const chunk of withLineFeeds(typeof input === "string" ? [input] : input)) {
+    length += chunk.length;
+    if (length > TEXT_CHARS_MAX) {
+      throw limitExceeded(number, "too many characters in all", TEXT_CHARS_MAX, "check the input");
+    }
+    for (let from = 0; from < chunk.length;) {
+      const end = chunk.indexOf("\n", from);
+      rest += chunk.slice(from, end === -1 ? undefined : end);
+      for (; rest.length > LINE_CHARS_MAX; rest = rest.slice(LINE_CHARS_MAX)) {
+        isLong = true;
+        yield line(rest.slice(0, LINE_CHARS_MAX), false);
+      }
+      if (end === -1) break;
+      yield line(rest, true);
+      rest = "";
+      isLong = false;
       number++;
-      yield { number, text: cleanLine(text.slice(from, end), number), isEnded: true };
       from = end + 1;
     }
-    rest = from === 0 ? text : text.slice(from);
   }
-  if (rest === "") return;
-  number++;
-  yield { number, text: cleanLine(rest, number), isEnded: false };
+  if (rest !== "") yield line(rest, false);
 }
 
-/** For formats that cannot be read line by line. */
-export function wholeText(input: TextInput): string {
-  const text = typeof input === "string" ? input : [...input].join("");
-  return text.startsWith("\ufeff") ? text.slice(1) : text;
+/** The line's text. Throws MapRejected if it is only a fragment. */
+export function wholeLine(line: Line): string {
+  if (line.isFragment === undefined) return line.text;
+  const remedy = "check the file's format and line ends";
+  throw limitExceeded(line.number, "too many characters in one line", LINE_CHARS_MAX, remedy);
 }
 
-function cleanLine(text: string, number: number): string {
-  const from = number === 1 && text.startsWith("\ufeff") ? 1 : 0;
-  return text.slice(from, text.endsWith("\r") ? -1 : undefined);
+/** Takes items up to the first that `isLast` accepts. `all` yields every item, those included. */
+export function peek<T>(
+  items: Iterable<T>,
+  isLast: (item: T) => boolean,
+): { readonly head: readonly T[]; readonly all: Iterable<T> } {
+  const iterator = items[Symbol.iterator]();
+  const head: T[] = [];
+  for (let next = iterator.next(); next.done !== true; next = iterator.next()) {
+    head.push(next.value);
+    if (isLast(next.value)) break;
+  }
+  function* all(): Generator<T> {
+    yield* head;
+    yield* { [Symbol.iterator]: () => iterator };
+  }
+  return { head, all: all() };
+}
+
+function* withLineFeeds(chunks: Iterable<string>): Generator<string> {
+  // Carriage returns at the end of a chunk wait for the line feed that may start the next one.
+  let held = "";
+  for (const chunk of chunks) {
+    const text = held + chunk;
+    held = text.endsWith("\r\r") ? "\r\r" : text.endsWith("\r") ? "\r" : "";
+    yield text.slice(0, text.length - held.length).replaceAll(/\r\r?\n|\r/g, "\n");
+  }
+  yield "\n".repeat(held.length);
 }

@@ -27,7 +27,9 @@ export function renameOwners(
   }
   const rename = (name: string): string => newNames.get(name) ?? name;
   const ranges = map.ranges.map((range) =>
-    range.owner === undefined ? range : { ...range, owner: rename(range.owner) },
+    range.owner === undefined || !newNames.has(range.owner)
+      ? range
+      : { ...range, owner: rename(range.owner) },
   );
   const oldNamesOf = new Map<string, string[]>();
   const addresses = new Map<string, string>();

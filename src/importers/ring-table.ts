@@ -8,6 +8,8 @@
 import { type FindingList, linesToText } from "./findings.ts";
 import type { RingRange } from "./ring-tokens.ts";
 
+const DATACENTERS_SHOWN_MAX = 100;
+
 export interface RingRow {
   readonly owner: string;
   readonly token: bigint;
@@ -82,7 +84,7 @@ function chooseTables(
   findings: FindingList,
 ): readonly RingTable[] {
   const names = [...new Set(tables.map((table) => table.datacenter ?? "(unnamed)"))];
-  const list = names.join(", ");
+  const list = names.slice(0, DATACENTERS_SHOWN_MAX).join(", ");
   if (datacenter === undefined) {
     if (names.length > 1) {
       const lines = tables.map((table) => table.line);

@@ -7,6 +7,8 @@ import { type Bytes, bytesEqual } from "../base/bytes.ts";
 import type { Span } from "../base/span.ts";
 import { SLOT_COUNT } from "../keys/hash/redis-slot.ts";
 import { spanToText } from "../keys/span-text.ts";
+import { keyToText } from "../keys/text.ts";
+import { tidbKeyToText } from "../keys/tidb.ts";
 import { keyToToken, TOKEN_MAX, TOKEN_MIN } from "../keys/token.ts";
 import type { ImportedMap } from "./imported-map.ts";
 
@@ -19,14 +21,19 @@ export function unitOf(map: Pick<ImportedMap, "kind" | "hashFunction">): Unit {
 }
 
 export function spanName(span: Span, unit: Unit): string {
-  return unit === "key" ? spanToText(span) : tokensName(span, unit);
+  return unit === "key" ? spanToText(span, keyName) : tokensName(span, unit);
+}
+
+/** TiDB's keys are shown as TiDB shows them, so that they can be found in the listing. */
+export function keyName(key: Bytes): string {
+  return tidbKeyToText(key) ?? keyToText(key);
 }
 
 /** What is wrong with a span that holds no key. */
 export function invertedText(span: Span): string {
   const { startKey, endKey } = span;
   const order = endKey !== undefined && bytesEqual(startKey, endKey) ? "equals" : "is above";
-  return `${spanToText(span)} holds no key: its start ${order} its end`;
+  return `${spanName(span, "key")} holds no key: its start ${order} its end`;
 }
 
 function tokensName(span: Span, unit: Unit): string {

@@ -13,6 +13,8 @@ export interface Region {
   /** "" when the region has no leader. */
   readonly leaderStoreId: string;
   readonly hasEmptyBoundary: boolean;
+  /** Whether a boundary was in TiDB's display form. Such a listing holds no encoded keys. */
+  readonly isDisplayed: boolean;
   readonly line: number;
 }
 

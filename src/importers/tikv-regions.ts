@@ -1,50 +1,71 @@
 /**
- * TiKV's regions: the answer of `SHOW TABLE ... REGIONS` as the mysql client draws it, or of
- * `pd-ctl region` in JSON. Owner is the store of the region's leader, as `store-<id>`.
+ * TiKV's regions: the result of TiDB's `SHOW TABLE ... REGIONS`, or the JSON of `pd-ctl region`.
+ * The owner is the store of the region's leader, as `store-<id>`.
  *
- * In tables a key is TiDB's display form of it (`t_75_r_31717`), kept as its UTF-8 bytes; a key
- * that TiDB did not decode is printed in hex and kept as those bytes. In JSON keys are hex always.
+ * Boundaries become raw keys, the bytes that a TiKV client looks up. TiDB's display form
+ * (keys/tidb.ts) and PD's encoded form (tikv-encoding.ts) both sort differently from those.
  */
 
+import type { Bytes } from "../base/bytes.ts";
 import { isValidSpan } from "../base/span.ts";
+import { isTidbKey } from "../keys/tidb.ts";
 import type { ParsedMap } from "./assemble.ts";
-import { FindingList, linesToText } from "./findings.ts";
-import type { ImportedRange } from "./imported-map.ts";
-import { type TextInput, wholeText } from "./lines.ts";
+import { type FindingList, linesToText } from "./findings.ts";
+import { type ImportedRange, sharingStart } from "./imported-map.ts";
+import { MapSize } from "./limits.ts";
+import { linesOf, type TextInput } from "./lines.ts";
 import { invertedText } from "./span-name.ts";
+import { JSON_START, openListing } from "./text/terminal.ts";
+import { areEncoded, decodeBoundary } from "./tikv-encoding.ts";
 import { readRegionsJson } from "./tikv-json.ts";
 import type { Region } from "./tikv-region.ts";
 import { readRegionsTable } from "./tikv-table.ts";
 
-export function parseTikvRegions(input: TextInput): ParsedMap {
-  const text = wholeText(input);
-  const findings = new FindingList();
-  const isJson = /^\s*[{[]/.test(text);
-  const regions = isJson ? readRegionsJson(text, findings) : readRegionsTable(text, findings);
+const START = new RegExp(String.raw`${JSON_START.source}|^\+-|^\*{3}|REGION[ _]ID`, "i");
+
+export function parseTikvRegions(input: TextInput, findings: FindingList): ParsedMap {
+  const { firstText, lines } = openListing(linesOf(input), START, findings);
+  const read = JSON_START.test(firstText) ? readRegionsJson : readRegionsTable;
+  const size = new MapSize();
+  const regions: Region[] = [];
+  for (const region of read(lines, findings)) {
+    size.add(region.line, region.span);
+    regions.push({ ...region, span: sharingStart(region.span, regions.at(-1)?.span.endKey) });
+  }
+  decodeBoundaries(regions, findings);
   noteRepeatedIds(regions, findings);
   noteMissing(regions, findings);
+  if (boundariesOf(regions).some((key) => isTidbKey(key))) {
+    const how = 'the CLI takes t_52_r_7, and a program looks up tidbKey("t_52_r_7")';
+    findings.info("tidbKeys", [], `boundaries are stored as TiDB's raw keys: ${how}`);
+  }
   const ranges: ImportedRange[] = [];
-  for (const region of regions) {
-    const { span, leaderStoreId, line, regionId } = region;
+  for (const { span, leaderStoreId, line, regionId } of regions) {
     if (!isValidSpan(span)) {
-      const message = `line ${line}: ${invertedText(span)}${orderHint(isJson)}`;
-      findings.error("inverted", [line], message);
+      findings.error("inverted", [line], `line ${line}: ${invertedText(span)}`);
       continue;
     }
     const owner = leaderStoreId === "" ? undefined : `store-${leaderStoreId}`;
     ranges.push({ span, owner, source: { line }, sourceId: regionId });
   }
-  return {
-    format: "tikv-regions",
-    kind: "range",
-    ranges,
-    sourceRanges: regions.length,
-    findings,
-  };
+  return { format: "tikv-regions", ranges, sourceRanges: regions.length, findings };
 }
 
-function orderHint(isJson: boolean): string {
-  return isJson ? "" : " (display forms are compared as text; pd-ctl region gives the keys)";
+/** Replaces the regions in place, so that a large map is not in memory twice. */
+function decodeBoundaries(regions: Region[], findings: FindingList): void {
+  if (regions.some((region) => region.isDisplayed) || !areEncoded(boundariesOf(regions))) return;
+  findings.info("encodedKeys", [], "boundaries were decoded from TiKV's memcomparable encoding");
+  for (const [at, region] of regions.entries()) {
+    const { startKey, endKey } = region.span;
+    // An end that decodes to the empty key is not an open end.
+    const span = { startKey: decodeBoundary(startKey), endKey: endKey && decodeBoundary(endKey) };
+    regions[at] = { ...region, span: sharingStart(span, regions[at - 1]?.span.endKey) };
+  }
+}
+
+function boundariesOf(regions: readonly Region[]): Bytes[] {
+  const keys = regions.flatMap(({ span }) => [span.startKey, span.endKey]);
+  return keys.filter((key): key is Bytes => key !== undefined && key.length > 0);
 }
 
 function noteRepeatedIds(regions: readonly Region[], findings: FindingList): void {

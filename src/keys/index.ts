@@ -25,4 +25,5 @@ export { keyToTuple } from "./composite/tuple-reader.ts";
 export { type Tuple, type TupleElement, tupleSpan, tupleToKey } from "./composite/tuple.ts";
 export { partitionBounds } from "./partitions.ts";
 export { type HashFunction, isHashed, positionOf } from "./position.ts";
+export { tidbKey } from "./tidb.ts";
 export { keyToToken, tokenToKey } from "./token.ts";

@@ -12,17 +12,19 @@ import { failed, ok, type Result } from "../base/result.ts";
 import { isValidSpan, type Span } from "../base/span.ts";
 import { keyToText, textToKey } from "./text.ts";
 
-export function startKeyToText(startKey: Bytes): string {
-  return startKey.length === 0 ? "-inf" : keyToText(startKey);
+type KeyToText = (key: Bytes) => string;
+
+export function startKeyToText(startKey: Bytes, show: KeyToText = keyToText): string {
+  return startKey.length === 0 ? "-inf" : show(startKey);
 }
 
-export function endKeyToText(endKey: Bytes | undefined): string {
-  return endKey === undefined ? "+inf" : keyToText(endKey);
+export function endKeyToText(endKey: Bytes | undefined, show: KeyToText = keyToText): string {
+  return endKey === undefined ? "+inf" : show(endKey);
 }
 
 /** `[start, end)`, with `-inf` and `+inf` for open bounds. */
-export function spanToText(span: Span): string {
-  const bounds = [startKeyToText(span.startKey), endKeyToText(span.endKey)];
+export function spanToText(span: Span, show: KeyToText = keyToText): string {
+  const bounds = [startKeyToText(span.startKey, show), endKeyToText(span.endKey, show)];
   return `[${bounds.map((bound) => bound.replaceAll(", ", String.raw`\x2c `)).join(", ")})`;
 }
 

@@ -80,7 +80,8 @@ export function jsonToKey(value: unknown): Result<Bytes, string> {
   }
   const { utf8, hex, ...others } = value as Record<string, unknown>;
   const other = Object.keys(others)[0];
-  if (other !== undefined) return failed(`a key has no field ${JSON.stringify(other)}`);
+  if (other !== undefined)
+    return failed(`a key has no field ${JSON.stringify(other.slice(0, 100))}`);
   if (utf8 !== undefined && (typeof utf8 !== "string" || LONE_SURROGATE.test(utf8))) {
     return failed("a key's utf8 must be a string of whole characters");
   }

@@ -3,7 +3,15 @@ import { expect, test } from "vitest";
 import { importMap } from "../../src/importers/import-map.ts";
 import { isImportable } from "../../src/importers/imported-map.ts";
 import { TOKEN_MAX, TOKEN_MIN, tokenToKey } from "../../src/keys/token.ts";
-import { boundaryTokens, findingsOf, fixture, kindsOf, ownerOfKey, rangeTexts } from "./maps.ts";
+import {
+  boundaryTokens,
+  findingsOf,
+  fixture,
+  kindsOf,
+  ownerOfKey,
+  rangeTexts,
+  tokenShares,
+} from "./maps.ts";
 import { CASSANDRA_KEYS, cassandraRing } from "./oracles.ts";
 
 const RING = "cassandra-ring";
@@ -12,110 +20,84 @@ function importFixture(name: string): ReturnType<typeof importMap> {
   return importMap(RING, fixture(name));
 }
 
-/** Tokens held by each owner, in the whole ring. */
-function tokensOfOwner(map: ReturnType<typeof importMap>): Map<string, bigint> {
-  const bounds = [TOKEN_MIN, ...boundaryTokens(map), TOKEN_MAX + 1n];
-  const shares = new Map<string, bigint>();
-  for (const [at, { owner = "-" }] of map.ranges.entries()) {
-    const width = (bounds[at + 1] ?? 0n) - (bounds[at] ?? 0n);
-    shares.set(owner, (shares.get(owner) ?? 0n) + width);
-  }
-  return shares;
-}
-
-function percent(share: bigint | undefined): string {
-  return (Number(((share ?? 0n) * 10_000n * 2n) / 2n ** 64n + 1n) / 200).toFixed(2);
-}
-
-test("a ring of 3 nodes with 32 tokens each has 96 ranges and tiles (DSE)", () => {
-  const map = importFixture("ring-dse67-3node-32vnodes.txt");
+test("a ring of 3 nodes with 32 tokens each has 96 ranges and tiles", () => {
+  const map = importFixture("invented-ring-3-nodes-96-tokens.txt");
   expect(isImportable(map)).toBe(true);
   expect(map).toMatchObject({ kind: "hash", hashFunction: "murmur3-cassandra", sourceRanges: 96 });
   // The range that wraps is two of ours.
   expect(map.ranges).toHaveLength(97);
-  const lines = new Map<string, Set<number>>();
-  for (const { owner = "-", source } of map.ranges) {
-    lines.set(owner, (lines.get(owner) ?? new Set()).add(source.line));
-  }
-  expect([...lines].map(([owner, own]) => `${owner} ${own.size}`)).toEqual([
-    "10.101.33.205 32",
-    "10.101.35.102 32",
-    "10.101.35.71 32",
-  ]);
-  const shares = tokensOfOwner(map);
-  expect(percent(shares.get("10.101.33.205"))).toBe("31.91");
-  expect(percent(shares.get("10.101.35.102"))).toBe("35.36");
-  expect(percent(shares.get("10.101.35.71"))).toBe("32.73");
+  expect(map.owners.map(({ ranges }) => ranges)).toEqual([32, 32, 33]);
+  expect(tokenShares(map)).toEqual({
+    "10.0.0.1": "31.00",
+    "10.0.0.2": "36.37",
+    "10.0.0.3": "32.63",
+  });
   expect(kindsOf(map, "error")).toEqual([]);
   expect(kindsOf(map, "warning")).toEqual([]);
   expect(findingsOf(map, "wrapping")[0]?.message).toBe(
-    "(9106197761735067968, -9157449817647104998] (line 6) wraps: kept as two ranges of one owner",
+    "(8652272787646516959, -8955005911632439062] (line 6) wraps: kept as two ranges of one owner",
   );
 });
 
 test("a token belongs to the node that sits on it, the next token to the next node", () => {
-  const map = importFixture("ring-dse67-3node-32vnodes.txt");
+  const map = importFixture("invented-ring-3-nodes-96-tokens.txt");
   const ownerOf = (token: bigint): string | undefined => ownerOfKey(map, tokenToKey(token));
-  expect(ownerOf(-8926528155291256647n)).toBe("10.101.35.102");
-  expect(ownerOf(-8926528155291256646n)).toBe("10.101.35.71");
-  expect(ownerOf(9106197761735067968n)).toBe("10.101.35.71");
-  expect(ownerOf(9106197761735067969n)).toBe("10.101.33.205");
-  expect(ownerOf(TOKEN_MAX)).toBe("10.101.33.205");
-  expect(ownerOf(TOKEN_MIN)).toBe("10.101.33.205");
-  expect(ownerOf(-9157449817647104998n)).toBe("10.101.33.205");
-  expect(ownerOf(-9157449817647104997n)).toBe("10.101.35.102");
+  expect(ownerOf(8652272787646516959n)).toBe("10.0.0.1");
+  expect(ownerOf(8652272787646516960n)).toBe("10.0.0.3");
+  expect(ownerOf(TOKEN_MAX)).toBe("10.0.0.3");
+  expect(ownerOf(TOKEN_MIN)).toBe("10.0.0.3");
+  expect(ownerOf(-8955005911632439062n)).toBe("10.0.0.3");
+  expect(ownerOf(-8955005911632439061n)).toBe("10.0.0.2");
 });
 
 test("a node on the smallest token owns that token and all after the largest", () => {
-  const map = importFixture("ring-3node-1token-mintoken.txt");
+  const map = importFixture("invented-ring-min-token.txt");
   expect(isImportable(map)).toBe(true);
   expect(map.sourceRanges).toBe(3);
-  expect(boundaryTokens(map)).toEqual([
-    TOKEN_MIN + 1n,
-    -3074457345618258602n,
-    3074457345618258603n,
-  ]);
+  expect(boundaryTokens(map)).toEqual([TOKEN_MIN + 1n, -(2n ** 62n) + 1n, 2n ** 62n + 1n]);
   expect(map.ranges.map((range) => range.owner)).toEqual([
-    "10.101.35.67",
-    "10.101.34.223",
-    "10.101.34.191",
-    "10.101.35.67",
+    "10.0.1.3",
+    "10.0.1.2",
+    "10.0.1.1",
+    "10.0.1.3",
   ]);
-  for (const share of tokensOfOwner(map).values()) expect(percent(share)).toMatch(/^33\.3[34]$/);
+  expect(tokenShares(map)).toEqual({
+    "10.0.1.1": "50.00",
+    "10.0.1.2": "25.00",
+    "10.0.1.3": "25.00",
+  });
 });
 
 test("one node with one token owns the whole ring", () => {
-  const map = importFixture("ring-1node-1token.txt");
-  expect(rangeTexts(map)).toEqual(["[-inf, +inf) 10.172.0.2 @6"]);
-  expect(map.owners).toEqual([{ name: "10.172.0.2", address: "10.172.0.2", ranges: 1 }]);
+  const map = importFixture("invented-ring-1-token.txt");
+  expect(rangeTexts(map)).toEqual(["[-inf, +inf) 10.0.2.1 @6"]);
+  expect(map.owners).toEqual([{ name: "10.0.2.1", address: "10.0.2.1", ranges: 1 }]);
   expect(isImportable(map)).toBe(true);
   expect(findingsOf(map, "wrapping")[0]?.message).toContain("is the whole ring");
 });
 
 test("described ranges with holes are refused, and each hole of the ring is named once", () => {
-  const map = importFixture("describering-6ranges-with-gaps-2dc.txt");
+  const map = importFixture("invented-describering-gaps.txt");
   expect(isImportable(map)).toBe(false);
   expect(map.ranges).toHaveLength(6);
   expect(map.owners).toHaveLength(4);
   expect(kindsOf(map, "error")).toEqual(["gap"]);
   const gaps = findingsOf(map, "gap").map((finding) => finding.message);
   expect(gaps).toHaveLength(6);
-  expect(gaps[0]).toBe(
-    "nothing covers tokens -8182289314504856690 to -2246208089217404881, between lines 2 and 3",
-  );
+  expect(gaps[0]).toBe("nothing covers tokens -7999 to -500, between lines 2 and 3");
   // The last hole lies across the ends of the token space.
   expect(gaps[5]).toBe(
-    "nothing covers tokens 8568577617447026632 to 9223372036854775807 and " +
-      "tokens -9223372036854775808 to -8547872176065322335, between lines 5 and 2",
+    "nothing covers tokens 9501 to 9223372036854775807 and " +
+      "tokens -9223372036854775808 to -9000, between lines 5 and 2",
   );
   expect(findingsOf(map, "datacenterConflict").map((finding) => finding.message)).toEqual([
-    "10.244.2.5 is said to be in dc1 and dc2",
-    "10.244.2.6 is said to be in dc1 and dc2",
+    "10.0.3.1 is said to be in east and west",
+    "10.0.3.2 is said to be in east and west",
   ]);
 });
 
 test("a ring's holes are not closed by extending outer bounds", () => {
-  const text = fixture("describering-6ranges-with-gaps-2dc.txt");
+  const text = fixture("invented-describering-gaps.txt");
   const map = importMap(RING, text, { extendOuterBounds: true });
   expect(findingsOf(map, "gap")).toHaveLength(6);
 });
@@ -170,11 +152,16 @@ test("one datacenter's table can be read alone, and an unknown one is named", ()
 });
 
 test("a table that was cut is refused, wherever the cut is", () => {
-  const text = fixture("ring-dse67-3node-32vnodes.txt");
+  const text = fixture("invented-ring-3-nodes-96-tokens.txt");
   const lines = text.split("\n");
   const cutAfter = (count: number): string => `${lines.slice(0, count).join("\n")}\n`;
   // After the first line of the table, after a row, within a row, within a row's token.
-  for (const cut of [cutAfter(5), cutAfter(50), text.slice(0, 5_000), text.slice(0, 5_065)]) {
+  for (const cut of [
+    cutAfter(5),
+    cutAfter(50),
+    cutAfter(50).slice(0, -40),
+    cutAfter(50).slice(0, -5),
+  ]) {
     const map = importMap(RING, cut);
     expect(kindsOf(map, "error")).toContain("truncated");
     expect(isImportable(map)).toBe(false);
@@ -199,7 +186,7 @@ test.each([
     "malformedLine",
   ],
   ["a line of another kind", [row("5"), "java.lang.NullPointerException"], "malformedLine"],
-  ["a very long line", [row("5"), `Up ${"Up Normal ".repeat(200_000)}`], "malformedLine"],
+  ["a very long line", [row("5"), `Up ${"Up Normal ".repeat(100_000)}`], "malformedLine"],
 ])("%s is an error", (_, rows, kind) => {
   const map = importMap(RING, `${[...HEAD, ...rows].join("\n")}\n`);
   expect(kindsOf(map, "error")).toContain(kind);
@@ -243,12 +230,29 @@ test("described ranges that overlap, repeat, have no endpoint or were cut are fo
   expect(findings(tokenRange("3", "3", ""))).toEqual(["missingOwner"]);
   const cut = tokenRange("1", "9").slice(0, -4);
   expect(findings(tokenRange("9", "1"), cut)).toEqual(["truncated", "gap"]);
-  expect(findings(tokenRange("9", "1"), cut, "")).toEqual(["malformedLine", "gap"]);
+  expect(findings(tokenRange("9", "1"), cut, "")).toEqual(["malformedLine"]);
   expect(findings(...HEAD, row("5"), tokenRange("5", "5"))).toContain("malformedLine");
 });
 
 test("other commands' answers are not taken for a ring", () => {
-  const map = importFixture("dsetool-ring-dse67-3node.txt");
+  const status = ["Datacenter: dc", "--  Address   Load   Tokens", "UN  10.0.0.1  1 GiB  16", ""];
+  const map = importMap(RING, status.join("\n"));
   expect(map.ranges).toEqual([]);
   expect(kindsOf(map, "error")).toEqual(["malformedLine", "noRanges"]);
+});
+
+test.each([
+  ["RandomPartitioner", [String(2n ** 126n), row("0"), row(String(2n ** 126n))]],
+  ["RandomPartitioner", [tokenRange("0", String(2n ** 126n))]],
+  ["ByteOrderedPartitioner", [row("6b65793030ff")]],
+  ["ByteOrderedPartitioner", [row("Token(bytes[6b])")]],
+])("a ring of %s is rejected by that name", (partitioner, rows) => {
+  const map = importMap(RING, `${[...HEAD, ...rows].join("\n")}\n`);
+  expect(map.findings).toMatchObject([{ kind: "unsupportedPartitioner", severity: "error" }]);
+  expect(map.findings[0]?.message).toContain(`${partitioner}, and only Murmur3Partitioner`);
+});
+
+test.each(["# ", "$ ", "x> "])("a row behind %j is not skipped like a prompt", (mark) => {
+  const rows = ["9", row("5"), mark + row("7", "10.0.0.2"), row("9")];
+  expect(isImportable(importMap(RING, [...HEAD, ...rows].join("\n")))).toBe(false);
 });

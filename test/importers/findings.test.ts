@@ -10,7 +10,7 @@ test("errors come first, then warnings, then the rest, each in their order", () 
   const findings = new FindingList();
   findings.info("wrapping", [1], "a");
   findings.error("gap", [2], "b");
-  findings.warning("textOrder", [3], "c");
+  findings.warning("tidbKeys", [3], "c");
   findings.error("overlap", [1], "d");
   expect(findings.toList().map((finding) => finding.message)).toEqual(["b", "d", "c", "a"]);
 });

@@ -11,11 +11,11 @@ import { fixture } from "./maps.ts";
 
 const TEXTS = [
   generateMap({ ranges: 20, owners: 3, seed: 1 }),
-  fixture("ring-dse67-3node-32vnodes.txt"),
-  fixture("ring-3node-1token-mintoken.txt"),
+  fixture("invented-ring-3-nodes-96-tokens.txt"),
+  fixture("invented-ring-min-token.txt"),
   fixture("invented-ring-2dc-ports.txt"),
-  fixture("describering-6ranges-with-gaps-2dc.txt"),
-  fixture("redis/nodes-ipv6-open-slots.txt"),
+  fixture("invented-describering-gaps.txt"),
+  fixture("redis/invented-nodes-ipv6-open-slots.txt"),
   fixture("redis/recorded-shards.txt"),
   fixture("invented-regions-4.txt"),
   fixture("invented-regions-partitions-7.txt"),
@@ -97,7 +97,7 @@ test("any text at all gives a map", () => {
 
 test("a ring, a table or a list that was cut is never importable, wherever the cut is", () => {
   const whole = [
-    ["cassandra-ring", fixture("ring-3node-1token-mintoken.txt").trimEnd()],
+    ["cassandra-ring", fixture("invented-ring-min-token.txt").trimEnd()],
     ["tikv-regions", fixture("invented-regions-4.txt").replace(/\n4 rows[^]*$/, "")],
     ["tikv-regions", fixture("invented-pd-regions-4.json").trimEnd()],
     ["jsonl", generateMap({ ranges: 4, owners: 2, seed: 1 }).trimEnd()],

@@ -1,16 +1,29 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { linesOf, wholeText } from "../../src/importers/lines.ts";
+import { LINE_CHARS_MAX } from "../../src/importers/limits.ts";
+import { linesOf } from "../../src/importers/lines.ts";
 
-test("lines are numbered from 1 and lose their ends, a byte order mark and carriage returns", () => {
-  expect([...linesOf("\ufeffa\r\n\nb\rc\n\ufeffd")]).toEqual([
+test("lines are numbered from 1, and lose any kind of line end and a byte order mark", () => {
+  expect([...linesOf("\ufeffa\r\n\nb\rc\r\r\n\ufeffd")]).toEqual([
     { number: 1, text: "a", isEnded: true },
     { number: 2, text: "", isEnded: true },
-    { number: 3, text: "b\rc", isEnded: true },
-    { number: 4, text: "\ufeffd", isEnded: false },
+    { number: 3, text: "b", isEnded: true },
+    { number: 4, text: "c", isEnded: true },
+    { number: 5, text: "d", isEnded: false },
   ]);
   expect([...linesOf("")]).toEqual([]);
   expect([...linesOf("\n")]).toEqual([{ number: 1, text: "", isEnded: true }]);
+});
+
+test("only a line above the limit comes in fragments", () => {
+  const full = "x".repeat(LINE_CHARS_MAX);
+  const lines = [...linesOf(`${full}\n${full}y\nz`)];
+  expect(lines.map(({ number, text, isFragment }) => [number, text.length, isFragment])).toEqual([
+    [1, LINE_CHARS_MAX, undefined],
+    [2, LINE_CHARS_MAX, true],
+    [2, 1, true],
+    [3, 1, undefined],
+  ]);
 });
 
 test("chunks may be cut anywhere", () => {
@@ -19,7 +32,6 @@ test("chunks may be cut anywhere", () => {
     fc.property(fc.array(piece), (chunks) => {
       const text = chunks.join("");
       expect([...linesOf(chunks)]).toEqual([...linesOf(text)]);
-      expect(wholeText(chunks)).toBe(wholeText(text));
     }),
   );
 });

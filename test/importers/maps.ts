@@ -1,9 +1,12 @@
 // What the importers' tests share: the fixtures, and maps in a form that is easy to compare.
 import { readFileSync } from "node:fs";
+import { detectFormat } from "../../src/importers/detect-format.ts";
+import { importMap } from "../../src/importers/import-map.ts";
+import { decodeText } from "../../src/importers/text/decode.ts";
 import type { Finding, Severity } from "../../src/importers/findings.ts";
 import type { ImportedMap } from "../../src/importers/imported-map.ts";
-import { spanToText } from "../../src/keys/span-text.ts";
-import { keyToToken } from "../../src/keys/token.ts";
+import { spanName } from "../../src/importers/span-name.ts";
+import { keyToToken, TOKEN_MAX, TOKEN_MIN } from "../../src/keys/token.ts";
 import { defined } from "../../src/base/assert.ts";
 import { spanContains } from "../../src/base/span.ts";
 import type { Bytes } from "../../src/base/bytes.ts";
@@ -12,10 +15,16 @@ export function fixture(name: string): string {
   return readFileSync(new URL(`../fixtures/maps/${name}`, import.meta.url), "utf8");
 }
 
+/** Reads a file's content as the CLI does with --extend and without --format. */
+export function importDetected(content: string | Bytes): ImportedMap {
+  const { format, text } = detectFormat(decodeText([Buffer.from(content)]));
+  return importMap(defined(format, "the format is detected"), text, { extendOuterBounds: true });
+}
+
 /** `[a, b) node-1 @3`, the line last. */
 export function rangeTexts(map: ImportedMap): string[] {
   return map.ranges.map(
-    ({ span, owner, source }) => `${spanToText(span)} ${owner ?? "-"} @${source.line}`,
+    ({ span, owner, source }) => `${spanName(span, "key")} ${owner ?? "-"} @${source.line}`,
   );
 }
 
@@ -40,4 +49,17 @@ export function boundaryTokens(map: ImportedMap): bigint[] {
     const token = keyToToken(span.startKey);
     return defined(token.ok ? token.value : undefined, "a boundary is a token");
   });
+}
+
+/** Each owner's share of the token space, in percent with two decimals. */
+export function tokenShares(map: ImportedMap): Record<string, string> {
+  const bounds = [TOKEN_MIN, ...boundaryTokens(map), TOKEN_MAX + 1n];
+  const widths = new Map<string, number>();
+  for (const [at, { owner = "-" }] of map.ranges.entries()) {
+    const width = Number((bounds[at + 1] ?? 0n) - (bounds[at] ?? 0n));
+    widths.set(owner, (widths.get(owner) ?? 0) + width);
+  }
+  return Object.fromEntries(
+    [...widths].map(([owner, width]) => [owner, ((width / 2 ** 64) * 100).toFixed(2)]),
+  );
 }

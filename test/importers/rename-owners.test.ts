@@ -3,30 +3,30 @@ import { importMap } from "../../src/importers/import-map.ts";
 import { renameOwners } from "../../src/importers/rename-owners.ts";
 import { findingsOf, fixture, kindsOf, rangeTexts } from "./maps.ts";
 
-const map = importMap("cassandra-ring", fixture("ring-3node-1token-mintoken.txt"));
+const map = importMap("cassandra-ring", fixture("invented-ring-min-token.txt"));
 
 test("owners get new names in ranges and counts and keep their addresses", () => {
-  const renamed = renameOwners(map, { "10.101.35.67": "node-1", "10.101.34.191": "node-3" });
+  const renamed = renameOwners(map, { "10.0.1.3": "node-1", "10.0.1.1": "node-3" });
   if (!renamed.ok) throw new Error(renamed.error);
   expect(renamed.value.owners).toEqual([
-    { name: "10.101.34.223", address: "10.101.34.223", ranges: 1 },
-    { name: "node-1", address: "10.101.35.67", ranges: 2 },
-    { name: "node-3", address: "10.101.34.191", ranges: 1 },
+    { name: "10.0.1.2", address: "10.0.1.2", ranges: 1 },
+    { name: "node-1", address: "10.0.1.3", ranges: 2 },
+    { name: "node-3", address: "10.0.1.1", ranges: 1 },
   ]);
   expect(renamed.value.ranges.map((range) => range.owner)).toEqual([
     "node-1",
-    "10.101.34.223",
+    "10.0.1.2",
     "node-3",
     "node-1",
   ]);
   expect(kindsOf(renamed.value, "warning")).toEqual([]);
-  expect(map.owners.map((owner) => owner.name)).toContain("10.101.35.67");
+  expect(map.owners.map((owner) => owner.name)).toContain("10.0.1.3");
 });
 
 test("an unknown owner is refused with the names that there are", () => {
-  expect(renameOwners(map, { "10.101.35.68": "node-1" })).toEqual({
+  expect(renameOwners(map, { "10.0.1.9": "node-1" })).toEqual({
     ok: false,
-    error: "no owner is called 10.101.35.68; there are 10.101.34.191, 10.101.34.223, 10.101.35.67",
+    error: "no owner is called 10.0.1.9; there are 10.0.1.1, 10.0.1.2, 10.0.1.3",
   });
   expect(renameOwners(map, { constructor: "node-1" }).ok).toBe(false);
   const ownerless = importMap("jsonl", "{}\n");
@@ -37,7 +37,7 @@ test("an unknown owner is refused with the names that there are", () => {
 });
 
 test.each(["", "two words", "a\n"])("the new name %j is refused", (name) => {
-  expect(renameOwners(map, { "10.101.35.67": name }).ok).toBe(false);
+  expect(renameOwners(map, { "10.0.1.3": name }).ok).toBe(false);
 });
 
 test("names can be swapped, and two owners that become one are pointed out", () => {

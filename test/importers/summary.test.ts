@@ -4,15 +4,15 @@ import { summaryLines } from "../../src/importers/summary.ts";
 import { fixture } from "./maps.ts";
 
 test("a summary tells size, ends, owners, findings and the outcome", () => {
-  const map = importMap("cassandra-ring", fixture("ring-3node-1token-mintoken.txt"));
+  const map = importMap("cassandra-ring", fixture("invented-ring-min-token.txt"));
   expect(summaryLines(map)).toEqual([
     "cassandra-ring: 4 ranges of tokens (3 in the source)",
-    "first range: token -9223372036854775808 10.101.35.67, line 6",
-    "last range: tokens 3074457345618258603 to 9223372036854775807 10.101.35.67, line 6",
-    "owner 10.101.34.191: 1 range",
-    "owner 10.101.34.223: 1 range",
-    "owner 10.101.35.67: 2 ranges",
-    "info wrapping: (3074457345618258602, -9223372036854775808] (line 6) wraps: " +
+    "first range: token -9223372036854775808 10.0.1.3, line 6",
+    "last range: tokens 4611686018427387905 to 9223372036854775807 10.0.1.3, line 6",
+    "owner 10.0.1.1: 1 range",
+    "owner 10.0.1.2: 1 range",
+    "owner 10.0.1.3: 2 ranges",
+    "info wrapping: (4611686018427387904, -9223372036854775808] (line 6) wraps: " +
       "kept as two ranges of one owner",
     "info ownerCount: owners: 3; ranges of each: 1 to 2",
     "can be imported",
@@ -20,7 +20,7 @@ test("a summary tells size, ends, owners, findings and the outcome", () => {
 });
 
 test("of each kind the first findings are shown and the others counted", () => {
-  const map = importMap("cassandra-ring", fixture("describering-6ranges-with-gaps-2dc.txt"));
+  const map = importMap("cassandra-ring", fixture("invented-describering-gaps.txt"));
   const lines = summaryLines(map, { findingsPerKind: 2, ownersMax: 1 });
   expect(lines.filter((line) => line.startsWith("error gap: "))).toHaveLength(2);
   expect(lines).toContain("and 4 more of gap");

@@ -1,12 +1,17 @@
 // Expected numbers were counted from the files by other means than this importer.
 import { expect, test } from "vitest";
-import { utf8ToBytes } from "../../src/base/bytes.ts";
+import { defined } from "../../src/base/assert.ts";
 import { importMap, type ImportOptions } from "../../src/importers/import-map.ts";
 import { type ImportedMap, isImportable } from "../../src/importers/imported-map.ts";
-import { findingsOf, fixture, kindsOf, ownerOfKey, rangeTexts } from "./maps.ts";
+import { tidbKey } from "../../src/keys/index.ts";
+import { findingsOf, fixture, importDetected, kindsOf, ownerOfKey, rangeTexts } from "./maps.ts";
 
 function importText(text: string, options: ImportOptions = {}): ImportedMap {
   return importMap("tikv-regions", text, options);
+}
+
+function ownerOfRow(map: ImportedMap, text: string): string | undefined {
+  return ownerOfKey(map, defined(tidbKey(text), "the text is a TiDB key"));
 }
 
 /** A table as mysql draws it, with the needed columns only. */
@@ -47,8 +52,8 @@ test("with extended outer bounds a table's part of the key space can be imported
   expect(isImportable(map)).toBe(true);
   expect(kindsOf(map, "warning")).toEqual(["notCoveringStart"]);
   expect(rangeTexts(map)[0]).toBe("[-inf, t_31_r_1000) store-4 @4");
-  expect(ownerOfKey(map, utf8ToBytes("t_31_r_1999"))).toBe("store-5");
-  expect(ownerOfKey(map, utf8ToBytes("t_31_r_2000"))).toBe("store-4");
+  expect(ownerOfRow(map, "t_31_r_1999")).toBe("store-5");
+  expect(ownerOfRow(map, "t_31_r_2000")).toBe("store-4");
 });
 
 test("rows in any order, of interleaved partitions and with other columns, sort and tile", () => {
@@ -75,41 +80,48 @@ test("a key that was not decoded is hex, and a region without a leader has no ow
     String.raw`[t_66_r_4611686018427387904, u\x00\x00\x00) - @6`,
   ]);
   expect(findingsOf(map, "rawHexBoundary")[0]?.message).toBe(
-    String.raw`line 6: 75000000 is no decoded key; read as the bytes u\x00\x00\x00`,
+    String.raw`line 6: no decoded key; read as the bytes u\x00\x00\x00`,
   );
   expect(findingsOf(map, "missingOwner")).toMatchObject([{ severity: "warning", lines: [6] }]);
   expect(kindsOf(map, "error")).toEqual(["notCoveringStart", "notCoveringEnd"]);
 });
 
-test("display forms whose numbers differ in length are ordered as text, which is said", () => {
-  const same = table([
-    ["1", "t_7_", "t_7_r_10", "1"],
-    ["2", "t_7_r_10", "", "1"],
-  ]);
-  expect(findingsOf(importText(same), "textOrder")[0]?.severity).toBe("info");
-  const longer = table([
-    ["1", "t_7_", "t_7_r_10", "1"],
-    ["2", "t_7_r_10", "t_7_r_200", "1"],
-    ["3", "t_7_r_200", "", "1"],
-  ]);
-  expect(findingsOf(importText(longer), "textOrder")[0]?.severity).toBe("warning");
-  const negative = table([
-    ["1", "t_7_", "t_7_r_-5", "1"],
-    ["2", "t_7_r_-5", "", "1"],
-  ]);
-  expect(findingsOf(importText(negative), "textOrder")[0]?.severity).toBe("warning");
-  const descending = importText(
-    table([
-      ["1", "t_9_", "t_9_r_9", "1"],
-      ["2", "t_9_r_9", "t_9_r_10", "1"],
-      ["3", "t_9_r_10", "", "1"],
-    ]),
-  );
-  expect(findingsOf(descending, "inverted")[0]?.message).toBe(
-    "line 5: [t_9_r_9, t_9_r_10) holds no key: its start is above its end " +
-      "(display forms are compared as text; pd-ctl region gives the keys)",
-  );
-  expect(isImportable(descending)).toBe(false);
+const ROWS = [
+  ["1", "t_9_", "t_9_r_-40", "1"],
+  ["2", "t_9_r_-40", "t_9_r_800", "2"],
+  ["3", "t_9_r_800", "t_9_r_1200", "3"],
+  ["4", "t_9_r_1200", "t_10_", "14"],
+  ["5", "t_10_", "", "5"],
+];
+const NAMES = ["REGION_ID", "START_KEY", "END_KEY", "LEADER_STORE_ID"];
+const delimited = (line: (cells: readonly string[]) => string): string =>
+  [NAMES, ...ROWS].map((cells) => `${line(cells)}\n`).join("");
+const vertical = ROWS.map((cells, at) => {
+  const fields = NAMES.map((name, column) => `${name.padStart(20)}: ${cells[column]}\n`);
+  return `********** ${at + 1}. row **********\n${fields.join("")}APPROXIMATE_SIZE(MB): 1\n`;
+}).join("");
+
+test.each([
+  ["a box", table(ROWS)],
+  ["a box of line-drawing characters", table(ROWS).replaceAll("|", "│").replaceAll("+", "┼")],
+  ["batch mode", delimited((cells) => cells.join("\t"))],
+  ["batch mode less trailing tabs", delimited((cells) => cells.join("\t")).replace("\n", "\tX\n")],
+  ["vertical rows", `${vertical}5 rows in set (0.00 sec)\n`],
+  ["CSV", delimited((cells) => `"7, 8",${cells.join(",")}`)],
+  ["quoted cells with semicolons", delimited((cells) => `"${cells.join('";"')}"`)],
+  ["Markdown", delimited((cells) => `| ${cells.join(" | ")} |`).replace("\n", "\n|--|--|--|--|\n")],
+])("in %s, rows and tables are ordered by number and not as text", (_, text) => {
+  const map = importDetected(text);
+  expect(isImportable(map)).toBe(true);
+  const rows = ["9_r_-41", "9_r_-5", "9_r_9", "9_r_800", "9_r_1199", "9_r_10000", "10_r_1", "100_"];
+  const stores = rows.map((row) => ownerOfRow(map, `t_${row}`)?.replace("store-", ""));
+  expect(stores).toEqual(["1", "2", "2", "3", "3", "14", "5", "5"]);
+});
+
+test("a row without a box is refused if the text ends inside it", () => {
+  const batch = delimited((cells) => `${cells.join("\t")}\t0`);
+  const cuts = [batch.slice(0, batch.indexOf("\t14") + 2), vertical.slice(0, -60)];
+  for (const cut of cuts) expect(kindsOf(importDetected(cut), "error")).toEqual(["truncated"]);
 });
 
 test("a table that was cut is refused, wherever the cut is", () => {
@@ -160,7 +172,7 @@ test("a table of something else is refused by the names of the missing columns",
   const map = importText("+----+\n| id |\n+----+\n| 7  |\n+----+\n1 row in set (0.01 sec)\n");
   expect(findingsOf(map, "malformedLine").map((finding) => finding.message)).toEqual([
     "line 2: the table has no column REGION_ID, START_KEY, END_KEY, LEADER_STORE_ID",
-    "line 4: a row of a table without the columns of regions",
+    "line 4: no header with REGION_ID, START_KEY, END_KEY, LEADER_STORE_ID comes before it",
   ]);
 });
 
@@ -190,18 +202,40 @@ test("pd-ctl's regions have hex keys and cover the whole key space", () => {
 test("a JSON text that was cut shows the regions before the cut and is refused", () => {
   const map = importText(fixture("invented-pd-regions-4-cut.json"), { extendOuterBounds: true });
   expect(map.ranges.map((range) => range.sourceId)).toEqual(["610", "640"]);
-  expect(kindsOf(map, "error")).toEqual(["truncated", "countMismatch"]);
-  expect(findingsOf(map, "truncated")[0]?.message).toBe(
-    "the text ends at line 56 inside the list of regions, after 2 of 4",
-  );
-  expect(findingsOf(map, "countMismatch")[0]?.message).toBe(
-    "the text announces 4 regions and holds 2",
-  );
+  expect(kindsOf(map, "error")).toEqual(["truncated"]);
+  expect(findingsOf(map, "truncated")[0]?.message).toBe("the text ends at line 56 inside its JSON");
   expect(isImportable(map)).toBe(false);
 });
 
 const pdRegion = (id: number, start: string, end: string, more = ""): string =>
   `{"id": ${id}, "start_key": "${start}", "end_key": "${end}"${more}}`;
+
+// Row 5000 of table 45, encoded.
+const ENCODED_ROW = "7480000000000000FF2D5F728000000000FF0013880000000000FA";
+const leader = (store: number): string => `, "leader": {"store_id": ${store}}`;
+
+test.each([
+  [
+    "JSON",
+    `[${pdRegion(1, "", ENCODED_ROW, leader(1))}, ${pdRegion(2, ENCODED_ROW, "", leader(2))}]`,
+  ],
+  [
+    "a table",
+    table([
+      ["1", "", ENCODED_ROW, "1"],
+      ["2", ENCODED_ROW, "", "2"],
+    ]),
+  ],
+])("PD's encoded boundaries in %s are decoded, so raw keys find their store", (_, text) => {
+  const map = importText(text);
+  expect(isImportable(map)).toBe(true);
+  expect(Buffer.from(map.ranges[1]?.span.startKey ?? []).toString("hex")).toBe(
+    "74800000000000002d5f728000000000001388",
+  );
+  expect(ownerOfRow(map, "t_45_r_4999")).toBe("store-1");
+  expect(ownerOfRow(map, "t_45_r_5000")).toBe("store-2");
+  expect(kindsOf(map, "info")).toContain("encodedKeys");
+});
 
 test("one region alone is a map of one range", () => {
   const map = importText(`\n${pdRegion(2, "7480FF", "7480ff01", ', "leader": {"store_id": 3}')}`);
@@ -221,11 +255,7 @@ test.each([
   ],
   ["no closing brace", `{"regions": [${pdRegion(1, "", "")}]`, ["truncated"]],
   ["an ellipsis", `{"regions": [${pdRegion(1, "", "")}, ...]}`, ["malformedLine"]],
-  [
-    "no comma",
-    `{"regions": [${pdRegion(1, "", "61")} ${pdRegion(2, "61", "")}]}`,
-    ["malformedLine"],
-  ],
+  ["no comma", `{"regions": [${pdRegion(1, "", "61")} ${pdRegion(2, "61", "")}]}`, []],
   [
     "an id twice",
     `{"regions": [${pdRegion(1, "", "61")}, ${pdRegion(1, "61", "")}]}`,
@@ -238,7 +268,10 @@ test.each([
   ["bounds that are equal", pdRegion(1, "61", "61"), ["inverted", "noRanges"]],
   ["a text that is no JSON", "{ id: 7 }", ["malformedLine", "noRanges"]],
   ["half a text", '{"id": 7, "start', ["truncated", "noRanges"]],
-  ["a list at the top", "[]", ["malformedLine", "noRanges"]],
+  ["an empty list at the top", "[]", ["noRanges"]],
+  ["a list at the top", `[${pdRegion(1, "", "61")}, ${pdRegion(2, "61", "")}]`, []],
+  ["one region after another", `${pdRegion(1, "", "61")}\n${pdRegion(2, "61", "")}`, []],
+  ["a prompt behind it", `{"regions": [${pdRegion(1, "", "")}]}me@host:~$ `, []],
 ])("in JSON, %s: the errors are named", (_, text, errors) => {
   const map = importText(text);
   expect(kindsOf(map, "error")).toEqual(errors);
@@ -250,7 +283,6 @@ test("what stands between regions is named with its line", () => {
   expect(findingsOf(importText(list), "malformedLine").map((finding) => finding.message)).toEqual([
     'line 3: unexpected "...,"',
     'line 5: unexpected "x"',
-    "the text is not valid JSON; regions read: 2",
   ]);
 });
 

@@ -3,8 +3,14 @@
 import { randomUUID } from "node:crypto";
 import type { Command } from "commander";
 import { Option } from "commander";
-import { type ImportedMap, isImportable, MAP_FORMATS } from "../../importers/imported-map.ts";
+import {
+  type ImportedMap,
+  isImportable,
+  MAP_FORMATS,
+  withError,
+} from "../../importers/imported-map.ts";
 import type { MapFormat } from "../../importers/imported-map.ts";
+import { detectFormat } from "../../importers/detect-format.ts";
 import { importMap } from "../../importers/import-map.ts";
 import { renameOwners } from "../../importers/rename-owners.ts";
 import { summaryLines } from "../../importers/summary.ts";
@@ -14,16 +20,16 @@ import type { CliContext, CommandModule, JsonValue } from "../context.ts";
 import { gatherPairs, parseName } from "../directory/options.ts";
 import { CliError, usageError } from "../failure.ts";
 import { addExamples } from "../help.ts";
-import { checkOwnerIds, sendImport } from "../import/send-import.ts";
+import { ownerIdError, withOwnerIdFinding } from "../import/owner-ids.ts";
+import { readText } from "../import/read-input.ts";
+import { sendImport } from "../import/send-import.ts";
 import { headerJson } from "../render/json.ts";
 import { countText } from "../render/table.ts";
 import { type VerbWorld, withConnection } from "../verb-world.ts";
 
-const CHUNK_BYTES = 1024 * 1024;
-
 interface ImportVerbOptions {
   readonly keyspace: string;
-  readonly format: MapFormat;
+  readonly format?: MapFormat;
   readonly apply?: boolean;
   readonly as?: Readonly<Record<string, string>>;
   readonly data?: KeyspaceRecord["dataKind"];
@@ -44,9 +50,9 @@ export function importCommand(world: VerbWorld): CommandModule {
             .makeOptionMandatory(),
         )
         .addOption(
-          new Option("--format <format>", "what the file is")
-            .choices(MAP_FORMATS)
-            .makeOptionMandatory(),
+          new Option("--format <format>", "what the file is (default: detected)").choices(
+            MAP_FORMATS,
+          ),
         )
         .option("--apply", "bring it in; else only check it (exit 1: it cannot be imported)")
         .option("--as <old=new>", "the storage node of an owner, once for each", gatherPairs)
@@ -63,7 +69,7 @@ export function importCommand(world: VerbWorld): CommandModule {
         );
       addExamples(command, [
         {
-          run: "npx cadastre import map.jsonl --keyspace demo --format jsonl",
+          run: "npx cadastre import map.jsonl --keyspace demo",
           does: "check a map",
         },
         {
@@ -81,20 +87,24 @@ async function runImport(
   file: string,
   options: ImportVerbOptions,
 ): Promise<void> {
-  const map = await readMap(world, context, file, options);
+  const read = readText(file, world.readInput(file, context), (text) =>
+    readMap(file, text, options),
+  );
+  const map = withOwnerIdFinding(read);
   if (options.apply !== true) {
     context.print({ json: () => mapJson(map), text: () => summaryLines(map).join("\n") });
     if (!isImportable(map)) context.setExitCode(EXIT.failed);
     return;
   }
   for (const line of summaryLines(map)) context.note(line);
-  if (!isImportable(map)) {
+  if (!isImportable(read)) {
     throw new CliError({
       message: `${file} cannot be imported: it does not tile the key space, or has errors`,
       remedy: "correct what is listed; --extend stretches the outer ranges",
     });
   }
-  checkOwnerIds(map);
+  const idError = ownerIdError(map);
+  if (idError !== undefined) throw idError;
   const answer = await apply(world, context, map, options);
   context.print({
     json: () => appliedJson(answer, options.keyspace),
@@ -125,34 +135,33 @@ async function apply(
   }
 }
 
-async function readMap(
-  world: VerbWorld,
-  context: CliContext,
-  file: string,
-  options: ImportVerbOptions,
-): Promise<ImportedMap> {
-  const bytes = await world.readInput(file, context);
+function readMap(file: string, chunks: Iterable<string>, options: ImportVerbOptions): ImportedMap {
+  const detected = detectFormat(chunks);
+  const format = options.format ?? detected.format;
+  if (format === undefined) {
+    throw usageError(
+      `${file} does not look like a partition map`,
+      "give the output of nodetool ring, CLUSTER NODES, SHOW TABLE ... REGIONS or pd-ctl region, " +
+        "or name its --format",
+    );
+  }
   const { datacenter } = options;
-  const map = importMap(options.format, textChunks(bytes, file), {
+  const map = importMap(format, detected.text, {
     extendOuterBounds: options.extend === true,
     ...(datacenter === undefined ? {} : { datacenter }),
   });
+  if (map.ranges.length === 0) {
+    // Renaming would fail for want of owners, and hide why there are none.
+    if (detected.format === undefined || detected.format === format) return map;
+    return withError(
+      map,
+      "otherFormat",
+      `the text looks like ${detected.format}: leave --format out`,
+    );
+  }
   const renamed = renameOwners(map, options.as ?? {});
   if (!renamed.ok) throw usageError(`--as: ${renamed.error}`);
   return renamed.value;
-}
-
-/** In pieces, so that a large map is never one string. Binary keys are hex in every format. */
-function* textChunks(bytes: Uint8Array, file: string): Generator<string> {
-  const decoder = new TextDecoder("utf-8", { fatal: true });
-  for (let at = 0; at < bytes.length; at += CHUNK_BYTES) {
-    const isLast = at + CHUNK_BYTES >= bytes.length;
-    try {
-      yield decoder.decode(bytes.subarray(at, at + CHUNK_BYTES), { stream: !isLast });
-    } catch {
-      throw usageError(`${file} is not UTF-8 text`, "is it compressed, or another file?");
-    }
-  }
 }
 
 function mapJson(map: ImportedMap): JsonValue {

@@ -6,15 +6,13 @@ import { CoordinationError } from "../../client/errors.ts";
 import type { ImportedMap } from "../../importers/imported-map.ts";
 import type { CommitImportAnswer, KeyspaceRecord } from "../../wire/api.ts";
 import { EXIT } from "../../wire/errors.ts";
-import { LEASE_MS_DEFAULT, NAME_CHARS_MAX, RENEWALS_PER_LEASE } from "../../wire/limits.ts";
+import { LEASE_MS_DEFAULT, RENEWALS_PER_LEASE } from "../../wire/limits.ts";
 import { listAllKeyspaces } from "../directory/keyspaces.ts";
-import { isName } from "../directory/options.ts";
 import { CliError, failureOf } from "../failure.ts";
 import { countText, groupDigits } from "../render/table.ts";
 import { importParts } from "./import-parts.ts";
 
 const ABORT_DEADLINE_MS = 2_000;
-const NAMES_SHOWN_MAX = 5;
 
 export interface SendImportOptions {
   readonly keyspace: string;
@@ -52,22 +50,6 @@ export async function sendImport(
   return commit(client, map.ranges.length, options, isNew);
 }
 
-/** Node ids are narrower than the names that other systems give to their nodes. */
-export function checkOwnerIds(map: ImportedMap): void {
-  const unfit = map.owners.filter(({ name }) => !isName(name)).map(({ name }) => name);
-  const first = unfit[0];
-  if (first === undefined) return;
-  const shown = unfit.slice(0, NAMES_SHOWN_MAX).join(", ");
-  const more = unfit.length > NAMES_SHOWN_MAX ? ` and ${unfit.length - NAMES_SHOWN_MAX} more` : "";
-  throw new CliError({
-    message:
-      `${countText(unfit.length, "owner")} cannot be storage nodes, whose ids have 1 to ` +
-      `${NAME_CHARS_MAX} of A-Z a-z 0-9 _ . -: ${shown}${more}`,
-    remedy: `name the storage node of each: --as '${first}=NODE'`,
-    exit: EXIT.usage,
-  });
-}
-
 /** Made with the map's kind when it is absent, then true; an existing one must fit the map. */
 async function ensureKeyspace(
   client: Client,
@@ -92,6 +74,7 @@ async function ensureKeyspace(
       exit: EXIT.conflict,
     });
   }
+  if (options.signal.aborted) throw interrupted();
   const { keyspace } = await client.keyspaces.createKeyspace(
     {
       name: options.keyspace,

@@ -8,7 +8,8 @@
 
 import { failed, ok, type Result } from "../../base/result.ts";
 import { type FindingList, linesToText } from "../findings.ts";
-import type { Line } from "../lines.ts";
+import type { MapSize } from "../limits.ts";
+import { type Line, wholeLine } from "../lines.ts";
 import { addressOf, isNodeId, type SlotClaim } from "./claim.ts";
 
 const VARS = /^vars currentEpoch (\d{1,20})\b/;
@@ -16,9 +17,36 @@ const ADDRESS = /^([^@,]{0,255}):(\d{1,5})(?:[@,]|$)/;
 const RUN = /^(\d{1,9})(?:-(\d{1,9}))?$/;
 const OPEN_SLOT = /^\[(\d{1,5})-([<>])-([0-9a-f]{40})\]$/;
 
-export class NodeLines {
+/** RESP3's mark for a verbatim string, or the node's address as `--cluster call` prints it. */
+const PREFIX = /^(?:txt:|\S+:\d+: )/;
+
+export function* nodeClaims(
+  lines: Iterable<Line>,
+  findings: FindingList,
+  size: MapSize,
+): Generator<SlotClaim> {
+  const reader = new NodeLines(findings);
+  for (const line of lines) {
+    for (const text of unquote(wholeLine(line).trim())) {
+      size.add(line.number);
+      const claim = reader.read(text.replace(PREFIX, ""), line.number);
+      if (!claim.ok) findings.unreadable(line, claim.error);
+      else if (claim.value !== undefined) yield claim.value;
+    }
+  }
+}
+
+/** A client that does not know the command prints the whole reply as one quoted string. */
+function unquote(text: string): string[] {
+  if (!text.startsWith('"') || !text.endsWith('"')) return [text];
+  return text
+    .slice(1, -1)
+    .split(/(?:\\r)?\\n/)
+    .filter((part) => part !== "");
+}
+
+class NodeLines {
   readonly #findings: FindingList;
-  readonly #claims: SlotClaim[] = [];
   readonly #lineOfNode = new Map<string, number>();
   #hasMyself = false;
   #configEpochMax = 0;
@@ -27,7 +55,7 @@ export class NodeLines {
     this.#findings = findings;
   }
 
-  read({ text, number: line }: Line): Result<undefined, string> {
+  read(text: string, line: number): Result<SlotClaim | undefined, string> {
     const currentEpoch = VARS.exec(text)?.[1];
     if (currentEpoch !== undefined) {
       const highest = this.#configEpochMax;
@@ -40,7 +68,7 @@ export class NodeLines {
     const [nodeId = "", address = "", flagsText = ""] = fields;
     const [configEpoch = "", link = "", ...slots] = fields.slice(6);
     if (!isNodeId(nodeId) || !/^\d+$/.test(configEpoch) || !/^(?:dis)?connected$/.test(link)) {
-      return failed("not a line of CLUSTER NODES; for SLOTS or SHARDS run redis-cli --no-raw");
+      return failed("not a line of CLUSTER NODES");
     }
     const [, host, port] = ADDRESS.exec(address) ?? [];
     if (host === undefined) return failed("the address is not host:port");
@@ -51,18 +79,13 @@ export class NodeLines {
     this.#noteNode(nodeId, flags, line);
     if (runs.value.length === 0) return ok(undefined);
     if (!flags.includes("master")) this.#noteOdd(line, `${nodeId} has slots and is no master`);
-    this.#claims.push({
+    return ok({
       nodeId,
       address: addressOf(host, Number(port)),
       hasFailed: flags.includes("fail") || flags.includes("fail?"),
       runs: runs.value,
       line,
     });
-    return ok(undefined);
-  }
-
-  end(): readonly SlotClaim[] {
-    return this.#claims;
   }
 
   #readSlots(

@@ -11,7 +11,7 @@ import { runVerb, type VerbRun } from "./run-verb.ts";
 async function verbs(): Promise<(line: string) => Promise<VerbRun>> {
   const cluster = await clusterWith([], { count: 1 });
   const real = services(cluster, await cluster.leader(SHARD));
-  const files = { ring: fixture("ring-1node-1token.txt"), oracle: cassandraRing() };
+  const files = { ring: fixture("invented-ring-1-token.txt"), oracle: cassandraRing() };
   const servers = { "server-1:1": real };
   let runs = 0;
   const run = (line: string): Promise<VerbRun> =>

@@ -179,3 +179,39 @@ test("unreadable files, unknown formats and text that is none are usage errors",
   expect(binary.exit).toBe(2);
   expect(binary.err).toContain("not UTF-8 text");
 });
+
+test("without --format the format is detected, and a wrong one is pointed out", async () => {
+  const fake = new FakeDirectory();
+  const files = { good: GOOD, prose: "Dear all,\n" };
+  const run = (line: string): Promise<VerbRun> =>
+    runVerb(fake, `import ${line} --keyspace demo`.split(" "), { files });
+  expect((await run("good")).out).toMatch(/^jsonl: 3 ranges/);
+  const wrong = await run("good --format cassandra-ring --as old1=n1");
+  expect(wrong.exit).toBe(1);
+  expect(wrong.out).toContain("the text looks like jsonl");
+  const prose = await run("prose");
+  expect(prose.exit).toBe(2);
+  expect(prose.err).toContain("prose does not look like a partition map");
+});
+
+test.each([
+  ["a key of 4,097 bytes", GOOD.replaceAll('"g"', `"${"g".repeat(4_097)}"`), "the limit is 4,096"],
+  ["an owner that is no node id", GOOD.replace("old1", "h:9042"), "--as 'h:9042=NODE'"],
+])("%s fails the dry run, and --apply creates no keyspace", async (_, text, words) => {
+  const fake = new FakeDirectory();
+  const dry = await importFile(fake, text);
+  expect(dry.exit).toBe(1);
+  expect(dry.out).toContain(words);
+  const applied = await importFile(fake, text, ["--apply"]);
+  expect(applied.exit).not.toBe(0);
+  expect(applied.err).toContain(words);
+  expect(fake.calls).toEqual([]);
+});
+
+test("a key that is not UTF-8 is refused by its line, but a comment may be", async () => {
+  const fake = new FakeDirectory();
+  const key = await importFile(fake, Buffer.from(GOOD.replaceAll('"m"', '"mü"'), "latin1"));
+  expect(key.exit).toBe(2);
+  expect(key.err).toMatch(/not UTF-8 text at line 2.*hex:/);
+  expect((await importFile(fake, Buffer.from(`# Köln\n${GOOD}`, "latin1"))).exit).toBe(0);
+});

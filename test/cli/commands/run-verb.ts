@@ -129,10 +129,8 @@ function worldOf(
     }),
     readInput: (file) => {
       const content = options.files?.[file];
-      if (content === undefined) return Promise.reject(usageError(`cannot read ${file} (ENOENT)`));
-      return Promise.resolve(
-        typeof content === "string" ? new TextEncoder().encode(content) : content,
-      );
+      if (content === undefined) throw usageError(`cannot read ${file} (ENOENT)`);
+      return [typeof content === "string" ? new TextEncoder().encode(content) : content];
     },
     wallNow: () => new Date(2026, 0, 2, 14, 3, 7, 215 + sleptMs),
     sleep: (ms) => {

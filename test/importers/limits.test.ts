@@ -1,0 +1,48 @@
+// The limits of an import are exact. test/integration/import/limits.test.ts has the heap caps.
+import { expect, test } from "vitest";
+import { importMap } from "../../src/importers/import-map.ts";
+import { isImportable, MAP_FORMATS } from "../../src/importers/imported-map.ts";
+import { BOUNDARY_BYTES_MAX, MapSize, RANGES_MAX } from "../../src/importers/limits.ts";
+import { KEY_BYTES_MAX } from "../../src/wire/limits.ts";
+import { kindsOf } from "./maps.ts";
+
+test("a boundary may be as long as a key on the wire, and no longer", () => {
+  expect(BOUNDARY_BYTES_MAX).toBe(KEY_BYTES_MAX);
+  for (const length of [KEY_BYTES_MAX, KEY_BYTES_MAX + 1]) {
+    const hex = "61".repeat(length);
+    const regions = JSON.stringify([
+      { id: 1, start_key: "", end_key: hex },
+      { id: 2, start_key: hex, end_key: "" },
+    ]);
+    const jsonl = `{"end":"hex:${hex}"}\n{"start":"hex:${hex}"}`;
+    for (const map of [importMap("jsonl", jsonl), importMap("tikv-regions", regions)]) {
+      expect(isImportable(map)).toBe(length === KEY_BYTES_MAX);
+      expect(kindsOf(map, "error")).toEqual(length === KEY_BYTES_MAX ? [] : ["limitExceeded"]);
+    }
+  }
+});
+
+test("the count of ranges and the bytes of their keys are limited", () => {
+  const many = new MapSize();
+  for (let line = 1; line <= RANGES_MAX; line++) many.add(line);
+  expect(() => many.add(7)).toThrow("line 7: too many ranges; the limit is 1,000,000");
+  const long = new MapSize();
+  const span = { startKey: new Uint8Array(4_096), endKey: new Uint8Array(4_096) };
+  for (let line = 1; line <= 32_768; line++) long.add(line, span);
+  expect(() => long.add(7, span)).toThrow("too many bytes of keys in all");
+});
+
+function* endless(start: string, chunk: string): Generator<string> {
+  yield start;
+  for (;;) yield chunk.repeat(1_000);
+}
+
+test.each(MAP_FORMATS)("%s stops reading an endless line, and endless nonsense", (format) => {
+  for (const chunks of [
+    endless("", "xxxxxxxx"),
+    endless("", "x\n"),
+    endless("[\n{", '"a":[1,\n'),
+  ]) {
+    expect(kindsOf(importMap(format, chunks), "error")).toContain("limitExceeded");
+  }
+});
