@@ -9,6 +9,7 @@ import type { CliContext, CommandModule } from "../context.ts";
 import { findKeyspace } from "../directory/keyspaces.ts";
 import { parseKey, parseName, parseRevision } from "../directory/options.ts";
 import { type KeyOptions, placeKey, tokenOption } from "../directory/positions.ts";
+import { resolveTidbForm } from "../directory/tidb-keys.ts";
 import { addExamples } from "../help.ts";
 import { durationToText } from "../render/duration.ts";
 import { descriptorJson, readJson } from "../render/json.ts";
@@ -66,8 +67,9 @@ async function showRoute(
   await withConnection(world, context, async ({ client }, call) => {
     const keyspace = await findKeyspace(client, options.keyspace, call);
     const { name, kind } = keyspace;
-    const { position, hashedKey } = placeKey(keyGiven, keyspace, options, "KEY");
     const read = readOptionsOf(options);
+    const key = await resolveTidbForm(keyGiven, keyspace, client, call, read);
+    const { position, hashedKey } = placeKey(key, keyspace, options, "KEY");
     const answer = await client.directory.lookup({ keyspace: name, key: position, read }, call);
     const { descriptor, addresses, intendedNodeId } = answer.route;
     context.print({

@@ -8,6 +8,7 @@ import { findRange } from "../bounds/find-range.ts";
 import type { CliContext, CommandModule } from "../context.ts";
 import { parseKey, parseName } from "../directory/options.ts";
 import { type KeyOptions, tokenOption, unambiguousPosition } from "../directory/positions.ts";
+import { resolveTidbForm } from "../directory/tidb-keys.ts";
 import { addExamples } from "../help.ts";
 import { rangeJson } from "../render/json.ts";
 import { type EitherKind, spanText } from "../render/keys.ts";
@@ -52,7 +53,8 @@ async function splitRange(
   await withConnection(world, context, async ({ client }, call) => {
     const found = await findRange(client, text, options, call);
     const { kind } = found.keyspace;
-    const splitKey = unambiguousPosition(options.at, found.keyspace, options, "--at");
+    const at = await resolveTidbForm(options.at, found.keyspace, client, call);
+    const splitKey = unambiguousPosition(at, found.keyspace, options, "--at");
     const { group, keyspace } = found.descriptor;
     const { left, owner } = await changeBounds(
       { client, context, world },

@@ -9,6 +9,7 @@ import { ITEMS_MAX, NAME_CHARS_MAX } from "../../wire/limits.ts";
 import { parseWholeNumber } from "../arguments.ts";
 import { usageError } from "../failure.ts";
 import { type EitherKind, readKey, readSpan } from "../render/keys.ts";
+import { type KeyArgument, withTidbKey, withTidbSpan } from "./tidb-keys.ts";
 
 const NAME = /^[A-Za-z0-9_.-]+$/;
 
@@ -44,16 +45,31 @@ export function parseRangeId(text: string): string {
   throw new InvalidArgumentError("Give a range id as `range list` prints it.");
 }
 
-export function parseSpan(text: string): EitherKind<Span> {
-  const span = readSpan(text);
-  if (!span.range.ok && !span.hash.ok) throw new InvalidArgumentError(asSentence(span.range.error));
-  return span;
+export function parseSpan(text: string): KeyArgument<Span> {
+  return checked(withTidbSpan(readSpan(text), text), text);
 }
 
-export function parseKey(text: string): EitherKind<Bytes> {
-  const key = readKey(text);
-  if (!key.range.ok && !key.hash.ok) throw new InvalidArgumentError(asSentence(key.range.error));
-  return key;
+export function parseKey(text: string): KeyArgument<Bytes> {
+  return checked(withTidbKey(readKey(text), text), text);
+}
+
+/**
+ * Node replaces each byte of an argument that is not UTF-8 with U+FFFD before any of our code runs,
+ * and so does npx. The original key is lost, so an argument with that character is rejected.
+ */
+export function lostBytesError(text: string): string | undefined {
+  if (!text.includes("\ufffd")) return undefined;
+  return (
+    "it holds bytes that are not UTF-8; write a binary key as hex:ff00 or " +
+    String.raw`\xff\x00 (U+FFFD itself is \xef\xbf\xbd)`
+  );
+}
+
+function checked<T>(given: KeyArgument<T>, text: string): KeyArgument<T> {
+  const { range, hash, tidb } = given;
+  const error = lostBytesError(text) ?? (range.ok || hash.ok || tidb ? undefined : range.error);
+  if (error !== undefined) throw new InvalidArgumentError(asSentence(error));
+  return given;
 }
 
 /** The value in the keyspace's own form; `flag` names it in the refusal. */

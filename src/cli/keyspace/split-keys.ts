@@ -6,6 +6,8 @@ import { BULK_BYTES_MAX, KEY_BYTES_MAX, SPLIT_KEYS_MAX } from "../../wire/limits
 import { usageError } from "../failure.ts";
 import { keyText, readKey } from "../render/keys.ts";
 
+const SHOWN_CHARS_MAX = 100;
+
 export interface SplitText {
   /** The option that the text came by. */
   readonly flag: string;
@@ -18,7 +20,7 @@ export function readSplitKeys(text: SplitText, kind: KeyspaceKind): Bytes[] {
   const refuse = (message: string): Error => usageError(`${flag}: ${message}`);
   const keys = parts.map((part, at) => {
     const key = readKey(part)[kind];
-    if (!key.ok) throw refuse(`key ${at + 1} ("${part}"): ${key.error}`);
+    if (!key.ok) throw refuse(`key ${at + 1} ("${part.slice(0, SHOWN_CHARS_MAX)}"): ${key.error}`);
     if (key.value.length === 0) throw refuse(`key ${at + 1} is empty: no range ends there`);
     if (key.value.length > KEY_BYTES_MAX) {
       throw refuse(`key ${at + 1} has ${key.value.length} bytes, more than ${KEY_BYTES_MAX}`);
