@@ -6,6 +6,7 @@ import type { Descriptor, KeyspaceRecord } from "../../wire/api.ts";
 import { findKeyspace } from "../directory/keyspaces.ts";
 import { parseKey, parseRangeId } from "../directory/options.ts";
 import { type KeyOptions, unambiguousPosition } from "../directory/positions.ts";
+import { resolveTidbForm } from "../directory/tidb-keys.ts";
 
 export interface FoundRange {
   readonly descriptor: Descriptor;
@@ -25,7 +26,8 @@ export async function findRange(
     return { descriptor: range.descriptor, keyspace };
   }
   const keyspace = await findKeyspace(client, options.keyspace, call);
-  const key = unambiguousPosition(parseKey(text), keyspace, options, "RANGE|KEY");
+  const given = await resolveTidbForm(parseKey(text), keyspace, client, call);
+  const key = unambiguousPosition(given, keyspace, options, "RANGE|KEY");
   const { route } = await client.directory.lookup({ keyspace: keyspace.name, key }, call);
   return { descriptor: route.descriptor, keyspace };
 }

@@ -11,6 +11,7 @@ import { findKeyspace } from "../directory/keyspaces.ts";
 import { listAllNodes } from "../directory/nodes.ts";
 import { parseKey, parseName, parseRangeId } from "../directory/options.ts";
 import { type KeyOptions, placeKey, tokenOption } from "../directory/positions.ts";
+import { resolveTidbForm } from "../directory/tidb-keys.ts";
 import { allErrorsAnswer, errorAnswer } from "../explain/explain-error.ts";
 import { explainHolder, leaseRemainingMaxMs, type RangeFacts } from "../explain/explain-range.ts";
 import { addExamples } from "../help.ts";
@@ -91,7 +92,8 @@ async function explainRoute(
   await withConnection(world, context, async ({ client }, call) => {
     const keyspace = await findKeyspace(client, options.keyspace, call);
     const { name, kind } = keyspace;
-    const { position, hashedKey } = placeKey(keyGiven, keyspace, options, "KEY");
+    const key = await resolveTidbForm(keyGiven, keyspace, client, call);
+    const { position, hashedKey } = placeKey(key, keyspace, options, "KEY");
     const answer = await rangeOfKey(client, { keyspace: name, key: position }, call);
     const { nodes } = await listAllNodes(client, call);
     const where = options.keyspace === undefined ? `${name}, the only one,` : name;

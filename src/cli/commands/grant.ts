@@ -20,6 +20,7 @@ import {
   valueOfKind,
 } from "../directory/options.ts";
 import { type Selection, selectRanges } from "../directory/ranges.ts";
+import { resolveTidbForm } from "../directory/tidb-keys.ts";
 import { CliError, usageError } from "../failure.ts";
 import { dryRun } from "../grant/dry-run.ts";
 import { exitOfReport, grantAnswer, incompleteError } from "../grant/grant-report.ts";
@@ -141,7 +142,9 @@ async function grantRanges(
   await withConnection(world, context, async (connection, call) => {
     const name = options.keyspace ?? (await keyspaceOfRange(connection.client, options, call));
     const keyspace = await findKeyspace(connection.client, name, call);
-    const selection = selectionOf(options, keyspace);
+    const span =
+      options.span && (await resolveTidbForm(options.span, keyspace, connection.client, call));
+    const selection = selectionOf(span === undefined ? options : { ...options, span }, keyspace);
     await requireSessions(connection, nodeIds, call);
     const ranges = await rangesToGrant(connection.client, keyspace, selection, options, call);
     if (ranges.length === 0) context.note("No range is to be granted.");

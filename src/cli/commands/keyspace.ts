@@ -1,7 +1,5 @@
 // `cadastre keyspace create | update | list`. Creating with boundaries is two steps
 // of the directory; repeating the command after a failure between them does the second one.
-import { readFileSync } from "node:fs";
-import path from "node:path";
 import { type Command, InvalidArgumentError, Option } from "commander";
 import type { Bytes } from "../../base/bytes.ts";
 import type { CallOptions } from "../../client/call.ts";
@@ -30,6 +28,7 @@ import { parseName } from "../directory/options.ts";
 import { usageError } from "../failure.ts";
 import { addExamples } from "../help.ts";
 import { readSplitKeys } from "../keyspace/split-keys.ts";
+import { splitTextOf } from "../keyspace/split-text.ts";
 import { durationToText } from "../render/duration.ts";
 import { headerJson, keyspaceJson } from "../render/json.ts";
 import { type Column, countText, groupDigits, tableLines } from "../render/table.ts";
@@ -265,32 +264,10 @@ function termsOf(
 function splitKeysOf(settings: Settings, options: CreateOptions, context: CliContext): Bytes[] {
   const { kind, hashFunction } = settings;
   if (hashFunction === undefined || (options.splitAt ?? options.splitFile) !== undefined) {
-    return readSplitKeys(splitTextOf(options, context), kind);
+    return readSplitKeys(splitTextOf(options, context, kind === "hash"), kind);
   }
   const count = options.partitions ?? (isHashed(hashFunction) ? PARTITIONS_DEFAULT : 1);
   return partitionBounds(hashFunction, count);
-}
-
-function splitTextOf(
-  options: CreateOptions,
-  context: CliContext,
-): { readonly flag: string; readonly parts: readonly string[] } {
-  if (options.splitAt !== undefined) {
-    return { flag: "--split-at", parts: options.splitAt.split(",") };
-  }
-  if (options.splitFile === undefined) return { flag: "--split-at", parts: [] };
-  try {
-    const text = readFileSync(path.resolve(context.cwd, options.splitFile), "utf8");
-    const lines = text.replace(/^\ufeff/, "").split(/\r?\n/);
-    if (lines.at(-1) === "") lines.pop();
-    return { flag: "--split-file", parts: lines };
-  } catch (error) {
-    throw usageError(`--split-file: cannot read ${options.splitFile} (${codeOf(error)})`);
-  }
-}
-
-function codeOf(error: unknown): string {
-  return error instanceof Error && "code" in error ? String(error.code) : String(error);
 }
 
 /** If it exists with these settings and only its boundaries are still to set, goes on with it. */

@@ -25,6 +25,7 @@ import {
   valueOfKind,
 } from "../directory/options.ts";
 import { rangePages } from "../directory/ranges.ts";
+import { resolveTidbForm } from "../directory/tidb-keys.ts";
 import { addExamples } from "../help.ts";
 import { durationToText } from "../render/duration.ts";
 import { headerJson, rangeJson, readJson } from "../render/json.ts";
@@ -106,8 +107,9 @@ async function listRanges(
 ): Promise<void> {
   await withConnection(world, context, async ({ client }, call) => {
     const { kind } = await findKeyspace(client, name, call);
-    const span =
-      options.span === undefined ? WHOLE_SPAN : valueOfKind(options.span, kind, "--span");
+    const given =
+      options.span && (await resolveTidbForm(options.span, { name, kind }, client, call));
+    const span = given === undefined ? WHOLE_SPAN : valueOfKind(given, kind, "--span");
     const input: ListRangesInput = {
       keyspace: name,
       span,

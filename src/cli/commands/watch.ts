@@ -10,6 +10,7 @@ import { type CliContext, type CommandModule, toJsonText } from "../context.ts";
 import { type KindOf, KeyspaceKinds } from "../directory/keyspace-kinds.ts";
 import { findKeyspace } from "../directory/keyspaces.ts";
 import { parseName, parseSpan, parseToken, tokenText, valueOfKind } from "../directory/options.ts";
+import { resolveTidbForm } from "../directory/tidb-keys.ts";
 import { usageError } from "../failure.ts";
 import { addExamples } from "../help.ts";
 import type { EitherKind } from "../render/keys.ts";
@@ -112,8 +113,9 @@ async function spanOf(
   call: CallOptions,
 ): Promise<Span | undefined> {
   if (options.keyspace === undefined) return undefined;
-  const { kind } = await findKeyspace(client, options.keyspace, call);
-  return options.span === undefined ? undefined : valueOfKind(options.span, kind, "--span");
+  const keyspace = await findKeyspace(client, options.keyspace, call);
+  const span = options.span && (await resolveTidbForm(options.span, keyspace, client, call));
+  return span && valueOfKind(span, keyspace.kind, "--span");
 }
 
 function linesOf(

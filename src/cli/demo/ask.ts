@@ -15,6 +15,7 @@ import type { CliContext, JsonValue } from "../context.ts";
 import { CliError } from "../failure.ts";
 import { findKeyspace } from "../directory/keyspaces.ts";
 import { valueOfKind } from "../directory/options.ts";
+import { resolveTidbForm } from "../directory/tidb-keys.ts";
 import { type EitherKind, keyJson, keyText } from "../render/keys.ts";
 import { type Connection, type VerbWorld, withConnection } from "../verb-world.ts";
 
@@ -123,7 +124,8 @@ async function withClient(
   const file = routes === undefined ? undefined : path.resolve(context.cwd, routes);
   await withConnection(world, context, async (connection, call) => {
     const found = await findKeyspace(connection.client, keyspace, call);
-    const keyBytes = valueOfKind(key, keyKindOf(found), "KEY");
+    const given = await resolveTidbForm(key, found, connection.client, call);
+    const keyBytes = valueOfKind(given, keyKindOf(found), "KEY");
     const cache = await connection.client.routes({
       keyspace: found.name,
       watch: false,

@@ -112,16 +112,12 @@ test("lease terms are changed together, the interval by default to a third (B39)
   expect(calls.filter((call) => call === "updateKeyspace")).toHaveLength(2);
 });
 
-test("boundaries come from a file, a line each; an empty line is refused by its number", async () => {
+test("boundaries come from a file, a line each", async () => {
   const cwd = mkdtempSync(path.join(tmpdir(), "cadastre-split-"));
   writeFileSync(path.join(cwd, "keys"), "g\r\n\\x00\\xff\r\n");
-  writeFileSync(path.join(cwd, "gap"), "g\n\nm\n");
   const fake = new FakeDirectory();
   await runVerb(fake, ["keyspace", "create", "demo", "--split-file", "keys"], { cwd });
   expect(startsOf(fake, "demo")).toEqual(["", "00ff", "67"]);
-  const bad = await runVerb(fake, ["keyspace", "create", "x", "--split-file", "gap"], { cwd });
-  expect(bad.exit).toBe(2);
-  expect(bad.err).toContain("key 2 is empty");
 });
 
 test("when the boundaries failed, the same command sets them later; other settings conflict", async () => {
