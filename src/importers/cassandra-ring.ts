@@ -45,8 +45,10 @@ const ORDERED_TOKEN = /Token\(bytes\[|(?:^|(?:Up|Down)\s.*\s)(?=\d*[a-f])[0-9a-f
 const DATACENTER = /^Datacenter:\s*(\S.*?)\s*$/;
 const HEADER = /^Address\s.*\bToken\s*$/;
 const LAST_TOKEN = /^\s*(-?\d+)\s*$/;
-const ROW =
-  /^([\w[][\w.:%/[\]-]*)\s+\S.*?\s*(?:Up|Down|\?)\s+(Normal|Leaving|Joining|Moving|\?)\s+\S.*\s(-?\d+)\s*$/;
+const ROW = new RegExp(
+  String.raw`^([\w[][\w.:%/[\]-]*)\s+\S.*?\s*(?:Up|Down|\?)\s+` +
+    String.raw`(Normal|Leaving|Joining|Moving|\?)\s+\S.*\s(-?\d+)\s*$`,
+);
 const TOKEN_RANGE =
   /^\s*TokenRange\(start_token:(-?\d+),\s*end_token:(-?\d+),\s*endpoints:\[([^\]]*)\].*\)\s*$/;
 const ENDPOINT_DETAILS = /\bhost:([^,)\s]{1,255}),\s*datacenter:([^,)\s]{1,255})/g;
