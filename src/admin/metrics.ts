@@ -1,7 +1,7 @@
 // The series of /metrics. Those of the process and its event loop are prom-client's; those of
 // Cadastre are a table from the snapshot of the port to samples, written in the text format
 // 0.0.4. Base units, `_total` for counters; a series that exists keeps its name.
-import type { GroupMetrics, HistogramSnapshot, MetricsSnapshot } from "./port.ts";
+import type { GroupMetrics, HistogramSnapshot, MetricsSnapshot, PlacementMetrics } from "./port.ts";
 
 type Labels = Readonly<Record<string, string>>;
 
@@ -19,9 +19,13 @@ export interface Series<Snapshot = MetricsSnapshot> {
 
 /** The text of all `cadastre_*` series, each line ended. */
 export function metricsText(snapshot: MetricsSnapshot): string {
-  const { logSync } = snapshot;
+  const { logSync, rpcs = [] } = snapshot;
+  const syncs = logSync === undefined ? [] : [{ labels: {}, times: logSync }];
+  const calls = rpcs.map(({ method, times }) => ({ labels: { method }, times }));
   return (
-    seriesText(SERIES, snapshot) + (logSync === undefined ? "" : histogramText(LOG_SYNC, logSync))
+    seriesText([...SERIES, ...OWNERSHIP_SERIES], snapshot) +
+    histogramText(RPC_TIMES, calls) +
+    histogramText(LOG_SYNC, syncs)
   );
 }
 
@@ -41,6 +45,11 @@ export function seriesText<Snapshot>(
 const LOG_SYNC = {
   name: "cadastre_log_sync_seconds",
   help: "Synced writes to the log store.",
+};
+
+const RPC_TIMES = {
+  name: "cadastre_rpc_seconds",
+  help: "Time that this server took to answer unary calls.",
 };
 
 const SERIES: readonly Series[] = [
@@ -141,6 +150,62 @@ const SERIES: readonly Series[] = [
   },
 ];
 
+const OWNERSHIP_SERIES: readonly Series[] = [
+  {
+    name: "cadastre_cluster_version",
+    type: "gauge",
+    help: "The cluster version that this server has applied.",
+    samples: ({ clusterVersion: value }) => (value === undefined ? [] : [{ labels: {}, value }]),
+  },
+  ofShards("ranges", "Ranges of the keyspace.", (shard) => byKeyspace(shard, "rangeCount")),
+  ofShards("unowned_ranges", "Ranges without an owner.", (shard) =>
+    byKeyspace(shard, "unownedCount"),
+  ),
+  ofShards("nodes", "Registered storage nodes by state.", (shard) =>
+    byLabel("state", shard.nodes, groupLabel(shard)),
+  ),
+  ofShards("lease_expiries_total", "Leases that have run out.", (shard) => [
+    { labels: groupLabel(shard), value: shard.leaseExpiries },
+  ]),
+  ofShards("owner_changes_total", "Grants of ranges by cause.", (shard) =>
+    byLabel("cause", shard.ownerChanges, groupLabel(shard)),
+  ),
+  ofShards("placement_moves_total", "Moves decided by this server's planner, by reason.", (shard) =>
+    byLabel("reason", shard.moves, groupLabel(shard)),
+  ),
+  {
+    name: "cadastre_rpcs_total",
+    type: "counter",
+    help: "Unary calls answered by this server, by method and result.",
+    samples: ({ rpcs = [] }) =>
+      rpcs.flatMap(({ method, results }) => byLabel("result", results, { method })),
+  },
+];
+
+function ofShards(
+  name: string,
+  help: string,
+  samplesOf: (shard: PlacementMetrics) => readonly Sample[],
+): Series {
+  const type = name.endsWith("_total") ? "counter" : "gauge";
+  return {
+    name: `cadastre_${name}`,
+    type,
+    help,
+    samples: ({ placement = [] }) => placement.flatMap(samplesOf),
+  };
+}
+
+function byKeyspace(
+  shard: PlacementMetrics,
+  count: "rangeCount" | "unownedCount",
+): readonly Sample[] {
+  return shard.keyspaces.map((one) => ({
+    labels: { ...groupLabel(shard), keyspace: one.name, placement: one.placement },
+    value: one[count],
+  }));
+}
+
 function gauge(name: string, help: string, valueOf: (group: GroupMetrics) => number): Series {
   return {
     name: `cadastre_${name}`,
@@ -167,15 +232,19 @@ export function byLabel(
 
 function histogramText(
   { name, help }: { readonly name: string; readonly help: string },
-  { boundsSeconds, counts, sumSeconds }: HistogramSnapshot,
+  histograms: readonly { readonly labels: Labels; readonly times: HistogramSnapshot }[],
 ): string {
-  let total = 0;
-  const buckets = [...boundsSeconds, Infinity].map((bound, index) => {
-    total += counts[index] ?? 0;
-    return `${name}_bucket{le="${numberText(bound)}"} ${total}\n`;
+  const texts = histograms.map(({ labels, times: { boundsSeconds, counts, sumSeconds } }) => {
+    let total = 0;
+    const buckets = [...boundsSeconds, Infinity].map((bound, index) => {
+      total += counts[index] ?? 0;
+      return `${name}_bucket${labelsText({ ...labels, le: numberText(bound) })} ${total}\n`;
+    });
+    const own = labelsText(labels);
+    const sums = `${name}_sum${own} ${numberText(sumSeconds)}\n${name}_count${own} ${total}\n`;
+    return buckets.join("") + sums;
   });
-  const sums = `${name}_sum ${numberText(sumSeconds)}\n${name}_count ${total}\n`;
-  return `${headText(name, "histogram", help)}${buckets.join("")}${sums}`;
+  return texts.length === 0 ? "" : headText(name, "histogram", help) + texts.join("");
 }
 
 function headText(name: string, type: string, help: string): string {

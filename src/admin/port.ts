@@ -49,6 +49,35 @@ export interface MetricsSnapshot {
     readonly results: Readonly<Record<string, number>>;
     readonly sentBytes: number;
   };
+  /** These three are absent on a server without groups. */
+  readonly clusterVersion?: number;
+  readonly placement?: readonly PlacementMetrics[];
+  readonly rpcs?: readonly RpcMetrics[];
+}
+
+/** Of one shard. */
+export interface PlacementMetrics {
+  readonly group: number;
+  readonly keyspaces: readonly {
+    readonly name: string;
+    readonly placement: "auto" | "manual";
+    readonly rangeCount: number;
+    readonly unownedCount: number;
+  }[];
+  /** Registered storage nodes by state: up, silent, down. */
+  readonly nodes: Readonly<Record<string, number>>;
+  readonly leaseExpiries: number;
+  /** By cause. */
+  readonly ownerChanges: Readonly<Record<string, number>>;
+  /** Decided by this server's planner, by reason. */
+  readonly moves: Readonly<Record<string, number>>;
+}
+
+export interface RpcMetrics {
+  readonly method: string;
+  /** "OK", or the error's reason. */
+  readonly results: Readonly<Record<string, number>>;
+  readonly times: HistogramSnapshot;
 }
 
 export interface GroupMetrics {

@@ -317,27 +317,44 @@ export function oneForm<T>(formOf: (value: T) => number, forms: readonly Codec<T
   };
 }
 
+type Content<U, K> = Omit<Extract<U, { readonly kind: K }>, "kind">;
+
+/** A second encoding of a variant, under its own tag, for values that have a field added later. */
+interface LaterForm<T> {
+  readonly tag: number;
+  readonly when: keyof T;
+  readonly codec: Codec<T>;
+}
+
 type Variants<U extends { readonly kind: string }> = {
   readonly [K in U["kind"]]: readonly [
     tag: number,
-    codec: Codec<Omit<Extract<U, { readonly kind: K }>, "kind">>,
+    codec: Codec<Content<U, K>>,
+    later?: LaterForm<Content<U, K>>,
   ];
 };
 
 /** A union on `kind`: a byte that is never given a second meaning, then that variant's fields. */
 export function union<U extends { readonly kind: string }>(variants: Variants<U>): Codec<U> {
-  const byKind = variants as Readonly<Record<string, readonly [number, Codec<unknown>]>>;
+  type Loose = Readonly<Record<string, unknown>>;
+  const byKind = variants as unknown as Readonly<
+    Record<string, readonly [number, Codec<unknown>, LaterForm<Loose>?]>
+  >;
   const byTag = new Map<number, readonly [string, Codec<unknown>]>();
-  for (const [kind, [tag, codec]] of Object.entries(byKind)) {
-    assert(!byTag.has(tag), `a tag has one meaning: ${tag}`);
-    byTag.set(tag, [kind, codec]);
+  for (const [kind, [tag, codec, later]] of Object.entries(byKind)) {
+    for (const form of later === undefined ? [{ tag, codec }] : [{ tag, codec }, later]) {
+      assert(!byTag.has(form.tag), `a tag has one meaning: ${form.tag}`);
+      byTag.set(form.tag, [kind, form.codec]);
+    }
   }
   return {
     write: (writer, value) => {
       const variant = byKind[value.kind];
       if (variant === undefined) broken("a variant is declared", value.kind);
-      writer.byte(variant[0]);
-      variant[1].write(writer, value);
+      const later = variant[2];
+      const isLater = later !== undefined && (value as Loose)[later.when] !== undefined;
+      writer.byte(isLater ? later.tag : variant[0]);
+      (isLater ? later.codec : variant[1]).write(writer, value);
     },
     read: (reader) => {
       const tag = reader.byte();

@@ -6,7 +6,7 @@
  * as it is. One client may be shared by a whole process.
  */
 
-import type { GroupId, Revision } from "../base/brands.ts";
+import { type GroupId, type Revision, ROOT_GROUP } from "../base/brands.ts";
 import { RECENT_REVISION_MS } from "../base/request-timing.ts";
 import type { Prng } from "../base/prng.ts";
 import type * as api from "../wire/api.ts";
@@ -36,6 +36,7 @@ import type { RouteCacheOptions } from "./routing/types.ts";
 import { type ScanInput, scanRanges } from "./scan.ts";
 import { SeenRevisions } from "./seen-revisions.ts";
 import { Servers } from "./servers.ts";
+import { VersionGate } from "./version-gate.ts";
 import { watchFrames, type WatchOptions } from "./watch.ts";
 
 const DEFAULT_DEADLINE_MS = 5_000;
@@ -191,7 +192,16 @@ export class Client {
       defaultDeadlineMs,
       closed: this.#closing.signal,
     });
+    const gate = new VersionGate({
+      clock,
+      timers,
+      closed: this.#closing.signal,
+      defaultDeadlineMs,
+      readStatus: (options) => readStatus(this.#methods, ROOT_GROUP, options),
+      reachQuorum: (options) => this.keyspaces.listKeyspaces({ pageSize: 1 }, options),
+    });
     return {
+      requireVersion: (feature, options) => gate.require(feature, options),
       call: async (spec, options) => {
         const answer = await caller.call(spec, options);
         this.#learnLeaderAddresses();

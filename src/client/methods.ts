@@ -6,6 +6,7 @@
 import { type GroupId, ROOT_GROUP } from "../base/brands.ts";
 import { WHOLE_SPAN } from "../base/span.ts";
 import type * as api from "../wire/api.ts";
+import { usesPlacement } from "../wire/api-keyspaces.ts";
 import type { CallOptions, CallSpec } from "./call.ts";
 import { hashedAnswer } from "./hashed-answer.ts";
 import type {
@@ -28,6 +29,8 @@ export interface MethodCore {
     options: CallOptions,
     run: (requestId: api.RequestId, options: CallOptions) => Promise<Answer>,
   ): Promise<Answer>;
+  /** Throws DENIED unless the cluster has the features of version 2. */
+  requireVersion(feature: string, options: CallOptions): Promise<void>;
   /** Throws NOT_FOUND. */
   groupOfKeyspace(keyspace: string, options: CallOptions): Promise<GroupId>;
   /** undefined: not heard of yet. */
@@ -122,7 +125,8 @@ export function directoryMethods(core: MethodCore): ClientDirectory {
 export function ownershipMethods(core: MethodCore): ClientOwnership {
   return {
     register: (input, options = {}) =>
-      core.withRequestId(input.requestId, ROOT_GROUP, options, (requestId, left) => {
+      core.withRequestId(input.requestId, ROOT_GROUP, options, async (requestId, left) => {
+        if (input.keyspaces?.length) await core.requireVersion("naming a node's keyspaces", left);
         const request = { ...input, requestId, start: input.start };
         return core.call(
           mutation("register", ROOT_GROUP, (s, c) => s.ownership.register(request, c), requestId),
@@ -178,6 +182,47 @@ export function ownershipMethods(core: MethodCore): ClientOwnership {
       );
     },
     ...boundsMethods(core),
+    ...nodeMethods(core),
+  };
+}
+
+type NodeMethods = Pick<
+  ClientOwnership,
+  "drainNode" | "removeNode" | "describeNode" | "explainRange"
+>;
+
+function nodeMethods(core: MethodCore): NodeMethods {
+  return {
+    drainNode: (input, options = {}) =>
+      core.withRequestId(input.requestId, ROOT_GROUP, options, async (requestId, left) => {
+        await core.requireVersion("draining a node", left);
+        const request = { ...input, requestId };
+        return core.call(
+          mutation("drainNode", ROOT_GROUP, (s, c) => s.ownership.drainNode(request, c), requestId),
+          left,
+        );
+      }),
+    removeNode: async (request, options = {}) => {
+      await core.requireVersion("removing a node", options);
+      return core.call(
+        mutation("removeNode", ROOT_GROUP, (s, c) => s.ownership.removeNode(request, c)),
+        options,
+      );
+    },
+    describeNode: async (request, options = {}) => {
+      await core.requireVersion("draining or removing a node", options);
+      return core.call(
+        read("describeNode", (s, c) => s.ownership.describeNode(request, c)),
+        options,
+      );
+    },
+    explainRange: async (request, options = {}) => {
+      await core.requireVersion("explaining placement", options);
+      return core.call(
+        read("explainRange", (s, c) => s.ownership.explainRange(request, c)),
+        options,
+      );
+    },
   };
 }
 
@@ -209,6 +254,9 @@ export function keyspacesMethods(core: MethodCore): ClientKeyspaces {
   return {
     createKeyspace: (input, options = {}) =>
       core.withRequestId(input.requestId, ROOT_GROUP, options, async (requestId, left) => {
+        if (usesPlacement(input) || input.splitKeys?.length) {
+          await core.requireVersion("automatic placement", left);
+        }
         const request = { ...input, requestId };
         const send: Send<api.CreateKeyspaceAnswer> = (s, c) =>
           s.keyspaces.createKeyspace(request, c);
@@ -220,12 +268,19 @@ export function keyspacesMethods(core: MethodCore): ClientKeyspaces {
         return answer;
       }),
     updateKeyspace: (input, options = {}) =>
-      core.withRequestId(input.requestId, ROOT_GROUP, options, (requestId, left) => {
-        const request = { ...input, requestId };
+      core.withRequestId(input.requestId, ROOT_GROUP, options, async (requestId, left) => {
+        if (input.placement !== undefined) await core.requireVersion("automatic placement", left);
+        const { leaseDurationMs = 0, renewIntervalMs = 0 } = input;
+        const request = { ...input, requestId, leaseDurationMs, renewIntervalMs };
         const send: Send<api.UpdateKeyspaceAnswer> = (s, c) =>
           s.keyspaces.updateKeyspace(request, c);
         return core.call(mutation("updateKeyspace", ROOT_GROUP, send, requestId), left);
       }),
+    deleteKeyspace: async (request, options = {}) => {
+      await core.requireVersion("deleting a keyspace", options);
+      const send: Send<api.DeleteKeyspaceAnswer> = (s, c) => s.keyspaces.deleteKeyspace(request, c);
+      return core.call(mutation("deleteKeyspace", ROOT_GROUP, send), options);
+    },
     listKeyspaces: async (input, options = {}) => {
       const request = pageRequest(input);
       const rest = { group: ROOT_GROUP, presentState: request.pageToken === "" };

@@ -68,6 +68,15 @@ export interface ClientOwnership {
   >;
   /** An owner's answer to a wish for other bounds that it does not follow. */
   readonly refuseBounds: Call<api.RefuseBoundsRequest, { readonly header: api.Header }>;
+  /** Starts or ends a drain and returns at once; `describeNode` tells how far it is. */
+  readonly drainNode: Call<
+    Loose<api.DrainNodeRequest, "requestId">,
+    { readonly header: api.Header }
+  >;
+  /** Frees a node id. Name the `incarnation`, so that a retry after a lost answer succeeds. */
+  readonly removeNode: Call<api.RemoveNodeRequest, { readonly header: api.Header }>;
+  readonly describeNode: Call<api.DescribeNodeRequest, api.DescribeNodeAnswer>;
+  readonly explainRange: Call<api.ExplainRangeRequest, api.ExplainRangeAnswer>;
 }
 
 /** Plain releases leave all but the id, the epoch and the `descriptorRevision` out. */
@@ -85,11 +94,13 @@ export interface ClientKeyspaces {
     Loose<api.CreateKeyspaceRequest, "requestId">,
     api.CreateKeyspaceAnswer
   >;
-  /** Changes the lease terms; see the proto. */
+  /** Changes the lease terms or the placement; see the proto. */
   readonly updateKeyspace: Call<
-    Loose<api.UpdateKeyspaceRequest, "requestId">,
+    Loose<api.UpdateKeyspaceRequest, "requestId" | "leaseDurationMs" | "renewIntervalMs">,
     api.UpdateKeyspaceAnswer
   >;
+  /** Starts a deletion. Call it again with the answer's `keyspaceId` until `deleted` is true. */
+  readonly deleteKeyspace: Call<api.DeleteKeyspaceRequest, api.DeleteKeyspaceAnswer>;
   readonly listKeyspaces: Call<Partial<api.PageRequest>, api.ListKeyspacesAnswer>;
   readonly defineRanges: Call<Loose<api.DefineRangesRequest, "requestId">, api.DefineRangesAnswer>;
   readonly stageImport: Call<api.StageImportRequest, api.StageImportAnswer>;

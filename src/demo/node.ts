@@ -35,6 +35,8 @@ export interface NodeOptions {
   readonly address: string;
   /** host:port of the store that nodes share; undefined: this node keeps the values. */
   readonly storeAddress?: string | undefined;
+  /** The keyspaces that automatic placement may give it ranges of. Default: all. */
+  readonly keyspaces?: readonly string[] | undefined;
 }
 
 /** A storage node at work. */
@@ -56,6 +58,7 @@ export async function startNode(options: NodeOptions): Promise<RunningNode> {
     client: directory,
     nodeId,
     addresses: [address],
+    keyspaces: options.keyspaces,
     dataUuid: data.dataUuid,
     start: data.start,
     voidProof: () => data.voidProof(),
@@ -77,7 +80,8 @@ export async function startNode(options: NodeOptions): Promise<RunningNode> {
   return {
     seat,
     close: async () => {
-      await seat.close({ release: true, drain });
+      await seat.leave();
+      await drain();
       await store.close();
       await data.close();
     },

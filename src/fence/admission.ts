@@ -41,6 +41,8 @@ export interface FenceToken {
   readonly keyspace: string;
   readonly span: Span;
   readonly epoch: Epoch;
+  /** Data written under an epoch up to this one is of a deleted keyspace with the same name. */
+  readonly epochFloor?: Epoch | undefined;
 }
 
 /**
@@ -115,7 +117,9 @@ export class GuardAdmission implements Admission {
 
   fenceToken(): FenceToken {
     const { keyspace, span } = this.descriptor;
-    return { keyspace, span, epoch: this.epoch };
+    const { epochFloor } = this.#hold.record;
+    const token = { keyspace, span, epoch: this.epoch };
+    return epochFloor === undefined ? token : { ...token, epochFloor };
   }
 
   assertStillHeld(): Result<undefined, Refusal> {

@@ -344,7 +344,9 @@ export class GroupSeat {
 
   #eventRange({ epoch, record }: Hold): EventRange {
     const { keyspace, rangeId, span } = record.descriptor;
-    return { group: this.keeper.group, keyspace, rangeId, span, epoch };
+    const { epochFloor } = record;
+    const range = { group: this.keeper.group, keyspace, rangeId, span, epoch };
+    return epochFloor === undefined ? range : { ...range, epochFloor };
   }
 
   /** Expiry is decided here: when the next deadline has passed, with no message from anywhere. */

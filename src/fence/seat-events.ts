@@ -15,6 +15,8 @@ export interface EventRange {
   readonly rangeId: string;
   readonly span: Span;
   readonly epoch: Epoch;
+  /** Data written under an epoch up to this one is of a deleted keyspace with the same name. */
+  readonly epochFloor?: Epoch | undefined;
 }
 
 /** `atMs` is the process's monotonic clock. */

@@ -25,6 +25,8 @@ export interface SeatOptions {
   readonly labels?: Readonly<Record<string, string>> | undefined;
   /** In units of the operator's choice; 0: not stated. */
   readonly capacity?: number | undefined;
+  /** The keyspaces that automatic placement may give this node ranges of. Default: all. */
+  readonly keyspaces?: readonly string[] | undefined;
   /**
    * Of the node's data directory, as this process has it open. Left out, a restarted process waits
    * until the leases of the one before it have run out.

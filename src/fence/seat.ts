@@ -11,7 +11,7 @@ import { type Bytes, utf8ToBytes } from "../base/bytes.ts";
 import { Prng } from "../base/prng.ts";
 import type { Result } from "../base/result.ts";
 import { Backoff } from "../client/backoff.ts";
-import { CoordinationError } from "../client/errors.ts";
+import { asCoordinationError, CoordinationError } from "../client/errors.ts";
 import { type LinkedAbort, linkAborts, sleep } from "../client/wait.ts";
 import type { Owner, Refusal, RegisterAnswer } from "../wire/api.ts";
 import type { Reason } from "../wire/errors.ts";
@@ -20,6 +20,7 @@ import { type DrainLeft, GroupSeat, refusedHere } from "./group-seat.ts";
 import type { Admission, JointAdmission } from "./admission.ts";
 import { admit, admitAll, type GuardRequest, type GuardWorld } from "./guard.ts";
 import { holdKindAt, isServable } from "./hold.ts";
+import { handRangesOver } from "./leaving.ts";
 import { type SeatHold, toSeatHold } from "./seat-hold.ts";
 import {
   refusedEvent,
@@ -44,8 +45,8 @@ const DRAIN_MS = 5_000;
  */
 export async function takeSeat(options: SeatOptions): Promise<Seat> {
   const { client, clock, nodeId, dataUuid, addresses, signal, start } = options;
-  const { zone = "", labels = {}, capacity = 0 } = options;
-  const request = { nodeId, dataUuid, addresses, zone, labels, capacity, start };
+  const { zone = "", labels = {}, capacity = 0, keyspaces } = options;
+  const request = { nodeId, dataUuid, addresses, zone, labels, capacity, start, keyspaces };
   const endMs = clock.nowMs() + (options.registerDeadlineMs ?? REGISTER_DEADLINE_MS);
   const register = (): Promise<RegisterAnswer> =>
     client.ownership.register(request, { deadlineMs: endMs - clock.nowMs(), signal });
@@ -255,6 +256,23 @@ export class Seat {
     const ended = this.#stopping.signal;
     await untilDrained(given, { clock, timers, drainMs, ended }, onProgress);
     await tellAll(given);
+  }
+
+  /**
+   * Shuts down without an outage. The cluster hands this node's ranges of auto keyspaces over to
+   * other nodes while it goes on serving, for at most `timeoutMs` (default 20,000). Then the rest
+   * is drained and released, and the seat is closed. Never throws for a cluster that can't be told.
+   */
+  async leave(options: { readonly timeoutMs?: number | undefined } = {}): Promise<void> {
+    const owner = { nodeId: this.nodeId, incarnation: this.incarnation };
+    const report = (error: unknown): void => {
+      this.#emit(refusedEvent("release", asCoordinationError(error)));
+    };
+    await handRangesOver(this.#options, owner, options.timeoutMs, this.#acting.signal).catch(
+      report,
+    );
+    if (!this.#stopping.signal.aborted) await this.drain().catch(report);
+    await this.close({ release: true });
   }
 
   /**

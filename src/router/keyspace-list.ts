@@ -11,7 +11,7 @@ import { PAGE_SIZE_MAX } from "../wire/limits.ts";
 import { notHeard, OWN_CALL, relayedAnswer, stalenessOf, type Upstream } from "./upstream.ts";
 
 export class KeyspaceList {
-  /** By name, of all that were ever listed. */
+  /** By name, as of the last list. */
   readonly ids: Map<string, number> = new Map();
   readonly #upstream: Upstream;
   #copy: ListKeyspacesAnswer | undefined;
@@ -37,7 +37,8 @@ export class KeyspaceList {
 
   /** The name of one that can be read; undefined: none is known. */
   get anyReady(): string | undefined {
-    return this.#copy?.keyspaces.find(({ state }) => state === "ready")?.name;
+    return this.#copy?.keyspaces.find(({ deleting, state }) => state === "ready" && !deleting)
+      ?.name;
   }
 
   /** undefined: the copy does not list it. */
@@ -86,6 +87,7 @@ export class KeyspaceList {
     this.#copy = answer.value;
     this.#byId = new Map(keyspaces.map((keyspace) => [keyspace.keyspaceId, keyspace]));
     this.#currentAtMs = sentAtMs - (staleness ? (staleness.confirmedMsAgo ?? Infinity) : 0);
+    this.ids.clear();
     for (const { keyspaceId, name } of keyspaces) this.ids.set(name, keyspaceId);
     return this.#isReachable ? undefined : notHeard();
   }

@@ -28,18 +28,22 @@ export class Mirror {
   readonly addresses: AddressLog = new AddressLog();
   /** Of the last frame. */
   header: Header;
-  readonly #keyspaceIds: ReadonlyMap<string, number>;
+  readonly #listedIds: ReadonlyMap<string, number>;
+  /** A keyspace keeps its id here until its ranges are gone, even if the list is ahead of that. */
+  readonly #keyspaceIds = new Map<string, number>();
+  /** For keyspaces that were deleted before they were ever listed. Far above any real id. */
+  #lastSpareId = 2 ** 48;
   readonly #keyspaces = numberMap<number, { readonly ranges: Ranges }>();
   readonly #routes = new Recent<Mirrored, Route>(ROUTES_KEPT);
 
   /**
-   * With the header of the snapshot that is applied next. Whoever applies a frame sees to it that
-   * `keyspaceIds` has its keyspaces: tokens are bound to these numbers.
+   * With the header of the snapshot that is applied next. Whoever applies a frame with a new
+   * keyspace refreshes `keyspaceIds` first: tokens are bound to these numbers.
    */
   constructor(header: Header, keyspaceIds: ReadonlyMap<string, number>, bounds: HistoryBounds) {
     this.history = new EventHistory({ start: header.revision, ...bounds });
     this.header = header;
-    this.#keyspaceIds = keyspaceIds;
+    this.#listedIds = keyspaceIds;
   }
 
   apply(frame: WatchFrame): void {
@@ -50,12 +54,14 @@ export class Mirror {
     switch (frame.kind) {
       case "snapshot":
         this.#keyspaces.clear();
+        this.#keyspaceIds.clear();
         for (const range of frame.ranges) this.#put(range);
         if (isNewer) history.reset(frame.header.revision);
         return;
       case "changes":
         for (const { changes, revision } of frame.revisions) {
           history.add(revision, this.#carryOut(changes));
+          this.#dropEmptied(changes);
         }
         return;
       case "progress":
@@ -65,6 +71,10 @@ export class Mirror {
 
   records(filter: WatchFilter): readonly Mirrored[] {
     return matchingRecords(filter, this.#keyspaces.entries());
+  }
+
+  has(keyspaceId: number): boolean {
+    return this.#keyspaces.has(keyspaceId);
   }
 
   /** undefined: it was not told of. Not to be kept over an await: a snapshot replaces it. */
@@ -106,6 +116,16 @@ export class Mirror {
     return events;
   }
 
+  /** Ranges tile a keyspace, so one without any was deleted. */
+  #dropEmptied(changes: readonly RangeChange[]): void {
+    const name = changes.findLast(({ after }) => after === undefined)?.before?.descriptor.keyspace;
+    const source = name === undefined ? undefined : this.keyspace(name);
+    if (name === undefined || source === undefined) return;
+    if (this.#keyspaces.get(source.keyspaceId)?.ranges.size !== 0) return;
+    this.#keyspaces.delete(source.keyspaceId);
+    this.#keyspaceIds.delete(name);
+  }
+
   #put(told: RangeRecord): Mirrored {
     const record = this.#toMirrored(told);
     this.#rangesOf(record).set(record.startKey, { record });
@@ -132,7 +152,9 @@ export class Mirror {
   #toMirrored(told: RangeRecord): Mirrored {
     const { descriptor, intendedNodeId, successor } = told;
     const { keyspace, owner, rangeId, span } = descriptor;
-    const keyspaceId = defined(this.#keyspaceIds.get(keyspace), "a frame's keyspaces are known");
+    const keyspaceId =
+      this.#keyspaceIds.get(keyspace) ?? this.#listedIds.get(keyspace) ?? ++this.#lastSpareId;
+    this.#keyspaceIds.set(keyspace, keyspaceId);
     return { rangeId, keyspaceId, ...span, owner, successor, intendedNodeId, told };
   }
 }

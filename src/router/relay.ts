@@ -170,9 +170,10 @@ export class Relay {
     });
   }
 
+  /** A name may be reused, so the id of a new keyspace comes from a list that is newer than it. */
   async #learnKeyspaces(frame: WatchFrame, signal: AbortSignal): Promise<void> {
     while (!signal.aborted && !this.#knowsKeyspaces(frame)) {
-      await this.keyspaces.refresh();
+      if ((await this.keyspaces.refresh()) === undefined) return;
       if (!this.#knowsKeyspaces(frame)) await sleep(this.#options.timers, RETRY_MS, signal);
     }
   }
@@ -190,11 +191,15 @@ export class Relay {
 
   #knowsKeyspaces(frame: WatchFrame): boolean {
     if (frame.kind === "progress") return true;
-    const ranges =
-      frame.kind === "snapshot"
-        ? frame.ranges
-        : frame.revisions.flatMap(({ changes }) => changes.flatMap(({ after }) => after ?? []));
-    return ranges.every(({ descriptor }) => this.keyspaces.ids.has(descriptor.keyspace));
+    if (frame.kind === "changes") {
+      const changes = frame.revisions.flatMap((revision) => revision.changes);
+      return changes.every(({ cause }) => cause !== "keyspaceCreated");
+    }
+    // Another epoch floor under the same name shows that it is another keyspace.
+    return frame.ranges.every(({ descriptor: { keyspace }, epochFloor }) => {
+      const known = this.#mirror?.keyspace(keyspace)?.ranges.floor(EMPTY_BYTES)?.[1].record;
+      return this.keyspaces.ids.has(keyspace) && known?.told.epochFloor === epochFloor;
+    });
   }
 
   async #findFeed(keyspace: string | undefined): ReturnType<FindFeed<Mirrored>> {
@@ -204,7 +209,7 @@ export class Relay {
     const mayBeNew = keyspace === undefined ? ids.size === 0 : !ids.has(keyspace);
     const refused = mayBeNew ? await this.keyspaces.refresh() : undefined;
     if (refused !== undefined) return failed(refused);
-    const feed = this.#feedOf(mirror, keyspace ?? ids.keys().next().value);
+    const feed = this.#feedOf(mirror, keyspace ?? this.keyspaces.anyReady);
     if (keyspace === undefined) return ok({ feed, keyspaceId: undefined });
     if (ids.has(keyspace)) return ok({ feed, keyspaceId: ids.get(keyspace) });
     const message = `there is no keyspace "${keyspace}"; create it first, or check the name`;
@@ -225,8 +230,13 @@ export class Relay {
         if (goal !== "present") return this.#waitFor(mirror, goal, endMs);
         if (keyspace === undefined) return undefined;
         const present = await this.#presentRevision(keyspace, timeoutMs);
-        return present.ok ? this.#waitFor(mirror, present.value, endMs) : present.error;
+        if (present.ok) return this.#waitFor(mirror, present.value, endMs);
+        if (present.error.reason !== "NOT_FOUND") return present.error;
+        // It was deleted a moment ago. The next attempt goes by a list that says so.
+        await this.keyspaces.refresh();
+        return notHeard();
       },
+      isDeleted: (keyspaceId) => !mirror.has(keyspaceId),
       records: (filter) => mirror.records(filter),
       header: (revision) => ({ ...relayedHeader(mirror.header), revision }),
       toRangeRecord: ({ told }) => told,

@@ -52,6 +52,9 @@ export function adminPort(options: AdminPortOptions): AdminPort {
       renewals: core.renewalCounts(),
       logSync: syncHistogram(),
       snapshotSends: options.snapshotSends(),
+      clusterVersion: core.groups.rootState.version,
+      placement: core.placementMetrics(),
+      rpcs: core.rpcMetrics(),
     }),
     status: () => toAdminStatus(options.status()),
   };

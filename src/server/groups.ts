@@ -5,6 +5,7 @@
 
 import { defined } from "../base/assert.ts";
 import { type GroupId, type LogIndex, ROOT_GROUP, type ServerId } from "../base/brands.ts";
+import { SUPPORTED_VERSION } from "../base/cluster-version.ts";
 import { EventHistory, HISTORY, type HistoryBounds } from "../fanout/history.ts";
 import type { GroupMachine } from "../machine/group.ts";
 import { RootMachine } from "../machine/root/machine.ts";
@@ -31,6 +32,7 @@ import { Turns } from "../replica/turns.ts";
 import type { Abstention } from "../wire/api.ts";
 import type { ClusterServers } from "./cluster-servers.ts";
 import type { ServerConfig } from "./config/schema.ts";
+import { OwnershipCounts } from "./placement/ownership-counts.ts";
 import { AddressLog } from "./watch/address-log.ts";
 import { Beats } from "./watch/beats.ts";
 import type { ClusterGroups, ShardGroup } from "./services/cluster-groups.ts";
@@ -88,6 +90,8 @@ export interface GroupsOptions {
   readonly raftBounds?: RaftBounds;
   /** Simulations hold the line up. */
   readonly slices?: ApplySlices;
+  /** Simulations run servers as if they were of an older release. */
+  readonly supportedVersion?: number;
 }
 
 export interface ServerGroups {
@@ -143,6 +147,8 @@ export function startGroups(options: GroupsOptions): ServerGroups {
       return rootMachine.state;
     },
     shards,
+    supportedVersion: options.supportedVersion ?? SUPPORTED_VERSION,
+    forwarder: options.forwarder,
     clock,
     timers,
     readSlices: new ReadSlices(timers),
@@ -161,9 +167,11 @@ function startShard(shared: Shared, group: GroupId): ShardGroup {
     const owner = { nodeId, incarnation: session.incarnation };
     addresses.put({ owner, addresses: session.addresses, revision: machine.revision });
   };
+  const counts = new OwnershipCounts();
   const access = startReplica(shared, machine, {
     onApplied: ({ revision, events, addressedNodeId }) => {
       history.add(revision, events);
+      if (events.length > 0) counts.note(events);
       if (addressedNodeId !== undefined) noteAddresses(addressedNodeId);
       // Renewals and other entries without events are no news to anybody.
       if (events.length > 0 || addressedNodeId !== undefined) news.tell();
@@ -183,6 +191,7 @@ function startShard(shared: Shared, group: GroupId): ShardGroup {
     },
     history,
     addresses,
+    counts,
     onNews: (run) => news.listen(run),
     onProgress: (run) => progress.listen(run),
   };

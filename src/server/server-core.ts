@@ -4,6 +4,7 @@
  */
 
 import { READ_INDEX_AGE_MS_MAX } from "../admin/checks.ts";
+import type { PlacementMetrics, RpcMetrics } from "../admin/port.ts";
 import type { GroupId, ServerId } from "../base/brands.ts";
 import type { ClusterRecord } from "../machine/root/types.ts";
 import { SETTLE_ELECTIONS } from "../replica/leader-spread.ts";
@@ -16,8 +17,10 @@ import { shardGroups } from "./data-store.ts";
 import { forwardedHandler } from "./forwarded.ts";
 import { type GroupsOptions, type ServerGroups, startGroups } from "./groups.ts";
 import { LeaderSpreader } from "./leader-spreader.ts";
+import { meteredServices } from "./metered-services.ts";
 import { OwnAddress } from "./own-address.ts";
 import { REMOVED } from "./participation.ts";
+import { placementDuties } from "./placement/duties.ts";
 import { gatedServices } from "./services/abstention.ts";
 import { type ClusterFacts, clusterService } from "./services/cluster.ts";
 import type { ClusterGroups } from "./services/cluster-groups.ts";
@@ -28,6 +31,7 @@ import { ownershipService } from "./services/ownership.ts";
 import { ProxiedReads } from "./services/proxied-reads.ts";
 import { RenewalBatcher } from "./services/renewal-batcher.ts";
 import { RootDuties } from "./services/root-duties.ts";
+import { answerVersion } from "./services/versions.ts";
 import { Drain } from "./watch/news.ts";
 import { OpenWatches } from "./watch/open-watches.ts";
 import { shardFeeds } from "./watch/shard-feed.ts";
@@ -72,10 +76,12 @@ export interface ServerCore extends ServerGroups {
   watches(): number;
   /** Renewals of sessions, by how they ended. */
   renewalCounts(): Readonly<Record<string, number>>;
+  placementMetrics(): readonly PlacementMetrics[];
+  rpcMetrics(): readonly RpcMetrics[];
 }
 
 export function createServerCore(options: ServerCoreOptions): ServerCore {
-  const { config, clock, timers, logger, spreadsLeaders = () => true } = options;
+  const { config, clock, logger, spreadsLeaders = () => true } = options;
   let runDuties = (): void => {};
   const servers = options.servers ?? new ClusterServers(config);
   const started = startGroups({ ...options, servers, onRootApplied: () => runDuties() });
@@ -87,21 +93,16 @@ export function createServerCore(options: ServerCoreOptions): ServerCore {
   });
   const ownAddress = new OwnAddress({ servers, root: groups.root, clock, logger });
   runDuties = () => duties.run();
-  const renewals = new Map<GroupId, RenewalBatcher>();
-  for (const [group, shard] of groups.shards) {
-    const { access } = shard;
-    const intervalMs = RENEWAL_INTERVAL_MS;
-    const termsBytes = (): number => shard.state.keyspaces.size * LEASE_TERM_BYTES;
-    renewals.set(group, new RenewalBatcher({ access, clock, timers, intervalMs, termsBytes }));
-  }
+  const renewals = renewalBatchers(groups);
+  const placement = placementDuties(groups, config.nodes?.expireAfterMs ?? 0, logger);
   const openWatches = new OpenWatches();
   const clusterFacts = clusterFactsOf({ ...options, servers, abstention: () => abstention() });
   const abstention = (): Abstention | undefined =>
     options.abstention?.() ?? (isRemoved(groups) ? REMOVED : undefined);
   const takesPart = (): boolean => abstention() === undefined;
   const services = {
-    directory: directoryService(groups, watchesOf(groups, options, openWatches)),
-    ownership: ownershipService(groups, renewals),
+    directory: directoryService(groups, watchesOf(groups, options, openWatches), placement.sources),
+    ownership: ownershipService(groups, renewals, placement.sources),
     keyspaces: keyspacesService(groups),
     cluster: clusterService(groups, clusterFacts, logger, openWatches),
   };
@@ -111,23 +112,40 @@ export function createServerCore(options: ServerCoreOptions): ServerCore {
   const others = (): readonly ServerId[] => servers.others;
   const reads = new ProxiedReads(services, { forwarder, clock, others, self: groups.self });
   const onForward = forwardedHandler(groups, renewals, reads);
+  const gated = gatedServices(reads.cover(services), services.cluster.getStatus, abstention);
+  const metered = meteredServices(gated, clock);
   return {
     ...started,
-    services: gatedServices(reads.cover(services), services.cluster.getStatus, abstention),
+    services: metered.services,
     clusterFacts,
-    onForward: async (call) => (takesPart() ? onForward(call) : ABSTAINING),
+    onForward: async (call) =>
+      answerVersion(groups, call) ?? (takesPart() ? onForward(call) : ABSTAINING),
     tick: () => {
       // Also of a server that was removed: calls under way wait for their answer.
       host.tick();
       if (!takesPart()) return;
       duties.run();
+      placement.tick();
       ownAddress.tick();
       probe();
       spreader.tick(spreadsLeaders());
     },
     watches: () => openWatches.count,
+    placementMetrics: () => placement.metrics(),
+    rpcMetrics: () => metered.metrics(),
     renewalCounts: () => sumCounts([...renewals.values()]),
   };
+}
+
+function renewalBatchers({ clock, shards, timers }: ClusterGroups): Map<GroupId, RenewalBatcher> {
+  const renewals = new Map<GroupId, RenewalBatcher>();
+  for (const [group, shard] of shards) {
+    const { access } = shard;
+    const intervalMs = RENEWAL_INTERVAL_MS;
+    const termsBytes = (): number => shard.state.keyspaces.size * LEASE_TERM_BYTES;
+    renewals.set(group, new RenewalBatcher({ access, clock, timers, intervalMs, termsBytes }));
+  }
+  return renewals;
 }
 
 /** It has a part in no group. Where it was never told of any members, nobody tells it so either. */

@@ -71,6 +71,8 @@ export interface RangeRecord {
   readonly untrustedNodeId: string | undefined;
   /** undefined: no other bounds are wished of the owner. */
   readonly wish: BoundsWish | undefined;
+  /** Data written under an epoch up to this one is of a deleted keyspace with the same name. */
+  readonly epochFloor?: Epoch | undefined;
 }
 
 /** Other bounds that are wished of a range's owner. */

@@ -16,7 +16,25 @@ export type HashFunction = "given" | "xxh64" | "murmur3-cassandra" | "crc16-redi
 export type LeaseMode = "exclusive" | "affinity";
 export type DataKind = "none" | "shared" | "local";
 
-export interface KeyspaceRecord {
+export type Placement = "manual" | "auto";
+
+/** Who places a keyspace's ranges, and by which rules. What is left out has its default. */
+export interface PlacementSettings {
+  /** Default "manual". */
+  readonly placement?: Placement | undefined;
+  /** How long a range whose lease has ended waits for its last owner. Default 0. */
+  readonly reassignAfterMs?: number | undefined;
+  /** Only storage nodes with all these labels get ranges. */
+  readonly requiredLabels?: Readonly<Record<string, string>> | undefined;
+}
+
+/** Whether any setting differs from its default, so that cluster version 2 is needed. */
+export function usesPlacement(settings: PlacementSettings): boolean {
+  const { placement, reassignAfterMs = 0, requiredLabels = {} } = settings;
+  return placement === "auto" || reassignAfterMs > 0 || Object.keys(requiredLabels).length > 0;
+}
+
+export interface KeyspaceRecord extends PlacementSettings {
   readonly name: string;
   readonly keyspaceId: number;
   readonly kind: KeyspaceKind;
@@ -31,9 +49,12 @@ export interface KeyspaceRecord {
   readonly createdRevision: Revision;
   readonly rangeCount: number;
   readonly unownedCount: number;
+  readonly deleting?: boolean | undefined;
 }
 
-export interface CreateKeyspaceRequest {
+export interface CreateKeyspaceRequest extends PlacementSettings {
+  /** The first boundaries. An auto keyspace needs them here: its ranges are granted at once. */
+  readonly splitKeys?: readonly Bytes[] | undefined;
   readonly requestId: RequestId;
   readonly name: string;
   readonly kind: KeyspaceKind;
@@ -50,7 +71,8 @@ export interface CreateKeyspaceAnswer {
   readonly replayed: boolean;
 }
 
-export interface UpdateKeyspaceRequest {
+/** With `placement` all three settings are replaced, and a lease duration of 0 keeps the terms. */
+export interface UpdateKeyspaceRequest extends PlacementSettings {
   readonly requestId: RequestId;
   readonly keyspace: string;
   readonly leaseDurationMs: number;
@@ -61,6 +83,21 @@ export interface UpdateKeyspaceAnswer {
   readonly header: Header;
   readonly keyspace: KeyspaceRecord;
   readonly replayed: boolean;
+}
+
+export interface DeleteKeyspaceRequest {
+  readonly keyspace: string;
+  /** Makes a repeat safe: only the keyspace with this id is meant. */
+  readonly keyspaceId?: number | undefined;
+  /** Ends the leases of owned ranges instead of refusing. */
+  readonly force?: boolean | undefined;
+}
+
+export interface DeleteKeyspaceAnswer {
+  readonly header: Header;
+  readonly keyspaceId: number;
+  readonly deleted: boolean;
+  readonly waitMs: number;
 }
 
 export interface ListKeyspacesAnswer {
@@ -179,6 +216,9 @@ export interface ClusterStatus {
   readonly abstention: Abstention | undefined;
   /** Of the answering server's data directory. */
   readonly storeUuid: string;
+  /** As applied here, and the highest supported here (law 37). Absent means 1. */
+  readonly clusterVersion?: number | undefined;
+  readonly supportedVersion?: number | undefined;
 }
 
 export interface ChangeMembersRequest {

@@ -52,17 +52,22 @@ export interface OwnershipService {
   readonly setAddresses: Unary<api.SetAddressesRequest, { readonly header: api.Header }>;
   readonly accept: Unary<api.AcceptRequest, api.RangeEpochsAnswer>;
   readonly renew: Unary<api.RenewRequest, api.RenewAnswer>;
-  readonly grant: Unary<api.GrantRequest, api.GrantAnswer>;
+  readonly grant: Unary<api.ReceivedGrant, api.GrantAnswer>;
   readonly withdrawSuccessor: Unary<api.WithdrawSuccessorRequest, api.WithdrawSuccessorAnswer>;
   readonly release: Unary<api.ReleaseRequest, api.RangeEpochsAnswer>;
   readonly splitRange: Unary<api.SplitRangeRequest, api.BoundsAnswer>;
   readonly mergeRanges: Unary<api.MergeRangesRequest, api.BoundsAnswer>;
   readonly refuseBounds: Unary<api.RefuseBoundsRequest, { readonly header: api.Header }>;
+  readonly drainNode: Unary<api.DrainNodeRequest, { readonly header: api.Header }>;
+  readonly removeNode: Unary<api.RemoveNodeRequest, { readonly header: api.Header }>;
+  readonly describeNode: Unary<api.DescribeNodeRequest, api.DescribeNodeAnswer>;
+  readonly explainRange: Unary<api.ExplainRangeRequest, api.ExplainRangeAnswer>;
 }
 
 export interface KeyspacesService {
   readonly createKeyspace: Unary<api.CreateKeyspaceRequest, api.CreateKeyspaceAnswer>;
   readonly updateKeyspace: Unary<api.UpdateKeyspaceRequest, api.UpdateKeyspaceAnswer>;
+  readonly deleteKeyspace: Unary<api.DeleteKeyspaceRequest, api.DeleteKeyspaceAnswer>;
   readonly listKeyspaces: Unary<api.PageRequest, api.ListKeyspacesAnswer>;
   readonly defineRanges: Unary<api.DefineRangesRequest, api.DefineRangesAnswer>;
   readonly stageImport: Unary<api.StageImportRequest, api.StageImportAnswer>;

@@ -45,6 +45,10 @@ export type {
   HashFunction,
   LeaseMode,
   DataKind,
+  Placement,
+  PlacementSettings,
+  DeleteKeyspaceRequest,
+  DeleteKeyspaceAnswer,
   KeyspaceRecord,
   CreateKeyspaceRequest,
   CreateKeyspaceAnswer,
@@ -75,6 +79,14 @@ export type {
   WatchStatus,
   Abstention,
 } from "./api-keyspaces.ts";
+export type {
+  DrainNodeRequest,
+  RemoveNodeRequest,
+  DescribeNodeRequest,
+  DescribeNodeAnswer,
+  ExplainRangeRequest,
+  ExplainRangeAnswer,
+} from "./api-placement.ts";
 export type {
   WatchRequest,
   Cause,
@@ -158,6 +170,9 @@ export interface NodeRecord {
   readonly rangesOwned: number;
   readonly sessionRemainingMs: number;
   readonly rangesUntrusted: number;
+  /** Those that it serves; absent: all. */
+  readonly keyspaces?: readonly string[] | undefined;
+  readonly draining?: boolean | undefined;
 }
 
 export interface ListNodesAnswer {
@@ -177,6 +192,8 @@ export interface RegisterRequest {
   readonly labels: Readonly<Record<string, string>>;
   readonly capacity: number;
   readonly start: ProcessStart | undefined;
+  /** Those that automatic placement may give it ranges of; absent or empty: all. */
+  readonly keyspaces?: readonly string[] | undefined;
 }
 
 /** By it the directory tells that the process before this one is dead (law 13). */
@@ -330,6 +347,13 @@ export interface GrantRequest {
   readonly nowWhy: string | undefined;
   /** The nodes may begin with what they have. */
   readonly reOnboard: boolean;
+  /** Refuse a node that is known not to have a range's local data. */
+  readonly requireData?: boolean | undefined;
+}
+
+/** As a server takes it: callers without a library may leave the request id out. */
+export interface ReceivedGrant extends Omit<GrantRequest, "requestId"> {
+  readonly requestId: RequestId | undefined;
 }
 
 export interface GrantOutcome {

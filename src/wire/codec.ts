@@ -131,6 +131,20 @@ export function list<Domain, In, Out>(
   };
 }
 
+/** A list or map that callers may leave out, which is the same as an empty one. */
+export function unlessEmpty<Domain extends object, In, Out>(
+  empty: Domain,
+  codec: Codec<Domain, In, Out>,
+): Codec<Domain | undefined, In, Out> {
+  return {
+    toProto: (value) => codec.toProto(value ?? empty),
+    fromProto: (wire) => {
+      const value = codec.fromProto(wire);
+      return value instanceof Flaw || Object.keys(value).length > 0 ? value : undefined;
+    },
+  };
+}
+
 interface Range {
   readonly min?: number;
   readonly max?: number;

@@ -26,7 +26,7 @@ import {
   NAME_CHARS_MAX,
   OPEN_WATCHES_MAX,
 } from "./limits.ts";
-import type { MessageCodec } from "./shapes.ts";
+import type { In, MessageCodec, Out } from "./shapes.ts";
 
 export const getStatusRequest: MessageCodec<api.GetStatusRequest, "GetStatusRequest"> = {
   toProto: ({ linearizableGroup }) =>
@@ -95,7 +95,11 @@ const abstention: MessageCodec<api.Abstention, "Abstention"> = message({
   details: text({ max: LINE_CHARS_MAX }),
 });
 
-export const clusterStatus: MessageCodec<api.ClusterStatus, "GetStatusResponse"> = message({
+export const clusterStatus: MessageCodec<api.ClusterStatus, "GetStatusResponse"> = message<
+  api.ClusterStatus,
+  In<"GetStatusResponse">,
+  Out<"GetStatusResponse">
+>({
   header,
   clusterName: text({ max: ADDRESS_CHARS_MAX }),
   productVersion: text({ max: ADDRESS_CHARS_MAX }),
@@ -104,6 +108,8 @@ export const clusterStatus: MessageCodec<api.ClusterStatus, "GetStatusResponse">
   groups: list(groupStatus),
   abstention: optional(abstention),
   storeUuid: text({ max: NAME_CHARS_MAX }),
+  clusterVersion: unless(0, uint32()),
+  supportedVersion: unless(0, uint32()),
 });
 
 export const transferLeaderRequest: MessageCodec<

@@ -23,6 +23,7 @@ import {
   uint32,
   uint64,
   unless,
+  unlessEmpty,
 } from "./codec.ts";
 import {
   ADDRESS_CHARS_MAX,
@@ -30,13 +31,14 @@ import {
   KEY_BYTES_MAX,
   LABEL_VALUE_CHARS_MAX,
   LABELS_MAX,
+  SERVED_KEYSPACES_MAX,
   NAME_CHARS_MAX,
   PAGE_SIZE_DEFAULT,
   PAGE_SIZE_MAX,
   PAGE_TOKEN_CHARS_MAX,
   REFUSAL_CHARS_MAX,
 } from "./limits.ts";
-import type { MessageCodec } from "./shapes.ts";
+import type { In, MessageCodec, Out } from "./shapes.ts";
 
 export const header: MessageCodec<api.Header, "Header"> = message({
   clusterId: text({ max: NAME_CHARS_MAX }),
@@ -110,6 +112,9 @@ export const addresses: Codec<readonly string[], string[], readonly string[]> = 
   max: ADDRESSES_MAX,
 });
 
+export const servedKeyspaces: Codec<readonly string[] | undefined, string[], readonly string[]> =
+  unlessEmpty([], list(name, { max: SERVED_KEYSPACES_MAX }));
+
 export const nameOrNone: Codec<string | undefined, string, string> = unless("", name);
 
 /** Of a storage node; the empty one is none. */
@@ -130,7 +135,11 @@ const boundsWish: MessageCodec<api.BoundsWish, "BoundsWish"> = message({
   refusal: unless("", text({ max: REFUSAL_CHARS_MAX })),
 });
 
-export const rangeRecord: MessageCodec<api.RangeRecord, "RangeRecord"> = message({
+export const rangeRecord: MessageCodec<api.RangeRecord, "RangeRecord"> = message<
+  api.RangeRecord,
+  In<"RangeRecord">,
+  Out<"RangeRecord">
+>({
   descriptor,
   successor: optional(owner),
   intendedNodeId: nameOrNone,
@@ -140,6 +149,7 @@ export const rangeRecord: MessageCodec<api.RangeRecord, "RangeRecord"> = message
   mustHoldEpoch: uint64(),
   untrustedNodeId: nameOrNone,
   wish: optional(boundsWish),
+  epochFloor: unless("0", uint64()),
 });
 
 export const ranges: Codec<

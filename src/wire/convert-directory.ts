@@ -11,6 +11,7 @@ import {
   bytes,
   checked,
   type Codec,
+  flag,
   Flaw,
   key,
   list,
@@ -37,14 +38,10 @@ import {
   spanOrWhole,
   staleness,
   zone,
+  servedKeyspaces,
 } from "./convert-common.ts";
 import { ITEMS_MAX, RESUME_TOKEN_BYTES_MAX } from "./limits.ts";
 import type { In, ListCodec, MessageCodec, Out } from "./shapes.ts";
-
-const flag: Codec<boolean | undefined, boolean, boolean> = {
-  toProto: (value) => value === true,
-  fromProto: (wire) => (wire ? true : undefined),
-};
 
 const position: Codec<Bytes | undefined, Bytes | undefined, Bytes | undefined> = {
   toProto: (value) => value,
@@ -274,7 +271,11 @@ export const listNodesRequest: ListCodec<api.PageRequest, "ListNodesRequest"> = 
   pageToken,
 });
 
-const nodeRecord: MessageCodec<api.NodeRecord, "NodeRecord"> = message({
+const nodeRecord: MessageCodec<api.NodeRecord, "NodeRecord"> = message<
+  api.NodeRecord,
+  In<"NodeRecord">,
+  Out<"NodeRecord">
+>({
   nodeId: name,
   incarnation: uint64({ min: 1 }),
   addresses,
@@ -285,6 +286,8 @@ const nodeRecord: MessageCodec<api.NodeRecord, "NodeRecord"> = message({
   rangesOwned: uint64(),
   sessionRemainingMs: uint64(),
   rangesUntrusted: uint64(),
+  keyspaces: servedKeyspaces,
+  draining: flag,
 });
 
 export const listNodesAnswer: MessageCodec<api.ListNodesAnswer, "ListNodesResponse"> = message({

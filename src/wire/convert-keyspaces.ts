@@ -9,6 +9,7 @@ import {
   bool,
   checked,
   type Codec,
+  flag,
   Flaw,
   key,
   list,
@@ -19,13 +20,24 @@ import {
   toSnakeCase,
   uint32,
   uint64,
+  unless,
+  unlessEmpty,
 } from "./codec.ts";
-import { header, nameOrNone, pageSize, pageToken, requestId, staleness } from "./convert-common.ts";
+import {
+  header,
+  labels,
+  nameOrNone,
+  pageSize,
+  pageToken,
+  requestId,
+  staleness,
+} from "./convert-common.ts";
 import {
   BULK_BYTES_MAX,
   LEASE_MS_DEFAULT,
   LEASE_MS_MAX,
   LEASE_MS_MIN,
+  REASSIGN_MS_MAX,
   RENEW_MS_MIN,
   renewMsMax,
   SPLIT_KEYS_MAX,
@@ -61,7 +73,29 @@ const dataKind = oneOf(
 
 const state = oneOf({ creating: "CREATING", ready: "READY" });
 
-const keyspaceRecord: MessageCodec<api.KeyspaceRecord, "KeyspaceRecord"> = message({
+const splitKeys: Codec<readonly Bytes[], Bytes[], readonly Bytes[]> = checked(
+  list(key, { max: SPLIT_KEYS_MAX }),
+  (keys) => {
+    if (keys[0]?.length === 0) return new Flaw("is empty, below every key", "[0]");
+    const at = firstNotAscending(keys);
+    if (at !== -1) return new Flaw("is not above the key before it", `[${at}]`);
+    return tooManyBytes(keys.reduce((total, one) => total + one.length, 0));
+  },
+);
+
+const placementName = oneOf({ manual: "MANUAL", auto: "AUTO" });
+
+const placementSettings = {
+  placement: unless("PLACEMENT_UNSPECIFIED" as const, placementName),
+  reassignAfterMs: unless(0, uint32({ max: REASSIGN_MS_MAX })),
+  requiredLabels: unlessEmpty({}, labels),
+};
+
+const keyspaceRecord: MessageCodec<api.KeyspaceRecord, "KeyspaceRecord"> = message<
+  api.KeyspaceRecord,
+  In<"KeyspaceRecord">,
+  Out<"KeyspaceRecord">
+>({
   name,
   keyspaceId: uint64(),
   kind,
@@ -75,10 +109,12 @@ const keyspaceRecord: MessageCodec<api.KeyspaceRecord, "KeyspaceRecord"> = messa
   createdRevision: uint64(),
   rangeCount: uint64(),
   unownedCount: uint64(),
+  ...placementSettings,
+  deleting: flag,
 });
 
 const createKeyspaceFields: MessageCodec<api.CreateKeyspaceRequest, "CreateKeyspaceRequest"> =
-  message({
+  message<api.CreateKeyspaceRequest, In<"CreateKeyspaceRequest">, Out<"CreateKeyspaceRequest">>({
     requestId,
     name,
     kind,
@@ -87,6 +123,8 @@ const createKeyspaceFields: MessageCodec<api.CreateKeyspaceRequest, "CreateKeysp
     dataKind,
     leaseDurationMs: uint32(),
     renewIntervalMs: uint32(),
+    ...placementSettings,
+    splitKeys: unlessEmpty([], splitKeys),
   });
 
 /** Inside, the defaults are filled in: what is compared with an existing keyspace is complete. */
@@ -107,11 +145,12 @@ export const createKeyspaceRequest: MessageCodec<
 };
 
 const updateKeyspaceFields: MessageCodec<api.UpdateKeyspaceRequest, "UpdateKeyspaceRequest"> =
-  message({
+  message<api.UpdateKeyspaceRequest, In<"UpdateKeyspaceRequest">, Out<"UpdateKeyspaceRequest">>({
     requestId,
     keyspace: name,
     leaseDurationMs: uint32(),
     renewIntervalMs: uint32(),
+    ...placementSettings,
   });
 
 export const updateKeyspaceRequest: MessageCodec<
@@ -121,7 +160,14 @@ export const updateKeyspaceRequest: MessageCodec<
   toProto: updateKeyspaceFields.toProto,
   fromProto: (wire) => {
     const request = updateKeyspaceFields.fromProto(wire);
-    return request instanceof Flaw ? request : withLeaseTerms(request);
+    if (request instanceof Flaw) return request;
+    const { leaseDurationMs, placement, reassignAfterMs, renewIntervalMs, requiredLabels } =
+      request;
+    if (placement === undefined && (reassignAfterMs ?? requiredLabels) !== undefined) {
+      return new Flaw("must be given with reassign_after_ms or required_labels", "placement");
+    }
+    const keepsTerms = placement !== undefined && leaseDurationMs === 0 && renewIntervalMs === 0;
+    return keepsTerms ? request : withLeaseTerms(request);
   },
 };
 
@@ -129,6 +175,20 @@ export const updateKeyspaceAnswer: MessageCodec<
   api.UpdateKeyspaceAnswer,
   "UpdateKeyspaceResponse"
 > = message({ header, keyspace: keyspaceRecord, replayed: bool });
+
+export const deleteKeyspaceRequest: MessageCodec<
+  api.DeleteKeyspaceRequest,
+  "DeleteKeyspaceRequest"
+> = message<api.DeleteKeyspaceRequest, In<"DeleteKeyspaceRequest">, Out<"DeleteKeyspaceRequest">>({
+  keyspace: name,
+  keyspaceId: unless("0", uint64()),
+  force: flag,
+});
+
+export const deleteKeyspaceAnswer: MessageCodec<
+  api.DeleteKeyspaceAnswer,
+  "DeleteKeyspaceResponse"
+> = message({ header, keyspaceId: uint64(), deleted: bool, waitMs: uint64() });
 
 /** Within their bounds; a third of the duration is the default interval. */
 function withLeaseTerms<
@@ -185,16 +245,6 @@ function tooManyBytes(bytesTotal: number): Flaw | undefined {
   if (bytesTotal <= BULK_BYTES_MAX) return undefined;
   return new Flaw(`holds ${bytesTotal} bytes, at most ${BULK_BYTES_MAX} allowed; send it in parts`);
 }
-
-const splitKeys: Codec<readonly Bytes[], Bytes[], readonly Bytes[]> = checked(
-  list(key, { max: SPLIT_KEYS_MAX }),
-  (keys) => {
-    if (keys[0]?.length === 0) return new Flaw("is empty, below every key", "[0]");
-    const at = firstNotAscending(keys);
-    if (at !== -1) return new Flaw("is not above the key before it", `[${at}]`);
-    return tooManyBytes(keys.reduce((total, one) => total + one.length, 0));
-  },
-);
 
 export const defineRangesRequest: MessageCodec<api.DefineRangesRequest, "DefineRangesRequest"> =
   message({ requestId, keyspace: name, splitKeys });

@@ -27,6 +27,7 @@ import {
   owner,
   rangeRecord,
   requestId,
+  servedKeyspaces,
   span,
   zone,
 } from "./convert-common.ts";
@@ -59,7 +60,11 @@ const ownAddresses = checked(addresses, (all) =>
   all.length === 0 ? new Flaw("has no address; clients need one") : undefined,
 );
 
-export const registerRequest: MessageCodec<api.RegisterRequest, "RegisterRequest"> = message({
+export const registerRequest: MessageCodec<api.RegisterRequest, "RegisterRequest"> = message<
+  api.RegisterRequest,
+  In<"RegisterRequest">,
+  Out<"RegisterRequest">
+>({
   requestId,
   nodeId: name,
   dataUuid: uuid,
@@ -68,6 +73,7 @@ export const registerRequest: MessageCodec<api.RegisterRequest, "RegisterRequest
   labels,
   capacity: uint64(),
   start: optional(processStart),
+  keyspaces: servedKeyspaces,
 });
 
 export const registerAnswer: MessageCodec<api.RegisterAnswer, "RegisterResponse"> = message({
@@ -156,9 +162,19 @@ const keyspaceSpan: MessageCodec<api.KeyspaceSpan, "KeyspaceSpan"> = message({
   span,
 });
 
+/** Nonces are only compared, so one above 2^53 is folded into 53 bits instead of refused. */
+const nonce: Codec<number, number | string, string> = {
+  toProto: uint64().toProto,
+  fromProto: (wire) => {
+    if (Number.isSafeInteger(Number(wire))) return Number(wire);
+    const whole = BigInt(wire);
+    return Number(BigInt.asUintN(53, whole) ^ (whole >> 53n));
+  },
+};
+
 const renewalPair: MessageCodec<api.RenewalPair, "RenewalPair"> = message({
   sequence: uint64({ min: 1 }),
-  nonce: uint64(),
+  nonce,
 });
 
 export const renewRequest: MessageCodec<api.RenewRequest, "RenewRequest"> = message({
@@ -210,15 +226,20 @@ const grantItems: Codec<readonly api.GrantItem[], In<"GrantItem">[], readonly Ou
     return undefined;
   });
 
-export const grantRequest: MessageCodec<api.GrantRequest, "GrantRequest"> = message(
+export const grantRequest: MessageCodec<api.ReceivedGrant, "GrantRequest"> = message<
+  api.ReceivedGrant,
+  In<"GrantRequest">,
+  Out<"GrantRequest">
+>(
   {
-    requestId,
+    requestId: optional(requestId),
     group: uint32(),
     items: grantItems,
     onlyUnowned: bool,
     handOver: bool,
     nowWhy: unless("", text({ max: WHY_CHARS_MAX })),
     reOnboard: bool,
+    requireData: flag,
   },
   ({ onlyUnowned, handOver, nowWhy, reOnboard }) => {
     if (nowWhy !== undefined && (onlyUnowned || handOver)) {

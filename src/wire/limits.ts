@@ -23,6 +23,9 @@ export const LINE_CHARS_MAX: number = 4 * 1024;
 export const WHY_CHARS_MAX = 256;
 export const LABELS_MAX = 32;
 export const LABEL_VALUE_CHARS_MAX = 256;
+/** Keyspaces that one storage node names as those that it serves. */
+export const SERVED_KEYSPACES_MAX = 64;
+export const REASSIGN_MS_MAX = 3_600_000;
 
 /** Keys of one LookupBatch, and items of one Accept, Release or Grant. */
 export const ITEMS_MAX = 1_000;

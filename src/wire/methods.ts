@@ -28,6 +28,7 @@ import * as bnd from "./convert-bounds.ts";
 import * as dir from "./convert-directory.ts";
 import * as ks from "./convert-keyspaces.ts";
 import * as own from "./convert-ownership.ts";
+import * as plc from "./convert-placement.ts";
 import { encodeBatchAnswer } from "./encoded-routes.ts";
 import { type LoadedMethod, type Serializer, serviceOf } from "./public-protos.ts";
 import { applyMask, readMaskOf } from "./read-mask.ts";
@@ -111,6 +112,10 @@ export const METHODS: MethodTable = {
       bnd.refuseBoundsRequest,
       bnd.refuseBoundsAnswer,
     ),
+    drainNode: ownership.mutation("DrainNode", plc.drainNodeRequest, plc.nodeChangeAnswer),
+    removeNode: ownership.mutation("RemoveNode", plc.removeNodeRequest, plc.nodeChangeAnswer),
+    describeNode: ownership.read("DescribeNode", plc.describeNodeRequest, plc.describeNodeAnswer),
+    explainRange: ownership.read("ExplainRange", plc.explainRangeRequest, plc.explainRangeAnswer),
   },
   keyspaces: {
     createKeyspace: keyspaces.mutation(
@@ -122,6 +127,11 @@ export const METHODS: MethodTable = {
       "UpdateKeyspace",
       ks.updateKeyspaceRequest,
       ks.updateKeyspaceAnswer,
+    ),
+    deleteKeyspace: keyspaces.mutation(
+      "DeleteKeyspace",
+      ks.deleteKeyspaceRequest,
+      ks.deleteKeyspaceAnswer,
     ),
     listKeyspaces: keyspaces.list({ field: "keyspaces", record: "KeyspaceRecord" })(
       "ListKeyspaces",

@@ -15,6 +15,7 @@ import { type Bytes, compareBytes, EMPTY_BYTES } from "../../src/base/bytes.ts";
 import { isValidSpan, type Span } from "../../src/base/span.ts";
 import { anyWish, boundsPairs } from "./arbitraries-bounds.ts";
 import { groupStatus, watchStatus } from "./arbitraries-cluster.ts";
+import { deletionSamples, nodeSamples } from "./arbitraries-placement.ts";
 import { watchPair } from "./arbitraries-watch.ts";
 import { HASH_FUNCTIONS } from "../../src/machine/root/types.ts";
 import type * as api from "../../src/wire/api.ts";
@@ -316,6 +317,7 @@ export const SAMPLES: Samples = {
     }),
   },
   ownership: {
+    ...nodeSamples({ requestId, header, name }),
     register: {
       request: fc.record({
         requestId,
@@ -448,6 +450,7 @@ export const SAMPLES: Samples = {
     },
   },
   keyspaces: {
+    deleteKeyspace: deletionSamples({ header, name }),
     createKeyspace: {
       request: both(keyspaceChoice, fc.record({ requestId, name })),
       answer: fc.record({ header, keyspace: keyspaceRecord, replayed: fc.boolean() }),

@@ -5,11 +5,13 @@ import { type Command, InvalidArgumentError, Option } from "commander";
 import { parseAddress, parseDurationMs, parseWholeNumber } from "../arguments.ts";
 import type { CliContext, CommandModule } from "../context.ts";
 import type { LoadFlags } from "../demo/load.ts";
+import { servedKeyspacesOption } from "../directory/nodes.ts";
 import { parseKey, parseName } from "../directory/options.ts";
 import { addExamples } from "../help.ts";
 import type { VerbWorld } from "../verb-world.ts";
 
 interface ServeOptions {
+  readonly keyspace?: readonly string[];
   readonly listen: string;
   readonly dataDir: string;
   readonly store?: string;
@@ -40,17 +42,26 @@ export function demoCommand(world: VerbWorld): CommandModule {
 function registerNode(demo: Command, world: VerbWorld, context: CliContext): void {
   const node = demo
     .command("node")
-    .description("Serve the ranges that are granted to a storage node. Ctrl-C releases them.")
+    .description("Serve the ranges that are granted to a storage node. Ctrl-C hands them over.")
     .argument("<id>", "its node id, bound to the data directory", parseName)
     .requiredOption("--listen <host:port>", "where clients reach it", parseAddress)
     .requiredOption("--data-dir <dir>", "its epochs, and its values if it has no --store")
     .option("--store <host:port>", "a `demo store` that keeps the values", parseAddress)
-    .action(async (nodeId: string, { dataDir, listen, store }: ServeOptions) => {
-      const { runNode } = await import("../demo/serve.ts");
-      const folder = path.resolve(context.cwd, dataDir);
-      const options = { nodeId, address: listen, dataDir: folder, storeAddress: store };
-      await runNode(world, context, options);
-    });
+    .addOption(servedKeyspacesOption())
+    .action(
+      async (nodeId: string, { dataDir, keyspace: keyspaces, listen, store }: ServeOptions) => {
+        const { runNode } = await import("../demo/serve.ts");
+        const folder = path.resolve(context.cwd, dataDir);
+        const options = {
+          nodeId,
+          address: listen,
+          dataDir: folder,
+          storeAddress: store,
+          keyspaces,
+        };
+        await runNode(world, context, options);
+      },
+    );
   addExamples(node, [
     {
       run: "npx cadastre demo node n1 --listen 127.0.0.1:7601 --data-dir .n1",

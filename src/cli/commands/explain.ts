@@ -10,6 +10,7 @@ import type { CliContext, CommandModule, JsonValue } from "../context.ts";
 import { findKeyspace } from "../directory/keyspaces.ts";
 import { listAllNodes } from "../directory/nodes.ts";
 import { parseKey, parseName, parseRangeId } from "../directory/options.ts";
+import { placementOfRange } from "../directory/placement.ts";
 import { type KeyOptions, placeKey, tokenOption } from "../directory/positions.ts";
 import { resolveTidbForm } from "../directory/tidb-keys.ts";
 import { allErrorsAnswer, errorAnswer } from "../explain/explain-error.ts";
@@ -105,7 +106,12 @@ async function explainRoute(
     const { rangeId } = answer.range.descriptor;
     const why = whyThere(answer, keyspace);
     const place = `${subject} of keyspace ${where} falls into range ${rangeId}: ${why}.`;
-    const facts = { answer, keyspace, nodes };
+    const facts = {
+      answer,
+      keyspace,
+      nodes,
+      placement: await placementOf(client, answer, keyspace, call),
+    };
     printExplanation(context, facts, place, {
       key: hashedKey === undefined ? keyJson(position, kind) : keyJson(hashedKey, "range"),
       ...(kind === "hash" ? { position: keyJson(position, kind) } : {}),
@@ -143,8 +149,20 @@ async function explainRange(world: VerbWorld, context: CliContext, rangeId: stri
     const { nodes } = await listAllNodes(client, call);
     const span = spanText(descriptor.span, keyspace.kind);
     const place = `Range ${rangeId} is ${span} of keyspace ${keyspace.name}.`;
-    printExplanation(context, { answer, keyspace, nodes }, place, {});
+    const placement = await placementOf(client, answer, keyspace, call);
+    printExplanation(context, { answer, keyspace, nodes, placement }, place, {});
   });
+}
+
+/** A manual keyspace has nothing to add, unless somebody must have the range's data. */
+async function placementOf(
+  client: Client,
+  { range }: GetRangeAnswer,
+  { deleting, placement }: KeyspaceRecord,
+  call: CallOptions,
+): Promise<RangeFacts["placement"]> {
+  const isPlain = placement !== "auto" && deleting !== true && range.mustHoldEpoch === 0;
+  return isPlain ? undefined : await placementOfRange(client, range.descriptor.rangeId, call);
 }
 
 function printExplanation(
@@ -160,6 +178,8 @@ function printExplanation(
     json: () => ({
       ...subject,
       explanation,
+      placementReason: facts.placement?.reason ?? "manual",
+      holderNodeId: facts.placement?.holderNodeId ?? null,
       next: { purpose: next.purpose, command: next.command },
       range: rangeJson(answer.range, keyspace.kind),
       leaseRemainingMs: String(answer.leaseRemainingMs),

@@ -22,7 +22,7 @@ import {
 import { type Selection, selectRanges } from "../directory/ranges.ts";
 import { resolveTidbForm } from "../directory/tidb-keys.ts";
 import { CliError, usageError } from "../failure.ts";
-import { dryRun } from "../grant/dry-run.ts";
+import { dryRun, refuseWithoutData } from "../grant/dry-run.ts";
 import { exitOfReport, grantAnswer, incompleteError } from "../grant/grant-report.ts";
 import { sendGrants } from "../grant/send-grants.ts";
 import { spreadEvenly } from "../grant/spread.ts";
@@ -41,6 +41,7 @@ interface GrantVerbOptions {
   readonly onlyUnowned?: boolean;
   readonly handOver?: boolean;
   readonly now?: string;
+  readonly hasData?: boolean;
   readonly dryRun?: boolean;
   readonly withdraw?: boolean;
 }
@@ -97,6 +98,7 @@ export function grantCommand(world: VerbWorld): CommandModule {
             .argParser(parseWhy)
             .conflicts(["onlyUnowned", "handOver"]),
         )
+        .option("--has-data", "with local data: the nodes have a copy, though another served last")
         .option("--dry-run", "only say what would become of each range")
         .addOption(
           new Option("--withdraw", "take back the successor of --range").conflicts([
@@ -152,11 +154,17 @@ async function grantRanges(
       const { handOver = false, now } = options;
       const manner = { handOver, isNow: now !== undefined, kind: keyspace.kind };
       const assignments = spreadEvenly(ranges, nodeIds);
+      if (needsData(keyspace, options))
+        await refuseWithoutData(connection.client, assignments, call);
       context.print(await dryRun(connection.client, assignments, manner, call));
       return;
     }
     await grantAndReport(world, context, connection.client, { ranges, nodeIds, keyspace, options });
   });
+}
+
+function needsData({ dataKind }: KeyspaceRecord, { hasData }: GrantVerbOptions): boolean {
+  return dataKind === "local" && hasData !== true;
 }
 
 async function grantAndReport(
@@ -177,6 +185,7 @@ async function grantAndReport(
       onlyUnowned: what.options.onlyUnowned === true,
       handOver: what.options.handOver === true,
       nowWhy: what.options.now,
+      requireData: needsData(keyspace, what.options),
       call: { deadlineMs: context.options.timeoutMs },
       signal: interrupt.signal,
       onProgress: (done) => {
@@ -186,6 +195,11 @@ async function grantAndReport(
     });
     const { color } = context.options;
     context.print(grantAnswer(report, { nodeIds, kind: keyspace.kind, color }));
+    if (keyspace.placement === "auto") {
+      context.note(
+        `Keyspace ${keyspace.name} is placed automatically: these ranges may move again.`,
+      );
+    }
     context.setExitCode(exitOfReport(report));
     const error = incompleteError(report);
     if (error !== undefined) throw error;

@@ -1,5 +1,5 @@
-// `cadastre keyspace create | update | list`. Creating with boundaries is two steps
-// of the directory; repeating the command after a failure between them does the second one.
+// `cadastre keyspace create | update | list`. Creating a manual keyspace with boundaries is two
+// steps of the directory; repeating the command after a failure between them does the second one.
 import { type Command, InvalidArgumentError, Option } from "commander";
 import type { Bytes } from "../../base/bytes.ts";
 import type { CallOptions } from "../../client/call.ts";
@@ -23,12 +23,19 @@ import {
 } from "../../wire/limits.ts";
 import { parseDurationMs, parseWholeNumber } from "../arguments.ts";
 import type { CliContext, CommandModule } from "../context.ts";
+import { keyspaceAction } from "../directory/keyspace-argument.ts";
 import { findKeyspace, listAllKeyspaces } from "../directory/keyspaces.ts";
-import { parseName } from "../directory/options.ts";
 import { usageError } from "../failure.ts";
 import { addExamples } from "../help.ts";
 import { readSplitKeys } from "../keyspace/split-keys.ts";
 import { splitTextOf } from "../keyspace/split-text.ts";
+import { registerDelete } from "../keyspace/delete.ts";
+import {
+  addPlacementOptions,
+  placementOf,
+  type PlacementOptions,
+  placementText,
+} from "../keyspace/placement-options.ts";
 import { durationToText } from "../render/duration.ts";
 import { headerJson, keyspaceJson } from "../render/json.ts";
 import { type Column, countText, groupDigits, tableLines } from "../render/table.ts";
@@ -44,12 +51,13 @@ export const KEYSPACE_COLUMNS: readonly Column[] = [
   { title: "MODE" },
   { title: "DATA" },
   { title: "STATE" },
+  { title: "PLACEMENT" },
 ];
 
 /** Up to 16 owners then differ by a quarter at most; beyond that, ranges are split. */
 const PARTITIONS_DEFAULT = 64;
 
-interface CreateOptions {
+interface CreateOptions extends PlacementOptions {
   readonly kind: KeyspaceKind;
   readonly hashFunction?: HashFunction;
   readonly partitions?: number;
@@ -61,18 +69,23 @@ interface CreateOptions {
   readonly splitFile?: string;
 }
 
-type Settings = Omit<CreateKeyspaceRequest, "requestId">;
+type UpdateOptions = Pick<CreateOptions, "lease" | "renew"> & PlacementOptions;
+
+type Settings = Omit<CreateKeyspaceRequest, "requestId" | "splitKeys">;
 
 export function keyspaceCommand(world: VerbWorld): CommandModule {
   return {
     register(program: Command, context: CliContext): void {
-      const keyspace = program.command("keyspace").description("Make, change and list keyspaces.");
+      const keyspace = program
+        .command("keyspace")
+        .description("Make, change, delete and list keyspaces.");
       addExamples(keyspace, [
         { run: "npx cadastre keyspace create demo --split-at g,m,t", does: "four ranges" },
         { run: "npx cadastre keyspace list", does: "show all keyspaces" },
       ]);
       registerCreate(keyspace, context, world);
       registerUpdate(keyspace, context, world);
+      registerDelete(keyspace, context, world);
       const list = keyspace
         .command("list")
         .description("List the keyspaces, their leases and how many of their ranges are unowned.")
@@ -89,7 +102,6 @@ function registerCreate(keyspace: Command, context: CliContext, world: VerbWorld
   const create = keyspace
     .command("create")
     .description("Make a keyspace: one range, equal partitions of a hash, or as you split it.")
-    .argument("<name>", "1 to 64 of A-Z a-z 0-9 _ . -", parseName)
     .addOption(
       new Option("--kind <kind>", "ordered keys, or positions of a hash")
         .choices(["range", "hash"])
@@ -127,10 +139,11 @@ function registerCreate(keyspace: Command, context: CliContext, world: VerbWorld
         "boundaries (hash: tokens), with commas (\\x2c in a key)",
       ).conflicts("splitFile"),
     )
-    .option("--split-file <file>", "boundaries, one key a line")
-    .action((name: string, options: CreateOptions) =>
-      createKeyspace(world, context, name, options),
-    );
+    .option("--split-file <file>", "boundaries, one key a line");
+  addPlacementOptions(create);
+  keyspaceAction<CreateOptions>(create, "1 to 64 of A-Z a-z 0-9 _ . -", (name, options) =>
+    createKeyspace(world, context, name, options),
+  );
   addExamples(create, [
     {
       run: "npx cadastre keyspace create demo --split-at g,m,t",
@@ -147,21 +160,25 @@ function registerUpdate(keyspace: Command, context: CliContext, world: VerbWorld
   const update = keyspace
     .command("update")
     .description(
-      "Change how long leases last and how often owners renew them. No lease is cut short: " +
+      "Change the placement of ranges, or the lease terms. No lease is cut short: " +
         "owners go by the new terms from their next renewals on.",
     )
-    .argument("<name>", "the keyspace", parseName)
     .option("--lease <duration>", "how long a lease lasts (default: as it is)", parseLease)
-    .option("--renew <duration>", "how often owners renew (default: a third)", parseDurationMs)
-    .action((name: string, options: Pick<CreateOptions, "lease" | "renew">) =>
-      updateKeyspace(world, context, name, options),
-    );
+    .option("--renew <duration>", "how often owners renew (default: a third)", parseDurationMs);
+  addPlacementOptions(update);
+  update.addOption(
+    new Option("--any-labels", "require no label any more").conflicts("requireLabel"),
+  );
+  keyspaceAction<UpdateOptions>(update, "its name", (name, options) =>
+    updateKeyspace(world, context, name, options),
+  );
   addExamples(update, [
     {
       run: "npx cadastre keyspace update demo --lease 30s",
       does: "calmer owners, later fail-over",
     },
     { run: "npx cadastre keyspace update demo --lease 3s --renew 1s", does: "the opposite" },
+    { run: "npx cadastre keyspace update demo --placement auto", does: "the cluster places it" },
   ]);
 }
 
@@ -169,22 +186,27 @@ async function updateKeyspace(
   world: VerbWorld,
   context: CliContext,
   name: string,
-  options: Pick<CreateOptions, "lease" | "renew">,
+  options: UpdateOptions,
 ): Promise<void> {
-  if (options.lease === undefined && options.renew === undefined) {
-    throw usageError("nothing is to be changed", "give --lease, --renew or both");
+  const changesTerms = (options.lease ?? options.renew) !== undefined;
+  if (!changesTerms && placementOf(options, { placement: "auto" }) === undefined) {
+    throw usageError("nothing is to be changed", "give --lease, --renew or --placement");
   }
   await withConnection(world, context, async ({ client }, call) => {
     const before = await findKeyspace(client, name, call);
-    const terms = termsOf(options, before.leaseDurationMs);
-    const { keyspace } = await client.keyspaces.updateKeyspace({ keyspace: name, ...terms }, call);
+    const terms = changesTerms ? termsOf(options, before.leaseDurationMs) : undefined;
+    const placement = placementOf(options, before);
+    const request = { keyspace: name, ...terms, ...placement };
+    const { keyspace } = await client.keyspaces.updateKeyspace(request, call);
+    const leases =
+      `Keyspace ${name}: leases of ${durationToText(keyspace.leaseDurationMs)} renewed every ` +
+      `${durationToText(keyspace.renewIntervalMs)}; before, ` +
+      `of ${durationToText(before.leaseDurationMs)} ` +
+      `every ${durationToText(before.renewIntervalMs)}.`;
+    const placed = `Keyspace ${name}: placement ${placementText(keyspace)}.`;
     context.print({
       json: () => ({ keyspace: keyspaceJson(keyspace) }),
-      text: () =>
-        `Keyspace ${name}: leases of ${durationToText(keyspace.leaseDurationMs)} renewed every ` +
-        `${durationToText(keyspace.renewIntervalMs)}; before, ` +
-        `of ${durationToText(before.leaseDurationMs)} ` +
-        `every ${durationToText(before.renewIntervalMs)}.`,
+      text: () => [...(terms ? [leases] : []), ...(placement ? [placed] : [])].join("\n"),
     });
   });
 }
@@ -209,10 +231,14 @@ async function createKeyspace(
   const settings = settingsOf(name, options);
   const splitKeys = splitKeysOf(settings, options, context);
   await withConnection(world, context, async ({ client }, call) => {
-    const keyspace = await createOrResume(client, settings, splitKeys.length > 0, call);
+    // The ranges of an auto keyspace are granted at once, so it is created with all of them.
+    const isAuto = settings.placement === "auto";
+    const keyspace = isAuto
+      ? (await client.keyspaces.createKeyspace({ ...settings, splitKeys }, call)).keyspace
+      : await createOrResume(client, settings, splitKeys.length > 0, call);
     // Not the count in the answer: that server may not have applied the first range yet.
-    let rangeCount = 1;
-    if (splitKeys.length > 0) {
+    let rangeCount = splitKeys.length + 1;
+    if (!isAuto && splitKeys.length > 0) {
       const defined = await client.keyspaces.defineRanges({ keyspace: name, splitKeys }, call);
       ({ rangeCount } = defined);
     }
@@ -222,13 +248,15 @@ async function createKeyspace(
       text: () =>
         `Created keyspace ${name}: ${countText(rangeCount, "range")}, leases of ` +
         `${durationToText(made.leaseDurationMs)} renewed every ` +
-        `${durationToText(made.renewIntervalMs)}, ${made.leaseMode}, data ${made.dataKind}.`,
+        `${durationToText(made.renewIntervalMs)}, ${made.leaseMode}, data ${made.dataKind}` +
+        (isAuto ? `, placement ${placementText(made)}.` : "."),
     });
   });
 }
 
 function settingsOf(name: string, options: CreateOptions): Settings {
   const { kind, hashFunction, mode, data } = options;
+  const placement = placementOf(options);
   if (kind === "range" && (hashFunction ?? options.partitions) !== undefined) {
     const flag = hashFunction === undefined ? "--partitions" : "--hash-function";
     throw usageError(`${flag}: only for hash keyspaces`, "add --kind hash, or leave it out");
@@ -240,6 +268,7 @@ function settingsOf(name: string, options: CreateOptions): Settings {
     leaseMode: mode,
     dataKind: data,
     ...termsOf(options, LEASE_MS_DEFAULT),
+    ...(placement?.placement === "auto" ? placement : {}),
   };
 }
 
@@ -291,6 +320,7 @@ async function createOrResume(
 }
 
 function hasSettings(keyspace: KeyspaceRecord, settings: Settings): boolean {
+  if (keyspace.placement === "auto") return false;
   return Object.entries(settings).every(
     ([field, value]) => keyspace[field as keyof Settings] === value,
   );
@@ -321,6 +351,7 @@ export function keyspaceRow(keyspace: KeyspaceRecord): string[] {
     durationToText(keyspace.renewIntervalMs),
     keyspace.leaseMode,
     keyspace.dataKind,
-    keyspace.state,
+    keyspace.deleting === true ? "deleting" : keyspace.state,
+    placementText(keyspace),
   ];
 }

@@ -4,22 +4,18 @@
 import path from "node:path";
 import { type Command, InvalidArgumentError } from "commander";
 import type { NodeRecord } from "../../wire/api.ts";
-import {
-  ADDRESSES_MAX,
-  LABEL_VALUE_CHARS_MAX,
-  LABELS_MAX,
-  NAME_CHARS_MAX,
-} from "../../wire/limits.ts";
+import { ADDRESSES_MAX } from "../../wire/limits.ts";
 import { parseEndpoints, parseWholeNumber } from "../arguments.ts";
 import { freshNonce } from "../../fence/level/fresh-nonce.ts";
 import { watchLoopPauses } from "../../fence/level/loop-pauses.ts";
 import { OwnerClock } from "../../fence/level/owner-clock.ts";
 import { systemTimers } from "../../server/system.ts";
 import type { CliContext, CommandModule } from "../context.ts";
-import { listAllNodes } from "../directory/nodes.ts";
-import { gatherPairs, isName, parseName } from "../directory/options.ts";
+import { checkLabels, listAllNodes, servedKeyspacesOption } from "../directory/nodes.ts";
+import { gatherPairs, parseName } from "../directory/options.ts";
 import { usageError } from "../failure.ts";
 import { addExamples } from "../help.ts";
+import { registerLifeCycle } from "../node/life-cycle.ts";
 import { registerReOnboard } from "../node/re-onboard.ts";
 import { type NodeWorld, runNode } from "../node/run-node.ts";
 import { durationToText } from "../render/duration.ts";
@@ -39,6 +35,7 @@ const COLUMNS: readonly Column[] = [
   { title: "CAPACITY", align: "right" },
   { title: "ADDRESSES" },
   { title: "LABELS" },
+  { title: "KEYSPACES" },
 ];
 
 interface RunOptions {
@@ -47,6 +44,7 @@ interface RunOptions {
   readonly address?: readonly string[];
   readonly label?: Readonly<Record<string, string>>;
   readonly capacity?: number;
+  readonly keyspace?: readonly string[];
   readonly keepOnExit?: boolean;
   readonly quiet?: boolean;
 }
@@ -57,7 +55,9 @@ export function nodeCommand(
 ): CommandModule {
   return {
     register(program: Command, context: CliContext): void {
-      const node = program.command("node").description("List storage nodes, or run one.");
+      const node = program
+        .command("node")
+        .description("List, drain and remove storage nodes, or run one.");
       addExamples(node, [
         { run: "npx cadastre node list", does: "who is registered" },
         { run: "npx cadastre node run n1 --data-dir .node-1", does: "an owner to grant ranges to" },
@@ -71,6 +71,7 @@ export function nodeCommand(
         { run: "npx cadastre node list -o json", does: "the same for a script" },
       ]);
       registerRun(node, context, world, nodeWorld);
+      registerLifeCycle(node, context, world);
       registerReOnboard(node, context, world);
     },
   };
@@ -86,7 +87,7 @@ function registerRun(
     .command("run")
     .description(
       "Run a reference storage node: it holds what it is granted, renews it, keeps no data and " +
-        "listens nowhere. Ctrl-C releases its ranges.",
+        "listens nowhere. Ctrl-C or SIGTERM hands its ranges over, or releases them.",
     )
     .argument("<id>", "its node id, bound to the data directory", parseName)
     .requiredOption("--data-dir <dir>", "where it remembers its epochs; made if it is not there")
@@ -94,6 +95,7 @@ function registerRun(
     .option("--address <list>", "what clients are told, host:port with commas", parseEndpoints)
     .option("--label <name=value>", "may be given several times", gatherPairs)
     .option("--capacity <n>", "what it can carry, in units of your choice", parseCapacity)
+    .addOption(servedKeyspacesOption())
     .option("--keep-on-exit", "release nothing at Ctrl-C: the leases run out")
     .option("--quiet", "leave renewals out")
     .action((id: string, options: RunOptions) => {
@@ -103,6 +105,7 @@ function registerRun(
         zone: options.zone ?? "",
         labels: options.label ?? {},
         capacity: options.capacity ?? 0,
+        keyspaces: options.keyspace,
         dataDir: path.resolve(context.cwd, options.dataDir),
         keepOnExit: options.keepOnExit === true,
         quiet: options.quiet === true,
@@ -110,7 +113,7 @@ function registerRun(
       if (given.addresses.length > ADDRESSES_MAX) {
         throw usageError(`--address: at most ${ADDRESSES_MAX} addresses`);
       }
-      checkLabels(given.labels);
+      checkLabels(given.labels, "--label");
       return withConnection(world, context, (connection) =>
         runNode(nodeWorld, context, connection, given),
       );
@@ -122,19 +125,6 @@ function registerRun(
     },
     { run: "npx cadastre node run n1 --data-dir .node-1 --quiet", does: "print changes only" },
   ]);
-}
-
-function checkLabels(labels: Readonly<Record<string, string>>): void {
-  const entries = Object.entries(labels);
-  if (entries.length > LABELS_MAX) throw usageError(`--label: at most ${LABELS_MAX} labels`);
-  for (const [name, value] of entries) {
-    if (!isName(name)) {
-      throw usageError(`--label: "${name}" is not 1 to ${NAME_CHARS_MAX} of A-Z a-z 0-9 _ . -`);
-    }
-    if (value.length > LABEL_VALUE_CHARS_MAX) {
-      throw usageError(`--label: the value of ${name} is longer than ${LABEL_VALUE_CHARS_MAX}`);
-    }
-  }
 }
 
 function parseCapacity(text: string): number {
@@ -164,13 +154,19 @@ function nodeRow(node: NodeRecord): string[] {
   return [
     node.nodeId,
     String(node.incarnation),
-    node.sessionOpen ? `open, ${durationToText(node.sessionRemainingMs)}` : "none",
+    sessionText(node),
     rangesText(node),
     node.zone === "" ? "-" : node.zone,
     node.capacity === 0 ? "-" : groupDigits(node.capacity),
     node.addresses.join(","),
     labels.length === 0 ? "-" : labels.join(","),
+    node.keyspaces?.join(",") ?? "all",
   ];
+}
+
+function sessionText({ draining, sessionOpen, sessionRemainingMs }: NodeRecord): string {
+  const session = sessionOpen ? `open, ${durationToText(sessionRemainingMs)}` : "none";
+  return draining === true ? `${session}, draining` : session;
 }
 
 function rangesText({ rangesOwned, rangesUntrusted }: NodeRecord): string {

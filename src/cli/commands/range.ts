@@ -16,6 +16,7 @@ import type {
 } from "../../wire/api.ts";
 import { PAGE_SIZE_DEFAULT } from "../../wire/limits.ts";
 import { type CliContext, type CommandModule, toJsonText } from "../context.ts";
+import { keyspaceAction } from "../directory/keyspace-argument.ts";
 import { findKeyspace, listAllKeyspaces } from "../directory/keyspaces.ts";
 import {
   parseName,
@@ -71,16 +72,15 @@ function registerList(range: Command, context: CliContext, world: VerbWorld): vo
   const list = range
     .command("list")
     .description("List the ranges of a keyspace in key order.")
-    .argument("<keyspace>", "its name", parseName)
     .option("--span <A..B>", "only ranges that overlap it; either side may be empty", parseSpan)
     .option("--node <id>", "only what this storage node owns", parseName)
     .option("--unowned", "only ranges without an owner")
     .option("--limit <n>", `ranges of one page (default: ${LIMIT_DEFAULT})`, parsePageSize)
     .option("--all", "all pages")
-    .option("--page-token <token>", "go on from an earlier answer's nextPageToken")
-    .action((keyspace: string, options: ListOptions) =>
-      listRanges(world, context, keyspace, options),
-    );
+    .option("--page-token <token>", "go on from an earlier answer's nextPageToken");
+  keyspaceAction<ListOptions>(list, "its name", (keyspace, options) =>
+    listRanges(world, context, keyspace, options),
+  );
   addExamples(list, [
     { run: "npx cadastre range list demo --limit 20", does: "the first ranges" },
     { run: "npx cadastre range list demo --span g..m --unowned", does: "what nobody owns there" },

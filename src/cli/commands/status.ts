@@ -9,11 +9,15 @@ import { EXIT } from "../../wire/errors.ts";
 import type { CliContext, CommandModule } from "../context.ts";
 import { listAllKeyspaces } from "../directory/keyspaces.ts";
 import { listAllNodes } from "../directory/nodes.ts";
+import { placementOfRange } from "../directory/placement.ts";
 import { addExamples } from "../help.ts";
 import { askServers } from "../status/ask-servers.ts";
 import { clusterHealth } from "../status/cluster-health.ts";
-import { type ContentsView, statusJson, statusText } from "../status/status-view.ts";
+import { type ContentsView, statusJson, statusText, type Unserved } from "../status/status-view.ts";
 import { type VerbWorld, withConnection } from "../verb-world.ts";
+
+/** Keyspaces with unowned ranges for which the reason is looked up. */
+const EXPLAINED_MAX = 10;
 
 export function statusCommand(world: VerbWorld): CommandModule {
   return {
@@ -38,9 +42,11 @@ async function showStatus(world: VerbWorld, context: CliContext): Promise<void> 
     const { timeoutMs } = context.options;
     const nowMs = (): number => world.wallNow().getTime();
     const answers = await askServers(connection, { timeoutMs, nowMs });
-    const health = clusterHealth(answers);
-    const serves = health.verdict === "healthy" || health.verdict === "degraded";
+    const ofServers = clusterHealth(answers);
+    const serves = ofServers.verdict === "healthy" || ofServers.verdict === "degraded";
     const contents = serves ? await contentsOf(connection.client, call) : "it serves nobody";
+    const isUnserved = typeof contents !== "string" && contents.unserved.length > 0;
+    const health = isUnserved ? { ...ofServers, verdict: "degraded" as const } : ofServers;
     const cluster: ClusterStatus | undefined = answers.find((one) => one.status)?.status;
     context.print({
       json: () => statusJson(health, cluster, contents),
@@ -57,9 +63,35 @@ async function contentsOf(client: Client, call: CallOptions): Promise<ContentsVi
       listAllKeyspaces(client, call),
       listAllNodes(client, call),
     ]);
-    return { keyspaces, nodes };
+    const lacking = keyspaces.filter(
+      ({ deleting, placement, unownedCount }) =>
+        placement === "auto" && unownedCount > 0 && !deleting,
+    );
+    const unserved: Unserved[] = [];
+    for (const keyspace of lacking) {
+      const why =
+        unserved.length < EXPLAINED_MAX ? await whyUnowned(client, keyspace.name, call) : undefined;
+      unserved.push({ keyspace, why });
+    }
+    return { keyspaces, nodes, unserved };
   } catch (error) {
     if (error instanceof CoordinationError) return error.message;
     throw error;
+  }
+}
+
+/** Of its first unowned range. */
+async function whyUnowned(
+  client: Client,
+  keyspace: string,
+  call: CallOptions,
+): Promise<Unserved["why"]> {
+  for (let pageToken = ""; ;) {
+    const query = { keyspace, unownedOnly: true, pageSize: 1, pageToken };
+    const { nextPageToken, ranges } = await client.directory.listRanges(query, call);
+    if (ranges[0] !== undefined)
+      return placementOfRange(client, ranges[0].descriptor.rangeId, call);
+    if (nextPageToken === "") return undefined;
+    pageToken = nextPageToken;
   }
 }

@@ -1,11 +1,19 @@
 // The registered storage nodes: all pages, and those that a verb names, with a hint when one is
 // misspelt.
+import { InvalidArgumentError, Option } from "commander";
 import type { CallOptions } from "../../client/call.ts";
 import type { Client } from "../../client/client.ts";
 import { nearMiss } from "../../server/config/near-miss.ts";
 import type { Header, NodeRecord } from "../../wire/api.ts";
 import { EXIT } from "../../wire/errors.ts";
-import { CliError } from "../failure.ts";
+import {
+  LABEL_VALUE_CHARS_MAX,
+  LABELS_MAX,
+  NAME_CHARS_MAX,
+  SERVED_KEYSPACES_MAX,
+} from "../../wire/limits.ts";
+import { CliError, usageError } from "../failure.ts";
+import { isName, parseNames } from "./options.ts";
 
 export interface AllNodes {
   readonly header: Header;
@@ -39,4 +47,29 @@ export function nodeNamed(nodes: readonly NodeRecord[], nodeId: string): NodeRec
         : `did you mean ${meant}?`,
     exit: EXIT.notFound,
   });
+}
+
+export function checkLabels(labels: Readonly<Record<string, string>>, flag: string): void {
+  const entries = Object.entries(labels);
+  if (entries.length > LABELS_MAX) throw usageError(`${flag}: at most ${LABELS_MAX} labels`);
+  for (const [name, value] of entries) {
+    if (!isName(name)) {
+      throw usageError(`${flag}: "${name}" is not 1 to ${NAME_CHARS_MAX} of A-Z a-z 0-9 _ . -`);
+    }
+    if (value.length > LABEL_VALUE_CHARS_MAX) {
+      throw usageError(`${flag}: the value of ${name} is longer than ${LABEL_VALUE_CHARS_MAX}`);
+    }
+  }
+}
+
+/** `--keyspace` of the verbs that run a storage node. */
+export function servedKeyspacesOption(): Option {
+  const help = "a keyspace that placement may give it ranges of; repeatable (default: all)";
+  return new Option("--keyspace <name>", help).argParser(
+    (text, before: readonly string[] | undefined) => {
+      const names = [...new Set([...(before ?? []), ...parseNames(text)])];
+      if (names.length <= SERVED_KEYSPACES_MAX) return names;
+      throw new InvalidArgumentError(`Give at most ${SERVED_KEYSPACES_MAX}, or none for all.`);
+    },
+  );
 }

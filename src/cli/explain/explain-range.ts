@@ -1,7 +1,13 @@
 // `cadastre explain route` and `explain range`: what the directory's record of a range means, in
 // sentences: who owns it and since when, how long that may last, who comes next, or what an unowned
 // range waits for; and the command to type next.
-import type { GetRangeAnswer, KeyspaceRecord, NodeRecord, Owner } from "../../wire/api.ts";
+import type {
+  ExplainRangeAnswer,
+  GetRangeAnswer,
+  KeyspaceRecord,
+  NodeRecord,
+  Owner,
+} from "../../wire/api.ts";
 import { durationToText } from "../render/duration.ts";
 import { incarnationText } from "../render/owner.ts";
 
@@ -10,6 +16,8 @@ export interface RangeFacts {
   readonly keyspace: KeyspaceRecord;
   /** All that are registered. */
   readonly nodes: readonly NodeRecord[];
+  /** The cluster's own account, if it was asked for and has one. */
+  readonly placement?: ExplainRangeAnswer | undefined;
 }
 
 export interface Explanation {
@@ -28,6 +36,16 @@ const CANDIDATES_SHOWN_MAX = 5;
 export function explainHolder(facts: RangeFacts): Explanation {
   const { owner } = facts.answer.range.descriptor;
   return owner === undefined ? explainUnowned(facts) : explainOwned(facts, owner);
+}
+
+/** undefined: its keyspace is placed by hand. */
+function placementSentence({ placement }: RangeFacts): string | undefined {
+  if (placement === undefined || placement.reason === "manual") return undefined;
+  return `Placement: ${placement.message}.`;
+}
+
+function lookAgain(facts: RangeFacts): Next {
+  return { purpose: "To look again", command: `cadastre explain range ${rangeIdOf(facts)}` };
 }
 
 /**
@@ -55,7 +73,11 @@ function explainOwned(facts: RangeFacts, owner: Owner): Explanation {
       ? withoutSuccessor(facts, owner)
       : successorSentence(facts, owner, successor),
   ];
-  return { sentences, next: nextForOwned(facts, owner) };
+  const placed = placementSentence(facts);
+  return {
+    sentences: placed === undefined ? sentences : [...sentences, placed],
+    next: nextForOwned(facts, owner),
+  };
 }
 
 function nextForOwned(facts: RangeFacts, { nodeId }: Owner): Next {
@@ -66,6 +88,14 @@ function nextForOwned(facts: RangeFacts, { nodeId }: Owner): Next {
   }
   if (acceptedEpoch !== descriptor.epoch) {
     return { purpose: `To see whether ${nodeId} is there`, command: "cadastre node list" };
+  }
+  // Any other node would give it up for lack of its data.
+  if (facts.answer.range.mustHoldEpoch > 0) return lookAgain(facts);
+  if (facts.keyspace.placement === "auto") {
+    return {
+      purpose: `To move all ranges off ${nodeId}`,
+      command: `cadastre node drain ${nodeId}`,
+    };
   }
   return { purpose: "To move it now", command: `${grantTo(facts, "NODE")} --hand-over` };
 }
@@ -87,10 +117,12 @@ function leaseSentences(facts: RangeFacts): string[] {
   ];
 }
 
-function withoutSuccessor({ nodes }: RangeFacts, owner: Owner): string {
+function withoutSuccessor({ keyspace, nodes }: RangeFacts, owner: Owner): string {
   const node = nodes.find(({ nodeId }) => nodeId === owner.nodeId);
   if (node === undefined || node.incarnation <= owner.incarnation) {
-    return "No successor is recorded: when the lease ends, nobody owns the range.";
+    const then =
+      keyspace.placement === "auto" ? "the cluster places it again" : "nobody owns the range";
+    return `No successor is recorded: when the lease ends, ${then}.`;
   }
   return (
     `No successor is recorded. A newer process of ${owner.nodeId} (incarnation ` +
@@ -135,6 +167,10 @@ function explainUnowned(facts: RangeFacts): Explanation {
       ? "Nobody owns it: it was never granted."
       : `Nobody has owned it since revision ${descriptorRevision}; its last epoch was ${epoch}, ` +
         `and the next is larger.`;
+  const placed = placementSentence(facts);
+  if (placed !== undefined) {
+    return { sentences: [since, ...overlapSentences(facts), placed], next: lookAgain(facts) };
+  }
   const awaited =
     untrustedNodeId !== undefined
       ? awaitData(facts, untrustedNodeId)
@@ -160,6 +196,11 @@ function overlapSentences({ answer }: RangeFacts): string[] {
 /** Whoever was granted it last has given it up. */
 function awaitData(facts: RangeFacts, nodeId: string): Explanation {
   const { mustHoldEpoch } = facts.answer.range;
+  const holderId = facts.placement?.holderNodeId ?? nodeId;
+  if (holderId !== nodeId) {
+    const { next, sentences } = awaitGrant(facts);
+    return { sentences: [`${nodeId} was granted it and gave it up.`, ...sentences], next };
+  }
   const sentences = [
     `${nodeId} was granted it and gave it up, because it does not remember epoch ` +
       `${mustHoldEpoch}, the last one under which its data were used: they are missing there, or ` +
@@ -173,6 +214,20 @@ function awaitData(facts: RangeFacts, nodeId: string): Explanation {
 
 /** Nobody is named for it. */
 function awaitGrant(facts: RangeFacts): Explanation {
+  const { mustHoldEpoch } = facts.answer.range;
+  if (mustHoldEpoch > 0) {
+    const holderId = facts.placement?.holderNodeId;
+    const who = holderId ?? `the node that served it under epoch ${mustHoldEpoch}`;
+    return {
+      sentences: [
+        `It waits for a grant to ${who}, which has its data. Any other would give it up.`,
+      ],
+      next: {
+        purpose: "To grant it once that node runs",
+        command: grantTo(facts, holderId ?? "NODE"),
+      },
+    };
+  }
   const candidates = facts.nodes
     .filter(({ sessionOpen }) => sessionOpen)
     .toSorted((a, b) => a.rangesOwned - b.rangesOwned);
@@ -196,7 +251,7 @@ function awaitGrant(facts: RangeFacts): Explanation {
 
 function awaitNode(facts: RangeFacts, nodeId: string): Explanation {
   const node = facts.nodes.find((one) => one.nodeId === nodeId);
-  const look = { purpose: "To look again", command: `cadastre explain range ${rangeIdOf(facts)}` };
+  const look = lookAgain(facts);
   if (node?.sessionOpen === true) {
     return {
       sentences: [
@@ -218,7 +273,10 @@ function awaitNode(facts: RangeFacts, nodeId: string): Explanation {
   const why = node === undefined ? "has never registered" : "has no open session";
   return {
     sentences: [`It is intended for ${nodeId}, which ${why}; it gets the range when it is there.`],
-    next: { purpose: "To give it to another instead", command: grantTo(facts, "NODE") },
+    next:
+      facts.answer.range.mustHoldEpoch > 0
+        ? look
+        : { purpose: "To give it to another instead", command: grantTo(facts, "NODE") },
   };
 }
 

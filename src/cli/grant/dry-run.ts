@@ -3,7 +3,10 @@
 import type { CallOptions } from "../../client/call.ts";
 import type { Client } from "../../client/client.ts";
 import type { KeyspaceKind } from "../../wire/api.ts";
+import { EXIT } from "../../wire/errors.ts";
 import type { Answer } from "../context.ts";
+import { placementOfRange } from "../directory/placement.ts";
+import { CliError } from "../failure.ts";
 import { durationToText } from "../render/duration.ts";
 import { spanText } from "../render/keys.ts";
 import { incarnationText } from "../render/owner.ts";
@@ -55,6 +58,26 @@ export async function dryRun(
         ...(more > 0 ? [`And ${countText(more, "range")} more.`] : []),
       ].join("\n"),
   };
+}
+
+/** Fails as the grant would, if a node is known to lack the local data of its range. */
+export async function refuseWithoutData(
+  client: Client,
+  assignments: readonly RangeAssignment[],
+  call: CallOptions,
+): Promise<void> {
+  const served = assignments.filter(({ item }) => item.mustHoldEpoch > 0);
+  for (const { item, nodeId } of served.slice(0, LOOKED_AT_MAX)) {
+    const { rangeId } = item.descriptor;
+    const holderId = (await placementOfRange(client, rangeId, call))?.holderNodeId ?? nodeId;
+    if (holderId === nodeId) continue;
+    throw new CliError({
+      message: `${nodeId} would give range ${rangeId} up, because its data is on ${holderId}`,
+      remedy: `grant it to that node, or say that ${nodeId} has a copy (--has-data)`,
+      exit: EXIT.conflict,
+      reason: "UNTRUSTED",
+    });
+  }
 }
 
 async function prospectOf(

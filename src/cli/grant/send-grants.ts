@@ -46,6 +46,8 @@ export interface GrantOptions {
   readonly nowWhy: string | undefined;
   /** The nodes begin with what they have. */
   readonly reOnboard?: boolean | undefined;
+  /** Nodes that are known to lack a range's local data are refused. */
+  readonly requireData?: boolean | undefined;
   readonly call: CallOptions;
   /** Stops between two requests. */
   readonly signal: AbortSignal;
@@ -128,6 +130,7 @@ async function sendOnce(
       handOver: options.handOver,
       nowWhy: options.nowWhy,
       reOnboard: options.reOnboard,
+      requireData: options.requireData || undefined,
       items: items.map(({ item, nodeId }) => ({
         rangeId: item.descriptor.rangeId,
         expectedEpoch: item.descriptor.epoch,

@@ -36,6 +36,7 @@ export interface RunNodeOptions {
   readonly zone: string;
   readonly labels: Readonly<Record<string, string>>;
   readonly capacity: number;
+  readonly keyspaces: readonly string[] | undefined;
   readonly dataDir: string;
   readonly keepOnExit: boolean;
   readonly quiet: boolean;
@@ -106,7 +107,7 @@ async function register(
   },
 ): Promise<Seat | undefined> {
   const { connection, data, renewals, options, interrupt } = parts;
-  const { nodeId, addresses, zone, labels, capacity } = options;
+  const { nodeId, addresses, zone, labels, capacity, keyspaces } = options;
   // Once registered, an interruption must release; so the seat itself is not aborted by it.
   const registering = new AbortController();
   const abort = (): void => registering.abort();
@@ -120,6 +121,7 @@ async function register(
       zone,
       labels,
       capacity,
+      keyspaces,
       clock: world.clock,
       timers: world.timers,
       start: data.start,
@@ -181,7 +183,7 @@ async function closeSeat(seat: Seat, context: CliContext, options: RunNodeOption
   } else if (holds.length > 0) {
     context.note(`releasing ${countText(holds.length, "range")}`);
   }
-  await seat.close({ release: !options.keepOnExit });
+  await (options.keepOnExit ? seat.close({ release: false }) : seat.leave());
 }
 
 export function stoppedError(event: Extract<SeatEvent, { kind: "stopped" }>): CliError {

@@ -103,6 +103,10 @@ export function keyspaceJson(keyspace: KeyspaceRecord): JsonObject {
     createdRevision: String(keyspace.createdRevision),
     rangeCount: String(keyspace.rangeCount),
     unownedCount: String(keyspace.unownedCount),
+    placement: keyspace.placement ?? "manual",
+    reassignAfterMs: keyspace.reassignAfterMs ?? 0,
+    requiredLabels: { ...keyspace.requiredLabels },
+    deleting: keyspace.deleting === true,
   };
 }
 
@@ -118,5 +122,7 @@ export function nodeJson(node: NodeRecord): JsonObject {
     rangesOwned: String(node.rangesOwned),
     sessionRemainingMs: String(node.sessionRemainingMs),
     rangesUntrusted: String(node.rangesUntrusted),
+    keyspaces: node.keyspaces ?? [],
+    draining: node.draining === true,
   };
 }

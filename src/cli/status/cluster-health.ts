@@ -2,6 +2,7 @@
 // a quorum, how many more servers may be lost, which server is behind. Pure; no answer is a fact,
 // too.
 import type { ServerId, Term } from "../../base/brands.ts";
+import { FIRST_VERSION } from "../../base/cluster-version.ts";
 import type { ClusterStatus, GroupStatus, ServerStatus } from "../../wire/api.ts";
 
 /** What one address answered. */
@@ -41,6 +42,9 @@ export interface ServerHealth {
   readonly uptimeMs: number | undefined;
   /** Entries that are committed and that it has not applied, in the group that is most behind. */
   readonly appliedLag: number | undefined;
+  /** Its release, and the highest cluster version that it supports. Absent: it does not answer. */
+  readonly productVersion?: string;
+  readonly supportedVersion?: number;
 }
 
 /** "degraded": it serves, but something is wrong. "noLeader": a quorum lives, nobody leads yet. */
@@ -52,6 +56,8 @@ export interface ClusterHealth {
   readonly canLose: number;
   readonly serverCount: number;
   readonly answering: number;
+  /** The highest that any server has applied. */
+  readonly clusterVersion: number;
   readonly groups: readonly GroupHealth[];
   readonly servers: readonly ServerHealth[];
 }
@@ -84,6 +90,7 @@ export function clusterHealth(answers: readonly ServerAnswer[]): ClusterHealth {
     canLose: Math.max(0, spare.length === 0 ? 0 : Math.min(...spare)),
     serverCount: Math.max(members.size, counted.length),
     answering,
+    clusterVersion: Math.max(...statuses.map((one) => one.clusterVersion ?? 0), FIRST_VERSION),
     groups,
     servers,
   };
@@ -218,6 +225,8 @@ function serverRows(
       leads: groups.filter(({ role }) => role === "leader").map(({ group }) => group),
       uptimeMs: status.uptimeMs,
       appliedLag: Math.max(0, ...lags),
+      productVersion: status.productVersion,
+      supportedVersion: status.supportedVersion ?? FIRST_VERSION,
     });
   }
   const silent = {

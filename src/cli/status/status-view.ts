@@ -1,7 +1,12 @@
 // The status screen: the verdict first, then groups, servers, keyspaces and storage nodes; and the
 // same as JSON.
 import { styleText } from "node:util";
-import type { ClusterStatus, KeyspaceRecord, NodeRecord } from "../../wire/api.ts";
+import type {
+  ClusterStatus,
+  ExplainRangeAnswer,
+  KeyspaceRecord,
+  NodeRecord,
+} from "../../wire/api.ts";
 import type { JsonValue } from "../context.ts";
 import { durationToText } from "../render/duration.ts";
 import { keyspaceJson } from "../render/json.ts";
@@ -16,8 +21,18 @@ import {
 
 /** What the directory holds, or why that is not known. */
 export type ContentsView =
-  | { readonly keyspaces: readonly KeyspaceRecord[]; readonly nodes: readonly NodeRecord[] }
+  | {
+      readonly keyspaces: readonly KeyspaceRecord[];
+      readonly nodes: readonly NodeRecord[];
+      readonly unserved: readonly Unserved[];
+    }
   | string;
+
+/** An auto keyspace with ranges that have no owner, and why the first of them has none. */
+export interface Unserved {
+  readonly keyspace: KeyspaceRecord;
+  readonly why: ExplainRangeAnswer | undefined;
+}
 
 const VERDICT_TEXT: Readonly<Record<Verdict, string>> = {
   healthy: "healthy",
@@ -46,6 +61,7 @@ const SERVER_COLUMNS: readonly Column[] = [
   { title: "ROLE" },
   { title: "LAG", align: "right" },
   { title: "UP", align: "right" },
+  { title: "VERSION" },
   { title: "ANSWER" },
 ];
 const KEYSPACE_COLUMNS: readonly Column[] = [
@@ -60,7 +76,8 @@ export function statusText(
   contents: ContentsView,
   color: boolean,
 ): string {
-  const blocks = [headLines(health, cluster, color)];
+  const unserved = typeof contents === "string" ? [] : contents.unserved;
+  const blocks = [headLines(health, cluster, unserved, color)];
   if (health.groups.length > 0) {
     blocks.push(tableLines(GROUP_COLUMNS, health.groups.map(groupRow), { color }));
   }
@@ -81,6 +98,7 @@ export function statusJson(
     clusterName: cluster?.clusterName ?? null,
     clusterId: cluster?.header.clusterId ?? null,
     productVersion: cluster?.productVersion ?? null,
+    clusterVersion: cluster === undefined ? null : health.clusterVersion,
     groups: health.groups.map((group) => ({
       group: group.group,
       leaderServerId: group.leaderServerId ?? null,
@@ -101,8 +119,18 @@ export function statusJson(
       leads: server.leads ?? null,
       uptimeMs: server.uptimeMs === undefined ? null : String(server.uptimeMs),
       appliedLag: server.appliedLag === undefined ? null : String(server.appliedLag),
+      productVersion: server.productVersion ?? null,
+      supportedVersion: server.supportedVersion ?? null,
     })),
     keyspaces: isKnown ? contents.keyspaces.map(keyspaceJson) : null,
+    unserved: isKnown
+      ? contents.unserved.map(({ keyspace, why }) => ({
+          keyspace: keyspace.name,
+          unownedCount: String(keyspace.unownedCount),
+          reason: why?.reason ?? null,
+          message: why?.message ?? null,
+        }))
+      : null,
     nodeCount: isKnown ? contents.nodes.length : null,
     nodesWithoutSession: isKnown ? contents.nodes.filter((one) => !one.sessionOpen).length : null,
     rangesUntrusted: isKnown ? String(untrustedCount(contents.nodes)) : null,
@@ -118,6 +146,7 @@ function untrustedCount(nodes: readonly NodeRecord[]): number {
 function headLines(
   health: ClusterHealth,
   cluster: ClusterStatus | undefined,
+  unserved: readonly Unserved[],
   color: boolean,
 ): string[] {
   const { verdict, answering, serverCount, canLose } = health;
@@ -130,7 +159,28 @@ function headLines(
   }; ${consequence(verdict, canLose)}`;
   if (cluster === undefined) return [verdictLine];
   const { clusterName, productVersion, header } = cluster;
-  return [verdictLine, `cluster ${clusterName} (${header.clusterId}), version ${productVersion}`];
+  return [
+    verdictLine,
+    ...unserved.map(unservedText),
+    `cluster ${clusterName} (${header.clusterId}), version ${productVersion}, ` +
+      versionText(health),
+  ];
+}
+
+function unservedText({ keyspace: { name, rangeCount, unownedCount }, why }: Unserved): string {
+  const counts = `${groupDigits(unownedCount)} of ${countText(rangeCount, "range")}`;
+  return `keyspace ${name}: no owner for ${counts}${why === undefined ? "" : `: ${why.message}`}`;
+}
+
+function versionText({ clusterVersion, servers }: ClusterHealth): string {
+  const isAhead = ({ supportedVersion = 0 }: ServerHealth): boolean =>
+    supportedVersion > clusterVersion;
+  const awaited = servers
+    .filter((server) => !isAhead(server))
+    .map(({ address, serverId }) => serverId ?? address);
+  const waits = servers.some(isAhead) && awaited.length > 0;
+  const next = waits ? ` (the next waits for server ${awaited.join(", ")})` : "";
+  return `cluster version ${clusterVersion}${next}`;
 }
 
 function consequence(verdict: Verdict, canLose: number): string {
@@ -154,13 +204,14 @@ function groupRow(group: GroupHealth): string[] {
 }
 
 function serverRow(server: ServerHealth): string[] {
-  const { serverId, address, appliedLag, uptimeMs } = server;
+  const { serverId, address, appliedLag, uptimeMs, productVersion, supportedVersion } = server;
   return [
     serverId === undefined ? "?" : String(serverId),
     address,
     roleText(server),
     appliedLag === undefined ? "-" : groupDigits(appliedLag),
     uptimeMs === undefined ? "-" : durationToText(uptimeMs),
+    productVersion === undefined ? "-" : `${productVersion} (${supportedVersion})`,
     answerText(server),
   ];
 }

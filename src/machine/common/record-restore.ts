@@ -26,6 +26,8 @@ export interface StateBuilder<Stored> {
   take(record: Stored): string | undefined;
   /** No record is missing. */
   end(): string | undefined;
+  /** The version of the form in which the state that was built is written. */
+  formVersion(): number;
   /** Makes the state the machine's. */
   install(): void;
 }
@@ -46,6 +48,7 @@ export class RecordRestore<Stored> implements SnapshotRestore {
   #stage: Stage = "prelude";
   #failure: string | undefined;
   #recordCount = 0;
+  #formVersion: number | undefined;
   /** The first #length bytes are a part that is not complete yet. */
   #buffer: Bytes = new Uint8Array(0);
   #length = 0;
@@ -139,6 +142,7 @@ export class RecordRestore<Stored> implements SnapshotRestore {
     switch (this.#stage) {
       case "prelude":
         this.#stage = "position";
+        this.#formVersion = payload[PRELUDE_BYTES - 1];
         return judgePrelude(this.#form, payload);
       case "position":
         this.#stage = "records";
@@ -178,6 +182,8 @@ export class RecordRestore<Stored> implements SnapshotRestore {
     const { recordCount, digest } = end.value;
     if (recordCount !== this.#recordCount) return `${DAMAGED} (records are missing)`;
     if (digest !== this.#digest.hex()) return `${DAMAGED} (its digest is another)`;
+    const isOfItsForm = this.#formVersion === this.#builder.formVersion();
+    if (!isOfItsForm) return `${DAMAGED} (its records are of another form)`;
     this.#stage = "ended";
     const wrong = this.#builder.end();
     return wrong === undefined ? undefined : `${DAMAGED} (${wrong})`;

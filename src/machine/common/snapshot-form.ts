@@ -20,6 +20,8 @@ export interface SnapshotHeading {
   readonly machine: (typeof MACHINES)[number];
   /** Below 256. Raised with every change of a shipped record. */
   readonly version: number;
+  /** Versions from this one on are read too, because later ones only add kinds of records. */
+  readonly readsFrom?: number;
 }
 
 /** How one kind of machine is written. */
@@ -75,7 +77,7 @@ export function judgePrelude(form: SnapshotHeading, bytes: Bytes): string | unde
     return `the snapshot is not of a ${form.machine}: give this group one of its own`;
   }
   const version = bytes[MAGIC.length + 1] as number;
-  if (version === form.version) return undefined;
+  if (version <= form.version && version >= (form.readsFrom ?? form.version)) return undefined;
   return (
     `the snapshot has form ${version} and this program reads form ${form.version}: ` +
     "run the version that wrote it"

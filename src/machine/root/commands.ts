@@ -3,7 +3,7 @@
  * are never reused, fields of a shipped command never change.
  */
 
-import type { GroupId, Revision, ServerId } from "../../base/brands.ts";
+import type { GroupId, Incarnation, Revision, ServerId } from "../../base/brands.ts";
 import {
   bool,
   brandedUint,
@@ -21,6 +21,8 @@ import { type RequestId, requestIdCodec } from "../common/request-ids.ts";
 import {
   type ClusterRecord,
   clusterRecordCodec,
+  type KeyspaceProfile,
+  keyspaceProfileCodec,
   type KeyspaceRecord,
   keyspaceRecordCodec,
   type KeyspaceSettings,
@@ -29,6 +31,8 @@ import {
   labelCodec,
   type NodeRecord,
   nodeRecordCodec,
+  type PlacementPolicy,
+  placementPolicyCodec,
   type ProcessStart,
   processStartCodec,
   type ServerEntry,
@@ -51,7 +55,11 @@ export type RootCommand =
   | SetAddresses
   | AddServer
   | RecordStore
-  | RemoveServer;
+  | RemoveServer
+  | RaiseVersion
+  | DeleteKeyspace
+  | DrainNode
+  | RemoveNode;
 
 /** The first command of a cluster's life. A repeat changes nothing. */
 export interface InitCluster {
@@ -65,6 +73,8 @@ export interface CreateKeyspace {
   readonly settings: KeyspaceSettings;
   /** The shard that will hold its ranges. */
   readonly group: GroupId;
+  /** From cluster version 2. */
+  readonly profile?: KeyspaceProfile | undefined;
 }
 
 /** The shard has made the first range. A repeat changes nothing. */
@@ -77,9 +87,24 @@ export interface MarkKeyspaceReady {
 export interface UpdateKeyspace {
   readonly kind: "updateKeyspace";
   readonly keyspaceId: number;
+  /** 0, with a policy: the lease terms stay as they are. */
   readonly leaseDurationMs: number;
   readonly renewIntervalMs: number;
+  /** From cluster version 2. */
+  readonly policy?: PlacementPolicy | undefined;
 }
+
+/**
+ * From cluster version 2, in two steps: "deleting", after which the root's leader has the shard end
+ * the leases and drop the ranges, and "deleted", which frees the name. A repeat changes nothing.
+ */
+export interface DeleteKeyspace {
+  readonly kind: "deleteKeyspace";
+  readonly keyspaceId: number;
+  readonly step: (typeof DELETION_STEPS)[number];
+}
+
+const DELETION_STEPS = ["deleting", "deleted"] as const;
 
 /** Makes a new incarnation of a storage node: the revision of this entry (law 13). */
 export interface RegisterNode {
@@ -91,6 +116,32 @@ export interface RegisterNode {
   readonly zone: string;
   readonly labels: readonly Label[];
   readonly capacity: number;
+  /** The keyspaces that it serves; undefined: all. From cluster version 2. */
+  readonly keyspaces?: readonly string[] | undefined;
+}
+
+/** Starts or ends the draining of a storage node. From cluster version 2. */
+export interface DrainNode {
+  readonly kind: "drainNode";
+  readonly nodeId: string;
+  /** Set: only this process is meant, because it shuts down. Otherwise the node, over restarts. */
+  readonly incarnation: Incarnation | undefined;
+  readonly isDraining: boolean;
+}
+
+/** Frees a node id, after every shard has fenced this incarnation. From cluster version 2. */
+export interface RemoveNode {
+  readonly kind: "removeNode";
+  readonly nodeId: string;
+  readonly incarnation: Incarnation;
+}
+
+/** Raises the cluster version. Without effect if the cluster has a server that was not asked. */
+export interface RaiseVersion {
+  readonly kind: "raiseVersion";
+  readonly version: number;
+  /** Those that have reported that they support it. */
+  readonly serverIds: readonly ServerId[];
 }
 
 /**
@@ -154,6 +205,9 @@ export const ROOT_REFUSALS = [
   "serverStays",
   "lastServer",
   "requestMemoryFull",
+  "nodeNotFound",
+  "nodeRestarted",
+  "registryFull",
 ] as const;
 
 /** Nothing was changed. */
@@ -170,27 +224,46 @@ export type RootEvent =
   | { readonly kind: "nodeRegistered"; readonly node: NodeRecord }
   | { readonly kind: "serverChanged"; readonly server: ServerEntry };
 
+const creation = { settings: keyspaceSettingsCodec, group: brandedUint<GroupId>() };
+const update = { keyspaceId: uint, leaseDurationMs: uint, renewIntervalMs: uint };
+const registration = {
+  nodeId: text,
+  dataUuid: text,
+  start: optional(processStartCodec),
+  addresses: list(text),
+  zone: text,
+  labels: list(labelCodec),
+  capacity: uint,
+};
+const incarnation = brandedUint<Incarnation>();
+
+/** Tags from 10 on belong to cluster version 2. */
 export const rootCommandCodec: Codec<RootCommand> = union<RootCommand>({
   initCluster: [1, struct({ cluster: clusterRecordCodec })],
-  createKeyspace: [2, struct({ settings: keyspaceSettingsCodec, group: brandedUint<GroupId>() })],
+  createKeyspace: [
+    2,
+    struct(creation),
+    { tag: 11, when: "profile", codec: struct({ ...creation, profile: keyspaceProfileCodec }) },
+  ],
   markKeyspaceReady: [3, struct({ keyspaceId: uint })],
   registerNode: [
     4,
-    struct({
-      nodeId: text,
-      dataUuid: text,
-      start: optional(processStartCodec),
-      addresses: list(text),
-      zone: text,
-      labels: list(labelCodec),
-      capacity: uint,
-    }),
+    struct(registration),
+    { tag: 12, when: "keyspaces", codec: struct({ ...registration, keyspaces: list(text) }) },
   ],
   addServer: [5, struct({ server: serverRecordCodec, storeUuid: text })],
   removeServer: [6, struct({ serverId: brandedUint<ServerId>(), step: oneOf(REMOVAL_STEPS) })],
   recordStore: [7, struct({ serverId: brandedUint<ServerId>(), storeUuid: text })],
-  updateKeyspace: [8, struct({ keyspaceId: uint, leaseDurationMs: uint, renewIntervalMs: uint })],
+  updateKeyspace: [
+    8,
+    struct(update),
+    { tag: 13, when: "policy", codec: struct({ ...update, policy: placementPolicyCodec }) },
+  ],
   setAddresses: [9, addressChangeCodec],
+  raiseVersion: [10, struct({ version: uint, serverIds: list(brandedUint<ServerId>()) })],
+  deleteKeyspace: [14, struct({ keyspaceId: uint, step: oneOf(DELETION_STEPS) })],
+  drainNode: [15, struct({ nodeId: text, incarnation: optional(incarnation), isDraining: bool })],
+  removeNode: [16, struct({ nodeId: text, incarnation })],
 });
 
 export const rootRequestCodec: Codec<RootRequest> = struct<RootRequest>({
@@ -210,6 +283,10 @@ export const rootAnswerCodec: Codec<RootAnswer> = struct<RootAnswer>({
   revision: brandedUint<Revision>(),
   result: rootResultCodec,
 });
+
+export function refuse(reason: RootRefused["reason"], subject: string): RootResult {
+  return { kind: "refused", reason, subject };
+}
 
 /** About how many bytes a result takes, encoded. */
 export function rootResultBytes(result: RootResult): number {

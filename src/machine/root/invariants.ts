@@ -13,13 +13,16 @@ import {
   pictureOfMemory,
 } from "../common/request-checks.ts";
 import type { RootResult } from "./commands.ts";
-import type { RootState } from "./state.ts";
+import { registrationBytes } from "./nodes.ts";
+import { keyspaceProfile, nodeProfile, type RootState } from "./state.ts";
 import type { KeyspaceRecord, KeyspaceSettings, NodeRecord, ServerEntry } from "./types.ts";
 
 /** What the delta checks compare with: a picture of the state before an entry. */
 export interface RootPicture {
   readonly revision: number;
   readonly timeMs: number;
+  readonly version: number;
+  readonly deletingIds: readonly number[];
   readonly keyspaces: readonly KeyspaceRecord[];
   readonly updates: ReadonlyMap<number, Revision>;
   readonly nodes: readonly NodeRecord[];
@@ -31,6 +34,8 @@ export function pictureOfRoot(state: RootState): RootPicture {
   return {
     revision: state.revision,
     timeMs: state.timeMs,
+    version: state.version,
+    deletingIds: [...state.keyspaces.keys()].filter((id) => keyspaceProfile(state, id).isDeleting),
     keyspaces: [...state.keyspaces.values()],
     updates: new Map(state.keyspaceUpdates.entries()),
     nodes: [...state.nodes.values()],
@@ -52,6 +57,11 @@ export function checkRoot(state: RootState): void {
     assert(predecessor < incarnation, "MR3: a predecessor registered before");
     assert(provenSince <= incarnation && provenSince > 0, "MR3: a chain of proofs has a beginning");
   }
+  let bytes = 0;
+  for (const node of state.nodes.values()) {
+    bytes += registrationBytes({ ...node, ...nodeProfile(state, node.nodeId) });
+  }
+  assert(bytes === state.registryBytes, "MR11: the registry's weight is counted");
   const flaw = flawOfMemory(state.requests, state.revision);
   assert(flaw === undefined, `MR8: ${flaw}`);
 }
@@ -79,11 +89,13 @@ function checkSpans(state: RootState, { spans }: KeyspaceRecord): void {
 export function checkRootDelta(before: RootPicture, state: RootState): void {
   assert(state.revision === before.revision + 1, "MR4: the revision goes up by one");
   assert(state.timeMs >= before.timeMs, "MR4: log time never goes back");
+  assert(state.version >= before.version, "MR4: the cluster version never goes back");
   const loss = lossOfMemory(before.requests, state.requests);
   assert(loss === undefined, `MR9: ${loss}`);
   for (const earlier of before.keyspaces) {
     const now = state.keyspaces.get(earlier.keyspaceId);
-    assert(now !== undefined, "MR5: a keyspace does not vanish");
+    if (now === undefined && before.deletingIds.includes(earlier.keyspaceId)) continue;
+    assert(now !== undefined, "MR5: a keyspace does not vanish unless it was being deleted");
     assert(earlier.state === "creating" || now.state === "ready", "MR5: ready stays ready");
     const { settings } = earlier;
     const { leaseDurationMs, renewIntervalMs } = settings;
@@ -109,6 +121,7 @@ export function checkRootDelta(before: RootPicture, state: RootState): void {
   }
   for (const { nodeId, dataUuid, incarnation, provenSince } of before.nodes) {
     const now = state.nodes.get(nodeId);
+    if (now === undefined && state.nodeRemovedRevision === state.revision) continue;
     assert(now?.dataUuid === dataUuid, "MR6: a node keeps its data directory");
     assert(now.incarnation >= incarnation, "MR6: incarnations never go back");
     if (now.incarnation === incarnation) continue;

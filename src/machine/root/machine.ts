@@ -8,16 +8,9 @@
 
 import { assert } from "../../base/assert.ts";
 import { type Bytes, EMPTY_BYTES } from "../../base/bytes.ts";
-import {
-  type GroupId,
-  type Incarnation,
-  type Revision,
-  revisionOf,
-  ROOT_GROUP,
-} from "../../base/brands.ts";
+import { type GroupId, type Revision, revisionOf, ROOT_GROUP } from "../../base/brands.ts";
 import { decode, encode } from "../../base/codec.ts";
 import type { Result } from "../../base/result.ts";
-import type { SetAddresses } from "../common/address-change.ts";
 import { digestOfCut } from "../common/record-cut.ts";
 import { RecordRestore } from "../common/record-restore.ts";
 import { answerOnce } from "../common/answer-once.ts";
@@ -30,24 +23,25 @@ import type {
 } from "../group.ts";
 import {
   type CreateKeyspace,
+  type DeleteKeyspace,
   type InitCluster,
   type MarkKeyspaceReady,
-  type RegisterNode,
+  refuse,
   type RootAnswer,
   rootAnswerCodec,
   type RootCommand,
   rootCommandCodec,
   type RootEvent,
-  type RootRefused,
   type RootRequest,
   rootRequestCodec,
   type RootResult,
   type UpdateKeyspace,
 } from "./commands.ts";
-import { addServer, bornServers, recordStore, removeServer } from "./servers.ts";
+import { drainNode, registerNode, removeNode, setAddresses } from "./nodes.ts";
+import { addServer, bornServers, raiseVersion, recordStore, removeServer } from "./servers.ts";
 import { openRootCut, ROOT_FORM, RootBuilder } from "./snapshot.ts";
-import { emptyRoot, type RootState } from "./state.ts";
-import type { KeyspaceRecord, NodeRecord, ProcessStart } from "./types.ts";
+import { emptyRoot, keyspaceProfile, type RootState } from "./state.ts";
+import type { KeyspaceRecord } from "./types.ts";
 
 /**
  * The root is small enough for every client to hold (law 27), and the lease terms of all keyspaces
@@ -151,9 +145,17 @@ export class RootMachine implements GroupMachine<RootRequest, RootAnswer, RootEv
       case "updateKeyspace":
         return this.#updateKeyspace(command);
       case "registerNode":
-        return this.#registerNode(command);
+        return registerNode(this.state, command, this.#events);
       case "setAddresses":
-        return this.#setAddresses(command);
+        return setAddresses(this.state, command);
+      case "drainNode":
+        return drainNode(this.state, command);
+      case "removeNode":
+        return removeNode(this.state, command);
+      case "deleteKeyspace":
+        return this.#deleteKeyspace(command);
+      case "raiseVersion":
+        return raiseVersion(this.state, command);
       case "addServer":
         return addServer(this.state, command, this.#events);
       case "recordStore":
@@ -172,7 +174,7 @@ export class RootMachine implements GroupMachine<RootRequest, RootAnswer, RootEv
     return { kind: "done" };
   }
 
-  #createKeyspace({ settings, group }: CreateKeyspace): RootResult {
+  #createKeyspace({ settings, group, profile }: CreateKeyspace): RootResult {
     const { state } = this;
     if (state.cluster === undefined) return refuse("clusterNotInitialised", settings.name);
     if (!state.cluster.shardGroups.includes(group)) return refuse("groupNotFound", String(group));
@@ -187,6 +189,7 @@ export class RootMachine implements GroupMachine<RootRequest, RootAnswer, RootEv
       createdRevision: state.revision,
     };
     state.keyspaceIds.set(settings.name, keyspaceId);
+    if (profile !== undefined) state.keyspaceProfiles.set(keyspaceId, profile);
     this.#putKeyspace(keyspace);
     return { kind: "keyspaceRecorded", keyspace };
   }
@@ -195,13 +198,20 @@ export class RootMachine implements GroupMachine<RootRequest, RootAnswer, RootEv
     const keyspace = this.state.keyspaces.get(keyspaceId);
     if (keyspace === undefined) return refuse("keyspaceNotFound", String(keyspaceId));
     if (keyspace.state === "creating") this.#putKeyspace({ ...keyspace, state: "ready" });
+    const profile = this.state.keyspaceProfiles.get(keyspaceId);
+    if (profile) this.state.keyspaceProfiles.set(keyspaceId, { ...profile, splitKeys: [] });
     return { kind: "done" };
   }
 
   #updateKeyspace(command: UpdateKeyspace): RootResult {
-    const { keyspaceId, leaseDurationMs, renewIntervalMs } = command;
+    const { keyspaceId, leaseDurationMs, renewIntervalMs, policy } = command;
     const known = this.state.keyspaces.get(keyspaceId);
     if (known === undefined) return refuse("keyspaceNotFound", String(keyspaceId));
+    if (policy !== undefined) {
+      const profile = { ...keyspaceProfile(this.state, keyspaceId), policy };
+      this.state.keyspaceProfiles.set(keyspaceId, profile);
+      if (leaseDurationMs === 0) return { kind: "keyspaceRecorded", keyspace: known };
+    }
     const { settings } = known;
     const isSame =
       settings.leaseDurationMs === leaseDurationMs && settings.renewIntervalMs === renewIntervalMs;
@@ -212,28 +222,20 @@ export class RootMachine implements GroupMachine<RootRequest, RootAnswer, RootEv
     return { kind: "keyspaceRecorded", keyspace };
   }
 
-  #registerNode(command: RegisterNode): RootResult {
-    const { kind: _, ...facts } = command;
-    const { nodeId, dataUuid } = facts;
-    const known = this.state.nodes.get(nodeId);
-    if (known !== undefined && known.dataUuid !== dataUuid) return refuse("nodeIdTaken", nodeId);
-    const incarnation = this.state.revision as number as Incarnation;
-    const predecessor = known?.incarnation ?? (0 as Incarnation);
-    const isProven = known !== undefined && provesEnd(known.start, command.start);
-    const provenSince = isProven ? known.provenSince : incarnation;
-    const node: NodeRecord = { ...facts, incarnation, predecessor, provenSince };
-    this.state.nodes.set(nodeId, node);
-    this.state.addressSequences.delete(nodeId);
-    this.#events.push({ kind: "nodeRegistered", node });
-    return { kind: "nodeRegistered", node };
-  }
-
-  #setAddresses({ addresses, incarnation, nodeId, sequence }: SetAddresses): RootResult {
-    const { addressSequences, nodes } = this.state;
-    const node = nodes.get(nodeId);
-    if (node?.incarnation === incarnation && sequence > (addressSequences.get(nodeId) ?? 0)) {
-      nodes.set(nodeId, { ...node, addresses });
-      addressSequences.set(nodeId, sequence);
+  #deleteKeyspace({ keyspaceId, step }: DeleteKeyspace): RootResult {
+    const { state } = this;
+    const keyspace = state.keyspaces.get(keyspaceId);
+    if (keyspace === undefined) return { kind: "done" };
+    // The shard relies on keyspaces being made in the order of their ids, without gaps.
+    if (keyspace.state !== "ready") return refuse("keyspaceNotFound", String(keyspaceId));
+    const profile = keyspaceProfile(state, keyspaceId);
+    if (step === "deleting") {
+      state.keyspaceProfiles.set(keyspaceId, { ...profile, isDeleting: true });
+    } else if (profile.isDeleting) {
+      state.keyspaces.delete(keyspaceId);
+      state.keyspaceIds.delete(keyspace.settings.name);
+      state.keyspaceUpdates.delete(keyspaceId);
+      state.keyspaceProfiles.delete(keyspaceId);
     }
     return { kind: "done" };
   }
@@ -242,23 +244,4 @@ export class RootMachine implements GroupMachine<RootRequest, RootAnswer, RootEv
     this.state.keyspaces.set(keyspace.keyspaceId, keyspace);
     this.#events.push({ kind: "keyspaceChanged", keyspace });
   }
-}
-
-/**
- * Whether the process that now starts shows that the one before it is dead (law 13): on the same
- * boot of the same machine it has the kernel's exclusive lock of the same file, and no other
- * process has started on these data in between. The data's uuid is the same anyway.
- */
-function provesEnd(before: ProcessStart | undefined, now: ProcessStart | undefined): boolean {
-  return (
-    before !== undefined &&
-    now !== undefined &&
-    now.bootId === before.bootId &&
-    now.lockFile === before.lockFile &&
-    now.startCount === before.startCount + 1
-  );
-}
-
-function refuse(reason: RootRefused["reason"], subject: string): RootResult {
-  return { kind: "refused", reason, subject };
 }

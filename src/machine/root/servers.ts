@@ -8,6 +8,7 @@
 import type { ServerId } from "../../base/brands.ts";
 import type {
   AddServer,
+  RaiseVersion,
   RecordStore,
   RemoveServer,
   RootEvent,
@@ -80,6 +81,14 @@ export function removeServer(
   if (isRemoved || !known.isLeaving) {
     put(state, { ...known, isLeaving: true, isRemoved }, events);
   }
+  return { kind: "done" };
+}
+
+/** A server that was added after the proposer asked the others may be of an older release. */
+export function raiseVersion(state: RootState, { serverIds, version }: RaiseVersion): RootResult {
+  const servers = [...state.servers.values()];
+  const areAsked = servers.every((one) => one.isRemoved || serverIds.includes(one.serverId));
+  if (areAsked) state.version = Math.max(state.version, version);
   return { kind: "done" };
 }
 

@@ -1,12 +1,13 @@
 /**
  * The root's records in a snapshot, in the order of the state below: its own fields, servers and
- * keyspaces by id, nodes by name, the floor of request ids, remembered answers by client and
- * sequence. Golden tests hold the form.
+ * keyspaces by id, nodes by name, what cluster version 2 adds, the floor of request ids, remembered
+ * answers by client and sequence. Golden tests hold the form.
  */
 
 import { defined } from "../../base/assert.ts";
 import { type Revision, ROOT_GROUP } from "../../base/brands.ts";
-import { brandedUint, type Codec, optional, struct, uint, union } from "../../base/codec.ts";
+import { FIRST_VERSION } from "../../base/cluster-version.ts";
+import { brandedUint, type Codec, optional, struct, text, uint, union } from "../../base/codec.ts";
 import { RecordCut } from "../common/record-cut.ts";
 import type { StateBuilder } from "../common/record-restore.ts";
 import {
@@ -18,11 +19,16 @@ import {
 import type { SnapshotForm, SnapshotPosition } from "../common/snapshot-form.ts";
 import type { SnapshotCut } from "../group.ts";
 import { type RootResult, rootResultCodec } from "./commands.ts";
+import { registrationBytes } from "./nodes.ts";
 import { emptyRoot, type RootState } from "./state.ts";
 import {
   clusterRecordCodec,
+  type KeyspaceProfile,
+  keyspaceProfileCodec,
   type KeyspaceRecord,
   keyspaceRecordCodec,
+  type NodeProfile,
+  nodeProfileCodec,
   type NodeRecord,
   nodeRecordCodec,
   type ServerEntry,
@@ -33,7 +39,8 @@ import {
 type NotInFields =
   | ("generation" | "revision" | "timeMs")
   | ("keyspaces" | "keyspaceIds" | "keyspaceUpdates")
-  | ("nodes" | "addressSequences" | "servers" | "requests");
+  | ("nodes" | "addressSequences" | "servers" | "requests")
+  | ("version" | "nodeRemovedRevision" | "keyspaceProfiles" | "nodeProfiles" | "registryBytes");
 
 type StoredFields = Readonly<Omit<RootState, NotInFields>>;
 
@@ -46,6 +53,13 @@ export type StoredRoot =
   /** Only of one whose addresses were changed. */
   | { readonly kind: "addressChange"; readonly sequence: number }
   | { readonly kind: "server"; readonly server: ServerEntry }
+  | { readonly kind: "version"; readonly version: number; readonly nodeRemovedRevision: Revision }
+  | {
+      readonly kind: "keyspaceProfile";
+      readonly keyspaceId: number;
+      readonly profile: KeyspaceProfile;
+    }
+  | { readonly kind: "nodeProfile"; readonly nodeId: string; readonly profile: NodeProfile }
   | StoredMemory<RootResult>;
 
 const storedRootCodec: Codec<StoredRoot> = union<StoredRoot>({
@@ -61,17 +75,30 @@ const storedRootCodec: Codec<StoredRoot> = union<StoredRoot>({
   server: [7, struct({ server: serverEntryCodec })],
   update: [8, struct({ revision: brandedUint<Revision>() })],
   addressChange: [9, struct({ sequence: uint })],
+  version: [10, struct({ version: uint, nodeRemovedRevision: brandedUint<Revision>() })],
+  keyspaceProfile: [11, struct({ keyspaceId: uint, profile: keyspaceProfileCodec })],
+  nodeProfile: [12, struct({ nodeId: text, profile: nodeProfileCodec })],
 });
 
-/** Versions: 1, the first. 2: servers have records of their own. */
+/**
+ * Versions: 1, the first. 2: servers have records of their own. 3: the cluster version and the
+ * profiles. At cluster version 1 form 2 is still written, which older servers can read.
+ */
 export const ROOT_FORM: SnapshotForm<StoredRoot> = {
   machine: "root",
-  version: 2,
+  version: 3,
+  readsFrom: 2,
   record: storedRootCodec,
 };
 
+function formOf({ version }: RootState): SnapshotForm<StoredRoot> {
+  return version > FIRST_VERSION ? ROOT_FORM : { ...ROOT_FORM, version: 2 };
+}
+
 export function openRootCut(state: RootState, pieceBytes?: number): SnapshotCut {
-  const { revision, timeMs, cluster, lastKeyspaceId } = state;
+  const { revision, timeMs, cluster, lastKeyspaceId, version, nodeRemovedRevision } = state;
+  const keyspaceProfiles = [...state.keyspaceProfiles.entries()];
+  const nodeProfiles = [...state.nodeProfiles.entries()];
   const keyspaces = state.keyspaces.freeze();
   const updates = new Map(state.keyspaceUpdates.entries());
   const nodes = state.nodes.freeze();
@@ -91,13 +118,18 @@ export function openRootCut(state: RootState, pieceBytes?: number): SnapshotCut 
       const sequence = sequences.get(nodeId);
       if (sequence !== undefined) yield { kind: "addressChange", sequence };
     }
+    if (version > FIRST_VERSION) yield { kind: "version", version, nodeRemovedRevision };
+    for (const [keyspaceId, profile] of keyspaceProfiles) {
+      yield { kind: "keyspaceProfile", keyspaceId, profile };
+    }
+    for (const [nodeId, profile] of nodeProfiles) yield { kind: "nodeProfile", nodeId, profile };
     yield* requests.records();
   }
   const onClose = (): void => {
     for (const view of [keyspaces, nodes, servers, requests]) view.close();
   };
   const position = { group: ROOT_GROUP, revision, timeMs };
-  return new RecordCut(ROOT_FORM, position, records(), { pieceBytes, onClose });
+  return new RecordCut(formOf(state), position, records(), { pieceBytes, onClose });
 }
 
 export class RootBuilder implements StateBuilder<StoredRoot> {
@@ -136,6 +168,17 @@ export class RootBuilder implements StateBuilder<StoredRoot> {
         this.#state.addressSequences.set(nodeId, record.sequence);
         return undefined;
       }
+      case "version":
+        this.#state.version = record.version;
+        this.#state.nodeRemovedRevision = record.nodeRemovedRevision;
+        return record.version > FIRST_VERSION ? undefined : "the first version has no record";
+      case "keyspaceProfile":
+        this.#state.keyspaceProfiles.set(record.keyspaceId, record.profile);
+        return this.#state.keyspaces.has(record.keyspaceId) ? undefined : "a keyspace is missing";
+      case "nodeProfile":
+        this.#state.nodeProfiles.set(record.nodeId, record.profile);
+        this.#state.registryBytes += registrationBytes(record.profile);
+        return this.#state.nodes.has(record.nodeId) ? undefined : "a node is missing";
       case "floor":
       case "client":
       case "answer":
@@ -146,6 +189,10 @@ export class RootBuilder implements StateBuilder<StoredRoot> {
   end(): string | undefined {
     const isWhole = this.#last === "floor" || this.#last === "answer";
     return isWhole ? undefined : "records are missing";
+  }
+
+  formVersion(): number {
+    return formOf(this.#state).version;
   }
 
   install(): void {
@@ -189,9 +236,12 @@ export class RootBuilder implements StateBuilder<StoredRoot> {
     const isChain = predecessor < incarnation && provenSince > 0 && provenSince <= incarnation;
     if (!isChain) return "a registration does not follow the one before";
     nodes.set(node.nodeId, node);
+    this.#state.registryBytes += registrationBytes(node);
     return undefined;
   }
 }
+
+const UP_TO_NODES = ["fields", "server", "keyspace", "update", "node", "addressChange"] as const;
 
 /** What each record may come after. */
 const FOLLOWS: Readonly<Record<StoredRoot["kind"], readonly (StoredRoot["kind"] | undefined)[]>> = {
@@ -199,9 +249,12 @@ const FOLLOWS: Readonly<Record<StoredRoot["kind"], readonly (StoredRoot["kind"] 
   server: ["fields", "server"],
   keyspace: ["fields", "server", "keyspace", "update"],
   update: ["keyspace"],
-  node: ["fields", "server", "keyspace", "update", "node", "addressChange"],
+  node: UP_TO_NODES,
   addressChange: ["node"],
-  floor: ["fields", "server", "keyspace", "update", "node", "addressChange"],
+  version: UP_TO_NODES,
+  keyspaceProfile: ["version", "keyspaceProfile"],
+  nodeProfile: ["version", "keyspaceProfile", "nodeProfile"],
+  floor: [...UP_TO_NODES, "version", "keyspaceProfile", "nodeProfile"],
   client: ["floor", "answer"],
   answer: ["client", "answer"],
 };

@@ -10,10 +10,20 @@ import {
   revisionOf,
   type ServerId,
 } from "../../base/brands.ts";
+import { FIRST_VERSION } from "../../base/cluster-version.ts";
 import { numberMap, type OrderedMap, stringMap } from "../../base/ordered-map.ts";
 import { RequestMemory } from "../common/request-memory.ts";
 import { type RootResult, rootResultBytes } from "./commands.ts";
-import type { ClusterRecord, KeyspaceRecord, NodeRecord, ServerEntry } from "./types.ts";
+import {
+  type ClusterRecord,
+  DEFAULT_KEYSPACE_PROFILE,
+  DEFAULT_NODE_PROFILE,
+  type KeyspaceProfile,
+  type KeyspaceRecord,
+  type NodeProfile,
+  type NodeRecord,
+  type ServerEntry,
+} from "./types.ts";
 
 /** Only the root machine changes it, inside apply(). */
 export interface RootState {
@@ -22,15 +32,25 @@ export interface RootState {
   timeMs: LogTimeMs;
   /** undefined until the first leader's initCluster. */
   cluster: ClusterRecord | undefined;
+  /** The cluster version (law 37). Never goes back. */
+  version: number;
   readonly keyspaces: OrderedMap<number, KeyspaceRecord>;
   readonly keyspaceIds: OrderedMap<string, number>;
   /** By keyspace id: the revision that last changed its lease terms, if any has. */
   readonly keyspaceUpdates: OrderedMap<number, Revision>;
+  /** By keyspace id. Read it through {@link keyspaceProfile}. */
+  readonly keyspaceProfiles: OrderedMap<number, KeyspaceProfile>;
   /** Never goes back: ids are not reused. */
   lastKeyspaceId: number;
   readonly nodes: OrderedMap<string, NodeRecord>;
   /** By node id: of the last change of its present incarnation's addresses, if there was one. */
   readonly addressSequences: OrderedMap<string, number>;
+  /** By node id. Read it through {@link nodeProfile}. */
+  readonly nodeProfiles: OrderedMap<string, NodeProfile>;
+  /** What the registrations weigh together (nodes.ts). Derived. */
+  registryBytes: number;
+  /** Of the last removal of a storage node; 0: there was none. */
+  nodeRemovedRevision: Revision;
   /** All that ever were part of the cluster. */
   readonly servers: OrderedMap<ServerId, ServerEntry>;
   readonly requests: RequestMemory<RootResult>;
@@ -43,13 +63,26 @@ export function emptyRoot(generation: number): RootState {
     revision,
     timeMs: 0 as LogTimeMs,
     cluster: undefined,
+    version: FIRST_VERSION,
     keyspaces: numberMap(),
     keyspaceIds: stringMap(),
     keyspaceUpdates: numberMap(),
+    keyspaceProfiles: numberMap(),
     lastKeyspaceId: 0,
     nodes: stringMap(),
     addressSequences: stringMap(),
+    nodeProfiles: stringMap(),
+    registryBytes: 0,
+    nodeRemovedRevision: 0 as Revision,
     servers: numberMap<ServerId, ServerEntry>(),
     requests: new RequestMemory(revision, rootResultBytes),
   };
+}
+
+export function keyspaceProfile(state: RootState, keyspaceId: number): KeyspaceProfile {
+  return state.keyspaceProfiles.get(keyspaceId) ?? DEFAULT_KEYSPACE_PROFILE;
+}
+
+export function nodeProfile(state: RootState, nodeId: string): NodeProfile {
+  return state.nodeProfiles.get(nodeId) ?? DEFAULT_NODE_PROFILE;
 }

@@ -80,6 +80,47 @@ export interface KeyspaceRecord {
   readonly createdRevision: Revision;
 }
 
+export const PLACEMENTS = ["manual", "auto"] as const;
+
+/** Who decides which storage node owns the ranges of a keyspace, and by which rules (law 34). */
+export interface PlacementPolicy {
+  readonly placement: (typeof PLACEMENTS)[number];
+  /** How long an unowned range waits for its last owner before it goes to another node. */
+  readonly reassignAfterMs: number;
+  /** Ascending by name. A node must have all of them. */
+  readonly requiredLabels: readonly Label[];
+}
+
+/** What cluster version 2 adds to a keyspace's record. */
+export interface KeyspaceProfile {
+  readonly policy: PlacementPolicy;
+  /** The boundaries of its first ranges. Kept only while it is being created. */
+  readonly splitKeys: readonly Bytes[];
+  readonly isDeleting: boolean;
+}
+
+export const DEFAULT_KEYSPACE_PROFILE: KeyspaceProfile = {
+  policy: { placement: "manual", reassignAfterMs: 0, requiredLabels: [] },
+  splitKeys: [],
+  isDeleting: false,
+};
+
+/** What cluster version 2 adds to a storage node's record. */
+export interface NodeProfile {
+  /** The keyspaces that its present incarnation serves; empty: all. */
+  readonly keyspaces: readonly string[];
+  /** An operator drains it. This outlasts restarts. */
+  readonly isDrained: boolean;
+  /** Its present incarnation is shutting down. */
+  readonly isLeaving: boolean;
+}
+
+export const DEFAULT_NODE_PROFILE: NodeProfile = {
+  keyspaces: [],
+  isDrained: false,
+  isLeaving: false,
+};
+
 export interface GroupSpan {
   readonly startKey: Bytes;
   readonly endKey: Bytes | undefined;
@@ -102,7 +143,7 @@ export interface ProcessStart {
 /** A storage node and its present registration. */
 export interface NodeRecord {
   readonly nodeId: string;
-  /** Of the node's data directory; bound to the node id for good (law 13). */
+  /** Of the node's data directory; bound to the node id until the node is removed (law 13). */
   readonly dataUuid: string;
   readonly incarnation: Incarnation;
   /** The incarnation of the registration before this one; 0: there was none. */
@@ -187,6 +228,24 @@ export const keyspaceRecordCodec: Codec<KeyspaceRecord> = struct<KeyspaceRecord>
 });
 
 export const labelCodec: Codec<Label> = struct<Label>({ name: text, value: text });
+
+export const placementPolicyCodec: Codec<PlacementPolicy> = struct<PlacementPolicy>({
+  placement: oneOf(PLACEMENTS),
+  reassignAfterMs: uint,
+  requiredLabels: list(labelCodec),
+});
+
+export const keyspaceProfileCodec: Codec<KeyspaceProfile> = struct<KeyspaceProfile>({
+  policy: placementPolicyCodec,
+  splitKeys: list(byteString),
+  isDeleting: bool,
+});
+
+export const nodeProfileCodec: Codec<NodeProfile> = struct<NodeProfile>({
+  keyspaces: list(text),
+  isDrained: bool,
+  isLeaving: bool,
+});
 
 export const processStartCodec: Codec<ProcessStart> = struct<ProcessStart>({
   bootId: text,

@@ -78,6 +78,10 @@ export const REFUSAL_REASONS = [
   "notNeighbours",
   "ownersDiffer",
   "notAccepted",
+  "registrationOutdated",
+  "nodeAlive",
+  "dataWaits",
+  "keyspaceClosed",
 ] as const;
 export type RefusalReason = (typeof REFUSAL_REASONS)[number];
 

@@ -23,6 +23,7 @@ import {
   type BoundsWish,
   type RangeRecord,
   type RangeSlot,
+  sameHolder,
   sameOwner,
   withoutWish,
 } from "./types.ts";
@@ -122,18 +123,20 @@ function carryOutMerge(
   const retired = right.record;
   const { keyspaceId, intendedNodeId } = before;
   const isMeantAlike = intendedNodeId === retired.intendedNodeId;
+  const isHeldAlike = sameHolder(left.holder, right.holder);
   const after: RangeRecord = {
     ...before,
     endKey: retired.endKey,
     owner: withoutWish(before.owner),
     epoch: larger(before.epoch, retired.epoch),
-    acceptedEpoch: acceptedOf(before, retired),
+    acceptedEpoch: acceptedOf(before, retired, isHeldAlike),
     // Nobody is meant for the whole of it: whoever holds one part lacks the other.
     intendedNodeId: isMeantAlike ? intendedNodeId : undefined,
     descriptorRevision: scope.revision,
   };
   forgetIntended(state, right);
   if (!isMeantAlike) forgetIntended(state, left);
+  if (!isHeldAlike) changeSlot(state, left, { holder: undefined });
   const keyspace = keyspaceOf(state, left);
   keyspace.ranges.delete(retired.startKey);
   state.rangesById.delete(retired.rangeId);
@@ -160,9 +163,13 @@ function carryOutMerge(
  * Of two ranges that become one. Who holds both has each part's own epoch durable, and the larger
  * one for all of it only when it says so: it may restart before. Nobody else can have both.
  */
-function acceptedOf(left: RangeRecord, right: RangeRecord): RangeRecord["acceptedEpoch"] {
+function acceptedOf(
+  left: RangeRecord,
+  right: RangeRecord,
+  isHeldAlike: boolean,
+): RangeRecord["acceptedEpoch"] {
   const [a, b] = [left.acceptedEpoch, right.acceptedEpoch];
-  return a < b === isOfOneNode(left, right) ? a : b;
+  return a < b === (isHeldAlike || isOfOneNode(left, right)) ? a : b;
 }
 
 /** Whether one node was the last to hold and accept both: their owner, or whom they wait for. */

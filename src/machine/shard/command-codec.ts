@@ -26,6 +26,7 @@ import type {
   ImportRow,
   KnownRange,
   RangeEpoch,
+  Registration,
   ReleasedRange,
   Renewal,
   RenewalPair,
@@ -83,10 +84,26 @@ const expectedRange = struct<ExpectedRange>({
   expectedDescriptorRevision: revision,
 });
 
+const opening = { ...holder, provenSince: incarnation, addresses: list(text) };
+const registration = struct<Registration>({ dataUuid: text, readRevision: revision });
+
+/** Tags from 40 on belong to cluster version 2. */
 export const shardCommandCodec: Codec<ShardCommand> = union<ShardCommand>({
-  createKeyspace: [1, struct({ terms: keyspaceTermsCodec })],
+  createKeyspace: [
+    1,
+    struct({ terms: keyspaceTermsCodec }),
+    {
+      tag: 40,
+      when: "splitKeys",
+      codec: struct({ terms: keyspaceTermsCodec, splitKeys: list(byteString) }),
+    },
+  ],
   defineRanges: [2, struct({ keyspaceId: uint, splitKeys: list(byteString) })],
-  openSession: [3, struct({ ...holder, provenSince: incarnation, addresses: list(text) })],
+  openSession: [
+    3,
+    struct(opening),
+    { tag: 41, when: "registration", codec: struct({ ...opening, registration }) },
+  ],
   renew: [4, struct({ renewals: list(renewal) })],
   accept: [5, struct({ ...holder, ranges: rangeEpochs })],
   release: [6, struct({ ...holder, ranges: list(releasedRange) })],
@@ -129,6 +146,10 @@ export const shardCommandCodec: Codec<ShardCommand> = union<ShardCommand>({
   giveUp: [22, struct({ ...holder, ranges: list(givenUpRange) })],
   takeOver: [23, struct({ ...holder, ranges: list(knownRange) })],
   setAddresses: [30, addressChangeCodec],
+  identifySessions: [42, struct({ sessions: list(struct({ ...holder, dataUuid: text })) })],
+  fenceNode: [43, struct({ ...holder, dataUuid: text, acceptsDataLoss: bool })],
+  forgetNodes: [44, struct({ nodeIds: list(text), rootRevision: revision })],
+  deleteKeyspace: [45, struct({ keyspaceId: uint })],
 });
 
 export const shardRequestCodec: Codec<ShardRequest> = struct<ShardRequest>({

@@ -6,7 +6,7 @@ import type { Bytes } from "../../base/bytes.ts";
 import type { Epoch, Incarnation, Revision } from "../../base/brands.ts";
 import type { SetAddresses } from "../common/address-change.ts";
 import type { RequestId } from "../common/request-ids.ts";
-import type { KeyspaceTerms } from "./types.ts";
+import type { Holder, KeyspaceTerms, Owner } from "./types.ts";
 
 export interface ShardRequest {
   /**
@@ -39,12 +39,27 @@ export type ShardCommand =
   | ReOnboard
   | SplitRange
   | MergeRanges
-  | RefuseWish;
+  | RefuseWish
+  | IdentifySessions
+  | FenceNode
+  | ForgetNodes
+  | DeleteKeyspace;
 
 /** Makes the keyspace's first range, -inf to +inf. Idempotent: an existing one is left alone. */
 export interface CreateKeyspace {
   readonly kind: "createKeyspace";
   readonly terms: KeyspaceTerms;
+  /** Strictly ascending: the first ranges are split there. From cluster version 2. */
+  readonly splitKeys?: readonly Bytes[] | undefined;
+}
+
+/**
+ * Closes a keyspace, and drops it if no lease in it runs; otherwise it is refused with how long to
+ * wait, and stays closed. Idempotent. From cluster version 2.
+ */
+export interface DeleteKeyspace {
+  readonly kind: "deleteKeyspace";
+  readonly keyspaceId: number;
 }
 
 /**
@@ -80,6 +95,37 @@ export interface OpenSession {
   readonly provenSince: Incarnation;
   /** Where this incarnation is reached. */
   readonly addresses: readonly string[];
+  /** From cluster version 2. */
+  readonly registration?: Registration | undefined;
+}
+
+export interface Registration {
+  readonly dataUuid: string;
+  /** The root's revision at which it was read. */
+  readonly readRevision: Revision;
+}
+
+/** Tells sessions that were opened at cluster version 1 their data directories. */
+export interface IdentifySessions {
+  readonly kind: "identifySessions";
+  readonly sessions: readonly (Owner & Holder)[];
+}
+
+/**
+ * The shard's part in removing a node: its incarnations up to this one never open a session again.
+ * Refused while it has one, or while local data waits for it. From cluster version 2.
+ */
+export interface FenceNode extends Owner, Holder {
+  readonly kind: "fenceNode";
+  /** Ranges whose local data only this node has start empty on another. */
+  readonly acceptsDataLoss: boolean;
+}
+
+/** Drops the records of nodes that the root no longer had at a revision. From cluster version 2. */
+export interface ForgetNodes {
+  readonly kind: "forgetNodes";
+  readonly nodeIds: readonly string[];
+  readonly rootRevision: Revision;
 }
 
 /** Renewals of many sessions, each judged alone (law 8). */

@@ -17,9 +17,10 @@ import type { DraftRow } from "./map-draft.ts";
 import { pictureAt, type SlotPicture } from "./slots.ts";
 import type { Keyspace, Session, ShardState, Staging } from "./state.ts";
 import {
-  SHARD_FORM,
+  formOf,
   type StoredImport,
   type StoredKeyspace,
+  type StoredLifecycle,
   type StoredSession,
   type StoredShard,
   type StoredStanding,
@@ -28,6 +29,8 @@ import type { RangeSlot } from "./types.ts";
 
 export function openShardCut(state: ShardState, pieceBytes?: number): SnapshotCut {
   const { group, revision, timeMs, leaseOrder, grace } = state;
+  const { upgradedRevision, registryFloor, deletedKeyspaces, deletedKeyspaceIdMax } = state;
+  const upgrade = { upgradedRevision, registryFloor, deletedKeyspaces, deletedKeyspaceIdMax };
   const addressChanges = [...state.addressChanges.values()];
   const incarnations = state.incarnations.freeze();
   const sessions = [...state.sessions.values()].map(pictureOfSession);
@@ -39,16 +42,23 @@ export function openShardCut(state: ShardState, pieceBytes?: number): SnapshotCu
   const slots = state.slotImages.open();
   function* records(): Generator<StoredShard> {
     yield { kind: "fields", leaseOrder, grace };
+    if (upgradedRevision !== 0) yield { kind: "upgrade", ...upgrade };
     for (const change of addressChanges) yield { kind: "addressChange", change };
     for (const [nodeId, newest] of incarnations.entries()) {
       yield { kind: "incarnation", nodeId, ...newest };
     }
     for (const session of sessions) yield* sessionRecords(session);
-    for (const { stored, updatedRevision, ranges } of keyspaces) {
+    const holders = new HolderRecords();
+    for (const { stored, updatedRevision, lifecycle, ranges } of keyspaces) {
       yield { kind: "keyspace", ...stored };
       if (updatedRevision !== 0) yield { kind: "update", updatedRevision };
+      if (lifecycle.isClosed || lifecycle.epochFloor !== 0)
+        yield { kind: "lifecycle", ...lifecycle };
       for (const [, slot] of ranges.entries()) {
-        yield storedRange(pictureAt(slots.get(slot) ?? slot, revision));
+        const picture = pictureAt(slots.get(slot) ?? slot, revision);
+        const holder = holders.before(picture);
+        if (holder !== undefined) yield holder;
+        yield storedRange(picture);
       }
     }
     for (const [rangeId, overlap] of overlaps) yield { kind: "overlap", rangeId, ...overlap };
@@ -69,20 +79,42 @@ export function openShardCut(state: ShardState, pieceBytes?: number): SnapshotCu
     requests.close();
   };
   const position = { group, revision, timeMs };
-  return new RecordCut(SHARD_FORM, position, records(), { pieceBytes, onClose });
+  return new RecordCut(formOf(state), position, records(), { pieceBytes, onClose });
+}
+
+/** Numbers holders in the order of their first use. */
+class HolderRecords {
+  readonly #numbers = new Map<string, number>();
+  #present = 0;
+
+  /** The record that must come before this range, if it has another holder than the last one. */
+  before({ holder }: SlotPicture): StoredShard | undefined {
+    const name = holder === undefined ? "" : `${holder.nodeId} ${holder.dataUuid}`;
+    const known = holder === undefined ? 0 : this.#numbers.get(name);
+    if (known === this.#present) return undefined;
+    this.#present = known ?? this.#numbers.size + 1;
+    if (known === undefined) this.#numbers.set(name, this.#present);
+    return {
+      kind: "holder",
+      number: this.#present,
+      first: known === undefined ? holder : undefined,
+    };
+  }
 }
 
 interface SessionPicture {
   readonly stored: StoredSession;
+  readonly dataUuid: string | undefined;
   readonly standings: readonly StoredStanding[];
   readonly changes: readonly HoldChange[];
   readonly changeCount: number;
 }
 
 function pictureOfSession(session: Session): SessionPicture {
-  const { standings, held: _, changes, ...stored } = session;
+  const { standings, held: _, changes, identity, ...stored } = session;
   return {
     stored,
+    dataUuid: identity?.dataUuid,
     standings: [...standings.values()].map(({ reminder: _reminder, ...standing }) => standing),
     changes,
     changeCount: changes.length,
@@ -91,6 +123,7 @@ function pictureOfSession(session: Session): SessionPicture {
 
 function* sessionRecords(session: SessionPicture): Generator<StoredShard> {
   yield { kind: "session", ...session.stored };
+  if (session.dataUuid !== undefined) yield { kind: "identity", dataUuid: session.dataUuid };
   for (const standing of session.standings) yield { kind: "standing", ...standing };
   for (let at = 0; at < session.changeCount; at++) {
     yield { kind: "change", change: session.changes[at] as HoldChange };
@@ -100,10 +133,17 @@ function* sessionRecords(session: SessionPicture): Generator<StoredShard> {
 function pictureOfKeyspace(keyspace: Keyspace): {
   readonly stored: StoredKeyspace;
   readonly updatedRevision: Revision;
+  readonly lifecycle: StoredLifecycle;
   readonly ranges: FrozenMap<Bytes, RangeSlot>;
 } {
-  const { terms, updatedRevision, everGranted, importedBy, ranges } = keyspace;
-  return { stored: { terms, everGranted, importedBy }, updatedRevision, ranges: ranges.freeze() };
+  const { terms, updatedRevision, everGranted, importedBy, ranges, isClosed, epochFloor } =
+    keyspace;
+  return {
+    stored: { terms, everGranted, importedBy },
+    updatedRevision,
+    lifecycle: { isClosed, epochFloor },
+    ranges: ranges.freeze(),
+  };
 }
 
 function pictureOfImport(staging: Staging): {

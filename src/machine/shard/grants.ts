@@ -19,7 +19,7 @@ import type {
   WithdrawSuccessor,
 } from "./commands.ts";
 import type { RecordChange } from "./events.ts";
-import { deadlineMs, durationOf, remainingMs } from "./leases.ts";
+import { deadlineMs, durationOf, remainingMs, sessionOf } from "./leases.ts";
 import { addOverlap, overlapMs } from "./overlaps.ts";
 import {
   endOwnership,
@@ -27,6 +27,7 @@ import {
   grantToSuccessors,
   isClosed,
   isSuperseded,
+  keyspaceOf,
   liftSuccessor,
   liveSession,
   liveSuccessor,
@@ -97,6 +98,8 @@ function judgeItems(
 function judgeItem(state: ShardState, item: GrantItem, onlyUnowned: boolean): Plan | Refused {
   const slot = state.rangesById.get(item.rangeId);
   if (slot === undefined) return refused("rangeNotFound", item.rangeId);
+  const { isClosed: isDeleting, terms } = keyspaceOf(state, slot);
+  if (isDeleting) return refused("keyspaceClosed", terms.name);
   const unexpected = judgeExpected(slot, item);
   if (unexpected !== undefined) return unexpected;
   const session = state.sessions.get(item.nodeId);
@@ -204,7 +207,10 @@ export function acceptRanges(
       if (slot.record.acceptedEpoch === named.epoch) return;
       if (isReshaped(slot.record, named)) return "staleEpoch";
       const before = slot.record;
-      changeSlot(state, slot, { record: { ...before, acceptedEpoch: named.epoch } });
+      changeSlot(state, slot, {
+        record: { ...before, acceptedEpoch: named.epoch },
+        holder: sessionOf(state, slot).identity,
+      });
       changes.add({ before, after: slot.record });
       return undefined;
     }),

@@ -19,6 +19,7 @@ import { nextDueMs } from "./due.ts";
 import type { RecordChange, ShardEvent } from "./events.ts";
 import { effectiveMs, type Grace, outlasts } from "./grace.ts";
 import { deadlineMs, latestOf, sessionOf } from "./leases.ts";
+import { checkIncarnations } from "./lifecycle/invariants.ts";
 import { isClosed } from "./ranges.ts";
 import type { Keyspace, NewestIncarnation, Overlap, Session, ShardState } from "./state.ts";
 import { type Owner, type RangeRecord, type RangeSlot, sameOwner, sameRecord } from "./types.ts";
@@ -241,24 +242,12 @@ export function checkShardDelta(
     assert(!isGranted || mayBeGranted, "MS19: a closed incarnation is granted nothing");
   }
   checkKeys(before, state);
-  checkIncarnations(before, state);
+  checkIncarnations(before.incarnations, state);
 }
 
 function wasClosed(before: ShardPicture, owner: Owner | undefined): boolean {
   const known = owner && before.incarnations.get(owner.nodeId);
   return known?.incarnation === owner?.incarnation && known?.isClosed === true;
-}
-
-function checkIncarnations(before: ShardPicture, state: ShardState): void {
-  for (const [nodeId, earlier] of before.incarnations) {
-    const now = state.incarnations.get(nodeId);
-    assert(now !== undefined, "MS18: incarnations are remembered for good");
-    assert(now.incarnation >= earlier.incarnation, "MS18: an older one never opens a session");
-    if (now.incarnation !== earlier.incarnation) continue;
-    assert(now.isClosed || !earlier.isClosed, "MS19: what is closed stays closed");
-    const sequence = now.lastRenewal?.sequence ?? 0;
-    assert(sequence >= (earlier.lastRenewal?.sequence ?? 0), "MS19: renewals never go back");
-  }
 }
 
 /**
@@ -386,6 +375,11 @@ function checkBounds(
 function checkKeys(before: ShardPicture, state: ShardState): void {
   for (const { record: earlier } of before.ranges.values()) {
     const found = state.keyspaces.get(earlier.keyspaceId)?.ranges.floor(earlier.startKey);
+    if (found === undefined && earlier.keyspaceId <= state.deletedKeyspaceIdMax) {
+      const endMs = before.ranges.get(earlier.rangeId)?.lease?.endMs ?? 0;
+      assert(endMs <= state.timeMs, "MS15: a keyspace is deleted only when its leases are over");
+      continue;
+    }
     assert(found !== undefined, "MS1: every key has a range");
     const [, { record: now }] = found;
     const key = bytesToHex(earlier.startKey);

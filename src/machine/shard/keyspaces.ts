@@ -34,9 +34,11 @@ export function createKeyspace(
   command: CreateKeyspace,
 ): ShardResult {
   const { keyspaceId } = command.terms;
-  if (state.keyspaces.has(keyspaceId)) return { kind: "keyspaceCreated", existed: true };
+  // A late repeat must not bring a deleted keyspace back.
+  const existed = state.keyspaces.has(keyspaceId) || keyspaceId <= state.deletedKeyspaceIdMax;
+  if (existed) return { kind: "keyspaceCreated", existed };
   const keyspace = newKeyspace(state, command.terms);
-  const rows = [{ startKey: EMPTY_BYTES, intendedNodeId: undefined }];
+  const rows = [EMPTY_BYTES, ...(command.splitKeys ?? [])].map((startKey) => toRow(startKey));
   const draft = draftOf(state, scope, keyspaceId, rows);
   scope.emit("keyspaceCreated", keyspaceId, publishMap(state, scope, keyspace, draft));
   return { kind: "keyspaceCreated", existed: false };

@@ -38,6 +38,9 @@ import {
   stageImport,
   updateKeyspace,
 } from "./keyspaces.ts";
+import { fenceNode, forgetNodes } from "./lifecycle/node-removal.ts";
+import { deleteKeyspace } from "./lifecycle/keyspace-deletion.ts";
+import { identifySessions, isOfVersion2 } from "./lifecycle/upgrade.ts";
 import { openSession, setAddresses } from "./restarts.ts";
 import { ShardBuilder } from "./restore.ts";
 import { renewSessions } from "./sessions.ts";
@@ -125,6 +128,7 @@ export class ShardMachine implements GroupMachine<ShardRequest, ShardAnswer, Sha
 
   #answer(scope: EntryScope, request: ShardRequest): ShardAnswer {
     const { requestId, command } = request;
+    if (isOfVersion2(command)) this.state.upgradedRevision ||= scope.revision;
     return answerOnce(this.state.requests, {
       requestId,
       revision: scope.revision,
@@ -179,5 +183,13 @@ function run(state: ShardState, scope: EntryScope, command: ShardCommand): Shard
       return mergeRanges(state, scope, command);
     case "refuseWish":
       return refuseWish(state, scope, command);
+    case "identifySessions":
+      return identifySessions(state, command);
+    case "fenceNode":
+      return fenceNode(state, scope, command);
+    case "forgetNodes":
+      return forgetNodes(state, command);
+    case "deleteKeyspace":
+      return deleteKeyspace(state, scope, command);
   }
 }

@@ -4,7 +4,7 @@
  */
 
 import { assert, defined } from "../../base/assert.ts";
-import { type Revision, revisionToEpoch } from "../../base/brands.ts";
+import { type Epoch, type Revision, revisionToEpoch } from "../../base/brands.ts";
 import { bytesMap, numberMap } from "../../base/ordered-map.ts";
 import type { HoldChange } from "./answers.ts";
 import type { RecordChange } from "./events.ts";
@@ -45,6 +45,9 @@ export function grantRange(
     descriptorRevision: scope.revision,
   };
   changeSlot(state, slot, { record: after });
+  // An import named the node that has the data. That stays true if it dies before it accepts.
+  const isImported = before.epoch === 0 && before.intendedNodeId === session.nodeId;
+  if (isImported) changeSlot(state, slot, { holder: session.identity });
   keyspace.unownedCount--;
   keyspace.everGranted = true;
   startLease(state, scope, session, slot);
@@ -180,6 +183,8 @@ export function newKeyspace(state: ShardState, terms: KeyspaceTerms): Keyspace {
     everGranted: false,
     unownedCount: 0,
     importedBy: undefined,
+    isClosed: false,
+    epochFloor: (state.deletedKeyspaceIdMax === 0 ? 0 : state.revision) as Epoch,
   };
   state.keyspaces.set(terms.keyspaceId, keyspace);
   return keyspace;

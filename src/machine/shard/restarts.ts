@@ -9,7 +9,7 @@ import { type Revision, revisionToEpoch } from "../../base/brands.ts";
 import { numberMap } from "../../base/ordered-map.ts";
 import type { SetAddresses } from "../common/address-change.ts";
 import { extend, nextLeaseOrder } from "./leases.ts";
-import { endOwnership, grantAll, grantIntended, grantToSuccessors } from "./ranges.ts";
+import { endOwnership, grantAll, grantIntended, grantToSuccessors, keyspaceOf } from "./ranges.ts";
 import { sessionRemainingMs, toLeaseTerm } from "./sessions.ts";
 import {
   BASE_DURATION_MS,
@@ -32,7 +32,9 @@ export function openSession(
   scope: EntryScope,
   command: OpenSession,
 ): ShardResult {
-  const { nodeId, incarnation } = command;
+  const { nodeId, incarnation, registration } = command;
+  const isOutdated = (registration?.readRevision ?? 0) < state.registryFloor;
+  if (isOutdated) return refused("registrationOutdated", nodeId);
   const newest = state.incarnations.get(nodeId);
   if (newest !== undefined && incarnation < newest.incarnation) {
     return refused("staleIncarnation", nodeId);
@@ -62,6 +64,7 @@ export function openSession(
     nodeId,
     incarnation,
     openedRevision: scope.revision,
+    identity: registration && { nodeId, dataUuid: registration.dataUuid },
     addresses: (change?.incarnation === incarnation ? change : command).addresses,
     supersededUntilMs: 0,
     standings: numberMap(),
@@ -143,7 +146,9 @@ function endRestarted(state: ShardState, scope: EntryScope, dead: Session): Rang
   }
   state.sessions.delete(dead.nodeId);
   grantToSuccessors(state, scope, vacated);
-  return vacated.filter((slot) => slot.record.owner === undefined);
+  return vacated.filter(
+    (slot) => slot.record.owner === undefined && !keyspaceOf(state, slot).isClosed,
+  );
 }
 
 /** The terms of every keyspace, in force at this entry. */

@@ -8,7 +8,7 @@ import { defined } from "../../base/assert.ts";
 import { GRACE_MS } from "../../base/lease-timing.ts";
 import { type Bytes, compareBytes } from "../../base/bytes.ts";
 import { bytesMap, numberMap } from "../../base/ordered-map.ts";
-import type { Revision } from "../../base/brands.ts";
+import type { Epoch, Revision } from "../../base/brands.ts";
 import type { StateBuilder } from "../common/record-restore.ts";
 import type { SnapshotPosition } from "../common/snapshot-form.ts";
 import type { HoldChange } from "./answers.ts";
@@ -22,6 +22,7 @@ import type { Keyspace, Session, ShardState, Staging } from "./state.ts";
 import { newSlot } from "./slots.ts";
 import {
   FOLLOWS,
+  formOf,
   LAST_KINDS,
   type StoredFields,
   type StoredImport,
@@ -33,7 +34,7 @@ import {
   type StoredStanding,
   type StoredUntrusted,
 } from "./stored.ts";
-import { type Owner, type RangeRecord, type RangeSlot, sameOwner } from "./types.ts";
+import { type Holder, type Owner, type RangeRecord, type RangeSlot, sameOwner } from "./types.ts";
 
 export class ShardBuilder implements StateBuilder<StoredShard> {
   readonly #state: ShardState;
@@ -43,6 +44,10 @@ export class ShardBuilder implements StateBuilder<StoredShard> {
   #last: StoredKind | undefined;
   /** A range whose end is not known yet: it is where the next one begins. */
   #pending: StoredRange | undefined;
+  #pendingHolder: Holder | undefined;
+  /** By their numbers, and that of the ranges that come next. */
+  readonly #holders: (Holder | undefined)[] = [undefined];
+  #holder: Holder | undefined;
 
   constructor(empty: ShardState, install: (state: ShardState) => void) {
     this.#state = empty;
@@ -57,7 +62,8 @@ export class ShardBuilder implements StateBuilder<StoredShard> {
   take(stored: StoredShard): string | undefined {
     if (!FOLLOWS[stored.kind].includes(this.#last)) return "a record is out of order";
     this.#last = stored.kind;
-    const wrong = stored.kind === "range" ? undefined : this.#addPending(undefined);
+    const isInMap = stored.kind === "range" || stored.kind === "holder";
+    const wrong = isInMap ? undefined : this.#addPending(undefined);
     return wrong ?? this.#add(stored);
   }
 
@@ -71,6 +77,10 @@ export class ShardBuilder implements StateBuilder<StoredShard> {
       }
     }
     return this.#addPending(undefined);
+  }
+
+  formVersion(): number {
+    return formOf(this.#state).version;
   }
 
   install(): void {
@@ -116,11 +126,40 @@ export class ShardBuilder implements StateBuilder<StoredShard> {
         return this.#addRow(lastOf(imports), stored);
       case "untrusted":
         return this.#addUntrusted(stored);
+      case "upgrade":
+      case "identity":
+      case "lifecycle":
+      case "holder":
+        return this.#addOfVersion2(stored);
       case "floor":
       case "client":
       case "answer":
         return requests.restore(stored, this.#state);
     }
+  }
+
+  #addOfVersion2(
+    stored: Extract<StoredShard, { kind: "upgrade" | "identity" | "lifecycle" | "holder" }>,
+  ): string | undefined {
+    const { keyspaces, sessions, upgradedRevision } = this.#state;
+    if (stored.kind === "upgrade") {
+      const { kind: _, ...fields } = stored;
+      Object.assign(this.#state, fields);
+      return fields.upgradedRevision === 0 ? "an upgrade has a revision" : undefined;
+    }
+    if (stored.kind === "identity") {
+      const session = lastOf(sessions);
+      session.identity = { nodeId: session.nodeId, dataUuid: stored.dataUuid };
+    } else if (stored.kind === "lifecycle") {
+      const { isClosed: isDeleting, epochFloor } = stored;
+      const keyspace = { ...lastOf(keyspaces), isClosed: isDeleting, epochFloor };
+      keyspaces.set(keyspace.terms.keyspaceId, keyspace);
+    } else {
+      if (stored.first !== undefined) this.#holders.push(stored.first);
+      if (stored.number >= this.#holders.length) return "a holder is unknown";
+      this.#holder = this.#holders[stored.number];
+    }
+    return upgradedRevision === 0 ? "a record is of a later cluster version" : undefined;
   }
 
   #setFields({ leaseOrder, grace }: StoredFields): string | undefined {
@@ -140,7 +179,13 @@ export class ShardBuilder implements StateBuilder<StoredShard> {
     const isNewest = this.#state.incarnations.get(nodeId)?.incarnation === incarnation;
     if (!isNewest) return "MS18: a session is the newest incarnation's";
     if (changesFloor > revision) return "MS10: changes are of the past";
-    sessions.set(nodeId, { ...fields, standings: numberMap(), held: numberMap(), changes: [] });
+    sessions.set(nodeId, {
+      ...fields,
+      identity: undefined,
+      standings: numberMap(),
+      held: numberMap(),
+      changes: [],
+    });
     return undefined;
   }
 
@@ -173,7 +218,7 @@ export class ShardBuilder implements StateBuilder<StoredShard> {
     if (keyspaceId <= (keyspaces.last()?.[0] ?? 0)) return "keyspaces: order";
     const ranges = bytesMap<RangeSlot>();
     const updatedRevision = 0 as Revision;
-    const counted = { unownedCount: 0, importedBy };
+    const counted = { unownedCount: 0, importedBy, isClosed: false, epochFloor: 0 as Epoch };
     keyspaces.set(keyspaceId, { terms, updatedRevision, ranges, everGranted, ...counted });
     return undefined;
   }
@@ -182,6 +227,7 @@ export class ShardBuilder implements StateBuilder<StoredShard> {
     if (!isNextKey(this.#pending?.startKey, stored.startKey)) return "MS1: ranges are in order";
     const wrong = this.#addPending(stored.startKey);
     this.#pending = stored;
+    this.#pendingHolder = this.#holder;
     return wrong;
   }
 
@@ -221,7 +267,8 @@ export class ShardBuilder implements StateBuilder<StoredShard> {
       replicas: stored.replicas.length === 0 ? NO_REPLICAS : stored.replicas,
       descriptorRevision: stored.descriptorRevision,
     };
-    return newSlot(record, stored);
+    const { ownDeadlineMs, ownCapMs, detachedOrder } = stored;
+    return newSlot(record, { ownDeadlineMs, ownCapMs, detachedOrder, holder: this.#pendingHolder });
   }
 
   #shared(owner: Owner | undefined): Owner | undefined {

@@ -48,7 +48,10 @@ function renewSession(state: ShardState, scope: EntryScope, renewal: Renewal): R
   // A session has a standing wherever it holds a range, and the base one.
   const keyspaceIds = new Set([BASE_KEYSPACE_ID, ...session.standings.keys()]);
   const { asOf } = renewal;
-  for (const keyspaceId of keyspaceIds) extend(state, scope, session, keyspaceId, { order, asOf });
+  for (const keyspaceId of keyspaceIds) {
+    if (state.keyspaces.get(keyspaceId)?.isClosed === true) continue;
+    extend(state, scope, session, keyspaceId, { order, asOf });
+  }
   session.changes = session.changes.filter((change) => change.revision > asOf);
   session.changesFloor = asOf;
   const changes: readonly HoldChange[] = [...session.changes];
@@ -91,7 +94,7 @@ function termsOfStandings(state: ShardState, session: Session): LeaseTerm[] {
   const terms: LeaseTerm[] = [];
   for (const keyspaceId of session.standings.keys()) {
     const keyspace = state.keyspaces.get(keyspaceId);
-    if (keyspace !== undefined) terms.push(toLeaseTerm(keyspace.terms));
+    if (keyspace?.isClosed === false) terms.push(toLeaseTerm(keyspace.terms));
   }
   return terms;
 }

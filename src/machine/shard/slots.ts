@@ -9,7 +9,7 @@
 import { assert } from "../../base/assert.ts";
 import type { Revision } from "../../base/brands.ts";
 import { PreImages } from "../common/pre-images.ts";
-import type { RangeRecord, RangeSlot } from "./types.ts";
+import type { Holder, RangeRecord, RangeSlot } from "./types.ts";
 
 /** The fields of a slot at one moment. */
 export type SlotPicture = Readonly<RangeSlot>;
@@ -28,6 +28,7 @@ class Slot implements RangeSlot {
   ownDeadlineMs: number;
   ownCapMs: number;
   detachedOrder: number;
+  holder: Holder | undefined;
 
   constructor(record: RangeRecord, lease: Omit<RangeSlot, "record">, vacancy?: Vacancy) {
     this.written = record;
@@ -35,6 +36,7 @@ class Slot implements RangeSlot {
     this.ownDeadlineMs = lease.ownDeadlineMs;
     this.ownCapMs = lease.ownCapMs;
     this.detachedOrder = lease.detachedOrder;
+    this.holder = lease.holder;
   }
 
   get record(): RangeRecord {
@@ -84,9 +86,15 @@ function writtenOf(slot: Slot): RangeRecord {
 
 /** For a cut at this revision: of a slot's image, or of a slot that has none. */
 export function pictureAt(slot: RangeSlot, revision: Revision): SlotPicture {
-  const { detachedOrder, ownCapMs, ownDeadlineMs, vacancy, written } = opened(slot);
+  const { detachedOrder, holder, ownCapMs, ownDeadlineMs, vacancy, written } = opened(slot);
   const isLater = vacancy !== undefined && vacancy.descriptorRevision > revision;
-  return { record: isLater ? written : slot.record, ownDeadlineMs, ownCapMs, detachedOrder };
+  return {
+    record: isLater ? written : slot.record,
+    ownDeadlineMs,
+    ownCapMs,
+    detachedOrder,
+    holder,
+  };
 }
 
 /** Field by field, which is faster than a spread. */

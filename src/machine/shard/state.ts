@@ -27,7 +27,7 @@ import type { MapDraft } from "./map-draft.ts";
 import type { RecordChange, ShardEvent } from "./events.ts";
 import { type SlotImages, slotImages } from "./slots.ts";
 import { type Deadline, type Grace, NO_GRACE } from "./grace.ts";
-import type { KeyspaceTerms, RangeSlot, UntrustedMark } from "./types.ts";
+import type { Holder, KeyspaceTerms, RangeSlot, UntrustedMark } from "./types.ts";
 
 /** Keyspace id of the standing that every session has, whatever keyspaces there are. */
 export const BASE_KEYSPACE_ID = 0;
@@ -58,6 +58,8 @@ export interface Session {
   readonly nodeId: string;
   readonly incarnation: Incarnation;
   readonly openedRevision: Revision;
+  /** The node with its data directory; undefined: it was opened at cluster version 1. */
+  identity: Holder | undefined;
   /** Where the owner of what it holds is reached. */
   addresses: readonly string[];
   /** Until then a newer incarnation waits for its end, and nothing more is granted to it. */
@@ -96,6 +98,13 @@ export interface Keyspace {
   unownedCount: number;
   /** The import whose map this is. */
   importedBy: string | undefined;
+  /** It is being deleted: nothing in it is renewed, and no caller can grant its ranges. */
+  isClosed: boolean;
+  /**
+   * The revision of its creation, if a keyspace was deleted before that; otherwise 0. Epochs up to
+   * it belong to an earlier keyspace of the same name.
+   */
+  readonly epochFloor: Epoch;
 }
 
 /** What an immediate grant leaves behind (overlaps.ts). */
@@ -128,7 +137,7 @@ export class ShardState {
   readonly rangesById: Map<string, RangeSlot> = new Map();
   /** By node id. */
   readonly sessions: OrderedMap<string, Session> = stringMap();
-  /** Of each node, the largest incarnation that has opened a session here. Kept for good. */
+  /** Of each node, the largest incarnation that has opened a session here. Kept until removal. */
   readonly incarnations: OrderedMap<string, NewestIncarnation> = stringMap();
   /** The last of each node. Kept for good: a late OpenSession may bring older addresses. */
   readonly addressChanges: OrderedMap<string, AddressChange> = stringMap();
@@ -149,6 +158,14 @@ export class ShardState {
   grace: Grace = NO_GRACE;
   /** The last order given to a renewal, grant or detachment. */
   leaseOrder = 0;
+  /** Of the first command of cluster version 2; 0: there was none, and older servers can follow. */
+  upgradedRevision: Revision = 0 as Revision;
+  /** A session is opened only by a registration that was read at this root revision or later. */
+  registryFloor: Revision = 0 as Revision;
+  /** The latest deletions, oldest first. Recent events and answers still name these keyspaces. */
+  deletedKeyspaces: readonly KeyspaceTerms[] = [];
+  /** No keyspace with an id up to this one is created any more. */
+  deletedKeyspaceIdMax = 0;
 
   constructor(group: GroupId, generation: number) {
     this.group = group;

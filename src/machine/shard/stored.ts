@@ -32,6 +32,8 @@ import type {
   Standing,
 } from "./state.ts";
 import {
+  type Holder,
+  holderCodec,
   keyspaceTermsCodec,
   ownerCodec,
   rangeOwnerCodec,
@@ -46,16 +48,28 @@ type NotInFields =
   | ("group" | "generation" | "revision" | "timeMs")
   | ("keyspaces" | "sessions" | "incarnations" | "addressChanges" | "imports")
   | ("overlaps" | "untrusted" | "requests")
-  | ("rangesById" | "intended" | "succeeding" | "due" | "slotImages");
+  | ("rangesById" | "intended" | "succeeding" | "due" | "slotImages")
+  | UpgradeField;
+type UpgradeField =
+  | "upgradedRevision"
+  | "registryFloor"
+  | "deletedKeyspaces"
+  | "deletedKeyspaceIdMax";
+type LifecycleField = "isClosed" | "epochFloor";
 
 export type StoredFields = Readonly<Omit<ShardState, NotInFields>>;
 export type StoredIncarnation = NewestIncarnation & { readonly nodeId: string };
-export type StoredSession = Readonly<Omit<Session, "standings" | "held" | "changes">>;
+export type StoredSession = Readonly<Omit<Session, "standings" | "held" | "changes" | "identity">>;
+export type StoredUpgrade = Readonly<Pick<ShardState, UpgradeField>>;
+export type StoredLifecycle = Readonly<Pick<Keyspace, LifecycleField>>;
 export type StoredStanding = Readonly<Omit<Standing, "reminder">>;
-export type StoredKeyspace = Readonly<Omit<Keyspace, "ranges" | "unownedCount" | UpdateField>>;
+export type StoredKeyspace = Readonly<
+  Omit<Keyspace, "ranges" | "unownedCount" | UpdateField | LifecycleField>
+>;
 type UpdateField = "updatedRevision";
 export type StoredOverlap = Overlap & { readonly rangeId: string };
-export type StoredRange = Omit<RangeRecord, "keyspaceId" | "endKey"> & Omit<RangeSlot, "record">;
+export type StoredRange = Omit<RangeRecord, "keyspaceId" | "endKey"> &
+  Omit<RangeSlot, "record" | "holder">;
 export type StoredUntrusted = UntrustedMark & { readonly rangeId: string };
 export type StoredImport = Readonly<Omit<Staging, "draft">>;
 
@@ -75,6 +89,16 @@ export type StoredShard =
   | ({ readonly kind: "import" } & StoredImport)
   | ({ readonly kind: "row" } & DraftRow)
   | ({ readonly kind: "untrusted" } & StoredUntrusted)
+  | ({ readonly kind: "upgrade" } & StoredUpgrade)
+  /** Of the session before it. */
+  | { readonly kind: "identity"; readonly dataUuid: string }
+  /** Of the keyspace before it, unless both fields have their defaults. */
+  | ({ readonly kind: "lifecycle" } & StoredLifecycle)
+  /**
+   * Of the ranges from here to the next such record. Holders are numbered from 1 and spelt out at
+   * their first use; 0 is none.
+   */
+  | { readonly kind: "holder"; readonly number: number; readonly first: Holder | undefined }
   | StoredMemory<ShardResult>;
 
 export type StoredKind = StoredShard["kind"];
@@ -82,20 +106,35 @@ export type StoredKind = StoredShard["kind"];
 /** What each record may come after; undefined is the beginning. */
 export const FOLLOWS: Readonly<Record<StoredKind, readonly (StoredKind | undefined)[]>> = {
   fields: [undefined],
-  addressChange: ["fields", "addressChange"],
-  incarnation: ["fields", "addressChange", "incarnation"],
+  upgrade: ["fields"],
+  addressChange: ["fields", "upgrade", "addressChange"],
+  incarnation: ["fields", "upgrade", "addressChange", "incarnation"],
   session: ["incarnation", "standing", "change"],
-  standing: ["session", "standing"],
+  identity: ["session"],
+  standing: ["session", "identity", "standing"],
   change: ["standing", "change"],
-  keyspace: ["fields", "addressChange", "incarnation", "standing", "change", "range"],
+  keyspace: ["fields", "upgrade", "addressChange", "incarnation", "standing", "change", "range"],
   update: ["keyspace"],
-  range: ["keyspace", "update", "range"],
+  lifecycle: ["keyspace", "update"],
+  holder: ["keyspace", "update", "lifecycle", "range"],
+  range: ["keyspace", "update", "lifecycle", "holder", "range"],
   overlap: ["range", "overlap"],
   import: ["range", "overlap", "row"],
   row: ["import", "row"],
-  untrusted: ["range", "overlap", "row", "untrusted"],
+  untrusted: [
+    "upgrade",
+    "addressChange",
+    "incarnation",
+    "standing",
+    "change",
+    "range",
+    "overlap",
+    "row",
+    "untrusted",
+  ],
   floor: [
     "fields",
+    "upgrade",
     "addressChange",
     "incarnation",
     "standing",
@@ -190,11 +229,31 @@ const storedShardCodec: Codec<StoredShard> = union<StoredShard>({
   overlap: [17, struct<StoredOverlap>({ rangeId: text, epoch, untilMs: uint })],
   untrusted: [20, struct<StoredUntrusted>({ rangeId: text, epoch, nodeId: text })],
   addressChange: [30, struct({ change: addressChangeCodec })],
+  upgrade: [
+    40,
+    struct<StoredUpgrade>({
+      upgradedRevision: revision,
+      registryFloor: revision,
+      deletedKeyspaces: list(keyspaceTermsCodec),
+      deletedKeyspaceIdMax: uint,
+    }),
+  ],
+  identity: [41, struct({ dataUuid: text })],
+  lifecycle: [42, struct<StoredLifecycle>({ isClosed: bool, epochFloor: epoch })],
+  holder: [43, struct({ number: uint, first: optional(holderCodec) })],
 });
 
-/** Versions: 1, the first. */
+/**
+ * Versions: 1, the first. 2: the records with tags from 40 on. Form 1, which older servers can
+ * read, is written until the shard has applied a command of cluster version 2.
+ */
 export const SHARD_FORM: SnapshotForm<StoredShard> = {
   machine: "shard",
-  version: 1,
+  version: 2,
+  readsFrom: 1,
   record: storedShardCodec,
 };
+
+export function formOf({ upgradedRevision }: ShardState): SnapshotForm<StoredShard> {
+  return upgradedRevision === 0 ? { ...SHARD_FORM, version: 1 } : SHARD_FORM;
+}

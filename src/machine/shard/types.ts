@@ -102,6 +102,17 @@ export interface RangeSlot {
   readonly ownCapMs: number;
   /** Renewals of its session count for it when their order is larger. */
   readonly detachedOrder: number;
+  /**
+   * The last node that accepted the range, or the one that an import named once it was granted to
+   * it. undefined: there is none, or it was not recorded. It is never guessed.
+   */
+  readonly holder?: Holder | undefined;
+}
+
+/** A storage node and its data directory. The same id with another uuid has other data. */
+export interface Holder {
+  readonly nodeId: string;
+  readonly dataUuid: string;
 }
 
 /** A range that its last owner gave up as untrusted (untrusted-marks.ts). */
@@ -125,6 +136,8 @@ export const ownerCodec: Codec<Owner> = struct<Owner>({
   nodeId: text,
   incarnation: brandedUint<Incarnation>(),
 });
+
+export const holderCodec: Codec<Holder> = struct<Holder>({ nodeId: text, dataUuid: text });
 
 const boundsWishCodec: Codec<BoundsWish> = struct<BoundsWish>({
   revision: brandedUint<Revision>(),
@@ -179,6 +192,11 @@ export function withoutWish(owner: RangeOwner | undefined): Owner | undefined {
 export function sameOwner(a: Owner | undefined, b: Owner | undefined): boolean {
   if (a === undefined || b === undefined) return a === b;
   return a.nodeId === b.nodeId && a.incarnation === b.incarnation;
+}
+
+/** False if either is unknown. */
+export function sameHolder(a: Holder | undefined, b: Holder | undefined): boolean {
+  return a !== undefined && a.nodeId === b?.nodeId && a.dataUuid === b.dataUuid;
 }
 
 /** Whether they are readings of one record: each field is the very same. */

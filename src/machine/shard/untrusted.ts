@@ -45,7 +45,10 @@ export function reOnboard(state: ShardState, scope: EntryScope, { items }: ReOnb
     const mustHold = outcome.kind === "granted" && outcome.range.acceptedEpoch !== 0;
     if (slot === undefined || !mustHold) return outcome;
     const before = slot.record;
-    changeSlot(state, slot, { record: { ...before, acceptedEpoch: 0 as Epoch } });
+    changeSlot(state, slot, {
+      record: { ...before, acceptedEpoch: 0 as Epoch },
+      holder: undefined,
+    });
     changes.add({ before, after: slot.record });
     return { ...outcome, range: slot.record };
   });

@@ -61,6 +61,7 @@ export function completeConfig(merged: MergedConfig): Result<CompletedConfig, re
     storage: merged.storage,
     shards: merged.shards,
     limits: merged.limits,
+    nodes: merged.nodes,
   };
   return ok({ config, warnings: openListenWarnings(addresses) });
 }

@@ -27,6 +27,12 @@ export interface MergedConfig {
   readonly storage: ServerConfig["storage"];
   readonly shards: number;
   readonly limits: ClientLimits;
+  readonly nodes: NodeSettings;
+}
+
+export interface NodeSettings {
+  /** Storage nodes without a session for so long are removed. Absent or 0: never. */
+  readonly expireAfterMs?: number;
 }
 
 /** What clients may hold on the gRPC port. The port has a default for each that is left out. */
@@ -90,6 +96,7 @@ export interface ServerConfig {
   /** Metadata shards that a first start makes, beside the root. */
   readonly shards: number;
   readonly limits?: ClientLimits;
+  readonly nodes?: NodeSettings;
 }
 
 const KIB = 1_024;
@@ -120,6 +127,7 @@ export const CONFIG_DEFAULTS = {
   },
   shards: 1,
   limits: {},
+  nodes: {},
 } as const;
 
 const QUOTE_IT = "must be text; YAML reads bare digits as a number, so put it in quotes";
@@ -194,6 +202,7 @@ const schema = z.strictObject({
   }),
   shards: z.int().min(1).max(SHARDS_MAX),
   limits: limitsSchema,
+  nodes: z.strictObject({ expireAfterMs: z.int().min(0).exactOptional() }),
 });
 
 export const configSchema: z.ZodType<MergedConfig> = schema;

@@ -33,6 +33,7 @@ export const SETTINGS: readonly Setting[] = [
   setting("storage.logTrailingBytes", "number", "bytes of log kept behind a checkpoint"),
   setting("storage.snapshotBytesPerSecond", "number", "how fast snapshots are sent, in bytes"),
   setting("shards", "number", "metadata shards that a first start makes"),
+  setting("nodes.expireAfterMs", "number", "remove storage nodes without a session for so long"),
   setting("limits.connectionsMax", "number", "client connections"),
   setting("limits.streamsMax", "number", "open calls and watches"),
   setting("limits.streamsPerConnectionMax", "number", "the same, on one connection"),

@@ -3,7 +3,13 @@
  * is, and the look-ups from names to groups and from groups to headers.
  */
 
-import { type GroupId, ROOT_GROUP, type Revision, type ServerId } from "../../base/brands.ts";
+import {
+  type GroupId,
+  type MonotonicMs,
+  ROOT_GROUP,
+  type Revision,
+  type ServerId,
+} from "../../base/brands.ts";
 import { failed, ok, type Result } from "../../base/result.ts";
 import type { EventHistory } from "../../fanout/history.ts";
 import type { RootAnswer, RootEvent, RootRequest } from "../../machine/root/commands.ts";
@@ -13,12 +19,13 @@ import type { ShardRequest } from "../../machine/shard/commands.ts";
 import type { ShardEvent } from "../../machine/shard/events.ts";
 import type { ShardState } from "../../machine/shard/state.ts";
 import type { Owner } from "../../machine/shard/types.ts";
-import type { Clock, Timers } from "../../replica/ports.ts";
+import type { Clock, Forwarder, Timers } from "../../replica/ports.ts";
 import type { GroupAccess } from "../../replica/group-access.ts";
 import { generationOf } from "../../base/brands.ts";
 import type { Header, Refusal } from "../../wire/api.ts";
 import type { CallContext } from "../../wire/api-services.ts";
 import { refusal } from "../../wire/refusal.ts";
+import type { OwnershipCounts } from "../placement/ownership-counts.ts";
 import type { AddressLog } from "../watch/address-log.ts";
 import type { ReadSlices } from "./read-slices.ts";
 import { refuseUnavailable } from "./refusals.ts";
@@ -33,6 +40,7 @@ export interface ShardGroup {
   readonly state: ShardState;
   readonly history: EventHistory;
   readonly addresses: AddressLog;
+  readonly counts: OwnershipCounts;
   /**
    * Calls back soon after what changed a range or an address, an installed snapshot included, once
    * for all that has come meanwhile (beats.ts). The answer stops it.
@@ -50,6 +58,9 @@ export interface ClusterGroups {
   readonly rootState: RootState;
   /** By group, ascending. */
   readonly shards: ReadonlyMap<GroupId, ShardGroup>;
+  /** The highest cluster version that this server supports. */
+  readonly supportedVersion: number;
+  readonly forwarder: Forwarder;
   readonly clock: Clock;
   readonly timers: Timers;
   /** What is read for clients goes through it, so that it can't hold up what keeps leases. */
@@ -89,6 +100,36 @@ class Countdown implements CallContext {
   get signal(): AbortSignal | undefined {
     return this.#context.signal;
   }
+}
+
+/** How often a state is looked at while a call waits for it. */
+const POLL_MS = 5;
+
+/** Looks until there is something, or the deadline has passed. */
+export async function waitUntil<T>(
+  groups: ClusterGroups,
+  deadlineMs: MonotonicMs,
+  look: () => T | undefined,
+): Promise<T | undefined> {
+  for (;;) {
+    const found = look();
+    if (found !== undefined || groups.clock.nowMs() >= deadlineMs) return found;
+    await new Promise<void>((resolve) => {
+      groups.timers.after(POLL_MS, resolve);
+    });
+  }
+}
+
+/** A linearizable read of the root and then of each shard. Answers the error if one fails. */
+export async function readAllGroups(
+  groups: ClusterGroups,
+  context: CallContext,
+): Promise<Refusal | undefined> {
+  for (const access of [groups.root, ...[...groups.shards.values()].map((s) => s.access)]) {
+    const permission = await access.read({ kind: "linearizable" }, context.timeoutMs);
+    if (permission.kind !== "ready") return refuseUnavailable(access, permission);
+  }
+  return undefined;
 }
 
 export function headerOf(groups: ClusterGroups, group: GroupId, revision?: Revision): Header {
@@ -136,7 +177,7 @@ export async function findKeyspace(
   if (found !== undefined) return ok(found);
   const metadata = { keyspace: name };
   if (groups.rootState.keyspaceIds.has(name)) {
-    const message = `keyspace "${name}" is being created; try again`;
+    const message = `keyspace "${name}" is being created or deleted; try again`;
     return failed(refusal("TRANSIENT", message, { metadata, retryAfterMs: 100 }));
   }
   const message = `there is no keyspace "${name}"; create it, or see the list of keyspaces`;
@@ -151,10 +192,14 @@ function readyKeyspace(groups: ClusterGroups, name: string): KeyspacePlace | und
   // One shard per keyspace until spans change groups.
   const group = keyspace.spans[0]?.group;
   const shard = group === undefined ? undefined : groups.shards.get(group);
-  return shard && { keyspaceId: keyspace.keyspaceId, shard };
+  const { keyspaceId: id } = keyspace;
+  // The shard is ahead of this replica of the root, where the name may be free or reused by now.
+  const isDeleted =
+    shard && !shard.state.keyspaces.has(id) && id <= shard.state.deletedKeyspaceIdMax;
+  return shard && isDeleted === false ? { keyspaceId: id, shard } : undefined;
 }
 
-/** A shard makes only what the root has recorded, and a name is never given to another. */
+/** A shard makes only what the root has recorded, and has one keyspace of a name at a time. */
 function inShards({ shards }: ClusterGroups, name: string): KeyspacePlace | undefined {
   for (const shard of shards.values()) {
     for (const [keyspaceId, { terms }] of shard.state.keyspaces.entries()) {

@@ -10,6 +10,7 @@ import {
   type ServerId,
   type Term,
 } from "../../base/brands.ts";
+import { SUPPORTED_VERSION } from "../../base/cluster-version.ts";
 import { failed, ok } from "../../base/result.ts";
 import { serverOf } from "../../replica/host.ts";
 import type { Logger } from "../../replica/ports.ts";
@@ -81,6 +82,8 @@ export function clusterStatus(groups: ClusterGroups, facts: ClusterFacts): api.C
     ),
     abstention: facts.abstention(),
     storeUuid: facts.storeUuid,
+    clusterVersion: groups.rootState.version,
+    supportedVersion: groups.supportedVersion,
   };
 }
 
@@ -107,6 +110,7 @@ export function abstainingStatus(
     groups: [],
     abstention: facts.abstention(),
     storeUuid: facts.storeUuid,
+    supportedVersion: SUPPORTED_VERSION,
   };
 }
 

@@ -19,6 +19,7 @@ import {
 } from "./cluster-groups.ts";
 import { listNodes, listRanges } from "./lists.ts";
 import { answerBatch, answerLookup, type LookupSource } from "./lookups.ts";
+import type { ViewSources } from "./placement.ts";
 import { costOfRecords } from "./read-slices.ts";
 import { awaitTurn, presentKeyspace, reachLevel, readAnswer, readableKeyspace } from "./reading.ts";
 import { Routes, toRangeRecord } from "./records.ts";
@@ -27,6 +28,7 @@ import { refuseUnavailable } from "./refusals.ts";
 export function directoryService(
   groups: ClusterGroups,
   watch: DirectoryService["watch"],
+  sources: ViewSources,
 ): DirectoryService {
   const timed = (context: CallContext): CallContext => countdown(groups, context);
   const routes = new Routes();
@@ -35,7 +37,7 @@ export function directoryService(
     lookupBatch: (request, context) => lookupBatch(groups, routes, request, timed(context)),
     getRange: (request, context) => getRange(groups, request, timed(context)),
     listRanges: (request, context) => listRanges(groups, request, timed(context)),
-    listNodes: (request, context) => listNodes(groups, request, timed(context)),
+    listNodes: (request, context) => listNodes(groups, sources, request, timed(context)),
     watch,
   };
 }
@@ -80,10 +82,12 @@ function sourceOf(
     const message = "this server does not know the keyspace's hash function yet; try another";
     return failed(refusal("TRANSIENT", message));
   }
+  const present = presentKeyspace(place);
+  if (!present.ok) return present;
   return ok({
     stamp: readAnswer(groups, shard, read),
     hashFunction: settings?.hashFunction,
-    ranges: presentKeyspace(place).ranges,
+    ranges: present.value.ranges,
     toRoute: (record) => routes.to(shard.state, record),
   });
 }

@@ -5,27 +5,36 @@
 
 import { failed, ok, type Result } from "../../base/result.ts";
 import type { MonotonicMs } from "../../base/brands.ts";
+import type { KeyspaceProfile, PlacementPolicy } from "../../machine/root/types.ts";
 import type { ShardResult } from "../../machine/shard/answers.ts";
 import type { ShardCommand } from "../../machine/shard/commands.ts";
 import type * as api from "../../wire/api.ts";
 import type { CallContext, KeyspacesService } from "../../wire/api-services.ts";
+import { usesPlacement } from "../../wire/api-keyspaces.ts";
 import { refusal } from "../../wire/refusal.ts";
-import { type ClusterGroups, countdown, findKeyspace, headerOf } from "./cluster-groups.ts";
+import {
+  type ClusterGroups,
+  countdown,
+  findKeyspace,
+  headerOf,
+  readAllGroups,
+  waitUntil,
+} from "./cluster-groups.ts";
 import { badPageToken, nameToken, pageLimit, parseNameToken } from "./lists.ts";
 import { costOfRecords } from "./read-slices.ts";
 import { awaitTurn } from "./reading.ts";
-import { toKeyspaceRecord } from "./records.ts";
-import { refuseByRoot, refuseSubmit, refuseUnavailable } from "./refusals.ts";
+import { deleteKeyspace } from "./delete-keyspace.ts";
+import { toKeyspaceRecord, toLabels } from "./records.ts";
+import { requireVersion } from "./versions.ts";
+import { refuseByRoot, refuseSubmit } from "./refusals.ts";
 import { type Answered, ask } from "./shard-calls.ts";
-
-/** How often the root's state is looked at while a creation waits for it. */
-const POLL_MS = 5;
 
 export function keyspacesService(groups: ClusterGroups): KeyspacesService {
   const timed = (context: CallContext): CallContext => countdown(groups, context);
   return {
     createKeyspace: (request, context) => createKeyspace(groups, request, timed(context)),
     updateKeyspace: (request, context) => updateKeyspace(groups, request, timed(context)),
+    deleteKeyspace: (request, context) => deleteKeyspace(groups, request, timed(context)),
     listKeyspaces: (request, context) => listKeyspaces(groups, request, timed(context)),
     defineRanges: (request, context) => defineRanges(groups, request, timed(context)),
     stageImport: (request, context) => stageImport(groups, request, timed(context)),
@@ -43,7 +52,20 @@ async function createKeyspace(
   request: api.CreateKeyspaceRequest,
   context: CallContext,
 ): Promise<Result<api.CreateKeyspaceAnswer, api.Refusal>> {
-  const { requestId, ...settings } = request;
+  const { requestId, name, kind, hashFunction, leaseMode, dataKind } = request;
+  const { leaseDurationMs, renewIntervalMs } = request;
+  const settings = {
+    name,
+    kind,
+    hashFunction,
+    leaseMode,
+    dataKind,
+    leaseDurationMs,
+    renewIntervalMs,
+  };
+  const profile = profileOf(request);
+  const tooOld = profile && (await requireVersion(groups, "automatic placement", context));
+  if (tooOld !== undefined) return failed(tooOld);
   const deadlineMs = (groups.clock.nowMs() + context.timeoutMs) as MonotonicMs;
   // A refusal would be remembered for the request id, so what will pass is waited for here.
   await waitUntil(groups, deadlineMs, () => groups.rootState.cluster);
@@ -52,7 +74,7 @@ async function createKeyspace(
     const message = "the cluster is being initialised; try again";
     return failed(refusal("TRANSIENT", message, { retryAfterMs: 100 }));
   }
-  const command = { kind: "createKeyspace", settings, group } as const;
+  const command = { kind: "createKeyspace", settings, group, profile } as const;
   const outcome = await groups.root.submit({ requestId, command }, context.timeoutMs);
   if (outcome.kind === "failed") return failed(refuseSubmit(groups.root, outcome));
   const { replayed, revision, result } = outcome.answer;
@@ -63,6 +85,8 @@ async function createKeyspace(
   const { keyspaceId } = result.keyspace;
   const ready = await waitUntil(groups, deadlineMs, () => {
     const keyspace = groups.rootState.keyspaces.get(keyspaceId);
+    const isDeleted = keyspace === undefined && keyspaceId <= groups.rootState.lastKeyspaceId;
+    if (isDeleted) return { ...result.keyspace, state: "ready" } as const;
     return keyspace?.state === "ready" ? keyspace : undefined;
   });
   if (ready === undefined) {
@@ -81,11 +105,14 @@ async function updateKeyspace(
   context: CallContext,
 ): Promise<Result<api.UpdateKeyspaceAnswer, api.Refusal>> {
   const { requestId, keyspace: name, leaseDurationMs, renewIntervalMs } = request;
+  const policy = request.placement === undefined ? undefined : policyOf(request);
+  const tooOld = policy && (await requireVersion(groups, "automatic placement", context));
+  if (tooOld !== undefined) return failed(tooOld);
   const place = await findKeyspace(groups, name, context.timeoutMs);
   if (!place.ok) return place;
   const { keyspaceId } = place.value;
   const terms = { leaseDurationMs, renewIntervalMs };
-  const command = { kind: "updateKeyspace", keyspaceId, ...terms } as const;
+  const command = { kind: "updateKeyspace", keyspaceId, ...terms, policy } as const;
   const outcome = await groups.root.submit({ requestId, command }, context.timeoutMs);
   if (outcome.kind === "failed") return failed(refuseSubmit(groups.root, outcome));
   const { replayed, revision, result } = outcome.answer;
@@ -107,19 +134,16 @@ async function updateKeyspace(
   return ok({ header, keyspace: toKeyspaceRecord(groups, updated), replayed });
 }
 
-/** Looks until there is something, or the deadline has passed. */
-async function waitUntil<T>(
-  groups: ClusterGroups,
-  deadlineMs: MonotonicMs,
-  look: () => T | undefined,
-): Promise<T | undefined> {
-  for (;;) {
-    const found = look();
-    if (found !== undefined || groups.clock.nowMs() >= deadlineMs) return found;
-    await new Promise<void>((resolve) => {
-      groups.timers.after(POLL_MS, resolve);
-    });
-  }
+function policyOf(request: api.PlacementSettings): PlacementPolicy {
+  const { placement = "manual", reassignAfterMs = 0, requiredLabels = {} } = request;
+  return { placement, reassignAfterMs, requiredLabels: toLabels(requiredLabels) };
+}
+
+/** undefined: nothing is asked for that servers of version 1 would not understand. */
+function profileOf(request: api.CreateKeyspaceRequest): KeyspaceProfile | undefined {
+  const { splitKeys = [] } = request;
+  const isPlain = !usesPlacement(request) && splitKeys.length === 0;
+  return isPlain ? undefined : { policy: policyOf(request), splitKeys, isDeleting: false };
 }
 
 async function listKeyspaces(
@@ -127,10 +151,8 @@ async function listKeyspaces(
   request: api.PageRequest,
   context: CallContext,
 ): Promise<Result<api.ListKeyspacesAnswer, api.Refusal>> {
-  for (const access of [groups.root, ...[...groups.shards.values()].map((s) => s.access)]) {
-    const permission = await access.read({ kind: "linearizable" }, context.timeoutMs);
-    if (permission.kind !== "ready") return failed(refuseUnavailable(access, permission));
-  }
+  const unread = await readAllGroups(groups, context);
+  if (unread !== undefined) return failed(unread);
   const after = parseNameToken(request.pageToken);
   if (!after.ok) return failed(badPageToken(after.error));
   const limit = pageLimit(request);

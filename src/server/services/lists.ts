@@ -14,6 +14,7 @@ import { failed, ok, type Result } from "../../base/result.ts";
 import { filterFingerprint, type Watched } from "../../fanout/filter.ts";
 import type { EventHistory } from "../../fanout/history.ts";
 import { recordsAt } from "../../fanout/records-at.ts";
+import { nodeProfile } from "../../machine/root/state.ts";
 import type { NodeRecord } from "../../machine/root/types.ts";
 import { sessionRemainingMs } from "../../machine/shard/sessions.ts";
 import type { ShardState } from "../../machine/shard/state.ts";
@@ -22,10 +23,11 @@ import type * as api from "../../wire/api.ts";
 import type { CallContext } from "../../wire/api-services.ts";
 import { PAGE_SIZE_DEFAULT } from "../../wire/limits.ts";
 import { refusal } from "../../wire/refusal.ts";
-import { type ClusterGroups, headerOf } from "./cluster-groups.ts";
+import { type ClusterGroups, headerOf, readAllGroups } from "./cluster-groups.ts";
 import { costOfRecords } from "./read-slices.ts";
 import { awaitTurn, presentKeyspace, readAnswer, readableKeyspace } from "./reading.ts";
-import { recordBytes, shardHeader, toRangeRecord } from "./records.ts";
+import type { ViewSources } from "./placement.ts";
+import { fromLabels, recordBytes, shardHeader, toRangeRecord } from "./records.ts";
 import { refuseUnavailable } from "./refusals.ts";
 
 /** A page ends when its records weigh more: clients receive at most 4 MiB. */
@@ -81,11 +83,9 @@ export async function listRanges(
     return failed(refuseUnavailable(shard.access, { kind: "unavailable", reason: "behind" }));
   }
   if (revision < shard.history.floor) return failed(compacted(revision, shard.history.floor));
-  const source = {
-    keyspaceId,
-    ranges: presentKeyspace(place.value).ranges,
-    history: shard.history,
-  };
+  const present = presentKeyspace(place.value);
+  if (!present.ok) return present;
+  const source = { keyspaceId, ranges: present.value.ranges, history: shard.history };
   const { records, nextPageToken } = pageOfRanges(source, request, token);
   return ok({
     ...readAnswer(groups, shard, request.read),
@@ -134,13 +134,12 @@ function queryOf({ nodeId, span, unownedOnly }: api.ListRangesRequest, keyspaceI
 /** Storage nodes in the order of their ids, with what the shards know of their sessions. */
 export async function listNodes(
   groups: ClusterGroups,
+  sources: ViewSources,
   request: api.PageRequest,
   context: CallContext,
 ): Promise<Result<api.ListNodesAnswer, api.Refusal>> {
-  for (const access of [groups.root, ...[...groups.shards.values()].map((s) => s.access)]) {
-    const permission = await access.read({ kind: "linearizable" }, context.timeoutMs);
-    if (permission.kind !== "ready") return failed(refuseUnavailable(access, permission));
-  }
+  const unread = await readAllGroups(groups, context);
+  if (unread !== undefined) return failed(unread);
   const limit = pageLimit(request);
   let looks = limit;
   for (const { state } of groups.shards.values()) looks += state.untrusted.size;
@@ -148,23 +147,33 @@ export async function listNodes(
   if (late !== undefined) return failed(late);
   const after = parseNameToken(request.pageToken);
   if (!after.ok) return failed(badPageToken(after.error));
-  const shards = [...groups.shards.values()].map(({ state }) => {
-    return { state, untrusted: countUntrusted(state) };
+  const shards = [...sources.values()].map((read) => {
+    const { logTimeMs, shard: state } = read();
+    return {
+      state,
+      idleMs: Math.floor(logTimeMs - state.timeMs),
+      untrusted: countUntrusted(state),
+    };
   });
   const nodes: api.NodeRecord[] = [];
   let nextPageToken = "";
   let bytes = 0;
   for (const [nodeId, node] of groups.rootState.nodes.entriesFrom(after.value, "exclusive")) {
     const previous = nodes.at(-1);
-    bytes += nodeBytes(node);
+    const { isDrained, isLeaving, keyspaces } = nodeProfile(groups.rootState, nodeId);
+    bytes += nodeBytes(node) + keyspaces.join().length;
     if (previous !== undefined && (nodes.length === limit || bytes > PAGE_BYTES_MAX)) {
       nextPageToken = nameToken(previous.nodeId);
       break;
     }
     const { incarnation, addresses, zone, capacity } = node;
-    const labels = Object.fromEntries(node.labels.map(({ name, value }) => [name, value]));
+    const labels = fromLabels(node.labels);
     const facts = { nodeId, incarnation, addresses, zone, labels, capacity };
-    nodes.push({ ...facts, ...sessionFacts(shards, nodeId, incarnation) });
+    const profile = {
+      keyspaces: keyspaces.length === 0 ? undefined : keyspaces,
+      draining: isDrained || isLeaving || undefined,
+    };
+    nodes.push({ ...facts, ...profile, ...sessionFacts(shards, nodeId, incarnation) });
   }
   return ok({ header: headerOf(groups, groups.root.group), nodes, nextPageToken });
 }
@@ -182,7 +191,11 @@ function nodeBytes({ addresses, labels }: NodeRecord): number {
 }
 
 function sessionFacts(
-  shards: readonly { readonly state: ShardState; readonly untrusted: Map<string, number> }[],
+  shards: readonly {
+    readonly state: ShardState;
+    readonly idleMs: number;
+    readonly untrusted: Map<string, number>;
+  }[],
   nodeId: string,
   incarnation: number,
 ): Omit<api.NodeRecord, keyof NodeRecord> {
@@ -190,13 +203,13 @@ function sessionFacts(
   let rangesOwned = 0;
   let remaining = 0;
   let rangesUntrusted = 0;
-  for (const { state, untrusted } of shards) {
+  for (const { idleMs, state, untrusted } of shards) {
     rangesUntrusted += untrusted.get(nodeId) ?? 0;
     const session = state.sessions.get(nodeId);
     if (session === undefined) continue;
     for (const held of session.held.values()) rangesOwned += held.size;
     if (session.incarnation === incarnation) sessionOpen = true;
-    remaining = Math.max(remaining, sessionRemainingMs(state, session));
+    remaining = Math.max(remaining, sessionRemainingMs(state, session) - idleMs);
   }
   return { sessionOpen, rangesOwned, sessionRemainingMs: remaining, rangesUntrusted };
 }

@@ -5,6 +5,7 @@
  */
 
 import type { MonotonicMs, ServerId } from "../../base/brands.ts";
+import { FIRST_VERSION } from "../../base/cluster-version.ts";
 import { failed, ok, type Result } from "../../base/result.ts";
 import { type Configuration, isMember } from "../../raft/configuration.ts";
 import { replicaOf, serverOf } from "../../replica/host.ts";
@@ -29,6 +30,7 @@ import {
   refuseNotLeader,
 } from "./operated-group.ts";
 import { refuseByRoot, refuseSubmit } from "./refusals.ts";
+import { askVersion } from "./versions.ts";
 
 export async function changeMembers(
   groups: ClusterGroups,
@@ -47,6 +49,8 @@ export async function changeMembers(
   }
   const stranger = taken.find((id) => !isKnown(groups, id));
   if (stranger !== undefined) return failed(refuseStranger(stranger));
+  const outdated = await refuseOutdated(groups, taken);
+  if (outdated !== undefined) return failed(outdated);
   const change = {
     add: addServerIds.map(replicaOf),
     promote: promoteServerIds.map(replicaOf),
@@ -58,6 +62,21 @@ export async function changeMembers(
   if (outcome.kind !== "changed") return failed(refuseChange(groups, access, outcome));
   const membership = membershipOf(outcome.configuration);
   return ok({ header: headerOf(groups, group), membership });
+}
+
+/** A server of an older release would halt at the first entry that it cannot read (law 37). */
+async function refuseOutdated(
+  groups: ClusterGroups,
+  serverIds: readonly ServerId[],
+): Promise<Refusal | undefined> {
+  const { version } = groups.rootState;
+  if (version === FIRST_VERSION) return undefined;
+  const versions = await Promise.all(serverIds.map((id) => askVersion(groups, id)));
+  const at = versions.findIndex((supported) => supported !== undefined && supported < version);
+  if (at === -1) return undefined;
+  const message = `server ${serverIds[at]} does not support cluster version ${version}; upgrade it`;
+  const metadata = { cause: "clusterVersion", subject: String(serverIds[at]) };
+  return refusal("MEMBERS_STAY", message, { metadata });
 }
 
 export async function putServer(

@@ -3,9 +3,10 @@
  * in the proto; here requests only become commands, and results answers.
  */
 
-import type { GroupId, Revision } from "../../base/brands.ts";
-import { compareStrings } from "../../base/ordered-map.ts";
+import { type GroupId, type Revision, ROOT_GROUP } from "../../base/brands.ts";
+import { PLACEMENT_VERSION } from "../../base/cluster-version.ts";
 import { failed, ok, type Result } from "../../base/result.ts";
+import { fitsRegistry } from "../../machine/root/nodes.ts";
 import type { NodeRecord } from "../../machine/root/types.ts";
 import type { RangeOutcome } from "../../machine/shard/answers.ts";
 import type { ShardCommand } from "../../machine/shard/commands.ts";
@@ -18,14 +19,18 @@ import {
   type ClusterGroups,
   countdown,
   headerOf,
+  readAllGroups,
   type ShardGroup,
   shardOf,
 } from "./cluster-groups.ts";
-import { recordBytes, toRangeRecord } from "./records.ts";
+import { describeNode, drainNode, removeNode } from "./nodes.ts";
+import { explainRange, refuseWithoutData, type ViewSources } from "./placement.ts";
+import { recordBytes, toLabels, toRangeRecord } from "./records.ts";
 import { refuseByRoot, refuseSubmit, refuseUnavailable } from "./refusals.ts";
 import { renew, toLeaseDuration } from "./renew.ts";
 import type { RenewalBatcher } from "./renewal-batcher.ts";
 import { ask, unexpected } from "./shard-calls.ts";
+import { requireVersion } from "./versions.ts";
 
 /** Records in the answer to one grant, about: below what peers accept as a forwarded result. */
 const GRANT_RECORDS_BYTES_MAX = 768 * 1024;
@@ -35,10 +40,11 @@ const UNSTATED = 0 as Revision;
 export function ownershipService(
   groups: ClusterGroups,
   renewals: ReadonlyMap<GroupId, RenewalBatcher>,
+  sources: ViewSources,
 ): OwnershipService {
   const timed = (context: CallContext): CallContext => countdown(groups, context);
   return {
-    register: (request, context) => register(groups, request, context),
+    register: (request, context) => register(groups, request, timed(context)),
     openSession: (request, context) => openSession(groups, request, timed(context)),
     setAddresses: (request, context) => setAddresses(groups, request, timed(context)),
     accept: (request, context) => accept(groups, request, timed(context)),
@@ -47,6 +53,10 @@ export function ownershipService(
     grant: (request, context) => grant(groups, request, timed(context)),
     withdrawSuccessor: (request, context) => withdrawSuccessor(groups, request, timed(context)),
     ...boundsMethods(groups),
+    drainNode: (request, context) => drainNode(groups, sources, request, timed(context)),
+    removeNode: (request, context) => removeNode(groups, request, timed(context)),
+    describeNode: (request, context) => describeNode(groups, sources, request, timed(context)),
+    explainRange: (request, context) => explainRange(groups, sources, request, timed(context)),
   };
 }
 
@@ -56,9 +66,9 @@ async function register(
   context: CallContext,
 ): Promise<Result<api.RegisterAnswer, api.Refusal>> {
   const { requestId, nodeId, dataUuid, addresses, zone, capacity } = request;
-  const labels = Object.entries(request.labels)
-    .map(([name, value]) => ({ name, value }))
-    .toSorted((a, b) => compareStrings(a.name, b.name));
+  const keyspaces = request.keyspaces?.length === 0 ? undefined : request.keyspaces;
+  const tooOld = keyspaces && (await requireVersion(groups, "naming a node's keyspaces", context));
+  if (tooOld !== undefined) return failed(tooOld);
   const command = {
     kind: "registerNode",
     nodeId,
@@ -66,9 +76,15 @@ async function register(
     start: provableStart(request.start),
     addresses,
     zone,
-    labels,
+    labels: toLabels(request.labels),
     capacity,
+    keyspaces,
   } as const;
+  const { rootState } = groups;
+  if (rootState.version < PLACEMENT_VERSION && !fitsRegistry(rootState, command)) {
+    const full = { kind: "refused", reason: "registryFull", subject: nodeId } as const;
+    return failed(refuseByRoot(full, rootState.revision));
+  }
   const outcome = await groups.root.submit({ requestId, command }, context.timeoutMs);
   if (outcome.kind === "failed") return failed(refuseSubmit(groups.root, outcome));
   const { replayed, revision, result } = outcome.answer;
@@ -103,8 +119,11 @@ async function openSession(
   const { nodeId, incarnation } = request.owner;
   const registered = await readRegistration(groups, request.owner, context);
   if (!registered.ok) return registered;
-  const { provenSince, addresses } = registered.value;
-  const command = { kind: "openSession", nodeId, incarnation, provenSince, addresses } as const;
+  const { provenSince, addresses, dataUuid, readRevision } = registered.value;
+  const isUpgraded = groups.rootState.version >= PLACEMENT_VERSION;
+  const registration = isUpgraded ? { dataUuid, readRevision } : undefined;
+  const facts = { nodeId, incarnation, provenSince, addresses, registration };
+  const command = { kind: "openSession", ...facts } as const;
   const answered = await ask(groups, request.group, "sessionOpened", { command }, context);
   if (!answered.ok) return answered;
   const { header, result, shard } = answered.value;
@@ -144,16 +163,21 @@ async function readRegistration(
   groups: ClusterGroups,
   owner: api.Owner,
   context: CallContext,
-): Promise<Result<NodeRecord, api.Refusal>> {
+): Promise<Result<NodeRecord & { readonly readRevision: Revision }, api.Refusal>> {
   const permission = await groups.root.read({ kind: "linearizable" }, context.timeoutMs);
   if (permission.kind !== "ready") return failed(refuseUnavailable(groups.root, permission));
   const node = groups.rootState.nodes.get(owner.nodeId);
   const metadata = { node_id: owner.nodeId, incarnation: String(owner.incarnation) };
+  if (node === undefined && owner.incarnation < groups.rootState.nodeRemovedRevision) {
+    const message = `storage node ${owner.nodeId} was removed; restart it to register again`;
+    return failed(refusal("STALE_INCARNATION", message, { metadata, field: "owner.incarnation" }));
+  }
   if (node === undefined || node.incarnation < owner.incarnation) {
     const message = `storage node ${owner.nodeId} is not registered as this incarnation; register`;
     return failed(refusal("NOT_FOUND", message, { metadata, field: "owner.incarnation" }));
   }
-  if (node.incarnation === owner.incarnation) return ok(node);
+  if (node.incarnation === owner.incarnation)
+    return ok({ ...node, readRevision: groups.rootState.revision });
   const message = `a newer process of storage node ${owner.nodeId} has registered; stop this one`;
   return failed(refusal("STALE_INCARNATION", message, { metadata, field: "owner.incarnation" }));
 }
@@ -202,16 +226,23 @@ async function judgeRanges(
 
 async function grant(
   groups: ClusterGroups,
-  request: api.GrantRequest,
+  request: api.ReceivedGrant,
   context: CallContext,
 ): Promise<Result<api.GrantAnswer, api.Refusal>> {
   const { requestId, items } = request;
-  const found = shardOf(groups, request.group);
+  const group = request.group === ROOT_GROUP ? groupOfRange(groups, items[0]) : request.group;
+  const found = shardOf(groups, group);
   if (!found.ok) return found;
   const heavy = await judgeWeight(found.value, items, context);
   if (heavy !== undefined) return failed(heavy);
+  if (request.requireData === true && !request.reOnboard) {
+    const lacking =
+      (await readAllGroups(groups, context)) ??
+      refuseWithoutData(groups.rootState, found.value.state, items);
+    if (lacking !== undefined) return failed(lacking);
+  }
   const command = grantCommand(request);
-  const answered = await ask(groups, request.group, "grantsDone", { requestId, command }, context);
+  const answered = await ask(groups, group, "grantsDone", { requestId, command }, context);
   if (!answered.ok) return answered;
   const { shard, header, replayed, result } = answered.value;
   const outcomes = result.outcomes.map(({ kind, range, leaseDurationMs, waitMs }) => {
@@ -223,7 +254,13 @@ async function grant(
   return ok({ header, outcomes, replayed });
 }
 
-function grantCommand(request: api.GrantRequest): ShardCommand {
+/** A range id begins with the group that made it. Any shard can say that there is no such range. */
+function groupOfRange({ shards }: ClusterGroups, item: api.GrantItem | undefined): GroupId {
+  const named = Number.parseInt(item?.rangeId ?? "", 10) as GroupId;
+  return shards.has(named) ? named : (shards.keys().next().value ?? ROOT_GROUP);
+}
+
+function grantCommand(request: api.ReceivedGrant): ShardCommand {
   const { handOver, items, nowWhy, onlyUnowned, reOnboard } = request;
   if (reOnboard) return { kind: "reOnboard", items };
   if (nowWhy !== undefined) return { kind: "grantNow", items, why: nowWhy };

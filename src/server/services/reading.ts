@@ -3,8 +3,7 @@
  * the answer is (laws 19 and 20).
  */
 
-import { defined } from "../../base/assert.ts";
-import { failed, type Result } from "../../base/result.ts";
+import { failed, ok, type Result } from "../../base/result.ts";
 import type { Keyspace } from "../../machine/shard/state.ts";
 import type { ReadPermission } from "../../replica/group-access.ts";
 import type * as api from "../../wire/api.ts";
@@ -70,8 +69,13 @@ export async function reachLevel(
  * The ranges of a keyspace that was found readable, as they are now. Looked up anew after every
  * wait: an installed snapshot brings another state, and the old one would be read as the new.
  */
-export function presentKeyspace({ keyspaceId, shard }: KeyspacePlace): Keyspace {
-  return defined(shard.state.keyspaces.get(keyspaceId), "a keyspace stays in its shard");
+export function presentKeyspace({
+  keyspaceId,
+  shard,
+}: KeyspacePlace): Result<Keyspace, api.Refusal> {
+  const keyspace = shard.state.keyspaces.get(keyspaceId);
+  if (keyspace !== undefined) return ok(keyspace);
+  return failed(refusal("TRANSIENT", "the keyspace was deleted during the read; try again"));
 }
 
 /**

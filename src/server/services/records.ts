@@ -7,7 +7,10 @@ import { defined } from "../../base/assert.ts";
 import { Recent } from "../../base/recent.ts";
 import type { Epoch, Revision } from "../../base/brands.ts";
 import { headerOf, addressesOf, type ClusterGroups, type ShardGroup } from "./cluster-groups.ts";
-import type { KeyspaceRecord as RootKeyspace } from "../../machine/root/types.ts";
+import { compareStrings } from "../../base/ordered-map.ts";
+import { keyspaceProfile } from "../../machine/root/state.ts";
+import type { KeyspaceRecord as RootKeyspace, Label } from "../../machine/root/types.ts";
+import { termsOf } from "../../machine/shard/lifecycle/keyspace-deletion.ts";
 import { overlapMs } from "../../machine/shard/overlaps.ts";
 import { type RangeRecord as MachineRange, withoutWish } from "../../machine/shard/types.ts";
 import type { ShardState } from "../../machine/shard/state.ts";
@@ -26,10 +29,10 @@ export function recordBytes({
 }
 
 export function toDescriptor(state: ShardState, range: MachineRange): Descriptor {
-  const keyspace = defined(state.keyspaces.get(range.keyspaceId), "a range's keyspace exists");
+  const { keyspaceId } = range;
   return {
     rangeId: range.rangeId,
-    keyspace: keyspace.terms.name,
+    keyspace: termsOf(state, keyspaceId)?.name ?? `deleted-${keyspaceId}`,
     span: { startKey: range.startKey, endKey: range.endKey },
     epoch: range.epoch,
     owner: withoutWish(range.owner),
@@ -50,12 +53,13 @@ export function toRangeRecord(state: ShardState, range: MachineRange): RangeReco
     mustHoldEpoch: mustHoldEpoch(state, range),
     untrustedNodeId: untrustedNodeId(state, range),
     wish: range.owner?.wish,
+    epochFloor: state.keyspaces.get(range.keyspaceId)?.epochFloor || undefined,
   };
 }
 
 /** Where owners keep the data, the next one must have them as of the last accepted epoch. */
 function mustHoldEpoch(state: ShardState, { acceptedEpoch, keyspaceId }: MachineRange): Epoch {
-  const isLocal = state.keyspaces.get(keyspaceId)?.terms.dataKind === "local";
+  const isLocal = termsOf(state, keyspaceId)?.dataKind === "local";
   return isLocal ? acceptedEpoch : (0 as Epoch);
 }
 
@@ -84,8 +88,14 @@ export function toKeyspaceRecord(groups: ClusterGroups, keyspace: RootKeyspace):
   const { keyspaceId, settings, state, spans, createdRevision } = keyspace;
   const { group } = defined(spans[0], "a keyspace's spans tile it");
   const local = groups.shards.get(group)?.state.keyspaces.get(keyspaceId);
+  const { isDeleting, policy } = keyspaceProfile(groups.rootState, keyspaceId);
+  const { placement, reassignAfterMs, requiredLabels } = policy;
   return {
     ...settings,
+    placement,
+    reassignAfterMs: reassignAfterMs || undefined,
+    requiredLabels: requiredLabels.length === 0 ? undefined : fromLabels(requiredLabels),
+    deleting: isDeleting || undefined,
     keyspaceId,
     state,
     group,
@@ -93,6 +103,16 @@ export function toKeyspaceRecord(groups: ClusterGroups, keyspace: RootKeyspace):
     rangeCount: local?.ranges.size ?? 0,
     unownedCount: local?.unownedCount ?? 0,
   };
+}
+
+export function toLabels(labels: Readonly<Record<string, string>>): readonly Label[] {
+  return Object.entries(labels)
+    .map(([name, value]) => ({ name, value }))
+    .toSorted((a, b) => compareStrings(a.name, b.name));
+}
+
+export function fromLabels(labels: readonly Label[]): Readonly<Record<string, string>> {
+  return Object.fromEntries(labels.map(({ name, value }) => [name, value]));
 }
 
 /** The header of a shard's answer, at the revision that decided it. */

@@ -10,6 +10,7 @@ import type { ReadPermission, SubmitFailure } from "../../replica/group-access.t
 import type { Descriptor, Refusal } from "../../wire/api.ts";
 import { refusal } from "../../wire/refusal.ts";
 import type { Reason } from "../../wire/errors.ts";
+import { ROOT_LIFECYCLE_PHRASES, SHARD_LIFECYCLE_PHRASES } from "./lifecycle-errors.ts";
 
 /** What the words need to know of the group that failed. */
 interface FailingGroup {
@@ -239,6 +240,7 @@ const SHARD_PHRASES: Readonly<Record<Refused["reason"], Phrase>> = {
     reason: "BOUNDS_STAY",
     text: (id) => `range ${id} is being taken over by its owner; try again in a moment`,
   },
+  ...SHARD_LIFECYCLE_PHRASES,
 };
 
 /** Also of a renewal. */
@@ -346,6 +348,7 @@ const ROOT_PHRASES: Readonly<Record<RootRefused["reason"], Phrase>> = {
       `storage node id ${id} is bound to another data directory; use that one, or another id`,
     field: "node_id",
   },
+  ...ROOT_LIFECYCLE_PHRASES,
 };
 
 /** As {@link refuseByShard}. */

@@ -13,7 +13,7 @@ import type * as api from "../../wire/api.ts";
 import type { CallContext } from "../../wire/api-services.ts";
 import { BULK_BYTES_MAX } from "../../wire/limits.ts";
 import { refusal } from "../../wire/refusal.ts";
-import { type ClusterGroups, findKeyspace, shardOf } from "./cluster-groups.ts";
+import { type ClusterGroups, findKeyspace, type ShardGroup, shardOf } from "./cluster-groups.ts";
 import { shardHeader, toRangeRecord } from "./records.ts";
 import { closedText, refuseSubmit } from "./refusals.ts";
 import { exceptBytes, type RenewalBatcher } from "./renewal-batcher.ts";
@@ -28,7 +28,7 @@ export async function renew(
   const found = shardOf(groups, request.group);
   if (!found.ok) return found;
   const shard = found.value;
-  const except = await findExcepted(groups, request, context);
+  const except = await findExcepted(groups, shard, request, context);
   if (!except.ok) return except;
   const { nodeId, incarnation } = request.owner;
   const batcher = renewals.get(request.group);
@@ -61,6 +61,7 @@ export async function renew(
  */
 async function findExcepted(
   groups: ClusterGroups,
+  shard: ShardGroup,
   request: api.RenewRequest,
   context: CallContext,
 ): Promise<Result<readonly ExceptedSpan[], api.Refusal>> {
@@ -73,6 +74,9 @@ async function findExcepted(
   const byKeyspace = new Map<number, Span[]>();
   for (const [at, { keyspace, span }] of request.except.entries()) {
     const place = await findKeyspace(groups, keyspace, context.timeoutMs);
+    // The node may not have heard of a deletion yet, and must not lose its other leases by that.
+    const isMissing = !place.ok && place.error.reason === "NOT_FOUND";
+    if (isMissing && shard.state.deletedKeyspaces.some(({ name }) => name === keyspace)) continue;
     if (!place.ok) return failed({ ...place.error, field: `except[${at}].keyspace` });
     const { keyspaceId } = place.value;
     byKeyspace.set(keyspaceId, [...(byKeyspace.get(keyspaceId) ?? []), span]);

@@ -2,13 +2,14 @@
  * What the root's leader does by itself, so that any leader resumes what another began (law 28).
  * It finishes keyspaces that are recorded as "creating": the shard makes the first range, then the
  * root calls it ready. It tells shards the lease terms that the root has recorded since, and the
- * root the stores of the servers that the cluster was born with. Every step is idempotent; two
- * leaders at once do no harm.
+ * root the stores of the servers that the cluster was born with. It finishes deletions of
+ * keyspaces. Every step is idempotent; two leaders at once do no harm.
  */
 
 import { defined } from "../../base/assert.ts";
 import type { ServerId } from "../../base/brands.ts";
 import type { ClusterRecord, KeyspaceRecord } from "../../machine/root/types.ts";
+import { leasesRemainingMs } from "../../machine/shard/lifecycle/keyspace-deletion.ts";
 import type { Logger } from "../../replica/ports.ts";
 import type { ClusterGroups } from "./cluster-groups.ts";
 
@@ -40,7 +41,7 @@ export class RootDuties {
     const duty =
       rootState.cluster === undefined
         ? () => this.#initCluster()
-        : (this.#nextCreation() ?? this.#nextUpdate() ?? this.#nextStore());
+        : (this.#nextCreation() ?? this.#nextUpdate() ?? this.#nextStore() ?? this.#nextDeletion());
     if (duty === undefined) return;
     this.#isBusy = true;
     void duty().finally(() => {
@@ -77,6 +78,29 @@ export class RootDuties {
     return undefined;
   }
 
+  /** The shard closes the keyspace, then drops it when its leases have ended; the root follows. */
+  #nextDeletion(): (() => Promise<void>) | undefined {
+    const { root, rootState, shards } = this.#groups;
+    for (const [keyspaceId, { isDeleting }] of rootState.keyspaceProfiles.entries()) {
+      if (!isDeleting) continue;
+      const { spans, settings } = defined(rootState.keyspaces.get(keyspaceId), "it has a profile");
+      const shard = shards.get(defined(spans[0], "a keyspace's spans tile it").group);
+      if (shard === undefined) continue;
+      const local = shard.state.keyspaces.get(keyspaceId);
+      if (local?.isClosed === true && leasesRemainingMs(shard.state, local) > 0) continue;
+      return async () => {
+        const command = { kind: "deleteKeyspace", keyspaceId } as const;
+        const told = await shard.access.submit({ requestId: undefined, command }, STEP_TIMEOUT_MS);
+        if (told.kind === "failed" || told.answer.result.kind !== "done") return;
+        const last = { ...command, step: "deleted" } as const;
+        const freed = await root.submit({ requestId: undefined, command: last }, STEP_TIMEOUT_MS);
+        if (freed.kind === "failed") return;
+        this.#options.logger.info("keyspaceDeleted", { keyspace: settings.name, keyspaceId });
+      };
+    }
+    return undefined;
+  }
+
   /** Who joins later must know the stores of those that the cluster was born with (law 30). */
   #nextStore(): (() => Promise<void>) | undefined {
     const { root, rootState } = this.#groups;
@@ -106,7 +130,8 @@ export class RootDuties {
     const { name, leaseDurationMs, renewIntervalMs, leaseMode, dataKind } = settings;
     const durations = { leaseDurationMs, renewIntervalMs };
     const terms = { keyspaceId, name, ...durations, leaseMode, dataKind };
-    const create = { kind: "createKeyspace", terms } as const;
+    const splitKeys = this.#groups.rootState.keyspaceProfiles.get(keyspaceId)?.splitKeys;
+    const create = { kind: "createKeyspace", terms, splitKeys } as const;
     const made = await shard.access.submit(
       { requestId: undefined, command: create },
       STEP_TIMEOUT_MS,

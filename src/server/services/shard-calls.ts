@@ -28,7 +28,7 @@ export async function ask<K extends ShardResult["kind"]>(
   groups: ClusterGroups,
   group: GroupId,
   kind: K,
-  call: { readonly requestId?: api.RequestId; readonly command: ShardCommand },
+  call: { readonly requestId?: api.RequestId | undefined; readonly command: ShardCommand },
   context: CallContext,
 ): Promise<Result<Answered<K>, api.Refusal>> {
   const found = shardOf(groups, group);

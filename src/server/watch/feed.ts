@@ -26,6 +26,8 @@ export interface Feed<R> {
   reach(goal: Revision | "present", timeoutMs: number): Promise<Refusal | undefined>;
   /** As of the history's revision, in order of keyspace and key. */
   records(filter: WatchFilter): readonly R[];
+  /** As of the history's revision. */
+  isDeleted(keyspaceId: number): boolean;
   header(revision: Revision): Header;
   toRangeRecord(record: R): RangeRecord;
 }

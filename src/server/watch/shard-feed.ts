@@ -49,6 +49,7 @@ function feedOf(groups: ClusterGroups, shard: ShardGroup): Feed<RangeRecord> {
       const ofNode = rangesOfNode(state, filter.nodeId).map(({ record }) => record);
       return ofNode.filter((record) => matchesRecord(filter, record));
     },
+    isDeleted: (id) => id <= shard.state.deletedKeyspaceIdMax && !shard.state.keyspaces.has(id),
     header: (revision) => shardHeader(groups, shard, revision),
     toRangeRecord: (record) => toRangeRecord(shard.state, record),
   };

@@ -62,6 +62,7 @@ interface StartedWatch<R extends Watched> {
   /** The sequence of the feed's addresses up to which it was told; Infinity: it wants none. */
   addressesToldTo: number;
   readonly promptProgress: boolean;
+  readonly keyspaceId: number | undefined;
 }
 
 export function watchService<R extends Watched>(
@@ -156,6 +157,12 @@ async function* changes<R extends Watched>(
       return;
     }
     if (frame === undefined) {
+      if (started.keyspaceId !== undefined && feed.isDeleted(started.keyspaceId)) {
+        yield failed(
+          refusal("NOT_FOUND", "the keyspace was deleted; watch it anew once it exists"),
+        );
+        return;
+      }
       const nowMs = clock.nowMs();
       const currentAtMs = feed.currentAtMs() ?? openedAtMs;
       const trustedMs = currentAtMs + options.cutOffMs - nowMs;
@@ -270,7 +277,7 @@ async function startWatch<R extends Watched>(
   });
   const addressesToldTo = request.withAddresses ? 0 : Infinity;
   const { promptProgress } = request;
-  return ok({ feed, fingerprint, cursor, watcher, addressesToldTo, promptProgress });
+  return ok({ feed, fingerprint, cursor, watcher, addressesToldTo, promptProgress, keyspaceId });
 }
 
 /**

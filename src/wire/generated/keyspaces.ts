@@ -10,6 +10,8 @@ import type { CreateKeyspaceRequest as _cadastre_v1_CreateKeyspaceRequest, Creat
 import type { CreateKeyspaceResponse as _cadastre_v1_CreateKeyspaceResponse, CreateKeyspaceResponse__Output as _cadastre_v1_CreateKeyspaceResponse__Output } from './cadastre/v1/CreateKeyspaceResponse.ts';
 import type { DefineRangesRequest as _cadastre_v1_DefineRangesRequest, DefineRangesRequest__Output as _cadastre_v1_DefineRangesRequest__Output } from './cadastre/v1/DefineRangesRequest.ts';
 import type { DefineRangesResponse as _cadastre_v1_DefineRangesResponse, DefineRangesResponse__Output as _cadastre_v1_DefineRangesResponse__Output } from './cadastre/v1/DefineRangesResponse.ts';
+import type { DeleteKeyspaceRequest as _cadastre_v1_DeleteKeyspaceRequest, DeleteKeyspaceRequest__Output as _cadastre_v1_DeleteKeyspaceRequest__Output } from './cadastre/v1/DeleteKeyspaceRequest.ts';
+import type { DeleteKeyspaceResponse as _cadastre_v1_DeleteKeyspaceResponse, DeleteKeyspaceResponse__Output as _cadastre_v1_DeleteKeyspaceResponse__Output } from './cadastre/v1/DeleteKeyspaceResponse.ts';
 import type { Descriptor as _cadastre_v1_Descriptor, Descriptor__Output as _cadastre_v1_Descriptor__Output } from './cadastre/v1/Descriptor.ts';
 import type { Header as _cadastre_v1_Header, Header__Output as _cadastre_v1_Header__Output } from './cadastre/v1/Header.ts';
 import type { ImportRow as _cadastre_v1_ImportRow, ImportRow__Output as _cadastre_v1_ImportRow__Output } from './cadastre/v1/ImportRow.ts';
@@ -50,6 +52,8 @@ export interface ProtoGrpcType {
       DataKind: EnumTypeDefinition
       DefineRangesRequest: MessageTypeDefinition<_cadastre_v1_DefineRangesRequest, _cadastre_v1_DefineRangesRequest__Output>
       DefineRangesResponse: MessageTypeDefinition<_cadastre_v1_DefineRangesResponse, _cadastre_v1_DefineRangesResponse__Output>
+      DeleteKeyspaceRequest: MessageTypeDefinition<_cadastre_v1_DeleteKeyspaceRequest, _cadastre_v1_DeleteKeyspaceRequest__Output>
+      DeleteKeyspaceResponse: MessageTypeDefinition<_cadastre_v1_DeleteKeyspaceResponse, _cadastre_v1_DeleteKeyspaceResponse__Output>
       Descriptor: MessageTypeDefinition<_cadastre_v1_Descriptor, _cadastre_v1_Descriptor__Output>
       HashFunction: EnumTypeDefinition
       Header: MessageTypeDefinition<_cadastre_v1_Header, _cadastre_v1_Header__Output>
@@ -63,6 +67,7 @@ export interface ProtoGrpcType {
       ListKeyspacesResponse: MessageTypeDefinition<_cadastre_v1_ListKeyspacesResponse, _cadastre_v1_ListKeyspacesResponse__Output>
       Owner: MessageTypeDefinition<_cadastre_v1_Owner, _cadastre_v1_Owner__Output>
       OwnershipDetail: MessageTypeDefinition<_cadastre_v1_OwnershipDetail, _cadastre_v1_OwnershipDetail__Output>
+      Placement: EnumTypeDefinition
       RangeRecord: MessageTypeDefinition<_cadastre_v1_RangeRecord, _cadastre_v1_RangeRecord__Output>
       RangeReplica: MessageTypeDefinition<_cadastre_v1_RangeReplica, _cadastre_v1_RangeReplica__Output>
       ReadOptions: MessageTypeDefinition<_cadastre_v1_ReadOptions, _cadastre_v1_ReadOptions__Output>

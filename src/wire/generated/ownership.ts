@@ -6,8 +6,14 @@ import type { AcceptRequest as _cadastre_v1_AcceptRequest, AcceptRequest__Output
 import type { AcceptResponse as _cadastre_v1_AcceptResponse, AcceptResponse__Output as _cadastre_v1_AcceptResponse__Output } from './cadastre/v1/AcceptResponse.ts';
 import type { BoundsResponse as _cadastre_v1_BoundsResponse, BoundsResponse__Output as _cadastre_v1_BoundsResponse__Output } from './cadastre/v1/BoundsResponse.ts';
 import type { BoundsWish as _cadastre_v1_BoundsWish, BoundsWish__Output as _cadastre_v1_BoundsWish__Output } from './cadastre/v1/BoundsWish.ts';
+import type { DescribeNodeRequest as _cadastre_v1_DescribeNodeRequest, DescribeNodeRequest__Output as _cadastre_v1_DescribeNodeRequest__Output } from './cadastre/v1/DescribeNodeRequest.ts';
+import type { DescribeNodeResponse as _cadastre_v1_DescribeNodeResponse, DescribeNodeResponse__Output as _cadastre_v1_DescribeNodeResponse__Output } from './cadastre/v1/DescribeNodeResponse.ts';
 import type { Descriptor as _cadastre_v1_Descriptor, Descriptor__Output as _cadastre_v1_Descriptor__Output } from './cadastre/v1/Descriptor.ts';
+import type { DrainNodeRequest as _cadastre_v1_DrainNodeRequest, DrainNodeRequest__Output as _cadastre_v1_DrainNodeRequest__Output } from './cadastre/v1/DrainNodeRequest.ts';
+import type { DrainNodeResponse as _cadastre_v1_DrainNodeResponse, DrainNodeResponse__Output as _cadastre_v1_DrainNodeResponse__Output } from './cadastre/v1/DrainNodeResponse.ts';
 import type { ExpectedRange as _cadastre_v1_ExpectedRange, ExpectedRange__Output as _cadastre_v1_ExpectedRange__Output } from './cadastre/v1/ExpectedRange.ts';
+import type { ExplainRangeRequest as _cadastre_v1_ExplainRangeRequest, ExplainRangeRequest__Output as _cadastre_v1_ExplainRangeRequest__Output } from './cadastre/v1/ExplainRangeRequest.ts';
+import type { ExplainRangeResponse as _cadastre_v1_ExplainRangeResponse, ExplainRangeResponse__Output as _cadastre_v1_ExplainRangeResponse__Output } from './cadastre/v1/ExplainRangeResponse.ts';
 import type { GrantItem as _cadastre_v1_GrantItem, GrantItem__Output as _cadastre_v1_GrantItem__Output } from './cadastre/v1/GrantItem.ts';
 import type { GrantOutcome as _cadastre_v1_GrantOutcome, GrantOutcome__Output as _cadastre_v1_GrantOutcome__Output } from './cadastre/v1/GrantOutcome.ts';
 import type { GrantRequest as _cadastre_v1_GrantRequest, GrantRequest__Output as _cadastre_v1_GrantRequest__Output } from './cadastre/v1/GrantRequest.ts';
@@ -34,6 +40,8 @@ import type { RegisterResponse as _cadastre_v1_RegisterResponse, RegisterRespons
 import type { ReleaseItem as _cadastre_v1_ReleaseItem, ReleaseItem__Output as _cadastre_v1_ReleaseItem__Output } from './cadastre/v1/ReleaseItem.ts';
 import type { ReleaseRequest as _cadastre_v1_ReleaseRequest, ReleaseRequest__Output as _cadastre_v1_ReleaseRequest__Output } from './cadastre/v1/ReleaseRequest.ts';
 import type { ReleaseResponse as _cadastre_v1_ReleaseResponse, ReleaseResponse__Output as _cadastre_v1_ReleaseResponse__Output } from './cadastre/v1/ReleaseResponse.ts';
+import type { RemoveNodeRequest as _cadastre_v1_RemoveNodeRequest, RemoveNodeRequest__Output as _cadastre_v1_RemoveNodeRequest__Output } from './cadastre/v1/RemoveNodeRequest.ts';
+import type { RemoveNodeResponse as _cadastre_v1_RemoveNodeResponse, RemoveNodeResponse__Output as _cadastre_v1_RemoveNodeResponse__Output } from './cadastre/v1/RemoveNodeResponse.ts';
 import type { RenewRequest as _cadastre_v1_RenewRequest, RenewRequest__Output as _cadastre_v1_RenewRequest__Output } from './cadastre/v1/RenewRequest.ts';
 import type { RenewResponse as _cadastre_v1_RenewResponse, RenewResponse__Output as _cadastre_v1_RenewResponse__Output } from './cadastre/v1/RenewResponse.ts';
 import type { RenewalPair as _cadastre_v1_RenewalPair, RenewalPair__Output as _cadastre_v1_RenewalPair__Output } from './cadastre/v1/RenewalPair.ts';
@@ -60,8 +68,14 @@ export interface ProtoGrpcType {
       BoundsResponse: MessageTypeDefinition<_cadastre_v1_BoundsResponse, _cadastre_v1_BoundsResponse__Output>
       BoundsWish: MessageTypeDefinition<_cadastre_v1_BoundsWish, _cadastre_v1_BoundsWish__Output>
       Consistency: EnumTypeDefinition
+      DescribeNodeRequest: MessageTypeDefinition<_cadastre_v1_DescribeNodeRequest, _cadastre_v1_DescribeNodeRequest__Output>
+      DescribeNodeResponse: MessageTypeDefinition<_cadastre_v1_DescribeNodeResponse, _cadastre_v1_DescribeNodeResponse__Output>
       Descriptor: MessageTypeDefinition<_cadastre_v1_Descriptor, _cadastre_v1_Descriptor__Output>
+      DrainNodeRequest: MessageTypeDefinition<_cadastre_v1_DrainNodeRequest, _cadastre_v1_DrainNodeRequest__Output>
+      DrainNodeResponse: MessageTypeDefinition<_cadastre_v1_DrainNodeResponse, _cadastre_v1_DrainNodeResponse__Output>
       ExpectedRange: MessageTypeDefinition<_cadastre_v1_ExpectedRange, _cadastre_v1_ExpectedRange__Output>
+      ExplainRangeRequest: MessageTypeDefinition<_cadastre_v1_ExplainRangeRequest, _cadastre_v1_ExplainRangeRequest__Output>
+      ExplainRangeResponse: MessageTypeDefinition<_cadastre_v1_ExplainRangeResponse, _cadastre_v1_ExplainRangeResponse__Output>
       GrantItem: MessageTypeDefinition<_cadastre_v1_GrantItem, _cadastre_v1_GrantItem__Output>
       GrantOutcome: MessageTypeDefinition<_cadastre_v1_GrantOutcome, _cadastre_v1_GrantOutcome__Output>
       GrantOutcomeKind: EnumTypeDefinition
@@ -90,6 +104,8 @@ export interface ProtoGrpcType {
       ReleaseItem: MessageTypeDefinition<_cadastre_v1_ReleaseItem, _cadastre_v1_ReleaseItem__Output>
       ReleaseRequest: MessageTypeDefinition<_cadastre_v1_ReleaseRequest, _cadastre_v1_ReleaseRequest__Output>
       ReleaseResponse: MessageTypeDefinition<_cadastre_v1_ReleaseResponse, _cadastre_v1_ReleaseResponse__Output>
+      RemoveNodeRequest: MessageTypeDefinition<_cadastre_v1_RemoveNodeRequest, _cadastre_v1_RemoveNodeRequest__Output>
+      RemoveNodeResponse: MessageTypeDefinition<_cadastre_v1_RemoveNodeResponse, _cadastre_v1_RemoveNodeResponse__Output>
       RenewRequest: MessageTypeDefinition<_cadastre_v1_RenewRequest, _cadastre_v1_RenewRequest__Output>
       RenewResponse: MessageTypeDefinition<_cadastre_v1_RenewResponse, _cadastre_v1_RenewResponse__Output>
       RenewalPair: MessageTypeDefinition<_cadastre_v1_RenewalPair, _cadastre_v1_RenewalPair__Output>

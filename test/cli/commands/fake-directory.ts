@@ -42,7 +42,7 @@ export class FakeDirectory {
   readonly ranges = new Map<string, api.RangeRecord[]>();
   readonly nodes = new Map<string, api.NodeRecord>();
   readonly staged = new Map<string, api.ImportRow[]>();
-  readonly grantRequests: api.GrantRequest[] = [];
+  readonly grantRequests: api.ReceivedGrant[] = [];
   readonly stageRequests: api.StageImportRequest[] = [];
   /** A page of ranges ends after so many, whether they match or not. */
   pageLooks = Number.POSITIVE_INFINITY;
@@ -222,10 +222,15 @@ export class FakeDirectory {
         mergeRanges: noted("mergeRanges", () => NOT_HERE),
         setAddresses: noted("setAddresses", () => NOT_HERE),
         refuseBounds: noted("refuseBounds", () => NOT_HERE),
+        drainNode: noted("drainNode", () => NOT_HERE),
+        removeNode: noted("removeNode", () => NOT_HERE),
+        describeNode: noted("describeNode", () => NOT_HERE),
+        explainRange: noted("explainRange", () => NOT_HERE),
       },
       keyspaces: {
         createKeyspace: noted("createKeyspace", (request) => this.#createKeyspace(request)),
         updateKeyspace: noted("updateKeyspace", (request) => this.#updateKeyspace(request)),
+        deleteKeyspace: noted("deleteKeyspace", () => NOT_HERE),
         listKeyspaces: noted("listKeyspaces", () => {
           const keyspaces = [...this.keyspaces.values()].map((one) => this.#counted(one));
           return ok({ header: this.header(), keyspaces, nextPageToken: "" });
@@ -364,7 +369,7 @@ export class FakeDirectory {
     });
   }
 
-  #grant(request: api.GrantRequest): Result<api.GrantAnswer, api.Refusal> {
+  #grant(request: api.ReceivedGrant): Result<api.GrantAnswer, api.Refusal> {
     this.grantRequests.push(request);
     for (const item of request.items) {
       const range = this.range(item.rangeId);
@@ -383,7 +388,7 @@ export class FakeDirectory {
 
   #grantOne(
     { rangeId, nodeId }: api.GrantItem,
-    { handOver, nowWhy }: api.GrantRequest,
+    { handOver, nowWhy }: api.ReceivedGrant,
   ): api.GrantOutcome {
     const owner = this.range(rangeId)?.descriptor.owner;
     const isTaken = nowWhy !== undefined && owner !== undefined && owner.nodeId !== nodeId;

@@ -1,7 +1,7 @@
 // `cadastre grant`: spreading, successors, partial results, races.
 import { expect, test } from "vitest";
 import { failed } from "../../../src/base/result.ts";
-import type { GrantRequest } from "../../../src/wire/api.ts";
+import type { ReceivedGrant } from "../../../src/wire/api.ts";
 import { FakeDirectory, refusal } from "./fake-directory.ts";
 import { runVerb } from "./run-verb.ts";
 
@@ -136,7 +136,7 @@ test("ranges that changed meanwhile are read again: unowned ones are granted, ot
 
 test("a race without end is given up after a few rounds", async () => {
   const fake = demo(1);
-  const requests: GrantRequest[] = [];
+  const requests: ReceivedGrant[] = [];
   fake.services.ownership.grant = (request) => {
     requests.push(request);
     fake.setOwner("1.102.0", undefined);

@@ -147,9 +147,9 @@ test("the list shows leases and how much is unowned", async () => {
   const run = await runVerb(fake, ["keyspace", "list"]);
   expect(run.out).toBe(
     [
-      "KEYSPACE  KIND         RANGES  UNOWNED  LEASE  RENEWED  MODE       DATA   STATE",
-      "demo      range             3        2    10s     3.3s  exclusive  local  ready",
-      "ring      hash, given       1        1    10s     3.3s  exclusive  local  ready",
+      "KEYSPACE  KIND         RANGES  UNOWNED  LEASE  RENEWED  MODE       DATA   STATE  PLACEMENT",
+      "demo      range             3        2    10s     3.3s  exclusive  local  ready  manual",
+      "ring      hash, given       1        1    10s     3.3s  exclusive  local  ready  manual",
       "",
     ].join("\n"),
   );

@@ -56,6 +56,10 @@ class FakeSeat {
     return this.#holds;
   }
 
+  leave(): Promise<void> {
+    return this.close({ release: true });
+  }
+
   close(options: { readonly release: boolean }): Promise<void> {
     this.closedWith ??= options;
     if (options.release) this.push({ kind: "ended", why: "released", ...RANGE });
@@ -263,9 +267,9 @@ test("the list shows sessions, ranges and where nodes are", async () => {
   const run = await runVerb(fake, ["node", "list"]);
   expect(run.out).toBe(
     [
-      "NODE  INCARNATION  SESSION     RANGES  ZONE  CAPACITY  ADDRESSES        LABELS",
-      "n1             11  open, 7.2s       0  z1           -  n1.example:7000  -",
-      "n2             12  none             0  z1           -  n2.example:7000  -",
+      "NODE  INCARNATION  SESSION     RANGES  ZONE  CAPACITY  ADDRESSES        LABELS  KEYSPACES",
+      "n1             11  open, 7.2s       0  z1           -  n1.example:7000  -       all",
+      "n2             12  none             0  z1           -  n2.example:7000  -       all",
       "",
     ].join("\n"),
   );

@@ -38,14 +38,14 @@ test("the screen of a healthy server", async () => {
   expect(run.out).toBe(
     [
       "healthy: 1 of 1 server answers; it cannot lose another server",
-      "cluster test (c1), version 0.1.0",
+      "cluster test (c1), version 0.1.0, cluster version 1",
       "",
       "GROUP    LEADER    TERM  COMMIT  APPLIED  REPLICAS",
       "0 root   server 1     3     102      102  1 of 1, quorum 1",
       "1 shard  server 1     3     102      102  1 of 1, quorum 1",
       "",
-      "SERVER  ADDRESS  ROLE        LAG     UP  ANSWER",
-      "1       s1:1     leads 0, 1    0  1m 5s  ok, 0ms",
+      "SERVER  ADDRESS  ROLE        LAG     UP  VERSION    ANSWER",
+      "1       s1:1     leads 0, 1    0  1m 5s  0.1.0 (1)  ok, 0ms",
       "",
       "KEYSPACE  RANGES  UNOWNED",
       "demo           2        2",
@@ -65,7 +65,7 @@ test("dead servers are rows with their error, and without a quorum the exit is 7
     "no quorum: 1 of 3 servers answers; nothing is changed or answered but local reads",
   );
   expect(run.out).toContain(
-    "2       s2:1     -           -      -  ERROR s2:1 refuses connections",
+    "2       s2:1     -           -      -  -          ERROR s2:1 refuses connections",
   );
   expect(run.out).toContain("keyspaces unknown: it serves nobody");
   expect(run.err).toBe("");
@@ -78,7 +78,8 @@ test("a server that takes no part says why on its row (law 30)", async () => {
   fake.services.cluster.getStatus = () => Promise.resolve(ok(status));
   const run = await runVerb(fake, ["status"]);
   expect(run.out).toContain(
-    "1       s1:1     none    0  1m 5s  TAKES NO PART, regressed: it fell back; keep its folder",
+    "1       s1:1     none    0  1m 5s  0.1.0 (1)  TAKES NO PART, " +
+      "regressed: it fell back; keep its folder",
   );
   const json = await runVerb(fake, ["status", "-o", "json"]);
   expect(json.json()).toMatchObject({

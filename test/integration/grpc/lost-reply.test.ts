@@ -48,7 +48,7 @@ class Shard {
   /** Answers like the service; `onCommitted` runs between the commit and the reply. */
   grant(onCommitted: () => void): OwnershipService["grant"] {
     return async ({ requestId, items, onlyUnowned, handOver }) => {
-      this.ids.push(requestId);
+      if (requestId !== undefined) this.ids.push(requestId);
       const command = { kind: "grant", items, onlyUnowned, handOver } as const;
       const { revision, replayed } = this.#apply(command, requestId);
       onCommitted();

@@ -466,7 +466,8 @@ test("the words of the stored forms keep their places", () => {
       "invalidSplitKeys alreadyGranted noSession sessionLive staleIncarnation staleEpoch " +
       "epochAhead staleDescriptor leaseHeld successorRecorded noSuccessor repeatedRange " +
       "importIncomplete importOutOfOrder importInvalid notOwner sessionClosed requestMemoryFull " +
-      "untrusted splitKeyAtBound splitKeyOutside notNeighbours ownersDiffer notAccepted",
+      "untrusted splitKeyAtBound splitKeyOutside notNeighbours ownersDiffer notAccepted " +
+      "registrationOutdated nodeAlive dataWaits keyspaceClosed",
   );
 });
 

@@ -63,6 +63,7 @@ test("a file with the servers is enough; the rest is defaults", () => {
     },
     shards: 1,
     limits: {},
+    nodes: {},
   });
 });
 

@@ -56,7 +56,9 @@ export async function clusterWith(
   options: VirtualClusterOptions = {},
 ): Promise<VirtualCluster> {
   const cluster = new VirtualCluster(options);
-  await cluster.leader(ROOT);
+  await cluster.until(() =>
+    cluster.runningIds.every((id) => cluster.core(id).groups.rootState.version > 1),
+  );
   await addKeyspace(cluster, "demo", splitKeys);
   return cluster;
 }

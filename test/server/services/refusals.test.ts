@@ -95,6 +95,10 @@ const BY_SHARD: Record<RefusalReason, readonly [Reason, string | undefined, item
   notNeighbours: ["INVALID", "right.range_id"],
   ownersDiffer: ["BOUNDS_STAY", undefined],
   notAccepted: ["BOUNDS_STAY", undefined],
+  registrationOutdated: ["TRANSIENT", undefined],
+  nodeAlive: ["LEASE_HELD", undefined],
+  dataWaits: ["NO_SUCCESSOR", undefined],
+  keyspaceClosed: ["NOT_FOUND", undefined],
 };
 
 describe("a shard's refusal", () => {
@@ -139,6 +143,9 @@ const BY_ROOT: Record<RootRefused["reason"], readonly [Reason, string | undefine
   serverRemoved: ["INVALID", "server_id"],
   lastServer: ["INVALID", "server_id"],
   serverStays: ["TRANSIENT", undefined],
+  nodeNotFound: ["NOT_FOUND", undefined],
+  nodeRestarted: ["STALE_INCARNATION", undefined],
+  registryFull: ["INVALID", "node_id"],
   requestMemoryFull: ["OVERLOADED", undefined],
 };
 

@@ -5,6 +5,7 @@ import type { KeyspaceKind as _cadastre_v1_KeyspaceKind, KeyspaceKind__Output as
 import type { HashFunction as _cadastre_v1_HashFunction, HashFunction__Output as _cadastre_v1_HashFunction__Output } from '../../cadastre/v1/HashFunction.ts';
 import type { LeaseMode as _cadastre_v1_LeaseMode, LeaseMode__Output as _cadastre_v1_LeaseMode__Output } from '../../cadastre/v1/LeaseMode.ts';
 import type { DataKind as _cadastre_v1_DataKind, DataKind__Output as _cadastre_v1_DataKind__Output } from '../../cadastre/v1/DataKind.ts';
+import type { Placement as _cadastre_v1_Placement, Placement__Output as _cadastre_v1_Placement__Output } from '../../cadastre/v1/Placement.ts';
 
 export interface CreateKeyspaceRequest {
   'requestId'?: (_cadastre_v1_RequestId | null);
@@ -15,6 +16,10 @@ export interface CreateKeyspaceRequest {
   'dataKind'?: (_cadastre_v1_DataKind);
   'leaseDurationMs'?: (number);
   'renewIntervalMs'?: (number);
+  'placement'?: (_cadastre_v1_Placement);
+  'reassignAfterMs'?: (number);
+  'requiredLabels'?: ({[key: string]: string});
+  'splitKeys'?: (Buffer | Uint8Array | string)[];
 }
 
 export interface CreateKeyspaceRequest__Output {
@@ -26,4 +31,8 @@ export interface CreateKeyspaceRequest__Output {
   'dataKind': (_cadastre_v1_DataKind__Output);
   'leaseDurationMs': (number);
   'renewIntervalMs': (number);
+  'placement': (_cadastre_v1_Placement__Output);
+  'reassignAfterMs': (number);
+  'requiredLabels': ({[key: string]: string});
+  'splitKeys': (Buffer)[];
 }

@@ -11,6 +11,7 @@ export interface GrantRequest {
   'handOver'?: (boolean);
   'nowWhy'?: (string);
   'reOnboard'?: (boolean);
+  'requireData'?: (boolean);
 }
 
 export interface GrantRequest__Output {
@@ -21,4 +22,5 @@ export interface GrantRequest__Output {
   'handOver': (boolean);
   'nowWhy': (string);
   'reOnboard': (boolean);
+  'requireData': (boolean);
 }

@@ -5,6 +5,7 @@ import type { HashFunction as _cadastre_v1_HashFunction, HashFunction__Output as
 import type { LeaseMode as _cadastre_v1_LeaseMode, LeaseMode__Output as _cadastre_v1_LeaseMode__Output } from '../../cadastre/v1/LeaseMode.ts';
 import type { DataKind as _cadastre_v1_DataKind, DataKind__Output as _cadastre_v1_DataKind__Output } from '../../cadastre/v1/DataKind.ts';
 import type { KeyspaceState as _cadastre_v1_KeyspaceState, KeyspaceState__Output as _cadastre_v1_KeyspaceState__Output } from '../../cadastre/v1/KeyspaceState.ts';
+import type { Placement as _cadastre_v1_Placement, Placement__Output as _cadastre_v1_Placement__Output } from '../../cadastre/v1/Placement.ts';
 import type { Long } from '@grpc/proto-loader';
 
 export interface KeyspaceRecord {
@@ -21,6 +22,10 @@ export interface KeyspaceRecord {
   'createdRevision'?: (number | string | Long);
   'rangeCount'?: (number | string | Long);
   'unownedCount'?: (number | string | Long);
+  'placement'?: (_cadastre_v1_Placement);
+  'reassignAfterMs'?: (number);
+  'requiredLabels'?: ({[key: string]: string});
+  'deleting'?: (boolean);
 }
 
 export interface KeyspaceRecord__Output {
@@ -37,4 +42,8 @@ export interface KeyspaceRecord__Output {
   'createdRevision': (string);
   'rangeCount': (string);
   'unownedCount': (string);
+  'placement': (_cadastre_v1_Placement__Output);
+  'reassignAfterMs': (number);
+  'requiredLabels': ({[key: string]: string});
+  'deleting': (boolean);
 }

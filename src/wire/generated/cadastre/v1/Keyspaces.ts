@@ -10,6 +10,8 @@ import type { CreateKeyspaceRequest as _cadastre_v1_CreateKeyspaceRequest, Creat
 import type { CreateKeyspaceResponse as _cadastre_v1_CreateKeyspaceResponse, CreateKeyspaceResponse__Output as _cadastre_v1_CreateKeyspaceResponse__Output } from '../../cadastre/v1/CreateKeyspaceResponse.ts';
 import type { DefineRangesRequest as _cadastre_v1_DefineRangesRequest, DefineRangesRequest__Output as _cadastre_v1_DefineRangesRequest__Output } from '../../cadastre/v1/DefineRangesRequest.ts';
 import type { DefineRangesResponse as _cadastre_v1_DefineRangesResponse, DefineRangesResponse__Output as _cadastre_v1_DefineRangesResponse__Output } from '../../cadastre/v1/DefineRangesResponse.ts';
+import type { DeleteKeyspaceRequest as _cadastre_v1_DeleteKeyspaceRequest, DeleteKeyspaceRequest__Output as _cadastre_v1_DeleteKeyspaceRequest__Output } from '../../cadastre/v1/DeleteKeyspaceRequest.ts';
+import type { DeleteKeyspaceResponse as _cadastre_v1_DeleteKeyspaceResponse, DeleteKeyspaceResponse__Output as _cadastre_v1_DeleteKeyspaceResponse__Output } from '../../cadastre/v1/DeleteKeyspaceResponse.ts';
 import type { ListKeyspacesRequest as _cadastre_v1_ListKeyspacesRequest, ListKeyspacesRequest__Output as _cadastre_v1_ListKeyspacesRequest__Output } from '../../cadastre/v1/ListKeyspacesRequest.ts';
 import type { ListKeyspacesResponse as _cadastre_v1_ListKeyspacesResponse, ListKeyspacesResponse__Output as _cadastre_v1_ListKeyspacesResponse__Output } from '../../cadastre/v1/ListKeyspacesResponse.ts';
 import type { StageImportRequest as _cadastre_v1_StageImportRequest, StageImportRequest__Output as _cadastre_v1_StageImportRequest__Output } from '../../cadastre/v1/StageImportRequest.ts';
@@ -54,6 +56,15 @@ export interface KeyspacesClient extends grpc.Client {
   defineRanges(argument: _cadastre_v1_DefineRangesRequest, options: grpc.CallOptions, callback: grpc.requestCallback<_cadastre_v1_DefineRangesResponse__Output>): grpc.ClientUnaryCall;
   defineRanges(argument: _cadastre_v1_DefineRangesRequest, callback: grpc.requestCallback<_cadastre_v1_DefineRangesResponse__Output>): grpc.ClientUnaryCall;
   
+  DeleteKeyspace(argument: _cadastre_v1_DeleteKeyspaceRequest, metadata: grpc.Metadata, options: grpc.CallOptions, callback: grpc.requestCallback<_cadastre_v1_DeleteKeyspaceResponse__Output>): grpc.ClientUnaryCall;
+  DeleteKeyspace(argument: _cadastre_v1_DeleteKeyspaceRequest, metadata: grpc.Metadata, callback: grpc.requestCallback<_cadastre_v1_DeleteKeyspaceResponse__Output>): grpc.ClientUnaryCall;
+  DeleteKeyspace(argument: _cadastre_v1_DeleteKeyspaceRequest, options: grpc.CallOptions, callback: grpc.requestCallback<_cadastre_v1_DeleteKeyspaceResponse__Output>): grpc.ClientUnaryCall;
+  DeleteKeyspace(argument: _cadastre_v1_DeleteKeyspaceRequest, callback: grpc.requestCallback<_cadastre_v1_DeleteKeyspaceResponse__Output>): grpc.ClientUnaryCall;
+  deleteKeyspace(argument: _cadastre_v1_DeleteKeyspaceRequest, metadata: grpc.Metadata, options: grpc.CallOptions, callback: grpc.requestCallback<_cadastre_v1_DeleteKeyspaceResponse__Output>): grpc.ClientUnaryCall;
+  deleteKeyspace(argument: _cadastre_v1_DeleteKeyspaceRequest, metadata: grpc.Metadata, callback: grpc.requestCallback<_cadastre_v1_DeleteKeyspaceResponse__Output>): grpc.ClientUnaryCall;
+  deleteKeyspace(argument: _cadastre_v1_DeleteKeyspaceRequest, options: grpc.CallOptions, callback: grpc.requestCallback<_cadastre_v1_DeleteKeyspaceResponse__Output>): grpc.ClientUnaryCall;
+  deleteKeyspace(argument: _cadastre_v1_DeleteKeyspaceRequest, callback: grpc.requestCallback<_cadastre_v1_DeleteKeyspaceResponse__Output>): grpc.ClientUnaryCall;
+  
   ListKeyspaces(argument: _cadastre_v1_ListKeyspacesRequest, metadata: grpc.Metadata, options: grpc.CallOptions, callback: grpc.requestCallback<_cadastre_v1_ListKeyspacesResponse__Output>): grpc.ClientUnaryCall;
   ListKeyspaces(argument: _cadastre_v1_ListKeyspacesRequest, metadata: grpc.Metadata, callback: grpc.requestCallback<_cadastre_v1_ListKeyspacesResponse__Output>): grpc.ClientUnaryCall;
   ListKeyspaces(argument: _cadastre_v1_ListKeyspacesRequest, options: grpc.CallOptions, callback: grpc.requestCallback<_cadastre_v1_ListKeyspacesResponse__Output>): grpc.ClientUnaryCall;
@@ -92,6 +103,8 @@ export interface KeyspacesHandlers extends grpc.UntypedServiceImplementation {
   
   DefineRanges: grpc.handleUnaryCall<_cadastre_v1_DefineRangesRequest__Output, _cadastre_v1_DefineRangesResponse>;
   
+  DeleteKeyspace: grpc.handleUnaryCall<_cadastre_v1_DeleteKeyspaceRequest__Output, _cadastre_v1_DeleteKeyspaceResponse>;
+  
   ListKeyspaces: grpc.handleUnaryCall<_cadastre_v1_ListKeyspacesRequest__Output, _cadastre_v1_ListKeyspacesResponse>;
   
   StageImport: grpc.handleUnaryCall<_cadastre_v1_StageImportRequest__Output, _cadastre_v1_StageImportResponse>;
@@ -105,6 +118,7 @@ export interface KeyspacesDefinition extends grpc.ServiceDefinition {
   CommitImport: MethodDefinition<_cadastre_v1_CommitImportRequest, _cadastre_v1_CommitImportResponse, _cadastre_v1_CommitImportRequest__Output, _cadastre_v1_CommitImportResponse__Output>
   CreateKeyspace: MethodDefinition<_cadastre_v1_CreateKeyspaceRequest, _cadastre_v1_CreateKeyspaceResponse, _cadastre_v1_CreateKeyspaceRequest__Output, _cadastre_v1_CreateKeyspaceResponse__Output>
   DefineRanges: MethodDefinition<_cadastre_v1_DefineRangesRequest, _cadastre_v1_DefineRangesResponse, _cadastre_v1_DefineRangesRequest__Output, _cadastre_v1_DefineRangesResponse__Output>
+  DeleteKeyspace: MethodDefinition<_cadastre_v1_DeleteKeyspaceRequest, _cadastre_v1_DeleteKeyspaceResponse, _cadastre_v1_DeleteKeyspaceRequest__Output, _cadastre_v1_DeleteKeyspaceResponse__Output>
   ListKeyspaces: MethodDefinition<_cadastre_v1_ListKeyspacesRequest, _cadastre_v1_ListKeyspacesResponse, _cadastre_v1_ListKeyspacesRequest__Output, _cadastre_v1_ListKeyspacesResponse__Output>
   StageImport: MethodDefinition<_cadastre_v1_StageImportRequest, _cadastre_v1_StageImportResponse, _cadastre_v1_StageImportRequest__Output, _cadastre_v1_StageImportResponse__Output>
   UpdateKeyspace: MethodDefinition<_cadastre_v1_UpdateKeyspaceRequest, _cadastre_v1_UpdateKeyspaceResponse, _cadastre_v1_UpdateKeyspaceRequest__Output, _cadastre_v1_UpdateKeyspaceResponse__Output>

@@ -13,6 +13,8 @@ export interface NodeRecord {
   'rangesOwned'?: (number | string | Long);
   'sessionRemainingMs'?: (number | string | Long);
   'rangesUntrusted'?: (number | string | Long);
+  'keyspaces'?: (string)[];
+  'draining'?: (boolean);
 }
 
 export interface NodeRecord__Output {
@@ -26,4 +28,6 @@ export interface NodeRecord__Output {
   'rangesOwned': (string);
   'sessionRemainingMs': (string);
   'rangesUntrusted': (string);
+  'keyspaces': (string)[];
+  'draining': (boolean);
 }

@@ -15,6 +15,7 @@ export interface RangeRecord {
   'mustHoldEpoch'?: (number | string | Long);
   'untrustedNodeId'?: (string);
   'overlapMs'?: (number | string | Long);
+  'epochFloor'?: (number | string | Long);
 }
 
 export interface RangeRecord__Output {
@@ -27,4 +28,5 @@ export interface RangeRecord__Output {
   'mustHoldEpoch': (string);
   'untrustedNodeId': (string);
   'overlapMs': (string);
+  'epochFloor': (string);
 }

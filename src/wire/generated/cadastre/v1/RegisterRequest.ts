@@ -13,6 +13,7 @@ export interface RegisterRequest {
   'labels'?: ({[key: string]: string});
   'capacity'?: (number | string | Long);
   'start'?: (_cadastre_v1_ProcessStart | null);
+  'keyspaces'?: (string)[];
 }
 
 export interface RegisterRequest__Output {
@@ -24,4 +25,5 @@ export interface RegisterRequest__Output {
   'labels': ({[key: string]: string});
   'capacity': (string);
   'start': (_cadastre_v1_ProcessStart__Output | null);
+  'keyspaces': (string)[];
 }

@@ -15,6 +15,8 @@ export interface GetStatusResponse {
   'groups'?: (_cadastre_admin_v1_GroupStatus)[];
   'abstention'?: (_cadastre_admin_v1_Abstention | null);
   'storeUuid'?: (string);
+  'clusterVersion'?: (number);
+  'supportedVersion'?: (number);
 }
 
 export interface GetStatusResponse__Output {
@@ -26,4 +28,6 @@ export interface GetStatusResponse__Output {
   'groups': (_cadastre_admin_v1_GroupStatus__Output)[];
   'abstention': (_cadastre_admin_v1_Abstention__Output | null);
   'storeUuid': (string);
+  'clusterVersion': (number);
+  'supportedVersion': (number);
 }

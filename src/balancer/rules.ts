@@ -1,0 +1,68 @@
+/**
+ * Which nodes may own a range (law 34), and what is to become of a range without an owner. The
+ * planner acts on these verdicts and `explain` reports them, so the two cannot disagree.
+ */
+
+import type { ClusterView, KeyspaceView, NodeView, RangeView } from "./types.ts";
+
+/** The first three last until somebody changes them; the other two may pass by themselves. */
+export type Obstacle = "otherKeyspaces" | "labels" | "draining" | "down" | "silent";
+
+type Rules = Pick<KeyspaceView, "name" | "policy">;
+
+/** Why the node may not keep ranges of the keyspace; undefined: it may. */
+export function ruleAgainst(node: NodeView, { name, policy }: Rules): Obstacle | undefined {
+  if (node.keyspaces.length > 0 && !node.keyspaces.includes(name)) return "otherKeyspaces";
+  const hasLabels = policy.requiredLabels.every((required) =>
+    node.labels.some((label) => label.name === required.name && label.value === required.value),
+  );
+  if (!hasLabels) return "labels";
+  return node.isDraining ? "draining" : undefined;
+}
+
+/** Why the node gets no range of the keyspace now; undefined: it is eligible. */
+export function obstacleOf(node: NodeView, keyspace: Rules): Obstacle | undefined {
+  return ruleAgainst(node, keyspace) ?? (node.health === "up" ? undefined : node.health);
+}
+
+export function eligibleNodes({ nodes }: ClusterView, keyspace: Rules): NodeView[] {
+  return [...nodes.values()].filter((node) => obstacleOf(node, keyspace) === undefined);
+}
+
+export type UnownedVerdict =
+  | { readonly kind: "return"; readonly node: NodeView }
+  | { readonly kind: "anywhere" }
+  /** Its last owner may be restarting. */
+  | { readonly kind: "awaitOwner"; readonly nodeId: string; readonly waitMs: number }
+  /** Only this node has its data. `node` is undefined if it is not registered with that data. */
+  | { readonly kind: "awaitData"; readonly nodeId: string; readonly node: NodeView | undefined }
+  | { readonly kind: "dataUnknown" }
+  | { readonly kind: "dataUntrusted"; readonly nodeId: string };
+
+export function judgeUnowned(
+  { nodes }: ClusterView,
+  keyspace: Rules,
+  { ageMs, holder, isPinned, untrustedNodeId }: RangeView,
+): UnownedVerdict {
+  if (holder === undefined) return { kind: isPinned ? "dataUnknown" : "anywhere" };
+  const { nodeId } = holder;
+  if (nodeId === untrustedNodeId) {
+    return isPinned ? { kind: "dataUntrusted", nodeId } : { kind: "anywhere" };
+  }
+  const named = nodes.get(nodeId);
+  const node = (holder.dataUuid ?? named?.dataUuid) === named?.dataUuid ? named : undefined;
+  if (node !== undefined && obstacleOf(node, keyspace) === undefined)
+    return { kind: "return", node };
+  if (isPinned) return { kind: "awaitData", nodeId, node };
+  // A node that an import has named may not have registered yet.
+  const mayCome =
+    node === undefined ? holder.dataUuid === undefined : ruleAgainst(node, keyspace) === undefined;
+  const waitMs = keyspace.policy.reassignAfterMs - ageMs;
+  return mayCome && waitMs > 0 ? { kind: "awaitOwner", nodeId, waitMs } : { kind: "anywhere" };
+}
+
+/** Two or more, and over a third: more likely a network fault than so many failed machines. */
+export function isMassLoss({ lostNodeCount, nodes }: ClusterView): boolean {
+  const upCount = [...nodes.values()].filter(({ health }) => health === "up").length;
+  return lostNodeCount >= 2 && 3 * lostNodeCount > lostNodeCount + upCount;
+}

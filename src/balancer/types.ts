@@ -1,0 +1,97 @@
+/**
+ * What the planner is given and what it answers. The input is a plain picture of one shard and the
+ * node registry (view.ts makes it), so that plans can be made and tested without a cluster.
+ */
+
+import type { Epoch, Incarnation, Revision } from "../base/brands.ts";
+import type { Label, PlacementPolicy } from "../machine/root/types.ts";
+
+export interface NodeView {
+  readonly nodeId: string;
+  readonly incarnation: Incarnation;
+  readonly dataUuid: string;
+  /** 0: not stated. */
+  readonly capacity: number;
+  readonly labels: readonly Label[];
+  /** Empty: all. */
+  readonly keyspaces: readonly string[];
+  readonly isDraining: boolean;
+  /** "silent": its session is open, but it has missed renewals, or let a range go. */
+  readonly health: "up" | "silent" | "down";
+  /** Since its session was opened. */
+  readonly upMs: number;
+  /** It has opened several sessions within a short time. */
+  readonly isFlapping: boolean;
+}
+
+export interface RangeView {
+  readonly rangeId: string;
+  readonly epoch: Epoch;
+  readonly descriptorRevision: Revision;
+  readonly ownerId: string | undefined;
+  readonly successorId: string | undefined;
+  readonly isAccepted: boolean;
+  /** Since its owner last changed, or it lost its owner. */
+  readonly ageMs: number;
+  /** Who accepted it last; without a uuid, the node that an import or a restart has named. */
+  readonly holder: { readonly nodeId: string; readonly dataUuid?: string } | undefined;
+  /** Its data is on some node's own disk, so that only that node can serve it. */
+  readonly isPinned: boolean;
+  /** Has given it up for lack of its data. */
+  readonly untrustedNodeId: string | undefined;
+}
+
+export interface KeyspaceView {
+  readonly name: string;
+  readonly policy: PlacementPolicy;
+  readonly hasLocalData: boolean;
+  /** By node: its ranges once the hand-overs that are under way have ended. */
+  readonly counts: ReadonlyMap<string, number>;
+  readonly unownedCount: number;
+  /** Those to look at in this round. */
+  readonly unowned: Iterable<RangeView>;
+  rangesOf(nodeId: string): Iterable<RangeView>;
+}
+
+export interface ClusterView {
+  /** By id, ascending. */
+  readonly nodes: ReadonlyMap<string, NodeView>;
+  /** Those with automatic placement. */
+  readonly keyspaces: readonly KeyspaceView[];
+  /** Hand-overs under way in those keyspaces. */
+  readonly movesUnderWay: number;
+  /** Nodes that have lost their sessions recently without being drained, and are not back. */
+  readonly lostNodeCount: number;
+}
+
+/**
+ * The first three grant an unowned range: one that nobody had, one whose last owner is gone, one to
+ * its last owner. The others ask an owner to hand over: it is draining, it does not meet the
+ * keyspace's rules, it has more than its share.
+ */
+export type MoveReason = "assign" | "failover" | "return" | "drain" | "rules" | "balance";
+
+export interface Move {
+  readonly reason: MoveReason;
+  readonly keyspace: string;
+  readonly range: RangeView;
+  readonly to: NodeView;
+}
+
+/** The stability rules of law 35. */
+export const TUNING = {
+  /** Balancing leaves a range alone for so long after any change of owner. */
+  residenceMs: 5_000,
+  /** Balancing gives a node nothing for so long after its session was opened. */
+  settleMs: 3_000,
+  /** So many sessions within the window make a node flapping. */
+  flapCount: 3,
+  flapWindowMs: 120_000,
+  /** For so long a node that has lost its session counts as lost. */
+  lossWindowMs: 60_000,
+  /** Balancing starts a hand-over only while fewer are under way. */
+  balanceMovesMax: 32,
+  drainMovesMax: 256,
+  /** Unowned ranges granted by one plan. */
+  grantsMax: 1_000,
+} as const;

@@ -1,0 +1,187 @@
+/**
+ * The planner's picture, read from the root's registry and one shard's state. Making it costs as
+ * much as there are nodes and keyspaces; ranges are read only when the planner asks for them. It is
+ * valid until the next entry is applied.
+ */
+
+import { type Bytes, EMPTY_BYTES } from "../base/bytes.ts";
+import { keyspaceProfile, nodeProfile, type RootState } from "../machine/root/state.ts";
+import type { NodeRecord } from "../machine/root/types.ts";
+import { isClosed, isSuperseded } from "../machine/shard/ranges.ts";
+import {
+  BASE_DURATION_MS,
+  BASE_KEYSPACE_ID,
+  type Keyspace,
+  type Session,
+  type ShardState,
+} from "../machine/shard/state.ts";
+import type { RangeSlot } from "../machine/shard/types.ts";
+import { untrustedNodeId } from "../machine/shard/untrusted-marks.ts";
+import type { Observations } from "./observations.ts";
+import type { ClusterView, KeyspaceView, NodeView, RangeView } from "./types.ts";
+
+/** Ranges that one plan looks through for unowned ones: a few milliseconds. */
+const SCAN_LOOKS_MAX = 20_000;
+
+export interface ViewSource {
+  readonly root: RootState;
+  readonly shard: ShardState;
+  readonly observations: Observations;
+  /** On the clock of the observations. */
+  readonly nowMs: number;
+  /** The shard's log time now, which is ahead of its last entry's. */
+  readonly logTimeMs: number;
+  /** By keyspace id: where the search for unowned ranges goes on. Reading `unowned` moves it. */
+  readonly cursors: Map<number, Bytes>;
+}
+
+export function clusterView(source: ViewSource): ClusterView {
+  const { observations, root, shard } = source;
+  const flapping = observations.flappingNodeIds();
+  const nodes = new Map<string, NodeView>();
+  let lostNodeCount = 0;
+  for (const record of root.nodes.values()) {
+    const node = nodeView(source, record, flapping.has(record.nodeId));
+    nodes.set(node.nodeId, node);
+    const isLost = node.health === "silent" || observations.wasJustLost(node.nodeId);
+    if (isLost && !node.isDraining) lostNodeCount++;
+  }
+  const counts = new Map<number, Map<string, number>>();
+  const keyspaces = automaticKeyspaces(root, shard).map((keyspace) => {
+    const ofKeyspace = new Map<string, number>();
+    counts.set(keyspace.terms.keyspaceId, ofKeyspace);
+    return keyspaceView(source, keyspace, ofKeyspace);
+  });
+  return { nodes, keyspaces, movesUnderWay: countRanges(shard, counts), lostNodeCount };
+}
+
+export function automaticKeyspaces(root: RootState, shard: ShardState): Keyspace[] {
+  return shard.keyspaces.toValues().filter(({ isClosed: isDeleting, terms }) => {
+    const profile = keyspaceProfile(root, terms.keyspaceId);
+    return profile.policy.placement === "auto" && !profile.isDeleting && !isDeleting;
+  });
+}
+
+/** Fills in the counts of these keyspaces, and answers how many of their ranges are on the move. */
+function countRanges(shard: ShardState, counts: Map<number, Map<string, number>>): number {
+  const add = (keyspaceId: number, nodeId: string, count: number): void => {
+    const ofKeyspace = counts.get(keyspaceId);
+    ofKeyspace?.set(nodeId, (ofKeyspace.get(nodeId) ?? 0) + count);
+  };
+  for (const { held, nodeId } of shard.sessions.values()) {
+    for (const [keyspaceId, slots] of held.entries()) add(keyspaceId, nodeId, slots.size);
+  }
+  let movingCount = 0;
+  for (const [successorId, slots] of shard.succeeding) {
+    for (const { record } of slots) {
+      if (record.owner === undefined || !counts.has(record.keyspaceId)) continue;
+      add(record.keyspaceId, record.owner.nodeId, -1);
+      add(record.keyspaceId, successorId, 1);
+      movingCount++;
+    }
+  }
+  return movingCount;
+}
+
+function nodeView(source: ViewSource, record: NodeRecord, isFlapping: boolean): NodeView {
+  const { nodeId, incarnation, dataUuid, capacity, labels } = record;
+  const { isDrained, isLeaving, keyspaces } = nodeProfile(source.root, nodeId);
+  const facts = { nodeId, incarnation, dataUuid, capacity, labels, keyspaces, isFlapping };
+  const isDraining = isDrained || isLeaving;
+  const session = source.shard.sessions.get(nodeId);
+  if (session?.incarnation !== incarnation)
+    return { ...facts, isDraining, health: "down", upMs: 0 };
+  const upMs = source.observations.ageMs(session.openedRevision, source.nowMs);
+  return { ...facts, isDraining, health: isSilent(source, session) ? "silent" : "up", upMs };
+}
+
+/**
+ * A session outlasts short leases, and every grant prolongs it. So an open session is no sign of
+ * life: a dead node would be granted its own lapsed ranges again and again.
+ */
+function isSilent({ logTimeMs, shard }: ViewSource, session: Session): boolean {
+  if (isClosed(shard, session) || isSuperseded(shard, session)) return true;
+  // A renewal drops the changes that the node has seen. A range that it released without a
+  // successor counts too, because that is what a node does just before it exits.
+  const hasUnseenLoss = session.changes.some(
+    ({ kind, range }) =>
+      kind === "expired" || (kind === "released" && range.successor === undefined),
+  );
+  if (hasUnseenLoss) return true;
+  let intervalMs = Infinity;
+  for (const [keyspaceId, slots] of session.held.entries()) {
+    const terms = slots.size > 0 ? shard.keyspaces.get(keyspaceId)?.terms : undefined;
+    intervalMs = Math.min(intervalMs, terms?.renewIntervalMs ?? Infinity);
+  }
+  if (intervalMs === Infinity) intervalMs = BASE_DURATION_MS / 3;
+  const base = session.standings.get(BASE_KEYSPACE_ID);
+  // Without it the last renewal is over ten seconds old, which is fine for long leases alone.
+  if (base === undefined) return 2 * intervalMs <= BASE_DURATION_MS || !isExtended(session);
+  const renewedAtMs = base.deadlineMs - BASE_DURATION_MS;
+  const hasMissedChanges = base.extensions.every(({ asOf }) => asOf < session.changesFloor);
+  return hasMissedChanges || logTimeMs - renewedAtMs > 2 * intervalMs;
+}
+
+function isExtended({ standings }: Session): boolean {
+  return standings.toValues().some(({ extensions }) => extensions.length > 0);
+}
+
+function keyspaceView(
+  source: ViewSource,
+  keyspace: Keyspace,
+  counts: ReadonlyMap<string, number>,
+): KeyspaceView {
+  const { keyspaceId, name, dataKind } = keyspace.terms;
+  return {
+    name,
+    policy: keyspaceProfile(source.root, keyspaceId).policy,
+    hasLocalData: dataKind === "local",
+    counts,
+    unownedCount: keyspace.unownedCount,
+    unowned: unownedRanges(source, keyspace),
+    *rangesOf(nodeId) {
+      const held = source.shard.sessions.get(nodeId)?.held.get(keyspaceId);
+      for (const slot of held?.values() ?? []) yield rangeView(source, keyspace, slot);
+    },
+  };
+}
+
+function* unownedRanges(source: ViewSource, keyspace: Keyspace): Generator<RangeView> {
+  const { cursors } = source;
+  const { keyspaceId } = keyspace.terms;
+  let looks = 0;
+  for (const [startKey, slot] of keyspace.ranges.entriesFrom(
+    cursors.get(keyspaceId) ?? EMPTY_BYTES,
+  )) {
+    const isLast = looks++ === SCAN_LOOKS_MAX;
+    if (!isLast && slot.record.owner !== undefined) continue;
+    cursors.set(keyspaceId, startKey);
+    if (isLast) return;
+    yield rangeView(source, keyspace, slot);
+  }
+  cursors.delete(keyspaceId);
+}
+
+export function rangeView(source: ViewSource, keyspace: Keyspace, slot: RangeSlot): RangeView {
+  const { nowMs, observations, shard } = source;
+  const { record } = slot;
+  const { rangeId, epoch, acceptedEpoch, descriptorRevision, intendedNodeId, owner } = record;
+  const named = intendedNodeId === undefined ? undefined : { nodeId: intendedNodeId };
+  const holder = slot.holder ?? named;
+  // Before version 2 a grant erased the node that an import had named, accepted or not.
+  const hasLostName =
+    keyspace.importedBy !== undefined && epoch > 0 && descriptorRevision < shard.upgradedRevision;
+  const hasData = acceptedEpoch > 0 || holder !== undefined || hasLostName;
+  return {
+    rangeId,
+    epoch,
+    descriptorRevision,
+    ownerId: owner?.nodeId,
+    successorId: record.successor?.nodeId,
+    isAccepted: acceptedEpoch === epoch,
+    ageMs: observations.ageMs(descriptorRevision, nowMs),
+    holder,
+    isPinned: keyspace.terms.dataKind === "local" && hasData,
+    untrustedNodeId: untrustedNodeId(shard, record),
+  };
+}

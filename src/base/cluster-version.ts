@@ -1,0 +1,23 @@
+/**
+ * Cluster versions (law 37). The root records one for the cluster, and raises it when every server
+ * supports the next. Until then no server writes a command or snapshot that the others cannot read.
+ *
+ *   1  the first release
+ *   2  automatic placement, draining and removing storage nodes, deleting keyspaces
+ */
+
+export const FIRST_VERSION = 1;
+export const PLACEMENT_VERSION = 2;
+/** The highest that this program supports. */
+export const SUPPORTED_VERSION: number = PLACEMENT_VERSION;
+
+/** How long a request for a new feature waits for a cluster that is about to raise its version. */
+export const VERSION_WAIT_MS = 3_000;
+
+/** The error text for a feature that the cluster does not have yet. */
+export function upgradeNeededText(feature: string, version: number): string {
+  return (
+    `${feature} needs cluster version ${PLACEMENT_VERSION}, and the cluster is at ${version}; ` +
+    "upgrade and start every server (`cadastre status` shows their versions)"
+  );
+}

@@ -1,0 +1,71 @@
+/**
+ * Keeps requests for new features from servers of an older release, which would silently ignore the
+ * fields that they do not know (law 37). Once the cluster has the version, no older server is left.
+ */
+
+import {
+  FIRST_VERSION,
+  PLACEMENT_VERSION,
+  upgradeNeededText,
+  VERSION_WAIT_MS,
+} from "../base/cluster-version.ts";
+import type { ClusterStatus } from "../wire/api.ts";
+import type { CallOptions } from "./call.ts";
+import { CoordinationError, localRefusal } from "./errors.ts";
+import type { Clock, Timers } from "./ports.ts";
+import { sleep } from "./wait.ts";
+
+const POLL_MS = 100;
+
+export interface VersionGateOptions {
+  readonly clock: Clock;
+  readonly timers: Timers;
+  readonly closed: AbortSignal;
+  readonly defaultDeadlineMs: number;
+  readonly readStatus: (options: CallOptions) => Promise<ClusterStatus>;
+  /** Resolves when the cluster answers linearizable reads, or throws why it does not. */
+  readonly reachQuorum: (options: CallOptions) => Promise<unknown>;
+}
+
+export class VersionGate {
+  readonly #options: VersionGateOptions;
+  #isOpen = false;
+
+  constructor(options: VersionGateOptions) {
+    this.#options = options;
+  }
+
+  /** Throws DENIED, by the feature's name. A new cluster is given a moment to raise its version. */
+  async require(feature: string, options: CallOptions): Promise<void> {
+    const { clock, closed, defaultDeadlineMs, reachQuorum, readStatus, timers } = this.#options;
+    const endMs = clock.nowMs() + (options.deadlineMs ?? defaultDeadlineMs);
+    const left = (): CallOptions => ({
+      ...options,
+      deadlineMs: Math.max(0, endMs - clock.nowMs()),
+    });
+    let giveUpAtMs: number | undefined;
+    while (!this.#isOpen) {
+      const { clusterVersion = FIRST_VERSION, supportedVersion } = await readStatus(left());
+      if (clusterVersion >= PLACEMENT_VERSION) break;
+      if (giveUpAtMs === undefined) {
+        // A server that is still replaying its log tells an old version.
+        await reachQuorum(left());
+        giveUpAtMs = clock.nowMs() + Math.min(VERSION_WAIT_MS, (endMs - clock.nowMs()) / 2);
+      }
+      if (supportedVersion === undefined || clock.nowMs() >= giveUpAtMs) {
+        const metadata = { cause: "clusterVersion", feature };
+        const refusal = localRefusal("DENIED", upgradeNeededText(feature, clusterVersion), {
+          metadata,
+        });
+        throw new CoordinationError({
+          refusal,
+          outcome: "notApplied",
+          attempts: [],
+          requestId: undefined,
+        });
+      }
+      await sleep(timers, POLL_MS, closed);
+    }
+    this.#isOpen = true;
+  }
+}

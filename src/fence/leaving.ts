@@ -1,0 +1,47 @@
+/**
+ * The first step of a graceful shutdown: the node asks to be drained, and waits while the planner
+ * hands its ranges to other nodes. The hand-overs themselves are ordinary ones (hand-over.ts).
+ */
+
+import { CoordinationError } from "../client/errors.ts";
+import { sleep } from "../client/wait.ts";
+import type { Owner } from "../wire/api.ts";
+import type { SeatOptions } from "./seat-options.ts";
+
+/** Below the 30 s that Kubernetes and most service managers allow before SIGKILL. */
+const LEAVE_MS = 20_000;
+/** A cluster that does not answer within this is not waited for. */
+const CALL_MS = 3_000;
+const POLL_MS = 100;
+
+/** Resolves when nothing more can be handed over, or the time is up. Throws a CoordinationError. */
+export async function handRangesOver(
+  { client, clock, timers }: Pick<SeatOptions, "client" | "clock" | "timers">,
+  owner: Owner,
+  timeoutMs: number | undefined,
+  signal: AbortSignal,
+): Promise<void> {
+  if (signal.aborted) return;
+  const endMs = clock.nowMs() + (timeoutMs ?? LEAVE_MS);
+  const limits = { deadlineMs: Math.min(CALL_MS, timeoutMs ?? CALL_MS), signal };
+  try {
+    await client.ownership.drainNode(owner, limits);
+  } catch (error) {
+    // Such a cluster has no auto keyspaces.
+    const isOld =
+      error instanceof CoordinationError && error.refusal.metadata["cause"] === "clusterVersion";
+    if (isOld) return;
+    throw error;
+  }
+  // Two looks in a row: a plan that was made before the drain may still grant this node a range.
+  for (let emptyLooks = 0; !isAborted(signal) && clock.nowMs() < endMs;) {
+    const node = await client.ownership.describeNode({ nodeId: owner.nodeId }, limits);
+    emptyLooks = node.rangesMovable === 0 ? emptyLooks + 1 : 0;
+    if (emptyLooks === 2 || node.incarnation !== owner.incarnation) return;
+    await sleep(timers, POLL_MS, signal);
+  }
+}
+
+function isAborted(signal: AbortSignal): boolean {
+  return signal.aborted;
+}

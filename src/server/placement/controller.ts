@@ -1,0 +1,126 @@
+/**
+ * The placement controller of one shard (law 34). Every server observes; the shard's leader also
+ * runs the planner and proposes its moves as ordinary grants. Each grant names the epoch and the
+ * descriptor revision that it expects, so a late or deposed controller changes nothing.
+ */
+
+import type { Bytes } from "../../base/bytes.ts";
+import type { Revision } from "../../base/brands.ts";
+import { Observations } from "../../balancer/observations.ts";
+import { plan } from "../../balancer/planner.ts";
+import type { Move } from "../../balancer/types.ts";
+import { automaticKeyspaces, clusterView, type ViewSource } from "../../balancer/view.ts";
+import type { ShardCommand } from "../../machine/shard/commands.ts";
+import type { Logger } from "../../replica/ports.ts";
+import type { ClusterGroups, ShardGroup } from "../services/cluster-groups.ts";
+import { nextRegistrySync } from "./registry-sync.ts";
+
+/** Between plans while no range and no registration changes: waits and residence times run out. */
+const IDLE_MS = 250;
+const STEP_TIMEOUT_MS = 2_000;
+/** Policies are read from this server's replica of the root. An older one is not acted on. */
+const ROOT_AGE_MS_MAX = 5_000;
+
+export class PlacementController {
+  /** Ranges that this server's plans have granted or begun to hand over, by reason. */
+  readonly moveCounts: Record<string, number> = {};
+  readonly #groups: ClusterGroups;
+  readonly #shard: ShardGroup;
+  readonly #logger: Logger;
+  readonly #observations = new Observations();
+  readonly #cursors = new Map<number, Bytes>();
+  #isBusy = false;
+  #dueAtMs = 0;
+  /** The last change of a range and the root's revision, as of the last round. */
+  #seen = "";
+
+  constructor(groups: ClusterGroups, shard: ShardGroup, logger: Logger) {
+    this.#groups = groups;
+    this.#shard = shard;
+    this.#logger = logger;
+  }
+
+  /** The state as it is now. Reading it does not disturb the plans. */
+  source(): ViewSource {
+    const { access, state } = this.#shard;
+    const nowMs = this.#groups.clock.nowMs();
+    const observations = this.#observations;
+    const logTimeMs =
+      access.replica.core.leaderTimeMs ?? state.timeMs + observations.ageMs(state.revision, nowMs);
+    const root = this.#groups.rootState;
+    return { root, shard: state, observations, nowMs, logTimeMs, cursors: new Map() };
+  }
+
+  tick(): void {
+    const { history, state } = this.#shard;
+    const nowMs = this.#groups.clock.nowMs();
+    this.#observations.noteRevision(state.revision, nowMs);
+    const seen = `${history.lastEventAt(history.revision)} ${this.#groups.rootState.revision}`;
+    if (this.#isBusy || (seen === this.#seen && nowMs < this.#dueAtMs)) return;
+    this.#seen = seen;
+    this.#dueAtMs = nowMs + IDLE_MS;
+    const sessions = new Map<string, Revision>();
+    for (const one of state.sessions.values()) sessions.set(one.nodeId, one.openedRevision);
+    this.#observations.noteSessions(sessions, nowMs);
+    if (!this.#mayAct(nowMs)) return;
+    const steps = this.#nextSteps();
+    if (steps.length === 0) return;
+    this.#isBusy = true;
+    void Promise.all(steps).finally(() => {
+      this.#isBusy = false;
+    });
+  }
+
+  #mayAct(nowMs: number): boolean {
+    const { currentAtMs = -Infinity } = this.#groups.root.replica;
+    return this.#shard.access.replica.core.isLeaderReady && nowMs - currentAtMs < ROOT_AGE_MS_MAX;
+  }
+
+  #nextSteps(): readonly Promise<unknown>[] {
+    const source = { ...this.source(), cursors: this.#cursors };
+    const sync = nextRegistrySync(source.root, source.shard);
+    if (sync !== undefined) return [this.#submit(sync)];
+    if (automaticKeyspaces(source.root, source.shard).length === 0) return [];
+    const before = new Map(this.#cursors);
+    const moves = plan(clusterView(source));
+    // A large keyspace is searched for unowned ranges over several ticks.
+    if ([...this.#cursors].some(([id, key]) => before.get(id) !== key)) this.#dueAtMs = 0;
+    const batches = new Map<string, Move[]>();
+    for (const move of moves) {
+      const name = `${move.reason} ${move.keyspace}`;
+      const batch = batches.get(name) ?? [];
+      batch.push(move);
+      batches.set(name, batch);
+    }
+    return [...batches.values()].map((batch) => this.#carryOut(batch));
+  }
+
+  /** Moves of one keyspace with one reason. If any is outdated none is made, and a plan follows. */
+  async #carryOut(moves: readonly Move[]): Promise<void> {
+    const { keyspace, range, reason } = moves[0] as Move;
+    const items = moves.map(({ range: { rangeId, epoch, descriptorRevision }, to }) => ({
+      rangeId,
+      expectedEpoch: epoch,
+      expectedDescriptorRevision: descriptorRevision,
+      nodeId: to.nodeId,
+      incarnation: to.incarnation,
+    }));
+    const handOver = range.ownerId !== undefined;
+    if (!(await this.#submit({ kind: "grant", items, onlyUnowned: !handOver, handOver }))) return;
+    this.moveCounts[reason] = (this.moveCounts[reason] ?? 0) + moves.length;
+    const from = listed(moves.map((move) => move.range.ownerId ?? move.range.holder?.nodeId));
+    const to = listed(moves.map((move) => move.to.nodeId));
+    this.#logger.info("rangesPlaced", { reason, keyspace, ranges: moves.length, from, to });
+  }
+
+  /** Whether it was carried out. */
+  async #submit(command: ShardCommand): Promise<boolean> {
+    const request = { requestId: undefined, command };
+    const outcome = await this.#shard.access.submitOnce(request, STEP_TIMEOUT_MS);
+    return outcome.kind === "applied" && outcome.answer.result.kind !== "refused";
+  }
+}
+
+function listed(nodeIds: readonly (string | undefined)[]): string {
+  return [...new Set(nodeIds)].filter((id) => id !== undefined).join();
+}

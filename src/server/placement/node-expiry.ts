@@ -1,0 +1,62 @@
+/**
+ * Removes the registrations of storage nodes that have been without a session for a long time, if
+ * the configuration asks for it. It makes the same call as an operator, and never accepts data
+ * loss.
+ */
+
+import type { Incarnation } from "../../base/brands.ts";
+import { PLACEMENT_VERSION } from "../../base/cluster-version.ts";
+import type { Logger } from "../../replica/ports.ts";
+import type { ClusterGroups } from "../services/cluster-groups.ts";
+import { removeNode } from "../services/nodes.ts";
+
+const LOOK_EVERY_MS = 1_000;
+const STEP_TIMEOUT_MS = 2_000;
+
+export class NodeExpiry {
+  readonly #groups: ClusterGroups;
+  readonly #afterMs: number;
+  readonly #logger: Logger;
+  /** Since when this server has seen each registration without a session. */
+  #absentSinceMs = new Map<Incarnation, number>();
+  #dueAtMs = 0;
+  #isBusy = false;
+
+  /** `afterMs` 0: never. */
+  constructor(groups: ClusterGroups, afterMs: number, logger: Logger) {
+    this.#groups = groups;
+    this.#afterMs = afterMs;
+    this.#logger = logger;
+  }
+
+  tick(): void {
+    const { clock, root, rootState, shards } = this.#groups;
+    if (this.#afterMs === 0 || this.#isBusy || clock.nowMs() < this.#dueAtMs) return;
+    const nowMs = clock.nowMs();
+    this.#dueAtMs = nowMs + LOOK_EVERY_MS;
+    const states = [...shards.values()].map(({ state }) => state);
+    // Time without a quorum does not count: no node can open a session then.
+    const isCurrent = nowMs - (root.replica.currentAtMs ?? -Infinity) < 3 * LOOK_EVERY_MS;
+    const absent = rootState.nodes
+      .toValues()
+      .filter(({ nodeId }) => isCurrent && !states.some(({ sessions }) => sessions.has(nodeId)));
+    const since = (id: Incarnation): number => this.#absentSinceMs.get(id) ?? nowMs;
+    this.#absentSinceMs = new Map(absent.map(({ incarnation: id }) => [id, since(id)]));
+    if (!root.isLeader || rootState.version < PLACEMENT_VERSION) return;
+    this.#isBusy = true;
+    const due = absent.filter(({ incarnation }) => nowMs - since(incarnation) >= this.#afterMs);
+    void this.#remove(due).finally(() => {
+      this.#isBusy = false;
+    });
+  }
+
+  async #remove(due: readonly { nodeId: string; incarnation: Incarnation }[]): Promise<void> {
+    for (const { incarnation, nodeId } of due) {
+      if (!this.#groups.root.isLeader) return;
+      const context = { timeoutMs: STEP_TIMEOUT_MS };
+      const removed = await removeNode(this.#groups, { nodeId, incarnation }, context);
+      if (removed.ok) this.#logger.info("nodeExpired", { node: nodeId });
+      else this.#absentSinceMs.delete(incarnation);
+    }
+  }
+}

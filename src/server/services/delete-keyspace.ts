@@ -1,0 +1,82 @@
+/**
+ * DeleteKeyspace. The root records the deletion, and its leader carries it out (root-duties.ts)
+ * whether or not the caller waits.
+ */
+
+import type { MonotonicMs } from "../../base/brands.ts";
+import { failed, ok, type Result } from "../../base/result.ts";
+import { keyspaceProfile } from "../../machine/root/state.ts";
+import { leasesRemainingMs } from "../../machine/shard/lifecycle/keyspace-deletion.ts";
+import type { Keyspace, ShardState } from "../../machine/shard/state.ts";
+import type * as api from "../../wire/api.ts";
+import type { CallContext } from "../../wire/api-services.ts";
+import { refusal } from "../../wire/refusal.ts";
+import {
+  type ClusterGroups,
+  findKeyspace,
+  headerOf,
+  readAllGroups,
+  waitUntil,
+} from "./cluster-groups.ts";
+import { refuseByRoot, refuseSubmit } from "./refusals.ts";
+import { requireVersion } from "./versions.ts";
+
+/** How long one call waits for the end. */
+const WAIT_MS = 500;
+const OWNERS_NAMED_MAX = 5;
+
+export async function deleteKeyspace(
+  groups: ClusterGroups,
+  request: api.DeleteKeyspaceRequest,
+  context: CallContext,
+): Promise<Result<api.DeleteKeyspaceAnswer, api.Refusal>> {
+  const unfit =
+    (await requireVersion(groups, "deleting a keyspace", context)) ??
+    (await readAllGroups(groups, context));
+  if (unfit !== undefined) return failed(unfit);
+  const answer = (
+    keyspaceId: number,
+    deleted: boolean,
+    waitMs = 0,
+  ): Result<api.DeleteKeyspaceAnswer, never> =>
+    ok({ header: headerOf(groups, groups.root.group), keyspaceId, deleted, waitMs });
+  const meantId = request.keyspaceId;
+  const namedId = groups.rootState.keyspaceIds.get(request.keyspace);
+  if (meantId !== undefined && !groups.rootState.keyspaces.has(meantId))
+    return answer(meantId, true);
+  const place = await findKeyspace(groups, request.keyspace, context.timeoutMs);
+  if (!place.ok) return place;
+  const { keyspaceId, shard } = place.value;
+  if (keyspaceId !== (meantId ?? namedId)) {
+    const message = `keyspace "${request.keyspace}" has id ${keyspaceId}; list the keyspaces again`;
+    return failed(refusal("INVALID", message, { field: "keyspace_id" }));
+  }
+  if (!keyspaceProfile(groups.rootState, keyspaceId).isDeleting) {
+    const local = shard.state.keyspaces.get(keyspaceId);
+    const inUse = request.force === true ? undefined : local && refuseInUse(shard.state, local);
+    if (inUse !== undefined) return failed(inUse);
+    const command = { kind: "deleteKeyspace", keyspaceId, step: "deleting" } as const;
+    const outcome = await groups.root.submit({ requestId: undefined, command }, context.timeoutMs);
+    if (outcome.kind === "failed") return failed(refuseSubmit(groups.root, outcome));
+    const { result, revision } = outcome.answer;
+    if (result.kind === "refused") return failed(refuseByRoot(result, revision));
+  }
+  const endMs = (groups.clock.nowMs() + Math.min(WAIT_MS, context.timeoutMs / 2)) as MonotonicMs;
+  const isGone = (): true | undefined => !groups.rootState.keyspaces.has(keyspaceId) || undefined;
+  if (await waitUntil(groups, endMs, isGone)) return answer(keyspaceId, true);
+  const local = shard.state.keyspaces.get(keyspaceId);
+  return answer(keyspaceId, false, local && leasesRemainingMs(shard.state, local));
+}
+
+function refuseInUse(state: ShardState, keyspace: Keyspace): api.Refusal | undefined {
+  const { keyspaceId, name } = keyspace.terms;
+  const owned = keyspace.ranges.size - keyspace.unownedCount;
+  if (owned === 0) return undefined;
+  const owners = state.sessions.toValues().filter(({ held }) => held.get(keyspaceId)?.size);
+  const named = owners.slice(0, OWNERS_NAMED_MAX).map(({ nodeId }) => nodeId);
+  const more = owners.length > named.length ? " and others" : "";
+  const message =
+    `keyspace ${name} is in use: ${owned} of its ranges are owned by ${named.join(", ")}${more}; ` +
+    "stop those nodes first, or end their leases with --force";
+  return refusal("LEASE_HELD", message, { metadata: { keyspace: name, owned: String(owned) } });
+}

@@ -1,0 +1,91 @@
+/**
+ * What callers ask about placement: why a range is where it is, and whether a node has the local
+ * data of the ranges that it is to be granted.
+ */
+
+import type { GroupId } from "../../base/brands.ts";
+import { failed, ok, type Result } from "../../base/result.ts";
+import { explain } from "../../balancer/explain.ts";
+import { clusterView, rangeView, type ViewSource } from "../../balancer/view.ts";
+import { keyspaceProfile, type RootState } from "../../machine/root/state.ts";
+import { keyspaceOf } from "../../machine/shard/ranges.ts";
+import type { ShardState } from "../../machine/shard/state.ts";
+import type { RangeSlot } from "../../machine/shard/types.ts";
+import type * as api from "../../wire/api.ts";
+import type { CallContext } from "../../wire/api-services.ts";
+import { refusal } from "../../wire/refusal.ts";
+import { type ClusterGroups, headerOf, readAllGroups } from "./cluster-groups.ts";
+
+/** By shard: reads the present state as its placement controller sees it. */
+export type ViewSources = ReadonlyMap<GroupId, () => ViewSource>;
+
+const MANUAL = {
+  reason: "manual",
+  message: "its keyspace is placed by hand, so only a grant gives it an owner",
+};
+const DELETING = { reason: "deleting", message: "its keyspace is being deleted" };
+
+export async function explainRange(
+  groups: ClusterGroups,
+  sources: ViewSources,
+  { rangeId }: api.ExplainRangeRequest,
+  context: CallContext,
+): Promise<Result<api.ExplainRangeAnswer, api.Refusal>> {
+  const unread = await readAllGroups(groups, context);
+  if (unread !== undefined) return failed(unread);
+  for (const [group, read] of sources) {
+    const source = read();
+    const slot = source.shard.rangesById.get(rangeId);
+    if (slot === undefined) continue;
+    const keyspace = keyspaceOf(source.shard, slot);
+    const { keyspaceId, name } = keyspace.terms;
+    const cluster = clusterView(source);
+    const automatic = cluster.keyspaces.find((one) => one.name === name);
+    const range = rangeView(source, keyspace, slot);
+    const other = keyspaceProfile(source.root, keyspaceId).isDeleting ? DELETING : MANUAL;
+    const explanation = automatic === undefined ? other : explain(cluster, automatic, range);
+    return ok({
+      header: headerOf(groups, group),
+      ...explanation,
+      holderNodeId: range.holder?.nodeId,
+    });
+  }
+  const message = `there is no range ${rangeId}; it may have been retired, list the ranges again`;
+  const more = { metadata: { range_id: rangeId }, field: "range_id" };
+  return failed(refusal("NOT_FOUND", message, more));
+}
+
+/**
+ * Refuses a grant whose grantee is known to lack a range's local data. Directories are compared and
+ * not node ids, because a copied directory has the data under any id.
+ */
+export function refuseWithoutData(
+  root: RootState,
+  shard: ShardState,
+  items: readonly api.GrantItem[],
+): api.Refusal | undefined {
+  for (const [at, { expectedDescriptorRevision, nodeId, rangeId }] of items.entries()) {
+    const slot = shard.rangesById.get(rangeId);
+    // Of a range that has changed, the shard says that it has, or repeats its first answer.
+    if (slot?.record.descriptorRevision !== expectedDescriptorRevision) continue;
+    const holder = localHolder(root, shard, slot);
+    const grantee = root.nodes.get(nodeId);
+    if (holder === undefined || grantee === undefined || holder.dataUuid === grantee.dataUuid)
+      continue;
+    const message =
+      `${nodeId} would give range ${rangeId} up, because its data is on the disk of ` +
+      `${holder.nodeId} and is not moved; grant it to that node, or say that ${nodeId} has a ` +
+      "copy (--has-data)";
+    const metadata = { subject: rangeId, item: String(at), holder: holder.nodeId };
+    return refusal("UNTRUSTED", message, { metadata, field: `items[${at}].node_id` });
+  }
+  return undefined;
+}
+
+function localHolder(root: RootState, shard: ShardState, slot: RangeSlot): RangeSlot["holder"] {
+  const { acceptedEpoch, epoch, owner } = slot.record;
+  if (keyspaceOf(shard, slot).terms.dataKind !== "local" || acceptedEpoch === 0) return undefined;
+  return (
+    slot.holder ?? (owner && acceptedEpoch === epoch ? root.nodes.get(owner.nodeId) : undefined)
+  );
+}

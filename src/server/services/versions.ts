@@ -1,0 +1,99 @@
+/**
+ * The cluster version (law 37): asking servers which they support, raising it when all support the
+ * next, and refusing new features until then.
+ *
+ * The question travels as a forwarded read. A server of the first release knows no read of that
+ * name and answers "notLeader", so the peer protocol needed no change.
+ */
+
+import { type LogIndex, type MonotonicMs, ROOT_GROUP, type ServerId } from "../../base/brands.ts";
+import { EMPTY_BYTES } from "../../base/bytes.ts";
+import {
+  FIRST_VERSION,
+  PLACEMENT_VERSION,
+  upgradeNeededText,
+  VERSION_WAIT_MS,
+} from "../../base/cluster-version.ts";
+import type { ForwardAnswer, ForwardCall, Logger } from "../../replica/ports.ts";
+import type { Refusal } from "../../wire/api.ts";
+import type { CallContext } from "../../wire/api-services.ts";
+import { refusal } from "../../wire/refusal.ts";
+import { type ClusterGroups, waitUntil } from "./cluster-groups.ts";
+import { refuseUnavailable } from "./refusals.ts";
+
+const VERSION_METHOD = "/cadastre.peer.v1.Peer/SupportedVersion";
+const ASK_EVERY_MS = 500;
+const STEP_TIMEOUT_MS = 1_000;
+
+/** undefined: the call asks for something else. */
+export function answerVersion(groups: ClusterGroups, call: ForwardCall): ForwardAnswer | undefined {
+  if (call.method !== VERSION_METHOD) return undefined;
+  return { kind: "applied", index: 1 as LogIndex, result: Uint8Array.of(groups.supportedVersion) };
+}
+
+/** undefined: the server did not answer. */
+export async function askVersion(
+  groups: ClusterGroups,
+  server: ServerId,
+): Promise<number | undefined> {
+  if (server === groups.self) return groups.supportedVersion;
+  const call = { group: ROOT_GROUP, command: EMPTY_BYTES, method: VERSION_METHOD };
+  const answer = await groups.forwarder.forward(server, { ...call, timeoutMs: STEP_TIMEOUT_MS });
+  if (answer.kind === "applied") return answer.result[0];
+  return answer.reason === "notLeader" ? FIRST_VERSION : undefined;
+}
+
+/** A duty of the root's leader. */
+export class VersionRaiser {
+  readonly #groups: ClusterGroups;
+  readonly #logger: Logger;
+  #dueAtMs = 0;
+
+  constructor(groups: ClusterGroups, logger: Logger) {
+    this.#groups = groups;
+    this.#logger = logger;
+  }
+
+  tick(): void {
+    const { clock, root, rootState, supportedVersion } = this.#groups;
+    if (rootState.version >= supportedVersion || rootState.cluster === undefined) return;
+    if (!root.replica.core.isLeaderReady || clock.nowMs() < this.#dueAtMs) return;
+    this.#dueAtMs = Infinity;
+    void this.#raise().finally(() => {
+      this.#dueAtMs = clock.nowMs() + ASK_EVERY_MS;
+    });
+  }
+
+  /** Answers are not kept between attempts: a server may have been rolled back since. */
+  async #raise(): Promise<void> {
+    const groups = this.#groups;
+    const servers = groups.rootState.servers.toValues().filter(({ isRemoved }) => !isRemoved);
+    const serverIds = servers.map(({ serverId }) => serverId);
+    const versions = await Promise.all(serverIds.map((id) => askVersion(groups, id)));
+    const version = Math.min(...versions.map((one) => one ?? FIRST_VERSION));
+    if (version <= groups.rootState.version || !groups.root.isLeader) return;
+    const command = { kind: "raiseVersion", version, serverIds } as const;
+    await groups.root.submitOnce({ requestId: undefined, command }, STEP_TIMEOUT_MS);
+    if (groups.rootState.version === version)
+      this.#logger.info("clusterVersionRaised", { version });
+  }
+}
+
+/** undefined: the cluster has the feature. A new cluster is given a moment to get there. */
+export async function requireVersion(
+  groups: ClusterGroups,
+  feature: string,
+  context: CallContext,
+): Promise<Refusal | undefined> {
+  const has = (): true | undefined => groups.rootState.version >= PLACEMENT_VERSION || undefined;
+  if (has()) return undefined;
+  const waitMs = Math.min(VERSION_WAIT_MS, context.timeoutMs / 2);
+  if (await waitUntil(groups, (groups.clock.nowMs() + waitMs) as MonotonicMs, has))
+    return undefined;
+  const permission = await groups.root.read({ kind: "linearizable" }, context.timeoutMs);
+  if (permission.kind !== "ready") return refuseUnavailable(groups.root, permission);
+  if (has()) return undefined;
+  const { version } = groups.rootState;
+  const metadata = { cause: "clusterVersion", feature, cluster_version: String(version) };
+  return refusal("DENIED", upgradeNeededText(feature, version), { metadata });
+}

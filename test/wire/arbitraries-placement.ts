@@ -1,0 +1,70 @@
+/** Arbitrary calls about placement and the life cycle of nodes and keyspaces. */
+
+import fc from "fast-check";
+import type { Incarnation } from "../../src/base/brands.ts";
+import type * as api from "../../src/wire/api.ts";
+
+interface Words {
+  readonly requestId: fc.Arbitrary<api.RequestId>;
+  readonly header: fc.Arbitrary<api.Header>;
+  readonly name: fc.Arbitrary<string>;
+}
+
+const count = fc.maxSafeNat();
+const incarnation = fc.integer({ min: 1 }) as unknown as fc.Arbitrary<Incarnation>;
+const flag = fc.constantFrom(true, undefined);
+const orNone = <T>(some: fc.Arbitrary<T>) => fc.option(some, { nil: undefined });
+
+interface Pair<Request, Answer> {
+  readonly request: fc.Arbitrary<Request>;
+  readonly answer: fc.Arbitrary<Answer>;
+}
+
+export function nodeSamples({ header, name, requestId }: Words): {
+  drainNode: Pair<api.DrainNodeRequest, { header: api.Header }>;
+  removeNode: Pair<api.RemoveNodeRequest, { header: api.Header }>;
+  describeNode: Pair<api.DescribeNodeRequest, api.DescribeNodeAnswer>;
+  explainRange: Pair<api.ExplainRangeRequest, api.ExplainRangeAnswer>;
+} {
+  return {
+    drainNode: {
+      request: fc.record({
+        requestId,
+        nodeId: name,
+        incarnation: orNone(incarnation),
+        undrain: flag,
+      }),
+      answer: fc.record({ header }),
+    },
+    removeNode: {
+      request: fc.record({ nodeId: name, incarnation: orNone(incarnation), acceptDataLoss: flag }),
+      answer: fc.record({ header }),
+    },
+    describeNode: {
+      request: fc.record({ nodeId: name }),
+      answer: fc.record({
+        header,
+        incarnation,
+        draining: fc.boolean(),
+        rangesMovable: count,
+        rangesWithoutTarget: count,
+        rangesLocal: count,
+        rangesManual: count,
+      }),
+    },
+    explainRange: {
+      request: fc.record({ rangeId: name }),
+      answer: fc.record({ header, reason: name, message: fc.string(), holderNodeId: orNone(name) }),
+    },
+  };
+}
+
+export function deletionSamples({
+  header,
+  name,
+}: Omit<Words, "requestId">): Pair<api.DeleteKeyspaceRequest, api.DeleteKeyspaceAnswer> {
+  return {
+    request: fc.record({ keyspace: name, keyspaceId: orNone(fc.integer({ min: 1 })), force: flag }),
+    answer: fc.record({ header, keyspaceId: count, deleted: fc.boolean(), waitMs: count }),
+  };
+}
