@@ -73,8 +73,8 @@ function read(file: string): string {
   return readFileSync(path.join(root, file), "utf8");
 }
 
-test("imports between folders follow the table in ARCHITECTURE.md", () => {
-  expect(checkLayers(typed, parseLayerTable(read("src/ARCHITECTURE.md")))).toEqual([]);
+test("imports between folders follow the table in docs/architecture.md", () => {
+  expect(checkLayers(typed, parseLayerTable(read("docs/architecture.md")))).toEqual([]);
 });
 
 test("every source file starts by saying what it owns", () => {

@@ -1,4 +1,4 @@
-// The dependency direction between the folders of src, read from the table in src/ARCHITECTURE.md
+// The dependency direction between the folders of src, read from the table in docs/architecture.md
 // and held against every import line.
 import type { ImportLine, Source } from "./source.ts";
 
@@ -43,7 +43,7 @@ function namesIn(cell: string): Allowed[] {
 export function checkLayers(sources: readonly Source[], rows: readonly LayerRow[]): string[] {
   return sources.flatMap((source) => {
     const row = rowOf(rows, source.path);
-    if (row === undefined) return [`${source.path}: its folder has no row in ARCHITECTURE.md`];
+    if (row === undefined) return [`${source.path}: its folder has no row in docs/architecture.md`];
     return source.imports.flatMap((line) => {
       const objection =
         line.target === undefined
