@@ -11,7 +11,7 @@ export type { HttpAnswer, HttpContext, HttpHandler, HttpOptions } from "./api/ht
 export type { FetchOptions } from "./api/http/fetch.ts";
 export { Rejection, type RequestContext, type RunOptions } from "./api/node/gate.ts";
 export type { JoinOptions } from "./api/node/join-options.ts";
-export type { AcquiredRange, NodeEvents, OwnedRange } from "./api/node/owned-ranges.ts";
+export type { NodeEvents, OwnedRange } from "./api/node/owned-ranges.ts";
 export type { StorageNode } from "./api/node/storage-node.ts";
 export type { GrpcTarget, Routes, RoutesOptions, SendOptions, Target } from "./api/routes.ts";
 export type { Key } from "./base/key.ts";

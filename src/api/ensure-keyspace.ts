@@ -1,29 +1,39 @@
 /**
- * `ensureKeyspace`. Creation takes up to three steps: create the keyspace, define its ranges, turn
- * on automatic placement. Placement comes last because ranges can only be defined while none was
- * ever granted. Each step is safe to repeat, so any caller finishes what another one began.
+ * `ensureKeyspace`: creates a keyspace with its ranges in one call, or checks the existing one.
+ * It never changes an existing keyspace, so a restarting node cannot undo an operator's settings.
  */
 
 import { type Bytes, compareBytes, EMPTY_BYTES } from "../base/bytes.ts";
 import { type Key, keyToBytes } from "../base/key.ts";
-import type { Client } from "../client/client.ts";
-import { CoordinationError, noSuchKeyspace } from "../client/errors.ts";
+import { CoordinationError } from "../client/errors.ts";
 import { sleep } from "../client/wait.ts";
 import { partitionBounds } from "../keys/partitions.ts";
 import { type HashFunction, isHashed } from "../keys/position.ts";
-import type { DataKind, KeyspaceKind, KeyspaceRecord, LeaseMode } from "../wire/api.ts";
-import type { Reason } from "../wire/errors.ts";
+import type {
+  DataKind,
+  KeyspaceKind,
+  KeyspaceRecord,
+  LeaseMode,
+  PlacementSettings,
+} from "../wire/api.ts";
 import { LEASE_MS_DEFAULT, renewMsMax } from "../wire/limits.ts";
-import { localError } from "./errors.ts";
+import { checkLimits, localError } from "./errors.ts";
 import type { Host } from "./host.ts";
 import { keyspacesByName } from "./keyspace-list.ts";
 
 const PARTITIONS_DEFAULT = 64;
+const CHOICES = {
+  kind: ["hash", "range"],
+  hashFunction: ["xxh64", "murmur3-cassandra", "crc16-redis", "given"],
+  data: ["none", "shared", "local"],
+  mode: ["exclusive", "affinity"],
+  placement: ["auto", "manual"],
+} as const satisfies { [Name in keyof KeyspaceOptions]: readonly KeyspaceOptions[Name][] };
 const READY_POLL_MS = 50;
 const READY_POLLS_MAX = 200;
 
-/** The first four are fixed at creation. The others apply only to a new keyspace. */
-export interface KeyspaceOptions {
+/** An existing keyspace must match the first four, if they are given. */
+export interface KeyspaceOptions extends PlacementSettings {
   /** Default: "hash", or "range" if `splitAt` is given. */
   readonly kind?: KeyspaceKind | undefined;
   /** Of a hash keyspace. Default: "xxh64". */
@@ -32,6 +42,8 @@ export interface KeyspaceOptions {
   readonly data?: DataKind | undefined;
   /** With "affinity", owners keep serving while the cluster is down. Default: "exclusive". */
   readonly mode?: LeaseMode | undefined;
+  /** Default: "auto". */
+  readonly placement?: PlacementSettings["placement"];
   /** Equal ranges of a hash keyspace, 1 to 10,000. Default: 64. */
   readonly partitions?: number | undefined;
   /** Range boundaries of a range keyspace. Default: one range. */
@@ -41,28 +53,44 @@ export interface KeyspaceOptions {
 }
 
 export async function ensureKeyspace(
-  host: Host,
+  { client, timers }: Host,
   name: string,
   options: KeyspaceOptions,
 ): Promise<KeyspaceRecord> {
-  const { client } = host;
-  const { splitAt, leaseMs = LEASE_MS_DEFAULT } = options;
+  const { leaseMs = LEASE_MS_DEFAULT, reassignAfterMs, requiredLabels, splitAt } = options;
   const { kind = splitAt === undefined ? "hash" : "range" } = options;
   const hashFunction = kind === "hash" ? (options.hashFunction ?? "xxh64") : undefined;
-  const splitKeys = splitKeysOf(hashFunction, options);
-  const terms = { leaseDurationMs: leaseMs, renewIntervalMs: renewMsMax(leaseMs) };
-  if (!(await keyspacesByName(client)).has(name)) {
-    const { data: dataKind = "local", mode: leaseMode = "exclusive" } = options;
-    const settings = { name, kind, hashFunction, dataKind, leaseMode, ...terms };
-    await unless("ALREADY_EXISTS", client.keyspaces.createKeyspace(settings));
+  checkLimits({ leaseMs });
+  checkChoices(options);
+  const request = {
+    name,
+    kind,
+    hashFunction,
+    dataKind: options.data ?? "local",
+    leaseMode: options.mode ?? "exclusive",
+    leaseDurationMs: leaseMs,
+    renewIntervalMs: renewMsMax(leaseMs),
+    placement: options.placement ?? "auto",
+    reassignAfterMs,
+    requiredLabels,
+    splitKeys: splitKeysOf(hashFunction, options),
+  };
+  for (let polls = 0; polls < READY_POLLS_MAX; polls++) {
+    const record = (await keyspacesByName(client)).get(name);
+    if (record?.state === "ready" && record.deleting !== true) return checked(record, options);
+    if (record === undefined) await client.keyspaces.createKeyspace(request).catch(ignoreRace);
+    else await sleep(timers, READY_POLL_MS);
   }
-  const record = await readyRecord(host, name);
-  checkSettings(record, options);
-  if (!(await isUnused(client, record))) return record;
-  if (record.rangeCount <= 1 && splitKeys.length > 0 && record.hashFunction === hashFunction) {
-    await unless("ALREADY_GRANTED", client.keyspaces.defineRanges({ keyspace: name, splitKeys }));
+  throw localError("TRANSIENT", `keyspace ${name} is still being created or deleted; try again`);
+}
+
+/** On the wire a misspelt word would mean "unspecified", and the default would be used for good. */
+function checkChoices(options: KeyspaceOptions): void {
+  for (const [option, words] of Object.entries<readonly unknown[]>(CHOICES)) {
+    const word = options[option as keyof typeof CHOICES];
+    if (word === undefined || words.includes(word)) continue;
+    throw new TypeError(`${option} is ${JSON.stringify(word)}; use one of ${words.join(", ")}`);
   }
-  return readyRecord(host, name);
 }
 
 function splitKeysOf(hashFunction: HashFunction | undefined, options: KeyspaceOptions): Bytes[] {
@@ -80,18 +108,7 @@ function splitKeysOf(hashFunction: HashFunction | undefined, options: KeyspaceOp
   throw new RangeError("splitAt has an empty or repeated key; remove it");
 }
 
-/** Waits for a creation that another process has begun. */
-async function readyRecord({ client, timers }: Host, name: string): Promise<KeyspaceRecord> {
-  for (let polls = 0; polls < READY_POLLS_MAX; polls++) {
-    const record = (await keyspacesByName(client)).get(name);
-    if (record === undefined) throw noSuchKeyspace(name);
-    if (record.state === "ready") return record;
-    await sleep(timers, READY_POLL_MS);
-  }
-  throw localError("TRANSIENT", `keyspace ${name} is still being created or deleted; try again`);
-}
-
-function checkSettings(record: KeyspaceRecord, options: KeyspaceOptions): void {
+function checked(record: KeyspaceRecord, options: KeyspaceOptions): KeyspaceRecord {
   const { partitions, splitAt } = options;
   const impliedKind = splitAt === undefined ? partitions && "hash" : "range";
   const settings = [
@@ -108,22 +125,10 @@ function checkSettings(record: KeyspaceRecord, options: KeyspaceOptions): void {
         "change the option, or use another name",
     );
   }
+  return record;
 }
 
-/** A keyspace that has had an owner is in service, and its settings belong to the operator. */
-async function isUnused(client: Client, record: KeyspaceRecord): Promise<boolean> {
-  if (record.unownedCount < record.rangeCount) return false;
-  for await (const { descriptor } of client.scan({ keyspace: record.name })) {
-    if (descriptor.epoch > 0) return false;
-  }
-  return true;
-}
-
-/** Ignores the one error that means another caller did this step first. */
-async function unless(reason: Reason, call: Promise<unknown>): Promise<void> {
-  try {
-    await call;
-  } catch (error) {
-    if (!(error instanceof CoordinationError) || error.reason !== reason) throw error;
-  }
+/** Another process has created the keyspace first. */
+function ignoreRace(error: unknown): void {
+  if (!(error instanceof CoordinationError) || error.reason !== "ALREADY_EXISTS") throw error;
 }

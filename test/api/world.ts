@@ -1,5 +1,5 @@
-// A test cluster on virtual time that runs by itself, with manual grants so that tests decide who
-// owns what.
+// A test cluster on virtual time that runs by itself, and by default with manual placement, so that
+// tests decide who owns what.
 import { onTestFinished } from "vitest";
 import type {
   Cadastre,
@@ -42,7 +42,12 @@ export class World {
   }
 
   async keyspace(options: KeyspaceOptions = { kind: "range" }): Promise<void> {
-    await this.cadastre.ensureKeyspace("kv", { data: "none", leaseMs: LEASE_MS, ...options });
+    await this.cadastre.ensureKeyspace("kv", {
+      data: "none",
+      leaseMs: LEASE_MS,
+      placement: "manual",
+      ...options,
+    });
   }
 
   join(id: string, options: Partial<JoinOptions> = {}): Promise<StorageNode> {

@@ -30,8 +30,8 @@ const OVERLOADED_RETRY_MS = 100;
 /** What a handler is told about an admitted request. */
 export interface RequestContext {
   readonly keyspace: string;
-  /** Differs between a deleted keyspace and a new one of the same name. */
-  readonly keyspaceId: number;
+  /** Data written under an epoch up to this one is of a deleted keyspace with the same name. */
+  readonly epochFloor: number;
   /** The key as text. Keys that are not UTF-8 get distinct strings too; use `keyBytes` for them. */
   readonly key: string;
   readonly keyBytes: Bytes;
@@ -128,14 +128,15 @@ export class Gate {
       if (record === undefined || !ranges.isReady(rangeId)) {
         return notReady(`range ${rangeId} is still being prepared here; try it again`, { rangeId });
       }
+      const fenceToken = admission.fenceToken();
       const context: RequestContext = {
         keyspace,
-        keyspaceId: record.keyspaceId,
+        epochFloor: fenceToken.epochFloor ?? 0,
         key: keyToText(key),
         keyBytes: key,
         position,
         rangeId,
-        fenceToken: admission.fenceToken(),
+        fenceToken,
         operationId: claim.operationId ?? randomUUID(),
       };
       const readOnly = options.readOnly === true || claim.operationId === undefined;
@@ -153,7 +154,8 @@ export class Gate {
   ): Promise<Result<T, Refusal>> {
     const { operations, warn } = this.#parts;
     const { epoch } = admission;
-    const id = JSON.stringify([context.keyspaceId, context.operationId, scope, context.key]);
+    const { epochFloor, key, keyspace, operationId } = context;
+    const id = JSON.stringify([keyspace, epochFloor, operationId, scope, key]);
     const operation =
       operations.find(id, epoch) ?? operations.start(id, epoch, () => handler(context), !readOnly);
     const outcome = await operation.result.then(ok, (error: unknown) => failed({ error }));

@@ -20,16 +20,11 @@ export interface OwnedRange {
   /** In a hash keyspace the bounds are positions, not keys. */
   readonly span: Span;
   readonly epoch: Epoch;
-}
-
-export interface AcquiredRange extends OwnedRange {
-  /** Differs between a deleted keyspace and a new one of the same name. */
-  readonly keyspaceId: number;
   /**
-   * No node has served these keys in this keyspace before. Whatever this node still stores for the
-   * span belongs to a deleted keyspace and must be dropped.
+   * Data written under an epoch up to this one belongs to a deleted keyspace of the same name, and
+   * must be ignored or dropped. It is constant for the life of a keyspace, and usually 0.
    */
-  readonly isNew: boolean;
+  readonly epochFloor: number;
 }
 
 export interface NodeEvents {
@@ -37,7 +32,7 @@ export interface NodeEvents {
    * This node owns the range now. Requests for it wait until the promises that the listeners
    * return have resolved. If a listener fails, all are called again a second later.
    */
-  acquired: [range: AcquiredRange];
+  acquired: [range: OwnedRange];
   /** No more requests for the range are admitted. Another node may be serving it already. */
   lost: [range: OwnedRange];
   /** Owned ranges were split or merged. No key changed its owner. */
@@ -93,13 +88,13 @@ export class OwnedRanges {
   /** Runs inside the seat's step, so the listeners are only ever called later. */
   onEvent(event: SeatEvent): void {
     if (event.kind === "granted") this.#parts.keyspaces.refresh();
-    else if (event.kind === "held") this.#acquire(toRange(event), isNewRange(event));
+    else if (event.kind === "held") this.#acquire(toRange(event));
     else if (event.kind === "expired" || event.kind === "ended") this.#lose(event.rangeId);
     else if (event.kind === "reshaped") this.#reshape(event.before, event.after);
     else if (event.kind === "stopped") for (const id of this.#entries.keys()) this.#lose(id);
   }
 
-  #acquire(range: OwnedRange, isNew: boolean): void {
+  #acquire(range: OwnedRange): void {
     // A hand-over that was withdrawn, or a merge, ends with "held" although nothing was lost.
     if (this.#entries.has(range.rangeId)) return;
     const { keyspaces, notify, stopped, timers } = this.#parts;
@@ -107,9 +102,8 @@ export class OwnedRanges {
     for (const [other, done] of this.#losing) if (overlap(range, other)) earlier.push(done);
     this.#add(range, async (entry) => {
       await Promise.all(earlier);
-      const keyspaceId = keyspaces.get(range.keyspace)?.keyspaceId;
-      if (keyspaceId === undefined || stopped.aborted) return false;
-      while (!(await notify("acquired", { ...range, keyspaceId, isNew }))) {
+      if (stopped.aborted) return false;
+      while (!(await notify("acquired", range))) {
         await sleep(timers, LISTENER_RETRY_MS, stopped);
         if (entry.isLost || stopped.aborted) return true;
       }
@@ -173,15 +167,11 @@ export class OwnedRanges {
   }
 }
 
-function isNewRange(event: Extract<SeatEvent, { kind: "held" }>): boolean {
-  return "isNew" in event && event.isNew === true && !event.again;
+function toRange({ epoch, epochFloor, keyspace, rangeId, span }: EventRange): OwnedRange {
+  return { keyspace, rangeId, span, epoch, epochFloor: epochFloor ?? 0 };
 }
 
-function toRange({ epoch, keyspace, rangeId, span }: EventRange): OwnedRange {
-  return { keyspace, rangeId, span, epoch };
-}
-
-function overlap(a: OwnedRange, b: OwnedRange): boolean {
+function overlap(a: EventRange | OwnedRange, b: EventRange | OwnedRange): boolean {
   return a.keyspace === b.keyspace && spansOverlap(a.span, b.span);
 }
 

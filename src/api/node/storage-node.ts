@@ -175,7 +175,7 @@ export class StorageNode extends EventEmitter<NodeEvents> {
   async leave(options: { readonly timeoutMs?: number | undefined } = {}): Promise<void> {
     const { timeoutMs = this.#parts.options.leaveTimeoutMs ?? LEAVE_TIMEOUT_MS } = options;
     checkLimits({ timeoutMs });
-    this.#stopping ??= this.#stop(this.seat.drain().then(() => this.seat.close({ release: true })));
+    this.#stopping ??= this.#stop(this.seat.leave({ timeoutMs }));
     return this.#stopping;
   }
 

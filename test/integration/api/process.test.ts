@@ -20,29 +20,6 @@ afterAll(async () => {
   await cluster.stop();
 });
 
-async function grantAll(id: string): Promise<void> {
-  const { directory, ownership } = cadastre.client;
-  await until(
-    async () => (await directory.listNodes({})).nodes.some((n) => n.nodeId === id && n.sessionOpen),
-    "open",
-  );
-  for (const { descriptor: d } of (await directory.listRanges({ keyspace: id })).ranges) {
-    await ownership.grant({
-      group: d.group,
-      onlyUnowned: true,
-      items: [
-        {
-          rangeId: d.rangeId,
-          expectedEpoch: d.epoch,
-          expectedDescriptorRevision: d.descriptorRevision,
-          nodeId: id,
-          incarnation: undefined,
-        },
-      ],
-    });
-  }
-}
-
 /** A node, and a keyspace of the same name that only this node serves. */
 async function soleNode(id: string): Promise<{ node: StorageNode; port: number }> {
   const [port = 0] = await freePorts(1);
@@ -50,7 +27,6 @@ async function soleNode(id: string): Promise<{ node: StorageNode; port: number }
   const address = `127.0.0.1:${port}`;
   const options = { id, address, keyspaces: [id], dataDir: freshFolder() };
   const node = await cadastre.join({ ...options, leaveOnSignals: false });
-  await grantAll(id);
   await until(() => node.ranges().length === 2, "the node serves its keyspace");
   return { node, port };
 }
@@ -66,13 +42,11 @@ test.each([
     const id = `${mode}-${signal}`;
     const args = [cluster.endpoints.join(","), id, mode];
     const app = start(scriptPath("../api/signalled-node.mjs"), args, { cwd: freshFolder() });
-    await app.says("joined");
-    await grantAll(id);
     await app.says("acquired");
     app.child.kill(signal);
     const ended = await app.ended;
     expect(ended.signal ?? ended.code).toBe(then.ends);
-    expect(app.output().trim().replaceAll("\n", " ")).toBe(`joined ${then.says}`);
+    expect(app.output().trim().replaceAll("\n", " ")).toBe(then.says);
     const { ranges } = await cadastre.client.directory.listRanges({ keyspace: id });
     expect(ranges[0]?.descriptor.owner?.nodeId).toBe(mode === "off" ? id : undefined);
   },

@@ -23,4 +23,3 @@ if (mode === "own") {
     });
   });
 }
-say("joined");
