@@ -3,7 +3,6 @@
  * reasons of the first release, because its clients reject any other.
  */
 
-import { NODES_MAX, REGISTRY_BYTES_MAX } from "../../machine/root/nodes.ts";
 import type { Reason } from "../../wire/errors.ts";
 
 type Phrases<Name extends string> = Readonly<
@@ -51,7 +50,6 @@ export const ROOT_LIFECYCLE_PHRASES: Phrases<"nodeNotFound" | "nodeRestarted" | 
     reason: "INVALID",
     field: "node_id",
     text: (id) =>
-      `storage node ${id} does not fit the registry (${NODES_MAX} nodes, ` +
-      `${REGISTRY_BYTES_MAX / 2 ** 20} MiB of labels); remove dead nodes, or shorten the labels`,
+      `the registry has no room for storage node ${id}; remove dead nodes, or shorten its labels`,
   },
 };
