@@ -1,32 +1,40 @@
-// How the tests run (decision 0030). Unit tests go in parallel on two workers. Files under
-// test/integration start processes and open ports, so they run afterwards, with limits for real
-// disks: two at a time, as they mostly wait, and then one by one those that keep the processors
-// busy or measure. `npm test` leaves the projects named long to `npm test -- --all`, adds a JSON
-// report and counts from it; a run without tests fails.
+// Test projects (decision 0030). The first word of a project's name says which command runs it:
+// quick-* is `npm test`, long-* is added by `npm test -- --all`, and verify-* is `npm run verify`.
+// Quick projects need only Node and npm. Unit tests run first, on two workers. Tests with real
+// servers follow, two at a time because they mostly wait, and then one at a time those that keep
+// the processors busy. projects.test.ts checks that every file is in exactly one project.
 import { fileURLToPath } from "node:url";
 import { defineConfig } from "vitest/config";
 import { ENGINE_FLAGS } from "./engine.ts";
 
 const TYPESCRIPT = new URL("typescript.mjs", import.meta.url).href;
 
-const INTEGRATION = tests("integration/**/*");
+/** Tests with real servers. A new file here is long unless one of the lists below names it. */
+const PROCESSES = tests("{integration,compat}/**/*");
+/** The tour runs the main job: storage nodes fail, join and drain under load. */
+const QUICK_PROCESSES = tests("integration/demo/tour", "integration/grpc/{unary,watch}");
 const BUSY = tests(
-  "integration/{bench,history,leaders,soak,stop,watchers}/*",
-  "integration/{chaos/harness,members/growth}",
+  "integration/{history,leaders,soak,stop,watchers}/*",
+  "integration/{chaos/one-minute,members/growth}",
 );
-/** Of the integration tests `npm test` has these two lists; a new file is long unless named. */
-const SHORT = tests(
-  "integration/grpc/{unary,watch}",
-  "integration/demo/changing-owners",
+/** The short forms of `npm run explore` and `npm run mutants`. */
+const VERIFY_UNIT = tests("sim/explore/*", "sim/mutants/verdicts");
+/** The short forms of `npm run bench`, `npm run chaos` and `npm run disks`. */
+const VERIFY_PROCESSES = tests(
+  "integration/bench/{every-scenario,harness,short}",
+  "integration/chaos/{harness,short}",
+  "integration/soak/routed-chaos",
   "integration/storage/real-disks",
 );
-const SHORT_AND_BUSY = tests("integration/{bench,chaos}/short");
 /** In a worker that has run other tests V8 has seen too many shapes, and is slower by half. */
 const CORES = tests("sim/raft-network");
 const LONG_UNIT = tests(
   // Of the scripts and of the simulation itself, which start processes or run whole seeds.
-  "cli/bootstrap",
-  "sim/{determinism,explore/mutants,main,minimise,progress}",
+  "cli/{bootstrap,ci-run}",
+  "sim/{determinism,main,minimise,progress}",
+  // These need Linux, with libfaketime and the flock program.
+  "chaos/host/instruments",
+  "fence/level/node-data",
   // Of great sizes or of many random histories.
   "cli/commands/grant",
   "client/routing/route-map",
@@ -62,24 +70,25 @@ export default defineConfig({
     passWithNoTests: false,
     allowOnly: false,
     projects: [
-      { name: "cores-unit", include: CORES, ...UNIT },
+      { name: "quick-cores", include: CORES, ...UNIT },
       {
-        name: "unit",
+        name: "quick-unit",
         include: tests("**/*"),
-        exclude: [...INTEGRATION, ...CORES, ...SAMPLES, ...LONG_UNIT],
+        exclude: [...PROCESSES, ...CORES, ...SAMPLES, ...LONG_UNIT, ...VERIFY_UNIT],
         ...UNIT,
       },
-      ...(hasSamples ? [{ name: "samples", include: SAMPLES, ...UNIT }] : []),
-      { name: "integration", include: SHORT, ...WAITING },
-      { name: "busy", include: SHORT_AND_BUSY, ...ALONE },
+      ...(hasSamples ? [{ name: "quick-samples", include: SAMPLES, ...UNIT }] : []),
+      { name: "quick-processes", include: QUICK_PROCESSES, ...WAITING },
       { name: "long-unit", include: LONG_UNIT, ...UNIT },
       {
-        name: "long",
-        include: INTEGRATION,
-        exclude: [...SHORT, ...SHORT_AND_BUSY, ...BUSY],
+        name: "long-processes",
+        include: PROCESSES,
+        exclude: [...QUICK_PROCESSES, ...BUSY, ...VERIFY_PROCESSES],
         ...WAITING,
       },
-      { name: "long-busy", include: BUSY, exclude: SHORT_AND_BUSY, ...ALONE },
+      { name: "long-busy", include: BUSY, exclude: VERIFY_PROCESSES, ...ALONE },
+      { name: "verify-unit", include: VERIFY_UNIT, ...UNIT },
+      { name: "verify-processes", include: VERIFY_PROCESSES, ...ALONE },
     ].map((test) => ({ test })),
   },
 });

@@ -21,8 +21,10 @@ const TOOLS = {
 /** Lets Node run the TypeScript of the tests. A URL, as --import wants it. */
 const TYPESCRIPT = new URL("../../test/typescript.mjs", import.meta.url).href;
 const SIMULATION = ["--import", TYPESCRIPT, path.join(ROOT, "test/sim/main.ts")];
-const TEST_SEEDS = "200";
+const TEST_SEEDS = "30";
+const VERIFY_SEEDS = "200";
 const CHECK_MINUTES = "1";
+const UNIT_PROJECTS = ["quick-cores", "quick-unit", "long-unit"].map((name) => `--project=${name}`);
 
 const COMMANDS = {
   start,
@@ -30,6 +32,9 @@ const COMMANDS = {
   build,
   prepare,
   lint,
+  typecheck,
+  "format:check": checkFormat,
+  verify,
   check,
   fix,
   bench,
@@ -52,7 +57,7 @@ async function main() {
     process.exitCode = await COMMANDS[name](args);
   } catch (error) {
     console.error(error instanceof StepFailed ? error.message : error);
-    if (name === "test") console.log("0 passed, 1 failed");
+    if (name === "test" || name === "verify") console.log("0 passed, 1 failed");
     process.exitCode = 1;
   }
 }
@@ -68,18 +73,36 @@ async function start(args) {
 }
 
 /**
- * The tests and the simulation's short form; with --all the long tests too; with other arguments,
- * the tests that they choose.
+ * The quick suite, which needs only Node and npm. --all adds the long tests. Any other arguments go
+ * to vitest, and select among all tests.
  */
 async function test(args) {
   await install();
   await compile();
   const isAll = args.length === 1 && args[0] === "--all";
-  const parts =
-    args.length === 0 || isAll
-      ? await runBesideSeeds(isAll ? [] : ["--project=!long*"])
-      : [await runTests(args)];
-  if (args.length === 0) say("`npm test -- --all` runs the long tests of whole clusters as well");
+  if (args.length > 0 && !isAll) return printCount([await runTests(args)]);
+  const parts = await runBesideSeeds([isAll ? "--project=!verify-*" : "--project=quick-*"]);
+  if (!process.env.CADASTRE_SAMPLE_MAPS) {
+    say("not run: test/samples (set CADASTRE_SAMPLE_MAPS to a folder of partition maps)");
+  }
+  if (!isAll) say("not run: the long tests, some of which need Linux tools (npm test -- --all)");
+  say("not run: the short forms of chaos, mutants, explore, disks and bench (npm run verify)");
+  return printCount(parts);
+}
+
+/** The short forms of the long checks, and more seeds of both simulations than `npm test` runs. */
+async function verify(args) {
+  if (args.length > 0) {
+    throw new StepFailed("cadastre: verify takes no arguments; to run one file, use npm test FILE");
+  }
+  await install();
+  await compile();
+  process.env.SIM_SEEDS = VERIFY_SEEDS;
+  const tests = await runTests(["--project=quick-cores", "--project=verify-*"]);
+  return printCount([tests, await runSeeds(["--seeds", VERIFY_SEEDS])]);
+}
+
+function printCount(parts) {
   const sum = (kind) => parts.reduce((total, part) => total + part[kind], 0);
   console.log(`${sum("passed")} passed, ${sum("failed")} failed`);
   return sum("failed") === 0 ? 0 : 1;
@@ -124,14 +147,25 @@ async function lint(args) {
   return runTool("oxlint", args.length > 0 ? args : ["src", "test"]);
 }
 
+/** Type-checks the source alone. `npm run check` includes the tests. */
+async function typecheck() {
+  await install();
+  return runTool("tsc", ["-p", "tsconfig.json", "--noEmit"]);
+}
+
+async function checkFormat() {
+  await install();
+  return runTool("oxfmt", ["--check", ...FORMATTED]);
+}
+
 /** What a change must pass, all of it even if the first part fails. It writes nothing. */
 async function check() {
   await install();
   const parts = {
     types: () => runTool("tsc", ["-p", "test/tsconfig.json"]),
     lint: () => runTool("oxlint", ["src", "test"]),
-    format: () => runTool("oxfmt", ["--check", ...FORMATTED]),
-    "unit tests": async () => (await runTests(["--project=*unit"])).failed,
+    format: checkFormat,
+    "unit tests": async () => (await runTests(UNIT_PROJECTS)).failed,
     simulation: async () => (await runSeeds(["--minutes", CHECK_MINUTES])).failed,
   };
   const failed = [];

@@ -177,16 +177,25 @@ describe("a test run ends with its count, from the report and not from the text"
     const { exitCode, stdout } = await clone.run("bootstrap.mjs", "test");
     expect(stdout.trimEnd().split("\n").at(-1)).toBe(lastLine);
     expect(exitCode).toBe(lastLine.endsWith(" 0 failed") ? 0 : 1);
-    const beside = ["sim --seeds 200", "vitest --project=!long*"];
+    const beside = ["sim --seeds 30", "vitest --project=quick-*"];
     expect(new Set(clone.calls().slice(2))).toEqual(new Set(beside));
   });
 
-  test("with --all leaves no project out, and has the seeds too", async () => {
+  test("with --all leaves out only what verify runs, says so, and has the seeds too", async () => {
     clone.write("prepared.json", JSON.stringify(fiveTests));
     clone.write("prepared-seeds.json", JSON.stringify({ report: { passed: 200, failed: [] } }));
-    const { stdout } = await clone.run("bootstrap.mjs", "test", "--all");
+    const { stdout, stderr } = await clone.run("bootstrap.mjs", "test", "--all");
     expect(stdout).toBe("205 passed, 0 failed\n");
-    expect(clone.calls().join()).not.toContain("--project");
+    expect(clone.calls()).toContain("vitest --project=!verify-*");
+    expect(stderr).toMatch(/not run: .*\(npm run verify\)/);
+  });
+
+  test("verify runs its projects and 200 seeds", async () => {
+    clone.write("prepared.json", JSON.stringify(fiveTests));
+    clone.write("prepared-seeds.json", JSON.stringify({ report: { passed: 200, failed: [] } }));
+    const { stdout } = await clone.run("bootstrap.mjs", "verify");
+    expect(stdout).toBe("205 passed, 0 failed\n");
+    expect(clone.calls().slice(2)).toEqual(["vitest --project=verify-*", "sim --seeds 200"]);
   });
 
   test("has the seeds give way, to processes of other sessions too", async () => {

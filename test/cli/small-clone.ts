@@ -110,6 +110,7 @@ export type Ended = {
 const SCRIPTS = [
   "bootstrap.mjs",
   "cadastre.cjs",
+  "checkout.mjs",
   "child-processes.mjs",
   "progress.mjs",
   "node-version.cjs",

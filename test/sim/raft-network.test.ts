@@ -6,7 +6,9 @@ import { type RaftRun, runRaftSeed } from "./raft-simulation.ts";
 import { SeedFailure } from "./seed-failure.ts";
 import { seedsToRun, troublesToKeep } from "./seeds.ts";
 
-const SEEDS_USUAL = 200;
+const SEEDS_USUAL = 30;
+/** `npm run verify` runs this many, which is enough to reach every counted event. */
+const SEEDS_COVERING = 200;
 const FIRST_TEST = 'npx vitest run -c test/vitest.config.ts raft-network -t "and heal"';
 /** Its clocks jump often, and its load is light. */
 const SEED_OF_JUMPS = 26;
@@ -19,7 +21,7 @@ test("groups under faults keep every invariant, and heal", { timeout: 86_400_000
     expect(run.events, `seed ${seed} is a full run`).toBeGreaterThan(3_000);
     addCoverage(total, run.coverage);
   }
-  if (seeds.length < SEEDS_USUAL) return;
+  if (seeds.length < SEEDS_COVERING) return;
   for (const [what, count] of Object.entries(total)) expect(count, what).toBeGreaterThan(0);
 });
 

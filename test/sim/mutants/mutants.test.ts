@@ -1,5 +1,4 @@
 import { expect, test } from "vitest";
-import { defined } from "../../../src/base/assert.ts";
 import { parseMutant, patchedTexts, readMutants } from "./mutant.ts";
 import { tableWith, unwrittenRows } from "./table.ts";
 import { type Finding, SIMULATIONS, Trials } from "./trial.ts";
@@ -7,7 +6,6 @@ import { type Finding, SIMULATIONS, Trials } from "./trial.ts";
 const MUTANTS = readMutants();
 const HEAD = "source: s\nbug: b\n";
 const SMALL = parseMutant("07-small.patch", `${HEAD}@@ src/a.ts\n one\n-two\n+$&\n`);
-const PROCESSES = { timeout: 120_000 };
 
 test.each(MUTANTS)("the patch of row $id applies to the source as it is", (mutant) => {
   expect(() => patchedTexts(mutant)).not.toThrow();
@@ -67,20 +65,4 @@ test("a run of some rows keeps the results of the others", () => {
   expect(tableWith(former, three, { id: 8, what: "SURVIVED" })).toContain(
     "| 7 | s | b | killed |\n| 8 | s | b | SURVIVED |\n| 9 | s | b | not run |",
   );
-});
-
-test("a vote that is written after its term is found by ordinary seeds", PROCESSES, async () => {
-  const mutant = defined(
-    MUTANTS.find(({ id }) => id === 2),
-    "row 2 has a patch",
-  );
-  const { what } = await new Trials({ first: 1, last: 20 }).judge(mutant, ["cores"]);
-  expect(what).toMatch(/^killed .* R4: /);
-});
-
-test("a patch that merely throws is not killed", PROCESSES, async () => {
-  const hunk = "@@ src/raft/core.ts\n-    dispatch(state, input);\n+    misspelt(state, input);\n";
-  const mutant = parseMutant("01-misspelt.patch", HEAD + hunk);
-  const { what } = await new Trials({ first: 1, last: 1 }).judge(mutant, ["cores"]);
-  expect(what).toMatch(/^VOID .* misspelt is not defined/);
 });
