@@ -189,7 +189,7 @@ test("large answers that nobody reads are refused beyond the limit; small ones a
   expect(lists.at(-1)?.message).toContain("bytes of unread answers");
 });
 
-test.each(["600H", "1194H", "36000M", "2160000S", "99999999H"])(
+test.each(["600H", "4294968S", "36000M", "2160000S", "99999999H"])(
   "a call with a deadline of %s gets the longest wait",
   async (timeout) => {
     const directory: Partial<ApiServices["directory"]> = {

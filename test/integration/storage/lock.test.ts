@@ -2,8 +2,11 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { symlinkSync } from "node:fs";
 import { join } from "node:path";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { openStore, storageErrorOf, withUsedStore } from "../../storage/level-harness.ts";
+import { startLoneServer } from "../cli/lone-server.ts";
+import { cleanUp, start } from "../cli/processes.ts";
+import { BINARY } from "../support/real-cluster.ts";
 
 /** Opens a LevelDB, says so or why not, and holds it until its input ends. */
 const HOLDER = `
@@ -51,4 +54,31 @@ test("a refused second open in this process does not give the lock away", async 
     await other.end();
     await store.close();
   });
+});
+
+// LevelDB's lock is lost if the process closes any descriptor of LOCK. A server runs nobody else's
+// code, so it is enough that its own checks, checkpoints and compactions never open that file.
+test("a running server still holds its lock after its start-up checks and a checkpoint", async () => {
+  onTestFinished(cleanUp);
+  const env = {
+    CADASTRE_STORAGE_CHECKPOINT_BYTES_MIN: "1024",
+    CADASTRE_STORAGE_LOG_TRAILING_BYTES: "0",
+  };
+  const server = await startLoneServer({ env });
+  const keys = Array.from({ length: 200 }, (_, at) => `key-${1_000 + at}`).join(",");
+  start(BINARY, [
+    "keyspace",
+    "create",
+    "k",
+    "--split-at",
+    keys,
+    "--endpoints",
+    server.grpc,
+    "--timeout",
+    "20s",
+  ]);
+  await server.running.says("checkpointTaken");
+  const other = await openElsewhere(server.dataDir);
+  await other.end();
+  expect(other.answer).toBe("LEVEL_LOCKED");
 });
