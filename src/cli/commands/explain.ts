@@ -2,6 +2,7 @@
 // key or a range is served by whom, or by nobody. Errors are explained without asking a server.
 import { Argument, type Command } from "commander";
 import type { Bytes } from "../../base/bytes.ts";
+import { printableLine } from "../../base/printable.ts";
 import { spanContains } from "../../base/span.ts";
 import type { CallOptions } from "../../client/call.ts";
 import type { Client } from "../../client/client.ts";
@@ -186,6 +187,6 @@ function printExplanation(
       leaseRemainingMaxMs: String(leaseRemainingMaxMs(facts)),
       ...readJson(answer),
     }),
-    text: () => [...explanation, `${next.purpose}: ${next.command}`].join("\n"),
+    text: () => [...explanation, `${next.purpose}: ${next.command}`].map(printableLine).join("\n"),
   });
 }

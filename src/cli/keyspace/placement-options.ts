@@ -1,6 +1,7 @@
 // The options of `keyspace create` and `keyspace update` that say who places the ranges, and by
 // which rules.
 import { type Command, InvalidArgumentError, Option } from "commander";
+import { printableLine } from "../../base/printable.ts";
 import type { Placement, PlacementSettings } from "../../wire/api.ts";
 import { REASSIGN_MS_MAX } from "../../wire/limits.ts";
 import { parseDurationMs } from "../arguments.ts";
@@ -72,6 +73,8 @@ export function placementText(settings: PlacementSettings): string {
   return [
     "auto",
     ...(reassignAfterMs === 0 ? [] : [`reassigned after ${durationToText(reassignAfterMs)}`]),
-    ...Object.entries(requiredLabels).map(([name, value]) => `label ${name}=${value}`),
+    ...Object.entries(requiredLabels).map(
+      ([name, value]) => `label ${name}=${printableLine(value)}`,
+    ),
   ].join(", ");
 }
