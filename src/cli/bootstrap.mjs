@@ -21,6 +21,7 @@ const UNIT_PROJECTS = ["quick-cores", "quick-unit", "long-unit"].map((name) => `
 
 const COMMANDS = {
   start,
+  demo,
   test,
   build,
   prepare,
@@ -63,6 +64,13 @@ async function start(args) {
   await compile();
   const dev = ["dev", "--data-dir", path.join(ROOT, ".cadastre")];
   return supervise("start", [path.join(ROOT, "src/cli/cadastre.cjs"), ...dev, ...args]);
+}
+
+/** A cluster of its own, with storage nodes that fail and change under load. */
+async function demo(args) {
+  await install();
+  await compile();
+  return supervise("demo", [path.join(ROOT, "src/cli/cadastre.cjs"), "demo", "tour", ...args]);
 }
 
 /**

@@ -2,9 +2,10 @@
 // client. For seeing leases and epochs at work; the code to copy is in src/demo.
 import path from "node:path";
 import { type Command, InvalidArgumentError, Option } from "commander";
-import { parseAddress, parseDurationMs, parseWholeNumber } from "../arguments.ts";
+import { parseAddress, parseDurationMs, parsePort, parseWholeNumber } from "../arguments.ts";
 import type { CliContext, CommandModule } from "../context.ts";
 import type { LoadFlags } from "../demo/load.ts";
+import type { TourOptions } from "../demo/tour/run-tour.ts";
 import { servedKeyspacesOption } from "../directory/nodes.ts";
 import { parseKey, parseName } from "../directory/options.ts";
 import { addExamples } from "../help.ts";
@@ -30,13 +31,51 @@ export function demoCommand(world: VerbWorld): CommandModule {
         },
         { run: "npx cadastre demo put apple red --keyspace demo", does: "write by its owner" },
       ]);
+      registerTour(demo, world, context);
       registerNode(demo, world, context);
+      registerHttpNode(demo, world, context);
       registerStore(demo, world, context);
       registerPut(demo, world, context);
       registerGet(demo, world, context);
       registerLoad(demo, world, context);
     },
   };
+}
+
+function registerTour(demo: Command, world: VerbWorld, context: CliContext): void {
+  const tour = demo
+    .command("tour")
+    .description("Kill, add and drain storage nodes under load (exit 0: no write was lost).")
+    .option("--base-port <port>", "first of the 23 ports that it may use", parsePort, 7800)
+    .option("--data-dir <dir>", "folder for the data (default: a temporary one)")
+    .action(async (options: TourOptions) => {
+      const { runTour } = await import("../demo/tour/run-tour.ts");
+      await runTour(world, context, options);
+    });
+  addExamples(tour, [{ run: "npx cadastre demo tour", does: "starts its own cluster" }]);
+}
+
+function registerHttpNode(demo: Command, world: VerbWorld, context: CliContext): void {
+  const node = demo
+    .command("http-node")
+    .description("Serve GET and PUT for `routes.fetch`. Ctrl-C hands its ranges over.")
+    .argument("<id>", "its node id, bound to the data directory", parseName)
+    .requiredOption("--keyspace <name>", "the keyspace that it serves", parseName)
+    .requiredOption("--listen <host:port>", "where clients reach it", parseAddress)
+    .requiredOption("--data-dir <dir>", "its identity and its epochs")
+    .requiredOption("--store <host:port>", "a `demo store` that keeps the values", parseAddress)
+    .action(async (id: string, options: Required<ServeOptions> & { keyspace: string }) => {
+      const { runHttpNode } = await import("../demo/serve.ts");
+      const { keyspace, listen: address, store: storeAddress } = options;
+      const dataDir = path.resolve(context.cwd, options.dataDir);
+      await runHttpNode(world, context, { id, address, dataDir, keyspace, storeAddress });
+    });
+  addExamples(node, [
+    {
+      run: "npx cadastre demo http-node a --keyspace kv --listen h:80 --data-dir a --store h:7600",
+      does: "a node on host h",
+    },
+  ]);
 }
 
 function registerNode(demo: Command, world: VerbWorld, context: CliContext): void {

@@ -1,9 +1,12 @@
 // The long-running verbs of `cadastre demo`: a storage node and a shared store. Each prints what
 // happens to it, until Ctrl-C.
+import { once } from "node:events";
 import type { Refusal, Result } from "../../client/index.ts";
 import { FencedTable } from "../../demo/fenced-table.ts";
+import { type HttpNodeOptions, startHttpNode } from "../../demo/http-node.ts";
 import { type NodeOptions, type RunningNode, startNode } from "../../demo/node.ts";
 import { type Claim, serveKeyValue } from "../../demo/wire.ts";
+import { connect } from "../../index.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../failure.ts";
 import { dataFailure, printEvents, stoppedError } from "../node/run-node.ts";
@@ -38,6 +41,26 @@ async function failStopped(
 ): Promise<never> {
   await node.close();
   throw stoppedError(stopped);
+}
+
+/** The node handles SIGTERM and Ctrl-C itself, so this returns only if the node has failed. */
+export async function runHttpNode(
+  world: VerbWorld,
+  context: CliContext,
+  options: HttpNodeOptions,
+): Promise<void> {
+  await withConnection(world, context, async ({ endpoints }) => {
+    const cadastre = connect(endpoints, { timeoutMs: context.options.timeoutMs });
+    try {
+      const { address, id } = options;
+      const node = await opened(`serve at ${address}`, () => startHttpNode(cadastre, options));
+      context.stdout.write(`${wallTimeToText(world.wallNow())}  ${id} ready at ${address}\n`);
+      const [failure] = (await once(node, "stopped")) as [Error | undefined];
+      if (failure !== undefined) throw failure;
+    } finally {
+      await cadastre.close();
+    }
+  });
 }
 
 export async function runStore(

@@ -1,0 +1,145 @@
+// `cadastre demo tour`: a cluster, storage nodes and a load, all real processes on this machine.
+// It kills a node, adds one and drains one, and says what the clients saw of each step.
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import path from "node:path";
+import { setTimeout as delay } from "node:timers/promises";
+import { type Cadastre, connect } from "../../../index.ts";
+import type { CliContext } from "../../context.ts";
+import { readClusterFile } from "../../dev/cluster-file.ts";
+import { CliError } from "../../failure.ts";
+import { durationToText } from "../../render/duration.ts";
+import { countText } from "../../render/table.ts";
+import type { VerbWorld } from "../../verb-world.ts";
+import { Child } from "./child.ts";
+import { Fleet } from "./fleet.ts";
+import { Writers } from "./writers.ts";
+
+const KEYSPACE = "tour";
+const PARTITIONS = 24;
+const LEASE_MS = 3_000;
+/** The first server takes three ports, and the second begins ten after the first. */
+const FLEET_PORT_OFFSET = 3;
+/** The load runs on after each step, so that the requests which the step delayed count for it. */
+const AFTER_STEP_MS = 1_500;
+
+export interface TourOptions {
+  readonly basePort: number;
+  /** Default: a temporary folder that is removed at the end. */
+  readonly dataDir?: string | undefined;
+}
+
+interface Stage {
+  readonly context: CliContext;
+  readonly cadastre: Cadastre;
+  readonly fleet: Fleet;
+  readonly signal: AbortSignal;
+  readonly say: (line: string) => void;
+}
+
+/** Throws a CliError unless the tour ran to its end and no acknowledged write was lost. */
+export async function runTour(
+  world: VerbWorld,
+  context: CliContext,
+  { basePort, dataDir }: TourOptions,
+): Promise<void> {
+  const interrupt = world.catchInterrupt();
+  const { signal } = interrupt;
+  const say = (line: string): void => {
+    if (context.options.output !== "json") context.stdout.write(`${line}\n`);
+  };
+  const folder =
+    dataDir === undefined
+      ? mkdtempSync(path.join(tmpdir(), "cadastre-tour-"))
+      : path.resolve(context.cwd, dataDir);
+  const cluster = new Child("the cluster", [
+    "dev",
+    `--data-dir=${folder}`,
+    `--base-port=${basePort}`,
+  ]);
+  let cadastre: Cadastre | undefined;
+  let fleet: Fleet | undefined;
+  try {
+    say(`Starting a cluster at port ${basePort}, with its data in ${folder}.`);
+    await cluster.ready(() => {
+      signal.throwIfAborted();
+      return cluster.pid !== undefined && readClusterFile(folder)?.launcher?.pid === cluster.pid;
+    });
+    const endpoints = readClusterFile(folder)?.servers.map(({ grpc }) => grpc) ?? [];
+    cadastre = connect(endpoints);
+    const firstPort = basePort + FLEET_PORT_OFFSET;
+    fleet = new Fleet({
+      client: cadastre.client,
+      endpoints,
+      keyspace: KEYSPACE,
+      folder,
+      firstPort,
+    });
+    await play({ context, cadastre, fleet, signal, say });
+  } catch (error) {
+    throw signal.aborted ? new CliError({ message: "the tour was interrupted" }) : error;
+  } finally {
+    await cadastre?.close();
+    await Promise.all([fleet?.close(), cluster.end("SIGTERM")]);
+    if (dataDir === undefined) rmSync(folder, { recursive: true, force: true });
+    interrupt.dispose();
+  }
+}
+
+async function play(stage: Stage): Promise<void> {
+  const { cadastre, context, fleet, say, signal } = stage;
+  const { ownership } = cadastre.client;
+  const settings = { partitions: PARTITIONS, data: "shared", leaseMs: LEASE_MS } as const;
+  await cadastre.ensureKeyspace(KEYSPACE, settings);
+  say(`Keyspace ${KEYSPACE} has ${PARTITIONS} ranges and leases of ${durationToText(LEASE_MS)}.`);
+  say("\nStarting storage nodes a, b and c, which keep their values in one shared store.");
+  await fleet.start("a", "b", "c");
+  // An earlier tour in this folder has left node a drained.
+  await ownership.drainNode({ nodeId: "a", undrain: true });
+  say(`  Ranges per node: ${await fleet.balanced(["a", "b", "c"], signal)}.`);
+
+  const writers = new Writers(await cadastre.routes(KEYSPACE));
+  let failed = 0;
+  const step = async (title: string, act: () => unknown, owners: string[]): Promise<void> => {
+    say(`\n${title}`);
+    const startMs = performance.now();
+    await act();
+    const shares = await fleet.balanced(owners, signal);
+    say(`  Ranges per node after ${seconds(performance.now() - startMs)}: ${shares}.`);
+    await delay(AFTER_STEP_MS, undefined, { signal });
+    const tally = writers.takeTally();
+    failed += tally.failed;
+    say(
+      `  ${countText(tally.acknowledged, "write")} acknowledged, ` +
+        `${countText(tally.failed, "failed request")}; ` +
+        `the slowest took ${seconds(tally.slowestMs)}.`,
+    );
+  };
+  try {
+    say("Clients are writing from now on.");
+    await delay(AFTER_STEP_MS, undefined, { signal });
+    const kill = "Killing node b with SIGKILL. Its ranges move when its lease has expired.";
+    await step(kill, () => fleet.end("b", "SIGKILL"), ["a", "c"]);
+    const add = "Adding node d. The others hand it its share.";
+    await step(add, () => fleet.start("d"), ["a", "c", "d"]);
+    const drain = "Draining node a. It finishes its requests and hands its ranges over.";
+    await step(drain, () => ownership.drainNode({ nodeId: "a" }), ["c", "d"]);
+  } catch (error) {
+    void writers.stop();
+    throw error;
+  }
+  const { checked, lost } = await writers.verify();
+  failed += writers.takeTally().failed;
+  context.print({
+    json: () => ({ acknowledgedWrites: checked, lostWrites: lost.length, failedRequests: failed }),
+    text: () =>
+      `\nRead back ${countText(checked, "acknowledged write")}: ${lost.length} lost. ` +
+      `${countText(failed, "failed request")} in all.`,
+  });
+  if (checked === 0) throw new CliError({ message: "no write was acknowledged" });
+  if (lost.length > 0) throw new CliError({ message: `the write of key ${lost[0]} was lost` });
+}
+
+function seconds(ms: number): string {
+  return `${(ms / 1_000).toFixed(2)} s`;
+}
