@@ -8,6 +8,7 @@ import { grantLatency, grantRate } from "./grants.ts";
 import { lookupStream } from "./lookup-streams.ts";
 import { lookupRate } from "./lookups.ts";
 import { massExpiry } from "./mass-expiry.ts";
+import { nodeDrain, nodeFailover } from "./node-changes.ts";
 import { renewals } from "./renewals.ts";
 import { routeCached } from "./routing/route-cached.ts";
 import { stampede } from "./routing/stampede.ts";
@@ -28,6 +29,8 @@ export const SCENARIOS: readonly Scenario[] = [
   guardCheck,
   routeCached,
   stampede,
+  nodeFailover,
+  nodeDrain,
 ];
 
 const FULL: Sizes = {

@@ -1,0 +1,200 @@
+/**
+ * What clients see when a storage node dies or is drained. Three `demo http-node` processes share
+ * one store. Each range has a prober that reads one of its keys through `routes.fetch`, so every
+ * change of owner delays a request that is measured.
+ */
+
+import { Fleet } from "../../src/cli/demo/tour/fleet.ts";
+import { type Cadastre, connect, type Routes } from "../../src/index.ts";
+import type { Bench, Finding, Scenario } from "./bench.ts";
+import { freeBasePort } from "./ports.ts";
+import { delay, eventually, temporaryFolder } from "./processes.ts";
+import { overRounds } from "./results.ts";
+import { percentile, spreadOf } from "./statistics.ts";
+
+const RANGES = 24;
+/** With 24 probers, at most 240 requests a second. */
+const PROBE_PAUSE_MS = 100;
+const GIVE_UP_MS = 60_000;
+
+export const nodeFailover: Scenario = {
+  name: "node-failover",
+  needsH2load: false,
+  rows: [
+    {
+      name: "node-failover",
+      what: "storage node killed until all its ranges are served elsewhere, less one lease; worst",
+      unit: "s",
+      budget: { kind: "atMost", limit: 2 },
+    },
+  ],
+  run: (bench) => withRig(bench, "failover", measureFailover),
+};
+
+export const nodeDrain: Scenario = {
+  name: "node-drain",
+  needsH2load: false,
+  rows: [
+    {
+      name: "node-drain",
+      what: "storage node drained under light load: requests that failed",
+      unit: "requests",
+      budget: { kind: "atMost", limit: 0 },
+    },
+    {
+      name: "node-drain-pause",
+      what: "the same: the longest request to a range while it moved, p99 over the ranges",
+      unit: "ms",
+      budget: { kind: "none" },
+    },
+  ],
+  run: (bench) => withRig(bench, "drain", measureDrain),
+};
+
+interface Rig {
+  readonly bench: Bench;
+  readonly cadastre: Cadastre;
+  readonly fleet: Fleet;
+  readonly routes: Routes;
+  readonly ids: readonly string[];
+  /** One in each range. */
+  readonly keys: readonly string[];
+}
+
+interface Probe {
+  readonly key: string;
+  readonly startMs: number;
+  readonly endMs: number;
+  readonly isServed: boolean;
+}
+
+async function measureFailover(rig: Rig): Promise<readonly Finding[]> {
+  const { bench, fleet, ids } = rig;
+  const { ownerLeaseMs, rounds } = bench.sizes;
+  const seconds: number[] = [];
+  for (let round = 0; round < rounds; round++) {
+    const victim = ids[round % ids.length] ?? "";
+    // The rounds are spread over the renewal interval, on whose phase the outage depends.
+    await delay((round * ownerLeaseMs) / 3 / rounds);
+    let killedMs = 0;
+    const { moved } = await probeWhile(rig, victim, () => {
+      killedMs = performance.now();
+      return fleet.end(victim, "SIGKILL");
+    });
+    // A range is back with the end of the request that waited for it.
+    const servedMs = Math.max(...moved.map((probes) => slowest(probes).endMs));
+    seconds.push((servedMs - killedMs - ownerLeaseMs) / 1_000);
+    bench.say(`node-failover: served again after ${(servedMs - killedMs).toFixed(0)} ms`);
+    if (round + 1 < rounds) await fleet.start(victim).then(() => fleet.balanced(ids));
+  }
+  const ours = { value: Math.max(...seconds), spread: spreadOf(seconds) };
+  const note =
+    `${methodOf(rig)}; ${rounds} kills; the lease counts from the last renewal, ` +
+    "up to a third of a lease before the kill, so the figure can be negative";
+  return [{ ours, peer: undefined, note }];
+}
+
+async function measureDrain(rig: Rig): Promise<readonly Finding[]> {
+  const { bench, cadastre, fleet, ids } = rig;
+  const { ownership } = cadastre.client;
+  const { rounds } = bench.sizes;
+  const failures: number[] = [];
+  const pausesMs: number[] = [];
+  let requests = 0;
+  for (let round = 0; round < rounds; round++) {
+    const nodeId = ids[round % ids.length] ?? "";
+    const { all, moved } = await probeWhile(rig, nodeId, () => ownership.drainNode({ nodeId }));
+    requests += all.length;
+    failures.push(all.filter(({ isServed }) => !isServed).length);
+    pausesMs.push(...moved.map(slowest).map(({ endMs, startMs }) => endMs - startMs));
+    await ownership.drainNode({ nodeId, undrain: true });
+    if (round + 1 < rounds) await fleet.balanced(ids);
+  }
+  const failed = { ...overRounds(failures), value: failures.reduce((sum, count) => sum + count) };
+  const pause = { value: percentile(pausesMs, 0.99), spread: spreadOf(pausesMs) };
+  const pauseNote =
+    `${pausesMs.length} moves, p99 of so few is the longest; a range is asked every ` +
+    `${PROBE_PAUSE_MS} ms, so a request meets only part of its pause; the aim is 50 ms`;
+  return [
+    {
+      ours: failed,
+      peer: undefined,
+      note: `${methodOf(rig)}; ${rounds} drains, ${requests} reads`,
+    },
+    { ours: pause, peer: undefined, note: pauseNote },
+  ];
+}
+
+/** Probes every range, from before `act` until others serve all that the node had. */
+async function probeWhile(
+  { keys, routes }: Rig,
+  nodeId: string,
+  act: () => Promise<unknown>,
+): Promise<{ readonly all: readonly Probe[]; readonly moved: readonly (readonly Probe[])[] }> {
+  const all: Probe[] = [];
+  let isOver = false;
+  const probers = keys.map(async (key, at) => {
+    await delay((at * PROBE_PAUSE_MS) / keys.length);
+    for (let isLast = false; !isLast; await delay(PROBE_PAUSE_MS)) {
+      isLast = isOver;
+      const startMs = performance.now();
+      const response = await routes.fetch(key).catch(() => undefined);
+      all.push({ key, startMs, endMs: performance.now(), isServed: response?.status === 404 });
+    }
+  });
+  await delay(10 * PROBE_PAUSE_MS);
+  const owned = keys.filter((key) => routes.peek(key)?.nodeId === nodeId);
+  const actedMs = performance.now();
+  try {
+    await act();
+    await eventually(`the ranges of ${nodeId} have moved`, GIVE_UP_MS, () =>
+      owned.every((key) => (routes.peek(key)?.nodeId ?? nodeId) !== nodeId) ? true : undefined,
+    );
+  } finally {
+    isOver = true;
+    await Promise.all(probers);
+  }
+  const served = all.filter(({ endMs, isServed }) => isServed && endMs >= actedMs);
+  return { all, moved: owned.map((key) => served.filter((probe) => probe.key === key)) };
+}
+
+function slowest(probes: readonly Probe[]): Probe {
+  const [probe] = probes.toSorted((a, b) => b.endMs - b.startMs - (a.endMs - a.startMs));
+  if (probe === undefined) throw new Error("a range was never served again");
+  return probe;
+}
+
+function methodOf({ bench }: Rig): string {
+  return (
+    `3 node processes on one shared store, ${RANGES} ranges, leases of ` +
+    `${bench.sizes.ownerLeaseMs} ms, each range read by routes.fetch every ${PROBE_PAUSE_MS} ms`
+  );
+}
+
+async function withRig(
+  bench: Bench,
+  keyspace: string,
+  measure: (rig: Rig) => Promise<readonly Finding[]>,
+): Promise<readonly Finding[]> {
+  const endpoints = bench.ours.servers.map(({ grpc }) => grpc);
+  const cadastre = connect(endpoints);
+  const folder = temporaryFolder(keyspace, bench.cleanups);
+  const firstPort = await freeBasePort([0, 1, 2, 3]);
+  const fleet = new Fleet({ client: cadastre.client, endpoints, keyspace, folder, firstPort });
+  const close = bench.cleanups.add(() => cadastre.close().then(() => fleet.close()));
+  try {
+    const leaseMs = bench.sizes.ownerLeaseMs;
+    await cadastre.ensureKeyspace(keyspace, { partitions: RANGES, data: "shared", leaseMs });
+    const ids = ["a", "b", "c"].map((name) => `${keyspace}-${name}`);
+    await fleet.start(...ids);
+    await fleet.balanced(ids);
+    const routes = await cadastre.routes(keyspace);
+    const byRange = new Map<string | undefined, string>();
+    for (let at = 0; at < 100 * RANGES; at++) {
+      byRange.set(routes.peek(`key-${at}`)?.descriptor.rangeId, `key-${at}`);
+    }
+    return await measure({ bench, cadastre, fleet, routes, ids, keys: [...byRange.values()] });
+  } finally {
+    await close();
+  }
+}
