@@ -1,0 +1,85 @@
+// The package as a user gets it: from a tarball and from a git URL, outside the checkout. Then the
+// examples of docs/storage-nodes.md run against it. npm needs its registry or a warm cache.
+import { execFile } from "node:child_process";
+import { cpSync, existsSync, readFileSync, writeFileSync } from "node:fs";
+import path from "node:path";
+import { pathToFileURL } from "node:url";
+import { promisify } from "node:util";
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { readClusterFile } from "../../../src/cli/dev/cluster-file.ts";
+import { cleanUp, freeClusterPort, freshFolder, isAlive, until } from "../cli/processes.ts";
+import { freePorts, ROOT } from "../support/real-cluster.ts";
+
+const INSTALL_TIMEOUT_MS = 600_000;
+const SOURCES = ["package.json", "package-lock.json", ".npmrc", ".gitignore", "tsconfig.json"];
+/** As in a user's shell, without what the npm that runs the tests has exported. */
+const env = {
+  ...Object.fromEntries(
+    Object.entries(process.env).filter(([name]) => !/^(npm_|NODE_EXTRA_CA|NODE_ENV)/.test(name)),
+  ),
+  npm_config_prefer_offline: "true",
+};
+
+function run(cwd: string, file: string, ...args: string[]) {
+  return promisify(execFile)(file, args, { cwd, env });
+}
+
+let repository: string;
+beforeAll(async () => {
+  repository = freshFolder();
+  for (const name of [...SOURCES, "proto", "src"]) {
+    cpSync(path.join(ROOT, name), path.join(repository, name), { recursive: true });
+  }
+  const author = ["-c", "user.name=test", "-c", "user.email=test@example.invalid"];
+  await run(repository, "git", "init", "--quiet");
+  await run(repository, "git", "add", ".");
+  await run(repository, "git", ...author, "commit", "--quiet", "--no-gpg-sign", "--message=all");
+});
+afterAll(cleanUp);
+
+const SPECS: Record<string, () => Promise<string>> = {
+  "npm pack of a clean clone": async () => {
+    const clone = freshFolder();
+    await run(clone, "git", "clone", "--quiet", repository, ".");
+    return path.join(clone, (await run(clone, "npm", "pack", "--silent")).stdout.trim());
+  },
+  "a git URL": async () => `git+${pathToFileURL(repository).href}`,
+};
+
+test.each(Object.entries(SPECS))(
+  "from %s it installs without a warning, and the cluster and the examples run",
+  async (_name, specOf) => {
+    const [app, spec] = [freshFolder(), await specOf()];
+    // The application has reviewed the install scripts, as recent versions of npm ask it to.
+    const allowScripts = { "classic-level": false, protobufjs: false, [spec]: true };
+    writeFileSync(path.join(app, "package.json"), JSON.stringify({ name: "app", allowScripts }));
+    const { stderr } = await run(app, "npm", "install", "--engine-strict", spec);
+    expect(stderr).not.toMatch(/warn (?!Unknown \w+ config)/i);
+
+    const proto = "require.resolve('cadastre/proto/cadastre/v1/directory.proto')";
+    expect(existsSync((await run(app, process.execPath, "-p", proto)).stdout.trim())).toBe(true);
+
+    const [basePort, [nodePort]] = [await freeClusterPort(), await freePorts(1)];
+    const dev = run(app, "npx", "--no", "cadastre", "dev", `--base-port=${basePort}`);
+    const clusterFile = () => readClusterFile(path.join(app, ".cadastre"));
+    onTestFinished(async () => {
+      const pid = clusterFile()?.launcher?.pid;
+      if (pid !== undefined && isAlive(pid)) process.kill(pid, "SIGTERM");
+      else dev.child.kill("SIGTERM");
+      await dev.catch(() => {});
+    });
+    await Promise.race([dev, until(() => clusterFile() !== undefined, "it is ready", 60_000)]);
+
+    const manual = readFileSync(path.join(ROOT, "docs/storage-nodes.md"), "utf8");
+    const printed: string[] = [];
+    for (const [, code = ""] of manual.matchAll(/^```js\n(.*?)^```/gms)) {
+      const ports: Record<string, unknown> = { 7400: basePort, 8001: nodePort };
+      const example = code.replace(/\b(7400|8001)\b/g, (port) => String(ports[port]));
+      writeFileSync(path.join(app, "example.mjs"), example);
+      const { stdout, stderr } = await run(app, process.execPath, "example.mjs");
+      printed.push(stdout + stderr);
+    }
+    expect(printed).toEqual(["200 hello apple\n", "failed over\n"]);
+  },
+  INSTALL_TIMEOUT_MS,
+);
