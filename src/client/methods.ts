@@ -4,6 +4,7 @@
  */
 
 import { type GroupId, ROOT_GROUP } from "../base/brands.ts";
+import { keyToBytes } from "../base/key.ts";
 import { WHOLE_SPAN } from "../base/span.ts";
 import type * as api from "../wire/api.ts";
 import { usesPlacement } from "../wire/api-keyspaces.ts";
@@ -68,7 +69,7 @@ export function directoryMethods(core: MethodCore): ClientDirectory {
   });
   return {
     lookup: (input, options = {}) => {
-      const request = { ...input, read: input.read ?? LINEARIZABLE };
+      const request = { ...input, key: keyToBytes(input.key), read: input.read ?? LINEARIZABLE };
       const rest = freshness(request.keyspace, request.read);
       return core.call(
         read("lookup", (s, c) => hashedAnswer(input.hashKey, s.directory.lookup(request, c)), rest),
@@ -76,7 +77,8 @@ export function directoryMethods(core: MethodCore): ClientDirectory {
       );
     },
     lookupBatch: (input, options = {}) => {
-      const request = { ...input, read: input.read ?? LINEARIZABLE };
+      const keys = input.keys.map(keyToBytes);
+      const request = { ...input, keys, read: input.read ?? LINEARIZABLE };
       const rest = freshness(request.keyspace, request.read);
       return core.call(
         read(

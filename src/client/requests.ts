@@ -4,6 +4,7 @@
  */
 
 import type { Bytes } from "../base/bytes.ts";
+import type { Key, WithKey } from "../base/key.ts";
 import type { Span } from "../base/span.ts";
 import type * as api from "../wire/api.ts";
 import type { CallOptions } from "./call.ts";
@@ -18,8 +19,11 @@ export type Call<Request, Answer> = (request: Request, options?: CallOptions) =>
 
 /** Reads are linearizable unless `read` says otherwise, and are retried until the deadline. */
 export interface ClientDirectory {
-  readonly lookup: Call<Loose<api.LookupRequest, "read">, api.LookupAnswer>;
-  readonly lookupBatch: Call<Loose<api.LookupBatchRequest, "read">, api.LookupBatchAnswer>;
+  readonly lookup: Call<WithKey<Loose<api.LookupRequest, "read">>, api.LookupAnswer>;
+  readonly lookupBatch: Call<
+    Omit<Loose<api.LookupBatchRequest, "read">, "keys"> & { readonly keys: readonly Key[] },
+    api.LookupBatchAnswer
+  >;
   readonly getRange: Call<Loose<api.GetRangeRequest, "read">, api.GetRangeAnswer>;
   /** One page. Defaults: the whole keyspace, any node, owned or not, from the first page. */
   readonly listRanges: Call<ListRangesInput, api.ListRangesAnswer>;

@@ -7,7 +7,8 @@
 import { crc32c } from "../base/crc32c.ts";
 import type { GroupId, Incarnation } from "../base/brands.ts";
 import { GUARD_MS } from "../base/lease-timing.ts";
-import { type Bytes, utf8ToBytes } from "../base/bytes.ts";
+import { utf8ToBytes } from "../base/bytes.ts";
+import { type Key, keyToBytes, type WithKey, withKeyBytes } from "../base/key.ts";
 import { Prng } from "../base/prng.ts";
 import type { Result } from "../base/result.ts";
 import { Backoff } from "../client/backoff.ts";
@@ -176,12 +177,12 @@ export class Seat {
   }
 
   /** Whether the key may be served at this moment, whatever the caller knows of its epoch. */
-  isHeld(keyspace: string, key: Bytes): boolean {
+  isHeld(keyspace: string, key: Key): boolean {
     const nowMs = this.#options.clock.nowMs();
     return (
       !this.#stopping.signal.aborted &&
       this.#groups.some(({ keeper }) => {
-        const hold = keeper.find(keyspace, key);
+        const hold = keeper.find(keyspace, keyToBytes(key));
         return hold !== undefined && isServable(hold, nowMs);
       })
     );
@@ -195,16 +196,16 @@ export class Seat {
    * a request that is admitted: that admission becomes the new one. (The engine itself takes 16
    * bytes for each check's reading of the wall clock.)
    */
-  guard(request: GuardRequest, reuse?: Admission): Result<Admission, Refusal> {
-    return admit(this.#guardWorld, request, reuse);
+  guard(request: WithKey<GuardRequest>, reuse?: Admission): Result<Admission, Refusal> {
+    return admit(this.#guardWorld, withKeyBytes(request), reuse);
   }
 
   /**
    * Admits one request for several keys, of one range or of many, as a whole; or refuses it as
    * {@link guard} refuses the first key that can't be served.
    */
-  guardAll(requests: readonly GuardRequest[]): Result<JointAdmission, Refusal> {
-    return admitAll(this.#guardWorld, requests);
+  guardAll(requests: readonly WithKey<GuardRequest>[]): Result<JointAdmission, Refusal> {
+    return admitAll(this.#guardWorld, requests.map(withKeyBytes));
   }
 
   /**

@@ -4,6 +4,7 @@
  */
 
 import type { Bytes } from "../base/bytes.ts";
+import { type Key, keyToBytes } from "../base/key.ts";
 import { cassandraToken } from "./hash/cassandra-token.ts";
 import { redisSlot } from "./hash/redis-slot.ts";
 import { Word } from "./hash/word.ts";
@@ -20,7 +21,8 @@ const token = new Word();
  * `tokenToKey`). With undefined (a range keyspace) and "given" it is the key itself, not a copy.
  * Never throws.
  */
-export function positionOf(hashFunction: HashFunction | undefined, key: Bytes): Bytes {
+export function positionOf(hashFunction: HashFunction | undefined, given: Key): Bytes {
+  const key = keyToBytes(given);
   switch (hashFunction) {
     case undefined:
     case "given":

@@ -152,3 +152,19 @@ test.each([[""], [[]], ["http://127.0.0.1:1"], ["127.0.0.1:1,other"]])(
     expect(() => connect(endpoints)).toThrow("give host:port");
   },
 );
+
+test("the client and the seat underneath take strings as keys too", async () => {
+  const { world, node } = await World.withNode({}, { splitAt: ["m"] });
+  const { directory } = world.cadastre.client;
+  const [left, right] = await world.ranges();
+  if (left === undefined || right === undefined) throw new Error("there are two ranges");
+  const { route } = await directory.lookup({ keyspace: "kv", key: "pear" });
+  const { routes } = await directory.lookupBatch({ keyspace: "kv", keys: ["apple", "pear"] });
+  expect([route, ...routes].map(({ descriptor }) => descriptor)).toEqual([right, left, right]);
+  const request = { keyspace: "kv", key: "pear", epoch: right.epoch };
+  const admitted = { descriptor: { rangeId: right.rangeId } };
+  expect(node.seat.guard(request)).toMatchObject({ value: admitted });
+  expect(node.seat.guardAll([request])).toMatchObject({ value: { parts: [admitted] } });
+  await node.seat.release([left.rangeId]);
+  expect(["apple", "pear"].map((key) => node.seat.isHeld("kv", key))).toEqual([false, true]);
+});

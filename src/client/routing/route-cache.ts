@@ -70,7 +70,7 @@ export class RouteCache {
    */
   peek(key: Key): CachedRoute | undefined {
     const { map, terms } = this.#known;
-    return map.find(positionOf(terms.hashFunction, keyToBytes(key)));
+    return map.find(positionOf(terms.hashFunction, key));
   }
 
   /**
