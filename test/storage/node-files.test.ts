@@ -39,15 +39,16 @@ test("a full disk is named, at a write and at a sync", async () => {
 
 test("a file that the server's user may not read is named", async () => {
   await withTempDir(async (dir) => {
-    chmodSync(dir, 0o755);
     writeFileSync(join(dir, "file"), "secret");
     chmodSync(join(dir, "file"), 0o000);
+    chmodSync(dir, 0o555);
     const files = new NodeFileStore(dir);
     await asOrdinaryUser(async () => {
       await storageErrorOf(files.readWhole("file"), "permissionDenied");
       await storageErrorOf(files.openForRead("file"), "permissionDenied");
       await storageErrorOf(files.openForAppend("new"), "permissionDenied");
     });
+    chmodSync(dir, 0o700);
     expect(existsSync(join(dir, "new"))).toBe(false);
   });
 });
