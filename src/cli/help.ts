@@ -26,6 +26,16 @@ export const HELP_STYLE: HelpConfiguration = {
   styleTitle: (title: string) => styleText("bold", title, { validateStream: false }),
 };
 
+/** The global options that take a value. A test compares this with the program. */
+export const GLOBAL_VALUE_FLAGS: readonly string[] = ["-o", "--output", "--endpoints", "--timeout"];
+
+/** The words of a command line without options and the values of global options. */
+export function commandWords(argv: readonly string[]): readonly string[] {
+  return argv.filter(
+    (word, at) => !word.startsWith("-") && !GLOBAL_VALUE_FLAGS.includes(argv[at - 1] ?? ""),
+  );
+}
+
 /** The verb that a command line names, as far as it names one: for "`cadastre X --help`". */
 export function commandPath(program: Command, argv: readonly string[]): string {
   const path = [program.name()];

@@ -5,7 +5,7 @@
 import { standardOutput } from "../server/background-output.ts";
 import { within } from "../server/system.ts";
 import { EXIT } from "../wire/errors.ts";
-import { COMMANDS } from "./command-table.ts";
+import { loadCommands } from "./command-loaders.ts";
 import type { TextSink } from "./context.ts";
 import { runCli } from "./program.ts";
 
@@ -30,7 +30,7 @@ export async function main(argv: readonly string[]): Promise<number> {
     stderr: sinkOf(process.stderr),
     env: process.env,
     cwd: process.cwd(),
-    commands: COMMANDS,
+    commands: await loadCommands(argv),
     onService: () => {
       isService = true;
     },

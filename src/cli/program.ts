@@ -13,8 +13,9 @@ import {
   type GlobalOptions,
   type TextSink,
 } from "./context.ts";
+import { etcdHint } from "./etcd-hints.ts";
 import { failureJson, failureLine, failureOf, usageError, type Failure } from "./failure.ts";
-import { addExamples, commandPath, HELP_STYLE } from "./help.ts";
+import { addExamples, commandPath, commandWords, HELP_STYLE } from "./help.ts";
 import { printableSink } from "./render/printable-sink.ts";
 
 /** What a run of the program is given of the world. */
@@ -203,7 +204,8 @@ function mistakeOf(error: CommanderError, program: Command, argv: readonly strin
   const [first = "", suggestion] = message.split("\n");
   const nearMiss = suggestion?.replace(/^\((.*)\)$/, "$1");
   const help = `\`${commandPath(program, argv)} --help\` shows what it takes`;
-  return usageError(first, nearMiss ?? help);
+  const hint = error.code === "commander.unknownCommand" ? etcdHint(commandWords(argv)) : undefined;
+  return usageError(first, hint ?? nearMiss ?? help);
 }
 
 function asksForJson(argv: readonly string[]): boolean {

@@ -26,7 +26,7 @@ export const LOADER_OPTIONS: Readonly<Options> = {
   oneofs: true,
 };
 
-/** The definitions of a proto file, such as "cadastre/peer/v1/peer.proto". */
-export function loadProto(path: string): PackageDefinition {
-  return loadSync(path, LOADER_OPTIONS);
+/** The definitions of proto files, such as "cadastre/peer/v1/peer.proto". */
+export function loadProto(...paths: readonly string[]): PackageDefinition {
+  return loadSync([...paths], LOADER_OPTIONS);
 }

@@ -18,9 +18,8 @@ export const PUBLIC_PROTO_FILES: readonly string[] = [
   "google/rpc/error_details.proto",
 ];
 
-const definitions: PackageDefinition = Object.fromEntries(
-  PUBLIC_PROTO_FILES.flatMap((file) => Object.entries(loadProto(file))),
-);
+/** In one call, so that the imports they share are parsed once. */
+const definitions: PackageDefinition = loadProto(...PUBLIC_PROTO_FILES);
 
 /** The two ways between a message's plain form and bytes. Deserializing throws on bad bytes. */
 export interface Serializer<In, Out> {

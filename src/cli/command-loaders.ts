@@ -1,0 +1,45 @@
+// The command table: every top-level command of the CLI, in the order of `cadastre --help`. A new
+// file in commands/ is added here and nowhere else. Each command is imported on demand, because
+// loading modules is most of what a short command costs.
+import { PROCESS_WORLD as world } from "./connect.ts";
+import type { CommandModule } from "./context.ts";
+import { commandWords } from "./help.ts";
+
+const LOADERS: Readonly<Record<string, () => Promise<CommandModule>>> = {
+  dev: async () => (await import("./commands/dev.ts")).devCommand(),
+  serve: async () => (await import("./commands/serve.ts")).serveCommand,
+  router: async () => (await import("./commands/router.ts")).routerCommand(world),
+  status: async () => (await import("./commands/status.ts")).statusCommand(world),
+  cluster: async () => (await import("./commands/cluster.ts")).clusterCommand(world),
+  keyspace: async () => (await import("./commands/keyspace.ts")).keyspaceCommand(world),
+  node: async () => (await import("./commands/node.ts")).nodeCommand(world),
+  range: async () => (await import("./commands/range.ts")).rangeCommand(world),
+  route: async () => (await import("./commands/route.ts")).routeCommand(world),
+  grant: async () => (await import("./commands/grant.ts")).grantCommand(world),
+  release: async () => (await import("./commands/release.ts")).releaseCommand(world),
+  split: async () => (await import("./commands/split.ts")).splitCommand(world),
+  merge: async () => (await import("./commands/merge.ts")).mergeCommand(world),
+  watch: async () => (await import("./commands/watch.ts")).watchCommand(world),
+  top: async () => (await import("./commands/top.ts")).topCommand(world),
+  demo: async () => (await import("./commands/demo.ts")).demoCommand(world),
+  explain: async () => (await import("./commands/explain.ts")).explainCommand(world),
+  import: async () => (await import("./commands/import.ts")).importCommand(world),
+  completion: async () => (await import("./commands/completion.ts")).completionCommand,
+  version: async () => (await import("./commands/version.ts")).versionCommand(world),
+};
+
+/**
+ * Loads the commands that this command line needs. If it names no known command, that is all of
+ * them: help and spelling suggestions list every command. Completion walks them all as well.
+ */
+export function loadCommands(argv: readonly string[]): Promise<CommandModule[]> {
+  const [named = ""] = commandWords(argv);
+  // In `cadastre --help status`, the help is that of the whole program.
+  const asksForHelp = argv.includes("--help") || argv.includes("-h");
+  const needsAll = asksForHelp || named === "completion" || !Object.hasOwn(LOADERS, named);
+  // `version` also registers the global option --version.
+  const needed = Object.entries(LOADERS).filter(
+    ([name]) => needsAll || name === named || name === "version",
+  );
+  return Promise.all(needed.map(([, load]) => load()));
+}
