@@ -30,6 +30,7 @@ const LONGER_FILES: Record<string, Exemption> = {};
 /** Files of src that something outside src starts or imports. */
 const ENTRY_POINTS: Record<string, string> = {
   "src/cli/main.ts": "loaded by cadastre.cjs, the binary",
+  "src/cli/command-table.ts": "the whole command tree, for tests and generated documentation",
   "src/index.ts": "the public entry point cadastre",
   "src/client/index.ts": "the public entry point cadastre/client",
   "src/client/grpc/index.ts": "the public entry point cadastre/client/grpc",

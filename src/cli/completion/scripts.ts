@@ -43,7 +43,9 @@ function __cadastre_complete
     set -e words[1]
     set -l lines ($program completion words -- $words "$typed" 2>/dev/null)
     if test "$lines[1]" = ${FILES}
-        __fish_complete_path "$typed"
+        set -l flag (string match -r -- '^--[^=]*=' "$typed")
+        set -l path (string replace -r -- '^--[^=]*=' '' "$typed")
+        string join \\n -- "$flag"(__fish_complete_path "$path")
     else
         string join \\n -- $lines
     end
