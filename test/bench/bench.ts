@@ -55,8 +55,8 @@ interface ScenarioHead {
 export type Scenario = ScenarioHead &
   (
     | { readonly run: (bench: Bench) => Promise<readonly Finding[]> }
-    /** Without any server. */
-    | { readonly runAlone: (sizes: Sizes) => Promise<readonly Finding[]> }
+    /** Without the shared servers. */
+    | { readonly runAlone: (sizes: Sizes, cleanups: Cleanups) => Promise<readonly Finding[]> }
   );
 
 /** Something that goes on by itself until it is stopped. */

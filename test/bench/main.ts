@@ -90,7 +90,7 @@ async function runScenario(
     say(`${scenario.name}: starting`);
     const findings = await ("run" in scenario
       ? scenario.run(defined(pair, "it has servers"))
-      : scenario.runAlone(sizes));
+      : scenario.runAlone(sizes, cleanups));
     return scenario.rows.map((head, at) => rowOf(head, findings[at]));
   } catch (error) {
     const why = error instanceof Error ? error.message : String(error);

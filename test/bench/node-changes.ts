@@ -6,7 +6,9 @@
 
 import { Fleet } from "../../src/cli/demo/tour/fleet.ts";
 import { type Cadastre, connect, type Routes } from "../../src/index.ts";
-import type { Bench, Finding, Scenario } from "./bench.ts";
+import type { Finding, Scenario, Sizes } from "./bench.ts";
+import type { Cleanups } from "./cleanups.ts";
+import { OurCluster } from "./our-cluster.ts";
 import { freeBasePort } from "./ports.ts";
 import { delay, eventually, temporaryFolder } from "./processes.ts";
 import { overRounds } from "./results.ts";
@@ -28,7 +30,7 @@ export const nodeFailover: Scenario = {
       budget: { kind: "atMost", limit: 2 },
     },
   ],
-  run: (bench) => withRig(bench, "failover", measureFailover),
+  runAlone: (sizes, cleanups) => withRig(sizes, cleanups, measureFailover),
 };
 
 export const nodeDrain: Scenario = {
@@ -48,11 +50,11 @@ export const nodeDrain: Scenario = {
       budget: { kind: "none" },
     },
   ],
-  run: (bench) => withRig(bench, "drain", measureDrain),
+  runAlone: (sizes, cleanups) => withRig(sizes, cleanups, measureDrain),
 };
 
 interface Rig {
-  readonly bench: Bench;
+  readonly sizes: Sizes;
   readonly cadastre: Cadastre;
   readonly fleet: Fleet;
   readonly routes: Routes;
@@ -69,8 +71,8 @@ interface Probe {
 }
 
 async function measureFailover(rig: Rig): Promise<readonly Finding[]> {
-  const { bench, fleet, ids } = rig;
-  const { ownerLeaseMs, rounds } = bench.sizes;
+  const { fleet, ids, sizes } = rig;
+  const { ownerLeaseMs, rounds } = sizes;
   const seconds: number[] = [];
   for (let round = 0; round < rounds; round++) {
     const victim = ids[round % ids.length] ?? "";
@@ -84,7 +86,6 @@ async function measureFailover(rig: Rig): Promise<readonly Finding[]> {
     // A range is back with the end of the request that waited for it.
     const servedMs = Math.max(...moved.map((probes) => slowest(probes).endMs));
     seconds.push((servedMs - killedMs - ownerLeaseMs) / 1_000);
-    bench.say(`node-failover: served again after ${(servedMs - killedMs).toFixed(0)} ms`);
     if (round + 1 < rounds) await fleet.start(victim).then(() => fleet.balanced(ids));
   }
   const ours = { value: Math.max(...seconds), spread: spreadOf(seconds) };
@@ -95,9 +96,9 @@ async function measureFailover(rig: Rig): Promise<readonly Finding[]> {
 }
 
 async function measureDrain(rig: Rig): Promise<readonly Finding[]> {
-  const { bench, cadastre, fleet, ids } = rig;
+  const { cadastre, fleet, ids, sizes } = rig;
   const { ownership } = cadastre.client;
-  const { rounds } = bench.sizes;
+  const { rounds } = sizes;
   const failures: number[] = [];
   const pausesMs: number[] = [];
   let requests = 0;
@@ -164,28 +165,31 @@ function slowest(probes: readonly Probe[]): Probe {
   return probe;
 }
 
-function methodOf({ bench }: Rig): string {
+function methodOf({ sizes }: Rig): string {
   return (
     `3 node processes on one shared store, ${RANGES} ranges, leases of ` +
-    `${bench.sizes.ownerLeaseMs} ms, each range read by routes.fetch every ${PROBE_PAUSE_MS} ms`
+    `${sizes.ownerLeaseMs} ms, each range read by routes.fetch every ${PROBE_PAUSE_MS} ms`
   );
 }
 
+/** On a cluster of its own: the nodes that other scenarios leave behind would be given ranges. */
 async function withRig(
-  bench: Bench,
-  keyspace: string,
+  sizes: Sizes,
+  cleanups: Cleanups,
   measure: (rig: Rig) => Promise<readonly Finding[]>,
 ): Promise<readonly Finding[]> {
-  const endpoints = bench.ours.servers.map(({ grpc }) => grpc);
+  const keyspace = "kv";
+  const cluster = await OurCluster.start(cleanups);
+  const endpoints = cluster.servers.map(({ grpc }) => grpc);
   const cadastre = connect(endpoints);
-  const folder = temporaryFolder(keyspace, bench.cleanups);
+  const folder = temporaryFolder(keyspace, cleanups);
   const firstPort = await freeBasePort([0, 1, 2, 3]);
   const fleet = new Fleet({ client: cadastre.client, endpoints, keyspace, folder, firstPort });
-  const close = bench.cleanups.add(() => cadastre.close().then(() => fleet.close()));
+  const close = cleanups.add(() => cadastre.close().then(() => fleet.close()));
   try {
-    const leaseMs = bench.sizes.ownerLeaseMs;
+    const leaseMs = sizes.ownerLeaseMs;
     await cadastre.ensureKeyspace(keyspace, { partitions: RANGES, data: "shared", leaseMs });
-    const ids = ["a", "b", "c"].map((name) => `${keyspace}-${name}`);
+    const ids = ["a", "b", "c"];
     await fleet.start(...ids);
     await fleet.balanced(ids);
     const routes = await cadastre.routes(keyspace);
@@ -193,8 +197,9 @@ async function withRig(
     for (let at = 0; at < 100 * RANGES; at++) {
       byRange.set(routes.peek(`key-${at}`)?.descriptor.rangeId, `key-${at}`);
     }
-    return await measure({ bench, cadastre, fleet, routes, ids, keys: [...byRange.values()] });
+    return await measure({ sizes, cadastre, fleet, routes, ids, keys: [...byRange.values()] });
   } finally {
     await close();
+    await cluster.stop();
   }
 }
