@@ -61,7 +61,7 @@ export class FencedTable implements Store, EpochMemory {
     if (this.#judge(token, key) === undefined) await this.remember([token]);
     const stale = this.#judge(token, key);
     if (stale !== undefined) return failed(stale);
-    const value = await this.#db.get(valueKey(token.keyspace, key));
+    const value = await this.#db.get(valueKey(token, key));
     return ok(value === undefined ? undefined : Buffer.from(value, "base64"));
   }
 
@@ -72,10 +72,10 @@ export class FencedTable implements Store, EpochMemory {
       const earlier = await this.#earlierAnswer(operation);
       if (earlier !== undefined) return earlier;
 
-      const { epoch, keyspace } = token;
+      const { epoch } = token;
       const change = this.#epochs.changeFor([token]);
       const batch = this.#batchOf(change);
-      batch.put(valueKey(keyspace, key), Buffer.from(value).toString("base64"));
+      batch.put(valueKey(token, key), Buffer.from(value).toString("base64"));
       batch.put(operationKey(operation), JSON.stringify({ sequence: operation.sequence, epoch }));
       await batch.write({ sync: true });
       this.#epochs.apply(change);
@@ -138,8 +138,10 @@ export class FencedTable implements Store, EpochMemory {
   }
 }
 
-function valueKey(keyspace: string, key: Bytes): string {
-  return `value/${keyspace}/${Buffer.from(key).toString("hex")}`;
+/** A keyspace that took a deleted one's name has another floor, so it sees none of its values. */
+function valueKey({ epochFloor, keyspace }: FenceToken, key: Bytes): string {
+  const generation = (epochFloor ?? 0) === 0 ? "" : `@${epochFloor}`;
+  return `value/${keyspace}${generation}/${Buffer.from(key).toString("hex")}`;
 }
 
 /** One record for each client, since it has one write under way at a time. */

@@ -94,10 +94,12 @@ export function serveKeyValue(service: KeyValueService, address: string): Promis
 function readClaim(claim: Claim__Output | null, key: Bytes): Result<Claim, Refusal> {
   const epoch = Number(claim?.epoch);
   if (claim === null || !Number.isSafeInteger(epoch)) return invalid("epoch", "is out of bounds");
+  const floor = Number(claim.epochFloor);
+  if (floor > epoch) return invalid("epoch_floor", "is above the epoch");
   if (key.length > KEY_BYTES_MAX) return invalid("key", "is too long");
   const { endKey, keyspace, nodeId, startKey } = claim;
   const span = { startKey, endKey: endKey.length === 0 ? undefined : endKey };
-  return ok({ keyspace, nodeId, span, epoch: epoch as Epoch });
+  return ok({ keyspace, nodeId, span, epoch: epoch as Epoch, epochFloor: floor as Epoch });
 }
 
 function invalid(field: string, problem: string): Result<never, Refusal> {
@@ -149,6 +151,7 @@ export class KeyValueStub {
   }
 }
 
-function claimToWire({ epoch, keyspace, nodeId, span }: Claim): WireClaim {
-  return { keyspace, epoch, nodeId, startKey: span.startKey, endKey: span.endKey ?? NO_BYTES };
+function claimToWire({ epoch, epochFloor, keyspace, nodeId, span }: Claim): WireClaim {
+  const { startKey, endKey = NO_BYTES } = span;
+  return { keyspace, epoch, epochFloor: epochFloor ?? 0, nodeId, startKey, endKey };
 }

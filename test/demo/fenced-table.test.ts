@@ -115,3 +115,13 @@ test("behind a write that the disk has rejected none is acknowledged", async () 
   await restart();
   expect(await table.put(token(10), write("k", "blue", 3))).toMatchObject({ ok: true });
 });
+
+test("a keyspace with the name of a deleted one sees none of its values", async () => {
+  await table.put(token(10), write("b", "old"));
+  const reborn = { ...token(30), epochFloor: 20 as Epoch };
+  expect(await table.get(reborn, utf8ToBytes("b"))).toEqual({ ok: true, value: undefined });
+  await table.put(reborn, write("b", "new", 2));
+  await restart();
+  const later = { ...reborn, epoch: 31 as Epoch };
+  expect(await table.get(later, utf8ToBytes("b"))).toEqual({ ok: true, value: Buffer.from("new") });
+});

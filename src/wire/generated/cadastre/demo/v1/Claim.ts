@@ -8,6 +8,7 @@ export interface Claim {
   'nodeId'?: (string);
   'startKey'?: (Buffer | Uint8Array | string);
   'endKey'?: (Buffer | Uint8Array | string);
+  'epochFloor'?: (number | string | Long);
 }
 
 export interface Claim__Output {
@@ -16,4 +17,5 @@ export interface Claim__Output {
   'nodeId': (string);
   'startKey': (Buffer);
   'endKey': (Buffer);
+  'epochFloor': (string);
 }
