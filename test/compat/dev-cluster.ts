@@ -1,0 +1,113 @@
+/**
+ * A `cadastre dev` cluster of one build, and the CLI and library of a build to talk to it.
+ * `cleanUp` of integration/cli/processes.ts ends whatever is started here.
+ */
+
+import { readFileSync } from "node:fs";
+import path from "node:path";
+import { pathToFileURL } from "node:url";
+import type * as clientGrpc from "../../src/client/grpc/index.ts";
+import type * as demoClient from "../../src/demo/client.ts";
+import type * as demoNode from "../../src/demo/node.ts";
+import type * as fence from "../../src/fence/index.ts";
+import { readClusterFile } from "../../src/cli/dev/cluster-file.ts";
+import { freeClusterPort, type Running, start, until } from "../integration/cli/processes.ts";
+import { ROOT, type ServerAddresses } from "../integration/support/real-cluster.ts";
+import { type Build, buildAt } from "./released-build.ts";
+
+export const TODAY: Build = buildAt(ROOT);
+export const WAIT_MS = 60_000;
+
+export interface Finished {
+  readonly exit: number | null;
+  readonly stdout: string;
+  readonly stderr: string;
+}
+
+export class DevCluster {
+  readonly build: Build;
+  readonly folder: string;
+  readonly launcher: Running;
+  readonly endpoints: readonly string[];
+
+  private constructor(build: Build, folder: string, launcher: Running) {
+    this.build = build;
+    this.folder = folder;
+    this.launcher = launcher;
+    this.endpoints = this.file.servers.map(({ grpc }) => grpc);
+  }
+
+  /**
+   * Starts three servers, with the data that the folder may hold already. They take free ports
+   * unless a base port is given; while one of those is in use, this waits for it.
+   */
+  static async start(build: Build, folder: string, port?: number): Promise<DevCluster> {
+    const basePort = port ?? (await freeClusterPort());
+    const words = ["dev", "--data-dir", folder, "--base-port", String(basePort)];
+    let launcher = start(build.binary, words);
+    const isReady = async (): Promise<boolean> => {
+      if (launcher.child.exitCode === null) return readClusterFile(folder) !== undefined;
+      await launcher.ended;
+      const output = launcher.output();
+      if (!output.includes("give other ports")) throw new Error(`dev ended:\n${output}`);
+      launcher = start(build.binary, words);
+      return false;
+    };
+    await until(isReady, `the cluster at port ${basePort} is ready`, WAIT_MS);
+    return new DevCluster(build, folder, launcher);
+  }
+
+  /** cluster.json as it is now. */
+  get file(): { readonly servers: readonly (ServerAddresses & { readonly pid: number })[] } {
+    const text = readFileSync(path.join(this.folder, "cluster.json"), "utf8");
+    return JSON.parse(text) as DevCluster["file"];
+  }
+
+  /** Starts a verb. `line` is split at spaces; `more` are further words, such as paths. */
+  spawn(line: string, ...more: string[]): Running {
+    const env = { CADASTRE_ENDPOINTS: this.endpoints.join() };
+    return start(this.build.binary, [...line.split(" "), ...more, "--timeout", "30s"], { env });
+  }
+
+  async run(line: string, ...more: string[]): Promise<Finished> {
+    const running = this.spawn(line, ...more);
+    let stdout = "";
+    running.child.stdout?.on("data", (text: string) => (stdout += text));
+    const { code } = await running.ended;
+    return { exit: code, stdout, stderr: running.stderr() };
+  }
+
+  /** Runs a verb that must succeed. */
+  async must(line: string, ...more: string[]): Promise<string> {
+    const { exit, stderr, stdout } = await this.run(line, ...more);
+    if (exit !== 0) throw new Error(`"${line}" exited with ${exit}: ${stderr}${stdout}`);
+    return stdout;
+  }
+
+  /** Starts `node run` or `demo node`, and waits until it can be granted ranges. */
+  async startNode(line: string, dataDir: string): Promise<Running> {
+    const node = this.spawn(line, "--data-dir", dataDir);
+    await untilSaid(node, "session open");
+    return node;
+  }
+}
+
+export async function untilSaid(running: Running, text: string): Promise<void> {
+  const hasEnded = (): boolean => running.child.exitCode !== null;
+  await until(() => running.output().includes(text) || hasEnded(), `"${text}" is said`, WAIT_MS);
+  await running.says(text);
+}
+
+/** A compiled module of a build, by its path below dist. The caller states its type. */
+export async function moduleOf<Module>(build: Build, file: string): Promise<Module> {
+  return (await import(pathToFileURL(path.join(build.root, "dist", file)).href)) as Module;
+}
+
+export type Library = typeof clientGrpc & typeof fence & typeof demoClient & typeof demoNode;
+
+/** The client, fence and demo of a build, under today's types: use only what that build has. */
+export async function libraryOf(build: Build): Promise<Library> {
+  const files = ["client/grpc/index.js", "fence/index.js", "demo/client.js", "demo/node.js"];
+  const modules = await Promise.all(files.map((file) => moduleOf<object>(build, file)));
+  return Object.assign({}, ...modules) as Library;
+}

@@ -1,0 +1,145 @@
+// Every released export is still there, and a program typed against it still compiles.
+import { spawnSync } from "node:child_process";
+import { mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import path from "node:path";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { cleanUp, freshFolder } from "../integration/cli/processes.ts";
+import { moduleOf, TODAY } from "./dev-cluster.ts";
+import { type Build, releasedBuild } from "./released-build.ts";
+
+/** Types that callers write, so today's must accept every released value. Callers read the rest. */
+const INPUTS = /(Options|Input|Request)$|^(Clock|Timers|MapStore|EpochMemory|ClockSources)$/;
+/** Options whose values callers get from the library itself, so they grow with it. */
+const LIBRARY_MADE = '"client" | "channels"';
+/** Unions that callers only read, and that may gain members. */
+const OPEN_UNIONS: Readonly<Record<string, string>> = { "storage/errors": "StorageErrorCode" };
+const SERVICES = ["directory", "ownership", "keyspaces", "cluster"];
+
+let released: Build;
+
+beforeAll(async () => {
+  released = await releasedBuild();
+}, 120_000);
+afterAll(cleanUp);
+
+function exportsOf({ root }: Build): Record<string, string | { readonly default: string }> {
+  const text = readFileSync(path.join(root, "package.json"), "utf8");
+  return (JSON.parse(text) as { exports: ReturnType<typeof exportsOf> }).exports;
+}
+
+/** The released entry points, as paths below dist. */
+function entryPoints(): string[] {
+  return Object.values(exportsOf(released)).flatMap((target) =>
+    typeof target === "string" ? [] : [target.default.replace("./dist/", "")],
+  );
+}
+
+test("every released entry point exports every value that it did", async () => {
+  expect(exportsOf(TODAY)).toMatchObject(exportsOf(released));
+  const kindsIn = async (build: Build, file: string): Promise<object> => {
+    const values = Object.entries(await moduleOf<object>(build, file));
+    return Object.fromEntries(values.map(([name, value]) => [name, typeof value]));
+  };
+  expect(entryPoints()).toHaveLength(6);
+  for (const file of entryPoints()) {
+    expect(await kindsIn(TODAY, file), file).toMatchObject(await kindsIn(released, file));
+  }
+});
+
+test("today's declarations can stand in for the released ones", { timeout: 120_000 }, async () => {
+  const folder = freshFolder();
+  copyDeclarations(released, path.join(folder, "old"));
+  copyDeclarations(TODAY, path.join(folder, "today"));
+  for (const [file, name] of Object.entries(OPEN_UNIONS)) widen(folder, file, name);
+  const lines = await Promise.all(entryPoints().map(checksOf));
+  const program = [...lines.flat(), ...requestChecks()];
+  expect(program.length).toBeGreaterThan(150);
+  expect(compile(folder, program)).toEqual([]);
+  const wrong = 'const wrong: old0.Attempt = {} as Omit<today0.Attempt, "reason">;';
+  expect(compile(folder, [...program, wrong])).toHaveLength(1);
+});
+
+/** Private fields and unique symbols would make equal types of two builds incompatible. */
+function copyDeclarations({ root }: Build, target: string): void {
+  const dist = path.join(root, "dist");
+  for (const file of readdirSync(dist, { recursive: true, encoding: "utf8" })) {
+    if (!file.endsWith(".d.ts")) continue;
+    const text = readFileSync(path.join(dist, file), "utf8")
+      .replaceAll(/^ +#private;$/gm, "")
+      .replaceAll(/const (\w+): unique symbol/g, 'const $1: "$1"');
+    mkdirSync(path.dirname(path.join(target, file)), { recursive: true });
+    writeFileSync(path.join(target, file), text);
+  }
+}
+
+/** Adds today's members to a released union. */
+function widen(folder: string, file: string, name: string): void {
+  const old = path.join(folder, "old", `${file}.d.ts`);
+  const today = JSON.stringify(path.join(folder, "today", `${file}.js`));
+  const text = readFileSync(old, "utf8");
+  writeFileSync(old, text.replace(`type ${name} =`, `$& import(${today}).${name} |`));
+}
+
+/** One line of TypeScript for each export, which compiles only if that export is compatible. */
+async function checksOf(file: string, at: number): Promise<string[]> {
+  const [old, today] = [`old${at}`, `today${at}`];
+  const values = Object.keys(await moduleOf<object>(released, file));
+  const lines = [
+    `import * as ${old} from "./old/${file}";`,
+    `import * as ${today} from "./today/${file}";`,
+    ...values.map((name) => `${today}.${name} satisfies typeof ${old}.${name};`),
+  ];
+  for (const name of exportedNames(file).filter((one) => !values.includes(one))) {
+    const [was, is] = [old, today].map((build) => `${build}.${name}${GENERICS[name] ?? ""}`);
+    if (!INPUTS.test(name)) lines.push(`(value: ${is}): ${was} => value;`);
+    else {
+      lines.push(`(value: Omit<${was}, ${LIBRARY_MADE}>): Omit<${is}, ${LIBRARY_MADE}> => value;`);
+      lines.push(`(field: keyof ${was}): keyof ${is} => field;`);
+    }
+  }
+  return lines;
+}
+
+const GENERICS: Readonly<Record<string, string>> = {
+  Result: "<string, number>",
+  Routed: "<string>",
+  Send: "<string>",
+  BucketScan: "<old4.KeyedRow>",
+  SpanReader: "<old4.KeyedRow>",
+};
+
+function exportedNames(file: string): string[] {
+  const declarations = path.join(released.root, "dist", file.replace(/\.js$/, ".d.ts"));
+  const lists = readFileSync(declarations, "utf8").matchAll(/^export (?:type )?\{(.*?)\}/gm);
+  return [...lists].flatMap(([, list = ""]) => list.match(/\w+(?=\s*(,|$))/g) ?? []);
+}
+
+/** Parameters are compared loosely above, so the requests of the client's methods get a check. */
+function requestChecks(): string[] {
+  return SERVICES.map((service) => {
+    const [was, is] = ["old0", "today0"].map((build) => `${build}.Client["${service}"]`);
+    const requests = (of = ""): string => `{ [M in keyof ${was}]: Parameters<${of}[M]>[0] }`;
+    return `(requests: ${requests(was)}): ${requests(is)} => requests;`;
+  });
+}
+
+/** The compiler's errors, each with the line that it is about. */
+function compile(folder: string, program: readonly string[]): string[] {
+  const modules = path.join(TODAY.root, "node_modules");
+  if (!readdirSync(folder).includes("node_modules")) {
+    symlinkSync(modules, path.join(folder, "node_modules"));
+  }
+  writeFileSync(path.join(folder, "package.json"), '{"type": "module"}');
+  writeFileSync(path.join(folder, "check.ts"), program.join("\n"));
+  // A function that takes a Client takes today's, which has more methods than the released one.
+  const flags = "--noEmit --strict --strictFunctionTypes false --skipLibCheck --module nodenext";
+  const words = [path.join(modules, "typescript/bin/tsc"), ...flags.split(" "), "--types", "node"];
+  const run = spawnSync(process.execPath, [...words, "check.ts"], {
+    cwd: folder,
+    encoding: "utf8",
+  });
+  return `${run.stdout}${run.stderr}`
+    .split(/^(?=\S)/m)
+    .filter((error) => error.trim() !== "")
+    .map((error) => `${program[Number(/^check\.ts\((\d+)/.exec(error)?.[1]) - 1]}\n${error}`);
+}

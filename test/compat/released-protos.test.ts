@@ -1,0 +1,34 @@
+// The protos are compatible with the released ones, on the wire and in generated code.
+import { spawnSync } from "node:child_process";
+import path from "node:path";
+import { expect, test } from "vitest";
+import { ROOT } from "../integration/support/real-cluster.ts";
+import { releasedBuild } from "./released-build.ts";
+
+/** The release had no package options, and code for Go could not be generated without them. */
+const ADDED_OPTIONS = [
+  "FILE_SAME_GO_PACKAGE",
+  "FILE_SAME_JAVA_MULTIPLE_FILES",
+  "FILE_SAME_JAVA_OUTER_CLASSNAME",
+  "FILE_SAME_JAVA_PACKAGE",
+  "FILE_SAME_OBJC_CLASS_PREFIX",
+];
+const CONFIG = JSON.stringify({
+  version: "v1",
+  breaking: { use: ["FILE"], except: ADDED_OPTIONS },
+});
+
+function breaking(protos: string, against: string): { status: number | null; output: string } {
+  const buf = path.join(ROOT, "node_modules/@bufbuild/buf/bin/buf");
+  const words = [buf, "breaking", protos, "--against", against, "--config", CONFIG];
+  const { status, stderr, stdout } = spawnSync(process.execPath, words, { encoding: "utf8" });
+  return { status, output: stdout + stderr };
+}
+
+test("buf finds no breaking change since the release", { timeout: 120_000 }, async () => {
+  const released = path.join((await releasedBuild()).root, "proto");
+  const today = path.join(ROOT, "proto");
+  expect(breaking(today, released)).toEqual({ status: 0, output: "" });
+  // In the other direction every addition is a removal, which shows that buf compared something.
+  expect(breaking(released, today).output).toContain('"hash_key"');
+});
