@@ -1,85 +1,161 @@
 /**
- * The README's tour, run as it stands, and what it promises about a killed leader: grants go on, no
- * acknowledged grant is lost, no epoch goes back, the watch goes on without gap or repeat.
+ * The README and the tutorial, followed as they stand in a copy of the checkout with other ports.
+ * And what they promise about a killed leader: grants go on, no acknowledged grant is lost, no
+ * epoch goes back, and a watch goes on without gap or repeat.
  */
 
-import { type ChildProcess, spawn } from "node:child_process";
-import { mkdir, mkdtemp, readFile, rm, symlink } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { cpSync, existsSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import path from "node:path";
-import { afterAll, beforeAll, expect, test } from "vitest";
-import { BINARY, freePorts, ROOT, until } from "../support/real-cluster.ts";
-import { missingLine, tourCommands, withFreePorts } from "./readme-commands.ts";
+import { afterEach, beforeEach, expect, test } from "vitest";
+import { cleanUp, freeClusterPort, freshFolder } from "../cli/processes.ts";
+import { freePorts, ROOT, until } from "../support/real-cluster.ts";
+import { missingLine, stepsOf } from "./steps.ts";
+import { COMMAND_TIMEOUT_MS, type Outcome, Terminal } from "./terminal.ts";
 
-const COMMAND_TIMEOUT_MS = 60_000;
+const PAGE_TIMEOUT_MS = 600_000;
+const CHECKOUT = ["package.json", "package-lock.json", "tsconfig.json", "dist", "proto", "src"];
+
+/** Commands that have a test of their own. */
+const RUN_BY: Readonly<Record<string, string>> = {
+  "npm install git+file:///path/to/cadastre": "test/integration/api/install.test.ts",
+  "npm test": "test/cli/bootstrap.test.ts",
+};
 
 let folder: string;
-const children: ChildProcess[] = [];
-let devOutput = "";
+let basePort: number;
+/** The first runs the cluster, the second everything else. */
+let first: Terminal;
+let second: Terminal;
 
-beforeAll(async () => {
-  folder = await mkdtemp(path.join(tmpdir(), "cadastre tour-"));
-  await mkdir(path.join(folder, "test"));
-  await symlink(path.join(ROOT, "test/fixtures"), path.join(folder, "test/fixtures"));
-  const [port] = await freePorts(1);
-  const dev = start(["dev", "--data-dir", ".cadastre", "--base-port", String(port)]);
-  dev.stdout?.on("data", (chunk: Buffer) => (devOutput += chunk.toString()));
-  dev.stderr?.on("data", (chunk: Buffer) => (devOutput += chunk.toString()));
-  await until(() => {
-    if (dev.exitCode !== null) throw new Error(devOutput);
-    return devOutput.includes("is ready");
-  }, COMMAND_TIMEOUT_MS);
+beforeEach(async () => {
+  folder = freshFolder();
+  for (const name of CHECKOUT) {
+    cpSync(path.join(ROOT, name), path.join(folder, name), { recursive: true });
+  }
+  symlinkSync(path.join(ROOT, "node_modules"), path.join(folder, "node_modules"));
+  basePort = await freeClusterPort();
+  [first, second] = [new Terminal(folder), new Terminal(folder)];
 });
 
-afterAll(async () => {
-  for (const child of children.toReversed()) await end(child);
-  await rm(folder, { recursive: true, force: true });
+afterEach(async () => {
+  await second.close();
+  await first.close();
+  await cleanUp();
 });
 
-test("every command of the README's tour does what the README shows", async () => {
-  const readme = await readFile(path.join(ROOT, "README.md"), "utf8");
-  const commands = withFreePorts(tourCommands(readme), await freePorts(8));
-  expect(commands.length).toBeGreaterThan(10);
-  for (const { words, isBackground, shown } of commands) {
-    if (isBackground) {
-      const child = start(words);
-      await firstOutput(child);
-      continue;
+test.each(["README.md", "docs/tutorial.md"])(
+  "every command and program of %s does what the page shows",
+  async (name) => {
+    const steps = stepsOf(await withFreePorts(readFileSync(path.join(ROOT, name), "utf8")));
+    expect(steps.length).toBeGreaterThan(5);
+    for (const step of steps) {
+      if (step.kind === "save") writeFileSync(path.join(folder, step.name), step.text);
+      else await follow(step.command, step.shown);
     }
-    await shows(words, shown);
-  }
-});
+  },
+  PAGE_TIMEOUT_MS,
+);
 
-test("the tour's promises hold when the leader is killed", async () => {
-  const watch = start(["watch", "--keyspace", "demo", "-o", "json"]);
-  const lines = collectJson(watch);
-  await until(() => lines.length > 0);
-  const before = await ranges();
-  const leader = await shardLeader();
-  await run(["dev", "kill", leader]);
-  const owners = ["node-1", "node-2"];
-  for (const [at, range] of before.entries()) {
-    await run(["release", "--range", range.rangeId, "--yes"]);
-    await run([
-      "grant",
-      "--keyspace",
-      "demo",
-      "--range",
-      range.rangeId,
-      "--to",
-      owners[at % 2] ?? "",
-    ]);
+test(
+  "grants and watches go on when the leader is killed",
+  async () => {
+    await startCluster();
+    const owners = ["node-1", "node-2"];
+    await cadastre("keyspace create demo --split-at g,m,t --data none");
+    for (const id of owners) await background(`node run ${id} --data-dir ${id}`);
+    await shows(`${BINARY} node list`, ["...", "node-1 1 open", "node-2 2 open"]);
+    await cadastre("grant --keyspace demo --all --to node-1,node-2");
+    const watch = await background("watch --keyspace demo -o json");
+    const lines = (): WatchLine[] => jsonLines(watch.output());
+    const before = await ranges();
+    const leader = await shardLeader();
+    await cadastre(`dev kill ${leader}`);
+    for (const [at, { rangeId }] of before.entries()) {
+      await cadastre(`release --range ${rangeId} --yes`);
+      await cadastre(`grant --keyspace demo --range ${rangeId} --to ${owners[at % 2]}`);
+    }
+    const after = await ranges();
+    expect(after.map(({ rangeId }) => rangeId)).toEqual(before.map(({ rangeId }) => rangeId));
+    for (const [at, { epoch }] of after.entries()) {
+      expect(Number(epoch)).toBeGreaterThan(Number(before[at]?.epoch));
+    }
+    await cadastre(`dev restart ${leader}`);
+    const granted = after.map(({ epoch }) => Number(epoch));
+    await until(() => Math.max(...granted) <= (lastRevision(lines()) ?? 0), COMMAND_TIMEOUT_MS);
+    expectWhole(lines(), after);
+  },
+  PAGE_TIMEOUT_MS,
+);
+
+// ---- Following a page.
+
+/** The cluster's ports keep their distances; each port of a storage node gets a free one. */
+async function withFreePorts(page: string): Promise<string> {
+  const nodePorts = [...new Set(page.match(/\b(?:760|800)\d\b/g))];
+  const free = await freePorts(nodePorts.length);
+  return page.replaceAll(/\b(?:74\d|760|800)\d\b/g, (port) =>
+    String(free[nodePorts.indexOf(port)] ?? basePort + Number(port) - 7400),
+  );
+}
+
+async function follow(command: string, shown: readonly string[]): Promise<void> {
+  const otherTest = RUN_BY[command];
+  if (otherTest !== undefined) expect(existsSync(path.join(ROOT, otherTest))).toBe(true);
+  else if (command === "npm start") await startCluster();
+  else if (command === "npm run demo") await shows(`${command} -- --base-port ${basePort}`, shown);
+  else if (command.endsWith(" &")) await printed(await second.type(command), shown);
+  else await shows(command, shown);
+}
+
+async function startCluster(): Promise<void> {
+  const cluster = await first.type(`npm start -- --base-port ${basePort} &`);
+  await printed(cluster, ["...", 'cadastre: cluster "dev" is ready']);
+}
+
+/** Waits until a command in the background has printed something, and all that is shown. */
+async function printed(outcome: Outcome, shown: readonly string[]): Promise<void> {
+  const isThere = (): boolean =>
+    outcome.output() !== "" && missingLine(shown, outcome.output()) === undefined;
+  await until(isThere, COMMAND_TIMEOUT_MS).catch(() => {
+    throw new Error(`expected:\n${shown.join("\n")}\nprinted:\n${outcome.output()}`);
+  });
+}
+
+/** Commands that only look are repeated until they show it, as a reader would repeat them. */
+async function shows(command: string, shown: readonly string[]): Promise<string> {
+  const onlyLooks = /cadastre\S* (route|node list|status)/.test(command);
+  const deadlineMs = performance.now() + (onlyLooks ? COMMAND_TIMEOUT_MS : 0);
+  const wantedExitCode = shown[0]?.startsWith("cadastre: ") === true ? 4 : 0;
+  for (;;) {
+    const outcome = await second.type(command);
+    // A new owner may need a moment more, and the demo's client says so.
+    const output = outcome.output().replaceAll(/^.*: TRANSIENT: .*\n/gm, "");
+    const missing = missingLine(shown, output);
+    if (missing === undefined && outcome.exitCode === wantedExitCode) return output;
+    if (performance.now() < deadlineMs) continue;
+    throw new Error(`${command}: exit ${outcome.exitCode}, missing ${missing}:\n${output}`);
   }
-  const after = await ranges();
-  expect(after.map(({ rangeId }) => rangeId)).toEqual(before.map(({ rangeId }) => rangeId));
-  for (const [at, { epoch }] of after.entries()) {
-    expect(Number(epoch)).toBeGreaterThan(Number(before[at]?.epoch));
-  }
-  await run(["dev", "restart", leader]);
-  const granted = after.map(({ epoch }) => Number(epoch));
-  await until(() => Math.max(...granted) <= (lastRevision(lines) ?? 0), COMMAND_TIMEOUT_MS);
-  expectWhole(lines, after);
-});
+}
+
+// ---- The killed leader.
+
+/** Without npx, which takes longer than most commands. */
+const BINARY = "node src/cli/cadastre.cjs";
+
+function cadastre(words: string): Promise<string> {
+  return shows(`${BINARY} ${words}`, []);
+}
+
+async function background(words: string): Promise<Outcome> {
+  const outcome = await second.type(`${BINARY} ${words} &`);
+  await printed(outcome, []);
+  return outcome;
+}
+
+function jsonLines(text: string): WatchLine[] {
+  const complete = text.split("\n").slice(0, -1);
+  return complete.map((line) => JSON.parse(line) as WatchLine);
+}
 
 interface RangeLine {
   readonly rangeId: string;
@@ -87,29 +163,18 @@ interface RangeLine {
 }
 
 async function ranges(): Promise<RangeLine[]> {
-  const { stdout } = await run(["range", "list", "demo", "-o", "json"]);
+  const stdout = await cadastre("range list demo -o json");
   const parsed = JSON.parse(stdout) as { ranges: { descriptor?: RangeLine; rangeId?: string }[] };
   return parsed.ranges.map((range) => (range.descriptor ?? range) as RangeLine);
 }
 
 async function shardLeader(): Promise<string> {
-  const { stdout } = await run(["status", "-o", "json"]);
+  const stdout = await cadastre("status -o json");
   const parsed = JSON.parse(stdout) as { groups: { group: number; leaderServerId: number }[] };
   return String(parsed.groups.find(({ group }) => group === 1)?.leaderServerId);
 }
 
 type WatchLine = Readonly<Record<string, unknown>>;
-
-function collectJson(child: ChildProcess): WatchLine[] {
-  const lines: WatchLine[] = [];
-  let rest = "";
-  child.stdout?.on("data", (chunk: Buffer) => {
-    const parts = (rest + chunk.toString()).split("\n");
-    rest = parts.pop() ?? "";
-    for (const part of parts) if (part !== "") lines.push(JSON.parse(part) as WatchLine);
-  });
-  return lines;
-}
 
 function lastRevision(lines: readonly WatchLine[]): number | undefined {
   const revisions = lines.map((line) => Number(line["revision"])).filter(Number.isFinite);
@@ -122,71 +187,4 @@ function expectWhole(lines: readonly WatchLine[], after: readonly RangeLine[]): 
   expect(revisions).toEqual(revisions.toSorted((a, b) => a - b));
   const told = JSON.stringify(lines);
   for (const { epoch } of after) expect(told).toContain(`"epoch":"${epoch}"`);
-}
-
-/** Runs a command until its output is as shown: owners need a moment to take their grants. */
-async function shows(words: readonly string[], shown: readonly string[]): Promise<void> {
-  const mayRepeat = ["route", "range", "node", "status"].includes(words[0] ?? "");
-  const deadlineMs = performance.now() + (mayRepeat ? 30_000 : 0);
-  for (;;) {
-    const { stdout, code } = await run(words, isRefusal(words, shown));
-    // A new owner may need a moment more, and its clients say so.
-    const lines = stdout.split("\n").filter((line) => !line.includes(": TRANSIENT: "));
-    const missing = missingLine(shown, lines.join("\n"));
-    if (missing === undefined) return;
-    if (performance.now() < deadlineMs) continue;
-    throw new Error(`cadastre ${words.join(" ")} (exit ${code}) lacks "${missing}":\n${stdout}`);
-  }
-}
-
-/** Exit code 4: `route` says by it that nobody owns the range; others show what was refused. */
-function isRefusal(words: readonly string[], shown: readonly string[]): boolean {
-  return words[0] === "route" || shown[0]?.startsWith("cadastre: ") === true;
-}
-
-async function run(
-  words: readonly string[],
-  mayBeRefused = false,
-): Promise<{ stdout: string; code: number | null }> {
-  const child = start(words);
-  let stdout = "";
-  let stderr = "";
-  child.stdout?.on("data", (chunk: Buffer) => (stdout += chunk.toString()));
-  child.stderr?.on("data", (chunk: Buffer) => (stderr += chunk.toString()));
-  const code = await new Promise<number | null>((resolve) => {
-    child.once("close", (exitCode) => resolve(exitCode));
-  });
-  if (code !== 0 && !(mayBeRefused && code === 4)) {
-    throw new Error(`cadastre ${words.join(" ")} ended with ${code}:\n${stdout}${stderr}`);
-  }
-  return { stdout: stdout + stderr, code };
-}
-
-function start(words: readonly string[]): ChildProcess {
-  const { CADASTRE_ENDPOINTS: _ignored, ...env } = process.env;
-  const child = spawn(process.execPath, [BINARY, ...words], {
-    cwd: folder,
-    env,
-    stdio: ["ignore", "pipe", "pipe"],
-  });
-  children.push(child);
-  return child;
-}
-
-function firstOutput(child: ChildProcess): Promise<void> {
-  return new Promise((resolve, reject) => {
-    child.stdout?.once("data", () => resolve());
-    child.once("exit", (code) => reject(new Error(`it ended with ${code}`)));
-  });
-}
-
-async function end(child: ChildProcess): Promise<void> {
-  if (child.exitCode !== null || child.signalCode !== null) return;
-  const exited = new Promise((resolve) => {
-    child.once("exit", resolve);
-  });
-  child.kill("SIGINT");
-  const timer = setTimeout(() => child.kill("SIGKILL"), 5_000);
-  await exited;
-  clearTimeout(timer);
 }
