@@ -1,0 +1,69 @@
+// The limits of the public API, from the constants that enforce them.
+
+import { BUCKETS_MAX } from "../../../src/keys/composite/buckets.ts";
+import { DEPTH_MAX } from "../../../src/keys/composite/tuple.ts";
+import { PARTITIONS_MAX } from "../../../src/keys/partitions.ts";
+import * as api from "../../../src/wire/limits.ts";
+import { bytes, count, duration, table } from "./table.ts";
+
+const characters = (value: number): string => `${count(value)} characters`;
+
+export function apiLimits(): string {
+  const values = [
+    ["key, or range boundary", bytes(api.KEY_BYTES_MAX)],
+    [
+      "name of a keyspace, node, zone, label, client or import",
+      `${characters(api.NAME_CHARS_MAX)} of \`A-Z a-z 0-9 _ . -\``,
+    ],
+    [
+      "addresses of a storage node",
+      `${api.ADDRESSES_MAX}, of ${characters(api.ADDRESS_CHARS_MAX)}`,
+    ],
+    [
+      "labels of a storage node",
+      `${api.LABELS_MAX}, with values of ${characters(api.LABEL_VALUE_CHARS_MAX)}`,
+    ],
+    ["keyspaces that a storage node names as those it serves", count(api.SERVED_KEYSPACES_MAX)],
+    ["reason for `grant --now`", characters(api.WHY_CHARS_MAX)],
+    ["reason for rejecting a split or merge", characters(api.REFUSAL_CHARS_MAX)],
+    [
+      "lease duration",
+      `${duration(api.LEASE_MS_MIN)} to ${duration(api.LEASE_MS_MAX)}; ` +
+        `default ${duration(api.LEASE_MS_DEFAULT)}`,
+    ],
+    [
+      "renewal interval",
+      `${duration(api.RENEW_MS_MIN)} to 1/${api.RENEWALS_PER_LEASE} of the lease`,
+    ],
+    ["delay before a range is reassigned", duration(api.REASSIGN_MS_MAX)],
+    ["partitions of a new hash keyspace", count(PARTITIONS_MAX)],
+    ["buckets of a bucketed key", count(BUCKETS_MAX)],
+    ["nesting of a tuple key", `${DEPTH_MAX} levels`],
+  ];
+  const requests = [
+    ["one request", bytes(api.REQUEST_BYTES_MAX)],
+    ["one response", bytes(api.ANSWER_BYTES_MAX)],
+    ["keys of a `LookupBatch`; ranges of a `Grant`, `Accept` or `Release`", count(api.ITEMS_MAX)],
+    [
+      "split keys of one call",
+      `${count(api.SPLIT_KEYS_MAX)}, and ${bytes(api.BULK_BYTES_MAX)} together`,
+    ],
+    ["keys and node ids of one part of an import", bytes(api.BULK_BYTES_MAX)],
+    ["spans that a renewal excludes", count(api.EXCEPT_MAX)],
+    ["earlier renewals that a renewal names", count(api.KNOWN_PAIRS_MAX)],
+    ["servers of each kind in one `ChangeMembers`", count(api.CHANGED_MEMBERS_MAX)],
+    ["records on a page", `${count(api.PAGE_SIZE_MAX)}; default ${count(api.PAGE_SIZE_DEFAULT)}`],
+    ["paths of a read mask", count(api.MASK_PATHS_MAX)],
+    ["page token", characters(api.PAGE_TOKEN_CHARS_MAX)],
+    ["resume token", bytes(api.RESUME_TOKEN_BYTES_MAX)],
+    ["watches that `ListWatches` returns", `the ${count(api.OPEN_WATCHES_MAX)} that lag most`],
+    [
+      "deadline of a call",
+      `longer ones are cut to ${duration(api.DEADLINE_MS_MAX)}; ` +
+        `default ${duration(api.DEADLINE_MS_DEFAULT)}`,
+    ],
+  ];
+  const head = ["what", "limit"];
+  const parts = ["## Names and values", table(head, values)];
+  return [...parts, "## Requests and responses", table(head, requests)].join("\n\n");
+}

@@ -1,0 +1,36 @@
+// The tables of metrics, from the text that /metrics serves.
+
+import { metricsText } from "../../../src/admin/metrics.ts";
+import { type RouterFacts, routerSurface } from "../../../src/router/surface.ts";
+import { FakePort } from "../../admin/fake-port.ts";
+import { code, table } from "./table.ts";
+
+export function serverMetrics(): string {
+  const times = { boundsSeconds: [], counts: [0], sumSeconds: 0 };
+  const shard = {
+    group: 1,
+    keyspaces: [{ name: "kv", placement: "auto" as const, rangeCount: 0, unownedCount: 0 }],
+    nodes: { up: 0 },
+    leaseExpiries: 0,
+    ownerChanges: { first: 0 },
+    moves: { assign: 0 },
+  };
+  const rpcs = [{ method: "Lookup", results: { OK: 0 }, times }];
+  const snapshot = { ...new FakePort().metrics(), clusterVersion: 2, placement: [shard], rpcs };
+  return seriesTable(metricsText(snapshot));
+}
+
+export function routerMetrics(): string {
+  const facts = { relay: { stalenessMs: 0 }, reads: { lookups: { cache: 0 } } };
+  return seriesTable(routerSurface(facts as unknown as RouterFacts).metricsText());
+}
+
+function seriesTable(text: string): string {
+  const series = text.matchAll(/^# HELP (\S+) (.*)\n# TYPE \S+ (\S+)\n(.*)/gm);
+  const rows = [...series].map(([, name = "", help = "", type = "", sample = ""]) => {
+    if (!sample.startsWith(name)) throw new Error(`give ${name} a sample, to show its labels`);
+    const labels = (sample.match(/\w+(?==")/g) ?? []).filter((label) => label !== "le");
+    return [code(name), type, labels.join(", "), help];
+  });
+  return table(["Metric", "Type", "Labels", "Meaning"], rows);
+}

@@ -1,0 +1,56 @@
+// The table of settings, from the list of settings, their schema and their defaults.
+
+import { z } from "zod";
+import { CONFIG_DEFAULTS, schemaAt } from "../../../src/server/config/schema.ts";
+import { SETTINGS } from "../../../src/server/config/settings.ts";
+import { DEFAULT_LIMITS } from "../../../src/server/grpc/admission.ts";
+import { DEFAULT_CONNECTION_LIMITS } from "../../../src/server/grpc/client-connections.ts";
+import { bytes, code, count, table } from "./table.ts";
+
+const DEFAULTS: Readonly<Record<string, unknown>> = {
+  ...CONFIG_DEFAULTS,
+  limits: { ...DEFAULT_LIMITS, ...DEFAULT_CONNECTION_LIMITS },
+};
+
+/** Defaults that are not constants. */
+const DERIVED: Readonly<Record<string, string>> = {
+  "server.id": "required",
+  "server.dataDir": "required",
+  "listen.grpc": "from `cluster.servers`",
+  "listen.peer": "from `cluster.servers`",
+  "listen.http": "from `cluster.servers`",
+  "cluster.id": "derived from name and servers",
+  "cluster.servers": "this server alone",
+  "nodes.expireAfterMs": "0 (never)",
+  "limits.connectionsMax": "[by `ulimit -n`](limits.md#file-descriptors)",
+};
+
+export function settingReference(): string {
+  const rows = SETTINGS.map(({ flag, help, path }) => {
+    const show = /bytes/i.test(path) ? bytes : count;
+    return [
+      code(path),
+      flag === undefined ? "" : code(`--${flag}`),
+      DERIVED[path] ?? defaultOf(path, show),
+      rangeOf(path, show),
+      help,
+    ];
+  });
+  return table(["Setting", "Flag", "Default", "Range", "Meaning"], rows);
+}
+
+function defaultOf(path: string, show: (value: number) => string): string {
+  const [section = "", key] = path.split(".");
+  const top = DEFAULTS[section];
+  const value = key === undefined ? top : (top as Record<string, unknown>)[key];
+  if (typeof value === "number") return show(value);
+  if (typeof value === "string" || typeof value === "boolean") return code(String(value));
+  throw new Error(`${path} has no default; describe it in DERIVED`);
+}
+
+function rangeOf(path: string, show: (value: number) => string): string {
+  const schema = schemaAt(path.split("."));
+  if (!(schema instanceof z.ZodNumber)) return "";
+  const [min, max] = [schema.minValue ?? 0, schema.maxValue ?? Infinity];
+  return max >= 2 ** 31 - 1 && show === count ? `from ${min}` : `${show(min)} to ${show(max)}`;
+}
