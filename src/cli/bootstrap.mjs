@@ -184,7 +184,8 @@ async function fix() {
   await install();
   const lintExitCode = await runTool("oxlint", ["--fix", "src", "test"]);
   const formatExitCode = await runTool("oxfmt", FORMATTED);
-  return Math.max(lintExitCode, formatExitCode);
+  const docs = ["--import", TYPESCRIPT, path.join(ROOT, "test/docs/main.ts")];
+  return Math.max(lintExitCode, formatExitCode, await run(process.execPath, docs));
 }
 
 /** How fast the built servers are. */
