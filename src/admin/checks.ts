@@ -52,7 +52,7 @@ function groupsProblem(
 }
 
 function replayProblem({ isReplayed, awaitsSnapshot }: GroupHealth): string | undefined {
-  if (awaitsSnapshot) return "is far behind and receives a snapshot";
+  if (awaitsSnapshot) return "is far behind and is receiving a snapshot";
   return isReplayed ? undefined : "is still replaying its log";
 }
 

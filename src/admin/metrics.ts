@@ -73,7 +73,7 @@ const SERIES: readonly Series[] = [
   {
     name: "cadastre_proposals_total",
     type: "counter",
-    help: "Proposals of this server by how they ended.",
+    help: "Proposals made by this server, by outcome.",
     samples: ({ groups }) => groups.flatMap((g) => byLabel("result", g.proposals, groupLabel(g))),
   },
   {
@@ -85,7 +85,7 @@ const SERIES: readonly Series[] = [
   {
     name: "cadastre_checkpoints_total",
     type: "counter",
-    help: "Checkpoints of the group's state by how they ended.",
+    help: "Checkpoints of the group's state, by outcome.",
     samples: ({ groups }) => groups.flatMap((g) => byLabel("result", g.checkpoints, groupLabel(g))),
   },
   {
@@ -107,7 +107,7 @@ const SERIES: readonly Series[] = [
   {
     name: "cadastre_snapshot_fetches_total",
     type: "counter",
-    help: "Snapshots fetched from other servers by how that ended.",
+    help: "Snapshots fetched from other servers, by outcome.",
     samples: ({ groups }) =>
       groups.flatMap((g) => byLabel("result", g.snapshotFetches, groupLabel(g))),
   },
@@ -127,7 +127,7 @@ const SERIES: readonly Series[] = [
   {
     name: "cadastre_snapshot_sends_total",
     type: "counter",
-    help: "Snapshots sent to other servers by how that ended.",
+    help: "Snapshots sent to other servers, by outcome.",
     samples: ({ snapshotSends }) => byLabel("result", snapshotSends.results, {}),
   },
   {
@@ -145,7 +145,7 @@ const SERIES: readonly Series[] = [
   {
     name: "cadastre_renewals_total",
     type: "counter",
-    help: "Renewals of sessions by how they ended.",
+    help: "Session renewals, by outcome.",
     samples: ({ renewals }) => byLabel("result", renewals, {}),
   },
 ];
@@ -164,7 +164,7 @@ const OWNERSHIP_SERIES: readonly Series[] = [
   ofShards("nodes", "Registered storage nodes by state.", (shard) =>
     byLabel("state", shard.nodes, groupLabel(shard)),
   ),
-  ofShards("lease_expiries_total", "Leases that have run out.", (shard) => [
+  ofShards("lease_expiries_total", "Leases that have expired.", (shard) => [
     { labels: groupLabel(shard), value: shard.leaseExpiries },
   ]),
   ofShards("owner_changes_total", "Grants of ranges by cause.", (shard) =>

@@ -24,7 +24,7 @@ export function parseEndpoints(text: string): readonly string[] {
     .map((part) => part.trim())
     .filter((part) => part !== "");
   if (endpoints.length === 0)
-    throw new InvalidArgumentError("Give host:port, or several with commas.");
+    throw new InvalidArgumentError("Give host:port, or a comma-separated list of them.");
   const bad = endpoints.find((endpoint) => !isHostPort(endpoint) && !SRV_NAME.test(endpoint));
   if (bad !== undefined) throw new InvalidArgumentError(`"${bad}" is not host:port.`);
   return endpoints;

@@ -86,8 +86,8 @@ const REMEDIES = {
   never: undefined,
   afterBackoff: "try again in a moment",
   otherServer: "try again in a moment; `cadastre status` shows which servers answer",
-  sameRequest: "look whether it was applied before you repeat it",
-  refresh: "read the present state and try again",
+  sameRequest: "check whether it was applied before you retry",
+  refresh: "read the current state and try again",
 } as const;
 
 function bugOf(error: unknown): Failure {
@@ -96,7 +96,7 @@ function bugOf(error: unknown): Failure {
     exit: EXIT_BUG,
     reason: "INTERNAL",
     message: `unexpected failure: ${message}`,
-    remedy: "set CADASTRE_DEBUG=1 to see where it came from",
+    remedy: "set CADASTRE_DEBUG=1 to see the stack trace",
     outcome: undefined,
   };
 }

@@ -33,7 +33,7 @@ export function httpCall(args: {
         answer.setEncoding("utf8");
         answer.on("data", (part: string) => {
           body += part;
-          if (body.length > BODY_LENGTH_MAX) answer.destroy(new Error("the answer is too long"));
+          if (body.length > BODY_LENGTH_MAX) answer.destroy(new Error("the response is too long"));
         });
         answer.on("error", reject);
         answer.on("end", () => resolve({ status: answer.statusCode ?? 0, body }));

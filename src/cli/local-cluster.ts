@@ -23,7 +23,8 @@ export function findEndpoints(context: CliContext): readonly string[] {
   const given = givenEndpoints(context);
   if (given !== undefined) return given;
   const local = findLocalCluster(context.cwd);
-  if (local === undefined) throw noClusterError("no cluster runs here, and no servers were given");
+  if (local === undefined)
+    throw noClusterError("no local cluster is running, and no endpoints were given");
   return local.file.servers.map(({ grpc }) => grpc);
 }
 

@@ -74,26 +74,29 @@ export function createProgram(context: CliContext, world: CliWorld): Command {
     })
     .configureHelp(HELP_STYLE)
     .addOption(
-      new Option("-o, --output <format>", "how to print answers")
+      new Option("-o, --output <format>", "output format")
         .choices(["table", "json"])
         .default("table"),
     )
     .addOption(
       new Option(
         "--endpoints <list>",
-        "servers: host:port,... or srv:NAME (else CADASTRE_ENDPOINTS, else the local cluster)",
+        "servers: host:port,... or srv:NAME (default: CADASTRE_ENDPOINTS, or the local cluster)",
       ).argParser(parseEndpoints),
     )
     .addOption(
-      new Option("--timeout <duration>", "how long to wait for an answer, like 500ms or 5s")
+      new Option("--timeout <duration>", "how long to wait for a response, such as 500ms or 5s")
         .argParser(parseDurationMs)
         .default(parseDurationMs(DEFAULT_TIMEOUT), DEFAULT_TIMEOUT),
     )
-    .option("--no-color", "plain text (also with NO_COLOR, and when the output is no terminal)");
+    .option(
+      "--no-color",
+      "disable color (also disabled by NO_COLOR, or when not writing to a terminal)",
+    );
   addExamples(program, [
     { run: "npx cadastre dev", does: "start three servers on this machine" },
-    { run: "npx cadastre status", does: "show who leads and whether all is well" },
-    { run: "npx cadastre keyspace create demo", does: "make a keyspace" },
+    { run: "npx cadastre status", does: "show leaders and cluster health" },
+    { run: "npx cadastre keyspace create demo", does: "create a keyspace" },
   ]);
   for (const command of world.commands) command.register(program, context);
   program.hook("preAction", (_program, verb) => {
@@ -203,7 +206,7 @@ function mistakeOf(error: CommanderError, program: Command, argv: readonly strin
   const message = error.message.replace(/^error: /, "").replaceAll(LONG_QUOTE, "'$1...'");
   const [first = "", suggestion] = message.split("\n");
   const nearMiss = suggestion?.replace(/^\((.*)\)$/, "$1");
-  const help = `\`${commandPath(program, argv)} --help\` shows what it takes`;
+  const help = `see \`${commandPath(program, argv)} --help\``;
   const hint = error.code === "commander.unknownCommand" ? etcdHint(commandWords(argv)) : undefined;
   return usageError(first, hint ?? nearMiss ?? help);
 }

@@ -292,7 +292,7 @@ function deadlineEnded(progress: Progress): CoordinationError {
     lastAttempt === undefined ? "" : `; last ${lastAttempt.reason}: ${lastAttempt.message}`;
   const remedy = mayBeApplied
     ? `it may have been applied: ${repeatAdvice(requestId)}`
-    : "nothing was changed: try again later, or check that the servers run and are reachable";
+    : "nothing was changed: try again later, or check that the servers are running and reachable";
   const lastReason = lastAttempt?.reason ?? "TRANSIENT";
   const settled = lastReason === "UNCERTAIN" ? "TRANSIENT" : lastReason;
   return new CoordinationError({

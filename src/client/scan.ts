@@ -71,7 +71,7 @@ async function positionsOf(
   if (keys === undefined) return span ?? WHOLE_SPAN;
   const invalid = (message: string): Error =>
     errorOf(localRefusal("INVALID", message, { field: "keys" }));
-  if (span !== undefined) throw invalid("keys and span exclude each other; give one of them");
+  if (span !== undefined) throw invalid("keys and span cannot be used together; give one of them");
   const { hashFunction } = await findKeyspace(services, keyspace, options);
   if (!isHashed(hashFunction)) return keys;
   if (ifHashed === "fanOut") return WHOLE_SPAN;

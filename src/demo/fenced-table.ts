@@ -121,7 +121,7 @@ export class FencedTable implements Store, EpochMemory {
     const last = JSON.parse(text) as { readonly sequence: number; readonly epoch: number };
     if (operation.sequence > last.sequence) return undefined;
     if (operation.sequence === last.sequence) return ok({ epoch: last.epoch, replayed: true });
-    return failed(refusal("EXPIRED_ID", "its client has gone on to later writes; read the value"));
+    return failed(refusal("EXPIRED_ID", "its client has since sent later writes; read the value"));
   }
 
   #batchOf({ drop, put }: EpochMapChange): ReturnType<Level<string, string>["batch"]> {

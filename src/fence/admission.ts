@@ -127,8 +127,8 @@ export class GuardAdmission implements Admission {
     const { epoch } = this.#hold;
     const { rangeId } = this.descriptor;
     const message =
-      `range ${rangeId} was not held to the end of the request, which may have been ` +
-      `carried out; repeat it with the same operation id`;
+      `the lease on range ${rangeId} ended during the request, which may have been applied; ` +
+      "retry it with the same operation id";
     const metadata = { rangeId, epoch: String(epoch), currentEpoch: String(epoch) };
     return failed(localRefusal("UNCERTAIN", message, { metadata }));
   }

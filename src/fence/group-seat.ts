@@ -124,7 +124,7 @@ export class GroupSeat {
     if (isOurs && extended?.has(rangeId) === true) return hold;
     throw isOurs && extended === undefined
       ? refusedHere("TRANSIENT", `no renewal of range ${rangeId} was answered`, "try it again")
-      : refusedHere("LOST_AUTHORITY", `range ${rangeId} was not renewed`, "end the work on it");
+      : refusedHere("LOST_AUTHORITY", `range ${rangeId} was not renewed`, "stop working on it");
   }
 
   /** Deadlines may have passed. */
@@ -199,7 +199,7 @@ export class GroupSeat {
     const reshaped = new Set(kept.map(({ rangeId }) => rangeId));
     for (let from = 0; from < ranges.length; from += RANGES_PER_CALL) {
       if (stopped.aborted && !ended.aborted) {
-        throw refusedHere("SESSION_CLOSED", "another process is this incarnation");
+        throw refusedHere("SESSION_CLOSED", "another process is using this incarnation");
       }
       if (!this.#session.isRenewed) {
         throw refusedHere("TRANSIENT", "this process has not renewed yet");
@@ -211,7 +211,7 @@ export class GroupSeat {
       const told = { owner, group, ranges: named };
       const { outcomes } = await client.ownership.release(told, { signal: stopped });
       if (outcomes.some(({ refused }) => refused === "SESSION_CLOSED")) {
-        throw refusedHere("SESSION_CLOSED", "another process is this incarnation");
+        throw refusedHere("SESSION_CLOSED", "another process is using this incarnation");
       }
       for (const { rangeId } of await overtaken(this.#with, some, outcomes)) reshaped.add(rangeId);
     }
@@ -220,7 +220,7 @@ export class GroupSeat {
     throw refusedHere(
       "TRANSIENT",
       why,
-      "what was merged with a kept range stays, the rest runs out",
+      "ranges merged with a kept range stay, and the other leases will expire",
     );
   }
 
@@ -364,7 +364,7 @@ export class GroupSeat {
 export function refusedHere(
   reason: Reason,
   why: string,
-  then = "the leases run out",
+  then = "the leases will expire",
 ): CoordinationError {
   const refusal = localRefusal(reason, `${why}; ${then}`);
   const failure = { refusal, outcome: "notApplied", attempts: [], requestId: undefined } as const;

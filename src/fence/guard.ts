@@ -132,7 +132,7 @@ function judgeHold(world: GuardWorld, hold: Hold, request: GuardRequest): Refusa
       return behind(message, metadataOf(hold, request));
     }
     case "untrusted": {
-      const message = `this node has no memory of ${rangeOf(hold)}'s data; ask the directory`;
+      const message = `this node has no record of ${rangeOf(hold)}'s data; ask the directory`;
       return localRefusal("UNTRUSTED", message, { metadata: metadataOf(hold, request) });
     }
     case "expired":
@@ -210,7 +210,7 @@ function neverGranted(
   { epoch }: GuardRequest,
   metadata: Readonly<Record<string, string>>,
 ): Refusal {
-  const message = `the directory never granted epoch ${epoch} of the key; look the key up anew`;
+  const message = `the directory never granted epoch ${epoch} of the key; look the key up again`;
   return localRefusal("INVALID", message, { metadata, field: "epoch" });
 }
 

@@ -33,7 +33,7 @@ export class NodeDataError extends Error {
 
 export function untrusted(code: Distrust, what: string, options?: ErrorOptions): NodeDataError {
   const advice =
-    "its memory of epochs is lost: move the directory away, start the node under another id, and " +
-    "re-onboard its ranges there";
+    "its fencing high-water marks are lost: move the directory away, start the node under " +
+    "another id, and re-onboard its ranges there";
   return new NodeDataError(code, `${what}; ${advice}`, options);
 }

@@ -341,7 +341,9 @@ export class Seat {
     try {
       await voidProof?.();
     } catch (error) {
-      whyNot = `; its proof stays (${String(error)}): let the leases end before a restart`;
+      whyNot =
+        `; its restart proof is still valid (${String(error)}): let the leases expire before ` +
+        "a restart";
     }
     for (;;) {
       const restMs = Math.max(0, ...this.#groups.map((group) => group.longestRestMs()));

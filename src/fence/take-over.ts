@@ -100,8 +100,8 @@ export class TakeOver {
     const highest = epochs.highWater(keyspace, span);
     if (highest > epoch) {
       return (
-        `range ${rangeId} was granted under epoch ${epoch}, but epoch ${highest} was used here ` +
-        `before: the directory has forgotten that, or these data are another cluster's`
+        `range ${rangeId} was granted under epoch ${epoch}, but epoch ${highest} was used ` +
+        "here before: the cluster has lost state, or this data belongs to another cluster"
       );
     }
     const lowest = epochs.lowWater(keyspace, span);
@@ -109,8 +109,8 @@ export class TakeOver {
     const known = lowest === 0 ? "does not know all of it" : `knows it up to epoch ${lowest} only`;
     return (
       `range ${rangeId} was served under epoch ${record.mustHoldEpoch} before, and this node ` +
-      `${known}: grant it to one that has its data, or lose them with \`cadastre node ` +
-      `re-onboard ${owner.nodeId}\``
+      `${known}: grant it to a node that has its data, or accept the loss with \`cadastre ` +
+      `node re-onboard ${owner.nodeId}\``
     );
   }
 
@@ -144,7 +144,10 @@ export class TakeOver {
         }),
       );
     } catch (error) {
-      fail("INTERNAL", `the memory of epochs failed, nothing is served any more: ${String(error)}`);
+      fail(
+        "INTERNAL",
+        `the epoch store failed, so this node has stopped serving: ${String(error)}`,
+      );
       return false;
     }
     const ranges = due.flatMap(({ epoch, number, record }) => {
@@ -198,7 +201,7 @@ export class TakeOver {
     for (const range of ranges) {
       const reason = outcomeOf.get(range.rangeId)?.refused;
       if (reason === undefined) continue;
-      const what = `range ${range.rangeId} is not ours under epoch ${range.epoch} any more`;
+      const what = `this node no longer owns range ${range.rangeId} under epoch ${range.epoch}`;
       this.#refused(range.rangeId, reason, `${what}; nothing is served under it`);
       this.#on.step({ kind: "refused", range, revision });
     }

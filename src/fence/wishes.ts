@@ -168,7 +168,7 @@ export class Wishes {
     const { keyspace, span } = left.record.descriptor;
     const right = span.endKey && this.#keeper.find(keyspace, span.endKey);
     if (right === undefined || !isServable(right, clock.nowMs())) {
-      return this.#refuse(left, "the owner does not serve the range after it");
+      return this.#refuse(left, "the owner does not serve the next range");
     }
     const ranges = {
       left: expectedOf(left.record.descriptor),

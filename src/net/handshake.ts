@@ -77,21 +77,21 @@ export function refusalOf(
 
 /** From a server that takes no part, for good: nobody is to rely on it. */
 export function distrusted(why: string): Refusal {
-  const details = `this server takes no part: ${why}`;
+  const details = `this server is not an active member: ${why}`;
   return { code: status.FAILED_PRECONDITION, reason: "distrusted", details };
 }
 
 /** For a server that is no part of the cluster any more. */
 export function removed(peer: ServerId): Refusal {
-  const details = `server ${peer} was removed from the cluster, for good`;
+  const details = `server ${peer} was permanently removed from the cluster`;
   return { code: status.PERMISSION_DENIED, reason: "removed", details };
 }
 
 /** For a new server that the root does not record with this store: no place is meant for it. */
 export function notAdded(peer: ServerId): Refusal {
   const details =
-    `server ${peer} is not one that joined with this data directory; start new servers with ` +
-    `cluster.join, and add them`;
+    `server ${peer} did not join with this data directory; start new servers with ` +
+    "cluster.join, and add them";
   return { code: status.FAILED_PRECONDITION, reason: "notAdded", details };
 }
 
@@ -107,8 +107,8 @@ export function notRecorded(peer: ServerId): Refusal {
  */
 export function otherStore(peer: ServerId): Refusal {
   const details =
-    `another store: server ${peer} is known here with another data directory; ` +
-    "give it that one back, and never start an id twice";
+    `another store: server ${peer} is known here with another data directory; restore that ` +
+    "directory, and never reuse a server id";
   return { code: status.FAILED_PRECONDITION, reason: "otherStore", details };
 }
 

@@ -182,7 +182,7 @@ class GrpcPeerNetwork implements PeerNetwork {
     for (const { link, caller } of this.#peers.values()) {
       caller?.close();
       link.close();
-      link.markUnreachable("this server takes no part");
+      link.markUnreachable("this server is not an active member");
     }
   }
 

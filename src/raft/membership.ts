@@ -43,7 +43,7 @@ export function changeMembership(state: RaftState, input: ChangeMembershipInput)
     outbox.refused({ kind: "membership", id, ...refusal, leaderId: leaderOf(state) });
   };
   if (role.kind !== "leader") {
-    refuse({ reason: "notLeader", details: "this replica does not lead" });
+    refuse({ reason: "notLeader", details: "this replica is not the leader" });
     return;
   }
   const refusal = refusalNow(state, role, input.asOf);
@@ -132,14 +132,17 @@ const WANT_ANSWERS: Readonly<Record<Message["kind"], boolean>> = {
 function refusalNow(state: RaftState, role: LeaderRole, asOf: number): Refusal | undefined {
   const { index, configuration } = state.configurations.current;
   if (role.transfer !== undefined) {
-    return { reason: "leaderChanged", details: `leadership moves to ${role.transfer.target}` };
+    return { reason: "leaderChanged", details: `leadership is moving to ${role.transfer.target}` };
   }
   // Or two leaders could make different ones of the same, with quorums that share no voter.
   if (!role.isReady) {
     return { reason: "notReady", details: "nothing is committed yet in this leader's term" };
   }
   if (index > state.commitIndex || isJoint(configuration)) {
-    return { reason: "changePending", details: `the change at index ${index} is not through yet` };
+    return {
+      reason: "changePending",
+      details: `the change at index ${index} is still in progress`,
+    };
   }
   const { changeCount } = configuration;
   if (asOf === changeCount) return undefined;
@@ -161,7 +164,7 @@ function riskOf(
   const heard = leader.progress.filter((each) => each.isHeardWithin(electionTimeoutTicksMin));
   for (const peer of promote) {
     const progress = heard.find((each) => each.peer === peer);
-    if (progress === undefined) return { reason: "lagging", details: `${peer} is not heard` };
+    if (progress === undefined) return { reason: "lagging", details: `${peer} is unreachable` };
     const { matchIndex, mode } = progress;
     const isHeld = mode === "replicate" && log.bytesAfter(matchIndex) <= promotionLagBytesMax;
     if (isHeld) continue;
@@ -178,8 +181,8 @@ function riskOf(
   return {
     reason: "wouldLoseQuorum",
     details:
-      `voters ${voters.join(", ")} would need ${quorumSize(voters.length)} of ${voters.length}, ` +
-      `and nothing is heard from ${silent.join(", ")}`,
+      `voters ${voters.join(", ")} would need ${quorumSize(voters.length)} of ` +
+      `${voters.length}, and these are unreachable: ${silent.join(", ")}`,
   };
 }
 

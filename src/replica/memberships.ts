@@ -35,7 +35,7 @@ export type MembershipOutcome =
 export const TAKES_NO_CHANGES: MembershipOutcome = {
   kind: "refused",
   reason: "notLeader",
-  details: "this replica takes no requests now",
+  details: "this replica is not accepting requests",
 };
 
 export interface WantedChange {

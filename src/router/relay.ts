@@ -254,7 +254,7 @@ export class Relay {
   async #waitFor({ history }: Mirror, goal: Revision, endMs: number): Promise<Refusal | undefined> {
     if (await this.reach(goal, endMs - this.#options.clock.nowMs())) return undefined;
     const revision = String(history.revision);
-    const message = `this router has revision ${revision}, not the one asked for; try another`;
+    const message = `this router is at revision ${revision}, not the one requested; try another`;
     return refusal("TRANSIENT", message, { metadata: { revision }, retryAfterMs: RETRY_MS });
   }
 }

@@ -38,7 +38,7 @@ function readiness({ maxStalenessMs, relay, signal }: RouterFacts): readonly Hea
       ? "never confirmed"
       : `last confirmed ${Math.ceil(stalenessMs)} ms ago`;
   return [
-    { name: "has-map", problem: mirror === undefined ? "no map has come yet" : undefined },
+    { name: "has-map", problem: mirror === undefined ? "no map has been received yet" : undefined },
     {
       name: "staleness",
       problem: stalenessMs > maxStalenessMs ? `the map was ${when}` : undefined,
@@ -57,7 +57,7 @@ const SERIES: readonly Series<RouterFacts>[] = [
   {
     name: "cadastre_router_staleness_seconds",
     type: "gauge",
-    help: "The copy has all that was acknowledged so long ago; +Inf until that is first confirmed.",
+    help: "Staleness of the router's copy of the map; +Inf until it is first confirmed.",
     samples: ({ relay }) => [{ labels: {}, value: relay.stalenessMs / 1_000 }],
   },
   {

@@ -49,6 +49,6 @@ export function stalenessOf(revisions: number, ageMs: number): Staleness {
 }
 
 export function notHeard(): Refusal {
-  const message = "this router does not hear the directory in time; try another";
+  const message = "this router cannot reach the cluster in time; try another";
   return refusal("TRANSIENT", message, { retryAfterMs: RETRY_MS });
 }

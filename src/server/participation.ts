@@ -47,13 +47,14 @@ export function admissionOf(
 export const REMOVED: Abstention = {
   reason: "removed",
   details:
-    "this server was taken out of the cluster; stop it, and give the machine a new id and an " +
-    "empty data directory if it is to come back",
+    "this server was removed from the cluster; stop it, and give the machine a new id and an " +
+    "empty data directory to add it again",
 };
 
 const WAITS_TO_BE_ADDED: Abstention = {
   reason: "notAdded",
-  details: "this server is new and waits to be added; run `cadastre cluster add` with its address",
+  details:
+    "this server is new and has not been added yet; run `cadastre cluster add` with its address",
 };
 
 export class Participation {
@@ -105,8 +106,8 @@ export class Participation {
     if (this.#options.isJoining) return WAITS_TO_BE_ADDED;
     const names = [...this.#missing].map((id) => `server ${id}`).join(" and ");
     const details =
-      `this server is new and takes part once every other has met it; ` +
-      `${names === "" ? "that is being written down" : `start ${names}`}`;
+      "this server is new and joins once every other server has connected to it; " +
+      `${names === "" ? "that is being recorded" : `start ${names}`}`;
     return { reason: "notAdmitted", details };
   }
 

@@ -60,8 +60,8 @@ export function judgeLogs(
     if (lag === undefined) continue;
     const { group, term, index } = told;
     const what =
-      `the log store in ${dir} fell back: group ${group} acknowledged ` +
-      `index ${index} in term ${term}, and now ${lag}`;
+      `the log store in ${dir} was rolled back: group ${group} acknowledged index ${index} ` +
+      `in term ${term}, and now ${lag}`;
     throw new StorageError("regressed", { dir, what, place: { group, index } });
   }
 }

@@ -43,19 +43,20 @@ export const STORAGE_ERROR_CODES = [
 
 export type StorageErrorCode = (typeof STORAGE_ERROR_CODES)[number];
 
-const KEEP = "this server takes no part, the others go on without it; keep the directory as it is";
+const KEEP =
+  "this server is quarantined, and the others continue without it; keep the directory as it is";
 
 const REMEDIES: Record<StorageErrorCode, string> = {
   notInitialised: "give the directory that the server was created with, or create the server first",
-  alreadyInitialised: "start the server that lives there, or give an empty directory",
+  alreadyInitialised: "start the server that it belongs to, or give an empty directory",
   dataDirInUse: "stop the process that uses it, or give this server a directory of its own",
   clusterMismatch: "give the data directory that belongs to this cluster",
   serverMismatch: "give each server its own data directory, and never copy one",
   damaged: `nothing was repaired; ${KEEP}`,
   regressed: `it is an older copy, or the disk lost writes that it confirmed; ${KEEP}`,
   missing: `an empty store in its place would forget what it promised; ${KEEP}`,
-  foreign: `put the parts that belong together back, and never copy one; ${KEEP}`,
-  disowned: `give it its own newest data directory back, if there is one; ${KEEP}`,
+  foreign: `restore the files that belong together, and never copy them between servers; ${KEEP}`,
+  disowned: `restore this server's latest data directory, if there is one; ${KEEP}`,
   badSnapshot: "it was dropped and is fetched again; check the network and the sender's disk",
   formatUnknown: "start a version of cadastre that knows this format, or give another directory",
   notADirectory: "give a path that is a directory or does not exist yet",
@@ -131,7 +132,7 @@ export function damaged(
 export function missing(dir: string, what: string): StorageError {
   return new StorageError("missing", {
     dir,
-    what: `a server was made in ${dir}, and lost ${what}`,
+    what: `a server was created in ${dir}, and lost ${what}`,
   });
 }
 

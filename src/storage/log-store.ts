@@ -136,7 +136,7 @@ export async function createLogStore(
   try {
     const found = await inspectDataDir(dir);
     if (found === "initialised") {
-      throw new StorageError("alreadyInitialised", { dir, what: `a server lives in ${dir}` });
+      throw new StorageError("alreadyInitialised", { dir, what: `${dir} already holds a server` });
     }
     await createDirectory(dir);
     if (found === "neverInitialised") await setAside(files, dir, identity.storeUuid);

@@ -252,7 +252,7 @@ export function oneOf<Domain extends string, Name extends string>(
   if (unspecified !== undefined) words.set(unspecified.name, unspecified.means);
   return {
     toProto: (word) => names[word],
-    fromProto: (wire) => words.get(wire) ?? new Flaw(`is ${wire}, which has no meaning here`),
+    fromProto: (wire) => words.get(wire) ?? new Flaw(`is ${wire}, which is not valid here`),
   };
 }
 

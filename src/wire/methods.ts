@@ -291,6 +291,8 @@ const NOT_A_MESSAGE = new Flaw("is not a message of this method");
 
 function unreadableAnswer(flaw: Flaw): Refusal {
   const what = flaw.field === "" ? flaw.problem : `${flaw.field} ${flaw.problem}`;
-  const text = `the server's answer cannot be read (${what}); are both of the same release?`;
+  const text =
+    `the server's response cannot be read (${what}); check that client and server versions ` +
+    "are compatible";
   return refusal("INTERNAL", text, { metadata: { field: flaw.field } });
 }

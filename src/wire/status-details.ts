@@ -252,7 +252,7 @@ export function fromGrpcError(error: unknown, call: FailedCall): Refusal {
 const OUTCOME_TEXT = {
   TRANSIENT: "no answer from this server, nothing was changed; another server may answer",
   UNCERTAIN: "the answer was lost, the request may have been applied; repeat it with the same id",
-  OVERLOADED: "refused for its size or for lack of resources",
+  OVERLOADED: "rejected because of its size or a lack of resources",
   DENIED: "not allowed for these credentials",
   INVALID: "this server does not know the request; is it a Cadastre server of this release?",
 } satisfies Partial<Record<Reason, string>>;
@@ -290,6 +290,6 @@ function detailsOf(error: unknown): Uint8Array | undefined {
 
 /** Of a status within a stream. For a reason of a later release another server is asked. */
 export function streamedRefusal(status: Parameters<typeof rpcStatusToRefusal>[0]): Refusal {
-  const unknown = `refused without a known reason: ${status.message}`;
+  const unknown = `rejected without a known reason: ${status.message}`;
   return rpcStatusToRefusal(status) ?? refuse("TRANSIENT", unknown);
 }

@@ -72,7 +72,7 @@ test("each thing that is not in order is named by its own check", () => {
     replayed: "group 0 is still replaying its log",
   });
   expect(failures(readinessChecks(facts({ groups: [group({ awaitsSnapshot: true })] })))).toEqual({
-    replayed: "group 0 is far behind and receives a snapshot",
+    replayed: "group 0 is far behind and is receiving a snapshot",
   });
   expect(
     failures(readinessChecks(facts({ groups: [group({ readIndexAgeMs: undefined })] }))),

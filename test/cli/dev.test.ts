@@ -61,7 +61,7 @@ test("a folder with something else in it is refused, an empty or missing one is 
   claimFolder(path.join(folder, "new", "deep"));
   writeFileSync(path.join(folder, "thesis.txt"), "years of work");
   expect(() => claimFolder(folder)).toThrow("is not the folder of a development cluster");
-  expect(() => claimFolder(path.join(folder, "thesis.txt"))).toThrow("cannot make the folder");
+  expect(() => claimFolder(path.join(folder, "thesis.txt"))).toThrow("cannot create the folder");
 });
 
 test("emptying deletes what the cluster made and nothing else", () => {
@@ -78,9 +78,9 @@ test("emptying deletes what the cluster made and nothing else", () => {
   ]);
 });
 
-test("a marker that cannot be understood is not overwritten", () => {
+test("a marker that is not valid is not overwritten", () => {
   writeFileSync(path.join(folder, "dev-cluster.json"), '{"format": 2}');
-  expect(() => settleMarker(folder, WISHES)).toThrow("cannot be understood");
+  expect(() => settleMarker(folder, WISHES)).toThrow("is not valid");
 });
 
 test("the configuration files are complete for the server's own loader", () => {
@@ -128,7 +128,7 @@ test("ports above the last one are refused before anything starts", async () => 
 test("one launcher holds a folder; a lock whose process is gone is taken over", () => {
   const unlock = lockFolder(folder);
   expect(() => lockFolder(folder)).toThrow(
-    `already runs in ${folder} (launcher pid ${process.pid})`,
+    `is already running in ${folder} (launcher pid ${process.pid})`,
   );
   unlock();
   writeFileSync(path.join(folder, "launcher.lock"), JSON.stringify({ pid: 2 ** 22 + 1 }));
@@ -184,7 +184,7 @@ test("what is printed when ready has addresses, folder, pids and three commands"
     "  npx cadastre status --endpoints h:1",
     "  npx cadastre keyspace create demo --endpoints h:1",
     "  npx cadastre watch --endpoints h:1",
-    "Ctrl-C stops the cluster; the data stay.",
+    "Ctrl-C stops the cluster and keeps its data.",
   ]);
 });
 

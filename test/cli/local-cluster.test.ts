@@ -117,7 +117,7 @@ test("the flag wins over the environment, that over the running cluster", async 
 });
 
 test("that nothing runs is said in one line, with how to start a cluster", () => {
-  expect(noClusterError("no cluster runs here, and no servers were given")).toMatchObject({
+  expect(noClusterError("no local cluster is running, and no endpoints were given")).toMatchObject({
     exit: 5,
     remedy: expect.stringMatching(/`npm start`.*--endpoints host:port/) as string,
   });

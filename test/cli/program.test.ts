@@ -76,17 +76,17 @@ test("a verb may answer and still ask for an exit code", async () => {
 
 test.each([
   [["prbe"], "cadastre: unknown command 'prbe'. Did you mean probe?\n"],
-  [["zzz"], "cadastre: unknown command 'zzz'. `cadastre --help` shows what it takes.\n"],
+  [["zzz"], "cadastre: unknown command 'zzz'. See `cadastre --help`.\n"],
   [["probe", "--limt", "1"], "cadastre: unknown option '--limt'. Did you mean --limit?\n"],
   [
     ["probe", "a", "b"],
     "cadastre: too many arguments for 'probe'. Expected 1 argument but got 2." +
-      " `cadastre probe --help` shows what it takes.\n",
+      " See `cadastre probe --help`.\n",
   ],
   [
     ["probe", "--timeout", "soon"],
     "cadastre: option '--timeout <duration>' argument 'soon' is invalid. Give a duration above" +
-      " zero, for example 500ms, 5s or 2m. `cadastre probe --help` shows what it takes.\n",
+      " zero, for example 500ms, 5s or 2m. See `cadastre probe --help`.\n",
   ],
 ])("%j is a mistake: one line, exit 2", async (argv, stderr) => {
   expect(await run(argv, printing)).toEqual({ exitCode: 2, stdout: "", stderr });

@@ -188,7 +188,7 @@ test("a server that takes no part makes no streams, and ends those that it has",
   state.why = "it lost its log";
   two.network.abstain();
   await until("it is refused", () => logged(one, "refusedByPeer") !== undefined);
-  expect(logged(one, "refusedByPeer")).toBe("this server takes no part: it lost its log");
+  expect(logged(one, "refusedByPeer")).toBe("this server is not an active member: it lost its log");
   expect([one.told.at(-1), two.told.at(-1)]).toEqual(["unreachable 2", "unreachable 1"]);
   const three = await startServer({ self: 3, peers: NOWHERE });
   const silent = { 3: three.network.address };

@@ -143,7 +143,7 @@ test("a router that goes on hearing old news ends its watches, and takes none", 
     await pass(1_000);
   }
   expect(interruptions[0]).toContain("cut off");
-  expect(interruptions[1]).toContain("does not hear");
+  expect(interruptions[1]).toContain("cannot reach");
   link.delayMs = 0;
   await cluster.until(() => toldTo >= revision);
 });

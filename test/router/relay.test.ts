@@ -99,7 +99,7 @@ test("a relay that hears nothing ends its watches, takes none, and recovers (B22
   const cutAtMs = cluster.clock.nowMs();
   expect((await endOf(cluster, stream)).message).toContain("cut off");
   expect(cluster.clock.nowMs() - cutAtMs).toBeLessThanOrEqual(SERVER_CUT_OFF_MS + CUT_OFF_MS);
-  expect((await endOf(cluster, watch({ resumeToken }))).message).toContain("does not hear");
+  expect((await endOf(cluster, watch({ resumeToken }))).message).toContain("cannot reach");
   for (const id of cluster.ids) cluster.rejoin(id);
   await cluster.until(() => relay.isCurrent);
   expect(await pull(cluster, watch({ resumeToken }))).toMatchObject({ kind: "progress" });

@@ -120,7 +120,7 @@ export class VirtualCluster {
 
   core(id: ServerId): ServerCore {
     const server = this.#running.get(id);
-    if (server === undefined) throw new Error(`server ${id} does not run`);
+    if (server === undefined) throw new Error(`server ${id} is not running`);
     return server.core;
   }
 

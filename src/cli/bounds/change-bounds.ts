@@ -27,11 +27,11 @@ export function addBoundsOptions(command: Command): Command {
   return command
     .option(
       "--wait <duration>",
-      "how long for the owner's answer",
+      "how long to wait for the owner's answer",
       parseDurationMs,
       WAIT_MS_DEFAULT,
     )
-    .option("--now", "don't ask the owner");
+    .option("--now", "do not ask the owner");
 }
 
 /** What became of it, and what the owner had to do with it. */
@@ -65,7 +65,7 @@ export async function changeBounds(
   const ask = async (range: Descriptor): Promise<{ range: RangeRecord; isWished: boolean }> => {
     const { isWished, ranges } = await send(range, options.now === true);
     const [first] = ranges;
-    if (first === undefined) throw new CliError({ message: "the directory answered no range" });
+    if (first === undefined) throw new CliError({ message: "the cluster returned no range" });
     if (isWished) context.note(`Asked ${ownerOf(first)}, which owns the range.`);
     return { range: first, isWished };
   };
@@ -87,7 +87,9 @@ export async function changeBounds(
     else if (range.wish.refusal !== undefined) throw refusedBy(ownerOf(range), range.wish.refusal);
     else if (isOver) {
       const waited = durationToText(options.wait);
-      context.note(`${ownerOf(range)} has not answered within ${waited}; going on without it.`);
+      context.note(
+        `${ownerOf(range)} did not answer within ${waited}; continuing without its approval.`,
+      );
       const { ranges } = await send(range.descriptor, true);
       return { left: ranges[0] ?? range, owner: "silent" };
     }
@@ -101,8 +103,8 @@ function ownerOf({ descriptor }: RangeRecord): string {
 
 function overtaken({ rangeId }: Descriptor): CliError {
   return new CliError({
-    message: `somebody has wished other bounds of range ${rangeId} since`,
-    remedy: "look at the range, and try it again if that is still wanted",
+    message: `range ${rangeId}: a newer split or merge request replaced this one`,
+    remedy: "check the range, and run the command again if it is still needed",
     exit: EXIT.conflict,
     reason: "BOUNDS_STAY",
   });
@@ -111,7 +113,7 @@ function overtaken({ rangeId }: Descriptor): CliError {
 function refusedBy(nodeId: string, why: string): CliError {
   return new CliError({
     message: `${nodeId} refuses: ${why}`,
-    remedy: "try it later or otherwise; with --now it is done without asking",
+    remedy: "try again later, or add --now to skip the owner's approval",
     exit: EXIT.conflict,
     reason: "BOUNDS_STAY",
   });

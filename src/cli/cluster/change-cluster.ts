@@ -100,7 +100,7 @@ function changeOf(
 }
 
 export function changeText({ verb, serverId, dryRun, onlyGroup, groups }: ClusterChange): string {
-  const where = onlyGroup === undefined ? "" : ` in group ${groupText(onlyGroup)} alone`;
+  const where = onlyGroup === undefined ? "" : ` in group ${groupText(onlyGroup)} only`;
   const head = dryRun ? `would be ${verb}${where}:` : `is ${verb}${where}.`;
   return [`Server ${serverId} ${head}`, ...groups.map(groupLine)].join("\n");
 }
@@ -121,7 +121,7 @@ export function changeJson({ verb, serverId, dryRun, groups }: ClusterChange): J
 }
 
 function groupLine({ group, membership, isUnchanged }: GroupChange): string {
-  return `  ${membershipText(group, membership)}${isUnchanged ? " (was so already)" : ""}`;
+  return `  ${membershipText(group, membership)}${isUnchanged ? " (already done)" : ""}`;
 }
 
 /**
@@ -169,7 +169,7 @@ async function introduce(
 
 function stranger(serverId: ServerId, known: readonly ServerId[]): CliError {
   return new CliError({
-    message: `server ${serverId} is no part of the cluster; these are: ${known.join(", ")}`,
+    message: `server ${serverId} is not a member of the cluster; the members are: ${known.join(", ")}`,
     remedy: "choose one of them, or add it first",
     exit: EXIT.notFound,
   });
@@ -177,7 +177,7 @@ function stranger(serverId: ServerId, known: readonly ServerId[]): CliError {
 
 function ofAnotherCluster(address: string, { header, clusterName }: ClusterStatus): CliError {
   return new CliError({
-    message: `the server at ${address} is of another cluster, ${clusterName} (${header.clusterId})`,
+    message: `the server at ${address} belongs to another cluster, ${clusterName} (${header.clusterId})`,
     remedy: "start a new one with the cluster.id that `cadastre cluster members` shows",
     exit: EXIT.conflict,
   });
@@ -186,15 +186,15 @@ function ofAnotherCluster(address: string, { header, clusterName }: ClusterStatu
 function replacesItself(serverId: ServerId): CliError {
   return new CliError({
     message: `server ${serverId} cannot replace itself`,
-    remedy: "start the new server under an id above all others, with an empty data directory",
+    remedy: "start the new server with a higher id than any other and an empty data directory",
     exit: EXIT.usage,
   });
 }
 
 function takesNoPart(serverId: ServerId, { reason, details }: Abstention): CliError {
   return new CliError({
-    message: `server ${serverId} cannot take part (${reason}: ${details})`,
-    remedy: "add a new server, with an id above all others and an empty data directory",
+    message: `server ${serverId} cannot join (${reason}: ${details})`,
+    remedy: "add a new server with a higher id than any other and an empty data directory",
     exit: EXIT.conflict,
   });
 }
@@ -202,7 +202,7 @@ function takesNoPart(serverId: ServerId, { reason, details }: Abstention): CliEr
 function notJoining(serverId: ServerId): CliError {
   return new CliError({
     message: `server ${serverId} was not started with cluster.join`,
-    remedy: "empty its data directory, set cluster.join: true, start it again, and add it then",
+    remedy: "empty its data directory, set cluster.join: true, restart it, and then add it",
     exit: EXIT.conflict,
   });
 }
@@ -211,7 +211,7 @@ function ownAddresses({ header, servers }: ClusterStatus) {
   const own = servers.find(({ serverId }) => serverId === header.serverId);
   if (own === undefined) {
     throw new CliError({
-      message: `server ${header.serverId} does not say where it listens`,
+      message: `server ${header.serverId} does not advertise its addresses`,
       remedy: "list it in its own cluster.servers and start it again",
       exit: EXIT.conflict,
     });
@@ -279,7 +279,7 @@ async function dismiss(
   const { serverIds } = await cluster.look();
   if (!serverIds.includes(serverId)) return;
   await forget(cluster, serverId);
-  onStep(`server ${serverId} is no part of the cluster any more`);
+  onStep(`server ${serverId} is no longer a member of the cluster`);
 }
 
 /** Changes nothing for one that has gone; refused for one that never was. */

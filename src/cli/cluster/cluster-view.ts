@@ -31,7 +31,8 @@ export function clusterView(answers: readonly ServerAnswer[]): ClusterView | str
     status !== undefined && status.abstention === undefined ? [{ status, address }] : [],
   );
   const [first] = taking;
-  if (first === undefined) return "no server that answers takes part in the cluster";
+  if (first === undefined)
+    return "none of the servers that answer is an active member of the cluster";
   const { clusterId } = first.status.header;
   const other = taking.find(({ status }) => status.header.clusterId !== clusterId);
   if (other !== undefined) throw twoClusters(first.address, other.address);
@@ -81,7 +82,7 @@ function leaderlessText(answers: readonly ServerAnswer[], group: GroupId): strin
   if (health === undefined) return `${name} has no leader`;
   const { leaderServerId, aliveReplicas, replicas, quorum } = health;
   if (leaderServerId !== undefined) {
-    return `server ${leaderServerId}, which leads ${name}, does not answer here`;
+    return `server ${leaderServerId}, the leader of ${name}, is unreachable from here`;
   }
   const need = `it needs ${quorum} of its ${replicas} voters, and ${aliveReplicas} answer`;
   return `${name} has no leader: ${need}`;
@@ -89,7 +90,7 @@ function leaderlessText(answers: readonly ServerAnswer[], group: GroupId): strin
 
 function twoClusters(one: string, other: string): CliError {
   return new CliError({
-    message: `the servers at ${one} and ${other} are of different clusters`,
+    message: `the servers at ${one} and ${other} belong to different clusters`,
     remedy: "give --endpoints of one cluster",
     exit: EXIT.usage,
   });

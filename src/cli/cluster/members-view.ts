@@ -212,5 +212,5 @@ function reachableText(server: MemberServer): string {
   const { answerMs, error, abstention, isReachedByPeers } = server;
   const idle = abstention === undefined ? "" : `; TAKES NO PART: ${abstention}`;
   if (answerMs !== undefined) return `yes, ${durationToText(answerMs)}${idle}`;
-  return isReachedByPeers ? `by its peers only: ${error}` : `NO: ${error}`;
+  return isReachedByPeers ? `reachable by its peers only: ${error}` : `NO: ${error}`;
 }

@@ -95,7 +95,7 @@ function leaderOf(
   }
   if (leaderServerId === toServerId) {
     throw new CliError({
-      message: `server ${toServerId} leads group ${group} already`,
+      message: `server ${toServerId} already leads group ${group}`,
       remedy: "name another server to move it",
       exit: EXIT.conflict,
       reason: "LEADER_STAYS",
@@ -106,9 +106,11 @@ function leaderOf(
   const silent = servers.find(({ serverId }) => serverId === leaderServerId);
   throw new CliError({
     message:
-      `server ${leaderServerId} leads group ${group} and does not answer here ` +
+      `server ${leaderServerId} leads group ${group} but is unreachable from here ` +
       `(${silent?.error ?? "no answer"})`,
-    remedy: "only the leader can hand over: reach it, or stop it to have another elected",
+    remedy:
+      "only the leader can transfer leadership: restore access to it, or stop it to force an " +
+      "election",
     exit: EXIT.unavailable,
   });
 }
@@ -120,7 +122,7 @@ export function noSuchGroup(
   const known = groups.map((one) => one.group).join(", ");
   return new CliError({
     message: `there is no group ${group}`,
-    remedy: known === "" ? "wait until a server takes part" : `choose one of ${known}`,
+    remedy: known === "" ? "wait until a server has joined the cluster" : `choose one of ${known}`,
     exit: EXIT.notFound,
   });
 }

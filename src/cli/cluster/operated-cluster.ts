@@ -84,8 +84,7 @@ export class OperatedCluster {
       const view = clusterView(answers);
       if (typeof view !== "string") return view;
       if (nowMs() < endMs) return new Later(view);
-      const remedy =
-        "start the servers that are down: nothing can be changed before somebody leads";
+      const remedy = "start the servers that are down; membership changes need a leader";
       throw new CliError({ message: view, remedy, exit: EXIT.unavailable });
     });
   }
@@ -104,10 +103,11 @@ export class OperatedCluster {
     return await this.#retry(async () => {
       const cluster = await this.look();
       const view = cluster.groups.find((one) => one.group === group);
-      if (view === undefined) return new Later(`group ${groupText(group)} is not seen`);
+      if (view === undefined)
+        return new Later(`no reachable server reports group ${groupText(group)}`);
       const { membership, leaderServerId, leaderAddress } = view;
       if (membership.outgoingServerIds.length > 0 || !view.isCommitted) {
-        return new Later(`another change of group ${groupText(group)} is not through yet`);
+        return new Later(`another membership change of group ${groupText(group)} is in progress`);
       }
       const asked = openWish(membership, wish);
       if (asked === undefined) return undefined;
@@ -135,7 +135,7 @@ export class OperatedCluster {
       const addresses = rootAddresses(await this.look());
       // One that answers may reach nobody: the next is asked then.
       const address = addresses[turn++ % addresses.length];
-      if (address === undefined) return new Later("the root is not seen");
+      if (address === undefined) return new Later("no reachable server reports the root group");
       const result = await this.#onServer(address, (channel) =>
         ask(channel, Math.min(ROOT_CALL_MS, this.#callMs())),
       );
@@ -169,9 +169,9 @@ export class OperatedCluster {
     if (fit.length > 0) return fit[this.#moves++ % fit.length];
     throw new CliError({
       message:
-        `no voter of group ${groupText(group)} that answers has a part in the root, which says ` +
-        `who may be taken in`,
-      remedy: `start those of servers ${voterServerIds.join(", ")} that are in the root, too`,
+        `no reachable voter of group ${groupText(group)} is also in the root group, which ` +
+        "admits new servers",
+      remedy: `start those of servers ${voterServerIds.join(", ")} that are also in the root group`,
       exit: EXIT.unavailable,
     });
   }
@@ -233,7 +233,7 @@ class Later {
 function tooLate(timeoutMs: number, { reason }: Later): CliError {
   return new CliError({
     message: `not done within ${timeoutMs} ms: ${reason}`,
-    remedy: "look at `cadastre cluster members`, then run the same command again: it goes on",
+    remedy: "check `cadastre cluster members`, then run the same command again to resume",
     exit: EXIT.unavailable,
   });
 }

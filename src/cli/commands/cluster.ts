@@ -33,10 +33,13 @@ export function clusterCommand(world: VerbWorld): CommandModule {
     register(program: Command, context: CliContext): void {
       const cluster = program
         .command("cluster")
-        .description("Look at the servers and the groups' replicas, and change who takes part.");
+        .description("Show and change the cluster's membership and leaders.");
       addExamples(cluster, [
-        { run: "npx cadastre cluster members", does: "servers, replicas, who leads and who lags" },
-        { run: "npx cadastre cluster transfer-leader --group 1", does: "let another server lead" },
+        { run: "npx cadastre cluster members", does: "list servers, leaders and replica lag" },
+        {
+          run: "npx cadastre cluster transfer-leader --group 1",
+          does: "move a group's leadership",
+        },
       ]);
       registerMembers(cluster, context, world);
       registerTransfer(cluster, context, world);
@@ -51,11 +54,11 @@ export function clusterCommand(world: VerbWorld): CommandModule {
 function registerMembers(cluster: Command, context: CliContext, world: VerbWorld): void {
   const members = cluster
     .command("members")
-    .description("List the servers and, for each group, its replicas: role, voter, lag.")
+    .description("List the servers and each group's replicas: role, voter status and lag.")
     .action(() => showMembers(world, context));
   addExamples(members, [
-    { run: "npx cadastre cluster members", does: "with dead servers, too" },
-    { run: "npx cadastre cluster members -o json", does: "the same for a script" },
+    { run: "npx cadastre cluster members", does: "includes servers that are down" },
+    { run: "npx cadastre cluster members -o json", does: "the same as JSON" },
   ]);
 }
 
@@ -63,18 +66,29 @@ function registerTransfer(cluster: Command, context: CliContext, world: VerbWorl
   const transfer = cluster
     .command("transfer-leader")
     .description(
-      "Move the leadership of a group to another server and wait until that one is ready. It " +
-        "stays there for five minutes, unless that server stops or fails.",
+      "Transfer a group's leadership to another server, and wait until the new leader is " +
+        "ready. It stays the leader for five minutes, unless it stops or fails.",
     )
-    .requiredOption("--group <g>", "0 is the root, the shards follow", parseGroup)
-    .option("--to <server>", "its id (default: whoever has most of the log)", parseServerId)
+    .requiredOption(
+      "--group <g>",
+      "Raft group: 0 is the root group, 1 and up are metadata shards",
+      parseGroup,
+    )
+    .option(
+      "--to <server>",
+      "id of the new leader (default: the most up-to-date voter)",
+      parseServerId,
+    )
     .action((options: TransferOptions) => transferLeader(world, context, options));
   addExamples(transfer, [
     {
       run: "npx cadastre cluster transfer-leader --group 1",
-      does: "to whoever has most of the log",
+      does: "to the most up-to-date voter",
     },
-    { run: "npx cadastre cluster transfer-leader --group 0 --to 2", does: "the root, to server 2" },
+    {
+      run: "npx cadastre cluster transfer-leader --group 0 --to 2",
+      does: "the root group, to server 2",
+    },
   ]);
 }
 
@@ -87,65 +101,90 @@ function registerAdd(cluster: Command, context: CliContext, world: VerbWorld): v
   const add = cluster
     .command("add")
     .description("Add a new server, started with cluster.join, as a learner of every group.")
-    .argument("<address>", "where it listens for clients", parseAddress)
-    .option("--voter", "wait until it has caught up, and make it a voter")
-    .option("--group <g>", "only this group (default: all, and the cluster)", parseGroup)
-    .option("--dry-run", "only say what would come of it")
+    .argument("<address>", "the new server's client address", parseAddress)
+    .option("--voter", "wait until it has caught up, then promote it to voter")
+    .option(
+      "--group <g>",
+      "change only this group (default: every group and the server list)",
+      parseGroup,
+    )
+    .option("--dry-run", "show what would happen, and change nothing")
     .action((address: string, options: ChangeFlags & { readonly voter?: boolean }) =>
       changeCluster(world, context, options, (one, how) =>
         addServer(one, address, { ...how, asVoter: options.voter === true }),
       ),
     );
   addExamples(add, [
-    { run: "npx cadastre cluster add 10.0.0.4:7400", does: "a learner, which counts for nothing" },
-    { run: "npx cadastre cluster add 10.0.0.4:7400 --voter", does: "in one go, under load" },
+    { run: "npx cadastre cluster add 10.0.0.4:7400", does: "add a non-voting learner" },
+    { run: "npx cadastre cluster add 10.0.0.4:7400 --voter", does: "add and promote in one step" },
   ]);
 }
 
 function registerPromote(cluster: Command, context: CliContext, world: VerbWorld): void {
   const promote = cluster
     .command("promote")
-    .description("Make a learner a voter of every group that it learns; refused while it lags.")
-    .argument("<server>", "its id", parseServerId)
-    .option("--group <g>", "only this group (default: all, and the cluster)", parseGroup)
-    .option("--dry-run", "only say what would come of it")
+    .description("Promote a learner to voter in all of its groups. Fails while the learner lags.")
+    .argument("<server>", "server id", parseServerId)
+    .option(
+      "--group <g>",
+      "change only this group (default: every group and the server list)",
+      parseGroup,
+    )
+    .option("--dry-run", "show what would happen, and change nothing")
     .action((id: number, options: ChangeFlags) =>
       changeCluster(world, context, options, (one, how) => promoteServer(one, id as ServerId, how)),
     );
-  addExamples(promote, [{ run: "npx cadastre cluster promote 4", does: "it votes from then on" }]);
+  addExamples(promote, [
+    { run: "npx cadastre cluster promote 4", does: "make the learner a voter" },
+  ]);
 }
 
 function registerRemove(cluster: Command, context: CliContext, world: VerbWorld): void {
   const remove = cluster
     .command("remove")
-    .description("Take a server out of every group and out of the cluster, for good.")
-    .argument("<server>", "its id", parseServerId)
-    .option("--group <g>", "only this group (default: all, and the cluster)", parseGroup)
-    .option("--dry-run", "only say what would come of it")
+    .description("Remove a server permanently from every group and from the cluster.")
+    .argument("<server>", "server id", parseServerId)
+    .option(
+      "--group <g>",
+      "change only this group (default: every group and the server list)",
+      parseGroup,
+    )
+    .option("--dry-run", "show what would happen, and change nothing")
     .action((id: number, options: ChangeFlags) =>
       changeCluster(world, context, options, (one, how) => removeServer(one, id as ServerId, how)),
     );
   addExamples(remove, [
-    { run: "npx cadastre cluster remove 2 --dry-run", does: "says whether a quorum would be left" },
-    { run: "npx cadastre cluster remove 2", does: "its leaderships move first; never comes back" },
+    { run: "npx cadastre cluster remove 2 --dry-run", does: "check that a quorum would remain" },
+    { run: "npx cadastre cluster remove 2", does: "move its leaderships, then remove it" },
   ]);
 }
 
 function registerReplace(cluster: Command, context: CliContext, world: VerbWorld): void {
   const replace = cluster
     .command("replace")
-    .description("Put a new server in the place of one that is lost or quarantined.")
-    .argument("<server>", "the id of the one that goes", parseServerId)
-    .argument("<address>", "of the new one, started with cluster.join", parseAddress)
-    .option("--group <g>", "only this group (default: all, and the cluster)", parseGroup)
-    .option("--dry-run", "only say what would come of it")
+    .description("Replace a lost or quarantined server with a new one.")
+    .argument("<server>", "id of the server to remove", parseServerId)
+    .argument(
+      "<address>",
+      "client address of the new server, started with cluster.join",
+      parseAddress,
+    )
+    .option(
+      "--group <g>",
+      "change only this group (default: every group and the server list)",
+      parseGroup,
+    )
+    .option("--dry-run", "show what would happen, and change nothing")
     .action((id: number, address: string, options: ChangeFlags) =>
       changeCluster(world, context, options, (one, how) =>
         replaceServer(one, id as ServerId, address, how),
       ),
     );
   addExamples(replace, [
-    { run: "npx cadastre cluster replace 2 10.0.0.4:7400", does: "the new one votes, 2 is gone" },
+    {
+      run: "npx cadastre cluster replace 2 10.0.0.4:7400",
+      does: "add a voter and remove server 2",
+    },
   ]);
 }
 
@@ -201,7 +240,7 @@ async function transferLeader(
     const { leaderServerId } = move.answer;
     const isWanted = options.to === undefined || leaderServerId === options.to;
     if (isWanted && leaderServerId !== move.fromServerId) return;
-    context.note("Warning: an election came between, so that another server leads; ask again.");
+    context.note("Warning: an election made a different server the leader; run the command again.");
     context.setExitCode(EXIT.conflict);
   });
 }

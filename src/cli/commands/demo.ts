@@ -27,9 +27,12 @@ export function demoCommand(world: VerbWorld): CommandModule {
       addExamples(demo, [
         {
           run: "npx cadastre demo node n1 --listen 127.0.0.1:7601 --data-dir .n1",
-          does: "a storage node",
+          does: "run a storage node",
         },
-        { run: "npx cadastre demo put apple red --keyspace demo", does: "write by its owner" },
+        {
+          run: "npx cadastre demo put apple red --keyspace demo",
+          does: "write through the key's owner",
+        },
       ]);
       registerTour(demo, world, context);
       registerNode(demo, world, context);
@@ -46,8 +49,8 @@ function registerTour(demo: Command, world: VerbWorld, context: CliContext): voi
   const tour = demo
     .command("tour")
     .description("Kill, add and drain storage nodes under load (exit 0: no write was lost).")
-    .option("--base-port <port>", "first of the 23 ports that it may use", parsePort, 7800)
-    .option("--data-dir <dir>", "folder for the data (default: a temporary one)")
+    .option("--base-port <port>", "first of the 23 ports to use", parsePort, 7800)
+    .option("--data-dir <dir>", "data directory (default: a temporary one)")
     .action(async (options: TourOptions) => {
       const { runTour } = await import("../demo/tour/run-tour.ts");
       await runTour(world, context, options);
@@ -59,11 +62,15 @@ function registerHttpNode(demo: Command, world: VerbWorld, context: CliContext):
   const node = demo
     .command("http-node")
     .description("Serve GET and PUT for `routes.fetch`. Ctrl-C hands its ranges over.")
-    .argument("<id>", "its node id, bound to the data directory", parseName)
-    .requiredOption("--keyspace <name>", "the keyspace that it serves", parseName)
-    .requiredOption("--listen <host:port>", "where clients reach it", parseAddress)
-    .requiredOption("--data-dir <dir>", "its identity and its epochs")
-    .requiredOption("--store <host:port>", "a `demo store` that keeps the values", parseAddress)
+    .argument("<id>", "node id, bound to the data directory", parseName)
+    .requiredOption("--keyspace <name>", "keyspace to serve", parseName)
+    .requiredOption("--listen <host:port>", "address to listen on for clients", parseAddress)
+    .requiredOption("--data-dir <dir>", "directory for the node's identity and epochs")
+    .requiredOption(
+      "--store <host:port>",
+      "address of a `demo store` that holds the values",
+      parseAddress,
+    )
     .action(async (id: string, options: Required<ServeOptions> & { keyspace: string }) => {
       const { runHttpNode } = await import("../demo/serve.ts");
       const { keyspace, listen: address, store: storeAddress } = options;
@@ -82,10 +89,13 @@ function registerNode(demo: Command, world: VerbWorld, context: CliContext): voi
   const node = demo
     .command("node")
     .description("Serve the ranges that are granted to a storage node. Ctrl-C hands them over.")
-    .argument("<id>", "its node id, bound to the data directory", parseName)
-    .requiredOption("--listen <host:port>", "where clients reach it", parseAddress)
-    .requiredOption("--data-dir <dir>", "its epochs, and its values if it has no --store")
-    .option("--store <host:port>", "a `demo store` that keeps the values", parseAddress)
+    .argument("<id>", "node id, bound to the data directory", parseName)
+    .requiredOption("--listen <host:port>", "address to listen on for clients", parseAddress)
+    .requiredOption(
+      "--data-dir <dir>",
+      "directory for the node's epochs, and for its values if there is no --store",
+    )
+    .option("--store <host:port>", "address of a `demo store` that holds the values", parseAddress)
     .addOption(servedKeyspacesOption())
     .action(
       async (nodeId: string, { dataDir, keyspace: keyspaces, listen, store }: ServeOptions) => {
@@ -104,11 +114,11 @@ function registerNode(demo: Command, world: VerbWorld, context: CliContext): voi
   addExamples(node, [
     {
       run: "npx cadastre demo node n1 --listen 127.0.0.1:7601 --data-dir .n1",
-      does: "it keeps its values itself",
+      does: "store values locally",
     },
     {
       run: "npx cadastre demo node b --listen localhost:7602 --data-dir .b --store localhost:7600",
-      does: "it shares a store",
+      does: "use a shared store",
     },
   ]);
 }
@@ -116,9 +126,11 @@ function registerNode(demo: Command, world: VerbWorld, context: CliContext): voi
 function registerStore(demo: Command, world: VerbWorld, context: CliContext): void {
   const store = demo
     .command("store")
-    .description("Keep the values of several storage nodes, and refuse owners of the past.")
-    .requiredOption("--listen <host:port>", "where storage nodes reach it", parseAddress)
-    .requiredOption("--data-dir <dir>", "the values and the epochs under which they were used")
+    .description(
+      "Run a store shared by several storage nodes. It rejects requests with stale epochs.",
+    )
+    .requiredOption("--listen <host:port>", "address to listen on for storage nodes", parseAddress)
+    .requiredOption("--data-dir <dir>", "directory for the values and their fencing epochs")
     .action(async ({ dataDir, listen }: ServeOptions) => {
       const { runStore } = await import("../demo/serve.ts");
       const folder = path.resolve(context.cwd, dataDir);
@@ -136,13 +148,13 @@ function registerPut(demo: Command, world: VerbWorld, context: CliContext): void
   const put = demo
     .command("put")
     .description("Write a value through the storage node that owns the key.")
-    .argument("<key>", "a key, \\xNN or hex: for bytes", parseKey)
+    .argument("<key>", "the key; write bytes as \\xNN or hex:...", parseKey)
     .argument("<value>", "a text")
-    .option("--keyspace <name>", "needed when there are several", parseName)
-    .option("--routes <file>", "what this client knows of the map, kept between runs")
+    .option("--keyspace <name>", "keyspace (required if there are several)", parseName)
+    .option("--routes <file>", "file that caches routes between runs")
     .option(
       "--store <host:port>",
-      "write to a shared store, as the owner would that the routes name",
+      "write straight to a shared store, as the owner in the cached route would",
       parseAddress,
     )
     .action(async (key: ReturnType<typeof parseKey>, value: string, options: ClientOptions) => {
@@ -154,11 +166,11 @@ function registerPut(demo: Command, world: VerbWorld, context: CliContext): void
   addExamples(put, [
     {
       run: "npx cadastre demo put apple red --keyspace demo",
-      does: "ask the directory who owns it",
+      does: "look up the owner, then write",
     },
     {
       run: "npx cadastre demo put apple red --keyspace demo --routes .routes",
-      does: "ask the owner that was last known",
+      does: "use the cached route",
     },
   ]);
 }
@@ -172,41 +184,49 @@ interface ClientOptions {
 function registerGet(demo: Command, world: VerbWorld, context: CliContext): void {
   const get = demo
     .command("get")
-    .description("Read a value through the storage node that owns the key (exit 3: none).")
-    .argument("<key>", "a key, \\xNN or hex: for bytes", parseKey)
-    .option("--keyspace <name>", "needed when there are several", parseName)
-    .option("--routes <file>", "what this client knows of the map, kept between runs")
+    .description("Read a value through the storage node that owns the key (exit 3: no value).")
+    .argument("<key>", "the key; write bytes as \\xNN or hex:...", parseKey)
+    .option("--keyspace <name>", "keyspace (required if there are several)", parseName)
+    .option("--routes <file>", "file that caches routes between runs")
     .action(async (key: ReturnType<typeof parseKey>, options: ClientOptions) => {
       const { getValue } = await import("../demo/ask.ts");
       await getValue(world, context, { key, ...options });
     });
   addExamples(get, [
-    { run: "npx cadastre demo get apple --keyspace demo", does: "what was written last" },
+    { run: "npx cadastre demo get apple --keyspace demo", does: "read the latest value" },
   ]);
 }
 
 function registerLoad(demo: Command, world: VerbWorld, context: CliContext): void {
   const between = (min: number, max: number) => (text: string) =>
     parseWholeNumber(text, { min, max, what: "a number" });
-  const duration = new Option("--duration <time>", "how long").argParser(parseDurationMs);
+  const duration = new Option("--duration <time>", "how long to run").argParser(parseDurationMs);
   const load = demo
     .command("load")
-    .description("Read and write through the owners for a while (exit 5: not all was done).")
-    .option("--keyspace <name>", "needed when there are several", parseName)
+    .description("Generate reads and writes through the owners (exit 5: some did not complete).")
+    .option("--keyspace <name>", "keyspace (required if there are several)", parseName)
     .addOption(duration.default(10_000, "10s"))
-    .option("--clients <n>", "each with one operation at a time", between(1, 10_000), 16)
-    .option("--rate <n>", "operations a second, at most", between(1, 1_000_000), 500)
-    .option("--keys <n>", "different keys", between(1, 10_000_000), 10_000)
-    .option("--skew <s>", "Zipf's exponent; 0: all keys alike", parseSkew, 0.99)
-    .option("--writes <percent>", "the others are reads", between(0, 100), 50)
-    .option("--on-demand", "look routes up when they are needed, without a watch")
-    .option("--history <file>", "every operation as a line of JSON")
+    .option(
+      "--clients <n>",
+      "concurrent clients, each with one operation in flight",
+      between(1, 10_000),
+      16,
+    )
+    .option("--rate <n>", "maximum operations per second", between(1, 1_000_000), 500)
+    .option("--keys <n>", "number of distinct keys", between(1, 10_000_000), 10_000)
+    .option("--skew <s>", "Zipf exponent; 0 is uniform", parseSkew, 0.99)
+    .option("--writes <percent>", "share of writes; the rest are reads", between(0, 100), 50)
+    .option("--on-demand", "look up routes on demand instead of watching")
+    .option("--history <file>", "record each operation as a JSON line")
     .action(async (flags: LoadFlags) => {
       const { generateLoad } = await import("../demo/load.ts");
       await generateLoad(world, context, flags);
     });
   addExamples(load, [
-    { run: "npx cadastre demo load --keyspace demo --duration 1m", does: "move ranges meanwhile" },
+    {
+      run: "npx cadastre demo load --keyspace demo --duration 1m",
+      does: "run while you move ranges",
+    },
     { run: "npx cadastre demo load --skew 1.5 --history load.jsonl", does: "a few hot keys" },
   ]);
 }

@@ -35,22 +35,25 @@ function registerDev(program: Command, context: CliContext, command: ServerComma
   const dev = program
     .command("dev")
     .description("Run a whole cluster on this machine, until Ctrl-C.")
-    .option("--data-dir <dir>", `folder for the data (default: ${DEFAULT_FOLDER})`)
+    .option("--data-dir <dir>", `data directory (default: ${DEFAULT_FOLDER})`)
     .addOption(
       new Option(
         "--base-port <port>",
-        "first port; each server takes three, ten apart (default: as before, else 7400)",
+        "first port; each server uses three, and servers are ten ports apart (default: as " +
+          "before, else 7400)",
       ).argParser(parsePort),
     )
     .addOption(
-      new Option("--servers <count>", "how many (default: as before, else 3)").choices([
+      new Option("--servers <count>", "number of servers (default: as before, else 3)").choices([
         "1",
         "3",
         "5",
       ]),
     )
-    .option("--fresh", "delete the data of the cluster in the folder first")
-    .addOption(new Option("--log <format>", "log lines of the servers").choices(["pretty", "json"]))
+    .option("--fresh", "delete the existing cluster data first")
+    .addOption(
+      new Option("--log <format>", "format of the servers' logs").choices(["pretty", "json"]),
+    )
     .allowExcessArguments()
     .action(async (options: DevFlags) => {
       const [unknown] = dev.args;
@@ -60,7 +63,7 @@ function registerDev(program: Command, context: CliContext, command: ServerComma
   addExamples(dev, [
     { run: "npx cadastre dev", does: "three servers, data in .cadastre" },
     { run: "npx cadastre dev --base-port 7500 --data-dir other", does: "a second cluster" },
-    { run: "npx cadastre dev kill 2", does: "kill server 2 outright" },
+    { run: "npx cadastre dev kill 2", does: "kill server 2" },
     { run: "npx cadastre dev restart 2", does: "start it again" },
   ]);
   for (const verb of VERBS) registerVerb(dev, verb, context);
@@ -108,10 +111,10 @@ interface Done {
 }
 
 const VERBS: readonly Verb[] = [
-  { name: "kill", description: "Kill a server outright (SIGKILL).", run: kill },
-  { name: "pause", description: "Freeze a server (SIGSTOP), as a long stall would.", run: pause },
-  { name: "resume", description: "Let a frozen server go on (SIGCONT).", run: resume },
-  { name: "restart", description: "Start a server again, dead or alive.", run: restart },
+  { name: "kill", description: "Kill a server (SIGKILL).", run: kill },
+  { name: "pause", description: "Pause a server (SIGSTOP) to simulate a long stall.", run: pause },
+  { name: "resume", description: "Resume a paused server (SIGCONT).", run: resume },
+  { name: "restart", description: "Restart a server, whether or not it is running.", run: restart },
 ];
 
 function unknownVerb(word: string): CliError {
@@ -126,7 +129,7 @@ function registerVerb(dev: Command, verb: Verb, context: CliContext): void {
     .command(verb.name)
     .allowExcessArguments(false)
     .description(verb.description)
-    .argument("<id>", "of the server", parseServerId)
+    .argument("<id>", "server id", parseServerId)
     .action(async (id: number) => {
       const cluster = findCluster(command.optsWithGlobals<DevFlags>().dataDir, context);
       const { words, pid } = await verb.run(serverOf(cluster, id), cluster);
@@ -142,7 +145,7 @@ function findCluster(dataDir: string | undefined, context: CliContext): LocalClu
   const folder = dataDir === undefined ? undefined : path.resolve(context.cwd, dataDir);
   const found = folder === undefined ? findLocalCluster(context.cwd) : runningClusterIn(folder);
   if (found !== undefined) return found;
-  throw noClusterError(`no development cluster runs in ${folder ?? DEFAULT_FOLDER}`);
+  throw noClusterError(`no development cluster is running in ${folder ?? DEFAULT_FOLDER}`);
 }
 
 function serverOf({ file }: LocalCluster, id: number): ClusterServerEntry {
@@ -162,7 +165,7 @@ function kill(server: ClusterServerEntry): Done {
 
 function pause(server: ClusterServerEntry): Done {
   assertRuns(server);
-  if (isPaused(server.pid)) return done(server, `server ${server.id} is paused already`);
+  if (isPaused(server.pid)) return done(server, `server ${server.id} is already paused`);
   sendSignal(server, "SIGSTOP");
   return done(server, `paused server ${server.id} (pid ${server.pid})`);
 }
@@ -192,7 +195,7 @@ function sendSignal(server: ClusterServerEntry, signal: NodeJS.Signals): void {
 function assertRuns(server: ClusterServerEntry): void {
   if (server.ended === undefined && isRunning(server)) return;
   throw new CliError({
-    message: `server ${server.id} does not run`,
+    message: `server ${server.id} is not running`,
     remedy: `start it with \`cadastre dev restart ${server.id}\``,
     exit: EXIT.conflict,
   });

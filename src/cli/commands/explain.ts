@@ -30,7 +30,7 @@ export function explainCommand(world: VerbWorld): CommandModule {
       addExamples(explain, [
         { run: "npx cadastre explain error STALE_EPOCH", does: "what it means, what to do" },
         { run: "npx cadastre explain route user:42 --keyspace demo", does: "why this owner" },
-        { run: "npx cadastre explain range 1.12.0", does: "what the range waits for" },
+        { run: "npx cadastre explain range 1.12.0", does: "why a range has no owner" },
       ]);
       registerError(explain, context);
       registerRoute(explain, context, world);
@@ -42,8 +42,8 @@ export function explainCommand(world: VerbWorld): CommandModule {
 function registerError(explain: Command, context: CliContext): void {
   const error = explain
     .command("error")
-    .description("Say what an error means, what to do, and whether a retry is safe.")
-    .argument("[code]", "the reason of a refusal; without it all are listed")
+    .description("Explain what an error means, what to do, and whether a retry is safe.")
+    .argument("[code]", "error reason, such as STALE_EPOCH; omit it to list all")
     .action(async (code: string | undefined) => {
       const { readReasonTexts } = await import("../../wire/errors/texts.ts");
       const texts = readReasonTexts();
@@ -60,28 +60,30 @@ function registerError(explain: Command, context: CliContext): void {
 function registerRoute(explain: Command, context: CliContext, world: VerbWorld): void {
   const route = explain
     .command("route")
-    .description("Say into which range a key falls, who owns it until when, and who is next.")
-    .addArgument(new Argument("<key>", "as `cadastre route` takes it").argParser(parseKey))
-    .option("--keyspace <name>", "needed when there are several", parseName)
+    .description("Explain which range holds a key, who owns it until when, and who is next.")
+    .addArgument(
+      new Argument("<key>", "the key, written as for `cadastre route`").argParser(parseKey),
+    )
+    .option("--keyspace <name>", "keyspace (required if there are several)", parseName)
     .addOption(tokenOption())
     .action((key: EitherKind<Bytes>, options: KeyOptions) =>
       explainRoute(world, context, key, options),
     );
   addExamples(route, [
     { run: "npx cadastre explain route user:42 --keyspace demo", does: "why this owner" },
-    { run: "npx cadastre explain route --keyspace ring --token -- -42", does: "of a token" },
+    { run: "npx cadastre explain route --keyspace ring --token -- -42", does: "explain a token" },
   ]);
 }
 
 function registerRange(explain: Command, context: CliContext, world: VerbWorld): void {
   const range = explain
     .command("range")
-    .description("Say who owns a range until when and who is next, or what it waits for.")
-    .argument("<range-id>", "as `range list` prints it", parseRangeId)
+    .description("Explain who owns a range until when and who is next, or why it has no owner.")
+    .argument("<range-id>", "range id, as printed by `range list`", parseRangeId)
     .action((rangeId: string) => explainRange(world, context, rangeId));
   addExamples(range, [
     { run: "npx cadastre explain range 1.12.0", does: "who owns it, or why nobody does" },
-    { run: "npx cadastre explain range 1.12.0 -o json", does: "the same for a script" },
+    { run: "npx cadastre explain range 1.12.0 -o json", does: "the same as JSON" },
   ]);
 }
 
@@ -106,7 +108,7 @@ async function explainRoute(
     const subject = `${kind === "hash" ? "Token" : "Key"} ${keyText(position, kind)}${origin}`;
     const { rangeId } = answer.range.descriptor;
     const why = whyThere(answer, keyspace);
-    const place = `${subject} of keyspace ${where} falls into range ${rangeId}: ${why}.`;
+    const place = `${subject} of keyspace ${where} is in range ${rangeId}: ${why}.`;
     const facts = {
       answer,
       keyspace,
@@ -139,7 +141,7 @@ function whyThere({ range }: GetRangeAnswer, { kind }: KeyspaceRecord): string {
     ...(startKey.length === 0 ? [] : [`not below ${keyText(startKey, kind)}, where it begins`]),
     ...(endKey === undefined ? [] : [`below ${keyText(endKey, kind)}, where the next one begins`]),
   ];
-  return bounds.length === 0 ? "there is no other" : `it is ${bounds.join(", and ")}`;
+  return bounds.length === 0 ? "the keyspace has no other range" : `it is ${bounds.join(", and ")}`;
 }
 
 async function explainRange(world: VerbWorld, context: CliContext, rangeId: string): Promise<void> {

@@ -53,13 +53,13 @@ const EXAMPLES = [
   },
   {
     run: "npx cadastre grant --range 1.12.0 --to n2 --hand-over",
-    does: "move a range from its owner to another node now",
+    does: "ask the owner to hand a range over",
   },
   {
     run: 'npx cadastre grant --range 1.12.0 --to n2 --now "n1 hangs"',
-    does: "take a range from its owner, which may not notice",
+    does: "take a range at once, without waiting for its owner",
   },
-  { run: "npx cadastre grant --withdraw --range 1.12.0", does: "take back a successor" },
+  { run: "npx cadastre grant --withdraw --range 1.12.0", does: "withdraw a successor" },
 ] as const;
 
 export function grantCommand(world: VerbWorld): CommandModule {
@@ -68,40 +68,44 @@ export function grantCommand(world: VerbWorld): CommandModule {
       const grant = program
         .command("grant")
         .description(
-          "Give ranges to storage nodes. Several nodes get contiguous blocks of ranges whose " +
-            "sizes differ by one at most. An owned range gets a successor, which takes over " +
-            "when the present lease ends, or with --hand-over as soon as the owner has stopped. " +
-            "With --now it changes hands at once, while the old owner may still serve it.",
+          "Grant ranges to storage nodes. Several nodes get contiguous blocks whose sizes " +
+            "differ by at most one range. An owned range gets a successor, which takes over " +
+            "when the current lease ends or, with --hand-over, as soon as the owner has " +
+            "drained it. With --now the owner changes at once, and the old owner may still be " +
+            "serving the range.",
         )
-        .option("--keyspace <name>", "needed when there are several", parseName)
+        .option("--keyspace <name>", "keyspace (required if there are several)", parseName)
         .addOption(
-          new Option("--range <ids>", "these ranges, with commas")
+          new Option("--range <ids>", "comma-separated range ids")
             .argParser(parseRangeIds)
             .conflicts(["span", "all"]),
         )
         .addOption(
-          new Option("--span <A..B>", "the ranges that overlap it")
+          new Option("--span <A..B>", "the ranges that overlap this span")
             .argParser(parseSpan)
             .conflicts("all"),
         )
         .option("--all", "every range of the keyspace")
-        .option("--to <nodes>", "storage nodes, with commas", parseNames)
-        .option("--only-unowned", "leave owned ranges alone")
+        .option("--to <nodes>", "comma-separated storage node ids", parseNames)
+        .option("--only-unowned", "skip ranges that have an owner")
         .addOption(
           new Option(
             "--hand-over",
-            "ask owners to end what they are at and to stop, instead of serving to the lease's end",
+            "ask the owners to drain and release the ranges before their leases end",
           ).conflicts("onlyUnowned"),
         )
         .addOption(
-          new Option("--now <why>", "take owned ranges from their owners at once; say why")
+          new Option("--now <why>", "take owned ranges at once, and record this reason")
             .argParser(parseWhy)
             .conflicts(["onlyUnowned", "handOver"]),
         )
-        .option("--has-data", "with local data: the nodes have a copy, though another served last")
-        .option("--dry-run", "only say what would become of each range")
+        .option(
+          "--has-data",
+          "for local data: confirm that the nodes have a copy of the previous owner's data",
+        )
+        .option("--dry-run", "show what would happen to each range, and change nothing")
         .addOption(
-          new Option("--withdraw", "take back the successor of --range").conflicts([
+          new Option("--withdraw", "withdraw the successor of --range").conflicts([
             "to",
             "span",
             "all",
@@ -126,7 +130,8 @@ function parseWhy(text: string): string {
   const why = text.trim();
   if (why !== "" && !why.startsWith("-") && why.length <= WHY_CHARS_MAX) return why;
   throw new InvalidArgumentError(
-    `Two owners may serve the ranges for a while: say why, in 1 to ${WHY_CHARS_MAX} characters.`,
+    `Two owners may serve the ranges for a while, so give a reason of 1 to ${WHY_CHARS_MAX} ` +
+      "characters.",
   );
 }
 
@@ -149,7 +154,7 @@ async function grantRanges(
     const selection = selectionOf(span === undefined ? options : { ...options, span }, keyspace);
     await requireSessions(connection, nodeIds, call);
     const ranges = await rangesToGrant(connection.client, keyspace, selection, options, call);
-    if (ranges.length === 0) context.note("No range is to be granted.");
+    if (ranges.length === 0) context.note("There are no ranges to grant.");
     if (options.dryRun === true) {
       const { handOver = false, now } = options;
       const manner = { handOver, isNow: now !== undefined, kind: keyspace.kind };
@@ -251,7 +256,7 @@ async function requireSessions(
   for (const nodeId of nodeIds) {
     if (nodeNamed(nodes, nodeId).sessionOpen) continue;
     throw new CliError({
-      message: `storage node ${nodeId} has no open session, so it can hold no lease`,
+      message: `storage node ${nodeId} has no open session, so it cannot hold a lease`,
       remedy: "start it first; `cadastre node list` shows its session",
       exit: EXIT.conflict,
       reason: "NO_SESSION",
@@ -266,7 +271,7 @@ async function withdraw(
 ): Promise<void> {
   const [rangeId, ...others] = options.range ?? [];
   if (rangeId === undefined || others.length > 0) {
-    throw usageError("--withdraw is about one range", "name it: --withdraw --range ID");
+    throw usageError("--withdraw needs exactly one range", "name it: --withdraw --range ID");
   }
   await withConnection(world, context, ({ client }, call) =>
     withdrawSuccessor(client, context, rangeId, call),

@@ -42,27 +42,34 @@ export function importCommand(world: VerbWorld): CommandModule {
     register(program: Command, context: CliContext): void {
       const command = program
         .command("import")
-        .description("Check another system's partition map, and with --apply bring it in.")
-        .argument("<file>", "the map; - is the standard input")
+        .description("Check another system's partition map, and import it with --apply.")
+        .argument("<file>", "the map file, or - for standard input")
         .addOption(
-          new Option("--keyspace <name>", "made if it does not exist")
+          new Option("--keyspace <name>", "target keyspace; created if it does not exist")
             .argParser(parseName)
             .makeOptionMandatory(),
         )
         .addOption(
-          new Option("--format <format>", "what the file is (default: detected)").choices(
+          new Option("--format <format>", "format of the file (default: detected)").choices(
             MAP_FORMATS,
           ),
         )
-        .option("--apply", "bring it in; else only check it (exit 1: it cannot be imported)")
-        .option("--as <old=new>", "the storage node of an owner, once for each", gatherPairs)
+        .option(
+          "--apply",
+          "import the map; otherwise only check it (exit 1: it cannot be imported)",
+        )
+        .option(
+          "--as <old=new>",
+          "map an owner in the file to a storage node id; repeatable",
+          gatherPairs,
+        )
         .addOption(
           new Option(
             "--data <kind>",
-            "where a new keyspace's data is kept; none: owners keep none (default: local)",
+            "where a new keyspace's data is stored; none: owners are stateless (default: local)",
           ).choices(["none", "shared", "local"]),
         )
-        .option("--extend", "stretch the first and last range to the ends of the key space")
+        .option("--extend", "extend the first and last range to the ends of the keyspace")
         .option("--datacenter <name>", "cassandra-ring: only this datacenter's tokens")
         .action((file: string, options: ImportVerbOptions) =>
           runImport(world, context, file, options),
@@ -74,7 +81,7 @@ export function importCommand(world: VerbWorld): CommandModule {
         },
         {
           run: "npx cadastre import ring.txt --keyspace r --format cassandra-ring --apply",
-          does: "bring a ring in",
+          does: "import a ring",
         },
       ]);
     },
@@ -99,8 +106,8 @@ async function runImport(
   for (const line of summaryLines(map)) context.note(line);
   if (!isImportable(read)) {
     throw new CliError({
-      message: `${file} cannot be imported: it does not tile the key space, or has errors`,
-      remedy: "correct what is listed; --extend stretches the outer ranges",
+      message: `${file} cannot be imported: it has gaps, overlaps or other errors`,
+      remedy: "correct the listed problems; --extend extends the first and last range",
     });
   }
   const idError = ownerIdError(map);

@@ -78,7 +78,7 @@ export function keyspaceCommand(world: VerbWorld): CommandModule {
     register(program: Command, context: CliContext): void {
       const keyspace = program
         .command("keyspace")
-        .description("Make, change, delete and list keyspaces.");
+        .description("Create, update, delete and list keyspaces.");
       addExamples(keyspace, [
         { run: "npx cadastre keyspace create demo --split-at g,m,t", does: "four ranges" },
         { run: "npx cadastre keyspace list", does: "show all keyspaces" },
@@ -92,7 +92,7 @@ export function keyspaceCommand(world: VerbWorld): CommandModule {
         .action(() => listKeyspaces(world, context));
       addExamples(list, [
         { run: "npx cadastre keyspace list", does: "show all keyspaces" },
-        { run: "npx cadastre keyspace list -o json", does: "the same for a script" },
+        { run: "npx cadastre keyspace list -o json", does: "the same as JSON" },
       ]);
     },
   };
@@ -101,48 +101,60 @@ export function keyspaceCommand(world: VerbWorld): CommandModule {
 function registerCreate(keyspace: Command, context: CliContext, world: VerbWorld): void {
   const create = keyspace
     .command("create")
-    .description("Make a keyspace: one range, equal partitions of a hash, or as you split it.")
+    .description(
+      "Create a keyspace with one range, equal hash partitions, or the given split keys.",
+    )
     .addOption(
-      new Option("--kind <kind>", "ordered keys, or positions of a hash")
+      new Option("--kind <kind>", "range: ordered keys; hash: hashed keys")
         .choices(["range", "hash"])
         .default("range"),
     )
     .addOption(
       new Option(
         "--hash-function <name>",
-        "default: xxh64; given: callers bring 64-bit tokens",
+        "hash function (default: xxh64); given: callers supply 64-bit tokens",
       ).choices(["xxh64", "murmur3-cassandra", "crc16-redis", "given"] satisfies HashFunction[]),
     )
     .addOption(
       new Option(
         "--partitions <count>",
-        `equal ranges of tokens (default: ${PARTITIONS_DEFAULT}; with given: 1)`,
+        `number of equal token ranges (default: ${PARTITIONS_DEFAULT}, or 1 with the ` +
+          "function `given`)",
       )
         .argParser(parsePartitions)
         .conflicts(["splitAt", "splitFile"]),
     )
     .option("--lease <duration>", "how long a lease lasts (default: 10s)", parseLease)
-    .option("--renew <duration>", "how often owners renew (default: a third)", parseDurationMs)
+    .option(
+      "--renew <duration>",
+      "how often owners renew (default: a third of the lease)",
+      parseDurationMs,
+    )
     .addOption(
-      new Option("--mode <mode>", "while the directory is away, owners stop or (affinity) serve on")
+      new Option(
+        "--mode <mode>",
+        "while the cluster is unavailable, owners stop or (affinity) keep serving",
+      )
         .choices(["exclusive", "affinity"])
         .default("exclusive"),
     )
     .addOption(
-      new Option("--data <kind>", "where the data of a range are; none: owners keep none")
+      new Option("--data <kind>", "where a range's data is stored; none: owners are stateless")
         .choices(["none", "shared", "local"])
         .default("local"),
     )
     .addOption(
       new Option(
         "--split-at <keys>",
-        "boundaries (hash: tokens), with commas (\\x2c in a key)",
+        "comma-separated split keys, or tokens for hash (write a key's comma as \\x2c)",
       ).conflicts("splitFile"),
     )
-    .option("--split-file <file>", "boundaries, one key a line");
+    .option("--split-file <file>", "file of split keys, one per line");
   addPlacementOptions(create);
-  keyspaceAction<CreateOptions>(create, "1 to 64 of A-Z a-z 0-9 _ . -", (name, options) =>
-    createKeyspace(world, context, name, options),
+  keyspaceAction<CreateOptions>(
+    create,
+    "keyspace name: 1 to 64 of A-Z a-z 0-9 _ . -",
+    (name, options) => createKeyspace(world, context, name, options),
   );
   addExamples(create, [
     {
@@ -160,25 +172,32 @@ function registerUpdate(keyspace: Command, context: CliContext, world: VerbWorld
   const update = keyspace
     .command("update")
     .description(
-      "Change the placement of ranges, or the lease terms. No lease is cut short: " +
-        "owners go by the new terms from their next renewals on.",
+      "Change a keyspace's placement or lease terms. Current leases are not shortened: new " +
+        "terms apply from each owner's next renewal.",
     )
-    .option("--lease <duration>", "how long a lease lasts (default: as it is)", parseLease)
-    .option("--renew <duration>", "how often owners renew (default: a third)", parseDurationMs);
+    .option("--lease <duration>", "how long a lease lasts (default: unchanged)", parseLease)
+    .option(
+      "--renew <duration>",
+      "how often owners renew (default: a third of the lease)",
+      parseDurationMs,
+    );
   addPlacementOptions(update);
   update.addOption(
-    new Option("--any-labels", "require no label any more").conflicts("requireLabel"),
+    new Option("--any-labels", "remove all required labels").conflicts("requireLabel"),
   );
-  keyspaceAction<UpdateOptions>(update, "its name", (name, options) =>
+  keyspaceAction<UpdateOptions>(update, "keyspace name", (name, options) =>
     updateKeyspace(world, context, name, options),
   );
   addExamples(update, [
     {
       run: "npx cadastre keyspace update demo --lease 30s",
-      does: "calmer owners, later fail-over",
+      does: "fewer renewals, slower failover",
     },
-    { run: "npx cadastre keyspace update demo --lease 3s --renew 1s", does: "the opposite" },
-    { run: "npx cadastre keyspace update demo --placement auto", does: "the cluster places it" },
+    { run: "npx cadastre keyspace update demo --lease 3s --renew 1s", does: "faster failover" },
+    {
+      run: "npx cadastre keyspace update demo --placement auto",
+      does: "turn on automatic placement",
+    },
   ]);
 }
 
@@ -190,7 +209,7 @@ async function updateKeyspace(
 ): Promise<void> {
   const changesTerms = (options.lease ?? options.renew) !== undefined;
   if (!changesTerms && placementOf(options, { placement: "auto" }) === undefined) {
-    throw usageError("nothing is to be changed", "give --lease, --renew or --placement");
+    throw usageError("nothing to update", "give --lease, --renew or --placement");
   }
   await withConnection(world, context, async ({ client }, call) => {
     const before = await findKeyspace(client, name, call);
@@ -200,9 +219,9 @@ async function updateKeyspace(
     const { keyspace } = await client.keyspaces.updateKeyspace(request, call);
     const leases =
       `Keyspace ${name}: leases of ${durationToText(keyspace.leaseDurationMs)} renewed every ` +
-      `${durationToText(keyspace.renewIntervalMs)}; before, ` +
-      `of ${durationToText(before.leaseDurationMs)} ` +
-      `every ${durationToText(before.renewIntervalMs)}.`;
+      `${durationToText(keyspace.renewIntervalMs)} (previously ` +
+      `${durationToText(before.leaseDurationMs)}, renewed every ` +
+      `${durationToText(before.renewIntervalMs)}).`;
     const placed = `Keyspace ${name}: placement ${placementText(keyspace)}.`;
     context.print({
       json: () => ({ keyspace: keyspaceJson(keyspace) }),
@@ -281,7 +300,7 @@ function termsOf(
   const renewIntervalMs = options.renew ?? longestMs;
   if (renewIntervalMs < RENEW_MS_MIN || renewIntervalMs > longestMs) {
     throw usageError(
-      `--renew: with leases of ${durationToText(leaseDurationMs)} owners renew every ` +
+      `--renew: with leases of ${durationToText(leaseDurationMs)} the interval must be ` +
         `${RENEW_MS_MIN}ms to ${longestMs}ms`,
       "give another --renew, or a longer --lease",
     );
@@ -336,7 +355,8 @@ async function listKeyspaces(world: VerbWorld, context: CliContext): Promise<voi
           color: context.options.color,
         }).join("\n"),
     });
-    if (keyspaces.length === 0) context.note("There is no keyspace: cadastre keyspace create NAME");
+    if (keyspaces.length === 0)
+      context.note("There are no keyspaces. Create one: cadastre keyspace create NAME");
   });
 }
 

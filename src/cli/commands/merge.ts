@@ -20,9 +20,9 @@ export function mergeCommand(world: VerbWorld): CommandModule {
     register(program: Command, context: CliContext): void {
       const merge = program
         .command("merge")
-        .description("Make one range of a range and the next one, which has the same owner.")
-        .argument("<range|key>", "the left one: its id, or with --keyspace a key in it")
-        .option("--keyspace <name>", "the first argument is a key in it", parseName)
+        .description("Merge a range with the next one. Both must have the same owner.")
+        .argument("<range|key>", "id of the left range or, with --keyspace, a key in it")
+        .option("--keyspace <name>", "treat the argument as a key in this keyspace", parseName)
         .addOption(tokenOption())
         .action((range: string, options: MergeOptions) =>
           mergeRange(world, context, range, options),
@@ -54,7 +54,7 @@ async function mergeRange(
     if (endKey === undefined) {
       throw usageError(
         `range ${rangeId} is the last one of ${keyspace}`,
-        "name the range before it, which then reaches over both",
+        "name the range before it to merge the two",
       );
     }
     const { left, owner } = await changeBounds(

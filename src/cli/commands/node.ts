@@ -59,16 +59,19 @@ export function nodeCommand(
         .command("node")
         .description("List, drain and remove storage nodes, or run one.");
       addExamples(node, [
-        { run: "npx cadastre node list", does: "who is registered" },
-        { run: "npx cadastre node run n1 --data-dir .node-1", does: "an owner to grant ranges to" },
+        { run: "npx cadastre node list", does: "list registered nodes" },
+        {
+          run: "npx cadastre node run n1 --data-dir .node-1",
+          does: "run a node to grant ranges to",
+        },
       ]);
       const list = node
         .command("list")
         .description("List the registered storage nodes.")
         .action(() => listNodes(world, context));
       addExamples(list, [
-        { run: "npx cadastre node list", does: "who is registered, and whose session is open" },
-        { run: "npx cadastre node list -o json", does: "the same for a script" },
+        { run: "npx cadastre node list", does: "list nodes and their sessions" },
+        { run: "npx cadastre node list -o json", does: "the same as JSON" },
       ]);
       registerRun(node, context, world, nodeWorld);
       registerLifeCycle(node, context, world);
@@ -86,18 +89,21 @@ function registerRun(
   const run = node
     .command("run")
     .description(
-      "Run a reference storage node: it holds what it is granted, renews it, keeps no data and " +
-        "listens nowhere. Ctrl-C or SIGTERM hands its ranges over, or releases them.",
+      "Run a reference storage node that accepts and renews leases. It stores no data and " +
+        "opens no port. Ctrl-C or SIGTERM hands its ranges over, or releases them.",
     )
-    .argument("<id>", "its node id, bound to the data directory", parseName)
-    .requiredOption("--data-dir <dir>", "where it remembers its epochs; made if it is not there")
-    .option("--zone <name>", "where it runs", parseName)
-    .option("--address <list>", "what clients are told, host:port with commas", parseEndpoints)
-    .option("--label <name=value>", "may be given several times", gatherPairs)
-    .option("--capacity <n>", "what it can carry, in units of your choice", parseCapacity)
+    .argument("<id>", "node id, bound to the data directory", parseName)
+    .requiredOption(
+      "--data-dir <dir>",
+      "directory for the node's identity and epochs; created if missing",
+    )
+    .option("--zone <name>", "zone that the node runs in", parseName)
+    .option("--address <list>", "addresses to advertise to clients: host:port,...", parseEndpoints)
+    .option("--label <name=value>", "node label; repeatable", gatherPairs)
+    .option("--capacity <n>", "the node's capacity, in units of your choice", parseCapacity)
     .addOption(servedKeyspacesOption())
-    .option("--keep-on-exit", "release nothing at Ctrl-C: the leases run out")
-    .option("--quiet", "leave renewals out")
+    .option("--keep-on-exit", "on Ctrl-C, let the leases expire instead of releasing them")
+    .option("--quiet", "do not print renewals")
     .action((id: string, options: RunOptions) => {
       const given = {
         nodeId: id,
@@ -121,7 +127,7 @@ function registerRun(
   addExamples(run, [
     {
       run: "npx cadastre node run n1 --zone a --data-dir .node-1",
-      does: "an owner to grant ranges to",
+      does: "run a node to grant ranges to",
     },
     { run: "npx cadastre node run n1 --data-dir .node-1 --quiet", does: "print changes only" },
   ]);
@@ -144,7 +150,9 @@ async function listNodes(world: VerbWorld, context: CliContext): Promise<void> {
         tableLines(COLUMNS, nodes.map(nodeRow), { color: context.options.color }).join("\n"),
     });
     if (nodes.length === 0) {
-      context.note("No storage node has registered: cadastre node run ID --data-dir DIR");
+      context.note(
+        "No storage node has registered. Start one: cadastre node run ID --data-dir DIR",
+      );
     }
   });
 }

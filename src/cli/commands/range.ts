@@ -57,10 +57,10 @@ interface ListOptions {
 export function rangeCommand(world: VerbWorld): CommandModule {
   return {
     register(program: Command, context: CliContext): void {
-      const range = program.command("range").description("Look at ranges.");
+      const range = program.command("range").description("List and inspect ranges.");
       addExamples(range, [
         { run: "npx cadastre range list demo", does: "the ranges of a keyspace" },
-        { run: "npx cadastre range get 1.12.0", does: "all that is known of one" },
+        { run: "npx cadastre range get 1.12.0", does: "one range in detail" },
       ]);
       registerList(range, context, world);
       registerGet(range, context, world);
@@ -72,30 +72,34 @@ function registerList(range: Command, context: CliContext, world: VerbWorld): vo
   const list = range
     .command("list")
     .description("List the ranges of a keyspace in key order.")
-    .option("--span <A..B>", "only ranges that overlap it; either side may be empty", parseSpan)
-    .option("--node <id>", "only what this storage node owns", parseName)
+    .option(
+      "--span <A..B>",
+      "only ranges that overlap this span; either side may be empty",
+      parseSpan,
+    )
+    .option("--node <id>", "only ranges that this storage node owns", parseName)
     .option("--unowned", "only ranges without an owner")
-    .option("--limit <n>", `ranges of one page (default: ${LIMIT_DEFAULT})`, parsePageSize)
-    .option("--all", "all pages")
-    .option("--page-token <token>", "go on from an earlier answer's nextPageToken");
-  keyspaceAction<ListOptions>(list, "its name", (keyspace, options) =>
+    .option("--limit <n>", `ranges per page (default: ${LIMIT_DEFAULT})`, parsePageSize)
+    .option("--all", "fetch all pages")
+    .option("--page-token <token>", "continue from the nextPageToken of an earlier response");
+  keyspaceAction<ListOptions>(list, "keyspace name", (keyspace, options) =>
     listRanges(world, context, keyspace, options),
   );
   addExamples(list, [
     { run: "npx cadastre range list demo --limit 20", does: "the first ranges" },
-    { run: "npx cadastre range list demo --span g..m --unowned", does: "what nobody owns there" },
+    { run: "npx cadastre range list demo --span g..m --unowned", does: "unowned ranges in a span" },
   ]);
 }
 
 function registerGet(range: Command, context: CliContext, world: VerbWorld): void {
   const get = range
     .command("get")
-    .description("Show one range: owner, epoch, what is left of the lease, successor.")
-    .argument("<range-id>", "as `range list` prints it", parseRangeId)
+    .description("Show one range: owner, epoch, remaining lease and successor.")
+    .argument("<range-id>", "range id, as printed by `range list`", parseRangeId)
     .action((rangeId: string) => showRange(world, context, rangeId));
   addExamples(get, [
     { run: "npx cadastre range get 1.12.0", does: "show a range" },
-    { run: "npx cadastre range get 1.12.0 -o json", does: "the same for a script" },
+    { run: "npx cadastre range get 1.12.0 -o json", does: "the same as JSON" },
   ]);
 }
 
@@ -129,8 +133,8 @@ async function listRanges(
       const isCertain = options.node === undefined && options.unowned !== true;
       const more = isCertain ? "there are more" : "there may be more";
       context.note(
-        `${countText(last.count, "range")}, and ${more}: add --all or a larger --limit, ` +
-          `or go on with --span '${rest}'`,
+        `${countText(last.count, "range")}, and ${more}: add --all or a larger --limit, or ` +
+          `continue with --span '${rest}'`,
       );
     }
   });
@@ -257,7 +261,7 @@ function rangeText(answer: GetRangeAnswer, kind: KeyspaceKind): string {
     fields.push(["granted at once", `an earlier owner may serve it for ${most} more`]);
   }
   if (successor !== undefined) {
-    const asked = range.handOverRevision === 0 ? "" : ", for whom the owner was asked to stop";
+    const asked = range.handOverRevision === 0 ? "" : ", hand-over requested";
     fields.push(["successor", incarnationText(successor) + asked]);
   }
   if (owner !== undefined && intendedNodeId !== undefined)

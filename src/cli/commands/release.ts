@@ -34,22 +34,26 @@ export function releaseCommand(world: VerbWorld): CommandModule {
       const release = program
         .command("release")
         .description(
-          "Give ranges up in the name of their owner, which must have stopped serving them.",
+          "Release ranges on behalf of their owner, which must have stopped serving them.",
         )
         .addOption(
-          new Option("--range <ids>", "these ranges, with commas")
+          new Option("--range <ids>", "comma-separated range ids")
             .argParser(parseRangeIds)
             .conflicts(["node", "all"]),
         )
-        .option("--node <id>", "with --all: everything that this storage node owns", parseName)
+        .option(
+          "--node <id>",
+          "with --all: release every range that this storage node owns",
+          parseName,
+        )
         .option("--all", "see --node")
-        .option("--yes", "go on although the owner's session is open: it has stopped serving")
+        .option("--yes", "confirm that the owner has stopped serving, although its session is open")
         .action((options: ReleaseOptions) => releaseRanges(world, context, options));
       addExamples(release, [
-        { run: "npx cadastre release --range 1.12.0", does: "give one range up" },
+        { run: "npx cadastre release --range 1.12.0", does: "release one range" },
         {
           run: "npx cadastre release --node n3 --all --yes",
-          does: "all of a node that was stopped",
+          does: "release all ranges of a stopped node",
         },
       ]);
     },
@@ -111,7 +115,7 @@ async function rangesToRelease(
   for (const rangeId of options.range ?? []) {
     const { range } = await client.directory.getRange({ rangeId }, call);
     if (range.descriptor.owner === undefined) {
-      throw new CliError({ message: `range ${rangeId} is unowned already`, exit: EXIT.conflict });
+      throw new CliError({ message: `range ${rangeId} is already unowned`, exit: EXIT.conflict });
     }
     ranges.push(range);
   }
@@ -139,15 +143,15 @@ function requireConsent(
   });
   const owner = live?.descriptor.owner;
   if (owner === undefined) return;
-  const warning = `${incarnationText(owner)} may still be serving: its lease has not run out`;
+  const warning = `${incarnationText(owner)} may still be serving: its lease has not expired`;
   if (options.yes !== true) {
     throw new CliError({
       message: warning,
-      remedy: "stop it, or wait for the lease to end; with --yes you state that it has stopped",
+      remedy: "stop it, or wait for the lease to expire; add --yes to confirm that it has stopped",
       exit: EXIT.conflict,
     });
   }
-  context.note(`Warning: ${warning}. Released on your word that it has stopped.`);
+  context.note(`Warning: ${warning}. Released because you confirmed that it has stopped.`);
 }
 
 /** Of one owner and one group each, 1,000 items at most. */

@@ -28,23 +28,24 @@ export function routeCommand(world: VerbWorld): CommandModule {
     register(program: Command, context: CliContext): void {
       const route = program
         .command("route")
-        .description("Show which range holds a key, and who owns it (exit 4: nobody).")
+        .description("Show which range holds a key, and who owns it (exit 4: unowned).")
         .addArgument(
           new Argument(
             "<key>",
-            "a key, \\xNN or hex: for bytes; a token if the function is `given`",
+            "the key (write bytes as \\xNN or hex:...), or a token if the hash function is " +
+              "`given`",
           ).argParser(parseKey),
         )
-        .option("--keyspace <name>", "needed when there are several", parseName)
+        .option("--keyspace <name>", "keyspace (required if there are several)", parseName)
         .addOption(tokenOption())
         .addOption(
-          new Option("--consistency <level>", "what the answer reflects (default: linearizable)")
+          new Option("--consistency <level>", "read consistency (default: linearizable)")
             .choices(["linearizable", "local"])
             .conflicts("atLeast"),
         )
         .option(
           "--at-least <revision>",
-          "any server's answer, at this revision or later",
+          "read from any server that has reached this revision",
           parseRevision,
         )
         .action((key: EitherKind<Bytes>, options: RouteOptions) =>

@@ -23,11 +23,16 @@ export function routerCommand(world: VerbWorld): CommandModule {
     register(program: Command, context: CliContext): void {
       const router = program
         .command("router")
-        .description("Serve look-ups and watches from a copy of the map.")
-        .requiredOption("--listen <host:port>", "where clients reach it", parseAddress)
-        .option("--http <host:port>", "where /livez, /readyz and /metrics are served", parseAddress)
+        .description(
+          "Run a router, which serves lookups and watches from a cached copy of the map.",
+        )
+        .requiredOption("--listen <host:port>", "address to listen on for clients", parseAddress)
+        .option("--http <host:port>", "address for /livez, /readyz and /metrics", parseAddress)
         .addOption(
-          new Option("--max-staleness <duration>", "not ready with an older copy")
+          new Option(
+            "--max-staleness <duration>",
+            "report not ready when the copy is older than this",
+          )
             .argParser(parseStalenessMs)
             .default(STALENESS_MS, "10s"),
         )
@@ -36,7 +41,7 @@ export function routerCommand(world: VerbWorld): CommandModule {
         { run: "npx cadastre router --listen 127.0.0.1:7700", does: "for the local cluster" },
         {
           run: "npx cadastre router --listen 127.0.0.1:7701 --endpoints 127.0.0.1:7700",
-          does: "fed by another router",
+          does: "with another router as its upstream",
         },
       ]);
     },

@@ -17,15 +17,15 @@ export const serveCommand: CommandModule = {
     const command = program
       .command("serve")
       .description("Run one server in this process, until SIGTERM or Ctrl-C.")
-      .option("--config <file>", "YAML file with the configuration (else CADASTRE_CONFIG)");
+      .option("--config <file>", "YAML configuration file (default: CADASTRE_CONFIG)");
     for (const { flag, help, variable } of SETTINGS) {
       if (flag !== undefined) command.option(`--${flag} <value>`, `${help} (else ${variable})`);
     }
     addExamples(command, [
-      { run: "npx cadastre serve --config server-1.yaml", does: "everything from a file" },
+      { run: "npx cadastre serve --config server-1.yaml", does: "configure from a file" },
       {
         run: "npx cadastre serve --config server-1.yaml --log pretty",
-        does: "short log lines for people",
+        does: "human-readable logs",
       },
     ]);
     command.action(async (options: ServeOptions) => {

@@ -23,14 +23,14 @@ export function splitCommand(world: VerbWorld): CommandModule {
     register(program: Command, context: CliContext): void {
       const split = program
         .command("split")
-        .description("Make two ranges of one; the owner is asked first, and no key changes hands.")
+        .description("Split a range in two. The owner is asked first, and keeps both halves.")
         .argument("<range|key>", "a range id, or with --keyspace a key in the range")
         .addOption(
-          new Option("--at <key>", "where the right one begins")
+          new Option("--at <key>", "first key of the right half")
             .argParser(parseKey)
             .makeOptionMandatory(),
         )
-        .option("--keyspace <name>", "the first argument is a key in it", parseName)
+        .option("--keyspace <name>", "treat the argument as a key in this keyspace", parseName)
         .addOption(tokenOption())
         .action((range: string, options: SplitOptions) =>
           splitRange(world, context, range, options),

@@ -24,13 +24,13 @@ export function statusCommand(world: VerbWorld): CommandModule {
     register(program: Command, context: CliContext): void {
       const status = program
         .command("status")
-        .description("Show on one screen whether all is well (exit 7: it serves nobody).")
+        .description("Show the cluster's health (exit 7: the cluster is unavailable).")
         .action(() => showStatus(world, context));
       addExamples(status, [
         { run: "npx cadastre status", does: "the local cluster" },
         {
           run: "npx cadastre status --endpoints 10.0.0.1:7400 -o json",
-          does: "another, for a script",
+          does: "a remote cluster, as JSON",
         },
       ]);
     },
@@ -44,7 +44,9 @@ async function showStatus(world: VerbWorld, context: CliContext): Promise<void> 
     const answers = await askServers(connection, { timeoutMs, nowMs });
     const ofServers = clusterHealth(answers);
     const serves = ofServers.verdict === "healthy" || ofServers.verdict === "degraded";
-    const contents = serves ? await contentsOf(connection.client, call) : "it serves nobody";
+    const contents = serves
+      ? await contentsOf(connection.client, call)
+      : "the cluster is unavailable";
     const isUnserved = typeof contents !== "string" && contents.unserved.length > 0;
     const health = isUnserved ? { ...ofServers, verdict: "degraded" as const } : ofServers;
     const cluster: ClusterStatus | undefined = answers.find((one) => one.status)?.status;

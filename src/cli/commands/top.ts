@@ -12,16 +12,16 @@ const WATCHES_SHOWN = 20;
 export function topCommand(world: VerbWorld): CommandModule {
   return {
     register(program: Command, context: CliContext): void {
-      const top = program.command("top").description("See what keeps the servers busy.");
-      addExamples(top, [{ run: "npx cadastre top watchers", does: "who watches, and who lags" }]);
+      const top = program.command("top").description("Show what is putting load on the servers.");
+      addExamples(top, [{ run: "npx cadastre top watchers", does: "list watches and their lag" }]);
       const watchers = top
         .command("watchers")
         .description("List the watches of all servers, the furthest behind first.")
-        .option("--limit <n>", "so many at most", parseLimit, WATCHES_SHOWN)
+        .option("--limit <n>", "maximum number of watches to list", parseLimit, WATCHES_SHOWN)
         .action((options: { readonly limit: number }) => showWatchers(world, context, options));
       addExamples(watchers, [
-        { run: "npx cadastre top watchers", does: "the 20 that are the furthest behind" },
-        { run: "npx cadastre top watchers --limit 1000 -o json", does: "more, for a script" },
+        { run: "npx cadastre top watchers", does: "the 20 furthest behind" },
+        { run: "npx cadastre top watchers --limit 1000 -o json", does: "more, as JSON" },
       ]);
     },
   };

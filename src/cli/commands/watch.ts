@@ -41,14 +41,21 @@ export function watchCommand(world: VerbWorld): CommandModule {
     register(program: Command, context: CliContext): void {
       const watch = program
         .command("watch")
-        .description("Print every change of ownership, one line each, until Ctrl-C.")
+        .description("Print each ownership change on its own line, until Ctrl-C.")
         .option("--keyspace <name>", "only this keyspace", parseName)
-        .option("--span <A..B>", "only ranges that overlap it; needs --keyspace", parseSpan)
-        .option("--node <id>", "only what this storage node owns or is to own", parseName)
-        .option("--from <token>", "go on after the line that had this token", parseToken)
-        .option("--fail-if-compacted", "end with exit 4 when --from is too old, not a new snapshot")
-        .option("--progress", "print how far the watch is while nothing happens")
-        .option("--no-snapshot", "leave the snapshot at the start out")
+        .option("--span <A..B>", "only ranges that overlap this span; needs --keyspace", parseSpan)
+        .option(
+          "--node <id>",
+          "only ranges that this storage node owns or is about to own",
+          parseName,
+        )
+        .option("--from <token>", "resume after the line that had this token", parseToken)
+        .option(
+          "--fail-if-compacted",
+          "exit 4 if --from is too old, instead of printing a new snapshot",
+        )
+        .option("--progress", "print the watch's progress while nothing changes")
+        .option("--no-snapshot", "omit the initial snapshot")
         .option("--full", "print every range of the snapshot")
         .action((options: WatchVerbOptions) => watchChanges(world, context, options));
       addExamples(watch, [
@@ -71,7 +78,7 @@ async function watchChanges(
     throw usageError("--span needs a keyspace", "add --keyspace NAME");
   }
   if (options.full === true && !options.snapshot) {
-    throw usageError("--full and --no-snapshot exclude each other");
+    throw usageError("--full and --no-snapshot cannot be used together");
   }
   await withConnection(world, context, async ({ client }, call) => {
     const kinds = new KeyspaceKinds(client, call);
@@ -86,7 +93,7 @@ async function watchChanges(
         {
           signal: interrupt.signal,
           onInterrupted: ({ message }) => {
-            if (message !== lastTrouble) context.note(`${message}; going on at another server`);
+            if (message !== lastTrouble) context.note(`${message}; resuming on another server`);
             lastTrouble = message;
           },
         },

@@ -71,14 +71,14 @@ export async function putAsOwner(
     if (!answer.ok) {
       const { message, reason } = answer.error.refusal;
       throw new CliError({
-        message: `the store refused ${nodeId}: ${message}`,
+        message: `the store rejected ${nodeId}: ${message}`,
         exit: reasonRow(reason).exit,
         reason,
       });
     }
     context.print({
       json: () => ({ nodeId, epoch: String(epoch), replayed: answer.value.replayed }),
-      text: () => `the store took it from ${nodeId} under epoch ${epoch}`,
+      text: () => `the store accepted it from ${nodeId} under epoch ${epoch}`,
     });
   });
 }

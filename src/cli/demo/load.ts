@@ -90,7 +90,7 @@ function printTally(context: CliContext, tally: Tally, { lookups, misroutes }: R
       [
         `operations  ${done} done, ${notApplied} failed, ${unknown} uncertain`,
         `took        ${ms(50)} ms (p50), ${ms(99)} ms (p99), ${ms(100)} ms (longest)`,
-        `routing     ${misroutes} misroutes, ${lookups} look-ups`,
+        `routing     ${misroutes} misroutes, ${lookups} lookups`,
         ...(lastFailure === undefined ? [] : [`last error  ${lastFailure}`]),
       ].join("\n"),
   });

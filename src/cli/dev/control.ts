@@ -84,7 +84,7 @@ export async function requestRestart(file: ClusterFile, id: number): Promise<num
   }).catch((error: unknown) => {
     throw new CliError({
       message: `the launcher (pid ${launcherPid}) does not answer`,
-      remedy: "is it paused, or has it just ended? Start it again with `cadastre dev`",
+      remedy: "it may be paused or have just exited; start it again with `cadastre dev`",
       cause: error,
     });
   });

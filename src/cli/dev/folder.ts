@@ -32,7 +32,7 @@ export function claimFolder(folder: string): void {
     mkdirSync(folder, { recursive: true });
   } catch (error) {
     throw new CliError({
-      message: `cannot make the folder ${folder}: ${codeOf(error)}`,
+      message: `cannot create the folder ${folder}: ${codeOf(error)}`,
       remedy: "give another one with --data-dir",
       cause: error,
     });
@@ -62,7 +62,7 @@ export function settleMarker(
   if (kept !== undefined && wishes.servers !== undefined && wishes.servers !== kept.servers) {
     throw new CliError({
       message: `${folder} holds a cluster of ${kept.servers} servers, not ${wishes.servers}`,
-      remedy: `leave out --servers, or add --fresh to delete its data and start anew`,
+      remedy: "omit --servers, or add --fresh to delete its data and start over",
     });
   }
   const marker = {
@@ -88,8 +88,8 @@ function readMarker(folder: string): Marker | undefined {
   const marker = markerOf(parseJson(text));
   if (marker !== undefined) return marker;
   throw new CliError({
-    message: `${file} cannot be understood`,
-    remedy: "add --fresh to delete the cluster's data and start anew, or use another --data-dir",
+    message: `${file} is not valid`,
+    remedy: "add --fresh to delete the cluster's data and start over, or use another --data-dir",
   });
 }
 

@@ -54,12 +54,13 @@ export class Launcher {
     servers.forEach(({ id }, at) => {
       const why = idle[at];
       if (why === undefined) return;
-      voice.say("serverIdle", `server ${id} takes no part, ${why}`, { id, why });
+      voice.say("serverIdle", `server ${id} is not an active member, ${why}`, { id, why });
     });
     if (idle.includes(undefined)) return;
     throw new CliError({
-      message: "no server of this cluster takes part",
-      remedy: "keep the folder if you need the data, and begin anew in another, or with --fresh",
+      message: "no server of this cluster is an active member",
+      remedy:
+        "keep the folder if you need the data, and start over in another folder or with --fresh",
     });
   }
 
@@ -77,7 +78,7 @@ export class Launcher {
     this.#addressesOf(id);
     if (this.#isStopping) throw new CliError({ message: "the cluster is stopping" });
     if (this.#restarting.has(id)) {
-      throw new CliError({ message: `server ${id} is being restarted already` });
+      throw new CliError({ message: `server ${id} is already restarting` });
     }
     this.#restarting.add(id);
     try {
@@ -91,7 +92,7 @@ export class Launcher {
       this.#options.onChanged();
       const idle = await this.#waitReady(id);
       if (idle === undefined) return child.process.pid;
-      const message = `server ${id} runs again and takes no part, ${idle}`;
+      const message = `server ${id} restarted but is not an active member, ${idle}`;
       throw new CliError({ message, exit: EXIT.conflict });
     } finally {
       this.#restarting.delete(id);
@@ -143,7 +144,7 @@ export class Launcher {
     const child = this.#children.get(id);
     if (child !== undefined && !this.#expectedToEnd.has(child) && !this.#isStopping) {
       const how = `\`${this.#options.restartCommand(id)}\` starts it again`;
-      const words = `server ${id} ended (${ended}); ${how}`;
+      const words = `server ${id} exited (${ended}); ${how}`;
       this.#options.voice.say("serverEnded", words, { id, ended, pid: child.process.pid });
     }
     this.#options.onChanged();
@@ -159,7 +160,7 @@ export class Launcher {
       if (child?.endedHow !== undefined) {
         const why = child.lastErrorLine ?? child.endedHow;
         throw new CliError({
-          message: `server ${id} ended while starting: ${why.replace(/^cadastre: /, "")}`,
+          message: `server ${id} exited while starting: ${why.replace(/^cadastre: /, "")}`,
         });
       }
       if (this.#isStopping) throw new CliError({ message: "stopped while starting" });

@@ -19,13 +19,13 @@ export function lockFolder(folder: string): () => void {
     const holder = readHolder(file);
     if (holder !== undefined && isRunning(holder)) {
       throw new CliError({
-        message: `a development cluster already runs in ${folder} (launcher pid ${holder.pid})`,
+        message: `a development cluster is already running in ${folder} (launcher pid ${holder.pid})`,
         remedy: `use it, stop it with \`kill ${holder.pid}\`, or give another --data-dir`,
       });
     }
     removeStale(file, holder);
   }
-  throw new CliError({ message: `cannot take ${file}`, remedy: "try again in a moment" });
+  throw new CliError({ message: `cannot lock ${file}`, remedy: "try again in a moment" });
 }
 
 function createExclusively(file: string, text: string): boolean {

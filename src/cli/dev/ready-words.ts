@@ -27,7 +27,7 @@ export function readyWords(args: {
     ...["status", "keyspace create demo", "watch"].map(
       (verb) => `  ${command} ${verb}${endpointsFlag}`,
     ),
-    "Ctrl-C stops the cluster; the data stay.",
+    "Ctrl-C stops the cluster and keeps its data.",
   ].join("\n");
 }
 

@@ -81,11 +81,11 @@ async function waitForOrphans(folder: string, voice: Voice): Promise<void> {
     const pids = left.map(({ pid }) => pid);
     if (performance.now() - startedAtMs > ORPHANS_TIMEOUT_MS) {
       throw new CliError({
-        message: `servers of an earlier run are still there (pids ${pids.join(", ")})`,
-        remedy: `end them with \`kill -9 ${pids.join(" ")}\``,
+        message: `servers of an earlier run are still running (pids ${pids.join(", ")})`,
+        remedy: `stop them with \`kill -9 ${pids.join(" ")}\``,
       });
     }
-    if (!hasSaid) voice.say("orphans", "waiting for servers of an earlier run to end", { pids });
+    if (!hasSaid) voice.say("orphans", "waiting for servers of an earlier run to exit", { pids });
     hasSaid = true;
     await new Promise((resolve) => setTimeout(resolve, POLL_INTERVAL_MS));
   }
@@ -140,7 +140,7 @@ async function runCluster(prepared: Prepared): Promise<void> {
     control?.close();
     await launcher.stop();
   }
-  voice.say("stopped", `stopped; the data stay in ${folder}`, { folder });
+  voice.say("stopped", `stopped; the data is kept in ${folder}`, { folder });
 }
 
 function clusterFile(launcher: Launcher, marker: Marker, control: ControlServer): ClusterFile {

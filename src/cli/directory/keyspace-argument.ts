@@ -12,7 +12,7 @@ export function keyspaceAction<Options>(
 ): Command {
   return command
     .argument("[keyspace]", description, parseName)
-    .option("--keyspace <name>", "the same as the argument", parseName)
+    .option("--keyspace <name>", "keyspace name, instead of the argument", parseName)
     .action((given: string | undefined, options: Options & { readonly keyspace?: string }) => {
       const name = given ?? options.keyspace;
       if (name === undefined) {

@@ -45,7 +45,7 @@ export async function findKeyspace(
   if (only === undefined) {
     throw new CliError({
       message: "there is no keyspace yet",
-      remedy: "make one: cadastre keyspace create NAME",
+      remedy: "create one: cadastre keyspace create NAME",
       exit: EXIT.notFound,
     });
   }
@@ -65,7 +65,7 @@ function noSuchKeyspace(name: string, keyspaces: readonly KeyspaceRecord[]): Cli
     meant === undefined ? `there are: ${namesText(keyspaces)}` : `did you mean ${meant}?`;
   return new CliError({
     message: `there is no keyspace "${name}"`,
-    remedy: keyspaces.length === 0 ? `make it: cadastre keyspace create ${name}` : remedy,
+    remedy: keyspaces.length === 0 ? `create it: cadastre keyspace create ${name}` : remedy,
     exit: EXIT.notFound,
   });
 }

@@ -64,7 +64,7 @@ export function checkLabels(labels: Readonly<Record<string, string>>, flag: stri
 
 /** `--keyspace` of the verbs that run a storage node. */
 export function servedKeyspacesOption(): Option {
-  const help = "a keyspace that placement may give it ranges of; repeatable (default: all)";
+  const help = "keyspace whose ranges placement may assign to this node; repeatable (default: all)";
   return new Option("--keyspace <name>", help).argParser(
     (text, before: readonly string[] | undefined) => {
       const names = [...new Set([...(before ?? []), ...parseNames(text)])];

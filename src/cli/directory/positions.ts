@@ -20,7 +20,10 @@ export interface PlacedKey {
 }
 
 export function tokenOption(): Option {
-  return new Option("--token", "in a hash keyspace: tokens (or slots) are given, not keys");
+  return new Option(
+    "--token",
+    "in a hash keyspace: treat the input as tokens (or slots), not keys",
+  );
 }
 
 /** `flag` names the argument in a refusal. */

@@ -79,18 +79,18 @@ function retryText({ outcome, retry }: ReasonRow): string {
 
 /** Of what was refused before anything was applied. */
 const SAFE_RETRIES: Readonly<Record<ReasonRow["retry"], string>> = {
-  never: "harmless, but refused again until the cause is gone",
+  never: "harmless, but it fails again until the cause is fixed",
   afterBackoff: "safe after a delay",
   otherServer: "safe, after a delay or at another server",
   sameRequest: "safe with the same request id",
-  refresh: "safe once the present state has been read",
+  refresh: "safe after reading the current state",
 };
 
 function noSuchCode(code: string, name: string, texts: ReasonTexts): CliError {
   if (isOwnReason(name)) {
     return new CliError({
-      message: `${name} is no answer of the directory: this program found it by itself`,
-      remedy: "the message beside it says what to do",
+      message: `${name} comes from this command line program, not from the cluster`,
+      remedy: "the message printed with it says what to do",
       exit: EXIT.notFound,
     });
   }

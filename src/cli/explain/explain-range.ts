@@ -45,7 +45,7 @@ function placementSentence({ placement }: RangeFacts): string | undefined {
 }
 
 function lookAgain(facts: RangeFacts): Next {
-  return { purpose: "To look again", command: `cadastre explain range ${rangeIdOf(facts)}` };
+  return { purpose: "To check again", command: `cadastre explain range ${rangeIdOf(facts)}` };
 }
 
 /**
@@ -66,7 +66,8 @@ function explainOwned(facts: RangeFacts, owner: Owner): Explanation {
     `${incarnationText(owner)} owns it under epoch ${epoch}, the revision at which it was granted.`,
     acceptedEpoch === epoch
       ? "It has accepted that epoch, and may serve the range while its lease lasts."
-      : `It has not accepted that epoch yet, and serves nothing before it has${lastAccepted}.`,
+      : "It has not accepted that epoch yet, and cannot serve the range until it " +
+        `does${lastAccepted}.`,
     ...overlapSentences(facts),
     ...leaseSentences(facts),
     successor === undefined
@@ -87,7 +88,7 @@ function nextForOwned(facts: RangeFacts, { nodeId }: Owner): Next {
     return { purpose: `To leave it with ${nodeId}`, command };
   }
   if (acceptedEpoch !== descriptor.epoch) {
-    return { purpose: `To see whether ${nodeId} is there`, command: "cadastre node list" };
+    return { purpose: `To see whether ${nodeId} is running`, command: "cadastre node list" };
   }
   // Any other node would give it up for lack of its data.
   if (facts.answer.range.mustHoldEpoch > 0) return lookAgain(facts);
@@ -107,13 +108,13 @@ function leaseSentences(facts: RangeFacts): string[] {
   const most = durationToText(leaseRemainingMaxMs(facts));
   const renewals =
     answer.range.successor === undefined
-      ? `a renewal, due every ${durationToText(keyspace.renewIntervalMs)}, makes that ` +
-        `${durationToText(keyspace.leaseDurationMs)} again`
+      ? `each renewal, due every ${durationToText(keyspace.renewIntervalMs)}, resets that to ` +
+        `${durationToText(keyspace.leaseDurationMs)}`
       : "renewals no longer extend it";
   return [
-    `Its lease had ${left} left at the last entry of the directory's log; ${renewals}.`,
-    `Not renewed, it ends within ${left}, or within ${most} if the directory changes its leader ` +
-      `first, not counting the time without one.`,
+    `Its lease had ${left} left at the cluster's last log entry; ${renewals}.`,
+    `Without a renewal it expires within ${left}, or within ${most} if the leader changes ` +
+      "first, plus any time without a leader.",
   ];
 }
 
@@ -126,7 +127,7 @@ function withoutSuccessor({ keyspace, nodes }: RangeFacts, owner: Owner): string
   }
   return (
     `No successor is recorded. A newer process of ${owner.nodeId} (incarnation ` +
-    `${node.incarnation}) has registered, and gets the range when the lease has run out.`
+    `${node.incarnation}) has registered, and gets the range when the lease expires.`
   );
 }
 
@@ -135,8 +136,8 @@ function successorSentence(facts: RangeFacts, owner: Owner, successor: Owner): s
   const name = incarnationText(successor);
   if (!isThere(facts, successor)) {
     return (
-      `${name} is recorded as successor, but has no open session: unless it has one when the ` +
-      `lease ends, nobody owns the range then.`
+      `${name} is recorded as successor, but has no open session: unless it opens one before ` +
+      "the lease ends, the range becomes unowned."
     );
   }
   if (handOverRevision === 0) {
@@ -147,7 +148,7 @@ function successorSentence(facts: RangeFacts, owner: Owner, successor: Owner): s
   }
   return (
     `At revision ${handOverRevision} ${owner.nodeId} was asked to hand the range over to ` +
-    `${name}, which gets it when ${owner.nodeId} has ended what it was at, or when the lease ends.`
+    `${name}, which gets it when ${owner.nodeId} has drained it, or when the lease ends.`
   );
 }
 
@@ -187,9 +188,9 @@ function overlapSentences({ answer }: RangeFacts): string[] {
   if (overlapMs === 0) return [];
   const most = durationToText(overlapMs);
   return [
-    "It was taken from an owner at once, by `grant --now`: an earlier owner that has not " +
-      `heard of it may serve it for up to ${most} more, under an older epoch. Until then only ` +
-      "stores that refuse older epochs keep its writes out.",
+    "It was taken from its owner by `grant --now`. An earlier owner that has not noticed may " +
+      `serve it under an older epoch for up to ${most} more. Until then, only a store that ` +
+      "rejects older epochs keeps that owner's writes out.",
   ];
 }
 
@@ -202,14 +203,14 @@ function awaitData(facts: RangeFacts, nodeId: string): Explanation {
     return { sentences: [`${nodeId} was granted it and gave it up.`, ...sentences], next };
   }
   const sentences = [
-    `${nodeId} was granted it and gave it up, because it does not remember epoch ` +
-      `${mustHoldEpoch}, the last one under which its data were used: they are missing there, or ` +
-      `of an earlier day.`,
-    `It waits for a grant to a storage node that has them. ${nodeId} gets it again only if you ` +
-      `say that it may begin anew; what it does not have is lost then.`,
+    `${nodeId} was granted it and gave it up, because it has no record of epoch ` +
+      `${mustHoldEpoch}, the last one under which the range was served: its data is missing or ` +
+      "out of date.",
+    `It waits for a grant to a storage node that has the data. ${nodeId} gets it again only ` +
+      "if you re-onboard that node, which accepts the loss of the missing data.",
   ];
   const command = `cadastre node re-onboard ${nodeId} --range ${rangeIdOf(facts)} --yes`;
-  return { sentences, next: { purpose: `To have ${nodeId} begin anew`, command } };
+  return { sentences, next: { purpose: `To re-onboard ${nodeId}`, command } };
 }
 
 /** Nobody is named for it. */
@@ -220,10 +221,10 @@ function awaitGrant(facts: RangeFacts): Explanation {
     const who = holderId ?? `the node that served it under epoch ${mustHoldEpoch}`;
     return {
       sentences: [
-        `It waits for a grant to ${who}, which has its data. Any other would give it up.`,
+        `It waits for a grant to ${who}, which has its data. Any other node would give it up.`,
       ],
       next: {
-        purpose: "To grant it once that node runs",
+        purpose: "To grant it once that node is running",
         command: grantTo(facts, holderId ?? "NODE"),
       },
     };
@@ -234,9 +235,7 @@ function awaitGrant(facts: RangeFacts): Explanation {
   const [first] = candidates;
   if (first === undefined) {
     return {
-      sentences: [
-        "It waits for a grant, and no storage node has an open session to be granted it.",
-      ],
+      sentences: ["It waits for a grant, and no storage node has an open session."],
       next: { purpose: "To start one", command: "cadastre node run NODE --data-dir DIR" },
     };
   }
@@ -244,7 +243,7 @@ function awaitGrant(facts: RangeFacts): Explanation {
   const more = candidates.length - shown.length;
   const names = more > 0 ? `${shown.join(", ")} and ${more} more` : shown.join(", ");
   return {
-    sentences: [`It waits for a grant: no storage node is named for it. It could go to ${names}.`],
+    sentences: [`It waits for a grant and has no pending assignment. It could go to ${names}.`],
     next: { purpose: "To grant it", command: grantTo(facts, first.nodeId) },
   };
 }
@@ -255,7 +254,8 @@ function awaitNode(facts: RangeFacts, nodeId: string): Explanation {
   if (node?.sessionOpen === true) {
     return {
       sentences: [
-        `It is intended for ${nodeId}, which has just opened its session and gets it now.`,
+        `It has a pending assignment to ${nodeId}, which has just opened its session and ` +
+          "gets it now.",
       ],
       next: look,
     };
@@ -264,19 +264,22 @@ function awaitNode(facts: RangeFacts, nodeId: string): Explanation {
     const within = durationToText(node.sessionRemainingMs);
     return {
       sentences: [
-        `It is intended for ${nodeId}, whose new process gets it when the session of the one ` +
-          `before has ended, within ${within} unless that one renews it.`,
+        `It has a pending assignment to ${nodeId}. That node's new process gets it when the ` +
+          `previous process's session ends, within ${within} unless that session is renewed.`,
       ],
       next: look,
     };
   }
   const why = node === undefined ? "has never registered" : "has no open session";
   return {
-    sentences: [`It is intended for ${nodeId}, which ${why}; it gets the range when it is there.`],
+    sentences: [
+      `It has a pending assignment to ${nodeId}, which ${why}; the node gets the range when ` +
+        "it opens a session.",
+    ],
     next:
       facts.answer.range.mustHoldEpoch > 0
         ? look
-        : { purpose: "To give it to another instead", command: grantTo(facts, "NODE") },
+        : { purpose: "To grant it to another node instead", command: grantTo(facts, "NODE") },
   };
 }
 

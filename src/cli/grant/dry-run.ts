@@ -53,7 +53,7 @@ export async function dryRun(
     }),
     text: () =>
       [
-        "Nothing was changed. As things stand:",
+        "Nothing was changed. With the current state:",
         ...prospects.map(({ text }) => text),
         ...(more > 0 ? [`And ${countText(more, "range")} more.`] : []),
       ].join("\n"),
@@ -73,7 +73,7 @@ export async function refuseWithoutData(
     if (holderId === nodeId) continue;
     throw new CliError({
       message: `${nodeId} would give range ${rangeId} up, because its data is on ${holderId}`,
-      remedy: `grant it to that node, or say that ${nodeId} has a copy (--has-data)`,
+      remedy: `grant it to that node, or add --has-data if ${nodeId} has a copy`,
       exit: EXIT.conflict,
       reason: "UNTRUSTED",
     });
@@ -99,12 +99,12 @@ async function prospectOf(
   const most = durationToText(answer.leaseRemainingMs);
   if (isNow) {
     const text =
-      `${name} goes to ${nodeId} at once. Unless it hears of that, ${incarnationText(owner)} ` +
-      `serves it under epoch ${epoch} for up to ${most} more.`;
+      `${name} goes to ${nodeId} at once. Until it notices, ${incarnationText(owner)} may ` +
+      `serve it under epoch ${epoch} for up to ${most} more.`;
     return { ...lost, outcome: "grantedNow", text };
   }
   const when = handOver
-    ? `when ${owner.nodeId} has stopped for it, within ${most}`
+    ? `when ${owner.nodeId} has drained it, within ${most}`
     : `when the lease of ${owner.nodeId} ends, in ${most} if it is not renewed before the grant`;
   return { ...lost, outcome: "successorRecorded", text: `${name} goes to ${nodeId} ${when}.` };
 }

@@ -67,7 +67,7 @@ export function incompleteError(report: GrantReport): CliError | undefined {
   return new CliError({
     message: `${parts.join(", ")}; ${message}`,
     remedy: isUnknown
-      ? "run it again with --only-unowned: what was granted is then left alone"
+      ? "run it again with --only-unowned, which skips what was granted"
       : (remedy ?? "correct the cause and run it again with --only-unowned to do the rest"),
     exit,
     reason,
@@ -107,28 +107,28 @@ function detailLines(report: GrantReport): string[] {
   const asked = recorded.filter((one) => !waits.includes(one));
   if (waits.length > 0) {
     lines.push(
-      `${areOwned(waits)}: the successor is recorded and takes over when the present lease ends, ` +
-        `in at most ${longestWait(waits)}, or at once when the owner releases.`,
+      `${areOwned(waits)}: the successor is recorded and takes over when the current lease ` +
+        `ends, in at most ${longestWait(waits)}, or at once when the owner releases.`,
     );
   }
   if (asked.length > 0) {
     lines.push(
-      `${areOwned(asked)}: the owner is asked to hand over, and the successor takes over when it ` +
-        `has ended what it was at, or with its lease, in at most ${longestWait(asked)}.`,
+      `${areOwned(asked)}: the owner is asked to hand over, and the successor takes over ` +
+        `when the owner has drained or its lease ends, in at most ${longestWait(asked)}.`,
     );
   }
   const taken = report.done.filter(({ outcome }) => isTaken(outcome));
   if (taken.length > 0) {
     lines.push(
-      `${countText(taken.length, "range")} changed hands at once: unless they hear of it, the ` +
-        `old owners serve on under their old epochs, for at most ${longestWait(taken)}.`,
+      `${countText(taken.length, "range")} changed owner at once: until they notice, the old ` +
+        `owners may keep serving under their old epochs, for at most ${longestWait(taken)}.`,
     );
   }
   for (const { rangeId, why } of report.skipped.slice(0, SKIPPED_SHOWN_MAX)) {
-    lines.push(`Left alone: range ${rangeId} ${why}.`);
+    lines.push(`Skipped: range ${rangeId} ${why}.`);
   }
   const more = report.skipped.length - SKIPPED_SHOWN_MAX;
-  if (more > 0) lines.push(`And ${groupDigits(more)} more were left alone.`);
+  if (more > 0) lines.push(`And ${groupDigits(more)} more were skipped.`);
   return lines;
 }
 

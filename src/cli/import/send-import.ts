@@ -112,8 +112,8 @@ async function commit(
       throw await givenUp(client, error, options, isNew);
     }
     throw new CliError({
-      message: `${error.message}; the map is either wholly in or not at all`,
-      remedy: `look with: cadastre range list ${keyspace} --limit 5`,
+      message: `${error.message}; the map was imported either completely or not at all`,
+      remedy: `check with: cadastre range list ${keyspace} --limit 5`,
       exit: failureOf(error).exit,
       reason: error.reason,
       cause: error,
@@ -146,7 +146,7 @@ async function givenUp(
 
 function stateOf(keyspace: string, isNew: boolean): string {
   return isNew
-    ? `keyspace ${keyspace} was made and is one unowned range`
+    ? `keyspace ${keyspace} was created and has one unowned range`
     : `nothing changed in keyspace ${keyspace}`;
 }
 

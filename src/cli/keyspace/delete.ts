@@ -20,14 +20,20 @@ export function registerDelete(keyspace: Command, context: CliContext, world: Ve
   const remove = keyspace
     .command("delete")
     .description("Delete a keyspace and its ranges. Data on the storage nodes is not touched.")
-    .option("--yes", "the map of ranges may be lost")
-    .option("--force", "if ranges are owned, stop renewing their leases and wait for their end");
-  keyspaceAction<DeleteOptions>(remove, "its name", (name, options) =>
+    .option("--yes", "confirm the deletion")
+    .option(
+      "--force",
+      "if ranges are owned, stop renewing their leases and wait until they expire",
+    );
+  keyspaceAction<DeleteOptions>(remove, "keyspace name", (name, options) =>
     deleteKeyspace(world, context, name, options),
   );
   addExamples(remove, [
-    { run: "npx cadastre keyspace delete demo --yes", does: "refused while nodes own its ranges" },
-    { run: "npx cadastre keyspace delete demo --yes --force", does: "ends their leases first" },
+    { run: "npx cadastre keyspace delete demo --yes", does: "fails while nodes own its ranges" },
+    {
+      run: "npx cadastre keyspace delete demo --yes --force",
+      does: "lets their leases expire first",
+    },
   ]);
 }
 
@@ -58,7 +64,7 @@ async function deleteKeyspace(
       const { deleted, waitMs } = await client.keyspaces.deleteKeyspace(request, call);
       if (deleted) break;
       if (isTold || waitMs === 0) continue;
-      context.note(`waiting about ${durationToText(waitMs)} for its leases to end`);
+      context.note(`waiting about ${durationToText(waitMs)} for its leases to expire`);
       isTold = true;
     }
     context.print({

@@ -27,12 +27,12 @@ export function addPlacementOptions(command: Command): void {
     )
     .option(
       "--reassign-after <duration>",
-      "how long a range waits for its last owner (at first: 0s)",
+      "how long a range waits for its last owner to return (initially 0s)",
       parseReassignAfter,
     )
     .option(
       "--require-label <name=value>",
-      "only nodes with it get ranges; repeatable",
+      "assign ranges only to nodes with this label; repeatable",
       gatherPairs,
     );
 }

@@ -30,14 +30,14 @@ export function readSplitKeys(text: SplitText, kind: KeyspaceKind): Bytes[] {
   if (keys.length > SPLIT_KEYS_MAX) {
     throw usageError(
       `${flag}: ${keys.length} keys, more than ${SPLIT_KEYS_MAX}`,
-      "bring larger maps in with `cadastre import`",
+      "use `cadastre import` for larger maps",
     );
   }
   const bytes = keys.reduce((sum, key) => sum + key.length, 0);
   if (bytes > BULK_BYTES_MAX) {
     throw usageError(
       `${flag}: the keys have ${bytes} bytes together, more than ${BULK_BYTES_MAX}`,
-      "bring larger maps in with `cadastre import`",
+      "use `cadastre import` for larger maps",
     );
   }
   const sorted = keys.toSorted(compareBytes);

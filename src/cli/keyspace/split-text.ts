@@ -80,5 +80,5 @@ function readKeyLines(text: Iterable<string>, context: CliContext, areTokens: bo
 }
 
 function tooLarge(limit: string): CliError {
-  return usageError(`more than ${limit}`, "bring larger maps in with `cadastre import`");
+  return usageError(`more than ${limit}`, "use `cadastre import` for larger maps");
 }

@@ -22,12 +22,13 @@ interface RemoveOptions {
 
 export function registerLifeCycle(node: Command, context: CliContext, world: VerbWorld): void {
   const verb = (name: string, description: string): Command =>
-    node.command(name).description(description).argument("<id>", "its node id", parseName);
+    node.command(name).description(description).argument("<id>", "node id", parseName);
   const drain = verb(
     "drain",
-    "Hand a node's ranges of auto keyspaces to other nodes, and give it none until `undrain`.",
+    "Move a node's automatically placed ranges to other nodes, and assign it none until " +
+      "`undrain`.",
   )
-    .option("--wait", "return when it owns no range; exit 4 if some cannot be moved")
+    .option("--wait", "wait until it owns no range; exit 4 if some cannot be moved")
     .action((id: string, options: { readonly wait?: boolean }) =>
       drainNode(world, context, id, options.wait === true),
     );
@@ -37,8 +38,11 @@ export function registerLifeCycle(node: Command, context: CliContext, world: Ver
     "Let automatic placement give a drained node ranges again.",
   ).action((id: string) => undrainNode(world, context, id));
   addExamples(undrain, [{ run: "npx cadastre node undrain n1", does: "after maintenance" }]);
-  const remove = verb("remove", "Forget a stopped node, and free its id for a new, empty disk.")
-    .option("--accept-data-loss", "ranges whose local data only it has start empty elsewhere")
+  const remove = verb("remove", "Remove a stopped node, and free its id for a new, empty disk.")
+    .option(
+      "--accept-data-loss",
+      "let ranges whose only data is on this node start empty elsewhere",
+    )
     .option("--yes", "confirms --accept-data-loss")
     .action((id: string, options: RemoveOptions) => removeNode(world, context, id, options));
   addExamples(remove, [
@@ -96,7 +100,7 @@ async function untilDrained(
     const node = await client.ownership.describeNode({ nodeId }, call);
     if (!node.draining) {
       throw new CliError({
-        message: `${nodeId} was undrained meanwhile`,
+        message: `${nodeId} was undrained in the meantime`,
         remedy: "drain it again",
         exit: EXIT.conflict,
       });
@@ -145,7 +149,7 @@ async function removeNode(
   if (acceptDataLoss && !yes) {
     throw new CliError({
       message: `ranges whose data only ${nodeId} has would start empty on other nodes`,
-      remedy: "add --yes if that data is lost for good",
+      remedy: "add --yes if that data is permanently lost",
       exit: EXIT.conflict,
     });
   }

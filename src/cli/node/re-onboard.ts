@@ -26,17 +26,24 @@ export function registerReOnboard(node: Command, context: CliContext, world: Ver
   const reOnboard = node
     .command("re-onboard")
     .description(
-      "Have a storage node begin anew with ranges whose data it does not have. Unless another " +
-        "node has them, they are lost.",
+      "Let a storage node serve ranges whose data it does not have. That data is lost unless " +
+        "another node has a copy.",
     )
-    .argument("<id>", "its node id", parseName)
-    .option("--range <ids>", "these unowned ranges; else all that it gave up", parseRangeIds)
-    .option("--yes", "the data may be lost")
+    .argument("<id>", "node id", parseName)
+    .option(
+      "--range <ids>",
+      "these unowned ranges (default: all that the node gave up)",
+      parseRangeIds,
+    )
+    .option("--yes", "confirm that the data may be lost")
     .action((nodeId: string, options: ReOnboardOptions) =>
       reOnboardNode(world, context, nodeId, options),
     );
   addExamples(reOnboard, [
-    { run: "npx cadastre node re-onboard n1 --yes", does: "all that n1 gave up as untrusted" },
+    {
+      run: "npx cadastre node re-onboard n1 --yes",
+      does: "all ranges that n1 gave up for lack of data",
+    },
   ]);
 }
 
@@ -52,8 +59,8 @@ async function reOnboardNode(
     const count = countText(ranges.length, "range");
     if (ranges.length > 0 && options.yes !== true) {
       throw new CliError({
-        message: `${nodeId} would begin anew with ${count}, without data that were there before`,
-        remedy: "grant them to a node that has the data; or add --yes, and what is missing is lost",
+        message: `${nodeId} would start over with ${count}, without their earlier data`,
+        remedy: "grant them to a node that has the data, or add --yes to accept the loss",
         exit: EXIT.conflict,
       });
     }
@@ -73,7 +80,7 @@ async function reOnboardNode(
     const rangeIds = report.done.map(({ outcome }) => outcome.rangeId);
     context.print({
       json: () => ({ nodeId, rangeIds }),
-      text: () => `${nodeId} begins anew with ${countText(rangeIds.length, "range")}.`,
+      text: () => `${nodeId} starts over with ${countText(rangeIds.length, "range")}.`,
     });
     context.setExitCode(exitOfReport(report));
     const error = incompleteError(report);

@@ -189,7 +189,7 @@ async function closeSeat(seat: Seat, context: CliContext, options: RunNodeOption
 export function stoppedError(event: Extract<SeatEvent, { kind: "stopped" }>): CliError {
   const reason = event.reason ?? "LOST_AUTHORITY";
   return new CliError({
-    message: `the seat has ended: ${event.message}`,
+    message: `storage node stopped: ${event.message}`,
     exit: reasonRow(reason).exit,
     reason,
   });

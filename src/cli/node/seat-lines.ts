@@ -12,12 +12,12 @@ type RangeEvent = Extract<SeatEvent, { readonly rangeId: string; readonly keyspa
 
 const ENDED_TEXT: Readonly<Record<EndCause, string>> = {
   released: "released",
-  expired: "its lease ended in the directory",
+  expired: "its lease expired in the cluster",
   successor: "a successor took over",
   sessionEnded: "the session ended",
-  refused: "the directory refused it",
+  refused: "the cluster rejected it",
   handedOver: "handed over",
-  untrusted: "given up, because this node does not remember its data",
+  untrusted: "given up, because this node does not have its data",
 };
 
 /** The line without its time. */
@@ -26,7 +26,7 @@ export function seatEventText(event: SeatEvent, kindOf: KindOf): string {
     case "registered":
       return registeredText(event);
     case "sessionOpened":
-      return `session open in group ${event.group}${event.alreadyOpen ? " (it was already)" : ""}`;
+      return `session open in group ${event.group}${event.alreadyOpen ? " (already open)" : ""}`;
     case "granted":
       return `granted    ${rangeText(event, kindOf)}`;
     case "accepted":
@@ -49,7 +49,7 @@ export function seatEventText(event: SeatEvent, kindOf: KindOf): string {
     case "suspect":
       return `suspect    ${rangeText(event, kindOf)}, ${left(event)}`;
     case "affine":
-      return `affine     ${rangeText(event, kindOf)}: served on, the directory is away`;
+      return `affine     ${rangeText(event, kindOf)}: still served while the cluster is unavailable`;
     case "expired":
       return `expired    ${rangeText(event, kindOf)}: no longer served`;
     case "reshaped": {
@@ -107,18 +107,16 @@ function fieldJson(name: string, value: unknown): JsonValue {
 function registeredText(event: Extract<SeatEvent, { kind: "registered" }>): string {
   const { nodeId, incarnation, predecessor, proven } = event;
   const isProven = predecessor !== undefined && proven;
-  const proof = isProven ? ` in the place of ${predecessor}, which is dead` : "";
+  const proof = isProven ? `, replacing ${predecessor}, which is dead` : "";
   return `registered as ${nodeId}, incarnation ${incarnation}${proof}`;
 }
 
 function refusedText(event: Extract<SeatEvent, { kind: "refused" }>): string {
   if (event.reason === "SESSION_LIVE") {
-    return "waiting: leases of an earlier process of this node are still running out";
+    return "waiting for the leases of this node's previous process to expire";
   }
   const again =
-    event.retryAfterMs === undefined
-      ? ""
-      : `, tried again in ${durationToText(event.retryAfterMs)}`;
+    event.retryAfterMs === undefined ? "" : `, retrying in ${durationToText(event.retryAfterMs)}`;
   const range = event.rangeId === undefined ? "" : ` of range ${event.rangeId}`;
   return `${event.what}${range} refused: ${event.reason}: ${event.message}${again}`;
 }

@@ -22,7 +22,7 @@ export async function askServers(
 export function nobodyAnswers(answers: readonly ServerAnswer[]): CliError {
   return new CliError({
     message: `no server answers (${answers[0]?.error ?? "none is known"})`,
-    remedy: "check the endpoints and whether the servers run",
+    remedy: "check the endpoints, and that the servers are running",
     exit: EXIT.unavailable,
   });
 }

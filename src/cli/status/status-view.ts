@@ -184,9 +184,8 @@ function versionText({ clusterVersion, servers }: ClusterHealth): string {
 }
 
 function consequence(verdict: Verdict, canLose: number): string {
-  if (verdict === "noQuorum")
-    return "nothing is changed or answered but local reads until more are back";
-  if (verdict === "noLeader") return "an election is under way";
+  if (verdict === "noQuorum") return "only local reads work until more servers are back";
+  if (verdict === "noLeader") return "an election is in progress";
   return canLose === 0
     ? "it cannot lose another server"
     : `it can lose ${countText(canLose, "more server")}`;

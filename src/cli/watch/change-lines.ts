@@ -21,13 +21,13 @@ const CAUSE_TEXT: Readonly<Record<Cause, string>> = {
   released: "released",
   expired: "expired",
   successorSet: "successor set",
-  successorLifted: "successor lifted",
+  successorLifted: "successor withdrawn",
   accepted: "accepted",
   restarted: "owner restarted",
   reOnboarded: "re-onboarded",
   split: "split",
   merged: "merged",
-  boundsWished: "other bounds wished",
+  boundsWished: "split or merge requested",
 };
 
 /** `rev 231  demo  [g, m)  epoch 214 -> 231  node-3 -> node-8  granted` */
@@ -68,7 +68,9 @@ export function snapshotLine(frame: SnapshotFrame): string {
     const without = unowned === 0 ? "" : `, ${unowned} unowned`;
     return `${keyspace}: ${countText(ranges, "range")}${without}`;
   });
-  const why = frame.afterCompaction ? " (the token was too old: this replaces what you had)" : "";
+  const why = frame.afterCompaction
+    ? " (the token was too old: this replaces all earlier state)"
+    : "";
   const what = counts.length === 0 ? "no range matches" : counts.join("; ");
   return `rev ${frame.header.revision}  snapshot  ${what}${why}`;
 }
@@ -126,7 +128,7 @@ export function withToken(
 function detailOf({ before, after, cause }: RangeChange): string {
   const text = CAUSE_TEXT[cause];
   if (cause === "successorSet") {
-    const asked = (after?.handOverRevision ?? 0) === 0 ? "" : ", hand-over asked for";
+    const asked = (after?.handOverRevision ?? 0) === 0 ? "" : ", hand-over requested";
     return `${text}: ${after?.successor?.nodeId ?? ""}${asked}`;
   }
   if (cause === "successorLifted") return `${text}: ${before?.successor?.nodeId ?? ""}`;

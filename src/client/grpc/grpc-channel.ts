@@ -240,7 +240,7 @@ class GrpcChannel implements ServerChannel {
   }
 
   #notDialled(): Refusal {
-    const text = `${this.address}: closed, or not an address; write it host:port`;
+    const text = `${this.address}: the channel is closed, or the address is not host:port`;
     return refusal("TRANSIENT", text, { metadata: { address: this.address } });
   }
 }
@@ -259,7 +259,7 @@ function boundedTimeoutMs(timeoutMs: number): number {
 }
 
 function notInTime(address: string): Refusal {
-  const text = `${address}: not asked, the time for the answer was over`;
+  const text = `${address}: not sent, the deadline had passed`;
   return refusal("TRANSIENT", text, { metadata: { address } });
 }
 

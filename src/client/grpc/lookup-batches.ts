@@ -149,7 +149,7 @@ export class LookupBatches {
     // Stays for good: the cancellation of a stream that is over arrives as an error, too.
     stream.on("error", (error) => this.#end(this.#options.toRefusal(error, stream), stream));
     stream.on("end", () => {
-      const text = `${this.#options.address} has ended the stream of look-ups`;
+      const text = `${this.#options.address} closed the lookup stream`;
       this.#end(refusal("TRANSIENT", text), stream);
     });
     return opened;

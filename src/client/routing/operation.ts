@@ -355,7 +355,7 @@ function nowhereToSend({ descriptor: { rangeId }, nodeId }: CachedRoute): Refusa
   const message =
     nodeId === undefined
       ? `nobody owns range ${rangeId}, which must be granted`
-      : `no address is known of ${nodeId}, the owner of range ${rangeId}`;
+      : `no address is known for ${nodeId}, the owner of range ${rangeId}`;
   return localRefusal("UNOWNED", message, { metadata: { rangeId } });
 }
 

@@ -102,7 +102,7 @@ export class Refresher {
     const same = this.#wants.get(name);
     if (same !== undefined) return same.outcome;
     if (this.#wants.size >= WANTS_MAX) {
-      const message = `${WANTS_MAX} keys wait for the directory; have the cache fed by a watch`;
+      const message = `${WANTS_MAX} keys are waiting for lookups; feed the cache with a watch`;
       return Promise.resolve(localRefusal("OVERLOADED", message));
     }
     let resolve: Want["end"];
@@ -181,7 +181,10 @@ export class Refresher {
       return mayBeOfOldMap ? { ...refusal, reason: "TRANSIENT" } : refusal;
     }
     if (!this.#known.isOfMap(answer.header)) {
-      return localRefusal("TRANSIENT", "the saved map is of another cluster, and is being dropped");
+      return localRefusal(
+        "TRANSIENT",
+        "the saved map belongs to another cluster, and is being dropped",
+      );
     }
     this.#learn(answer, read);
     for (const want of this.#wants.values()) {

@@ -59,12 +59,12 @@ function attemptsToText(attempts: readonly RouteAttempt[]): string {
 function remedyOf({ advice, operationId: { clientId, sequence } }: RouteFailure): string {
   switch (advice) {
     case "retry":
-      return "nothing was done, try it again later";
+      return "nothing was done, try again later";
     case "repeat":
-      return `it may have been carried out, repeat it as operation ${clientId}/${sequence} only`;
+      return `it may have been applied, retry it only as operation ${clientId}/${sequence}`;
     case "check":
-      return "it may have been carried out, read the data to find out";
+      return "it may have been applied, read the data to find out";
     case "fail":
-      return "nothing was done, and repeating it will not help";
+      return "nothing was done, and retrying will not help";
   }
 }

@@ -97,7 +97,10 @@ export class Upkeep {
       return;
     }
     this.#known.startOver(terms);
-    noteDropped(options, "it is of another cluster, or of data that this one no longer has");
+    noteDropped(
+      options,
+      "it belongs to another cluster, or to data that this cluster no longer has",
+    );
   }
 
   /** A client that never has to ask would know no other server when its only endpoint dies. */
@@ -180,12 +183,12 @@ export async function restoreMap(options: RouteCacheOptions): Promise<SavedMap |
   if (bytes === undefined) return undefined;
   const saved = bytesToSavedMap(bytes);
   if (saved.ok && saved.value.terms.name === options.keyspace) return saved.value;
-  noteDropped(options, saved.ok ? `it is that of ${saved.value.terms.name}` : saved.error);
+  noteDropped(options, saved.ok ? `it belongs to keyspace ${saved.value.terms.name}` : saved.error);
   return undefined;
 }
 
 function noteDropped({ keyspace, onEvent }: RouteCacheOptions, why: string): void {
-  const message = `the saved map of ${keyspace} is not used: ${why}; the directory is asked`;
+  const message = `the saved map of ${keyspace} is not used: ${why}; routes come from the cluster instead`;
   onEvent?.({ kind: "mapDropped", message });
 }
 

@@ -90,11 +90,11 @@ function trustedContent(
     // An unused file is what a first start left behind that ended before its mark was kept.
     const isNew = found === undefined || found.epochs.length === 0;
     if (isNew) return { dataUuid: randomUUID(), writeCount: 0, epochs: [] };
-    throw untrusted("foreign", `${file} remembers epochs, and these data know of none`);
+    throw untrusted("foreign", `${file} records epochs, but the node's data has none`);
   }
   if (found === undefined) throw untrusted("missing", `${file} is gone`);
   const [dataUuid, writeCount] = mark.split("/");
-  if (dataUuid !== found.dataUuid) throw untrusted("foreign", `${file} belongs to other data`);
+  if (dataUuid !== found.dataUuid) throw untrusted("foreign", `${file} belongs to different data`);
   if (found.writeCount >= Number(writeCount)) return found;
   throw untrusted("regressed", `${file} is an older copy`);
 }

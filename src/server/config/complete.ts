@@ -84,7 +84,9 @@ function joinProblems({ join, id, servers }: MergedConfig["cluster"]): readonly 
   const problems: string[] = [];
   if (id === undefined) problems.push("cluster.id: must be given with cluster.join");
   if ((servers?.length ?? 0) < 2) {
-    problems.push("cluster.servers: must list a server of the cluster, too, with cluster.join");
+    problems.push(
+      "cluster.servers: with cluster.join, must also list an existing server of the cluster",
+    );
   }
   return problems;
 }

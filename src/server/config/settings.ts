@@ -14,14 +14,14 @@ export interface Setting {
 
 export const SETTINGS: readonly Setting[] = [
   setting("server.id", "number", "id of this server, from 1", "id"),
-  setting("server.dataDir", "text", "folder for this server's data", "data-dir"),
+  setting("server.dataDir", "text", "this server's data directory", "data-dir"),
   setting("listen.grpc", "text", "host:port for clients", "grpc"),
   setting("listen.peer", "text", "host:port for the other servers", "peer"),
   setting("listen.http", "text", "host:port for health and metrics", "http"),
   setting("cluster.name", "text", "name of the cluster", "cluster-name"),
   setting("cluster.id", "text", "id of the cluster, 32 hex digits", "cluster-id"),
   setting("cluster.servers", "yaml", "all servers, as a YAML or JSON list"),
-  setting("cluster.join", "yaml", "true: a new server of a cluster that exists"),
+  setting("cluster.join", "yaml", "true: join an existing cluster as a new server"),
   setting("log.level", "text", "debug, info, warn or error", "log-level"),
   setting("log.format", "text", "pretty or json", "log"),
   setting("raft.tickMs", "number", "length of a tick in ms"),
@@ -32,15 +32,31 @@ export const SETTINGS: readonly Setting[] = [
   setting("storage.checkpointBytesMin", "number", "bytes of log between two checkpoints"),
   setting("storage.logTrailingBytes", "number", "bytes of log kept behind a checkpoint"),
   setting("storage.snapshotBytesPerSecond", "number", "how fast snapshots are sent, in bytes"),
-  setting("shards", "number", "metadata shards that a first start makes"),
-  setting("nodes.expireAfterMs", "number", "remove storage nodes without a session for so long"),
-  setting("limits.connectionsMax", "number", "client connections"),
-  setting("limits.streamsMax", "number", "open calls and watches"),
-  setting("limits.streamsPerConnectionMax", "number", "the same, on one connection"),
+  setting("shards", "number", "number of metadata shards, set at the first start"),
+  setting(
+    "nodes.expireAfterMs",
+    "number",
+    "remove storage nodes that have had no session for this long",
+  ),
+  setting("limits.connectionsMax", "number", "maximum client connections"),
+  setting("limits.streamsMax", "number", "maximum open calls and watches"),
+  setting(
+    "limits.streamsPerConnectionMax",
+    "number",
+    "maximum open calls and watches per connection",
+  ),
   setting("limits.watchesMax", "number", "watches"),
-  setting("limits.watchesPerConnectionMax", "number", "watches on one connection"),
-  setting("limits.bufferedBytesMax", "number", "buffered bytes of requests, and of answers"),
-  setting("limits.bufferedBytesPerConnectionMax", "number", "the same, on one connection"),
+  setting("limits.watchesPerConnectionMax", "number", "maximum watches per connection"),
+  setting(
+    "limits.bufferedBytesMax",
+    "number",
+    "maximum buffered bytes of requests, and of responses",
+  ),
+  setting(
+    "limits.bufferedBytesPerConnectionMax",
+    "number",
+    "maximum buffered bytes per connection",
+  ),
 ];
 
 function setting(path: string, kind: Setting["kind"], help: string, flag?: string): Setting {

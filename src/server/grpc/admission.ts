@@ -117,7 +117,7 @@ function isStream(kind: AdmissionClass): kind is StreamClass {
 }
 
 export function overloaded(what: string, limit: number): Refusal {
-  const text = `this server works on its limit of ${limit} ${what}; back off and try again`;
+  const text = `this server has reached its limit of ${limit} ${what}; back off and try again`;
   return refusal("OVERLOADED", text, {
     retryAfterMs: RETRY_AFTER_MS,
     metadata: { limit: String(limit), what },

@@ -18,5 +18,5 @@ export interface BugReports {
 export function bugToRefusal(error: unknown, path: string, reports: BugReports): Refusal {
   reports.logger.error("serviceFailed", { path, error });
   if (error instanceof InvariantError) reports.onFatal(error);
-  return refusal("INTERNAL", "the server failed while it handled the call; its log says more");
+  return refusal("INTERNAL", "internal error while handling the call; see the server's log");
 }

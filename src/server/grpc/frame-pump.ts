@@ -42,7 +42,7 @@ export interface FrameSink {
 const STALLED_MS = 30_000;
 const STALLED = refusal(
   "TRANSIENT",
-  `nothing of the stream was read for ${STALLED_MS} ms; resume it with the last token`,
+  `the client read nothing from the stream for ${STALLED_MS} ms; resume it with the last token`,
 );
 
 const ENDED = Symbol("ended");

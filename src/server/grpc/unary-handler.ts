@@ -72,6 +72,6 @@ async function answerTo(
 
   function tooLarge(encoded: Buffer, path: string): Refusal {
     reports.logger.error("answerTooLarge", { path, bytes: encoded.length });
-    return refusal("INTERNAL", `the answer has ${encoded.length} bytes; ask for smaller pages`);
+    return refusal("INTERNAL", `the response has ${encoded.length} bytes; request smaller pages`);
   }
 }

@@ -151,7 +151,7 @@ export function shardOf(groups: ClusterGroups, group: GroupId): Result<ShardGrou
   if (shard !== undefined) return ok(shard);
   const known = [...groups.shards.keys()].join(", ");
   return failed(
-    refusal("WRONG_GROUP", `group ${group} is no metadata shard here; there are: ${known}`, {
+    refusal("WRONG_GROUP", `group ${group} is not a metadata shard; the shards are: ${known}`, {
       metadata: { group: String(group), known },
       field: "group",
     }),

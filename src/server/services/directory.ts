@@ -126,7 +126,7 @@ async function getRange(
 function shardOfRange(groups: ClusterGroups, rangeId: string): Result<ShardGroup, api.Refusal> {
   const match = /^(\d{1,9})\.\d+\.\d+$/.exec(rangeId);
   if (match === null) {
-    const message = `"${rangeId}" is no range id; one looks like 1.42.0`;
+    const message = `"${rangeId}" is not a range id; an id looks like 1.42.0`;
     const metadata = { range_id: rangeId };
     return failed(refusal("INVALID", message, { metadata, field: "range_id" }));
   }
@@ -135,6 +135,6 @@ function shardOfRange(groups: ClusterGroups, rangeId: string): Result<ShardGroup
 }
 
 function noSuchRange(rangeId: string): api.Refusal {
-  const message = `there is no range ${rangeId}; it may have been retired, list the ranges again`;
+  const message = `there is no range ${rangeId}; it may have been merged away, list the ranges again`;
   return refusal("NOT_FOUND", message, { metadata: { range_id: rangeId }, field: "range_id" });
 }

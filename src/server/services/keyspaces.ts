@@ -90,7 +90,7 @@ async function createKeyspace(
     return keyspace?.state === "ready" ? keyspace : undefined;
   });
   if (ready === undefined) {
-    const message = `keyspace "${request.name}" is recorded and not ready yet; repeat the request`;
+    const message = `keyspace "${request.name}" is recorded but not ready yet; repeat the request`;
     const more = { metadata: { keyspace: request.name }, retryAfterMs: 100 };
     return failed(refusal("UNCERTAIN", message, more));
   }
@@ -126,7 +126,7 @@ async function updateKeyspace(
     return isInForce ? keyspaces.get(keyspaceId) : undefined;
   });
   if (updated === undefined) {
-    const message = `the terms of "${name}" are recorded and not in force yet; repeat the request`;
+    const message = `the terms of "${name}" are recorded but not in force yet; repeat the request`;
     const more = { metadata: { keyspace: name }, retryAfterMs: 100 };
     return failed(refusal("UNCERTAIN", message, more));
   }

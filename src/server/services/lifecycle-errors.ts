@@ -40,11 +40,13 @@ export const SHARD_LIFECYCLE_PHRASES: Phrases<
 export const ROOT_LIFECYCLE_PHRASES: Phrases<"nodeNotFound" | "nodeRestarted" | "registryFull"> = {
   nodeNotFound: {
     reason: "NOT_FOUND",
-    text: (id) => `there is no storage node ${id}; \`cadastre node list\` shows those there are`,
+    text: (id) =>
+      `there is no storage node ${id}; \`cadastre node list\` shows the registered nodes`,
   },
   nodeRestarted: {
     reason: "STALE_INCARNATION",
-    text: (id) => `storage node ${id} has registered again since; look at it, and ask again`,
+    text: (id) =>
+      `storage node ${id} has registered again in the meantime; check it, and try again`,
   },
   registryFull: {
     reason: "INVALID",

@@ -160,7 +160,7 @@ function isKnown({ rootState }: ClusterGroups, serverId: ServerId): boolean {
 }
 
 function refuseStranger(serverId: ServerId): Refusal {
-  const message = `server ${serverId} is no part of the cluster; add it there first`;
+  const message = `server ${serverId} is not a member of the cluster; add it first`;
   const metadata = { subject: String(serverId) };
   return refusal("NOT_FOUND", message, { metadata, field: "add_server_ids" });
 }
@@ -172,13 +172,13 @@ function refuseChange(
 ): Refusal {
   const { group } = access;
   if (outcome.kind === "unknown") {
-    const message = `group ${group}: the change was begun, and its end was not seen in time`;
-    const remedy = "look at the members before you go on; the same change again is safe";
+    const message = `group ${group}: the change started, but did not finish in time`;
+    const remedy = "check the members before you continue; repeating the same change is safe";
     return refusal("UNCERTAIN", `${message}; ${remedy}`, { metadata: { group: String(group) } });
   }
   if (outcome.reason === "notLeader") return refuseNotLeader(groups, access);
   const { reason: cause, details } = outcome;
-  const message = `group ${group} stays as it is: ${details}; ${REMEDIES[cause]}`;
+  const message = `group ${group} is unchanged: ${details}; ${REMEDIES[cause]}`;
   return refusal("MEMBERS_STAY", message, { metadata: { group: String(group), cause } });
 }
 
@@ -188,25 +188,25 @@ type Cause = Exclude<
 >;
 
 const REMEDIES: Readonly<Record<Cause, string>> = {
-  leaderChanged: "ask again when another leads",
-  notReady: "ask again in a moment",
-  changePending: "wait for its end",
-  changedSince: "look at the members and ask again",
-  overtaken: "look at the members and ask again",
-  invalid: "look at the members and ask for something else",
+  leaderChanged: "try again when another server leads",
+  notReady: "try again in a moment",
+  changePending: "wait for it to finish",
+  changedSince: "check the members and try again",
+  overtaken: "check the members and try again",
+  invalid: "check the members and request a different change",
   lagging: "wait until it has caught up",
   wouldLoseQuorum: "bring servers back first, or name others",
 };
 
 function refuseUnseen({ group }: Access): Refusal {
-  const message = `who takes part in group ${group} cannot be seen now; try another server`;
+  const message = `the membership of group ${group} is not available here; try another server`;
   return refusal("TRANSIENT", message, { metadata: { group: String(group) }, retryAfterMs: 250 });
 }
 
 function refuseInGroup({ group }: Access, serverId: ServerId): Refusal {
   const message =
-    `server ${serverId} is in group ${group}; take it out of every group before it leaves ` +
-    `the cluster`;
+    `server ${serverId} is in group ${group}; remove it from every group before it leaves ` +
+    "the cluster";
   return refusal("MEMBERS_STAY", message, {
     metadata: { group: String(group), cause: "inGroup", subject: String(serverId) },
   });

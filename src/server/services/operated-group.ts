@@ -35,7 +35,7 @@ export function refuseNotLeader(
 ): Refusal {
   const where =
     leaderServerId === undefined
-      ? "it knows of no leader, try again or ask another server"
+      ? "it knows of no leader, try again or try another server"
       : `ask its leader, server ${leaderServerId}`;
   const leader = leaderServerId === undefined ? {} : { leader_server_id: String(leaderServerId) };
   return refusal("TRANSIENT", `server ${self} does not lead group ${group}: ${where}`, {

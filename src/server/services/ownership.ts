@@ -155,7 +155,7 @@ async function setAddresses(
 /** What may pass must not say that nothing was changed. */
 function halfDone(cause: api.Refusal): api.Refusal {
   if (reasonRow(cause.reason).retry === "never") return cause;
-  const message = "not all groups have the new addresses yet; repeat the very same request";
+  const message = "not all groups have the new addresses yet; repeat the same request";
   return { ...cause, reason: "UNCERTAIN", message };
 }
 

@@ -21,7 +21,7 @@ export type ViewSources = ReadonlyMap<GroupId, () => ViewSource>;
 
 const MANUAL = {
   reason: "manual",
-  message: "its keyspace is placed by hand, so only a grant gives it an owner",
+  message: "its keyspace uses manual placement, so only a grant gives it an owner",
 };
 const DELETING = { reason: "deleting", message: "its keyspace is being deleted" };
 
@@ -50,7 +50,7 @@ export async function explainRange(
       holderNodeId: range.holder?.nodeId,
     });
   }
-  const message = `there is no range ${rangeId}; it may have been retired, list the ranges again`;
+  const message = `there is no range ${rangeId}; it may have been merged away, list the ranges again`;
   const more = { metadata: { range_id: rangeId }, field: "range_id" };
   return failed(refusal("NOT_FOUND", message, more));
 }
@@ -74,8 +74,8 @@ export function refuseWithoutData(
       continue;
     const message =
       `${nodeId} would give range ${rangeId} up, because its data is on the disk of ` +
-      `${holder.nodeId} and is not moved; grant it to that node, or say that ${nodeId} has a ` +
-      "copy (--has-data)";
+      `${holder.nodeId} and is not moved; grant it to that node, or add --has-data if ` +
+      `${nodeId} has a copy`;
     const metadata = { subject: rangeId, item: String(at), holder: holder.nodeId };
     return refusal("UNTRUSTED", message, { metadata, field: `items[${at}].node_id` });
   }

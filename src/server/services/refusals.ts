@@ -35,12 +35,12 @@ export function refuseUnavailable(
   const revision = String(group.replica.machine.revision);
   const metadata = { group: String(group.group), revision };
   if (permission.kind === "otherGeneration") {
-    const message = `the revision asked for is of another generation; this group is at ${revision}`;
+    const message = `the requested revision is from another generation; this group is at ${revision}`;
     return refusal("INVALID", message, { metadata, field: "read.at_least_revision" });
   }
   switch (permission.reason) {
     case "behind": {
-      const message = `this server has revision ${revision}, not the one asked for; try another`;
+      const message = `this server is at revision ${revision}, not the one requested; try another`;
       return refusal("TRANSIENT", message, { metadata, retryAfterMs: OVERLOAD_RETRY_MS });
     }
     case "overloaded":
@@ -51,7 +51,7 @@ export function refuseUnavailable(
     case "noLeader":
       return refuseNoLeader(group, metadata);
     case "noReplica": {
-      const message = `this server has no replica of group ${group.group}; ask another`;
+      const message = `this server has no replica of group ${group.group}; try another`;
       const facts = { metadata: { ...metadata, cause: NO_REPLICA } };
       return refusal("TRANSIENT", message, { ...facts, retryAfterMs: NO_LEADER_RETRY_MS });
     }
@@ -70,11 +70,11 @@ export function refuseSubmit(
 ): Refusal {
   const metadata = { group: String(group.group), cause: failure.reason };
   if (failure.outcome === "unknown") {
-    const message = `it may have been applied (${failure.reason}); repeat the very same request`;
+    const message = `it may have been applied (${failure.reason}); repeat the same request`;
     return refusal("UNCERTAIN", message, { metadata, retryAfterMs: NO_LEADER_RETRY_MS });
   }
   if (failure.reason === "overloaded") {
-    const message = `group ${group.group} has too much to commit; try again later`;
+    const message = `group ${group.group} has too many pending proposals; try again later`;
     return refusal("OVERLOADED", message, { metadata, retryAfterMs: OVERLOAD_RETRY_MS });
   }
   return refuseNoLeader(group, metadata);
@@ -86,7 +86,7 @@ function refuseNoLeader(group: FailingGroup, metadata: Readonly<Record<string, s
     leaderServerId === undefined
       ? `group ${group.group} has no leader that this server knows of`
       : `group ${group.group}'s leader, server ${leaderServerId}, did not answer in time`;
-  const message = `${cause}; nothing was changed, try another server or again`;
+  const message = `${cause}; nothing was changed, retry here or on another server`;
   const leader = leaderServerId === undefined ? {} : { leader_server_id: String(leaderServerId) };
   return refusal("TRANSIENT", message, {
     metadata: { ...metadata, ...leader },
@@ -106,19 +106,19 @@ interface Phrase {
 const REQUEST_ID_PHRASES = {
   requestIdReused: {
     reason: "REQUEST_ID_REUSED",
-    text: (id) => `client ${id} used this request id for another request; make a new id`,
+    text: (id) => `client ${id} used this request id for another request; use a new id`,
     field: "request_id",
   },
   requestIdExpired: {
     reason: "EXPIRED_ID",
     text: (id) =>
-      `client ${id} acknowledged this request id, or made it too long ago; whether it ran is ` +
-      `unknown, read the state`,
+      `client ${id} has acknowledged this request id, or the id is too old; whether it ran ` +
+      "is unknown, read the state",
     field: "request_id",
   },
   requestMemoryFull: {
     reason: "OVERLOADED",
-    text: () => "the group keeps as many unacknowledged answers as it can; try again later",
+    text: () => "the group has reached its limit of unacknowledged responses; try again later",
     retryAfterMs: MEMORY_FULL_RETRY_MS,
   },
   seenRevisionAhead: {
@@ -133,7 +133,7 @@ const SHARD_PHRASES: Readonly<Record<Refused["reason"], Phrase>> = {
   keyspaceNotFound: { reason: "NOT_FOUND", text: (id) => `the shard has no keyspace ${id}` },
   rangeNotFound: {
     reason: "NOT_FOUND",
-    text: (id) => `there is no range ${id}; it may have been retired, list the ranges again`,
+    text: (id) => `there is no range ${id}; it may have been merged away, list the ranges again`,
     field: "range_id",
   },
   invalidSplitKeys: {
@@ -144,7 +144,8 @@ const SHARD_PHRASES: Readonly<Record<Refused["reason"], Phrase>> = {
   },
   alreadyGranted: {
     reason: "ALREADY_GRANTED",
-    text: () => "ranges of this keyspace have been granted before; its map is no longer replaced",
+    text: () =>
+      "ranges of this keyspace have been granted before, so its map can no longer be replaced",
   },
   noSession: {
     reason: "NO_SESSION",
@@ -152,7 +153,8 @@ const SHARD_PHRASES: Readonly<Record<Refused["reason"], Phrase>> = {
   },
   sessionLive: {
     reason: "SESSION_LIVE",
-    text: (id) => `an earlier process of storage node ${id} still holds leases; wait for their end`,
+    text: (id) =>
+      `an earlier process of storage node ${id} still holds leases; wait for them to expire`,
   },
   staleIncarnation: {
     reason: "STALE_INCARNATION",
@@ -162,7 +164,7 @@ const SHARD_PHRASES: Readonly<Record<Refused["reason"], Phrase>> = {
   },
   staleEpoch: {
     reason: "STALE_EPOCH",
-    text: (id) => `range ${id} has been granted anew since; read it again`,
+    text: (id) => `range ${id} has been granted again since it was read; read it again`,
     field: "expected_epoch",
   },
   epochAhead: {
@@ -198,7 +200,7 @@ const SHARD_PHRASES: Readonly<Record<Refused["reason"], Phrase>> = {
   },
   importOutOfOrder: {
     reason: "IMPORT_INCOMPLETE",
-    text: (id) => `parts of import ${id} must be staged in order; go on after the last one`,
+    text: (id) => `parts of import ${id} must be staged in order; continue after the last one`,
     field: "part",
     position: "unrelated",
   },
@@ -213,13 +215,13 @@ const SHARD_PHRASES: Readonly<Record<Refused["reason"], Phrase>> = {
   untrusted: {
     reason: "UNTRUSTED",
     text: (id) =>
-      `the node gave range ${id} up, because its data are not there; grant it to one that has ` +
-      `them, or re-onboard this one`,
+      `the node gave range ${id} up, because it lacks the data; grant it to a node that has ` +
+      "the data, or re-onboard this one",
   },
   sessionClosed: { reason: "SESSION_CLOSED", text: closedText },
   splitKeyAtBound: {
     reason: "INVALID",
-    text: (id) => `range ${id} begins at the split key already; there is nothing to split`,
+    text: (id) => `range ${id} already begins at the split key; there is nothing to split`,
     field: "split_key",
   },
   splitKeyOutside: {
@@ -229,7 +231,7 @@ const SHARD_PHRASES: Readonly<Record<Refused["reason"], Phrase>> = {
   },
   notNeighbours: {
     reason: "INVALID",
-    text: (id) => `the other range does not begin where range ${id} ends; name two neighbours`,
+    text: (id) => `the other range does not begin where range ${id} ends; name two adjacent ranges`,
     field: "right.range_id",
   },
   ownersDiffer: {
@@ -246,8 +248,8 @@ const SHARD_PHRASES: Readonly<Record<Refused["reason"], Phrase>> = {
 /** Also of a renewal. */
 export function closedText(nodeId: string): string {
   return (
-    `storage node ${nodeId} has two processes of one incarnation (a copied machine); its leases ` +
-    `run out: stop the copy, start the node again`
+    `storage node ${nodeId} has two processes of one incarnation (a copied machine); its ` +
+    "leases will expire: stop the copy and restart the node"
   );
 }
 
@@ -304,42 +306,44 @@ const ROOT_PHRASES: Readonly<Record<RootRefused["reason"], Phrase>> = {
   keyspaceNotFound: { reason: "NOT_FOUND", text: (id) => `there is no keyspace ${id}` },
   tooManyKeyspaces: {
     reason: "INVALID",
-    text: () => "the cluster has as many keyspaces as it may have; put the ranges into one of them",
+    text: () => "the cluster has reached its limit of keyspaces; use an existing one",
     field: "name",
   },
   groupNotFound: { reason: "WRONG_GROUP", text: (group) => `there is no metadata shard ${group}` },
   serverNotFound: {
     reason: "NOT_FOUND",
     text: (id) =>
-      `there never was a server ${id} in this cluster; a new one is added with its store's uuid`,
+      `there never was a server ${id} in this cluster; add a new server with its store's uuid`,
     field: "server_id",
   },
   serverIdTaken: {
     reason: "ALREADY_EXISTS",
     text: (id) =>
-      `server ${id} is known with another data directory; give the new one an id above all others`,
+      `server ${id} is known with another data directory; give the new server a higher id ` +
+      "than any other",
     field: "server_id",
   },
   serverIdNotNew: {
     reason: "INVALID",
     text: (id) =>
-      `server id ${id} is not above all that were given out; start the server with a larger one ` +
-      `and an empty data directory`,
+      `server id ${id} is not higher than every id used so far; start the server with a ` +
+      "higher id and an empty data directory",
     field: "server_id",
   },
   serverRemoved: {
     reason: "INVALID",
     text: (id) =>
-      `server ${id} was removed for good; give the machine a new id and an empty data directory`,
+      `server ${id} was permanently removed; give the machine a new id and an empty data ` +
+      "directory",
     field: "server_id",
   },
   serverStays: {
     reason: "TRANSIENT",
-    text: (id) => `server ${id} has to be on its way out before it is removed; try again`,
+    text: (id) => `server ${id} must be marked as leaving before it is removed; try again`,
   },
   lastServer: {
     reason: "INVALID",
-    text: (id) => `server ${id} is the last one of the cluster; add another before it goes`,
+    text: (id) => `server ${id} is the last one in the cluster; add another before removing it`,
     field: "server_id",
   },
   nodeIdTaken: {

@@ -62,7 +62,7 @@ export async function catchUp(
   if (ranges.every(({ keyspaceId }) => state.keyspaces.has(keyspaceId))) return undefined;
   const permission = await access.read({ kind: "atLeast", revision }, context.timeoutMs);
   if (permission.kind === "ready") return undefined;
-  const message = `this server has yet to apply revision ${revision}; repeat the very same request`;
+  const message = `this server has not applied revision ${revision} yet; repeat the same request`;
   const metadata = { group: String(access.group), revision: String(revision) };
   return refusal("UNCERTAIN", message, { metadata, retryAfterMs: 100 });
 }

@@ -33,7 +33,7 @@ export async function transferLeader(
     case "aborted":
       return failed(refuseStay(groups, access, "timedOut", toServerId));
     case "late":
-      return failed(refuseUnknown(access, "its leader had not moved when the time was over"));
+      return failed(refuseUnknown(access, "its leader had not changed by the deadline"));
     case "moved":
       break;
   }
@@ -73,7 +73,7 @@ function refuseRequest(
   if (learners.includes(target)) return refuseStay(groups, access, "onlyLearns", toServerId);
   const { group } = access;
   const known = voters.map(serverOf).join(", ");
-  const message = `server ${toServerId} is no voter of group ${group}; these are: ${known}`;
+  const message = `server ${toServerId} is not a voter of group ${group}; the voters are: ${known}`;
   const metadata = { group: String(group), known };
   return refusal("NOT_FOUND", message, { metadata, field: "to_server_id" });
 }
@@ -109,19 +109,21 @@ interface StayFacts {
 
 const STAY_TEXT: Readonly<Record<StayCause, (facts: StayFacts) => string>> = {
   leadsAlready: ({ group, self }) =>
-    `server ${self} leads group ${group} already; name another server to move it`,
+    `server ${self} already leads group ${group}; name another server to move it`,
   onlyLearns: ({ group, target }) =>
-    `${target} only learns in group ${group}, and only a voter leads; promote it, or name another`,
+    `${target} is a learner in group ${group}, and only a voter can lead; promote it, or ` +
+    "name another",
   notHeard: ({ group, self, target }) =>
-    `server ${self}, which leads group ${group}, does not hear ${target}; see that it runs and ` +
-    `reaches its peers, or name another`,
+    `server ${self}, which leads group ${group}, cannot reach ${target}; check that it is ` +
+    "running and connected to its peers, or name another",
   notReady: ({ group, self }) =>
     `server ${self} was elected by group ${group} a moment ago and is not ready; try again`,
   otherTransfer: ({ group, self, target }) =>
-    `server ${self} is moving the leadership of group ${group} to ${target} now; wait for its end`,
+    `server ${self} is already transferring the leadership of group ${group} to ${target}; ` +
+    "wait for that to finish",
   timedOut: ({ group, self, target }) =>
-    `${target} did not take over within an election timeout, and server ${self} leads group ` +
-    `${group} on; see whether it keeps up, or name another`,
+    `${target} did not take over within an election timeout, and server ${self} still leads ` +
+    `group ${group}; check that it keeps up, or name another`,
 };
 
 function refuseStay(
@@ -138,6 +140,6 @@ function refuseStay(
 }
 
 function refuseUnknown({ group }: Access, what: string): Refusal {
-  const message = `group ${group}: ${what}; look who leads before you repeat it`;
+  const message = `group ${group}: ${what}; check which server leads before you retry`;
   return refusal("UNCERTAIN", message, { metadata: { group: String(group) } });
 }

@@ -159,7 +159,7 @@ async function* changes<R extends Watched>(
     if (frame === undefined) {
       if (started.keyspaceId !== undefined && feed.isDeleted(started.keyspaceId)) {
         yield failed(
-          refusal("NOT_FOUND", "the keyspace was deleted; watch it anew once it exists"),
+          refusal("NOT_FOUND", "the keyspace was deleted; start a new watch once it exists"),
         );
         return;
       }
@@ -301,17 +301,17 @@ async function resumePoint<R>(
   const own = feed.header(feed.history.revision);
   if (clusterId !== own.clusterId) {
     const metadata = { cluster_id: own.clusterId, token_cluster_id: clusterId };
-    const message = `the token is of cluster ${clusterId}, this is ${own.clusterId}; start anew`;
+    const message = `the token is from cluster ${clusterId}, this is ${own.clusterId}; start again without one`;
     return failed(refusal("CLUSTER_MISMATCH", message, { metadata, field: "resume_token" }));
   }
   const position = positions[0];
   if (generation !== own.generation || position === undefined) {
-    return failed(badToken("it is of another generation of the cluster"));
+    return failed(badToken("it is from another generation of the cluster"));
   }
   if (token.value.filterFingerprint !== fingerprint || positions.length !== 1) {
-    return failed(badToken("it was given for another filter"));
+    return failed(badToken("it was issued for another filter"));
   }
-  if (position.group !== feed.group) return failed(badToken("it is of another group"));
+  if (position.group !== feed.group) return failed(badToken("it is from another group"));
   // A marked snapshot, too, is refused by a client that has seen a later revision (law 19).
   const startsOver = position.revision < feed.history.floor && !failIfCompacted;
   const refused = await feed.reach(startsOver ? "present" : position.revision, timeoutMs);

@@ -70,7 +70,7 @@ test("a range that has lost its owner is changed without anybody's word", async 
 test("an owner that says nothing is not waited for longer than asked", async () => {
   const { notes, outcome, sent } = await ask([MINE], [MINE, "done"]);
   expect(sent).toEqual(["n1@5", "n1@5 at once"]);
-  expect(notes.at(-1)).toBe("n1 has not answered within 500ms; going on without it.");
+  expect(notes.at(-1)).toBe("n1 did not answer within 500ms; continuing without its approval.");
   expect(outcome).toMatchObject({ owner: "silent" });
 });
 
@@ -78,5 +78,5 @@ test("a refusal is the owner's, and somebody else's wish is not overruled", asyn
   const refused = await ask([{ ...MINE, wish: wish(7, "copying") }], [MINE]);
   expect(refused.outcome).toBe("n1 refuses: copying");
   const overtaken = await ask([{ ...MINE, wish: wish(8) }], [MINE]);
-  expect(overtaken.outcome).toBe("somebody has wished other bounds of range r1 since");
+  expect(overtaken.outcome).toBe("range r1: a newer split or merge request replaced this one");
 });

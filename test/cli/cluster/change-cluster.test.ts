@@ -181,7 +181,7 @@ test("a membership that may still be taken back is none yet", async () => {
   cluster.looksUntilLost = 30;
   const run = await cluster.run("add", "s4:1");
   expect(run).toMatchObject({ exit: 0 });
-  expect(run.out).not.toContain("was so already");
+  expect(run.out).not.toContain("already done");
   expect(cluster.calls).toContain("group 0: +4 of 0");
   expect(cluster.calls).toContain("group 1: +4 of 0");
 });
@@ -247,7 +247,7 @@ test("a leader that has no part in the root makes room before its group takes so
   ]);
   await cluster.run("remove", "3", "--group", "1");
   const run = await cluster.run("add", "s5:1");
-  expect(run.err).toContain("no voter of group 1 shard that answers has a part in the root");
+  expect(run.err).toContain("no reachable voter of group 1 shard is also in the root");
 });
 
 test.each([
@@ -344,7 +344,9 @@ test("a server or a group that does not exist is refused before anything is begu
     await cluster.run("remove", "2", "--group", "7"),
   ];
   expect(runs.map(({ exit }) => exit)).toEqual([3, 3, 3, 3]);
-  expect(runs[0]?.err).toContain("server 9 is no part of the cluster; these are: 1, 2, 3");
+  expect(runs[0]?.err).toContain(
+    "server 9 is not a member of the cluster; the members are: 1, 2, 3",
+  );
   expect(runs[3]?.err).toContain("there is no group 7. Choose one of 0, 1");
   expect(cluster.calls).toEqual([]);
   expect((await cluster.run("replace", "9", "s4:1")).exit).toBe(3);
@@ -357,11 +359,11 @@ test("a server of another cluster is refused: its id may be one of ours, and is 
   for (const command of [["add"], ["add", "--dry-run"], ["replace", "3"]]) {
     const run = await cluster.run(...command, "s5:1");
     expect(run).toMatchObject({ exit: 4 });
-    expect(run.err).toContain("the server at s5:1 is of another cluster");
+    expect(run.err).toContain("the server at s5:1 belongs to another cluster");
   }
   cluster.endpoints = ["s1:1", "s5:1"];
   const mixed = await cluster.run("remove", "3");
-  expect(mixed.err).toContain("are of different clusters");
+  expect(mixed.err).toContain("belong to different clusters");
   expect(cluster.calls).toEqual([]);
 });
 
@@ -369,7 +371,7 @@ test("a server that cannot take part is not added, and what it says of itself is
   const cluster = new FakeCluster();
   cluster.newcomer = "missing";
   const run = await cluster.run("add", "s4:1");
-  expect(run.err).toContain("server 4 cannot take part (missing: it waits)");
+  expect(run.err).toContain("server 4 cannot join (missing: it waits)");
   expect(cluster.calls).toEqual([]);
 });
 
@@ -390,7 +392,7 @@ test("a command that was interrupted is run again, and does what is left", async
   const run = await cluster.run("remove", "2");
   expect(run.exit).toBe(0);
   expect(cluster.calls).toEqual(["root forgets 2"]);
-  expect(run.out).toContain("(was so already)");
+  expect(run.out).toContain("(already done)");
 });
 
 test("one group alone can change its members, and the server stays in the cluster", async () => {

@@ -118,7 +118,7 @@ test("a server that answers and takes no part is no follower, and the row says w
 test("a server that only its peers reach is told from a dead one", async () => {
   const screen = await run(["cluster", "members"], { "s1:1": server(1, { leads: true }) });
   expect(screen.out).toContain(
-    "2       s2:1  s2:2  s2:3  by its peers only: s2:1 refuses connections",
+    "2       s2:1  s2:2  s2:3  reachable by its peers only: s2:1 refuses connections",
   );
 });
 
@@ -128,7 +128,7 @@ test("an error is not told with the address that its row has already", async () 
   const cluster = { ...silent.cluster, getStatus: () => Promise.resolve(failed(error)) };
   const servers = { "s1:1": server(1, { leads: true }), "s2:1": { ...silent, cluster } };
   const screen = await run(["cluster", "members"], servers);
-  expect(screen.out).toContain("s2:3  by its peers only: no answer from this server\n");
+  expect(screen.out).toContain("s2:3  reachable by its peers only: no answer from this server\n");
 });
 
 test("members as JSON: indexes are strings, and null is what nobody here knows", async () => {
@@ -173,8 +173,8 @@ test("without any answer both verbs end with 5 and say why", async () => {
     const dead = await run(["cluster", ...verb], {});
     expect(dead).toMatchObject({ exit: 5, out: "" });
     expect(dead.err).toBe(
-      "cadastre: no server answers (s1:1 refuses connections). Check the endpoints and whether " +
-        "the servers run.\n",
+      "cadastre: no server answers (s1:1 refuses connections). Check the endpoints, and that " +
+        "the servers are running.\n",
     );
   }
 });
@@ -234,7 +234,7 @@ test("what cannot be moved is refused on one line with what to do", async () => 
   );
   const servers = { "s1:1": server(1, { leads: true, transfers: [stays] }) };
   const cases: [string[], number, string][] = [
-    [["--group", "0", "--to", "1"], 4, "server 1 leads group 0 already. Name another server"],
+    [["--group", "0", "--to", "1"], 4, "server 1 already leads group 0. Name another server"],
     [["--group", "7"], 3, "there is no group 7. Choose one of 0."],
     [["--group", "0", "--to", "2"], 4, "server 1, which leads group 0, does not hear server 2"],
     [["--group", "x"], 2, "Give a group from 0"],
@@ -250,7 +250,7 @@ test("what cannot be moved is refused on one line with what to do", async () => 
   const silent = { "s1:1": server(1, { leader: 2 }) };
   const screen = await run(["cluster", "transfer-leader", "--group", "0"], silent);
   expect(screen.exit).toBe(5);
-  expect(screen.err).toContain("server 2 leads group 0 and does not answer here (s2:1 refuses");
+  expect(screen.err).toContain("server 2 leads group 0 but is unreachable from here (s2:1 refuses");
   const none = { "s1:1": server(1, { leader: 2, reaches: [1] }) };
   const leaderless = await run(["cluster", "transfer-leader", "--group", "0"], none);
   expect([leaderless.exit, leaderless.err]).toEqual([
@@ -259,12 +259,12 @@ test("what cannot be moved is refused on one line with what to do", async () => 
   ]);
 });
 
-test("when an election came between, the answer says who leads, with exit 4", async () => {
+test("when an election made a different server the leader, the answer says who leads, with exit 4", async () => {
   const servers = { "s1:1": server(1, { leads: true, transfers: [moved(3), moved(1)] }) };
   const other = await run(["cluster", "transfer-leader", "--group", "0", "--to", "2"], servers);
   expect(other.exit).toBe(4);
   expect(other.out).toContain("server 3 leads instead of 1");
-  expect(other.err).toContain("an election came between");
+  expect(other.err).toContain("an election made a different server the leader");
   const same = await run(["cluster", "transfer-leader", "--group", "0"], servers);
   expect([same.exit, same.out.includes("server 1 leads again")]).toEqual([4, true]);
 });

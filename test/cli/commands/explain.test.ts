@@ -39,7 +39,7 @@ test("an error is explained without a server: meaning, action, retry, statuses",
     "STALE_EPOCH",
     "The request's mapping predates the present grant; current descriptors are attached.",
     "Client: refresh that range only, then retry.",
-    "Retry: safe once the present state has been read.",
+    "Retry: safe after reading the current state.",
     "Status: gRPC ABORTED (10), HTTP 409, exit code 4 of this program.",
   ]);
   const json = await runVerb(new FakeDirectory(), ["explain", "error", "UNCERTAIN", "-o", "json"]);
@@ -75,7 +75,7 @@ test("without a code every error is listed", async () => {
 test("what this program finds by itself is not taken for an unknown error", async () => {
   const run = await runVerb(new FakeDirectory(), ["explain", "error", "CONFLICT"]);
   expect(run).toMatchObject({ exit: 3, out: "" });
-  expect(run.err).toContain("CONFLICT is no answer of the directory: this program found it");
+  expect(run.err).toContain("CONFLICT comes from this command line program");
 });
 
 test.each([
@@ -96,14 +96,14 @@ test.each([
 test("an owned key: why this range, who owns it, until when, who is next", async () => {
   const run = await runVerb(demo(), ["explain", "route", "h"]);
   expect(lines(run)).toEqual([
-    "Key h of keyspace demo, the only one, falls into range 1.102.1: it is not below g, where it " +
+    "Key h of keyspace demo, the only one, is in range 1.102.1: it is not below g, where it " +
       "begins, and below m, where the next one begins.",
     "n1 (incarnation 11) owns it under epoch 103, the revision at which it was granted.",
     "It has accepted that epoch, and may serve the range while its lease lasts.",
-    "Its lease had 8.2s left at the last entry of the directory's log; a renewal, due every 3.3s," +
-      " makes that 10s again.",
-    "Not renewed, it ends within 8.2s, or within 18.2s if the directory changes its leader first," +
-      " not counting the time without one.",
+    "Its lease had 8.2s left at the cluster's last log entry; each renewal, due every 3.3s," +
+      " resets that to 10s.",
+    "Without a renewal it expires within 8.2s, or within 18.2s if the leader changes first," +
+      " plus any time without a leader.",
     "No successor is recorded: when the lease ends, nobody owns the range.",
     "To move it now: cadastre grant --keyspace demo --range 1.102.1 --to NODE --hand-over",
   ]);
@@ -126,7 +126,7 @@ test("a range that was split after the key was looked up is looked up again", as
     return getRange(reads === 1 ? { ...request, rangeId: "1.102.0" } : request, context);
   };
   const run = await runVerb(fake, ["explain", "route", "h"]);
-  expect(lines(run)[0]).toContain("falls into range 1.102.1");
+  expect(lines(run)[0]).toContain("is in range 1.102.1");
   expect(reads).toBe(2);
 });
 
@@ -134,8 +134,10 @@ test("an owner that has not accepted its epoch serves nothing yet", async () => 
   const fake = demo({ acceptedEpoch: 88 as Epoch });
   const run = await runVerb(fake, ["explain", "range", RANGE]);
   expect(lines(run)[0]).toBe("Range 1.102.1 is [g, m) of keyspace demo.");
-  expect(run.out).toContain("serves nothing before it has (the last accepted one is 88).\n");
-  expect(run.out).toContain("To see whether n1 is there: cadastre node list\n");
+  expect(run.out).toContain(
+    "cannot serve the range until it does (the last accepted one is 88).\n",
+  );
+  expect(run.out).toContain("To see whether n1 is running: cadastre node list\n");
 });
 
 test("a successor gets the range when the lease ends, by a hand-over, or not at all", async () => {
@@ -160,7 +162,7 @@ test("a successor gets the range when the lease ends, by a hand-over, or not at 
 
 test("after an immediate grant it is said that an earlier owner may still serve the range", async () => {
   const run = await runVerb(demo({ overlapMs: 7_200 }), ["explain", "range", RANGE]);
-  expect(run.out).toContain("may serve it for up to 7.2s more, under an older epoch");
+  expect(run.out).toContain("may serve it under an older epoch for up to 7.2s more");
   const unowned = demo({ overlapMs: 7_200 });
   unowned.setOwner(RANGE, undefined);
   expect((await runVerb(unowned, ["explain", "range", RANGE])).out).toContain("for up to 7.2s");
@@ -181,7 +183,7 @@ test("an unowned range waits for a grant, and says who could take it", async () 
   const never = await runVerb(demo(), ["explain", "range", "1.102.2"]);
   expect(lines(never).slice(1)).toEqual([
     "Nobody owns it: it was never granted.",
-    "It waits for a grant: no storage node is named for it. It could go to n1, n2.",
+    "It waits for a grant and has no pending assignment. It could go to n1, n2.",
     "To grant it: cadastre grant --keyspace demo --range 1.102.2 --to n1",
   ]);
   const released = demo();
@@ -190,7 +192,7 @@ test("an unowned range waits for a grant, and says who could take it", async () 
   const run = await runVerb(released, ["explain", "range", RANGE]);
   expect(lines(run).slice(1)).toEqual([
     "Nobody has owned it since revision 104; its last epoch was 103, and the next is larger.",
-    "It waits for a grant, and no storage node has an open session to be granted it.",
+    "It waits for a grant, and no storage node has an open session.",
     "To start one: cadastre node run NODE --data-dir DIR",
   ]);
 });
@@ -200,14 +202,16 @@ test("an unowned range that is intended for a node says why that does not have i
   fake.setIntended("1.102.2", "n3");
   const waits = async (): Promise<string | undefined> =>
     lines(await runVerb(fake, ["explain", "route", "z"]))[2];
-  const late = "; it gets the range when it is there.";
-  expect(await waits()).toBe(`It is intended for n3, which has never registered${late}`);
+  const late = "; the node gets the range when it opens a session.";
+  expect(await waits()).toBe(
+    `It has a pending assignment to n3, which has never registered${late}`,
+  );
   fake.addNode("n3", { sessionOpen: false });
-  expect(await waits()).toBe(`It is intended for n3, which has no open session${late}`);
+  expect(await waits()).toBe(`It has a pending assignment to n3, which has no open session${late}`);
   const node = fake.nodes.get("n3");
   if (node === undefined) throw new Error("n3 is registered");
   fake.nodes.set("n3", { ...node, sessionRemainingMs: 7_250 });
-  expect(await waits()).toContain("the session of the one before has ended, within 7.2s unless");
+  expect(await waits()).toContain("the previous process's session ends, within 7.2s unless");
   fake.nodes.set("n3", { ...node, sessionOpen: true });
   expect(await waits()).toContain("has just opened its session");
 });
@@ -217,7 +221,7 @@ test("a token is explained as one; a range that is not there is not found", asyn
   fake.addKeyspace("ring", [], "hash");
   const run = await runVerb(fake, ["explain", "route", "--keyspace", "ring", "--", "-42"]);
   expect(lines(run)[0]).toBe(
-    "Token -42 of keyspace ring falls into range 1.102.0: there is no other.",
+    "Token -42 of keyspace ring is in range 1.102.0: the keyspace has no other range.",
   );
   const missing = await runVerb(fake, ["explain", "range", "1.1.1"]);
   expect(missing.exit).toBe(3);

@@ -60,12 +60,10 @@ test("--hand-over asks the owners of owned ranges to stop, and says how long tha
   expect(run.exit).toBe(0);
   expect(fake.grantRequests).toMatchObject([{ handOver: true }]);
   expect(run.out).toContain("1 range is owned: the owner is asked to hand over");
-  expect(run.out).toContain("with its lease, in at most 8.2s");
-  expect(run.out).not.toContain("when the present lease ends");
+  expect(run.out).toContain("its lease ends, in at most 8.2s");
+  expect(run.out).not.toContain("when the current lease ends");
   const show = await runVerb(fake, ["range", "get", "1.102.0"]);
-  expect(show.out).toMatch(
-    /successor +n1 \(incarnation \d+\), for whom the owner was asked to stop/,
-  );
+  expect(show.out).toMatch(/successor +n1 \(incarnation \d+\), hand-over requested/);
   const json = await runVerb(fake, ["range", "get", "1.102.0", "-o", "json"]);
   expect(json.json()).toMatchObject({ range: { handOverRevision: "300" } });
   expect((await runVerb(fake, [...argv, "--only-unowned"])).exit).toBe(2);
@@ -128,9 +126,7 @@ test("ranges that changed meanwhile are read again: unowned ones are granted, ot
   const run = await runVerb(fake, ["grant", "--keyspace", "demo", "--all", "--to", "n1"]);
   expect(run.exit).toBe(4);
   expect(run.out).toContain("n1          3          0              0           1");
-  expect(run.out).toContain(
-    "Left alone: range 1.102.0 changed meanwhile: owned by n2 at epoch 103.",
-  );
+  expect(run.out).toContain("Skipped: range 1.102.0 changed meanwhile: owned by n2 at epoch 103.");
   expect(owners(fake)).toEqual(["n2", "n1", "n1", "n1"]);
 });
 

@@ -33,7 +33,7 @@ test("--now needs a reason, which goes with the request", async () => {
   expect(run.exit).toBe(0);
   expect(fake.grantRequests).toMatchObject([{ nowWhy: "n1 hangs", handOver: false }]);
   expect(run.out).toContain(
-    "1 range changed hands at once: unless they hear of it, the old owners serve on under their " +
+    "1 range changed owner at once: until they notice, the old owners may keep serving under their " +
       "old epochs, for at most 8.2s.",
   );
 });
@@ -43,9 +43,9 @@ test("--dry-run says what would become of each range, and asks for nothing", asy
   const run = await runVerb(fake, [...GRANT, "--now", "n1 hangs", "--dry-run"]);
   const { epoch, owner } = fake.range("1.102.0")?.descriptor ?? {};
   expect(run.out.trimEnd().split("\n")).toEqual([
-    "Nothing was changed. As things stand:",
-    `Range 1.102.0 [-inf, k) goes to n2 at once. Unless it hears of that, n1 (incarnation ` +
-      `${owner?.incarnation}) serves it under epoch ${epoch} for up to 8.2s more.`,
+    "Nothing was changed. With the current state:",
+    `Range 1.102.0 [-inf, k) goes to n2 at once. Until it notices, n1 (incarnation ` +
+      `${owner?.incarnation}) may serve it under epoch ${epoch} for up to 8.2s more.`,
     "Range 1.102.1 [k, +inf) goes to n2; nobody owns it.",
   ]);
   const json = await runVerb(fake, [...GRANT, "--dry-run", "-o", "json"]);

@@ -128,7 +128,7 @@ test("when even the abort fails, the staging is said to expire by itself", async
   fake.services.keyspaces.abortImport = () => Promise.resolve(failed(refusal("DENIED", "no")));
   const run = await importFile(fake, GOOD, ["--apply"]);
   expect(run.exit).toBe(4);
-  expect(run.err).toContain("keyspace demo was made and is one unowned range");
+  expect(run.err).toContain("keyspace demo was created and has one unowned range");
   expect(run.err).toContain("expires by itself in 10 min");
 });
 
@@ -138,7 +138,7 @@ test("a commit without an answer is not called failed, and nothing is dropped", 
     Promise.resolve(failed(refusal("UNCERTAIN", "connection lost")));
   const run = await importFile(fake, GOOD, ["--apply", "--timeout", "200ms"]);
   expect(run.exit).toBe(5);
-  expect(run.err).toContain("either wholly in or not at all");
+  expect(run.err).toContain("either completely or not at all");
   expect(fake.calls).not.toContain("abortImport");
 });
 

@@ -92,7 +92,7 @@ test("lease terms are changed together, the interval by default to a third (B39)
   const update = ["keyspace", "update", "demo"];
   const run = await runVerb(fake, [...update, "--lease", "30s"]);
   expect(run.out).toBe(
-    "Keyspace demo: leases of 30s renewed every 10s; before, of 10s every 3.3s.\n",
+    "Keyspace demo: leases of 30s renewed every 10s (previously 10s, renewed every 3.3s).\n",
   );
   const renewal = await runVerb(fake, [...update, "--renew", "500ms", "-o", "json"]);
   expect(renewal.json()).toMatchObject({

@@ -146,8 +146,8 @@ test("the life of a lease, a line for each event; Ctrl-C releases; exit 0", asyn
   expect(run.exit).toBe(0);
   expect(run.out.replaceAll("14:03:07.215  ", "")).toBe(
     [
-      "registered as n1, incarnation 11 in the place of 9, which is dead",
-      "waiting: leases of an earlier process of this node are still running out",
+      "registered as n1, incarnation 11, replacing 9, which is dead",
+      "waiting for the leases of this node's previous process to expire",
       "session open in group 1",
       `granted    ${range}`,
       `accepted   ${range}`,
@@ -214,7 +214,7 @@ test("a seat that ends by itself is a failure with its reason", async () => {
   seat.queue.end();
   const run = await runNode(seat);
   expect(run.exit).toBe(4);
-  expect(run.err).toBe(`cadastre: the seat has ended: ${message}.\n`);
+  expect(run.err).toBe(`cadastre: storage node stopped: ${message}.\n`);
 });
 
 test("a second process on the same data directory is refused in one line", async () => {

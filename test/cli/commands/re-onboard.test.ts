@@ -17,14 +17,14 @@ test("without --yes nothing is granted, and it says what may be lost", async () 
   const fake = demo();
   const run = await runVerb(fake, ["node", "re-onboard", "n1"]);
   expect(run.exit).toBe(4);
-  expect(run.err).toContain("n1 would begin anew with 1 range");
+  expect(run.err).toContain("n1 would start over with 1 range");
   expect(fake.grantRequests).toEqual([]);
 });
 
 test("what the node gave up is granted to it, to begin with what it has", async () => {
   const fake = demo();
   const run = await runVerb(fake, ["node", "re-onboard", "n1", "--yes"]);
-  expect(run).toMatchObject({ exit: 0, out: "n1 begins anew with 1 range.\n", err: "" });
+  expect(run).toMatchObject({ exit: 0, out: "n1 starts over with 1 range.\n", err: "" });
   expect(fake.grantRequests).toMatchObject([
     { reOnboard: true, onlyUnowned: true, items: [{ rangeId: "1.102.1", nodeId: "n1" }] },
   ]);

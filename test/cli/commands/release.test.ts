@@ -20,7 +20,7 @@ test("a stopped owner's range is released, an unowned one is a conflict", async 
   expect(fake.range("1.102.0")?.descriptor.owner).toBeUndefined();
   const again = await runVerb(fake, ["release", "--range", "1.102.0"]);
   expect(again.exit).toBe(4);
-  expect(again.err).toContain("is unowned already");
+  expect(again.err).toContain("is already unowned");
 });
 
 test("while the owner's session is open, --yes is needed, and a warning stays", async () => {
@@ -28,8 +28,8 @@ test("while the owner's session is open, --yes is needed, and a warning stays", 
   const refused = await runVerb(fake, ["release", "--range", "1.102.0"]);
   expect(refused.exit).toBe(4);
   expect(refused.err).toBe(
-    "cadastre: n1 (incarnation 11) may still be serving: its lease has not run out. " +
-      "Stop it, or wait for the lease to end; with --yes you state that it has stopped.\n",
+    "cadastre: n1 (incarnation 11) may still be serving: its lease has not expired. " +
+      "Stop it, or wait for the lease to expire; add --yes to confirm that it has stopped.\n",
   );
   expect(fake.calls).not.toContain("release");
   const run = await runVerb(fake, ["release", "--range", "1.102.0", "--yes"]);

@@ -61,13 +61,11 @@ test("dead servers are rows with their error, and without a quorum the exit is 7
   withThreeServers(fake);
   const run = await runVerb(fake, ["status"]);
   expect(run.exit).toBe(7);
-  expect(run.out).toContain(
-    "no quorum: 1 of 3 servers answers; nothing is changed or answered but local reads",
-  );
+  expect(run.out).toContain("no quorum: 1 of 3 servers answers; only local reads work");
   expect(run.out).toContain(
     "2       s2:1     -           -      -  -          ERROR s2:1 refuses connections",
   );
-  expect(run.out).toContain("keyspaces unknown: it serves nobody");
+  expect(run.out).toContain("keyspaces unknown: the cluster is unavailable");
   expect(run.err).toBe("");
 });
 

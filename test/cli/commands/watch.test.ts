@@ -200,6 +200,6 @@ test("a directory that does not answer is said once, not at every try", async ()
   const run = await runVerb(fake, ["watch"], { interrupt });
   expect(run).toMatchObject({
     exit: 0,
-    err: "s1:1 does not answer; going on at another server\n",
+    err: "s1:1 does not answer; resuming on another server\n",
   });
 });

@@ -94,9 +94,7 @@ test("a node killed and started again has its ranges at once, and hands them ove
   await first.ended;
   const second = run();
   await second.says("serving    restarts");
-  expect(second.output()).toMatch(
-    /registered as n1, incarnation \d+ in the place of \d+, which is/,
-  );
+  expect(second.output()).toMatch(/registered as n1, incarnation \d+, replacing \d+, which is/);
   expect(second.output()).not.toContain("waiting");
   const other = start(BINARY, ["node", "run", "n2", "--data-dir", `${dataDir}-2`, ...at]);
   await other.says("session open");

@@ -118,10 +118,12 @@ test("a cluster starts without a server that takes no part, and says why it does
   await first.ended;
   writeFileSync(path.join(folder, "s2", "idle"), "");
   const launcher = await startCluster(folder);
-  expect(launcher.output()).toContain("server 2 takes no part, missing: its store is gone\n");
+  expect(launcher.output()).toContain(
+    "server 2 is not an active member, missing: its store is gone\n",
+  );
   const again = await dev(folder, "restart", "2");
   expect(again.code).toBe(4);
-  expect(again.output).toContain("server 2 runs again and takes no part, missing");
+  expect(again.output).toContain("server 2 restarted but is not an active member, missing");
 });
 
 test("a server that does not stop is killed in time", async () => {
@@ -162,7 +164,7 @@ test("a paused server that a killed launcher left behind is named with the cure"
   const { code, output } = await dev(folder);
   process.kill(pid, "SIGKILL");
   expect(code).toBe(1);
-  expect(output).toContain(`are still there (pids ${pid}). End them with \`kill -9 ${pid}\`.`);
+  expect(output).toContain(`are still running (pids ${pid}). Stop them with \`kill -9 ${pid}\`.`);
 });
 
 test("a server that dies is reported, and a restart brings it back", async () => {
@@ -171,12 +173,12 @@ test("a server that dies is reported, and a restart brings it back", async () =>
   const [, killed = 0] = pidsOf(folder);
   const kill = await dev(folder, "kill", "2");
   expect(kill).toEqual({ code: 0, output: `killed server 2 (pid ${killed})\n` });
-  await launcher.says("server 2 ended (SIGKILL)");
+  await launcher.says("server 2 exited (SIGKILL)");
   expect(launcher.output()).toMatch(/dev restart 2 --data-dir '.*'` starts it again/);
   await until(() => clusterOf(folder).servers[1]?.ended === "SIGKILL", "cluster.json knows it");
   const dead = await dev(folder, "kill", "2");
   expect(dead.code).toBe(4);
-  expect(dead.output).toContain("server 2 does not run. Start it with `cadastre dev restart 2`.");
+  expect(dead.output).toContain("server 2 is not running. Start it with `cadastre dev restart 2`.");
 
   const restart = await dev(folder, "restart", "2");
   const [, pid = 0] = pidsOf(folder);
@@ -189,7 +191,7 @@ test("a crash by itself is reported with its exit code", async () => {
   const folder = freshFolder();
   const launcher = await startCluster(folder);
   await fetch(`http://${clusterOf(folder).servers[2]?.http}/crash`).catch(() => undefined);
-  await launcher.says("server 3 ended (exit code 3)");
+  await launcher.says("server 3 exited (exit code 3)");
 });
 
 test("a restart of a live server stops it in order first", async () => {
@@ -207,7 +209,7 @@ test("when all servers are dead the launcher can still start them again", async 
   const folder = freshFolder();
   const launcher = await startCluster(folder, ["--servers", "1"]);
   await dev(folder, "kill", "1");
-  await launcher.says("server 1 ended");
+  await launcher.says("server 1 exited");
   expect((await dev(folder, "restart", "1")).code).toBe(0);
 });
 
@@ -217,7 +219,7 @@ test("a restart that fails says why, and the cluster goes on", async () => {
   writeFileSync(path.join(folder, "s2", "fail"), "");
   const { code, output } = await dev(folder, "restart", "2");
   expect(code).toBe(1);
-  expect(output).toContain("server 2 ended while starting: the disk is on fire. Put it out.");
+  expect(output).toContain("server 2 exited while starting: the disk is on fire. Put it out.");
   expect(launcher.child.exitCode).toBeNull();
   const unknown = await dev(folder, "restart", "9");
   expect(unknown).toMatchObject({ code: 3 });
@@ -230,7 +232,7 @@ test("a paused server is frozen until it is resumed, and Ctrl-C stops it all the
   const [pid = 0] = pidsOf(folder);
   expect((await dev(folder, "pause", "1")).output).toBe(`paused server 1 (pid ${pid})\n`);
   await until(() => isPaused(pid), "it is paused");
-  expect((await dev(folder, "pause", "1")).output).toBe("server 1 is paused already\n");
+  expect((await dev(folder, "pause", "1")).output).toBe("server 1 is already paused\n");
   expect((await dev(folder, "resume", "1")).output).toBe(`resumed server 1 (pid ${pid})\n`);
   await until(() => !isPaused(pid), "it goes on");
   expect((await dev(folder, "resume", "1")).output).toBe("server 1 is not paused\n");
@@ -248,7 +250,7 @@ test("a second launcher on the same folder is refused and harms nothing", async 
   for (const extra of [[], ["--fresh"]]) {
     const { code, output } = await dev(folder, ...extra);
     expect(code).toBe(1);
-    expect(output).toContain(`already runs in ${folder} (launcher pid ${launcher.pid})`);
+    expect(output).toContain(`is already running in ${folder} (launcher pid ${launcher.pid})`);
     expect(output.split("\n")).toHaveLength(2);
   }
   expect(clusterOf(folder)).toEqual(before);
@@ -277,7 +279,7 @@ test("a server that cannot start ends the start, with its reason, and the others
   writeFileSync(path.join(folder, "s3", "fail"), "");
   const { code, output } = await dev(folder);
   expect(code).toBe(1);
-  expect(output).toContain("cadastre: server 3 ended while starting: the disk is on fire.");
+  expect(output).toContain("cadastre: server 3 exited while starting: the disk is on fire.");
   const pids = [...output.matchAll(/\(pid (\d+)\)/g)].map(([, pid]) => Number(pid));
   expect(pids).toHaveLength(3);
   expect(pids.some(isAlive)).toBe(false);
@@ -328,7 +330,9 @@ test("what is missing or misspelt is said in one line", async () => {
   const folder = freshFolder();
   const none = await dev(folder, "kill", "1");
   expect(none.code).toBe(5);
-  expect(none.output).toContain(`no development cluster runs in ${folder}. Start a local cluster`);
+  expect(none.output).toContain(
+    `no development cluster is running in ${folder}. Start a local cluster`,
+  );
   const kil = await dev(folder, "kil", "1");
   expect(kil).toEqual({
     code: 2,

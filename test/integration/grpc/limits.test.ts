@@ -132,7 +132,10 @@ test.each([false, true])("a client's watches are limited (shared: %s)", async (i
   const [first, second] = [watchOn(client), watchOn(client)];
   await Promise.all([nextNumber(first), nextNumber(second)]);
   expect((await watchOn(client).next()).value).toMatchObject({
-    error: { reason: "OVERLOADED", metadata: { what: "watches on one connection", limit: "2" } },
+    error: {
+      reason: "OVERLOADED",
+      metadata: { what: "watches on one connection", limit: "2" },
+    },
   });
   expect(await nextNumber(watchOn(harness.channel()))).toBe(1);
   await first.return?.();

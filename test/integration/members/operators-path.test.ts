@@ -84,7 +84,7 @@ test(
         await cluster.kill(id);
         await delay(1_500);
         const away = await cadastre(cluster, "cluster", "promote", "2", "--dry-run");
-        expect(away.err).toMatch(/2 is not heard|lacks \d+ of \d+ entries/);
+        expect(away.err).toMatch(/2 is unreachable|lacks \d+ of \d+ entries/);
         expect(away.exit).not.toBe(0);
         await cluster.move(id);
         await cluster.startServer(id);

@@ -119,7 +119,7 @@ test("killed, then stopped halfway through a transfer, it starts again and ends 
   const ready = await cluster.get(away, "/readyz");
   expect([ready?.status, await ready?.text()]).toEqual([
     503,
-    expect.stringContaining(`group ${SHARD} is far behind and receives a snapshot`),
+    expect.stringContaining(`group ${SHARD} is far behind and is receiving a snapshot`),
   ]);
   await cluster.kill(away);
 

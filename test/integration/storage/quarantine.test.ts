@@ -135,7 +135,7 @@ test("a log store that was put back to an older image is regressed", async () =>
   rmSync(raft, { recursive: true });
   cpSync(`${raft}-image`, raft, { recursive: true });
   await cluster.startServer(3);
-  expect(await expectQuarantined(3, "regressed")).toMatch(/fell back: group \d acknowledged/);
+  expect(await expectQuarantined(3, "regressed")).toMatch(/was rolled back: group \d acknowledged/);
 });
 
 test("a data directory that was put back as a whole is disowned by those who saw more", async () => {

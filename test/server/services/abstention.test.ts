@@ -62,7 +62,7 @@ function watch(services: Loose): Frames {
 const refusal = expect.objectContaining({
   reason: "TRANSIENT",
   message: expect.stringMatching(
-    /takes no part \(regressed\).*ask another; details: it fell back/,
+    /is not an active member \(regressed\).*try another; details: it fell back/,
   ) as string,
   metadata: { cause: "regressed" },
 }) as unknown;

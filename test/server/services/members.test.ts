@@ -119,7 +119,7 @@ test("what cannot be, or would stop the group, changes nothing and says why", as
   const risky = await refusal(cluster, change(cluster, leader, wish));
   expect(cluster.warnings).toEqual([{ server: leader, event: "membersChangeRefused" }]);
   expect(risky).toMatchObject({ reason: "MEMBERS_STAY", metadata: { cause: "wouldLoseQuorum" } });
-  expect(risky.message).toContain(`would need 2 of 2, and nothing is heard from ${last}`);
+  expect(risky.message).toContain(`would need 2 of 2, and these are unreachable: ${last}`);
   const shard = cluster.core(leader).groups.shards.get(SHARD);
   expect(shard?.access.replica.core.configuration.configuration.changeCount).toBe(0);
 });

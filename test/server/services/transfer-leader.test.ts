@@ -71,7 +71,7 @@ test("a server that does not lead sends the caller to the one that does", async 
   await cluster.clock.advance(3_000);
   const lost = await refused(cluster, transfer(cluster, follower, undefined));
   expect(lost.message).toBe(
-    `server ${follower} does not lead group 1: it knows of no leader, try again or ask another ` +
+    `server ${follower} does not lead group 1: it knows of no leader, try again or try another ` +
       `server`,
   );
 });
@@ -86,7 +86,7 @@ test("nothing moves to who leads already, to nobody, or in a group that is not t
   expect(nobody).toMatchObject({
     reason: "NOT_FOUND",
     field: "to_server_id",
-    message: "server 9 is no voter of group 1; these are: 1, 2, 3",
+    message: "server 9 is not a voter of group 1; the voters are: 1, 2, 3",
   });
   const nowhere = await refused(cluster, transfer(cluster, leader, one, 7 as GroupId));
   expect(nowhere).toMatchObject({
@@ -122,7 +122,7 @@ test("beside a transfer that runs, another target is refused and names the first
   await cluster.clock.advance(60);
   const second = await refused(cluster, transfer(cluster, leader, third));
   expect(second).toMatchObject({ reason: "LEADER_STAYS", metadata: { cause: "otherTransfer" } });
-  expect(second.message).toContain(`to server ${follower} now; wait for its end`);
+  expect(second.message).toContain(`to server ${follower} now; wait for it to finish`);
   await refused(cluster, first);
 });
 

@@ -77,7 +77,7 @@ export function savedMapToParts({ map, resumeToken, ...saved }: SavedMap): Itera
 /** Total; the error says why it is no map. */
 export function bytesToSavedMap(bytes: Bytes): Result<SavedMap, string> {
   const length = bytes.length - CRC_BYTES;
-  if (length < 1 || bytes[0] !== FORM) return failed("it is no map that this version can read");
+  if (length < 1 || bytes[0] !== FORM) return failed("this version cannot read its format");
   // Not a Buffer, whose slices are no copies: each leaf needs memory of its own.
   const body = new Uint8Array(bytes.buffer, bytes.byteOffset, length);
   const crc = new DataView(bytes.buffer, bytes.byteOffset).getUint32(length, true);
