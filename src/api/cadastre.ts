@@ -12,7 +12,10 @@ import type { JoinOptions } from "./node/join-options.ts";
 import { StorageNode } from "./node/storage-node.ts";
 import { Routes, type RoutesOptions } from "./routes.ts";
 
-/** One is enough for a process. Its methods throw a CoordinationError when the cluster refuses. */
+/**
+ * A connection to a cluster; one is enough for a process. Its methods throw a CoordinationError
+ * when the cluster rejects a call.
+ */
 export class Cadastre {
   /** The full API of `cadastre/client`, on the same connections. */
   readonly client: Client;

@@ -36,7 +36,7 @@ const READY_POLLS_MAX = 200;
 export interface KeyspaceOptions extends PlacementSettings {
   /** Default: "hash", or "range" if `splitAt` is given. */
   readonly kind?: KeyspaceKind | undefined;
-  /** Of a hash keyspace. Default: "xxh64". */
+  /** For a hash keyspace. Default: "xxh64". */
   readonly hashFunction?: HashFunction | undefined;
   /** Where a range's data lives: "none", "shared", or on its owner's disk. Default: "local". */
   readonly data?: DataKind | undefined;

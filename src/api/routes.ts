@@ -34,9 +34,9 @@ export interface RoutesOptions extends Omit<RouteCacheOptions, "keyspace"> {
 }
 
 export interface SendOptions extends Pick<RouteOptions, "attemptMs" | "hopsMax"> {
-  /** For all attempts together. Default: 20,000 ms. */
+  /** Deadline for all attempts together. Default: 20,000 ms. */
   readonly deadlineMs?: number | undefined;
-  /** That of a RouteError, to repeat its operation, or an idempotency key of your own. */
+  /** The id from a RouteError, to retry its operation, or an idempotency key of your own. */
   readonly operationId?: string | OperationId | undefined;
   readonly signal?: AbortSignal | null | undefined;
 }

@@ -13,15 +13,17 @@ export type Brand<T, Name extends string> = T & { readonly [brand]: Name };
 export type Term = Brand<number, "Term">;
 /** Position in one group's log. The first entry has index 1; 0 means "before the first". */
 export type LogIndex = Brand<number, "LogIndex">;
-/** A Raft group: 0 is the root, 1.. are metadata shards. Never reused. */
+/** A Raft group: 0 is the root group, 1 and up are metadata shards. Never reused. */
 export type GroupId = Brand<number, "GroupId">;
 /** A server's copy of one group. Unique within the group, >= 1, never reused. */
 export type ReplicaId = Brand<number, "ReplicaId">;
 /** One Cadastre process, a member of the cluster. >= 1. */
 export type ServerId = Brand<number, "ServerId">;
-/** generation * 2^44 + index: a position in a group's history that never goes back (law 2). */
+/** A position in a group's history: generation * 2^44 + log index. It never decreases (law 2). */
 export type Revision = Brand<number, "Revision">;
-/** Revision of the entry that granted a range to its present owner (law 3). 0: never granted. */
+/**
+ * Revision of the log entry that granted a range to its current owner (law 3). 0: never granted.
+ */
 export type Epoch = Brand<number, "Epoch">;
 /** The root revision at which a storage node's present process registered. */
 export type Incarnation = Brand<number, "Incarnation">;

@@ -7,8 +7,9 @@
 /** Over one lease, a clock's measure of elapsed time is within this factor of real time. */
 export const CLOCK_RATE_ERROR = 0.01;
 /**
- * How much earlier than its deadline an owner stops. At least the longest time between a check and
- * the action that it allowed, and more than a leader's log time may jump in one tick.
+ * Safety margin: an owner stops serving this long before its lease expires. It must cover the
+ * longest time between a lease check and the action that the check allowed, and exceed the most
+ * that a leader's log time can jump in one tick.
  */
 export const GUARD_MS = 250;
 /**

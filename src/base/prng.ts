@@ -54,7 +54,7 @@ export class Prng {
     return items[this.nextInteger(0, items.length - 1)] as T;
   }
 
-  /** A copy that continues from here on its own. */
+  /** An independent copy that continues from the current state. */
   clone(): Prng {
     return new Prng(this.#state);
   }

@@ -35,13 +35,13 @@ const OVERDUE_MS = 100;
 /** Less time than this is not worth another attempt. */
 const ATTEMPT_MS_MIN = 5;
 
-/** Limits of one call. All are safe to leave out. */
+/** Optional limits of one call. */
 export interface CallOptions {
-  /** For all attempts together, in ms; Infinity: no deadline. */
+  /** Deadline for all attempts together, in ms. Infinity: no deadline. */
   readonly deadlineMs?: number | undefined;
-  /** For each attempt at one server, in ms; default 2,000. */
+  /** Timeout of each attempt at one server, in ms. Default: 2,000. */
   readonly attemptMs?: number | undefined;
-  /** Ends the waiting. A mutation under way may still be applied. */
+  /** Cancels the wait. A mutation in flight may still be applied. */
   readonly signal?: AbortSignal | undefined;
 }
 

@@ -11,14 +11,16 @@
 
 import type { ApiServices } from "../wire/api-services.ts";
 
-/** One server, by its address. */
+/** A connection to one server. */
 export interface ServerChannel {
-  /** As it was given to the factory. */
+  /** The address that was given to the factory. */
   readonly address: string;
   readonly services: ApiServices;
-  /** Ends the calls under way, as if the connection were lost. May be called more than once. */
+  /** Fails the calls in flight, as if the connection were lost. May be called more than once. */
   close(): void;
 }
 
-/** Makes the channel to an address; the client asks once per address and closes what it got. */
+/**
+ * Creates the channel to an address. The client calls it once per address and closes the channel.
+ */
 export type ChannelFactory = (address: string) => ServerChannel;

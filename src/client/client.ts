@@ -46,26 +46,25 @@ const STATUS_INTERVAL_MS = 10_000;
 /** How often it is asked who is there while the known servers are of no use. */
 const SEARCH_INTERVAL_MS = 1_000;
 
-/** What a client is made of. */
+/** Options and dependencies of a {@link Client}. */
 export interface ClientOptions {
-  /** Addresses of servers, at least one. Others are learnt from the cluster itself. */
+  /** Addresses of one or more servers. The client discovers the others from the cluster. */
   readonly endpoints: readonly string[];
   readonly channels: ChannelFactory;
   readonly clock: Clock;
   readonly timers: Timers;
-  /** Seeded differently in each process: jitter, and the client id if none is given. */
+  /** Source of jitter and of the default client id. Seed it differently in each process. */
   readonly prng: Prng;
-  /** Unique per process, 1 to 64 characters of [A-Za-z0-9_.-]. Default: made at random. */
+  /** Unique per process, 1 to 64 characters of [A-Za-z0-9_.-]. Default: random. */
   readonly clientId?: string | undefined;
-  /** For calls that state none; 5,000 ms if left out. */
+  /** Deadline of calls that set none. Default: 5,000 ms. */
   readonly defaultDeadlineMs?: number | undefined;
 }
 
 /**
- * A client of one cluster. Methods mirror the services: they answer, or throw a
- * {@link CoordinationError} after following the contract's retry rules for as long as their
- * deadline allows. No answer is accepted that is older than what was seen before, or of another
- * cluster than the first one's.
+ * A client of one cluster. Its methods mirror the gRPC services. Each retries by the rules of
+ * errors.proto until its deadline, and then throws a {@link CoordinationError}. The client rejects
+ * a response that is older than one it has seen, or that comes from another cluster than the first.
  */
 export class Client {
   readonly directory: ClientDirectory;
@@ -93,24 +92,24 @@ export class Client {
     this.cluster = clusterMethods(this.#methods, (status) => this.#noteStatus(status));
   }
 
-  /** Stands in every request id of this client. */
+  /** The client id in every request id of this client. */
   get clientId(): string {
     return this.#ids.clientId;
   }
 
-  /** The largest revision seen of a group; undefined: nothing was seen of it yet. */
+  /** The highest revision of a group that this client has seen; undefined: none yet. */
   seenRevision(group: GroupId): Revision | undefined {
     return this.#seen.revision(group);
   }
 
   /**
-   * A fresh request id for one mutation of a group, for callers that want to be able to ask again
-   * after this call's deadline. Reads a revision of the group first unless a recent one was seen.
+   * Creates a request id for one mutation of a group, so that the caller can retry the mutation
+   * after a call's deadline. Reads the group's revision first unless a recent one is known.
    *
-   * Use it within ten minutes: after that the group refuses it with EXPIRED_ID, and so it does once
-   * 1,000 later ids were made while no call with this one was under way. Until the call with it has
-   * succeeded or been refused, or the id is abandoned, the group keeps the answers of all later ids
-   * of this client.
+   * Use the id within ten minutes. After that the group rejects it with EXPIRED_ID, as it also does
+   * once 1,000 later ids were created while no call with this one was in flight. Until a call with
+   * the id succeeds or is rejected, or the id is abandoned, the group keeps the responses for all
+   * later ids of this client.
    */
   async newRequestId(group: GroupId, options: CallOptions = {}): Promise<api.RequestId> {
     if (this.#seen.recentRevision(group, RECENT_REVISION_MS) === undefined) {
@@ -132,20 +131,20 @@ export class Client {
     return this.#ids.make(group, seenRevision);
   }
 
-  /** Says that nobody will ask for this id's answer any more. */
+  /** Declares that the id will not be retried, so that the group can drop its response. */
   abandonRequestId(group: GroupId, id: api.RequestId): void {
     this.#ids.abandon(group, id);
   }
 
   /**
-   * Watches ranges: a snapshot or, with a resume token, what follows it, then every change in
-   * order, none missed and none twice. Frames are always whole: snapshots and revisions that a
-   * server cut are put together first, so every frame carries a token and may be acted upon.
+   * Watches ranges. Yields a snapshot (or continues after a resume token), and then every change in
+   * order, without gaps or duplicates. Snapshots and revisions that the server sent in several
+   * frames are reassembled, so every frame has a token and can be acted on.
    *
-   * Goes on at another server, from the last token, when a stream ends or stays silent; there is no
-   * deadline. Ends without an error when the signal is aborted. Throws a CoordinationError for what
-   * no other server would answer differently: COMPACTED (with `failIfCompacted`), INVALID, DENIED,
-   * NOT_FOUND, CLUSTER_MISMATCH.
+   * When a stream ends or goes silent, the watch resumes on another server from the last token. It
+   * has no deadline, and ends without an error when the signal is aborted. Throws a
+   * CoordinationError for errors that every server would return: COMPACTED (with
+   * `failIfCompacted`), INVALID, DENIED, NOT_FOUND, CLUSTER_MISMATCH.
    */
   watch(request: WatchInput = {}, options: WatchOptions = {}): AsyncIterable<api.WatchFrame> {
     const { clock, timers, prng } = this.#options;
@@ -155,18 +154,19 @@ export class Client {
   }
 
   /**
-   * Every range of a span in key order, all as of one revision; `options` go for each page. What
-   * was yielded is proven to leave no gap when the scan ends without an error. Throws COMPACTED
-   * when the scan took so long that its revision is no longer kept: begin it anew.
+   * Yields every range of a span in key order, all at one revision. `options` apply to each page.
+   * If the scan ends without an error, the ranges were checked to leave no gap. Throws COMPACTED if
+   * the scan took so long that its revision is no longer kept; start it again.
    */
   scan(input: ScanInput, options: CallOptions = {}): AsyncIterable<api.RangeRecord> {
     return scanRanges(this, input, options);
   }
 
   /**
-   * Opens a cache of a keyspace's routes. With a saved map it resolves at once, directory or not.
-   * Otherwise it reads the keyspace, which throws as any call does, and waits for the watch's
-   * snapshot until the deadline; keys that have not come by then are looked up on demand.
+   * Opens a cache of a keyspace's routes. With a saved map it resolves at once, even if the cluster
+   * is unavailable. Otherwise it reads the keyspace, which can throw like any call, and waits for
+   * the watch's snapshot until the deadline. Keys that have not arrived by then are looked up on
+   * demand.
    */
   routes(options: RouteCacheOptions, limits: CallOptions = {}): Promise<RouteCache> {
     const { clock, timers, prng, defaultDeadlineMs = DEFAULT_DEADLINE_MS } = this.#options;
@@ -174,7 +174,7 @@ export class Client {
     return RouteCache.open({ ...own, clock, timers, prng, defaultDeadlineMs }, options, limits);
   }
 
-  /** Ends watches and calls under way, and closes all channels. */
+  /** Ends all watches and calls in flight, and closes all channels. */
   close(): void {
     this.#closing.abort();
     this.#servers.close();

@@ -37,7 +37,7 @@ export function descriptorToJson(descriptor: Descriptor): DescriptorJson {
   };
 }
 
-/** undefined: it is none, or something in it is out of bounds. */
+/** Parses a descriptor. Returns undefined if the value is not one, or a field is out of bounds. */
 export function jsonToDescriptor(json: unknown): Descriptor | undefined {
   const fields = fieldsOf(json);
   const startKey = boundOf(fields["start"]);

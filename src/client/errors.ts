@@ -6,10 +6,10 @@
 import type { Refusal, RequestId } from "../wire/api.ts";
 import { type Reason, type ReasonRow, reasonRow } from "../wire/errors.ts";
 
-/** One try at one server. */
+/** One attempt at one server. */
 export interface Attempt {
   readonly address: string;
-  /** UNCERTAIN: no answer came, or the server said so. */
+  /** UNCERTAIN if no response came, or if the server returned that reason. */
   readonly reason: Reason;
   /** One line, as the server or the channel gave it. */
   readonly message: string;
@@ -25,14 +25,14 @@ export interface CoordinationFailure {
 }
 
 /**
- * A call to the directory failed. The message is one line with cause and remedy.
+ * A call to the cluster failed. The message is one line with the cause and the remedy.
  *
- * - `reason` is one of the contract's reasons (proto/cadastre/v1/errors.proto).
+ * - `reason` is one of the reasons in proto/cadastre/v1/errors.proto.
  * - `outcome`: `notApplied` is certain; `unknown` means that some attempt may have been applied.
- * - `retry` is the contract's prescription for the reason. The library has already followed it as
+ * - `retry` is the action prescribed for the reason. The library has already followed it as
  *   far as the deadline allowed; `refresh` is always left to the caller.
  * - `requestId`: pass it in a later call of the same method, with the same request, to resolve an
- *   unknown outcome; within ten minutes, or it is EXPIRED_ID, and the present state must tell.
+ *   unknown outcome; within ten minutes, or it is EXPIRED_ID and you must read the current state.
  *   Undefined for calls that are safe to repeat as they are.
  */
 export class CoordinationError extends Error {
@@ -55,7 +55,7 @@ export class CoordinationError extends Error {
   }
 }
 
-/** A refusal that this library makes itself. */
+/** Creates an error value that originates in this process, not in a server. */
 export function localRefusal(
   reason: Reason,
   message: string,

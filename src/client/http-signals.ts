@@ -10,7 +10,7 @@ import { descriptorToJson, fieldsOf, itemsOf, jsonToDescriptor } from "./descrip
 import { localRefusal } from "./errors.ts";
 import type { Signal } from "./signals.ts";
 
-/** What a storage node answers instead of data. */
+/** The HTTP error response of a storage node. */
 export interface HttpRefusal {
   readonly status: number;
   readonly headers: Readonly<Record<string, string>>;
@@ -18,7 +18,7 @@ export interface HttpRefusal {
   readonly body: string;
 }
 
-/** The refusal of a guard, or one of the node's own, for its HTTP client. */
+/** Converts a rejection by the guard, or by the node itself, to an HTTP response. */
 export function refusalToHttp(refusal: Refusal): HttpRefusal {
   const { descriptors, field, message, metadata, reason, retryAfterMs } = refusal;
   const headers: Record<string, string> = { "content-type": "application/json" };
@@ -34,16 +34,16 @@ export function refusalToHttp(refusal: Refusal): HttpRefusal {
   return { status: reasonRow(reason).http, headers, body: JSON.stringify({ error }) };
 }
 
-/** A request that got no success. */
+/** A failed HTTP request to a storage node. */
 export interface HttpFailure {
   readonly address: string;
   /** Whether the request changes anything. */
   readonly mutates: boolean;
-  /** Of the answer; undefined: none came. */
+  /** The response body; undefined: no response came. */
   readonly body: string | undefined;
 }
 
-/** What the client of a storage node has been told; {@link nextStep} says what it does now. */
+/** Converts a failed HTTP request to a signal. {@link nextStep} says what the client does next. */
 export function httpToSignal({ address, body, mutates }: HttpFailure): Signal {
   const refusal = body === undefined ? undefined : textToRefusal(body);
   if (refusal !== undefined) return { refusal, isAnswered: true };

@@ -12,10 +12,10 @@ export interface Clock {
 
 /** Timers of the host. Callbacks never run inside the call that set them. */
 export interface Timers {
-  /** Runs once after about delayMs; the answer cancels it. May run late, never trust it. */
+  /** Runs once after about delayMs, possibly much later. Returns a function that cancels it. */
   after(delayMs: number, run: () => void): () => void;
-  /** Runs after everything that is already readable from sockets was read. */
+  /** Runs after all data that is already readable from sockets has been read. */
   afterReading(run: () => void): void;
-  /** Runs soon, after the present callback, before timers. */
+  /** Runs after the current callback, before any timer. */
   soon(run: () => void): void;
 }

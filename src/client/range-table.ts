@@ -8,7 +8,7 @@ import { compareEndKeys, type Span, spanContains, spansOverlap, WHOLE_SPAN } fro
 import type { RangeRecord, WatchFrame } from "../wire/api.ts";
 import type { WatchInput } from "./requests.ts";
 
-/** Holds what matches the watch's filter, as of the last frame applied. */
+/** A local copy of the ranges that match a watch's filter, as of the last applied frame. */
 export class RangeTable {
   readonly #filter: WatchInput;
   readonly #ranges = new Map<string, RangeRecord>();
@@ -19,7 +19,7 @@ export class RangeTable {
     this.#filter = filter;
   }
 
-  /** Whether a snapshot was applied: before that, the table says nothing. */
+  /** Whether a snapshot has been applied. Until then, the table's contents mean nothing. */
   get isComplete(): boolean {
     return this.#isComplete;
   }
@@ -46,7 +46,7 @@ export class RangeTable {
     return undefined;
   }
 
-  /** Applies a whole frame, as {@link Client.watch} gives them. */
+  /** Applies a whole frame, as yielded by {@link Client.watch}. */
   apply(frame: WatchFrame): void {
     switch (frame.kind) {
       case "snapshot":
@@ -70,9 +70,8 @@ export class RangeTable {
   }
 
   /**
-   * What is wrong with the tiling, each on one line; empty: every key of the filter's span lies in
-   * exactly one range. A watch by node or one without a snapshot can't be judged and has no
-   * findings.
+   * Lists gaps and overlaps, one line each. Empty if every key of the filter's span is in exactly
+   * one range, and also if the table cannot be checked: it has no snapshot, or is filtered by node.
    */
   tilingFindings(): readonly string[] {
     if (!this.#isComplete || this.#filter.nodeId !== undefined) return [];

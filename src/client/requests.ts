@@ -14,7 +14,7 @@ export type Loose<Request, Field extends keyof Request> = Omit<Request, Field> &
   readonly [Name in Field]?: Request[Name] | undefined;
 };
 
-/** A call that answers or throws a CoordinationError. */
+/** A call that resolves with the response or throws a CoordinationError. */
 export type Call<Request, Answer> = (request: Request, options?: CallOptions) => Promise<Answer>;
 
 /** Reads are linearizable unless `read` says otherwise, and are retried until the deadline. */
@@ -36,20 +36,21 @@ export type ListRangesInput = Loose<
 >;
 
 /**
- * Mutations are repeated with the identical request until the deadline, which is safe: by request
- * id (register, grant, withdrawSuccessor, splitRange, mergeRanges) or because a repeat has no
- * further effect (the others).
+ * Mutations are retried with the identical request until the deadline. That is safe because of the
+ * request id (register, grant, withdrawSuccessor, splitRange, mergeRanges), or because the call is
+ * idempotent (the others).
  */
 export interface ClientOwnership {
   readonly register: Call<Loose<api.RegisterRequest, "requestId" | "start">, api.RegisterAnswer>;
   readonly openSession: Call<api.OpenSessionRequest, api.OpenSessionAnswer>;
-  /** Other addresses for a live incarnation. After a failure it may be half done: repeat it. */
+  /** Changes a live incarnation's addresses. A failed call may be partly applied: retry it. */
   readonly setAddresses: Call<api.SetAddressesRequest, { readonly header: api.Header }>;
   readonly accept: Call<api.AcceptRequest, api.RangeEpochsAnswer>;
   readonly renew: Call<api.RenewRequest, api.RenewAnswer>;
   /**
-   * An owned range gets a successor; with `handOver` its owner is asked to stop for it. With
-   * `nowWhy`, an operator's reason, it changes hands at once, while the old lease may still run.
+   * Grants ranges. An owned range gets a successor; with `handOver`, its owner is asked to drain
+   * and release it. With `nowWhy`, an operator's reason, the owner changes at once, while the old
+   * lease may still run.
    */
   readonly grant: Call<
     Loose<api.GrantRequest, "requestId" | "handOver" | "nowWhy" | "reOnboard">,
@@ -61,18 +62,18 @@ export interface ClientOwnership {
   >;
   readonly release: Call<ReleaseInput, api.RangeEpochsAnswer>;
   /**
-   * Makes two ranges of one. The owner is asked first, and `isWished` says so: its answer is to be
-   * read from the range then. With `atOnce` nobody is asked.
+   * Splits a range in two. If the owner has to approve first, `isWished` is true: read the range
+   * later to see the outcome. With `atOnce` the owner is not asked.
    */
   readonly splitRange: Call<Loose<api.SplitRangeRequest, "requestId" | "atOnce">, api.BoundsAnswer>;
-  /** Makes one range of two neighbours; asks as `splitRange` does. */
+  /** Merges two adjacent ranges. Asks the owner as `splitRange` does. */
   readonly mergeRanges: Call<
     Loose<api.MergeRangesRequest, "requestId" | "atOnce">,
     api.BoundsAnswer
   >;
-  /** An owner's answer to a wish for other bounds that it does not follow. */
+  /** Called by an owner to reject a pending split or merge request. */
   readonly refuseBounds: Call<api.RefuseBoundsRequest, { readonly header: api.Header }>;
-  /** Starts or ends a drain and returns at once; `describeNode` tells how far it is. */
+  /** Starts or ends a drain and returns at once. `describeNode` shows its progress. */
   readonly drainNode: Call<
     Loose<api.DrainNodeRequest, "requestId">,
     { readonly header: api.Header }
@@ -83,15 +84,15 @@ export interface ClientOwnership {
   readonly explainRange: Call<api.ExplainRangeRequest, api.ExplainRangeAnswer>;
 }
 
-/** Plain releases leave all but the id, the epoch and the `descriptorRevision` out. */
+/** An ordinary release needs only each range's id, epoch and `descriptorRevision`. */
 export interface ReleaseInput extends Omit<api.ReleaseRequest, "ranges" | "untrusted"> {
   readonly untrusted?: boolean | undefined;
   readonly ranges: readonly Loose<api.ReleaseItem, "handOverRevision" | "descriptorRevision">[];
 }
 
 /**
- * As {@link ClientOwnership}: createKeyspace, updateKeyspace and defineRanges by request id, the
- * rest as it is.
+ * Retried as in {@link ClientOwnership}: createKeyspace, updateKeyspace and defineRanges use a
+ * request id, and the others are idempotent.
  */
 export interface ClientKeyspaces {
   readonly createKeyspace: Call<
@@ -113,32 +114,37 @@ export interface ClientKeyspaces {
 }
 
 export interface ClientCluster {
-  /** What one server knows; it never waits for a quorum, and its revision may be old. */
+  /** One server's view of the cluster. It does not wait for a quorum, so it may be stale. */
   readonly getStatus: (
     request?: Readonly<Record<string, never>>,
     options?: CallOptions,
   ) => Promise<api.ClusterStatus>;
 }
 
-/** What to watch; without anything, all ranges of all keyspaces. */
+/** What to watch. Default: all ranges of all keyspaces. */
 export interface WatchInput {
   readonly keyspace?: string | undefined;
   /** Needs a keyspace. */
   readonly span?: Span | undefined;
   /** Only ranges whose owner or successor is this node, before or after a change. */
   readonly nodeId?: string | undefined;
-  /** Of an earlier frame of a watch with the same filter; absent: start with a snapshot. */
+  /**
+   * The token of an earlier frame of a watch with the same filter. Default: start with a snapshot.
+   */
   readonly resumeToken?: Bytes | undefined;
   /** Throw COMPACTED rather than start over with a marked snapshot. */
   readonly failIfCompacted?: boolean | undefined;
-  /** However far behind the watch is, no revision stands for others, too. */
+  /** Never coalesce revisions, however far behind the watch is. */
   readonly everyRevision?: boolean | undefined;
   /**
-   * Frames have `addresses`: of all storage nodes with a session whenever a stream begins, then of
-   * those that changed, no later than the frame that first names the owner, unless its session is
-   * over by then. Keep what has the highest revision: a new stream may tell older ones.
+   * Adds `addresses` to frames: those of all storage nodes with a session whenever a stream starts,
+   * and then those that changed. An owner's addresses arrive no later than the frame that first
+   * names it, unless its session has ended by then. Keep the entry with the highest revision,
+   * because a new stream may report older ones.
    */
   readonly withAddresses?: boolean | undefined;
-  /** Progress comes whenever the revision moves, not only every 2 s. For routers: it is costly. */
+  /**
+   * Sends progress whenever the revision advances, not only every 2 s. Costly; meant for routers.
+   */
   readonly promptProgress?: boolean | undefined;
 }

@@ -20,19 +20,19 @@ import type { ClientDirectory, ClientKeyspaces } from "./requests.ts";
 /** What to scan. */
 export interface ScanInput {
   readonly keyspace: string;
-  /** Ranges that overlap these positions, in a hash keyspace tokens; absent: all. */
+  /** Ranges that overlap these positions (tokens, in a hash keyspace). Default: all. */
   readonly span?: Span | undefined;
   /**
-   * Instead of `span` (both: INVALID): the ranges that may hold these keys. Costs a read of the
-   * keyspaces, to learn whether keys are hashed.
+   * The ranges that may hold these keys. Setting `span` too is INVALID. Costs one read of the
+   * keyspace list, to learn whether keys are hashed.
    */
   readonly keys?: Span | undefined;
   /**
-   * Hashed `keys` may lie in any range, in no order. "fanOut": all ranges are shown, and the caller
-   * filters and merges what their owners have. "refuse", the default: INVALID.
+   * What to do with `keys` in a hash keyspace, where they may be in any range. "fanOut": yield all
+   * ranges, and the caller filters and merges the owners' results. "refuse" (the default): INVALID.
    */
   readonly ifHashed?: "fanOut" | "refuse" | undefined;
-  /** Of the first page; the others show the same revision. */
+  /** Consistency of the first page. The other pages have the same revision. */
   readonly read?: ReadOptions | undefined;
   /** Ranges in a page, 1 to 10,000; default 1,000. */
   readonly pageSize?: number | undefined;

@@ -14,33 +14,33 @@ import type { Reason } from "../wire/errors.ts";
 
 /** A call to a storage node that did not succeed. */
 export interface Signal {
-  /** What the node said; without an answer, whether the request may have been carried out. */
+  /** The node's error or, if no response came, whether the request may have been applied. */
   readonly refusal: Refusal;
-  /** False: nothing came that the contract knows. */
+  /** False if no response came, or none with a reason from errors.proto. */
   readonly isAnswered: boolean;
 }
 
-/** The mapping by which the node was found, and how long it has been of no use. */
+/** The route that led to the node, and how long it has been failing. */
 export interface UsedMapping {
   readonly key: Bytes;
   readonly descriptor: Descriptor;
-  /** Since the first failure under this descriptor, in ms. */
+  /** Time since the first failure under this descriptor, in ms. */
   readonly failingMs: number;
-  /** Of the keyspace, in ms. */
+  /** The keyspace's lease duration, in ms. */
   readonly leaseDurationMs: number;
 }
 
-/** Exactly one of these follows a signal. */
+/** What a client does after a signal. */
 export type NextStep =
-  /** The same node once more, under the same epoch. The directory is left alone. */
+  /** Retry the same node under the same epoch, without a lookup. */
   | { readonly kind: "sameNode"; readonly afterMs: number | undefined }
-  /** The owner that the node has named, under that descriptor. It is a hint of the node's. */
+  /** Try the owner that the node named, under that descriptor. This is only the node's hint. */
   | { readonly kind: "follow"; readonly descriptor: Descriptor }
-  /** Read the key's route anew, once for all who wait for it, and go where it says. */
+  /** Look the route up again, once for all waiting requests, and follow the result. */
   | { readonly kind: "refresh" }
-  /** The same after a backoff, because the directory may know no better yet. */
+  /** The same after a backoff, because the cluster may not have a better route yet. */
   | { readonly kind: "refreshLater"; readonly afterMs: number | undefined }
-  /** No repeat can succeed. */
+  /** No retry can succeed. */
   | { readonly kind: "giveUp" };
 
 /** The contract's table. What is not in it a storage node never says of a request for data. */
@@ -57,7 +57,7 @@ const ACTIONS: Partial<Record<Reason, NextStep["kind"]>> = {
   UNOWNED: "refreshLater",
 };
 
-/** Total: every reason, and every mapping. */
+/** Decides what the client does after a failed call. Defined for every reason and every route. */
 export function nextStep({ refusal, isAnswered }: Signal, used: UsedMapping): NextStep {
   const { reason, retryAfterMs: afterMs } = refusal;
   const action = ACTIONS[reason] ?? "giveUp";
@@ -123,7 +123,7 @@ function isBehind({ metadata }: Refusal, { descriptor }: UsedMapping): boolean {
   return metadata["cause"] === "behind" || Number(metadata["currentEpoch"]) < descriptor.epoch;
 }
 
-/** Of two descriptors for one key: by epoch, then by descriptor revision (law 4). */
+/** Compares two descriptors of one key: by epoch, then by descriptor revision (law 4). */
 export function isNewer(a: Descriptor, b: Descriptor): boolean {
   if (a.epoch !== b.epoch) return a.epoch > b.epoch;
   return a.descriptorRevision > b.descriptorRevision;

@@ -32,13 +32,13 @@ const ATTEMPTS_KEPT = 16;
 export interface WatchOptions {
   /** Ends the watch, without an error. */
   readonly signal?: AbortSignal | undefined;
-  /** A stream without a frame for so long is given up; default 10,000 ms. */
+  /** A stream that sends no frame for this long is replaced. Default: 10,000 ms. */
   readonly silenceMs?: number | undefined;
-  /** Told whenever a stream ended and the watch goes on elsewhere. */
+  /** Called whenever a stream ends and the watch resumes on another. */
   readonly onInterrupted?: ((attempt: Attempt) => void) | undefined;
   /**
-   * For maps too large to be held as records: it gets the parts of each snapshot as they come, and
-   * the whole frame then has no ranges. A snapshot that breaks off begins anew.
+   * For maps too large to hold as records: receives the parts of each snapshot as they arrive, and
+   * the yielded frame then has no ranges. An interrupted snapshot starts again from the beginning.
    */
   readonly takeSnapshotPart?: ((part: SnapshotFrame) => Promise<void>) | undefined;
 }

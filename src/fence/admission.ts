@@ -21,33 +21,33 @@ import type { HoldWork } from "./work.ts";
 export interface Admission {
   readonly descriptor: Descriptor;
   readonly epoch: Epoch;
-  /** For stores behind this process, which refuse a write under an older epoch than they know. */
+  /** The token to pass to a store behind this process, which rejects writes under stale epochs. */
   fenceToken(): FenceToken;
   /**
-   * To be asked before the result leaves the process. Refused with UNCERTAIN when the range was not
-   * held without a break since the admission: the request may have been carried out, and its result
-   * must not be given out as a success.
+   * Call this before the result leaves the process. It fails with UNCERTAIN if the node has not
+   * held the lease continuously since the admission: the request may have been applied, and its
+   * result must not be reported as a success.
    */
   assertStillHeld(): Result<undefined, Refusal>;
   /**
-   * To be called once, when nothing of the request goes on here: its result has left, or was given
-   * up. A range that is handed over waits for it, for a limited time. A second call does nothing.
+   * Call this when the request is over: its result was sent or discarded. A hand-over of the range
+   * waits for it, for a limited time. Further calls do nothing.
    */
   finish(): void;
 }
 
-/** By which right something is written: the range's span and epoch. */
+/** A fencing token: the span and epoch of the range under which a write is made. */
 export interface FenceToken {
   readonly keyspace: string;
   readonly span: Span;
   readonly epoch: Epoch;
-  /** Data written under an epoch up to this one is of a deleted keyspace with the same name. */
+  /** Data written under an epoch up to this one belongs to a deleted keyspace of the same name. */
   readonly epochFloor?: Epoch | undefined;
 }
 
 /**
- * One request for several keys, admitted as a whole. It holds as long as all of them do: when a
- * range of them is handed over or lost, the whole ends, never half. A split ends nothing.
+ * One request for several keys, admitted as a whole. It is valid while all its parts are: if one of
+ * the ranges is handed over or lost, the whole admission ends. A split does not end it.
  */
 export interface JointAdmission extends Pick<Admission, "assertStillHeld" | "finish"> {
   /** In the order of the requests. */

@@ -11,13 +11,13 @@ import { bytesMap, type OrderedMap } from "../base/ordered-map.ts";
 import { type Span, spanContains, spanCovers, spansOverlap } from "../base/span.ts";
 import type { RememberedEpoch } from "./epochs.ts";
 
-/** What to store and what to delete so that the stored form follows. */
+/** The records to store and delete to bring the stored form up to date. */
 export interface EpochMapChange {
   readonly put: readonly RememberedEpoch[];
   readonly drop: readonly RememberedEpoch[];
 }
 
-/** One text per keyspace and span: the key under which a stored form keeps it. */
+/** A unique string for a keyspace and span, to use as its key in a store. */
 export function spanKey({ keyspace, span }: Pick<RememberedEpoch, "keyspace" | "span">): string {
   const end = span.endKey === undefined ? "inf" : bytesToHex(span.endKey);
   return `${keyspace}/${bytesToHex(span.startKey)}-${end}`;
@@ -41,7 +41,7 @@ export class EpochMap {
     return highest;
   }
 
-  /** Between two ends of what is known the fence is the same: one key of each stretch will do. */
+  /** The lowest high-water mark of any key in the span. See {@link EpochMemory.lowWater}. */
   lowWater(keyspace: string, span: Span): Epoch {
     const known = [...this.#overlapping(keyspace, span)];
     const starts = known.flatMap((one) => [one.span.startKey, one.span.endKey ?? []].flat());
@@ -54,8 +54,8 @@ export class EpochMap {
   }
 
   /**
-   * What remembering these would change; nothing is changed yet. To be applied in this order: first
-   * what is dropped, then what is put, of which the last for a span is the largest.
+   * Computes what storing these epochs would change, without changing anything. Apply the deletions
+   * first and then the puts in order; the last put for a span has the highest epoch.
    */
   changeFor(epochs: readonly RememberedEpoch[]): EpochMapChange {
     const put: RememberedEpoch[] = [];

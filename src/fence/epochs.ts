@@ -14,21 +14,21 @@ export interface RememberedEpoch {
 }
 
 /**
- * One storage node's memory, as {@link openNodeData} and {@link openEpochFile} keep it. A single
- * process uses it at a time.
+ * A storage node's fencing high-water marks: the highest epoch it has used for each key. {@link
+ * openNodeData} and {@link openEpochFile} implement it. Only one process may use it at a time.
  */
 export interface EpochMemory {
   /**
-   * Resolves when all of them are durable, all or none; an epoch lower than one that is remembered
-   * for a part of its span lowers nothing. Rejects when the storage fails: nothing may then be
-   * served under the epochs, and the seat stops.
+   * Stores the epochs atomically, and resolves when they are durable. An epoch never lowers the
+   * mark of any part of its span. Rejects if the storage fails: the node must then serve nothing
+   * under these epochs, and the seat stops.
    */
   remember(epochs: readonly RememberedEpoch[]): Promise<void>;
-  /** The largest epoch remembered for any span that overlaps this one; 0: none. */
+  /** The highest epoch stored for any span that overlaps this one; 0: none. */
   highWater(keyspace: string, span: Span): Epoch;
   /**
-   * The smallest of what {@link highWater} is for each single key of the span; 0: some key of it
-   * was never held here. The data of the span are at least as new as that.
+   * The lowest {@link highWater} of any single key in the span; 0: this node never owned some key
+   * of it. The node's data for the span is at least that recent.
    */
   lowWater(keyspace: string, span: Span): Epoch;
 }

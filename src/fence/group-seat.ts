@@ -37,10 +37,10 @@ const WATCH_LAG_OF_LEASE = 1 / 4;
 /** For a server to send a snapshot. */
 const WATCH_REFRESH_MS_MAX = 2_000;
 
-/** Of what was admitted to ranges that are given up. */
+/** The requests still in flight on ranges that are being drained. */
 export interface DrainLeft {
   readonly requests: number;
-  /** Until nobody may end them any more; 0: there are none. */
+  /** Time left for them to finish; 0: there are none. */
   readonly remainingMs: number;
 }
 

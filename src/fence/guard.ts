@@ -28,13 +28,13 @@ import type { Question } from "./unknown-epochs.ts";
 /** How long a client should wait for an owner that is about to serve. */
 const BEHIND_RETRY_MS = 50;
 
-/** A data request, as far as the guard looks at it. */
+/** The fields of a data request that the guard checks. */
 export interface GuardRequest {
   readonly keyspace: string;
   readonly key: Bytes;
-  /** That of the mapping by which the client found this node. */
+  /** The epoch of the route by which the client found this node. */
   readonly epoch: Epoch;
-  /** Whom the client means by the address that it called, if its request says so. */
+  /** The node that the client meant to reach, if the request names it. */
   readonly nodeId?: string | undefined;
 }
 

@@ -99,8 +99,8 @@ export function grantedHold(record: RangeRecord, run: HoldRun): Hold {
 }
 
 /**
- * The moment from which the owner no longer serves (law 10). `firstSentMs` was read before the
- * first transmission of the request that was answered.
+ * The time at which the owner stops serving (law 10). Read `firstSentMs` before the first
+ * transmission of the request that was answered.
  */
 export function deadlineOf(firstSentMs: MonotonicMs, durationMs: number): MonotonicMs {
   const ownMs = (durationMs * (1 - CLOCK_RATE_ERROR)) / (1 + CLOCK_RATE_ERROR);

@@ -14,7 +14,7 @@ import type { AskedRange, Hold } from "./hold.ts";
 import type { Reshaping } from "./reshaping.ts";
 import type { SentRenewal } from "./renewal.ts";
 
-/** Why a hold ended. */
+/** Why a lease ended. */
 export type EndCause =
   | ("released" | "expired" | "successor" | "sessionEnded")
   | ("refused" | "handedOver" | "untrusted");

@@ -15,13 +15,13 @@ type Distrust =
   /** It is an older copy. */
   | "regressed";
 
-/** What lies in a data directory can't be used; the message says what to do about it. */
+/** A data directory cannot be used. The message says what to do about it. */
 export class NodeDataError extends Error {
   override readonly name = "NodeDataError";
   /**
-   * "locked": another process has it open. "unusable": it can't be read or written (permissions,
-   * disk, a later format). All others: its memory of epochs can't be trusted, and no range of this
-   * node may be served by it.
+   * "locked": another process has it open. "unusable": it cannot be read or written (permissions,
+   * disk, a newer format). Any other code: its epochs cannot be trusted, and the node must serve no
+   * range with it.
    */
   readonly code: "locked" | "unusable" | Distrust;
 

@@ -3,13 +3,13 @@
  * the node's process before it is dead (law 13). An open node data directory gives it.
  */
 
-/** Bounds as in proto/cadastre/v1/ownership.proto. */
+/** Proof that the previous process is dead. See ProcessStart in ownership.proto for the limits. */
 export interface ProcessStart {
   /** The kernel's boot id, 32 hex digits, dashes allowed. */
   readonly bootId: string;
   /** "device:inode" of the file that the kernel keeps locked for this process alone. */
   readonly lockFile: string;
-  /** From 1; raised by one, durably beside the data, at every start. */
+  /** Starts at 1, and is incremented durably, next to the data, at every start. */
   readonly startCount: number;
   /**
    * The lock stays held when this process opens and closes the file again: true of `flock`, false

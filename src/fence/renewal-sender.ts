@@ -62,7 +62,7 @@ export interface RenewedSession {
   readonly stopped: AbortSignal;
 }
 
-/** Makes the sender of one session. */
+/** Creates the renewal sender of one session. */
 export type OpenSender = (session: RenewedSession, onRenewed: OnRenewed) => RenewalSender;
 
 type Sendable = Pick<SentRenewal, "asOf" | "except">;

@@ -15,19 +15,19 @@ export interface EventRange {
   readonly rangeId: string;
   readonly span: Span;
   readonly epoch: Epoch;
-  /** Data written under an epoch up to this one is of a deleted keyspace with the same name. */
+  /** Data written under an epoch up to this one belongs to a deleted keyspace of the same name. */
   readonly epochFloor?: Epoch | undefined;
 }
 
-/** `atMs` is the process's monotonic clock. */
+/** An event of a {@link Seat}. `atMs` is a reading of the process's monotonic clock. */
 export type SeatEvent = { readonly atMs: MonotonicMs } & (
   | {
       readonly kind: "registered";
       readonly nodeId: string;
       readonly incarnation: Incarnation;
-      /** Of the node's process before this one; undefined: there was none. */
+      /** The incarnation of the node's previous process; undefined: there was none. */
       readonly predecessor: Incarnation | undefined;
-      /** That process is known to be dead: what it held is granted to this one at once. */
+      /** That process is known to be dead, so its ranges are granted to this one at once. */
       readonly proven: boolean;
       readonly groups: readonly GroupId[];
     }
@@ -37,11 +37,11 @@ export type SeatEvent = { readonly atMs: MonotonicMs } & (
       readonly revision: Revision;
       readonly alreadyOpen: boolean;
     }
-  /** Seen as ours; its epoch is made durable and accepted next. */
+  /** The range was granted to this node, which next stores and accepts the epoch. */
   | ({ readonly kind: "granted" } & EventRange)
-  /** The directory has recorded that the epoch is durable here. */
+  /** The cluster has recorded that this node stored the epoch. */
   | ({ readonly kind: "accepted" } & EventRange)
-  /** Served from now on; `again`: after a lapse or a hand-over that only happened here. */
+  /** The node now serves the range. `again`: after a local lapse or a withdrawn hand-over. */
   | ({ readonly kind: "held"; readonly again: boolean; readonly remainingMs: number } & EventRange)
   | {
       readonly kind: "renewed";
@@ -49,7 +49,7 @@ export type SeatEvent = { readonly atMs: MonotonicMs } & (
       readonly revision: Revision;
       /** How many ranges were extended. */
       readonly rangeCount: number;
-      /** Until the first deadline; undefined: nothing is held. */
+      /** Time until the first lease expires; undefined: the node owns no range. */
       readonly remainingMs: number | undefined;
     }
   | {
@@ -59,24 +59,26 @@ export type SeatEvent = { readonly atMs: MonotonicMs } & (
       readonly message: string;
       readonly remainingMs: number | undefined;
     }
-  /** Two processes are this incarnation: nothing is renewed any more, and leases run out. */
+  /** Two processes share this incarnation. Renewals have stopped, and the leases will expire. */
   | {
       readonly kind: "sessionClosed";
       readonly group: GroupId;
       readonly message: string;
-      /** Until the last deadline. */
+      /** Time until the last lease expires. */
       readonly remainingMs: number;
     }
   /**
-   * This process stands still for so long at times that a lease as short as this may run out: give
-   * the keyspace a longer one, or the process less to do at once.
+   * This process pauses long enough that a lease this short may expire. Give the keyspace a longer
+   * lease, or reduce the process's blocking work.
    */
   | {
       readonly kind: "pausesTooLong";
       readonly longestPauseMs: number;
       readonly leaseMs: number;
     }
-  /** A successor was asked for: nothing new is admitted, what was admitted may end (law 12). */
+  /**
+   * A hand-over was requested. No new request is admitted, and admitted ones may finish (law 12).
+   */
   | ({
       readonly kind: "handingOver";
       readonly successorId: string;
@@ -85,13 +87,14 @@ export type SeatEvent = { readonly atMs: MonotonicMs } & (
   /** Still served, but two renewals are overdue. */
   | ({ readonly kind: "suspect"; readonly remainingMs: number } & EventRange)
   /**
-   * The lease is over here, and the range is served on, because the directory is away and its
-   * keyspace has the mode affinity: under the epoch alone, and perhaps beside another owner.
+   * The lease has expired locally, but the node keeps serving because the cluster is unavailable
+   * and the keyspace is in affinity mode. Only the epoch fences it, and another owner may be
+   * serving too.
    */
   | ({ readonly kind: "affine" } & EventRange)
-  /** No longer served: decided here, with no message from anywhere. */
+  /** The lease expired by this node's own clock, and the range is no longer served. */
   | ({ readonly kind: "expired" } & EventRange)
-  /** Split or merged, and served on: what there was, and what it has become. */
+  /** Ranges were split or merged, and are still served. Has the ranges before and after. */
   | {
       readonly kind: "reshaped";
       readonly before: readonly EventRange[];
@@ -99,7 +102,7 @@ export type SeatEvent = { readonly atMs: MonotonicMs } & (
     }
   /** Never served again under this epoch. */
   | ({ readonly kind: "ended"; readonly why: EndCause } & EventRange)
-  /** Something was refused and is tried again unless "stopped" follows. */
+  /** A call was rejected. It is retried unless a "stopped" event follows. */
   | {
       readonly kind: "refused";
       readonly what: "openSession" | "watch" | "accept" | "release" | "bounds";

@@ -6,7 +6,7 @@ import type { Epoch, GroupId, MonotonicMs } from "../base/brands.ts";
 import type { Span } from "../base/span.ts";
 import type { Hold, HoldKind } from "./hold.ts";
 
-/** One range as this process holds it. */
+/** This process's lease on one range. */
 export interface SeatHold {
   readonly group: GroupId;
   readonly keyspace: string;
@@ -14,7 +14,9 @@ export interface SeatHold {
   readonly span: Span;
   readonly epoch: Epoch;
   readonly kind: HoldKind;
-  /** Until this process stops serving it; undefined: no deadline yet. Negative: since when. */
+  /**
+   * Time until this process stops serving the range, negative if it has; undefined: no lease yet.
+   */
   readonly remainingMs: number | undefined;
 }
 

@@ -11,53 +11,53 @@ import type { OpenSender } from "./renewal-sender.ts";
 import type { EventRange, SeatEvent } from "./seat-events.ts";
 import type { DecideBounds } from "./wishes.ts";
 
-/** What a seat is made of. */
+/** Options and dependencies of {@link takeSeat}. */
 export interface SeatOptions {
   /** May be shared with the rest of the process; closing the seat does not close it. */
   readonly client: Client;
-  /** 1 to 64 characters of [A-Za-z0-9_.-]; bound to the data directory's uuid for good. */
+  /** 1 to 64 characters of [A-Za-z0-9_.-]. Bound to `dataUuid` until the node is removed. */
   readonly nodeId: string;
-  /** Of the node's data directory, 32 hex digits, dashes allowed. */
+  /** The UUID of the node's data directory: 32 hex digits, dashes allowed. */
   readonly dataUuid: string;
-  /** 1 to 8; the first is what clients use. */
+  /** 1 to 8 addresses. Clients use the first. */
   readonly addresses: readonly string[];
   readonly zone?: string | undefined;
   readonly labels?: Readonly<Record<string, string>> | undefined;
-  /** In units of the operator's choice; 0: not stated. */
+  /** The node's capacity, in units of the operator's choice; 0: not stated. */
   readonly capacity?: number | undefined;
-  /** The keyspaces that automatic placement may give this node ranges of. Default: all. */
+  /** The keyspaces whose ranges automatic placement may assign to this node. Default: all. */
   readonly keyspaces?: readonly string[] | undefined;
   /**
-   * Of the node's data directory, as this process has it open. Left out, a restarted process waits
-   * until the leases of the one before it have run out.
+   * The `start` of the open data directory. Without it, a restarted process waits until its
+   * predecessor's leases have expired.
    */
   readonly start?: ProcessStart | undefined;
   /**
-   * Called when another process turns out to be this incarnation, before the seat stops: the next
-   * process on these data must not prove by {@link start} that this one is dead.
+   * Called before the seat stops if another process turns out to share this incarnation. It must
+   * keep the next process on this data from using {@link start} to prove this one dead.
    */
   readonly voidProof?: (() => Promise<void>) | undefined;
   /**
-   * Must go on while the machine is suspended, or two owners may serve one key after it:
-   * {@link OwnerClock}.
+   * Must keep running while the machine is suspended, or two owners may serve one key afterwards.
+   * Use an {@link OwnerClock}.
    */
   readonly clock: Clock;
   readonly timers: Timers;
   /** Where epochs are made durable before they are used. */
   readonly epochs: EpochMemory;
   /**
-   * A number below 2^53, drawn at each call from the operating system and never from a state that
-   * a copy of this process or its machine would share: by it two of them are told apart (law 13).
+   * Returns a random number below 2^53, by which the cluster detects a cloned process (law 13).
+   * Draw it from the operating system on each call, never from state that a clone would share.
    */
   readonly freshNonce: () => number;
   /**
-   * Sends the renewals from a thread of their own, so that a busy process keeps its leases:
-   * {@link startRenewalThread}. By default the client sends them, in this thread.
+   * Sends renewals from a separate thread, so that a busy process keeps its leases: see {@link
+   * startRenewalThread}. By default the client sends them from this thread.
    */
   readonly openSender?: OpenSender | undefined;
   /**
-   * The longest that the event loop has stood still since this was called last, in ms:
-   * {@link watchLoopPauses}. With it the seat warns of leases that are too short for this process.
+   * Returns the longest event loop pause since its last call, in ms: see {@link watchLoopPauses}.
+   * The seat uses it to warn of leases that are too short for this process.
    */
   readonly longestPauseMs?: (() => number) | undefined;
   /**
@@ -65,22 +65,23 @@ export interface SeatOptions {
    * must not throw or call the seat.
    */
   readonly onEvent?: ((event: SeatEvent) => void) | undefined;
-  /** Jitter; by default seeded from the node id. */
+  /** Source of jitter. Default: seeded from the node id. */
   readonly prng?: Prng | undefined;
   /**
-   * How long what was admitted may take to end when a range is handed over, in ms; default 5,000,
-   * and never longer than the lease. After it the range is closed, and results are refused.
+   * How long admitted requests may take to finish when a range is handed over, in ms. Default:
+   * 5,000, and never longer than the lease. After that, `assertStillHeld` fails for them.
    */
   readonly drainMs?: number | undefined;
-  /** Asked when a range of ours is to be split or merged. By default every wish is agreed to. */
+  /** Approves or rejects a request to split or merge a range of this node. Default: approve. */
   readonly decideBounds?: DecideBounds | undefined;
   /**
-   * Asked of each range before every renewal, so it must be quick. A range of which it says no, or
-   * throws, is left out: it is served to its deadline, and then runs out while the others go on.
+   * A health probe that runs synchronously for each owned range before every renewal, so keep it
+   * fast. If it returns false or throws, that range is not renewed and is served only until its
+   * lease expires. The other ranges are still renewed.
    */
   readonly isHealthy?: ((range: EventRange) => boolean) | undefined;
-  /** For the registration, in ms; default 30,000. */
+  /** Deadline of the registration, in ms. Default: 30,000. */
   readonly registerDeadlineMs?: number | undefined;
-  /** Closes the seat, releasing nothing. */
+  /** Closes the seat without releasing its ranges. */
   readonly signal?: AbortSignal | undefined;
 }

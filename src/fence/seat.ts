@@ -36,13 +36,13 @@ const REGISTER_DEADLINE_MS = 30_000;
 const DRAIN_MS = 5_000;
 
 /**
- * Registers this process and starts keeping its seat. Resolves when it is registered; sessions,
- * grants and renewals follow on their own and show in {@link Seat.events}.
+ * Registers this process as a storage node and returns its handle, the seat. Resolves once it is
+ * registered. Sessions, grants and renewals follow in the background and appear in {@link
+ * Seat.events}.
  *
- * Throws a CoordinationError when the registration fails: NODE_ID_TAKEN (another data directory has
- * this node id), DENIED, INVALID, CLUSTER_MISMATCH, or an unavailable directory after
- * `registerDeadlineMs`. Trying again is safe: an incarnation that was made and not used holds
- * nothing.
+ * Throws a CoordinationError if the registration fails: NODE_ID_TAKEN (the node id is bound to
+ * another data directory), DENIED, INVALID, CLUSTER_MISMATCH, or the cluster is still unavailable
+ * after `registerDeadlineMs`. A retry is safe, because an unused incarnation owns nothing.
  */
 export async function takeSeat(options: SeatOptions): Promise<Seat> {
   const { client, clock, nodeId, dataUuid, addresses, signal, start } = options;
@@ -59,7 +59,10 @@ export async function takeSeat(options: SeatOptions): Promise<Seat> {
   return new Seat(options, registered);
 }
 
-/** Made by {@link takeSeat}. */
+/**
+ * A storage node's handle, returned by {@link takeSeat}. It renews the node's leases, and admits or
+ * rejects requests.
+ */
 export class Seat {
   readonly nodeId: string;
   readonly incarnation: Incarnation;
@@ -137,24 +140,24 @@ export class Seat {
     else signal?.addEventListener("abort", () => this.#stopByProcess(), { once: true });
   }
 
-  /** Everything that happens to the seat, from its registration on, for one reader. */
+  /** The seat's events since its registration. Supports one reader. */
   events(): AsyncIterable<SeatEvent> {
     return this.#queue;
   }
 
   /**
-   * Requests that were admitted without a lease since the start, because the directory was away and
-   * the keyspace has the mode affinity: another owner may have served the same keys.
+   * The number of requests admitted without a lease, in affinity mode while the cluster was
+   * unavailable. Another owner may have served the same keys.
    */
   get affineCount(): number {
     return this.#affineCount;
   }
 
   /**
-   * Tells the directory that this process is reached elsewhere: 1 to 8 of "host:port". Epochs and
-   * leases stay as they are. Of calls that overlap, the last one made holds. Throws a
-   * CoordinationError: INVALID, STALE_INCARNATION, SESSION_CLOSED, or an unavailable directory
-   * after the client's deadline; then it may be half done, and is to be called again.
+   * Changes this process's advertised addresses: 1 to 8 of "host:port". Epochs and leases are not
+   * affected. If calls overlap, the last one wins. Throws a CoordinationError: INVALID,
+   * STALE_INCARNATION, SESSION_CLOSED, or the cluster is still unavailable at the client's
+   * deadline. The change may then be partly applied, so call it again.
    */
   async setAddresses(addresses: readonly string[]): Promise<void> {
     const owner = { nodeId: this.nodeId, incarnation: this.incarnation };
@@ -162,7 +165,7 @@ export class Seat {
     await this.#options.client.ownership.setAddresses(request, { signal: this.#acting.signal });
   }
 
-  /** What this process holds now, served or not. */
+  /** The ranges that this process currently owns, whether or not it is serving them. */
   holds(): readonly SeatHold[] {
     const nowMs = this.#options.clock.nowMs();
     const isStopped = this.#stopping.signal.aborted;
@@ -176,7 +179,7 @@ export class Seat {
     return holds;
   }
 
-  /** Whether the key may be served at this moment, whatever the caller knows of its epoch. */
+  /** Whether this node may serve the key right now. Does not check the caller's epoch. */
   isHeld(keyspace: string, key: Key): boolean {
     const nowMs = this.#options.clock.nowMs();
     return (
@@ -189,33 +192,34 @@ export class Seat {
   }
 
   /**
-   * Admits one request, or refuses it by the contract's table: WRONG_NODE, STALE_EPOCH, TRANSIENT,
-   * INVALID, NOT_OWNER, LOST_AUTHORITY or UNTRUSTED. Nothing is asked of the directory for it.
+   * Admits one request, or rejects it with WRONG_NODE, STALE_EPOCH, TRANSIENT, INVALID, NOT_OWNER,
+   * LOST_AUTHORITY or UNTRUSTED. Never contacts the cluster.
    *
-   * With `reuse`, an admission that is finished and that nobody else has, nothing is allocated for
-   * a request that is admitted: that admission becomes the new one. (The engine itself takes 16
-   * bytes for each check's reading of the wall clock.)
+   * To avoid allocation, pass as `reuse` a finished admission that nothing else refers to: it
+   * becomes the new admission. (V8 still allocates 16 bytes for each check's reading of the wall
+   * clock.)
    */
   guard(request: WithKey<GuardRequest>, reuse?: Admission): Result<Admission, Refusal> {
     return admit(this.#guardWorld, withKeyBytes(request), reuse);
   }
 
   /**
-   * Admits one request for several keys, of one range or of many, as a whole; or refuses it as
-   * {@link guard} refuses the first key that can't be served.
+   * Admits one request for several keys as a whole, in one range or many. Otherwise rejects it as
+   * {@link guard} rejects the first key that cannot be served.
    */
   guardAll(requests: readonly WithKey<GuardRequest>[]): Result<JointAdmission, Refusal> {
     return admitAll(this.#guardWorld, requests.map(withKeyBytes));
   }
 
   /**
-   * Renews now, and answers the range's hold with a lease that counts from this call or later: for
-   * work that needs all of a lease, or a range that passes its probe again. The session's other
-   * ranges are renewed along with it, and calls at one time share a renewal. Safe to repeat.
+   * Renews now, and returns the range with a lease that starts no earlier than this call. Use it
+   * before work that needs a full lease, or when a range becomes healthy again. The session's other
+   * ranges are renewed too, and concurrent calls share one renewal. Safe to retry.
    *
-   * Throws a CoordinationError: NOT_OWNER (no such range is held), LOST_AUTHORITY (not extended: it
-   * has a successor, fails `isHealthy`, is given up or has ended, or the seat has; a deadline that
-   * it still has stands), TRANSIENT (no renewal was answered within the duration of its lease).
+   * Throws a CoordinationError. NOT_OWNER: the node does not own the range. LOST_AUTHORITY: the
+   * lease was not extended, because the range has a successor, fails `isHealthy`, was released or
+   * has ended, or the seat has closed; any time left on the lease still stands. TRANSIENT: no
+   * renewal was answered within one lease duration.
    */
   async renew(rangeId: string): Promise<SeatHold> {
     for (const group of this.#groups) {
@@ -229,10 +233,10 @@ export class Seat {
   }
 
   /**
-   * Gives ranges up. Nothing new is admitted to them from now on; then `drain` is awaited, in which
-   * the process ends what it has admitted, as long as the leases last; then the directory is told.
-   * Ids that are not held are left out. Throws a CoordinationError when the directory can't be
-   * told: the ranges stay given up here, and their leases run out.
+   * Releases ranges. It stops admitting requests to them, awaits `drain` (in which you finish the
+   * admitted requests) for as long as the leases last, and then tells the cluster. Ids that the
+   * node does not own are ignored. Throws a CoordinationError if the cluster cannot be reached: the
+   * node still stops serving the ranges, and their leases expire.
    */
   async release(
     rangeIds: readonly string[] | "all",
@@ -244,9 +248,9 @@ export class Seat {
   }
 
   /**
-   * Gives ranges up as {@link release} does, when all that was admitted to them is finished; or
-   * when `drainMs` is over, or their leases are. `onProgress` is told of what is left, at first and
-   * when it has changed. Throws as {@link release} does.
+   * Releases ranges as {@link release} does, once all their admitted requests have finished,
+   * `drainMs` has passed, or their leases have expired. `onProgress` is called with what is left,
+   * at the start and on each change. Throws as {@link release} does.
    */
   async drain(
     rangeIds: readonly string[] | "all" = "all",
@@ -260,9 +264,9 @@ export class Seat {
   }
 
   /**
-   * Shuts down without an outage. The cluster hands this node's ranges of auto keyspaces over to
-   * other nodes while it goes on serving, for at most `timeoutMs` (default 20,000). Then the rest
-   * is drained and released, and the seat is closed. Never throws for a cluster that can't be told.
+   * Shuts down without an outage. The node keeps serving while the cluster hands its automatically
+   * placed ranges over to other nodes, for at most `timeoutMs` (default 20,000). It then drains and
+   * releases the rest, and closes the seat. Does not throw if the cluster is unavailable.
    */
   async leave(options: { readonly timeoutMs?: number | undefined } = {}): Promise<void> {
     const owner = { nodeId: this.nodeId, incarnation: this.incarnation };
@@ -277,9 +281,9 @@ export class Seat {
   }
 
   /**
-   * Ends the seat. With `release`, everything is given up first, so that others need not wait for
-   * the leases to run out; without, it is as if the process had died. Never throws for a directory
-   * that can't be told. Resolves when nothing of the seat runs any more.
+   * Closes the seat. With `release`, it first releases all ranges, so that other nodes need not
+   * wait for the leases to expire. Without it, the cluster sees the same as a crash. Does not throw
+   * if the cluster is unavailable. Resolves when all background work has stopped.
    */
   async close(options: {
     readonly release: boolean;

@@ -19,22 +19,24 @@ import { refusedEvent } from "./seat-events.ts";
 
 const ANSWER_DEADLINE_MS = 5_000;
 
-/** Other bounds that somebody wishes of a range of ours. */
+/** A pending request to split or merge a range that this node owns. */
 export interface WishedBounds {
   readonly range: Descriptor;
-  /** Where to split it; undefined: it is to become one with the range after it, also ours. */
+  /**
+   * Where to split the range. undefined: merge it with the next range, which this node also owns.
+   */
   readonly splitKey: Bytes | undefined;
 }
 
 /**
- * The process's answer. `agreed`: at the wished key, or at another one inside the range. `refused`:
- * why, for the operator, in at most 256 characters.
+ * The owner's decision. `agreed`: split at the requested key, or at another key inside the range.
+ * `refused`: the reason, for the operator, in at most 256 characters.
  */
 export type BoundsDecision =
   | { readonly kind: "agreed"; readonly splitKey?: Bytes | undefined }
   | { readonly kind: "refused"; readonly why: string };
 
-/** Asked once for each wish. Data may be got ready before the answer is given. */
+/** Called once for each split or merge request. It may prepare the data before it answers. */
 export type DecideBounds = (wished: WishedBounds) => BoundsDecision | Promise<BoundsDecision>;
 
 export interface WishesContext extends GroupContext {

@@ -12,9 +12,9 @@ import { TOKEN_MIN, tokenToKey } from "./token.ts";
 export const PARTITIONS_MAX = 10_000;
 
 /**
- * The `count - 1` ascending positions that part a function's tokens into `count` ranges, equal to
- * within one token: the `splitKeys` of `defineRanges`. Throws a RangeError unless `count` is a
- * whole number from 1 to 10,000.
+ * The `count - 1` ascending positions that divide a hash function's tokens into `count` ranges,
+ * equal to within one token. Use them as the `splitKeys` of `defineRanges`. Throws a RangeError
+ * unless `count` is a whole number from 1 to 10,000.
  */
 export function partitionBounds(hashFunction: HashFunction, count: number): Bytes[] {
   if (!Number.isInteger(count) || count < 1 || count > PARTITIONS_MAX) {

@@ -36,7 +36,7 @@ export function positionOf(hashFunction: HashFunction | undefined, given: Key): 
   }
 }
 
-/** Whether positions differ from keys, so that neighbouring keys lie anywhere. */
+/** Whether positions differ from keys, so that adjacent keys may be in any range. */
 export function isHashed(hashFunction: HashFunction | undefined): boolean {
   return hashFunction !== undefined && hashFunction !== "given";
 }

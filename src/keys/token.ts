@@ -30,7 +30,7 @@ export function tokenToKey(token: bigint): Bytes {
   return key;
 }
 
-/** Refuses a key that is not 8 bytes long; every other one is a token. */
+/** Decodes a position. Fails only if the key is not 8 bytes long. */
 export function keyToToken(key: Bytes): Result<bigint, string> {
   if (key.length !== TOKEN_KEY_BYTES) {
     return failed(`a token has ${TOKEN_KEY_BYTES} bytes, not ${key.length}`);

@@ -131,7 +131,7 @@ export class FaultyChannels {
     this.#cuts.clear();
   }
 
-  /** The server's process has ended: so have its connections. */
+  /** Simulates the exit of a server's process, which closes its connections. */
   serverGone(address: string): void {
     for (const stream of this.#streams) {
       if (stream.address === address) stream.breakOff(unreachable());

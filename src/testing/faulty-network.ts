@@ -95,7 +95,7 @@ export class FaultyNetwork {
     readonly prng: Prng;
     readonly quality: LinkQuality;
     readonly onHarm?: (harm: NetworkHarm) => void;
-    /** Whether two servers that could meet do so now. */
+    /** Decides whether two servers that can reach each other complete their handshake now. */
     readonly mayMeet?: (one: ServerId, other: ServerId) => boolean;
   }) {
     this.#world = options.world;
@@ -113,12 +113,12 @@ export class FaultyNetwork {
     });
   }
 
-  /** Of all links, from now on. */
+  /** Sets the quality of all links. */
   setQuality(quality: LinkQuality): void {
     this.#quality = quality;
   }
 
-  /** Adds a server, or its next process. Those who meet it are told so. */
+  /** Adds a server, or its next process. Its peers are notified when they connect. */
   join(member: NetworkMember): { readonly transport: Transport; readonly forwarder: Forwarder } {
     this.leave(member.self);
     this.#members.set(member.self, member);
@@ -133,13 +133,13 @@ export class FaultyNetwork {
     };
   }
 
-  /** The process has ended: its peers' kernels say so at once. */
+  /** Simulates the exit of a process. Its peers see their connections close at once. */
   leave(self: ServerId): void {
     if (!this.#members.delete(self)) return;
     for (const peer of this.#members.keys()) this.#tellUnreachable(peer, self, 1);
   }
 
-  /** The process takes no part any more, and says so to whoever says Hello. */
+  /** Makes the process inactive. It reports that in every later handshake. */
   abstain(self: ServerId): void {
     const member = this.#members.get(self);
     if (member === undefined) return;
@@ -148,7 +148,7 @@ export class FaultyNetwork {
     }
   }
 
-  /** A process has other peers than before: what it has with those that are none any more ends. */
+  /** Call it when a process's peer list has changed. Connections to former peers are closed. */
   peersChanged(self: ServerId): void {
     const member = this.#members.get(self);
     if (member === undefined) return;
@@ -164,12 +164,12 @@ export class FaultyNetwork {
     }
   }
 
-  /** Whether a server has another one on its list: it may try to meet it. */
+  /** Whether a server has the other in its peer list, and so may try to connect to it. */
   lists(self: ServerId, peer: ServerId): boolean {
     return this.#members.get(self)?.isPeer(peer) === true;
   }
 
-  /** Whether a server knocks at those on its list that do not dial it. */
+  /** Whether a server starts a reverse handshake with listed peers that do not dial it. */
   knocks(self: ServerId): boolean {
     return this.#members.get(self)?.standing.servers() !== undefined;
   }
@@ -180,7 +180,7 @@ export class FaultyNetwork {
     return member !== undefined && peer !== undefined && arePeers(member, peer);
   }
 
-  /** Whether these servers' present processes heed each other. */
+  /** Whether these servers' current processes have completed their handshake. */
   haveMet(one: ServerId, other: ServerId): boolean {
     const [member, peer] = [this.#members.get(one), this.#members.get(other)];
     return member !== undefined && peer !== undefined && this.#meetings.haveMet(member, peer);
@@ -219,7 +219,7 @@ export class FaultyNetwork {
     return this.#link(from, to).cut !== undefined;
   }
 
-  /** A message of long ago arrives once more, whoever its receiver is by now. */
+  /** Redelivers an old message to the current process of its receiver. */
   repeatOldMessage(): void {
     if (this.#oldMessages.length === 0) return;
     const { from, to, envelope, bootNonce } = this.#prng.pick(this.#oldMessages);

@@ -59,14 +59,14 @@ export class FaultySnapshots {
     this.#quality = quality;
   }
 
-  /** The files of a server's process; its next one joins again. */
+  /** Adds the snapshot files of a server's process. A restarted process joins again. */
   join(self: ServerId, clock: ProcessClock, store: SnapshotStore): SnapshotSource {
     const member = { self, clock, store };
     this.#members.set(self, member);
     return { fetch: (from, request, signal) => this.#fetch(member, from, request, signal) };
   }
 
-  /** The process has ended; whoever sent it something closes the file. */
+  /** Simulates the exit of a process. Servers that were sending it a snapshot close the file. */
   leave(self: ServerId): void {
     this.#members.delete(self);
     for (const close of this.#open.get(self) ?? []) close();

@@ -64,7 +64,7 @@ export class MemoryLogStore implements LogStore {
     return this.#writes.length;
   }
 
-  /** Makes the write in flight durable and tells its steps. Answers whether there was one. */
+  /** Makes the write in flight durable and reports its steps. Returns whether there was one. */
   completeNext(): boolean {
     const write = this.#writes.shift();
     if (write === undefined) return false;
@@ -78,7 +78,9 @@ export class MemoryLogStore implements LogStore {
     while (this.completeNext());
   }
 
-  /** The write in flight is rejected: nothing is told, and nothing is accepted any more. */
+  /**
+   * Fails the write in flight. Nothing is reported as durable, and no further write is accepted.
+   */
   failNext(): void {
     assert(this.#writes.length > 0, "a write is in flight");
     this.#writes = [];
@@ -87,8 +89,8 @@ export class MemoryLogStore implements LogStore {
   }
 
   /**
-   * The process dies. Writes that were not completed are lost, except the first `keptWrites`,
-   * which reached the disk although nobody was told.
+   * Simulates a crash. Incomplete writes are lost, except the first `keptWrites`, which reached the
+   * disk without being reported.
    */
   crash(keptWrites = 0): void {
     for (const write of this.#writes.slice(0, keptWrites)) this.#keep(write);
@@ -96,7 +98,7 @@ export class MemoryLogStore implements LogStore {
     this.#state = "crashed";
   }
 
-  /** The store of the next process, and what it finds. This one must be closed or dead. */
+  /** Opens the store for the next process. This one must be closed or crashed. */
   reopen(onFatal?: (error: StorageError) => void): {
     readonly store: MemoryLogStore;
     readonly replicas: LoadedReplica[];

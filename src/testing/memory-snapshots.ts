@@ -59,7 +59,7 @@ export class MemorySnapshotStore implements SnapshotStore {
     this.#drafts = new Map(former === undefined ? [] : former.#drafts);
   }
 
-  /** The process dies: nothing that is under way ever ends. */
+  /** Simulates a crash. Operations in flight never complete. */
   crash(): void {
     this.#isCrashed = true;
   }

@@ -31,7 +31,7 @@ export class MemoryNetwork {
     this.#timers = timers;
   }
 
-  /** Adds a server, or restarts one. Everyone who can reach it is told so. */
+  /** Adds or restarts a server. Every server that can reach it is notified. */
   join(server: MemoryServer): { readonly transport: Transport; readonly forwarder: Forwarder } {
     this.leave(server.self);
     this.#servers.set(server.self, server);

@@ -48,7 +48,7 @@ export class ProcessClock implements Clock, Timers {
     return this.#rate;
   }
 
-  /** Neither its callbacks nor its promises run now. */
+  /** Whether the process is paused, so that neither its callbacks nor its promises run. */
   get isPaused(): boolean {
     return this.#state === "paused" || this.#state === "suspended";
   }
@@ -106,7 +106,7 @@ export class ProcessClock implements Clock, Timers {
     return new Promise((resolve) => void this.after(ms, resolve));
   }
 
-  /** Runs in the process: now, or when it goes on, or never. */
+  /** Runs in the process: now, when it resumes, or never if it has ended. */
   enter(run: () => void): void {
     if (this.isPaused) {
       this.#held.push(run);
@@ -117,19 +117,19 @@ export class ProcessClock implements Clock, Timers {
     this.#onRan();
   }
 
-  /** Stands still while its clock runs on, as after SIGSTOP. */
+  /** Pauses the process while its clock keeps running, as SIGSTOP does. */
   pause(): void {
     if (this.#state === "running") this.#state = "paused";
   }
 
-  /** Stands still together with its clock: a suspended machine. */
+  /** Pauses the process and its clock, as a machine suspend does. */
   suspend(): void {
     if (this.#state !== "running") return;
     this.#moveAnchor(0);
     this.#state = "suspended";
   }
 
-  /** What was held back comes in the order in which it would have, one thing after the other. */
+  /** Resumes the process. Held-back callbacks run one by one, in their original order. */
   resume(): void {
     if (!this.isPaused) return;
     const isSuspended = this.#state === "suspended";
@@ -138,7 +138,7 @@ export class ProcessClock implements Clock, Timers {
     for (const run of this.#held.splice(0)) this.#world.after(0, () => this.enter(run));
   }
 
-  /** From now on it runs at another rate. */
+  /** Changes the clock's rate from now on. */
   setRate(rate: number): void {
     assert(rate > 0, "clocks never run backwards");
     const isFaster = rate > this.#rate;
@@ -147,7 +147,7 @@ export class ProcessClock implements Clock, Timers {
     if (isFaster) for (const hasten of this.#armed) hasten();
   }
 
-  /** Shows so much more from now on than it would have. */
+  /** Moves the clock forward by this much. */
   jump(forwardMs: number): void {
     assert(forwardMs >= 0, "a monotonic clock never goes back");
     this.#moveAnchor(forwardMs);

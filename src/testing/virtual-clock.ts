@@ -65,21 +65,21 @@ export class VirtualClock implements Clock, Timers {
     this.#soon.push(run);
   }
 
-  /** Lets everything happen that needs no more time. */
+  /** Runs everything that is ready without advancing time. */
   async settle(): Promise<void> {
     await nextMacrotask();
     while (this.#runWaiting()) await nextMacrotask();
   }
 
-  /** Moves time on, running what falls due on the way at its own moment. */
+  /** Advances time, and runs each timer at its due time. */
   async advance(ms: number): Promise<void> {
     assert(ms >= 0, "time never goes back");
     await this.runUntil(this.#nowMs + ms, () => false);
   }
 
   /**
-   * Runs what is due up to endMs, one event after the other, and asks after each, once promises
-   * have settled, whether that was enough. Answers whether it was; if not, time is at endMs.
+   * Runs due events one by one up to endMs, and calls `isEnough` after each once promises have
+   * settled. Returns whether it became true; if not, time is at endMs.
    */
   async runUntil(endMs: number, isEnough: () => boolean): Promise<boolean> {
     let hasRun = false;
@@ -92,7 +92,7 @@ export class VirtualClock implements Clock, Timers {
     });
   }
 
-  /** Moves time on without running anything: a process that stood still. */
+  /** Advances time without running anything, as in a paused process. */
   freeze(ms: number): void {
     assert(ms >= 0, "time never goes back");
     this.#nowMs += ms;

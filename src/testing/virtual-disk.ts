@@ -90,17 +90,17 @@ export class VirtualDisk {
     this.#quality = quality;
   }
 
-  /** A write was made to hang: soon none completes any more, until the process has ended. */
+  /** Whether a write was made to hang. Later writes then stall until the process ends. */
   get isHung(): boolean {
     return this.#isHanging || this.#isHung;
   }
 
-  /** The next synced write meets this; undefined: nothing any more. */
+  /** Injects this fault into the next synced write. undefined cancels it. */
   failNextWrite(fault: WriteFault | undefined): void {
     this.#nextFault = fault;
   }
 
-  /** LevelDB opened by a process. The one before has ended, or has closed it. */
+  /** Opens the simulated LevelDB for a process. The previous one must have ended or closed it. */
   open(clock: ProcessClock): KeyValueStore {
     assert(this.#opened === undefined, "one process at a time has the disk open");
     this.#recover();
@@ -108,7 +108,7 @@ export class VirtualDisk {
     return this.#opened;
   }
 
-  /** The process has ended, however it did. */
+  /** Call it when the process has ended, for any reason. */
   release(): void {
     this.#opened = undefined;
     this.#nextFault = undefined;
@@ -116,7 +116,7 @@ export class VirtualDisk {
     this.#isHung = false;
   }
 
-  /** Power is lost, and with it what was not made durable. The process has ended as well. */
+  /** Simulates a power loss, which ends the process and may lose whatever was not synced. */
   cutPower(): PowerLoss {
     this.release();
     let lostBatches = 0;
@@ -137,14 +137,14 @@ export class VirtualDisk {
     return table;
   }
 
-  /** The disk is as it was when the image was taken, or empty. No process has it open. */
+  /** Resets the disk to an image. No process may have it open. */
   rollBack(image: ReadonlyMap<string, KeyValue>): void {
     assert(this.#opened === undefined, "nobody has the disk open");
     this.#table = new Map(image);
     this.#segments = [newSegment()];
   }
 
-  /** Told to a store: appended, then synced if asked for; `done` once it is over. */
+  /** Appends a write, syncs it if asked to, and then calls `done`. */
   write(
     from: VirtualStore,
     batch: Batch,

@@ -64,20 +64,20 @@ export class VirtualFiles {
     this.#failsNextSync = true;
   }
 
-  /** The files as one process sees them; the one before has ended. */
+  /** Opens the files for a process. The previous process must have ended. */
   open(clock: ProcessClock): FileStore {
     assert(this.#user === undefined, "one process at a time uses the files");
     this.#user = clock;
     return new ProcessFiles(this, clock);
   }
 
-  /** The process has ended, however it did. */
+  /** Call it when the process has ended, for any reason. */
   release(): void {
     this.#user = undefined;
     this.#failsNextSync = false;
   }
 
-  /** Power is lost, and with it what was not made durable. The process has ended as well. */
+  /** Simulates a power loss, which ends the process and may lose whatever was not synced. */
   cutPower(): void {
     this.release();
     const kept = this.#prng.nextInteger(0, this.#pending.length);
@@ -91,7 +91,7 @@ export class VirtualFiles {
     return new Map([...this.#names].map(([name, { content }]) => [name, content.slice()] as const));
   }
 
-  /** The files are as they were when the image was taken. No process uses them. */
+  /** Resets the files to an image. No process may be using them. */
   rollBack(image: FilesImage): void {
     assert(this.#user === undefined, "nobody uses the files");
     this.#pending = [];

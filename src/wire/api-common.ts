@@ -87,7 +87,7 @@ export interface BoundsWish {
 export type ReadOptions =
   | { readonly kind: "linearizable" }
   | { readonly kind: "atLeast"; readonly revision: Revision }
-  /** With a bound: it reflects all that was acknowledged so many ms before, at least 1. */
+  /** With a bound (at least 1 ms): the response reflects everything acknowledged that long ago. */
   | { readonly kind: "local"; readonly maxStalenessMs?: number };
 
 export interface Staleness {
@@ -104,14 +104,14 @@ export interface ReadAnswer {
 }
 
 /**
- * A refusal as a value, on both sides of the wire. `message` is one line with cause and remedy;
- * every value named in it is in `metadata`, too.
+ * An error as a value, on both sides of the wire. `message` is one line with the cause and the
+ * remedy. Every value that it names is also in `metadata`.
  */
 export interface Refusal {
   readonly reason: Reason;
   readonly message: string;
   readonly metadata: Readonly<Record<string, string>>;
-  /** With INVALID: path of the field, in the proto's names. */
+  /** With INVALID: the path of the field, using the proto's field names. */
   readonly field: string | undefined;
   readonly retryAfterMs: number | undefined;
   readonly descriptors: readonly Descriptor[];

@@ -18,7 +18,7 @@ export type DataKind = "none" | "shared" | "local";
 
 export type Placement = "manual" | "auto";
 
-/** Who places a keyspace's ranges, and by which rules. What is left out has its default. */
+/** How a keyspace's ranges are assigned to nodes. Omitted fields have their defaults. */
 export interface PlacementSettings {
   /** Default "manual". */
   readonly placement?: Placement | undefined;

@@ -59,11 +59,15 @@ export interface NodeAddresses {
 
 export type WatchFrame = {
   readonly header: Header;
-  /** undefined in the middle of a snapshot or of a cut revision: don't act on the frame alone. */
+  /** undefined in the middle of a snapshot or revision: wait for the rest before acting on it. */
   readonly resumeToken: Bytes | undefined;
-  /** Only `withAddresses`, and beside a token: all of a new stream's nodes, then what changed. */
+  /**
+   * Only with `withAddresses`, on frames with a token: first all nodes, then those that changed.
+   */
   readonly addresses?: readonly NodeAddresses[];
-  /** They go on in the next frame. Never from `client.watch()`, which puts them together. */
+  /**
+   * More addresses follow in the next frame. `client.watch()` reassembles them and never sets it.
+   */
   readonly moreAddresses?: true;
 } & (
   | {

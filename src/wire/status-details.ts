@@ -51,7 +51,7 @@ const ownershipDetail = messageOf<OwnershipDetail, OwnershipDetail__Output>(
   "cadastre.v1.OwnershipDetail",
 );
 
-/** What a gRPC server sends instead of an answer. */
+/** The gRPC status that a server sends for an error. */
 export interface FailedStatus {
   readonly code: number;
   readonly details: string;

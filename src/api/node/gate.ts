@@ -30,7 +30,7 @@ const OVERLOADED_RETRY_MS = 100;
 /** What a handler is told about an admitted request. */
 export interface RequestContext {
   readonly keyspace: string;
-  /** Data written under an epoch up to this one is of a deleted keyspace with the same name. */
+  /** Data written under an epoch up to this one belongs to a deleted keyspace of the same name. */
   readonly epochFloor: number;
   /** The key as text. Keys that are not UTF-8 get distinct strings too; use `keyBytes` for them. */
   readonly key: string;

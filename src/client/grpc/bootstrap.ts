@@ -10,8 +10,8 @@ import { CoordinationError, localRefusal } from "../errors.ts";
 const SRV = /^srv:(?!\d+$)/;
 
 /**
- * Replaces each `srv:NAME` by the host:port of that name's records, and leaves other endpoints as
- * they are. A name that cannot be resolved is left out; if nothing remains, throws TRANSIENT.
+ * Replaces each `srv:NAME` with the host:port of that name's SRV records, and keeps other
+ * endpoints. A name that cannot be resolved is dropped. Throws TRANSIENT if no endpoint remains.
  */
 export async function resolveEndpoints(
   endpoints: readonly string[],

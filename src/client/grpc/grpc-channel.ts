@@ -34,20 +34,20 @@ import { sharedWatches, type SharedWatchesOptions } from "./shared-watches.ts";
 import { WatchIterator } from "./watch-iterator.ts";
 
 export interface GrpcChannelOptions {
-  /** How long a connection may take until it is given up and made anew. */
+  /** How long to wait for a connection before closing it and connecting again. */
   readonly connectTimeoutMs?: number;
-  /** Look-ups that are made in one turn of the event loop go as one batch; default true. */
+  /** Batches the lookups made in one turn of the event loop. Default: true. */
   readonly gathersLookups?: boolean;
   /**
-   * All watches share streams, 256 on each: for proxies that allow few of them. By default the
-   * first 256 have a stream each, and only those beyond that share.
+   * Multiplexes all watches, 256 per stream, for proxies that allow few streams. By default the
+   * first 256 watches get a stream each, and only further ones share.
    */
   readonly sharesWatchStreams?: boolean;
 }
 
 const CONNECT_TIMEOUT_MS_DEFAULT = 2_000;
 
-/** A channel to one server, host:port. Connects when first used; making it never fails. */
+/** Creates a channel to one server, host:port. Never throws; it connects on first use. */
 export function grpcChannel(address: string, options: GrpcChannelOptions = {}): ServerChannel {
   return new GrpcChannel(address, options);
 }

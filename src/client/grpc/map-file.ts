@@ -11,7 +11,10 @@ import type { MapStore } from "../routing/types.ts";
 /** No save takes so long: its process was killed. */
 const ABANDONED_MS = 3_600_000;
 
-/** One file for each keyspace. Its folder is made; a crash leaves the old map or the new one. */
+/**
+ * Stores a keyspace's map in a file; use one file per keyspace. Creates the folder if needed. A
+ * crash leaves either the old map or the new one.
+ */
 export function mapFile(file: string): MapStore {
   return {
     load: () =>

@@ -9,20 +9,22 @@ import { failed, ok, type Result } from "../../base/result.ts";
 import { fromGrpcError, refusalInError } from "../../wire/status-details.ts";
 import type { Signal } from "../signals.ts";
 
-/** What the signal says if no answer comes. */
+/** Describes a call to a storage node, for the signal that is returned if no response comes. */
 export interface NodeCall {
   readonly address: string;
-  /** Whether the method changes anything: without an answer it may have. */
+  /**
+   * Whether the method changes anything. If so, a call without a response may have been applied.
+   */
   readonly mutates: boolean;
 }
 
 /**
- * `start` makes the call with a deadline of its own, and hands on the callback:
+ * `start` must make the call with its own deadline, and pass the callback to the stub:
  *
  *     callNode({ address, mutates: true }, (done) => stub.put(request, { deadline }, done));
  *
- * Make the stub with `"grpc.enable_retries": 0`. Of a call that grpc-js has repeated only the last
- * attempt is known, so a write that was carried out could be said never to have been sent. Set
+ * Create the stub with `"grpc.enable_retries": 0`. When grpc-js retries a call, only its last
+ * attempt is visible, so a write that was applied could be reported as never sent. Set
  * `"grpc.enable_http_proxy": 0` too, or `http_proxy` in the environment diverts the calls.
  */
 export function callNode<Answer>(

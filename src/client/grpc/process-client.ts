@@ -14,10 +14,10 @@ import { grpcChannel, type GrpcChannelOptions } from "./grpc-channel.ts";
 
 const SEED_LIMIT = 2 ** 48 - 1;
 
-/** Stops while the machine is suspended: seats need an `OwnerClock` instead. */
+/** The process's monotonic clock. It stops during a suspend, so a seat needs an `OwnerClock`. */
 export const processClock: Clock = { nowMs: () => performance.now() as MonotonicMs };
 
-/** For clients and seats. */
+/** The process's timers, for clients and seats. */
 export const processTimers: Timers = {
   after: startTimer,
   afterReading: (run) => {
@@ -28,7 +28,10 @@ export const processTimers: Timers = {
   },
 };
 
-/** Nothing is sent yet. `endpoints` are host:port, at least one; others are learnt from there. */
+/**
+ * Creates a client over gRPC; nothing is sent yet. `endpoints` are one or more host:port addresses,
+ * from which the client discovers the other servers.
+ */
 export function connect(
   endpoints: readonly string[],
   options: Pick<ClientOptions, "clientId" | "defaultDeadlineMs"> & GrpcChannelOptions = {},

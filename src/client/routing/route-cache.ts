@@ -23,7 +23,7 @@ import type {
 } from "./types.ts";
 import { readTerms, restoreMap, Upkeep } from "./upkeep.ts";
 
-/** Opened by `client.routes()`. One for each keyspace is enough for a whole process. */
+/** A cache of one keyspace's routes, opened by `client.routes()`. Share it across the process. */
 export class RouteCache {
   readonly keyspace: string;
   readonly #known: Knowledge;
@@ -65,8 +65,8 @@ export class RouteCache {
   }
 
   /**
-   * The key's route as far as it is known, hashed first in a hash keyspace; undefined: it is not.
-   * Never waits and never asks, whatever else the cache is doing.
+   * The cached route of a key, which is hashed first in a hash keyspace; undefined if there is
+   * none. Never waits and never sends a request.
    */
   peek(key: Key): CachedRoute | undefined {
     const { map, terms } = this.#known;
@@ -74,12 +74,12 @@ export class RouteCache {
   }
 
   /**
-   * Has `send` call the key's owner until one answers, and does after each failure what the
-   * contract prescribes (proto/cadastre/v1/errors.proto). `send` may run several times, always with
-   * the same operation id, also after it has got no answer: the node must carry an id out once.
+   * Calls `send` for the key's owner until an owner answers, and handles each failure as
+   * proto/cadastre/v1/errors.proto prescribes. `send` may run several times with the same operation
+   * id, even after an attempt that got no response, so the node must apply each id only once.
    *
-   * Needs the directory only for keys that it does not know, and for routes that have failed.
-   * Throws a RouteError at the deadline, when cancelled, and for refusals that no repeat can mend.
+   * Contacts the cluster only for unknown keys and failed routes. Throws a RouteError at the
+   * deadline, when cancelled, and for errors that a retry cannot fix.
    */
   withOwner<Value>(
     key: Key,
@@ -90,9 +90,9 @@ export class RouteCache {
   }
 
   /**
-   * For reads that may be old: tries each range replica once, those in sync first and the silent
-   * not at all, and then goes on as {@link withOwner}. Only a replica knows how far it lags, so
-   * `send` must hand it the bound.
+   * For reads that may be stale. Tries each replica of the range once, in-sync replicas first,
+   * skips unresponsive ones, and then falls back to {@link withOwner}. Only a replica knows its own
+   * lag, so `send` must pass it the staleness bound.
    */
   async withReplica<Value>(
     key: Key,
@@ -132,7 +132,9 @@ export class RouteCache {
     };
   }
 
-  /** Cancels all that it does, as closing the client does; resolves when the map is saved. */
+  /**
+   * Cancels all activity of the cache, as closing the client does. Resolves when the map is saved.
+   */
   close(): Promise<void> {
     this.#closing.abort();
     this.#closing.release();

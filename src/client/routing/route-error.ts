@@ -8,9 +8,9 @@ import { CoordinationError } from "../errors.ts";
 import type { OperationId, RouteAttempt } from "./types.ts";
 
 /**
- * "retry": nothing was done, and it may succeed later. "repeat": it may have been carried out, so
- * only with this `operationId`. "check": it may have been, and a repeat will not tell. "fail":
- * nothing was done, and nothing will be.
+ * What the caller should do. "retry": nothing was applied, and it may succeed later. "repeat": it
+ * may have been applied, so retry only with this `operationId`. "check": it may have been applied,
+ * and a retry will not reveal whether. "fail": nothing was applied, and a retry will not help.
  */
 export type Advice = "retry" | "repeat" | "check" | "fail";
 
@@ -26,7 +26,10 @@ export interface RouteFailure {
 /** Of runs of like attempts, so that the message stays a line. */
 const RUNS_SHOWN = 8;
 
-/** `reason` is that of the last attempt; whether any may have been carried out, `outcome` says. */
+/**
+ * A routed operation failed. `reason` is that of the last attempt, and `outcome` says whether any
+ * attempt may have been applied.
+ */
 export class RouteError extends CoordinationError {
   declare readonly attempts: readonly RouteAttempt[];
   readonly advice: Advice;

@@ -14,60 +14,67 @@ import type { CachedRoute } from "./map/packed-route.ts";
 export interface RouteCacheOptions {
   readonly keyspace: string;
   /**
-   * true (the default): one watch keeps the whole map current, and failures cost no look-ups.
-   * A span of positions: so for those, and others on demand. false: only on demand.
+   * true (the default): a watch keeps the whole map current, and failures cause no lookups. A span
+   * of positions: watch that span, and look up other keys on demand. false: only look up on demand.
    */
   readonly watch?: boolean | Span | undefined;
   /**
-   * "linearizable" (the default), or "local": any replica or router answers from what it has; after
-   * a failure, only if that is recent. Behind routers only this spares the directory.
+   * "linearizable" (the default), or "local": any server or router answers from its own copy, which
+   * after a failed route must be recent. Behind routers, only "local" takes load off the cluster.
    */
   readonly lookups?: "linearizable" | "local" | undefined;
-  /** Calls to the directory, each for up to 100 ranges; default 50 a second, and 100 at once. */
+  /**
+   * Rate limit for lookup calls, each for up to 100 ranges. Default: 50 a second, in bursts of 100.
+   */
   readonly lookupRate?: { readonly perSecond: number; readonly burst: number } | undefined;
-  /** What no watch keeps current is read anew this often, +-25 %, in ms; default: never. */
+  /** How often to refresh routes that no watch covers, in ms, with 25 % jitter. Default: never. */
   readonly refreshEveryMs?: number | undefined;
-  /** Keeps the last map: soon after the start, then every 30 s if changed, and at the end. */
+  /** Saves the map soon after the start, then every 30 s if it has changed, and on close. */
   readonly store?: MapStore | undefined;
   /** Must not throw. */
   readonly onEvent?: ((event: RouteEvent) => void) | undefined;
 }
 
-/** One string of bytes that outlives the process: `mapFile` of cadastre/client/grpc is one. */
+/** Persistent storage for one byte string. `mapFile` of cadastre/client/grpc implements it. */
 export interface MapStore {
   /** undefined: nothing was saved yet. */
   load(): Promise<Bytes | undefined>;
-  /** Replaces it by the parts, all or none. A cache has one under way at a time. */
+  /** Atomically replaces the stored bytes with the parts. A cache runs one save at a time. */
   save(parts: Iterable<Bytes>): Promise<void>;
 }
 
 export type RouteEvent =
-  /** Connections to the old addresses can be closed. No descriptor has changed by it. */
+  /**
+   * A node's addresses changed, so connections to the old ones can be closed. No descriptor
+   * changed.
+   */
   | {
       readonly kind: "addressChanged";
       readonly nodeId: string;
       readonly before: readonly string[];
       readonly addresses: readonly string[];
     }
-  /** Something of the cache's own has failed, and it goes on without. One line, for a log. */
+  /** A background task of the cache failed, and the cache continues without it. One line to log. */
   | { readonly kind: "mapDropped" | "mapNotSaved" | "watchRefused"; readonly message: string };
 
-/** Counts are since the start. */
+/** Counters are totals since the cache was opened. */
 export interface RouteStats {
   readonly ranges: number;
-  /** Since the watch's last frame, which come every 2 s at least, in ms; undefined: none came. */
+  /**
+   * Time since the watch's last frame, in ms; frames come at least every 2 s. undefined: none yet.
+   */
   readonly watchAgeMs: number | undefined;
-  /** Keys that the directory was asked for. */
+  /** Keys looked up in the cluster. */
   readonly lookups: number;
-  /** Requests that a node has refused as not its own, or as of an epoch that is over. */
+  /** Requests that a node rejected because it is not the owner, or because the epoch was stale. */
   readonly misroutes: number;
-  /** The directory has failed so often that it is left alone for a moment. */
+  /** The circuit breaker is open: lookups are paused briefly after repeated failures. */
   readonly isBreakerOpen: boolean;
   /** Nodes that have not answered their last requests. */
   readonly silentNodeIds: readonly string[];
 }
 
-/** The same in every attempt of an operation, by which a node carries it out once (law 23). */
+/** The same in every attempt of an operation, so that a node applies it only once (law 23). */
 export interface OperationId {
   readonly clientId: string;
   readonly sequence: number;
@@ -75,22 +82,22 @@ export interface OperationId {
 
 /** Limits of one operation. */
 export interface RouteOptions {
-  /** For all attempts together, in ms; default: the client's, 5,000. */
+  /** Deadline for all attempts together, in ms. Default: the client's, 5,000. */
   readonly deadlineMs?: number | undefined;
-  /** For one attempt, in ms, and three times that at a node that is silent; default 1,000. */
+  /** Timeout of one attempt, in ms; tripled for an unresponsive node. Default: 1,000. */
   readonly attemptMs?: number | undefined;
-  /** How many redirects are followed on the word of storage nodes alone; default 3. */
+  /** How many redirects from storage nodes to follow without a lookup. Default: 3. */
   readonly hopsMax?: number | undefined;
-  /** That of a RouteError, to resolve it, or one of the caller's own; default: a new one. */
+  /** The id from a RouteError, to resolve its outcome, or the caller's own. Default: a new id. */
   readonly operationId?: OperationId | undefined;
-  /** The given id was never sent. Without this, no error can say that nothing was done. */
+  /** Declares that the given id was never sent. Otherwise no error can promise that nothing ran. */
   readonly isFirstTry?: boolean | undefined;
-  /** Ends the waiting. What is under way may still be carried out. */
+  /** Cancels the wait. An attempt in flight may still be applied. */
   readonly signal?: AbortSignal | undefined;
 }
 
 export interface ReplicaOptions extends RouteOptions {
-  /** How old the data may be, in ms; 0: only the owner is asked. */
+  /** How stale the data may be, in ms. 0: ask only the owner. */
   readonly maxStalenessMs: number;
 }
 
@@ -99,22 +106,24 @@ export interface Destination {
   readonly address: string;
   readonly nodeId: string;
   readonly epoch: Epoch;
-  /** What the node's guard is asked about: the key, or in a hash keyspace its hash. */
+  /** The value to pass to the node's guard: the key, or in a hash keyspace its hash. */
   readonly position: Bytes;
   readonly operationId: OperationId;
   /** The deadline to give the call, in ms from now. */
   readonly timeoutMs: number;
-  /** 0: it goes to the owner. Otherwise to a range replica, which must refuse if it lags more. */
+  /**
+   * 0: the attempt goes to the owner. Otherwise to a replica, which must reject it if it lags more.
+   */
   readonly maxStalenessMs: number;
 }
 
 /**
- * Makes one call to a storage node and never repeats it; `callNode` and `httpToSignal` read what
- * comes back. What it throws ends the operation, and is thrown on.
+ * Makes one call to a storage node, without retries. `callNode` and `httpToSignal` convert the
+ * response. If it throws, the operation ends and the error is rethrown.
  */
 export type Send<Value> = (to: Destination) => Promise<Result<Value, Signal>>;
 
-/** An answer, who gave it, and what was tried before. */
+/** A response, the node that gave it, and the attempts that failed before it. */
 export interface Routed<Value> {
   readonly value: Value;
   readonly nodeId: string;
@@ -122,7 +131,7 @@ export interface Routed<Value> {
   readonly failures: readonly RouteAttempt[];
 }
 
-/** A try that failed, under the mapping of then. */
+/** A failed attempt, with the route that it used. */
 export interface RouteAttempt extends Attempt {
   /** undefined: no owner was known, and nothing was sent. */
   readonly nodeId: string | undefined;

@@ -35,37 +35,36 @@ const FILE = "cadastre-epochs";
 /** 1: the first. */
 const FORMAT = 1;
 
-/** Where the file is, and what the node's store says of it. */
+/** The file's location, and the mark that the node's data store has kept for it. */
 export interface EpochFileOptions {
-  /** Made if it is not there; the file in it is named `cadastre-epochs`. */
+  /** Created if missing. The file in it is named `cadastre-epochs`. */
   readonly dataDir: string;
-  /** The {@link EpochFile.mark} that the store of the data has kept; undefined: none yet. */
+  /** The {@link EpochFile.mark} that the data store has kept; undefined: none yet. */
   readonly mark: string | undefined;
 }
 
-/** An open file of epochs. There is nothing to close. */
+/** An open epoch file. It does not need to be closed. */
 export interface EpochFile extends EpochMemory {
-  /** Made with the file; never changes. For {@link SeatOptions.dataUuid}. */
+  /** Created with the file, and never changes. Pass it as {@link SeatOptions.dataUuid}. */
   readonly dataUuid: string;
   /**
-   * To be kept by the store that holds the data, durably, after every opening and before a seat is
-   * taken. It changes with each write: a copy of the file from before the kept one is found out.
+   * Save this durably in the data store after every open, before calling `takeSeat`. It changes
+   * with each write, so a copy of the file that is older than the saved mark is detected.
    */
   readonly mark: string;
 }
 
 /**
- * Opens a storage node's file of epochs, and makes it for data that never had one.
+ * Opens a storage node's epoch file, and creates it if the data never had one.
  *
- * Nothing locks the file, so open it when the store that holds the data is open, and locked. When a
- * second process opens it nevertheless, the first can't remember anything any more. Without a lock
- * nothing proves that the process before is dead, either: a restarted node waits until its old
- * leases have run out.
+ * The file is not locked, so open it only while your data store is open and locked. If a second
+ * process opens it anyway, the first can no longer store epochs. Without a lock there is also no
+ * proof that the previous process is dead, so a restarted node waits for its old leases to expire.
  *
- * Throws a {@link NodeDataError}: "damaged", "missing", "foreign" or "regressed" when the memory
- * can't be trusted, "unusable" when the file can't be read or written. `remember` rejects with one,
- * too, and from then on always: what the disk holds is known only when the file is opened anew.
- * `files` is where tests put a disk that fails.
+ * Throws a {@link NodeDataError}: "damaged", "missing", "foreign" or "regressed" if the epochs
+ * cannot be trusted, and "unusable" if the file cannot be read or written. `remember` can reject
+ * with one too, and then keeps rejecting until the file is reopened. Tests use `files` to inject
+ * disk failures.
  */
 export async function openEpochFile(
   { dataDir, mark }: EpochFileOptions,

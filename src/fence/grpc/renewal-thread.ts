@@ -16,18 +16,18 @@ import type { OnRenewed, OpenSender, RenewalSender, RenewedSession } from "../re
 import { commonClock } from "./common-clock.ts";
 import type { FromThread, ThreadStart, ToThread } from "./thread-messages.ts";
 
-/** A thread that renews. */
+/** A worker thread that sends lease renewals. */
 export interface RenewalThread {
-  /** For {@link SeatOptions.openSender}. */
+  /** Pass it as {@link SeatOptions.openSender}. */
   readonly openSender: OpenSender;
-  /** Ends the thread; after the last seat that renews by it has closed. */
+  /** Stops the thread. Call it after the last seat that uses it has closed. */
   close(): Promise<void>;
 }
 
 /**
- * Starts a thread that sends the renewals of this process's seats to these servers, host:port, at
- * least one, and to others that it learns of from them. It keeps no process alive. When it fails by
- * a bug, so does the process.
+ * Starts a thread that sends the renewals of this process's seats. `endpoints` are one or more
+ * host:port addresses, from which it discovers the other servers. The thread does not keep the
+ * process alive. If it crashes, so does the process.
  */
 export function startRenewalThread(endpoints: readonly string[]): RenewalThread {
   const { port1: port, port2 } = new MessageChannel();

@@ -9,7 +9,9 @@ import type { Result } from "../../base/result.ts";
 import type { Refusal } from "../../wire/api.ts";
 import { refusalToStatus } from "../../wire/status-details.ts";
 
-/** `serve` must not reject: what it can't answer it refuses, and everything else is a bug. */
+/**
+ * Adapts `serve` to a unary grpc-js handler. `serve` must return errors as values, never reject.
+ */
 export function unary<Request, Answer>(
   serve: (request: Request) => Promise<Result<Answer, Refusal>>,
 ): handleUnaryCall<Request, Answer> {

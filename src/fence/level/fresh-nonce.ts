@@ -10,7 +10,7 @@ import { closeSync, openSync, readSync } from "node:fs";
 
 const KERNEL_BYTES = 16;
 
-/** Below 2^53. */
+/** A random number below 2^53. Pass this function as {@link SeatOptions.freshNonce}. */
 export function freshNonce(): number {
   const hash = createHash("sha256");
   hash.update(randomBytes(16)).update(kernelBytes());

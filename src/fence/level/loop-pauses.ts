@@ -8,8 +8,8 @@ import { monitorEventLoopDelay } from "node:perf_hooks";
 const RESOLUTION_MS = 10;
 
 /**
- * Begins to measure; the answer gives the longest pause since it was asked last, in ms. For
- * {@link SeatOptions.longestPauseMs}.
+ * Starts measuring event loop pauses. The returned function gives the longest pause since its last
+ * call, in ms. Pass it as {@link SeatOptions.longestPauseMs}.
  */
 export function watchLoopPauses(): () => number {
   const delays = monitorEventLoopDelay({ resolution: RESOLUTION_MS });

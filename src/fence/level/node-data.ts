@@ -36,31 +36,32 @@ const EPOCH_PREFIX = "epoch/";
 
 /** An open data directory. */
 export interface NodeData extends EpochMemory {
-  /** Made when the directory was first opened; never changes. */
+  /** Created when the directory was first opened, and never changes. */
   readonly dataUuid: string;
   /**
-   * For the registration of a seat: with it, a process that follows one that died gets that one's
-   * ranges at once. undefined without a boot id or the `flock` program: leases run out instead.
+   * Pass it as {@link SeatOptions.start}, so that a restarted process gets its dead predecessor's
+   * ranges at once. undefined without a boot id or the `flock` program; the old leases must then
+   * expire.
    */
   readonly start: ProcessStart | undefined;
   /**
-   * Counts one start more, durably: the next process on these data proves nothing of this one,
-   * because a copy of it lives on. Rejects when the storage fails.
+   * Durably increments the start count, so that the next process on this data cannot prove this one
+   * dead while a clone of it is running. Rejects if the storage fails.
    */
   voidProof(): Promise<void>;
   /**
-   * Waits for what is being written, and gives the lock back. Only after the last seat on these
-   * data has closed: whoever gets the lock next proves by it that this process serves nothing.
+   * Waits for pending writes and releases the lock. Call it only after the last seat on this data
+   * has closed: the next process takes the lock as proof that this one has stopped serving.
    */
   close(): Promise<void>;
 }
 
 /**
- * Opens a storage node's data directory, making it if it is not there.
+ * Opens a storage node's data directory, and creates it if it is missing.
  *
- * Throws a {@link NodeDataError}: "locked" while another process has it open, "damaged" when a
- * record fails its checksum or the uuid is missing beside epochs, "missing" when the newest records
- * are gone, "unusable" when it can't be opened at all (permissions, disk).
+ * Throws a {@link NodeDataError}: "locked" while another process has it open, "damaged" if a record
+ * fails its checksum or there are epochs but no uuid, "missing" if the newest records are gone, and
+ * "unusable" if it cannot be opened at all (permissions, disk).
  */
 export async function openNodeData(dataDir: string): Promise<NodeData> {
   const folder = path.join(dataDir, STORE_FOLDER);

@@ -16,7 +16,7 @@ const UPTIME_INTERVAL_MS = GUARD_MS / 4;
 /** More than what reading one after the other, in whole ms, makes of them. */
 const DISAGREEMENT_MS = 10;
 
-/** Readings in ms, each since a moment of its own. */
+/** Clock readings in ms, each from its own origin. */
 export interface ClockSources {
   readonly monotonicMs: () => number;
   readonly wallMs: () => number;
@@ -46,7 +46,7 @@ const PROCESS_CLOCKS: ClockSources = {
   uptimeMs: () => uptime() * 1_000,
 };
 
-/** For {@link SeatOptions.clock}. Never goes back, and never falls behind real time for long. */
+/** The clock for {@link SeatOptions.clock}. It never goes back, and catches up after a suspend. */
 export class OwnerClock {
   readonly #sources: ClockSources;
   /** What has passed while the monotonic clock stood still. Only grows. */
@@ -74,7 +74,7 @@ export class OwnerClock {
     return this.#readMs as MonotonicMs;
   }
 
-  /** `nowMs() < deadlineMs`, without a number being answered, which may be allocated. */
+  /** The same as `nowMs() < deadlineMs`, but avoids allocating a number for the result. */
   isBefore(deadlineMs: MonotonicMs): boolean {
     this.#read();
     return this.#readMs < deadlineMs;

@@ -9,7 +9,7 @@ import { type Buckets, type ObjectBounds, spansOf } from "./buckets.ts";
 import { tupleToKey } from "./tuple.ts";
 
 export interface KeyedRow {
-  /** As `bucketKey` made it. */
+  /** The key, as returned by `bucketKey`. */
   readonly key: Bytes;
 }
 
@@ -17,16 +17,17 @@ export interface KeyedRow {
 export type SpanReader<Row> = (span: Span, signal: AbortSignal) => AsyncIterable<Row>;
 
 export interface BucketScan<Row> {
-  /** How many reads it takes; known before any is begun. */
+  /** The number of reads that the scan needs, known before any starts. */
   readonly fanOut: number;
-  /** To be gone through once. */
+  /** Can be iterated only once. */
   readonly rows: AsyncIterable<Row>;
 }
 
 /**
- * Reads all buckets at once and holds one row of each; it is no snapshot across them. `rows` throws
- * what a read throws, and a RangeError if one leaves its span or its order. However it ends, all
- * reads are ended. The call itself throws as `spansOf`.
+ * Reads all buckets concurrently and merges their rows, buffering one row per bucket. The result is
+ * not a snapshot across buckets. `rows` throws what a read throws, or a RangeError if a read
+ * returns a key outside its span or out of order. All reads are cancelled when the iteration ends.
+ * The call itself throws as `spansOf` does.
  */
 export function scanBuckets<Row extends KeyedRow>(
   input: Buckets & ObjectBounds,

@@ -13,25 +13,25 @@ import { type Tuple, type TupleElement, tupleSpan, tupleToKey } from "./tuple.ts
 /** A scan has a read open in each. */
 export const BUCKETS_MAX = 4_096;
 
-/** What writers and readers of a tenant must agree on: another count gives objects other keys. */
+/** A tenant's bucketing. Writers and readers must agree on it: another count gives other keys. */
 export interface Buckets {
   readonly tenant: TupleElement;
   /** 1 to 4,096. */
   readonly bucketCount: number;
 }
 
-/** The objects from `start` on and below `end`; an absent bound is open. */
+/** The objects from `start` (inclusive) to `end` (exclusive). An absent bound is open. */
 export interface ObjectBounds {
   readonly start?: Tuple | undefined;
   readonly end?: Tuple | undefined;
 }
 
 export interface BucketAdvice {
-  /** The fewest that carry the writes, but no more than the fan-out allows. */
+  /** The fewest buckets that can take the writes, capped at the maximum fan-out. */
   readonly bucketCount: number;
-  /** The mean, in the unit of the rates that were given. */
+  /** The mean rate, in the unit of the given rates. */
   readonly ratePerBucket: number;
-  /** False: that is more than an owner can take; allow more fan-out. */
+  /** False if that rate is more than one owner can take. Allow more fan-out. */
   readonly isEnough: boolean;
 }
 
@@ -51,8 +51,9 @@ export function bucketKey({ tenant, bucketCount }: Buckets, object: Tuple): Byte
 }
 
 /**
- * Where these objects are: a span for each bucket, ascending, or none if the bounds hold nothing.
- * Without bounds their starts are where to split the keyspace. Throws as {@link bucketOf}.
+ * The spans that hold these objects: one per bucket, ascending, or none if the bounds are empty.
+ * Without bounds, the spans' start keys are the points at which to split the keyspace. Throws as
+ * {@link bucketOf} does.
  */
 export function spansOf({ tenant, bucketCount }: Buckets, bounds: ObjectBounds = {}): Span[] {
   checkCount(bucketCount);

@@ -16,7 +16,9 @@ import {
   type TupleElement,
 } from "./tuple.ts";
 
-/** Safe integers come as numbers, others as bigints. The tuple shares no bytes with the key. */
+/**
+ * Decodes a key. Safe integers become numbers, and others bigints. Bytes are copied from the key.
+ */
 export function keyToTuple(key: Bytes): Result<Tuple, string> {
   try {
     return ok(new TupleReader(key).all());

@@ -10,10 +10,10 @@ import type { Span } from "../../base/span.ts";
 export type Tuple = readonly TupleElement[];
 
 /**
- * Elements of different types are ordered as they are listed here. Strings are ordered by code
- * points. A number is a safe integer, and the same element as its bigint, of up to 255 bytes.
- * Fractions say that they are such, or 1.5 would come after 2; a float is rounded to 32 bits.
- * A uuid has 16 bytes, a versionstamp 12.
+ * Elements of different types sort in the order listed here. Strings sort by code point. A number
+ * must be a safe integer, and encodes like the equal bigint, which may have up to 255 bytes.
+ * Fractions must be tagged as float or double; a float is rounded to 32 bits. A uuid has 16 bytes,
+ * a versionstamp 12.
  */
 export type TupleElement =
   | null

@@ -249,7 +249,7 @@ const SHARD_PHRASES: Readonly<Record<Refused["reason"], Phrase>> = {
 export function closedText(nodeId: string): string {
   return (
     `storage node ${nodeId} has two processes of one incarnation (a copied machine); its ` +
-    "leases will expire: stop the copy and restart the node"
+    "leases will expire: stop the copy, restart the node"
   );
 }
 

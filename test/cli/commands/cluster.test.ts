@@ -223,8 +223,8 @@ test("an outcome that is not known is told, and nothing is asked twice", async (
   const screen = await run(["cluster", "transfer-leader", "--group", "0"], servers);
   expect([screen.exit, asked.length]).toEqual([5, 1]);
   expect(screen.err).toBe(
-    "cadastre: s1:1 gave no answer (it may have been applied). Look whether it was applied " +
-      "before you repeat it.\n",
+    "cadastre: s1:1 gave no answer (it may have been applied). Check whether it was applied " +
+      "before you retry.\n",
   );
 });
 

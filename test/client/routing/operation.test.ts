@@ -436,7 +436,7 @@ test("an error shows every attempt, and the id by which it is resolved", async (
   expect(error.message).toBe(
     "no owner served it within 2000 ms (n1 at n1:1, epoch 10: NOT_OWNER -> n2 at n2:1, epoch 11:" +
       " UNCERTAIN x2): n2:1 did not answer; it may have been applied, retry it only as operation" +
-      " me/7 only",
+      " me/7",
   );
   expect(error.attempts).toHaveLength(3);
 });

@@ -122,7 +122,7 @@ test("beside a transfer that runs, another target is refused and names the first
   await cluster.clock.advance(60);
   const second = await refused(cluster, transfer(cluster, leader, third));
   expect(second).toMatchObject({ reason: "LEADER_STAYS", metadata: { cause: "otherTransfer" } });
-  expect(second.message).toContain(`to server ${follower} now; wait for it to finish`);
+  expect(second.message).toContain(`to server ${follower}; wait for that to finish`);
   await refused(cluster, first);
 });
 

@@ -12,17 +12,17 @@ import type { Descriptor, RangeReplica } from "../../../wire/api.ts";
 import { type Block, keyAt, rowCount, valueAt } from "./block.ts";
 import type { Targets } from "./targets.ts";
 
-/** Where a key was last known to be served. It does not change when the cache does. */
+/** The last known route of a key. It is immutable, and does not follow later cache updates. */
 export interface CachedRoute {
-  /** To be sent with the request: it is what lets the node refuse a route of the past. */
+  /** Send it with the request, so that the node can reject a stale route. */
   readonly epoch: Epoch;
   /** undefined: nobody owns the range. */
   readonly nodeId: string | undefined;
-  /** The one of `addresses` to try: the first, until that has failed. */
+  /** The entry of `addresses` to try: the first, until it has failed. */
   readonly address: string | undefined;
-  /** The node's, in the order that it gave. Empty: it has none, or they are not known yet. */
+  /** The node's addresses, in its own order. Empty: it has none, or they are not known yet. */
   readonly addresses: readonly string[];
-  /** Made at each reading. Its span lacks the keys of which something newer is known. */
+  /** Built on each access. Its span excludes keys for which the cache has a newer route. */
   readonly descriptor: Descriptor;
 }
 
