@@ -169,7 +169,9 @@ async function introduce(
 
 function stranger(serverId: ServerId, known: readonly ServerId[]): CliError {
   return new CliError({
-    message: `server ${serverId} is not a member of the cluster; the members are: ${known.join(", ")}`,
+    message:
+      `server ${serverId} is not a member of the cluster; ` +
+      `the members are: ${known.join(", ")}`,
     remedy: "choose one of them, or add it first",
     exit: EXIT.notFound,
   });
@@ -177,7 +179,9 @@ function stranger(serverId: ServerId, known: readonly ServerId[]): CliError {
 
 function ofAnotherCluster(address: string, { header, clusterName }: ClusterStatus): CliError {
   return new CliError({
-    message: `the server at ${address} belongs to another cluster, ${clusterName} (${header.clusterId})`,
+    message:
+      `the server at ${address} belongs to another cluster, ` +
+      `${clusterName} (${header.clusterId})`,
     remedy: "start a new one with the cluster.id that `cadastre cluster members` shows",
     exit: EXIT.conflict,
   });

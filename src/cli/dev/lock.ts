@@ -19,7 +19,8 @@ export function lockFolder(folder: string): () => void {
     const holder = readHolder(file);
     if (holder !== undefined && isRunning(holder)) {
       throw new CliError({
-        message: `a development cluster is already running in ${folder} (launcher pid ${holder.pid})`,
+        message:
+          `a development cluster is already running in ${folder} ` + `(launcher pid ${holder.pid})`,
         remedy: `use it, stop it with \`kill ${holder.pid}\`, or give another --data-dir`,
       });
     }

@@ -49,7 +49,7 @@ export function seatEventText(event: SeatEvent, kindOf: KindOf): string {
     case "suspect":
       return `suspect    ${rangeText(event, kindOf)}, ${left(event)}`;
     case "affine":
-      return `affine     ${rangeText(event, kindOf)}: still served while the cluster is unavailable`;
+      return `affine     ${rangeText(event, kindOf)}: still served, the cluster is unavailable`;
     case "expired":
       return `expired    ${rangeText(event, kindOf)}: no longer served`;
     case "reshaped": {

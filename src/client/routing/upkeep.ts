@@ -188,7 +188,7 @@ export async function restoreMap(options: RouteCacheOptions): Promise<SavedMap |
 }
 
 function noteDropped({ keyspace, onEvent }: RouteCacheOptions, why: string): void {
-  const message = `the saved map of ${keyspace} is not used: ${why}; routes come from the cluster instead`;
+  const message = `the saved map of ${keyspace} is not used: ${why}; asking the cluster`;
   onEvent?.({ kind: "mapDropped", message });
 }
 

@@ -79,7 +79,7 @@ class SharedStream {
     switch (step.kind) {
       case "start": {
         if (watch === undefined) return this.#start(step.id, step.request);
-        const message = `id ${step.id} belongs to a watch that is still open; give each watch its own id`;
+        const message = `id ${step.id} belongs to an open watch; give each watch its own id`;
         return this.#stream.refuse(refusal("INVALID", message, { field: "id" }));
       }
       case "taken":

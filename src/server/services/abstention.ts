@@ -18,7 +18,8 @@ type Method = Unary<unknown, unknown> & ServerStream<unknown, unknown>;
 type LooseServices = Readonly<Record<string, Readonly<Record<string, Method>>>>;
 
 export function refuseAbstaining({ reason, details }: Abstention): Refusal {
-  const message = `this server is not an active member (${reason}), try another; details: ${details}`;
+  const message =
+    `this server is not an active member (${reason}), try another; ` + `details: ${details}`;
   return refusal("TRANSIENT", message, { metadata: { cause: reason }, retryAfterMs: RETRY_MS });
 }
 

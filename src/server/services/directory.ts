@@ -135,6 +135,6 @@ function shardOfRange(groups: ClusterGroups, rangeId: string): Result<ShardGroup
 }
 
 function noSuchRange(rangeId: string): api.Refusal {
-  const message = `there is no range ${rangeId}; it may have been merged away, list the ranges again`;
+  const message = `there is no range ${rangeId}; it may have been merged, list the ranges again`;
   return refusal("NOT_FOUND", message, { metadata: { range_id: rangeId }, field: "range_id" });
 }

@@ -50,7 +50,7 @@ export async function explainRange(
       holderNodeId: range.holder?.nodeId,
     });
   }
-  const message = `there is no range ${rangeId}; it may have been merged away, list the ranges again`;
+  const message = `there is no range ${rangeId}; it may have been merged, list the ranges again`;
   const more = { metadata: { range_id: rangeId }, field: "range_id" };
   return failed(refusal("NOT_FOUND", message, more));
 }

@@ -35,7 +35,7 @@ export function refuseUnavailable(
   const revision = String(group.replica.machine.revision);
   const metadata = { group: String(group.group), revision };
   if (permission.kind === "otherGeneration") {
-    const message = `the requested revision is from another generation; this group is at ${revision}`;
+    const message = `the revision is from another generation; this group is at ${revision}`;
     return refusal("INVALID", message, { metadata, field: "read.at_least_revision" });
   }
   switch (permission.reason) {
@@ -133,7 +133,7 @@ const SHARD_PHRASES: Readonly<Record<Refused["reason"], Phrase>> = {
   keyspaceNotFound: { reason: "NOT_FOUND", text: (id) => `the shard has no keyspace ${id}` },
   rangeNotFound: {
     reason: "NOT_FOUND",
-    text: (id) => `there is no range ${id}; it may have been merged away, list the ranges again`,
+    text: (id) => `there is no range ${id}; it may have been merged, list the ranges again`,
     field: "range_id",
   },
   invalidSplitKeys: {

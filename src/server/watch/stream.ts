@@ -301,7 +301,9 @@ async function resumePoint<R>(
   const own = feed.header(feed.history.revision);
   if (clusterId !== own.clusterId) {
     const metadata = { cluster_id: own.clusterId, token_cluster_id: clusterId };
-    const message = `the token is from cluster ${clusterId}, this is ${own.clusterId}; start again without one`;
+    const message =
+      `the token is from cluster ${clusterId}, this is ${own.clusterId}; ` +
+      "start again without one";
     return failed(refusal("CLUSTER_MISMATCH", message, { metadata, field: "resume_token" }));
   }
   const position = positions[0];

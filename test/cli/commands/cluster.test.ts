@@ -259,7 +259,7 @@ test("what cannot be moved is refused on one line with what to do", async () => 
   ]);
 });
 
-test("when an election made a different server the leader, the answer says who leads, with exit 4", async () => {
+test("when an election came between, the answer says who leads, with exit 4", async () => {
   const servers = { "s1:1": server(1, { leads: true, transfers: [moved(3), moved(1)] }) };
   const other = await run(["cluster", "transfer-leader", "--group", "0", "--to", "2"], servers);
   expect(other.exit).toBe(4);

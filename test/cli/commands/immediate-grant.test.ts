@@ -33,7 +33,8 @@ test("--now needs a reason, which goes with the request", async () => {
   expect(run.exit).toBe(0);
   expect(fake.grantRequests).toMatchObject([{ nowWhy: "n1 hangs", handOver: false }]);
   expect(run.out).toContain(
-    "1 range changed owner at once: until they notice, the old owners may keep serving under their " +
+    "1 range changed owner at once: until they notice, the old owners may keep serving " +
+      "under their " +
       "old epochs, for at most 8.2s.",
   );
 });
