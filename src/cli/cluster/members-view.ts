@@ -210,7 +210,7 @@ const UNKNOWN_REPLICA = { membership: undefined, matchIndex: undefined, lag: und
 
 function reachableText(server: MemberServer): string {
   const { answerMs, error, abstention, isReachedByPeers } = server;
-  const idle = abstention === undefined ? "" : `; TAKES NO PART: ${abstention}`;
+  const idle = abstention === undefined ? "" : `; INACTIVE: ${abstention}`;
   if (answerMs !== undefined) return `yes, ${durationToText(answerMs)}${idle}`;
   return isReachedByPeers ? `reachable by its peers only: ${error}` : `NO: ${error}`;
 }

@@ -222,7 +222,7 @@ function roleText({ leads, abstention }: ServerHealth): string {
 }
 
 function answerText({ address, answerMs, error, abstention }: ServerHealth): string {
-  if (abstention !== undefined) return `TAKES NO PART, ${abstention}`;
+  if (abstention !== undefined) return `INACTIVE, ${abstention}`;
   if (error === undefined) return `ok, ${durationToText(answerMs ?? 0)}`;
   return `ERROR ${error.startsWith(`${address}: `) ? error.slice(address.length + 2) : error}`;
 }

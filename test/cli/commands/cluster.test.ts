@@ -111,7 +111,7 @@ test("the members: servers with addresses, replicas with role and lag, dead ones
 test("a server that answers and takes no part is no follower, and the row says why", async () => {
   const idle = { ...TWO_OF_THREE, "s3:1": server(3, { abstains: "disowned" }) };
   const { out } = await run(["cluster", "members"], idle);
-  expect(out).toContain("3       s3:1  s3:2  s3:3  yes, 0ms; TAKES NO PART: disowned\n");
+  expect(out).toContain("3       s3:1  s3:2  s3:3  yes, 0ms; INACTIVE: disowned\n");
   expect(out).toContain("0 root     3  3       -         voter   1,500\n");
 });
 

@@ -37,7 +37,7 @@ test("an error is explained without a server: meaning, action, retry, statuses",
   const run = await runVerb(new FakeDirectory(), ["explain", "error", "stale-epoch"], servers);
   expect(lines(run)).toEqual([
     "STALE_EPOCH",
-    "The request's mapping predates the present grant; current descriptors are attached.",
+    "The request's route predates the current grant; current descriptors are attached.",
     "Client: refresh that range only, then retry.",
     "Retry: safe after reading the current state.",
     "Status: gRPC ABORTED (10), HTTP 409, exit code 4 of this program.",

@@ -76,7 +76,7 @@ test("a server that takes no part says why on its row (law 30)", async () => {
   fake.services.cluster.getStatus = () => Promise.resolve(ok(status));
   const run = await runVerb(fake, ["status"]);
   expect(run.out).toContain(
-    "1       s1:1     none    0  1m 5s  0.1.0 (1)  TAKES NO PART, " +
+    "1       s1:1     none    0  1m 5s  0.1.0 (1)  INACTIVE, " +
       "regressed: it fell back; keep its folder",
   );
   const json = await runVerb(fake, ["status", "-o", "json"]);
