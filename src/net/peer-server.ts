@@ -36,6 +36,7 @@ import { PEER_SERVICE } from "./peer-channel.ts";
 import type { FetchCall, SnapshotSender } from "./snapshot-sender.ts";
 import { refusalByStores } from "./standing.ts";
 import { serverOptions } from "./tuning.ts";
+import { StrayConnections } from "./stray-connections.ts";
 
 export type OnForward = (from: ServerId, call: ForwardCall) => Promise<ForwardAnswer>;
 
@@ -53,15 +54,25 @@ type Incoming = ServerDuplexStream<PeerFrame__Output, PeerFrame>;
 export class PeerServer {
   readonly #options: PeerServerOptions;
   readonly #server: Server;
+  readonly #strays = new StrayConnections();
   #listener: Listener | undefined;
 
   private constructor(options: PeerServerOptions) {
     this.#options = options;
     this.#server = new Server(serverOptions(options.context.tuning));
     const handlers: PeerHandlers = {
-      Exchange: (call) => this.#onExchange(call),
-      Forward: (call, reply) => this.#onForward(call, reply),
-      FetchSnapshot: (call) => this.#onFetchSnapshot(call),
+      Exchange: (call) => {
+        this.#strays.noteCall(call);
+        this.#onExchange(call);
+      },
+      Forward: (call, reply) => {
+        this.#strays.noteCall(call);
+        this.#onForward(call, reply);
+      },
+      FetchSnapshot: (call) => {
+        this.#strays.noteCall(call);
+        this.#onFetchSnapshot(call);
+      },
     };
     this.#server.addService(PEER_SERVICE, handlers);
   }
@@ -70,7 +81,10 @@ export class PeerServer {
   static async start(options: PeerServerOptions): Promise<PeerServer> {
     const server = new PeerServer(options);
     const injector = server.#server.createConnectionInjector(ServerCredentials.createInsecure());
-    server.#listener = await listen(options.listen, (socket) => injector.injectConnection(socket));
+    server.#listener = await listen(options.listen, (socket) => {
+      server.#strays.add(socket);
+      injector.injectConnection(socket);
+    });
     return server;
   }
 

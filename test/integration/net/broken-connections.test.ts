@@ -196,3 +196,15 @@ const BROKEN_DOWN: readonly Buffer[] = [
   // Headers that are none.
   Buffer.concat([PREFACE, SETTINGS, Buffer.from("000002010400000001ffff", "hex")]),
 ];
+
+test("connections that make no peer call are limited, and never displace a peer", async () => {
+  const { one, two } = await startPair();
+  const port = Number(two.network.address.split(":")[1]);
+  const strays = Array.from({ length: 100 }, () => connect(port, "127.0.0.1").resume());
+  for (const stray of strays) stray.on("error", () => {});
+  await until("all but the newest are closed", () => strays.filter((s) => !s.closed).length === 32);
+  one.network.transport.send(id.server(2), heartbeat(1));
+  await until("messages arrive", () => two.received.length === 1);
+  expect(one.told).toEqual(["reachable 2"]);
+  for (const stray of strays) stray.destroy();
+});
