@@ -86,7 +86,8 @@ function explainUnowned(
     case "dataUnknown":
       return say(
         "dataUnknown",
-        "no record says which node has its data; grant it to that node with `cadastre grant`",
+        "no record says which node has its data; grant it to that node with `cadastre grant`, or " +
+          "accept the loss with `cadastre node re-onboard`",
       );
     case "dataUntrusted":
       return say(

@@ -18,11 +18,18 @@ import {
 /** Of one node's ranges, in search of one that may move. */
 const LOOKS_MAX = 2_000;
 
-export function plan(cluster: ClusterView): readonly Move[] {
+/** `round` counts the caller's plans. Where one cannot look at all keyspaces, they take turns. */
+export function plan(cluster: ClusterView, round = 0): readonly Move[] {
   const draft = new Plan(cluster);
-  for (const keyspace of cluster.keyspaces) draft.placeUnowned(keyspace);
+  const turn = <T>(all: readonly T[]): readonly T[] => {
+    const size = Math.ceil(TUNING.comparisonsMax / 4 / Math.max(1, cluster.nodes.size));
+    const start = (round % Math.max(1, Math.ceil(all.length / size))) * size;
+    return all.slice(start, start + size);
+  };
+  const lacking = cluster.keyspaces.filter(({ unownedCount }) => unownedCount > 0);
+  for (const keyspace of turn(lacking)) draft.placeUnowned(keyspace);
   // Until ranges can move with their data, an owner of local data keeps them.
-  const movable = cluster.keyspaces.filter(({ hasLocalData }) => !hasLocalData);
+  const movable = turn(cluster.keyspaces.filter(({ hasLocalData }) => !hasLocalData));
   for (const keyspace of movable) draft.vacate(keyspace);
   if (draft.moves.length > 0 || isMassLoss(cluster)) return draft.moves;
   const whole = movable.filter(({ unownedCount }) => unownedCount === 0);
@@ -48,12 +55,13 @@ class Plan {
   }
 
   placeUnowned(keyspace: KeyspaceView): void {
-    if (keyspace.unownedCount === 0) return;
     const eligible = eligibleNodes(this.#cluster, keyspace);
     if (eligible.length === 0) return;
+    const { comparisonsMax, grantsMax } = TUNING;
+    const grantCountMax = Math.min(grantsMax, comparisonsMax / this.#cluster.nodes.size);
     const free: RangeView[] = [];
     for (const range of keyspace.unowned) {
-      if (this.#grantCount + free.length >= TUNING.grantsMax) break;
+      if (this.#grantCount + free.length >= grantCountMax) break;
       const verdict = judgeUnowned(this.#cluster, keyspace, range);
       if (verdict.kind === "return") this.#add(keyspace, "return", range, verdict.node);
       else if (verdict.kind === "anywhere") free.push(range);

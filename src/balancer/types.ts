@@ -94,4 +94,6 @@ export const TUNING = {
   drainMovesMax: 256,
   /** Unowned ranges granted by one plan. */
   grantsMax: 1_000,
+  /** Nodes compared by one plan, which bounds its time: each grant compares them all. */
+  comparisonsMax: 200_000,
 } as const;

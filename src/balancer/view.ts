@@ -15,7 +15,7 @@ import {
   type Session,
   type ShardState,
 } from "../machine/shard/state.ts";
-import type { RangeSlot } from "../machine/shard/types.ts";
+import { knownHolder, type RangeSlot } from "../machine/shard/types.ts";
 import { untrustedNodeId } from "../machine/shard/untrusted-marks.ts";
 import type { Observations } from "./observations.ts";
 import type { ClusterView, KeyspaceView, NodeView, RangeView } from "./types.ts";
@@ -89,10 +89,12 @@ function nodeView(source: ViewSource, record: NodeRecord, isFlapping: boolean): 
   const facts = { nodeId, incarnation, dataUuid, capacity, labels, keyspaces, isFlapping };
   const isDraining = isDrained || isLeaving;
   const session = source.shard.sessions.get(nodeId);
-  if (session?.incarnation !== incarnation)
-    return { ...facts, isDraining, health: "down", upMs: 0 };
+  // A later process may have registered and died before it replaced the one that has the session.
+  const isOurs = session?.incarnation === incarnation || session?.identity?.dataUuid === dataUuid;
+  if (session === undefined || !isOurs) return { ...facts, isDraining, health: "down", upMs: 0 };
   const upMs = source.observations.ageMs(session.openedRevision, source.nowMs);
-  return { ...facts, isDraining, health: isSilent(source, session) ? "silent" : "up", upMs };
+  const health = isSilent(source, session) ? "silent" : "up";
+  return { ...facts, incarnation: session.incarnation, isDraining, health, upMs };
 }
 
 /**
@@ -167,11 +169,8 @@ export function rangeView(source: ViewSource, keyspace: Keyspace, slot: RangeSlo
   const { record } = slot;
   const { rangeId, epoch, acceptedEpoch, descriptorRevision, intendedNodeId, owner } = record;
   const named = intendedNodeId === undefined ? undefined : { nodeId: intendedNodeId };
-  const holder = slot.holder ?? named;
-  // Before version 2 a grant erased the node that an import had named, accepted or not.
-  const hasLostName =
-    keyspace.importedBy !== undefined && epoch > 0 && descriptorRevision < shard.upgradedRevision;
-  const hasData = acceptedEpoch > 0 || holder !== undefined || hasLostName;
+  const holder = knownHolder(slot.holder) ?? named;
+  const hasData = acceptedEpoch > 0 || slot.holder !== undefined || named !== undefined;
   return {
     rangeId,
     epoch,

@@ -91,7 +91,7 @@ export interface GroupsOptions {
   /** Simulations hold the line up. */
   readonly slices?: ApplySlices;
   /** Simulations run servers as if they were of an older release. */
-  readonly supportedVersion?: number;
+  readonly supportedVersion?: number | undefined;
 }
 
 export interface ServerGroups {

@@ -36,7 +36,12 @@ export class MemoryNodeData {
     const { dataUuid, epochs, lockFile } = directory;
     return {
       dataUuid,
-      start: { bootId: this.#bootId, lockFile, startCount: ++directory.startCount },
+      start: {
+        bootId: this.#bootId,
+        lockFile,
+        startCount: ++directory.startCount,
+        lockSurvivesClose: true,
+      },
       remember: async (used) => epochs.apply(epochs.changeFor(used)),
       highWater: (keyspace, span) => epochs.highWater(keyspace, span),
       lowWater: (keyspace, span) => epochs.lowWater(keyspace, span),

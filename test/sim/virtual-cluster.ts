@@ -38,6 +38,9 @@ export interface VirtualClusterOptions {
   readonly peerDelayMs?: number;
   /** When checkpoints are taken, and how much of the log is kept; by default none are. */
   readonly storage?: ServerConfig["storage"];
+  readonly nodes?: ServerConfig["nodes"];
+  /** The cluster version that a server supports when it starts; undefined: the newest. */
+  readonly versionOf?: (id: ServerId) => number | undefined;
   /** A server's own clock, over the cluster's. */
   readonly clockOf?: (id: ServerId, clock: VirtualClock) => Clock & Timers;
 }
@@ -260,7 +263,8 @@ export class VirtualCluster {
         return hosted.core?.onForward(call) ?? Promise.resolve(refused);
       },
     });
-    const config = { ...configOf(id, this.ids), storage: this.#options.storage ?? ROOMY };
+    const { nodes, storage = ROOMY, versionOf } = this.#options;
+    const config = { ...configOf(id, this.ids), storage, ...(nodes && { nodes }) };
     const clock = this.#options.clockOf?.(id, this.clock) ?? this.clock;
     const core = createServerCore({
       config,
@@ -278,6 +282,7 @@ export class VirtualCluster {
         throw new Error(reason);
       },
       productVersion: "0.0.0",
+      supportedVersion: versionOf?.(id),
       isReachable: () => true,
       drain: drain.signal,
       ...(this.#options.history && { history: this.#options.history }),

@@ -19,7 +19,10 @@ interface DeleteOptions {
 export function registerDelete(keyspace: Command, context: CliContext, world: VerbWorld): void {
   const remove = keyspace
     .command("delete")
-    .description("Delete a keyspace and its ranges. Data on the storage nodes is not touched.")
+    .description(
+      "Delete a keyspace and its ranges. Data on the storage nodes is not touched. " +
+        "Upgrade routers of 0.1.0 first.",
+    )
     .option("--yes", "confirm the deletion")
     .option(
       "--force",

@@ -17,13 +17,18 @@ const REFUSED_PAUSE_MS = 10_000;
 const SNAPSHOT_SLICE = 256;
 const CHANGES_SLICE = 32;
 
-/** Until the cache is closed. */
-export async function feed(known: Knowledge, span: Span): Promise<void> {
+/** Until the cache is closed. `recheck` runs before a watch that follows a refused one. */
+export async function feed(
+  known: Knowledge,
+  span: Span,
+  recheck: () => Promise<void>,
+): Promise<void> {
   const { options, world } = known;
-  while (!world.closed.aborted) {
+  for (let isFirst = true; !world.closed.aborted; isFirst = false) {
     const { resumeToken } = known;
     const startMs = world.clock.nowMs();
     try {
+      if (!isFirst) await recheck().catch(unlessMissing);
       await follow(known, span);
     } catch (error) {
       const { message } = asCoordinationError(error);
@@ -35,6 +40,11 @@ export async function feed(known: Knowledge, span: Span): Promise<void> {
       await sleep(world.timers, known.jittered(REFUSED_PAUSE_MS), world.closed);
     }
   }
+}
+
+/** A watch needs no root group, so it is tried even if the terms cannot be read. */
+function unlessMissing(error: unknown): void {
+  if (asCoordinationError(error).reason === "NOT_FOUND") throw error;
 }
 
 async function follow(known: Knowledge, span: Span): Promise<void> {

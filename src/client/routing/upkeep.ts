@@ -66,7 +66,9 @@ export class Upkeep {
     this.#known.isChecked = true;
     await Promise.all([
       this.#keepSurveying(),
-      watchedSpan === undefined ? undefined : feed(this.#known, watchedSpan),
+      watchedSpan === undefined
+        ? undefined
+        : feed(this.#known, watchedSpan, () => this.#rereadTerms()),
       options.refreshEveryMs === undefined ? undefined : this.#keepFresh(options.refreshEveryMs),
     ]);
   }
@@ -105,15 +107,22 @@ export class Upkeep {
 
   /** A client that never has to ask would know no other server when its only endpoint dies. */
   async #keepSurveying(): Promise<void> {
-    const { options, world } = this.#known;
+    const { world } = this.#known;
     const limits = { signal: world.closed };
     for (;;) {
       await tried(() => world.client.cluster.getStatus({}, limits));
       if (!(await this.#pause(SURVEY_EVERY_MS))) return;
-      await tried(async () => {
-        this.#known.terms = await readTerms(world, options.keyspace, limits);
-      });
+      await tried(() => this.#rereadTerms());
     }
+  }
+
+  /** A keyspace that was deleted and created again may hash its keys in another way. */
+  async #rereadTerms(): Promise<void> {
+    const { options, world } = this.#known;
+    const terms = await readTerms(world, options.keyspace, { signal: world.closed });
+    const { createdRevision } = this.#known.terms;
+    if (terms.createdRevision > createdRevision) this.#known.startOver(terms);
+    else if (terms.createdRevision === createdRevision) this.#known.terms = terms;
   }
 
   async #keepFresh(everyMs: number): Promise<void> {

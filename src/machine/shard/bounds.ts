@@ -16,7 +16,7 @@ import type { ExpectedRange, MergeRanges, RefuseWish, SplitRange } from "./comma
 import { judgeExpected } from "./grants.ts";
 import { joinLeases, resumeLease, sessionOf } from "./leases.ts";
 import { addOverlap } from "./overlaps.ts";
-import { forgetIntended, keyspaceOf, noteHold } from "./ranges.ts";
+import { forgetIntended, keyspaceOf, noteHold, unknownHolder } from "./ranges.ts";
 import { changeSlot, newSlot } from "./slots.ts";
 import type { EntryScope, ShardState } from "./state.ts";
 import {
@@ -136,7 +136,10 @@ function carryOutMerge(
   };
   forgetIntended(state, right);
   if (!isMeantAlike) forgetIntended(state, left);
-  if (!isHeldAlike) changeSlot(state, left, { holder: undefined });
+  if (!isHeldAlike) {
+    const hasData = !isMeantAlike || left.holder !== undefined || right.holder !== undefined;
+    changeSlot(state, left, { holder: hasData ? unknownHolder(state, left) : undefined });
+  }
   const keyspace = keyspaceOf(state, left);
   keyspace.ranges.delete(retired.startKey);
   state.rangesById.delete(retired.rangeId);

@@ -40,7 +40,7 @@ import {
 } from "./keyspaces.ts";
 import { fenceNode, forgetNodes } from "./lifecycle/node-removal.ts";
 import { deleteKeyspace } from "./lifecycle/keyspace-deletion.ts";
-import { identifySessions, isOfVersion2 } from "./lifecycle/upgrade.ts";
+import { identifySessions, upgradeFor } from "./lifecycle/upgrade.ts";
 import { openSession, setAddresses } from "./restarts.ts";
 import { ShardBuilder } from "./restore.ts";
 import { renewSessions } from "./sessions.ts";
@@ -128,7 +128,7 @@ export class ShardMachine implements GroupMachine<ShardRequest, ShardAnswer, Sha
 
   #answer(scope: EntryScope, request: ShardRequest): ShardAnswer {
     const { requestId, command } = request;
-    if (isOfVersion2(command)) this.state.upgradedRevision ||= scope.revision;
+    upgradeFor(this.state, scope, command);
     return answerOnce(this.state.requests, {
       requestId,
       revision: scope.revision,

@@ -13,7 +13,7 @@ import { detach, sessionOf, startLease } from "./leases.ts";
 import type { MapDraft } from "./map-draft.ts";
 import { changeSlot, vacated } from "./slots.ts";
 import type { EntryScope, Keyspace, Session, ShardState } from "./state.ts";
-import { compareSlots, type RangeSlot } from "./types.ts";
+import { type Holder, compareSlots, type RangeSlot, UNKNOWN_HOLDER } from "./types.ts";
 import type { KeyspaceTerms, Owner, RangeRecord } from "./types.ts";
 
 /** Changes that a session keeps for renewals; a renewal with an older view must refresh it. */
@@ -47,12 +47,19 @@ export function grantRange(
   changeSlot(state, slot, { record: after });
   // An import named the node that has the data. That stays true if it dies before it accepts.
   const isImported = before.epoch === 0 && before.intendedNodeId === session.nodeId;
-  if (isImported) changeSlot(state, slot, { holder: session.identity });
+  if (isImported)
+    changeSlot(state, slot, { holder: session.identity ?? unknownHolder(state, slot) });
   keyspace.unownedCount--;
   keyspace.everGranted = true;
   startLease(state, scope, session, slot);
   noteHold(session, scope, "granted", slot.record);
   return { before, after: slot.record };
+}
+
+/** The mark of local data whose node is not on record. Cluster version 1 has no such mark. */
+export function unknownHolder(state: ShardState, slot: RangeSlot): Holder | undefined {
+  const isLocal = keyspaceOf(state, slot).terms.dataKind === "local";
+  return isLocal && state.upgradedRevision !== 0 ? UNKNOWN_HOLDER : undefined;
 }
 
 /**

@@ -194,9 +194,16 @@ export function sameOwner(a: Owner | undefined, b: Owner | undefined): boolean {
   return a.nodeId === b.nodeId && a.incarnation === b.incarnation;
 }
 
+/** Of a range that has local data on some node, when no record says on which. */
+export const UNKNOWN_HOLDER: Holder = { nodeId: "", dataUuid: "" };
+
+export function knownHolder(holder: Holder | undefined): Holder | undefined {
+  return holder?.nodeId === UNKNOWN_HOLDER.nodeId ? undefined : holder;
+}
+
 /** False if either is unknown. */
 export function sameHolder(a: Holder | undefined, b: Holder | undefined): boolean {
-  return a !== undefined && a.nodeId === b?.nodeId && a.dataUuid === b.dataUuid;
+  return knownHolder(a) !== undefined && a?.nodeId === b?.nodeId && a?.dataUuid === b?.dataUuid;
 }
 
 /** Whether they are readings of one record: each field is the very same. */

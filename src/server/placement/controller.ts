@@ -30,6 +30,7 @@ export class PlacementController {
   readonly #observations = new Observations();
   readonly #cursors = new Map<number, Bytes>();
   #isBusy = false;
+  #round = 0;
   #dueAtMs = 0;
   /** The last change of a range and the root's revision, as of the last round. */
   #seen = "";
@@ -82,7 +83,7 @@ export class PlacementController {
     if (sync !== undefined) return [this.#submit(sync)];
     if (automaticKeyspaces(source.root, source.shard).length === 0) return [];
     const before = new Map(this.#cursors);
-    const moves = plan(clusterView(source));
+    const moves = plan(clusterView(source), this.#round++);
     // A large keyspace is searched for unowned ranges over several ticks.
     if ([...this.#cursors].some(([id, key]) => before.get(id) !== key)) this.#dueAtMs = 0;
     const batches = new Map<string, Move[]>();

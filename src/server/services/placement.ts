@@ -10,7 +10,7 @@ import { clusterView, rangeView, type ViewSource } from "../../balancer/view.ts"
 import { keyspaceProfile, type RootState } from "../../machine/root/state.ts";
 import { keyspaceOf } from "../../machine/shard/ranges.ts";
 import type { ShardState } from "../../machine/shard/state.ts";
-import type { RangeSlot } from "../../machine/shard/types.ts";
+import { knownHolder, type RangeSlot } from "../../machine/shard/types.ts";
 import type * as api from "../../wire/api.ts";
 import type { CallContext } from "../../wire/api-services.ts";
 import { refusal } from "../../wire/refusal.ts";
@@ -83,9 +83,12 @@ export function refuseWithoutData(
 }
 
 function localHolder(root: RootState, shard: ShardState, slot: RangeSlot): RangeSlot["holder"] {
-  const { acceptedEpoch, epoch, owner } = slot.record;
-  if (keyspaceOf(shard, slot).terms.dataKind !== "local" || acceptedEpoch === 0) return undefined;
-  return (
-    slot.holder ?? (owner && acceptedEpoch === epoch ? root.nodes.get(owner.nodeId) : undefined)
-  );
+  const { acceptedEpoch, epoch, intendedNodeId, keyspaceId, owner } = slot.record;
+  if (keyspaceOf(shard, slot).terms.dataKind !== "local") return undefined;
+  // Any node takes a range that nobody has accepted. Granting those by hand is how a manual
+  // keyspace gives an imported map to nodes with other ids.
+  const isManual = keyspaceProfile(root, keyspaceId).policy.placement === "manual";
+  if (acceptedEpoch === 0 && isManual) return undefined;
+  const nodeId = acceptedEpoch === epoch ? (owner?.nodeId ?? intendedNodeId) : intendedNodeId;
+  return knownHolder(slot.holder) ?? (nodeId === undefined ? undefined : root.nodes.get(nodeId));
 }

@@ -73,10 +73,10 @@ async function findExcepted(
   }
   const byKeyspace = new Map<number, Span[]>();
   for (const [at, { keyspace, span }] of request.except.entries()) {
-    const place = await findKeyspace(groups, keyspace, context.timeoutMs);
     // The node may not have heard of a deletion yet, and must not lose its other leases by that.
-    const isMissing = !place.ok && place.error.reason === "NOT_FOUND";
-    if (isMissing && shard.state.deletedKeyspaces.some(({ name }) => name === keyspace)) continue;
+    if (isDeleted(shard, keyspace)) continue;
+    const place = await findKeyspace(groups, keyspace, context.timeoutMs);
+    if (!place.ok && isDeleted(shard, keyspace)) continue;
     if (!place.ok) return failed({ ...place.error, field: `except[${at}].keyspace` });
     const { keyspaceId } = place.value;
     byKeyspace.set(keyspaceId, [...(byKeyspace.get(keyspaceId) ?? []), span]);
@@ -85,6 +85,13 @@ async function findExcepted(
     joinSpans(spans).map((span) => ({ keyspaceId, ...span })),
   );
   return ok(except);
+}
+
+function isDeleted({ state }: ShardGroup, keyspace: string): boolean {
+  return (
+    state.deletedKeyspaces.some(({ name }) => name === keyspace) &&
+    !state.keyspaces.toValues().some(({ terms }) => terms.name === keyspace)
+  );
 }
 
 function refuseRenewal(

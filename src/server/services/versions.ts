@@ -67,11 +67,14 @@ export class VersionRaiser {
   /** Answers are not kept between attempts: a server may have been rolled back since. */
   async #raise(): Promise<void> {
     const groups = this.#groups;
-    const servers = groups.rootState.servers.toValues().filter(({ isRemoved }) => !isRemoved);
-    const serverIds = servers.map(({ serverId }) => serverId);
+    const members = (): readonly ServerId[] =>
+      groups.rootState.servers.toValues().flatMap((one) => (one.isRemoved ? [] : [one.serverId]));
+    const serverIds = members();
     const versions = await Promise.all(serverIds.map((id) => askVersion(groups, id)));
     const version = Math.min(...versions.map((one) => one ?? FIRST_VERSION));
     if (version <= groups.rootState.version || !groups.root.isLeader) return;
+    // A server that was added meanwhile might not be able to read the entry.
+    if (members().some((id) => !serverIds.includes(id))) return;
     const command = { kind: "raiseVersion", version, serverIds } as const;
     await groups.root.submitOnce({ requestId: undefined, command }, STEP_TIMEOUT_MS);
     if (groups.rootState.version === version)

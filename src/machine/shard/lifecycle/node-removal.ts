@@ -11,7 +11,7 @@ import { forgetIntended } from "../ranges.ts";
 import { sessionRemainingMs } from "../sessions.ts";
 import { changeSlot } from "../slots.ts";
 import type { EntryScope, ShardState } from "../state.ts";
-import { type Holder, type RangeSlot, sameHolder } from "../types.ts";
+import { type Holder, knownHolder, type RangeSlot, sameHolder } from "../types.ts";
 
 export function fenceNode(state: ShardState, scope: EntryScope, command: FenceNode): ShardResult {
   const { incarnation, nodeId } = command;
@@ -20,6 +20,8 @@ export function fenceNode(state: ShardState, scope: EntryScope, command: FenceNo
     return refused("nodeAlive", nodeId, { waitMs: sessionRemainingMs(state, session) });
   }
   const newest = state.incarnations.get(nodeId)?.incarnation ?? 0;
+  // A request that has been on its way for long must not strip a node that has the id by now.
+  if (newest > incarnation + 1) return refused("nodeAlive", nodeId, { waitMs: 0 });
   const waiting = rangesWaitingFor(state, command);
   if (waiting[0] !== undefined && !command.acceptsDataLoss) {
     return refused("dataWaits", nodeId, { range: waiting[0].record });
@@ -27,6 +29,10 @@ export function fenceNode(state: ShardState, scope: EntryScope, command: FenceNo
   const changes = new ChangesByKeyspace();
   for (const slot of waiting) {
     const before = slot.record;
+    if (before.owner !== undefined) {
+      changeSlot(state, slot, { holder: undefined });
+      continue;
+    }
     forgetIntended(state, slot);
     const record = { ...before, acceptedEpoch: 0 as Epoch, intendedNodeId: undefined };
     changeSlot(state, slot, { record, holder: undefined });
@@ -41,15 +47,17 @@ export function fenceNode(state: ShardState, scope: EntryScope, command: FenceNo
   return { kind: "done" };
 }
 
-/** The unowned ranges of keyspaces with local data whose only copy is on this node. */
+/**
+ * The ranges of keyspaces with local data whose only copy is on this node, which has no session.
+ * One that another node has been granted counts until that node accepts it.
+ */
 export function rangesWaitingFor(state: ShardState, node: Holder): readonly RangeSlot[] {
   const waiting: RangeSlot[] = [];
-  for (const { isClosed, ranges, terms, unownedCount } of state.keyspaces.values()) {
-    if (terms.dataKind !== "local" || unownedCount === 0 || isClosed) continue;
+  for (const { isClosed, ranges, terms } of state.keyspaces.values()) {
+    if (terms.dataKind !== "local" || isClosed) continue;
     for (const slot of ranges.values()) {
       const { holder, record } = slot;
-      if (record.owner !== undefined) continue;
-      const isIntended = holder === undefined && record.intendedNodeId === node.nodeId;
+      const isIntended = knownHolder(holder) === undefined && record.intendedNodeId === node.nodeId;
       if (isIntended || sameHolder(holder, node)) waiting.push(slot);
     }
   }

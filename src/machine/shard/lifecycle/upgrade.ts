@@ -7,9 +7,25 @@ import type { ShardResult } from "../answers.ts";
 import type { IdentifySessions, ShardCommand } from "../commands.ts";
 import { liveSession } from "../ranges.ts";
 import { changeSlot } from "../slots.ts";
-import type { ShardState } from "../state.ts";
+import type { EntryScope, ShardState } from "../state.ts";
+import { UNKNOWN_HOLDER } from "../types.ts";
 
-export function isOfVersion2(command: ShardCommand): boolean {
+/** Called before each command. */
+export function upgradeFor(state: ShardState, scope: EntryScope, command: ShardCommand): void {
+  if (state.upgradedRevision !== 0 || !isOfVersion2(command)) return;
+  state.upgradedRevision = scope.revision;
+  // In version 1 a grant or a merge erased the node that an import had named, accepted or not.
+  for (const { importedBy, ranges, terms } of state.keyspaces.values()) {
+    if (importedBy === undefined || terms.dataKind !== "local") continue;
+    for (const slot of ranges.values()) {
+      const { acceptedEpoch, intendedNodeId } = slot.record;
+      const hasLostName = acceptedEpoch === 0 && intendedNodeId === undefined;
+      if (hasLostName) changeSlot(state, slot, { holder: UNKNOWN_HOLDER });
+    }
+  }
+}
+
+function isOfVersion2(command: ShardCommand): boolean {
   const { kind } = command;
   if (kind === "openSession") return command.registration !== undefined;
   if (kind === "createKeyspace") return command.splitKeys !== undefined;

@@ -1,0 +1,192 @@
+import { expect, test } from "vitest";
+import type { ServerId } from "../../../src/base/brands.ts";
+import { WHOLE_SPAN } from "../../../src/base/span.ts";
+import { ROOT, SHARD } from "../../sim/virtual-cluster.ts";
+import { freshId, services, SETTINGS, WAIT } from "../services/harness.ts";
+import { LEASE_MS, Placed } from "./placed.ts";
+import { there } from "../../there.ts";
+
+/** A session outlasts the node's leases. */
+const SESSION_MS = 11_000;
+
+async function nodeIds(placed: Placed): Promise<string[]> {
+  const { nodes } = await placed.run(placed.client.directory.listNodes({}));
+  return nodes.map(({ nodeId }) => nodeId);
+}
+
+test("a drain lasts across restarts until undrain, and the last node is not drained", async () => {
+  const placed = await Placed.with(["a", "b"]);
+  const { ownership } = placed.client;
+  await placed.run(ownership.drainNode({ nodeId: "a" }));
+  await placed.until({ b: 12 }, 1_000);
+  expect((await placed.error(ownership.drainNode({ nodeId: "b" }))).message).toMatch(
+    /^draining b would leave keyspace kv without a node.*a is draining.*start a storage node/,
+  );
+  await placed.kill("a");
+  await placed.join("a");
+  await placed.pass(10_000);
+  expect(placed.counts()).toEqual({ b: 12 });
+  await placed.run(ownership.drainNode({ nodeId: "a", undrain: true }));
+  await placed.until({ a: 6, b: 6 }, 1_000);
+});
+
+test("a node that leaves hands over at once, and gets ranges again after its restart", async () => {
+  const placed = await Placed.with(["a", "b"]);
+  await placed.run(there(placed.nodes.get("a")).leave());
+  await placed.until({ b: 12 }, 200);
+  await placed.join("a");
+  await placed.until({ a: 6, b: 6 });
+});
+
+test("removal waits for the session and the data, then frees the id and fences the old process", async () => {
+  const placed = await Placed.with(["a", "b"], { data: "local" });
+  const { ownership } = placed.client;
+  const owners = (await placed.ranges()).map(({ descriptor }) => descriptor.owner);
+  const owner = there(owners.find((one) => one?.nodeId === "a"));
+  const remove = (acceptDataLoss: boolean): Promise<unknown> =>
+    ownership.removeNode({ nodeId: "a", acceptDataLoss });
+  expect((await placed.error(remove(true))).message).toMatch(/still has a session/);
+  await placed.kill("a");
+  await placed.pass(SESSION_MS);
+  expect((await placed.error(remove(false))).message).toMatch(/only data.*--accept-data-loss/);
+  await expect(placed.join("a", { dataDir: "empty" })).rejects.toThrow(/data/);
+  await placed.run(remove(true));
+  expect(await nodeIds(placed)).toEqual(["b"]);
+  await placed.until({ b: 12 }, 1_000);
+  await placed.error(ownership.openSession({ owner, group: SHARD }));
+  await placed.join("a", { dataDir: "empty" });
+  await placed.error(ownership.openSession({ owner, group: SHARD }));
+  expect(await nodeIds(placed)).toEqual(["a", "b"]);
+});
+
+test("dead registrations expire only if configured, and never with local data", async () => {
+  for (const expireAfterMs of [0, 5_000]) {
+    const placed = await Placed.with(["data"], { data: "local" }, { nodes: { expireAfterMs } });
+    for (const id of ["dead", "live"]) await placed.join(id);
+    for (const id of ["data", "dead"]) await placed.kill(id);
+    await placed.pass(SESSION_MS + 8_000);
+    expect(await nodeIds(placed)).toEqual(["data", ...(expireAfterMs ? [] : ["dead"]), "live"]);
+  }
+});
+
+test("the registry is bounded", async () => {
+  const { cluster } = await Placed.with([]);
+  const { ownership } = services(cluster, await cluster.leader(ROOT));
+  const labels = Object.fromEntries(
+    Array.from({ length: 32 }, (_, at) => [`l${at}`, "x".repeat(256)]),
+  );
+  const register = (at: number): ReturnType<typeof ownership.register> => {
+    const node = { nodeId: `n${at}`, dataUuid: "0".repeat(32), addresses: ["n:1"], zone: "" };
+    return ownership.register(
+      { ...node, requestId: freshId(), labels, capacity: 0, start: undefined },
+      WAIT,
+    );
+  };
+  const answers = [];
+  for (let from = 0; from < 1_700; from += 100) {
+    const batch = Array.from({ length: 100 }, (_, at) => register(from + at));
+    answers.push(...(await cluster.result(Promise.all(batch))));
+  }
+  expect(answers.findIndex(({ ok }) => !ok)).toBeGreaterThan(1_500);
+  expect(JSON.stringify(answers.at(-1))).toMatch(/registry.*remove/);
+  expect((await cluster.result(register(0))).ok).toBe(true);
+}, 60_000);
+
+async function deleteKv(placed: Placed): Promise<void> {
+  const request = { keyspace: "kv", force: true };
+  while (!(await placed.run(placed.client.keyspaces.deleteKeyspace(request))).deleted);
+}
+
+test("deletion waits for the leases, and the name starts again above the old epochs", async () => {
+  const placed = await Placed.with(["a"]);
+  const node = there(placed.nodes.get("a"));
+  await placed.create({ partitions: 1 }, "other");
+  await placed.until({ a: 13 });
+  const oldEpoch = Math.max(...(await placed.ranges()).map(({ descriptor }) => descriptor.epoch));
+  const inUse = await placed.error(placed.client.keyspaces.deleteKeyspace({ keyspace: "kv" }));
+  expect(inUse.message).toMatch(/kv is in use: 12 of its ranges are owned by a; stop/);
+  const startMs = placed.cluster.clock.nowMs();
+  await deleteKv(placed);
+  expect(placed.cluster.clock.nowMs() - startMs).toBeGreaterThan(LEASE_MS / 2);
+  expect(node.ranges().map(({ keyspace }) => keyspace)).toEqual(["other"]);
+  await placed.create({ partitions: 2, data: "local" });
+  await placed.until({ a: 3 }, 2_000);
+  for (const { epoch, epochFloor } of node.ranges().filter(({ keyspace }) => keyspace === "kv")) {
+    expect(epochFloor).toBeGreaterThanOrEqual(oldEpoch);
+    expect(epoch).toBeGreaterThan(epochFloor);
+  }
+  expect(placed.events.filter((event) => event === "a-")).toHaveLength(12);
+});
+
+test("a deletion goes on without its caller and its leaders, and ends watches", async () => {
+  const placed = await Placed.with(["a"]);
+  const { client, cluster } = placed;
+  const watching = (async () => {
+    for await (const frame of client.watch({ keyspace: "kv", span: WHOLE_SPAN })) void frame;
+  })().catch((error: unknown) => error);
+  await placed.run(client.keyspaces.deleteKeyspace({ keyspace: "kv", force: true }));
+  cluster.crash(await cluster.leader(ROOT));
+  expect(await placed.run(watching)).toMatchObject({ reason: "NOT_FOUND" });
+  await placed.pass(2_000);
+  expect((await placed.run(client.keyspaces.listKeyspaces({}))).keyspaces).toEqual([]);
+});
+
+test("a route cache follows a name that is used again with another hash function", async () => {
+  const placed = await Placed.with(["a"]);
+  const old = await placed.run(placed.client.routes({ keyspace: "kv" }));
+  await deleteKv(placed);
+  await placed.create({ hashFunction: "crc16-redis" });
+  const fresh = await placed.run(placed.client.routes({ keyspace: "kv" }));
+  await placed.pass(14_000);
+  for (const key of ["apple", "pear", "kiwi", "plum"]) {
+    expect(old.peek(key)?.descriptor.rangeId).toBe(there(fresh.peek(key)).descriptor.rangeId);
+  }
+});
+
+test("new features are rejected by name until every server supports them", async () => {
+  const older = new Set([3]);
+  const placed = new Placed({ versionOf: (id) => (older.has(id) ? 1 : undefined) });
+  const { client, cluster } = placed;
+  const versions = (): number[] =>
+    cluster.runningIds.map((id) => cluster.core(id).groups.rootState.version);
+  await placed.run(client.keyspaces.createKeyspace({ name: "kv", ...SETTINGS }));
+  const { keyspaces, ownership } = services(cluster, 1 as ServerId);
+  const refused = await cluster.result(
+    Promise.all([
+      keyspaces.updateKeyspace(
+        {
+          requestId: freshId(),
+          keyspace: "kv",
+          placement: "auto",
+          leaseDurationMs: 0,
+          renewIntervalMs: 0,
+        },
+        WAIT,
+      ),
+      keyspaces.deleteKeyspace({ keyspace: "kv" }, WAIT),
+      ownership.drainNode({ requestId: freshId(), nodeId: "a" }, WAIT),
+      ownership.removeNode({ nodeId: "a" }, WAIT),
+    ]),
+  );
+  expect(
+    refused.map((one) => !one.ok && one.error.message.split(" needs cluster version 2")[0]),
+  ).toEqual(["automatic placement", "deleting a keyspace", "draining a node", "removing a node"]);
+  cluster.crash(3 as ServerId);
+  await placed.pass(5_000);
+  expect(versions()).toEqual([1, 1]);
+  older.clear();
+  cluster.restart(3 as ServerId);
+  await placed.pass(3_000);
+  expect(versions()).toEqual([2, 2, 2]);
+  older.add(4);
+  cluster.join(4 as ServerId);
+  const addresses = { grpcAddress: "s4:1", peerAddress: "s4:2", httpAddress: "s4:3" };
+  const admin = services(cluster, await cluster.leader(ROOT)).cluster;
+  const server = { serverId: 4 as ServerId, storeUuid: "4".repeat(32), ...addresses };
+  await cluster.answer(admin.putServer(server, WAIT));
+  const lists = { addServerIds: [server.serverId], promoteServerIds: [], removeServerIds: [] };
+  const change = admin.changeMembers({ group: ROOT, ...lists, asOf: 0, dryRun: false }, WAIT);
+  expect(await cluster.result(change)).toMatchObject({
+    error: { message: "server 4 does not support cluster version 2; upgrade it" },
+  });
+});

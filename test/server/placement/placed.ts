@@ -1,0 +1,125 @@
+// Three whole servers and real storage nodes, on virtual time.
+import { Cadastre } from "../../../src/api/cadastre.ts";
+import type { KeyspaceOptions } from "../../../src/api/ensure-keyspace.ts";
+import type { JoinOptions } from "../../../src/api/node/join-options.ts";
+import type { StorageNode } from "../../../src/api/node/storage-node.ts";
+import type { Client } from "../../../src/client/client.ts";
+import { CoordinationError } from "../../../src/client/errors.ts";
+import { MemoryHttp } from "../../../src/testing/memory-http.ts";
+import { MemoryNodeData } from "../../../src/testing/memory-node-data.ts";
+import type { RangeRecord } from "../../../src/wire/api.ts";
+import { VirtualClients } from "../../sim/virtual-clients.ts";
+import { VirtualCluster, type VirtualClusterOptions } from "../../sim/virtual-cluster.ts";
+import { listRequest } from "../services/harness.ts";
+import { there } from "../../there.ts";
+
+export const LEASE_MS = 3_000;
+
+export const byCode = (a: string, b: string): number => Number(a > b) - Number(a < b);
+
+export class Placed {
+  readonly cluster: VirtualCluster;
+  readonly cadastre: Cadastre;
+  readonly client: Client;
+  readonly nodes = new Map<string, StorageNode>();
+  /** "a+" for each range that node a acquired, "a-" for each that it lost. */
+  readonly events: string[] = [];
+
+  constructor(options: VirtualClusterOptions = {}) {
+    this.cluster = new VirtualCluster(options);
+    const { clock } = this.cluster;
+    const directories = new MemoryNodeData();
+    this.client = new VirtualClients(this.cluster).client("test");
+    this.cadastre = new Cadastre({
+      client: this.client,
+      clock,
+      timers: clock,
+      agent: new MemoryHttp().agent(),
+      openNodeData: (dataDir) => directories.open(dataDir),
+      startRenewalThread: () => undefined,
+      onSignals: () => () => {},
+      onHttpListener: () => {},
+    });
+  }
+
+  /** Keyspace "kv" with twelve ranges, spread evenly over these nodes. */
+  static async with(
+    nodeIds: readonly string[],
+    keyspace: KeyspaceOptions = {},
+    options: VirtualClusterOptions = {},
+  ): Promise<Placed> {
+    const placed = new Placed(options);
+    for (const id of nodeIds) await placed.join(id);
+    await placed.create(keyspace);
+    if (nodeIds.length > 0)
+      await placed.until(Object.fromEntries(nodeIds.map((id) => [id, 12 / nodeIds.length])));
+    placed.events.length = 0;
+    return placed;
+  }
+
+  run<T>(call: Promise<T>): Promise<T> {
+    return this.cluster.result(call);
+  }
+
+  async error(call: Promise<unknown>): Promise<CoordinationError> {
+    const outcome = await this.run(call.catch((error: unknown) => error));
+    if (outcome instanceof CoordinationError) return outcome;
+    throw new Error(`the call was not rejected: ${JSON.stringify(outcome)}`);
+  }
+
+  async create(options: KeyspaceOptions = {}, name = "kv"): Promise<void> {
+    const settings = { partitions: 12, data: "none", leaseMs: LEASE_MS, ...options } as const;
+    await this.run(this.cadastre.ensureKeyspace(name, settings));
+  }
+
+  async join(id: string, more: Partial<JoinOptions> = {}): Promise<StorageNode> {
+    const node = await this.run(
+      this.cadastre.join({ id, address: `${id}:1`, dataDir: id, ...more }),
+    );
+    node.on("acquired", () => void this.events.push(`${id}+`));
+    node.on("lost", () => void this.events.push(`${id}-`));
+    this.nodes.set(id, node);
+    return node;
+  }
+
+  async kill(id: string): Promise<void> {
+    await this.run(there(this.nodes.get(id)).abandon());
+    this.nodes.delete(id);
+  }
+
+  /** What the nodes themselves serve. Those with nothing are left out. */
+  counts(): Record<string, number> {
+    const counts = [...this.nodes].map(([id, node]) => [id, node.ranges().length] as const);
+    return Object.fromEntries(
+      counts.filter(([, count]) => count > 0).toSorted(([a], [b]) => byCode(a, b)),
+    );
+  }
+
+  async until(wanted: Record<string, number>, withinMs = 20_000): Promise<void> {
+    const text = (): string => JSON.stringify(this.counts());
+    await this.cluster
+      .until(() => text() === JSON.stringify(wanted), withinMs)
+      .catch(() => {
+        throw new Error(`after ${withinMs} ms the nodes serve ${text()}`);
+      });
+  }
+
+  pass(ms: number): Promise<unknown> {
+    return this.cluster.clock.advance(ms);
+  }
+
+  async ranges(): Promise<readonly RangeRecord[]> {
+    return (await this.run(this.client.directory.listRanges(listRequest({ keyspace: "kv" }))))
+      .ranges;
+  }
+
+  /** The explanations of all ranges, without repeats. */
+  async reasons(): Promise<string[]> {
+    const reasons = new Set<string>();
+    for (const { descriptor } of await this.ranges()) {
+      const { rangeId } = descriptor;
+      reasons.add((await this.run(this.client.ownership.explainRange({ rangeId }))).reason);
+    }
+    return [...reasons].toSorted(byCode);
+  }
+}
