@@ -502,7 +502,8 @@ export class Faults {
     if (seat === undefined) return;
     trace.count("ownerCloses");
     owner.isClosing = true;
-    seat.close({ release: true }).then(() => {
+    const closed = this.#shape.placement === true ? seat.leave() : seat.close({ release: true });
+    closed.then(() => {
       if (owner.isDead) return;
       this.#world.endOwner(owner);
       if (isLast) this.#startOwnerLater(nodeId);

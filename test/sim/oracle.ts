@@ -9,8 +9,8 @@
 
 import type { Epoch } from "../../src/base/brands.ts";
 import type { AppliedEntry, EntryMeta, GroupMachine } from "../../src/machine/group.ts";
-import type { ShardAnswer } from "../../src/machine/shard/answers.ts";
-import type { ShardRequest } from "../../src/machine/shard/commands.ts";
+import type { GrantOutcome, ShardAnswer } from "../../src/machine/shard/answers.ts";
+import type { GrantItem, ShardRequest } from "../../src/machine/shard/commands.ts";
 import type { ShardEvent } from "../../src/machine/shard/events.ts";
 import { checkShard, checkShardDelta, pictureOfShard } from "../../src/machine/shard/invariants.ts";
 import { ShardMachine } from "../../src/machine/shard/machine.ts";
@@ -21,6 +21,7 @@ import { checkReleased } from "./checkers/p16-one-owner.ts";
 import { EpochsChecker } from "./checkers/p17-epochs.ts";
 import { SessionsChecker } from "./checkers/p18-sessions.ts";
 import { checkTiling } from "./checkers/p15-tiling.ts";
+import { PlacementChecker } from "./checkers/p30-placement.ts";
 import type { Covered } from "./coverage.ts";
 import { hashOf } from "./hash.ts";
 import { BrokenProperty, must } from "./must.ts";
@@ -118,6 +119,12 @@ export interface OwnersView {
   isAlive(owner: Owner): boolean;
   /** Whether a guard of it admits keys of the range, or lets end what it has admitted. */
   serves(owner: Owner, rangeId: string, epoch: Epoch): boolean;
+  /** A grant without a request id, which only the planner makes here, has taken effect. */
+  onPlanned?(
+    items: readonly GrantItem[],
+    outcomes: readonly GrantOutcome[],
+    revision: number,
+  ): void;
 }
 
 export class ShardOracle extends Oracle<ShardRequest, ShardAnswer, ShardEvent> {
@@ -126,10 +133,12 @@ export class ShardOracle extends Oracle<ShardRequest, ShardAnswer, ShardEvent> {
   /** By name. */
   readonly keyspaceIds: Map<string, number> = new Map();
   readonly epochs: EpochsChecker;
+  readonly placement: PlacementChecker;
 
   constructor(count: (what: Covered) => void, owners: OwnersView) {
     const machine = new ShardMachine(SHARD);
     const epochs = new EpochsChecker();
+    const placement = new PlacementChecker();
     const sessions = new SessionsChecker((owner) => owners.isAlive(owner));
     /** Request ids whose effect was run. */
     const ran = new Set<string>();
@@ -158,18 +167,30 @@ export class ShardOracle extends Oracle<ShardRequest, ShardAnswer, ShardEvent> {
         }
         const seen = this.versions.add(revision, applied.events);
         if (seen !== undefined) {
-          checkTiling(seen, (keyspaceId) => this.versions.mapAt(keyspaceId, revision));
+          const deletedId = command?.kind === "deleteKeyspace" ? command.keyspaceId : undefined;
+          const changes = seen.changes.filter(({ keyspaceId }) => keyspaceId !== deletedId);
+          checkTiling({ revision, changes }, (id) => this.versions.mapAt(id, revision));
           epochs.onRevision(seen);
           checkReleased(seen, (owner, rangeId, epoch) => owners.serves(owner, rangeId, epoch));
           for (const change of seen.changes) countChange(change, count);
         }
         sessions.onApplied({ timeMs: entry.timeMs, command, answer, seen });
+        const result = request?.requestId === undefined ? answer?.result : undefined;
+        placement.onApplied(
+          machine.state,
+          seen,
+          result?.kind === "grantsDone" ? command : undefined,
+        );
+        if (command?.kind === "grant" && result?.kind === "grantsDone") {
+          owners.onPlanned?.(command.items, result.outcomes, revision);
+        }
         checkOnce(ran, request, answer);
         if (answer?.replayed === true) count("requestsReplayed");
       },
     });
     this.shard = machine;
     this.epochs = epochs;
+    this.placement = placement;
   }
 
   get revision(): number {

@@ -7,12 +7,14 @@
 import type { SeatEvent } from "../../src/fence/seat-events.ts";
 import { Prng } from "../../src/base/prng.ts";
 import type { OwnerProcess } from "./actors/owner.ts";
+import { AUTO } from "./actors/keyspaces.ts";
 import type { Coverage } from "./coverage.ts";
 import { Faults } from "./faults.ts";
 import { heal, type Healed } from "./healing.ts";
 import { laggardsOf, ledByStalled, overgrown, unsettledGroups } from "./convergence.ts";
 import { MembershipRun } from "./membership-run.ts";
 import { must } from "./must.ts";
+import { PlacementRun } from "./placement-run.ts";
 import { SeedFailure } from "./seed-failure.ts";
 import { type Chosen, drawShape, type Mode, type Shape } from "./shape.ts";
 import { Troubles } from "./troubles.ts";
@@ -72,6 +74,7 @@ class SeedSimulation {
   readonly #world: World;
   readonly #faults: Faults;
   readonly #membership: MembershipRun;
+  readonly #placement: PlacementRun;
   /** The last registration of each node. */
   readonly #latest = new Map<string, number>();
   /** The keyspaces are there. */
@@ -100,6 +103,7 @@ class SeedSimulation {
     });
     this.#faults = new Faults(this.#world, this.#troubles, seed);
     this.#membership = new MembershipRun(this.#world, this.#shape.membersEveryMs);
+    this.#placement = new PlacementRun(this.#world);
   }
 
   async run(): Promise<SeedRun> {
@@ -115,6 +119,7 @@ class SeedSimulation {
       this.#heal();
       servedAfterMs = await this.#demandService();
       await this.#membership.demand();
+      await this.#placement.demandRest();
       // What was recorded or withdrawn before shows for a lease at most.
       await this.#pass(this.#handOverMs());
       await this.#demandHandOver();
@@ -165,6 +170,7 @@ class SeedSimulation {
     );
     importer.repeat(4_000, () => (this.#world.isHealed ? Promise.resolve() : importer.act()));
     this.#membership.start();
+    this.#placement.start();
     for (const reader of readers) reader.repeat(readEveryMs, () => reader.act());
     this.#world.router.start();
     for (const watcher of watchers) watcher.start();
@@ -236,6 +242,7 @@ class SeedSimulation {
     this.#healedAtRevision = shardOracle.revision;
     this.#healed = heal(this.#world, this.#faults, this.#shape, (owner) => this.#isLatest(owner));
     this.#membership.heal(this.#healed);
+    this.#placement.heal(this.#healed);
     this.#reach("healed");
   }
 
@@ -282,6 +289,7 @@ class SeedSimulation {
     const startMs = clock.nowMs();
     const isServed = (): boolean =>
       this.#isSetUp &&
+      this.#placement.isSetUp &&
       this.#unserved().length === 0 &&
       this.#world.processes.every(
         (process) => process.hasSession && process.isRenewed && this.#world.hasOpenSession(process),
@@ -297,7 +305,7 @@ class SeedSimulation {
     const idle = this.#world.processes.filter((process) => !process.hasSession);
     const unrenewed = this.#world.processes.filter((process) => !process.isRenewed);
     const lacks = [
-      ...(this.#isSetUp ? [] : ["there are no keyspaces yet"]),
+      ...(this.#isSetUp && this.#placement.isSetUp ? [] : ["there are no keyspaces yet"]),
       ...this.#unserved().map((name) => `${name} is served by nobody`),
       ...idle.map(({ name }) => `${name} has no session`),
       ...unrenewed.map(({ name }) => `${name} has not renewed`),
@@ -323,7 +331,11 @@ class SeedSimulation {
     // Whether a range is served shows by the sample keys in it.
     const steady = operator.ranges.filter(({ descriptor, successor }) => {
       const { keyspace, span } = descriptor;
-      return successor === undefined && this.#world.samples.within(keyspace, span).length > 0;
+      return (
+        keyspace !== AUTO &&
+        successor === undefined &&
+        this.#world.samples.within(keyspace, span).length > 0
+      );
     });
     for (const [at, range] of steady.slice(0, 3).entries()) {
       const { owner, rangeId } = range.descriptor;

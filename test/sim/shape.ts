@@ -70,6 +70,7 @@ export const UNBOUND_FAULTS = ["suspension", "rateChange", "clockJump"] as const
 
 const BUSY_SHARE = 0.3;
 const ABSENT_SHARE = 0.15;
+const PLACEMENT_SHARE = 0.35;
 
 export type FaultName = (typeof FAULTS)[number] | (typeof UNBOUND_FAULTS)[number];
 
@@ -102,6 +103,8 @@ export interface Shape {
   readonly lastFault?: FaultName | undefined;
   /** One owner stands still for so long that its session ends, which other faults seldom do. */
   readonly absentOwner?: boolean;
+  /** Beside the manual keyspaces there are some that the cluster places (placement-run.ts). */
+  readonly placement?: boolean;
   readonly faultEveryMs: number;
   readonly faultLastsMs: number;
   /** Faults begin with the cluster, not after it has come up. */
@@ -130,7 +133,8 @@ export interface Shape {
 export function drawShape(prng: Prng, chosen: Chosen = {}): Shape {
   const shape = drawFreely(prng, chosen);
   const chosenShape = prng.chance(BUSY_SHARE) ? madeBusy(prng, shape) : shape;
-  return { ...chosenShape, absentOwner: prng.chance(ABSENT_SHARE) };
+  const absentOwner = prng.chance(ABSENT_SHARE);
+  return { ...chosenShape, absentOwner, placement: prng.chance(PLACEMENT_SHARE) };
 }
 
 function drawFreely(prng: Prng, { clocks, mode }: Chosen): Shape {

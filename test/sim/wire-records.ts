@@ -1,6 +1,6 @@
 /**
  * Machine records in the API's form and back, written down a second time for the checkers: names
- * instead of numbers, and nothing else. Owners in the simulation need hold nothing.
+ * instead of numbers, and nothing else. What depends on the keyspace is left out.
  */
 
 import type { Epoch, GroupId } from "../../src/base/brands.ts";
@@ -32,7 +32,8 @@ export function wireRecordOf(range: MachineRange, keyspace: string, group: Group
 
 /** As it was recorded: what else it tells changes with the time. */
 export function asRecorded(range: RangeRecord): RangeRecord {
-  return { ...range, overlapMs: 0 };
+  const { epochFloor: _, ...rest } = range;
+  return { ...rest, overlapMs: 0, mustHoldEpoch: 0 as Epoch };
 }
 
 export function machineRecordOf(range: RangeRecord, keyspaceId: number): MachineRange {

@@ -7,6 +7,8 @@
 import type { Epoch, GroupId } from "../../src/base/brands.ts";
 import { Prng } from "../../src/base/prng.ts";
 import type { SeatEvent } from "../../src/fence/seat-events.ts";
+import type { GrantOutcome } from "../../src/machine/shard/answers.ts";
+import type { GrantItem } from "../../src/machine/shard/commands.ts";
 import { deadlineMs } from "../../src/machine/shard/leases.ts";
 import { isClosed } from "../../src/machine/shard/ranges.ts";
 import type { Owner } from "../../src/machine/shard/types.ts";
@@ -20,6 +22,7 @@ import { Importer } from "./actors/importer.ts";
 import { SampleKeys } from "./actors/keyspaces.ts";
 import { MembersOperator } from "./actors/members-operator.ts";
 import { Operator } from "./actors/operator.ts";
+import { Steward } from "./actors/steward.ts";
 import { Surveyor } from "./actors/surveyor.ts";
 import { newNode, type OwnerNode, OwnerProcess } from "./actors/owner.ts";
 import type { ActorWorld, Party } from "./actors/party.ts";
@@ -84,6 +87,7 @@ export class World {
   readonly operator: Operator;
   readonly surveyor: Surveyor;
   readonly importer: Importer;
+  readonly steward: Steward;
   readonly readers: readonly Reader[];
   readonly router: Router;
   readonly watchers: readonly Watcher[];
@@ -196,6 +200,7 @@ export class World {
     this.operator = new Operator(this.#actors, { name: "operator", samples, nodeIds });
     this.surveyor = new Surveyor(this.#actors, { name: "surveyor", samples, nodeIds });
     this.importer = new Importer(this.#actors, { name: "importer", samples, nodeIds });
+    this.steward = new Steward(this.#actors, { name: "steward", samples, nodeIds });
     this.readers = ["reader1", "reader2"].map((name) => {
       return new Reader(this.#actors, { name, samples });
     });
@@ -329,6 +334,20 @@ export class World {
       const replica = process?.core?.groups.shards.get(SHARD)?.access.replica;
       if (replica === undefined || replica.appliedIndex !== this.shardOracle.index) continue;
       must(replica.machine.digest() === expected, 11, `server ${id} has another state in the end`);
+    }
+  }
+
+  /** The planner is a caller too. When it began is not known, only that its grant is committed. */
+  onPlanned(
+    items: readonly GrantItem[],
+    outcomes: readonly GrantOutcome[],
+    revision: number,
+  ): void {
+    const call = { client: "planner", startedAt: 0, endedAt: this.clock.nowMs() };
+    for (const [at, { incarnation: _, ...item }] of items.entries()) {
+      const kind = outcomes[at]?.kind ?? "granted";
+      this.operations.note({ ...call, kind: "grant", ...item, outcome: { kind, revision } });
+      this.trace.count(kind === "granted" ? "plannedGrants" : "plannedHandOvers");
     }
   }
 

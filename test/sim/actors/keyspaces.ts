@@ -9,6 +9,10 @@ import { type Span, spanContains } from "../../../src/base/span.ts";
 /** Ranges begin at the empty key and at these. */
 export const SPLIT_KEYS = ["d", "h", "m", "r"] as const;
 
+/** Placed by the cluster. Operators also grant, split and merge in the first one. */
+export const AUTO = "auto";
+export const AUTO_LOCAL = "auto-local";
+
 /** Inside of some of them. */
 const INNER_KEYS = ["f", "p"] as const;
 
@@ -31,8 +35,13 @@ export class SampleKeys {
   #bySpan = new WeakMap<Span, { readonly keyspace: string; readonly keys: readonly SampleKey[] }>();
 
   add(keyspace: string, splitKeys: readonly string[] = SPLIT_KEYS): void {
-    this.#bySpan = new WeakMap();
     this.keyspaces.push(keyspace);
+    this.addKeys(keyspace, splitKeys);
+  }
+
+  /** Of a keyspace that operators leave alone. */
+  addKeys(keyspace: string, splitKeys: readonly string[] = SPLIT_KEYS): void {
+    this.#bySpan = new WeakMap();
     for (const start of new Set(["", ...splitKeys, ...INNER_KEYS])) {
       this.all.push(sampleKey(keyspace, utf8ToBytes(start)));
     }

@@ -10,7 +10,7 @@ import { askGrant } from "../../history/ask-grant.ts";
 import type { GrantOutcome, Operation } from "../../history/judge.ts";
 import { SHARD } from "../virtual-cluster.ts";
 import { Administrator, keyspaceNamed } from "./administrator.ts";
-import { SPLIT_KEYS } from "./keyspaces.ts";
+import { AUTO, SPLIT_KEYS } from "./keyspaces.ts";
 
 /**
  * "wait": after the lease; "handOver": the owner is asked to hand over at once; "now": whatever the
@@ -83,11 +83,11 @@ export class Operator extends Administrator {
     await this.grant(this.prng.pick(free), this.prng.pick(others), "now");
   }
 
-  /** Grants whatever nobody owns. */
+  /** Grants whatever nobody owns and the cluster does not place. */
   async grantAll(): Promise<void> {
     await this.list();
     for (const range of this.ranges) {
-      if (range.descriptor.owner !== undefined) continue;
+      if (range.descriptor.owner !== undefined || range.descriptor.keyspace === AUTO) continue;
       await this.tolerant(() => this.grant(range, this.prng.pick(this.nodeIds), "onlyUnowned"));
     }
   }

@@ -34,6 +34,8 @@ export class SessionsChecker {
   readonly #durations = new Map<number, number>();
   /** By keyspace: the root's revision that the duration comes from. */
   readonly #updated = new Map<number, number>();
+  /** Keyspaces that are being deleted: renewals extend nothing there. */
+  readonly #closed = new Set<number>();
   readonly #spans = new Map<string, NonNullable<RangeChangeSeen["after"]>>();
 
   /** `isAlive`: whether the process that has registered as this incarnation still runs. */
@@ -62,6 +64,7 @@ export class SessionsChecker {
         this.#durations.set(keyspaceId, leaseDurationMs);
       }
     }
+    if (command?.kind === "deleteKeyspace") this.#closed.add(command.keyspaceId);
     if (command?.kind !== "renew" || answer?.result.kind !== "renewed") return;
     for (const [at, renewal] of command.renewals.entries()) {
       const isExtended = answer.result.answers[at]?.kind === "extended";
@@ -122,7 +125,7 @@ export class SessionsChecker {
       const isExcepted = except.some(
         (span) => span.keyspaceId === record.keyspaceId && spansOverlap(span, record),
       );
-      if (isExcepted) continue;
+      if (isExcepted || this.#closed.has(record.keyspaceId)) continue;
       const durationMs = this.#durations.get(record.keyspaceId) ?? 0;
       lease.floorMs = Math.max(lease.floorMs, timeMs + durationMs);
     }

@@ -1,0 +1,120 @@
+/**
+ * The operator of automatic placement: creates auto keyspaces, drains, undrains and removes storage
+ * nodes, changes the rules, and deletes keyspaces while they are in use.
+ */
+
+import { utf8ToBytes } from "../../../src/base/bytes.ts";
+import { CoordinationError } from "../../../src/client/errors.ts";
+import { Administrator, keyspaceNamed } from "./administrator.ts";
+import { AUTO, AUTO_LOCAL, SPLIT_KEYS } from "./keyspaces.ts";
+
+const RETRY_MS = 200;
+const LEASE_MS = 2_100;
+
+export class Steward extends Administrator {
+  hasKeyspace = false;
+  #hasGivenUp = false;
+  #scratchCount = 0;
+  #underWay = 0;
+
+  /** However long it takes: the cluster may not have raised its version yet. */
+  async createKeyspaces(): Promise<void> {
+    await this.#untilDone(() => this.#create(AUTO, "none"));
+    if (this.#hasGivenUp) return;
+    this.hasKeyspace = true;
+    this.samples.add(AUTO);
+    await this.#untilDone(() => this.#create(AUTO_LOCAL, "local"));
+    this.samples.addKeys(AUTO_LOCAL);
+  }
+
+  giveUp(): void {
+    this.#hasGivenUp = true;
+  }
+
+  async act(): Promise<void> {
+    this.#underWay++;
+    try {
+      await this.#actOnce();
+    } finally {
+      this.#underWay--;
+    }
+  }
+
+  /** Ends every drain, once nothing that it has asked for can still arrive. */
+  async undrainAll(): Promise<void> {
+    do {
+      await this.#undrainEach();
+      await this.clock.passing(5 * RETRY_MS);
+    } while (this.#underWay > 0);
+    await this.#undrainEach();
+  }
+
+  async #undrainEach(): Promise<void> {
+    for (const nodeId of this.nodeIds) {
+      await this.#untilDone(() => this.client.ownership.drainNode({ nodeId, undrain: true }));
+    }
+  }
+
+  async #actOnce(): Promise<void> {
+    const { keyspaces, ownership } = this.client;
+    const { prng, world } = this;
+    const nodeId = prng.pick(this.nodeIds);
+    switch (
+      prng.pick(["drain", "undrain", "undrain", "rules", "remove", "remove", "scratch"] as const)
+    ) {
+      case "drain":
+        await ownership.drainNode({ nodeId });
+        return world.trace.count("drains");
+      case "undrain":
+        await ownership.drainNode({ nodeId, undrain: true });
+        return;
+      case "rules": {
+        const reassignAfterMs = prng.pick([0, 0, 1_000]);
+        await keyspaces.updateKeyspace({ keyspace: AUTO, placement: "auto", reassignAfterMs });
+        return;
+      }
+      case "remove":
+        return await this.#removeAbsent();
+      case "scratch":
+        return await this.#createAndDelete(`scratch${++this.#scratchCount}`);
+    }
+  }
+
+  async #removeAbsent(): Promise<void> {
+    const { nodes } = await this.client.directory.listNodes({});
+    const node = nodes.find(({ sessionOpen }) => !sessionOpen) ?? nodes[0];
+    if (node === undefined) return;
+    await this.client.ownership.removeNode({ nodeId: node.nodeId, incarnation: node.incarnation });
+    this.world.trace.count("nodesRemoved");
+  }
+
+  async #createAndDelete(keyspace: string): Promise<void> {
+    // One that is left over would be balanced too, and blur the counts that are checked.
+    await this.#untilDone(() => this.#create(keyspace, "none"));
+    await this.clock.passing(this.prng.nextInteger(0, 1_500));
+    await this.#untilDone(async () => {
+      while (!(await this.client.keyspaces.deleteKeyspace({ keyspace, force: true })).deleted);
+    });
+    this.world.trace.count("keyspacesDeleted");
+  }
+
+  #create(name: string, dataKind: "none" | "local"): Promise<unknown> {
+    const splitKeys = SPLIT_KEYS.map(utf8ToBytes);
+    const settings = { ...keyspaceNamed(name, LEASE_MS), dataKind, splitKeys };
+    return this.client.keyspaces.createKeyspace({ ...settings, placement: "auto" });
+  }
+
+  /** An attempt of unknown outcome may have succeeded: then the next one finds it done. */
+  async #untilDone(attempt: () => Promise<unknown>): Promise<void> {
+    while (!this.#hasGivenUp) {
+      try {
+        await attempt();
+        return;
+      } catch (error) {
+        if (!(error instanceof CoordinationError)) throw error;
+        if (error.reason === "ALREADY_EXISTS" || error.reason === "NOT_FOUND") return;
+        await this.clock.passing(RETRY_MS);
+      }
+    }
+  }
+}

@@ -1,0 +1,63 @@
+/**
+ * Property 30 (laws 34 and 35): a range with local data is only ever granted to the node that
+ * accepted it last, the planner takes no range from an owner by force, and once faults have ended
+ * it reaches even counts and comes to rest. That every range gets an owner is property 24.
+ */
+
+import type { ShardCommand } from "../../../src/machine/shard/commands.ts";
+import type { ShardState } from "../../../src/machine/shard/state.ts";
+import { must } from "../must.ts";
+import type { RevisionSeen } from "../range-versions.ts";
+
+/** So many sessions may make a node count as flapping, and balancing then gives it nothing. */
+const FLAP_COUNT = 3;
+
+export class PlacementChecker {
+  /** Ranges that the planner has granted, or begun to hand over. */
+  moveCount = 0;
+  /** By range id, in keyspaces with local data. */
+  readonly #acceptors = new Map<string, string>();
+  readonly #openings = new Map<string, Set<number>>();
+
+  /** `planned`: the entry's command, if the servers made it themselves and it took effect. */
+  onApplied(
+    state: ShardState,
+    seen: RevisionSeen | undefined,
+    planned: ShardCommand | undefined,
+  ): void {
+    for (const { nodeId, openedRevision } of state.sessions.values()) {
+      this.#openings.set(nodeId, (this.#openings.get(nodeId) ?? new Set()).add(openedRevision));
+    }
+    must(planned?.kind !== "grantNow", 30, "the planner takes a range from its owner at once");
+    if (planned?.kind === "grant") this.moveCount += planned.items.length;
+    for (const { after, cause, keyspaceId } of seen?.changes ?? []) {
+      const isLocal = state.keyspaces.get(keyspaceId)?.terms.dataKind === "local";
+      const nodeId = after?.successor?.nodeId ?? after?.owner?.nodeId;
+      if (!isLocal || after === undefined || nodeId === undefined) continue;
+      const acceptor = this.#acceptors.get(after.rangeId) ?? nodeId;
+      must(
+        acceptor === nodeId,
+        30,
+        `${after.rangeId} goes to ${nodeId}, its data is on ${acceptor}`,
+      );
+      if (cause === "accepted") this.#acceptors.set(after.rangeId, nodeId);
+    }
+  }
+
+  /** In a cluster whose nodes are all up, and whose planner rests. */
+  checkEven(state: ShardState, keyspaceId: number): void {
+    const counts = state.sessions.toValues().map(({ held, nodeId }) => ({
+      nodeId,
+      count: held.get(keyspaceId)?.size ?? 0,
+    }));
+    const most = Math.max(...counts.map(({ count }) => count));
+    for (const { count, nodeId } of counts) {
+      const mayFlap = (this.#openings.get(nodeId)?.size ?? 0) >= FLAP_COUNT;
+      must(
+        mayFlap || most - count <= 1,
+        30,
+        `${nodeId} rests with ${count} ranges, another with ${most}`,
+      );
+    }
+  }
+}

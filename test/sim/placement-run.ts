@@ -1,0 +1,68 @@
+/**
+ * Automatic placement in one seed's run: set up beside the manual keyspaces, disturbed while faults
+ * last, and then required to come to rest (property 30).
+ */
+
+import { TUNING } from "../../src/balancer/types.ts";
+import { AUTO } from "./actors/keyspaces.ts";
+import type { Healed } from "./healing.ts";
+import { must } from "./must.ts";
+import type { World } from "./world.ts";
+
+const ACT_EVERY_MS = 700;
+/** Longer than anything that balancing waits for. */
+const QUIET_MS = TUNING.residenceMs + 2_000;
+const REST_WITHIN_MS = 40_000;
+
+export class PlacementRun {
+  /** Its keyspaces are there. */
+  isSetUp: boolean;
+  #isOn: boolean;
+  #isUndrained = false;
+  readonly #world: World;
+
+  constructor(world: World) {
+    this.#world = world;
+    this.#isOn = world.shape.placement === true;
+    this.isSetUp = !this.#isOn;
+  }
+
+  start(): void {
+    const { onBug, steward } = this.#world;
+    if (this.isSetUp) return;
+    steward.createKeyspaces().then(() => {
+      this.isSetUp = true;
+    }, onBug);
+    steward.repeat(ACT_EVERY_MS, () => (this.#world.isHealed ? Promise.resolve() : steward.act()));
+  }
+
+  heal({ working }: Healed): void {
+    const { onBug, servers, steward } = this.#world;
+    if (!this.#isOn) return;
+    // The version is raised only when all servers answer, and some of them never will again.
+    if (!steward.hasKeyspace && working.length < servers.all.length) {
+      this.#isOn = false;
+      this.isSetUp = true;
+      steward.giveUp();
+    }
+    steward.undrainAll().then(() => {
+      this.#isUndrained = true;
+    }, onBug);
+  }
+
+  async demandRest(): Promise<void> {
+    const { clock, shardOracle } = this.#world;
+    if (!this.#isOn) return;
+    const { placement } = shardOracle;
+    let [seenCount, sinceMs] = [placement.moveCount, clock.nowMs()];
+    const rests = await this.#world.runUntil(clock.nowMs() + REST_WITHIN_MS, () => {
+      const isBusy = !this.#isUndrained || shardOracle.shard.state.succeeding.size > 0;
+      if (isBusy || placement.moveCount !== seenCount) {
+        [seenCount, sinceMs] = [placement.moveCount, clock.nowMs()];
+      }
+      return clock.nowMs() - sinceMs >= QUIET_MS;
+    });
+    must(rests, 30, "the planner does not come to rest");
+    placement.checkEven(shardOracle.shard.state, shardOracle.keyspaceIds.get(AUTO) ?? 0);
+  }
+}
