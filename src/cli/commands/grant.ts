@@ -200,7 +200,7 @@ async function grantAndReport(
     });
     const { color } = context.options;
     context.print(grantAnswer(report, { nodeIds, kind: keyspace.kind, color }));
-    if (keyspace.placement === "auto") {
+    if (keyspace.placement === "auto" && report.done.length > 0) {
       context.note(
         `Keyspace ${keyspace.name} is placed automatically: these ranges may move again.`,
       );

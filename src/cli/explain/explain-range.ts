@@ -118,11 +118,14 @@ function leaseSentences(facts: RangeFacts): string[] {
   ];
 }
 
-function withoutSuccessor({ keyspace, nodes }: RangeFacts, owner: Owner): string {
+function withoutSuccessor({ answer, keyspace, nodes }: RangeFacts, owner: Owner): string {
   const node = nodes.find(({ nodeId }) => nodeId === owner.nodeId);
   if (node === undefined || node.incarnation <= owner.incarnation) {
-    const then =
-      keyspace.placement === "auto" ? "the cluster places it again" : "nobody owns the range";
+    const placed =
+      answer.range.mustHoldEpoch > 0
+        ? "the range waits for the node that has its data"
+        : "the cluster places it again";
+    const then = keyspace.placement === "auto" ? placed : "nobody owns the range";
     return `No successor is recorded: when the lease ends, ${then}.`;
   }
   return (

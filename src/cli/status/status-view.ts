@@ -1,6 +1,7 @@
 // The status screen: the verdict first, then groups, servers, keyspaces and storage nodes; and the
 // same as JSON.
 import { styleText } from "node:util";
+import { printableLine } from "../../base/printable.ts";
 import type {
   ClusterStatus,
   ExplainRangeAnswer,
@@ -169,7 +170,8 @@ function headLines(
 
 function unservedText({ keyspace: { name, rangeCount, unownedCount }, why }: Unserved): string {
   const counts = `${groupDigits(unownedCount)} of ${countText(rangeCount, "range")}`;
-  return `keyspace ${name}: no owner for ${counts}${why === undefined ? "" : `: ${why.message}`}`;
+  const cause = why === undefined ? "" : `: ${printableLine(why.message)}`;
+  return `keyspace ${name}: no owner for ${counts}${cause}`;
 }
 
 function versionText({ clusterVersion, servers }: ClusterHealth): string {

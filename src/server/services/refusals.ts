@@ -349,7 +349,8 @@ const ROOT_PHRASES: Readonly<Record<RootRefused["reason"], Phrase>> = {
   nodeIdTaken: {
     reason: "NODE_ID_TAKEN",
     text: (id) =>
-      `storage node id ${id} is bound to another data directory; use that one, or another id`,
+      `storage node id ${id} is bound to another data directory; use that one or another id, ` +
+      `or free the id with \`cadastre node remove ${id}\``,
     field: "node_id",
   },
   ...ROOT_LIFECYCLE_PHRASES,

@@ -1,0 +1,143 @@
+// The CLI against a real one-server cluster in memory, on virtual time. Storage nodes are started
+// with `node run`, so a test does everything by command lines.
+import { expect } from "vitest";
+import { Prng } from "../../../src/base/prng.ts";
+import { explainCommand } from "../../../src/cli/commands/explain.ts";
+import { grantCommand } from "../../../src/cli/commands/grant.ts";
+import { keyspaceCommand } from "../../../src/cli/commands/keyspace.ts";
+import { nodeCommand } from "../../../src/cli/commands/node.ts";
+import { rangeCommand } from "../../../src/cli/commands/range.ts";
+import { statusCommand } from "../../../src/cli/commands/status.ts";
+import type { NodeWorld } from "../../../src/cli/node/run-node.ts";
+import type { VerbWorld } from "../../../src/cli/verb-world.ts";
+import type { ServerChannel } from "../../../src/client/channel.ts";
+import { Client } from "../../../src/client/client.ts";
+import { takeSeat } from "../../../src/fence/seat.ts";
+import { MemoryNodeData } from "../../../src/testing/memory-node-data.ts";
+import { MEMORY_ENDPOINT, MemoryServer } from "../../../src/testing/memory-server.ts";
+import { VirtualClock } from "../../../src/testing/virtual-clock.ts";
+import { type CliRun, run } from "../run-cli.ts";
+
+/** Virtual time that one command may take. */
+const COMMAND_MS_MAX = 120_000;
+
+export interface RangeJson {
+  readonly rangeId: string;
+  readonly epoch: string;
+  readonly owner: { readonly nodeId: string } | null;
+}
+
+export class Operator {
+  readonly #clock = new VirtualClock();
+  readonly #server = new MemoryServer(this.#clock, this.#clock);
+  readonly #directories = new MemoryNodeData();
+  readonly #nodes = new Map<string, { interrupt: AbortController; ended: Promise<CliRun> }>();
+  #seed = 0;
+
+  /** `line` is split at spaces; `more` are further words, taken as they are. */
+  run(line: string, ...more: string[]): Promise<CliRun> {
+    return this.#finish(this.#start([...line.split(" "), ...more], new AbortController().signal));
+  }
+
+  /** The output of a command that must succeed. */
+  async must(line: string, ...more: string[]): Promise<string> {
+    const { exitCode, stderr, stdout } = await this.run(line, ...more);
+    if (exitCode !== 0) throw new Error(`"${line}" exited with ${exitCode}: ${stderr}`);
+    return stdout;
+  }
+
+  async json<Json>(line: string, ...more: string[]): Promise<Json> {
+    return JSON.parse(await this.must(line, ...more, "-o", "json")) as Json;
+  }
+
+  /** A later `--data-dir` in `more` replaces the node's usual one. */
+  async startNode(id: string, ...more: string[]): Promise<void> {
+    const interrupt = new AbortController();
+    const ended = this.#start(["node", "run", id, "--data-dir", id, ...more], interrupt.signal);
+    this.#nodes.set(id, { interrupt, ended });
+    await this.wait(2_000);
+  }
+
+  /** As SIGTERM does. A node started with `--keep-on-exit` releases nothing, as after a crash. */
+  stopNode(id: string): Promise<CliRun> {
+    const node = this.#nodes.get(id);
+    if (node === undefined) throw new Error(`${id} was not started`);
+    node.interrupt.abort();
+    return this.#finish(node.ended);
+  }
+
+  wait(ms: number): Promise<void> {
+    return this.#clock.advance(ms);
+  }
+
+  async ranges(keyspace: string): Promise<readonly RangeJson[]> {
+    return (await this.json<{ ranges: RangeJson[] }>(`range list --keyspace ${keyspace}`)).ranges;
+  }
+
+  /** One for each range, sorted; "-" stands for no owner. */
+  async owners(keyspace: string): Promise<string[]> {
+    const owners = (await this.ranges(keyspace)).map(({ owner }) => owner?.nodeId ?? "-");
+    return owners.toSorted((a, b) => a.localeCompare(b));
+  }
+
+  async firstRangeId(keyspace: string): Promise<string> {
+    const [first] = await this.ranges(keyspace);
+    if (first === undefined) throw new Error(`${keyspace} has no range`);
+    return first.rangeId;
+  }
+
+  async #finish(command: Promise<CliRun>): Promise<CliRun> {
+    let result: CliRun | undefined;
+    void command.then((ended) => (result = ended));
+    await this.#clock.runUntil(this.#clock.nowMs() + COMMAND_MS_MAX, () => result !== undefined);
+    if (result === undefined) throw new Error("the command did not end");
+    return result;
+  }
+
+  #start(argv: readonly string[], signal: AbortSignal): Promise<CliRun> {
+    const world = this.#verbWorld(signal);
+    const verbs = [explainCommand, grantCommand, keyspaceCommand, rangeCommand, statusCommand];
+    const node = nodeCommand(world, this.#nodeWorld(world));
+    return run(argv, [node, ...verbs.map((command) => command(world))]);
+  }
+
+  #verbWorld(signal: AbortSignal): VerbWorld {
+    const clock = this.#clock;
+    const endpoints = [MEMORY_ENDPOINT];
+    const channels = (): ServerChannel => this.#server.channel();
+    return {
+      connect: () => {
+        const prng = Prng.fromSeed(++this.#seed);
+        const client = new Client({ endpoints, channels, clock, timers: clock, prng });
+        return Promise.resolve({ client, endpoints, channels });
+      },
+      catchInterrupt: () => ({ signal, dispose: () => undefined }),
+      readInput: () => [],
+      wallNow: () => new Date(clock.nowMs()),
+      sleep: (ms) => new Promise((resolve) => void clock.after(ms, resolve)),
+    };
+  }
+
+  #nodeWorld(world: VerbWorld): NodeWorld {
+    const openSender = (): never => {
+      throw new Error("these nodes renew without a thread");
+    };
+    return {
+      ...world,
+      clock: this.#clock,
+      timers: this.#clock,
+      freshNonce: () => ++this.#seed,
+      openNodeData: (dataDir) => this.#directories.open(dataDir),
+      takeSeat: (options) => takeSeat({ ...options, openSender: undefined }),
+      startRenewals: () => Promise.resolve({ openSender, close: () => Promise.resolve() }),
+      watchPauses: () => () => 0,
+    };
+  }
+}
+
+/** Checks that a command failed with this exit code and printed exactly one line, on stderr. */
+export function failureOf({ exitCode, stderr, stdout }: CliRun, expectedExit: number): string {
+  expect({ exitCode, stdout }).toEqual({ exitCode: expectedExit, stdout: "" });
+  expect(stderr).toMatch(/^cadastre: .*\n$/);
+  return stderr;
+}
