@@ -1,0 +1,112 @@
+// The documentation against the repository: links, citations, commands and generated pages.
+
+import { execFileSync } from "node:child_process";
+import { existsSync, readFileSync } from "node:fs";
+import path from "node:path";
+import { fileURLToPath } from "node:url";
+import { expect, test } from "vitest";
+import { loadConfig } from "../../src/server/config/load.ts";
+import { filesUnder } from "../tidy/source.ts";
+import { citedNumbers, unknownWords } from "./checks.ts";
+import { anchors, codeBlocks, linkTargets } from "./markdown.ts";
+import { commandTree } from "./reference/cli.ts";
+import { GENERATED_PAGES, regenerated } from "./reference/pages.ts";
+
+const root = fileURLToPath(new URL("../..", import.meta.url));
+const read = (file: string): string => readFileSync(path.join(root, file), "utf8");
+const exists = (file: string): boolean => existsSync(path.join(root, file));
+
+const files = ["README.md", "CHANGELOG.md", "docs", "proto", "src", "test"]
+  .flatMap((top) => filesUnder(root, top))
+  .filter((file) => /\.(md|proto|ts|mjs|cjs|txt)$/.test(file))
+  .filter((file) => !/^test\/(fixtures|docs)\/|\/generated\//.test(file));
+const pages = files.filter((file) => file.endsWith(".md"));
+const decisions = pages.filter((page) => /^docs\/decisions\/\d/.test(page));
+
+function resolved(page: string, target: string): string {
+  const [file = ""] = target.split("#");
+  return file === "" ? page : path.posix.join(path.posix.dirname(page), file);
+}
+
+/** What `find` finds in each file, with the file's name in front. */
+function findings(where: readonly string[], find: (text: string, file: string) => string[]) {
+  return where.flatMap((file) => find(read(file), file).map((what) => `${file}: ${what}`));
+}
+
+test("every link leads to a file, and to a heading of it if it names one", () => {
+  const isBroken = (page: string, target: string): boolean => {
+    const [file, anchor] = [resolved(page, target), target.split("#")[1]];
+    return !exists(file) || (anchor !== undefined && !anchors(read(file)).includes(anchor));
+  };
+  const broken = findings(pages, (text, page) =>
+    linkTargets(text).filter((target) => !/^https?:/.test(target) && isBroken(page, target)),
+  );
+  expect(broken).toEqual([]);
+});
+
+test("the README lists every page, and the index every decision record", () => {
+  const listed = ["README.md", "docs/decisions/README.md"].flatMap((page) =>
+    linkTargets(read(page)).map((target) => resolved(page, target)),
+  );
+  expect(pages.filter((page) => page.startsWith("docs/") && !listed.includes(page))).toEqual([]);
+});
+
+test("every source file and page that a page or comment names by its path exists", () => {
+  const named = /(?<![\w/.-])(?:docs|src|test)\/[\w/.-]+\.(?:md|ts|mjs|cjs)\b/g;
+  const prose = files.filter((file) => !/^test\/.*\.ts$/.test(file));
+  const missing = findings(prose, (text) => (text.match(named) ?? []).filter((to) => !exists(to)));
+  const map = read("docs/architecture.md").match(/(?<=`)(?!test\/)[\w/-]+\.(?:ts|md)(?=`)/g) ?? [];
+  expect([...missing, ...map.filter((file) => !exists(`src/${file}`))]).toEqual([]);
+});
+
+const specs = read("src/raft/SPEC.md") + read("src/machine/SPEC.md");
+const invariants = (prefix: string) => specs.match(new RegExp(`(?<=^- \\*\\*${prefix})\\d+`, "gm"));
+
+test.each([
+  ["law", "[Ll]aws? ", read("docs/guarantees.md").match(/(?<=^### Law )\d+$/gm)],
+  ["property", "[Pp]ropert(?:y|ies) ", read("docs/testing.md").match(/(?<=^\| )\d+(?= \|)/gm)],
+  ["decision", "[Dd]ecisions?[ /]", decisions.map((page) => path.basename(page).slice(0, 4))],
+  ["invariant R", "R", invariants("R")],
+  ["invariant MR", "MR", invariants("MR")],
+  ["invariant MS", "MS", invariants("MS")],
+])("every %s that is cited by number is stated", (_kind, prefix, stated) => {
+  const known = new Set(stated?.map(Number));
+  const cited = findings(files, (text) => citedNumbers(text, prefix).map(String));
+  expect(cited.length).toBeGreaterThan(10);
+  expect(cited.filter((one) => !known.has(Number(one.split(": ")[1])))).toEqual([]);
+});
+
+test.each(GENERATED_PAGES)("%s is as the code has it (if not: npm run fix)", (page) => {
+  expect(read(page)).toBe(regenerated(page, read(page)));
+});
+
+test("the pages use only commands, options, scripts and metrics that exist", () => {
+  const program = commandTree();
+  const { scripts } = JSON.parse(read("package.json")) as { scripts: object };
+  const metrics = new Set(read("docs/metrics.md").match(/(?<=^\| `)cadastre_\w+(?=` \| [cgh])/gm));
+  const unknown = findings(pages, (text) => [
+    ...unknownWords(text, program),
+    ...(text.match(/(?<=npm run )[\w:]+/g) ?? []).filter((name) => !Object.hasOwn(scripts, name)),
+    ...(text.match(/\bcadastre_\w+/g) ?? []).filter(
+      (name) => !metrics.has(name.replace(/_bucket$/, "")),
+    ),
+  ]);
+  expect(unknown).toEqual([]);
+});
+
+test("the configuration of a joining server loads", () => {
+  const block = codeBlocks(read("docs/operations.md")).find(({ body }) => body.includes("join:"));
+  const file = { name: "example", text: block?.body ?? "" };
+  expect(loadConfig({ file, env: {}, flags: {} })).toMatchObject({
+    value: { config: { server: { id: 4 }, cluster: { join: true } } },
+  });
+});
+
+test("the example of buckets prints what its comments say", () => {
+  const body = codeBlocks(read("docs/choosing-keys.md"))[0]?.body ?? "";
+  const program = body.replace("cadastre/keys", "./src/keys/index.ts");
+  const args = ["--import", "./test/typescript.mjs", "--input-type=module", "--eval", program];
+  const env = { ...process.env, FORCE_COLOR: "0" };
+  const printed = execFileSync(process.execPath, args, { cwd: root, env, encoding: "utf8" });
+  expect(printed.trimEnd().split("\n")).toEqual(body.match(/(?<=^console\.log.* \/\/ ).*/gm));
+});
