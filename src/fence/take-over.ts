@@ -101,7 +101,8 @@ export class TakeOver {
     if (highest > epoch) {
       return (
         `range ${rangeId} was granted under epoch ${epoch}, but epoch ${highest} was used ` +
-        "here before: the cluster has lost state, or this data belongs to another cluster"
+        "here before: the cluster has lost state, or this data belongs to another cluster; " +
+        "if the cluster was created anew, start this node with an empty data directory"
       );
     }
     const lowest = epochs.lowWater(keyspace, span);

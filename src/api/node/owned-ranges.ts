@@ -37,7 +37,10 @@ export interface NodeEvents {
   lost: [range: OwnedRange];
   /** Owned ranges were split or merged. No key changed its owner. */
   reshaped: [change: { readonly before: OwnedRange[]; readonly after: OwnedRange[] }];
-  /** A handler or listener failed, and the node keeps running. Default: `process.emitWarning`. */
+  /**
+   * A handler or listener failed, or the node gave up a range because it does not trust its data.
+   * The node keeps running. Default: `process.emitWarning`.
+   */
   warning: [error: Error];
   /** The last event. It has an error if the node did not stop by `leave` or `abandon`. */
   stopped: [error: Error | undefined];

@@ -27,6 +27,7 @@ import { Operations } from "./operations.ts";
 import { type NodeEvents, type OwnedRange, OwnedRanges } from "./owned-ranges.ts";
 
 /** With the wait for listeners, this fits the 30 s that Kubernetes allows after SIGTERM. */
+const UNTRUSTED_QUIET_MS = 10_000;
 const LEAVE_TIMEOUT_MS = 20_000;
 const LAST_LISTENERS_MS = 5_000;
 const IN_FLIGHT_MAX = 1_024;
@@ -52,6 +53,7 @@ export class StorageNode extends EventEmitter<NodeEvents> {
   readonly #unsubscribe: () => void;
   #stopping: Promise<void> | undefined;
   #failure: Error | undefined;
+  #untrustedAtMs = -Infinity;
 
   private constructor(parts: NodeParts) {
     super();
@@ -110,6 +112,7 @@ export class StorageNode extends EventEmitter<NodeEvents> {
         openSender: renewals?.openSender,
         onEvent: (event) => {
           ranges.onEvent(event);
+          if (event.kind === "refused" && node !== undefined) node.#onRefused(event);
           if (event.kind !== "stopped") return;
           stopping.abort();
           if (node !== undefined) node.#onSeatStopped(event);
@@ -184,6 +187,14 @@ export class StorageNode extends EventEmitter<NodeEvents> {
     const closed = this.seat.close({ release: false });
     this.#stopping ??= this.#stop(closed);
     return this.#stopping;
+  }
+
+  /** Only a person can fix an untrusted range. Many come at once, so one speaks for the others. */
+  #onRefused({ message, reason }: Extract<SeatEvent, { kind: "refused" }>): void {
+    const nowMs = this.#parts.host.clock.nowMs();
+    if (reason !== "UNTRUSTED" || nowMs - this.#untrustedAtMs < UNTRUSTED_QUIET_MS) return;
+    this.#untrustedAtMs = nowMs;
+    this.#warn(localError(reason, `storage node ${this.id} cannot serve a range: ${message}`));
   }
 
   #onSeatStopped({ message, reason }: Extract<SeatEvent, { kind: "stopped" }>): void {

@@ -244,6 +244,10 @@ export class LeaseModel {
       case "stageImport":
       case "commitImport":
       case "abortImport":
+      case "identifySessions":
+      case "fenceNode":
+      case "forgetNodes":
+      case "deleteKeyspace":
         return;
     }
   }

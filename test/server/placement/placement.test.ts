@@ -123,3 +123,17 @@ test("local data waits for its node, and a grant to another is rejected", async 
   await placed.join("a");
   await placed.until({ a: 6, b: 6 }, 1_000);
 });
+
+test("a node with the epochs of an earlier cluster says once why it serves nothing", async () => {
+  const placed = await Placed.with([]);
+  const epochs = { highWater: () => 1e6, lowWater: () => 1e6, remember: async () => {} };
+  const node = await placed.join("a", { epochs: epochs as never });
+  const warnings: string[] = [];
+  node.on("warning", ({ message }) => warnings.push(message));
+  await placed.pass(3_000);
+  expect(warnings).toHaveLength(1);
+  expect(warnings[0]).toMatch(
+    /^storage node a cannot serve.*another cluster.*empty data directory/,
+  );
+  expect([placed.counts(), await placed.reasons()]).toEqual([{}, ["noEligibleNode"]]);
+});
