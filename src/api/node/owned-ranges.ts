@@ -47,7 +47,7 @@ export interface NodeEvents {
 }
 
 export interface OwnedRangesParts {
-  readonly keyspaces: KnownKeyspaces;
+  readonly keyspaces: Pick<KnownKeyspaces, "refresh" | "whenFresh">;
   readonly timers: Timers;
   readonly stopped: AbortSignal;
   /** Calls the listeners and waits for them. Returns false if one failed. */

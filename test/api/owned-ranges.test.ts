@@ -1,0 +1,60 @@
+// Splits and merges that a node sees only in part, fed to the range tracker as the seat tells them.
+import { expect, test } from "vitest";
+import { OwnedRanges } from "../../src/api/node/owned-ranges.ts";
+import { bytesToUtf8, EMPTY_BYTES, utf8ToBytes } from "../../src/base/bytes.ts";
+import type { Span } from "../../src/base/span.ts";
+import type { EventRange, SeatEvent } from "../../src/fence/seat-events.ts";
+import { VirtualClock } from "../../src/testing/index.ts";
+
+/** "a-c" is the range from a to c. Its start serves as its id. */
+function range(text: string): EventRange {
+  const [start = "", end = ""] = text.split("-");
+  const span = { startKey: utf8ToBytes(start), endKey: utf8ToBytes(end) };
+  return { keyspace: "kv", rangeId: start, span, epoch: 5, group: 1 } as EventRange;
+}
+
+function spanText({ endKey = EMPTY_BYTES, startKey }: Span): string {
+  return `${bytesToUtf8(startKey)}-${bytesToUtf8(endKey)}`;
+}
+
+const held = (text: string): object => ({ kind: "held", ...range(text) });
+const reshaped = (before: string[], after: string[]): object => ({
+  kind: "reshaped",
+  before: before.map(range),
+  after: after.map(range),
+});
+
+test.each([
+  {
+    name: "the parts of a split that went elsewhere are lost",
+    events: [held("a-z"), reshaped(["a-z"], ["c-f"])],
+    told: ["acquired a-z", "lost a-c", "lost f-z", "reshaped"],
+    served: ["c-f"],
+  },
+  {
+    name: "a merge of served ranges that has to be accepted again loses nothing",
+    events: [held("a-m"), held("m-z"), reshaped(["a-m", "m-z"], ["a-z"]), held("a-z")],
+    told: ["acquired a-m", "acquired m-z", "reshaped"],
+    served: ["a-z"],
+  },
+  {
+    name: "a merge with a range that was not served yet is acquired as a whole",
+    events: [held("a-m"), reshaped(["a-m", "m-z"], ["a-z"]), held("a-z")],
+    told: ["acquired a-m", "lost a-m", "acquired a-z"],
+    served: ["a-z"],
+  },
+])("$name", async ({ events, served, told }) => {
+  const [timers, heard] = [new VirtualClock(), [] as string[]];
+  const ranges = new OwnedRanges({
+    keyspaces: { refresh: () => {}, whenFresh: () => Promise.resolve() },
+    timers,
+    stopped: new AbortController().signal,
+    notify: async (name, ...[about]) => {
+      heard.push(about !== undefined && "span" in about ? `${name} ${spanText(about.span)}` : name);
+      return true;
+    },
+  });
+  for (const event of events) ranges.onEvent(event as SeatEvent);
+  await timers.settle();
+  expect([heard, ranges.list().map(({ span }) => spanText(span))]).toEqual([told, served]);
+});
