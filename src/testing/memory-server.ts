@@ -91,6 +91,8 @@ export class MemoryServer {
       drain: this.#stopping.signal,
     });
     const onTick = (): void => this.#core.tick();
+    // A lone server has no leader to wait for, so we skip ahead to its first election.
+    for (let tick = 0; tick < CONFIG.raft.electionTimeoutTicksMax; tick++) onTick();
     this.#ticker = startTicker({ tickMs: CONFIG.raft.tickMs, clock, timers, onTick });
   }
 
