@@ -49,7 +49,7 @@ function registerTour(demo: Command, world: VerbWorld, context: CliContext): voi
   const tour = demo
     .command("tour")
     .description("Kill, add and drain storage nodes under load (exit 0: no write was lost).")
-    .option("--base-port <port>", "first of the 23 ports to use", parsePort, 7800)
+    .option("--base-port <port>", "first of 23 ports (default: as before, else 7800)", parsePort)
     .option("--data-dir <dir>", "data directory (default: a temporary one)")
     .action(async (options: TourOptions) => {
       const { runTour } = await import("../demo/tour/run-tour.ts");

@@ -76,7 +76,7 @@ export function settleMarker(
   return marker;
 }
 
-function readMarker(folder: string): Marker | undefined {
+export function readMarker(folder: string): Marker | undefined {
   const file = path.join(folder, MARKER_FILE);
   let text: string;
   try {

@@ -20,6 +20,10 @@ test("the demo narrates a kill, a join and a drain, and loses no write", async (
   );
   expect(demo.output()).toMatch(/Read back [1-9][\d,]* acknowledged writes: 0 lost\. 0 failed/);
   expect(readdirSync(folder)).toContain("tour-store");
+
+  const moved = start(BOOTSTRAP, ["demo", "--base-port", String(port + 1), "--data-dir", folder]);
+  expect((await moved.ended).code).toBe(2);
+  expect(moved.stderr()).toContain(`holds a cluster at port ${port}`);
 }, 300_000);
 
 test("a port that is taken ends the demo with one line, and its folder is removed", async () => {

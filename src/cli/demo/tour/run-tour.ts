@@ -1,13 +1,14 @@
 // `cadastre demo tour`: a cluster, storage nodes and a load, all real processes on this machine.
 // It kills a node, adds one and drains one, and says what the clients saw of each step.
-import { mkdtempSync, rmSync } from "node:fs";
+import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { type Cadastre, connect } from "../../../index.ts";
 import type { CliContext } from "../../context.ts";
 import { readClusterFile } from "../../dev/cluster-file.ts";
-import { CliError } from "../../failure.ts";
+import { readMarker } from "../../dev/folder.ts";
+import { CliError, usageError } from "../../failure.ts";
 import { durationToText } from "../../render/duration.ts";
 import { countText } from "../../render/table.ts";
 import type { VerbWorld } from "../../verb-world.ts";
@@ -16,6 +17,8 @@ import { Fleet } from "./fleet.ts";
 import { Writers } from "./writers.ts";
 
 const KEYSPACE = "tour";
+/** Away from the ports of `cadastre dev`, which may be running too. */
+const BASE_PORT = 7800;
 const PARTITIONS = 24;
 const LEASE_MS = 3_000;
 /** The first server takes three ports, and the second begins ten after the first. */
@@ -24,7 +27,7 @@ const FLEET_PORT_OFFSET = 3;
 const AFTER_STEP_MS = 1_500;
 
 export interface TourOptions {
-  readonly basePort: number;
+  readonly basePort?: number | undefined;
   /** Default: a temporary folder that is removed at the end. */
   readonly dataDir?: string | undefined;
 }
@@ -41,10 +44,9 @@ interface Stage {
 export async function runTour(
   world: VerbWorld,
   context: CliContext,
-  { basePort, dataDir }: TourOptions,
+  options: TourOptions,
 ): Promise<void> {
-  const interrupt = world.catchInterrupt();
-  const { signal } = interrupt;
+  const { dataDir } = options;
   const say = (line: string): void => {
     if (context.options.output !== "json") context.stdout.write(`${line}\n`);
   };
@@ -52,6 +54,9 @@ export async function runTour(
     dataDir === undefined
       ? mkdtempSync(path.join(tmpdir(), "cadastre-tour-"))
       : path.resolve(context.cwd, dataDir);
+  const basePort = basePortOf(folder, options.basePort);
+  const interrupt = world.catchInterrupt();
+  const { signal } = interrupt;
   const cluster = new Child("the cluster", [
     "dev",
     `--data-dir=${folder}`,
@@ -84,6 +89,16 @@ export async function runTour(
     if (dataDir === undefined) rmSync(folder, { recursive: true, force: true });
     interrupt.dispose();
   }
+}
+
+/** Servers that have run keep each other's addresses, so they cannot all move to new ports. */
+function basePortOf(folder: string, wanted: number | undefined): number {
+  const kept = existsSync(path.join(folder, "s1")) ? readMarker(folder)?.basePort : undefined;
+  if (kept === undefined || (wanted ?? kept) === kept) return wanted ?? kept ?? BASE_PORT;
+  throw usageError(
+    `${folder} holds a cluster at port ${kept}, not ${wanted}`,
+    "leave out --base-port, or give another --data-dir",
+  );
 }
 
 async function play(stage: Stage): Promise<void> {
