@@ -55,5 +55,5 @@ export function revisionToEpoch(revision: Revision): Epoch {
   return revision as number as Epoch;
 }
 
-/** The group that holds the cluster's own records (DESIGN 1). */
+/** The group that holds the cluster's own records. */
 export const ROOT_GROUP = 0 as GroupId;

@@ -3,8 +3,8 @@
  * or one broke.
  *
  * Every attempt has a channel of its own, closed with it. So no attempt inherits a backoff or a
- * connection that hangs: grpc-js waits for ever for a listener that accepts and stays silent
- * (research: grpc-js facts), and the attempt's timer ends that by cutting the channel.
+ * connection that hangs: grpc-js waits for ever for a listener that accepts and stays silent,
+ * and the attempt's timer ends that by cutting the channel.
  */
 
 import { DialAttempt } from "./dial-attempt.ts";

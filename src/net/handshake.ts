@@ -1,7 +1,7 @@
 /**
  * Who may talk to whom: the checks of a Hello and of a forwarded call, before anything else is
  * looked at. A foreign cluster, another server under a known address, or an unknown peer is refused
- * by name (research: the cluster-id mismatches of etcd).
+ * by name.
  */
 
 import { status } from "@grpc/grpc-js";

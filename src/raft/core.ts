@@ -1,9 +1,9 @@
 /**
  * The consensus core of one replica: `step(input)` gives the Output to carry out.
  *
- * Synchronous and total: no IO, clock, randomness or promise inside. A failed assertion is a bug
- * (STYLE 5); whatever peers and clients can cause has an answer. Peers are authenticated and their
- * messages checked at the wire; one that breaks the protocol itself stops us by an assertion.
+ * Synchronous and total: no IO, clock, randomness or promise inside. A failed assertion is a bug;
+ * whatever peers and clients can cause has an answer. Peers are trusted, not authenticated. Their
+ * messages are checked at the wire; one that breaks the protocol itself stops us by an assertion.
  * SPEC.md lists the invariants, invariants.ts checks them.
  */
 

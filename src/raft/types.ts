@@ -1,7 +1,7 @@
 /**
  * What a replica's log holds and what it must remember: entries and hard state.
  *
- * Sources: Raft (extended version) Figure 2; DESIGN laws 2 and 7.
+ * Sources: Raft (extended version) Figure 2; laws 2 and 7.
  */
 
 import type { Bytes } from "../base/bytes.ts";

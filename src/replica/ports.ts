@@ -20,7 +20,7 @@ export interface Timers {
   after(delayMs: number, run: () => void): () => void;
   /**
    * Runs after everything that is already readable from sockets was read: a due timer can
-   * otherwise overtake a heartbeat that lies in a socket (research: a stalled event loop).
+   * otherwise overtake a heartbeat that lies in a socket after the event loop has stalled.
    */
   afterReading(run: () => void): void;
   /** Runs soon, after the present callback, before timers. Many inputs, one flush. */

@@ -1,7 +1,7 @@
 /**
  * Ticks for all groups of a server. A tick that comes late counts once, and each runs only after
  * the sockets were read: a stalled loop must not stand for election against a leader whose
- * heartbeats lie unread (research: a due timer can beat a heartbeat already in the socket).
+ * heartbeats lie unread (a due timer can beat a heartbeat already in the socket).
  */
 
 import type { Clock, Timers } from "./ports.ts";

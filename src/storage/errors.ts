@@ -1,6 +1,6 @@
 /**
  * What can go wrong with a server's durable log: one error type, its codes, and the translation of
- * everything that LevelDB and the file system throw (STYLE 5, failure of the world).
+ * everything that LevelDB and the file system throw.
  *
  * The message is one line: what happened, where, and what to do about it. Codes decide, texts are
  * for people; LevelDB has one code for all system errors, so a full disk is told by asking the

@@ -7,7 +7,7 @@
  *   4. when all that is on disk the next starts, and only then are its steps' callbacks run.
  *
  * A rejected write ends it all: LevelDB does not remember a failed append, so a later write could
- * be dropped at the next open (research, fact 3). onFatal is called once, and nothing is taken on.
+ * be dropped at the next open (docs/testing.md). onFatal is called once, and nothing is taken on.
  */
 
 import { assert, defined } from "../base/assert.ts";

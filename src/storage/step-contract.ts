@@ -1,7 +1,7 @@
 /**
  * What every step must respect, whichever store keeps it: the rules of Raft that a log can check.
  *
- * A violation is a bug of the caller and stops the process before anything is written (STYLE 5).
+ * A violation is a bug of the caller and stops the process before anything is written.
  */
 
 import { assert } from "../base/assert.ts";

@@ -52,7 +52,7 @@ test("a client that has seen nothing of a group reads a revision before it makes
   expect(network.callsOf("getStatus")).toHaveLength(2);
 });
 
-test("the id is the same over every retry of a call (B32)", async () => {
+test("the id is the same over every retry of a call", async () => {
   const network = new FakeNetwork();
   const answers: Answer[] = [refuse("UNCERTAIN"), refuse("TRANSIENT"), refuse("OVERLOADED")];
   network.serve(ADDRESSES, (method) =>
@@ -167,7 +167,7 @@ test("defineRanges finds the keyspace's group first, and says when there is no s
 
 const KEY = utf8ToBytes("x");
 
-test("an answer older than what was seen of its group is not taken for the present (law 19, B29)", async () => {
+test("an answer older than what was seen of its group is not taken for the present (law 19)", async () => {
   const network = new FakeNetwork();
   const revisions = [50, 49, 51];
   network.serve(ADDRESSES, () => answer({ revision: revisions.shift() }));

@@ -67,7 +67,7 @@ test("a delay is also told in whole seconds, rounded up", () => {
   expect(headers["retry-after"]).toBe("1");
 });
 
-test("a descriptor with an epoch of 2^53 or a broken part is left out, the rest is kept (B37)", () => {
+test("a descriptor with an epoch of 2^53 or a broken part is left out, the rest is kept", () => {
   const { descriptor: present } = record({ epoch: 5, node: "n1" });
   const { body } = refusalToHttp(refusal("NOT_OWNER", { descriptors: [present] }));
   const changes = [

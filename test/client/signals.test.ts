@@ -13,7 +13,7 @@ const USED: UsedMapping = {
 };
 const NEWER = record({ id: "r2", epoch: 11, node: "n2", start: "g", end: "m" }).descriptor;
 
-/** DESIGN's table, spelt out: nothing is derived from the code under test. */
+/** The table of errors.proto, spelt out: nothing is derived from the code under test. */
 const PRESCRIBED: Partial<Record<Reason, NextStep["kind"]>> = {
   NOT_OWNER: "follow",
   STALE_EPOCH: "refresh",
@@ -62,7 +62,7 @@ test("a redirect is followed to the child of a split that holds the key", () => 
   expect(step).toEqual({ kind: "follow", descriptor: NEWER });
 });
 
-test("a redirect that is not newer comes from a node that is behind (B29)", () => {
+test("a redirect that is not newer comes from a node that is behind", () => {
   const older = record({ epoch: 7, node: "n3" }).descriptor;
   const asOld = { ...USED.descriptor, owner: older.owner };
   for (const descriptor of [older, asOld]) {

@@ -103,7 +103,7 @@ test("a snapshot that was cut off half way is thrown away and begun again", asyn
   watch.stop();
 });
 
-test("a revision that was cut is delivered in one piece, or not at all (B19)", async () => {
+test("a revision that was cut is delivered in one piece, or not at all", async () => {
   const network = new FakeNetwork();
   const cut = { continues: true, resumeToken: undefined };
   serveStreams(network, [
@@ -130,7 +130,7 @@ test("a revision that was cut is delivered in one piece, or not at all (B19)", a
   watch.stop();
 });
 
-test("a stream that is silent for ten seconds is dead, and one that sends progress is not (B22)", async () => {
+test("a stream that is silent for ten seconds is dead, and one that sends progress is not", async () => {
   const network = new FakeNetwork();
   serveStreams(network, [[snapshotFrame(10, [])], [progressFrame(20)]]);
   const interruptions: string[] = [];
@@ -186,7 +186,7 @@ test("changes before the snapshot that was asked for end the stream", async () =
   watch.stop();
 });
 
-test("COMPACTED starts over with a marked snapshot, or is thrown, as the caller asked (B23)", async () => {
+test("COMPACTED starts over with a marked snapshot, or is thrown, as the caller asked", async () => {
   const network = new FakeNetwork();
   serveStreams(network, [
     [snapshotFrame(10, []), refusal("TRANSIENT")],
@@ -263,7 +263,7 @@ test("a frame of another cluster ends the watch by name", async () => {
   expect(await errorOf(follow(network).ended)).toMatchObject({ reason: "CLUSTER_MISMATCH" });
 });
 
-test("while no server can serve a watch, attempts come with growing, jittered pauses (B31)", async () => {
+test("while no server can serve a watch, attempts come with growing, jittered pauses", async () => {
   const network = new FakeNetwork();
   serveStreams(
     network,

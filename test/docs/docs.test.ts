@@ -76,6 +76,11 @@ test.each([
   expect(cited.filter((one) => !known.has(Number(one.split(": ")[1])))).toEqual([]);
 });
 
+test("nothing cites a document that is not in the repository", () => {
+  const outside = /\b(?:DESIGN|STYLE|BUG-CASES|VOICE)\b|\(research\b|\bB\d\d\b/g;
+  expect(findings(files, (text) => text.match(outside) ?? [])).toEqual([]);
+});
+
 test.each(GENERATED_PAGES)("%s is as the code has it (if not: npm run fix)", (page) => {
   expect(read(page)).toBe(regenerated(page, read(page)));
 });

@@ -37,7 +37,7 @@ async function machine(): Promise<{
   return { directory, seat, wall, isAdmitted };
 }
 
-test("the first write after a suspension that outlasted the lease is refused (B02)", async () => {
+test("the first write after a suspension that outlasted the lease is refused", async () => {
   const { directory, isAdmitted, wall } = await machine();
   // The monotonic clock stood still, and so did every timer.
   wall.stepMs += 10_000;
@@ -46,7 +46,7 @@ test("the first write after a suspension that outlasted the lease is refused (B0
   expect(isAdmitted()).toBe(true);
 });
 
-test("a wall clock that is set back or forward never makes a lease longer (B02)", async () => {
+test("a wall clock that is set back or forward never makes a lease longer", async () => {
   for (const stepMs of [-HOUR_MS, HOUR_MS]) {
     const { directory, isAdmitted, seat, wall } = await machine();
     const before = seat.holds()[0]?.remainingMs ?? 0;

@@ -108,7 +108,7 @@ test("a directory that can't be asked leaves it at TRANSIENT, and is asked again
   expect(seen).toContain("INVALID");
 });
 
-test("a guard that is behind says so, and has its watch begun anew until it knows (B08)", async () => {
+test("a guard that is behind says so, and has its watch begun anew until it knows", async () => {
   const { directory, seat } = await holding();
   const [stuck] = directory.network.addressesOf("watch");
   if (stuck === undefined) throw new Error("a seat watches");

@@ -343,7 +343,7 @@ test("accepted and extended, in either order, make a granted range held", () => 
   }
 });
 
-test("the deadline counts from the first send, less the clocks' error and the guard (law 10, B03)", () => {
+test("the deadline counts from the first send, less the clocks' error and the guard (law 10)", () => {
   const deadlineMs = deadlineOf(ms(1_000), LEASE_MS);
   expect(deadlineMs).toBeCloseTo(1_000 + (LEASE_MS * 0.99) / 1.01 - GUARD_MS, 6);
   // An answer after a whole lease grants nothing.

@@ -109,7 +109,7 @@ test("a view of the future extends nothing", async () => {
 
 test.each([
   ["over the deadline revives nothing", 0.6, 0],
-  ["nearly to the deadline counts from its sending at the owner (B03)", 0.45, 1],
+  ["nearly to the deadline counts from its sending at the owner", 0.45, 1],
 ])("a renewal that is held before it is forwarded %s", async (_what, share, there) => {
   const { kept, renew } = await lagging();
   expect(await renew({ heldMs: share * LEASE_MS })).toBe(true);

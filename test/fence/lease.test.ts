@@ -56,7 +56,7 @@ test("a renewal extends all that was held at as_of, counted from its first send"
   expect(bench.keeper.hold("r1")?.deadlineMs).toBe(deadlineOf(ms(500), 10_000));
 });
 
-test("an answer that comes after the whole lease makes nothing servable (B03)", () => {
+test("an answer that comes after the whole lease makes nothing servable", () => {
   const bench = holding(10, R1);
   const sent = sentBy(bench);
   bench.at(10_000);

@@ -63,7 +63,7 @@ test("a steady seat renews by its keyspace's interval and holds on with one epoc
 });
 
 test.each([0, 400, 800, 1_150])(
-  "B33 (a): a lease of 4 s outlives an election of 1.5 s that begins %i ms after a renewal",
+  "a lease of 4 s outlives an election of 1.5 s that begins %i ms after a renewal",
   async (afterMs) => {
     const directory = new FakeDirectory();
     directory.model.leaseMs = 4_000;
@@ -82,7 +82,7 @@ test.each([0, 400, 800, 1_150])(
   },
 );
 
-test("B33 (b): a renewal's attempts are shorter than a third of the lease and change servers", async () => {
+test("a renewal's attempts are shorter than a third of the lease and change servers", async () => {
   const { directory, seat } = await holding();
   const last = directory.network.addressesOf("renew").at(-1) ?? "";
   directory.cut([last]);
@@ -110,7 +110,7 @@ test("a directory that answers after half an interval is not too slow to renew w
   expect(directory.kinds()).not.toContain("expired");
 });
 
-test("B33 (c): with every server silent the loss is decided here, once, at the local deadline", async () => {
+test("with every server silent the loss is decided here, once, at the local deadline", async () => {
   const { directory, seat } = await holding();
   const oldEpoch = seat.holds()[0]?.epoch ?? 0;
   const lastSentMs = directory.network.callsOf("renew").at(-1)?.atMs ?? 0;
@@ -552,7 +552,7 @@ test("guards answer by the contract's table", async () => {
   expect(admitted.ok && admitted.value.assertStillHeld().ok).toBe(false);
 });
 
-test("an owner remembers its epochs without the directory, and without a hold (B06)", async () => {
+test("an owner remembers its epochs without the directory, and without a hold", async () => {
   const directory = new FakeDirectory();
   const epochs = new MemoryEpochs();
   await epochs.remember([{ keyspace: "k", span: span("", "m"), epoch: epoch(30) }]);

@@ -111,7 +111,7 @@ test("a process that has not renewed yet gives up nothing: another may hold it (
   expect(reports(directory)).toHaveLength(1);
 });
 
-test("a node that lost its memory refuses everything until it is granted something (B06)", async () => {
+test("a node that lost its memory refuses everything until it is granted something", async () => {
   const directory = new FakeDirectory();
   directory.model.revision = 100;
   const seat = await directory.seat();

@@ -51,7 +51,7 @@ test.each<[string, DecideBounds, [string, object]]>([
   expect(decideBounds).toHaveBeenCalledOnce();
 });
 
-test("a key at which the range can't be split becomes a refusal (B25)", async () => {
+test("a key at which the range can't be split becomes a refusal", async () => {
   const { directory } = await holding();
   directory.override = (method) => (method === "splitRange" ? refuse("INVALID") : undefined);
   const sent = await wish(directory, WISHED);

@@ -53,7 +53,7 @@ test("different spans have different texts", () => {
   );
 });
 
-test("-inf on the left and +inf on the right are open sides (B38)", () => {
+test("-inf on the left and +inf on the right are open sides", () => {
   expect(textToSpan("-inf..+inf")).toEqual({ ok: true, value: WHOLE_SPAN });
   expect(textToSpan("0x..b")).toEqual({
     ok: true,
@@ -79,6 +79,6 @@ test.each([
     String.raw`end of the span: -inf is an open bound; the key of these letters is \x2dinf`,
   ],
   ["a..0x6", "end of the span: after 0x an even number of hex digits must follow"],
-])("the span %j is refused: %s (B38)", (text, error) => {
+])("the span %j is refused: %s", (text, error) => {
   expect(textToSpan(text)).toEqual({ ok: false, error });
 });

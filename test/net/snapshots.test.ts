@@ -116,7 +116,7 @@ test("snapshots leave at the configured rate, whatever the link could carry", as
   expect(two.network.snapshotStats().sentBytes).toBe(3_000_004);
 });
 
-test("a server of another cluster is refused by name (B14 c)", async () => {
+test("a server of another cluster is refused by name", async () => {
   const store = new MemorySnapshotStore();
   const two = await startServer({ self: 2, peers: { 1: "127.0.0.1:1" }, snapshots: store });
   await publishBytes(store, nameAt(9), 100);

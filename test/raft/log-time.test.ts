@@ -39,13 +39,13 @@ test("within one tick it advances by two tick intervals at most (law 7)", () => 
   expect(readAt(clock, 9_010)).toBe(2 * TICK_MS + 10);
 });
 
-test("a clock that goes back adds nothing, and counts on from there (law 7, B02)", () => {
+test("a clock that goes back adds nothing, and counts on from there (law 7)", () => {
   const clock = clockAt(500, 1_000);
   expect(readAt(clock, 200)).toBe(500);
   expect(readAt(clock, 230)).toBe(530);
 });
 
-test("log time never decreases, and never outruns its ticks (law 7, B02)", () => {
+test("log time never decreases, and never outruns its ticks (law 7)", () => {
   const step = fc.record({
     nowMs: fc.double({ min: 0, max: 1e7, noNaN: true }),
     tick: fc.boolean(),

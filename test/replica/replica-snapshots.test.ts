@@ -276,7 +276,7 @@ test("proposals that an installed snapshot covers end as unknown, later ones wai
   expect(proposals[2]?.value).toMatchObject({ outcome: "notApplied", reason: "leaderChanged" });
 });
 
-test("a snapshot that the log has overtaken meanwhile is dropped with its file (B13 a)", async () => {
+test("a snapshot that the log has overtaken meanwhile is dropped with its file", async () => {
   const lone = await follower(3);
   await publish(lone.peerSnapshots, machineAt(GROUP, 20), at(20));
   const gate = new Gate(lone.snapshotStore, "read");
@@ -376,7 +376,7 @@ test("entries from the next leader make a fetch from the former needless", async
 test.each([
   ["before its step is durable: the old state", 0, 3, 0],
   ["when its step is durable and nobody was told: the new state", 1, 20, 20],
-])("a crash in the middle of an install, %s (B13 b)", async (_what, kept, applied, snapshot) => {
+])("a crash in the middle of an install, %s", async (_what, kept, applied, snapshot) => {
   const before = await follower(3);
   await publish(before.peerSnapshots, machineAt(GROUP, 20), at(20));
   await offer(before, 20);
@@ -392,7 +392,7 @@ test.each([
   expect(stateOf(after.machine)).toEqual(stateOf(machineAt(GROUP, applied)));
 });
 
-test("a stop halfway through a transfer keeps what came, and the next process goes on (B13 c)", async () => {
+test("a stop halfway through a transfer keeps what came, and the next process goes on", async () => {
   const before = await follower(3);
   await publish(before.peerSnapshots, machineAt(GROUP, 40), at(40));
   await offer(before, 40);

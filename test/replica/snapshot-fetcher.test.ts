@@ -120,7 +120,7 @@ test("an offer is fetched once, decoded beside the live machine, and handed to t
   expect([fixture.told, fetcher.stats.installed]).toEqual([["decoding"], 1]);
 });
 
-test("what the core has no use for is dropped with its file (B13)", async () => {
+test("what the core has no use for is dropped with its file", async () => {
   const fixture = new Fixture();
   await fixture.publish(7);
   fixture.offer(7);
@@ -187,7 +187,7 @@ test("pauses grow while a fetch fails again and again, and only the first is wor
   expect(logger.lines).toEqual(["warn snapshotFetchFailed"]);
 });
 
-test("a restarted process keeps what its predecessor received (B13 b, c)", async () => {
+test("a restarted process keeps what its predecessor received", async () => {
   const before = new Fixture();
   await before.publish(20);
   before.offer(20);
@@ -317,7 +317,7 @@ test("a fetch that is no longer offered is given up", async () => {
   expect(fixture.fetchedAt).toEqual([20]);
 });
 
-test("a fetch that the log has overtaken is given up (B13 a)", async () => {
+test("a fetch that the log has overtaken is given up", async () => {
   const fixture = new Fixture();
   await fixture.publish(20);
   fixture.offer(20);

@@ -91,7 +91,7 @@ test("a keyspace is NOT_FOUND until it is made, and can be watched at once then"
   expect(await pull(cluster, watch({ keyspace: "late" }))).toMatchObject({ ranges: [{}, {}] });
 });
 
-test("a relay that hears nothing ends its watches, takes none, and recovers (B22)", async () => {
+test("a relay that hears nothing ends its watches, takes none, and recovers", async () => {
   const { cluster, relay, watch } = await relayed();
   const stream = watch();
   const { resumeToken } = await pull(cluster, stream);

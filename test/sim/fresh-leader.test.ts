@@ -42,7 +42,7 @@ function roleAt(cluster: VirtualCluster, id: ServerId): { leads: boolean; isRead
   return { leads: core?.role === "leader", isReady: core?.isLeaderReady === true };
 }
 
-test("a new leader answers no read before it knows what is committed (B11, Ongaro §6.4)", async () => {
+test("a new leader answers no read before it knows what is committed (Ongaro §6.4)", async () => {
   for (const seed of [1, 2, 3]) {
     const cluster = await clusterWith([], { seed, peerDelayMs: 20 });
     const leader = await cluster.leader(SHARD);

@@ -1,4 +1,4 @@
-// Leases across a change of leaders. B01: a renewal that was acknowledged just before the leader
+// Leases across a change of leaders. A renewal that was acknowledged just before the leader
 // died counts at the next one. Whole servers and real clients on virtual time.
 import { expect, test } from "vitest";
 import type { Client } from "../../src/client/client.ts";
@@ -140,11 +140,11 @@ async function runCase(seed: number, renewsAgain: boolean): Promise<void> {
   expect(now.epoch).toBeGreaterThan(granted.epoch);
 }
 
-test("B01: what a dead leader has acknowledged counts: nobody else is granted before s + D", async () => {
+test("what a dead leader has acknowledged counts: nobody else is granted before s + D", async () => {
   for (let seed = 1; seed <= 5; seed++) await runCase(seed, false);
 }, 60_000);
 
-test("B01: an owner that renews in time through the next leader keeps its epoch", async () => {
+test("an owner that renews in time through the next leader keeps its epoch", async () => {
   for (let seed = 1; seed <= 5; seed++) await runCase(seed, true);
 }, 60_000);
 

@@ -1,4 +1,4 @@
-// B32: the reply was lost, not the operation. Whole servers and real clients on virtual time: every
+// The reply was lost, not the operation. Whole servers and real clients on virtual time: every
 // mutation that carries a request id is applied once, whatever becomes of its answers (law 5). One
 // without an id is not to be had: the library makes one, and the wire refuses its absence by name
 // (test/wire/bounds.test.ts).
@@ -247,8 +247,8 @@ function suite<A extends Mutated>(method: string, mutation: Mutation<A>): void {
   });
 }
 
-describe("B32: grant", () => suite("grant", grant));
-describe("B32: withdrawSuccessor", () => suite("withdrawSuccessor", withdrawSuccessor));
-describe("B32: defineRanges", () => suite("defineRanges", defineRanges));
-describe("B32: createKeyspace", () => suite("createKeyspace", createKeyspace));
-describe("B32: register", () => suite("register", register));
+describe("a lost reply to grant", () => suite("grant", grant));
+describe("a lost reply to withdrawSuccessor", () => suite("withdrawSuccessor", withdrawSuccessor));
+describe("a lost reply to defineRanges", () => suite("defineRanges", defineRanges));
+describe("a lost reply to createKeyspace", () => suite("createKeyspace", createKeyspace));
+describe("a lost reply to register", () => suite("register", register));

@@ -1,5 +1,5 @@
 /**
- * How checkers complain: with the number of the property (research, section 7) that was broken.
+ * How checkers complain: with the number of the property (docs/testing.md) that was broken.
  */
 
 /** A property that does not hold. */

@@ -1,4 +1,4 @@
-// B09 (b): leaders that die and are back before anybody has missed them. Whole servers on virtual
+// Leaders that die and are back before anybody has missed them. Whole servers on virtual
 // time; what a leader had not synced is gone, and its indexes are free for other entries.
 import { expect, test } from "vitest";
 import type { ServerId } from "../../src/base/brands.ts";
@@ -56,7 +56,7 @@ async function pass(cluster: VirtualCluster, ms: number, seen: Seen): Promise<vo
   }
 }
 
-test("a leader that is back at once leads only in a new term, and no index has two entries of one (B09 b)", async () => {
+test("a leader that is back at once leads only in a new term, and no index has two entries of one", async () => {
   const prng = Prng.fromSeed(9);
   const cluster = await clusterWith([], { seed: 9, peerDelayMs: 2 });
   const seen = new Seen();

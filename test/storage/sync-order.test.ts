@@ -127,7 +127,7 @@ async function withLeader(run: (trio: Trio) => Promise<void>): Promise<void> {
   });
 }
 
-test("a granted vote is preceded by a sync, the candidate's own included (B10, §5.2)", async () => {
+test("a granted vote is preceded by a sync, the candidate's own included (§5.2)", async () => {
   await withLeader(async (trio) => {
     const votes = trio.places(/^\d sends vote to 1/);
     expect(votes.length).toBeGreaterThan(0);
@@ -143,7 +143,7 @@ test("a granted vote is preceded by a sync, the candidate's own included (B10, �
   });
 });
 
-test("a sync on a majority lies between the append and the client's reply (B10, §5.3)", async () => {
+test("a sync on a majority lies between the append and the client's reply (§5.3)", async () => {
   await withLeader(async (trio) => {
     const start = trio.events.length;
     trio.host(1).propose("command");

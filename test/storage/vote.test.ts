@@ -67,7 +67,7 @@ async function grantTwice(dir: string, disk: CrashingDisk): Promise<HardState> {
   return told;
 }
 
-test("a vote that a crash interrupts is the old pair or the new one, and given once (B09, §5.2)", async () => {
+test("a vote that a crash interrupts is the old pair or the new one, and given once (§5.2)", async () => {
   const points = await withTempDir(async (dir) => {
     const disk = new CrashingDisk(dir);
     expect(await grantTwice(dir, disk)).toEqual(hardStateOf(4, 2));
@@ -104,7 +104,7 @@ async function crashWhileGranting(at: CrashAt): Promise<void> {
   });
 }
 
-test("a granted vote leaves when the log store and the second record have it, not before (B10)", async () => {
+test("a granted vote leaves when the log store and the second record have it, not before", async () => {
   await withTempDir(async (dir) => {
     await createStore(dir, [replicaOf(0)]);
     const disk = new CrashingDisk(dir);

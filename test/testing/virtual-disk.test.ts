@@ -66,7 +66,7 @@ describeLogStore("the log store on a simulated disk", async (replicas) => {
   };
 });
 
-// ---- What the research says of LevelDB, on the bare disk
+// ---- What docs/testing.md says of LevelDB, on the bare disk
 
 interface Bench {
   readonly clock: VirtualClock;

@@ -239,7 +239,7 @@ const OWNERSHIP: readonly Case[] = [
   ["refuseBounds", { why: "w".repeat(257) }, "why"],
 ];
 
-/** BUG-CASES B39 in milliseconds: zero is a default, everything else is taken or refused. */
+/** Lease terms in milliseconds: zero is a default, everything else is taken or refused. */
 const DURATIONS: readonly Case[] = [
   ...["createKeyspace", "updateKeyspace"].flatMap((method): Case[] => [
     ...[1, 1_499, 600_001, 86_400_000, 4_294_967_295, -1].map((leaseDurationMs): Case => [

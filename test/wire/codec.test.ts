@@ -32,7 +32,7 @@ test.each([...NOT_COUNTS, 2 ** 32, 2 ** 32 - 1])(
   },
 );
 
-test("every safe integer passes a 64-bit field exactly, and no other number does (B37)", () => {
+test("every safe integer passes a 64-bit field exactly, and no other number does", () => {
   const codec = uint64();
   fc.assert(
     fc.property(fc.maxSafeNat(), (value) => {
@@ -48,7 +48,7 @@ test("every safe integer passes a 64-bit field exactly, and no other number does
   );
 });
 
-test("two epochs next to each other below 2^53 stay distinct and ordered (B37)", () => {
+test("two epochs next to each other below 2^53 stay distinct and ordered", () => {
   const largest = Number.MAX_SAFE_INTEGER as Epoch;
   const ranges = [largest - 1, largest].map((epoch) => ({
     rangeId: "r",

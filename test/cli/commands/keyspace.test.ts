@@ -64,7 +64,7 @@ test.each([
   [["--split-at", "g", "--split-file", "f"], "--split-"],
   [["--split-file", "missing"], "--split-file"],
   [["--split-at", "x".repeat(4_097)], "--split-at"],
-])("%j is refused before anything is sent, naming the option (B39)", async (options, flag) => {
+])("%j is refused before anything is sent, naming the option", async (options, flag) => {
   const fake = new FakeDirectory();
   const run = await runVerb(fake, ["keyspace", "create", "demo", ...options]);
   expect(run).toMatchObject({ exit: 2, out: "" });
@@ -73,7 +73,7 @@ test.each([
   expect(fake.calls).toEqual([]);
 });
 
-test("the shortest and the longest lease are accepted (B39)", async () => {
+test("the shortest and the longest lease are accepted", async () => {
   for (const [name, lease, ms] of [
     ["a", "1500ms", 1_500],
     ["b", "10m", 600_000],
@@ -86,7 +86,7 @@ test("the shortest and the longest lease are accepted (B39)", async () => {
   }
 });
 
-test("lease terms are changed together, the interval by default to a third (B39)", async () => {
+test("lease terms are changed together, the interval by default to a third", async () => {
   const fake = new FakeDirectory();
   fake.addKeyspace("demo");
   const update = ["keyspace", "update", "demo"];

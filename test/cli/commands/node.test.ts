@@ -254,7 +254,7 @@ test.each([
   [["run", "n1", "--data-dir", "d", "--label", "a=1", "--label", "a=2"], "twice"],
   [["run", "n1", "--data-dir", "d", "--capacity", "NaN"], "--capacity"],
   [["run", "n1", "--data-dir", "d", "--capacity=-5"], "--capacity"],
-])("%j is refused before anything is opened (B40)", async (argv, named) => {
+])("%j is refused before anything is opened", async (argv, named) => {
   const run = await runVerb(new FakeDirectory(), ["node", ...argv]);
   expect(run).toMatchObject({ exit: 2, out: "" });
   expect(run.err).toContain(named);

@@ -97,7 +97,7 @@ test("filters: by owner, unowned, and by a span of tokens", async () => {
 });
 
 test.each(["m..g", "g..g", "g", "a..b..c", "..-inf"])(
-  "the span %s is refused before anything is sent (B38)",
+  "the span %s is refused before anything is sent",
   async (span) => {
     const fake = demo();
     const run = await runVerb(fake, ["range", "list", "demo", "--span", span]);

@@ -40,7 +40,7 @@ test("an unowned key says so, and for whom the range is meant; exit 4", async ()
   expect(intended.out).toContain("owner     UNOWNED, intended for n7\n");
 });
 
-test("a key equal to a boundary belongs to the right-hand range, the empty key to the first (B38)", async () => {
+test("a key equal to a boundary belongs to the right-hand range, the empty key to the first", async () => {
   const at = (run: { json(): unknown }): unknown => run.json();
   const boundary = await runVerb(demo(), ["route", "g", "-o", "json"]);
   expect(at(boundary)).toMatchObject({ range: { start: { utf8: "g", hex: "67" } } });
@@ -48,7 +48,7 @@ test("a key equal to a boundary belongs to the right-hand range, the empty key t
   expect(at(empty)).toMatchObject({ range: { start: null } });
 });
 
-test("JSON has 64-bit numbers as strings, open ends and absent owners as null (B37)", async () => {
+test("JSON has 64-bit numbers as strings, open ends and absent owners as null", async () => {
   const run = await runVerb(demo(), ["route", "zz", "-o", "json"]);
   expect(run.json()).toEqual({
     range: {

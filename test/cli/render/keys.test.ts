@@ -18,7 +18,7 @@ test("a key of a hash keyspace that is no token is shown as it is", () => {
   expect(spanText({ startKey: utf8ToBytes("ab"), endKey: undefined }, "hash")).toBe("[ab, +inf)");
 });
 
-test("open ends are null in JSON, and keys carry utf8 only when they are text (B37)", () => {
+test("open ends are null in JSON, and keys carry utf8 only when they are text", () => {
   expect(spanJson(WHOLE_SPAN, "range")).toEqual({ start: null, end: null });
   expect(keyJson(utf8ToBytes("é"), "range")).toEqual({ utf8: "é", hex: "c3a9" });
   expect(keyJson(hexToBytes("ff00") ?? new Uint8Array(), "range")).toEqual({ hex: "ff00" });
@@ -28,7 +28,7 @@ test("open ends are null in JSON, and keys carry utf8 only when they are text (B
   });
 });
 
-test("a token is exact at both ends of 64 bits (B37)", () => {
+test("a token is exact at both ends of 64 bits", () => {
   for (const text of ["9223372036854775807", "-9223372036854775808", "9007199254740993"]) {
     const { hash } = readKey(text);
     expect(hash.ok && keyJson(hash.value, "hash")).toMatchObject({ token: text });

@@ -26,7 +26,7 @@ function splitInto(world: World, count: number, more = {}): string[] {
   return keys;
 }
 
-test("ten redirects to an older epoch move nothing, and cost no look-up (B29)", async () => {
+test("ten redirects to an older epoch move nothing, and cost no look-up", async () => {
   const world = new World();
   const cache = await world.warm();
   world.nodes = () => (world.sent.length <= 10 ? redirect({ ...MOVED, epoch: 7 }) : undefined);
@@ -34,7 +34,7 @@ test("ten redirects to an older epoch move nothing, and cost no look-up (B29)", 
   expect([world.sent.length, world.lookups.length]).toEqual([11, 0]);
 });
 
-test("a late answer does not bring back the parent of a split, and neighbours stay (B29)", async () => {
+test("a late answer does not bring back the parent of a split, and neighbours stay", async () => {
   const world = new World();
   const cache = await world.warm({ watch: true });
   world.lookupMs = 900;
@@ -49,7 +49,7 @@ test("a late answer does not bring back the parent of a split, and neighbours st
   expect(world.lookups).toHaveLength(1);
 });
 
-test("a hint from before a split does not cover the half that is known better (B29)", async () => {
+test("a hint from before a split does not cover the half that is known better", async () => {
   const world = new World();
   const cache = await world.warm();
   const half = { ...LEFT, id: "r3", start: "g", epoch: 13, node: "n3" };
@@ -61,7 +61,7 @@ test("a hint from before a split does not cover the half that is known better (B
   expect(["a", "h"].map((key) => cache.peek(utf8ToBytes(key))?.nodeId)).toEqual(["n2", "n3"]);
 });
 
-test("a hundred callers share a look-up that outlives the first of them (B30)", async () => {
+test("a hundred callers share a look-up that outlives the first of them", async () => {
   const world = new World();
   const cache = await world.open();
   world.lookupMs = 500;
@@ -78,7 +78,7 @@ test("a hundred callers share a look-up that outlives the first of them (B30)", 
   expect(world.lookups).toMatchObject([{ keys: [A] }]);
 });
 
-test("a shared look-up that has failed is not remembered (B30)", async () => {
+test("a shared look-up that has failed is not remembered", async () => {
   const world = new World();
   const cache = await world.open();
   world.isUp = false;
@@ -138,42 +138,38 @@ test("a floor that a node has made up does not keep a cache from its answer", as
   expect(await world.ask(cache)).toMatchObject({ value: "n2" });
 });
 
-test.each([true, false])(
-  "overload and outage are no stampede; watching: %s (B31)",
-  async (watch) => {
-    const world = new World();
-    const caches: RouteCache[] = [];
-    for (let one = 0; one < 100; one++) caches.push(await world.warm({ watch }));
-    const all = (key = "a") => Promise.all(caches.map((cache) => world.begin(cache, key)));
-    const isServed = (ended: readonly object[]): boolean => ended.every((one) => "value" in one);
+test.each([true, false])("overload and outage are no stampede; watching: %s", async (watch) => {
+  const world = new World();
+  const caches: RouteCache[] = [];
+  for (let one = 0; one < 100; one++) caches.push(await world.warm({ watch }));
+  const all = (key = "a") => Promise.all(caches.map((cache) => world.begin(cache, key)));
+  const isServed = (ended: readonly object[]): boolean => ended.every((one) => "value" in one);
 
-    world.nodes = () => said("TRANSIENT");
-    world.clock.after(5_000, () => (world.nodes = () => undefined));
-    expect(isServed(await world.run(all()))).toBe(true);
-    expect(world.lookups).toEqual([]);
+  world.nodes = () => said("TRANSIENT");
+  world.clock.after(5_000, () => (world.nodes = () => undefined));
+  expect(isServed(await world.run(all()))).toBe(true);
+  expect(world.lookups).toEqual([]);
 
-    world.commit(MOVED);
-    world.isUp = false;
-    world.nodes = ({ nodeId }) => (nodeId === "n1" ? said("LOST_AUTHORITY") : undefined);
-    const waiting = all();
-    await world.clock.advance(10_000);
-    expect(isServed(await world.run(all("x")))).toBe(true);
+  world.commit(MOVED);
+  world.isUp = false;
+  world.nodes = ({ nodeId }) => (nodeId === "n1" ? said("LOST_AUTHORITY") : undefined);
+  const waiting = all();
+  await world.clock.advance(10_000);
+  expect(isServed(await world.run(all("x")))).toBe(true);
 
-    world.isUp = true;
-    world.network.calls.length = 0;
-    expect(isServed(await world.run(waiting))).toBe(true);
-    expect(world.lookups.length).toBeLessThanOrEqual(100);
-    const tenths = world.lookups.map(({ atMs }) => Math.floor(atMs / 100));
-    for (const tenth of tenths)
-      expect(tenths.filter((one) => one === tenth).length).toBeLessThan(40);
+  world.isUp = true;
+  world.network.calls.length = 0;
+  expect(isServed(await world.run(waiting))).toBe(true);
+  expect(world.lookups.length).toBeLessThanOrEqual(100);
+  const tenths = world.lookups.map(({ atMs }) => Math.floor(atMs / 100));
+  for (const tenth of tenths) expect(tenths.filter((one) => one === tenth).length).toBeLessThan(40);
 
-    await world.clock.advance(3_000);
-    world.nodes = () => said("INVALID");
-    world.sent.length = world.network.calls.length = 0;
-    await world.run(all());
-    expect([world.sent.length, world.network.calls, world.network.closed]).toEqual([100, [], []]);
-  },
-);
+  await world.clock.advance(3_000);
+  world.nodes = () => said("INVALID");
+  world.sent.length = world.network.calls.length = 0;
+  await world.run(all());
+  expect([world.sent.length, world.network.calls, world.network.closed]).toEqual([100, [], []]);
+});
 
 test("calls to the directory keep to the token bucket", async () => {
   const world = new World();

@@ -97,7 +97,7 @@ async function knownLeader(): Promise<number> {
   return leader ?? 0;
 }
 
-test("of five, three that hear each other elect a leader within 10 election timeouts, and the one that hears only one of them steps down and serves no old read (B18 a)", async () => {
+test("of five, three that hear each other elect a leader within 10 election timeouts, and the one that hears only one of them steps down and serves no old read", async () => {
   await startCluster(5);
   const old = await knownLeader();
   const [x = 0, y = 0, z = 0, isolated = 0] = cluster.ids.filter((id) => id !== old);
@@ -130,7 +130,7 @@ test("of five, three that hear each other elect a leader within 10 election time
 const WRITING_MS = 10_000;
 const EVERY_MS = 100;
 
-test("of three, the loss of the link between the leader and one other stops no write and changes the leader once at most (B18 b)", async () => {
+test("of three, the loss of the link between the leader and one other stops no write and changes the leader once at most", async () => {
   await startCluster(3);
   const leader = await knownLeader();
   const other = cluster.ids.find((id) => id !== leader) ?? 0;

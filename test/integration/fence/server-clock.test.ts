@@ -11,7 +11,7 @@ const LEASE_MS = 6_000;
 const HOUR_S = 3_600;
 const PATIENT = { deadlineMs: 30_000 };
 
-test("a server's wall clock neither ends a lease nor makes it longer (B02)", async () => {
+test("a server's wall clock neither ends a lease nor makes it longer", async () => {
   const file = (): string => path.join(cluster.dir, "clock");
   const cluster = await RealCluster.prepare(1, {}, { envOf: () => wallClockEnv(file()) });
   onTestFinished(() => cluster.stop());

@@ -1,5 +1,5 @@
-// B32 over real gRPC: the connection ends after the commit and before the reply, which gRPC reports
-// as UNAVAILABLE. A shard machine stands behind the service, so that "applied" means just that.
+// A lost reply over real gRPC: the connection ends between the commit and the reply, which gRPC
+// reports as UNAVAILABLE. A shard machine stands behind the service, so "applied" means just that.
 import { expect, test } from "vitest";
 import {
   type Incarnation,
@@ -108,7 +108,7 @@ async function worldOf(isLost: (attempt: number) => boolean): Promise<World> {
   };
 }
 
-test("B32: UNAVAILABLE after the commit is retried with the same id, and applied once", async () => {
+test("UNAVAILABLE after the commit is retried with the same id, and applied once", async () => {
   const { shard, grant } = await worldOf((attempt) => attempt === 1);
   const answer = await grant({ deadlineMs: 10_000 });
   expect(answer.replayed).toBe(true);
@@ -117,7 +117,7 @@ test("B32: UNAVAILABLE after the commit is retried with the same id, and applied
   expect(shard.ids[1]).toEqual(shard.ids[0]);
 });
 
-test("B32: UNAVAILABLE until the deadline is UNCERTAIN, with the id that resolves it", async () => {
+test("UNAVAILABLE until the deadline is UNCERTAIN, with the id that resolves it", async () => {
   let isDown = true;
   const { shard, grant } = await worldOf(() => isDown);
   const error = await grant({ deadlineMs: 1_000 }).then(

@@ -70,7 +70,7 @@ test("a leader that is killed during an import leaves the old map or the new one
   }
 });
 
-test("50,000 ranges with long keys are listed and watched within a client's defaults (B41)", async () => {
+test("50,000 ranges with long keys are listed and watched within a client's defaults", async () => {
   const long = (key: string | null): string | null => key?.padEnd(100, "x") ?? null;
   const map = linesOf(50_000).map((line) => {
     return { ...line, start: long(line.start), end: long(line.end) };

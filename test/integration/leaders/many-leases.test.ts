@@ -1,4 +1,4 @@
-// B05 on real servers: thousands of leases make a fail-over no longer, and when all of them end at
+// On real servers: thousands of leases make a fail-over no longer, and when all of them end at
 // once, they end in time, in a few entries, and lookups go on meanwhile. What the machine does for
 // them is counted in test/machine/shard/many-leases.test.ts.
 
@@ -110,7 +110,7 @@ function text(tookMs: readonly number[]): string {
   return tookMs.map((ms) => ms.toFixed(0)).join(", ");
 }
 
-test("2,000 leases are no cliff: not for a fail-over, and not when all of them end (B05)", async () => {
+test("2,000 leases are no cliff: not for a fail-over, and not when all of them end", async () => {
   const cluster = await RealCluster.start(3);
   const client = realClient(cluster.endpoints, "b05");
   const owners: SoakOwner[] = [];
@@ -129,7 +129,7 @@ test("2,000 leases are no cliff: not for a fail-over, and not when all of them e
     const endedMs = performance.now() - diedMs;
     const entries = (await presentRevision(client)) - firstRevision;
     process.stdout.write(
-      `B05: leader killed to next grant: ${text(withFew)} ms with ${FEW} leases, ` +
+      `leader killed to next grant: ${text(withFew)} ms with ${FEW} leases, ` +
         `${text(withMany)} ms with ${MANY}; leases of ${LEASE_MS} ms were over after ` +
         `${endedMs.toFixed(0)} ms and ${entries} entries; ${lookups.length} lookups meanwhile: ` +
         `p50 ${median(lookups).toFixed(1)} ms, p99 ${percentile(lookups, 0.99).toFixed(1)} ms\n`,

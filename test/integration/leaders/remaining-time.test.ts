@@ -1,4 +1,4 @@
-// What is left of a lease, asked of all servers while leadership is moved and leaders die (B04):
+// What is left of a lease, asked of all servers while leadership is moved and leaders die:
 // never huge, negative or no number, and the same on every replica at the same revision, so that no
 // server answers from a timer of its own.
 
@@ -164,7 +164,7 @@ async function transfer(cluster: RealCluster): Promise<number | undefined> {
   }
 }
 
-test("what is left of a lease stays within it over five transfers and two dead leaders (B04)", async () => {
+test("what is left of a lease stays within it over five transfers and two dead leaders", async () => {
   const cluster = await RealCluster.start(3);
   const client = realClient(cluster.endpoints, "b04-admin");
   const owner = await startOwner(cluster.endpoints, "n1");
@@ -190,7 +190,7 @@ test("what is left of a lease stays within it over five transfers and two dead l
     await poller.stop();
     const counts = [...poller.answers.values()];
     process.stdout.write(
-      `B04: ${counts.join(" + ")} answers, ${poller.refusals} TRANSIENT; transfers took ` +
+      `${counts.join(" + ")} answers, ${poller.refusals} TRANSIENT; transfers took ` +
         `${transfers.join(", ")} ms\n`,
     );
     expect(poller.faults.slice(0, 10)).toEqual([]);

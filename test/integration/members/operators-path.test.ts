@@ -1,6 +1,6 @@
 /**
- * What happens to servers in operation: a learner that has much to catch up with, is away and moves
- * (B15), a removed one that comes back (B14), one whose disk was lost and is replaced (law 30), and
+ * What happens to servers in operation: a learner that has much to catch up with, is away and
+ * moves, a removed one that comes back, one whose disk was lost and is replaced (law 30), and
  * other addresses.
  */
 
@@ -68,7 +68,7 @@ async function expectPresentReads(address: string, writer: Writer): Promise<void
 }
 
 test(
-  "a learner that lags, is away and moves costs nothing, stays one, and gives no old read (B15)",
+  "a learner that lags, is away and moves costs nothing, stays one, and gives no old read",
   () =>
     withCluster(
       1,
@@ -102,7 +102,7 @@ test(
 );
 
 test(
-  "a server that was removed while it was away disturbs nobody, and says what it is (B14)",
+  "a server that was removed while it was away disturbs nobody, and says what it is",
   () =>
     withCluster(3, async (cluster, writer) => {
       cluster.signal(3, "SIGSTOP");

@@ -1,6 +1,6 @@
 /**
  * Real processes with short logs: a server that was away for longer than the log reaches back is
- * brought up by a snapshot, also when it is killed or stopped halfway through (B13), and no server
+ * brought up by a snapshot, also when it is killed or stopped halfway through, and no server
  * keeps more than its last checkpoint and what came after it.
  */
 
@@ -106,7 +106,7 @@ test("a server whose log was left behind is brought up by a snapshot", async () 
   expect(await installedAt(away)).toBe(1);
 });
 
-test("killed, then stopped halfway through a transfer, it starts again and ends equal (B13 b, c)", async () => {
+test("killed, then stopped halfway through a transfer, it starts again and ends equal", async () => {
   const leader = await leaderOtherThan(0);
   const away = cluster.servers.map(({ id }) => id).find((id) => id !== leader) ?? 0;
   const appliedIndex = (await metric(away, "applied_index")) ?? 0;

@@ -27,7 +27,7 @@ import { type SmallDisk, withSmallDisk } from "./small-disk.ts";
 
 const MIB = 2 ** 20;
 
-test("a disk that runs full ends the store, and after it was freed all that was told is there (B12)", async () => {
+test("a disk that runs full ends the store, and after it was freed all that was told is there", async () => {
   await withSmallDisk(true, async ({ dir, failure, grow }) => {
     await createStore(dir, [replicaOf(0)]);
     const fatal: StorageError[] = [];
@@ -59,7 +59,7 @@ test("a disk that runs full ends the store, and after it was freed all that was 
   });
 });
 
-test("a snapshot that fills the disk is given up, and the log store goes on (B12)", async () => {
+test("a snapshot that fills the disk is given up, and the log store goes on", async () => {
   await withSmallDisk(true, async ({ dir, failure }) => {
     await createStore(dir, [replicaOf(0)]);
     const { store } = await openStore(dir);
@@ -82,7 +82,7 @@ test("a snapshot that fills the disk is given up, and the log store goes on (B12
   });
 });
 
-test("a server whose disk is full ends and says why; the others go on, and it comes back (B12)", async () => {
+test("a server whose disk is full ends and says why; the others go on, and it comes back", async () => {
   const cluster = await RealCluster.prepare(3);
   try {
     await withSmallDisk(false, async (disk) => {

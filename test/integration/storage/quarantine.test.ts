@@ -1,5 +1,5 @@
 /**
- * Servers whose store cannot be trusted, as real processes (law 30, B14): each starts, says so by
+ * Servers whose store cannot be trusted, as real processes (law 30): each starts, says so by
  * name, and takes no part, while the others go on; and a new server waits until all have met it.
  */
 

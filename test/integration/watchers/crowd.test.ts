@@ -1,5 +1,5 @@
 /**
- * Real servers under many watchers and under bad ones (law 22, B21, B24): what they cost, and that
+ * Real servers under many watchers and under bad ones (law 22): what they cost, and that
  * a restart makes nobody read the map again. The figures are printed.
  */
 
@@ -146,7 +146,7 @@ test("1,000 watchers behind two routers in a row cost the servers one watch", as
   await expect(client.cluster.getStatus()).rejects.toMatchObject({ reason: "DENIED" });
 });
 
-test("who reads nothing, or a byte a second, costs a window and a frame, and is sent away (B24)", async () => {
+test("who reads nothing, or a byte a second, costs a window and a frame, and is sent away", async () => {
   await until(async () => (await watchesAtServers()) === 0);
   const [address = ""] = cluster.endpoints;
   const { encodeRequest, path } = METHODS.directory.watch;

@@ -105,7 +105,7 @@ test("ranges that wait for their node's next process still have its data when me
   expect(merged).toMatchObject({ intendedNodeId: "a", acceptedEpoch: left.epoch });
 });
 
-test("a retired id names nothing ever again, also when its bounds come back (B26)", () => {
+test("a retired id names nothing ever again, also when its bounds come back", () => {
   const { shard, left, right } = twoOwned();
   shard.merge(left.rangeId, right.rangeId);
   const report = { rangeId: right.rangeId, epoch: right.epoch };
@@ -168,7 +168,7 @@ test("a late Accept does not count for what was merged with its range (laws 17, 
   expect(takeOver(merged), "a repeat after a split claims nothing new").toBeUndefined();
 });
 
-test("no range is split at its start or outside of it; the holder of the key is named (B25)", () => {
+test("no range is split at its start or outside of it; the holder of the key is named", () => {
   const { shard, left, right } = twoOwned();
   expect(reasonOf(shard.splitAt(right.rangeId, "m"))).toBe("splitKeyAtBound");
   expect(reasonOf(shard.splitAt(left.rangeId, ""))).toBe("splitKeyAtBound");

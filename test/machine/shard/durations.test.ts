@@ -1,4 +1,4 @@
-/** Durations are the keyspace's, as in force at each renewal or grant (laws 11 and 14, B39). */
+/** Durations are the keyspace's, as in force at each renewal or grant (laws 11 and 14). */
 
 import { expect, test } from "vitest";
 import { onlyRange, renewalOf, ShardHarness } from "./harness.ts";
@@ -33,7 +33,7 @@ test("the short lease ends alone, and the session with the long one", () => {
   expect(shard.machine.state.sessions.has("a")).toBe(false);
 });
 
-test("who comes next waits for the lease as it was given, whatever the duration is now (B39)", () => {
+test("who comes next waits for the lease as it was given, whatever the duration is now", () => {
   const { shard, long } = holder();
   shard.setDuration(shard.range(long).keyspaceId, 1_500);
   expect(shard.grant(long, "b").result).toMatchObject({ outcomes: [{ waitMs: 30_000 }] });

@@ -169,7 +169,7 @@ test("each range of a release is judged on its own", () => {
   expect(owners).toEqual([undefined, "b", undefined]);
 });
 
-test("a late release or renewal of an earlier epoch touches nobody (B07)", () => {
+test("a late release or renewal of an earlier epoch touches nobody", () => {
   const { shard, rangeId } = shardWithOwner();
   const { epoch: e1 } = shard.range(rangeId);
   const late = {
@@ -198,7 +198,7 @@ test("a late release or renewal of an earlier epoch touches nobody (B07)", () =>
   expect(shard.range(rangeId)).toBe(again);
 });
 
-test("what names a range of a replaced map is unknown, whatever its bounds (B26)", () => {
+test("what names a range of a replaced map is unknown, whatever its bounds", () => {
   const shard = new ShardHarness();
   const keyspaceId = shard.keyspace("orders");
   const retired = onlyRange(shard, keyspaceId);

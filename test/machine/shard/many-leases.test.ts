@@ -1,5 +1,5 @@
 /**
- * B05: thousands of leases must not turn a change of leaders into a cliff. The machine alone, with
+ * Thousands of leases must not turn a change of leaders into a cliff. The machine alone, with
  * the leader's rule of proposing Expire at a tick, and only when something is due.
  */
 
@@ -86,7 +86,7 @@ class BusyShard {
   }
 }
 
-test("B05: renewals of 2,000 leases by 4 owners are 4 entries an interval, and no Expire", () => {
+test("renewals of 2,000 leases by 4 owners are 4 entries an interval, and no Expire", () => {
   const shard = new BusyShard();
   shard.pass(LEASE_MS);
   const { entries } = shard;
@@ -134,7 +134,7 @@ test("a cut does not show a mass expiry after it, and shows one before it, whate
   for (const { cut, digest } of [owned, expired]) expect(digestOfCut(cut)).toBe(digest);
 });
 
-test("B05: a change of leaders costs the same with 2,000 leases, and re-dates none", () => {
+test("a change of leaders costs the same with 2,000 leases, and re-dates none", () => {
   const shard = new BusyShard();
   shard.pass(20_000);
   const { state } = shard.machine;
@@ -152,7 +152,7 @@ test("B05: a change of leaders costs the same with 2,000 leases, and re-dates no
   checkShard(state);
 });
 
-test("B05: after owners and leader died, leases end within D and the grace, owner by owner", () => {
+test("after owners and leader died, leases end within D and the grace, owner by owner", () => {
   const shard = new BusyShard();
   shard.pass(20_000);
   shard.areOwnersDead = true;
@@ -170,7 +170,7 @@ test("B05: after owners and leader died, leases end within D and the grace, owne
   checkShard(shard.machine.state);
 });
 
-test("B05: without a change of leaders they end D after their last renewals, one by one", () => {
+test("without a change of leaders leases end D after their last renewals, one by one", () => {
   const shard = new BusyShard();
   shard.pass(20_000);
   shard.areOwnersDead = true;
@@ -181,7 +181,7 @@ test("B05: without a change of leaders they end D after their last renewals, one
   expect(new Set(shard.endedAtMs).size).toBe(OWNERS.length);
 });
 
-test("B05: a shard that changes its leader every second still loses its dead owners by 2D", () => {
+test("a shard that changes its leader every second still loses its dead owners by 2D", () => {
   const shard = new BusyShard();
   shard.pass(20_000);
   shard.areOwnersDead = true;

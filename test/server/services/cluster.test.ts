@@ -1,6 +1,6 @@
 /**
  * What a server says of itself, on whole servers in virtual time: status without waiting, and alive
- * and ready as two questions (B16).
+ * and ready as two questions.
  */
 
 import { expect, test } from "vitest";

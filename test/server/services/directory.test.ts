@@ -145,7 +145,7 @@ test("what the first step of a call has used up is not given to the second", asy
   expect(cluster.clock.nowMs() - startMs).toBeLessThan(2_100);
 });
 
-test("AT_LEAST waits for the revision, and at its deadline says which one it has (B08)", async () => {
+test("AT_LEAST waits for the revision, and at its deadline says which one it has", async () => {
   const cluster = await clusterWith();
   const { follower, leader } = await followerAndLeader(cluster);
   const owner = await join(cluster, leader, "n1");
@@ -281,7 +281,7 @@ test("a batch whose routes outgrow an answer is refused by field, nothing is cut
   expect((await cluster.answer(batch(100))).routes).toHaveLength(100);
 });
 
-test("a replica that has not come to a range's making does not deny the range (B04)", async () => {
+test("a replica that has not come to a range's making does not deny the range", async () => {
   const cluster = await clusterWith();
   const { follower } = await followerAndLeader(cluster);
   const request = { rangeId: `1.${revisionAt(cluster, follower, SHARD) + 100}.0`, read: LOCAL };

@@ -219,7 +219,7 @@ function leaderships(cluster: VirtualCluster, ids: readonly ServerId[]): unknown
   });
 }
 
-test("a removed server that no answer reaches stands for 30 s, and moves neither term nor leader (B14 a)", async () => {
+test("a removed server that no answer reaches stands for 30 s, and moves neither term nor leader", async () => {
   const cluster = await clusterWith();
   // One leadership each: nobody moves one meanwhile.
   while ((await cluster.leader(ROOT)) === (await cluster.leader(SHARD))) {

@@ -1,6 +1,6 @@
 /**
  * Watches on whole servers: ordered, unique, atomic, reliable, resumable, bookmarkable; tokens that
- * do not fit; streams that end, and what they leave behind (laws 21 and 22, B19 to B24).
+ * do not fit; streams that end, and what they leave behind (laws 21 and 22).
  */
 
 import { expect, test, vi } from "vitest";
@@ -177,7 +177,7 @@ test("a quiet watch gets a new token before its last one is too old, however soo
   await Promise.all([quiet.return?.(), reading]);
 });
 
-test("a quiet watch is told of its progress, and resumes from the mark (B20)", async () => {
+test("a quiet watch is told of its progress, and resumes from the mark", async () => {
   const cluster = await clusterWith(LETTERS);
   const { follower, leader } = await followerAndLeader(cluster);
   const quiet = new WatchTable(cluster, { span: LAST_SPAN });
@@ -199,7 +199,7 @@ test("a quiet watch is told of its progress, and resumes from the mark (B20)", a
   expect(quiet.revisions).toEqual([granted.header.revision]);
 });
 
-test("a watch that catches up and finds nothing is told so, and where it is (B20)", async () => {
+test("a watch that catches up and finds nothing is told so, and where it is", async () => {
   const cluster = await clusterWith(LETTERS);
   const { follower, leader } = await followerAndLeader(cluster);
   const quiet = new WatchTable(cluster, { span: LAST_SPAN });
@@ -215,7 +215,7 @@ test("a watch that catches up and finds nothing is told so, and where it is (B20
   expect(quiet.revision).toBeGreaterThanOrEqual(revision);
 });
 
-test("quiet watchers whose server dies resume from their marks and need no list (B21)", async () => {
+test("quiet watchers whose server dies resume from their marks and need no list", async () => {
   const history = { changesMax: 4, revisionsMax: 4 };
   const cluster = await clusterWith(LETTERS, { history });
   const { follower, leader } = await followerAndLeader(cluster);
