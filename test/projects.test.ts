@@ -23,6 +23,8 @@ test("every test file belongs to exactly one project", { timeout: 120_000 }, () 
   const listed = listing.map(({ file }) => path.relative(TESTS, file));
   expect(new Set(listed)).toEqual(new Set(files));
   expect(listed.filter((file, at) => listed.indexOf(file) !== at)).toEqual([]);
+  const tour = listing.find(({ file }) => file.endsWith("integration/demo/tour.test.ts"));
+  expect(tour?.projectName, "npm test runs the main job").toBe("quick-processes");
   // The npm scripts select projects by these prefixes.
   for (const { projectName } of listing) expect(projectName).toMatch(/^(quick|long|verify)-/);
 });

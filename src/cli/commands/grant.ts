@@ -67,6 +67,8 @@ export function grantCommand(world: VerbWorld): CommandModule {
     register(program: Command, context: CliContext): void {
       const grant = program
         .command("grant")
+        .summary("Grant ranges to storage nodes, or move them to other nodes.")
+        .summary("Grant ranges to storage nodes, or move them to other nodes.")
         .description(
           "Grant ranges to storage nodes. Several nodes get contiguous blocks whose sizes " +
             "differ by at most one range. An owned range gets a successor, which takes over " +

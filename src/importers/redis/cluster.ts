@@ -72,7 +72,7 @@ function readClaims(input: TextInput, findings: FindingList, size: MapSize): Ite
 function rangesOf({ nodeId, runs, line }: SlotClaim, findings: FindingList): ImportedRange[] {
   return runs.flatMap(({ first, last }) => {
     if (first > last || last >= SLOT_COUNT) {
-      const message = `line ${line}: ${first}-${last} is no run of slots 0 to ${SLOT_COUNT - 1}`;
+      const message = `line ${line}: ${first}-${last} is not a run of slots 0 to ${SLOT_COUNT - 1}`;
       findings.error(first > last ? "inverted" : "malformedLine", [line], message);
       return [];
     }

@@ -78,7 +78,7 @@ class NodeLines {
     this.#configEpochMax = Math.max(this.#configEpochMax, Number(configEpoch));
     this.#noteNode(nodeId, flags, line);
     if (runs.value.length === 0) return ok(undefined);
-    if (!flags.includes("master")) this.#noteOdd(line, `${nodeId} has slots and is no master`);
+    if (!flags.includes("master")) this.#noteOdd(line, `${nodeId} has slots but is not a master`);
     return ok({
       nodeId,
       address: addressOf(host, Number(port)),

@@ -199,7 +199,7 @@ describe("a command line", () => {
     [["keyspace", "create", "x", "--lease", "1s"], 2, /--lease.*lasts 1\.5s to 10m/],
     [["keyspace", "create", "x", "--split-at", "g,g"], 2, /--split-at.*twice/],
     [["keyspace", "create", "x", "--split-at", key], 2, /--split-at.*4097 bytes/],
-    [["keyspace", "create", key], 2, /'k{60}\.\.\.' is invalid for argument 'name'/],
+    [["keyspace", "create", key], 2, /'k{60}\.\.\.' is invalid for argument 'keyspace'/],
     [["keyspace", "create", "demo"], 4, /keyspace "demo" exists/],
     [["grant", "--keyspace", "demo", "--all", "--to", "nobody"], 3, /no storage node "nobody"/],
     [["grant", "--range", "1.999.0", "--to", "nobody"], 3, /"nobody"|1\.999\.0/],
