@@ -110,6 +110,6 @@ describe("ranges with local data", () => {
     expect(stderr).toContain("these ranges may move again");
     await operator.wait(20_000);
     expect(await operator.owners("kv")).toEqual(["a", "a"]);
-    expect((await operator.stopNode("b")).stdout).toContain("does not remember its data");
+    expect((await operator.stopNode("b")).stdout).toContain("does not have its data");
   });
 });

@@ -131,7 +131,7 @@ describe("keyspace delete", () => {
     expect(await operator.run("keyspace delete kv --yes --force")).toEqual({
       exitCode: 0,
       stdout: "Deleted keyspace kv.\n",
-      stderr: expect.stringMatching(/^waiting about [\d.]+s for its leases to end\n$/) as string,
+      stderr: expect.stringMatching(/^waiting about [\d.]+s for its leases to expire\n$/) as string,
     });
     await operator.must(`${KV} --placement auto`);
     await operator.wait(5_000);
