@@ -13,28 +13,26 @@ import type * as fence from "../../src/fence/index.ts";
 import { readClusterFile } from "../../src/cli/dev/cluster-file.ts";
 import { freeClusterPort, type Running, start, until } from "../integration/cli/processes.ts";
 import { ROOT, type ServerAddresses } from "../integration/support/real-cluster.ts";
+import { Verbs, WAIT_MS } from "../integration/support/verbs.ts";
 import { type Build, buildAt } from "./released-build.ts";
 
+export { untilSaid, WAIT_MS } from "../integration/support/verbs.ts";
+
 export const TODAY: Build = buildAt(ROOT);
-export const WAIT_MS = 60_000;
 
-export interface Finished {
-  readonly exit: number | null;
-  readonly stdout: string;
-  readonly stderr: string;
-}
-
-export class DevCluster {
+export class DevCluster extends Verbs {
   readonly build: Build;
   readonly folder: string;
   readonly launcher: Running;
-  readonly endpoints: readonly string[];
 
   private constructor(build: Build, folder: string, launcher: Running) {
+    super(
+      build.binary,
+      fileIn(folder).servers.map(({ grpc }) => grpc),
+    );
     this.build = build;
     this.folder = folder;
     this.launcher = launcher;
-    this.endpoints = this.file.servers.map(({ grpc }) => grpc);
   }
 
   /**
@@ -58,44 +56,17 @@ export class DevCluster {
   }
 
   /** cluster.json as it is now. */
-  get file(): { readonly servers: readonly (ServerAddresses & { readonly pid: number })[] } {
-    const text = readFileSync(path.join(this.folder, "cluster.json"), "utf8");
-    return JSON.parse(text) as DevCluster["file"];
-  }
-
-  /** Starts a verb. `line` is split at spaces; `more` are further words, such as paths. */
-  spawn(line: string, ...more: string[]): Running {
-    const env = { CADASTRE_ENDPOINTS: this.endpoints.join() };
-    return start(this.build.binary, [...line.split(" "), ...more, "--timeout", "30s"], { env });
-  }
-
-  async run(line: string, ...more: string[]): Promise<Finished> {
-    const running = this.spawn(line, ...more);
-    let stdout = "";
-    running.child.stdout?.on("data", (text: string) => (stdout += text));
-    const { code } = await running.ended;
-    return { exit: code, stdout, stderr: running.stderr() };
-  }
-
-  /** Runs a verb that must succeed. */
-  async must(line: string, ...more: string[]): Promise<string> {
-    const { exit, stderr, stdout } = await this.run(line, ...more);
-    if (exit !== 0) throw new Error(`"${line}" exited with ${exit}: ${stderr}${stdout}`);
-    return stdout;
-  }
-
-  /** Starts `node run` or `demo node`, and waits until it can be granted ranges. */
-  async startNode(line: string, dataDir: string): Promise<Running> {
-    const node = this.spawn(line, "--data-dir", dataDir);
-    await untilSaid(node, "session open");
-    return node;
+  get file(): ClusterFile {
+    return fileIn(this.folder);
   }
 }
 
-export async function untilSaid(running: Running, text: string): Promise<void> {
-  const hasEnded = (): boolean => running.child.exitCode !== null;
-  await until(() => running.output().includes(text) || hasEnded(), `"${text}" is said`, WAIT_MS);
-  await running.says(text);
+interface ClusterFile {
+  readonly servers: readonly (ServerAddresses & { readonly pid: number })[];
+}
+
+function fileIn(folder: string): ClusterFile {
+  return JSON.parse(readFileSync(path.join(folder, "cluster.json"), "utf8")) as ClusterFile;
 }
 
 /** A compiled module of a build, by its path below dist. The caller states its type. */

@@ -29,6 +29,8 @@ type ExtraConfig = Readonly<Record<string, unknown>>;
 export type ConfigOf = ExtraConfig | ((server: ServerAddresses) => ExtraConfig);
 
 export interface ClusterHooks {
+  /** The binary that a server is started from. Default: this checkout's. */
+  readonly binaryOf?: (id: number) => string;
   /** Added to a server's environment when it is started. */
   readonly envOf?: (id: number) => Readonly<Record<string, string>>;
   readonly onOutput?: (id: number, text: string) => void;
@@ -132,7 +134,8 @@ export class RealCluster {
     const file = path.join(this.dir, `s${id}.yaml`);
     // JSON is YAML, too.
     await writeFile(file, JSON.stringify(config));
-    const child = spawn(process.execPath, [BINARY, "serve", "--config", file], {
+    const binary = this.#hooks.binaryOf?.(id) ?? BINARY;
+    const child = spawn(process.execPath, [binary, "serve", "--config", file], {
       stdio: ["ignore", "pipe", "pipe"],
       env: { ...process.env, ...this.#hooks.envOf?.(id) },
     });
