@@ -27,6 +27,7 @@ import { refusal } from "../../wire/refusal.ts";
 import { fromGrpcError } from "../../wire/status-details.ts";
 import { WATCH_MANY } from "../../wire/watch-many.ts";
 import type { ServerChannel } from "../channel.ts";
+import { cancelStream } from "./cancel.ts";
 import { Connection } from "./connection.ts";
 import { LookupBatches } from "./lookup-batches.ts";
 import { ResetBudget } from "./reset-budget.ts";
@@ -79,7 +80,7 @@ class GrpcChannel implements ServerChannel {
 
   close(): void {
     this.#connection.close();
-    for (const call of this.#openCalls) call.cancel();
+    for (const call of this.#openCalls) cancelStream(call);
   }
 
   /** Each row gives the function of its own types, which the table's type ties to ApiServices. */

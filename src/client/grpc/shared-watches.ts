@@ -11,6 +11,7 @@ import type { DirectoryService } from "../../wire/api-services.ts";
 import { STREAM_WATCHES_MAX } from "../../wire/limits.ts";
 import { WATCH_MANY, type WatchStep } from "../../wire/watch-many.ts";
 import { onAbort, returnable } from "../wait.ts";
+import { cancelStream } from "./cancel.ts";
 import type { ResetBudget } from "./reset-budget.ts";
 
 type Call = ClientDuplexStream<Buffer, Buffer>;
@@ -115,7 +116,7 @@ class SharedStream {
     if (this.#listeners.size > 0) return this.#send({ id, kind: "cancel" });
     const { onClosed, resets } = this.#options;
     if (this.isOver || resets.spend()) {
-      this.#call.cancel();
+      cancelStream(this.#call);
       onClosed(this.#call);
     } else {
       // The server ends a half-closed stream once its last watch has ended.

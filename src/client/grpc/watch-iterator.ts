@@ -7,6 +7,7 @@
 import type { ClientReadableStream } from "@grpc/grpc-js";
 import { failed, type Result } from "../../base/result.ts";
 import type { Refusal } from "../../wire/api.ts";
+import { cancelStream } from "./cancel.ts";
 
 type Frames<Frame> = IteratorResult<Result<Frame, Refusal>, undefined>;
 
@@ -112,7 +113,7 @@ export class WatchIterator<Frame> implements AsyncIterator<Result<Frame, Refusal
     this.#isOver = true;
     this.#source.signal?.removeEventListener("abort", this.#onAbort);
     if (this.#call === undefined) return;
-    this.#call.cancel();
+    cancelStream(this.#call);
     this.#source.onClosed(this.#call);
   }
 }
