@@ -111,7 +111,8 @@ function awaitDataText(
   keyspace: KeyspaceView,
   { node, nodeId }: Extract<UnownedVerdict, { readonly kind: "awaitData" }>,
 ): string {
-  const obstacle = node && obstacleOf(node, keyspace);
+  // A node that has shut down cleanly is on record as draining, but it has to be started.
+  const obstacle = node && (node.health === "down" ? "down" : obstacleOf(node, keyspace));
   const waits = `it waits for ${nodeId}, which has its data and`;
   if (obstacle === undefined) return `${waits} is not registered; start it with that data`;
   const remedies: Readonly<Record<Obstacle, string>> = {
@@ -138,10 +139,11 @@ export function noEligibleNodeText(
   });
   const more = obstacles.length > NAMED_MAX ? [`${obstacles.length - NAMED_MAX} more`] : [];
   const listed = [...obstacles.slice(0, NAMED_MAX), ...more].join(", ");
+  const none = exceptId === undefined ? "none is registered" : "no other is registered";
   const labels = keyspace.policy.requiredLabels.slice(0, NAMED_MAX);
   const named = labels.map(({ name, value }) => `${name}=${value}`).join(", ");
   return (
-    `no node is eligible (${listed === "" ? "none is registered" : listed}); start a storage ` +
+    `no node is eligible (${listed === "" ? none : listed}); start a storage ` +
     `node that serves ${keyspace.name}${named === "" ? "" : ` with the labels ${named}`}`
   );
 }

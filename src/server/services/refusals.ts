@@ -264,8 +264,10 @@ export function refuseByShard(
 ): Refusal {
   const phrase = SHARD_PHRASES[refused.reason];
   const { subject, item, range, waitMs } = refused;
-  const epoch = range === undefined ? "" : ` (epoch ${range.epoch})`;
-  const wait = waitMs === undefined ? "" : ` (at most ${waitMs} ms)`;
+  // These two end with their remedy, and a live session has no end to wait for.
+  const isBare = refused.reason === "nodeAlive" || refused.reason === "dataWaits";
+  const epoch = range === undefined || isBare ? "" : ` (epoch ${range.epoch})`;
+  const wait = waitMs === undefined || isBare ? "" : ` (at most ${waitMs} ms)`;
   return refusal(phrase.reason, `${phrase.text(subject)}${epoch}${wait}`, {
     metadata: {
       subject,
