@@ -76,6 +76,9 @@ export function httpResponder<Request extends HttpRequest>(
   ): Promise<Result<HttpResponse, Refusal>> => {
     const claim = headersToClaim(request.headers);
     if (!claim.ok) return claim;
+    if (stream.readableDidRead) {
+      throw new Error("the request body was already read; mount the node before any body parser");
+    }
     const body = await readBody(stream, maxBodyBytes).catch(() => "broken" as const);
     if (body === "broken") return ok({ status: 400, headers: {}, body: "incomplete request" });
     if (body === undefined) return ok(toResponse({ status: 413, body: tooLarge }));

@@ -26,6 +26,8 @@ import type { OwnedRanges } from "./owned-ranges.ts";
 
 const NOT_READY_RETRY_MS = 20;
 const OVERLOADED_RETRY_MS = 100;
+/** Attempts of one operation that may wait for its handler together. */
+const WAITERS_MAX = 8;
 
 /** What a handler is told about an admitted request. */
 export interface RequestContext {
@@ -158,7 +160,13 @@ export class Gate {
     const id = JSON.stringify([keyspace, epochFloor, operationId, scope, key]);
     const operation =
       operations.find(id, epoch) ?? operations.start(id, epoch, () => handler(context), !readOnly);
+    // Clients give up and repeat, so one stuck handler could otherwise take every request slot.
+    if (operation.waiterCount >= WAITERS_MAX) {
+      return failed(localRefusal("UNCERTAIN", "the operation is still running; repeat it later"));
+    }
+    operation.waiterCount++;
     const outcome = await operation.result.then(ok, (error: unknown) => failed({ error }));
+    operation.waiterCount--;
     const held = admission.assertStillHeld();
     if (held.ok && (operation.isConfirmed || operation.epoch === epoch)) {
       operation.isConfirmed = true;

@@ -16,6 +16,8 @@ export interface Operation {
   readonly result: Promise<unknown>;
   /** The lease was checked after the handler had finished, and still held under `epoch`. */
   isConfirmed: boolean;
+  /** Requests that wait for the handler to finish. */
+  waiterCount: number;
 }
 
 export interface DeduplicationLimits {
@@ -60,7 +62,7 @@ export class Operations {
         return value;
       })
       .finally(() => this.#running.delete(id));
-    const operation: Operation = { epoch, result, isConfirmed: false };
+    const operation: Operation = { epoch, result, isConfirmed: false, waiterCount: 0 };
     this.#running.set(id, operation);
     return operation;
   }

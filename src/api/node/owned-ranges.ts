@@ -63,6 +63,8 @@ interface Entry {
   announced: Promise<boolean>;
   isReady: boolean;
   isLost: boolean;
+  /** Set while it is being handed over. Cancels the timer that ends it if no answer comes. */
+  keep?: (() => void) | undefined;
 }
 
 export class OwnedRanges {
@@ -92,6 +94,7 @@ export class OwnedRanges {
   onEvent(event: SeatEvent): void {
     if (event.kind === "granted") this.#parts.keyspaces.refresh();
     else if (event.kind === "held") this.#acquire(toRange(event));
+    else if (event.kind === "handingOver") this.#loseWithin(event.rangeId, event.remainingMs);
     else if (event.kind === "expired" || event.kind === "ended") this.#lose(event.rangeId);
     else if (event.kind === "reshaped") this.#reshape(event.before, event.after);
     else if (event.kind === "stopped") for (const id of this.#entries.keys()) this.#lose(id);
@@ -99,20 +102,35 @@ export class OwnedRanges {
 
   #acquire(range: OwnedRange): void {
     // A hand-over that was withdrawn, or a merge, ends with "held" although nothing was lost.
-    if (this.#entries.has(range.rangeId)) return;
-    const { keyspaces, notify, stopped, timers } = this.#parts;
+    const known = this.#entries.get(range.rangeId);
+    if (known !== undefined) {
+      known.keep?.();
+      known.keep = undefined;
+      return;
+    }
+    const { keyspaces, stopped } = this.#parts;
     const earlier = [keyspaces.whenFresh()];
     for (const [other, done] of this.#losing) if (overlap(range, other)) earlier.push(done);
     this.#add(range, async (entry) => {
       await Promise.all(earlier);
       if (stopped.aborted) return false;
-      while (!(await notify("acquired", range))) {
-        await sleep(timers, LISTENER_RETRY_MS, stopped);
-        if (entry.isLost || stopped.aborted) return true;
-      }
-      entry.isReady = true;
+      await this.#prepare(entry);
       return true;
     });
+  }
+
+  /** Calls `acquired` until it succeeds. After a split or merge, the new ranges take that over. */
+  async #prepare(entry: Entry): Promise<void> {
+    const { notify, stopped, timers } = this.#parts;
+    while (!(await notify("acquired", entry.range))) {
+      await sleep(timers, LISTENER_RETRY_MS, stopped);
+      if (!this.#isCurrent(entry)) return;
+    }
+    entry.isReady = true;
+  }
+
+  #isCurrent(entry: Entry): boolean {
+    return this.#entries.get(entry.range.rangeId) === entry && !this.#parts.stopped.aborted;
   }
 
   #add(range: OwnedRange, announce: (entry: Entry) => Promise<boolean>): void {
@@ -121,9 +139,17 @@ export class OwnedRanges {
     this.#entries.set(range.rangeId, entry);
   }
 
+  /** A drained range never expires in the seat, so a node that is cut off would hear no end. */
+  #loseWithin(rangeId: string, leaseMs: number): void {
+    const entry = this.#entries.get(rangeId);
+    if (entry === undefined) return;
+    entry.keep ??= this.#parts.timers.after(Math.max(0, leaseMs), () => this.#lose(rangeId));
+  }
+
   #lose(rangeId: string): void {
     const entry = this.#entries.get(rangeId);
     if (entry === undefined) return;
+    entry.keep?.();
     this.#entries.delete(rangeId);
     entry.isLost = true;
     this.#announceLoss(entry, entry.range);
@@ -142,6 +168,7 @@ export class OwnedRanges {
    * gets a "held" event later, so the served keys that went into it count as lost until then.
    */
   #reshape(before: readonly EventRange[], after: readonly EventRange[]): void {
+    for (const { rangeId } of before) if (this.#entries.get(rangeId)?.keep) this.#lose(rangeId);
     const parts = before.flatMap(({ rangeId }) => this.#entries.get(rangeId) ?? []);
     const unserved = before.filter(({ rangeId }) => !this.#entries.has(rangeId));
     const heirs = after.filter((heir) => !unserved.some((one) => overlap(one, heir))).map(toRange);
@@ -162,9 +189,10 @@ export class OwnedRanges {
     });
     for (const heir of heirs) {
       this.#add(heir, async (entry) => {
-        const wasAnnounced = await announced;
-        entry.isReady = wasAnnounced && kept.every(({ isReady }) => isReady);
-        return wasAnnounced;
+        if (!(await announced)) return false;
+        if (kept.every(({ isReady }) => isReady)) entry.isReady = true;
+        else if (this.#isCurrent(entry)) await this.#prepare(entry);
+        return true;
       });
     }
   }
