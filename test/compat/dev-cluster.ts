@@ -4,8 +4,8 @@
  */
 
 import { readFileSync } from "node:fs";
+import { createRequire } from "node:module";
 import path from "node:path";
-import { pathToFileURL } from "node:url";
 import type * as clientGrpc from "../../src/client/grpc/index.ts";
 import type * as demoClient from "../../src/demo/client.ts";
 import type * as demoNode from "../../src/demo/node.ts";
@@ -69,16 +69,19 @@ function fileIn(folder: string): ClusterFile {
   return JSON.parse(readFileSync(path.join(folder, "cluster.json"), "utf8")) as ClusterFile;
 }
 
-/** A compiled module of a build, by its path below dist. The caller states its type. */
-export async function moduleOf<Module>(build: Build, file: string): Promise<Module> {
-  return (await import(pathToFileURL(path.join(build.root, "dist", file)).href)) as Module;
+/**
+ * A compiled module of a build, by its path below dist. The caller states its type. Node loads it:
+ * an `import` would have vitest transform the whole build first.
+ */
+export function moduleOf<Module>(build: Build, file: string): Module {
+  return createRequire(import.meta.url)(path.join(build.root, "dist", file)) as Module;
 }
 
 export type Library = typeof clientGrpc & typeof fence & typeof demoClient & typeof demoNode;
 
 /** The client, fence and demo of a build, under today's types: use only what that build has. */
-export async function libraryOf(build: Build): Promise<Library> {
+export function libraryOf(build: Build): Library {
   const files = ["client/grpc/index.js", "fence/index.js", "demo/client.js", "demo/node.js"];
-  const modules = await Promise.all(files.map((file) => moduleOf<object>(build, file)));
+  const modules = files.map((file) => moduleOf<object>(build, file));
   return Object.assign({}, ...modules) as Library;
 }

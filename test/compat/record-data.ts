@@ -51,7 +51,7 @@ const IMPORT = [
 ];
 
 const build = await releasedBuild();
-const library = await libraryOf(build);
+const library = libraryOf(build);
 const folder = freshFolder();
 const at = (name: string): string => path.join(folder, name);
 
@@ -209,7 +209,7 @@ async function readNodes(): Promise<Pick<Expected, "node" | "values">> {
   const data = await library.openNodeData(at("runner"));
   const node = { dataUuid: data.dataUuid, epochs: epochsOf(data, "shared") };
   await data.close();
-  const { FencedTable } = await moduleOf<typeof fencedTable>(build, "demo/fenced-table.js");
+  const { FencedTable } = moduleOf<typeof fencedTable>(build, "demo/fenced-table.js");
   const table = await FencedTable.open(at("demo/values"));
   const everything = { startKey: Buffer.of(), endKey: undefined };
   const values = { epochs: epochsOf(table, "local"), epoch: table.highWater("local", everything) };

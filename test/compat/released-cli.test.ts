@@ -1,9 +1,9 @@
 // The released command line still parses: verbs, arguments, flags, defaults, variables, exit codes.
 import type { Command } from "commander";
 import { beforeAll, expect, test } from "vitest";
-import type * as commandTable from "../../src/cli/command-table.ts";
+import * as commandTable from "../../src/cli/command-table.ts";
 import type { CliContext } from "../../src/cli/context.ts";
-import type * as program from "../../src/cli/program.ts";
+import * as program from "../../src/cli/program.ts";
 import type * as settings from "../../src/server/config/settings.ts";
 import type * as errors from "../../src/wire/errors.ts";
 import { moduleOf, TODAY } from "./dev-cluster.ts";
@@ -22,9 +22,16 @@ interface Syntax {
   readonly demands: string[];
 }
 
-async function syntaxOf(build: Build): Promise<Syntax> {
-  const { createProgram } = await moduleOf<typeof program>(build, "cli/program.js");
-  const { COMMANDS } = await moduleOf<typeof commandTable>(build, "cli/command-table.js");
+/** Of the release, and of today. */
+function syntaxes(): [Syntax, Syntax] {
+  const old = syntaxOf(
+    moduleOf<typeof program>(released, "cli/program.js"),
+    moduleOf<typeof commandTable>(released, "cli/command-table.js"),
+  );
+  return [old, syntaxOf(program, commandTable)];
+}
+
+function syntaxOf({ createProgram }: typeof program, { COMMANDS }: typeof commandTable): Syntax {
   const sink = { write: () => true, isTTY: false, columns: undefined };
   const world = { stdout: sink, stderr: sink, env: {}, cwd: ".", commands: COMMANDS };
   const syntax: Syntax = { accepts: [], demands: [] };
@@ -53,14 +60,14 @@ function describeVerb(command: Command, verb: string, syntax: Syntax): void {
   for (const sub of command.commands) describeVerb(sub, `${verb} ${sub.name()}`, syntax);
 }
 
-test("every released verb, argument, flag, choice and default is still there", async () => {
-  const [old, today] = await Promise.all([syntaxOf(released), syntaxOf(TODAY)]);
+test("every released verb, argument, flag, choice and default is still there", () => {
+  const [old, today] = syntaxes();
   expect(old.accepts).toContain('cadastre keyspace create --data defaults to "local"');
   expect(old.accepts.filter((line) => !today.accepts.includes(line))).toEqual([]);
 });
 
-test("no released verb demands more than it did", async () => {
-  const [old, today] = await Promise.all([syntaxOf(released), syntaxOf(TODAY)]);
+test("no released verb demands more than it did", () => {
+  const [old, today] = syntaxes();
   const isOfOldVerb = (line: string): boolean => old.accepts.includes(line.split(/:| --/)[0] ?? "");
   expect(old.demands).toContain("cadastre split --at");
   expect(today.demands.filter((line) => isOfOldVerb(line) && !old.demands.includes(line))).toEqual(
@@ -68,17 +75,17 @@ test("no released verb demands more than it did", async () => {
   );
 });
 
-test("every released setting keeps its path, variable and flag", async () => {
+test("every released setting keeps its path, variable and flag", () => {
   const load = (build: Build) => moduleOf<typeof settings>(build, "server/config/settings.js");
-  const [old, today] = await Promise.all([load(released), load(TODAY)]);
+  const [old, today] = [load(released), load(TODAY)];
   for (const { help: _help, kind: _kind, ...names } of old.SETTINGS) {
     expect(today.SETTINGS).toContainEqual(expect.objectContaining(names));
   }
 });
 
-test("error reasons keep their statuses and exit codes, and none is added", async () => {
+test("error reasons keep their statuses and exit codes, and none is added", () => {
   const load = (build: Build) => moduleOf<typeof errors>(build, "wire/errors.js");
-  const [old, today] = await Promise.all([load(released), load(TODAY)]);
+  const [old, today] = [load(released), load(TODAY)];
   expect(today.EXIT).toMatchObject(old.EXIT);
   // The released library cannot read a reason that it does not know.
   expect(today.REASON_NAMES).toEqual(old.REASON_NAMES);

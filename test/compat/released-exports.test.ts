@@ -34,24 +34,24 @@ function entryPoints(): string[] {
   );
 }
 
-test("every released entry point exports every value that it did", async () => {
+test("every released entry point exports every value that it did", () => {
   expect(exportsOf(TODAY)).toMatchObject(exportsOf(released));
-  const kindsIn = async (build: Build, file: string): Promise<object> => {
-    const values = Object.entries(await moduleOf<object>(build, file));
+  const kindsIn = (build: Build, file: string): object => {
+    const values = Object.entries(moduleOf<object>(build, file));
     return Object.fromEntries(values.map(([name, value]) => [name, typeof value]));
   };
   expect(entryPoints()).toHaveLength(6);
   for (const file of entryPoints()) {
-    expect(await kindsIn(TODAY, file), file).toMatchObject(await kindsIn(released, file));
+    expect(kindsIn(TODAY, file), file).toMatchObject(kindsIn(released, file));
   }
 });
 
-test("today's declarations can stand in for the released ones", { timeout: 120_000 }, async () => {
+test("today's declarations can stand in for the released ones", { timeout: 120_000 }, () => {
   const folder = freshFolder();
   copyDeclarations(released, path.join(folder, "old"));
   copyDeclarations(TODAY, path.join(folder, "today"));
   for (const [file, name] of Object.entries(OPEN_UNIONS)) widen(folder, file, name);
-  const lines = await Promise.all(entryPoints().map(checksOf));
+  const lines = entryPoints().map(checksOf);
   const program = [...lines.flat(), ...requestChecks()];
   expect(program.length).toBeGreaterThan(150);
   expect(compile(folder, program)).toEqual([]);
@@ -81,9 +81,9 @@ function widen(folder: string, file: string, name: string): void {
 }
 
 /** One line of TypeScript for each export, which compiles only if that export is compatible. */
-async function checksOf(file: string, at: number): Promise<string[]> {
+function checksOf(file: string, at: number): string[] {
   const [old, today] = [`old${at}`, `today${at}`];
-  const values = Object.keys(await moduleOf<object>(released, file));
+  const values = Object.keys(moduleOf<object>(released, file));
   const lines = [
     `import * as ${old} from "./old/${file}";`,
     `import * as ${today} from "./today/${file}";`,

@@ -41,7 +41,7 @@ beforeAll(async () => {
   }
   await Promise.all([...nodes.values()].map((node) => untilSaid(node, "session open")));
 
-  const library = await libraryOf(released);
+  const library = libraryOf(released);
   old = library.connect(cluster.endpoints, { defaultDeadlineMs: WAIT_MS });
   watchEnded = follow(old.watch({ keyspace: "fruit" })).catch((error: unknown) => error);
   const stubs = new library.NodeStubs();
