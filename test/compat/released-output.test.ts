@@ -5,7 +5,7 @@ import path from "node:path";
 import { afterAll, expect, test } from "vitest";
 import { cleanUp, freshFolder, type Running, until } from "../integration/cli/processes.ts";
 import { freePorts } from "../integration/support/real-cluster.ts";
-import { DevCluster, TODAY, untilSaid, WAIT_MS } from "./dev-cluster.ts";
+import { DevCluster, type Finished, TODAY, untilSaid, WAIT_MS } from "./dev-cluster.ts";
 import { shapeOf, shapeOfText } from "./json-shape.ts";
 import { type Build, releasedBuild } from "./released-build.ts";
 
@@ -86,7 +86,7 @@ async function observe(build: Build): Promise<Observed> {
   const observed: Observed = new Map([["cluster.json", shapeOf(cluster.file)]]);
   for (const verb of VERBS) {
     const given = verb.split(" ").map((word) => words[word] ?? word);
-    const { exit, stderr, stdout } = await cluster.run("-o json", ...given);
+    const { exit, stderr, stdout } = await runVerb(cluster, given);
     observed.set(verb, [`exit ${exit}`, ...shapeOfText(stdout), ...failureShape(stderr)]);
   }
   for (const [name, running] of Object.entries(streams)) observed.set(name, eventsOf(running));
@@ -99,6 +99,18 @@ async function observe(build: Build): Promise<Observed> {
     }
   }
   return observed;
+}
+
+/** Under load the watch may be between two servers, so `top` is repeated until it shows. */
+async function runVerb(cluster: DevCluster, words: readonly string[]): Promise<Finished> {
+  let finished = await cluster.run("-o json", ...words);
+  const isComplete = async (): Promise<boolean> => {
+    if (words[0] !== "top" || finished.stdout.includes('"fruit"')) return true;
+    finished = await cluster.run("-o json", ...words);
+    return false;
+  };
+  await until(isComplete, "top lists the watch", WAIT_MS);
+  return finished;
 }
 
 function failureShape(stderr: string): string[] {
