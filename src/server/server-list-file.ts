@@ -12,7 +12,7 @@ import { type ServerList, serverListCodec } from "../machine/root/types.ts";
 import type { Logger } from "../replica/ports.ts";
 import { type FileStore, publishWhole } from "../storage/files.ts";
 
-const FILE = "servers";
+export const SERVER_LIST_FILE = "servers";
 const CHECKSUM_BYTES = 4;
 
 export class ServerListFile {
@@ -30,13 +30,13 @@ export class ServerListFile {
   /** Never rejects, for the same reason. */
   async read(): Promise<ServerList | undefined> {
     try {
-      const content = await this.#files.readWhole(FILE);
+      const content = await this.#files.readWhole(SERVER_LIST_FILE);
       if (content === undefined) return undefined;
-      const list = decodeFile(content);
-      if (list === undefined) this.#logger.warn("serverListUnreadable", { file: FILE });
+      const list = decodeServerList(content);
+      if (list === undefined) this.#logger.warn("serverListUnreadable", { file: SERVER_LIST_FILE });
       return list;
     } catch (error) {
-      this.#logger.warn("serverListUnreadable", { file: FILE, error });
+      this.#logger.warn("serverListUnreadable", { file: SERVER_LIST_FILE, error });
       return undefined;
     }
   }
@@ -57,7 +57,7 @@ export class ServerListFile {
       const list = this.#waiting;
       this.#waiting = undefined;
       try {
-        await publishWhole(this.#files, FILE, encodeFile(list));
+        await publishWhole(this.#files, SERVER_LIST_FILE, encodeFile(list));
       } catch (error) {
         this.#logger.warn("serverListNotWritten", { error });
       }
@@ -74,7 +74,7 @@ function encodeFile(list: ServerList): Bytes {
 }
 
 /** Total: any bytes give a list or nothing. */
-function decodeFile(content: Bytes): ServerList | undefined {
+export function decodeServerList(content: Bytes): ServerList | undefined {
   if (content.length < CHECKSUM_BYTES) return undefined;
   const body = content.subarray(0, content.length - CHECKSUM_BYTES);
   const view = new DataView(content.buffer, content.byteOffset + body.length, CHECKSUM_BYTES);

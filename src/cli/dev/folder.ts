@@ -10,6 +10,7 @@ import { CLUSTER_FILE } from "./cluster-file.ts";
 import { numberOf, parseJson, textOf } from "../json-fields.ts";
 import { LOCK_FILE } from "./lock.ts";
 import { serverAddresses } from "./ports.ts";
+import { checkStoredPort } from "./stored-port.ts";
 
 const MARKER_FILE = "dev-cluster.json";
 const FORMAT = 1;
@@ -72,6 +73,7 @@ export function settleMarker(
     basePort: wishes.basePort ?? kept?.basePort ?? DEFAULT_BASE_PORT,
     servers: wishes.servers ?? kept?.servers ?? DEFAULT_SERVERS,
   };
+  checkStoredPort(folder, marker.basePort);
   writeFileSync(path.join(folder, MARKER_FILE), `${JSON.stringify(marker, undefined, 2)}\n`);
   return marker;
 }

@@ -159,6 +159,17 @@ test("Ctrl-C stops all in time; a second start goes on with the same data", asyn
   expect(launcher.output()).not.toContain("was killed");
   expect(existsSync(path.join(folder, "cluster.json"))).toBe(false);
 
+  // Its servers could not find each other on other ports, and nothing is changed by trying.
+  const moved = await cli(
+    "dev",
+    "--data-dir",
+    folder,
+    "--base-port",
+    String(await freeClusterPort()),
+  );
+  expect(moved.code).toBe(1);
+  expect(moved.output).toMatch(/holds a cluster at base port (\d+),.* --base-port \1, or/);
+
   launcher = start(BINARY, ["dev", "--data-dir", folder]);
   await until(() => launcher.output().includes("Ctrl-C stops the cluster"), "ready again", 60_000);
   expect(readClusterFile(folder)?.cluster.id).toBe(clusterId);
