@@ -58,7 +58,15 @@ async function restart(id: number, build: "released" | "current"): Promise<void>
   else upgraded.delete(id);
   await cluster.startServer(id);
   await cluster.waitReady();
+  await Promise.all([0, 1].map((group) => lead(id, group)));
   await load.progress();
+}
+
+/** Only a leader writes the log and raises the version, so each build has to lead the others. */
+async function lead(id: number, group: number): Promise<void> {
+  // A transfer fails while the server is still catching up.
+  const line = `cluster transfer-leader --group ${group} --to ${id}`;
+  await until(async () => (await oldCli.run(line)).exit === 0, WAIT_MS);
 }
 
 /** Fills both logs until the running process of this server has written a snapshot of each. */
