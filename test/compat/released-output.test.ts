@@ -5,7 +5,8 @@ import path from "node:path";
 import { afterAll, expect, test } from "vitest";
 import { cleanUp, freshFolder, type Running, until } from "../integration/cli/processes.ts";
 import { freePorts } from "../integration/support/real-cluster.ts";
-import { DevCluster, type Finished, TODAY, untilSaid, WAIT_MS } from "./dev-cluster.ts";
+import type { Finished } from "../integration/support/verbs.ts";
+import { DevCluster, TODAY, untilSaid, WAIT_MS } from "./dev-cluster.ts";
 import { shapeOf, shapeOfText } from "./json-shape.ts";
 import { type Build, releasedBuild } from "./released-build.ts";
 

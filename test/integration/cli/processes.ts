@@ -54,7 +54,12 @@ export function start(
     stdio,
     detached: options.detached === true,
     cwd: options.cwd ?? os.tmpdir(),
-    env: { ...process.env, CADASTRE_ENDPOINTS: "", ...options.env },
+    env: {
+      ...process.env,
+      CADASTRE_SAMPLE_MAPS: undefined,
+      CADASTRE_ENDPOINTS: "",
+      ...options.env,
+    },
   });
   started.push(child);
   let [output, stderr] = ["", ""];

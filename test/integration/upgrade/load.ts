@@ -26,7 +26,7 @@ export async function startLoad(
   endpoints: readonly string[],
   keyspace: string,
 ): Promise<Load> {
-  const { connect, DemoClient, NodeStubs } = await libraryOf(build);
+  const { connect, DemoClient, NodeStubs } = libraryOf(build);
   const client = connect(endpoints, { defaultDeadlineMs: WAIT_MS });
   const nodes = new NodeStubs();
   const routes = await client.routes({ keyspace });
