@@ -136,7 +136,7 @@ export class LeaderSpreader {
 }
 
 /** Voters that could take over at once. */
-function successors({ configuration, lastIndex, progress }: RaftStatus): ServerId[] {
+export function successors({ configuration, lastIndex, progress }: RaftStatus): ServerId[] {
   return progress
     .filter(({ peer }) => configuration.voters.includes(peer))
     .filter(

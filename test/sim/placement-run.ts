@@ -17,7 +17,7 @@ const REST_WITHIN_MS = 40_000;
 export class PlacementRun {
   /** Its keyspaces are there. */
   isSetUp: boolean;
-  #isOn: boolean;
+  readonly #isOn: boolean;
   #isUndrained = false;
   readonly #world: World;
 
@@ -39,12 +39,8 @@ export class PlacementRun {
   heal({ working }: Healed): void {
     const { onBug, servers, steward } = this.#world;
     if (!this.#isOn) return;
-    // The version is raised only when all servers answer, and some of them never will again.
-    if (!steward.hasKeyspace && working.length < servers.all.length) {
-      this.#isOn = false;
-      this.isSetUp = true;
-      steward.giveUp();
-    }
+    // The version is raised only when all servers answer, and some of them may never again.
+    steward.mayGiveUp = working.length < servers.all.length;
     steward.undrainAll().then(() => {
       this.#isUndrained = true;
     }, onBug);
@@ -63,6 +59,7 @@ export class PlacementRun {
       return clock.nowMs() - sinceMs >= QUIET_MS;
     });
     must(rests, 30, "the planner does not come to rest");
+    if (!this.#world.steward.hasKeyspace) return;
     placement.checkEven(shardOracle.shard.state, shardOracle.keyspaceIds.get(AUTO) ?? 0);
   }
 }

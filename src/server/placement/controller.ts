@@ -14,12 +14,11 @@ import type { ShardCommand } from "../../machine/shard/commands.ts";
 import type { Logger } from "../../replica/ports.ts";
 import type { ClusterGroups, ShardGroup } from "../services/cluster-groups.ts";
 import { nextRegistrySync } from "./registry-sync.ts";
+import { RootContact } from "./root-contact.ts";
 
 /** Between plans while no range and no registration changes: waits and residence times run out. */
 const IDLE_MS = 250;
 const STEP_TIMEOUT_MS = 2_000;
-/** Policies are read from this server's replica of the root. An older one is not acted on. */
-const ROOT_AGE_MS_MAX = 5_000;
 
 export class PlacementController {
   /** Ranges that this server's plans have granted or begun to hand over, by reason. */
@@ -27,6 +26,7 @@ export class PlacementController {
   readonly #groups: ClusterGroups;
   readonly #shard: ShardGroup;
   readonly #logger: Logger;
+  readonly #contact: RootContact;
   readonly #observations = new Observations();
   readonly #cursors = new Map<number, Bytes>();
   #isBusy = false;
@@ -39,6 +39,7 @@ export class PlacementController {
     this.#groups = groups;
     this.#shard = shard;
     this.#logger = logger;
+    this.#contact = new RootContact(groups, shard, logger);
   }
 
   /** The state as it is now. Reading it does not disturb the plans. */
@@ -63,18 +64,13 @@ export class PlacementController {
     const sessions = new Map<string, Revision>();
     for (const one of state.sessions.values()) sessions.set(one.nodeId, one.openedRevision);
     this.#observations.noteSessions(sessions, nowMs);
-    if (!this.#mayAct(nowMs)) return;
+    if (!this.#contact.check(nowMs)) return;
     const steps = this.#nextSteps();
     if (steps.length === 0) return;
     this.#isBusy = true;
     void Promise.all(steps).finally(() => {
       this.#isBusy = false;
     });
-  }
-
-  #mayAct(nowMs: number): boolean {
-    const { currentAtMs = -Infinity } = this.#groups.root.replica;
-    return this.#shard.access.replica.core.isLeaderReady && nowMs - currentAtMs < ROOT_AGE_MS_MAX;
   }
 
   #nextSteps(): readonly Promise<unknown>[] {

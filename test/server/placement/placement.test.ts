@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { SHARD } from "../../sim/virtual-cluster.ts";
+import { ROOT, SHARD } from "../../sim/virtual-cluster.ts";
 import { grantItem, register } from "../services/harness.ts";
 import { byCode, LEASE_MS, Placed } from "./placed.ts";
 import { there } from "../../there.ts";
@@ -136,4 +136,18 @@ test("a node with the epochs of an earlier cluster says once why it serves nothi
     /^storage node a cannot serve.*another cluster.*empty data directory/,
   );
   expect([placed.counts(), await placed.reasons()]).toEqual([{}, ["noEligibleNode"]]);
+});
+
+test("ranges fail over while the shard's leader cannot reach the root's leader", async () => {
+  const placed = await Placed.with(["a", "b"]);
+  const { cluster } = placed;
+  const root = await cluster.leader(ROOT);
+  if ((await cluster.leader(SHARD)) === root) {
+    const { replica } = there(cluster.core(root).groups.shards.get(SHARD)).access;
+    await placed.run(replica.transferLeadership());
+  }
+  cluster.network.cut(root, await cluster.leader(SHARD));
+  await placed.pass(6_000);
+  await placed.kill("a");
+  await placed.until({ b: 12 }, 2 * LEASE_MS);
 });

@@ -13,22 +13,18 @@ const LEASE_MS = 2_100;
 
 export class Steward extends Administrator {
   hasKeyspace = false;
-  #hasGivenUp = false;
+  /** From now on, what the cluster's version does not allow is not asked for again. */
+  mayGiveUp = false;
   #scratchCount = 0;
   #underWay = 0;
 
   /** However long it takes: the cluster may not have raised its version yet. */
   async createKeyspaces(): Promise<void> {
-    await this.#untilDone(() => this.#create(AUTO, "none"));
-    if (this.#hasGivenUp) return;
+    if (!(await this.#untilDone(() => this.#create(AUTO, "none")))) return;
     this.hasKeyspace = true;
     this.samples.add(AUTO);
     await this.#untilDone(() => this.#create(AUTO_LOCAL, "local"));
     this.samples.addKeys(AUTO_LOCAL);
-  }
-
-  giveUp(): void {
-    this.#hasGivenUp = true;
   }
 
   async act(): Promise<void> {
@@ -51,7 +47,9 @@ export class Steward extends Administrator {
 
   async #undrainEach(): Promise<void> {
     for (const nodeId of this.nodeIds) {
-      await this.#untilDone(() => this.client.ownership.drainNode({ nodeId, undrain: true }));
+      const undrain = (): Promise<unknown> =>
+        this.client.ownership.drainNode({ nodeId, undrain: true });
+      if (!(await this.#untilDone(undrain))) return;
     }
   }
 
@@ -90,7 +88,7 @@ export class Steward extends Administrator {
 
   async #createAndDelete(keyspace: string): Promise<void> {
     // One that is left over would be balanced too, and blur the counts that are checked.
-    await this.#untilDone(() => this.#create(keyspace, "none"));
+    if (!(await this.#untilDone(() => this.#create(keyspace, "none")))) return;
     await this.clock.passing(this.prng.nextInteger(0, 1_500));
     await this.#untilDone(async () => {
       while (!(await this.client.keyspaces.deleteKeyspace({ keyspace, force: true })).deleted);
@@ -105,14 +103,16 @@ export class Steward extends Administrator {
   }
 
   /** An attempt of unknown outcome may have succeeded: then the next one finds it done. */
-  async #untilDone(attempt: () => Promise<unknown>): Promise<void> {
-    while (!this.#hasGivenUp) {
+  async #untilDone(attempt: () => Promise<unknown>): Promise<boolean> {
+    for (;;) {
+      const { mayGiveUp } = this;
       try {
         await attempt();
-        return;
+        return true;
       } catch (error) {
         if (!(error instanceof CoordinationError)) throw error;
-        if (error.reason === "ALREADY_EXISTS" || error.reason === "NOT_FOUND") return;
+        if (error.reason === "ALREADY_EXISTS" || error.reason === "NOT_FOUND") return true;
+        if (error.reason === "DENIED" && mayGiveUp) return false;
         await this.clock.passing(RETRY_MS);
       }
     }

@@ -1,0 +1,64 @@
+/**
+ * A shard's leader plans from its own replica of the root. A partial network fault can cut it off
+ * from the root's leader while both keep their majorities. It then stops planning, and passes the
+ * shard's leadership on, so that failover does not wait for the network to heal.
+ */
+
+import { automaticKeyspaces } from "../../balancer/view.ts";
+import { replicaOf } from "../../replica/host.ts";
+import type { Logger } from "../../replica/ports.ts";
+import { successors } from "../leader-spreader.ts";
+import type { ClusterGroups, ShardGroup } from "../services/cluster-groups.ts";
+
+/** Policies and drains that are older are not acted on. */
+const ROOT_AGE_MS_MAX = 5_000;
+/** A leader without a current root waits so long before each attempt to pass its leadership on. */
+const PASS_AFTER_MS = 2_000;
+
+export class RootContact {
+  readonly #groups: ClusterGroups;
+  readonly #shard: ShardGroup;
+  readonly #logger: Logger;
+  #passAtMs = Infinity;
+  #attempts = 0;
+
+  constructor(groups: ClusterGroups, shard: ShardGroup, logger: Logger) {
+    this.#groups = groups;
+    this.#shard = shard;
+    this.#logger = logger;
+  }
+
+  /** Returns whether this server may plan now. */
+  check(nowMs: number): boolean {
+    const { currentAtMs = -Infinity } = this.#groups.root.replica;
+    const { isLeaderReady } = this.#shard.access.replica.core;
+    if (!isLeaderReady || nowMs - currentAtMs < ROOT_AGE_MS_MAX) {
+      this.#passAtMs = Infinity;
+      return isLeaderReady;
+    }
+    const isDue = nowMs >= this.#passAtMs;
+    if (isDue || this.#passAtMs === Infinity) this.#passAtMs = nowMs + PASS_AFTER_MS;
+    if (isDue && this.#mayHaveWork()) this.#passOn();
+    return false;
+  }
+
+  /** A keyspace that this replica of the root has not heard of may be automatic too. */
+  #mayHaveWork(): boolean {
+    const [root, shard] = [this.#groups.rootState, this.#shard.state];
+    const isUnknown = (keyspaceId: number): boolean => !root.keyspaces.has(keyspaceId);
+    return (
+      automaticKeyspaces(root, shard).length > 0 ||
+      shard.keyspaces.toValues().some(({ terms }) => isUnknown(terms.keyspaceId))
+    );
+  }
+
+  /** Nobody knows which followers reach the root's leader, so they take turns. */
+  #passOn(): void {
+    const { group, replica } = this.#shard.access;
+    const candidates = successors(replica.core.status());
+    const to = candidates[(this.#groups.self + this.#attempts++) % candidates.length];
+    if (to === undefined) return;
+    this.#logger.warn("placementLacksRoot", { group, to });
+    void replica.transferLeadership(replicaOf(to));
+  }
+}
