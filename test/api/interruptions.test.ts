@@ -74,7 +74,7 @@ test("repeats of a stuck operation do not take the slots of other requests", asy
   });
   stuck.open();
   const reasons = (await Promise.all(attempts)).map((one) => one.ok || one.error.reason);
-  expect(new Set(reasons)).toEqual(new Set([true, "UNCERTAIN"]));
+  expect([reasons.at(0), reasons.at(-1)]).toEqual(["UNCERTAIN", true]);
 });
 
 test("a body that middleware has consumed is an error, not an empty write", async () => {

@@ -21,7 +21,7 @@ import type { Refusal } from "../../wire/api.ts";
 import type { Reason } from "../../wire/errors.ts";
 import type { CheckedClaim } from "../claim.ts";
 import type { KnownKeyspaces } from "./known-keyspaces.ts";
-import type { Operations } from "./operations.ts";
+import type { Operation, Operations } from "./operations.ts";
 import type { OwnedRanges } from "./owned-ranges.ts";
 
 const NOT_READY_RETRY_MS = 20;
@@ -160,13 +160,10 @@ export class Gate {
     const id = JSON.stringify([keyspace, epochFloor, operationId, scope, key]);
     const operation =
       operations.find(id, epoch) ?? operations.start(id, epoch, () => handler(context), !readOnly);
-    // Clients give up and repeat, so one stuck handler could otherwise take every request slot.
-    if (operation.waiterCount >= WAITERS_MAX) {
+    const outcome = await outcomeOf(operation);
+    if (outcome === undefined) {
       return failed(localRefusal("UNCERTAIN", "the operation is still running; repeat it later"));
     }
-    operation.waiterCount++;
-    const outcome = await operation.result.then(ok, (error: unknown) => failed({ error }));
-    operation.waiterCount--;
     const held = admission.assertStillHeld();
     if (held.ok && (operation.isConfirmed || operation.epoch === epoch)) {
       operation.isConfirmed = true;
@@ -180,6 +177,24 @@ export class Gate {
     const message = "an attempt under an earlier epoch was still running; repeat the operation";
     return failed(localRefusal("UNCERTAIN", message));
   }
+}
+
+/**
+ * undefined: newer attempts have taken this one's place. Clients give up and repeat, so one stuck
+ * handler could otherwise take every request slot.
+ */
+function outcomeOf({
+  result,
+  waiters,
+}: Operation): Promise<Result<unknown, { readonly error: unknown }> | undefined> {
+  return new Promise((resolve) => {
+    if (waiters.push(() => resolve(undefined)) > WAITERS_MAX) waiters.shift()?.();
+    const settled = result.then(ok, (error: unknown) => failed({ error }));
+    void settled.then((outcome) => {
+      waiters.length = 0;
+      resolve(outcome);
+    });
+  });
 }
 
 function notReady(message: string, metadata: Record<string, string>): Result<never, Refusal> {

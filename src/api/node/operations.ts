@@ -16,8 +16,8 @@ export interface Operation {
   readonly result: Promise<unknown>;
   /** The lease was checked after the handler had finished, and still held under `epoch`. */
   isConfirmed: boolean;
-  /** Requests that wait for the handler to finish. */
-  waiterCount: number;
+  /** For each request that waits for the handler, oldest first: a function that ends its wait. */
+  readonly waiters: (() => void)[];
 }
 
 export interface DeduplicationLimits {
@@ -62,7 +62,7 @@ export class Operations {
         return value;
       })
       .finally(() => this.#running.delete(id));
-    const operation: Operation = { epoch, result, isConfirmed: false, waiterCount: 0 };
+    const operation: Operation = { epoch, result, isConfirmed: false, waiters: [] };
     this.#running.set(id, operation);
     return operation;
   }

@@ -12,7 +12,11 @@ import type { ClusterGroups, ShardGroup } from "../services/cluster-groups.ts";
 
 /** Policies and drains that are older are not acted on. */
 const ROOT_AGE_MS_MAX = 5_000;
-/** A leader without a current root waits so long before each attempt to pass its leadership on. */
+/**
+ * A leader without a current root waits so long before it passes its leadership on. Each transfer
+ * holds log time back a little, so the wait doubles: if no server has a current root, leases must
+ * still expire.
+ */
 const PASS_AFTER_MS = 2_000;
 
 export class RootContact {
@@ -20,25 +24,30 @@ export class RootContact {
   readonly #shard: ShardGroup;
   readonly #logger: Logger;
   #passAtMs = Infinity;
+  #waitMs = PASS_AFTER_MS;
   #attempts = 0;
+  readonly #startedAtMs: number;
 
   constructor(groups: ClusterGroups, shard: ShardGroup, logger: Logger) {
     this.#groups = groups;
     this.#shard = shard;
     this.#logger = logger;
+    this.#startedAtMs = groups.clock.nowMs();
   }
 
   /** Returns whether this server may plan now. */
   check(nowMs: number): boolean {
-    const { currentAtMs = -Infinity } = this.#groups.root.replica;
+    const { currentAtMs } = this.#groups.root.replica;
     const { isLeaderReady } = this.#shard.access.replica.core;
-    if (!isLeaderReady || nowMs - currentAtMs < ROOT_AGE_MS_MAX) {
+    const isRecent = nowMs - (currentAtMs ?? this.#startedAtMs) < ROOT_AGE_MS_MAX;
+    if (isRecent) this.#waitMs = PASS_AFTER_MS;
+    if (!isLeaderReady || isRecent) {
       this.#passAtMs = Infinity;
-      return isLeaderReady;
+      return isLeaderReady && currentAtMs !== undefined;
     }
     const isDue = nowMs >= this.#passAtMs;
-    if (isDue || this.#passAtMs === Infinity) this.#passAtMs = nowMs + PASS_AFTER_MS;
     if (isDue && this.#mayHaveWork()) this.#passOn();
+    if (isDue || this.#passAtMs === Infinity) this.#passAtMs = nowMs + this.#waitMs;
     return false;
   }
 
@@ -58,6 +67,7 @@ export class RootContact {
     const candidates = successors(replica.core.status());
     const to = candidates[(this.#groups.self + this.#attempts++) % candidates.length];
     if (to === undefined) return;
+    this.#waitMs *= 2;
     this.#logger.warn("placementLacksRoot", { group, to });
     void replica.transferLeadership(replicaOf(to));
   }

@@ -109,6 +109,15 @@ test("a node is not removed while its data is the only copy, even of a range gra
   expect(fence(shard, "a")).toBe("done");
 });
 
+test("data that is given up frees a range even if its next owner dies before it accepts", () => {
+  const [shard, rangeId] = orphaned((one) => open(one, "a"));
+  shard.grant(rangeId, "c");
+  expect(fence(shard, "a", true)).toBe("done");
+  shard.advance(SESSION_MS);
+  open(shard, "b");
+  expect(planned(shard)).toEqual(["b"]);
+});
+
 test("a late removal does not give up the data of a node that has the id by now", () => {
   const [shard, rangeId] = orphaned((one) => open(one, "a", 9), 9);
   expect(fence(shard, "a", true)).toBe("nodeAlive");

@@ -151,3 +151,15 @@ test("ranges fail over while the shard's leader cannot reach the root's leader",
   await placed.kill("a");
   await placed.until({ b: 12 }, 2 * LEASE_MS);
 });
+
+test("without any current root, leadership is passed on ever more rarely", async () => {
+  const placed = await Placed.with(["a", "b"]);
+  const { cluster } = placed;
+  for (const id of cluster.ids) {
+    Object.defineProperty(cluster.core(id).groups.root.replica, "currentAtMs", { value: 0 });
+  }
+  await placed.pass(120_000);
+  const passes = cluster.warnings.filter(({ event }) => event === "placementLacksRoot");
+  expect(passes.length).toBeGreaterThan(2);
+  expect(passes.length).toBeLessThan(16);
+});

@@ -29,10 +29,6 @@ export function fenceNode(state: ShardState, scope: EntryScope, command: FenceNo
   const changes = new ChangesByKeyspace();
   for (const slot of waiting) {
     const before = slot.record;
-    if (before.owner !== undefined) {
-      changeSlot(state, slot, { holder: undefined });
-      continue;
-    }
     forgetIntended(state, slot);
     const record = { ...before, acceptedEpoch: 0 as Epoch, intendedNodeId: undefined };
     changeSlot(state, slot, { record, holder: undefined });
