@@ -15,6 +15,7 @@ import type { ClusterGroups } from "./cluster-groups.ts";
 
 /** One step's share of time; what fails is tried again on a later tick. */
 const STEP_TIMEOUT_MS = 2_000;
+const DELETION_ASK_MS = 1_000;
 
 export interface RootDutiesOptions {
   /** What a first leader records as the cluster's identity. */
@@ -28,6 +29,7 @@ export class RootDuties {
   readonly #groups: ClusterGroups;
   readonly #options: RootDutiesOptions;
   #isBusy = false;
+  #askAtMs = 0;
 
   constructor(groups: ClusterGroups, options: RootDutiesOptions) {
     this.#groups = groups;
@@ -80,15 +82,18 @@ export class RootDuties {
 
   /** The shard closes the keyspace, then drops it when its leases have ended; the root follows. */
   #nextDeletion(): (() => Promise<void>) | undefined {
-    const { root, rootState, shards } = this.#groups;
+    const { clock, root, rootState, shards } = this.#groups;
     for (const [keyspaceId, { isDeleting }] of rootState.keyspaceProfiles.entries()) {
       if (!isDeleting) continue;
       const { spans, settings } = defined(rootState.keyspaces.get(keyspaceId), "it has a profile");
       const shard = shards.get(defined(spans[0], "a keyspace's spans tile it").group);
       if (shard === undefined) continue;
       const local = shard.state.keyspaces.get(keyspaceId);
-      if (local?.isClosed === true && leasesRemainingMs(shard.state, local) > 0) continue;
+      const isWaiting = local?.isClosed === true && leasesRemainingMs(shard.state, local) > 0;
+      // This replica of the shard may be cut off from its leader, so ask now and then anyway.
+      if (isWaiting && clock.nowMs() < this.#askAtMs) continue;
       return async () => {
+        this.#askAtMs = clock.nowMs() + DELETION_ASK_MS;
         const command = { kind: "deleteKeyspace", keyspaceId } as const;
         const told = await shard.access.submit({ requestId: undefined, command }, STEP_TIMEOUT_MS);
         if (told.kind === "failed" || told.answer.result.kind !== "done") return;

@@ -131,6 +131,18 @@ test("a deletion goes on without its caller and its leaders, and ends watches", 
   expect((await placed.run(client.keyspaces.listKeyspaces({}))).keyspaces).toEqual([]);
 });
 
+test("a deletion ends even if the root's leader stops hearing the shard", async () => {
+  const placed = await Placed.with(["a"]);
+  const { client, cluster } = placed;
+  const root = await cluster.leader(ROOT);
+  const { access } = there(cluster.core(root).groups.shards.get(SHARD));
+  if (access.isLeader) await placed.run(access.replica.transferLeadership());
+  await placed.run(client.keyspaces.deleteKeyspace({ keyspace: "kv", force: true }));
+  cluster.stall(root, SHARD);
+  await cluster.until(() => cluster.core(root).groups.rootState.keyspaces.size === 0, 3 * LEASE_MS);
+  expect(placed.counts()).toEqual({});
+});
+
 test("a route cache follows a name that is used again with another hash function", async () => {
   const placed = await Placed.with(["a"]);
   const old = await placed.run(placed.client.routes({ keyspace: "kv" }));
