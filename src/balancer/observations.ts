@@ -1,8 +1,8 @@
 /**
  * What placement needs to know of the recent past: how long ago a revision was applied, which nodes
  * keep restarting, and how many were just lost. Each server observes this for itself, and none of
- * it is replicated. A server that has just started takes everything for new, so it waits longer
- * and never acts sooner.
+ * it is replicated. A server that has just started takes everything for new, so its waits
+ * begin again, and it knows of no flapping or lost nodes.
  */
 
 import type { Revision } from "../base/brands.ts";
