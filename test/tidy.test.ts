@@ -39,7 +39,7 @@ const ENTRY_POINTS: Record<string, string> = {
   "src/fence/grpc/renewal-worker.ts": "the thread that renewal-thread.ts starts",
   "src/keys/index.ts": "the public entry point cadastre/keys",
   "src/testing/index.ts": "the public entry point cadastre/testing",
-  "src/raft/invariants.ts": "run after every step by tests and the simulator",
+  "src/raft/inspect/invariants.ts": "run after every step by tests and the simulator",
   "src/machine/root/invariants.ts": "run after every entry by tests and the simulator",
   "src/machine/shard/invariants.ts": "run after every entry by tests and the simulator",
 };
@@ -114,7 +114,7 @@ test("raft's invariants and its SPEC number the same things", () => {
       name: file,
       prefixes: ["R"],
       spec: read(file),
-      invariants: read("src/raft/invariants.ts"),
+      invariants: read("src/raft/inspect/invariants.ts"),
     }),
   ).toEqual([]);
 });

@@ -14,10 +14,10 @@ import type { ServerId } from "../base/brands.ts";
 import type { ForwardAnswer, ForwardCall, Forwarder, ForwardFailure } from "../replica/ports.ts";
 import { invalidArgumentText } from "../wire/fields.ts";
 import type { PeerClient } from "../wire/generated/cadastre/peer/v1/Peer.ts";
-import { ENTRY_PAYLOAD_BYTES_MAX } from "../wire/packed-entries.ts";
-import { forwardToProto, protoToForwardAnswer } from "../wire/peer-forward.ts";
-import { localIds } from "./handshake.ts";
-import type { NetworkContext } from "./peer-link.ts";
+import { ENTRY_PAYLOAD_BYTES_MAX } from "../wire/peer/packed-entries.ts";
+import { forwardToProto, protoToForwardAnswer } from "../wire/peer/peer-forward.ts";
+import { localIds } from "./connect/handshake.ts";
+import type { NetworkContext } from "./stream/peer-link.ts";
 import { openPeerChannel, type PeerChannel } from "./peer-channel.ts";
 import { channelOptions } from "./tuning.ts";
 

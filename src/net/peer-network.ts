@@ -19,16 +19,16 @@ import type {
   Transport,
   TransportEvents,
 } from "../replica/ports.ts";
-import { Dialer } from "./dialer.ts";
+import { Dialer } from "./connect/dialer.ts";
 import { GrpcForwarder } from "./forwarder.ts";
-import { dials } from "./handshake.ts";
-import { Knocker } from "./knocker.ts";
+import { dials } from "./connect/handshake.ts";
+import { Knocker } from "./connect/knocker.ts";
 import { LogLimit } from "./log-limit.ts";
-import { type NetworkContext, PeerLink, type PeerStats } from "./peer-link.ts";
+import { type NetworkContext, PeerLink, type PeerStats } from "./stream/peer-link.ts";
 import { type OnForward, PeerServer } from "./peer-server.ts";
-import { type SendStats, SnapshotSender } from "./snapshot-sender.ts";
-import { GrpcSnapshotSource } from "./snapshot-source.ts";
-import type { Standing } from "./standing.ts";
+import { type SendStats, SnapshotSender } from "./snapshots/snapshot-sender.ts";
+import { GrpcSnapshotSource } from "./snapshots/snapshot-source.ts";
+import type { Standing } from "./connect/standing.ts";
 import { DEFAULT_TUNING, type PeerTuning } from "./tuning.ts";
 
 export interface PeerAddress {

@@ -27,16 +27,23 @@ import {
   type PeerIds,
   protoToForward,
   protoToHello,
-} from "../wire/peer-forward.ts";
-import { protoToFetchSnapshot } from "../wire/peer-snapshot.ts";
-import { type Refusal, dials, distrusted, KNOCKED, refusalOf, removed } from "./handshake.ts";
-import { type Listener, listen } from "./listener.ts";
-import type { NetworkContext, PeerLink } from "./peer-link.ts";
+} from "../wire/peer/peer-forward.ts";
+import { protoToFetchSnapshot } from "../wire/peer/peer-snapshot.ts";
+import {
+  type Refusal,
+  dials,
+  distrusted,
+  KNOCKED,
+  refusalOf,
+  removed,
+} from "./connect/handshake.ts";
+import { type Listener, listen } from "./connect/listener.ts";
+import type { NetworkContext, PeerLink } from "./stream/peer-link.ts";
 import { PEER_SERVICE } from "./peer-channel.ts";
-import type { FetchCall, SnapshotSender } from "./snapshot-sender.ts";
-import { refusalByStores } from "./standing.ts";
+import type { FetchCall, SnapshotSender } from "./snapshots/snapshot-sender.ts";
+import { refusalByStores } from "./connect/standing.ts";
 import { serverOptions } from "./tuning.ts";
-import { StrayConnections } from "./stray-connections.ts";
+import { StrayConnections } from "./connect/stray-connections.ts";
 
 export type OnForward = (from: ServerId, call: ForwardCall) => Promise<ForwardAnswer>;
 

@@ -7,10 +7,10 @@
 
 import { assert, defined } from "../base/assert.ts";
 import type { LogIndex, ReplicaId, Term } from "../base/brands.ts";
-import { advanceFollowerCommit } from "./commit.ts";
+import { advanceFollowerCommit } from "./leader/commit.ts";
 import type { AppendEntries, AppendEntriesReply, Heartbeat } from "./messages.ts";
-import { appendToLog, truncateLog } from "./own-log.ts";
-import { makePromise } from "./read-lease.ts";
+import { appendToLog, truncateLog } from "./log/own-log.ts";
+import { makePromise } from "./reads/read-lease.ts";
 import { followLeader } from "./role.ts";
 import { type RaftState, sendInTerm } from "./state.ts";
 

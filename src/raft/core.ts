@@ -10,10 +10,10 @@
 import { assert } from "../base/assert.ts";
 import type { LogIndex, LogTimeMs, ReplicaId, Term } from "../base/brands.ts";
 import { onAppendEntries, onHeartbeat } from "./append.ts";
-import { canonicalForm } from "./canonical.ts";
-import { advanceLeaderCommit } from "./commit.ts";
+import { canonicalForm } from "./inspect/canonical.ts";
+import { advanceLeaderCommit } from "./leader/commit.ts";
 import { NO_CONFIGURATION } from "./configuration.ts";
-import type { PlacedConfiguration } from "./configuration-history.ts";
+import type { PlacedConfiguration } from "./log/configuration-history.ts";
 import {
   countOwnVote,
   onLeaderUnreachable,
@@ -24,25 +24,29 @@ import {
   onTimeoutNow,
   tickElection,
 } from "./election.ts";
-import { noticeCommit } from "./heartbeat.ts";
+import { noticeCommit } from "./leader/heartbeat.ts";
 import type { Input, MessageInput, PersistedInput } from "./input.ts";
-import { propose, tickLeader } from "./leadership.ts";
+import { propose, tickLeader } from "./leader/leadership.ts";
 import { changeMembership, isHeard, onRemoved, settleMembership } from "./membership.ts";
 import type { Message } from "./messages.ts";
 import type { Output, Persist } from "./output.ts";
-import { onReadIndexReply, onReadIndexRequest, readHere } from "./read-index.ts";
-import { inheritPromise } from "./read-lease.ts";
-import { onAppendEntriesReply, onFollowerUnreachable, onHeartbeatReply } from "./replication.ts";
+import { onReadIndexReply, onReadIndexRequest, readHere } from "./reads/read-index.ts";
+import { inheritPromise } from "./reads/read-lease.ts";
+import {
+  onAppendEntriesReply,
+  onFollowerUnreachable,
+  onHeartbeatReply,
+} from "./leader/replication.ts";
 import { adoptTerm } from "./role.ts";
 import {
   onSnapshotOffer,
   onSnapshotReceived,
   onSnapshotTaken,
   snapshotsInUse,
-} from "./snapshot.ts";
+} from "./log/snapshot.ts";
 import { cloneState, createState, leaderOf, type RaftState, type Role } from "./state.ts";
-import { onTransferProgress, transfer } from "./transfer.ts";
-import { type RaftStatus, statusOf } from "./status.ts";
+import { onTransferProgress, transfer } from "./leader/transfer.ts";
+import { type RaftStatus, statusOf } from "./inspect/status.ts";
 import {
   type Entry,
   type HardState,

@@ -14,7 +14,7 @@
 import { assert } from "../base/assert.ts";
 import type { LogIndex, ReplicaId, Term } from "../base/brands.ts";
 import { membersOf, votersOf } from "./configuration.ts";
-import { becomeLeader } from "./leadership.ts";
+import { becomeLeader } from "./leader/leadership.ts";
 import { mayStand } from "./membership.ts";
 import type {
   PreVote,
@@ -24,8 +24,8 @@ import type {
   TimeoutNow,
 } from "./messages.ts";
 import { isQuorum } from "./quorum.ts";
-import { refuseReadsOf, tickForwardedReads } from "./read-index.ts";
-import { isPromised } from "./read-lease.ts";
+import { refuseReadsOf, tickForwardedReads } from "./reads/read-index.ts";
+import { isPromised } from "./reads/read-lease.ts";
 import { adoptTerm, becomeFollower, followLeader } from "./role.ts";
 import {
   type CandidateRole,

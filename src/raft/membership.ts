@@ -26,10 +26,10 @@ import {
 import type { ChangeMembershipInput } from "./input.ts";
 import type { Message } from "./messages.ts";
 import type { MembershipRefused } from "./output.ts";
-import { Progress } from "./progress.ts";
+import { Progress } from "./leader/progress.ts";
 import { isQuorum, quorumSize } from "./quorum.ts";
-import { confirmRound } from "./read-index.ts";
-import { appendAsLeader } from "./replication.ts";
+import { confirmRound } from "./reads/read-index.ts";
+import { appendAsLeader } from "./leader/replication.ts";
 import { becomeFollower, stepDown } from "./role.ts";
 import { type LeaderRole, leaderOf, type RaftState, sendInTerm } from "./state.ts";
 

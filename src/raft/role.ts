@@ -5,7 +5,7 @@
 import { assert } from "../base/assert.ts";
 import type { ReplicaId, Term } from "../base/brands.ts";
 import type { Transition } from "./output.ts";
-import { refuseReadsOf } from "./read-index.ts";
+import { refuseReadsOf } from "./reads/read-index.ts";
 import { type FollowerRole, newFollower, type RaftState } from "./state.ts";
 
 type StepDownReason = Extract<Transition, { kind: "steppedDown" }>["reason"];

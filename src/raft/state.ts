@@ -8,13 +8,13 @@
 import { assert } from "../base/assert.ts";
 import type { LogIndex, MonotonicMs, ReplicaId, Term } from "../base/brands.ts";
 import { Prng } from "../base/prng.ts";
-import { ConfigurationHistory } from "./configuration-history.ts";
-import { Durability } from "./durability.ts";
-import { RaftLog } from "./log.ts";
-import type { LogTimeClock } from "./log-time.ts";
+import { ConfigurationHistory } from "./log/configuration-history.ts";
+import { Durability } from "./log/durability.ts";
+import { RaftLog } from "./log/log.ts";
+import type { LogTimeClock } from "./leader/log-time.ts";
 import type { Message } from "./messages.ts";
 import { Outbox } from "./outbox.ts";
-import type { Progress } from "./progress.ts";
+import type { Progress } from "./leader/progress.ts";
 import type { HardState, LogPosition, RaftConfig, RestoredState } from "./types.ts";
 
 export interface FollowerRole {

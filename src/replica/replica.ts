@@ -19,23 +19,23 @@ import type { Input } from "../raft/input.ts";
 import type { Message } from "../raft/messages.ts";
 import type { Outbound, Output, Persist, Transition } from "../raft/output.ts";
 import type { Entry, LogPosition, RaftConfig } from "../raft/types.ts";
-import { Applier } from "./applier.ts";
-import type { ApplySlices } from "./apply-slices.ts";
-import { Expiry } from "./expiry.ts";
-import { GroupSnapshots, type SnapshotPorts } from "./group-snapshots.ts";
+import { Applier } from "./apply/applier.ts";
+import type { ApplySlices } from "./apply/apply-slices.ts";
+import { Expiry } from "./apply/expiry.ts";
+import { GroupSnapshots, type SnapshotPorts } from "./snapshots/group-snapshots.ts";
 import {
   type MembershipOutcome,
   Memberships,
   TAKES_NO_CHANGES,
   type WantedChange,
-} from "./memberships.ts";
+} from "./requests/memberships.ts";
 import { OutputQueue } from "./output-queue.ts";
 import type { Clock, ForwardFailure, LoadedReplica, Logger, LogStore, Timers } from "./ports.ts";
-import { Proposals } from "./proposals.ts";
-import { ReadBatches, type ReadFailure } from "./reads.ts";
-import type { FetchedSnapshot } from "./snapshot-fetcher.ts";
-import { type TransferOutcome, Transfers } from "./transfers.ts";
-import type { ProposeOutcome } from "./waiters.ts";
+import { Proposals } from "./requests/proposals.ts";
+import { ReadBatches, type ReadFailure } from "./requests/reads.ts";
+import type { FetchedSnapshot } from "./snapshots/snapshot-fetcher.ts";
+import { type TransferOutcome, Transfers } from "./requests/transfers.ts";
+import type { ProposeOutcome } from "./apply/waiters.ts";
 
 /** Inputs that may wait for a flush; beyond it messages are dropped and proposals refused. */
 const INPUTS_MAX = 10_000;

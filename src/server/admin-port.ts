@@ -12,7 +12,7 @@ import type {
   MetricsSnapshot,
 } from "../admin/port.ts";
 import type { GroupId } from "../base/brands.ts";
-import type { GroupSnapshots } from "../replica/group-snapshots.ts";
+import type { GroupSnapshots } from "../replica/snapshots/group-snapshots.ts";
 import type { Clock } from "../replica/ports.ts";
 import type { Abstention, ClusterStatus } from "../wire/api.ts";
 import { isReplayed } from "./groups.ts";

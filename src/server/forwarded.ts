@@ -6,7 +6,7 @@
 
 import type { GroupId, LogIndex, MonotonicMs } from "../base/brands.ts";
 import type { ForwardAnswer, ForwardCall } from "../replica/ports.ts";
-import type { GroupAccess, SubmitFailure } from "../replica/group-access.ts";
+import type { GroupAccess, SubmitFailure } from "../replica/requests/group-access.ts";
 import type { Renewal } from "../machine/shard/commands.ts";
 import type { ClusterGroups, ShardAccess } from "./services/cluster-groups.ts";
 import type { ProxiedReads } from "./services/proxied-reads.ts";

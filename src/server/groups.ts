@@ -12,7 +12,7 @@ import { RootMachine } from "../machine/root/machine.ts";
 import { ShardMachine } from "../machine/shard/machine.ts";
 import type { Transition } from "../raft/output.ts";
 import type { RaftConfig } from "../raft/types.ts";
-import { GroupAccess } from "../replica/group-access.ts";
+import { GroupAccess } from "../replica/requests/group-access.ts";
 import { replicaOf, ReplicaHost, serverOf } from "../replica/host.ts";
 import type {
   Clock,
@@ -25,10 +25,10 @@ import type {
   Timers,
   Transport,
 } from "../replica/ports.ts";
-import type { SnapshotPorts } from "../replica/group-snapshots.ts";
+import type { SnapshotPorts } from "../replica/snapshots/group-snapshots.ts";
 import { Replica, type ReplicaOptions } from "../replica/replica.ts";
-import { ApplySlices } from "../replica/apply-slices.ts";
-import { Turns } from "../replica/turns.ts";
+import { ApplySlices } from "../replica/apply/apply-slices.ts";
+import { Turns } from "../replica/snapshots/turns.ts";
 import type { Abstention } from "../wire/api.ts";
 import type { ClusterServers } from "./cluster-servers.ts";
 import type { ServerConfig } from "./config/schema.ts";

@@ -7,7 +7,7 @@
 import type { GroupId, MonotonicMs, ReplicaId, ServerId, Term } from "../base/brands.ts";
 import { isJoint } from "../raft/configuration.ts";
 import type { RaftCore } from "../raft/core.ts";
-import type { RaftStatus } from "../raft/status.ts";
+import type { RaftStatus } from "../raft/inspect/status.ts";
 import { replicaOf, type ReplicaHost, serverOf } from "../replica/host.ts";
 import {
   HANDED_OVER_HOLD_MS,

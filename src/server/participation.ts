@@ -15,7 +15,7 @@ import type { ServerId } from "../base/brands.ts";
 import { serverOf } from "../replica/host.ts";
 import type { Logger } from "../replica/ports.ts";
 import type { StorageError } from "../storage/errors.ts";
-import type { OpenedLogStore } from "../storage/log-store.ts";
+import type { OpenedLogStore } from "../storage/log/log-store.ts";
 import type { Abstention } from "../wire/api.ts";
 import type { ClusterServers } from "./cluster-servers.ts";
 

@@ -12,7 +12,7 @@ import { defined, type InvariantError } from "../base/assert.ts";
 import type { ServerId } from "../base/brands.ts";
 import type { ServerRecord } from "../machine/root/types.ts";
 import { createPeerNetwork, type PeerAddress, type PeerNetwork } from "../net/peer-network.ts";
-import type { Standing } from "../net/standing.ts";
+import type { Standing } from "../net/connect/standing.ts";
 import type { Logger, SnapshotStore } from "../replica/ports.ts";
 import { startTicker } from "../replica/ticker.ts";
 import { writeDisowned } from "../storage/data-dir.ts";

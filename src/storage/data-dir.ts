@@ -11,15 +11,15 @@ import { rename } from "node:fs/promises";
 import { join } from "node:path";
 import { bytesToUtf8, utf8ToBytes } from "../base/bytes.ts";
 import { crc32c } from "../base/crc32c.ts";
-import { readAcknowledged, removeAcknowledged } from "./acknowledged-file.ts";
+import { readAcknowledged, removeAcknowledged } from "./log/acknowledged-file.ts";
 import { damaged, fromLevelError, missing, StorageError } from "./errors.ts";
 import { type FileStore, publishWhole } from "./files.ts";
-import { type KeyValueStore, openLevelDb } from "./level-db.ts";
+import { type KeyValueStore, openLevelDb } from "./level/level-db.ts";
 import { NodeFileStore } from "./node-files.ts";
 import { isUsableDirectory, readIfPresent, syncPath } from "./paths.ts";
-import { STORE_FORMAT } from "./records.ts";
-import { recoverStore } from "./recovery.ts";
-import { hasSnapshots } from "./snapshot-files.ts";
+import { STORE_FORMAT } from "./log/records.ts";
+import { recoverStore } from "./log/recovery.ts";
+import { hasSnapshots } from "./snapshots/snapshot-files.ts";
 
 /** A store's first write, of its creation, is number 1. */
 export const CREATION_SEQUENCE = 1;

@@ -18,7 +18,7 @@ import {
   type LogPosition,
 } from "../raft/types.ts";
 import { StorageError } from "../storage/errors.ts";
-import { assertStepFits, type KnownLog, lastKeptIndex } from "../storage/step-contract.ts";
+import { assertStepFits, type KnownLog, lastKeptIndex } from "../storage/log/step-contract.ts";
 
 /** A replica as it is created: no entries, no vote. */
 export interface MemoryReplica {

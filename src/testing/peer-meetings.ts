@@ -7,11 +7,16 @@
  */
 
 import type { ServerId } from "../base/brands.ts";
-import { dials, localIds, type Refusal, refusalOf, removed } from "../net/handshake.ts";
-import { heedRefusal, refusalByStores, SeenByGroup, type Standing } from "../net/standing.ts";
+import { dials, localIds, type Refusal, refusalOf, removed } from "../net/connect/handshake.ts";
+import {
+  heedRefusal,
+  refusalByStores,
+  SeenByGroup,
+  type Standing,
+} from "../net/connect/standing.ts";
 import { DEFAULT_TUNING } from "../net/tuning.ts";
 import type { Envelope } from "../raft/messages.ts";
-import type { SeenAcknowledged } from "../wire/peer-forward.ts";
+import type { SeenAcknowledged } from "../wire/peer/peer-forward.ts";
 import type { ProcessClock } from "./process-clock.ts";
 import type { VirtualClock } from "./virtual-clock.ts";
 

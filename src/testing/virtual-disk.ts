@@ -13,7 +13,7 @@
 import { assert } from "../base/assert.ts";
 import type { Bytes } from "../base/bytes.ts";
 import type { Prng } from "../base/prng.ts";
-import type { KeyValue, KeyValueStore, SyncedBatch } from "../storage/level-db.ts";
+import type { KeyValue, KeyValueStore, SyncedBatch } from "../storage/level/level-db.ts";
 import type { ProcessClock } from "./process-clock.ts";
 import type { VirtualClock } from "./virtual-clock.ts";
 

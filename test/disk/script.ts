@@ -8,7 +8,7 @@ import type { ServerId } from "../../src/base/brands.ts";
 import { Prng } from "../../src/base/prng.ts";
 import type { Entry } from "../../src/raft/types.ts";
 import type { DurableStep, LoadedReplica } from "../../src/replica/ports.ts";
-import type { StoreIdentity } from "../../src/storage/records.ts";
+import type { StoreIdentity } from "../../src/storage/log/records.ts";
 import {
   describeReplicas,
   entryOf,

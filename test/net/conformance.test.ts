@@ -1,5 +1,5 @@
 import { createPeerNetwork, type PeerNetwork } from "../../src/net/peer-network.ts";
-import { volatileStanding } from "../../src/net/standing.ts";
+import { volatileStanding } from "../../src/net/connect/standing.ts";
 import type { ServerId } from "../../src/base/brands.ts";
 import {
   type ConformanceCluster,

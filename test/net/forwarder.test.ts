@@ -2,13 +2,13 @@ import { createServer as createHttp2Server } from "node:http2";
 import { type AddressInfo, createServer } from "node:net";
 import { afterEach, expect, test } from "vitest";
 import { type ServiceError, status } from "@grpc/grpc-js";
-import { PEER_PROTOCOL_VERSION } from "../../src/wire/peer.ts";
+import { PEER_PROTOCOL_VERSION } from "../../src/wire/peer/peer.ts";
 import type { LogIndex } from "../../src/base/brands.ts";
 import { openPeerChannel, PEER_SERVICE } from "../../src/net/peer-channel.ts";
 import { channelOptions, DEFAULT_TUNING } from "../../src/net/tuning.ts";
 import type { ForwardAnswer, ForwardCall } from "../../src/replica/ports.ts";
 import type { ForwardRequest } from "../../src/wire/generated/cadastre/peer/v1/ForwardRequest.ts";
-import { forwardToProto } from "../../src/wire/peer-forward.ts";
+import { forwardToProto } from "../../src/wire/peer/peer-forward.ts";
 import {
   closeAll,
   CLUSTER,

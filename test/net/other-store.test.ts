@@ -6,7 +6,7 @@
 
 import { afterEach, expect, test } from "vitest";
 import type { GroupId, LogIndex, ServerId, Term } from "../../src/base/brands.ts";
-import type { Standing } from "../../src/net/standing.ts";
+import type { Standing } from "../../src/net/connect/standing.ts";
 import type { Envelope } from "../../src/raft/messages.ts";
 import {
   closeAll,

@@ -1,6 +1,6 @@
 import { afterEach, expect, test } from "vitest";
 import { type ServiceError, status } from "@grpc/grpc-js";
-import { PEER_PROTOCOL_VERSION } from "../../src/wire/peer.ts";
+import { PEER_PROTOCOL_VERSION } from "../../src/wire/peer/peer.ts";
 import type { Revision } from "../../src/base/brands.ts";
 import { crc32c } from "../../src/base/crc32c.ts";
 import type { ServerList } from "../../src/machine/root/types.ts";
@@ -12,7 +12,7 @@ import type {
   PeerFrame,
   PeerFrame__Output,
 } from "../../src/wire/generated/cadastre/peer/v1/PeerFrame.ts";
-import { envelopeToProto } from "../../src/wire/peer.ts";
+import { envelopeToProto } from "../../src/wire/peer/peer.ts";
 import {
   append,
   closeAll,

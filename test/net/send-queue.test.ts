@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import type { GroupId } from "../../src/base/brands.ts";
 import type { Envelope } from "../../src/raft/messages.ts";
-import { SendQueue } from "../../src/net/send-queue.ts";
+import { SendQueue } from "../../src/net/stream/send-queue.ts";
 import { DEFAULT_TUNING } from "../../src/net/tuning.ts";
 import { append, heartbeat } from "../integration/net/support.ts";
 

@@ -8,10 +8,10 @@ import type { LogIndex, LogTimeMs, MonotonicMs, ReplicaId, Term } from "../../sr
 import { EMPTY_BYTES, utf8ToBytes } from "../../src/base/bytes.ts";
 import { RaftCore } from "../../src/raft/core.ts";
 import type { Input } from "../../src/raft/input.ts";
-import { checkBasic, checkStep } from "../../src/raft/invariants.ts";
+import { checkBasic, checkStep } from "../../src/raft/inspect/invariants.ts";
 import type { Message } from "../../src/raft/messages.ts";
 import type { Output, Persist } from "../../src/raft/output.ts";
-import type { RaftStatus } from "../../src/raft/status.ts";
+import type { RaftStatus } from "../../src/raft/inspect/status.ts";
 import { type Entry, LOG_START, type RaftConfig } from "../../src/raft/types.ts";
 import { type ConfigChanges, firstConfiguration, raftConfig } from "./raft-config.ts";
 

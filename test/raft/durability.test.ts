@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { LogIndex, Term } from "../../src/base/brands.ts";
-import { Durability } from "../../src/raft/durability.ts";
+import { Durability } from "../../src/raft/log/durability.ts";
 import type { Persist } from "../../src/raft/output.ts";
 import { INITIAL_HARD_STATE, LOG_START } from "../../src/raft/types.ts";
 import { replica } from "./checked-core.ts";

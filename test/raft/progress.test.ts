@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { LogIndex, LogTimeMs, Term } from "../../src/base/brands.ts";
-import { Progress, type ProgressMode } from "../../src/raft/progress.ts";
+import { Progress, type ProgressMode } from "../../src/raft/leader/progress.ts";
 import type { SnapshotPoint } from "../../src/raft/types.ts";
 import { firstConfiguration } from "./raft-config.ts";
 import { replica } from "./checked-core.ts";

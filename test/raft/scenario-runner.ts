@@ -16,7 +16,7 @@ import {
 } from "../../src/raft/configuration.ts";
 import { RaftCore } from "../../src/raft/core.ts";
 import type { Input } from "../../src/raft/input.ts";
-import { checkStep } from "../../src/raft/invariants.ts";
+import { checkStep } from "../../src/raft/inspect/invariants.ts";
 import type { Output } from "../../src/raft/output.ts";
 import type { Message } from "../../src/raft/messages.ts";
 import {

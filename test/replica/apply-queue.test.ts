@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import type { LogIndex, Term } from "../../src/base/brands.ts";
 import type { Entry } from "../../src/raft/types.ts";
-import { ApplyQueue } from "../../src/replica/apply-queue.ts";
+import { ApplyQueue } from "../../src/replica/apply/apply-queue.ts";
 import { addBytes, entry, LoneReplica, PEER, watchOutcome } from "./lone-replica.ts";
 
 test("entries come out once each, in order, however they were put in", () => {

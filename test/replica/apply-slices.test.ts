@@ -2,8 +2,8 @@
 
 import { expect, test } from "vitest";
 import type { GroupId } from "../../src/base/brands.ts";
-import { Applier } from "../../src/replica/applier.ts";
-import { APPLY_SLICE_MS, ApplySlices } from "../../src/replica/apply-slices.ts";
+import { Applier } from "../../src/replica/apply/applier.ts";
+import { APPLY_SLICE_MS, ApplySlices } from "../../src/replica/apply/apply-slices.ts";
 import { VirtualClock } from "../../src/testing/virtual-clock.ts";
 import { CountingMachine } from "./counting-machine.ts";
 import { addBytes, entry } from "./lone-replica.ts";

@@ -1,7 +1,7 @@
 /** Pauses between attempts. */
 
 import { expect, test } from "vitest";
-import { Backoff } from "../../src/replica/backoff.ts";
+import { Backoff } from "../../src/replica/requests/backoff.ts";
 
 test("pauses double up to their bound, and begin anew after a success", () => {
   const backoff = new Backoff(100, 500);

@@ -2,9 +2,9 @@
 
 import { expect, test } from "vitest";
 import { LOG_START, type LogPosition } from "../../src/raft/types.ts";
-import { Checkpointer } from "../../src/replica/checkpointer.ts";
-import { SnapshotKeeper } from "../../src/replica/snapshot-keeper.ts";
-import { Turns } from "../../src/replica/turns.ts";
+import { Checkpointer } from "../../src/replica/snapshots/checkpointer.ts";
+import { SnapshotKeeper } from "../../src/replica/snapshots/snapshot-keeper.ts";
+import { Turns } from "../../src/replica/snapshots/turns.ts";
 import { MemorySnapshotStore } from "../../src/testing/memory-snapshots.ts";
 import { VirtualClock } from "../../src/testing/virtual-clock.ts";
 import { add, CountingMachine } from "./counting-machine.ts";

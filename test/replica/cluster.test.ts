@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import { Prng } from "../../src/base/prng.ts";
 import type { ServerId } from "../../src/base/brands.ts";
-import type { SubmitOutcome } from "../../src/replica/group-access.ts";
+import type { SubmitOutcome } from "../../src/replica/requests/group-access.ts";
 import { Cluster, type CountingServer, type Disk, SERVERS } from "./cluster.ts";
 import { GROUP } from "./lone-replica.ts";
 import { add, type CountAnswer } from "./counting-machine.ts";

@@ -2,13 +2,13 @@
 
 import { configurationOf } from "../../src/raft/configuration.ts";
 import type { MonotonicMs, ServerId } from "../../src/base/brands.ts";
-import { GroupAccess } from "../../src/replica/group-access.ts";
+import { GroupAccess } from "../../src/replica/requests/group-access.ts";
 import { replicaOf, ReplicaHost, serverOf } from "../../src/replica/host.ts";
 import type { ForwardAnswer, ForwardCall, Forwarder } from "../../src/replica/ports.ts";
 import { Replica } from "../../src/replica/replica.ts";
 import { startTicker, type Ticker } from "../../src/replica/ticker.ts";
-import { ApplySlices } from "../../src/replica/apply-slices.ts";
-import { Turns } from "../../src/replica/turns.ts";
+import { ApplySlices } from "../../src/replica/apply/apply-slices.ts";
+import { Turns } from "../../src/replica/snapshots/turns.ts";
 import { MemoryLogStore, type MemoryReplica } from "../../src/testing/memory-log-store.ts";
 import { MemorySnapshotNetwork, MemorySnapshotStore } from "../../src/testing/memory-snapshots.ts";
 import { MemoryNetwork } from "../../src/testing/memory-transport.ts";

@@ -12,11 +12,11 @@ import { configurationOf } from "../../src/raft/configuration.ts";
 import type { Message } from "../../src/raft/messages.ts";
 import type { Transition } from "../../src/raft/output.ts";
 import type { Entry } from "../../src/raft/types.ts";
-import { ApplySlices } from "../../src/replica/apply-slices.ts";
+import { ApplySlices } from "../../src/replica/apply/apply-slices.ts";
 import { serverOf } from "../../src/replica/host.ts";
 import type { LoadedReplica, Timers } from "../../src/replica/ports.ts";
 import { Replica, type ReplicaOptions } from "../../src/replica/replica.ts";
-import { Turns } from "../../src/replica/turns.ts";
+import { Turns } from "../../src/replica/snapshots/turns.ts";
 import { MemoryLogStore } from "../../src/testing/memory-log-store.ts";
 import {
   MemorySnapshotNetwork,

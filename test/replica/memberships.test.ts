@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import type { LogIndex, MonotonicMs, ReplicaId } from "../../src/base/brands.ts";
 import { changed, configurationOf } from "../../src/raft/configuration.ts";
-import { Memberships, type MembershipOutcome } from "../../src/replica/memberships.ts";
+import { Memberships, type MembershipOutcome } from "../../src/replica/requests/memberships.ts";
 
 const ids = (...list: number[]): ReplicaId[] => list.map((id) => id as ReplicaId);
 

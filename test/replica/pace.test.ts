@@ -1,7 +1,7 @@
 /** Slices and rests of long work. */
 
 import { expect, test } from "vitest";
-import { Pace } from "../../src/replica/pace.ts";
+import { Pace } from "../../src/replica/snapshots/pace.ts";
 import { VirtualClock } from "../../src/testing/virtual-clock.ts";
 import { watchOutcome } from "./lone-replica.ts";
 

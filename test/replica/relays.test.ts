@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import type { MonotonicMs, ServerId } from "../../src/base/brands.ts";
-import { Relays } from "../../src/replica/relays.ts";
+import { Relays } from "../../src/replica/requests/relays.ts";
 
 const [TWO, THREE] = [2 as ServerId, 3 as ServerId];
 

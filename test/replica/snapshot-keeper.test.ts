@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { LOG_START, type LogPosition } from "../../src/raft/types.ts";
-import { SnapshotKeeper } from "../../src/replica/snapshot-keeper.ts";
+import { SnapshotKeeper } from "../../src/replica/snapshots/snapshot-keeper.ts";
 import { MemorySnapshotStore } from "../../src/testing/memory-snapshots.ts";
 import { VirtualClock } from "../../src/testing/virtual-clock.ts";
 import { Gate } from "./gate.ts";

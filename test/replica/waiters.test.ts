@@ -3,8 +3,8 @@
 import { expect, test } from "vitest";
 import type { LogIndex, MonotonicMs, Term } from "../../src/base/brands.ts";
 import { Prng } from "../../src/base/prng.ts";
-import { ReadBatches } from "../../src/replica/reads.ts";
-import { AppliedWaiters, ProposalWaiters } from "../../src/replica/waiters.ts";
+import { ReadBatches } from "../../src/replica/requests/reads.ts";
+import { AppliedWaiters, ProposalWaiters } from "../../src/replica/apply/waiters.ts";
 
 function index(value: number): LogIndex {
   return value as LogIndex;

@@ -9,7 +9,7 @@ import {
 } from "../../src/machine/root/types.ts";
 import { ClusterServers } from "../../src/server/cluster-servers.ts";
 import type { Hello__Output } from "../../src/wire/generated/cadastre/peer/v1/Hello.ts";
-import { protoToHello } from "../../src/wire/peer-forward.ts";
+import { protoToHello } from "../../src/wire/peer/peer-forward.ts";
 import { configOf } from "../sim/virtual-cluster.ts";
 
 const BORN = [1, 2, 3] as ServerId[];

@@ -5,9 +5,9 @@
 
 import { afterEach, expect, test } from "vitest";
 import type { GroupId, ServerId } from "../../src/base/brands.ts";
-import { volatileStanding } from "../../src/net/standing.ts";
+import { volatileStanding } from "../../src/net/connect/standing.ts";
 import { createPeerNetwork, type PeerNetwork } from "../../src/net/peer-network.ts";
-import type { PeerStats } from "../../src/net/peer-link.ts";
+import type { PeerStats } from "../../src/net/stream/peer-link.ts";
 import { configurationOf } from "../../src/raft/configuration.ts";
 import { replicaOf } from "../../src/replica/host.ts";
 import type { Logger, LogStore } from "../../src/replica/ports.ts";

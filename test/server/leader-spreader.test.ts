@@ -7,7 +7,7 @@ import { expect, test } from "vitest";
 import type { GroupId, ReplicaId, ServerId } from "../../src/base/brands.ts";
 import { HANDED_OVER_HOLD_MS } from "../../src/replica/leader-spread.ts";
 import { configurationOf } from "../../src/raft/configuration.ts";
-import type { RaftStatus } from "../../src/raft/status.ts";
+import type { RaftStatus } from "../../src/raft/inspect/status.ts";
 import { LeaderSpreader, type SpreadGroup } from "../../src/server/leader-spreader.ts";
 import { VirtualClock } from "../../src/testing/virtual-clock.ts";
 import { ROOT, SHARD, type VirtualCluster } from "../sim/virtual-cluster.ts";

@@ -2,11 +2,11 @@
 import { expect, test } from "vitest";
 import type { Revision, ServerId } from "../../src/base/brands.ts";
 import type { ServerList } from "../../src/machine/root/types.ts";
-import { refusalByStores } from "../../src/net/standing.ts";
+import { refusalByStores } from "../../src/net/connect/standing.ts";
 import { ClusterServers } from "../../src/server/cluster-servers.ts";
 import { Participation } from "../../src/server/participation.ts";
 import { standingOf } from "../../src/server/serving.ts";
-import type { OpenedLogStore } from "../../src/storage/log-store.ts";
+import type { OpenedLogStore } from "../../src/storage/log/log-store.ts";
 import { recordingLogger } from "../integration/net/support.ts";
 import { configOf } from "../sim/virtual-cluster.ts";
 

@@ -4,7 +4,7 @@
  * hearing, committing and fetching snapshots while its machine falls behind.
  */
 
-import { ApplySlices } from "../../src/replica/apply-slices.ts";
+import { ApplySlices } from "../../src/replica/apply/apply-slices.ts";
 import type { ProcessClock } from "../../src/testing/process-clock.ts";
 
 export class ApplyLine {

@@ -4,7 +4,7 @@ import { type GroupId, type LogIndex, ROOT_GROUP } from "../../src/base/brands.t
 import { isJoint, isMember, membersOf } from "../../src/raft/configuration.ts";
 import { replicaOf, serverOf } from "../../src/replica/host.ts";
 import { type Entry, entryBytes } from "../../src/raft/types.ts";
-import { parseKey } from "../../src/storage/keys.ts";
+import { parseKey } from "../../src/storage/log/keys.ts";
 import { excessOf } from "./checkers/p29-kept.ts";
 import { replicaIn, type SimServer } from "./sim-server.ts";
 import type { World } from "./world.ts";

@@ -9,7 +9,7 @@ import { bytesToConfiguration, type Configuration } from "../../src/raft/configu
 import type { RaftCore } from "../../src/raft/core.ts";
 import type { Input } from "../../src/raft/input.ts";
 import type { Output } from "../../src/raft/output.ts";
-import type { RaftStatus } from "../../src/raft/status.ts";
+import type { RaftStatus } from "../../src/raft/inspect/status.ts";
 import type { Entry } from "../../src/raft/types.ts";
 import { positionKey } from "./entries.ts";
 

@@ -12,7 +12,7 @@ import { bytesToConfiguration, type Configuration, isStep } from "../../src/raft
 import type { RaftCore } from "../../src/raft/core.ts";
 import type { Outbound, Output } from "../../src/raft/output.ts";
 import { isQuorum } from "../../src/raft/quorum.ts";
-import type { RaftStatus } from "../../src/raft/status.ts";
+import type { RaftStatus } from "../../src/raft/inspect/status.ts";
 import type { Entry, LogPosition } from "../../src/raft/types.ts";
 import type { SimDisk } from "./raft-disk.ts";
 

@@ -9,7 +9,7 @@
 import { assert } from "../../src/base/assert.ts";
 import type { LogIndex, Term } from "../../src/base/brands.ts";
 import type { Configuration } from "../../src/raft/configuration.ts";
-import { RaftLog } from "../../src/raft/log.ts";
+import { RaftLog } from "../../src/raft/log/log.ts";
 import type { Outbound, Persist } from "../../src/raft/output.ts";
 import {
   type Entry,

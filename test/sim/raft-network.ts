@@ -14,9 +14,9 @@ import {
 } from "../../src/raft/configuration.ts";
 import { RaftCore } from "../../src/raft/core.ts";
 import type { Input } from "../../src/raft/input.ts";
-import { checkStep } from "../../src/raft/invariants.ts";
+import { checkStep } from "../../src/raft/inspect/invariants.ts";
 import type { Fetch, Outbound, Output } from "../../src/raft/output.ts";
-import type { RaftStatus } from "../../src/raft/status.ts";
+import type { RaftStatus } from "../../src/raft/inspect/status.ts";
 import {
   LOG_START,
   type LogPosition,

@@ -6,7 +6,7 @@ import type { ReplicaId } from "../../src/base/brands.ts";
 import { isJoint } from "../../src/raft/configuration.ts";
 import type { Input } from "../../src/raft/input.ts";
 import type { Output } from "../../src/raft/output.ts";
-import type { RaftStatus } from "../../src/raft/status.ts";
+import type { RaftStatus } from "../../src/raft/inspect/status.ts";
 import { inputToText, outputToText } from "../raft/step-text.ts";
 
 const LINES_KEPT = 80;

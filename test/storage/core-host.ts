@@ -12,7 +12,7 @@ import type { Message } from "../../src/raft/messages.ts";
 import type { Outbound, Persist } from "../../src/raft/output.ts";
 import type { Entry, HardState } from "../../src/raft/types.ts";
 import { OutputQueue } from "../../src/replica/output-queue.ts";
-import type { OpenedLogStore } from "../../src/storage/log-store.ts";
+import type { OpenedLogStore } from "../../src/storage/log/log-store.ts";
 import { raftConfig } from "../raft/raft-config.ts";
 
 const NOW = 0 as MonotonicMs;

@@ -3,9 +3,13 @@ import type { ServerId } from "../../src/base/brands.ts";
 import { type Bytes, utf8ToBytes } from "../../src/base/bytes.ts";
 import type { DurableStep, SnapshotName } from "../../src/replica/ports.ts";
 import { inspectDataDir } from "../../src/storage/data-dir.ts";
-import { createLogStore, type OpenedLogStore, openLogStore } from "../../src/storage/log-store.ts";
+import {
+  createLogStore,
+  type OpenedLogStore,
+  openLogStore,
+} from "../../src/storage/log/log-store.ts";
 import { NodeFileStore } from "../../src/storage/node-files.ts";
-import { checkSnapshots, SnapshotFiles } from "../../src/storage/snapshot-files.ts";
+import { checkSnapshots, SnapshotFiles } from "../../src/storage/snapshots/snapshot-files.ts";
 import {
   describeReplicas,
   entryOf,

@@ -11,9 +11,9 @@ import { existsSync, readFileSync, rmSync, truncateSync, writeFileSync } from "n
 import { basename, join } from "node:path";
 import { type Bytes, bytesToHex } from "../../src/base/bytes.ts";
 import type { AppendFile, FileEntry, FileStore, ReadFile } from "../../src/storage/files.ts";
-import type { KeyValue, KeyValueStore, SyncedBatch } from "../../src/storage/level-db.ts";
-import { openLevelDb } from "../../src/storage/level-db.ts";
-import type { StoreDisk } from "../../src/storage/log-store.ts";
+import type { KeyValue, KeyValueStore, SyncedBatch } from "../../src/storage/level/level-db.ts";
+import { openLevelDb } from "../../src/storage/level/level-db.ts";
+import type { StoreDisk } from "../../src/storage/log/log-store.ts";
 import { NodeFileStore } from "../../src/storage/node-files.ts";
 
 export const CRASHES = ["before", "part", "after", "power"] as const;

@@ -10,8 +10,8 @@ import {
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { inspectDataDir } from "../../src/storage/data-dir.ts";
-import { openLevelDb } from "../../src/storage/level-db.ts";
-import { createLogStore } from "../../src/storage/log-store.ts";
+import { openLevelDb } from "../../src/storage/level/level-db.ts";
+import { createLogStore } from "../../src/storage/log/log-store.ts";
 import { NodeFileStore } from "../../src/storage/node-files.ts";
 import { hardStateOf, replicaOf, stepOf } from "../conformance/log-steps.ts";
 import {

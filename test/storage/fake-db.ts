@@ -4,7 +4,7 @@
 
 import { expect } from "vitest";
 import { type Bytes, bytesToHex } from "../../src/base/bytes.ts";
-import type { KeyValueStore, SyncedBatch } from "../../src/storage/level-db.ts";
+import type { KeyValueStore, SyncedBatch } from "../../src/storage/level/level-db.ts";
 
 /** Something under way. */
 export class FakeCall {

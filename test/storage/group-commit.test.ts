@@ -2,11 +2,11 @@ import { expect, test, vi } from "vitest";
 import type { ServerId } from "../../src/base/brands.ts";
 import { type Bytes, bytesToHex } from "../../src/base/bytes.ts";
 import type { DurableStep } from "../../src/replica/ports.ts";
-import { acknowledgedOf } from "../../src/storage/acknowledged.ts";
-import { createAcknowledged, readAcknowledged } from "../../src/storage/acknowledged-file.ts";
+import { acknowledgedOf } from "../../src/storage/log/acknowledged.ts";
+import { createAcknowledged, readAcknowledged } from "../../src/storage/log/acknowledged-file.ts";
 import type { StorageError } from "../../src/storage/errors.ts";
-import { LevelLogStore } from "../../src/storage/group-commit.ts";
-import { emptyHardStateRecord, GroupLog } from "../../src/storage/group-log.ts";
+import { LevelLogStore } from "../../src/storage/log/group-commit.ts";
+import { emptyHardStateRecord, GroupLog } from "../../src/storage/log/group-log.ts";
 import {
   ADMISSION_KEY,
   entryKey,
@@ -14,13 +14,13 @@ import {
   peerKey,
   snapshotPointerKey,
   STORE_HEAD_KEY,
-} from "../../src/storage/keys.ts";
+} from "../../src/storage/log/keys.ts";
 import {
   decodeHardState,
   decodeSnapshotPointer,
   decodeStoreHead,
-} from "../../src/storage/records.ts";
-import type { RecoveredGroup } from "../../src/storage/recovery.ts";
+} from "../../src/storage/log/records.ts";
+import type { RecoveredGroup } from "../../src/storage/log/recovery.ts";
 import { VirtualClock } from "../../src/testing/virtual-clock.ts";
 import {
   entryOf,

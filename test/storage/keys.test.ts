@@ -11,7 +11,7 @@ import {
   peerKey,
   snapshotPointerKey,
   STORE_HEAD_KEY,
-} from "../../src/storage/keys.ts";
+} from "../../src/storage/log/keys.ts";
 import { groupOf, indexOf } from "../conformance/log-steps.ts";
 
 const BIG_GROUP = groupOf(0xfedcba98);

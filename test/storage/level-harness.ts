@@ -11,9 +11,13 @@ import type { Bytes } from "../../src/base/bytes.ts";
 import { crc32c } from "../../src/base/crc32c.ts";
 import type { LogStore, Timers } from "../../src/replica/ports.ts";
 import { codeOf, StorageError, type StorageErrorCode } from "../../src/storage/errors.ts";
-import { type KeyValue, openLevelDb } from "../../src/storage/level-db.ts";
-import { createLogStore, openLogStore, type OpenedLogStore } from "../../src/storage/log-store.ts";
-import type { StoreIdentity } from "../../src/storage/records.ts";
+import { type KeyValue, openLevelDb } from "../../src/storage/level/level-db.ts";
+import {
+  createLogStore,
+  openLogStore,
+  type OpenedLogStore,
+} from "../../src/storage/log/log-store.ts";
+import type { StoreIdentity } from "../../src/storage/log/records.ts";
 import {
   entryOf,
   hardStateOf,

@@ -4,8 +4,8 @@ import { expect, test } from "vitest";
 import type { ServerId } from "../../src/base/brands.ts";
 import { bytesEqual } from "../../src/base/bytes.ts";
 import type { StorageError } from "../../src/storage/errors.ts";
-import { entryKey } from "../../src/storage/keys.ts";
-import { openLogStore } from "../../src/storage/log-store.ts";
+import { entryKey } from "../../src/storage/log/keys.ts";
+import { openLogStore } from "../../src/storage/log/log-store.ts";
 import {
   entryOf,
   groupOf,

@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import type { LogTimeMs, ReplicaId, ServerId, Term } from "../../src/base/brands.ts";
 import { type Bytes, bytesToHex } from "../../src/base/bytes.ts";
-import { decodeEntry, encodeEntry } from "../../src/storage/entry-record.ts";
+import { decodeEntry, encodeEntry } from "../../src/storage/log/entry-record.ts";
 import {
   decodeAdmission,
   decodeConfiguration,
@@ -19,7 +19,7 @@ import {
   encodeSnapshotPointer,
   encodeStoreHead,
   type HardStateRecord,
-} from "../../src/storage/records.ts";
+} from "../../src/storage/log/records.ts";
 import { entryOf, groupOf, hardStateOf, indexOf } from "../conformance/log-steps.ts";
 import { resealed } from "./level-harness.ts";
 

@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
 import type { GroupId, LogTimeMs, ServerId } from "../../src/base/brands.ts";
 import { type Bytes, bytesEqual, compareBytes } from "../../src/base/bytes.ts";
-import { CHAIN_START, encodeEntry } from "../../src/storage/entry-record.ts";
+import { CHAIN_START, encodeEntry } from "../../src/storage/log/entry-record.ts";
 import { LOG_START, type LogPosition } from "../../src/raft/types.ts";
 import { StorageError } from "../../src/storage/errors.ts";
-import { GroupLog } from "../../src/storage/group-log.ts";
+import { GroupLog } from "../../src/storage/log/group-log.ts";
 import {
   ADMISSION_KEY,
   configurationKey,
@@ -15,8 +15,8 @@ import {
   peerKey,
   snapshotPointerKey,
   STORE_HEAD_KEY,
-} from "../../src/storage/keys.ts";
-import type { KeyValue } from "../../src/storage/level-db.ts";
+} from "../../src/storage/log/keys.ts";
+import type { KeyValue } from "../../src/storage/level/level-db.ts";
 import {
   encodeAdmission,
   encodeConfiguration,
@@ -26,12 +26,12 @@ import {
   encodeSnapshotPointer,
   encodeStoreHead,
   type HardStateRecord,
-} from "../../src/storage/records.ts";
+} from "../../src/storage/log/records.ts";
 import {
   type ExpectedIdentity,
   type RecoveredStore,
   Recovery,
-} from "../../src/storage/recovery.ts";
+} from "../../src/storage/log/recovery.ts";
 import {
   entryOf,
   groupOf,

@@ -12,7 +12,7 @@ import {
   SnapshotDecoder,
   SnapshotEncoder,
   type SnapshotHeading,
-} from "../../src/storage/snapshot-format.ts";
+} from "../../src/storage/snapshots/snapshot-format.ts";
 import { groupOf, positionOf } from "../conformance/log-steps.ts";
 import { resealed } from "./level-harness.ts";
 

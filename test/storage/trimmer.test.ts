@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { bytesToHex } from "../../src/base/bytes.ts";
-import { entryKey } from "../../src/storage/keys.ts";
-import { type DeadEntries, Trimmer } from "../../src/storage/trimmer.ts";
+import { entryKey } from "../../src/storage/log/keys.ts";
+import { type DeadEntries, Trimmer } from "../../src/storage/log/trimmer.ts";
 import { groupOf, indexOf } from "../conformance/log-steps.ts";
 import { FakeDb, turn } from "./fake-db.ts";
 

@@ -3,7 +3,7 @@ import type { LogIndex, Term } from "../../src/base/brands.ts";
 import type { RequestVote, RequestVoteReply } from "../../src/raft/messages.ts";
 import type { Outbound } from "../../src/raft/output.ts";
 import type { HardState } from "../../src/raft/types.ts";
-import { type OpenedLogStore, openLogStore } from "../../src/storage/log-store.ts";
+import { type OpenedLogStore, openLogStore } from "../../src/storage/log/log-store.ts";
 import { hardStateOf, replicaOf } from "../conformance/log-steps.ts";
 import { CoreHost } from "./core-host.ts";
 import { CRASHES, type CrashAt, CrashingDisk } from "./crashing-disk.ts";

@@ -8,7 +8,7 @@ import {
   type NetworkHarm,
   PERFECT_LINKS,
 } from "../../src/testing/faulty-network.ts";
-import { type Standing, volatileStanding } from "../../src/net/standing.ts";
+import { type Standing, volatileStanding } from "../../src/net/connect/standing.ts";
 import { ProcessClock } from "../../src/testing/process-clock.ts";
 import { VirtualClock } from "../../src/testing/virtual-clock.ts";
 import {

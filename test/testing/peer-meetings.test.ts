@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import type { GroupId, LogIndex, ServerId, Term } from "../../src/base/brands.ts";
 import { Prng } from "../../src/base/prng.ts";
-import { type OpenedLog, type Standing, volatileStanding } from "../../src/net/standing.ts";
+import { type OpenedLog, type Standing, volatileStanding } from "../../src/net/connect/standing.ts";
 import type { Envelope, Message } from "../../src/raft/messages.ts";
 import { FaultyNetwork, PERFECT_LINKS } from "../../src/testing/faulty-network.ts";
 import { ProcessClock } from "../../src/testing/process-clock.ts";

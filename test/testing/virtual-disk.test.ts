@@ -2,12 +2,12 @@
 import { expect, test } from "vitest";
 import { utf8ToBytes } from "../../src/base/bytes.ts";
 import { Prng } from "../../src/base/prng.ts";
-import type { KeyValueStore } from "../../src/storage/level-db.ts";
+import type { KeyValueStore } from "../../src/storage/level/level-db.ts";
 import {
   attachLogStore,
   type OpenedLogStore,
   writeFirstRecords,
-} from "../../src/storage/log-store.ts";
+} from "../../src/storage/log/log-store.ts";
 import { ProcessClock } from "../../src/testing/process-clock.ts";
 import { VirtualClock } from "../../src/testing/virtual-clock.ts";
 import { VirtualFiles } from "../../src/testing/virtual-files.ts";

@@ -11,7 +11,7 @@ import {
   PACKED_ENTRIES_BYTES_MAX,
   packedEntriesBytes,
   unpackEntries,
-} from "../../src/wire/packed-entries.ts";
+} from "../../src/wire/peer/packed-entries.ts";
 
 const CONTEXT = { prevIndex: 9 as LogIndex, prevTerm: 2 as Term, term: 4 as Term };
 

@@ -15,7 +15,7 @@ import {
   protoToForward,
   protoToForwardAnswer,
   protoToHello,
-} from "../../src/wire/peer-forward.ts";
+} from "../../src/wire/peer/peer-forward.ts";
 
 const { Exchange, Forward } = PEER_SERVICE;
 

@@ -12,7 +12,7 @@ import {
   protoToFetchSnapshot,
   type RequestedSnapshot,
   SNAPSHOT_CHUNK_BYTES_MAX,
-} from "../../src/wire/peer-snapshot.ts";
+} from "../../src/wire/peer/peer-snapshot.ts";
 
 const { FetchSnapshot } = PEER_SERVICE;
 

@@ -4,7 +4,7 @@ import type { Envelope, Message } from "../../src/raft/messages.ts";
 import { PEER_SERVICE } from "../../src/net/peer-channel.ts";
 import type { PeerFrame } from "../../src/wire/generated/cadastre/peer/v1/PeerFrame.ts";
 import type { RaftEnvelope } from "../../src/wire/generated/cadastre/peer/v1/RaftEnvelope.ts";
-import { envelopeBytes, envelopeToProto, protoToEnvelope } from "../../src/wire/peer.ts";
+import { envelopeBytes, envelopeToProto, protoToEnvelope } from "../../src/wire/peer/peer.ts";
 import { envelopeOf, MESSAGES } from "./peer-arbitraries.ts";
 
 const { requestSerialize, requestDeserialize } = PEER_SERVICE.Exchange;

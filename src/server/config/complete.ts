@@ -3,7 +3,7 @@
 import { createHash } from "node:crypto";
 import { GUARD_MS } from "../../base/lease-timing.ts";
 import { failed, ok, type Result } from "../../base/result.ts";
-import { TICK_ADVANCE_MAX } from "../../raft/log-time.ts";
+import { TICK_ADVANCE_MAX } from "../../raft/leader/log-time.ts";
 import {
   splitAddress,
   type ClusterServer,

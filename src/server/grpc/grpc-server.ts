@@ -11,7 +11,7 @@ import {
   type UntypedServiceImplementation,
 } from "@grpc/grpc-js";
 import { defined } from "../../base/assert.ts";
-import { type Listener, BindError, listen } from "../../net/listener.ts";
+import { type Listener, BindError, listen } from "../../net/connect/listener.ts";
 import type { ApiServices, ServerStream, Unary } from "../../wire/api-services.ts";
 import { ANSWER_BYTES_MAX, REQUEST_BYTES_MAX } from "../../wire/limits.ts";
 import { LOOKUP_STREAM } from "../../wire/lookup-stream.ts";

@@ -20,7 +20,7 @@ import type { ShardEvent } from "../../machine/shard/events.ts";
 import type { ShardState } from "../../machine/shard/state.ts";
 import type { Owner } from "../../machine/shard/types.ts";
 import type { Clock, Forwarder, Timers } from "../../replica/ports.ts";
-import type { GroupAccess } from "../../replica/group-access.ts";
+import type { GroupAccess } from "../../replica/requests/group-access.ts";
 import { generationOf } from "../../base/brands.ts";
 import type { Header, Refusal } from "../../wire/api.ts";
 import type { CallContext } from "../../wire/api-services.ts";

@@ -9,7 +9,7 @@ import { FIRST_VERSION } from "../../base/cluster-version.ts";
 import { failed, ok, type Result } from "../../base/result.ts";
 import { type Configuration, isMember } from "../../raft/configuration.ts";
 import { replicaOf, serverOf } from "../../replica/host.ts";
-import type { MembershipOutcome } from "../../replica/memberships.ts";
+import type { MembershipOutcome } from "../../replica/requests/memberships.ts";
 import type {
   ChangeMembersAnswer,
   ChangeMembersRequest,

@@ -13,7 +13,7 @@ import type { Header, Refusal } from "../../wire/api.ts";
 import type { ApiServices, CallContext, Unary } from "../../wire/api-services.ts";
 import { reasonRow } from "../../wire/errors.ts";
 import { type MethodRow, methodRows } from "../../wire/methods.ts";
-import { ENTRY_PAYLOAD_BYTES_MAX } from "../../wire/packed-entries.ts";
+import { ENTRY_PAYLOAD_BYTES_MAX } from "../../wire/peer/packed-entries.ts";
 import { bytesToOutcome, outcomeToBytes } from "../../wire/proxied-read.ts";
 import { countdown } from "./cluster-groups.ts";
 import { lacksReplica } from "./refusals.ts";

@@ -6,7 +6,7 @@
 import type { GroupId, Revision, ServerId } from "../../base/brands.ts";
 import type { RootRefused } from "../../machine/root/commands.ts";
 import type { Refused } from "../../machine/shard/answers.ts";
-import type { ReadPermission, SubmitFailure } from "../../replica/group-access.ts";
+import type { ReadPermission, SubmitFailure } from "../../replica/requests/group-access.ts";
 import type { Descriptor, Refusal } from "../../wire/api.ts";
 import { refusal } from "../../wire/refusal.ts";
 import type { Reason } from "../../wire/errors.ts";

@@ -12,7 +12,7 @@ import type { Span } from "../../base/span.ts";
 import type { RenewalAnswer } from "../../machine/shard/answers.ts";
 import type { Renewal } from "../../machine/shard/commands.ts";
 import type { Clock, Timers } from "../../replica/ports.ts";
-import { isPassing, type SubmitFailure } from "../../replica/group-access.ts";
+import { isPassing, type SubmitFailure } from "../../replica/requests/group-access.ts";
 import type { ShardAccess } from "./cluster-groups.ts";
 import { recordBytes } from "./records.ts";
 

@@ -7,7 +7,7 @@ import { failed, ok } from "../../base/result.ts";
 import { matchesRecord, matchingRecords } from "../../fanout/filter.ts";
 import { rangesOfNode } from "../../machine/shard/ranges.ts";
 import type { RangeRecord } from "../../machine/shard/types.ts";
-import type { ReadLevel } from "../../replica/group-access.ts";
+import type { ReadLevel } from "../../replica/requests/group-access.ts";
 import { refusal } from "../../wire/refusal.ts";
 import { type ClusterGroups, findKeyspace, type ShardGroup } from "../services/cluster-groups.ts";
 import { shardHeader, toRangeRecord } from "../services/records.ts";

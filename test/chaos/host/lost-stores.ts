@@ -8,7 +8,7 @@
 
 import { cp, readdir, rm } from "node:fs/promises";
 import path from "node:path";
-import { readAcknowledged } from "../../../src/storage/acknowledged-file.ts";
+import { readAcknowledged } from "../../../src/storage/log/acknowledged-file.ts";
 import { raftDirOf } from "../../../src/storage/data-dir.ts";
 import { NodeFileStore } from "../../../src/storage/node-files.ts";
 import { comesTrue, delay } from "../../integration/support/real-cluster.ts";

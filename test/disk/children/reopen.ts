@@ -10,7 +10,7 @@ import {
   createLogStore,
   type OpenedLogStore,
   openLogStore,
-} from "../../../src/storage/log-store.ts";
+} from "../../../src/storage/log/log-store.ts";
 import { entryOf, hardStateOf, stepOf } from "../../conformance/log-steps.ts";
 import type { Found } from "../judge.ts";
 import { digestOf, IDENTITY, REPLICAS } from "../script.ts";

@@ -1,5 +1,5 @@
 import { afterEach, expect, test } from "vitest";
-import type { PeerStats } from "../../../src/net/peer-link.ts";
+import type { PeerStats } from "../../../src/net/stream/peer-link.ts";
 import { DEFAULT_TUNING } from "../../../src/net/tuning.ts";
 import {
   append,

@@ -14,7 +14,7 @@ import type {
 import type { ServerId, Term } from "../../../src/base/brands.ts";
 import { createPeerNetwork, type PeerNetwork } from "../../../src/net/peer-network.ts";
 import type { PeerNetworkOptions } from "../../../src/net/peer-network.ts";
-import { type Standing, volatileStanding } from "../../../src/net/standing.ts";
+import { type Standing, volatileStanding } from "../../../src/net/connect/standing.ts";
 import type { AppendEntries, Envelope, Message } from "../../../src/raft/messages.ts";
 import type { Clock, ForwardAnswer, Logger, Timers } from "../../../src/replica/ports.ts";
 

@@ -2,9 +2,9 @@ import { symlinkSync } from "node:fs";
 import { expect, test } from "vitest";
 import type { DurableStep } from "../../../src/replica/ports.ts";
 import type { StorageError } from "../../../src/storage/errors.ts";
-import { openLogStore } from "../../../src/storage/log-store.ts";
+import { openLogStore } from "../../../src/storage/log/log-store.ts";
 import { NodeFileStore } from "../../../src/storage/node-files.ts";
-import { SnapshotFiles } from "../../../src/storage/snapshot-files.ts";
+import { SnapshotFiles } from "../../../src/storage/snapshots/snapshot-files.ts";
 import {
   entryOf,
   groupOf,

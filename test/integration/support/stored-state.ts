@@ -11,9 +11,9 @@ import { ShardMachine } from "../../../src/machine/shard/machine.ts";
 import type { Entry } from "../../../src/raft/types.ts";
 import type { LoadedReplica } from "../../../src/replica/ports.ts";
 import { systemTimers } from "../../../src/server/system.ts";
-import { openLogStore } from "../../../src/storage/log-store.ts";
+import { openLogStore } from "../../../src/storage/log/log-store.ts";
 import { NodeFileStore } from "../../../src/storage/node-files.ts";
-import { SnapshotFiles } from "../../../src/storage/snapshot-files.ts";
+import { SnapshotFiles } from "../../../src/storage/snapshots/snapshot-files.ts";
 
 export interface StoredGroup {
   readonly group: GroupId;

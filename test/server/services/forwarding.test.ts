@@ -8,7 +8,7 @@ import type { GroupId, Revision, ServerId } from "../../../src/base/brands.ts";
 import { utf8ToBytes } from "../../../src/base/bytes.ts";
 import { ShardMachine } from "../../../src/machine/shard/machine.ts";
 import type { Renewal } from "../../../src/machine/shard/commands.ts";
-import type { SubmitOutcome } from "../../../src/replica/group-access.ts";
+import type { SubmitOutcome } from "../../../src/replica/requests/group-access.ts";
 import type { ShardAccess } from "../../../src/server/services/cluster-groups.ts";
 import { RenewalBatcher } from "../../../src/server/services/renewal-batcher.ts";
 import type { ShardAnswer } from "../../../src/machine/shard/answers.ts";

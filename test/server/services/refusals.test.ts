@@ -9,7 +9,7 @@ import {
   type RefusalReason,
 } from "../../../src/machine/shard/answers.ts";
 import type { RangeRecord } from "../../../src/machine/shard/types.ts";
-import type { SubmitFailure } from "../../../src/replica/group-access.ts";
+import type { SubmitFailure } from "../../../src/replica/requests/group-access.ts";
 import {
   refuseByRoot,
   refuseByShard,

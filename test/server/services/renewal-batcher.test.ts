@@ -12,7 +12,7 @@ import type { HoldChange, RenewalAnswer, ShardAnswer } from "../../../src/machin
 import type { Renewal, ShardRequest } from "../../../src/machine/shard/commands.ts";
 import type { RangeRecord } from "../../../src/machine/shard/types.ts";
 import { ShardMachine } from "../../../src/machine/shard/machine.ts";
-import type { SubmitOutcome } from "../../../src/replica/group-access.ts";
+import type { SubmitOutcome } from "../../../src/replica/requests/group-access.ts";
 import { forwardedHandler } from "../../../src/server/forwarded.ts";
 import type { ClusterGroups, ShardAccess } from "../../../src/server/services/cluster-groups.ts";
 import {

@@ -7,7 +7,7 @@
 import type { LogIndex, MonotonicMs, ReplicaId } from "../../../src/base/brands.ts";
 import { bytesToHex } from "../../../src/base/bytes.ts";
 import { RaftCore } from "../../../src/raft/core.ts";
-import { checkStep } from "../../../src/raft/invariants.ts";
+import { checkStep } from "../../../src/raft/inspect/invariants.ts";
 import type { Message } from "../../../src/raft/messages.ts";
 import type { Outbound, Output, Persist, ReadReady } from "../../../src/raft/output.ts";
 import type { RaftConfig, RestoredState, SnapshotPoint } from "../../../src/raft/types.ts";

@@ -1,0 +1,52 @@
+/**
+ * Which files a LevelDB consists of, by its manifest; others in its folder are remains of a crash.
+ *
+ * Format (LevelDB 1.20, version_edit.cc): that of a write-ahead file, each write a list of tagged
+ * fields that change what held before, removals of tables in front of additions.
+ */
+
+import type { Bytes } from "../../base/bytes.ts";
+import { LevelReader } from "./level-format.ts";
+import { wholeWritesOf } from "./wal-check.ts";
+
+export interface LiveFiles {
+  /** Number of the oldest write-ahead file that is not in the tables yet. */
+  readonly firstWal: number;
+  /** By their numbers. */
+  readonly tables: ReadonlySet<number>;
+}
+
+const [FIRST_WAL, TABLE_REMOVED, TABLE_ADDED] = [2, 6, 7];
+
+/** What follows each tag: so many numbers, then so many strings. A table is level, then number. */
+const FIELDS: Readonly<Record<number, { readonly numbers: number; readonly strings: number }>> = {
+  1: { numbers: 0, strings: 1 },
+  [FIRST_WAL]: { numbers: 1, strings: 0 },
+  3: { numbers: 1, strings: 0 },
+  4: { numbers: 1, strings: 0 },
+  5: { numbers: 1, strings: 1 },
+  [TABLE_REMOVED]: { numbers: 2, strings: 0 },
+  [TABLE_ADDED]: { numbers: 3, strings: 2 },
+  9: { numbers: 1, strings: 0 },
+};
+
+/** Undefined when these bytes are no manifest. A last write that was cut off does not count. */
+export function liveFilesOf(manifest: Bytes): LiveFiles | undefined {
+  let firstWal: number | undefined;
+  const tables = new Set<number>();
+  for (const write of wholeWritesOf(manifest)) {
+    const reader = new LevelReader(write);
+    while (reader.remaining > 0) {
+      const tag = reader.varint();
+      const field = FIELDS[tag];
+      if (field === undefined) return undefined;
+      const [first, second = 0] = Array.from({ length: field.numbers }, () => reader.varint());
+      for (let string = 0; string < field.strings; string++) reader.take(reader.varint());
+      if (tag === FIRST_WAL) firstWal = first;
+      else if (tag === TABLE_REMOVED) tables.delete(second);
+      else if (tag === TABLE_ADDED) tables.add(second);
+    }
+    if (reader.isOverrun) return undefined;
+  }
+  return firstWal === undefined ? undefined : { firstWal, tables };
+}
