@@ -18,6 +18,6 @@ export type { Key } from "./base/key.ts";
 export { failed, ok, type Result } from "./base/result.ts";
 export { CoordinationError } from "./client/errors.ts";
 export { RouteError } from "./client/routing/route-error.ts";
-export type { FenceToken } from "./fence/admission.ts";
-export { NodeDataError } from "./fence/node-data-error.ts";
+export type { FenceToken } from "./fence/guard/admission.ts";
+export { NodeDataError } from "./fence/epochs/node-data-error.ts";
 export type { KeyspaceRecord, Refusal } from "./wire/api.ts";

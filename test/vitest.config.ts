@@ -34,11 +34,11 @@ const LONG_UNIT = tests(
   "sim/{determinism,main,minimise,progress}",
   // These need Linux, with libfaketime and the flock program.
   "chaos/host/instruments",
-  "fence/level/node-data",
+  "fence/stores/node-data",
   // Of great sizes or of many random histories.
   "cli/commands/grant",
   "client/routing/route-map",
-  "fence/lease-property",
+  "fence/leases/lease-property",
   "importers/import-map",
   "machine/shard/{lease-model,many-leases,random-entries,snapshot,snapshot-form}",
   "storage/{crash-points,entry-ring,log-store}",

@@ -6,8 +6,8 @@
 import { Agent } from "node:http";
 import { connect as connectClient, processTimers } from "../client/grpc/process-client.ts";
 import { startRenewalThread } from "../fence/grpc/renewal-thread.ts";
-import { openNodeData } from "../fence/level/node-data.ts";
-import { OwnerClock } from "../fence/level/owner-clock.ts";
+import { openNodeData } from "../fence/stores/node-data.ts";
+import { OwnerClock } from "../fence/process/owner-clock.ts";
 import { Cadastre } from "./cadastre.ts";
 import { isAddress } from "./claim.ts";
 import { checkLimits } from "./errors.ts";

@@ -7,7 +7,7 @@ import type { Agent, RequestListener } from "node:http";
 import type { Client } from "../client/client.ts";
 import type { Clock, Timers } from "../client/ports.ts";
 import type { RenewalThread } from "../fence/grpc/renewal-thread.ts";
-import type { NodeData } from "../fence/level/node-data.ts";
+import type { NodeData } from "../fence/stores/node-data.ts";
 
 export interface Host {
   readonly client: Client;

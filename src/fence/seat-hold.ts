@@ -4,7 +4,7 @@
 
 import type { Epoch, GroupId, MonotonicMs } from "../base/brands.ts";
 import type { Span } from "../base/span.ts";
-import type { Hold, HoldKind } from "./hold.ts";
+import type { Hold, HoldKind } from "./leases/hold.ts";
 
 /** This process's lease on one range. */
 export interface SeatHold {

@@ -5,11 +5,11 @@
 import type { Prng } from "../base/prng.ts";
 import type { Client } from "../client/client.ts";
 import type { Clock, Timers } from "../client/ports.ts";
-import type { EpochMemory } from "./epochs.ts";
-import type { ProcessStart } from "./process-start.ts";
-import type { OpenSender } from "./renewal-sender.ts";
+import type { EpochMemory } from "./epochs/epochs.ts";
+import type { ProcessStart } from "./process/process-start.ts";
+import type { OpenSender } from "./renewal/renewal-sender.ts";
 import type { EventRange, SeatEvent } from "./seat-events.ts";
-import type { DecideBounds } from "./wishes.ts";
+import type { DecideBounds } from "./group/wishes.ts";
 
 /** Options and dependencies of {@link takeSeat}. */
 export interface SeatOptions {

@@ -16,11 +16,11 @@ import { asCoordinationError, CoordinationError } from "../client/errors.ts";
 import { type LinkedAbort, linkAborts, sleep } from "../client/wait.ts";
 import type { Owner, Refusal, RegisterAnswer } from "../wire/api.ts";
 import type { Reason } from "../wire/errors.ts";
-import { type GivenUp, tellAll, untilDrained } from "./giving-up.ts";
-import { type DrainLeft, GroupSeat, refusedHere } from "./group-seat.ts";
-import type { Admission, JointAdmission } from "./admission.ts";
-import { admit, admitAll, type GuardRequest, type GuardWorld } from "./guard.ts";
-import { holdKindAt, isServable } from "./hold.ts";
+import { type GivenUp, tellAll, untilDrained } from "./group/giving-up.ts";
+import { type DrainLeft, GroupSeat, refusedHere } from "./group/group-seat.ts";
+import type { Admission, JointAdmission } from "./guard/admission.ts";
+import { admit, admitAll, type GuardRequest, type GuardWorld } from "./guard/guard.ts";
+import { holdKindAt, isServable } from "./leases/hold.ts";
 import { handRangesOver } from "./leaving.ts";
 import { type SeatHold, toSeatHold } from "./seat-hold.ts";
 import {
@@ -30,7 +30,7 @@ import {
   type TimelessSeatEvent,
 } from "./seat-events.ts";
 import type { SeatOptions } from "./seat-options.ts";
-import { UnknownEpochs } from "./unknown-epochs.ts";
+import { UnknownEpochs } from "./guard/unknown-epochs.ts";
 
 const REGISTER_DEADLINE_MS = 30_000;
 const DRAIN_MS = 5_000;

@@ -4,9 +4,9 @@
  */
 
 import { randomUUID } from "node:crypto";
-import { EpochMap } from "../fence/epoch-map.ts";
-import type { NodeData } from "../fence/level/node-data.ts";
-import { NodeDataError } from "../fence/node-data-error.ts";
+import { EpochMap } from "../fence/epochs/epoch-map.ts";
+import type { NodeData } from "../fence/stores/node-data.ts";
+import { NodeDataError } from "../fence/epochs/node-data-error.ts";
 
 interface Directory {
   readonly dataUuid: string;

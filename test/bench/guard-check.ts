@@ -5,11 +5,11 @@
 
 import type { Epoch, GroupId, Incarnation, Revision } from "../../src/base/brands.ts";
 import { utf8ToBytes } from "../../src/base/bytes.ts";
-import type { Admission } from "../../src/fence/admission.ts";
-import { EpochMap } from "../../src/fence/epoch-map.ts";
-import { admit, type GuardRequest, type GuardWorld } from "../../src/fence/guard.ts";
-import { LeaseKeeper } from "../../src/fence/lease.ts";
-import { OwnerClock } from "../../src/fence/level/owner-clock.ts";
+import type { Admission } from "../../src/fence/guard/admission.ts";
+import { EpochMap } from "../../src/fence/epochs/epoch-map.ts";
+import { admit, type GuardRequest, type GuardWorld } from "../../src/fence/guard/guard.ts";
+import { LeaseKeeper } from "../../src/fence/leases/lease.ts";
+import { OwnerClock } from "../../src/fence/process/owner-clock.ts";
 import type { Header, RangeRecord } from "../../src/wire/api.ts";
 import type { Finding, Scenario, Sizes } from "./bench.ts";
 import { type Measured, overRounds } from "./results.ts";

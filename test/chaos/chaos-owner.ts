@@ -5,8 +5,8 @@
 
 import type { Epoch } from "../../src/base/brands.ts";
 import type { ChannelFactory } from "../../src/client/channel.ts";
-import type { EpochMap } from "../../src/fence/epoch-map.ts";
-import type { ProcessStart } from "../../src/fence/process-start.ts";
+import type { EpochMap } from "../../src/fence/epochs/epoch-map.ts";
+import type { ProcessStart } from "../../src/fence/process/process-start.ts";
 import type { SeatEvent } from "../../src/fence/seat-events.ts";
 import type { Owner, WatchFrame } from "../../src/wire/api.ts";
 import {

@@ -9,7 +9,7 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { expect, test } from "vitest";
 import type { Epoch } from "../../src/base/brands.ts";
-import type { EpochMemory, RememberedEpoch } from "../../src/fence/epochs.ts";
+import type { EpochMemory, RememberedEpoch } from "../../src/fence/epochs/epochs.ts";
 import { errorOf, span } from "../client/support.ts";
 
 /** As one process has it open. */

@@ -2,13 +2,13 @@
 // loses them. "Busy" is a process clock that is paused: nothing comes to the seat meanwhile.
 import { expect, test } from "vitest";
 import { utf8ToBytes } from "../../src/base/bytes.ts";
-import { RemoteSender } from "../../src/fence/remote-sender.ts";
-import { DirectSender, type OpenSender } from "../../src/fence/renewal-sender.ts";
+import { RemoteSender } from "../../src/fence/renewal/remote-sender.ts";
+import { DirectSender, type OpenSender } from "../../src/fence/renewal/renewal-sender.ts";
 import {
   RenewalStandIn,
   type RenewalWord,
   type StandInRenewal,
-} from "../../src/fence/renewal-stand-in.ts";
+} from "../../src/fence/renewal/renewal-stand-in.ts";
 import type { Seat } from "../../src/fence/seat.ts";
 import { ProcessClock } from "../../src/testing/process-clock.ts";
 import { ADDRESSES, FakeDirectory, holding } from "./fake-directory.ts";

@@ -1,7 +1,7 @@
 // What the guard answers, and in which order it looks (laws 15 and 16).
 import { expect, test } from "vitest";
 import { utf8ToBytes } from "../../src/base/bytes.ts";
-import type { GuardRequest } from "../../src/fence/guard.ts";
+import type { GuardRequest } from "../../src/fence/guard/guard.ts";
 import type { Seat } from "../../src/fence/seat.ts";
 import type * as api from "../../src/wire/api.ts";
 import { refuse, span } from "../client/support.ts";

@@ -4,8 +4,8 @@ import { expect, test } from "vitest";
 import { defined } from "../../src/base/assert.ts";
 import { utf8ToBytes } from "../../src/base/bytes.ts";
 import { expectedOf } from "../../src/client/expected-range.ts";
-import { LeaseKeeper } from "../../src/fence/lease.ts";
-import type { TimelessLeaseInput } from "../../src/fence/lease-steps.ts";
+import { LeaseKeeper } from "../../src/fence/leases/lease.ts";
+import type { TimelessLeaseInput } from "../../src/fence/leases/lease-steps.ts";
 import { snapshotFrame } from "../client/support.ts";
 import { SENT_AGAIN } from "../sent-again.ts";
 import {

@@ -2,10 +2,10 @@
 // is driven step by step.
 import type { Epoch, GroupId, Incarnation, MonotonicMs, Revision } from "../../src/base/brands.ts";
 import type { Span } from "../../src/base/span.ts";
-import { EpochMap } from "../../src/fence/epoch-map.ts";
-import type { EpochMemory, RememberedEpoch } from "../../src/fence/epochs.ts";
-import { LeaseKeeper } from "../../src/fence/lease.ts";
-import type { LeaseEvent, TimelessLeaseInput } from "../../src/fence/lease-steps.ts";
+import { EpochMap } from "../../src/fence/epochs/epoch-map.ts";
+import type { EpochMemory, RememberedEpoch } from "../../src/fence/epochs/epochs.ts";
+import { LeaseKeeper } from "../../src/fence/leases/lease.ts";
+import type { LeaseEvent, TimelessLeaseInput } from "../../src/fence/leases/lease-steps.ts";
 import type * as api from "../../src/wire/api.ts";
 import { header, record, type RecordFields } from "../client/support.ts";
 

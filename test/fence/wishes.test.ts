@@ -2,7 +2,7 @@
 import { expect, test, vi } from "vitest";
 import { utf8ToBytes } from "../../src/base/bytes.ts";
 import { ok } from "../../src/base/result.ts";
-import type { DecideBounds } from "../../src/fence/wishes.ts";
+import type { DecideBounds } from "../../src/fence/group/wishes.ts";
 import { header, refuse, snapshotFrame } from "../client/support.ts";
 import { type FakeDirectory, holding } from "./fake-directory.ts";
 import { revision } from "./support.ts";

@@ -14,7 +14,7 @@ import type { Epoch } from "../../base/brands.ts";
 import { type Bytes, bytesToUtf8 } from "../../base/bytes.ts";
 import { failed, ok, type Result } from "../../base/result.ts";
 import { localRefusal } from "../../client/errors.ts";
-import type { Admission, FenceToken } from "../../fence/admission.ts";
+import type { Admission, FenceToken } from "../../fence/guard/admission.ts";
 import type { Seat } from "../../fence/seat.ts";
 import { positionOf } from "../../keys/position.ts";
 import type { Refusal } from "../../wire/api.ts";

@@ -4,7 +4,7 @@
  */
 
 import { noSuchKeyspace } from "../../client/errors.ts";
-import type { EpochMemory } from "../../fence/epochs.ts";
+import type { EpochMemory } from "../../fence/epochs/epochs.ts";
 import type { SeatOptions } from "../../fence/seat-options.ts";
 import type { KeyspaceRecord } from "../../wire/api.ts";
 import { isAddress, isName } from "../claim.ts";

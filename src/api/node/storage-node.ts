@@ -9,7 +9,7 @@ import type { handleUnaryCall } from "@grpc/grpc-js";
 import type { FastifyPluginCallback, FastifyRequest } from "fastify";
 import type { Result } from "../../base/result.ts";
 import { limited } from "../../client/wait.ts";
-import { freshNonce } from "../../fence/level/fresh-nonce.ts";
+import { freshNonce } from "../../fence/process/fresh-nonce.ts";
 import { type Seat, takeSeat } from "../../fence/seat.ts";
 import type { SeatEvent } from "../../fence/seat-events.ts";
 import type { Refusal } from "../../wire/api.ts";

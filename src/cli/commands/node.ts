@@ -6,9 +6,9 @@ import { type Command, InvalidArgumentError } from "commander";
 import type { NodeRecord } from "../../wire/api.ts";
 import { ADDRESSES_MAX } from "../../wire/limits.ts";
 import { parseEndpoints, parseWholeNumber } from "../arguments.ts";
-import { freshNonce } from "../../fence/level/fresh-nonce.ts";
-import { watchLoopPauses } from "../../fence/level/loop-pauses.ts";
-import { OwnerClock } from "../../fence/level/owner-clock.ts";
+import { freshNonce } from "../../fence/process/fresh-nonce.ts";
+import { watchLoopPauses } from "../../fence/process/loop-pauses.ts";
+import { OwnerClock } from "../../fence/process/owner-clock.ts";
 import { systemTimers } from "../../server/system.ts";
 import type { CliContext, CommandModule } from "../context.ts";
 import { checkLabels, listAllNodes, servedKeyspacesOption } from "../directory/nodes.ts";
@@ -191,7 +191,7 @@ function processNodeWorld(world: VerbWorld): NodeWorld {
     timers: systemTimers,
     freshNonce,
     openNodeData: async (dataDir) => {
-      const { openNodeData } = await import("../../fence/level/node-data.ts");
+      const { openNodeData } = await import("../../fence/stores/node-data.ts");
       return openNodeData(dataDir);
     },
     startRenewals: async (endpoints) => {

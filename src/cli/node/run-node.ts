@@ -3,7 +3,7 @@
 import { largest } from "../../base/extremes.ts";
 import { CoordinationError } from "../../client/errors.ts";
 import type { RenewalThread } from "../../fence/grpc/renewal-thread.ts";
-import type { NodeData } from "../../fence/level/node-data.ts";
+import type { NodeData } from "../../fence/stores/node-data.ts";
 import type { Seat } from "../../fence/seat.ts";
 import type { SeatOptions } from "../../fence/seat-options.ts";
 import type { SeatEvent } from "../../fence/seat-events.ts";

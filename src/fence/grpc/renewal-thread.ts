@@ -11,8 +11,13 @@ import {
   Worker,
 } from "node:worker_threads";
 import { onAbort } from "../../client/wait.ts";
-import { RemoteSender } from "../remote-sender.ts";
-import type { OnRenewed, OpenSender, RenewalSender, RenewedSession } from "../renewal-sender.ts";
+import { RemoteSender } from "../renewal/remote-sender.ts";
+import type {
+  OnRenewed,
+  OpenSender,
+  RenewalSender,
+  RenewedSession,
+} from "../renewal/renewal-sender.ts";
 import { commonClock } from "./common-clock.ts";
 import type { FromThread, ThreadStart, ToThread } from "./thread-messages.ts";
 

@@ -6,9 +6,9 @@
 import { workerData } from "node:worker_threads";
 import { defined } from "../../base/assert.ts";
 import { connect, processTimers as timers } from "../../client/grpc/process-client.ts";
-import { freshNonce } from "../level/fresh-nonce.ts";
-import { DirectSender } from "../renewal-sender.ts";
-import { RenewalStandIn, type StandInRenewal } from "../renewal-stand-in.ts";
+import { freshNonce } from "../process/fresh-nonce.ts";
+import { DirectSender } from "../renewal/renewal-sender.ts";
+import { RenewalStandIn, type StandInRenewal } from "../renewal/renewal-stand-in.ts";
 import { commonClock } from "./common-clock.ts";
 import type { FromThread, ThreadStart, ToThread } from "./thread-messages.ts";
 

@@ -4,8 +4,8 @@
  */
 
 import type { MessagePort } from "node:worker_threads";
-import type { RenewalAsk, RenewalWord } from "../renewal-stand-in.ts";
-import type { RenewedSession } from "../renewal-sender.ts";
+import type { RenewalAsk, RenewalWord } from "../renewal/renewal-stand-in.ts";
+import type { RenewedSession } from "../renewal/renewal-sender.ts";
 
 /** What the thread is started with. */
 export interface ThreadStart {

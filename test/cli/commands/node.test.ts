@@ -9,8 +9,8 @@ import type {
 } from "../../../src/base/brands.ts";
 import { utf8ToBytes } from "../../../src/base/bytes.ts";
 import { CoordinationError } from "../../../src/client/errors.ts";
-import type { NodeData } from "../../../src/fence/level/node-data.ts";
-import { NodeDataError } from "../../../src/fence/node-data-error.ts";
+import type { NodeData } from "../../../src/fence/stores/node-data.ts";
+import { NodeDataError } from "../../../src/fence/epochs/node-data-error.ts";
 import type { Seat } from "../../../src/fence/seat.ts";
 import type { SeatOptions } from "../../../src/fence/seat-options.ts";
 import type { SeatHold } from "../../../src/fence/seat-hold.ts";

@@ -23,7 +23,7 @@ import { usageError } from "../../../src/cli/failure.ts";
 import type { NodeWorld } from "../../../src/cli/node/run-node.ts";
 import { runCli } from "../../../src/cli/program.ts";
 import type { VerbWorld } from "../../../src/cli/verb-world.ts";
-import type { OpenSender } from "../../../src/fence/renewal-sender.ts";
+import type { OpenSender } from "../../../src/fence/renewal/renewal-sender.ts";
 import type { ApiServices } from "../../../src/wire/api-services.ts";
 import { failed } from "../../../src/base/result.ts";
 import { type FakeDirectory, refusal } from "./fake-directory.ts";

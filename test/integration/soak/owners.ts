@@ -3,13 +3,13 @@
  * a live one keeps what it holds, a dead one loses it in time. And the ranges that they hold.
  */
 
-import { freshNonce } from "../../../src/fence/level/fresh-nonce.ts";
+import { freshNonce } from "../../../src/fence/process/fresh-nonce.ts";
 import { utf8ToBytes } from "../../../src/base/bytes.ts";
 import type { Epoch } from "../../../src/base/brands.ts";
 import type { Span } from "../../../src/base/span.ts";
 import type { Client } from "../../../src/client/client.ts";
-import { EpochMap } from "../../../src/fence/epoch-map.ts";
-import type { EpochMemory, RememberedEpoch } from "../../../src/fence/epochs.ts";
+import { EpochMap } from "../../../src/fence/epochs/epoch-map.ts";
+import type { EpochMemory, RememberedEpoch } from "../../../src/fence/epochs/epochs.ts";
 import { type Seat, takeSeat } from "../../../src/fence/seat.ts";
 import type { SeatOptions } from "../../../src/fence/seat-options.ts";
 import { systemClock, systemTimers } from "../../../src/server/system.ts";

@@ -7,8 +7,8 @@
 import type { Epoch } from "../../../src/base/brands.ts";
 import type { Prng } from "../../../src/base/prng.ts";
 import type { Span } from "../../../src/base/span.ts";
-import { EpochMap } from "../../../src/fence/epoch-map.ts";
-import type { RememberedEpoch } from "../../../src/fence/epochs.ts";
+import { EpochMap } from "../../../src/fence/epochs/epoch-map.ts";
+import type { RememberedEpoch } from "../../../src/fence/epochs/epochs.ts";
 import type { VirtualClock } from "../../../src/testing/virtual-clock.ts";
 import type { Party } from "./party.ts";
 

@@ -10,10 +10,10 @@ import { bytesToHex, concatBytes, utf8ToBytes } from "../../../src/base/bytes.ts
 import type { Span } from "../../../src/base/span.ts";
 import type { ClientOwnership } from "../../../src/client/requests.ts";
 import { CoordinationError } from "../../../src/client/errors.ts";
-import { EpochMap } from "../../../src/fence/epoch-map.ts";
-import type { EpochMemory, RememberedEpoch } from "../../../src/fence/epochs.ts";
-import type { ProcessStart } from "../../../src/fence/process-start.ts";
-import type { BoundsDecision, WishedBounds } from "../../../src/fence/wishes.ts";
+import { EpochMap } from "../../../src/fence/epochs/epoch-map.ts";
+import type { EpochMemory, RememberedEpoch } from "../../../src/fence/epochs/epochs.ts";
+import type { ProcessStart } from "../../../src/fence/process/process-start.ts";
+import type { BoundsDecision, WishedBounds } from "../../../src/fence/group/wishes.ts";
 import { Seat, takeSeat } from "../../../src/fence/seat.ts";
 import type { SeatOptions } from "../../../src/fence/seat-options.ts";
 import type { SeatEvent } from "../../../src/fence/seat-events.ts";

@@ -1,0 +1,222 @@
+/**
+ * Taking over what was granted in one group: the epoch is made durable beside the data, then
+ * reported with Accept, and the caller renews at once, because only that sets a deadline (law 6).
+ *
+ * Before it, the node's memory is compared with the grant (law 17). A range whose data must be here
+ * and are not, or are older than what was served elsewhere, is given up as untrusted; and so is one
+ * whose epoch is below what was used here, because the node's own memory outranks the directory.
+ */
+
+import type { Revision } from "../../base/brands.ts";
+import { Backoff } from "../../client/backoff.ts";
+import { asCoordinationError } from "../../client/errors.ts";
+import { Waker } from "../../client/wait.ts";
+import type { ItemOutcome, RangeEpoch } from "../../wire/api.ts";
+import type { Reason } from "../../wire/errors.ts";
+import type { EpochMemory } from "../epochs/epochs.ts";
+import type { GroupContext } from "./group-context.ts";
+import type { Hold } from "../leases/hold.ts";
+import type { LeaseKeeper } from "../leases/lease.ts";
+import type { AcceptedHold, TimelessLeaseInput } from "../leases/lease-steps.ts";
+import { refusedEvent } from "../seat-events.ts";
+
+/** The directory's bound on the ranges of one Accept or Release. */
+export const RANGES_PER_CALL = 1_000;
+const ACCEPT_DEADLINE_MS = 5_000;
+
+export interface TakeOverContext extends GroupContext {
+  readonly epochs: EpochMemory;
+}
+
+export interface TakeOverEvents {
+  step(input: TimelessLeaseInput): void;
+  /** Something was accepted: it needs a deadline. */
+  onAccepted(): void;
+  /** The group knows no session of ours. */
+  onNoSession(): void;
+  /** Whether anything may be given up yet; asked again at every step. */
+  mayGiveUp(): boolean;
+}
+
+export class TakeOver {
+  readonly #with: TakeOverContext;
+  readonly #keeper: LeaseKeeper;
+  readonly #on: TakeOverEvents;
+  readonly #waker = new Waker();
+
+  constructor(context: TakeOverContext, keeper: LeaseKeeper, events: TakeOverEvents) {
+    this.#with = context;
+    this.#keeper = keeper;
+    this.#on = events;
+  }
+
+  /** Something was granted, or may now be accepted. */
+  wake(): void {
+    this.#waker.wake();
+  }
+
+  /** Runs until stopped. */
+  async run(): Promise<void> {
+    const { stopped, timers, prng } = this.#with;
+    const backoff = new Backoff(prng);
+    while (!stopped.aborted) {
+      const fresh = this.#due(({ isUntrusted }) => !isUntrusted);
+      const trusted = this.#judgeMemory(fresh);
+      const untrusted = this.#on.mayGiveUp() ? this.#due(({ isUntrusted }) => isUntrusted) : [];
+      if (fresh.length + untrusted.length === 0) {
+        await this.#waker.pause(timers, undefined, stopped);
+        continue;
+      }
+      const isTaken = trusted.length === 0 || (await this.#takeOver(trusted));
+      const isReported = untrusted.length === 0 || (await this.#report(untrusted));
+      if (isTaken && isReported) backoff.reset();
+      else await this.#waker.pause(timers, backoff.nextMs(), stopped);
+    }
+  }
+
+  #due(isMeant: (hold: Hold) => boolean): readonly Hold[] {
+    const holds = this.#keeper.holds().filter((hold) => !hold.accepted && isMeant(hold));
+    return holds.slice(0, RANGES_PER_CALL);
+  }
+
+  /** Answers those that may be taken over. */
+  #judgeMemory(holds: readonly Hold[]): readonly Hold[] {
+    const untrusted: Hold[] = [];
+    const trusted = holds.filter((hold) => {
+      const flaw = this.#flawOf(hold);
+      if (flaw === undefined) return true;
+      untrusted.push(hold);
+      this.#refused(hold.record.descriptor.rangeId, "UNTRUSTED", flaw);
+      return false;
+    });
+    if (untrusted.length > 0) this.#on.step({ kind: "distrusted", ranges: untrusted.map(toNamed) });
+    return trusted;
+  }
+
+  /** What is wrong with this node's memory of a range; undefined: nothing. */
+  #flawOf({ epoch, isKept, record }: Hold): string | undefined {
+    const { epochs, owner } = this.#with;
+    const { keyspace, rangeId, span } = record.descriptor;
+    const highest = epochs.highWater(keyspace, span);
+    if (highest > epoch) {
+      return (
+        `range ${rangeId} was granted under epoch ${epoch}, but epoch ${highest} was used ` +
+        "here before: the cluster has lost state, or this data belongs to another cluster; " +
+        "if the cluster was created anew, start this node with an empty data directory"
+      );
+    }
+    const lowest = epochs.lowWater(keyspace, span);
+    if (isKept || lowest >= record.mustHoldEpoch) return undefined;
+    const known = lowest === 0 ? "does not know all of it" : `knows it up to epoch ${lowest} only`;
+    return (
+      `range ${rangeId} was served under epoch ${record.mustHoldEpoch} before, and this node ` +
+      `${known}: grant it to a node that has its data, or accept the loss with \`cadastre ` +
+      `node re-onboard ${owner.nodeId}\``
+    );
+  }
+
+  /** Gives up what is untrusted. False: try again after a while. */
+  async #report(untrusted: readonly Hold[]): Promise<boolean> {
+    const { client, emit, group, owner, stopped } = this.#with;
+    const ranges = untrusted.map(toNamed);
+    try {
+      const { header } = await client.ownership.release(
+        { owner, group, ranges, untrusted: true },
+        { deadlineMs: ACCEPT_DEADLINE_MS, signal: stopped },
+      );
+      if (stopped.aborted) return false;
+      const { revision } = header;
+      for (const range of ranges) this.#on.step({ kind: "refused", range, revision });
+      return true;
+    } catch (error) {
+      const failure = asCoordinationError(error);
+      if (!stopped.aborted) emit(refusedEvent("release", failure, group));
+      return false;
+    }
+  }
+
+  /** False: try again after a while. */
+  async #takeOver(due: readonly Hold[]): Promise<boolean> {
+    const { client, emit, epochs, fail, group, owner, stopped } = this.#with;
+    try {
+      await epochs.remember(
+        due.map(({ epoch, record: { descriptor } }) => {
+          return { keyspace: descriptor.keyspace, span: descriptor.span, epoch };
+        }),
+      );
+    } catch (error) {
+      fail(
+        "INTERNAL",
+        `the epoch store failed, so this node has stopped serving: ${String(error)}`,
+      );
+      return false;
+    }
+    const ranges = due.flatMap(({ epoch, number, record }) => {
+      const { descriptorRevision, rangeId } = record.descriptor;
+      const isSame = this.#keeper.hold(rangeId)?.number === number;
+      return isSame ? [{ rangeId, epoch, descriptorRevision, number }] : [];
+    });
+    if (stopped.aborted || ranges.length === 0) return true;
+    try {
+      const answer = await client.ownership.accept(
+        {
+          owner,
+          group,
+          ranges: ranges.map(({ descriptorRevision, epoch, rangeId }) => ({
+            rangeId,
+            epoch,
+            descriptorRevision,
+          })),
+        },
+        { deadlineMs: ACCEPT_DEADLINE_MS, signal: stopped },
+      );
+      if (stopped.aborted) return false;
+      return this.#onAnswer(ranges, answer.outcomes, answer.header.revision);
+    } catch (error) {
+      const failure = asCoordinationError(error);
+      if (stopped.aborted) return false;
+      emit(refusedEvent("accept", failure, group));
+      if (failure.reason === "NO_SESSION") this.#on.onNoSession();
+      return false;
+    }
+  }
+
+  /** Whether every range is settled. */
+  #onAnswer(
+    ranges: readonly AcceptedHold[],
+    outcomes: readonly ItemOutcome[],
+    revision: Revision,
+  ): boolean {
+    const outcomeOf = new Map(outcomes.map((outcome) => [outcome.rangeId, outcome]));
+    for (const { epoch, rangeId } of ranges) {
+      const outcome = outcomeOf.get(rangeId);
+      // It is still ours, and has grown by a merge: it is accepted again when that is known here.
+      const hasGrown = outcome?.refused === "STALE_EPOCH" && outcome.currentEpoch === epoch;
+      if (hasGrown) outcomeOf.delete(rangeId);
+    }
+    const accepted = ranges.filter(({ rangeId }) => {
+      const outcome = outcomeOf.get(rangeId);
+      return outcome !== undefined && outcome.refused === undefined;
+    });
+    this.#on.step({ kind: "accepted", ranges: accepted });
+    for (const range of ranges) {
+      const reason = outcomeOf.get(range.rangeId)?.refused;
+      if (reason === undefined) continue;
+      const what = `this node no longer owns range ${range.rangeId} under epoch ${range.epoch}`;
+      this.#refused(range.rangeId, reason, `${what}; nothing is served under it`);
+      this.#on.step({ kind: "refused", range, revision });
+    }
+    if (accepted.length > 0) this.#on.onAccepted();
+    return ranges.every(({ rangeId }) => outcomeOf.has(rangeId));
+  }
+
+  #refused(rangeId: string, reason: Reason, message: string): void {
+    const { emit, group } = this.#with;
+    const what = "accept";
+    emit({ kind: "refused", what, group, rangeId, reason, message, retryAfterMs: undefined });
+  }
+}
+
+function toNamed({ epoch, record }: Hold): RangeEpoch {
+  return { rangeId: record.descriptor.rangeId, epoch };
+}

@@ -1,0 +1,112 @@
+/**
+ * How holds follow splits and merges, without a break in service (law 24). Nobody says which range
+ * came from which, because a stretch of revisions may have been left out. The records are enough:
+ *
+ *   A key's epoch goes up with every change of owner, and a split or a merge makes none (law 3).
+ *   So a range whose keys are all held here, under its own epoch at most, is made of these holds.
+ *
+ * What is made of parts that are being given up is given up, too. If only some of them are, they
+ * make nothing: the whole is then taken over anew.
+ */
+
+import { compareBytes } from "../../base/bytes.ts";
+import type { MonotonicMs, Revision } from "../../base/brands.ts";
+import { compareEndKeys, spansEqual } from "../../base/span.ts";
+import type { RangeRecord } from "../../wire/api.ts";
+import type { Hold } from "./hold.ts";
+import type { HoldTable } from "./hold-table.ts";
+import { HoldWork } from "./work.ts";
+
+/** Holds that took the place of others. */
+export interface Reshaping {
+  readonly before: readonly Hold[];
+  readonly after: readonly Hold[];
+}
+
+/** Puts new holds in the place of those that the records of one revision are made of. */
+export function reshape(
+  holds: HoldTable,
+  records: readonly RangeRecord[],
+  freshNumber: () => number,
+): Reshaping | undefined {
+  const before = new Map<string, Hold>();
+  const after: Hold[] = [];
+  for (const record of records) {
+    const { epoch, keyspace, rangeId, span } = record.descriptor;
+    const present = holds.get(rangeId);
+    const isAsBefore = present?.epoch === epoch && spansEqual(present.record.descriptor.span, span);
+    if (isAsBefore) continue;
+    const parts = holds.within(keyspace, span);
+    if (!areWhole(parts, record)) continue;
+    for (const part of parts) before.set(part.record.descriptor.rangeId, part);
+    after.push(join(parts, record, freshNumber));
+  }
+  if (after.length === 0) return undefined;
+  for (const rangeId of before.keys()) holds.delete(rangeId);
+  for (const hold of after) holds.put(hold);
+  return { before: [...before.values()], after };
+}
+
+/** Something that is held is newer than the record, which is of no use any more (law 4). */
+export function isOutdated(holds: HoldTable, { descriptor }: RangeRecord): boolean {
+  return holds
+    .within(descriptor.keyspace, descriptor.span)
+    .some(({ record }) => record.descriptor.descriptorRevision > descriptor.descriptorRevision);
+}
+
+function areWhole(parts: readonly Hold[], { descriptor }: RangeRecord): boolean {
+  const { epoch, span, descriptorRevision } = descriptor;
+  let end: Uint8Array | undefined = span.startKey;
+  let newest = 0;
+  for (const { epoch: partEpoch, isGivenUp, isUntrusted, record } of parts) {
+    const { span: part, descriptorRevision: known } = record.descriptor;
+    const meets = end !== undefined && compareBytes(part.startKey, end) <= 0;
+    const isMixed = isGivenUp !== parts[0]?.isGivenUp;
+    if (!meets || isMixed || isUntrusted || known > descriptorRevision) return false;
+    end = part.endKey;
+    newest = Math.max(newest, partEpoch);
+  }
+  return parts.length > 0 && newest === epoch && compareEndKeys(end, span.endKey) >= 0;
+}
+
+/** The earlier deadline counts: each part is held for as long as its own (law 24). */
+function join(parts: readonly Hold[], record: RangeRecord, freshNumber: () => number): Hold {
+  const { epoch } = record.descriptor;
+  const accepted = parts.every((part) => part.accepted && part.epoch === epoch);
+  // A part that was lost comes first: it is a break for the whole, when that is served again.
+  const unserved =
+    parts.find(({ kind }) => kind === "expired" || kind === "closed") ??
+    parts.find(({ kind }) => kind !== "held" && kind !== "suspect") ??
+    parts[0];
+  const number = freshNumber();
+  return {
+    record,
+    epoch,
+    number,
+    work: new HoldWork(parts.map((part) => part.work)),
+    // What has to be accepted first is not served until then.
+    unbrokenSince: accepted ? Math.max(...parts.map((part) => part.unbrokenSince)) : number,
+    kind: accepted && unserved !== undefined ? unserved.kind : "granted",
+    accepted,
+    deadlineMs: earliest(parts.map((part) => part.deadlineMs)),
+    suspectAtMs: earliest(parts.map((part) => part.suspectAtMs)),
+    // None of them may have a successor: whatever was asked before is over.
+    handOver: undefined,
+    handOversOver: Math.max(
+      ...parts.map(({ handOver, handOversOver }) => handOver?.revision ?? handOversOver),
+    ) as Revision,
+    isGivenUp: parts.every((part) => part.isGivenUp),
+    isUntrusted: false,
+    isKept: parts.every((part) => part.accepted || part.isKept),
+    affineUntilMs: earliest(parts.map((part) => part.affineUntilMs)),
+  };
+}
+
+function earliest(times: readonly (MonotonicMs | undefined)[]): MonotonicMs | undefined {
+  let first: MonotonicMs | undefined = times[0];
+  for (const time of times) {
+    if (time === undefined || first === undefined) return undefined;
+    if (time < first) first = time;
+  }
+  return first;
+}

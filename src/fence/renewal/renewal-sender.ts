@@ -1,0 +1,117 @@
+/**
+ * Who sends a session's renewals: by default the thread that holds, or one of its own, which goes
+ * on for a while when the first is too busy (renewal-stand-in.ts). Either way there is one sender
+ * for a session, because its renewals form a line (renewal-line.ts).
+ */
+
+import type { GroupId, MonotonicMs } from "../../base/brands.ts";
+import type { Client } from "../../client/client.ts";
+import { asCoordinationError, type CoordinationError } from "../../client/errors.ts";
+import type { Clock } from "../../client/ports.ts";
+import type { Owner, RenewAnswer } from "../../wire/api.ts";
+import { RenewalLine } from "./renewal-line.ts";
+import type { SentRenewal } from "../leases/renewal.ts";
+
+/** The times of one renewal, all in ms. */
+export interface RenewalLimits {
+  /** For all attempts together. */
+  readonly deadlineMs: number;
+  readonly attemptMs: number;
+  /** When the next one will be asked for. */
+  readonly intervalMs: number;
+  /** How long somebody else may go on renewing without hearing from the holder. */
+  readonly patienceMs: number;
+}
+
+/** Why a renewal was not answered. */
+export interface FailedRenewal<Sent = SentRenewal> {
+  /** As it was sent: an earlier one than was asked for when too many had no answer. */
+  readonly sent: Sent;
+  readonly failure: CoordinationError;
+  /** Another process is this incarnation (law 13). */
+  readonly isCopied: boolean;
+}
+
+/**
+ * `heardMs`: by the seat's clock, when the answer reached the process; never before that.
+ * undefined: now.
+ */
+export type OnRenewed<Sent = SentRenewal> = (
+  sent: Sent,
+  answer: RenewAnswer,
+  heardMs: MonotonicMs | undefined,
+) => void;
+
+export interface RenewalSender {
+  /**
+   * Sends one renewal until it is answered, which `OnRenewed` was told of when this resolves with
+   * undefined, or until its time is up.
+   */
+  send(sent: SentRenewal, limits: RenewalLimits): Promise<FailedRenewal | undefined>;
+  /** Tells of answers that have come and were not told of yet. Whether there were any. */
+  catchUp(): boolean;
+}
+
+/** The session whose renewals are sent. */
+export interface RenewedSession {
+  /** The seat's. */
+  readonly clock: Clock;
+  readonly owner: Owner;
+  readonly group: GroupId;
+  /** Aborted when nothing may be renewed any more. */
+  readonly stopped: AbortSignal;
+}
+
+/** Creates the renewal sender of one session. */
+export type OpenSender = (session: RenewedSession, onRenewed: OnRenewed) => RenewalSender;
+
+type Sendable = Pick<SentRenewal, "asOf" | "except">;
+
+/** Sends with the client of its own thread. */
+export class DirectSender<Sent extends Sendable = SentRenewal> {
+  readonly #with: RenewedSession & { readonly client: Client };
+  readonly #onRenewed: OnRenewed<Sent>;
+  readonly #line: RenewalLine<Sent>;
+
+  constructor(
+    session: RenewedSession & { readonly client: Client; readonly freshNonce: () => number },
+    onRenewed: OnRenewed<Sent>,
+  ) {
+    this.#with = session;
+    this.#onRenewed = onRenewed;
+    this.#line = new RenewalLine(session.freshNonce);
+  }
+
+  async send(
+    wanted: Sent,
+    { attemptMs, deadlineMs }: Pick<RenewalLimits, "attemptMs" | "deadlineMs">,
+  ): Promise<FailedRenewal<Sent> | undefined> {
+    const { client, group, owner, stopped } = this.#with;
+    const { known, pair, sent } = this.#line.next(wanted);
+    const { asOf, except } = sent;
+    try {
+      const answer = await client.ownership.renew(
+        { owner, group, asOf, except, pair, known },
+        { deadlineMs, attemptMs, signal: stopped },
+      );
+      this.#line.noteAnswered(pair);
+      if (!stopped.aborted) this.#onRenewed(sent, answer, undefined);
+      return undefined;
+    } catch (error) {
+      const failure = asCoordinationError(error);
+      // The group has applied it, as far as the line goes.
+      if (failure.reason === "VIEW_TOO_OLD") this.#line.noteAnswered(pair);
+      return { sent, failure, isCopied: this.#isCopied(failure) };
+    }
+  }
+
+  catchUp(): boolean {
+    return false;
+  }
+
+  #isCopied({ reason, refusal }: CoordinationError): boolean {
+    if (reason === "SESSION_CLOSED") return true;
+    const isLate = reason === "LATE_COPY";
+    return isLate && !this.#line.hasSent(Number(refusal.metadata["last_sequence"]));
+  }
+}

@@ -1,0 +1,333 @@
+/**
+ * A seat's session in one group: opened, renewed, opened again when it has ended, and left when the
+ * group has closed it because two processes are this incarnation (law 13). Waits for nothing but
+ * the directory's answers and its own clock.
+ */
+
+import type { MonotonicMs, Revision } from "../../base/brands.ts";
+import { largest, smallest } from "../../base/extremes.ts";
+import { Backoff } from "../../client/backoff.ts";
+import { asCoordinationError } from "../../client/errors.ts";
+import { sleep, Waker } from "../../client/wait.ts";
+import type { LeaseDuration, RangeRecord, RenewAnswer } from "../../wire/api.ts";
+import type { Reason } from "../../wire/errors.ts";
+import { AskedRenewals } from "./asked-renewals.ts";
+import type { GroupContext } from "../group/group-context.ts";
+import type { LeaseKeeper } from "../leases/lease.ts";
+import type { LeaseEvent, TimelessLeaseInput } from "../leases/lease-steps.ts";
+import {
+  DirectSender,
+  type FailedRenewal,
+  type OnRenewed,
+  type OpenSender,
+  type RenewalSender,
+} from "./renewal-sender.ts";
+import type { SentRenewal } from "../leases/renewal.ts";
+import { refusedEvent } from "../seat-events.ts";
+import type { SeatOptions } from "../seat-options.ts";
+
+/** A session's base duration; a third of it is the longest interval. */
+const SESSION_DURATION_MS = 10_000;
+const CALL_DEADLINE_MS = 5_000;
+/** With these no other attempt of this process can succeed. */
+const FATAL: ReadonlySet<Reason> = new Set([
+  "STALE_INCARNATION",
+  "NODE_ID_TAKEN",
+  "DENIED",
+  "INVALID",
+  "CLUSTER_MISMATCH",
+]);
+
+/** With these the directory has not judged the renewal: it is away (law 14). */
+const AWAY: ReadonlySet<Reason> = new Set(["TRANSIENT", "UNCERTAIN", "OVERLOADED"]);
+
+export interface SessionContext extends GroupContext {
+  /** Fresh random numbers below 2^53; see {@link SeatOptions}. */
+  readonly freshNonce: () => number;
+  /** undefined: the client itself, in this thread. */
+  readonly openSender: OpenSender | undefined;
+  readonly isHealthy: SeatOptions["isHealthy"];
+  /**
+   * Another process is this incarnation, said this group: aborts `stopped` in all groups. Resolves
+   * when nothing is held in any of them.
+   */
+  readonly onCopied: (message: string) => Promise<void>;
+  /** Begins the watch anew, with a snapshot, at another server. */
+  readonly refreshView: () => void;
+}
+
+export interface SessionEvents {
+  /** `heardMs`: when what is told was heard in this process; undefined: now. */
+  step(input: TimelessLeaseInput, heardMs?: MonotonicMs): readonly LeaseEvent[];
+  onOpened(): void;
+  /** The view must come to show this: a renewal has told of it, or can't be sent without it. */
+  onViewNeeded(revision: Revision): void;
+}
+
+/** What a renewal has led to. */
+type RenewOutcome =
+  | { readonly kind: "next"; readonly nextMs: number }
+  | { readonly kind: "sessionOver" }
+  | ClosedOutcome;
+
+/** Another process is this incarnation. */
+interface ClosedOutcome {
+  readonly kind: "closed";
+  readonly message: string;
+}
+
+export class GroupSession {
+  readonly #with: SessionContext;
+  readonly #keeper: LeaseKeeper;
+  readonly #on: SessionEvents;
+  readonly #waker = new Waker();
+  readonly #backoff: Backoff;
+  readonly #asked: AskedRenewals;
+  readonly #sender: RenewalSender;
+  /** A renewal had no view to send, or one that was too old: this old. */
+  #awaitsView = false;
+  #isRenewed = false;
+  /** The process has asked for a renewal that has not begun yet: others who ask share it. */
+  #isAskedFor = false;
+  /** Answers take longer than a third of the interval: then one attempt has all of it. */
+  #isSlow = false;
+  #tooOldAsOf: Revision | undefined;
+
+  constructor(context: SessionContext, keeper: LeaseKeeper, events: SessionEvents) {
+    this.#with = context;
+    this.#keeper = keeper;
+    this.#on = events;
+    this.#backoff = new Backoff(context.prng);
+    this.#asked = new AskedRenewals(context);
+    const onRenewed: OnRenewed = (...renewed) => this.#onRenewed(...renewed);
+    const own = (): RenewalSender => new DirectSender(context, onRenewed);
+    this.#sender = context.openSender?.(context, onRenewed) ?? own();
+  }
+
+  /**
+   * A renewal of this process has been answered. Before that another process of this incarnation
+   * may hold what this one has never had a deadline for, and must not lose it (law 13).
+   */
+  get isRenewed(): boolean {
+    return this.#isRenewed;
+  }
+
+  /** Learns what another thread has heard and this one was too busy to be told. */
+  catchUp(): boolean {
+    return this.#sender.catchUp();
+  }
+
+  /** Renews now, instead of when the interval is over. */
+  wake(): void {
+    this.#waker.wake();
+  }
+
+  /** The same, and answers the ids that were extended; undefined: no answer within a lease. */
+  renewNow(keyspace: string): Promise<ReadonlySet<string> | undefined> {
+    if (!this.#isAskedFor) this.wake();
+    this.#isAskedFor = true;
+    return this.#asked.next(this.#keeper.duration(keyspace)?.durationMs ?? SESSION_DURATION_MS);
+  }
+
+  /** A renewal may be waiting for a first or a newer view. */
+  onView(): void {
+    if (this.#awaitsView) this.wake();
+  }
+
+  /** Until the first deadline; undefined: nothing is held. */
+  remainingMs(): number | undefined {
+    const rests = this.#rests();
+    return rests.length === 0 ? undefined : smallest(rests);
+  }
+
+  /** Until the last deadline; 0: nothing is held. */
+  longestRestMs(): number {
+    return Math.max(0, largest(this.#rests()));
+  }
+
+  /** Runs until stopped; and if this group was the first to tell of a copy, until all runs out. */
+  async run(): Promise<void> {
+    const { emit, group, onCopied, stopped } = this.#with;
+    while (!stopped.aborted) {
+      const opened = await this.#open();
+      const end = opened === "open" ? await this.#renewWhileOpen() : opened;
+      if (end?.kind !== "closed") continue;
+      const { message } = end;
+      emit({ kind: "sessionClosed", group, message, remainingMs: this.longestRestMs() });
+      return onCopied(message);
+    }
+  }
+
+  /**
+   * One attempt. An earlier process's leases, or an absent directory, are waited for; then
+   * undefined.
+   */
+  async #open(): Promise<"open" | ClosedOutcome | undefined> {
+    const { client, owner, group, stopped, timers, emit, fail } = this.#with;
+    try {
+      const answer = await client.ownership.openSession(
+        { owner, group },
+        { deadlineMs: CALL_DEADLINE_MS, signal: stopped },
+      );
+      if (stopped.aborted) return undefined;
+      this.#backoff.reset();
+      const { alreadyOpen, durations, header } = answer;
+      const { revision } = header;
+      emit({ kind: "sessionOpened", group, revision, alreadyOpen });
+      this.#on.step({ kind: "sessionOpened", durations });
+      this.#on.onOpened();
+      return "open";
+    } catch (error) {
+      const failure = asCoordinationError(error);
+      if (stopped.aborted) return undefined;
+      emit(refusedEvent("openSession", failure, group));
+      const { message, reason, refusal } = failure;
+      if (reason === "SESSION_CLOSED") return { kind: "closed", message };
+      if (FATAL.has(reason)) fail(reason, message);
+      else await sleep(timers, this.#backoff.nextMs(refusal.retryAfterMs), stopped);
+      return undefined;
+    }
+  }
+
+  /** Until the service says that the session is over or closed, or the seat stops. */
+  async #renewWhileOpen(): Promise<RenewOutcome | undefined> {
+    const { clock, stopped, timers } = this.#with;
+    let nextMs: number = clock.nowMs();
+    while (!stopped.aborted) {
+      const waitMs = nextMs - clock.nowMs();
+      if (waitMs > 0) await this.#waker.pause(timers, waitMs, stopped);
+      if (isAborted(stopped)) return undefined;
+      const outcome = await this.#renewOnce();
+      if (outcome.kind !== "next") return outcome;
+      nextMs = outcome.nextMs;
+    }
+    return undefined;
+  }
+
+  async #renewOnce(): Promise<RenewOutcome> {
+    const { clock, prng, stopped } = this.#with;
+    const intervalMs = this.#intervalMs();
+    this.#isAskedFor = false;
+    const startMs = clock.nowMs();
+    const sent = this.#freshRenewal(startMs);
+    if (sent === undefined) return { kind: "next", nextMs: startMs + intervalMs };
+    const attemptMs = this.#isSlow ? intervalMs : intervalMs / 3;
+    const limits = { deadlineMs: intervalMs, attemptMs, intervalMs };
+    const failed = await this.#sender.send(sent, { ...limits, patienceMs: this.#patienceMs() });
+    if (stopped.aborted) return { kind: "sessionOver" };
+    if (failed !== undefined) {
+      // In turns: it may as well be one server that does not answer at all.
+      this.#isSlow = !this.#isSlow;
+      return this.#onRenewalFailed(failed);
+    }
+    this.#isSlow = clock.nowMs() - startMs > intervalMs / 3;
+    this.#backoff.reset();
+    const jitter = 0.9 + prng.nextFraction() / 10;
+    return { kind: "next", nextMs: startMs + this.#intervalMs() * jitter };
+  }
+
+  #onRenewed(sent: SentRenewal, answer: RenewAnswer, heardMs: MonotonicMs | undefined): void {
+    const { emit, group, stopped } = this.#with;
+    if (stopped.aborted) return;
+    this.#isRenewed = true;
+    const events = this.#on.step({ kind: "renewed", sent, answer }, heardMs);
+    const told = answer.changes.at(-1)?.revision;
+    if (told !== undefined) this.#on.onViewNeeded(told);
+    const extended = events.find((event) => event.kind === "extended");
+    this.#asked.onRenewed(sent, extended?.rangeIds ?? []);
+    emit({
+      kind: "renewed",
+      group,
+      revision: answer.header.revision,
+      rangeCount: extended?.rangeIds.length ?? 0,
+      remainingMs: this.remainingMs(),
+    });
+  }
+
+  #onRenewalFailed({ failure, isCopied, sent }: FailedRenewal): RenewOutcome {
+    const { clock, emit, fail, group, refreshView } = this.#with;
+    const { reason, message } = failure;
+    emit({ kind: "renewalFailed", group, reason, message, remainingMs: this.remainingMs() });
+    this.#on.step({ kind: "notRenewed", isAway: AWAY.has(reason) });
+    if (reason === "NO_SESSION") {
+      this.#on.step({ kind: "sessionEnded" });
+      return { kind: "sessionOver" };
+    }
+    if (reason === "STALE_INCARNATION") {
+      fail(reason, message);
+      return { kind: "sessionOver" };
+    }
+    if (isCopied) return { kind: "closed", message };
+    if (reason === "VIEW_TOO_OLD") {
+      this.#tooOldAsOf = sent.asOf;
+      // A watch that has moved on meanwhile works, and the next server may not.
+      if (this.#keeper.asOf === sent.asOf) refreshView();
+      return { kind: "next", nextMs: clock.nowMs() };
+    }
+    return { kind: "next", nextMs: clock.nowMs() + this.#backoff.nextMs() };
+  }
+
+  /** undefined while the view has to come, or to be refreshed. */
+  #freshRenewal(firstSentMs: MonotonicMs): SentRenewal | undefined {
+    const sent = this.#keeper.renewal(firstSentMs, this.#unhealthy());
+    this.#awaitsView = sent === undefined || sent.asOf === this.#tooOldAsOf;
+    if (!this.#awaitsView) return sent;
+    this.#on.onViewNeeded(((this.#tooOldAsOf ?? 0) + 1) as Revision);
+    return undefined;
+  }
+
+  #unhealthy(): readonly RangeRecord[] {
+    const { group, isHealthy } = this.#with;
+    if (isHealthy === undefined) return [];
+    const records = this.#keeper.holds().map(({ record }) => record);
+    return records.filter(({ descriptor: { epoch, keyspace, rangeId, span } }) => {
+      try {
+        return !isHealthy({ group, keyspace, rangeId, span, epoch });
+      } catch {
+        // One range's trouble must not cost the others their leases.
+        return true;
+      }
+    });
+  }
+
+  /** Until each deadline; negative: since when it is over. */
+  #rests(): number[] {
+    const nowMs = this.#with.clock.nowMs();
+    return this.#keeper.holds().flatMap(({ deadlineMs }) => {
+      return deadlineMs === undefined ? [] : [deadlineMs - nowMs];
+    });
+  }
+
+  /**
+   * The smallest of the keyspaces that are held. While nothing is, that of any: where the watch has
+   * died, a grant is first heard of by a renewal, and must not have lapsed by then.
+   */
+  #intervalMs(): number {
+    const held = this.#durations();
+    if (held.length > 0) return Math.min(...held.map(({ renewIntervalMs }) => renewIntervalMs));
+    const any = this.#keeper.durations().map(({ renewIntervalMs }) => renewIntervalMs);
+    return Math.min(SESSION_DURATION_MS / 3, ...any);
+  }
+
+  /** Half of the shortest lease: a process that hangs for longer is renewed by nobody. */
+  #patienceMs(): number {
+    return this.shortestLeaseMs() / 2;
+  }
+
+  /** Of the keyspaces that are held; the session's own while nothing is. */
+  shortestLeaseMs(): number {
+    const durations = this.#durations();
+    if (durations.length === 0) return SESSION_DURATION_MS;
+    return Math.min(...durations.map(({ durationMs }) => durationMs));
+  }
+
+  #durations(): readonly LeaseDuration[] {
+    const keyspaces = new Set(this.#keeper.holds().map(({ record }) => record.descriptor.keyspace));
+    return [...keyspaces].flatMap((keyspace) => this.#keeper.duration(keyspace) ?? []);
+  }
+}
+
+/** Read anew each time: it changes while others run. */
+function isAborted(signal: AbortSignal): boolean {
+  return signal.aborted;
+}
