@@ -7,7 +7,7 @@
 import { type Bytes, EMPTY_BYTES } from "../base/bytes.ts";
 import { keyspaceProfile, nodeProfile, type RootState } from "../machine/root/state.ts";
 import type { NodeRecord } from "../machine/root/types.ts";
-import { isClosed, isSuperseded } from "../machine/shard/ranges.ts";
+import { isClosed, isSuperseded } from "../machine/shard/ranges/ranges.ts";
 import {
   BASE_DURATION_MS,
   BASE_KEYSPACE_ID,
@@ -16,7 +16,7 @@ import {
   type ShardState,
 } from "../machine/shard/state.ts";
 import { knownHolder, type RangeSlot } from "../machine/shard/types.ts";
-import { untrustedNodeId } from "../machine/shard/untrusted-marks.ts";
+import { untrustedNodeId } from "../machine/shard/grants/untrusted-marks.ts";
 import type { Observations } from "./observations.ts";
 import type { ClusterView, KeyspaceView, NodeView, RangeView } from "./types.ts";
 

@@ -7,7 +7,7 @@ import { encode } from "../../src/base/codec.ts";
 import { Prng } from "../../src/base/prng.ts";
 import { ok, type Result } from "../../src/base/result.ts";
 import { Digest } from "../../src/machine/common/digest.ts";
-import { endCodec, PRELUDE_BYTES } from "../../src/machine/common/snapshot-form.ts";
+import { endCodec, PRELUDE_BYTES } from "../../src/machine/common/snapshot/snapshot-form.ts";
 import type { SnapshotCut, SnapshotRestore } from "../../src/machine/group.ts";
 
 interface Cuttable {

@@ -17,7 +17,7 @@ import {
   union,
 } from "../../base/codec.ts";
 import { addressChangeCodec, type SetAddresses } from "../common/address-change.ts";
-import { type RequestId, requestIdCodec } from "../common/request-ids.ts";
+import { type RequestId, requestIdCodec } from "../common/requests/request-ids.ts";
 import {
   type ClusterRecord,
   clusterRecordCodec,

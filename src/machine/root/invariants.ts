@@ -11,7 +11,7 @@ import {
   lossOfMemory,
   type MemoryPicture,
   pictureOfMemory,
-} from "../common/request-checks.ts";
+} from "../common/requests/request-checks.ts";
 import type { RootResult } from "./commands.ts";
 import { registrationBytes } from "./nodes.ts";
 import { keyspaceProfile, nodeProfile, type RootState } from "./state.ts";

@@ -11,9 +11,9 @@ import { type Bytes, EMPTY_BYTES } from "../../base/bytes.ts";
 import { type GroupId, type Revision, revisionOf, ROOT_GROUP } from "../../base/brands.ts";
 import { decode, encode } from "../../base/codec.ts";
 import type { Result } from "../../base/result.ts";
-import { digestOfCut } from "../common/record-cut.ts";
-import { RecordRestore } from "../common/record-restore.ts";
-import { answerOnce } from "../common/answer-once.ts";
+import { digestOfCut } from "../common/snapshot/record-cut.ts";
+import { RecordRestore } from "../common/snapshot/record-restore.ts";
+import { answerOnce } from "../common/requests/answer-once.ts";
 import type {
   AppliedEntry,
   EntryMeta,

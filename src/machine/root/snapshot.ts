@@ -8,15 +8,15 @@ import { defined } from "../../base/assert.ts";
 import { type Revision, ROOT_GROUP } from "../../base/brands.ts";
 import { FIRST_VERSION } from "../../base/cluster-version.ts";
 import { brandedUint, type Codec, optional, struct, text, uint, union } from "../../base/codec.ts";
-import { RecordCut } from "../common/record-cut.ts";
-import type { StateBuilder } from "../common/record-restore.ts";
+import { RecordCut } from "../common/snapshot/record-cut.ts";
+import type { StateBuilder } from "../common/snapshot/record-restore.ts";
 import {
   storedAnswerCodec,
   storedClientCodec,
   storedFloorCodec,
   type StoredMemory,
-} from "../common/request-ids.ts";
-import type { SnapshotForm, SnapshotPosition } from "../common/snapshot-form.ts";
+} from "../common/requests/request-ids.ts";
+import type { SnapshotForm, SnapshotPosition } from "../common/snapshot/snapshot-form.ts";
 import type { SnapshotCut } from "../group.ts";
 import { type RootResult, rootResultCodec } from "./commands.ts";
 import { registrationBytes } from "./nodes.ts";

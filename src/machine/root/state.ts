@@ -12,7 +12,7 @@ import {
 } from "../../base/brands.ts";
 import { FIRST_VERSION } from "../../base/cluster-version.ts";
 import { numberMap, type OrderedMap, stringMap } from "../../base/ordered-map.ts";
-import { RequestMemory } from "../common/request-memory.ts";
+import { RequestMemory } from "../common/requests/request-memory.ts";
 import { type RootResult, rootResultBytes } from "./commands.ts";
 import {
   type ClusterRecord,

@@ -17,7 +17,7 @@ import {
   union,
 } from "../../base/codec.ts";
 import { addressChangeCodec } from "../common/address-change.ts";
-import { requestIdCodec } from "../common/request-ids.ts";
+import { requestIdCodec } from "../common/requests/request-ids.ts";
 import type {
   ExceptedSpan,
   ExpectedRange,

@@ -5,7 +5,7 @@
 import type { Bytes } from "../../base/bytes.ts";
 import type { Epoch, Incarnation, Revision } from "../../base/brands.ts";
 import type { SetAddresses } from "../common/address-change.ts";
-import type { RequestId } from "../common/request-ids.ts";
+import type { RequestId } from "../common/requests/request-ids.ts";
 import type { Holder, KeyspaceTerms, Owner } from "./types.ts";
 
 export interface ShardRequest {

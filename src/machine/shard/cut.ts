@@ -10,11 +10,11 @@
 import type { FrozenMap } from "../../base/ordered-map.ts";
 import type { Revision } from "../../base/brands.ts";
 import type { Bytes } from "../../base/bytes.ts";
-import { RecordCut } from "../common/record-cut.ts";
+import { RecordCut } from "../common/snapshot/record-cut.ts";
 import type { SnapshotCut } from "../group.ts";
 import type { HoldChange } from "./answers.ts";
-import type { DraftRow } from "./map-draft.ts";
-import { pictureAt, type SlotPicture } from "./slots.ts";
+import type { DraftRow } from "./keyspaces/map-draft.ts";
+import { pictureAt, type SlotPicture } from "./ranges/slots.ts";
 import type { Keyspace, Session, ShardState, Staging } from "./state.ts";
 import {
   formOf,

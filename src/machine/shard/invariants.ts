@@ -13,14 +13,14 @@ import {
   lossOfMemory,
   type MemoryPicture,
   pictureOfMemory,
-} from "../common/request-checks.ts";
+} from "../common/requests/request-checks.ts";
 import type { ShardResult } from "./answers.ts";
-import { nextDueMs } from "./due.ts";
+import { nextDueMs } from "./leases/due.ts";
 import type { RecordChange, ShardEvent } from "./events.ts";
-import { effectiveMs, type Grace, outlasts } from "./grace.ts";
-import { deadlineMs, latestOf, sessionOf } from "./leases.ts";
-import { checkIncarnations } from "./lifecycle/invariants.ts";
-import { isClosed } from "./ranges.ts";
+import { effectiveMs, type Grace, outlasts } from "./leases/grace.ts";
+import { deadlineMs, latestOf, sessionOf } from "./leases/leases.ts";
+import { checkIncarnations } from "./sessions/invariants.ts";
+import { isClosed } from "./ranges/ranges.ts";
 import type { Keyspace, NewestIncarnation, Overlap, Session, ShardState } from "./state.ts";
 import { type Owner, type RangeRecord, type RangeSlot, sameOwner, sameRecord } from "./types.ts";
 

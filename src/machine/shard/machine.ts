@@ -11,9 +11,9 @@ import type { Bytes } from "../../base/bytes.ts";
 import { type GroupId, type LogTimeMs, type Revision, revisionOf } from "../../base/brands.ts";
 import { decode, encode } from "../../base/codec.ts";
 import type { Result } from "../../base/result.ts";
-import { answerOnce } from "../common/answer-once.ts";
-import { digestOfCut } from "../common/record-cut.ts";
-import { RecordRestore } from "../common/record-restore.ts";
+import { answerOnce } from "../common/requests/answer-once.ts";
+import { digestOfCut } from "../common/snapshot/record-cut.ts";
+import { RecordRestore } from "../common/snapshot/record-restore.ts";
 import type {
   AppliedEntry,
   EntryMeta,
@@ -24,12 +24,18 @@ import type {
 import { refused, type ShardAnswer, shardAnswerCodec, type ShardResult } from "./answers.ts";
 import { shardCommandCodec, shardRequestCodec } from "./command-codec.ts";
 import type { ShardCommand, ShardRequest } from "./commands.ts";
-import { mergeRanges, refuseWish, splitRange } from "./bounds.ts";
+import { mergeRanges, refuseWish, splitRange } from "./ranges/bounds.ts";
 import { openShardCut } from "./cut.ts";
-import { endDue, nextDueMs } from "./due.ts";
+import { endDue, nextDueMs } from "./leases/due.ts";
 import type { ShardEvent } from "./events.ts";
-import { graceAfter } from "./grace.ts";
-import { acceptRanges, grantNow, grantRanges, releaseRanges, withdrawSuccessor } from "./grants.ts";
+import { graceAfter } from "./leases/grace.ts";
+import {
+  acceptRanges,
+  grantNow,
+  grantRanges,
+  releaseRanges,
+  withdrawSuccessor,
+} from "./grants/grants.ts";
 import {
   abortImport,
   commitImport,
@@ -37,16 +43,16 @@ import {
   defineRanges,
   stageImport,
   updateKeyspace,
-} from "./keyspaces.ts";
-import { fenceNode, forgetNodes } from "./lifecycle/node-removal.ts";
-import { deleteKeyspace } from "./lifecycle/keyspace-deletion.ts";
-import { identifySessions, upgradeFor } from "./lifecycle/upgrade.ts";
-import { openSession, setAddresses } from "./restarts.ts";
+} from "./keyspaces/keyspaces.ts";
+import { fenceNode, forgetNodes } from "./sessions/node-removal.ts";
+import { deleteKeyspace } from "./keyspaces/deletion.ts";
+import { identifySessions, upgradeFor } from "./upgrade.ts";
+import { openSession, setAddresses } from "./sessions/restarts.ts";
 import { ShardBuilder } from "./restore.ts";
-import { renewSessions } from "./sessions.ts";
+import { renewSessions } from "./sessions/sessions.ts";
 import { EntryScope, ShardState } from "./state.ts";
 import { SHARD_FORM } from "./stored.ts";
-import { reOnboard, reportUntrusted } from "./untrusted.ts";
+import { reOnboard, reportUntrusted } from "./grants/untrusted.ts";
 
 export class ShardMachine implements GroupMachine<ShardRequest, ShardAnswer, ShardEvent> {
   #state: ShardState;

@@ -9,17 +9,17 @@ import { GRACE_MS } from "../../base/lease-timing.ts";
 import { type Bytes, compareBytes } from "../../base/bytes.ts";
 import { bytesMap, numberMap } from "../../base/ordered-map.ts";
 import type { Epoch, Revision } from "../../base/brands.ts";
-import type { StateBuilder } from "../common/record-restore.ts";
-import type { SnapshotPosition } from "../common/snapshot-form.ts";
+import type { StateBuilder } from "../common/snapshot/record-restore.ts";
+import type { SnapshotPosition } from "../common/snapshot/snapshot-form.ts";
 import type { HoldChange } from "./answers.ts";
-import { type Deadline, effectiveMs, outlasts } from "./grace.ts";
-import { addRange } from "./by-node.ts";
-import { deadlineMs, latestOf, remindOfStanding, resumeLease } from "./leases.ts";
-import { addOverlap } from "./overlaps.ts";
-import { type DraftRow, MapDraft, NO_REPLICAS } from "./map-draft.ts";
-import { isClosed, liveSession, ownerOf } from "./ranges.ts";
+import { type Deadline, effectiveMs, outlasts } from "./leases/grace.ts";
+import { addRange } from "./ranges/by-node.ts";
+import { deadlineMs, latestOf, remindOfStanding, resumeLease } from "./leases/leases.ts";
+import { addOverlap } from "./grants/overlaps.ts";
+import { type DraftRow, MapDraft, NO_REPLICAS } from "./keyspaces/map-draft.ts";
+import { isClosed, liveSession, ownerOf } from "./ranges/ranges.ts";
 import type { Keyspace, Session, ShardState, Staging } from "./state.ts";
-import { newSlot } from "./slots.ts";
+import { newSlot } from "./ranges/slots.ts";
 import {
   FOLLOWS,
   formOf,

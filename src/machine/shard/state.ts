@@ -18,15 +18,15 @@ import {
 } from "../../base/brands.ts";
 import { bytesMap, numberMap, type OrderedMap, stringMap } from "../../base/ordered-map.ts";
 import type { AddressChange } from "../common/address-change.ts";
-import { RequestMemory } from "../common/request-memory.ts";
+import { RequestMemory } from "../common/requests/request-memory.ts";
 import { type HoldChange, type ShardResult, shardResultBytes } from "./answers.ts";
 import type { RenewalPair } from "./commands.ts";
-import { DueQueue, type GrantReminder, type StandingReminder } from "./due-queue.ts";
-import type { RangesByNode } from "./by-node.ts";
-import type { MapDraft } from "./map-draft.ts";
+import { DueQueue, type GrantReminder, type StandingReminder } from "./leases/due-queue.ts";
+import type { RangesByNode } from "./ranges/by-node.ts";
+import type { MapDraft } from "./keyspaces/map-draft.ts";
 import type { RecordChange, ShardEvent } from "./events.ts";
-import { type SlotImages, slotImages } from "./slots.ts";
-import { type Deadline, type Grace, NO_GRACE } from "./grace.ts";
+import { type SlotImages, slotImages } from "./ranges/slots.ts";
+import { type Deadline, type Grace, NO_GRACE } from "./leases/grace.ts";
 import type { Holder, KeyspaceTerms, RangeSlot, UntrustedMark } from "./types.ts";
 
 /** Keyspace id of the standing that every session has, whatever keyspaces there are. */

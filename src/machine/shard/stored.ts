@@ -15,12 +15,12 @@ import {
   storedClientCodec,
   storedFloorCodec,
   type StoredMemory,
-} from "../common/request-ids.ts";
-import type { SnapshotForm } from "../common/snapshot-form.ts";
+} from "../common/requests/request-ids.ts";
+import type { SnapshotForm } from "../common/snapshot/snapshot-form.ts";
 import { type HoldChange, holdChangeCodec, type ShardResult, shardResultCodec } from "./answers.ts";
 import { renewalPairCodec } from "./command-codec.ts";
-import type { Grace } from "./grace.ts";
-import type { DraftRow } from "./map-draft.ts";
+import type { Grace } from "./leases/grace.ts";
+import type { DraftRow } from "./keyspaces/map-draft.ts";
 import type {
   Extension,
   Keyspace,

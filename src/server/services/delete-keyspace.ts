@@ -6,7 +6,7 @@
 import type { MonotonicMs } from "../../base/brands.ts";
 import { failed, ok, type Result } from "../../base/result.ts";
 import { keyspaceProfile } from "../../machine/root/state.ts";
-import { leasesRemainingMs } from "../../machine/shard/lifecycle/keyspace-deletion.ts";
+import { leasesRemainingMs } from "../../machine/shard/keyspaces/deletion.ts";
 import type { Keyspace, ShardState } from "../../machine/shard/state.ts";
 import type * as api from "../../wire/api.ts";
 import type { CallContext } from "../../wire/api-services.ts";

@@ -5,7 +5,7 @@
 
 import { failed, ok, type Result } from "../../base/result.ts";
 import type { RangeSlot } from "../../machine/shard/types.ts";
-import { remainingMs } from "../../machine/shard/leases.ts";
+import { remainingMs } from "../../machine/shard/leases/leases.ts";
 import type * as api from "../../wire/api.ts";
 import type { CallContext, DirectoryService } from "../../wire/api-services.ts";
 import { refusal } from "../../wire/refusal.ts";

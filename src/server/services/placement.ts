@@ -8,7 +8,7 @@ import { failed, ok, type Result } from "../../base/result.ts";
 import { explain } from "../../balancer/explain.ts";
 import { clusterView, rangeView, type ViewSource } from "../../balancer/view.ts";
 import { keyspaceProfile, type RootState } from "../../machine/root/state.ts";
-import { keyspaceOf } from "../../machine/shard/ranges.ts";
+import { keyspaceOf } from "../../machine/shard/ranges/ranges.ts";
 import type { ShardState } from "../../machine/shard/state.ts";
 import { knownHolder, type RangeSlot } from "../../machine/shard/types.ts";
 import type * as api from "../../wire/api.ts";

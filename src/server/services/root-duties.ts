@@ -9,7 +9,7 @@
 import { defined } from "../../base/assert.ts";
 import type { ServerId } from "../../base/brands.ts";
 import type { ClusterRecord, KeyspaceRecord } from "../../machine/root/types.ts";
-import { leasesRemainingMs } from "../../machine/shard/lifecycle/keyspace-deletion.ts";
+import { leasesRemainingMs } from "../../machine/shard/keyspaces/deletion.ts";
 import type { Logger } from "../../replica/ports.ts";
 import type { ClusterGroups } from "./cluster-groups.ts";
 

@@ -5,7 +5,7 @@
 
 import { failed, ok } from "../../base/result.ts";
 import { matchesRecord, matchingRecords } from "../../fanout/filter.ts";
-import { rangesOfNode } from "../../machine/shard/ranges.ts";
+import { rangesOfNode } from "../../machine/shard/ranges/ranges.ts";
 import type { RangeRecord } from "../../machine/shard/types.ts";
 import type { ReadLevel } from "../../replica/requests/group-access.ts";
 import { refusal } from "../../wire/refusal.ts";

@@ -3,7 +3,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { RenewalLine } from "../../../src/fence/renewal/renewal-line.ts";
 import type { SentRenewal } from "../../../src/fence/leases/renewal.ts";
-import { judgePair } from "../../../src/machine/shard/renewal-pairs.ts";
+import { judgePair } from "../../../src/machine/shard/sessions/renewal-pairs.ts";
 import type { RenewalPair } from "../../../src/wire/api.ts";
 import { KNOWN_PAIRS_MAX } from "../../../src/wire/limits.ts";
 import { ms, revision } from "../support.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { PreImages } from "../../../src/machine/common/pre-images.ts";
+import { PreImages } from "../../../src/machine/common/snapshot/pre-images.ts";
 
 interface Thing {
   value: number;

@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import type { LogTimeMs, Revision } from "../../../src/base/brands.ts";
 import { Prng } from "../../../src/base/prng.ts";
-import { RequestFloor } from "../../../src/machine/common/request-floor.ts";
+import { RequestFloor } from "../../../src/machine/common/requests/request-floor.ts";
 
 const MEMORY_MS = 600_000;
 const STEP_MS = 10_000;

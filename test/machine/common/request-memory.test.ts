@@ -4,14 +4,17 @@ import { expect, test } from "vitest";
 import type { LogTimeMs, Revision } from "../../../src/base/brands.ts";
 import { compareStrings } from "../../../src/base/ordered-map.ts";
 import { Prng } from "../../../src/base/prng.ts";
-import { answerOnce, type OnceAnswer } from "../../../src/machine/common/answer-once.ts";
+import { answerOnce, type OnceAnswer } from "../../../src/machine/common/requests/answer-once.ts";
 import {
   flawOfMemory,
   lossOfMemory,
   pictureOfMemory,
-} from "../../../src/machine/common/request-checks.ts";
-import type { RequestId } from "../../../src/machine/common/request-ids.ts";
-import { type MemoryBounds, RequestMemory } from "../../../src/machine/common/request-memory.ts";
+} from "../../../src/machine/common/requests/request-checks.ts";
+import type { RequestId } from "../../../src/machine/common/requests/request-ids.ts";
+import {
+  type MemoryBounds,
+  RequestMemory,
+} from "../../../src/machine/common/requests/request-memory.ts";
 
 const MEMORY_MS = 600_000;
 const bytesOf = ({ length }: string): number => length;

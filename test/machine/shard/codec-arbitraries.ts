@@ -3,7 +3,7 @@
 import fc from "fast-check";
 import type { Epoch, Incarnation, Revision } from "../../../src/base/brands.ts";
 import { DATA_KINDS, LEASE_MODES } from "../../../src/machine/common/keyspace-modes.ts";
-import type { RequestId } from "../../../src/machine/common/request-ids.ts";
+import type { RequestId } from "../../../src/machine/common/requests/request-ids.ts";
 import {
   GRANT_OUTCOMES,
   HOLD_CHANGES,

@@ -32,7 +32,7 @@ import {
   type EntryFacts,
   pictureOfShard,
 } from "../../../src/machine/shard/invariants.ts";
-import { deadlineMs } from "../../../src/machine/shard/leases.ts";
+import { deadlineMs } from "../../../src/machine/shard/leases/leases.ts";
 import { ShardMachine } from "../../../src/machine/shard/machine.ts";
 import type { KeyspaceTerms, RangeRecord } from "../../../src/machine/shard/types.ts";
 

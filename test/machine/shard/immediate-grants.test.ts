@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import type { Incarnation } from "../../../src/base/brands.ts";
-import { overlapMs } from "../../../src/machine/shard/overlaps.ts";
+import { overlapMs } from "../../../src/machine/shard/grants/overlaps.ts";
 import type { Owner } from "../../../src/machine/shard/types.ts";
 import { changesOf, reasonOf, type ShardHarness, shardWithOwner } from "./harness.ts";
 

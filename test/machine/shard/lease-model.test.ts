@@ -17,8 +17,8 @@ import type {
   Renewal,
   ShardCommand,
 } from "../../../src/machine/shard/commands.ts";
-import { deadlineMs } from "../../../src/machine/shard/leases.ts";
-import { sessionRemainingMs } from "../../../src/machine/shard/sessions.ts";
+import { deadlineMs } from "../../../src/machine/shard/leases/leases.ts";
+import { sessionRemainingMs } from "../../../src/machine/shard/sessions/sessions.ts";
 import { ShardHarness } from "./harness.ts";
 import { randomPair } from "./random-pairs.ts";
 import { isSame, LeaseModel, type ModelRange, type ModelSession } from "./lease-model.ts";

@@ -6,11 +6,11 @@
 import { expect, test, vi } from "vitest";
 import type { Incarnation, LogIndex, LogTimeMs, Revision, Term } from "../../../src/base/brands.ts";
 import { utf8ToBytes } from "../../../src/base/bytes.ts";
-import { digestOfCut } from "../../../src/machine/common/record-cut.ts";
+import { digestOfCut } from "../../../src/machine/common/snapshot/record-cut.ts";
 import type { ShardCommand } from "../../../src/machine/shard/commands.ts";
-import { DueQueue } from "../../../src/machine/shard/due-queue.ts";
+import { DueQueue } from "../../../src/machine/shard/leases/due-queue.ts";
 import { checkShard } from "../../../src/machine/shard/invariants.ts";
-import { deadlineMs } from "../../../src/machine/shard/leases.ts";
+import { deadlineMs } from "../../../src/machine/shard/leases/leases.ts";
 import { ShardMachine } from "../../../src/machine/shard/machine.ts";
 import { grantItem, GROUP } from "./harness.ts";
 import { SENT_AGAIN } from "../../sent-again.ts";

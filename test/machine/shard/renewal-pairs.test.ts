@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import type { Revision } from "../../../src/base/brands.ts";
 import type { RenewalAnswer } from "../../../src/machine/shard/answers.ts";
 import type { ExceptedSpan, RenewalPair } from "../../../src/machine/shard/commands.ts";
-import { judgePair, type PairVerdict } from "../../../src/machine/shard/renewal-pairs.ts";
+import { judgePair, type PairVerdict } from "../../../src/machine/shard/sessions/renewal-pairs.ts";
 import { excepted, reasonOf, renewalOf, type ShardHarness, shardWithOwner } from "./harness.ts";
 
 const pair = (sequence: number, nonce = sequence * 100): RenewalPair => ({ sequence, nonce });

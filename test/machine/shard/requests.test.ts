@@ -11,9 +11,9 @@ import {
   type Term,
 } from "../../../src/base/brands.ts";
 import { utf8ToBytes } from "../../../src/base/bytes.ts";
-import type { RequestId } from "../../../src/machine/common/request-ids.ts";
+import type { RequestId } from "../../../src/machine/common/requests/request-ids.ts";
 import type { ShardCommand } from "../../../src/machine/shard/commands.ts";
-import { MEMORY_BOUNDS } from "../../../src/machine/common/request-memory.ts";
+import { MEMORY_BOUNDS } from "../../../src/machine/common/requests/request-memory.ts";
 import { ShardMachine } from "../../../src/machine/shard/machine.ts";
 import { SENT_AGAIN } from "../../sent-again.ts";
 import {

@@ -2,7 +2,10 @@
 
 import { expect, test } from "vitest";
 import { ShardMachine } from "../../../src/machine/shard/machine.ts";
-import { countUntrusted, untrustedNodeId } from "../../../src/machine/shard/untrusted-marks.ts";
+import {
+  countUntrusted,
+  untrustedNodeId,
+} from "../../../src/machine/shard/grants/untrusted-marks.ts";
 import { restore, snapshotOf } from "../snapshots.ts";
 import { GROUP, reasonOf, type ShardHarness, shardWithOwner } from "./harness.ts";
 
