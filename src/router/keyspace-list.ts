@@ -5,7 +5,12 @@
 
 import type { Revision } from "../base/brands.ts";
 import { failed, ok, type Result } from "../base/result.ts";
-import { badPageToken, nameToken, pageLimit, parseNameToken } from "../server/services/lists.ts";
+import {
+  badPageToken,
+  nameToken,
+  pageLimit,
+  parseNameToken,
+} from "../server/services/directory/lists.ts";
 import type { KeyspaceRecord, ListKeyspacesAnswer, PageRequest, Refusal } from "../wire/api.ts";
 import { PAGE_SIZE_MAX } from "../wire/limits.ts";
 import { notHeard, OWN_CALL, relayedAnswer, stalenessOf, type Upstream } from "./upstream.ts";

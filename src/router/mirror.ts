@@ -10,8 +10,8 @@ import { Recent } from "../base/recent.ts";
 import { matchingRecords, type Watched, type WatchFilter } from "../fanout/filter.ts";
 import { EventHistory, type HistoryBounds } from "../fanout/history.ts";
 import type { RecordChange, ShardEvent } from "../machine/shard/events.ts";
-import type { RangeSource } from "../server/services/lists.ts";
-import { ROUTES_KEPT } from "../server/services/records.ts";
+import type { RangeSource } from "../server/services/directory/lists.ts";
+import { ROUTES_KEPT } from "../server/services/common/records.ts";
 import { AddressLog } from "../server/watch/address-log.ts";
 import type { Header, RangeChange, RangeRecord, Route, WatchFrame } from "../wire/api.ts";
 

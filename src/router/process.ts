@@ -10,7 +10,7 @@ import type { Logger } from "../replica/ports.ts";
 import { type ClientLimits, splitAddress } from "../server/config/schema.ts";
 import { limitHttpConnections } from "../server/connection-limit.ts";
 import { startGrpcServer } from "../server/grpc/grpc-server.ts";
-import { HealthService } from "../server/services/health.ts";
+import { HealthService } from "../server/services/cluster/health.ts";
 import { systemClock, systemTimers } from "../server/system.ts";
 import { Drain } from "../server/watch/news.ts";
 import { METHODS, serviceOfPath } from "../wire/methods.ts";

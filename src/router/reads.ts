@@ -13,9 +13,13 @@ import {
   pageOfRanges,
   type RangeSource,
   rangeTokenOf,
-} from "../server/services/lists.ts";
-import { answerBatch, answerLookup, type LookupSource } from "../server/services/lookups.ts";
-import { costOfRecords, ReadSlices } from "../server/services/read-slices.ts";
+} from "../server/services/directory/lists.ts";
+import {
+  answerBatch,
+  answerLookup,
+  type LookupSource,
+} from "../server/services/directory/lookups.ts";
+import { costOfRecords, ReadSlices } from "../server/services/common/read-slices.ts";
 import type * as api from "../wire/api.ts";
 import type { CallContext } from "../wire/api-services.ts";
 import type { Mirror, Mirrored } from "./mirror.ts";

@@ -9,7 +9,7 @@ import { EMPTY_BYTES } from "../base/bytes.ts";
 import { failed, ok, type Result } from "../base/result.ts";
 import { sleep, Waker } from "../client/wait.ts";
 import { HISTORY, type HistoryBounds } from "../fanout/history.ts";
-import { ReadSlices } from "../server/services/read-slices.ts";
+import { ReadSlices } from "../server/services/common/read-slices.ts";
 import { Beats } from "../server/watch/beats.ts";
 import type { Feed, FindFeed } from "../server/watch/feed.ts";
 import { Drain } from "../server/watch/news.ts";

@@ -17,7 +17,7 @@ import type { Clock } from "../replica/ports.ts";
 import type { Abstention, ClusterStatus } from "../wire/api.ts";
 import { isReplayed } from "./groups.ts";
 import type { ServerCore } from "./server-core.ts";
-import type { ClusterGroups, RootAccess, ShardAccess } from "./services/cluster-groups.ts";
+import type { ClusterGroups, RootAccess, ShardAccess } from "./services/common/cluster-groups.ts";
 
 /** Facts that the composition collects while the server runs. */
 export interface AdminFacts {

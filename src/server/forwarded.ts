@@ -8,9 +8,9 @@ import type { GroupId, LogIndex, MonotonicMs } from "../base/brands.ts";
 import type { ForwardAnswer, ForwardCall } from "../replica/ports.ts";
 import type { GroupAccess, SubmitFailure } from "../replica/requests/group-access.ts";
 import type { Renewal } from "../machine/shard/commands.ts";
-import type { ClusterGroups, ShardAccess } from "./services/cluster-groups.ts";
+import type { ClusterGroups, ShardAccess } from "./services/common/cluster-groups.ts";
 import type { ProxiedReads } from "./services/proxied-reads.ts";
-import type { RenewalBatcher } from "./services/renewal-batcher.ts";
+import type { RenewalBatcher } from "./services/leases/renewal-batcher.ts";
 
 /** Of a read, which has no place in the log. */
 const READ_INDEX = 1 as LogIndex;

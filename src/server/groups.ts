@@ -35,8 +35,8 @@ import type { ServerConfig } from "./config/schema.ts";
 import { OwnershipCounts } from "./placement/ownership-counts.ts";
 import { AddressLog } from "./watch/address-log.ts";
 import { Beats } from "./watch/beats.ts";
-import type { ClusterGroups, ShardGroup } from "./services/cluster-groups.ts";
-import { ReadSlices } from "./services/read-slices.ts";
+import type { ClusterGroups, ShardGroup } from "./services/common/cluster-groups.ts";
+import { ReadSlices } from "./services/common/read-slices.ts";
 
 /** What bounds raft's use of memory and network; each is explained in raft/types.ts. */
 export type RaftBounds = Pick<

@@ -8,7 +8,7 @@
 import type { Clock, Logger } from "../replica/ports.ts";
 import type { ServerRecord } from "../machine/root/types.ts";
 import type { ClusterServers } from "./cluster-servers.ts";
-import type { RootAccess } from "./services/cluster-groups.ts";
+import type { RootAccess } from "./services/common/cluster-groups.ts";
 
 const TRY_EVERY_MS = 1_000;
 const SUBMIT_TIMEOUT_MS = 900;

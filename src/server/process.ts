@@ -30,7 +30,7 @@ import { meteredStore } from "./metered-store.ts";
 import { admissionOf, Participation } from "./participation.ts";
 import type { RunningServer } from "./running-server.ts";
 import { clusterFactsOf, createServerCore } from "./server-core.ts";
-import { HealthService } from "./services/health.ts";
+import { HealthService } from "./services/cluster/health.ts";
 import { Drain } from "./watch/news.ts";
 import { NOT_LEADER, type Serving, servingGroups, servingNothing, standingOf } from "./serving.ts";
 import { ServerListFile } from "./server-list-file.ts";

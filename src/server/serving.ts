@@ -20,7 +20,7 @@ import type { ClusterServers } from "./cluster-servers.ts";
 import type { Participation } from "./participation.ts";
 import type { ServerCore } from "./server-core.ts";
 import { gatedServices } from "./services/abstention.ts";
-import { abstainingStatus, type ClusterFacts, clusterStatus } from "./services/cluster.ts";
+import { abstainingStatus, type ClusterFacts, clusterStatus } from "./services/cluster/status.ts";
 
 export interface Serving {
   readonly services: ApiServices;

@@ -12,7 +12,7 @@ import type { Move } from "../../balancer/types.ts";
 import { automaticKeyspaces, clusterView, type ViewSource } from "../../balancer/view.ts";
 import type { ShardCommand } from "../../machine/shard/commands.ts";
 import type { Logger } from "../../replica/ports.ts";
-import type { ClusterGroups, ShardGroup } from "../services/cluster-groups.ts";
+import type { ClusterGroups, ShardGroup } from "../services/common/cluster-groups.ts";
 import { nextRegistrySync } from "./registry-sync.ts";
 import { RootContact } from "./root-contact.ts";
 

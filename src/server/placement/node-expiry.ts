@@ -7,8 +7,8 @@
 import type { Incarnation } from "../../base/brands.ts";
 import { PLACEMENT_VERSION } from "../../base/cluster-version.ts";
 import type { Logger } from "../../replica/ports.ts";
-import type { ClusterGroups } from "../services/cluster-groups.ts";
-import { removeNode } from "../services/nodes.ts";
+import type { ClusterGroups } from "../services/common/cluster-groups.ts";
+import { removeNode } from "../services/nodes/lifecycle.ts";
 
 const LOOK_EVERY_MS = 1_000;
 const STEP_TIMEOUT_MS = 2_000;

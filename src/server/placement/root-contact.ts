@@ -8,7 +8,7 @@ import { automaticKeyspaces } from "../../balancer/view.ts";
 import { replicaOf } from "../../replica/host.ts";
 import type { Logger } from "../../replica/ports.ts";
 import { successors } from "../leader-spreader.ts";
-import type { ClusterGroups, ShardGroup } from "../services/cluster-groups.ts";
+import type { ClusterGroups, ShardGroup } from "../services/common/cluster-groups.ts";
 
 /** Policies and drains that are older are not acted on. */
 const ROOT_AGE_MS_MAX = 5_000;

@@ -15,8 +15,8 @@ import { reasonRow } from "../../wire/errors.ts";
 import { type MethodRow, methodRows } from "../../wire/methods.ts";
 import { ENTRY_PAYLOAD_BYTES_MAX } from "../../wire/peer/packed-entries.ts";
 import { bytesToOutcome, outcomeToBytes } from "../../wire/proxied-read.ts";
-import { countdown } from "./cluster-groups.ts";
-import { lacksReplica } from "./refusals.ts";
+import { countdown } from "./common/cluster-groups.ts";
+import { lacksReplica } from "./common/refusals.ts";
 
 /** One that does not answer must leave the caller time for others. */
 const ATTEMPT_MS = 500;

@@ -9,7 +9,7 @@ import type { WatchCursor } from "../../fanout/watch-cursor.ts";
 import type * as api from "../../wire/api.ts";
 import type { ClusterService } from "../../wire/api-services.ts";
 import { OPEN_WATCHES_MAX } from "../../wire/limits.ts";
-import { type ClusterGroups, headerOf } from "../services/cluster-groups.ts";
+import { type ClusterGroups, headerOf } from "../services/common/cluster-groups.ts";
 
 export interface OpenWatch {
   readonly peer: string;

@@ -9,9 +9,13 @@ import { rangesOfNode } from "../../machine/shard/ranges/ranges.ts";
 import type { RangeRecord } from "../../machine/shard/types.ts";
 import type { ReadLevel } from "../../replica/requests/group-access.ts";
 import { refusal } from "../../wire/refusal.ts";
-import { type ClusterGroups, findKeyspace, type ShardGroup } from "../services/cluster-groups.ts";
-import { shardHeader, toRangeRecord } from "../services/records.ts";
-import { refuseUnavailable } from "../services/refusals.ts";
+import {
+  type ClusterGroups,
+  findKeyspace,
+  type ShardGroup,
+} from "../services/common/cluster-groups.ts";
+import { shardHeader, toRangeRecord } from "../services/common/records.ts";
+import { refuseUnavailable } from "../services/common/refusals.ts";
 import type { Feed, FindFeed } from "./feed.ts";
 
 export function shardFeeds(groups: ClusterGroups): FindFeed<RangeRecord> {

@@ -13,7 +13,7 @@ import type { Clock, Timers } from "../../replica/ports.ts";
 import type * as api from "../../wire/api.ts";
 import type { DirectoryService, StreamContext } from "../../wire/api-services.ts";
 import { refusal } from "../../wire/refusal.ts";
-import { type ReadSlices, SLICE_COST } from "../services/read-slices.ts";
+import { type ReadSlices, SLICE_COST } from "../services/common/read-slices.ts";
 import type { Feed, FindFeed } from "./feed.ts";
 import { type Drain, News } from "./news.ts";
 import type { OpenWatches } from "./open-watches.ts";

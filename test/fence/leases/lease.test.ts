@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { utf8ToBytes } from "../../../src/base/bytes.ts";
 import { deadlineOf } from "../../../src/fence/leases/hold.ts";
 import type { SentRenewal } from "../../../src/fence/leases/renewal.ts";
-import { exceptBytes } from "../../../src/server/services/renewal-batcher.ts";
+import { exceptBytes } from "../../../src/server/services/leases/renewal-batcher.ts";
 import type { HoldChange } from "../../../src/wire/api.ts";
 import { BULK_BYTES_MAX } from "../../../src/wire/limits.ts";
 import {

@@ -14,7 +14,7 @@ import {
 } from "../../../src/server/grpc/grpc-server.ts";
 import type * as api from "../../../src/wire/api.ts";
 import type { ApiServices } from "../../../src/wire/api-services.ts";
-import { HealthService } from "../../../src/server/services/health.ts";
+import { HealthService } from "../../../src/server/services/cluster/health.ts";
 import { Drain } from "../../../src/server/watch/news.ts";
 import { methodRows, publicServices } from "../../../src/wire/methods.ts";
 import { refusal } from "../../../src/wire/refusal.ts";

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { failed, ok } from "../../../src/base/result.ts";
-import { HealthService } from "../../../src/server/services/health.ts";
+import { HealthService } from "../../../src/server/services/cluster/health.ts";
 import { Drain } from "../../../src/server/watch/news.ts";
 
 const SERVICE = "cadastre.v1.Directory";

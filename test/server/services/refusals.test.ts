@@ -15,7 +15,7 @@ import {
   refuseByShard,
   refuseSubmit,
   refuseUnavailable,
-} from "../../../src/server/services/refusals.ts";
+} from "../../../src/server/services/common/refusals.ts";
 import type { Descriptor, Refusal } from "../../../src/wire/api.ts";
 import { type Reason, REASONS } from "../../../src/wire/errors.ts";
 import { SHARD } from "../../sim/virtual-cluster.ts";

@@ -14,11 +14,14 @@ import type { RangeRecord } from "../../../src/machine/shard/types.ts";
 import { ShardMachine } from "../../../src/machine/shard/machine.ts";
 import type { SubmitOutcome } from "../../../src/replica/requests/group-access.ts";
 import { forwardedHandler } from "../../../src/server/forwarded.ts";
-import type { ClusterGroups, ShardAccess } from "../../../src/server/services/cluster-groups.ts";
+import type {
+  ClusterGroups,
+  ShardAccess,
+} from "../../../src/server/services/common/cluster-groups.ts";
 import {
   RenewalBatcher,
   type RenewalOutcome,
-} from "../../../src/server/services/renewal-batcher.ts";
+} from "../../../src/server/services/leases/renewal-batcher.ts";
 import { VirtualClock } from "../../../src/testing/virtual-clock.ts";
 import { SENT_AGAIN } from "../../sent-again.ts";
 

@@ -2,7 +2,7 @@
 
 import { getEventListeners } from "node:events";
 import { expect, test } from "vitest";
-import type { ShardGroup } from "../../../src/server/services/cluster-groups.ts";
+import type { ShardGroup } from "../../../src/server/services/common/cluster-groups.ts";
 import { Drain, News } from "../../../src/server/watch/news.ts";
 import { VirtualClock } from "../../../src/testing/virtual-clock.ts";
 

@@ -7,11 +7,11 @@
  * every tick. Whoever asks gets what holds at that moment.
  */
 
-import { failed, ok, type Result } from "../../base/result.ts";
-import type { Refusal } from "../../wire/api.ts";
-import { refusal } from "../../wire/refusal.ts";
-import type { HealthApi, HealthRequest, ServingStatus } from "../../wire/standard/health.ts";
-import type { Drain } from "../watch/news.ts";
+import { failed, ok, type Result } from "../../../base/result.ts";
+import type { Refusal } from "../../../wire/api.ts";
+import { refusal } from "../../../wire/refusal.ts";
+import type { HealthApi, HealthRequest, ServingStatus } from "../../../wire/standard/health.ts";
+import type { Drain } from "../../watch/news.ts";
 
 export interface HealthOptions {
   /** Full names of the services that callers may ask for. */

@@ -3,12 +3,12 @@
  * one turn after the level was reached, so an answer reflects exactly one revision of its shard.
  */
 
-import { failed, ok, type Result } from "../../base/result.ts";
-import type { RangeSlot } from "../../machine/shard/types.ts";
-import { remainingMs } from "../../machine/shard/leases/leases.ts";
-import type * as api from "../../wire/api.ts";
-import type { CallContext, DirectoryService } from "../../wire/api-services.ts";
-import { refusal } from "../../wire/refusal.ts";
+import { failed, ok, type Result } from "../../../base/result.ts";
+import type { RangeSlot } from "../../../machine/shard/types.ts";
+import { remainingMs } from "../../../machine/shard/leases/leases.ts";
+import type * as api from "../../../wire/api.ts";
+import type { CallContext, DirectoryService } from "../../../wire/api-services.ts";
+import { refusal } from "../../../wire/refusal.ts";
 import {
   addressesOf,
   type ClusterGroups,
@@ -16,14 +16,20 @@ import {
   type KeyspacePlace,
   type ShardGroup,
   shardOf,
-} from "./cluster-groups.ts";
+} from "../common/cluster-groups.ts";
 import { listNodes, listRanges } from "./lists.ts";
 import { answerBatch, answerLookup, type LookupSource } from "./lookups.ts";
-import type { ViewSources } from "./placement.ts";
-import { costOfRecords } from "./read-slices.ts";
-import { awaitTurn, presentKeyspace, reachLevel, readAnswer, readableKeyspace } from "./reading.ts";
-import { Routes, toRangeRecord } from "./records.ts";
-import { refuseUnavailable } from "./refusals.ts";
+import type { ViewSources } from "../ranges/placement.ts";
+import { costOfRecords } from "../common/read-slices.ts";
+import {
+  awaitTurn,
+  presentKeyspace,
+  reachLevel,
+  readAnswer,
+  readableKeyspace,
+} from "../common/reading.ts";
+import { Routes, toRangeRecord } from "../common/records.ts";
+import { refuseUnavailable } from "../common/refusals.ts";
 
 export function directoryService(
   groups: ClusterGroups,

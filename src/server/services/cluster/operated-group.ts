@@ -3,10 +3,10 @@
  * that has no such group or does not lead it.
  */
 
-import { type GroupId, ROOT_GROUP } from "../../base/brands.ts";
-import type { Refusal } from "../../wire/api.ts";
-import { refusal } from "../../wire/refusal.ts";
-import type { ClusterGroups, RootAccess, ShardAccess } from "./cluster-groups.ts";
+import { type GroupId, ROOT_GROUP } from "../../../base/brands.ts";
+import type { Refusal } from "../../../wire/api.ts";
+import { refusal } from "../../../wire/refusal.ts";
+import type { ClusterGroups, RootAccess, ShardAccess } from "../common/cluster-groups.ts";
 
 export type Access = RootAccess | ShardAccess;
 

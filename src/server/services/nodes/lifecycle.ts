@@ -3,22 +3,22 @@
  * removal. The draining itself is the planner's work.
  */
 
-import { failed, ok, type Result } from "../../base/result.ts";
-import { noEligibleNodeText } from "../../balancer/explain.ts";
-import { obstacleOf } from "../../balancer/rules.ts";
-import type { ClusterView, KeyspaceView } from "../../balancer/types.ts";
-import { clusterView } from "../../balancer/view.ts";
-import type { RootRequest } from "../../machine/root/commands.ts";
-import { nodeProfile } from "../../machine/root/state.ts";
-import type { ShardState } from "../../machine/shard/state.ts";
-import type * as api from "../../wire/api.ts";
-import type { CallContext } from "../../wire/api-services.ts";
-import { refusal } from "../../wire/refusal.ts";
-import { type ClusterGroups, headerOf, readAllGroups } from "./cluster-groups.ts";
-import { refuseByRoot, refuseSubmit } from "./refusals.ts";
-import { ask } from "./shard-calls.ts";
-import type { ViewSources } from "./placement.ts";
-import { requireVersion } from "./versions.ts";
+import { failed, ok, type Result } from "../../../base/result.ts";
+import { noEligibleNodeText } from "../../../balancer/explain.ts";
+import { obstacleOf } from "../../../balancer/rules.ts";
+import type { ClusterView, KeyspaceView } from "../../../balancer/types.ts";
+import { clusterView } from "../../../balancer/view.ts";
+import type { RootRequest } from "../../../machine/root/commands.ts";
+import { nodeProfile } from "../../../machine/root/state.ts";
+import type { ShardState } from "../../../machine/shard/state.ts";
+import type * as api from "../../../wire/api.ts";
+import type { CallContext } from "../../../wire/api-services.ts";
+import { refusal } from "../../../wire/refusal.ts";
+import { type ClusterGroups, headerOf, readAllGroups } from "../common/cluster-groups.ts";
+import { refuseByRoot, refuseSubmit } from "../common/refusals.ts";
+import { ask } from "../common/group-calls.ts";
+import type { ViewSources } from "../ranges/placement.ts";
+import { requireVersion } from "../common/versions.ts";
 
 type Changed = Promise<Result<{ readonly header: api.Header }, api.Refusal>>;
 

@@ -3,21 +3,26 @@
  * Its size is judged here, before it becomes part of an entry.
  */
 
-import type { GroupId, Revision } from "../../base/brands.ts";
-import { failed, ok, type Result } from "../../base/result.ts";
-import { joinSpans, type Span } from "../../base/span.ts";
-import type { LeaseTerm, RenewalAnswer } from "../../machine/shard/answers.ts";
-import type { ExceptedSpan } from "../../machine/shard/commands.ts";
-import type { ShardState } from "../../machine/shard/state.ts";
-import type * as api from "../../wire/api.ts";
-import type { CallContext } from "../../wire/api-services.ts";
-import { BULK_BYTES_MAX } from "../../wire/limits.ts";
-import { refusal } from "../../wire/refusal.ts";
-import { type ClusterGroups, findKeyspace, type ShardGroup, shardOf } from "./cluster-groups.ts";
-import { shardHeader, toRangeRecord } from "./records.ts";
-import { closedText, refuseSubmit } from "./refusals.ts";
+import type { GroupId, Revision } from "../../../base/brands.ts";
+import { failed, ok, type Result } from "../../../base/result.ts";
+import { joinSpans, type Span } from "../../../base/span.ts";
+import type { LeaseTerm, RenewalAnswer } from "../../../machine/shard/answers.ts";
+import type { ExceptedSpan } from "../../../machine/shard/commands.ts";
+import type { ShardState } from "../../../machine/shard/state.ts";
+import type * as api from "../../../wire/api.ts";
+import type { CallContext } from "../../../wire/api-services.ts";
+import { BULK_BYTES_MAX } from "../../../wire/limits.ts";
+import { refusal } from "../../../wire/refusal.ts";
+import {
+  type ClusterGroups,
+  findKeyspace,
+  type ShardGroup,
+  shardOf,
+} from "../common/cluster-groups.ts";
+import { shardHeader, toRangeRecord } from "../common/records.ts";
+import { closedText, refuseSubmit } from "../common/refusals.ts";
 import { exceptBytes, type RenewalBatcher } from "./renewal-batcher.ts";
-import { catchUp, unexpected } from "./shard-calls.ts";
+import { catchUp, unexpected } from "../common/group-calls.ts";
 
 export async function renew(
   groups: ClusterGroups,

@@ -11,7 +11,7 @@ import type { ServerId } from "../../base/brands.ts";
 import type { ClusterRecord, KeyspaceRecord } from "../../machine/root/types.ts";
 import { leasesRemainingMs } from "../../machine/shard/keyspaces/deletion.ts";
 import type { Logger } from "../../replica/ports.ts";
-import type { ClusterGroups } from "./cluster-groups.ts";
+import type { ClusterGroups } from "../services/common/cluster-groups.ts";
 
 /** One step's share of time; what fails is tried again on a later tick. */
 const STEP_TIMEOUT_MS = 2_000;

@@ -7,14 +7,14 @@
  * and not each in an attempt of its own: the next leader gets one entry, not one per interval.
  */
 
-import type { Revision } from "../../base/brands.ts";
-import type { Span } from "../../base/span.ts";
-import type { RenewalAnswer } from "../../machine/shard/answers.ts";
-import type { Renewal } from "../../machine/shard/commands.ts";
-import type { Clock, Timers } from "../../replica/ports.ts";
-import { isPassing, type SubmitFailure } from "../../replica/requests/group-access.ts";
-import type { ShardAccess } from "./cluster-groups.ts";
-import { recordBytes } from "./records.ts";
+import type { Revision } from "../../../base/brands.ts";
+import type { Span } from "../../../base/span.ts";
+import type { RenewalAnswer } from "../../../machine/shard/answers.ts";
+import type { Renewal } from "../../../machine/shard/commands.ts";
+import type { Clock, Timers } from "../../../replica/ports.ts";
+import { isPassing, type SubmitFailure } from "../../../replica/requests/group-access.ts";
+import type { ShardAccess } from "../common/cluster-groups.ts";
+import { recordBytes } from "../common/records.ts";
 
 /** Renewals of one entry; with 256 excepted spans each they stay below a message's bound. */
 const BATCH_RENEWALS_MAX = 256;

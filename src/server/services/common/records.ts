@@ -3,19 +3,19 @@
  * owners.
  */
 
-import { defined } from "../../base/assert.ts";
-import { Recent } from "../../base/recent.ts";
-import type { Epoch, Revision } from "../../base/brands.ts";
+import { defined } from "../../../base/assert.ts";
+import { Recent } from "../../../base/recent.ts";
+import type { Epoch, Revision } from "../../../base/brands.ts";
 import { headerOf, addressesOf, type ClusterGroups, type ShardGroup } from "./cluster-groups.ts";
-import { compareStrings } from "../../base/ordered-map.ts";
-import { keyspaceProfile } from "../../machine/root/state.ts";
-import type { KeyspaceRecord as RootKeyspace, Label } from "../../machine/root/types.ts";
-import { termsOf } from "../../machine/shard/keyspaces/deletion.ts";
-import { overlapMs } from "../../machine/shard/grants/overlaps.ts";
-import { type RangeRecord as MachineRange, withoutWish } from "../../machine/shard/types.ts";
-import type { ShardState } from "../../machine/shard/state.ts";
-import { untrustedNodeId } from "../../machine/shard/grants/untrusted-marks.ts";
-import type { Descriptor, Header, KeyspaceRecord, RangeRecord, Route } from "../../wire/api.ts";
+import { compareStrings } from "../../../base/ordered-map.ts";
+import { keyspaceProfile } from "../../../machine/root/state.ts";
+import type { KeyspaceRecord as RootKeyspace, Label } from "../../../machine/root/types.ts";
+import { termsOf } from "../../../machine/shard/keyspaces/deletion.ts";
+import { overlapMs } from "../../../machine/shard/grants/overlaps.ts";
+import { type RangeRecord as MachineRange, withoutWish } from "../../../machine/shard/types.ts";
+import type { ShardState } from "../../../machine/shard/state.ts";
+import { untrustedNodeId } from "../../../machine/shard/grants/untrusted-marks.ts";
+import type { Descriptor, Header, KeyspaceRecord, RangeRecord, Route } from "../../../wire/api.ts";
 
 /** What a range's record takes beside its keys, about. */
 const RECORD_OVERHEAD_BYTES = 200;

@@ -3,12 +3,12 @@
  * the answer is (laws 19 and 20).
  */
 
-import { failed, ok, type Result } from "../../base/result.ts";
-import type { Keyspace } from "../../machine/shard/state.ts";
-import type { ReadPermission } from "../../replica/requests/group-access.ts";
-import type * as api from "../../wire/api.ts";
-import type { CallContext } from "../../wire/api-services.ts";
-import { refusal } from "../../wire/refusal.ts";
+import { failed, ok, type Result } from "../../../base/result.ts";
+import type { Keyspace } from "../../../machine/shard/state.ts";
+import type { ReadPermission } from "../../../replica/requests/group-access.ts";
+import type * as api from "../../../wire/api.ts";
+import type { CallContext } from "../../../wire/api-services.ts";
+import { refusal } from "../../../wire/refusal.ts";
 import {
   type ClusterGroups,
   findKeyspace,

@@ -3,17 +3,17 @@
  * in the proto; here requests only become commands, and results answers.
  */
 
-import { type GroupId, type Revision, ROOT_GROUP } from "../../base/brands.ts";
-import { PLACEMENT_VERSION } from "../../base/cluster-version.ts";
-import { failed, ok, type Result } from "../../base/result.ts";
-import { fitsRegistry } from "../../machine/root/nodes.ts";
-import type { NodeRecord } from "../../machine/root/types.ts";
-import type { RangeOutcome } from "../../machine/shard/answers.ts";
-import type { ShardCommand } from "../../machine/shard/commands.ts";
-import type * as api from "../../wire/api.ts";
-import type { CallContext, OwnershipService } from "../../wire/api-services.ts";
-import { reasonRow } from "../../wire/errors.ts";
-import { refusal } from "../../wire/refusal.ts";
+import { type GroupId, type Revision, ROOT_GROUP } from "../../../base/brands.ts";
+import { PLACEMENT_VERSION } from "../../../base/cluster-version.ts";
+import { failed, ok, type Result } from "../../../base/result.ts";
+import { fitsRegistry } from "../../../machine/root/nodes.ts";
+import type { NodeRecord } from "../../../machine/root/types.ts";
+import type { RangeOutcome } from "../../../machine/shard/answers.ts";
+import type { ShardCommand } from "../../../machine/shard/commands.ts";
+import type * as api from "../../../wire/api.ts";
+import type { CallContext, OwnershipService } from "../../../wire/api-services.ts";
+import { reasonRow } from "../../../wire/errors.ts";
+import { refusal } from "../../../wire/refusal.ts";
 import { boundsMethods } from "./bounds.ts";
 import {
   type ClusterGroups,
@@ -22,15 +22,15 @@ import {
   readAllGroups,
   type ShardGroup,
   shardOf,
-} from "./cluster-groups.ts";
-import { describeNode, drainNode, removeNode } from "./nodes.ts";
+} from "../common/cluster-groups.ts";
+import { describeNode, drainNode, removeNode } from "../nodes/lifecycle.ts";
 import { explainRange, refuseWithoutData, type ViewSources } from "./placement.ts";
-import { recordBytes, toLabels, toRangeRecord } from "./records.ts";
-import { refuseByRoot, refuseSubmit, refuseUnavailable } from "./refusals.ts";
-import { renew, toLeaseDuration } from "./renew.ts";
-import type { RenewalBatcher } from "./renewal-batcher.ts";
-import { ask, unexpected } from "./shard-calls.ts";
-import { requireVersion } from "./versions.ts";
+import { recordBytes, toLabels, toRangeRecord } from "../common/records.ts";
+import { refuseByRoot, refuseSubmit, refuseUnavailable } from "../common/refusals.ts";
+import { renew, toLeaseDuration } from "../leases/renew.ts";
+import type { RenewalBatcher } from "../leases/renewal-batcher.ts";
+import { ask, unexpected } from "../common/group-calls.ts";
+import { requireVersion } from "../common/versions.ts";
 
 /** Records in the answer to one grant, about: below what peers accept as a forwarded result. */
 const GRANT_RECORDS_BYTES_MAX = 768 * 1024;

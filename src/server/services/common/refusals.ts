@@ -3,14 +3,14 @@
  * and remedy, and the values in it as metadata.
  */
 
-import type { GroupId, Revision, ServerId } from "../../base/brands.ts";
-import type { RootRefused } from "../../machine/root/commands.ts";
-import type { Refused } from "../../machine/shard/answers.ts";
-import type { ReadPermission, SubmitFailure } from "../../replica/requests/group-access.ts";
-import type { Descriptor, Refusal } from "../../wire/api.ts";
-import { refusal } from "../../wire/refusal.ts";
-import type { Reason } from "../../wire/errors.ts";
-import { ROOT_LIFECYCLE_PHRASES, SHARD_LIFECYCLE_PHRASES } from "./lifecycle-errors.ts";
+import type { GroupId, Revision, ServerId } from "../../../base/brands.ts";
+import type { RootRefused } from "../../../machine/root/commands.ts";
+import type { Refused } from "../../../machine/shard/answers.ts";
+import type { ReadPermission, SubmitFailure } from "../../../replica/requests/group-access.ts";
+import type { Descriptor, Refusal } from "../../../wire/api.ts";
+import { refusal } from "../../../wire/refusal.ts";
+import type { Reason } from "../../../wire/errors.ts";
+import { ROOT_LIFECYCLE_PHRASES, SHARD_LIFECYCLE_PHRASES } from "../lifecycle-errors.ts";
 
 /** What the words need to know of the group that failed. */
 interface FailingGroup {

@@ -3,18 +3,18 @@
  * data of the ranges that it is to be granted.
  */
 
-import type { GroupId } from "../../base/brands.ts";
-import { failed, ok, type Result } from "../../base/result.ts";
-import { explain } from "../../balancer/explain.ts";
-import { clusterView, rangeView, type ViewSource } from "../../balancer/view.ts";
-import { keyspaceProfile, type RootState } from "../../machine/root/state.ts";
-import { keyspaceOf } from "../../machine/shard/ranges/ranges.ts";
-import type { ShardState } from "../../machine/shard/state.ts";
-import { knownHolder, type RangeSlot } from "../../machine/shard/types.ts";
-import type * as api from "../../wire/api.ts";
-import type { CallContext } from "../../wire/api-services.ts";
-import { refusal } from "../../wire/refusal.ts";
-import { type ClusterGroups, headerOf, readAllGroups } from "./cluster-groups.ts";
+import type { GroupId } from "../../../base/brands.ts";
+import { failed, ok, type Result } from "../../../base/result.ts";
+import { explain } from "../../../balancer/explain.ts";
+import { clusterView, rangeView, type ViewSource } from "../../../balancer/view.ts";
+import { keyspaceProfile, type RootState } from "../../../machine/root/state.ts";
+import { keyspaceOf } from "../../../machine/shard/ranges/ranges.ts";
+import type { ShardState } from "../../../machine/shard/state.ts";
+import { knownHolder, type RangeSlot } from "../../../machine/shard/types.ts";
+import type * as api from "../../../wire/api.ts";
+import type { CallContext } from "../../../wire/api-services.ts";
+import { refusal } from "../../../wire/refusal.ts";
+import { type ClusterGroups, headerOf, readAllGroups } from "../common/cluster-groups.ts";
 
 /** By shard: reads the present state as its placement controller sees it. */
 export type ViewSources = ReadonlyMap<GroupId, () => ViewSource>;

@@ -6,18 +6,23 @@
  * name and answers "notLeader", so the peer protocol needed no change.
  */
 
-import { type LogIndex, type MonotonicMs, ROOT_GROUP, type ServerId } from "../../base/brands.ts";
-import { EMPTY_BYTES } from "../../base/bytes.ts";
+import {
+  type LogIndex,
+  type MonotonicMs,
+  ROOT_GROUP,
+  type ServerId,
+} from "../../../base/brands.ts";
+import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import {
   FIRST_VERSION,
   PLACEMENT_VERSION,
   upgradeNeededText,
   VERSION_WAIT_MS,
-} from "../../base/cluster-version.ts";
-import type { ForwardAnswer, ForwardCall, Logger } from "../../replica/ports.ts";
-import type { Refusal } from "../../wire/api.ts";
-import type { CallContext } from "../../wire/api-services.ts";
-import { refusal } from "../../wire/refusal.ts";
+} from "../../../base/cluster-version.ts";
+import type { ForwardAnswer, ForwardCall, Logger } from "../../../replica/ports.ts";
+import type { Refusal } from "../../../wire/api.ts";
+import type { CallContext } from "../../../wire/api-services.ts";
+import { refusal } from "../../../wire/refusal.ts";
 import { type ClusterGroups, waitUntil } from "./cluster-groups.ts";
 import { refuseUnavailable } from "./refusals.ts";
 

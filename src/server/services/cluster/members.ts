@@ -4,12 +4,12 @@
  * by the server's number, so that whoever left a group does not come back to it under this id.
  */
 
-import type { MonotonicMs, ServerId } from "../../base/brands.ts";
-import { FIRST_VERSION } from "../../base/cluster-version.ts";
-import { failed, ok, type Result } from "../../base/result.ts";
-import { type Configuration, isMember } from "../../raft/configuration.ts";
-import { replicaOf, serverOf } from "../../replica/host.ts";
-import type { MembershipOutcome } from "../../replica/requests/memberships.ts";
+import type { MonotonicMs, ServerId } from "../../../base/brands.ts";
+import { FIRST_VERSION } from "../../../base/cluster-version.ts";
+import { failed, ok, type Result } from "../../../base/result.ts";
+import { type Configuration, isMember } from "../../../raft/configuration.ts";
+import { replicaOf, serverOf } from "../../../replica/host.ts";
+import type { MembershipOutcome } from "../../../replica/requests/memberships.ts";
 import type {
   ChangeMembersAnswer,
   ChangeMembersRequest,
@@ -18,10 +18,10 @@ import type {
   Refusal,
   RemoveServerRequest,
   ServersAnswer,
-} from "../../wire/api.ts";
-import type { CallContext } from "../../wire/api-services.ts";
-import { refusal } from "../../wire/refusal.ts";
-import { type ClusterGroups, countdown, headerOf } from "./cluster-groups.ts";
+} from "../../../wire/api.ts";
+import type { CallContext } from "../../../wire/api-services.ts";
+import { refusal } from "../../../wire/refusal.ts";
+import { type ClusterGroups, countdown, headerOf } from "../common/cluster-groups.ts";
 import {
   type Access,
   accessesOf,
@@ -29,8 +29,8 @@ import {
   refuseGroup,
   refuseNotLeader,
 } from "./operated-group.ts";
-import { refuseByRoot, refuseSubmit } from "./refusals.ts";
-import { askVersion } from "./versions.ts";
+import { refuseByRoot, refuseSubmit } from "../common/refusals.ts";
+import { askVersion } from "../common/versions.ts";
 
 export async function changeMembers(
   groups: ClusterGroups,

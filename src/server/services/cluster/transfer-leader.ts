@@ -4,14 +4,14 @@
  * raft/transfer.ts).
  */
 
-import type { ServerId } from "../../base/brands.ts";
-import { failed, ok, type Result } from "../../base/result.ts";
-import { replicaOf, serverOf } from "../../replica/host.ts";
-import type { Timers } from "../../replica/ports.ts";
-import type { Refusal, TransferLeaderAnswer, TransferLeaderRequest } from "../../wire/api.ts";
-import type { CallContext } from "../../wire/api-services.ts";
-import { refusal } from "../../wire/refusal.ts";
-import { type ClusterGroups, countdown, headerOf } from "./cluster-groups.ts";
+import type { ServerId } from "../../../base/brands.ts";
+import { failed, ok, type Result } from "../../../base/result.ts";
+import { replicaOf, serverOf } from "../../../replica/host.ts";
+import type { Timers } from "../../../replica/ports.ts";
+import type { Refusal, TransferLeaderAnswer, TransferLeaderRequest } from "../../../wire/api.ts";
+import type { CallContext } from "../../../wire/api-services.ts";
+import { refusal } from "../../../wire/refusal.ts";
+import { type ClusterGroups, countdown, headerOf } from "../common/cluster-groups.ts";
 import { type Access, accessOf, refuseGroup, refuseNotLeader } from "./operated-group.ts";
 
 export async function transferLeader(

@@ -9,24 +9,24 @@ import {
   ROOT_GROUP,
   type Revision,
   type ServerId,
-} from "../../base/brands.ts";
-import { failed, ok, type Result } from "../../base/result.ts";
-import type { EventHistory } from "../../fanout/history.ts";
-import type { RootAnswer, RootEvent, RootRequest } from "../../machine/root/commands.ts";
-import type { RootState } from "../../machine/root/state.ts";
-import type { ShardAnswer } from "../../machine/shard/answers.ts";
-import type { ShardRequest } from "../../machine/shard/commands.ts";
-import type { ShardEvent } from "../../machine/shard/events.ts";
-import type { ShardState } from "../../machine/shard/state.ts";
-import type { Owner } from "../../machine/shard/types.ts";
-import type { Clock, Forwarder, Timers } from "../../replica/ports.ts";
-import type { GroupAccess } from "../../replica/requests/group-access.ts";
-import { generationOf } from "../../base/brands.ts";
-import type { Header, Refusal } from "../../wire/api.ts";
-import type { CallContext } from "../../wire/api-services.ts";
-import { refusal } from "../../wire/refusal.ts";
-import type { OwnershipCounts } from "../placement/ownership-counts.ts";
-import type { AddressLog } from "../watch/address-log.ts";
+} from "../../../base/brands.ts";
+import { failed, ok, type Result } from "../../../base/result.ts";
+import type { EventHistory } from "../../../fanout/history.ts";
+import type { RootAnswer, RootEvent, RootRequest } from "../../../machine/root/commands.ts";
+import type { RootState } from "../../../machine/root/state.ts";
+import type { ShardAnswer } from "../../../machine/shard/answers.ts";
+import type { ShardRequest } from "../../../machine/shard/commands.ts";
+import type { ShardEvent } from "../../../machine/shard/events.ts";
+import type { ShardState } from "../../../machine/shard/state.ts";
+import type { Owner } from "../../../machine/shard/types.ts";
+import type { Clock, Forwarder, Timers } from "../../../replica/ports.ts";
+import type { GroupAccess } from "../../../replica/requests/group-access.ts";
+import { generationOf } from "../../../base/brands.ts";
+import type { Header, Refusal } from "../../../wire/api.ts";
+import type { CallContext } from "../../../wire/api-services.ts";
+import { refusal } from "../../../wire/refusal.ts";
+import type { OwnershipCounts } from "../../placement/ownership-counts.ts";
+import type { AddressLog } from "../../watch/address-log.ts";
 import type { ReadSlices } from "./read-slices.ts";
 import { refuseUnavailable } from "./refusals.ts";
 

@@ -3,15 +3,15 @@
  * is recorded at the root and finished by the root's leader (root-duties.ts).
  */
 
-import { failed, ok, type Result } from "../../base/result.ts";
-import type { MonotonicMs } from "../../base/brands.ts";
-import type { KeyspaceProfile, PlacementPolicy } from "../../machine/root/types.ts";
-import type { ShardResult } from "../../machine/shard/answers.ts";
-import type { ShardCommand } from "../../machine/shard/commands.ts";
-import type * as api from "../../wire/api.ts";
-import type { CallContext, KeyspacesService } from "../../wire/api-services.ts";
-import { usesPlacement } from "../../wire/api-keyspaces.ts";
-import { refusal } from "../../wire/refusal.ts";
+import { failed, ok, type Result } from "../../../base/result.ts";
+import type { MonotonicMs } from "../../../base/brands.ts";
+import type { KeyspaceProfile, PlacementPolicy } from "../../../machine/root/types.ts";
+import type { ShardResult } from "../../../machine/shard/answers.ts";
+import type { ShardCommand } from "../../../machine/shard/commands.ts";
+import type * as api from "../../../wire/api.ts";
+import type { CallContext, KeyspacesService } from "../../../wire/api-services.ts";
+import { usesPlacement } from "../../../wire/api-keyspaces.ts";
+import { refusal } from "../../../wire/refusal.ts";
 import {
   type ClusterGroups,
   countdown,
@@ -19,15 +19,15 @@ import {
   headerOf,
   readAllGroups,
   waitUntil,
-} from "./cluster-groups.ts";
-import { badPageToken, nameToken, pageLimit, parseNameToken } from "./lists.ts";
-import { costOfRecords } from "./read-slices.ts";
-import { awaitTurn } from "./reading.ts";
+} from "../common/cluster-groups.ts";
+import { badPageToken, nameToken, pageLimit, parseNameToken } from "../directory/lists.ts";
+import { costOfRecords } from "../common/read-slices.ts";
+import { awaitTurn } from "../common/reading.ts";
 import { deleteKeyspace } from "./delete-keyspace.ts";
-import { toKeyspaceRecord, toLabels } from "./records.ts";
-import { requireVersion } from "./versions.ts";
-import { refuseByRoot, refuseSubmit } from "./refusals.ts";
-import { type Answered, ask } from "./shard-calls.ts";
+import { toKeyspaceRecord, toLabels } from "../common/records.ts";
+import { requireVersion } from "../common/versions.ts";
+import { refuseByRoot, refuseSubmit } from "../common/refusals.ts";
+import { type Answered, ask } from "../common/group-calls.ts";
 
 export function keyspacesService(groups: ClusterGroups): KeyspacesService {
   const timed = (context: CallContext): CallContext => countdown(groups, context);

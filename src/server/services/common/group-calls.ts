@@ -3,14 +3,14 @@
  * expected, and told only when this server knows every keyspace that it names.
  */
 
-import type { GroupId, Revision } from "../../base/brands.ts";
-import { failed, ok, type Result } from "../../base/result.ts";
-import type { ShardResult } from "../../machine/shard/answers.ts";
-import type { ShardCommand, ShardRequest } from "../../machine/shard/commands.ts";
-import type { RangeRecord } from "../../machine/shard/types.ts";
-import type * as api from "../../wire/api.ts";
-import type { CallContext } from "../../wire/api-services.ts";
-import { refusal } from "../../wire/refusal.ts";
+import type { GroupId, Revision } from "../../../base/brands.ts";
+import { failed, ok, type Result } from "../../../base/result.ts";
+import type { ShardResult } from "../../../machine/shard/answers.ts";
+import type { ShardCommand, ShardRequest } from "../../../machine/shard/commands.ts";
+import type { RangeRecord } from "../../../machine/shard/types.ts";
+import type * as api from "../../../wire/api.ts";
+import type { CallContext } from "../../../wire/api-services.ts";
+import { refusal } from "../../../wire/refusal.ts";
 import { type ClusterGroups, type ShardGroup, shardOf } from "./cluster-groups.ts";
 import { shardHeader, toDescriptor } from "./records.ts";
 import { refuseByShard, refuseSubmit } from "./refusals.ts";

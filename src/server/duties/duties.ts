@@ -6,11 +6,11 @@
 import type { PlacementMetrics } from "../../admin/port.ts";
 import { clusterView } from "../../balancer/view.ts";
 import type { Logger } from "../../replica/ports.ts";
-import type { ClusterGroups } from "../services/cluster-groups.ts";
-import type { ViewSources } from "../services/placement.ts";
-import { VersionRaiser } from "../services/versions.ts";
-import { PlacementController } from "./controller.ts";
-import { NodeExpiry } from "./node-expiry.ts";
+import type { ClusterGroups } from "../services/common/cluster-groups.ts";
+import type { ViewSources } from "../services/ranges/placement.ts";
+import { VersionRaiser } from "../services/common/versions.ts";
+import { PlacementController } from "../placement/controller.ts";
+import { NodeExpiry } from "../placement/node-expiry.ts";
 
 export interface PlacementDuties {
   readonly sources: ViewSources;

@@ -3,23 +3,23 @@
  * whether or not the caller waits.
  */
 
-import type { MonotonicMs } from "../../base/brands.ts";
-import { failed, ok, type Result } from "../../base/result.ts";
-import { keyspaceProfile } from "../../machine/root/state.ts";
-import { leasesRemainingMs } from "../../machine/shard/keyspaces/deletion.ts";
-import type { Keyspace, ShardState } from "../../machine/shard/state.ts";
-import type * as api from "../../wire/api.ts";
-import type { CallContext } from "../../wire/api-services.ts";
-import { refusal } from "../../wire/refusal.ts";
+import type { MonotonicMs } from "../../../base/brands.ts";
+import { failed, ok, type Result } from "../../../base/result.ts";
+import { keyspaceProfile } from "../../../machine/root/state.ts";
+import { leasesRemainingMs } from "../../../machine/shard/keyspaces/deletion.ts";
+import type { Keyspace, ShardState } from "../../../machine/shard/state.ts";
+import type * as api from "../../../wire/api.ts";
+import type { CallContext } from "../../../wire/api-services.ts";
+import { refusal } from "../../../wire/refusal.ts";
 import {
   type ClusterGroups,
   findKeyspace,
   headerOf,
   readAllGroups,
   waitUntil,
-} from "./cluster-groups.ts";
-import { refuseByRoot, refuseSubmit } from "./refusals.ts";
-import { requireVersion } from "./versions.ts";
+} from "../common/cluster-groups.ts";
+import { refuseByRoot, refuseSubmit } from "../common/refusals.ts";
+import { requireVersion } from "../common/versions.ts";
 
 /** How long one call waits for the end. */
 const WAIT_MS = 500;

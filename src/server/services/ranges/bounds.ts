@@ -2,14 +2,14 @@
  * Changes of ranges' bounds, as a part of the Ownership service.
  */
 
-import type { GroupId } from "../../base/brands.ts";
-import { ok, type Result } from "../../base/result.ts";
-import type { ShardCommand } from "../../machine/shard/commands.ts";
-import type * as api from "../../wire/api.ts";
-import type { CallContext, OwnershipService } from "../../wire/api-services.ts";
-import { type ClusterGroups, countdown } from "./cluster-groups.ts";
-import { toRangeRecord } from "./records.ts";
-import { ask } from "./shard-calls.ts";
+import type { GroupId } from "../../../base/brands.ts";
+import { ok, type Result } from "../../../base/result.ts";
+import type { ShardCommand } from "../../../machine/shard/commands.ts";
+import type * as api from "../../../wire/api.ts";
+import type { CallContext, OwnershipService } from "../../../wire/api-services.ts";
+import { type ClusterGroups, countdown } from "../common/cluster-groups.ts";
+import { toRangeRecord } from "../common/records.ts";
+import { ask } from "../common/group-calls.ts";
 
 type BoundsMethods = Pick<OwnershipService, "splitRange" | "mergeRanges" | "refuseBounds">;
 

@@ -9,23 +9,23 @@ import {
   ROOT_GROUP,
   type ServerId,
   type Term,
-} from "../../base/brands.ts";
-import { SUPPORTED_VERSION } from "../../base/cluster-version.ts";
-import { failed, ok } from "../../base/result.ts";
-import { serverOf } from "../../replica/host.ts";
-import type { Logger } from "../../replica/ports.ts";
-import type * as api from "../../wire/api.ts";
-import type { ClusterService } from "../../wire/api-services.ts";
+} from "../../../base/brands.ts";
+import { SUPPORTED_VERSION } from "../../../base/cluster-version.ts";
+import { failed, ok } from "../../../base/result.ts";
+import { serverOf } from "../../../replica/host.ts";
+import type { Logger } from "../../../replica/ports.ts";
+import type * as api from "../../../wire/api.ts";
+import type { ClusterService } from "../../../wire/api-services.ts";
 import {
   type ClusterGroups,
   headerOf,
   type RootAccess,
   type ShardAccess,
-} from "./cluster-groups.ts";
+} from "../common/cluster-groups.ts";
 import { changeMembers, membershipOf, putServer, removeServer } from "./members.ts";
 import { accessOf } from "./operated-group.ts";
-import { refuseUnavailable } from "./refusals.ts";
-import type { OpenWatches } from "../watch/open-watches.ts";
+import { refuseUnavailable } from "../common/refusals.ts";
+import type { OpenWatches } from "../../watch/open-watches.ts";
 import { transferLeader } from "./transfer-leader.ts";
 
 export interface ClusterFacts {

@@ -3,16 +3,16 @@
  * rejects impossible positions, and builds the answer.
  */
 
-import { defined } from "../../base/assert.ts";
-import { type Bytes, compareBytes } from "../../base/bytes.ts";
-import type { OrderedMap } from "../../base/ordered-map.ts";
-import { failed, ok, type Result } from "../../base/result.ts";
-import { positionProblem } from "../../keys/position-check.ts";
-import { positionOf } from "../../keys/position.ts";
-import type * as api from "../../wire/api.ts";
-import { ANSWER_BYTES_MAX } from "../../wire/limits.ts";
-import { refusal } from "../../wire/refusal.ts";
-import { recordBytes } from "./records.ts";
+import { defined } from "../../../base/assert.ts";
+import { type Bytes, compareBytes } from "../../../base/bytes.ts";
+import type { OrderedMap } from "../../../base/ordered-map.ts";
+import { failed, ok, type Result } from "../../../base/result.ts";
+import { positionProblem } from "../../../keys/position-check.ts";
+import { positionOf } from "../../../keys/position.ts";
+import type * as api from "../../../wire/api.ts";
+import { ANSWER_BYTES_MAX } from "../../../wire/limits.ts";
+import { refusal } from "../../../wire/refusal.ts";
+import { recordBytes } from "../common/records.ts";
 
 /** Routes of one batch, about: long boundaries and addresses must not outgrow an answer. */
 const ROUTES_BYTES_MAX: number = ANSWER_BYTES_MAX / 2;

@@ -5,7 +5,7 @@
  * goes first: renewals, and what servers tell each other.
  */
 
-import type { Timers } from "../../replica/ports.ts";
+import type { Timers } from "../../../replica/ports.ts";
 
 /**
  * A look-up costs 1: some tens of microseconds with all that belongs to it. A slice is about as
