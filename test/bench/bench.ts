@@ -1,13 +1,16 @@
 /** What every scenario gets: the two contestants, the sizes of the run, and how to take turns. */
 
 import type { Cleanups } from "./cleanups.ts";
-import type { EtcdCluster } from "./etcd-cluster.ts";
-import { GrantPool } from "./grant-pool.ts";
-import type { H2load } from "./h2load.ts";
-import type { LoadReading } from "./load.ts";
-import type { OurCluster } from "./our-cluster.ts";
-import type { Budget, Measured } from "./results.ts";
+import type { EtcdCluster } from "./clusters/etcd-cluster.ts";
+import type { OurCluster } from "./clusters/our-cluster.ts";
+import type { Profiles } from "./clusters/profiles.ts";
+import type { LoadReading } from "./load/load.ts";
+import { type Measured, overRounds, type RowHead } from "./report/results.ts";
 import { median } from "./statistics.ts";
+import { GrantPool } from "./writes/grant-pool.ts";
+
+/** Enough for any scenario of the short form, in which they all share one pool. */
+const POOL_MIN = 10_000;
 
 export interface Sizes {
   /** Rounds of each contestant that are not recorded, before those that are. */
@@ -30,13 +33,9 @@ export interface Sizes {
   readonly renewIntervalMs: number;
   /** Of those that are left to end. */
   readonly expiryLeaseMs: number;
-}
-
-export interface RowHead {
-  readonly name: string;
-  readonly what: string;
-  readonly unit: string;
-  readonly budget: Budget;
+  readonly overloadMs: number;
+  /** Of the larger map in the scenarios that measure growth. The smaller has a tenth. */
+  readonly largeRanges: number;
 }
 
 export interface Finding {
@@ -48,7 +47,6 @@ export interface Finding {
 interface ScenarioHead {
   readonly name: string;
   readonly rows: readonly RowHead[];
-  readonly needsH2load: boolean;
 }
 
 /** Each answers one finding for each row, in order. */
@@ -56,7 +54,7 @@ export type Scenario = ScenarioHead &
   (
     | { readonly run: (bench: Bench) => Promise<readonly Finding[]> }
     /** Without the shared servers. */
-    | { readonly runAlone: (sizes: Sizes, cleanups: Cleanups) => Promise<readonly Finding[]> }
+    | { readonly runAlone: (setting: Setting) => Promise<readonly Finding[]> }
   );
 
 /** Something that goes on by itself until it is stopped. */
@@ -67,14 +65,28 @@ export interface BackgroundLoad {
   readonly close: () => void;
 }
 
-export interface BenchParts {
-  readonly ours: OurCluster;
-  readonly peer: EtcdCluster | undefined;
-  readonly h2load: H2load | undefined;
-  readonly cleanups: Cleanups;
+export interface Setting {
   readonly sizes: Sizes;
+  /** Whether etcd is wanted and installed. */
+  readonly withPeer: boolean;
+  readonly profiles: Profiles;
+  readonly cleanups: Cleanups;
   readonly say: (line: string) => void;
 }
+
+export interface Turns<T> {
+  readonly what: string;
+  /** Before each of our rounds, outside of the CPU profile. */
+  readonly prepare?: () => Promise<void>;
+  readonly ours: () => Promise<T>;
+  readonly peer: ((peer: EtcdCluster) => Promise<T>) | undefined;
+  /** A third contestant. */
+  readonly beside?: { readonly name: string; readonly run: () => Promise<T> } | undefined;
+  readonly show: (result: T) => string;
+}
+
+/** The recorded rounds of each contestant; none for one that did not run. */
+export type Rounds<T> = Readonly<Record<"ours" | "peer" | "beside", T[]>>;
 
 export class Bench {
   readonly ours: OurCluster;
@@ -82,74 +94,70 @@ export class Bench {
   readonly sizes: Sizes;
   readonly say: (line: string) => void;
   readonly cleanups: Cleanups;
-  readonly #h2load: H2load | undefined;
+  readonly profiles: Profiles;
   #pool: Promise<GrantPool> | undefined;
 
-  constructor({ ours, peer, h2load, cleanups, sizes, say }: BenchParts) {
-    this.cleanups = cleanups;
+  constructor(setting: Setting, ours: OurCluster, peer: EtcdCluster | undefined) {
+    this.cleanups = setting.cleanups;
+    this.profiles = setting.profiles;
+    this.sizes = setting.sizes;
+    this.say = setting.say;
     this.ours = ours;
     this.peer = peer;
-    this.sizes = sizes;
-    this.say = say;
-    this.#h2load = h2load;
   }
 
-  /** The ranges of this cluster that are granted, made when first asked for. */
-  pool(): Promise<GrantPool> {
-    this.#pool ??= GrantPool.make(this.ours.client, this.sizes.ranges);
+  /** The ranges that are granted. The first call makes them, and so decides how many there are. */
+  pool(ranges: number = this.sizes.ranges): Promise<GrantPool> {
+    this.#pool ??= GrantPool.make(this.ours.client, Math.max(POOL_MIN, Math.ceil(ranges)));
     return this.#pool;
   }
 
-  get h2load(): H2load {
-    if (this.#h2load === undefined) throw new Error("h2load is not installed");
-    return this.#h2load;
-  }
-
-  /** Ours, theirs, ours, theirs. */
-  async takeTurns<T>(turns: {
-    readonly what: string;
-    readonly ours: () => Promise<T>;
-    readonly peer: ((peer: EtcdCluster) => Promise<T>) | undefined;
-    readonly show: (result: T) => string;
-  }): Promise<{ readonly ours: readonly T[]; readonly peer: readonly T[] }> {
-    const ours: T[] = [];
-    const peer: T[] = [];
+  /** Ours, theirs, ours, theirs. Our last round is the one that is profiled. */
+  async takeTurns<T>(turns: Turns<T>): Promise<Rounds<T>> {
+    const { what, beside, show } = turns;
     const { rounds, warmUpRounds } = this.sizes;
+    const results: Rounds<T> = { ours: [], peer: [], beside: [] };
     for (let round = 1 - warmUpRounds; round <= rounds; round++) {
-      const mine = await turns.ours();
-      const theirs =
-        this.peer === undefined || turns.peer === undefined
-          ? undefined
-          : await turns.peer(this.peer);
       const label = round < 1 ? "warm-up" : `round ${round} of ${rounds}`;
-      const beside = theirs === undefined ? "" : `, etcd ${turns.show(theirs)}`;
-      this.say(`${turns.what}: ${label}: ${turns.show(mine)}${beside}`);
-      if (round < 1) continue;
-      ours.push(mine);
-      if (theirs !== undefined) peer.push(theirs);
+      const note = (name: string, all: T[], result: T): void => {
+        this.say(`${what}: ${label}: ${name} ${show(result)}`);
+        if (round >= 1) all.push(result);
+      };
+      await turns.prepare?.();
+      const mine =
+        round === rounds ? this.profiles.during(what, this.ours, turns.ours) : turns.ours();
+      note("Cadastre", results.ours, await mine);
+      if (this.peer && turns.peer) note("etcd", results.peer, await turns.peer(this.peer));
+      if (beside) note(beside.name, results.beside, await beside.run());
     }
-    return { ours, peer };
+    return results;
   }
 }
 
-/** "leader 0.95, others 0.40, generator 0.06": medians over the rounds. */
-export function coresText(readings: readonly Pick<LoadReading, "cores">[]): string {
-  const names = Object.keys(readings[0]?.cores ?? {});
-  return names
-    .map((name) => {
-      const values = readings.map(({ cores }) => cores[name] ?? Number.NaN);
-      return `${name} ${median(values).toFixed(2)}`;
-    })
-    .join(", ");
+/** One figure of each round, for both contestants. */
+export function findingOf<T>(
+  { ours, peer }: { readonly ours: readonly T[]; readonly peer: readonly T[] },
+  figure: (result: T) => number,
+  note = "",
+): Finding {
+  const theirs = peer.length === 0 ? undefined : overRounds(peer.map(figure));
+  return { ours: overRounds(ours.map(figure)), peer: theirs, note };
 }
 
-/** What kept the processors busy on either side, for the notes. */
-export function coresNote(
-  ours: readonly Pick<LoadReading, "cores">[],
-  peer: readonly Pick<LoadReading, "cores">[],
-): string {
-  const theirs = peer.length === 0 ? "" : `; with etcd: ${coresText(peer)}`;
-  return `cores in use: ${coresText(ours)}${theirs}`;
+export type Rate = Pick<LoadReading, "perSecond" | "cores">;
+
+/** "leader 350, follower 100, follower 98, generator 11 us": medians over the rounds. */
+export function cpuText(readings: readonly Rate[]): string {
+  const parts = Object.keys(readings[0]?.cores ?? {}).map((name) => {
+    const us = readings.map(({ cores, perSecond }) => (1e6 * (cores[name] ?? 0)) / perSecond);
+    return `${name.replace(/ \d+$/, "")} ${Number(median(us).toPrecision(3))}`;
+  });
+  return `${parts.join(", ")} us`;
+}
+
+export function cpuNote({ ours, peer }: Record<"ours" | "peer", readonly Rate[]>): string {
+  const theirs = peer.length === 0 ? "" : `; with etcd: ${cpuText(peer)}`;
+  return `CPU time per operation: ${cpuText(ours)}${theirs}`;
 }
 
 /** The ids of a cluster's processes, apart by what they do. */
@@ -157,5 +165,7 @@ export function watchedPids(
   leaderPid: number,
   pids: readonly number[],
 ): Readonly<Record<string, readonly number[]>> {
-  return { leader: [leaderPid], followers: pids.filter((pid) => pid !== leaderPid) };
+  const followers = pids.filter((pid) => pid !== leaderPid);
+  const named = followers.map((pid, at) => [`follower ${at + 1}`, [pid]] as const);
+  return { leader: [leaderPid], ...Object.fromEntries(named) };
 }

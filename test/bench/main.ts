@@ -1,31 +1,32 @@
 /**
  * The benchmark: `npm run bench`. Runs the scenarios one after the other, each on clusters of its
  * own, writes what was found, and ends everything it has started, whatever happens. The exit code
- * is 0 when everything that was asked for could be measured: a missed budget is a result.
+ * is 0 when everything that was asked for could be measured: a missed floor is a result.
  */
 
-import { writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import os from "node:os";
-import { fileURLToPath } from "node:url";
+import { z } from "zod";
 import { defined } from "../../src/base/assert.ts";
-import { Bench, type Finding, type Scenario, type Sizes } from "./bench.ts";
+import { Bench, type Finding, type Scenario, type Setting } from "./bench.ts";
 import { Cleanups } from "./cleanups.ts";
-import { EtcdCluster, etcdVersion } from "./etcd-cluster.ts";
-import { H2load, h2loadVersion } from "./h2load.ts";
-import { machineFacts } from "./machine.ts";
-import { type BenchOptions, parseOptions, SCENARIOS, USAGE, UsageError } from "./options.ts";
-import { OurCluster } from "./our-cluster.ts";
-import { type Outcome, type Row, rowToJson, toMarkdown } from "./results.ts";
+import { EtcdCluster, etcdVersion } from "./clusters/etcd-cluster.ts";
+import { OurCluster } from "./clusters/our-cluster.ts";
+import { Profiles } from "./clusters/profiles.ts";
+import { type BenchOptions, parseOptions, USAGE, UsageError } from "./options.ts";
+import { machineFacts } from "./report/machine.ts";
+import { JsonRow, type Row, type RowHead, rowsToJson } from "./report/results.ts";
+import { toReport, withResults } from "./report/tables.ts";
 
-const RESULTS_FILE = fileURLToPath(new URL("RESULTS.md", import.meta.url));
-const NO_ETCD = "etcd is not installed (Debian: etcd-server)";
-const NO_H2LOAD = "h2load is not installed (Debian: nghttp2-client)";
+const PAGE = new URL("../../docs/performance.md", import.meta.url);
 
 const cleanups = new Cleanups();
 let isStopping = false;
 endOnSignals();
 try {
-  process.exitCode = await run(parseOptions(process.argv.slice(2)));
+  const options = parseOptions(process.argv.slice(2));
+  if (options.pageFiles.length > 0) writePage(options.pageFiles);
+  else process.exitCode = await run(options);
 } catch (error) {
   const isUsage = error instanceof UsageError;
   const text = error instanceof Error ? (isUsage ? error.message : error.stack) : String(error);
@@ -37,96 +38,77 @@ try {
 
 /** Answers the exit code. */
 async function run(options: BenchOptions): Promise<number> {
-  const facts = machineFacts(cleanups);
-  const rows: Row[] = [];
-  if (options.isShort) rows.push(...(await onOnePair(options)));
-  else for (const scenario of options.scenarios) rows.push(...(await onOwnPair(scenario, options)));
-  const report = toMarkdown(rows, facts, methodOf(options));
-  process.stdout.write(report);
-  const { jsonFile, isComplete, withPeer } = options;
-  const hadPeer = withPeer && etcdVersion() !== undefined;
-  const resultsFile = options.resultsFile ?? (isComplete && hadPeer ? RESULTS_FILE : undefined);
-  if (resultsFile !== undefined) writeFileSync(resultsFile, report);
-  if (jsonFile !== undefined) {
-    writeFileSync(jsonFile, `${JSON.stringify(rows.map(rowToJson), undefined, 2)}\n`);
+  const { sizes, jsonFile, resultsFile, isShort } = options;
+  const withPeer = options.withPeer && etcdVersion() !== undefined;
+  if (options.withPeer && !withPeer) say("etcd is SKIPPED: install it (Debian: etcd-server)");
+  const profiles = new Profiles(options.profileFolder, say);
+  const setting = { sizes, withPeer, profiles, cleanups, say };
+  const facts = `${machineFacts(cleanups)}; ${sizes.rounds} rounds of ${sizes.measureMs} ms`;
+  const rows: JsonRow[] = [];
+  let shared: Promise<Bench> | undefined;
+  const bench = () => (isShort ? (shared ??= startPair(setting)) : startPair(setting));
+  for (const scenario of options.scenarios) {
+    rows.push(...rowsToJson(await runScenario(scenario, setting, bench), facts));
+    if (isStopping) break;
+    // After each scenario, so that a run that is cut short keeps what it has found.
+    if (jsonFile !== undefined) writeFileSync(jsonFile, `${JSON.stringify(rows, undefined, 2)}\n`);
+    // What one scenario leaves behind must not slow the next one.
+    if (!isShort) await cleanups.run();
   }
-  return rows.some(({ outcome }) => outcome.kind === "failed") ? 1 : 0;
+  const report = toReport(rows);
+  process.stdout.write(report);
+  if (resultsFile !== undefined) writeFileSync(resultsFile, report);
+  return rows.some(({ value }) => value === null) ? 1 : 0;
 }
 
-async function onOnePair(options: BenchOptions): Promise<readonly Row[]> {
-  const bench = await startPair(options);
-  const rows: Row[] = [];
-  for (const scenario of options.scenarios)
-    rows.push(...(await runScenario(scenario, options.sizes, () => bench)));
-  return rows;
+function writePage(jsonFiles: readonly string[]): void {
+  const rows = jsonFiles.flatMap((file) => {
+    try {
+      return z.array(JsonRow).parse(JSON.parse(readFileSync(file, "utf8")));
+    } catch {
+      throw new UsageError(`--page ${file}: give a file that a run with --json has written`);
+    }
+  });
+  writeFileSync(PAGE, withResults(readFileSync(PAGE, "utf8"), rows));
+  say("docs/performance.md is rewritten");
 }
 
-/** What one scenario leaves behind must not slow the next one. */
-async function onOwnPair(scenario: Scenario, options: BenchOptions): Promise<readonly Row[]> {
-  const rows = await runScenario(scenario, options.sizes, () => startPair(options));
-  await cleanups.run();
-  return rows;
-}
-
-async function startPair({ withPeer, sizes }: BenchOptions): Promise<Bench> {
-  const ours = await OurCluster.start(cleanups);
-  const hasPeer = withPeer && etcdVersion() !== undefined;
-  const peer = hasPeer ? await EtcdCluster.start(cleanups) : undefined;
-  const h2load = h2loadVersion() === undefined ? undefined : new H2load(cleanups);
-  return new Bench({ ours, peer, h2load, cleanups, sizes, say });
+async function startPair(setting: Setting): Promise<Bench> {
+  const [ours, peer] = await Promise.all([
+    OurCluster.start(cleanups, setting.profiles.nodeOptions),
+    setting.withPeer ? EtcdCluster.start(cleanups) : undefined,
+  ]);
+  return new Bench(setting, ours, peer);
 }
 
 async function runScenario(
   scenario: Scenario,
-  sizes: Sizes,
-  bench: () => Bench | Promise<Bench>,
+  setting: Setting,
+  bench: () => Promise<Bench>,
 ): Promise<readonly Row[]> {
-  if (scenario.needsH2load && h2loadVersion() === undefined) {
-    say(`${scenario.name}: SKIPPED, ${NO_H2LOAD}`);
-    return outcomeOfAll(scenario, { kind: "skipped", why: NO_H2LOAD });
-  }
   try {
     const pair = "run" in scenario ? await bench() : undefined;
     say(`${scenario.name}: starting`);
     const findings = await ("run" in scenario
       ? scenario.run(defined(pair, "it has servers"))
-      : scenario.runAlone(sizes, cleanups));
+      : scenario.runAlone(setting));
     return scenario.rows.map((head, at) => rowOf(head, findings[at]));
   } catch (error) {
     const why = error instanceof Error ? error.message : String(error);
     // What was ended under its feet has not failed by itself.
     if (!isStopping) say(`${scenario.name}: FAILED, ${error instanceof Error ? error.stack : why}`);
-    return outcomeOfAll(scenario, { kind: "failed", why: why.replaceAll("\n", " ") });
+    return scenario.rows.map((head) => failedRow(head, why.replaceAll("\n", " ")));
   }
 }
 
-function rowOf(head: Scenario["rows"][number], finding: Finding | undefined): Row {
-  if (finding === undefined) {
-    return { ...head, outcome: { kind: "failed", why: "nothing was found" }, note: "" };
-  }
+function rowOf(head: RowHead, finding: Finding | undefined): Row {
+  if (finding === undefined) return failedRow(head, "nothing was found");
   const { ours, peer, note } = finding;
   return { ...head, outcome: { kind: "measured", ours, peer }, note };
 }
 
-function outcomeOfAll({ rows }: Scenario, outcome: Outcome): readonly Row[] {
-  return rows.map((head) => ({ ...head, outcome, note: "" }));
-}
-
-function methodOf({ sizes, withPeer, scenarios }: BenchOptions): readonly string[] {
-  const peer = !withPeer
-    ? "without a peer (--vs etcd)"
-    : etcdVersion() === undefined
-      ? `the peer was SKIPPED: ${NO_ETCD}`
-      : "three members of etcd beside three servers of Cadastre, both running all the time";
-  return [
-    peer,
-    `${sizes.rounds} rounds each, in turns, after ${sizes.warmUpRounds} of warm-up`,
-    "shown: the median over the rounds, and the smallest and the largest",
-    `each round: ${sizes.warmUpMs} ms unmeasured, then ${sizes.measureMs} ms`,
-    "one machine, loopback, no TLS, data on one disk, every write synced by a quorum",
-    "the generator shares the processors with the servers; what it takes stands in the notes",
-    `${scenarios.length} of ${SCENARIOS.length} scenarios`,
-  ];
+function failedRow(head: RowHead, why: string): Row {
+  return { ...head, outcome: { kind: "failed", why }, note: "" };
 }
 
 function say(line: string): void {

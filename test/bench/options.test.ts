@@ -5,13 +5,13 @@ import { parseOptions, SCENARIOS, UsageError } from "./options.ts";
 test("without names all scenarios run, without a peer", () => {
   const options = parseOptions([]);
   expect(options.scenarios).toBe(SCENARIOS);
-  expect(options).toMatchObject({ withPeer: false, isComplete: true, jsonFile: undefined });
+  expect(options).toMatchObject({ withPeer: false, jsonFile: undefined });
 });
 
 test("named scenarios run in the order given, beside the peer", () => {
   const options = parseOptions(["failover", "grants-256", "--vs", "etcd", "--json", "out.json"]);
   expect(options.scenarios.map(({ name }) => name)).toEqual(["failover", "grants-256"]);
-  expect(options).toMatchObject({ withPeer: true, isComplete: false, jsonFile: "out.json" });
+  expect(options).toMatchObject({ withPeer: true, jsonFile: "out.json" });
 });
 
 test("sizes can be given one by one", () => {

@@ -1,26 +1,22 @@
-/** The command line of the benchmark, and the sizes of its two forms. */
+/** The command line of the benchmark, and the sizes of its three forms. */
 
 import { parseArgs } from "node:util";
 import type { Scenario, Sizes } from "./bench.ts";
-import { failover } from "./failover.ts";
-import { guardCheck } from "./guard-check.ts";
-import { grantLatency, grantRate } from "./grants.ts";
-import { lookupStream } from "./lookup-streams.ts";
-import { lookupRate } from "./lookups.ts";
-import { massExpiry } from "./mass-expiry.ts";
-import { nodeDrain, nodeFailover } from "./node-changes.ts";
-import { renewals } from "./renewals.ts";
+import { failover } from "./outages/failover.ts";
+import { guardCheck } from "./leases/guard-check.ts";
+import { GRANT_SCENARIOS } from "./writes/grants.ts";
+import { lookupStream } from "./reads/lookup-streams.ts";
+import { LOOKUP_SCENARIOS } from "./reads/lookups.ts";
+import { massExpiry } from "./leases/mass-expiry.ts";
+import { nodeDrain, nodeFailover } from "./outages/node-changes.ts";
+import { renewals } from "./leases/renewals.ts";
 import { routeCached } from "./routing/route-cached.ts";
 import { stampede } from "./routing/stampede.ts";
-import { watchFanout } from "./watch-fanout.ts";
+import { watchFanout } from "./reads/watch-fanout.ts";
 
 export const SCENARIOS: readonly Scenario[] = [
-  grantRate({ name: "grants-256", inFlight: 256, pipe: "grpc-js" }),
-  grantRate({ name: "grants-256-raw", inFlight: 256, pipe: "raw HTTP/2" }),
-  grantLatency({ name: "grant-1", inFlight: 1, pipe: "grpc-js" }),
-  grantLatency({ name: "grant-1-raw", inFlight: 1, pipe: "raw HTTP/2" }),
-  lookupRate("lookups-256", "h2load"),
-  lookupRate("lookups-256-grpcjs", "grpc-js"),
+  ...GRANT_SCENARIOS,
+  ...LOOKUP_SCENARIOS,
   lookupStream,
   watchFanout,
   failover,
@@ -36,18 +32,33 @@ export const SCENARIOS: readonly Scenario[] = [
 const FULL: Sizes = {
   warmUpRounds: 1,
   rounds: 5,
-  warmUpMs: 1_000,
-  measureMs: 4_000,
+  warmUpMs: 250,
+  measureMs: 2_000,
   ranges: 60_000,
   cachedRanges: 1_000_000,
   ownerLeaseMs: 10_000,
-  kills: 11,
+  kills: 5,
   pauses: 5,
   settleMs: 1_000,
   nodes: 1_000,
   rangesPerNode: 100,
   renewIntervalMs: 3_000,
-  expiryLeaseMs: 30_000,
+  expiryLeaseMs: 12_000,
+  overloadMs: 20_000,
+  largeRanges: 1_000_000,
+};
+
+/** For tuning: about 20 s a scenario. */
+const QUICK: Sizes = {
+  ...FULL,
+  rounds: 2,
+  measureMs: 1_500,
+  ranges: 30_000,
+  kills: 2,
+  pauses: 2,
+  ownerLeaseMs: 3_000,
+  overloadMs: 8_000,
+  largeRanges: 100_000,
 };
 
 /** To see that everything works. Its numbers mean nothing. */
@@ -66,32 +77,40 @@ const SHORT: Sizes = {
   rangesPerNode: 5,
   renewIntervalMs: 500,
   expiryLeaseMs: 2_000,
+  overloadMs: 300,
+  largeRanges: 2_000,
 };
 
 export const USAGE: string = [
   "usage: npm run bench -- [SCENARIO ...] [--vs etcd] [--json FILE] [--results FILE]",
   "                        [--rounds N] [--seconds N] [--kills N] [--nodes N] [--ranges N]",
-  "                        [--short]",
+  "                        [--large N] [--quick | --short] [--profile FOLDER]",
+  "       npm run bench -- --page FILE [--page FILE ...]",
   "",
   `scenarios: ${SCENARIOS.map(({ name }) => name).join(" ")} (all of them if none is named)`,
   "--vs etcd       the same load on a three-member etcd, in turns",
   "--json FILE     the results as JSON",
-  "--results FILE  the results as a table; test/bench/RESULTS.md after a complete run with a peer",
+  "--results FILE  the results as a table",
   "--rounds N      recorded rounds of each contestant (5)",
-  "--seconds N     measured in each round (4)",
-  "--kills N       leaders killed (11)",
+  "--seconds N     measured in each round (2)",
+  "--kills N       leaders killed (5)",
   "--nodes N       storage nodes that renew, watchers, and clients that route (1000)",
   "--ranges N      of each storage node that renews (100)",
+  "--large N       ranges of the larger map in million-ranges and rebalance-plan (1000000)",
+  "--quick         smaller and shorter, for tuning: about 20 s a scenario",
+  "--profile DIR   CPU profiles of the servers during the last round, which they slow down",
+  "--page FILE     runs nothing: rewrites docs/performance.md from the JSON of a run",
   "--short         everything for a moment, to see that it works",
 ].join("\n");
 
 export interface BenchOptions {
   readonly scenarios: readonly Scenario[];
-  readonly isComplete: boolean;
   readonly withPeer: boolean;
   readonly isShort: boolean;
   readonly jsonFile: string | undefined;
   readonly resultsFile: string | undefined;
+  readonly profileFolder: string | undefined;
+  readonly pageFiles: readonly string[];
   readonly sizes: Sizes;
 }
 
@@ -107,7 +126,7 @@ export function parseOptions(args: readonly string[]): BenchOptions {
     if (found === undefined) throw new UsageError(`there is no scenario ${name}`);
     return found;
   });
-  const base = isShort ? SHORT : FULL;
+  const base = isShort ? SHORT : values.quick === true ? QUICK : FULL;
   const sizes: Sizes = {
     ...base,
     rounds: count("rounds", values.rounds) ?? base.rounds,
@@ -115,14 +134,16 @@ export function parseOptions(args: readonly string[]): BenchOptions {
     kills: count("kills", values.kills) ?? base.kills,
     nodes: count("nodes", values.nodes) ?? base.nodes,
     rangesPerNode: count("ranges", values.ranges) ?? base.rangesPerNode,
+    largeRanges: count("large", values.large) ?? base.largeRanges,
   };
   return {
     scenarios: scenarios.length === 0 ? SCENARIOS : scenarios,
-    isComplete: scenarios.length === 0 && !isShort,
     withPeer: vs !== undefined,
     isShort,
     jsonFile: values.json,
     resultsFile: values.results,
+    profileFolder: values.profile,
+    pageFiles: values.page ?? [],
     sizes,
   };
 }
@@ -142,6 +163,10 @@ function parse(args: readonly string[]) {
         kills: text,
         nodes: text,
         ranges: text,
+        large: text,
+        profile: text,
+        page: { type: "string", multiple: true },
+        quick: { type: "boolean" },
         short: { type: "boolean" },
       },
     });

@@ -32,10 +32,13 @@ export interface StartOptions {
   readonly cleanups: Cleanups;
   /** A Node program that ends by itself when the channel to us breaks. */
   readonly ipc?: boolean;
+  /** Added to our own environment. */
+  readonly env?: Readonly<Record<string, string>>;
 }
 
-export function startProcess({ file, args, cleanups, ipc = false }: StartOptions): Started {
+export function startProcess({ file, args, cleanups, ipc = false, env }: StartOptions): Started {
   const child: ChildProcess = spawn(file, args, {
+    env: { ...process.env, ...env },
     stdio: ["ignore", "pipe", "pipe", ...(ipc ? ["ipc" as const] : [])],
   });
   let words = "";

@@ -25,7 +25,7 @@ import {
 } from "../../client/support.ts";
 import { realClient } from "../../integration/support/clients.ts";
 import type { Finding, Scenario, Sizes } from "../bench.ts";
-import { overRounds } from "../results.ts";
+import { atLeast, atMost, overRounds } from "../report/results.ts";
 import { percentile } from "../statistics.ts";
 
 const NODES = 1_000;
@@ -39,40 +39,38 @@ const FIRST_REVISION = 1_000_000_000;
 
 export const routeCached: Scenario = {
   name: "route-cached",
-  needsH2load: false,
   rows: [
     {
       name: "route-cached",
       what: "peek of keys drawn evenly from all ranges, on one core",
       unit: "/s",
-      budget: { kind: "atLeast", limit: 2_000_000 },
+      floor: atLeast(2_000_000),
     },
     {
       name: "route-cached-size",
       what: "memory for each range, beside its key",
       unit: "bytes",
-      budget: { kind: "atMost", limit: 64 },
+      floor: atMost(64),
     },
     {
       name: "route-cached-size-split",
       what: "the same after a tenth of the ranges was split, one by one",
       unit: "bytes",
-      budget: { kind: "atMost", limit: 64 },
+      floor: atMost(64),
     },
     {
       name: "route-cached-delta",
       what: "a frame with a grant or a split is applied, p99",
       unit: "ms",
-      budget: { kind: "atMost", limit: 1 },
+      floor: atMost(1),
     },
     {
       name: "route-cached-refresh",
       what: "a reader waits for its turn while a new snapshot is applied, p99",
       unit: "ms",
-      budget: { kind: "none" },
     },
   ],
-  runAlone: measure,
+  runAlone: ({ sizes }) => measure(sizes),
 };
 
 async function measure({ cachedRanges, measureMs, rounds }: Sizes): Promise<readonly Finding[]> {

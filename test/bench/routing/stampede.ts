@@ -13,12 +13,12 @@ import { failed, ok, refusal } from "../../../src/client/index.ts";
 import { serveKeyValue } from "../../../src/demo/wire.ts";
 import { ITEMS_MAX } from "../../../src/wire/limits.ts";
 import { BINARY, freePorts } from "../../integration/support/real-cluster.ts";
-import type { Bench, Finding, RowHead, Scenario } from "../bench.ts";
-import { chunks } from "../grant-pool.ts";
-import { SHARD } from "../our-cluster.ts";
+import type { Bench, Finding, Scenario } from "../bench.ts";
+import { chunks } from "../writes/grant-pool.ts";
+import { SHARD } from "../clusters/our-cluster.ts";
 import { delay, eventually, type Started, startProcess, temporaryFolder } from "../processes.ts";
-import { listRanges } from "../renewal-load.ts";
-import { overRounds } from "../results.ts";
+import { listRanges } from "../leases/renewal-load.ts";
+import { atMost, type RowHead, overRounds } from "../report/results.ts";
 import { type HerdCount, type HerdOrder, hotKey, KEYSPACE } from "./herd-plan.ts";
 
 const HERD = fileURLToPath(new URL("herd.ts", import.meta.url));
@@ -35,19 +35,18 @@ type Form = (typeof FORMS)[number];
 
 export const stampede: Scenario = {
   name: "stampede",
-  needsH2load: false,
   rows: FORMS.flatMap(({ feed, how }): RowHead[] => [
     {
       name: `stampede-${feed}-overload`,
       what: `${how}, the owner overloaded: keys that the servers are asked for`,
       unit: "keys",
-      budget: { kind: "atMost", limit: 0 },
+      floor: atMost(0),
     },
     {
       name: `stampede-${feed}-death`,
       what: `${how}, the owner killed: the same for each range that has changed`,
       unit: "keys",
-      budget: { kind: "atMost", limit: 2 },
+      floor: atMost(2),
     },
   ]),
   run: async (bench) => new Stampede(bench, await freePorts(3)).run(),

@@ -5,22 +5,12 @@ import path from "node:path";
 import { expect } from "vitest";
 import { z } from "zod";
 import type { Scenario } from "../../bench/bench.ts";
+import { JsonRow } from "../../bench/report/results.ts";
 import { freshFolder, scriptPath, start } from "../cli/processes.ts";
 
 const BOOTSTRAP = scriptPath("../../../src/cli/bootstrap.mjs");
 
-const Rows = z.array(
-  z.strictObject({
-    name: z.string(),
-    value: z.number().nullable(),
-    unit: z.string().min(1),
-    budget: z.string().nullable(),
-    ok: z.boolean().nullable(),
-    peer: z.null(),
-    ratio: z.null(),
-    note: z.string(),
-  }),
-);
+const Rows = z.array(JsonRow);
 
 export async function expectMeasured(scenarios: readonly Scenario[]): Promise<void> {
   const [temporary, results] = [freshFolder(), freshFolder()];
@@ -33,10 +23,9 @@ export async function expectMeasured(scenarios: readonly Scenario[]): Promise<vo
   const rows = Rows.parse(JSON.parse(readFileSync(jsonFile, "utf8")));
   const expected = scenarios.flatMap((scenario) => scenario.rows.map(({ name }) => name));
   expect(rows.map(({ name }) => name)).toEqual(expected);
-  for (const { name, value, note } of rows) {
-    if (note.startsWith("SKIPPED: h2load is not installed")) expect(value).toBeNull();
-    else expect(value, name).not.toBeNull();
-    expect(bench.output()).toContain(`| ${name} |`);
+  for (const { name, value } of rows) {
+    expect(value, name).not.toBeNull();
+    expect(bench.output()).toContain(`| \`${name}\` |`);
   }
   expect(readdirSync(temporary)).toEqual([]);
 }

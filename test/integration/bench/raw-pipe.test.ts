@@ -5,8 +5,8 @@ import { createServer, type Server as TcpServer } from "node:net";
 import { Server, ServerCredentials, status } from "@grpc/grpc-js";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { until } from "../cli/processes.ts";
-import { openRawPipe } from "../../bench/raw-pipe.ts";
-import type { Pipe } from "../../bench/pipe.ts";
+import { openRawPipe } from "../../bench/load/raw-pipe.ts";
+import type { Pipe } from "../../bench/load/pipe.ts";
 
 const TIMEOUT_MS = 5_000;
 const server = new Server();

@@ -14,8 +14,8 @@ import type { Descriptor, GrantItem, Owner, RenewRequest } from "../../../src/wi
 import { METHODS } from "../../../src/wire/methods.ts";
 import { realClient } from "../support/clients.ts";
 import { delay, RealCluster, residentBytes } from "../support/real-cluster.ts";
-import type { Pipe } from "../../bench/pipe.ts";
-import { openRawPipe } from "../../bench/raw-pipe.ts";
+import type { Pipe } from "../../bench/load/pipe.ts";
+import { openRawPipe } from "../../bench/load/raw-pipe.ts";
 import { SENT_AGAIN } from "../../sent-again.ts";
 
 const REQUESTS = Number(process.env["SOAK_REQUESTS"] ?? 40_000);

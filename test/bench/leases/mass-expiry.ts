@@ -4,13 +4,13 @@
  * no peer: with one, keys would end, and no ranges be without an owner.
  */
 
-import type { ServerChannel } from "../../src/client/channel.ts";
-import { grpcChannel } from "../../src/client/grpc/grpc-channel.ts";
-import type { Bench, Finding, Scenario } from "./bench.ts";
-import { delay, eventually } from "./processes.ts";
+import type { ServerChannel } from "../../../src/client/channel.ts";
+import { grpcChannel } from "../../../src/client/grpc/grpc-channel.ts";
+import type { Bench, Finding, Scenario } from "../bench.ts";
+import { delay, eventually } from "../processes.ts";
 import { listRanges, RenewalLoad } from "./renewal-load.ts";
-import { overRounds } from "./results.ts";
-import { percentile } from "./statistics.ts";
+import { atMost, overRounds } from "../report/results.ts";
+import { percentile } from "../statistics.ts";
 
 const LOOKUP_EVERY_MS = 5;
 const LOOKUP_TIMEOUT_MS = 10_000;
@@ -26,16 +26,15 @@ export const massExpiry: Scenario = {
       name: "mass-expiry",
       what: "all nodes die at once: the longest look-up while their leases end",
       unit: "ms",
-      budget: { kind: "atMost", limit: 50 },
+      floor: atMost(50),
     },
     {
       name: "mass-expiry-one-node",
       what: "the same when one node has held all ranges",
       unit: "ms",
-      budget: { kind: "atMost", limit: 50 },
+      floor: atMost(50),
     },
   ],
-  needsH2load: false,
   run: async (bench) => [
     await measure(bench, "many", Math.ceil(bench.sizes.nodes / NODES_SHARE)),
     await measure(bench, "one", 1),

@@ -4,15 +4,15 @@
  * change of owner delays a request that is measured.
  */
 
-import { Fleet } from "../../src/cli/demo/tour/fleet.ts";
-import { type Cadastre, connect, type Routes } from "../../src/index.ts";
-import type { Finding, Scenario, Sizes } from "./bench.ts";
-import type { Cleanups } from "./cleanups.ts";
-import { OurCluster } from "./our-cluster.ts";
-import { freeBasePort } from "./ports.ts";
-import { delay, eventually, temporaryFolder } from "./processes.ts";
-import { overRounds } from "./results.ts";
-import { percentile, spreadOf } from "./statistics.ts";
+import { Fleet } from "../../../src/cli/demo/tour/fleet.ts";
+import { type Cadastre, connect, type Routes } from "../../../src/index.ts";
+import type { Finding, Scenario, Sizes } from "../bench.ts";
+import type { Cleanups } from "../cleanups.ts";
+import { OurCluster } from "../clusters/our-cluster.ts";
+import { freeBasePort } from "../ports.ts";
+import { delay, eventually, temporaryFolder } from "../processes.ts";
+import { atMost, overRounds } from "../report/results.ts";
+import { percentile, spreadOf } from "../statistics.ts";
 
 const RANGES = 24;
 /** With 24 probers, at most 240 requests a second. */
@@ -21,36 +21,35 @@ const GIVE_UP_MS = 60_000;
 
 export const nodeFailover: Scenario = {
   name: "node-failover",
-  needsH2load: false,
   rows: [
     {
       name: "node-failover",
       what: "storage node killed until all its ranges are served elsewhere, less one lease; worst",
       unit: "s",
-      budget: { kind: "atMost", limit: 2 },
+      floor: atMost(2),
+      aim: atMost(0.3),
     },
   ],
-  runAlone: (sizes, cleanups) => withRig(sizes, cleanups, measureFailover),
+  runAlone: ({ sizes, cleanups }) => withRig(sizes, cleanups, measureFailover),
 };
 
 export const nodeDrain: Scenario = {
   name: "node-drain",
-  needsH2load: false,
   rows: [
     {
       name: "node-drain",
       what: "storage node drained under light load: requests that failed",
       unit: "requests",
-      budget: { kind: "atMost", limit: 0 },
+      floor: atMost(0),
     },
     {
       name: "node-drain-pause",
       what: "the same: the longest request to a range while it moved, p99 over the ranges",
       unit: "ms",
-      budget: { kind: "none" },
+      aim: atMost(50),
     },
   ],
-  runAlone: (sizes, cleanups) => withRig(sizes, cleanups, measureDrain),
+  runAlone: ({ sizes, cleanups }) => withRig(sizes, cleanups, measureDrain),
 };
 
 interface Rig {
@@ -72,7 +71,8 @@ interface Probe {
 
 async function measureFailover(rig: Rig): Promise<readonly Finding[]> {
   const { fleet, ids, sizes } = rig;
-  const { ownerLeaseMs, rounds } = sizes;
+  const { ownerLeaseMs } = sizes;
+  const rounds = Math.min(sizes.rounds, ids.length);
   const seconds: number[] = [];
   for (let round = 0; round < rounds; round++) {
     const victim = ids[round % ids.length] ?? "";
@@ -98,7 +98,7 @@ async function measureFailover(rig: Rig): Promise<readonly Finding[]> {
 async function measureDrain(rig: Rig): Promise<readonly Finding[]> {
   const { cadastre, fleet, ids, sizes } = rig;
   const { ownership } = cadastre.client;
-  const { rounds } = sizes;
+  const rounds = Math.min(sizes.rounds, ids.length);
   const failures: number[] = [];
   const pausesMs: number[] = [];
   let requests = 0;
@@ -115,7 +115,7 @@ async function measureDrain(rig: Rig): Promise<readonly Finding[]> {
   const pause = { value: percentile(pausesMs, 0.99), spread: spreadOf(pausesMs) };
   const pauseNote =
     `${pausesMs.length} moves, p99 of so few is the longest; a range is asked every ` +
-    `${PROBE_PAUSE_MS} ms, so a request meets only part of its pause; the aim is 50 ms`;
+    `${PROBE_PAUSE_MS} ms, so a request meets only part of its pause`;
   return [
     {
       ours: failed,

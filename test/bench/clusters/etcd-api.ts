@@ -3,7 +3,7 @@
 import { fileURLToPath } from "node:url";
 import { type Client, Metadata } from "@grpc/grpc-js";
 import { loadSync } from "@grpc/proto-loader";
-import { LOADER_OPTIONS } from "../../src/wire/load.ts";
+import { LOADER_OPTIONS } from "../../../src/wire/load.ts";
 
 export interface EtcdMethod<Request, Answer> {
   readonly path: string;
@@ -11,9 +11,20 @@ export interface EtcdMethod<Request, Answer> {
   readonly responseDeserialize: (bytes: Buffer) => Answer;
 }
 
+/** The most that etcd takes in one transaction by default. */
+export const TXN_OPERATIONS = 128;
+
+interface Put {
+  readonly key: Uint8Array;
+  readonly value: Uint8Array;
+}
+
+type Operation = { readonly put: Put } | { readonly range: { readonly key: Uint8Array } };
+
 interface KvService {
-  readonly Put: EtcdMethod<
-    { readonly key: Uint8Array; readonly value: Uint8Array },
+  readonly Put: EtcdMethod<Put, { readonly header: EtcdHeader }>;
+  readonly Txn: EtcdMethod<
+    { readonly success: readonly Operation[] },
     { readonly header: EtcdHeader }
   >;
   readonly Range: EtcdMethod<

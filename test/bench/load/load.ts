@@ -4,25 +4,36 @@
  * that it does nothing but send bytes and count answers.
  */
 
-import type { Pipe } from "./pipe.ts";
 import { openPipe, type PipeKind } from "./pipes.ts";
-import { cpuMsOf } from "./processes.ts";
-import { percentile } from "./statistics.ts";
+import { cpuMsOf } from "../processes.ts";
+import { percentile } from "../statistics.ts";
 
-export interface LoadOptions {
-  readonly pipe: PipeKind;
-  readonly address: string;
-  readonly path: string;
-  readonly connections: number;
+export interface LoopOptions<Request, Answer> {
   /** Over all connections. */
   readonly inFlight: number;
   readonly warmUpMs: number;
   readonly measureMs: number;
+  /** How many operations one call stands for. Default: 1. */
+  readonly perCall?: number;
   /** The next request; undefined: there are no more, which ends the measurement early. */
-  readonly next: () => Buffer | undefined;
-  readonly onAnswer: (answer: Buffer) => void;
+  readonly next: () => Request | undefined;
+  readonly onAnswer?: (answer: Answer) => void;
   /** Whose processor time is taken over the measured stretch, by what they are called. */
   readonly watched: Readonly<Record<string, readonly number[]>>;
+}
+
+export interface LoadOptions extends LoopOptions<Buffer, Buffer> {
+  readonly pipe: PipeKind;
+  readonly address: string;
+  readonly path: string;
+  readonly connections: number;
+}
+
+interface Caller<Request, Answer> {
+  readonly call: (
+    request: Request,
+    done: (error: Error | undefined, answer: Answer) => void,
+  ) => void;
 }
 
 export interface LoadReading {
@@ -46,9 +57,22 @@ export async function runLoad(options: LoadOptions): Promise<LoadReading> {
   }
 }
 
-class Loop {
-  readonly #pipes: readonly Pipe[];
-  readonly #options: LoadOptions;
+/** The same loop over a client library, whose calls are promises. */
+export function runCalls<Request>(
+  send: (request: Request) => Promise<unknown>,
+  options: LoopOptions<Request, undefined>,
+): Promise<LoadReading> {
+  const call: Caller<Request, undefined>["call"] = (request, done) =>
+    void send(request).then(
+      () => done(undefined, undefined),
+      (error: Error) => done(error, undefined),
+    );
+  return new Loop([{ call }], options).run();
+}
+
+class Loop<Request, Answer> {
+  readonly #pipes: readonly Caller<Request, Answer>[];
+  readonly #options: LoopOptions<Request, Answer>;
   readonly #latenciesMs: number[] = [];
   #fromMs = 0;
   #untilMs = Number.POSITIVE_INFINITY;
@@ -58,7 +82,7 @@ class Loop {
   #failed: Error | undefined;
   #finish: () => void = () => {};
 
-  constructor(pipes: readonly Pipe[], options: LoadOptions) {
+  constructor(pipes: readonly Caller<Request, Answer>[], options: LoopOptions<Request, Answer>) {
     this.#pipes = pipes;
     this.#options = options;
   }
@@ -71,7 +95,7 @@ class Loop {
     await finished;
     if (this.#failed !== undefined) throw this.#failed;
     const seconds = (this.#untilMs - this.#fromMs) / 1_000;
-    const operations = this.#latenciesMs.length;
+    const operations = this.#latenciesMs.length * (this.#options.perCall ?? 1);
     if (operations === 0) throw new Error("no call was answered in the measured stretch");
     return {
       operations,
@@ -94,12 +118,12 @@ class Loop {
     pipe.call(request, (error, answer) => {
       this.#inFlight--;
       if (error === undefined) this.#note(sentAtMs, answer);
-      else this.#failed ??= new Error(`${this.#options.path}: ${error.message}`);
+      else this.#failed ??= new Error(`a call failed: ${error.message}`);
       this.#send(at);
     });
   }
 
-  #nextRequest(): Buffer | undefined {
+  #nextRequest(): Request | undefined {
     const nowMs = performance.now();
     if (this.#isOver(nowMs)) return undefined;
     const request = this.#options.next();
@@ -116,12 +140,13 @@ class Loop {
   #end(nowMs: number): void {
     if (this.#cpuFrom === undefined) this.#failed ??= new Error("requests ran out in the warm-up");
     this.#untilMs = nowMs;
+    this.#cpuUntil ??= readCpu(this.#options.watched);
   }
 
   /** The measured stretch begins with the first answer after the warm-up, which does not count. */
-  #note(sentAtMs: number, answer: Buffer): void {
+  #note(sentAtMs: number, answer: Answer): void {
     const nowMs = performance.now();
-    this.#options.onAnswer(answer);
+    this.#options.onAnswer?.(answer);
     if (nowMs < this.#fromMs) return;
     if (this.#cpuFrom === undefined) {
       this.#fromMs = nowMs;

@@ -3,14 +3,19 @@
  * afterwards all are released and listed anew, outside of what is measured.
  */
 
-import { utf8ToBytes } from "../../src/base/bytes.ts";
-import type { Incarnation, Revision } from "../../src/base/brands.ts";
-import type { Client } from "../../src/client/client.ts";
-import type { Descriptor, GrantItem, Owner, RangeEpoch } from "../../src/wire/api.ts";
-import { ITEMS_MAX, LEASE_MS_MAX, PAGE_SIZE_MAX, SPLIT_KEYS_MAX } from "../../src/wire/limits.ts";
-import { METHODS } from "../../src/wire/methods.ts";
-import { SHARD } from "./our-cluster.ts";
-import { SENT_AGAIN } from "../sent-again.ts";
+import { utf8ToBytes } from "../../../src/base/bytes.ts";
+import type { Incarnation, Revision } from "../../../src/base/brands.ts";
+import type { Client } from "../../../src/client/client.ts";
+import type { Descriptor, GrantItem, Owner, RangeEpoch } from "../../../src/wire/api.ts";
+import {
+  ITEMS_MAX,
+  LEASE_MS_MAX,
+  PAGE_SIZE_MAX,
+  SPLIT_KEYS_MAX,
+} from "../../../src/wire/limits.ts";
+import { METHODS } from "../../../src/wire/methods.ts";
+import { SHARD } from "../clusters/our-cluster.ts";
+import { SENT_AGAIN } from "../../sent-again.ts";
 
 const NODE_ID = "bench-node";
 const KEYSPACE_PREFIX = "bench-grants-";
@@ -26,7 +31,6 @@ export class GrantPool {
   #unowned: Descriptor[] = [];
   #seenRevision = 0 as Revision;
   #sequence = 0;
-  #rounds = 0;
 
   private constructor(client: Client, keyspaces: readonly string[], owner: Owner) {
     this.#client = client;
@@ -45,18 +49,18 @@ export class GrantPool {
     return new GrantPool(client, keyspaces, await addNode(client, NODE_ID));
   }
 
-  /** Releases what is granted; then every range is there to be granted again. */
-  async refill(): Promise<void> {
-    const held = await this.#list(NODE_ID);
-    const ranges = held.map(({ rangeId, epoch }): RangeEpoch => ({ rangeId, epoch }));
-    const { ownership } = this.#client;
-    for (const part of chunks(ranges, ITEMS_MAX)) {
-      await ownership.release({ owner: this.#owner, group: SHARD, ranges: part });
+  /** Sees to it that so many ranges can be granted, or all, by releasing those that are granted. */
+  async refill(wanted: number = Number.POSITIVE_INFINITY): Promise<void> {
+    if (this.#unowned.length < wanted) {
+      const held = await this.#list(NODE_ID);
+      const ranges = held.map(({ rangeId, epoch }): RangeEpoch => ({ rangeId, epoch }));
+      const release = async (part: readonly RangeEpoch[]): Promise<void> => {
+        await this.#client.ownership.release({ owner: this.#owner, group: SHARD, ranges: part });
+      };
+      await inParallel(chunks(ranges, ITEMS_MAX), release, 3);
+      this.#unowned = await this.#list(undefined);
     }
-    this.#unowned = await this.#list(undefined);
     await this.#keepSession();
-    this.#rounds++;
-    this.#sequence = 0;
   }
 
   /** One range, to be granted through the client library. */
@@ -76,22 +80,29 @@ export class GrantPool {
     return taken;
   }
 
-  /** Encoded Grant requests, one a range, for so many ranges or all that are left. */
-  takeRequests(countMax: number): readonly Buffer[] {
-    const taken = this.#unowned.splice(0, countMax);
-    return taken.map((descriptor) => {
-      const sequence = ++this.#sequence;
-      const requestId = {
-        clientId: `bench-load-${this.#rounds}`,
-        sequence,
-        seenRevision: this.#seenRevision,
-        acknowledgedBelow: Math.max(0, sequence - ACKNOWLEDGED_BEHIND),
-      };
-      const items = [grantItem(descriptor)];
-      const manner = { onlyUnowned: true, handOver: false, nowWhy: undefined, reOnboard: false };
-      const request = { requestId, group: SHARD, items, ...manner };
-      return METHODS.ownership.grant.encodeRequest(request);
-    });
+  /** So many ranges, or all that are left, to be granted by the caller. */
+  takeItems(countMax: number): readonly GrantItem[] {
+    return this.#unowned.splice(0, countMax).map(grantItem);
+  }
+
+  /** Encoded Grant requests for so many ranges, or all that are left. */
+  takeRequests(countMax: number, perCall = 1): readonly Buffer[] {
+    const items = this.takeItems(countMax);
+    const whole = items.slice(0, items.length - (items.length % perCall));
+    return chunks(whole, perCall).map((some) => this.encode(some));
+  }
+
+  /** A Grant request with a new id. `window` is how far the oldest unanswered one may be behind. */
+  encode(items: readonly GrantItem[], window: number = ACKNOWLEDGED_BEHIND): Buffer {
+    const sequence = ++this.#sequence;
+    const requestId = {
+      clientId: "bench-load",
+      sequence,
+      seenRevision: this.#seenRevision,
+      acknowledgedBelow: Math.max(0, sequence - window),
+    };
+    const manner = { onlyUnowned: true, handOver: false, nowWhy: undefined, reOnboard: false };
+    return METHODS.ownership.grant.encodeRequest({ requestId, group: SHARD, items, ...manner });
   }
 
   /** A session that holds nothing ends soon. Nobody else changes what this one holds. */
@@ -129,13 +140,14 @@ function grantItem({ rangeId, epoch, descriptorRevision }: Descriptor): GrantIte
   };
 }
 
-/** Why an answer to a Grant of one unowned range is not what it must be; undefined: it is. */
-export function grantProblem(bytes: Buffer): string | undefined {
+/** Why an answer to a Grant of unowned ranges is not what it must be; undefined: it is. */
+export function grantProblem(bytes: Buffer, count: number): string | undefined {
   const answer = METHODS.ownership.grant.decodeAnswer(bytes);
   if (!answer.ok) return answer.error.message;
   if (answer.value.replayed) return "a grant was answered as a repeat";
   const kinds = answer.value.outcomes.map(({ kind }) => kind);
-  return kinds.length === 1 && kinds[0] === "granted" ? undefined : `outcomes: ${kinds.join()}`;
+  const isWhole = kinds.length === count && kinds.every((kind) => kind === "granted");
+  return isWhole ? undefined : `outcomes: ${kinds.join()}`;
 }
 
 /** An exclusive keyspace, with leases as long as they may be if nothing else is said. */

@@ -3,12 +3,12 @@
  */
 
 import type { Client, ClientDuplexStream } from "@grpc/grpc-js";
-import type { BackgroundLoad } from "./bench.ts";
-import { connectMany } from "./connections.ts";
-import { callEtcd, LEASE } from "./etcd-api.ts";
-import { inParallel } from "./grant-pool.ts";
-import { Pacer } from "./pacer.ts";
-import { eventually } from "./processes.ts";
+import type { BackgroundLoad } from "../bench.ts";
+import { connectMany } from "../load/connections.ts";
+import { callEtcd, LEASE } from "../clusters/etcd-api.ts";
+import { inParallel } from "../writes/grant-pool.ts";
+import { Pacer } from "../load/pacer.ts";
+import { eventually } from "../processes.ts";
 
 const CONNECTIONS = 8;
 const CALL_TIMEOUT_MS = 10_000;

@@ -5,15 +5,16 @@
  * And how long it takes to have another lead on purpose, the next grant included.
  */
 
-import type { Bench, Finding, RowHead, Scenario } from "./bench.ts";
-import { callEtcd, KV } from "./etcd-api.ts";
-import type { EtcdCluster, EtcdMember } from "./etcd-cluster.ts";
-import { keyOf } from "./grant-pool.ts";
-import { SHARD } from "./our-cluster.ts";
-import { delay } from "./processes.ts";
-import type { Measured } from "./results.ts";
-import { median, percentile, spreadOf } from "./statistics.ts";
+import type { Bench, Finding, Scenario } from "../bench.ts";
+import { callEtcd, KV } from "../clusters/etcd-api.ts";
+import type { EtcdCluster, EtcdMember } from "../clusters/etcd-cluster.ts";
+import { keyOf } from "../writes/grant-pool.ts";
+import { SHARD } from "../clusters/our-cluster.ts";
+import { delay } from "../processes.ts";
+import { atMost, type RowHead, type Measured } from "../report/results.ts";
+import { median, percentile, spreadOf } from "../statistics.ts";
 
+const RANGES = 1_000;
 const GIVE_UP_MS = 30_000;
 const PUT_TIMEOUT_MS = 100;
 const PUT_PAUSE_MS = 5;
@@ -22,35 +23,39 @@ const WHO_ASKS = "ours asked by the client library as ever, the peer only at its
 const ROWS: readonly RowHead[] = [
   {
     name: "failover",
-    what: "leader killed to next grant acknowledged, p50; peer: Put",
+    what: "leader killed, until the next grant is acknowledged, p50",
     unit: "s",
-    budget: { kind: "atMost", limit: 0.8 },
+    against: "etcd Put",
+    floor: atMost(0.3, "peer"),
+    aim: atMost(0.1, "peer"),
   },
   {
     name: "failover-p99",
     what: "the same, p99",
     unit: "s",
-    budget: { kind: "atMost", limit: 1.5 },
+    against: "etcd Put",
+    floor: atMost(1.5),
   },
   {
     name: "failover-paused",
-    what: "leader paused to next grant acknowledged, p50; peer: Put",
+    what: "leader frozen, until the next grant is acknowledged, p50",
     unit: "s",
-    budget: { kind: "none" },
+    against: "etcd Put",
+    floor: atMost(1, "peer"),
+    aim: atMost(0.7, "peer"),
   },
-  { name: "failover-paused-p99", what: "the same, p99", unit: "s", budget: { kind: "none" } },
+  { name: "failover-paused-p99", what: "the same, p99", unit: "s", against: "etcd Put" },
   {
     name: "failover-planned",
     what: "leadership moved on request, and the next grant acknowledged, p50",
     unit: "s",
-    budget: { kind: "atMost", limit: 0.1 },
+    floor: atMost(0.1),
   },
 ];
 
 export const failover: Scenario = {
   name: "failover",
   rows: ROWS,
-  needsH2load: false,
   run: measure,
 };
 
@@ -70,16 +75,16 @@ async function measure(bench: Bench): Promise<readonly Finding[]> {
   ] as const) {
     const outages = await takeTurns(bench, way, count);
     const note = `${count} times, p99 of so few is the longest; ${WHO_ASKS}`;
-    findings.push(findingOf(outages, note, (seconds) => median(seconds)));
-    findings.push(findingOf(outages, note, (seconds) => percentile(seconds, 0.99)));
+    findings.push(outageFinding(outages, note, (seconds) => median(seconds)));
+    findings.push(outageFinding(outages, note, (seconds) => percentile(seconds, 0.99)));
   }
   const planned: Outages = { ours: [], peer: [] };
   for (let turn = 1; turn <= kills; turn++) planned.ours.push(await ourOutage(bench, "planned"));
-  findings.push(findingOf(planned, `${kills} times`, (seconds) => median(seconds)));
+  findings.push(outageFinding(planned, `${kills} times`, (seconds) => median(seconds)));
   return findings;
 }
 
-function findingOf(
+function outageFinding(
   { ours, peer }: Outages,
   note: string,
   figure: (seconds: readonly number[]) => number,
@@ -109,7 +114,7 @@ async function takeTurns(bench: Bench, way: Way, count: number): Promise<Outages
 
 async function ourOutage(bench: Bench, way: Way | "planned"): Promise<number> {
   const { ours, sizes } = bench;
-  const pool = await bench.pool();
+  const pool = await bench.pool(RANGES);
   const client = ours.newClient(`bench-failover-${process.hrtime.bigint()}`);
   const grantOne = async (): Promise<void> => {
     const { item } = await pool.takeOne();

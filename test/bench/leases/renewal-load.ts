@@ -4,22 +4,22 @@
  */
 
 import { randomInt } from "node:crypto";
-import type { Revision } from "../../src/base/brands.ts";
-import type { Client } from "../../src/client/client.ts";
-import type { ServerChannel } from "../../src/client/channel.ts";
-import { grpcChannel } from "../../src/client/grpc/grpc-channel.ts";
-import type { Descriptor, GrantItem, Owner, RenewalPair } from "../../src/wire/api.ts";
+import type { Revision } from "../../../src/base/brands.ts";
+import type { Client } from "../../../src/client/client.ts";
+import type { ServerChannel } from "../../../src/client/channel.ts";
+import { grpcChannel } from "../../../src/client/grpc/grpc-channel.ts";
+import type { Descriptor, GrantItem, Owner, RenewalPair } from "../../../src/wire/api.ts";
 import {
   ITEMS_MAX,
   KNOWN_PAIRS_MAX,
   PAGE_SIZE_MAX,
   SPLIT_KEYS_MAX,
-} from "../../src/wire/limits.ts";
-import type { BackgroundLoad } from "./bench.ts";
-import { addNode, chunks, inParallel, makeKeyspace } from "./grant-pool.ts";
-import { type OurCluster, SHARD } from "./our-cluster.ts";
-import { Pacer } from "./pacer.ts";
-import { eventually } from "./processes.ts";
+} from "../../../src/wire/limits.ts";
+import type { BackgroundLoad } from "../bench.ts";
+import { addNode, chunks, inParallel, makeKeyspace } from "../writes/grant-pool.ts";
+import { type OurCluster, SHARD } from "../clusters/our-cluster.ts";
+import { Pacer } from "../load/pacer.ts";
+import { eventually } from "../processes.ts";
 
 const CONNECTIONS = 8;
 /** Each is of a thousand ranges: with many, attempts time out and their repeats add to the load. */

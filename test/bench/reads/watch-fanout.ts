@@ -4,17 +4,17 @@
  * they are written to; what an author hears of later than a watcher counts as told at once.
  */
 
-import { WHOLE_SPAN } from "../../src/base/span.ts";
-import { METHODS } from "../../src/wire/methods.ts";
-import type { Bench, Finding, Scenario } from "./bench.ts";
-import { KV, WATCH } from "./etcd-api.ts";
-import type { EtcdCluster } from "./etcd-cluster.ts";
-import { keyOf } from "./grant-pool.ts";
-import { Pacer } from "./pacer.ts";
-import type { Pipe } from "./pipe.ts";
-import { openPipe } from "./pipes.ts";
-import { delay, eventually } from "./processes.ts";
-import { overRounds } from "./results.ts";
+import { WHOLE_SPAN } from "../../../src/base/span.ts";
+import { METHODS } from "../../../src/wire/methods.ts";
+import { type Bench, type Finding, findingOf, type Scenario, type Sizes } from "../bench.ts";
+import { KV, WATCH } from "../clusters/etcd-api.ts";
+import type { EtcdCluster } from "../clusters/etcd-cluster.ts";
+import { keyOf } from "../writes/grant-pool.ts";
+import { Pacer } from "../load/pacer.ts";
+import type { Pipe } from "../load/pipe.ts";
+import { openPipe } from "../load/pipes.ts";
+import { delay, eventually } from "../processes.ts";
+import { atMost } from "../report/results.ts";
 import { type CrowdOptions, revisionIn, WatchCrowd } from "./watch-crowd.ts";
 
 const PER_SECOND = 500;
@@ -27,19 +27,20 @@ const REVISION_FIELD = { ours: 4, etcd: 3 };
 
 export const watchFanout: Scenario = {
   name: "watch-fanout",
-  needsH2load: false,
   rows: [
     {
       name: "watch-fanout",
-      what: `${PER_SECOND} changes/s, 1,000 watchers of a follower: told after, p99; peer: Watch`,
+      what: `${PER_SECOND} changes/s, 1,000 watchers of a follower: delay, p99`,
       unit: "ms",
-      budget: { kind: "atMost", limit: 250 },
+      against: "etcd Watch",
+      floor: atMost(0.25, "peer"),
+      aim: atMost(0.05, "peer"),
     },
     {
       name: "watch-deliveries",
       what: "the same: changes told, over all watchers",
       unit: "deliveries/s",
-      budget: { kind: "none" },
+      against: "etcd Watch",
     },
   ],
   run: measure,
@@ -59,32 +60,32 @@ interface Contestant {
 }
 
 async function measure(bench: Bench): Promise<readonly Finding[]> {
-  const { ours, peer } = await bench.takeTurns<Reading>({
+  // A shorter round would end before a watcher that is seconds behind has shown its delay.
+  const sizes = { ...bench.sizes, measureMs: 2 * bench.sizes.measureMs };
+  const turns = await bench.takeTurns<Reading>({
     what: "watch-fanout",
     show: ({ p99Ms, perSecond }) => `${p99Ms} ms, ${perSecond.toFixed(0)} deliveries/s`,
-    ours: async () => toldAfter(bench, await ourContestant(bench)),
-    peer: async (etcd) => toldAfter(bench, await etcdContestant(etcd)),
-  });
-  const finding = (figure: (reading: Reading) => number, note: string): Finding => ({
-    ours: overRounds(ours.map(figure)),
-    peer: peer.length === 0 ? undefined : overRounds(peer.map(figure)),
-    note,
+    ours: async () => toldAfter(sizes, await ourContestant(bench, sizes)),
+    peer: async (etcd) => toldAfter(sizes, await etcdContestant(etcd)),
   });
   return [
-    finding(({ p99Ms }) => p99Ms, "the generator reads all streams and shares the processors"),
-    finding(({ perSecond }) => perSecond, `${PER_SECOND * bench.sizes.nodes} are wanted`),
+    findingOf(
+      turns,
+      ({ p99Ms }) => p99Ms,
+      "the generator reads all streams and shares the processors",
+    ),
+    findingOf(turns, ({ perSecond }) => perSecond, `${PER_SECOND * bench.sizes.nodes} are wanted`),
   ];
 }
 
-async function ourContestant(bench: Bench): Promise<Contestant> {
-  const pool = await bench.pool();
+async function ourContestant(bench: Bench, sizes: Sizes): Promise<Contestant> {
+  const changesMax = Math.ceil((PER_SECOND * 2 * (sizes.warmUpMs + sizes.measureMs)) / 1_000);
+  const pool = await bench.pool(changesMax);
   await pool.refill();
   const leader = await bench.ours.leader();
   const follower = bench.ours.servers.find(({ pid }) => pid !== leader.pid) ?? leader;
   const { grant } = METHODS.ownership;
-  const requests = pool.takeRequests(
-    Math.ceil((PER_SECOND * 2 * (bench.sizes.warmUpMs + bench.sizes.measureMs)) / 1_000),
-  );
+  const requests = pool.takeRequests(changesMax);
   let sent = 0;
   const watched = { keyspace: undefined, span: WHOLE_SPAN, nodeId: undefined };
   // From here on: the map as it is would be most of what they are sent.
@@ -133,8 +134,8 @@ async function etcdContestant(etcd: EtcdCluster): Promise<Contestant> {
   };
 }
 
-async function toldAfter(bench: Bench, contestant: Contestant): Promise<Reading> {
-  const { measureMs, nodes: count, warmUpMs } = bench.sizes;
+async function toldAfter(sizes: Sizes, contestant: Contestant): Promise<Reading> {
+  const { measureMs, nodes: count, warmUpMs } = sizes;
   const { crowd: target, next, revisionField, writer } = contestant;
   const told = new Told(count);
   const crowd = new WatchCrowd({

@@ -3,16 +3,16 @@
  * result leaves. No server takes part.
  */
 
-import type { Epoch, GroupId, Incarnation, Revision } from "../../src/base/brands.ts";
-import { utf8ToBytes } from "../../src/base/bytes.ts";
-import type { Admission } from "../../src/fence/guard/admission.ts";
-import { EpochMap } from "../../src/fence/epochs/epoch-map.ts";
-import { admit, type GuardRequest, type GuardWorld } from "../../src/fence/guard/guard.ts";
-import { LeaseKeeper } from "../../src/fence/leases/lease.ts";
-import { OwnerClock } from "../../src/fence/process/owner-clock.ts";
-import type { Header, RangeRecord } from "../../src/wire/api.ts";
-import type { Finding, Scenario, Sizes } from "./bench.ts";
-import { type Measured, overRounds } from "./results.ts";
+import type { Epoch, GroupId, Incarnation, Revision } from "../../../src/base/brands.ts";
+import { utf8ToBytes } from "../../../src/base/bytes.ts";
+import type { Admission } from "../../../src/fence/guard/admission.ts";
+import { EpochMap } from "../../../src/fence/epochs/epoch-map.ts";
+import { admit, type GuardRequest, type GuardWorld } from "../../../src/fence/guard/guard.ts";
+import { LeaseKeeper } from "../../../src/fence/leases/lease.ts";
+import { OwnerClock } from "../../../src/fence/process/owner-clock.ts";
+import type { Header, RangeRecord } from "../../../src/wire/api.ts";
+import type { Finding, Scenario, Sizes } from "../bench.ts";
+import { atMost, type Measured, overRounds } from "../report/results.ts";
 
 const RANGES = 1_000;
 const KEYSPACE = "bench";
@@ -26,28 +26,26 @@ const WARM_UP_BATCHES = 50;
 
 export const guardCheck: Scenario = {
   name: "guard-check",
-  needsH2load: false,
   rows: [
     {
       name: "guard-check",
       what: "a request of one key of 1,000 ranges: admit, still held, finish",
       unit: "us",
-      budget: { kind: "atMost", limit: 1 },
+      floor: atMost(1),
     },
     {
       name: "guard-check-heap",
       what: "the same: allocated for each request",
       unit: "bytes",
-      budget: { kind: "atMost", limit: 1 },
+      floor: atMost(1),
     },
     {
       name: "guard-check-heap-floor",
       what: "control: nothing but Date.now(), once for each of the two checks (law 18)",
       unit: "bytes",
-      budget: { kind: "none" },
     },
   ],
-  runAlone: (sizes) => Promise.resolve(measure(sizes)),
+  runAlone: ({ sizes }) => Promise.resolve(measure(sizes)),
 };
 
 function measure({ measureMs, rounds, warmUpMs }: Sizes): readonly Finding[] {

@@ -5,26 +5,26 @@
 
 import path from "node:path";
 import { fileURLToPath } from "node:url";
-import { type GroupId, ROOT_GROUP } from "../../src/base/brands.ts";
-import { Prng } from "../../src/base/prng.ts";
+import { type GroupId, ROOT_GROUP } from "../../../src/base/brands.ts";
+import { Prng } from "../../../src/base/prng.ts";
 import {
   type ClusterFile,
   type ClusterServerEntry,
   readClusterFile,
-} from "../../src/cli/dev/cluster-file.ts";
-import { requestRestart } from "../../src/cli/dev/control.ts";
-import { Client } from "../../src/client/client.ts";
-import { grpcChannel } from "../../src/client/grpc/grpc-channel.ts";
-import { systemClock, systemTimers } from "../../src/server/system.ts";
-import type { ClusterStatus, GroupStatus } from "../../src/wire/api.ts";
-import type { Cleanups } from "./cleanups.ts";
-import { freeBasePort } from "./ports.ts";
-import { eventually, startProcess, temporaryFolder } from "./processes.ts";
+} from "../../../src/cli/dev/cluster-file.ts";
+import { requestRestart } from "../../../src/cli/dev/control.ts";
+import { Client } from "../../../src/client/client.ts";
+import { grpcChannel } from "../../../src/client/grpc/grpc-channel.ts";
+import { systemClock, systemTimers } from "../../../src/server/system.ts";
+import type { ClusterStatus, GroupStatus } from "../../../src/wire/api.ts";
+import type { Cleanups } from "../cleanups.ts";
+import { freeBasePort } from "../ports.ts";
+import { eventually, startProcess, temporaryFolder } from "../processes.ts";
 
 /** The metadata shard in which all ranges of the benchmark are. */
 export const SHARD: GroupId = (ROOT_GROUP + 1) as GroupId;
 
-const BINARY = fileURLToPath(new URL("../../src/cli/cadastre.cjs", import.meta.url));
+const BINARY = fileURLToPath(new URL("../../../src/cli/cadastre.cjs", import.meta.url));
 const SERVERS = 3;
 /** Three ports a server, ten apart (`cadastre dev --help`). */
 const PORT_OFFSETS = [0, 10, 20].flatMap((server) => [server, server + 1, server + 2]);
@@ -46,7 +46,8 @@ export class OurCluster {
     this.client = this.newClient("bench-admin");
   }
 
-  static async start(cleanups: Cleanups): Promise<OurCluster> {
+  /** `nodeOptions` are flags for Node in the server processes. */
+  static async start(cleanups: Cleanups, nodeOptions: readonly string[] = []): Promise<OurCluster> {
     const folder = temporaryFolder("cadastre", cleanups);
     const port = await freeBasePort(PORT_OFFSETS);
     const dev = ["dev", "--data-dir", folder, "--base-port", String(port)];
@@ -55,6 +56,7 @@ export class OurCluster {
       args: [BINARY, ...dev, "--servers", String(SERVERS)],
       cleanups,
       ipc: true,
+      env: { NODE_OPTIONS: [process.env["NODE_OPTIONS"] ?? "", ...nodeOptions].join(" ") },
     });
     await eventually("the cluster is ready", READY_TIMEOUT_MS, () => {
       if (!launcher.isRunning()) throw new Error(`cadastre dev ended: ${launcher.lastWords()}`);

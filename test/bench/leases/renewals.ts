@@ -4,16 +4,16 @@
  * the same rate, and beside it of one lease per node, to which the node's keys would be bound.
  */
 
-import type { GroupId } from "../../src/base/brands.ts";
-import { CONFIG_DEFAULTS } from "../../src/server/config/schema.ts";
-import { LEASE_MS_MAX } from "../../src/wire/limits.ts";
-import type { BackgroundLoad, Bench, Finding, RowHead, Scenario } from "./bench.ts";
-import type { EtcdCluster } from "./etcd-cluster.ts";
+import type { GroupId } from "../../../src/base/brands.ts";
+import { CONFIG_DEFAULTS } from "../../../src/server/config/schema.ts";
+import { LEASE_MS_MAX } from "../../../src/wire/limits.ts";
+import type { BackgroundLoad, Bench, Finding, Scenario } from "../bench.ts";
+import type { EtcdCluster } from "../clusters/etcd-cluster.ts";
 import { KeepAlives } from "./keep-alives.ts";
-import { cpuMsOf, delay } from "./processes.ts";
+import { cpuMsOf, delay } from "../processes.ts";
 import { RenewalLoad } from "./renewal-load.ts";
-import { overRounds } from "./results.ts";
-import { median } from "./statistics.ts";
+import { atMost, type RowHead, overRounds } from "../report/results.ts";
+import { median } from "../statistics.ts";
 
 const ENTRIES_PER_SECOND_MAX = 1_000 / CONFIG_DEFAULTS.raft.tickMs;
 
@@ -22,26 +22,24 @@ const ROWS: readonly RowHead[] = [
     name: "renewals",
     what: "all leases renewed every interval: leader above idle; peer: one keep-alive a lease",
     unit: "% of a core",
-    budget: { kind: "atMost", limit: 5 },
+    floor: atMost(5),
   },
   {
     name: "renewals-per-node",
     what: "the same; peer: one lease and one keep-alive a node",
     unit: "% of a core",
-    budget: { kind: "none" },
   },
   {
     name: "renewals-entries",
     what: "entries per second of the busiest group meanwhile",
     unit: "entries/s",
-    budget: { kind: "atMost", limit: ENTRIES_PER_SECOND_MAX },
+    floor: atMost(ENTRIES_PER_SECOND_MAX),
   },
 ];
 
 export const renewals: Scenario = {
   name: "renewals",
   rows: ROWS,
-  needsH2load: false,
   run: measure,
 };
 

@@ -5,17 +5,17 @@
 
 import path from "node:path";
 import type { Client } from "@grpc/grpc-js";
-import type { Cleanups } from "./cleanups.ts";
-import { connect } from "./connections.ts";
+import type { Cleanups } from "../cleanups.ts";
+import { connect } from "../load/connections.ts";
 import { callEtcd, MAINTENANCE } from "./etcd-api.ts";
-import { freeBasePort } from "./ports.ts";
+import { freeBasePort } from "../ports.ts";
 import {
   eventually,
   startProcess,
   type Started,
   temporaryFolder,
   versionLine,
-} from "./processes.ts";
+} from "../processes.ts";
 
 const MEMBERS = 3;
 const READY_TIMEOUT_MS = 30_000;
