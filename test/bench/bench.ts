@@ -13,7 +13,7 @@ import { GrantPool } from "./writes/grant-pool.ts";
 const POOL_MIN = 10_000;
 
 export interface Sizes {
-  /** Rounds of each contestant that are not recorded, before those that are. */
+  /** Rounds that are not recorded. The others join only the last: they have no compiler to warm. */
   readonly warmUpRounds: number;
   readonly rounds: number;
   readonly warmUpMs: number;
@@ -127,6 +127,7 @@ export class Bench {
       const mine =
         round === rounds ? this.profiles.during(what, this.ours, turns.ours) : turns.ours();
       note("Cadastre", results.ours, await mine);
+      if (round < 0) continue;
       if (this.peer && turns.peer) note("etcd", results.peer, await turns.peer(this.peer));
       if (beside) note(beside.name, results.beside, await beside.run());
     }

@@ -30,7 +30,7 @@ export const SCENARIOS: readonly Scenario[] = [
 ];
 
 const FULL: Sizes = {
-  warmUpRounds: 1,
+  warmUpRounds: 2,
   rounds: 5,
   warmUpMs: 250,
   measureMs: 2_000,

@@ -25,7 +25,7 @@ import { type GrantPool, grantProblem, keyOf } from "./grant-pool.ts";
 
 const CONNECTIONS_MAX = 4;
 /** A round is prepared for this many times the rate of the round before. */
-const HEADROOM = 1.6;
+const HEADROOM = 2.5;
 
 export interface GrantShape {
   readonly inFlight: number;
