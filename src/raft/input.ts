@@ -37,14 +37,15 @@ export interface MessageInput {
 }
 
 /**
- * Append this command if this replica leads. Answered in the same Output: `proposed` with its
- * position, or `refused`. proposalId is the host's and means nothing here.
+ * Append these commands, in order, if this replica leads. Each is answered in the same Output:
+ * `proposed` with its position, or `refused`. Their ids count up from proposalId, which is the
+ * host's and means nothing here.
  */
 export interface ProposeInput {
   readonly kind: "propose";
   readonly nowMs: MonotonicMs;
   readonly proposalId: number;
-  readonly payload: Bytes;
+  readonly payloads: readonly Bytes[];
 }
 
 /**

@@ -194,14 +194,9 @@ function appendConfiguration(state: RaftState, leader: LeaderRole, next: Configu
     .filter((peer) => peer !== state.self)
     .map((peer) => leader.progress.find((each) => each.peer === peer) ?? new Progress(peer, index));
   state.outbox.transition({ kind: "configured", term, index, configuration: next });
+  const { timeMs } = leader.clock;
   const payload = configurationToBytes(next);
-  appendAsLeader(state, leader, {
-    index,
-    term,
-    kind: "configuration",
-    timeMs: leader.clock.timeMs,
-    payload,
-  });
+  appendAsLeader(state, leader, [{ index, term, kind: "configuration", timeMs, payload }]);
   // Whom the round under way still waited for may count no more.
   confirmRound(state, leader);
 }

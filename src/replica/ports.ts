@@ -119,6 +119,10 @@ export interface ForwardCall {
    * from its own replicas; `group` means nothing then.
    */
   readonly method?: string;
+  /** Overtakes the other commands that wait to be sent. */
+  readonly isUrgent?: boolean | undefined;
+  /** Whether the caller has cancelled, as far as this server knows. */
+  readonly isAbandoned?: (() => boolean) | undefined;
 }
 
 export type ForwardAnswer =

@@ -13,16 +13,15 @@ import { assert } from "../base/assert.ts";
 import type { GroupId, LogIndex, MonotonicMs, ReplicaId } from "../base/brands.ts";
 import type { Bytes } from "../base/bytes.ts";
 import { Prng } from "../base/prng.ts";
-import type { AppliedEntry, GroupMachine } from "../machine/group.ts";
+import type { GroupMachine } from "../machine/group.ts";
 import { RaftCore } from "../raft/core.ts";
 import type { Input } from "../raft/input.ts";
 import type { Message } from "../raft/messages.ts";
 import type { Outbound, Output, Persist, Transition } from "../raft/output.ts";
-import type { Entry, LogPosition, RaftConfig } from "../raft/types.ts";
+import type { Entry, LogPosition } from "../raft/types.ts";
 import { Applier } from "./apply/applier.ts";
-import type { ApplySlices } from "./apply/apply-slices.ts";
 import { Expiry } from "./apply/expiry.ts";
-import { GroupSnapshots, type SnapshotPorts } from "./snapshots/group-snapshots.ts";
+import { GroupSnapshots } from "./snapshots/group-snapshots.ts";
 import {
   type MembershipOutcome,
   Memberships,
@@ -30,40 +29,15 @@ import {
   type WantedChange,
 } from "./requests/memberships.ts";
 import { OutputQueue } from "./output-queue.ts";
-import type { Clock, ForwardFailure, LoadedReplica, Logger, LogStore, Timers } from "./ports.ts";
-import { Proposals } from "./requests/proposals.ts";
+import type { ForwardFailure } from "./ports.ts";
+import type { ReplicaOptions } from "./replica-options.ts";
+import { type Manner, Proposals, type ProposeOutcome } from "./requests/proposals.ts";
 import { ReadBatches, type ReadFailure } from "./requests/reads.ts";
 import type { FetchedSnapshot } from "./snapshots/snapshot-fetcher.ts";
 import { type TransferOutcome, Transfers } from "./requests/transfers.ts";
-import type { ProposeOutcome } from "./apply/waiters.ts";
 
-/** Inputs that may wait for a flush; beyond it messages are dropped and proposals refused. */
+/** Inputs that may wait for a flush; beyond it messages are dropped. */
 const INPUTS_MAX = 10_000;
-
-export interface ReplicaOptions<Request, Answer, Event> {
-  readonly loaded: LoadedReplica;
-  /** Group and self come from `loaded`. The seed is fresh for every start. */
-  readonly raft: Omit<RaftConfig, "group" | "self">;
-  readonly machine: GroupMachine<Request, Answer, Event>;
-  readonly store: LogStore;
-  readonly snapshots: SnapshotPorts;
-  readonly clock: Clock;
-  readonly timers: Timers;
-  /** Shared by the groups of a server. */
-  readonly slices: ApplySlices;
-  readonly logger: Logger;
-  readonly send: (to: ReplicaId, message: Message) => void;
-  readonly onApplied: (applied: AppliedEntry<Answer, Event>) => void;
-  /** The machine's state was replaced by a snapshot's: what was read of the former is past. */
-  readonly onReplaced: () => void;
-  /** The core's role or leader changed, or a leader became ready. */
-  readonly onTransition: (transition: Transition) => void;
-  /**
-   * It cannot go on: an entry or a snapshot that this version cannot read, or a damaged snapshot.
-   * One line, with what to do. The replica has stopped exactly there.
-   */
-  readonly onHalt: (reason: string) => void;
-}
 
 /** An index that a read may be served at, once it is applied; it is when this resolves. */
 export type ReadOutcome = "ready" | ReadFailure;
@@ -87,6 +61,7 @@ export class Replica<Request, Answer, Event> {
   #queue: Input[] = [];
   #isFlushing = false;
   #isFlushPlanned = false;
+  #isGathering = false;
   #isStopped = false;
   #isRestored: boolean;
 
@@ -124,7 +99,7 @@ export class Replica<Request, Answer, Event> {
       appliedPosition: () => this.#applier.position,
       post: (input) => this.#post({ ...input, nowMs: this.#now() }),
     });
-    this.#expiry = new Expiry(machine, this.core, (request, end) => this.propose(request, end));
+    this.#expiry = new Expiry(machine, this.core, (...expire) => this.propose(...expire));
     this.#isRestored = snapshot.index === 0;
     if (!this.#isRestored) void this.#restore(snapshot);
   }
@@ -140,6 +115,11 @@ export class Replica<Request, Answer, Event> {
 
   get pendingProposals(): number {
     return this.#proposals.size;
+  }
+
+  /** How long the oldest unanswered proposal has waited; 0 when there is none. */
+  get queueDelayMs(): number {
+    return this.core.role === "leader" ? this.#proposals.delayMs(this.#now(), this.core.term) : 0;
   }
 
   /** When the last query was sent that the leader answered by a quorum round or its lease. */
@@ -183,19 +163,20 @@ export class Replica<Request, Answer, Event> {
   }
 
   /** Appends a request if this replica leads; answers when it was applied, or at the deadline. */
-  propose(request: Request, deadlineMs: MonotonicMs): Promise<ProposeOutcome<Answer>> {
-    return this.proposeEncoded(this.machine.encodeRequest(request), deadlineMs);
+  propose(request: Request, endMs: MonotonicMs, manner?: Manner): Promise<ProposeOutcome<Answer>> {
+    return this.proposeEncoded(this.machine.encodeRequest(request), endMs, manner);
   }
 
-  proposeEncoded(payload: Bytes, deadlineMs: MonotonicMs): Promise<ProposeOutcome<Answer>> {
+  proposeEncoded(
+    payload: Bytes,
+    deadlineMs: MonotonicMs,
+    { isUrgent, isAbandoned }: Manner = {},
+  ): Promise<ProposeOutcome<Answer>> {
     return new Promise((settle) => {
       const reason = this.#refusal();
-      if (reason !== undefined) {
-        settle({ kind: "failed", outcome: "notApplied", reason });
-        return;
-      }
-      const proposalId = this.#proposals.begin({ deadlineMs, settle });
-      this.#post({ kind: "propose", nowMs: this.#now(), proposalId, payload });
+      if (reason !== undefined) return settle({ kind: "failed", outcome: "notApplied", reason });
+      this.#proposals.add({ payload, deadlineMs, isUrgent, isAbandoned, settle }, this.#now());
+      this.#planBatch();
     });
   }
 
@@ -304,6 +285,20 @@ export class Replica<Request, Answer, Event> {
     this.#planFlush();
   }
 
+  /**
+   * A proposal that comes alone is appended at once. While others are under way, new ones gather
+   * until the sockets were read, so that the calls of one turn share a batch.
+   */
+  #planBatch(): void {
+    if (this.#isGathering) return;
+    if (this.core.lastIndex === this.appliedIndex) return this.#planFlush();
+    this.#isGathering = true;
+    this.#options.timers.afterReading(() => {
+      this.#isGathering = false;
+      this.#flush();
+    });
+  }
+
   #planFlush(): void {
     if (this.#isFlushPlanned || this.#isFlushing || this.#isStopped) return;
     this.#isFlushPlanned = true;
@@ -324,6 +319,7 @@ export class Replica<Request, Answer, Event> {
         const nowMs = this.#now();
         this.#queue.push({ kind: "readIndex", nowMs, readId: this.#reads.take(nowMs) });
       }
+      if (this.#queue.length === 0) this.#takeProposals();
       const queue = this.#queue;
       if (queue.length === 0) break;
       this.#queue = [];
@@ -336,10 +332,21 @@ export class Replica<Request, Answer, Event> {
     this.#isFlushing = false;
   }
 
+  #takeProposals(): void {
+    if (this.#isGathering || !this.#proposals.hasQueued) return;
+    const { role, lastIndex } = this.core;
+    const nowMs = this.#now();
+    const unapplied = role === "leader" ? lastIndex - this.appliedIndex : undefined;
+    const payloads = this.#proposals.take(nowMs, unapplied);
+    if (payloads.length > 0) this.#queue.push({ kind: "propose", nowMs, proposalId: 0, payloads });
+  }
+
   #carryOut(input: Input, output: Output): void {
     if (input.kind === "changeMembership") this.#memberships.stepped(output, this.core);
-    else for (const proposed of output.proposed) this.#proposals.placed(proposed);
-    for (const refused of output.refused) this.#onRefused(refused);
+    if (input.kind === "propose") this.#proposals.stepped(output);
+    for (const { kind, id, reason } of output.refused) {
+      if (kind === "read") this.#reads.refused(id, reason);
+    }
     this.#outputs.push(output);
     for (const transition of output.transitions) this.#onTransition(transition);
     if (input.kind === "transfer") this.#transfers.stepped(output.transitions);
@@ -361,13 +368,6 @@ export class Replica<Request, Answer, Event> {
     const { lastTerm, lastIndex } = step;
     this.snapshots.reported(step);
     this.#post({ kind: "persisted", nowMs: this.#now(), lastTerm, lastIndex });
-  }
-
-  /** A change of members is answered with its step. */
-  #onRefused(refused: Output["refused"][number]): void {
-    const { kind, id, reason } = refused;
-    if (kind === "read") this.#reads.refused(id, reason);
-    else if (kind === "proposal") this.#proposals.refused(id, reason);
   }
 
   #onTransition(transition: Transition): void {

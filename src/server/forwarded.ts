@@ -7,7 +7,7 @@
 import type { GroupId, LogIndex, MonotonicMs } from "../base/brands.ts";
 import type { ForwardAnswer, ForwardCall } from "../replica/ports.ts";
 import type { GroupAccess, SubmitFailure } from "../replica/requests/group-access.ts";
-import type { Renewal } from "../machine/shard/commands.ts";
+import type { Renewal, ShardRequest } from "../machine/shard/commands.ts";
 import type { ClusterGroups, ShardAccess } from "./services/common/cluster-groups.ts";
 import type { ProxiedReads } from "./services/proxied-reads.ts";
 import type { RenewalBatcher } from "./services/leases/renewal-batcher.ts";
@@ -40,10 +40,15 @@ export function forwardedHandler(
     const { command } = request.value;
     const batcher = renewals.get(call.group);
     if (command.kind !== "renew" || batcher === undefined) {
-      return propose(groups, shard.access, call);
+      return propose(groups, shard.access, { ...call, isUrgent: keepsLease(request.value) });
     }
     return renew(shard.access, batcher, command.renewals, call.timeoutMs);
   };
+}
+
+/** Commands without which an owner stops serving. They never wait behind other work (law 36). */
+export function keepsLease({ command }: ShardRequest): boolean {
+  return command.kind === "renew" || command.kind === "accept";
 }
 
 async function renew(
@@ -69,7 +74,7 @@ async function propose<Request, Answer, Event>(
   if (!access.isLeader) return notLeader();
   const { machine } = access.replica;
   const deadlineMs = (groups.clock.nowMs() + call.timeoutMs) as MonotonicMs;
-  const outcome = await access.replica.proposeEncoded(call.command, deadlineMs);
+  const outcome = await access.replica.proposeEncoded(call.command, deadlineMs, call);
   if (outcome.kind === "failed") return outcome;
   return {
     kind: "applied",

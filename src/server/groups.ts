@@ -12,7 +12,7 @@ import { RootMachine } from "../machine/root/machine.ts";
 import { ShardMachine } from "../machine/shard/machine.ts";
 import type { Transition } from "../raft/output.ts";
 import type { RaftConfig } from "../raft/types.ts";
-import { GroupAccess } from "../replica/requests/group-access.ts";
+import { GroupAccess, type GroupAccessOptions } from "../replica/requests/group-access.ts";
 import { replicaOf, ReplicaHost, serverOf } from "../replica/host.ts";
 import type {
   Clock,
@@ -26,12 +26,14 @@ import type {
   Transport,
 } from "../replica/ports.ts";
 import type { SnapshotPorts } from "../replica/snapshots/group-snapshots.ts";
-import { Replica, type ReplicaOptions } from "../replica/replica.ts";
+import { Replica } from "../replica/replica.ts";
+import type { ReplicaOptions } from "../replica/replica-options.ts";
 import { ApplySlices } from "../replica/apply/apply-slices.ts";
 import { Turns } from "../replica/snapshots/turns.ts";
 import type { Abstention } from "../wire/api.ts";
 import type { ClusterServers } from "./cluster-servers.ts";
 import type { ServerConfig } from "./config/schema.ts";
+import { keepsLease } from "./forwarded.ts";
 import { OwnershipCounts } from "./placement/ownership-counts.ts";
 import { AddressLog } from "./watch/address-log.ts";
 import { Beats } from "./watch/beats.ts";
@@ -169,6 +171,7 @@ function startShard(shared: Shared, group: GroupId): ShardGroup {
   };
   const counts = new OwnershipCounts();
   const access = startReplica(shared, machine, {
+    isUrgent: keepsLease,
     onApplied: ({ revision, events, addressedNodeId }) => {
       history.add(revision, events);
       if (events.length > 0) counts.note(events);
@@ -200,7 +203,8 @@ function startShard(shared: Shared, group: GroupId): ShardGroup {
 function startReplica<Request, Answer, Event>(
   shared: Shared,
   machine: GroupMachine<Request, Answer, Event>,
-  changes: Pick<ReplicaOptions<Request, Answer, Event>, "onApplied" | "onReplaced">,
+  changes: Pick<ReplicaOptions<Request, Answer, Event>, "onApplied" | "onReplaced"> &
+    Pick<GroupAccessOptions<Request, Answer, Event>, "isUrgent">,
 ): GroupAccess<Request, Answer, Event> {
   const { config, loaded, transport, forwarder, clock, timers, logger } = shared;
   const { group } = machine;
@@ -226,20 +230,23 @@ function startReplica<Request, Answer, Event>(
     onTransition: (transition) => {
       if (isLeaderChange(transition)) {
         shared.leaderChanges.set(group, (shared.leaderChanges.get(group) ?? 0) + 1);
+        access.onLeaderChanged();
       }
       logTransition(logger, group, transition);
     },
     onHalt: shared.onHalt,
   });
-  return new GroupAccess({
+  const access: GroupAccess<Request, Answer, Event> = new GroupAccess({
     replica,
     self,
     serverOf: (id) => serverOf(id as never),
+    isUrgent: changes.isUrgent,
     others: () => shared.servers.others,
     forwarder,
     clock,
     timers,
   });
+  return access;
 }
 
 function raftConfig(

@@ -92,7 +92,7 @@ export class CheckedCore {
 
   propose(text: string): Output {
     const proposalId = this.#nextId++;
-    return this.step({ kind: "propose", proposalId, payload: utf8ToBytes(text) });
+    return this.step({ kind: "propose", proposalId, payloads: [utf8ToBytes(text)] });
   }
 
   read(readId: number): Output {

@@ -87,7 +87,7 @@ export class ScenarioRunner {
       case "propose": {
         const payload = utf8ToBytes(second);
         const proposalId = this.#nextProposalId++;
-        this.#step(this.#replica(first), { kind: "propose", proposalId, payload });
+        this.#step(this.#replica(first), { kind: "propose", proposalId, payloads: [payload] });
         return;
       }
       case "read": {

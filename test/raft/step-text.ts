@@ -16,7 +16,7 @@ export function inputToText(input: Input): string {
     case "message":
       return `${input.from}>. ${messageToText(input.message)}`;
     case "propose":
-      return `propose #${input.proposalId} (${input.payload.length} bytes)`;
+      return `propose #${input.proposalId} (${input.payloads.map((p) => p.length).join()} bytes)`;
     case "readIndex":
       return `read #${input.readId}`;
     case "persisted":

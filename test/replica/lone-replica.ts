@@ -15,7 +15,8 @@ import type { Entry } from "../../src/raft/types.ts";
 import { ApplySlices } from "../../src/replica/apply/apply-slices.ts";
 import { serverOf } from "../../src/replica/host.ts";
 import type { LoadedReplica, Timers } from "../../src/replica/ports.ts";
-import { Replica, type ReplicaOptions } from "../../src/replica/replica.ts";
+import { Replica } from "../../src/replica/replica.ts";
+import type { ReplicaOptions } from "../../src/replica/replica-options.ts";
 import { Turns } from "../../src/replica/snapshots/turns.ts";
 import { MemoryLogStore } from "../../src/testing/memory-log-store.ts";
 import {

@@ -94,16 +94,16 @@ test("at its deadline a proposal's outcome is unknown, and it may be applied aft
   expect(lone.machine.total).toBe(3);
 });
 
-test("a proposal that still waits to be appended at its deadline is unknown, too", async () => {
+test("a proposal that still waits to be appended at its deadline is dropped", async () => {
   const lone = new LoneReplica();
   await lone.lead();
   const outcome = watchOutcome(lone.replica.propose(add(3), lone.deadline(0)));
   // The tick comes before the flush.
   lone.replica.tick();
   await lone.flush();
-  expect(outcome.value).toMatchObject({ outcome: "unknown", reason: "deadlineExceeded" });
+  expect(outcome.value).toMatchObject({ outcome: "notApplied", reason: "deadlineExceeded" });
   await lone.acknowledge();
-  expect(lone.machine.total).toBe(3);
+  expect(lone.machine.total).toBe(0);
 });
 
 test("a proposal is lost for certain only when another entry was applied in its place", async () => {
@@ -347,8 +347,7 @@ test("more proposals than fit are refused as overloaded, and none is left withou
   const outcomes = Array.from({ length: 10_050 }, () =>
     watchOutcome(lone.replica.propose(add(1), lone.deadline(1_000))),
   );
-  await lone.acknowledge();
-  await lone.acknowledge();
+  for (let window = 0; window < 10; window++) await lone.acknowledge();
   const applied = outcomes.filter(({ value }) => value?.kind === "applied").length;
   const refused = outcomes.filter(
     ({ value }) =>

@@ -161,12 +161,12 @@ class RaftSimulation {
   }
 
   #propose(replica: SimReplica): void {
-    const bytes = this.#prng.chance(0.02) ? 500 : this.#prng.nextInteger(0, 40);
-    this.#network.give(replica, {
-      kind: "propose",
-      proposalId: this.#nextProposalId++,
-      payload: new Uint8Array(bytes),
+    const count = this.#isHealed || this.#prng.chance(0.7) ? 1 : this.#prng.nextInteger(2, 4);
+    const payloads = Array.from({ length: count }, () => {
+      return new Uint8Array(this.#prng.chance(0.02) ? 500 : this.#prng.nextInteger(0, 40));
     });
+    this.#network.give(replica, { kind: "propose", proposalId: this.#nextProposalId, payloads });
+    this.#nextProposalId += count;
   }
 
   #scheduleReads(): void {

@@ -56,7 +56,7 @@ export class CoreHost {
   }
 
   propose(text: string): void {
-    this.#step({ kind: "propose", nowMs: NOW, proposalId: 1, payload: utf8ToBytes(text) });
+    this.#step({ kind: "propose", nowMs: NOW, proposalId: 1, payloads: [utf8ToBytes(text)] });
   }
 
   #persisted({ lastTerm, lastIndex }: Persist): void {

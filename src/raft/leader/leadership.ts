@@ -7,11 +7,12 @@
  */
 
 import { assert } from "../../base/assert.ts";
-import type { LogIndex } from "../../base/brands.ts";
+import type { LogIndex, ReplicaId } from "../../base/brands.ts";
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { isMember, membersOf } from "../configuration.ts";
 import { broadcastHeartbeats } from "./heartbeat.ts";
 import type { ProposeInput } from "../input.ts";
+import type { Refused } from "../output.ts";
 import { LogTimeClock } from "./log-time.ts";
 import { Progress } from "./progress.ts";
 import { isQuorum } from "../quorum.ts";
@@ -21,7 +22,7 @@ import { appendAsLeader } from "./replication.ts";
 import { stepDown } from "../role.ts";
 import { type CandidateRole, type LeaderRole, leaderOf, type RaftState } from "../state.ts";
 import { tickTransfer } from "./transfer.ts";
-import { ENTRY_OVERHEAD_BYTES } from "../types.ts";
+import { type Entry, ENTRY_OVERHEAD_BYTES } from "../types.ts";
 
 /**
  * Shortest election timeouts that one persist step may take before the leader resigns: long enough
@@ -54,49 +55,52 @@ export function becomeLeader(state: RaftState, { isTransfer }: CandidateRole): v
   };
   state.role = leader;
   state.outbox.transition({ kind: "becameLeader", term: state.term });
-  appendAsLeader(state, leader, {
-    index: nextIndex,
-    term: state.term,
-    kind: isTransfer ? "succession" : "noop",
-    timeMs: clock.timeMs,
-    payload: EMPTY_BYTES,
-  });
+  const kind = isTransfer ? "succession" : "noop";
+  appendAsLeader(state, leader, [
+    { index: nextIndex, term: state.term, kind, timeMs: clock.timeMs, payload: EMPTY_BYTES },
+  ]);
 }
 
 /**
- * Appends a command, unless this replica doesn't lead, is moving its office or about to leave, or
- * too much is uncommitted already.
+ * Appends commands with one write and one message per follower. Rejects all of them if this replica
+ * does not lead or is giving up its leadership, and those for which too much is uncommitted.
  */
-export function propose(state: RaftState, input: ProposeInput): void {
-  const { role, outbox } = state;
-  const { proposalId: id, payload } = input;
+export function propose(state: RaftState, { proposalId, payloads }: ProposeInput): void {
+  const { role, outbox, log, term, config } = state;
+  const refuseFrom = (first: number, reason: Refused["reason"], leaderId?: ReplicaId): void => {
+    for (let at = first; at < payloads.length; at++) {
+      outbox.refused({ kind: "proposal", id: proposalId + at, reason, leaderId });
+    }
+  };
   if (role.kind !== "leader") {
-    outbox.refused({ kind: "proposal", id, reason: "notLeader", leaderId: leaderOf(state) });
+    refuseFrom(0, "notLeader", leaderOf(state));
     return;
   }
   if (role.transfer !== undefined) {
     const leaderId = role.transfer.target;
-    outbox.refused({ kind: "proposal", id, reason: "leaderChanged", leaderId });
+    refuseFrom(0, "leaderChanged", leaderId);
     return;
   }
   // What follows the entry that drops us would not be committed by us, and would leave nobody with
   // the whole log to hand our office to.
   if (!isMember(state.configurations.current.configuration, state.self)) {
-    outbox.refused({ kind: "proposal", id, reason: "leaderChanged", leaderId: undefined });
+    refuseFrom(0, "leaderChanged");
     return;
   }
-  const bytes = role.uncommittedBytes + payload.length + ENTRY_OVERHEAD_BYTES;
-  const isTooMuch = role.uncommittedBytes > 0 && bytes > state.config.uncommittedBytesMax;
-  const entries = state.log.lastIndex - state.commitIndex;
-  if (isTooMuch || entries >= state.config.uncommittedEntriesMax) {
-    outbox.refused({ kind: "proposal", id, reason: "overloaded", leaderId: state.self });
-    return;
+  const { timeMs } = role.clock;
+  const entries: Entry[] = [];
+  let bytes = role.uncommittedBytes;
+  for (const payload of payloads) {
+    const index = (log.lastIndex + entries.length + 1) as LogIndex;
+    const isFirst = bytes === 0;
+    bytes += payload.length + ENTRY_OVERHEAD_BYTES;
+    if (!isFirst && bytes > config.uncommittedBytesMax) break;
+    if (index - state.commitIndex > config.uncommittedEntriesMax) break;
+    outbox.proposed({ proposalId: proposalId + entries.length, index, term });
+    entries.push({ index, term, kind: "command", timeMs, payload });
   }
-  const index = (state.log.lastIndex + 1) as LogIndex;
-  const { term } = state;
-  outbox.proposed({ proposalId: id, index, term });
-  const entry = { index, term, kind: "command", timeMs: role.clock.timeMs, payload } as const;
-  appendAsLeader(state, role, entry);
+  refuseFrom(entries.length, "overloaded", state.self);
+  if (entries.length > 0) appendAsLeader(state, role, entries);
 }
 
 export function tickLeader(state: RaftState, leader: LeaderRole): void {

@@ -21,9 +21,13 @@ import { type LeaderRole, progressOf, type RaftState } from "../state.ts";
 import { type Entry, entryBytes } from "../types.ts";
 
 /** Appends to our own log, for the disk and for everyone. */
-export function appendAsLeader(state: RaftState, leader: LeaderRole, entry: Entry): void {
-  appendToLog(state, [entry]);
-  leader.uncommittedBytes += entryBytes(entry);
+export function appendAsLeader(
+  state: RaftState,
+  leader: LeaderRole,
+  entries: readonly Entry[],
+): void {
+  appendToLog(state, entries);
+  for (const entry of entries) leader.uncommittedBytes += entryBytes(entry);
   let shared: AppendEntries | undefined;
   for (const progress of leader.progress) shared = sendAppends(state, progress, shared);
 }

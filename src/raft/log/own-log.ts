@@ -8,7 +8,7 @@ import type { LogIndex } from "../../base/brands.ts";
 import type { RaftState } from "../state.ts";
 import type { Entry, SnapshotPoint } from "../types.ts";
 
-/** Adds entries at the end: a leader's one, or what a leader has sent. */
+/** Adds entries at the end: a leader's own, or what a leader has sent. */
 export function appendToLog(state: RaftState, entries: readonly Entry[]): void {
   state.log.append(entries);
   state.outbox.append(entries);

@@ -4,6 +4,7 @@
  */
 
 import type { LogTimeMs, MonotonicMs } from "../../base/brands.ts";
+import type { Manner } from "../requests/proposals.ts";
 
 /** How long one Expire may be under way before another is proposed. */
 const EXPIRE_TIMEOUT_MS = 2_000;
@@ -18,7 +19,11 @@ interface LeaderClock {
   readonly leaderTimeMs: LogTimeMs | undefined;
 }
 
-type Propose<Request> = (request: Request, deadlineMs: MonotonicMs) => Promise<unknown>;
+type Propose<Request> = (
+  request: Request,
+  deadlineMs: MonotonicMs,
+  manner: Manner,
+) => Promise<unknown>;
 
 export class Expiry<Request> {
   readonly #machine: DueMachine<Request>;
@@ -44,6 +49,6 @@ export class Expiry<Request> {
     };
     const deadlineMs = (nowMs + EXPIRE_TIMEOUT_MS) as MonotonicMs;
     // A failed attempt needs no care: the next tick sees what is still due.
-    this.#propose(request, deadlineMs).then(done, done);
+    this.#propose(request, deadlineMs, { isUrgent: true }).then(done, done);
   }
 }

@@ -25,6 +25,8 @@ import type {
   Forwarder,
   Timers,
 } from "../ports.ts";
+import { Forwards } from "./forwards.ts";
+import type { Manner, Proposal } from "./proposals.ts";
 import { Relays } from "./relays.ts";
 import type { Replica } from "../replica.ts";
 
@@ -70,10 +72,14 @@ export interface GroupAccessOptions<Request, Answer, Event> {
   readonly serverOf: (replicaId: number) => ServerId;
   /** All other servers of the cluster, as far as they are known. */
   readonly others: () => readonly ServerId[];
+  /** Requests that never wait behind others, unless the caller says otherwise. Default: none. */
+  readonly isUrgent?: ((request: Request) => boolean) | undefined;
   readonly forwarder: Forwarder;
   readonly clock: Clock;
   readonly timers: Timers;
 }
+
+type Command = Omit<Proposal<never>, "settle">;
 
 export class GroupAccess<Request, Answer, Event> {
   readonly group: GroupId;
@@ -85,10 +91,12 @@ export class GroupAccess<Request, Answer, Event> {
   };
   readonly #options: GroupAccessOptions<Request, Answer, Event>;
   readonly #relays: Relays;
+  readonly #forwards: Forwards;
 
   constructor(options: GroupAccessOptions<Request, Answer, Event>) {
     this.#options = options;
     this.#relays = new Relays(options.others);
+    this.#forwards = new Forwards(options);
     this.replica = options.replica;
     this.group = options.replica.group;
   }
@@ -110,11 +118,33 @@ export class GroupAccess<Request, Answer, Event> {
     return this.#relays.isDue(nowMs);
   }
 
+  /**
+   * How long the oldest unanswered command of this server has waited, whether it was proposed here
+   * or forwarded; 0 when there is none. Admission control rejects new work by it.
+   */
+  get queueDelayMs(): number {
+    return Math.max(this.replica.queueDelayMs, this.#forwards.delayMs(this.#options.clock.nowMs()));
+  }
+
+  /** The replica has learnt of a new leader, which may be itself. */
+  onLeaderChanged(): void {
+    const leader = this.leaderServerId;
+    if (leader !== undefined) this.#forwards.onLeader(leader);
+  }
+
   /** Has the group's leader append a request; resolves when it was applied there. */
-  async submit(request: Request, timeoutMs: number): Promise<SubmitOutcome<Answer>> {
-    const outcome = await this.#submit(request, timeoutMs);
-    this.counts.proposals[outcome.kind === "applied" ? "applied" : outcome.outcome]++;
-    return outcome;
+  async submit(
+    request: Request,
+    timeoutMs: number,
+    manner?: Manner,
+  ): Promise<SubmitOutcome<Answer>> {
+    const command = this.#prepare(request, timeoutMs, manner);
+    for (;;) {
+      const outcome = await this.#attempt(command);
+      const isFinal =
+        outcome.kind === "applied" || outcome.outcome === "unknown" || !isPassing(outcome.reason);
+      if (isFinal || !(await this.#pause(command.deadlineMs))) return this.#count(outcome);
+    }
   }
 
   /**
@@ -122,10 +152,7 @@ export class GroupAccess<Request, Answer, Event> {
    * itself. Who leads is judged before the call returns its promise.
    */
   async submitOnce(request: Request, timeoutMs: number): Promise<SubmitOutcome<Answer>> {
-    const command = this.replica.machine.encodeRequest(request);
-    const outcome = await this.#attempt(command, this.#deadline(timeoutMs));
-    this.counts.proposals[outcome.kind === "applied" ? "applied" : outcome.outcome]++;
-    return outcome;
+    return this.#count(await this.#attempt(this.#prepare(request, timeoutMs)));
   }
 
   /** Hands on what the server that it comes from could not bring to the leader, once. */
@@ -135,16 +162,6 @@ export class GroupAccess<Request, Answer, Event> {
       return Promise.resolve({ kind: "failed", outcome: "notApplied", reason: "notLeader" });
     }
     return this.#options.forwarder.forward(leader, { ...call, mayRelay: false });
-  }
-
-  async #submit(request: Request, timeoutMs: number): Promise<SubmitOutcome<Answer>> {
-    const command = this.replica.machine.encodeRequest(request);
-    const deadlineMs = this.#deadline(timeoutMs);
-    for (;;) {
-      const outcome = await this.#attempt(command, deadlineMs);
-      if (outcome.kind === "applied" || outcome.outcome === "unknown") return outcome;
-      if (!isPassing(outcome.reason) || !(await this.#pause(deadlineMs))) return outcome;
-    }
   }
 
   /** Resolves when this replica may answer at the level that is asked for. */
@@ -184,23 +201,40 @@ export class GroupAccess<Request, Answer, Event> {
     return this.#options.clock.nowMs() - (this.replica.currentAtMs ?? -Infinity) <= boundMs;
   }
 
-  async #attempt(command: Uint8Array, deadlineMs: MonotonicMs): Promise<SubmitOutcome<Answer>> {
-    const { self, clock } = this.#options;
+  #prepare(request: Request, timeoutMs: number, manner?: Manner): Command {
+    return {
+      payload: this.replica.machine.encodeRequest(request),
+      deadlineMs: this.#deadline(timeoutMs),
+      isUrgent: manner?.isUrgent ?? this.#options.isUrgent?.(request),
+      isAbandoned: manner?.isAbandoned,
+    };
+  }
+
+  #count(outcome: SubmitOutcome<Answer>): SubmitOutcome<Answer> {
+    this.counts.proposals[outcome.kind === "applied" ? "applied" : outcome.outcome]++;
+    return outcome.kind === "applied" ? { kind: "applied", answer: outcome.answer } : outcome;
+  }
+
+  #attempt(command: Command): Promise<SubmitOutcome<Answer>> {
+    if (!this.isLeader) return this.#attemptElsewhere(command);
+    this.#relays.onLeaderReached();
+    return this.replica.proposeEncoded(command.payload, command.deadlineMs, command);
+  }
+
+  async #attemptElsewhere(command: Command): Promise<SubmitOutcome<Answer>> {
+    const { payload, deadlineMs, isUrgent, isAbandoned } = command;
+    const { clock } = this.#options;
     const leader = this.leaderServerId;
-    if (leader === self) {
-      this.#relays.onLeaderReached();
-      const outcome = await this.replica.proposeEncoded(command, deadlineMs);
-      return outcome.kind === "applied" ? { kind: "applied", answer: outcome.answer } : outcome;
-    }
     const nowMs = clock.nowMs();
     if (leader === undefined) this.#relays.onLeaderMissed(undefined, nowMs);
     const to = this.#relays.choose(leader, nowMs) ?? leader;
     if (to === undefined) return { kind: "failed", outcome: "notApplied", reason: "noLeader" };
     const timeoutMs = deadlineMs - nowMs;
-    if (timeoutMs <= 0) {
+    if (timeoutMs <= 0 || isAbandoned?.() === true) {
       return { kind: "failed", outcome: "notApplied", reason: "deadlineExceeded" };
     }
-    return this.#decode(await this.#forward(to, { group: this.group, command, timeoutMs }, leader));
+    const call = { group: this.group, command: payload, timeoutMs, isUrgent, isAbandoned };
+    return this.#decode(await this.#forward(to, call, leader));
   }
 
   async #forward(
@@ -208,14 +242,14 @@ export class GroupAccess<Request, Answer, Event> {
     call: ForwardCall,
     leader: ServerId | undefined,
   ): Promise<ForwardAnswer> {
-    const { forwarder, clock } = this.#options;
+    const { clock } = this.#options;
     if (to !== leader) {
-      const answer = await forwarder.forward(to, { ...call, mayRelay: true });
+      const answer = await this.#forwards.send(to, { ...call, mayRelay: true }, leader);
       const wasAnswered = answer.kind === "applied" || answer.reason === "overloaded";
       this.#relays.onRelayed(to, wasAnswered, clock.nowMs());
       return answer;
     }
-    const answer = await forwarder.forward(to, call);
+    const answer = await this.#forwards.send(to, call, leader);
     // Of one that is the leader no more it says nothing.
     if (this.leaderServerId !== leader) return answer;
     const contact = contactBy(answer);

@@ -162,7 +162,7 @@ class Turn {
         host.fetching = undefined;
         return;
       case "propose":
-        this.#step({ kind: "propose", proposalId: 0, payload: Uint8Array.of(core.self) });
+        this.#step({ kind: "propose", proposalId: 0, payloads: [Uint8Array.of(core.self)] });
         return;
       case "read":
         if (core.leaderId !== undefined)
