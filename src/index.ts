@@ -21,3 +21,5 @@ export { RouteError } from "./client/routing/route-error.ts";
 export type { FenceToken } from "./fence/guard/admission.ts";
 export { NodeDataError } from "./fence/epochs/node-data-error.ts";
 export type { KeyspaceRecord, Refusal } from "./wire/api.ts";
+export { TlsError } from "./tls/read-text.ts";
+export type { TlsOptions } from "./tls/tls-files.ts";

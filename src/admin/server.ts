@@ -1,8 +1,9 @@
 // The HTTP surface of a server: liveness, readiness, metrics and status, all about this process
 // alone and answered from memory. Errors are JSON, with the reasons and statuses of wire/errors.
+import type { IncomingMessage, RequestListener, Server } from "node:http";
 import fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest } from "fastify";
 import { collectDefaultMetrics, Registry } from "prom-client";
-import { InvariantError } from "../base/assert.ts";
+import { assert, InvariantError } from "../base/assert.ts";
 import { reasonRow, type Reason } from "../wire/errors.ts";
 import { livenessChecks, readinessChecks, type HealthCheck } from "./checks.ts";
 import { listenErrorOf } from "./listen-error.ts";
@@ -14,9 +15,29 @@ export interface AdminServerOptions {
   /** Port 0 takes a free one. */
   readonly listen: { readonly host: string; readonly port: number };
   readonly port: AdminPort;
+  /** Absent: plain HTTP, open to everybody. */
+  readonly guard?: HttpGuard | undefined;
   /** Told of what failed inside a request, for the log; the answer says nothing of it. */
   readonly onError: (error: unknown) => void;
 }
+
+/** TLS and permissions for the port. */
+export interface HttpGuard {
+  readonly createServer: (handler: RequestListener) => Server;
+  /** Why the request is denied; undefined if it is allowed. */
+  denialOf(request: IncomingMessage, route: string, role: RouteRole): Promise<string | undefined>;
+  metricsText(): string;
+}
+
+export type RouteRole = "anyone" | "reader";
+
+/** Every route and who may use it. Probes need no credential: a kubelet has none. */
+export const ROUTE_ROLES: Readonly<Record<string, RouteRole>> = {
+  "/livez": "anyone",
+  "/readyz": "anyone",
+  "/metrics": "reader",
+  "/v1/status": "reader",
+};
 
 /** What a process says of itself, each from memory. */
 export interface Surface {
@@ -59,7 +80,9 @@ export async function serveSurface(
   surface: Surface,
   options: SurfaceOptions,
 ): Promise<AdminServer> {
+  const { guard } = options;
   const app = fastify({
+    ...(guard === undefined ? {} : { serverFactory: guard.createServer }),
     bodyLimit: BODY_BYTES_MAX,
     forceCloseConnections: true,
     requestTimeout: REQUEST_TIMEOUT_MS,
@@ -68,8 +91,9 @@ export async function serveSurface(
       void sendError(reply, "INVALID", error.message);
     },
   });
+  addRoleCheck(app, guard);
   addHealthRoutes(app, surface);
-  addMetricsRoute(app, surface);
+  addMetricsRoute(app, surface, guard);
   app.get("/v1/status", () => surface.statusJson());
   addErrorHandlers(app, options.onError);
   const { host, port } = options.listen;
@@ -86,6 +110,19 @@ export async function serveSurface(
 
 function hostPort(host: string, port: number): string {
   return host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
+}
+
+function addRoleCheck(app: FastifyInstance, guard: HttpGuard | undefined): void {
+  app.addHook("onRoute", ({ url }) => {
+    assert(Object.hasOwn(ROUTE_ROLES, url), `the route ${url} has a role`);
+  });
+  if (guard === undefined) return;
+  app.server.requestTimeout = REQUEST_TIMEOUT_MS;
+  app.addHook("onRequest", async (request, reply) => {
+    const route = request.routeOptions.url ?? "(unknown)";
+    const denial = await guard.denialOf(request.raw, route, ROUTE_ROLES[route] ?? "reader");
+    return denial === undefined ? undefined : sendError(reply, "DENIED", denial);
+  });
 }
 
 // ---- Health.
@@ -131,12 +168,16 @@ function checkLine({ name, problem }: HealthCheck, excluded: readonly string[]):
 
 // ---- Metrics.
 
-function addMetricsRoute(app: FastifyInstance, surface: Surface): void {
+function addMetricsRoute(
+  app: FastifyInstance,
+  surface: Surface,
+  guard: HttpGuard | undefined,
+): void {
   // A set of its own: several servers may live in one process.
   const series = new Registry();
   collectDefaultMetrics({ register: series });
   app.get("/metrics", async (_request, reply) => {
-    const text = `${await series.metrics()}\n${surface.metricsText()}`;
+    const text = `${await series.metrics()}\n${surface.metricsText()}${guard?.metricsText() ?? ""}`;
     return reply.type(series.contentType).send(text);
   });
 }

@@ -8,6 +8,7 @@ import { connect as connectClient, processTimers } from "../client/grpc/process-
 import { startRenewalThread } from "../fence/grpc/renewal-thread.ts";
 import { openNodeData } from "../fence/stores/node-data.ts";
 import { OwnerClock } from "../fence/process/owner-clock.ts";
+import { tlsFilesOf, type TlsOptions } from "../tls/tls-files.ts";
 import { Cadastre } from "./cadastre.ts";
 import { isAddress } from "./claim.ts";
 import { checkLimits } from "./errors.ts";
@@ -19,6 +20,8 @@ const IDLE_CONNECTION_MS = 4_000;
 export interface ConnectOptions {
   /** How long one call to the cluster may take, with its retries. Default: 10,000 ms. */
   readonly timeoutMs?: number | undefined;
+  /** Connects with TLS, and identifies this process by certificate or token. */
+  readonly tls?: TlsOptions | undefined;
 }
 
 /**
@@ -29,7 +32,7 @@ export interface ConnectOptions {
  */
 export function connect(
   endpoints: string | readonly string[],
-  { timeoutMs = 10_000 }: ConnectOptions = {},
+  { timeoutMs = 10_000, tls }: ConnectOptions = {},
 ): Cadastre {
   const servers = [endpoints]
     .flat()
@@ -42,12 +45,13 @@ export function connect(
   }
   checkLimits({ timeoutMs });
   return new Cadastre({
-    client: connectClient(servers, { defaultDeadlineMs: timeoutMs }),
+    client: connectClient(servers, { defaultDeadlineMs: timeoutMs, tls }),
     clock: new OwnerClock(),
     timers: processTimers,
     agent: new Agent({ keepAlive: true, timeout: IDLE_CONNECTION_MS }),
+    tls: tls && tlsFilesOf(tls),
     openNodeData,
-    startRenewalThread: () => startRenewalThread(servers),
+    startRenewalThread: () => startRenewalThread(servers, { tls }),
     onSignals,
     onHttpListener: () => {},
   });

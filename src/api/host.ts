@@ -8,6 +8,7 @@ import type { Client } from "../client/client.ts";
 import type { Clock, Timers } from "../client/ports.ts";
 import type { RenewalThread } from "../fence/grpc/renewal-thread.ts";
 import type { NodeData } from "../fence/stores/node-data.ts";
+import type { TlsFiles } from "../tls/tls-files.ts";
 
 export interface Host {
   readonly client: Client;
@@ -16,6 +17,8 @@ export interface Host {
   readonly timers: Timers;
   /** Opens the connections of `routes.fetch`. */
   readonly agent: Agent;
+  /** The files of `connect`'s option `tls`. */
+  readonly tls?: TlsFiles | undefined;
   /** Throws a NodeDataError. */
   openNodeData(dataDir: string): Promise<NodeData>;
   /** Returns undefined where there are no threads. */

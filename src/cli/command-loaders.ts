@@ -24,6 +24,7 @@ const LOADERS: Readonly<Record<string, () => Promise<CommandModule>>> = {
   demo: async () => (await import("./commands/demo.ts")).demoCommand(world),
   explain: async () => (await import("./commands/explain.ts")).explainCommand(world),
   import: async () => (await import("./commands/import.ts")).importCommand(world),
+  certs: async () => (await import("./commands/certs.ts")).certsCommand,
   completion: async () => (await import("./commands/completion.ts")).completionCommand,
   version: async () => (await import("./commands/version.ts")).versionCommand(world),
 };

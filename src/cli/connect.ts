@@ -4,6 +4,7 @@
 import { randomUUID } from "node:crypto";
 import { startTimer } from "../base/long-timer.ts";
 import type { CliContext } from "./context.ts";
+import { checkCredentials, tlsOptionsOf } from "./credentials.ts";
 import { readInput } from "./import/read-input.ts";
 import { findEndpoints } from "./local-cluster.ts";
 import { StopSignals, signalExitCode } from "./stop-signals.ts";
@@ -22,6 +23,8 @@ export const PROCESS_WORLD: VerbWorld = {
 
 async function connect(context: CliContext): Promise<Connection> {
   const given = findEndpoints(context);
+  const tls = tlsOptionsOf(context);
+  if (tls !== undefined) await checkCredentials(tls);
   const {
     connect: connectTo,
     grpcChannel,
@@ -31,8 +34,9 @@ async function connect(context: CliContext): Promise<Connection> {
   const client = connectTo(endpoints, {
     clientId: `cli-${randomUUID()}`,
     defaultDeadlineMs: context.options.timeoutMs,
+    tls,
   });
-  return { client, endpoints, channels: grpcChannel };
+  return { client, endpoints, tls, channels: (address) => grpcChannel(address, { tls }) };
 }
 
 function catchInterrupt(): Interrupt {

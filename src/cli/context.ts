@@ -9,8 +9,16 @@ export interface CommandModule {
   register(program: Command, context: CliContext): void;
 }
 
+/** Of the flags alone. Use credentials.ts, which also reads the environment. */
+export interface CredentialFlags {
+  readonly tlsCa?: string | undefined;
+  readonly tlsCert?: string | undefined;
+  readonly tlsKey?: string | undefined;
+  readonly tokenFile?: string | undefined;
+}
+
 /** The options that every verb has. */
-export interface GlobalOptions {
+export interface GlobalOptions extends CredentialFlags {
   readonly output: "table" | "json";
   /** Of --endpoints alone, split at commas. Use local-cluster.ts to find the servers. */
   readonly endpoints: readonly string[] | undefined;

@@ -53,6 +53,8 @@ export function failureOf(error: unknown): Failure {
     const { exit, reason, message, remedy } = error;
     return { exit, reason, message, remedy, outcome: undefined };
   }
+  if (error instanceof Error && error.name === "TlsError")
+    return failureOf(usageError(error.message));
   return refusalOf(error) ?? bugOf(error);
 }
 

@@ -27,7 +27,16 @@ export const HELP_STYLE: HelpConfiguration = {
 };
 
 /** The global options that take a value. A test compares this with the program. */
-export const GLOBAL_VALUE_FLAGS: readonly string[] = ["-o", "--output", "--endpoints", "--timeout"];
+export const GLOBAL_VALUE_FLAGS: readonly string[] = [
+  "-o",
+  "--output",
+  "--endpoints",
+  "--timeout",
+  "--tls-ca",
+  "--tls-cert",
+  "--tls-key",
+  "--token-file",
+];
 
 /** The words of a command line without options and the values of global options. */
 export function commandWords(argv: readonly string[]): readonly string[] {

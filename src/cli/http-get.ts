@@ -1,6 +1,6 @@
 // One small HTTP request to a server of this machine or cluster, with a deadline. No pool, no
 // redirects: for health, status and the launcher's control endpoint.
-import { request } from "node:http";
+import { readFile } from "node:fs/promises";
 import { TIMER_MS_MAX } from "../base/long-timer.ts";
 
 export interface HttpAnswer {
@@ -11,21 +11,26 @@ export interface HttpAnswer {
 const BODY_LENGTH_MAX = 4 * 1024 * 1024;
 
 /** Rejects when nothing answered in time. */
-export function httpCall(args: {
+export async function httpCall(args: {
   /** "host:port" */
   readonly address: string;
+  /** With it, the request uses HTTPS. */
+  readonly caFile?: string | undefined;
   readonly path: string;
   readonly timeoutMs: number;
   readonly method?: "GET" | "POST";
   readonly headers?: Readonly<Record<string, string>>;
 }): Promise<HttpAnswer> {
+  const ca = args.caFile === undefined ? undefined : await readFile(args.caFile);
+  const { request } = await (ca === undefined ? import("node:http") : import("node:https"));
   return new Promise((resolve, reject) => {
     const call = request(
-      `http://${args.address}${args.path}`,
+      `${ca === undefined ? "http" : "https"}://${args.address}${args.path}`,
       {
         method: args.method ?? "GET",
         headers: { ...args.headers },
         agent: false,
+        ca,
         signal: AbortSignal.timeout(Math.min(args.timeoutMs, TIMER_MS_MAX)),
       },
       (answer) => {

@@ -10,6 +10,7 @@ import {
   type Answer,
   type CliContext,
   type CommandModule,
+  type CredentialFlags,
   type GlobalOptions,
   type TextSink,
 } from "./context.ts";
@@ -89,6 +90,10 @@ export function createProgram(context: CliContext, world: CliWorld): Command {
         .argParser(parseDurationMs)
         .default(parseDurationMs(DEFAULT_TIMEOUT), DEFAULT_TIMEOUT),
     )
+    .option("--tls-ca <file>", "use TLS and trust this CA (default: CADASTRE_TLS_CA)")
+    .option("--tls-cert <file>", "certificate to identify with (default: CADASTRE_TLS_CERT)")
+    .option("--tls-key <file>", "the certificate's key (default: CADASTRE_TLS_KEY)")
+    .option("--token-file <file>", "bearer token to identify with (default: CADASTRE_TOKEN_FILE)")
     .option(
       "--no-color",
       "disable color (also disabled by NO_COLOR, or when not writing to a terminal)",
@@ -112,7 +117,7 @@ function verbName(verb: Command): string {
   return parent?.parent ? `${verbName(parent)} ${verb.name()}` : verb.name();
 }
 
-interface RawOptions {
+interface RawOptions extends CredentialFlags {
   readonly output?: "table" | "json";
   readonly endpoints?: readonly string[];
   readonly timeout?: number;
@@ -156,6 +161,10 @@ class Run implements CliContext {
     this.#options = {
       output: raw.output ?? "table",
       endpoints: raw.endpoints,
+      tlsCa: raw.tlsCa,
+      tlsCert: raw.tlsCert,
+      tlsKey: raw.tlsKey,
+      tokenFile: raw.tokenFile,
       timeoutMs: raw.timeout ?? parseDurationMs(DEFAULT_TIMEOUT),
       color: colorOf(this.#world, raw.color !== false),
     };

@@ -4,6 +4,7 @@
 import type { ChannelFactory } from "../client/channel.ts";
 import type { CallOptions } from "../client/call.ts";
 import type { Client } from "../client/client.ts";
+import type { TlsOptions } from "../tls/tls-files.ts";
 import type { CliContext } from "./context.ts";
 
 /** The directory, as one run of the CLI reaches it. */
@@ -11,6 +12,8 @@ export interface Connection {
   readonly client: Client;
   /** Where to begin; the client learns of other servers by itself. */
   readonly endpoints: readonly string[];
+  /** For other clients of the same cluster. */
+  readonly tls?: TlsOptions | undefined;
   /** For what must ask one certain server. */
   readonly channels: ChannelFactory;
 }

@@ -17,6 +17,7 @@ import type { PeerClient } from "../wire/generated/cadastre/peer/v1/Peer.ts";
 import { ENTRY_PAYLOAD_BYTES_MAX } from "../wire/peer/packed-entries.ts";
 import { forwardToProto, protoToForwardAnswer } from "../wire/peer/peer-forward.ts";
 import { localIds } from "./connect/handshake.ts";
+import { peerCredentials } from "./connect/peer-identity.ts";
 import type { NetworkContext } from "./stream/peer-link.ts";
 import { openPeerChannel, type PeerChannel } from "./peer-channel.ts";
 import { channelOptions } from "./tuning.ts";
@@ -78,7 +79,8 @@ export class GrpcForwarder implements Forwarder {
     if (existing !== undefined) return existing;
     const address = this.#addressOf(peer);
     if (address === undefined) return undefined;
-    const opened = openPeerChannel(address, channelOptions(this.#context.tuning));
+    const credentials = peerCredentials(this.#context.trust, peer, address);
+    const opened = openPeerChannel(address, channelOptions(this.#context.tuning), credentials);
     const channel: ForwardChannel = { ...opened, address, connectingSinceMs: undefined };
     this.#channels.set(peer, channel);
     return channel;

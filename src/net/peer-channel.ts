@@ -34,9 +34,13 @@ export interface PeerChannel {
 }
 
 /** A client with a channel of its own. Nothing is sent before its first call. */
-export function openPeerChannel(address: string, options: ChannelOptions): PeerChannel {
+export function openPeerChannel(
+  address: string,
+  options: ChannelOptions,
+  channelCredentials: ChannelCredentials = credentials.createInsecure(),
+): PeerChannel {
   const sockets = new Sockets();
-  const client = new Peer(address, sockets.wrap(credentials.createInsecure()), options);
+  const client = new Peer(address, sockets.wrap(channelCredentials), options);
   return {
     client,
     cut: () => {

@@ -19,6 +19,7 @@ import type {
   Transport,
   TransportEvents,
 } from "../replica/ports.ts";
+import type { Trust } from "../tls/trust.ts";
 import { Dialer } from "./connect/dialer.ts";
 import { GrpcForwarder } from "./forwarder.ts";
 import { dials } from "./connect/handshake.ts";
@@ -44,6 +45,8 @@ export interface PeerNetworkOptions {
   readonly standing: Standing;
   /** host:port of the peer port; port 0 for any free one. */
   readonly listen: string;
+  /** With it, both sides of every connection prove their server ids by certificate. */
+  readonly trust?: Trust | undefined;
   /** May contain this server, which is left out. */
   readonly peers: readonly PeerAddress[];
   readonly events: TransportEvents;
@@ -114,6 +117,7 @@ class GrpcPeerNetwork implements PeerNetwork {
       self,
       clusterId,
       standing,
+      trust: options.trust,
       bootNonce: randomBytes(12).toString("hex"),
       events,
       logger,

@@ -38,6 +38,7 @@ import {
   removed,
 } from "./connect/handshake.ts";
 import { type Listener, listen } from "./connect/listener.ts";
+import { PeerIdentities } from "./connect/peer-identity.ts";
 import type { NetworkContext, PeerLink } from "./stream/peer-link.ts";
 import { PEER_SERVICE } from "./peer-channel.ts";
 import type { FetchCall, SnapshotSender } from "./snapshots/snapshot-sender.ts";
@@ -62,10 +63,12 @@ export class PeerServer {
   readonly #options: PeerServerOptions;
   readonly #server: Server;
   readonly #strays = new StrayConnections();
+  readonly #identities: PeerIdentities;
   #listener: Listener | undefined;
 
   private constructor(options: PeerServerOptions) {
     this.#options = options;
+    this.#identities = new PeerIdentities(options.context.trust);
     this.#server = new Server(serverOptions(options.context.tuning));
     const handlers: PeerHandlers = {
       Exchange: (call) => {
@@ -90,7 +93,7 @@ export class PeerServer {
     const injector = server.#server.createConnectionInjector(ServerCredentials.createInsecure());
     server.#listener = await listen(options.listen, (socket) => {
       server.#strays.add(socket);
-      injector.injectConnection(socket);
+      server.#identities.accept(socket, (ready) => injector.injectConnection(ready));
     });
     return server;
   }
@@ -141,7 +144,9 @@ export class PeerServer {
     call.once("data", (frame: PeerFrame__Output) => {
       if (isSettled) return;
       const hello = frame.hello ? protoToHello(frame.hello) : undefined;
-      if (hello === undefined) refuse(NO_HELLO);
+      const impostor = this.#identities.refusalOf(remote, hello?.ok ? hello.value.from : undefined);
+      if (impostor !== undefined) refuse(impostor);
+      else if (hello === undefined) refuse(NO_HELLO);
       else if (!hello.ok) refuse(malformed(hello.error));
       else {
         this.#learnServers(hello.value);
@@ -251,9 +256,11 @@ export class PeerServer {
     remote: string,
   ): Pick<Refusal, "code" | "details"> | undefined {
     const { context, linkTo } = this.#options;
-    const refusal = request.ok
-      ? refusalOf(request.value.ids, context, (server) => linkTo(server) !== undefined)
-      : malformed(request.error);
+    const refusal =
+      this.#identities.refusalOf(remote, request.ok ? request.value.ids.from : undefined) ??
+      (request.ok
+        ? refusalOf(request.value.ids, context, (server) => linkTo(server) !== undefined)
+        : malformed(request.error));
     if (refusal === undefined) return undefined;
     const { code, reason, details } = refusal;
     context.logLimit.warn(event, `${reason} ${hostOf(remote)}`, { remote, reason, details });

@@ -7,6 +7,8 @@ import { type AdminServer, serveSurface } from "../admin/server.ts";
 import type { Client } from "../client/client.ts";
 import { linkAborts } from "../client/wait.ts";
 import type { Logger } from "../replica/ports.ts";
+import { httpGuard } from "../server/auth/http-guard.ts";
+import type { Security } from "../server/auth/security.ts";
 import { type ClientLimits, splitAddress } from "../server/config/schema.ts";
 import { limitHttpConnections } from "../server/connection-limit.ts";
 import { startGrpcServer } from "../server/grpc/grpc-server.ts";
@@ -33,13 +35,15 @@ export interface RouterOptions {
   /** With an older copy it is not ready, and answers all the same. */
   readonly maxStalenessMs: number;
   readonly limits?: ClientLimits;
+  /** Absent: no TLS, and every caller may read everything. */
+  readonly security?: Security | undefined;
   readonly logger: Logger;
   readonly signal: AbortSignal;
 }
 
 /** Serves until the signal. Throws a BindError, a ListenError, and what {@link Relay.run} does. */
 export async function runRouter(options: RouterOptions): Promise<void> {
-  const { client, http, limits = {}, listen, logger, maxStalenessMs } = options;
+  const { client, http, limits = {}, listen, logger, maxStalenessMs, security } = options;
   const stop = linkAborts(options.signal);
   const upstream = { client, clock: systemClock, timers: systemTimers, signal: stop.signal };
   const relay = new Relay(upstream);
@@ -57,7 +61,15 @@ export async function runRouter(options: RouterOptions): Promise<void> {
     stop.abort();
   };
   const services = routerServices(reads, relay.watch, systemClock);
-  const port = await startGrpcServer({ services, health, listen, limits, logger, onFatal });
+  const port = await startGrpcServer({
+    services,
+    health,
+    listen,
+    limits,
+    security,
+    logger,
+    onFatal,
+  });
   logger.info("waitsForDirectory", { grpc: port.address });
   let wasCurrent = false;
   const looking = setInterval(() => {
@@ -75,6 +87,7 @@ export async function runRouter(options: RouterOptions): Promise<void> {
       admin = await serveSurface(surface, {
         listen: splitAddress(http),
         setting: "--http",
+        guard: security && httpGuard(security),
         onError,
       });
       endHttpLimit = limitHttpConnections(admin.address, logger);

@@ -20,6 +20,8 @@ import { isDistrust, StorageError } from "../storage/errors.ts";
 import { NodeFileStore } from "../storage/node-files.ts";
 import { publicServices } from "../wire/methods.ts";
 import type { AdminFacts } from "./admin-port.ts";
+import { httpGuard } from "./auth/http-guard.ts";
+import { Security } from "./auth/security.ts";
 import { ClusterServers } from "./cluster-servers.ts";
 import { type ServerConfig, splitAddress } from "./config/schema.ts";
 import { limitHttpConnections } from "./connection-limit.ts";
@@ -71,6 +73,7 @@ class ServerProcess implements RunningServer {
   readonly #serverList: ServerListFile;
   #fail: (error: Error) => void = () => {};
   #stopping: Promise<void> | undefined;
+  #security: Security | undefined;
   #serving: Serving | undefined;
   #peers: PeerNetwork | undefined;
   #grpc: GrpcServer | undefined;
@@ -97,6 +100,7 @@ class ServerProcess implements RunningServer {
   }
 
   async start(): Promise<void> {
+    await this.#openSecurity();
     const store = await this.#openStore();
     await this.#rememberServers(store);
     const participation = this.#participationOf(store);
@@ -140,6 +144,15 @@ class ServerProcess implements RunningServer {
   /** Others lead before this server is gone: clients wait for no election. */
   async #handOver(): Promise<void> {
     await within(HAND_OVER_MS, this.#serving?.handOver() ?? Promise.resolve());
+  }
+
+  async #openSecurity(): Promise<void> {
+    const { security: settings, server } = this.#config;
+    if (settings === undefined) return;
+    const own = { role: "peer", name: String(server.id) } as const;
+    const security = await Security.open(settings, own, this.#logger);
+    this.#security = security;
+    this.#closers.push(() => security.close());
   }
 
   /** The store, or why it cannot be trusted. */
@@ -191,6 +204,7 @@ class ServerProcess implements RunningServer {
       clusterId: cluster.id,
       standing,
       listen: listen.peer,
+      trust: this.#security?.trust,
       peers: addressesOf(this.#servers.all),
       events: {
         onEnvelope: (from, envelope) => this.#serving?.onEnvelope(from, envelope),
@@ -312,6 +326,7 @@ class ServerProcess implements RunningServer {
       services,
       health,
       listen: this.#config.listen.grpc,
+      security: this.#security,
       limits: this.#config.limits ?? {},
       logger: this.#logger,
       onFatal: (error: InvariantError) => this.#fail(error),
@@ -324,6 +339,7 @@ class ServerProcess implements RunningServer {
     const admin = await startAdminServer({
       listen: splitAddress(this.#config.listen.http),
       port: serving.admin,
+      guard: this.#security && httpGuard(this.#security),
       onError: (error) => this.#logger.error("adminRequestFailed", { error }),
     });
     // Closed last: until the process ends whoever asks /readyz is told that it stops.

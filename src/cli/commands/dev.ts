@@ -50,6 +50,7 @@ function registerDev(program: Command, context: CliContext, command: ServerComma
         "5",
       ]),
     )
+    .option("--tls <dir>", "require TLS, with the certificates that `certs init` created there")
     .option("--fresh", "delete the existing cluster data first")
     .addOption(
       new Option("--log <format>", "format of the servers' logs").choices(["pretty", "json"]),
@@ -74,6 +75,7 @@ interface DevFlags {
   readonly basePort?: number;
   readonly servers?: string;
   readonly fresh?: boolean;
+  readonly tls?: string;
   readonly log?: "pretty" | "json";
 }
 
@@ -89,6 +91,7 @@ async function runDevVerb(
       basePort: flags.basePort,
       servers: flags.servers === undefined ? undefined : Number(flags.servers),
       fresh: flags.fresh === true,
+      tls: flags.tls === undefined ? undefined : path.resolve(context.cwd, flags.tls),
       log: flags.log ?? (context.options.output === "json" ? "json" : "pretty"),
     },
     context,

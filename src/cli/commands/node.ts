@@ -194,9 +194,9 @@ function processNodeWorld(world: VerbWorld): NodeWorld {
       const { openNodeData } = await import("../../fence/stores/node-data.ts");
       return openNodeData(dataDir);
     },
-    startRenewals: async (endpoints) => {
+    startRenewals: async (endpoints, tls) => {
       const { startRenewalThread } = await import("../../fence/grpc/renewal-thread.ts");
-      return startRenewalThread(endpoints);
+      return startRenewalThread(endpoints, { tls });
     },
     watchPauses: watchLoopPauses,
     takeSeat: async (options) => {

@@ -1,8 +1,11 @@
 // `cadastre router`: a process between the directory and many clients. It holds one watch at the
 // servers, and serves look-ups and watches from what that tells.
 import { type Command, InvalidArgumentError, Option } from "commander";
+import type { Security } from "../../server/auth/security.ts";
+import type { ServerLog } from "../../server/logging.ts";
 import { parseAddress, parseDurationMs } from "../arguments.ts";
 import type { CliContext, CommandModule } from "../context.ts";
+import { tlsOptionsOf } from "../credentials.ts";
 import { CliError, usageError } from "../failure.ts";
 import { addExamples } from "../help.ts";
 import { type VerbWorld, withConnection } from "../verb-world.ts";
@@ -63,10 +66,11 @@ async function serve(world: VerbWorld, context: CliContext, flags: RouterFlags):
   if (!limits.ok) throw usageError(limits.error.join("; "));
   const format = context.options.output === "json" ? "json" : "pretty";
   const logger = createServerLog({ serverName: "router", level: "info", format });
+  const security = await openSecurity(context, logger);
   await withConnection(world, context, async ({ client }) => {
     const interrupt = world.catchInterrupt();
     try {
-      const settings = { listen, http, maxStalenessMs, limits: limits.value };
+      const settings = { listen, http, maxStalenessMs, limits: limits.value, security };
       await runRouter({ ...settings, client, logger, signal: interrupt.signal });
     } catch (error) {
       const name = error instanceof Error ? error.name : undefined;
@@ -76,6 +80,19 @@ async function serve(world: VerbWorld, context: CliContext, flags: RouterFlags):
       throw new CliError({ message, cause: error });
     } finally {
       interrupt.dispose();
+      security?.close();
     }
   });
+}
+
+/** A router uses one certificate both for its own ports and as a client of its upstream. */
+async function openSecurity(context: CliContext, logger: ServerLog): Promise<Security | undefined> {
+  const { loadSecurity } = await import("../../server/config/load.ts");
+  const tls = tlsOptionsOf(context);
+  const flags = { "tls-ca": tls?.ca, "tls-cert": tls?.cert, "tls-key": tls?.key };
+  const settings = loadSecurity({ env: context.env, flags });
+  if (!settings.ok) throw usageError(settings.error.join("; "));
+  if (settings.value === undefined) return undefined;
+  const { Security } = await import("../../server/auth/security.ts");
+  return Security.open(settings.value, { role: "router" }, logger);
 }

@@ -19,7 +19,9 @@ export const serveCommand: CommandModule = {
       .description("Run one server in this process, until SIGTERM or Ctrl-C.")
       .option("--config <file>", "YAML configuration file (default: CADASTRE_CONFIG)");
     for (const { flag, help, variable } of SETTINGS) {
-      if (flag !== undefined) command.option(`--${flag} <value>`, `${help} (else ${variable})`);
+      // The TLS flags are global options.
+      if (flag === undefined || flag.startsWith("tls-")) continue;
+      command.option(`--${flag} <value>`, `${help} (else ${variable})`);
     }
     addExamples(command, [
       { run: "npx cadastre serve --config server-1.yaml", does: "configure from a file" },
@@ -28,9 +30,9 @@ export const serveCommand: CommandModule = {
         does: "human-readable logs",
       },
     ]);
-    command.action(async (options: ServeOptions) => {
+    command.action(async () => {
       const { runServeProcess } = await import("../serve-process.ts");
-      const loaded = await loadServeConfig(options, context);
+      const loaded = await loadServeConfig(command.optsWithGlobals<ServeOptions>(), context);
       const { startServer } = await import("../../server/process.ts");
       await runServeProcess({ context, loaded, startServer });
     });

@@ -49,8 +49,8 @@ export async function runHttpNode(
   context: CliContext,
   options: HttpNodeOptions,
 ): Promise<void> {
-  await withConnection(world, context, async ({ endpoints }) => {
-    const cadastre = connect(endpoints, { timeoutMs: context.options.timeoutMs });
+  await withConnection(world, context, async ({ endpoints, tls }) => {
+    const cadastre = connect(endpoints, { timeoutMs: context.options.timeoutMs, tls });
     try {
       const { address, id } = options;
       const node = await opened(`serve at ${address}`, () => startHttpNode(cadastre, options));

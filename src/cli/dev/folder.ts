@@ -27,6 +27,8 @@ export interface Marker {
   readonly servers: number;
 }
 
+export type ServerTls = Readonly<Record<"ca" | "cert" | "key", string>>;
+
 /** Makes the folder if it is new, and refuses one that belongs to something else. */
 export function claimFolder(folder: string): void {
   try {
@@ -111,22 +113,29 @@ export function writeServerConfigs(
   folder: string,
   marker: Marker,
   format: "json" | "pretty",
+  tls: readonly ServerTls[] = [],
 ): readonly string[] {
   const servers = serverAddresses(marker);
   return servers.map((server) => {
     const { id, grpc, peer, http } = server;
-    // The server would expand a single dollar sign as a variable.
-    const dataDir = path.join(folder, `s${id}`).replaceAll("$", () => "$$");
+    const dataDir = literal(path.join(folder, `s${id}`));
+    const files = tls[id - 1];
     const text = stringify({
       server: { id, dataDir },
       listen: { grpc, peer, http },
       cluster: { name: marker.name, id: marker.clusterId, servers },
       log: { level: "info", format },
+      tls: files && { ca: literal(files.ca), cert: literal(files.cert), key: literal(files.key) },
     });
     const file = path.join(folder, `s${id}.yaml`);
     writeFileSync(file, `# Written anew at every start of \`cadastre dev\`.\n${text}`);
     return file;
   });
+}
+
+/** The server would expand a single dollar sign as a variable. */
+function literal(file: string): string {
+  return file.replaceAll("$", () => "$$");
 }
 
 function codeOf(error: unknown): string {

@@ -12,6 +12,8 @@ export interface LauncherOptions {
   readonly command: ServerCommand;
   readonly servers: readonly (DevServerAddresses & { readonly configFile: string })[];
   readonly env: Readonly<Record<string, string | undefined>>;
+  /** Given when the servers use TLS. */
+  readonly caFile?: string | undefined;
   readonly voice: Voice;
   /** The command line that starts a server again. */
   restartCommand(id: number): string;
@@ -164,7 +166,7 @@ export class Launcher {
         });
       }
       if (this.#isStopping) throw new CliError({ message: "stopped while starting" });
-      const problem = await readyProblem(http);
+      const problem = await readyProblem(http, this.#options.caFile);
       if (problem === undefined) return undefined;
       const [, why, reason = ""] = TAKES_NO_PART.exec(problem) ?? [];
       if (why !== undefined && !PASSING_REASONS.includes(reason)) return why;
@@ -192,13 +194,17 @@ export class Launcher {
 }
 
 /** Why a server is not ready, in a line; undefined when it is. */
-async function readyProblem(http: string): Promise<string | undefined> {
+async function readyProblem(
+  address: string,
+  caFile: string | undefined,
+): Promise<string | undefined> {
   try {
-    const answer = await httpCall({ address: http, path: "/readyz", timeoutMs: POLL_TIMEOUT_MS });
+    const answer = await httpCall({ address, caFile, path: "/readyz", timeoutMs: POLL_TIMEOUT_MS });
     if (answer.status === 200) return undefined;
     const failures = answer.body.split("\n").filter((line) => line.includes(" failed: "));
     return failures.join("; ") || `/readyz answers ${answer.status}`;
-  } catch {
-    return "it does not answer yet";
+  } catch (error) {
+    const { code = "", message } = error as NodeJS.ErrnoException;
+    return /CERT|SIGNATURE/.test(code) ? `TLS failed: ${message}` : "it does not answer yet";
   }
 }

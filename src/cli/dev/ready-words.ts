@@ -13,22 +13,33 @@ export function readyWords(args: {
   readonly command: string;
   /** Empty when the cluster is found without. */
   readonly endpointsFlag: string;
+  /** The folder of certificates. */
+  readonly tls?: string | undefined;
 }): string {
-  const { servers, command, endpointsFlag } = args;
+  const { servers, command, endpointsFlag, tls } = args;
+  const scheme = tls === undefined ? "http" : "https";
   const count = serverCount(servers.length);
   return [
     `cluster "${args.name}" is ready: ${count} in ${(args.tookMs / 1_000).toFixed(1)} s`,
     ...servers.map(
       ({ id, grpc, peer, http, pid }) =>
-        `  s${id}  grpc ${grpc}  peer ${peer}  http http://${http}  pid ${pid}`,
+        `  s${id}  grpc ${grpc}  peer ${peer}  http ${scheme}://${http}  pid ${pid}`,
     ),
     `  data  ${args.folder}`,
     "Try in another terminal:",
+    ...(tls === undefined ? [] : adminExports(tls)),
     ...["status", "keyspace create demo", "watch"].map(
       (verb) => `  ${command} ${verb}${endpointsFlag}`,
     ),
     "Ctrl-C stops the cluster and keeps its data.",
   ].join("\n");
+}
+
+function adminExports(folder: string): readonly string[] {
+  const files = { CA: "ca.pem", CERT: "admin.pem", KEY: "admin-key.pem" };
+  return Object.entries(files).map(
+    ([name, file]) => `  export CADASTRE_TLS_${name}=${quoted(path.join(folder, file))}`,
+  );
 }
 
 export function serverCount(count: number): string {

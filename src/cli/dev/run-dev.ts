@@ -21,6 +21,7 @@ import {
   settleMarker,
   writeServerConfigs,
   type Marker,
+  type ServerTls,
 } from "./folder.ts";
 import { Launcher } from "./launcher.ts";
 import { lockFolder } from "./lock.ts";
@@ -35,6 +36,8 @@ export interface DevOptions {
   readonly basePort: number | undefined;
   readonly servers: number | undefined;
   readonly fresh: boolean;
+  /** The absolute path of a folder of certificates. */
+  readonly tls?: string | undefined;
   readonly log: "json" | "pretty";
 }
 
@@ -106,7 +109,8 @@ async function runCluster(prepared: Prepared): Promise<void> {
   const startedAtMs = performance.now();
   const count = serverCount(marker.servers);
   voice.say("starting", `starting ${count}, data in ${folder}`, { folder });
-  const files = writeServerConfigs(folder, marker, options.log);
+  const tls = options.tls === undefined ? undefined : await devTls(options.tls, marker.servers);
+  const files = writeServerConfigs(folder, marker, options.log, tls);
   const servers = serverAddresses(marker).map((server, index) => {
     mkdirSync(path.join(folder, `s${server.id}`), { recursive: true });
     return { ...server, configFile: files[index] ?? "" };
@@ -117,6 +121,7 @@ async function runCluster(prepared: Prepared): Promise<void> {
     command,
     servers,
     env,
+    caFile: tls?.[0]?.ca,
     voice,
     restartCommand: (id) => restartCommand(id, folder, context.cwd),
     onChanged: () => publish(),
@@ -143,6 +148,16 @@ async function runCluster(prepared: Prepared): Promise<void> {
   voice.say("stopped", `stopped; the data is kept in ${folder}`, { folder });
 }
 
+/** The TLS files of each server, in the order of ids. Missing certificates are issued. */
+async function devTls(certificates: string, servers: number): Promise<readonly ServerTls[]> {
+  const { ensureServerCertificate, pathsOf } = await import("../certs/folder.ts");
+  const ca = pathsOf(certificates, "ca").cert;
+  const ids = Array.from({ length: servers }, (_, at) => at + 1);
+  return Promise.all(
+    ids.map(async (id) => ({ ca, ...(await ensureServerCertificate(certificates, id)) })),
+  );
+}
+
 function clusterFile(launcher: Launcher, marker: Marker, control: ControlServer): ClusterFile {
   return {
     servers: launcher.entries(),
@@ -167,6 +182,7 @@ function sayReady(prepared: Prepared, launcher: Launcher, startedAtMs: number): 
     tookMs: performance.now() - startedAtMs,
     command: ownCommand(cwd),
     endpointsFlag: isFoundFrom(cwd, folder) ? "" : endpoints,
+    tls: prepared.options.tls,
   });
   voice.say("ready", words, { folder, servers });
 }

@@ -25,7 +25,7 @@ export interface NodeWorld extends Pick<VerbWorld, "catchInterrupt" | "wallNow">
   openNodeData(dataDir: string): Promise<NodeData>;
   takeSeat(options: SeatOptions): Promise<Seat>;
   /** A thread that renews by these servers. */
-  startRenewals(endpoints: readonly string[]): Promise<RenewalThread>;
+  startRenewals(endpoints: readonly string[], tls: Connection["tls"]): Promise<RenewalThread>;
   /** Begins to measure how long this process stands still at times. */
   watchPauses(): NonNullable<SeatOptions["longestPauseMs"]>;
 }
@@ -52,7 +52,7 @@ export async function runNode(
   const data = await openData(world, options.dataDir);
   let renewals: RenewalThread | undefined;
   try {
-    renewals = await world.startRenewals(connection.endpoints);
+    renewals = await world.startRenewals(connection.endpoints, connection.tls);
     const parts = { connection, data, renewals, options, interrupt };
     const seat = await register(world, context, parts);
     if (seat === undefined) return;

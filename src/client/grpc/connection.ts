@@ -4,8 +4,16 @@
  * channel that calls wait for and that is not ready in time is thrown away and made anew.
  */
 
-import { type ChannelOptions, Client, connectivityState, credentials } from "@grpc/grpc-js";
+import {
+  type ChannelCredentials,
+  type ChannelOptions,
+  Client,
+  connectivityState,
+  credentials,
+} from "@grpc/grpc-js";
 import { TIMER_MS_MAX } from "../../base/long-timer.ts";
+import { channelCredentials, SERVER_OR_ROUTER } from "../../tls/dial.ts";
+import { tlsFilesOf, type TlsOptions } from "../../tls/tls-files.ts";
 import { ANSWER_BYTES_MAX } from "../../wire/limits.ts";
 
 const CHANNEL_OPTIONS: ChannelOptions = {
@@ -27,12 +35,17 @@ const CHANNEL_OPTIONS: ChannelOptions = {
 export class Connection {
   readonly #address: string;
   readonly #connectTimeoutMs: number;
+  readonly #credentials: ChannelCredentials;
   #client: Client | undefined;
   #watchdog: NodeJS.Timeout | undefined;
   #isClosed = false;
 
-  constructor(address: string, connectTimeoutMs: number) {
+  constructor(address: string, connectTimeoutMs: number, tls?: TlsOptions) {
     this.#address = address;
+    this.#credentials =
+      tls === undefined
+        ? credentials.createInsecure()
+        : channelCredentials({ files: tlsFilesOf(tls), address, expected: SERVER_OR_ROUTER });
     this.#connectTimeoutMs = Math.min(connectTimeoutMs, TIMER_MS_MAX);
   }
 
@@ -40,7 +53,7 @@ export class Connection {
   client(): Client | undefined {
     if (this.#isClosed) return undefined;
     try {
-      this.#client ??= new Client(this.#address, credentials.createInsecure(), CHANNEL_OPTIONS);
+      this.#client ??= new Client(this.#address, this.#credentials, CHANNEL_OPTIONS);
     } catch {
       return undefined;
     }

@@ -12,6 +12,7 @@ import {
   Metadata,
 } from "@grpc/grpc-js";
 import { failed, ok, type Result } from "../../base/result.ts";
+import type { TlsOptions } from "../../tls/tls-files.ts";
 import type { Refusal, WatchFrame } from "../../wire/api.ts";
 import type {
   ApiServices,
@@ -44,11 +45,16 @@ export interface GrpcChannelOptions {
    * first 256 watches get a stream each, and only further ones share.
    */
   readonly sharesWatchStreams?: boolean;
+  /** Connects with TLS, and identifies this client by certificate or token. */
+  readonly tls?: TlsOptions | undefined;
 }
 
 const CONNECT_TIMEOUT_MS_DEFAULT = 2_000;
 
-/** Creates a channel to one server, host:port. Never throws; it connects on first use. */
+/**
+ * Creates a channel to one server, host:port, which connects on first use. Throws only if the TLS
+ * files cannot be used.
+ */
 export function grpcChannel(address: string, options: GrpcChannelOptions = {}): ServerChannel {
   return new GrpcChannel(address, options);
 }
@@ -68,7 +74,7 @@ class GrpcChannel implements ServerChannel {
   constructor(address: string, options: GrpcChannelOptions) {
     const { connectTimeoutMs = CONNECT_TIMEOUT_MS_DEFAULT, gathersLookups = true } = options;
     this.address = address;
-    this.#connection = new Connection(address, connectTimeoutMs);
+    this.#connection = new Connection(address, connectTimeoutMs, options.tls);
     const services = this.#makeServices();
     const { directory } = services;
     const lookup = gathersLookups ? this.#gathered(directory.lookup) : directory.lookup;

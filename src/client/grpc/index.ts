@@ -3,6 +3,8 @@
  * storage nodes by a gRPC service of their own.
  */
 
+export { TlsError } from "../../tls/read-text.ts";
+export type { TlsOptions } from "../../tls/tls-files.ts";
 export { resolveEndpoints } from "./bootstrap.ts";
 export { grpcChannel, type GrpcChannelOptions } from "./grpc-channel.ts";
 export { mapFile } from "./map-file.ts";

@@ -8,6 +8,7 @@ import { performance } from "node:perf_hooks";
 import type { MonotonicMs } from "../../base/brands.ts";
 import { startTimer } from "../../base/long-timer.ts";
 import { Prng } from "../../base/prng.ts";
+import { tlsFilesOf } from "../../tls/tls-files.ts";
 import { Client, type ClientOptions } from "../client.ts";
 import type { Clock, Timers } from "../ports.ts";
 import { grpcChannel, type GrpcChannelOptions } from "./grpc-channel.ts";
@@ -30,12 +31,14 @@ export const processTimers: Timers = {
 
 /**
  * Creates a client over gRPC; nothing is sent yet. `endpoints` are one or more host:port addresses,
- * from which the client discovers the other servers.
+ * from which the client discovers the other servers. Throws a TlsError if the TLS files cannot be
+ * used.
  */
 export function connect(
   endpoints: readonly string[],
   options: Pick<ClientOptions, "clientId" | "defaultDeadlineMs"> & GrpcChannelOptions = {},
 ): Client {
+  if (options.tls !== undefined) tlsFilesOf(options.tls);
   return new Client({
     ...options,
     endpoints,

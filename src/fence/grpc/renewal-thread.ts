@@ -10,6 +10,7 @@ import {
   receiveMessageOnPort,
   Worker,
 } from "node:worker_threads";
+import type { TlsOptions } from "../../client/grpc/index.ts";
 import { onAbort } from "../../client/wait.ts";
 import { RemoteSender } from "../renewal/remote-sender.ts";
 import type {
@@ -34,9 +35,12 @@ export interface RenewalThread {
  * host:port addresses, from which it discovers the other servers. The thread does not keep the
  * process alive. If it crashes, so does the process.
  */
-export function startRenewalThread(endpoints: readonly string[]): RenewalThread {
+export function startRenewalThread(
+  endpoints: readonly string[],
+  { tls }: { readonly tls?: TlsOptions | undefined } = {},
+): RenewalThread {
   const { port1: port, port2 } = new MessageChannel();
-  const start: ThreadStart = { endpoints, port: port2 };
+  const start: ThreadStart = { endpoints, tls, port: port2 };
   // As this file itself is run: compiled, or as it was written.
   const file = import.meta.url.endsWith(".ts") ? "renewal-worker.ts" : "renewal-worker.js";
   const worker = new Worker(new URL(file, import.meta.url), {

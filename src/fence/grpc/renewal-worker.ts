@@ -17,8 +17,8 @@ interface OpenSession {
   readonly stopping: AbortController;
 }
 
-const { endpoints, port } = workerData as ThreadStart;
-const client = connect(endpoints);
+const { endpoints, tls, port } = workerData as ThreadStart;
+const client = connect(endpoints, { tls });
 const sessions = new Map<number, OpenSession>();
 
 port.on("message", (message: ToThread) => {

@@ -4,12 +4,14 @@
  */
 
 import type { MessagePort } from "node:worker_threads";
+import type { TlsOptions } from "../../client/grpc/index.ts";
 import type { RenewalAsk, RenewalWord } from "../renewal/renewal-stand-in.ts";
 import type { RenewedSession } from "../renewal/renewal-sender.ts";
 
 /** What the thread is started with. */
 export interface ThreadStart {
   readonly endpoints: readonly string[];
+  readonly tls: TlsOptions | undefined;
   readonly port: MessagePort;
 }
 

@@ -13,6 +13,7 @@ import { KNOCKED, type Refusal, refusalOf } from "./handshake.ts";
 import { openPeerChannel, type PeerChannel } from "../peer-channel.ts";
 import type { NetworkContext, PeerLink } from "../stream/peer-link.ts";
 import type { FrameStream } from "../stream/peer-stream.ts";
+import { peerCredentials } from "./peer-identity.ts";
 import { heedRefusal, refusalByStores } from "./standing.ts";
 import { channelOptions } from "../tuning.ts";
 
@@ -38,7 +39,8 @@ export class DialAttempt {
   constructor(options: DialAttemptOptions) {
     this.#options = options;
     const { timers, tuning } = options.context;
-    this.#channel = openPeerChannel(options.address, channelOptions(tuning));
+    const credentials = peerCredentials(options.context.trust, options.link.peer, options.address);
+    this.#channel = openPeerChannel(options.address, channelOptions(tuning), credentials);
     const frames = this.#channel.client.exchange();
     this.#frames = frames;
     this.#cancelTimer = timers.after(tuning.connectTimeoutMs, () => {

@@ -21,6 +21,7 @@ export type RefusalReason =
   | "clusterMismatch"
   | "wrongServer"
   | "unknownPeer"
+  | "wrongCredential"
   | "wrongDirection"
   | "lateStream"
   | "otherStore"

@@ -11,6 +11,7 @@ import type { SnapshotChunk__Output } from "../../wire/generated/cadastre/peer/v
 import { fetchSnapshotToProto, protoToChunk } from "../../wire/peer/peer-snapshot.ts";
 import { readableCause } from "../../wire/status-details.ts";
 import { localIds } from "../connect/handshake.ts";
+import { peerCredentials } from "../connect/peer-identity.ts";
 import { openPeerChannel } from "../peer-channel.ts";
 import type { NetworkContext } from "../stream/peer-link.ts";
 import { snapshotChannelOptions } from "../tuning.ts";
@@ -37,7 +38,9 @@ export class GrpcSnapshotSource implements SnapshotSource {
   ): AsyncGenerator<SnapshotChunk, undefined, undefined> {
     const address = this.#addressOf(from);
     if (address === undefined) throw new SnapshotFetchError(`server ${from} is not known`);
-    const channel = openPeerChannel(address, snapshotChannelOptions(this.#context.tuning));
+    const { trust, tuning } = this.#context;
+    const credentials = peerCredentials(trust, from, address);
+    const channel = openPeerChannel(address, snapshotChannelOptions(tuning), credentials);
     const ids = localIds(this.#context, from);
     const call = channel.client.fetchSnapshot(fetchSnapshotToProto({ ids, request }));
     // Its end is told to whoever iterates; a stream without a listener would throw.

@@ -9,6 +9,7 @@
 import type { ServerId } from "../../base/brands.ts";
 import type { Envelope } from "../../raft/messages.ts";
 import type { Clock, Logger, Timers, TransportEvents } from "../../replica/ports.ts";
+import type { Trust } from "../../tls/trust.ts";
 import { invalidArgumentText } from "../../wire/fields.ts";
 import type { Hello } from "../../wire/peer/peer-forward.ts";
 import { localIds } from "../connect/handshake.ts";
@@ -24,6 +25,8 @@ export interface NetworkContext {
   readonly clusterId: string;
   readonly bootNonce: string;
   readonly standing: Standing;
+  /** Absent: no TLS. */
+  readonly trust?: Trust | undefined;
   readonly events: TransportEvents;
   readonly logger: Logger;
   readonly logLimit: LogLimit;

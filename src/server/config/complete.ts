@@ -11,6 +11,7 @@ import {
   type ServerAddresses,
   type ServerConfig,
 } from "./schema.ts";
+import { securityOf } from "./security.ts";
 
 /** Raft's own rule: so many heartbeats may be lost before anybody stands for election. */
 const HEARTBEATS_PER_ELECTION_TIMEOUT_MIN = 10;
@@ -29,6 +30,7 @@ export function completeConfig(merged: MergedConfig): Result<CompletedConfig, re
   const own = merged.cluster.servers?.find(({ id }) => id === merged.server.id);
   const listen = listenOf(merged, own);
   const missing = KINDS.filter((kind) => listen[kind] === undefined);
+  const security = securityOf(merged.tls, merged.auth);
   const problems = [
     ...(merged.cluster.servers === undefined
       ? missing.map((kind) => `listen.${kind}: is missing, and so is cluster.servers`)
@@ -36,6 +38,7 @@ export function completeConfig(merged: MergedConfig): Result<CompletedConfig, re
     ...joinProblems(merged.cluster),
     ...listenProblems(listen),
     ...raftProblems(merged.raft),
+    ...(security.ok ? [] : security.error),
   ];
   const { grpc, peer, http } = listen;
   if (problems.length > 0 || grpc === undefined || peer === undefined || http === undefined) {
@@ -63,6 +66,9 @@ export function completeConfig(merged: MergedConfig): Result<CompletedConfig, re
     limits: merged.limits,
     nodes: merged.nodes,
   };
+  if (security.ok && security.value !== undefined) {
+    return ok({ config: { ...config, security: security.value }, warnings: [] });
+  }
   return ok({ config, warnings: openListenWarnings(addresses) });
 }
 

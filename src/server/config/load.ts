@@ -16,6 +16,12 @@ import {
   type MergedConfig,
   type ServerConfig,
 } from "./schema.ts";
+import {
+  type AuthSection,
+  securityOf,
+  type SecuritySettings,
+  type TlsSection,
+} from "./security.ts";
 import { SETTINGS, type Setting } from "./settings.ts";
 import { respell } from "./spelling.ts";
 
@@ -68,6 +74,15 @@ export function loadLimits(env: ConfigSources["env"]): Result<ClientLimits, read
   const parsed = z.object({ limits: limitsSchema }).safeParse({ limits });
   if (parsed.success) return ok(parsed.data.limits);
   return failed(parsed.error.issues.flatMap((issue) => problemsOf(issue, { limits }, origins)));
+}
+
+/** A router's `tls` and `auth` sections, from its flags and the environment. */
+export function loadSecurity(
+  sources: ConfigSources,
+): Result<SecuritySettings | undefined, readonly string[]> {
+  const tree: Tree = { tls: {}, auth: {} };
+  applySettings(tree, sources);
+  return securityOf(tree["tls"] as TlsSection, tree["auth"] as AuthSection);
 }
 
 type Tree = { [key: string]: unknown };
@@ -184,7 +199,8 @@ function resolveText(
   const isFolder = name === "server.dataDir";
   // Whoever sets a variable or a flag has had a shell to expand it.
   let text = origin === undefined ? expandVariables(written, sources.env) : ok(written);
-  if (isFolder && text.ok) text = expandHome(text.value, sources.env);
+  const isFile = /^(?:tls\.|auth\.(?:keySet|revoked))/.test(name);
+  if ((isFolder || isFile) && text.ok) text = expandHome(text.value, sources.env);
   if (text.ok && text.value.includes("\ufffd"))
     text = failed("is not valid UTF-8; save it as UTF-8");
   // Release 0.1.0 expanded nothing. A server must not come up empty beside the data it wrote then.
@@ -303,5 +319,6 @@ const OTHER_VARIABLES = [
   "CADASTRE_ENDPOINTS",
   "CADASTRE_CONFIG",
   "CADASTRE_DEBUG",
+  "CADASTRE_TOKEN_FILE",
   "CADASTRE_PARENT_IPC",
 ];

@@ -1,6 +1,13 @@
 // The shape of a server's configuration, its bounds and its defaults. Unknown keys are refused by
 // load.ts, which also merges the sources and names the source in every error.
 import { z } from "zod";
+import {
+  authSchema,
+  type AuthSection,
+  type SecuritySettings,
+  tlsSchema,
+  type TlsSection,
+} from "./security.ts";
 
 /** Ports of 0 (any free one) are for tests and only where this server listens itself. */
 const ADDRESS = /^(?:\[[0-9a-fA-F:.]+\]|[A-Za-z0-9](?:[A-Za-z0-9._-]*[A-Za-z0-9])?):(\d{1,5})$/;
@@ -28,6 +35,8 @@ export interface MergedConfig {
   readonly shards: number;
   readonly limits: ClientLimits;
   readonly nodes: NodeSettings;
+  readonly tls: TlsSection;
+  readonly auth: AuthSection;
 }
 
 export interface NodeSettings {
@@ -97,6 +106,8 @@ export interface ServerConfig {
   readonly shards: number;
   readonly limits?: ClientLimits;
   readonly nodes?: NodeSettings;
+  /** Absent: no TLS, and every caller may do everything. */
+  readonly security?: SecuritySettings;
 }
 
 const KIB = 1_024;
@@ -128,6 +139,8 @@ export const CONFIG_DEFAULTS = {
   shards: 1,
   limits: {},
   nodes: {},
+  tls: {},
+  auth: {},
 } as const;
 
 const QUOTE_IT = "must be text; YAML reads bare digits as a number, so put it in quotes";
@@ -202,6 +215,8 @@ const schema = z.strictObject({
   }),
   shards: z.int().min(1).max(SHARDS_MAX),
   limits: limitsSchema,
+  tls: tlsSchema,
+  auth: authSchema,
   nodes: z.strictObject({ expireAfterMs: z.int().min(0).exactOptional() }),
 });
 

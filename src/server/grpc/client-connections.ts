@@ -9,8 +9,11 @@
 
 import type { Http2Server, ServerHttp2Session } from "node:http2";
 import type { Socket } from "node:net";
+import type { ConnectionInjector } from "@grpc/grpc-js";
 import { LogLimit } from "../../net/log-limit.ts";
 import type { Logger } from "../../replica/ports.ts";
+import type { Presented } from "../../tls/presented.ts";
+import type { Accept } from "../../tls/trust.ts";
 import { ConnectionLimit } from "../connection-limit.ts";
 import { systemClock } from "../system.ts";
 import { Budget } from "./budget.ts";
@@ -84,21 +87,28 @@ export class ClientConnections {
     this.#sweeper = setInterval(() => this.#resetUnread(unreadMsMax), unreadMsMax / 10).unref();
   }
 
-  /** Hands a new socket to gRPC through `inject`, if there is room for it. */
-  accept(socket: Socket, inject: () => void): void {
-    if (!this.#limit.admit(socket)) return;
-    // Node makes the session before `inject` returns.
-    const onSession = (session: ServerHttp2Session): void => this.#open(socket, session);
-    this.#http2.on("session", onSession);
-    inject();
-    this.#http2.off("session", onSession);
+  /**
+   * Hands a new socket to gRPC if there is room for it, after the TLS handshake if there is one.
+   */
+  accept(raw: Socket, injector: ConnectionInjector, handshake: Accept | undefined): void {
+    if (!this.#limit.admit(raw)) return;
+    const inject = (socket: Socket, presented?: Presented): void => {
+      // Node makes the session before `injectConnection` returns.
+      const onSession = (session: ServerHttp2Session): void => this.#open(raw, session, presented);
+      this.#http2.on("session", onSession);
+      injector.injectConnection(socket);
+      this.#http2.off("session", onSession);
+    };
+    if (handshake === undefined) inject(raw);
+    else handshake(raw, inject);
   }
 
   close(): void {
     clearInterval(this.#sweeper);
   }
 
-  #open(socket: Socket, session: ServerHttp2Session): void {
+  #open(socket: Socket, session: ServerHttp2Session, presented: Presented | undefined): void {
+    if (presented !== undefined && "cause" in presented) return session.destroy();
     const connection: Connection = {
       socket,
       streams: new Set(),

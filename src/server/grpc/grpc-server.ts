@@ -19,6 +19,7 @@ import { methodRows, METHODS } from "../../wire/methods.ts";
 import { refusal } from "../../wire/refusal.ts";
 import type { HealthApi } from "../../wire/standard/health.ts";
 import { WATCH_MANY } from "../../wire/watch-many.ts";
+import type { Security } from "../auth/security.ts";
 import { connectionCounts } from "../descriptor-limit.ts";
 import { Admission, DEFAULT_LIMITS, type GrpcLimits } from "./admission.ts";
 import type { BugReports } from "./bugs.ts";
@@ -41,6 +42,8 @@ export interface GrpcServerOptions extends BugReports {
   readonly health: HealthApi;
   /** host:port; port 0 takes any free one. */
   readonly listen: string;
+  /** Absent: no TLS, and every caller may do everything. */
+  readonly security?: Security | undefined;
   /** `connectionsMax` is lowered to what the descriptor limit allows. */
   readonly limits?: Partial<GrpcLimits & ConnectionLimits & { readonly connectionsMax: number }>;
 }
@@ -102,8 +105,9 @@ export async function startGrpcServer(options: GrpcServerOptions): Promise<GrpcS
   addStandardServices(server, { health: options.health, admission, reports: options, streams });
   const injector = server.createConnectionInjector(ServerCredentials.createInsecure());
   const connections = new ClientConnections(http2ServerOf(server), limits, options.logger);
+  const handshake = options.security?.trust.acceptor("h2");
   const listener = await listenForClients(options.listen, (socket) =>
-    connections.accept(socket, () => injector.injectConnection(socket)),
+    connections.accept(socket, injector, handshake),
   ).catch((error: unknown) => {
     connections.close();
     throw error;

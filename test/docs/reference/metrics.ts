@@ -1,7 +1,8 @@
 // The tables of metrics, from the text that /metrics serves.
 
-import { metricsText } from "../../../src/admin/metrics.ts";
+import { metricsText, seriesText } from "../../../src/admin/metrics.ts";
 import { type RouterFacts, routerSurface } from "../../../src/router/surface.ts";
+import { SECURITY_SERIES } from "../../../src/server/auth/http-guard.ts";
 import { FakePort } from "../../admin/fake-port.ts";
 import { code, table } from "./table.ts";
 
@@ -23,6 +24,11 @@ export function serverMetrics(): string {
 export function routerMetrics(): string {
   const facts = { relay: { stalenessMs: 0 }, reads: { lookups: { cache: 0 } } };
   return seriesTable(routerSurface(facts as unknown as RouterFacts).metricsText());
+}
+
+export function securityMetrics(): string {
+  const metrics = { expirySeconds: { own: 0, ca: 0 }, isReloadOk: true, denials: { role: 0 } };
+  return seriesTable(seriesText(SECURITY_SERIES, metrics));
 }
 
 function seriesTable(text: string): string {

@@ -3,7 +3,7 @@
 import { cliReference } from "./cli.ts";
 import { errorReference } from "./errors.ts";
 import { apiLimits } from "./limits.ts";
-import { routerMetrics, serverMetrics } from "./metrics.ts";
+import { routerMetrics, securityMetrics, serverMetrics } from "./metrics.ts";
 import { settingReference } from "./settings.ts";
 
 const PARTS: Readonly<Record<string, Readonly<Record<string, () => string>>>> = {
@@ -11,7 +11,11 @@ const PARTS: Readonly<Record<string, Readonly<Record<string, () => string>>>> = 
   "docs/configuration.md": { settings: settingReference },
   "docs/errors.md": { reasons: errorReference },
   "docs/limits.md": { limits: apiLimits },
-  "docs/metrics.md": { "server metrics": serverMetrics, "router metrics": routerMetrics },
+  "docs/metrics.md": {
+    "server metrics": serverMetrics,
+    "router metrics": routerMetrics,
+    "security metrics": securityMetrics,
+  },
 };
 
 export const GENERATED_PAGES: readonly string[] = Object.keys(PARTS);

@@ -14,6 +14,13 @@ const DEFAULTS: Readonly<Record<string, unknown>> = {
 
 /** Defaults that are not constants. */
 const DERIVED: Readonly<Record<string, string>> = {
+  "tls.ca": "no TLS",
+  "tls.cert": "no TLS",
+  "tls.key": "no TLS",
+  "auth.keySet": "no tokens",
+  "auth.issuer": "any",
+  "auth.audience": "`cadastre`",
+  "auth.revoked": "none",
   "server.id": "required",
   "server.dataDir": "required",
   "listen.grpc": "from `cluster.servers`",

@@ -1,0 +1,78 @@
+/**
+ * The accepting side of TLS, for listeners that own their sockets. The handshake succeeds whatever
+ * certificate the client has, and even without TLS, so that the protocol above can tell the client
+ * why it is refused. That protocol must therefore check {@link presentedOn} for every request.
+ */
+
+import { constants } from "node:crypto";
+import type { Socket } from "node:net";
+import { createServer, type Server, type TLSSocket } from "node:tls";
+import type { TlsFiles, TlsMaterial } from "./tls-files.ts";
+
+export const HANDSHAKE_MS_MAX = 10_000;
+const TLS_HANDSHAKE_RECORD = 0x16;
+
+export class TlsAcceptor {
+  readonly #files: TlsFiles;
+  readonly #protocol: "h2" | "http/1.1";
+  readonly #handshakes = new Map<string, (socket: TLSSocket, material: TlsMaterial) => void>();
+  #server: { readonly material: TlsMaterial; readonly tls: Server } | undefined;
+
+  constructor(files: TlsFiles, protocol: "h2" | "http/1.1") {
+    this.#files = files;
+    this.#protocol = protocol;
+  }
+
+  /**
+   * Calls `onReady` with a TLSSocket and the files that it was verified against, or with `raw`
+   * itself if the client does not speak TLS. A failed or slow handshake destroys `raw`.
+   */
+  accept(raw: Socket, onReady: (socket: Socket, material: TlsMaterial) => void): void {
+    const key = keyOf(raw);
+    const timer = setTimeout(() => raw.destroy(), HANDSHAKE_MS_MAX).unref();
+    const forget = (): void => {
+      clearTimeout(timer);
+      if (this.#handshakes.get(key) === done) this.#handshakes.delete(key);
+    };
+    const done = (socket: Socket, material: TlsMaterial): void => {
+      forget();
+      onReady(socket, material);
+    };
+    raw.on("error", () => {});
+    raw.once("close", forget);
+    raw.once("readable", () => {
+      const first = raw.read() as Buffer | null;
+      if (first === null) return void raw.destroy();
+      raw.unshift(first);
+      if (first[0] !== TLS_HANDSHAKE_RECORD) return done(raw, this.#files.current);
+      this.#handshakes.set(key, done);
+      this.#currentServer().emit("connection", raw);
+    });
+  }
+
+  #currentServer(): Server {
+    const material = this.#files.current;
+    if (this.#server?.material === material) return this.#server.tls;
+    const options = {
+      ...material.options,
+      ALPNProtocols: [this.#protocol],
+      requestCert: true,
+      rejectUnauthorized: false,
+      // A resumed session would skip the verification of the client's certificate.
+      secureOptions: constants.SSL_OP_NO_TICKET,
+    };
+    const tls = createServer(options, (socket) => {
+      socket.disableRenegotiation();
+      socket.on("error", () => socket.destroy());
+      const done = this.#handshakes.get(keyOf(socket));
+      if (done === undefined) socket.destroy();
+      else done(socket, material);
+    });
+    this.#server = { material, tls };
+    return tls;
+  }
+}
+
+function keyOf(socket: Socket): string {
+  return `${socket.remoteAddress} ${socket.remotePort} ${socket.localAddress}`;
+}

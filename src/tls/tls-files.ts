@@ -1,0 +1,126 @@
+/**
+ * TLS files: the trusted authorities, and this process's certificate and key. They are checked
+ * together and replaced together, so a rotation that has written one file of a pair changes
+ * nothing until the other is there too.
+ */
+
+import { createPrivateKey, type KeyObject, X509Certificate } from "node:crypto";
+import { createSecureContext, type SecureContext, type SecureContextOptions } from "node:tls";
+import { type Identity, identityInNames } from "./identity.ts";
+import { readText, readTextSync, TlsError } from "./read-text.ts";
+
+/** Paths of PEM files. They are read again for new connections, so rotation needs no restart. */
+export interface TlsOptions {
+  /** The certificate authorities to trust. */
+  readonly ca: string;
+  /** This process's certificate, followed by any intermediate ones. */
+  readonly cert?: string | undefined;
+  /** The certificate's private key, without a passphrase. */
+  readonly key?: string | undefined;
+  /** A file with a bearer token. Its identity is used instead of the certificate's. */
+  readonly tokenFile?: string | undefined;
+}
+
+/** The contents of the files at one time. */
+export interface TlsMaterial {
+  /** For `tls.createServer`, `https.Agent` and the like. */
+  readonly options: SecureContextOptions;
+  readonly context: SecureContext;
+  readonly authorities: readonly X509Certificate[];
+  readonly certificate: X509Certificate | undefined;
+  readonly identity: Identity | undefined;
+}
+
+const PEM_CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----/g;
+
+export class TlsFiles {
+  readonly paths: TlsOptions;
+  readonly #check: (material: TlsMaterial) => void;
+  #texts: readonly string[];
+  #current: TlsMaterial;
+
+  /** Reads the files. Throws a TlsError, as may `check`, which every new version must pass too. */
+  constructor(paths: TlsOptions, check: (material: TlsMaterial) => void = () => {}) {
+    if (typeof paths.ca !== "string") throw new TlsError("TLS needs the path of a CA file");
+    if ((paths.cert === undefined) !== (paths.key === undefined)) {
+      throw new TlsError("a certificate and its key must be given together");
+    }
+    this.paths = paths;
+    this.#check = check;
+    this.#texts = this.#files.map(readTextSync);
+    this.#current = this.#parse(this.#texts);
+  }
+
+  get current(): TlsMaterial {
+    return this.#current;
+  }
+
+  /** Returns whether anything changed. Rejects with a TlsError, and then keeps what it had. */
+  async reload(): Promise<boolean> {
+    const texts = await Promise.all(this.#files.map(readText));
+    if (texts.every((text, at) => text === this.#texts[at])) return false;
+    this.#current = this.#parse(texts);
+    this.#texts = texts;
+    return true;
+  }
+
+  get #files(): readonly string[] {
+    const { ca, cert, key } = this.paths;
+    return [ca, cert, key].filter((path) => path !== undefined);
+  }
+
+  #parse([caText = "", certText, key]: readonly string[]): TlsMaterial {
+    const { ca: caPath, cert: certPath = "", key: keyPath = "" } = this.paths;
+    const authorities = certificatesIn(caText, caPath);
+    const chain = certText === undefined ? undefined : certificatesIn(certText, certPath);
+    const certificate = chain?.[0];
+    if (certificate?.checkPrivateKey(keyIn(key ?? "", keyPath)) === false) {
+      throw new TlsError(`${keyPath} is not the key of ${certPath}; give a matching pair`);
+    }
+    const identity = identityInNames(certificate?.subjectAltName);
+    if (!identity.ok) throw new TlsError(`${certPath} has a bad identity: ${identity.error}`);
+    const ca = authorities.map(String);
+    const options = { ca, cert: chain?.join(""), key, minVersion: "TLSv1.2" } as const;
+    const context = parsed(() => createSecureContext(options), `${certPath} cannot be used`);
+    const material = { options, context, authorities, certificate, identity: identity.value };
+    this.#check(material);
+    return material;
+  }
+}
+
+const OPENED = new WeakMap<TlsOptions, TlsFiles>();
+
+/** One instance for everything that is given the same options object. Throws a TlsError. */
+export function tlsFilesOf(options: TlsOptions): TlsFiles {
+  const files = OPENED.get(options) ?? new TlsFiles(options);
+  OPENED.set(options, files);
+  return files;
+}
+
+export function expiryMsOf(certificate: X509Certificate): number {
+  return Date.parse(certificate.validTo);
+}
+
+function certificatesIn(text: string, path: string): readonly X509Certificate[] {
+  const blocks = text.match(PEM_CERTIFICATE) ?? [];
+  if (blocks.length === 0) throw new TlsError(`${path} holds no certificate; give a PEM file`);
+  // A file that is still being written must not drop the authorities in its second half.
+  if (blocks.length !== text.split("-----BEGIN CERTIFICATE").length - 1) {
+    throw new TlsError(`${path} holds an incomplete certificate; copy the whole file`);
+  }
+  return parsed(() => blocks.map((block) => new X509Certificate(block)), `${path} is damaged`);
+}
+
+function keyIn(text: string, path: string): KeyObject {
+  const problem = `${path} holds no private key in PEM format without a passphrase`;
+  return parsed(() => createPrivateKey({ key: text, passphrase: "" }), problem);
+}
+
+/** Only OpenSSL's error code is passed on, so that no message can quote a key. */
+function parsed<T>(parse: () => T, problem: string): T {
+  try {
+    return parse();
+  } catch (error) {
+    throw new TlsError(`${problem} (${(error as NodeJS.ErrnoException).code ?? "unreadable"})`);
+  }
+}

@@ -1,0 +1,91 @@
+/**
+ * The TLS state of a process that listens: its files, the revocation list, and the connections that
+ * were authenticated with them. TLS verifies a certificate once, in the handshake, but connections
+ * live for weeks. So `refresh` closes those whose certificate has since expired or been revoked,
+ * and all that were verified against an authority that is no longer trusted.
+ */
+
+import type { Socket } from "node:net";
+import { TlsAcceptor } from "./acceptor.ts";
+import { identityText } from "./identity.ts";
+import { type Credential, type Presented, presentedOn, type Unproved } from "./presented.ts";
+import type { Revocations } from "./revocations.ts";
+import type { TlsFiles, TlsMaterial } from "./tls-files.ts";
+
+/** Long enough to tell a client why it is refused. Then it must reconnect, with its new files. */
+const UNPROVED_MS_MAX = 2_000;
+
+export interface TrustOptions {
+  readonly files: TlsFiles;
+  readonly revocations: Revocations;
+  readonly wallMs: () => number;
+  readonly onClosed: (identity: string, why: string) => void;
+}
+
+interface Tracked {
+  readonly presented: Presented;
+  readonly material: TlsMaterial;
+  readonly sinceMs: number;
+}
+
+export class Trust {
+  readonly files: TlsFiles;
+  readonly #options: TrustOptions;
+  readonly #connections = new Map<Socket, Tracked>();
+
+  constructor(options: TrustOptions) {
+    this.files = options.files;
+    this.#options = options;
+  }
+
+  /** Returns a function that takes a listener's new sockets through the handshake. */
+  acceptor(protocol: "h2" | "http/1.1"): Accept {
+    const acceptor = new TlsAcceptor(this.files, protocol);
+    return (raw, onReady) =>
+      acceptor.accept(raw, (socket, material) => onReady(socket, this.track(socket, material)));
+  }
+
+  /** Watches a connection whose handshake is done, and returns what its other side presented. */
+  track(socket: Socket, material: TlsMaterial): Presented {
+    const proved = presentedOn(socket);
+    const presented = "cause" in proved ? proved : (this.lapseOf(proved) ?? proved);
+    this.#connections.set(socket, { presented, material, sinceMs: this.#options.wallMs() });
+    socket.once("close", () => this.#connections.delete(socket));
+    return presented;
+  }
+
+  /** Why a credential that was once verified is no longer valid; undefined if it still is. */
+  lapseOf(credential: Credential): Unproved | undefined {
+    if (this.#options.wallMs() > credential.expiresAtMs) {
+      return { cause: "expired", message: "the credential has expired; renew it" };
+    }
+    if (!this.#options.revocations.includes(credential)) return undefined;
+    return { cause: "revoked", message: "the credential was revoked; ask an administrator" };
+  }
+
+  /** Closes the connections whose permission has ended. */
+  refresh(): void {
+    const trusted = new Set(this.files.current.authorities.map((one) => one.fingerprint256));
+    const verdicts = new Map<TlsMaterial, boolean>([[this.files.current, true]]);
+    for (const [socket, { presented, material, sinceMs }] of this.#connections) {
+      if ("cause" in presented) {
+        // A connection without a certificate may carry tokens, which are checked call by call.
+        const isOver = this.#options.wallMs() - sinceMs > UNPROVED_MS_MAX;
+        if (isOver && presented.cause !== "noCredential") socket.destroy();
+        continue;
+      }
+      if (!verdicts.has(material)) {
+        verdicts.set(
+          material,
+          material.authorities.every((one) => trusted.has(one.fingerprint256)),
+        );
+      }
+      const why = verdicts.get(material) ? this.lapseOf(presented)?.cause : "authorityRemoved";
+      if (why === undefined) continue;
+      this.#options.onClosed(identityText(presented.identity), why);
+      socket.destroy();
+    }
+  }
+}
+
+export type Accept = (raw: Socket, onReady: (socket: Socket, presented: Presented) => void) => void;
