@@ -4,20 +4,26 @@
  *
  *   1  the first release
  *   2  automatic placement, draining and removing storage nodes, deleting keyspaces
+ *   3  moves and range replicas, updating storage nodes, roles, backup and restore
  */
 
 export const FIRST_VERSION = 1;
 export const PLACEMENT_VERSION = 2;
+export const MOVES_VERSION = 3;
 /** The highest that this program supports. */
-export const SUPPORTED_VERSION: number = PLACEMENT_VERSION;
+export const SUPPORTED_VERSION: number = MOVES_VERSION;
 
 /** How long a request for a new feature waits for a cluster that is about to raise its version. */
 export const VERSION_WAIT_MS = 3_000;
 
 /** The error text for a feature that the cluster does not have yet. */
-export function upgradeNeededText(feature: string, version: number): string {
+export function upgradeNeededText(
+  feature: string,
+  version: number,
+  needed: number = PLACEMENT_VERSION,
+): string {
   return (
-    `${feature} needs cluster version ${PLACEMENT_VERSION}, and the cluster is at ${version}; ` +
+    `${feature} needs cluster version ${needed}, and the cluster is at ${version}; ` +
     "upgrade and start every server (`cadastre status` shows their versions)"
   );
 }

@@ -276,7 +276,7 @@ export function oneOf<const Words extends readonly string[]>(words: Words): Code
 }
 
 type Fields = Readonly<Record<string, Codec<never>>>;
-type FieldsOf<T> = { readonly [K in keyof T]-?: Codec<T[K]> };
+export type FieldsOf<T> = { readonly [K in keyof T]-?: Codec<T[K]> };
 
 /** An object with these fields, in the order of the declaration. */
 export function struct<T extends object>(fields: FieldsOf<T>): Codec<T> {
@@ -317,44 +317,58 @@ export function oneForm<T>(formOf: (value: T) => number, forms: readonly Codec<T
   };
 }
 
-type Content<U, K> = Omit<Extract<U, { readonly kind: K }>, "kind">;
-
-/** A second encoding of a variant, under its own tag, for values that have a field added later. */
-interface LaterForm<T> {
-  readonly tag: number;
-  readonly when: keyof T;
-  readonly codec: Codec<T>;
+export interface Kinded {
+  readonly kind: string;
 }
 
-type Variants<U extends { readonly kind: string }> = {
-  readonly [K in U["kind"]]: readonly [
-    tag: number,
-    codec: Codec<Content<U, K>>,
-    later?: LaterForm<Content<U, K>>,
-  ];
+/** The binary form of one variant of a union. */
+export interface Form<T> {
+  /** One byte, never given a second meaning. */
+  readonly tag: number;
+  /** The cluster version that introduced it. Default: the first. */
+  readonly version?: number;
+  readonly fields: Codec<Omit<T, "kind">>;
+}
+
+/** Another form of a variant, for values in which an optional field that was added later is set. */
+export interface LaterForm<T> extends Form<T> {
+  readonly when: keyof T;
+}
+
+export interface Variant<T> extends Form<T> {
+  /** Oldest first. The last one that fits a value is written. */
+  readonly later?: readonly LaterForm<T>[];
+}
+
+export function formOf<T>(variant: Variant<T>, value: T): Form<T> {
+  return variant.later?.findLast(({ when }) => value[when] !== undefined) ?? variant;
+}
+
+type Variants<U extends Kinded> = {
+  readonly [V in U as V["kind"]]: readonly [tag: number, fields: Codec<Omit<V, "kind">>];
 };
 
 /** A union on `kind`: a byte that is never given a second meaning, then that variant's fields. */
-export function union<U extends { readonly kind: string }>(variants: Variants<U>): Codec<U> {
-  type Loose = Readonly<Record<string, unknown>>;
-  const byKind = variants as unknown as Readonly<
-    Record<string, readonly [number, Codec<unknown>, LaterForm<Loose>?]>
-  >;
+export function union<U extends Kinded>(variants: Variants<U>): Codec<U> {
+  const entries = Object.entries(variants) as [string, [number, Form<U>["fields"]]][];
+  return unionOf(new Map(entries.map(([kind, [tag, fields]]) => [kind, { tag, fields }])));
+}
+
+/** The same, from declarations by kind. */
+export function unionOf<U extends Kinded>(variants: ReadonlyMap<string, Variant<U>>): Codec<U> {
   const byTag = new Map<number, readonly [string, Codec<unknown>]>();
-  for (const [kind, [tag, codec, later]] of Object.entries(byKind)) {
-    for (const form of later === undefined ? [{ tag, codec }] : [{ tag, codec }, later]) {
-      assert(!byTag.has(form.tag), `a tag has one meaning: ${form.tag}`);
-      byTag.set(form.tag, [kind, form.codec]);
+  for (const [kind, variant] of variants) {
+    for (const { tag, fields } of [variant, ...(variant.later ?? [])]) {
+      assert(!byTag.has(tag), `a tag has one meaning: ${tag}`);
+      byTag.set(tag, [kind, fields]);
     }
   }
   return {
     write: (writer, value) => {
-      const variant = byKind[value.kind];
-      if (variant === undefined) broken("a variant is declared", value.kind);
-      const later = variant[2];
-      const isLater = later !== undefined && (value as Loose)[later.when] !== undefined;
-      writer.byte(isLater ? later.tag : variant[0]);
-      (isLater ? later.codec : variant[1]).write(writer, value);
+      const variant = variants.get(value.kind) ?? broken("a variant is declared", value.kind);
+      const { tag, fields } = formOf(variant, value);
+      writer.byte(tag);
+      fields.write(writer, value);
     },
     read: (reader) => {
       const tag = reader.byte();

@@ -7,7 +7,8 @@
 import type { GroupId, LogIndex, MonotonicMs } from "../base/brands.ts";
 import type { ForwardAnswer, ForwardCall } from "../replica/ports.ts";
 import type { GroupAccess, SubmitFailure } from "../replica/requests/group-access.ts";
-import type { Renewal, ShardRequest } from "../machine/shard/commands.ts";
+import type { Renewal } from "../machine/shard/sessions/renewals.ts";
+import type { ShardRequest } from "../machine/shard/commands.ts";
 import type { ClusterGroups, ShardAccess } from "./services/common/cluster-groups.ts";
 import type { ProxiedReads } from "./services/proxied-reads.ts";
 import type { RenewalBatcher } from "./services/leases/renewal-batcher.ts";

@@ -2,12 +2,13 @@
 // The layout is described in shard/codec.test.ts.
 import { expect, test } from "vitest";
 import { decode, encode } from "../../src/base/codec.ts";
-import { rootRequestCodec } from "../../src/machine/root/commands.ts";
 import { RootMachine } from "../../src/machine/root/machine.ts";
-import { shardRequestCodec } from "../../src/machine/shard/command-codec.ts";
 import { CLUSTER } from "./root/harness.ts";
 import { restore, snapshotOf } from "./snapshots.ts";
 import { there } from "../there.ts";
+
+import { ROOT } from "../../src/machine/root/features.ts";
+import { SHARD } from "../../src/machine/shard/features.ts";
 
 const NODE = { nodeId: "a", incarnation: 7 };
 const LEASE = { leaseDurationMs: 3_000, renewIntervalMs: 1_000 };
@@ -19,7 +20,7 @@ const POLICY = {
 };
 const KEYS = [Uint8Array.of(0x6d)];
 
-const ROOT: readonly (readonly [string, object])[] = [
+const ROOT_COMMANDS: readonly (readonly [string, object])[] = [
   ["0a 02 00", { kind: "raiseVersion", version: 2, serverIds: [] }],
   [
     "0b 016b 00 00 00 00 b817 e807 01  01 05 01 0164 0173  01 016d  00",
@@ -53,7 +54,7 @@ const ROOT: readonly (readonly [string, object])[] = [
   ["10 0161 07", { kind: "removeNode", ...NODE }],
 ];
 
-const SHARD: readonly (readonly [string, object])[] = [
+const SHARD_COMMANDS: readonly (readonly [string, object])[] = [
   [
     "28 01 016b b817 e807 00 00 01 016d",
     { kind: "createKeyspace", terms: { keyspaceId: 1, ...TERMS }, splitKeys: KEYS },
@@ -75,8 +76,8 @@ const SHARD: readonly (readonly [string, object])[] = [
 ];
 
 test.each([
-  ["root", ROOT, rootRequestCodec],
-  ["shard", SHARD, shardRequestCodec],
+  ["root", ROOT_COMMANDS, ROOT.requestCodec],
+  ["shard", SHARD_COMMANDS, SHARD.requestCodec],
 ] as const)("the %s's commands keep their bytes", (_, commands, codec) => {
   for (const [hex, command] of commands) {
     const request = { requestId: undefined, command };
@@ -90,8 +91,8 @@ test("the root's state survives a snapshot after each of those commands", () => 
   const machine = new RootMachine();
   const raise = { kind: "raiseVersion", version: 2, serverIds: [1] };
   // The node registers at revision 5, which is its incarnation.
-  const [create, ...rest] = ROOT.slice(1).map(([, one]) =>
-    one === there(ROOT.at(-1))[1] ? { ...one, incarnation: 5 } : one,
+  const [create, ...rest] = ROOT_COMMANDS.slice(1).map(([, one]) =>
+    one === there(ROOT_COMMANDS.at(-1))[1] ? { ...one, incarnation: 5 } : one,
   );
   const ready = { kind: "markKeyspaceReady", keyspaceId: 1 };
   const deleted = { kind: "deleteKeyspace", keyspaceId: 1, step: "deleted" };

@@ -9,8 +9,9 @@
 
 import type { Epoch } from "../../src/base/brands.ts";
 import type { AppliedEntry, EntryMeta, GroupMachine } from "../../src/machine/group.ts";
-import type { GrantOutcome, ShardAnswer } from "../../src/machine/shard/answers.ts";
-import type { GrantItem, ShardRequest } from "../../src/machine/shard/commands.ts";
+import type { GrantItem, GrantOutcome } from "../../src/machine/shard/grants/grants.ts";
+import type { ShardAnswer } from "../../src/machine/shard/answers.ts";
+import type { ShardRequest } from "../../src/machine/shard/commands.ts";
 import type { ShardEvent } from "../../src/machine/shard/events.ts";
 import { checkShard, checkShardDelta, pictureOfShard } from "../../src/machine/shard/invariants.ts";
 import { ShardMachine } from "../../src/machine/shard/machine.ts";

@@ -7,8 +7,7 @@
 import type { Epoch, GroupId } from "../../src/base/brands.ts";
 import { Prng } from "../../src/base/prng.ts";
 import type { SeatEvent } from "../../src/fence/seat-events.ts";
-import type { GrantOutcome } from "../../src/machine/shard/answers.ts";
-import type { GrantItem } from "../../src/machine/shard/commands.ts";
+import type { GrantItem, GrantOutcome } from "../../src/machine/shard/grants/grants.ts";
 import { deadlineMs } from "../../src/machine/shard/leases/leases.ts";
 import { isClosed } from "../../src/machine/shard/ranges/ranges.ts";
 import type { Owner } from "../../src/machine/shard/types.ts";

@@ -5,17 +5,66 @@
 
 import type { Incarnation } from "../../base/brands.ts";
 import { PLACEMENT_VERSION } from "../../base/cluster-version.ts";
-import type { SetAddresses } from "../common/address-change.ts";
+import { bool, brandedUint, list, optional, struct, text, uint } from "../../base/codec.ts";
+import type { FrozenMap } from "../../base/ordered-map.ts";
+import { addressChangeCodec, type SetAddresses } from "../common/address-change.ts";
+import { isAboveAll, lastOf, mapTable, table } from "../common/snapshot/table.ts";
+import { RECORD_BYTES, refuse, type RootEvent, type RootResult } from "./commands.ts";
+import { nodeProfile, type RootFeature, type RootState } from "./state.ts";
 import {
-  type DrainNode,
-  refuse,
-  type RegisterNode,
-  type RemoveNode,
-  type RootEvent,
-  type RootResult,
-} from "./commands.ts";
-import { nodeProfile, type RootState } from "./state.ts";
-import type { NodeProfile, NodeRecord, ProcessStart } from "./types.ts";
+  type Label,
+  labelCodec,
+  type NodeProfile,
+  nodeProfileCodec,
+  type NodeRecord,
+  nodeRecordCodec,
+  type ProcessStart,
+  processStartCodec,
+} from "./types.ts";
+
+declare module "./commands.ts" {
+  interface RootFeatures {
+    nodes: {
+      command: RegisterNode | SetAddresses | DrainNode | RemoveNode;
+      result: NodeRegistered;
+    };
+  }
+}
+
+/** Makes a new incarnation of a storage node: the revision of this entry (law 13). */
+export interface RegisterNode {
+  readonly kind: "registerNode";
+  readonly nodeId: string;
+  readonly dataUuid: string;
+  readonly start: ProcessStart | undefined;
+  readonly addresses: readonly string[];
+  readonly zone: string;
+  readonly labels: readonly Label[];
+  readonly capacity: number;
+  /** The keyspaces that it serves; undefined: all. From cluster version 2. */
+  readonly keyspaces?: readonly string[] | undefined;
+}
+
+/** Starts or ends the draining of a storage node. From cluster version 2. */
+export interface DrainNode {
+  readonly kind: "drainNode";
+  readonly nodeId: string;
+  /** Set: only this process is meant, because it shuts down. Otherwise the node, over restarts. */
+  readonly incarnation: Incarnation | undefined;
+  readonly isDraining: boolean;
+}
+
+/** Frees a node id, after every shard has fenced this incarnation. From cluster version 2. */
+export interface RemoveNode {
+  readonly kind: "removeNode";
+  readonly nodeId: string;
+  readonly incarnation: Incarnation;
+}
+
+export interface NodeRegistered {
+  readonly kind: "nodeRegistered";
+  readonly node: NodeRecord;
+}
 
 export const NODES_MAX = 10_000;
 /** Labels and keyspace names of all nodes together. Addresses are bounded by the count of nodes. */
@@ -23,11 +72,85 @@ export const REGISTRY_BYTES_MAX: number = 16 * 1024 * 1024;
 /** What a string costs in memory beside its characters, about. */
 const TEXT_OVERHEAD_BYTES = 32;
 
-export function registerNode(
-  state: RootState,
-  command: RegisterNode,
-  events: RootEvent[],
-): RootResult {
+const incarnation = brandedUint<Incarnation>();
+const registration = {
+  nodeId: text,
+  dataUuid: text,
+  start: optional(processStartCodec),
+  addresses: list(text),
+  zone: text,
+  labels: list(labelCodec),
+  capacity: uint,
+};
+
+type StoredNode =
+  | { readonly kind: "node"; readonly node: NodeRecord }
+  /** Follows a node whose addresses were changed. */
+  | { readonly kind: "addressChange"; readonly sequence: number };
+
+const nodesTable = table<RootState, StoredNode>({
+  position: 4,
+  records: {
+    node: {
+      tag: 3,
+      after: ["start", "node", "addressChange"],
+      fields: struct({ node: nodeRecordCodec }),
+    },
+    addressChange: { tag: 9, after: ["node"], fields: struct({ sequence: uint }) },
+  },
+  cut: (state, keep) =>
+    storedNodes(keep(state.nodes.freeze()), new Map(state.addressSequences.entries())),
+  load: (state) => ({ take: (record) => loadNode(state, record) }),
+});
+
+const profilesTable = mapTable({
+  tag: 12,
+  version: PLACEMENT_VERSION,
+  map: (state: RootState) => state.nodeProfiles,
+  key: text,
+  value: nodeProfileCodec,
+  loaded(state, nodeId, profile) {
+    state.registryBytes += registrationBytes(profile);
+    return state.nodes.has(nodeId) ? undefined : "a node is missing";
+  },
+});
+
+export const NODES: RootFeature<"nodes"> = {
+  commands: {
+    registerNode: {
+      tag: 4,
+      fields: struct(registration),
+      later: [
+        {
+          tag: 12,
+          version: PLACEMENT_VERSION,
+          when: "keyspaces",
+          fields: struct({ ...registration, keyspaces: list(text) }),
+        },
+      ],
+      apply: registerNode,
+    },
+    setAddresses: { tag: 9, fields: addressChangeCodec, apply: setAddresses },
+    drainNode: {
+      tag: 15,
+      version: PLACEMENT_VERSION,
+      fields: struct({ nodeId: text, incarnation: optional(incarnation), isDraining: bool }),
+      apply: drainNode,
+    },
+    removeNode: {
+      tag: 16,
+      version: PLACEMENT_VERSION,
+      fields: struct({ nodeId: text, incarnation }),
+      apply: removeNode,
+    },
+  },
+  results: {
+    nodeRegistered: { tag: 3, fields: struct({ node: nodeRecordCodec }), bytes: nodeBytes },
+  },
+  tables: [nodesTable, profilesTable],
+};
+
+function registerNode(state: RootState, events: RootEvent[], command: RegisterNode): RootResult {
   const { kind: _, keyspaces = [], ...facts } = command;
   const { nodeId, dataUuid } = facts;
   const known = state.nodes.get(nodeId);
@@ -63,7 +186,7 @@ export function registrationBytes({
   return texts.reduce((bytes, { length }) => bytes + length + TEXT_OVERHEAD_BYTES, 0);
 }
 
-export function setAddresses(state: RootState, command: SetAddresses): RootResult {
+function setAddresses(state: RootState, _events: RootEvent[], command: SetAddresses): RootResult {
   const { addresses, incarnation, nodeId, sequence } = command;
   const { addressSequences, nodes } = state;
   const node = nodes.get(nodeId);
@@ -74,7 +197,7 @@ export function setAddresses(state: RootState, command: SetAddresses): RootResul
   return { kind: "done" };
 }
 
-export function drainNode(state: RootState, command: DrainNode): RootResult {
+function drainNode(state: RootState, _events: RootEvent[], command: DrainNode): RootResult {
   const { incarnation, isDraining, nodeId } = command;
   const node = state.nodes.get(nodeId);
   if (node === undefined) return refuse("nodeNotFound", nodeId);
@@ -86,7 +209,11 @@ export function drainNode(state: RootState, command: DrainNode): RootResult {
 }
 
 /** A repeat changes nothing. */
-export function removeNode(state: RootState, { incarnation, nodeId }: RemoveNode): RootResult {
+function removeNode(
+  state: RootState,
+  _events: RootEvent[],
+  { incarnation, nodeId }: RemoveNode,
+): RootResult {
   const node = state.nodes.get(nodeId);
   if (node === undefined) return { kind: "done" };
   if (node.incarnation !== incarnation) return refuse("nodeRestarted", nodeId);
@@ -123,4 +250,36 @@ function provesEnd(before: ProcessStart | undefined, now: ProcessStart | undefin
     now.lockFile === before.lockFile &&
     now.startCount === before.startCount + 1
   );
+}
+
+function nodeBytes({ node }: { readonly node: NodeRecord }): number {
+  const texts = [...node.addresses, ...node.labels.flatMap(({ name, value }) => [name, value])];
+  return texts.reduce((bytes, { length }) => bytes + length, RECORD_BYTES);
+}
+
+function* storedNodes(
+  nodes: FrozenMap<string, NodeRecord>,
+  sequences: ReadonlyMap<string, number>,
+): Generator<StoredNode> {
+  for (const [nodeId, node] of nodes.entries()) {
+    yield { kind: "node", node };
+    const sequence = sequences.get(nodeId);
+    if (sequence !== undefined) yield { kind: "addressChange", sequence };
+  }
+}
+
+function loadNode(state: RootState, stored: StoredNode): string | undefined {
+  if (stored.kind === "addressChange") {
+    state.addressSequences.set(lastOf(state.nodes).nodeId, stored.sequence);
+    return undefined;
+  }
+  const { node } = stored;
+  if (!isAboveAll(state.nodes, node.nodeId)) return "nodes are not in order";
+  const { incarnation, predecessor, provenSince } = node;
+  if (incarnation > state.revision) return "an incarnation is of the future";
+  const isChain = predecessor < incarnation && provenSince > 0 && provenSince <= incarnation;
+  if (!isChain) return "a registration does not follow the one before";
+  state.nodes.set(node.nodeId, node);
+  state.registryBytes += registrationBytes(node);
+  return undefined;
 }

@@ -5,34 +5,176 @@
  * is remembered by others.
  */
 
-import type { ServerId } from "../../base/brands.ts";
-import type {
-  AddServer,
-  RaiseVersion,
-  RecordStore,
-  RemoveServer,
-  RootEvent,
-  RootRefused,
-  RootResult,
-} from "./commands.ts";
-import type { RootState } from "./state.ts";
-import type { ServerEntry, ServerRecord } from "./types.ts";
+import type { Revision, ServerId } from "../../base/brands.ts";
+import { FIRST_VERSION, PLACEMENT_VERSION } from "../../base/cluster-version.ts";
+import { brandedUint, list, oneOf, optional, struct, text, uint } from "../../base/codec.ts";
+import { mapTable, table } from "../common/snapshot/table.ts";
+import type { RootEvent, RootRefused, RootResult } from "./commands.ts";
+import type { RootFeature, RootState } from "./state.ts";
+import {
+  type ClusterRecord,
+  clusterRecordCodec,
+  type ServerEntry,
+  serverEntryCodec,
+  type ServerRecord,
+  serverRecordCodec,
+} from "./types.ts";
 
-/** What a cluster was born with. Their stores are known to each other, and later to the root. */
-export function bornServers(state: RootState, servers: readonly ServerRecord[]): void {
-  for (const server of servers) {
+declare module "./commands.ts" {
+  interface RootFeatures {
+    servers: {
+      command: InitCluster | AddServer | RecordStore | RemoveServer | RaiseVersion;
+      result: never;
+    };
+  }
+}
+
+/** The first command of a cluster's life. A repeat changes nothing. */
+export interface InitCluster {
+  readonly kind: "initCluster";
+  readonly cluster: ClusterRecord;
+}
+
+/**
+ * Makes a server part of the cluster, in no group yet; or gives one that is known other addresses,
+ * with its store's uuid or none. A repeat changes nothing.
+ */
+export interface AddServer {
+  readonly kind: "addServer";
+  readonly server: ServerRecord;
+  readonly storeUuid: string;
+}
+
+/**
+ * The store of a server that the cluster was born with, as the leader has met it. Only the first
+ * one counts; a repeat changes nothing.
+ */
+export interface RecordStore {
+  readonly kind: "recordStore";
+  readonly serverId: ServerId;
+  readonly storeUuid: string;
+}
+
+/**
+ * In two steps: "leaving", from which on no group takes it in, and "removed", once no group has it.
+ * The server is then no part of the cluster any more, for good. A repeat changes nothing.
+ */
+export interface RemoveServer {
+  readonly kind: "removeServer";
+  readonly serverId: ServerId;
+  readonly step: (typeof REMOVAL_STEPS)[number];
+}
+
+export const REMOVAL_STEPS = ["leaving", "removed"] as const;
+
+/** Raises the cluster version. Without effect if the cluster has a server that was not asked. */
+export interface RaiseVersion {
+  readonly kind: "raiseVersion";
+  readonly version: number;
+  /** Those that have reported that they support it. */
+  readonly serverIds: readonly ServerId[];
+}
+
+const serverId = brandedUint<ServerId>();
+
+const fieldsTable = table<
+  RootState,
+  { kind: "fields" } & Pick<RootState, "cluster" | "lastKeyspaceId">
+>({
+  position: 1,
+  records: {
+    fields: {
+      tag: 1,
+      after: ["start"],
+      fields: struct({ cluster: optional(clusterRecordCodec), lastKeyspaceId: uint }),
+    },
+  },
+  last: ["fields"],
+  cut: ({ cluster, lastKeyspaceId }) => [{ kind: "fields", cluster, lastKeyspaceId }],
+  load: (state) => ({
+    take({ cluster, lastKeyspaceId }) {
+      state.cluster = cluster;
+      state.lastKeyspaceId = lastKeyspaceId;
+      return undefined;
+    },
+  }),
+});
+
+const serversTable = mapTable({
+  position: 2,
+  tag: 7,
+  map: (state: RootState) => state.servers,
+  key: (server) => server.serverId,
+  value: serverEntryCodec,
+});
+
+const versionTable = table<
+  RootState,
+  { kind: "version" } & Pick<RootState, "version" | "nodeRemovedRevision">
+>({
+  position: 10,
+  records: {
+    version: {
+      tag: 10,
+      version: PLACEMENT_VERSION,
+      after: ["start"],
+      fields: struct({ version: uint, nodeRemovedRevision: brandedUint<Revision>() }),
+    },
+  },
+  cut: ({ version, nodeRemovedRevision }) =>
+    version > FIRST_VERSION ? [{ kind: "version", version, nodeRemovedRevision }] : [],
+  load: (state) => ({
+    take({ version, nodeRemovedRevision }) {
+      state.version = version;
+      state.nodeRemovedRevision = nodeRemovedRevision;
+      return undefined;
+    },
+  }),
+});
+
+export const SERVERS: RootFeature<"servers"> = {
+  commands: {
+    initCluster: { tag: 1, fields: struct({ cluster: clusterRecordCodec }), apply: initCluster },
+    addServer: {
+      tag: 5,
+      fields: struct({ server: serverRecordCodec, storeUuid: text }),
+      apply: addServer,
+    },
+    removeServer: {
+      tag: 6,
+      fields: struct({ serverId, step: oneOf(REMOVAL_STEPS) }),
+      apply: removeServer,
+    },
+    recordStore: { tag: 7, fields: struct({ serverId, storeUuid: text }), apply: recordStore },
+    raiseVersion: {
+      tag: 10,
+      version: PLACEMENT_VERSION,
+      fields: struct({ version: uint, serverIds: list(serverId) }),
+      apply: raiseVersion,
+    },
+  },
+  tables: [fieldsTable, serversTable, versionTable],
+};
+
+/** The first servers know each other's stores. The root learns them later. */
+function initCluster(state: RootState, events: RootEvent[], { cluster }: InitCluster): RootResult {
+  if (state.cluster !== undefined) return { kind: "done" };
+  state.cluster = cluster;
+  for (const server of cluster.servers) {
     state.servers.set(server.serverId, { ...server, ...MEMBER, storeUuid: "", isBorn: true });
   }
+  events.push({ kind: "clusterInitialised", cluster });
+  return { kind: "done" };
 }
 
 /**
  * Makes a server known, or gives a known one other addresses. Refused for another store under its
  * id, for one that was removed, and for an id that is not above all that were ever given out.
  */
-export function addServer(
+function addServer(
   state: RootState,
-  { server, storeUuid }: AddServer,
   events: RootEvent[],
+  { server, storeUuid }: AddServer,
 ): RootResult {
   const { serverId } = server;
   if (state.cluster === undefined) return refused("clusterNotInitialised", serverId);
@@ -52,10 +194,10 @@ export function addServer(
 }
 
 /** What the leader knows of one that the cluster was born with. */
-export function recordStore(
+function recordStore(
   state: RootState,
-  { serverId, storeUuid }: RecordStore,
   events: RootEvent[],
+  { serverId, storeUuid }: RecordStore,
 ): RootResult {
   const known = state.servers.get(serverId);
   if (known === undefined) return refused("serverNotFound", serverId);
@@ -64,10 +206,10 @@ export function recordStore(
 }
 
 /** For good. A repeat changes nothing. */
-export function removeServer(
+function removeServer(
   state: RootState,
-  { serverId, step }: RemoveServer,
   events: RootEvent[],
+  { serverId, step }: RemoveServer,
 ): RootResult {
   const known = state.servers.get(serverId);
   if (known === undefined) return refused("serverNotFound", serverId);
@@ -85,7 +227,11 @@ export function removeServer(
 }
 
 /** A server that was added after the proposer asked the others may be of an older release. */
-export function raiseVersion(state: RootState, { serverIds, version }: RaiseVersion): RootResult {
+function raiseVersion(
+  state: RootState,
+  _events: RootEvent[],
+  { serverIds, version }: RaiseVersion,
+): RootResult {
   const servers = [...state.servers.values()];
   const areAsked = servers.every((one) => one.isRemoved || serverIds.includes(one.serverId));
   if (areAsked) state.version = Math.max(state.version, version);

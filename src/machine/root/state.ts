@@ -12,8 +12,9 @@ import {
 } from "../../base/brands.ts";
 import { FIRST_VERSION } from "../../base/cluster-version.ts";
 import { numberMap, type OrderedMap, stringMap } from "../../base/ordered-map.ts";
+import type { Feature } from "../common/feature.ts";
 import { RequestMemory } from "../common/requests/request-memory.ts";
-import { type RootResult, rootResultBytes } from "./commands.ts";
+import type { RootEvent, RootFeatures, RootResult } from "./commands.ts";
 import {
   type ClusterRecord,
   DEFAULT_KEYSPACE_PROFILE,
@@ -56,7 +57,18 @@ export interface RootState {
   readonly requests: RequestMemory<RootResult>;
 }
 
-export function emptyRoot(generation: number): RootState {
+/** A command's scope is the list to which it adds its events. */
+export type RootFeature<Name extends keyof RootFeatures> = Feature<
+  RootState,
+  RootEvent[],
+  RootResult,
+  RootFeatures[Name]
+>;
+
+export function emptyRoot(
+  generation: number,
+  resultBytes: (result: RootResult) => number,
+): RootState {
   const revision = revisionOf(generation, 0 as LogIndex);
   return {
     generation,
@@ -75,7 +87,7 @@ export function emptyRoot(generation: number): RootState {
     registryBytes: 0,
     nodeRemovedRevision: 0 as Revision,
     servers: numberMap<ServerId, ServerEntry>(),
-    requests: new RequestMemory(revision, rootResultBytes),
+    requests: new RequestMemory(revision, resultBytes),
   };
 }
 

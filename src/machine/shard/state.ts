@@ -6,7 +6,6 @@
  * invariants.ts checks them.
  */
 
-import type { Bytes } from "../../base/bytes.ts";
 import {
   type Epoch,
   type GroupId,
@@ -16,18 +15,28 @@ import {
   type Revision,
   revisionOf,
 } from "../../base/brands.ts";
+import type { Bytes } from "../../base/bytes.ts";
+import { FIRST_VERSION } from "../../base/cluster-version.ts";
 import { bytesMap, numberMap, type OrderedMap, stringMap } from "../../base/ordered-map.ts";
 import type { AddressChange } from "../common/address-change.ts";
+import type { Feature } from "../common/feature.ts";
 import { RequestMemory } from "../common/requests/request-memory.ts";
-import { type HoldChange, type ShardResult, shardResultBytes } from "./answers.ts";
-import type { RenewalPair } from "./commands.ts";
-import { DueQueue, type GrantReminder, type StandingReminder } from "./leases/due-queue.ts";
-import type { RangesByNode } from "./ranges/by-node.ts";
-import type { MapDraft } from "./keyspaces/map-draft.ts";
+import type { ShardResult } from "./answers.ts";
+import type { ShardFeatures } from "./commands.ts";
 import type { RecordChange, ShardEvent } from "./events.ts";
-import { type SlotImages, slotImages } from "./ranges/slots.ts";
+import type { MapDraft } from "./keyspaces/map-draft.ts";
+import { DueQueue, type GrantReminder, type StandingReminder } from "./leases/due-queue.ts";
 import { type Deadline, type Grace, NO_GRACE } from "./leases/grace.ts";
-import type { Holder, KeyspaceTerms, RangeSlot, UntrustedMark } from "./types.ts";
+import type { RangesByNode } from "./ranges/by-node.ts";
+import { type SlotImages, slotImages } from "./ranges/slots.ts";
+import type {
+  HoldChange,
+  Holder,
+  KeyspaceTerms,
+  RangeSlot,
+  RenewalPair,
+  UntrustedMark,
+} from "./types.ts";
 
 /** Keyspace id of the standing that every session has, whatever keyspaces there are. */
 export const BASE_KEYSPACE_ID = 0;
@@ -67,7 +76,7 @@ export interface Session {
   readonly standings: OrderedMap<number, Standing>;
   /** By keyspace id and start key. */
   readonly held: OrderedMap<number, OrderedMap<Bytes, RangeSlot>>;
-  /** Ascending by revision; all after changesFloor. Only appended to or replaced (cut.ts). */
+  /** Ascending by revision; all after changesFloor. Only appended to or replaced (stored.ts). */
   changes: HoldChange[];
   /** Changes at or below it are no longer kept. */
   changesFloor: Revision;
@@ -158,6 +167,8 @@ export class ShardState {
   grace: Grace = NO_GRACE;
   /** The last order given to a renewal, grant or detachment. */
   leaseOrder = 0;
+  /** The highest cluster version of any command so far (upgrade.ts). */
+  version: number = FIRST_VERSION;
   /** Of the first command of cluster version 2; 0: there was none, and older servers can follow. */
   upgradedRevision: Revision = 0 as Revision;
   /** A session is opened only by a registration that was read at this root revision or later. */
@@ -167,11 +178,11 @@ export class ShardState {
   /** No keyspace with an id up to this one is created any more. */
   deletedKeyspaceIdMax = 0;
 
-  constructor(group: GroupId, generation: number) {
+  constructor(group: GroupId, generation: number, resultBytes: (result: ShardResult) => number) {
     this.group = group;
     this.generation = generation;
     this.revision = revisionOf(generation, 0 as LogIndex);
-    this.requests = new RequestMemory(this.revision, shardResultBytes);
+    this.requests = new RequestMemory(this.revision, resultBytes);
   }
 }
 
@@ -197,6 +208,21 @@ export class EntryScope {
   emit(cause: ShardEvent["cause"], keyspaceId: number, changes: readonly RecordChange[]): void {
     if (changes.length > 0) this.events.push({ cause, keyspaceId, changes: changes.slice() });
   }
+}
+
+export interface ShardFeature<Name extends keyof ShardFeatures> extends Feature<
+  ShardState,
+  EntryScope,
+  ShardResult,
+  ShardFeatures[Name]
+> {
+  /**
+   * Reacts to what happened to ranges: grants, expiries, releases, splits, merges and so on. It is
+   * called for the events of overdue leases before the entry's command runs, and for the command's
+   * events afterwards. An event can have a million changes, so look at the feature's own table
+   * first.
+   */
+  onEvent?(state: ShardState, scope: EntryScope, event: ShardEvent): void;
 }
 
 /** An empty map of held ranges, by start key. */

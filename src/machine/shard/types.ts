@@ -3,13 +3,14 @@
  * machine replaces them, so that an event can carry a record as it was.
  */
 
-import { type Bytes, compareBytes } from "../../base/bytes.ts";
 import type { Epoch, Incarnation, Revision } from "../../base/brands.ts";
+import { type Bytes, compareBytes } from "../../base/bytes.ts";
 import {
   bool,
   brandedUint,
   byteString,
   type Codec,
+  type FieldsOf,
   list,
   nothing,
   oneForm,
@@ -218,3 +219,75 @@ export function compareSlots(a: RangeSlot, b: RangeSlot): number {
     a.record.keyspaceId - b.record.keyspaceId || compareBytes(a.record.startKey, b.record.startKey)
   );
 }
+
+/** Names one renewal of one process, even if two processes are the same incarnation (law 13). */
+export interface RenewalPair {
+  /** Counts the process's renewals in this group. */
+  readonly sequence: number;
+  /** Drawn anew for each renewal. */
+  readonly nonce: number;
+}
+
+/** A range as its caller knows it (law 5). */
+export interface ExpectedRange {
+  readonly rangeId: string;
+  readonly expectedEpoch: Epoch;
+  readonly expectedDescriptorRevision: Revision;
+}
+
+export interface RangeEpoch {
+  readonly rangeId: string;
+  readonly epoch: Epoch;
+}
+
+export const renewalPairCodec: Codec<RenewalPair> = struct<RenewalPair>({
+  sequence: uint,
+  nonce: uint,
+});
+
+export const HOLD_CHANGES = [
+  "granted",
+  "released",
+  "expired",
+  "successorSet",
+  "successorLifted",
+  /** By a split or a merge: a part of what was held, or several parts of it. */
+  "reshaped",
+  /** By a merge: its keys are held as a part of the range before it. */
+  "retired",
+] as const;
+
+export interface HoldChange {
+  readonly revision: Revision;
+  readonly kind: (typeof HOLD_CHANGES)[number];
+  /**
+   * released, expired, retired: as it was held; others: as it is after. What was granted to another
+   * at once has expired for the one who held it.
+   */
+  readonly range: RangeRecord;
+}
+
+export const revisionCodec: Codec<Revision> = brandedUint<Revision>();
+export const epochCodec: Codec<Epoch> = brandedUint<Epoch>();
+
+/** Groups of fields that several commands have. */
+export const OWNER_FIELDS: FieldsOf<Owner> = {
+  nodeId: text,
+  incarnation: brandedUint<Incarnation>(),
+};
+export const EXPECTED_FIELDS: FieldsOf<ExpectedRange> = {
+  rangeId: text,
+  expectedEpoch: epochCodec,
+  expectedDescriptorRevision: revisionCodec,
+};
+
+/** The approximate encoded size of a record. */
+export function recordBytes({ startKey, endKey }: RangeRecord): number {
+  return 96 + startKey.length + (endKey?.length ?? 0);
+}
+
+export const holdChangeCodec: Codec<HoldChange> = struct<HoldChange>({
+  revision: revisionCodec,
+  kind: oneOf(HOLD_CHANGES),
+  range: rangeRecordCodec,
+});

@@ -1,18 +1,66 @@
 /**
- * A shard's step from cluster version 1 to 2 (law 37). It needs no entry of its own: the first
- * command of version 2 shows that every server supports it.
+ * The cluster version in a shard (law 37). Raising it needs no entry of its own: the first command
+ * of a version shows that every server supports it.
  */
 
-import type { ShardResult } from "./answers.ts";
-import type { IdentifySessions, ShardCommand } from "./commands.ts";
-import { liveSession } from "./ranges/ranges.ts";
+import { FIRST_VERSION, MOVES_VERSION, PLACEMENT_VERSION } from "../../base/cluster-version.ts";
+import { list, struct, uint } from "../../base/codec.ts";
+import { type Table, table } from "../common/snapshot/table.ts";
 import { changeSlot } from "./ranges/slots.ts";
 import type { EntryScope, ShardState } from "./state.ts";
-import { UNKNOWN_HOLDER } from "./types.ts";
+import { keyspaceTermsCodec, revisionCodec, UNKNOWN_HOLDER } from "./types.ts";
 
-/** Called before each command. */
-export function upgradeFor(state: ShardState, scope: EntryScope, command: ShardCommand): void {
-  if (state.upgradedRevision !== 0 || !isOfVersion2(command)) return;
+type SecondVersionField =
+  | "upgradedRevision"
+  | "registryFloor"
+  | "deletedKeyspaces"
+  | "deletedKeyspaceIdMax";
+
+type StoredVersion =
+  | ({ readonly kind: "upgrade" } & Pick<ShardState, SecondVersionField>)
+  | { readonly kind: "version"; readonly version: number };
+
+export const VERSION_TABLE: Table<ShardState> = table<ShardState, StoredVersion>({
+  position: 2,
+  records: {
+    upgrade: {
+      tag: 40,
+      version: PLACEMENT_VERSION,
+      after: ["start"],
+      fields: struct({
+        upgradedRevision: revisionCodec,
+        registryFloor: revisionCodec,
+        deletedKeyspaces: list(keyspaceTermsCodec),
+        deletedKeyspaceIdMax: uint,
+      }),
+    },
+    version: {
+      tag: 44,
+      version: MOVES_VERSION,
+      after: ["upgrade"],
+      fields: struct({ version: uint }),
+    },
+  },
+  cut({ version, upgradedRevision, registryFloor, deletedKeyspaces, deletedKeyspaceIdMax }) {
+    if (version === FIRST_VERSION) return [];
+    const fields = { upgradedRevision, registryFloor, deletedKeyspaces, deletedKeyspaceIdMax };
+    const upgrade = { kind: "upgrade", ...fields } as const;
+    return version === PLACEMENT_VERSION ? [upgrade] : [upgrade, { kind: "version", version }];
+  },
+  load: (state) => ({
+    take(stored) {
+      const { kind: _, ...fields } = stored;
+      Object.assign(state, { version: PLACEMENT_VERSION }, fields);
+      return state.upgradedRevision === 0 ? "an upgrade has a revision" : undefined;
+    },
+  }),
+});
+
+/** Called before each command, with the version that the command needs. */
+export function raiseVersion(state: ShardState, scope: EntryScope, version: number): void {
+  if (version <= state.version) return;
+  state.version = version;
+  if (state.upgradedRevision !== 0) return;
   state.upgradedRevision = scope.revision;
   // In version 1 a grant or a merge erased the node that an import had named, accepted or not.
   for (const { importedBy, ranges, terms } of state.keyspaces.values()) {
@@ -23,32 +71,4 @@ export function upgradeFor(state: ShardState, scope: EntryScope, command: ShardC
       if (hasLostName) changeSlot(state, slot, { holder: UNKNOWN_HOLDER });
     }
   }
-}
-
-function isOfVersion2(command: ShardCommand): boolean {
-  const { kind } = command;
-  if (kind === "openSession") return command.registration !== undefined;
-  if (kind === "createKeyspace") return command.splitKeys !== undefined;
-  return (
-    kind === "identifySessions" ||
-    kind === "fenceNode" ||
-    kind === "forgetNodes" ||
-    kind === "deleteKeyspace"
-  );
-}
-
-/** A range that a session owns under its accepted epoch was accepted by that session's node. */
-export function identifySessions(state: ShardState, { sessions }: IdentifySessions): ShardResult {
-  for (const { dataUuid, ...owner } of sessions) {
-    const session = liveSession(state, owner);
-    if (session === undefined || session.identity !== undefined) continue;
-    const holder = { nodeId: session.nodeId, dataUuid };
-    session.identity = holder;
-    for (const held of session.held.values()) {
-      for (const slot of held.values()) {
-        if (slot.record.acceptedEpoch === slot.record.epoch) changeSlot(state, slot, { holder });
-      }
-    }
-  }
-  return { kind: "done" };
 }

@@ -4,12 +4,12 @@ import { expect, test } from "vitest";
 import type { Incarnation } from "../../../src/base/brands.ts";
 import { encode } from "../../../src/base/codec.ts";
 import type { SetAddresses } from "../../../src/machine/common/address-change.ts";
-import { rootCommandCodec } from "../../../src/machine/root/commands.ts";
-import { shardCommandCodec } from "../../../src/machine/shard/command-codec.ts";
 import { BASE_DURATION_MS } from "../../../src/machine/shard/state.ts";
 import { RootHarness } from "../root/harness.ts";
 import { reasonOf, ShardHarness } from "../shard/harness.ts";
 import { restore, snapshotOf } from "../snapshots.ts";
+import { SHARD } from "../../../src/machine/shard/features.ts";
+import { ROOT } from "../../../src/machine/root/features.ts";
 
 function change(incarnation: number, sequence: number, address: string): SetAddresses {
   const owner = { nodeId: "n", incarnation: incarnation as Incarnation };
@@ -22,8 +22,8 @@ function addressesIn({ machine }: ShardHarness): readonly string[] | undefined {
 
 test("the command keeps its form in both logs", () => {
   const fields = [1, 0x6e, 7, 2, 1, 1, 0x61];
-  expect([...encode(rootCommandCodec, change(7, 2, "a"))]).toEqual([9, ...fields]);
-  expect([...encode(shardCommandCodec, change(7, 2, "a"))]).toEqual([30, ...fields]);
+  expect([...encode(ROOT.commandCodec, change(7, 2, "a"))]).toEqual([9, ...fields]);
+  expect([...encode(SHARD.commandCodec, change(7, 2, "a"))]).toEqual([30, ...fields]);
 });
 
 test("the root keeps the highest sequence of the present incarnation", () => {

@@ -9,9 +9,7 @@ import { decode } from "../../../src/base/codec.ts";
 import {
   ROOT_REFUSALS,
   type RootAnswer,
-  rootAnswerCodec,
   type RootRequest,
-  rootRequestCodec,
 } from "../../../src/machine/root/commands.ts";
 import {
   HASH_FUNCTIONS,
@@ -29,6 +27,7 @@ import {
   type Golden,
   maybe,
 } from "../codec-checks.ts";
+import { ROOT } from "../../../src/machine/root/features.ts";
 
 const SETTINGS = {
   name: "ks",
@@ -163,11 +162,11 @@ const ANSWERS: readonly Golden<RootAnswer>[] = [
 ];
 
 test("every request has the bytes that were written down for it", () => {
-  for (const golden of REQUESTS) expectGolden(rootRequestCodec, golden);
+  for (const golden of REQUESTS) expectGolden(ROOT.requestCodec, golden);
 });
 
 test("every answer has the bytes that were written down for it", () => {
-  for (const golden of ANSWERS) expectGolden(rootAnswerCodec, golden);
+  for (const golden of ANSWERS) expectGolden(ROOT.answerCodec, golden);
 });
 
 test("the words of the stored forms keep their places", () => {
@@ -194,15 +193,15 @@ test("the words of the stored forms keep their places", () => {
 });
 
 test("cut, altered and random requests decode to an error or to another request", () => {
-  expectTotal(rootRequestCodec, REQUESTS);
+  expectTotal(ROOT.requestCodec, REQUESTS);
 });
 
 test("cut, altered and random answers decode to an error or to another answer", () => {
-  expectTotal(rootAnswerCodec, ANSWERS);
+  expectTotal(ROOT.answerCodec, ANSWERS);
 });
 
 test("a tag that this version does not know is an error that names it", () => {
-  const decoded = decode(rootRequestCodec, new Uint8Array([0, 99]));
+  const decoded = decode(ROOT.requestCodec, new Uint8Array([0, 99]));
   expect(decoded).toEqual({ ok: false, error: "tag 99 is unknown" });
 });
 
@@ -241,7 +240,7 @@ test("any request is read back as it was written", () => {
       renewIntervalMs: anyUint,
     }),
   );
-  expectRoundTrip(rootRequestCodec, fc.record({ requestId: fc.constant(undefined), command }));
+  expectRoundTrip(ROOT.requestCodec, fc.record({ requestId: fc.constant(undefined), command }));
 });
 
 test("any answer is read back as it was written", () => {
@@ -269,5 +268,5 @@ test("any answer is read back as it was written", () => {
     }),
   );
   const answers = fc.record({ replayed: fc.boolean(), revision: branded<Revision>(), result });
-  expectRoundTrip(rootAnswerCodec, answers);
+  expectRoundTrip(ROOT.answerCodec, answers);
 });

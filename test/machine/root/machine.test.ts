@@ -5,7 +5,8 @@ import type { Incarnation, LogIndex, LogTimeMs, Revision, Term } from "../../../
 import { Prng } from "../../../src/base/prng.ts";
 import type { RootCommand, RootRequest } from "../../../src/machine/root/commands.ts";
 import type { ProcessStart } from "../../../src/machine/root/types.ts";
-import { KEYSPACES_MAX, RootMachine } from "../../../src/machine/root/machine.ts";
+import { KEYSPACES_MAX } from "../../../src/machine/root/keyspaces.ts";
+import { RootMachine } from "../../../src/machine/root/machine.ts";
 import { CLUSTER, RootHarness, type RootStep } from "./harness.ts";
 import { randomCommand } from "./random-commands.ts";
 

@@ -2,7 +2,8 @@
 
 import type { GroupId, ServerId } from "../../../src/base/brands.ts";
 import type { Prng } from "../../../src/base/prng.ts";
-import { REMOVAL_STEPS, type RootCommand } from "../../../src/machine/root/commands.ts";
+import { REMOVAL_STEPS } from "../../../src/machine/root/servers.ts";
+import type { RootCommand } from "../../../src/machine/root/commands.ts";
 import { CLUSTER, SETTINGS } from "./harness.ts";
 
 export function randomCommand(prng: Prng): RootCommand {

@@ -13,18 +13,15 @@ import { DATA_KINDS, LEASE_MODES } from "../../../src/machine/common/keyspace-mo
 import type { Epoch, Incarnation, Revision } from "../../../src/base/brands.ts";
 import { utf8ToBytes } from "../../../src/base/bytes.ts";
 import { decode, encode } from "../../../src/base/codec.ts";
+import { GRANT_OUTCOMES } from "../../../src/machine/shard/grants/grants.ts";
+import { HOLD_CHANGES, type Owner, type RangeRecord } from "../../../src/machine/shard/types.ts";
+import { RANGE_REFUSALS } from "../../../src/machine/shard/grants/owner-reports.ts";
 import {
-  GRANT_OUTCOMES,
-  HOLD_CHANGES,
-  RANGE_REFUSALS,
   REFUSAL_REASONS,
   type ShardAnswer,
-  shardAnswerCodec,
   type ShardResult,
 } from "../../../src/machine/shard/answers.ts";
-import { shardRequestCodec } from "../../../src/machine/shard/command-codec.ts";
 import type { ShardCommand, ShardRequest } from "../../../src/machine/shard/commands.ts";
-import { type Owner, type RangeRecord } from "../../../src/machine/shard/types.ts";
 import {
   branded,
   expectGolden,
@@ -34,6 +31,7 @@ import {
   maybe,
 } from "../codec-checks.ts";
 import { anyCommand, anyRequestId, anyResult } from "./codec-arbitraries.ts";
+import { SHARD } from "../../../src/machine/shard/features.ts";
 
 const NODE_A: Owner = { nodeId: "a", incarnation: 7 as Incarnation };
 const EXPECTED = {
@@ -434,11 +432,11 @@ const ANSWERS: readonly Golden<ShardAnswer>[] = [
 ];
 
 test("every request has the bytes that were written down for it", () => {
-  for (const golden of REQUESTS) expectGolden(shardRequestCodec, golden);
+  for (const golden of REQUESTS) expectGolden(SHARD.requestCodec, golden);
 });
 
 test("every answer has the bytes that were written down for it", () => {
-  for (const golden of ANSWERS) expectGolden(shardAnswerCodec, golden);
+  for (const golden of ANSWERS) expectGolden(SHARD.answerCodec, golden);
 });
 
 test("the words of the stored forms keep their places", () => {
@@ -472,27 +470,27 @@ test("the words of the stored forms keep their places", () => {
 });
 
 test("cut, altered and random requests decode to an error or to another request", () => {
-  expectTotal(shardRequestCodec, REQUESTS);
+  expectTotal(SHARD.requestCodec, REQUESTS);
 });
 
 test("cut, altered and random answers decode to an error or to another answer", () => {
-  expectTotal(shardAnswerCodec, ANSWERS);
+  expectTotal(SHARD.answerCodec, ANSWERS);
 });
 
 test("a tag that this version does not know is an error that names it", () => {
-  const decoded = decode(shardRequestCodec, new Uint8Array([0, 99]));
+  const decoded = decode(SHARD.requestCodec, new Uint8Array([0, 99]));
   expect(decoded).toEqual({ ok: false, error: "tag 99 is unknown" });
 });
 
 test("a forged length reserves no memory", () => {
   const forged = new Uint8Array([0, 4, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x0f]);
-  expect(decode(shardRequestCodec, forged).ok).toBe(false);
+  expect(decode(SHARD.requestCodec, forged).ok).toBe(false);
 });
 
 test("a key that was decoded does not change with the buffer that it came in", () => {
   const command: ShardCommand = { kind: "defineRanges", keyspaceId: 1, splitKeys: [anyBytes()] };
-  const bytes = encode(shardRequestCodec, { requestId: undefined, command });
-  const decoded = decode(shardRequestCodec, bytes);
+  const bytes = encode(SHARD.requestCodec, { requestId: undefined, command });
+  const decoded = decode(SHARD.requestCodec, bytes);
   bytes.fill(0);
   expect(decoded).toEqual({ ok: true, value: { requestId: undefined, command } });
 });
@@ -503,7 +501,7 @@ function anyBytes(): Uint8Array {
 
 test("any request is read back as it was written", () => {
   expectRoundTrip(
-    shardRequestCodec,
+    SHARD.requestCodec,
     fc.record({ requestId: maybe(anyRequestId), command: anyCommand }),
   );
 });
@@ -514,5 +512,5 @@ test("any answer is read back as it was written", () => {
     revision: branded<Revision>(),
     result: anyResult,
   });
-  expectRoundTrip(shardAnswerCodec, answers);
+  expectRoundTrip(SHARD.answerCodec, answers);
 });

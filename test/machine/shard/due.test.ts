@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import type { Incarnation, Revision } from "../../../src/base/brands.ts";
 import type { ShardCommand, ShardRequest } from "../../../src/machine/shard/commands.ts";
 import type { ShardEvent } from "../../../src/machine/shard/events.ts";
-import { STAGING_MS } from "../../../src/machine/shard/keyspaces/keyspaces.ts";
+import { STAGING_MS } from "../../../src/machine/shard/keyspaces/imports.ts";
 import { excepted, onlyRange, reasonOf, ShardHarness, shardWithOwner } from "./harness.ts";
 
 function causes(events: readonly ShardEvent[]): string[] {

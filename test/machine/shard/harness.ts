@@ -13,18 +13,15 @@ import type {
 } from "../../../src/base/brands.ts";
 import { bytesToUtf8, utf8ToBytes } from "../../../src/base/bytes.ts";
 import type { EntryMeta } from "../../../src/machine/group.ts";
+import type { ExceptedSpan, RenewalAnswer } from "../../../src/machine/shard/sessions/renewals.ts";
+import type { ShardAnswer, ShardResult } from "../../../src/machine/shard/answers.ts";
 import type {
-  RenewalAnswer,
-  ShardAnswer,
-  ShardResult,
-} from "../../../src/machine/shard/answers.ts";
-import type {
-  ExceptedSpan,
   ExpectedRange,
-  GrantItem,
-  ShardCommand,
-  ShardRequest,
-} from "../../../src/machine/shard/commands.ts";
+  KeyspaceTerms,
+  RangeRecord,
+} from "../../../src/machine/shard/types.ts";
+import type { GrantItem } from "../../../src/machine/shard/grants/grants.ts";
+import type { ShardCommand, ShardRequest } from "../../../src/machine/shard/commands.ts";
 import type { RecordChange, ShardEvent } from "../../../src/machine/shard/events.ts";
 import {
   checkShard,
@@ -34,8 +31,6 @@ import {
 } from "../../../src/machine/shard/invariants.ts";
 import { deadlineMs } from "../../../src/machine/shard/leases/leases.ts";
 import { ShardMachine } from "../../../src/machine/shard/machine.ts";
-import type { KeyspaceTerms, RangeRecord } from "../../../src/machine/shard/types.ts";
-
 import { SENT_AGAIN } from "../../sent-again.ts";
 
 /** Of a plain release. */

@@ -9,16 +9,15 @@ import { bytesToUtf8, compareBytes, utf8ToBytes } from "../../../src/base/bytes.
 import { compareStrings } from "../../../src/base/ordered-map.ts";
 import { Prng } from "../../../src/base/prng.ts";
 import { spansOverlap } from "../../../src/base/span.ts";
-import type { RenewalAnswer } from "../../../src/machine/shard/answers.ts";
-import type { Owner } from "../../../src/machine/shard/types.ts";
-import type {
-  ExceptedSpan,
-  ExpectedRange,
-  Renewal,
-  ShardCommand,
-} from "../../../src/machine/shard/commands.ts";
+import {
+  type ExceptedSpan,
+  type Renewal,
+  type RenewalAnswer,
+  sessionRemainingMs,
+} from "../../../src/machine/shard/sessions/renewals.ts";
+import type { ExpectedRange, Owner } from "../../../src/machine/shard/types.ts";
+import type { ShardCommand } from "../../../src/machine/shard/commands.ts";
 import { deadlineMs } from "../../../src/machine/shard/leases/leases.ts";
-import { sessionRemainingMs } from "../../../src/machine/shard/sessions/sessions.ts";
 import { ShardHarness } from "./harness.ts";
 import { randomPair } from "./random-pairs.ts";
 import { isSame, LeaseModel, type ModelRange, type ModelSession } from "./lease-model.ts";

@@ -5,7 +5,7 @@ import { plan } from "../../../src/balancer/planner.ts";
 import { clusterView } from "../../../src/balancer/view.ts";
 import type { Incarnation, Revision } from "../../../src/base/brands.ts";
 import { Prng } from "../../../src/base/prng.ts";
-import { emptyRoot } from "../../../src/machine/root/state.ts";
+import { RootMachine } from "../../../src/machine/root/machine.ts";
 import type { ShardCommand } from "../../../src/machine/shard/commands.ts";
 import { ShardMachine } from "../../../src/machine/shard/machine.ts";
 import { restore, snapshotOf } from "../snapshots.ts";
@@ -35,7 +35,7 @@ function fence(shard: ShardHarness, nodeId: string, acceptsDataLoss = false): un
 
 /** The nodes that the planner would grant ranges to, if every keyspace were automatic. */
 function planned({ machine, timeMs }: ShardHarness): string[] {
-  const root = emptyRoot(0 as never);
+  const root = new RootMachine().state;
   for (const nodeId of NODES)
     root.nodes.set(nodeId, { ...identity(nodeId), capacity: 0, labels: [] } as never);
   const policy = { placement: "auto", reassignAfterMs: 0, requiredLabels: [] } as const;

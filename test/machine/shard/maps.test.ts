@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { bytesToUtf8, utf8ToBytes } from "../../../src/base/bytes.ts";
-import { STAGING_MS } from "../../../src/machine/shard/keyspaces/keyspaces.ts";
+import { STAGING_MS } from "../../../src/machine/shard/keyspaces/imports.ts";
 import { onlyRange, reasonOf, ShardHarness } from "./harness.ts";
 
 function keysOf(shard: ShardHarness, keyspaceId: number): (string | undefined)[] {

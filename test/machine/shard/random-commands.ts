@@ -3,8 +3,8 @@
 import type { Epoch, Incarnation, Revision } from "../../../src/base/brands.ts";
 import { bytesEqual, utf8ToBytes } from "../../../src/base/bytes.ts";
 import type { Prng } from "../../../src/base/prng.ts";
-import type { ExpectedRange, ShardCommand } from "../../../src/machine/shard/commands.ts";
-import type { RangeRecord } from "../../../src/machine/shard/types.ts";
+import type { ExpectedRange, RangeRecord } from "../../../src/machine/shard/types.ts";
+import type { ShardCommand } from "../../../src/machine/shard/commands.ts";
 import { grantItem, NOT_ASKED, type ShardHarness } from "./harness.ts";
 import { randomPair } from "./random-pairs.ts";
 

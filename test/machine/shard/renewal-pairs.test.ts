@@ -2,8 +2,8 @@
 
 import { expect, test } from "vitest";
 import type { Revision } from "../../../src/base/brands.ts";
-import type { RenewalAnswer } from "../../../src/machine/shard/answers.ts";
-import type { ExceptedSpan, RenewalPair } from "../../../src/machine/shard/commands.ts";
+import type { ExceptedSpan, RenewalAnswer } from "../../../src/machine/shard/sessions/renewals.ts";
+import type { RenewalPair } from "../../../src/machine/shard/types.ts";
 import { judgePair, type PairVerdict } from "../../../src/machine/shard/sessions/renewal-pairs.ts";
 import { excepted, reasonOf, renewalOf, type ShardHarness, shardWithOwner } from "./harness.ts";
 

@@ -12,7 +12,8 @@ import type {
 import { type Bytes, bytesToHex, utf8ToBytes } from "../../../src/base/bytes.ts";
 import { failed, ok } from "../../../src/base/result.ts";
 import type { EntryMeta } from "../../../src/machine/group.ts";
-import type { GrantItem, ShardRequest } from "../../../src/machine/shard/commands.ts";
+import type { GrantItem } from "../../../src/machine/shard/grants/grants.ts";
+import type { ShardRequest } from "../../../src/machine/shard/commands.ts";
 import { checkShard } from "../../../src/machine/shard/invariants.ts";
 import { ShardMachine } from "../../../src/machine/shard/machine.ts";
 import {
@@ -234,7 +235,7 @@ test("a snapshot of another machine, form, group or generation is refused by nam
   const machine = new ShardMachine(GROUP);
   expect(restoredBy(machine, altered(0, 0x44))).toContain("no snapshot");
   expect(restoredBy(machine, altered(4, 0))).toContain("not of a shard");
-  expect(restoredBy(machine, altered(5, 9))).toContain("form 9 and this program reads form 2");
+  expect(restoredBy(machine, altered(5, 9))).toContain("form 9 and this program reads form 3");
   expect(restoredBy(machine, altered(7, 2))).toContain("of group 2, generation 0");
   expect(restoredBy(new ShardMachine(GROUP, 3))).toContain("of group 1, generation 3");
 });

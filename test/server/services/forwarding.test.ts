@@ -7,7 +7,7 @@ import { expect, test } from "vitest";
 import type { GroupId, Revision, ServerId } from "../../../src/base/brands.ts";
 import { utf8ToBytes } from "../../../src/base/bytes.ts";
 import { ShardMachine } from "../../../src/machine/shard/machine.ts";
-import type { Renewal } from "../../../src/machine/shard/commands.ts";
+import type { Renewal } from "../../../src/machine/shard/sessions/renewals.ts";
 import type { SubmitOutcome } from "../../../src/replica/requests/group-access.ts";
 import type { ShardAccess } from "../../../src/server/services/common/cluster-groups.ts";
 import { RenewalBatcher } from "../../../src/server/services/leases/renewal-batcher.ts";

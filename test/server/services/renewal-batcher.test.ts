@@ -8,9 +8,10 @@ import type {
   MonotonicMs,
   Revision,
 } from "../../../src/base/brands.ts";
-import type { HoldChange, RenewalAnswer, ShardAnswer } from "../../../src/machine/shard/answers.ts";
-import type { Renewal, ShardRequest } from "../../../src/machine/shard/commands.ts";
-import type { RangeRecord } from "../../../src/machine/shard/types.ts";
+import type { HoldChange, RangeRecord } from "../../../src/machine/shard/types.ts";
+import type { Renewal, RenewalAnswer } from "../../../src/machine/shard/sessions/renewals.ts";
+import type { ShardAnswer } from "../../../src/machine/shard/answers.ts";
+import type { ShardRequest } from "../../../src/machine/shard/commands.ts";
 import { ShardMachine } from "../../../src/machine/shard/machine.ts";
 import type { SubmitOutcome } from "../../../src/replica/requests/group-access.ts";
 import { forwardedHandler } from "../../../src/server/forwarded.ts";

@@ -7,7 +7,8 @@
  */
 
 import type { ShardAnswer } from "../../../src/machine/shard/answers.ts";
-import type { Renewal, ShardCommand } from "../../../src/machine/shard/commands.ts";
+import type { Renewal } from "../../../src/machine/shard/sessions/renewals.ts";
+import type { ShardCommand } from "../../../src/machine/shard/commands.ts";
 import type { Owner } from "../../../src/machine/shard/types.ts";
 import { spansOverlap } from "../../../src/base/span.ts";
 import { must } from "../must.ts";

@@ -3,9 +3,9 @@
  * (law 5). The memory itself is in request-memory.ts.
  */
 
-import type { LogTimeMs, Revision } from "../../../base/brands.ts";
-import { brandedUint, type Codec, list, struct, text, uint } from "../../../base/codec.ts";
-import type { Milestone, StoredFloor } from "./request-floor.ts";
+import type { Revision } from "../../../base/brands.ts";
+import { brandedUint, type Codec, struct, text, uint } from "../../../base/codec.ts";
+import type { StoredFloor } from "./request-floor.ts";
 
 /** Names one mutation of one client. */
 export interface RequestId {
@@ -64,23 +64,3 @@ export const requestIdCodec: Codec<RequestId> = struct<RequestId>({
   seenRevision: revision,
   acknowledgedBelow: uint,
 });
-
-export const storedFloorCodec: Codec<StoredFloor> = struct<StoredFloor>({
-  floor: revision,
-  milestones: list(struct<Milestone>({ timeMs: brandedUint<LogTimeMs>(), revision })),
-});
-
-export const storedClientCodec: Codec<StoredClient> = struct<StoredClient>({
-  clientId: text,
-  mark: uint,
-});
-
-export function storedAnswerCodec<Answer>(answer: Codec<Answer>): Codec<StoredAnswer<Answer>> {
-  return struct<StoredAnswer<Answer>>({
-    sequence: uint,
-    seenRevision: revision,
-    fingerprint: uint,
-    answer,
-    revision,
-  });
-}

@@ -1,11 +1,11 @@
 /**
- * Writes a snapshot piece by piece: pulls records from a generator only as far as the next piece
- * needs them. Relies on the machine for records that stay as they were when the cut was opened.
+ * Writes a snapshot piece by piece: pulls records from the tables only as far as the next piece
+ * needs them. Relies on each table for records that stay as they were when the cut was opened.
  */
 
-import type { Bytes } from "../../../base/bytes.ts";
 import { assert } from "../../../base/assert.ts";
 import type { Revision } from "../../../base/brands.ts";
+import type { Bytes } from "../../../base/bytes.ts";
 import { ByteWriter } from "../../../base/codec.ts";
 import type { SnapshotCut } from "../../group.ts";
 import { Digest } from "../digest.ts";
@@ -17,17 +17,19 @@ import {
   preludeOf,
   type SnapshotForm,
   type SnapshotPosition,
+  type Stored,
 } from "./snapshot-form.ts";
+import type { KeepView, TableState } from "./table.ts";
 
 /** Small enough to be encoded in a few milliseconds, large enough to be few. */
 const PIECE_BYTES: number = 32 * 1024;
 
-export class RecordCut<Stored> implements SnapshotCut {
+export class RecordCut<State extends TableState> implements SnapshotCut {
   readonly revision: Revision;
-  readonly #form: SnapshotForm<Stored>;
-  readonly #records: Iterator<Stored>;
+  /** One for each table that has not been written completely. */
+  readonly #writers: ((writer: ByteWriter) => boolean)[];
   readonly #pieceBytes: number;
-  readonly #onClose: () => void;
+  readonly #views: { close(): void }[] = [];
   /** Encoded and not yet given out. */
   readonly #out = new ByteWriter();
   readonly #frame = new ByteWriter();
@@ -38,17 +40,19 @@ export class RecordCut<Stored> implements SnapshotCut {
   #isClosed = false;
 
   constructor(
-    form: SnapshotForm<Stored>,
+    form: SnapshotForm,
     position: SnapshotPosition,
-    records: Iterator<Stored>,
-    options: { readonly pieceBytes: number | undefined; readonly onClose: () => void },
+    { state, tables }: Stored<State>,
+    pieceBytes: number = PIECE_BYTES,
   ) {
     this.revision = position.revision;
-    this.#form = form;
-    this.#records = records;
-    this.#pieceBytes = options.pieceBytes ?? PIECE_BYTES;
-    this.#onClose = options.onClose;
-    for (const byte of preludeOf(form)) this.#out.byte(byte);
+    this.#pieceBytes = pieceBytes;
+    const keep: KeepView = (view) => {
+      this.#views.push(view);
+      return view;
+    };
+    this.#writers = tables.map((one) => one.cut(state, keep));
+    for (const byte of preludeOf(form, state.version)) this.#out.byte(byte);
     positionCodec.write(this.#frame, position);
     this.#endFrame();
   }
@@ -65,12 +69,12 @@ export class RecordCut<Stored> implements SnapshotCut {
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
-    this.#onClose();
+    for (const view of this.#views) view.close();
   }
 
   #encodeNext(): void {
-    const next = this.#records.next();
-    if (next.done === true) {
+    while (this.#writers[0]?.(this.#frame) === false) this.#writers.shift();
+    if (this.#writers.length === 0) {
       this.#isEnded = true;
       this.#digest.update(this.#out.view());
       this.#frame.byte(END_TAG);
@@ -78,7 +82,6 @@ export class RecordCut<Stored> implements SnapshotCut {
       endCodec.write(this.#frame, end);
     } else {
       this.#recordCount++;
-      this.#form.record.write(this.#frame, next.value);
     }
     this.#endFrame();
   }

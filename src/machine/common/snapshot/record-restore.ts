@@ -1,10 +1,10 @@
 /**
- * Reads a snapshot piece by piece and gives its records to a builder. Total: any bytes give an
+ * Reads a snapshot piece by piece and gives its records to their tables. Total: any bytes give an
  * error or a state, and memory grows with the bytes that came, whatever lengths they claim.
  */
 
+import { generationOf, type GroupId, type LogTimeMs, type Revision } from "../../../base/brands.ts";
 import type { Bytes } from "../../../base/bytes.ts";
-import { generationOf, type GroupId } from "../../../base/brands.ts";
 import { decode } from "../../../base/codec.ts";
 import { failed, ok, type Result } from "../../../base/result.ts";
 import type { SnapshotRestore } from "../../group.ts";
@@ -12,38 +12,34 @@ import { Digest } from "../digest.ts";
 import {
   END_TAG,
   endCodec,
+  formNumber,
   FRAME_BYTES_MAX,
   judgePrelude,
   positionCodec,
   PRELUDE_BYTES,
   type SnapshotForm,
-  type SnapshotPosition,
+  type Stored,
 } from "./snapshot-form.ts";
+import type { Loader, TableState } from "./table.ts";
 
-/** Makes a state of its own from records. Each method answers what is wrong, or undefined. */
-export interface StateBuilder<Stored> {
-  begin(position: SnapshotPosition): void;
-  take(record: Stored): string | undefined;
-  /** No record is missing. */
-  end(): string | undefined;
-  /** The version of the form in which the state that was built is written. */
-  formVersion(): number;
-  /** Makes the state the machine's. */
-  install(): void;
-}
-
-/** Who asks for the snapshot. */
-export interface Restorer {
-  readonly group: GroupId;
+interface RestoredState extends TableState {
   readonly generation: number;
+  revision: Revision;
+  timeMs: LogTimeMs;
 }
 
 type Stage = "prelude" | "position" | "records" | "ended" | "finished";
 
-export class RecordRestore<Stored> implements SnapshotRestore {
-  readonly #form: SnapshotForm<Stored>;
-  readonly #restorer: Restorer;
-  readonly #builder: StateBuilder<Stored>;
+export class RecordRestore<State extends RestoredState> implements SnapshotRestore {
+  readonly #form: SnapshotForm;
+  readonly #group: GroupId;
+  readonly #state: State;
+  /** The tables that have not ended yet. The first one is being loaded. */
+  readonly #tables: {
+    readonly tags: readonly number[];
+    readonly loader: Required<Loader<Bytes>>;
+  }[];
+  readonly #install: () => void;
   readonly #digest = new Digest();
   #stage: Stage = "prelude";
   #failure: string | undefined;
@@ -53,10 +49,18 @@ export class RecordRestore<Stored> implements SnapshotRestore {
   #buffer: Bytes = new Uint8Array(0);
   #length = 0;
 
-  constructor(form: SnapshotForm<Stored>, restorer: Restorer, builder: StateBuilder<Stored>) {
+  /** `install` makes the state, which is empty at first, the machine's own. */
+  constructor(
+    form: SnapshotForm,
+    group: GroupId,
+    { state, tables }: Stored<State>,
+    install: () => void,
+  ) {
     this.#form = form;
-    this.#restorer = restorer;
-    this.#builder = builder;
+    this.#group = group;
+    this.#state = state;
+    this.#tables = tables.map((one) => ({ tags: one.tags, loader: one.load(state) }));
+    this.#install = install;
   }
 
   get isWhole(): boolean {
@@ -76,7 +80,7 @@ export class RecordRestore<Stored> implements SnapshotRestore {
       return failed("the snapshot is cut short or was used before: fetch it again");
     }
     this.#stage = "finished";
-    this.#builder.install();
+    this.#install();
     return ok(undefined);
   }
 
@@ -158,22 +162,36 @@ export class RecordRestore<Stored> implements SnapshotRestore {
   #begin(payload: Bytes): string | undefined {
     const position = decode(positionCodec, payload);
     if (!position.ok) return DAMAGED;
-    const { group, revision } = position.value;
-    if (group !== this.#restorer.group || generationOf(revision) !== this.#restorer.generation) {
-      const own = `group ${this.#restorer.group}, generation ${this.#restorer.generation}`;
+    const { group, revision, timeMs } = position.value;
+    if (group !== this.#group || generationOf(revision) !== this.#state.generation) {
+      const own = `group ${this.#group}, generation ${this.#state.generation}`;
       const theirs = `group ${group}, generation ${generationOf(revision)}`;
       return `the snapshot is of ${theirs} and this replica of ${own}: give it one of its own`;
     }
-    this.#builder.begin(position.value);
+    this.#state.revision = revision;
+    this.#state.timeMs = timeMs;
     return undefined;
   }
 
   #record(payload: Bytes): string | undefined {
-    const record = decode(this.#form.record, payload);
     this.#recordCount++;
-    if (!record.ok) return `${DAMAGED} (record ${this.#recordCount}: ${record.error})`;
-    const wrong = this.#builder.take(record.value);
+    const wrong = this.#endTablesBefore(payload[0]) ?? this.#load(payload);
     return wrong === undefined ? undefined : `${DAMAGED} (record ${this.#recordCount}: ${wrong})`;
+  }
+
+  #load(payload: Bytes): string | undefined {
+    const [present] = this.#tables;
+    return present === undefined
+      ? "its tag is unknown or out of order"
+      : present.loader.take(payload);
+  }
+
+  #endTablesBefore(tag: number = END_TAG): string | undefined {
+    while (this.#tables[0]?.tags.includes(tag) === false) {
+      const wrong = this.#tables.shift()?.loader.end();
+      if (wrong !== undefined) return wrong;
+    }
+    return undefined;
   }
 
   #end(payload: Bytes): string | undefined {
@@ -182,10 +200,10 @@ export class RecordRestore<Stored> implements SnapshotRestore {
     const { recordCount, digest } = end.value;
     if (recordCount !== this.#recordCount) return `${DAMAGED} (records are missing)`;
     if (digest !== this.#digest.hex()) return `${DAMAGED} (its digest is another)`;
-    const isOfItsForm = this.#formVersion === this.#builder.formVersion();
+    const isOfItsForm = this.#formVersion === formNumber(this.#form, this.#state.version);
     if (!isOfItsForm) return `${DAMAGED} (its records are of another form)`;
     this.#stage = "ended";
-    const wrong = this.#builder.end();
+    const wrong = this.#endTablesBefore(END_TAG);
     return wrong === undefined ? undefined : `${DAMAGED} (${wrong})`;
   }
 }

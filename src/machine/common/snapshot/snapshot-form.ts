@@ -10,24 +10,31 @@
  * tells how many records there were and the digest of all bytes before it.
  */
 
-import type { Bytes } from "../../../base/bytes.ts";
 import type { GroupId, LogTimeMs, Revision } from "../../../base/brands.ts";
+import type { Bytes } from "../../../base/bytes.ts";
+import { FIRST_VERSION, SUPPORTED_VERSION } from "../../../base/cluster-version.ts";
 import { brandedUint, type Codec, struct, text, uint } from "../../../base/codec.ts";
+import type { Table } from "./table.ts";
 
 const MACHINES = ["root", "shard"] as const;
 
-export interface SnapshotHeading {
+export interface SnapshotForm {
   readonly machine: (typeof MACHINES)[number];
-  /** Below 256. Raised with every change of a shipped record. */
-  readonly version: number;
-  /** Versions from this one on are read too, because later ones only add kinds of records. */
-  readonly readsFrom?: number;
+  /**
+   * The number of the form at the first cluster version. Each later cluster version has the next
+   * number, and only adds kinds of records, so a server reads all forms up to its own.
+   */
+  readonly firstNumber: number;
 }
 
-/** How one kind of machine is written. */
-export interface SnapshotForm<Stored> extends SnapshotHeading {
-  /** A union: its tags begin at 1. */
-  readonly record: Codec<Stored>;
+/** A state and the tables in which it is stored. */
+export interface Stored<State> {
+  readonly state: State;
+  readonly tables: readonly Table<State>[];
+}
+
+export function formNumber({ firstNumber }: SnapshotForm, clusterVersion: number): number {
+  return firstNumber + clusterVersion - FIRST_VERSION;
 }
 
 /** Where in its group's history a snapshot stands. */
@@ -63,12 +70,12 @@ export const endCodec: Codec<SnapshotEnd> = struct<SnapshotEnd>({
   digest: text,
 });
 
-export function preludeOf(form: SnapshotHeading): Bytes {
-  return Uint8Array.of(...MAGIC, MACHINES.indexOf(form.machine), form.version);
+export function preludeOf(form: SnapshotForm, clusterVersion: number): Bytes {
+  return Uint8Array.of(...MAGIC, MACHINES.indexOf(form.machine), formNumber(form, clusterVersion));
 }
 
 /** Why bytes that begin like this cannot be read in a form; undefined: they can. */
-export function judgePrelude(form: SnapshotHeading, bytes: Bytes): string | undefined {
+export function judgePrelude(form: SnapshotForm, bytes: Bytes): string | undefined {
   if (MAGIC.some((byte, at) => bytes[at] !== byte)) {
     return "these bytes are no snapshot: fetch it again from another server";
   }
@@ -77,9 +84,10 @@ export function judgePrelude(form: SnapshotHeading, bytes: Bytes): string | unde
     return `the snapshot is not of a ${form.machine}: give this group one of its own`;
   }
   const version = bytes[MAGIC.length + 1] as number;
-  if (version <= form.version && version >= (form.readsFrom ?? form.version)) return undefined;
+  const latest = formNumber(form, SUPPORTED_VERSION);
+  if (version >= form.firstNumber && version <= latest) return undefined;
   return (
-    `the snapshot has form ${version} and this program reads form ${form.version}: ` +
+    `the snapshot has form ${version} and this program reads form ${latest}: ` +
     "run the version that wrote it"
   );
 }

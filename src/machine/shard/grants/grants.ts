@@ -1,44 +1,152 @@
 /**
- * Grants, acceptances and releases of ranges, and recorded successors (laws 3, 5, 6, 12, 17).
+ * Grants of ranges, and recorded successors (laws 3, 5, 12).
  */
 
-import type { GrantOutcome, RangeOutcome, Refused, ShardResult } from "../answers.ts";
-import { refused } from "../answers.ts";
-import { defined } from "../../../base/assert.ts";
-import type {
-  Accept,
-  ExpectedRange,
-  GiveUp,
-  Grant,
-  GrantItem,
-  GrantNow,
-  KnownRange,
-  RangeEpoch,
-  Release,
-  TakeOver,
-  WithdrawSuccessor,
-} from "../commands.ts";
-import type { RecordChange } from "../events.ts";
-import { deadlineMs, durationOf, remainingMs, sessionOf } from "../leases/leases.ts";
-import { addOverlap, overlapMs } from "./overlaps.ts";
+import type { Epoch, Incarnation, Revision } from "../../../base/brands.ts";
+import {
+  bool,
+  type Codec,
+  list,
+  oneOf,
+  optional,
+  struct,
+  text,
+  uint,
+} from "../../../base/codec.ts";
+import { type Refused, refused, type ShardResult } from "../answers.ts";
+import { deadlineMs, durationOf, remainingMs } from "../leases/leases.ts";
+import { ChangesByKeyspace } from "../ranges/changes-by-keyspace.ts";
 import {
   endOwnership,
   grantRange,
-  grantToSuccessors,
   isClosed,
   isSuperseded,
   keyspaceOf,
   liftSuccessor,
-  liveSession,
-  liveSuccessor,
   ownerOf,
   setSuccessor,
 } from "../ranges/ranges.ts";
-import { changeSlot } from "../ranges/slots.ts";
-import type { EntryScope, Session, ShardState } from "../state.ts";
-import type { RangeRecord, RangeSlot } from "../types.ts";
-import { compareSlots, type Owner, sameOwner } from "../types.ts";
+import type { EntryScope, Session, ShardFeature, ShardState } from "../state.ts";
+import {
+  EXPECTED_FIELDS,
+  type ExpectedRange,
+  OWNER_FIELDS,
+  type RangeRecord,
+  rangeRecordCodec,
+  type RangeSlot,
+  recordBytes,
+  sameOwner,
+} from "../types.ts";
+import { addOverlap, overlapMs, OVERLAPS_TABLE } from "./overlaps.ts";
 import { untrustedNodeId } from "./untrusted-marks.ts";
+
+declare module "../commands.ts" {
+  interface ShardFeatures {
+    grants: {
+      command: Grant | GrantNow | WithdrawSuccessor;
+      result: GrantsDone | SuccessorWithdrawn;
+    };
+  }
+}
+
+/** Grants unowned ranges, records successors for owned ones. All items or none. */
+export interface Grant {
+  readonly kind: "grant";
+  readonly items: readonly GrantItem[];
+  readonly onlyUnowned: boolean;
+  /** Asks the owners of owned ranges to hand them over, rather than to wait for the leases. */
+  readonly handOver: boolean;
+}
+
+export interface GrantItem {
+  readonly rangeId: string;
+  readonly expectedEpoch: Epoch;
+  readonly expectedDescriptorRevision: Revision;
+  readonly nodeId: string;
+  /** undefined: whichever incarnation has an open session. */
+  readonly incarnation: Incarnation | undefined;
+}
+
+/**
+ * Grants ranges at once, owned ones, too, while the old leases may still run: only epochs keep the
+ * old owners out (law 12). An operator's act. All items or none.
+ */
+export interface GrantNow {
+  readonly kind: "grantNow";
+  readonly items: readonly GrantItem[];
+  /** In the operator's words. */
+  readonly why: string;
+}
+
+export interface WithdrawSuccessor {
+  readonly kind: "withdrawSuccessor";
+  readonly rangeId: string;
+  readonly expectedEpoch: Epoch;
+  readonly expectedDescriptorRevision: Revision;
+}
+
+export interface GrantsDone {
+  readonly kind: "grantsDone";
+  readonly outcomes: readonly GrantOutcome[];
+}
+
+export const GRANT_OUTCOMES = ["granted", "successorRecorded", "alreadyOwner"] as const;
+
+export interface GrantOutcome {
+  readonly kind: (typeof GRANT_OUTCOMES)[number];
+  readonly range: RangeRecord;
+  readonly leaseDurationMs: number;
+  /**
+   * successorRecorded: at most this long until the present lease ends. granted: at most this long
+   * an earlier owner may still serve, after an immediate grant (law 12).
+   */
+  readonly waitMs: number;
+}
+
+export interface SuccessorWithdrawn {
+  readonly kind: "successorWithdrawn";
+  readonly range: RangeRecord;
+}
+
+export const grantItemsCodec: Codec<readonly GrantItem[]> = list(
+  struct<GrantItem>({
+    ...EXPECTED_FIELDS,
+    nodeId: text,
+    incarnation: optional(OWNER_FIELDS.incarnation),
+  }),
+);
+
+const grantOutcome = struct<GrantOutcome>({
+  kind: oneOf(GRANT_OUTCOMES),
+  range: rangeRecordCodec,
+  leaseDurationMs: uint,
+  waitMs: uint,
+});
+
+export const GRANTS: ShardFeature<"grants"> = {
+  commands: {
+    grant: {
+      tag: 7,
+      fields: struct({ items: grantItemsCodec, onlyUnowned: bool, handOver: bool }),
+      apply: grantRanges,
+    },
+    withdrawSuccessor: { tag: 8, fields: struct(EXPECTED_FIELDS), apply: withdrawSuccessor },
+    grantNow: { tag: 16, fields: struct({ items: grantItemsCodec, why: text }), apply: grantNow },
+  },
+  results: {
+    grantsDone: {
+      tag: 8,
+      fields: struct({ outcomes: list(grantOutcome) }),
+      bytes: ({ outcomes }) => outcomes.reduce((sum, { range }) => sum + recordBytes(range), 0),
+    },
+    successorWithdrawn: {
+      tag: 9,
+      fields: struct({ range: rangeRecordCodec }),
+      bytes: ({ range }) => recordBytes(range),
+    },
+  },
+  tables: [OVERLAPS_TABLE],
+};
 
 /** One item of a grant, judged: what it will do, or why it will not. */
 interface Plan {
@@ -58,7 +166,7 @@ export function grantRanges(state: ShardState, scope: EntryScope, command: Grant
  * As {@link grantRanges}, but owned ranges change hands by this entry, too. The old owner learns it
  * by its watch or its next renewal; until when it may serve without is recorded (overlaps.ts).
  */
-export function grantNow(state: ShardState, scope: EntryScope, command: GrantNow): ShardResult {
+function grantNow(state: ShardState, scope: EntryScope, command: GrantNow): ShardResult {
   const plans = judgeItems(state, command.items, false);
   if ("reason" in plans) return plans;
   const taken = new ChangesByKeyspace();
@@ -179,7 +287,7 @@ function isNews(
 }
 
 /** Takes a recorded successor back; the present owner's renewals count again from here on. */
-export function withdrawSuccessor(
+function withdrawSuccessor(
   state: ShardState,
   scope: EntryScope,
   command: WithdrawSuccessor,
@@ -193,118 +301,4 @@ export function withdrawSuccessor(
   }
   scope.emit("successorLifted", slot.record.keyspaceId, [liftSuccessor(state, scope, slot)]);
   return { kind: "successorWithdrawn", range: slot.record };
-}
-
-/** A repeat is answered alike, unless a merge has added keys that it does not speak of. */
-export function acceptRanges(
-  state: ShardState,
-  scope: EntryScope,
-  command: Accept | TakeOver,
-): ShardResult {
-  const changes = new ChangesByKeyspace();
-  const outcomes = command.ranges.map((named) =>
-    judgeHeld(state, command, named, (slot) => {
-      if (slot.record.acceptedEpoch === named.epoch) return;
-      if (isReshaped(slot.record, named)) return "staleEpoch";
-      const before = slot.record;
-      changeSlot(state, slot, {
-        record: { ...before, acceptedEpoch: named.epoch },
-        holder: sessionOf(state, slot).identity,
-      });
-      changes.add({ before, after: slot.record });
-      return undefined;
-    }),
-  );
-  changes.emit(scope, "accepted");
-  return { kind: "rangesJudged", outcomes };
-}
-
-/**
- * A released range goes to its recorded successor by this entry. One that is handed over is given
- * up only if its successor can have it: who asked may have changed his mind, or the successor may
- * have died, and then the owner serves on.
- */
-export function releaseRanges(
-  state: ShardState,
-  scope: EntryScope,
-  command: Release | GiveUp,
-): ShardResult {
-  const changes = new ChangesByKeyspace();
-  const lifted = new ChangesByKeyspace();
-  const vacated: RangeSlot[] = [];
-  const outcomes = command.ranges.map((named) =>
-    judgeHeld(state, command, named, (slot) => {
-      const { successor, handOverRevision } = slot.record;
-      if (isReshaped(slot.record, named)) return "staleEpoch";
-      if (named.handOverRevision !== 0) {
-        if (named.handOverRevision !== handOverRevision) return "noSuccessor";
-        if (successor === undefined || liveSuccessor(state, successor) === undefined) {
-          lifted.add(liftSuccessor(state, scope, slot));
-          return "noSuccessor";
-        }
-      }
-      changes.add(endOwnership(state, scope, slot, "released"));
-      vacated.push(slot);
-      return undefined;
-    }),
-  );
-  lifted.emit(scope, "successorLifted");
-  changes.emit(scope, "released");
-  grantToSuccessors(state, scope, vacated.toSorted(compareSlots));
-  return { kind: "rangesJudged", outcomes };
-}
-
-/** Whether the owner speaks of the range as it was before a split or a merge (law 24). */
-function isReshaped(record: RangeRecord, named: RangeEpoch | KnownRange): boolean {
-  const known = "descriptorRevision" in named ? named.descriptorRevision : 0;
-  return known !== 0 && known !== record.descriptorRevision;
-}
-
-/** Runs `act`, which may refuse, when exactly this incarnation holds it under this very epoch. */
-function judgeHeld(
-  state: ShardState,
-  holder: Owner,
-  named: RangeEpoch,
-  act: (slot: RangeSlot) => RangeOutcome["refused"],
-): RangeOutcome {
-  const { rangeId } = named;
-  const slot = state.rangesById.get(rangeId);
-  if (slot === undefined) return { rangeId, refused: "notFound", currentEpoch: named.epoch };
-  const currentEpoch = slot.record.epoch;
-  if (named.epoch !== currentEpoch) return { rangeId, refused: "staleEpoch", currentEpoch };
-  const { owner } = slot.record;
-  const isHolder = owner !== undefined && sameOwner(owner, holderToOwner(holder));
-  if (!isHolder || liveSession(state, owner) === undefined) {
-    return { rangeId, refused: "notOwner", currentEpoch };
-  }
-  if (isClosed(state, owner)) return { rangeId, refused: "sessionClosed", currentEpoch };
-  return { rangeId, refused: act(slot), currentEpoch };
-}
-
-function holderToOwner({ nodeId, incarnation }: Owner): Owner {
-  return { nodeId, incarnation };
-}
-
-/** Gathers changes so that each keyspace gets one event, in the order of first mention. */
-export class ChangesByKeyspace {
-  readonly #changes = new Map<number, RecordChange[]>();
-  readonly #order: number[] = [];
-
-  add(change: RecordChange): void {
-    const record = defined(change.after ?? change.before, "a change has a record");
-    const { keyspaceId } = record;
-    let changes = this.#changes.get(keyspaceId);
-    if (changes === undefined) {
-      changes = [];
-      this.#changes.set(keyspaceId, changes);
-      this.#order.push(keyspaceId);
-    }
-    changes.push(change);
-  }
-
-  emit(scope: EntryScope, cause: Parameters<EntryScope["emit"]>[0]): void {
-    for (const keyspaceId of this.#order) {
-      scope.emit(cause, keyspaceId, this.#changes.get(keyspaceId) ?? []);
-    }
-  }
 }

@@ -7,8 +7,24 @@
  */
 
 import type { Epoch } from "../../../base/brands.ts";
+import { struct, text, uint } from "../../../base/codec.ts";
+import { mapTable, type Table } from "../../common/snapshot/table.ts";
 import type { Overlap, ShardState } from "../state.ts";
-import type { RangeRecord } from "../types.ts";
+import { epochCodec, type RangeRecord } from "../types.ts";
+
+export const OVERLAPS_TABLE: Table<ShardState> = mapTable({
+  position: 8,
+  tag: 17,
+  map: (state: ShardState) => state.overlaps,
+  key: text,
+  value: struct<Overlap>({ epoch: epochCodec, untilMs: uint }),
+  loaded(state, rangeId, { epoch, untilMs }) {
+    const record = state.rangesById.get(rangeId)?.record;
+    if (record === undefined || epoch === 0 || epoch > record.epoch) return "MS25: of no grant";
+    addOverlap(state, rangeId, { epoch, untilMs });
+    return untilMs > state.timeMs ? undefined : "MS5: no overlap is overdue";
+  },
+});
 
 /** Records that an old lease may run until a log time, beside what is recorded of the range. */
 export function addOverlap(state: ShardState, rangeId: string, added: Overlap): void {

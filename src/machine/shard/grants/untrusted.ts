@@ -3,15 +3,63 @@
  * marked, and granted to the same node again only by an operator's act.
  */
 
-import type { Epoch, Revision } from "../../../base/brands.ts";
+import type { Epoch, Incarnation, Revision } from "../../../base/brands.ts";
+import { struct, text } from "../../../base/codec.ts";
+import { mapTable } from "../../common/snapshot/table.ts";
 import type { ShardResult } from "../answers.ts";
-import type { ReOnboard, ReportUntrusted } from "../commands.ts";
-import { ChangesByKeyspace, grantRanges, releaseRanges } from "./grants.ts";
+import { ChangesByKeyspace } from "../ranges/changes-by-keyspace.ts";
 import { changeSlot } from "../ranges/slots.ts";
-import type { EntryScope, ShardState } from "../state.ts";
+import type { EntryScope, ShardFeature, ShardState } from "../state.ts";
+import { epochCodec, type RangeEpoch, type UntrustedMark } from "../types.ts";
+import { type GrantItem, grantItemsCodec, grantRanges } from "./grants.ts";
+import { releaseRanges, reportOf } from "./owner-reports.ts";
+
+declare module "../commands.ts" {
+  interface ShardFeatures {
+    untrusted: { command: ReportUntrusted | ReOnboard; result: never };
+  }
+}
+
+/**
+ * Their owner does not remember what it must hold (law 17), and gives them up without having served
+ * them. Each range on its own.
+ */
+export interface ReportUntrusted {
+  readonly kind: "reportUntrusted";
+  readonly nodeId: string;
+  readonly incarnation: Incarnation;
+  readonly ranges: readonly RangeEpoch[];
+}
+
+/** Grants unowned ranges to nodes that begin with what they have. All items or none. */
+export interface ReOnboard {
+  readonly kind: "reOnboard";
+  readonly items: readonly GrantItem[];
+}
+
+export const UNTRUSTED: ShardFeature<"untrusted"> = {
+  commands: {
+    reportUntrusted: {
+      tag: 20,
+      fields: reportOf<RangeEpoch>({ rangeId: text, epoch: epochCodec }),
+      apply: reportUntrusted,
+    },
+    reOnboard: { tag: 21, fields: struct({ items: grantItemsCodec }), apply: reOnboard },
+  },
+  tables: [
+    mapTable({
+      tag: 20,
+      map: (state: ShardState) => state.untrusted,
+      key: text,
+      value: struct<UntrustedMark>({ epoch: epochCodec, nodeId: text }),
+      loaded: ({ revision }, _, { epoch }) =>
+        epoch > revision ? "an untrusted range was granted in the past" : undefined,
+    }),
+  ],
+};
 
 /** Its owner has served nothing of them. Recorded successors get theirs by the same entry. */
-export function reportUntrusted(
+function reportUntrusted(
   state: ShardState,
   scope: EntryScope,
   { incarnation, nodeId, ranges }: ReportUntrusted,
@@ -28,7 +76,7 @@ export function reportUntrusted(
 }
 
 /** Grants unowned ranges to nodes that need hold nothing of them. All items or none. */
-export function reOnboard(state: ShardState, scope: EntryScope, { items }: ReOnboard): ShardResult {
+function reOnboard(state: ShardState, scope: EntryScope, { items }: ReOnboard): ShardResult {
   const marks = items.map(({ rangeId }) => [rangeId, state.untrusted.get(rangeId)] as const);
   for (const [rangeId] of marks) state.untrusted.delete(rangeId);
   const grant = { kind: "grant", items, onlyUnowned: true, handOver: false } as const;

@@ -5,12 +5,20 @@
  */
 
 import { refused, type ShardResult } from "../answers.ts";
-import type { DeleteKeyspace } from "../commands.ts";
 import type { RecordChange } from "../events.ts";
 import { effectiveMs } from "../leases/grace.ts";
 import { forgetIntended } from "../ranges/ranges.ts";
 import type { EntryScope, Keyspace, ShardState } from "../state.ts";
 import type { KeyspaceTerms } from "../types.ts";
+
+/**
+ * Closes a keyspace, and drops it if no lease in it runs; otherwise it is refused with how long to
+ * wait, and stays closed. Idempotent. From cluster version 2.
+ */
+export interface DeleteKeyspace {
+  readonly kind: "deleteKeyspace";
+  readonly keyspaceId: number;
+}
 
 /** Deleted keyspaces whose names are kept. */
 const DELETED_KEPT = 1_000;

@@ -4,13 +4,18 @@
  * and become immutable when it is published.
  */
 
-import type { Bytes } from "../../../base/bytes.ts";
 import type { Epoch, GroupId, Revision } from "../../../base/brands.ts";
+import { type Bytes, compareBytes } from "../../../base/bytes.ts";
 import { bytesMap, type OrderedMap } from "../../../base/ordered-map.ts";
-import type { ImportRow } from "../commands.ts";
 import { addRange, type RangesByNode } from "../ranges/by-node.ts";
 import { newSlot } from "../ranges/slots.ts";
 import type { RangeRecord, RangeSlot } from "../types.ts";
+
+/** A range from startKey to the next row's; startKeys ascend over all parts, the first is empty. */
+export interface ImportRow {
+  readonly startKey: Bytes;
+  readonly intendedNodeId: string | undefined;
+}
 
 type Draft<T> = { -readonly [Field in keyof T]: T[Field] };
 
@@ -87,3 +92,17 @@ export class MapDraft {
 }
 
 export const NO_REPLICAS: RangeRecord["replicas"] = [];
+
+/** Position of the first row that does not come after the one before it. */
+export function firstDisordered(
+  rows: readonly ImportRow[],
+  lastStartKey: Bytes | undefined,
+): number | undefined {
+  let last = lastStartKey;
+  for (const [position, { startKey }] of rows.entries()) {
+    const inOrder = last === undefined ? startKey.length === 0 : compareBytes(last, startKey) < 0;
+    if (!inOrder) return position;
+    last = startKey;
+  }
+  return undefined;
+}

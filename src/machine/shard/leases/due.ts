@@ -3,15 +3,57 @@
  * that are still alive are granted. Runs before the own effect of every entry, whatever it is.
  */
 
+import { struct, uint } from "../../../base/codec.ts";
+import { GRACE_MS } from "../../../base/lease-timing.ts";
 import { compareStrings } from "../../../base/ordered-map.ts";
-import { effectiveMs } from "./grace.ts";
-import { deadlineMs, grantEndMs, isAsGranted, ownEndMs } from "./leases.ts";
+import { table } from "../../common/snapshot/table.ts";
 import type { RecordChange } from "../events.ts";
-import type { GrantReminder, Reminder } from "./due-queue.ts";
 import { endOwnership, grantToSuccessors } from "../ranges/ranges.ts";
-import { expireHeld } from "./mass-expiry.ts";
-import type { EntryScope, Session, ShardState, Standing } from "../state.ts";
+import type { EntryScope, Session, ShardFeature, ShardState, Standing } from "../state.ts";
 import { compareSlots, type RangeSlot } from "../types.ts";
+import type { GrantReminder, Reminder } from "./due-queue.ts";
+import { effectiveMs, type Grace } from "./grace.ts";
+import { deadlineMs, grantEndMs, isAsGranted, ownEndMs } from "./leases.ts";
+import { expireHeld } from "./mass-expiry.ts";
+
+declare module "../commands.ts" {
+  interface ShardFeatures {
+    leases: { command: Expire; result: never };
+  }
+}
+
+/** No effect of its own: every entry ends what is due before its own effect (law 9). */
+export interface Expire {
+  readonly kind: "expire";
+}
+
+const fieldsTable = table<ShardState, { kind: "fields"; leaseOrder: number; grace: Grace }>({
+  position: 1,
+  records: {
+    fields: {
+      tag: 1,
+      after: ["start"],
+      fields: struct({ leaseOrder: uint, grace: struct<Grace>({ fromMs: uint, untilMs: uint }) }),
+    },
+  },
+  last: ["fields"],
+  cut: ({ leaseOrder, grace }) => [{ kind: "fields", leaseOrder, grace }],
+  load: (state) => ({
+    take({ leaseOrder, grace }) {
+      state.leaseOrder = leaseOrder;
+      state.grace = grace;
+      const isOfThePast = grace.fromMs <= state.timeMs && grace.untilMs <= state.timeMs + GRACE_MS;
+      return isOfThePast && grace.fromMs <= grace.untilMs
+        ? undefined
+        : "MS17: a noop of the past gave grace";
+    },
+  }),
+});
+
+export const LEASES: ShardFeature<"leases"> = {
+  commands: { expire: { tag: 9, fields: struct({}), apply: () => ({ kind: "done" }) } },
+  tables: [fieldsTable],
+};
 
 /** The log time at which the next thing will be due, if nothing is renewed before. */
 export function nextDueMs(state: ShardState): number | undefined {

@@ -63,3 +63,7 @@ export function graceAfter(grace: Grace, { isSuccession, timeMs }: EntryMeta): G
   );
   return { fromMs: isInForce ? grace.fromMs : timeMs, untilMs };
 }
+
+export function isOverCap({ deadlineMs: deadline, capMs }: Deadline): boolean {
+  return deadline > capMs;
+}

@@ -4,14 +4,14 @@
  */
 
 import { defined } from "../../../base/assert.ts";
-import { addRange } from "../ranges/by-node.ts";
 import type { RecordChange, RecordChanges } from "../events.ts";
-import { isLeaseAlive } from "./leases.ts";
+import { addRange } from "../ranges/by-node.ts";
 import { isSuperseded, noteHold } from "../ranges/ranges.ts";
-import { heldIn } from "../sessions/sessions.ts";
 import { type Vacancy, vacated, vacateSlots } from "../ranges/slots.ts";
+import { heldIn } from "../sessions/renewals.ts";
 import { type EntryScope, heldRanges, type Session, type ShardState } from "../state.ts";
 import type { RangeRecord, RangeSlot } from "../types.ts";
+import { isLeaseAlive } from "./leases.ts";
 
 /**
  * Ends what has run out of the session's leases in a keyspace: all, if its standing there is gone.

@@ -7,28 +7,115 @@
  * the change without it.
  */
 
-import { bytesEqual } from "../../../base/bytes.ts";
 import { defined } from "../../../base/assert.ts";
+import type { Epoch, Incarnation, Revision } from "../../../base/brands.ts";
+import { type Bytes, bytesEqual } from "../../../base/bytes.ts";
+import { bool, byteString, list, struct, text } from "../../../base/codec.ts";
 import { spanContains } from "../../../base/span.ts";
 import { type Refused, refused, type ShardResult } from "../answers.ts";
-import { addRange } from "./by-node.ts";
-import type { ExpectedRange, MergeRanges, RefuseWish, SplitRange } from "../commands.ts";
 import { judgeExpected } from "../grants/grants.ts";
-import { joinLeases, resumeLease, sessionOf } from "../leases/leases.ts";
 import { addOverlap } from "../grants/overlaps.ts";
-import { forgetIntended, keyspaceOf, noteHold, unknownHolder } from "./ranges.ts";
-import { changeSlot, newSlot } from "./slots.ts";
-import type { EntryScope, ShardState } from "../state.ts";
+import { joinLeases, resumeLease, sessionOf } from "../leases/leases.ts";
+import type { EntryScope, ShardFeature, ShardState } from "../state.ts";
 import {
   type BoundsWish,
+  epochCodec,
+  EXPECTED_FIELDS,
+  type ExpectedRange,
+  OWNER_FIELDS,
   type RangeRecord,
+  rangeRecordCodec,
   type RangeSlot,
+  recordBytes,
+  revisionCodec,
   sameHolder,
   sameOwner,
   withoutWish,
 } from "../types.ts";
+import { addRange } from "./by-node.ts";
+import { forgetIntended, keyspaceOf, noteHold, unknownHolder } from "./ranges.ts";
+import { changeSlot, newSlot } from "./slots.ts";
 
-export function splitRange(state: ShardState, scope: EntryScope, command: SplitRange): ShardResult {
+declare module "../commands.ts" {
+  interface ShardFeatures {
+    bounds: { command: SplitRange | MergeRanges | RefuseWish; result: BoundsAnswered };
+  }
+}
+
+/** Makes two ranges of one: `[start, splitKey)`, which keeps the id, and `[splitKey, end)`. */
+export interface SplitRange extends ExpectedRange {
+  readonly kind: "splitRange";
+  readonly splitKey: Bytes;
+  /** Else an owned range gets a wish in its record, for the owner to answer. */
+  readonly atOnce: boolean;
+}
+
+/** Makes one range of two neighbours; the left one's id stays, the right one's is retired. */
+export interface MergeRanges {
+  readonly kind: "mergeRanges";
+  readonly left: ExpectedRange;
+  readonly right: ExpectedRange;
+  /** As for {@link SplitRange}. */
+  readonly atOnce: boolean;
+}
+
+/** The owner will not change the bounds. Without effect if the wish is over. */
+export interface RefuseWish {
+  readonly kind: "refuseWish";
+  readonly nodeId: string;
+  readonly incarnation: Incarnation;
+  readonly rangeId: string;
+  readonly epoch: Epoch;
+  readonly wishRevision: Revision;
+  /** For the operator who wished it. */
+  readonly why: string;
+}
+
+/** To a split or a merge. */
+export interface BoundsAnswered {
+  readonly kind: "boundsAnswered";
+  /** Nothing has changed yet: the first range's owner is to answer the wish in its record. */
+  readonly isWished: boolean;
+  /** The ranges in the place of those that were named, in key order. */
+  readonly ranges: readonly RangeRecord[];
+}
+
+const expectedRange = struct<ExpectedRange>(EXPECTED_FIELDS);
+
+export const BOUNDS: ShardFeature<"bounds"> = {
+  commands: {
+    splitRange: {
+      tag: 13,
+      fields: struct({ ...EXPECTED_FIELDS, splitKey: byteString, atOnce: bool }),
+      apply: splitRange,
+    },
+    mergeRanges: {
+      tag: 14,
+      fields: struct({ left: expectedRange, right: expectedRange, atOnce: bool }),
+      apply: mergeRanges,
+    },
+    refuseWish: {
+      tag: 15,
+      fields: struct({
+        ...OWNER_FIELDS,
+        rangeId: text,
+        epoch: epochCodec,
+        wishRevision: revisionCodec,
+        why: text,
+      }),
+      apply: refuseWish,
+    },
+  },
+  results: {
+    boundsAnswered: {
+      tag: 13,
+      fields: struct({ isWished: bool, ranges: list(rangeRecordCodec) }),
+      bytes: ({ ranges }) => ranges.reduce((sum, range) => sum + recordBytes(range), 0),
+    },
+  },
+};
+
+function splitRange(state: ShardState, scope: EntryScope, command: SplitRange): ShardResult {
   const { rangeId, splitKey } = command;
   const slot = judgeRange(state, command);
   if ("reason" in slot) return slot;
@@ -84,11 +171,7 @@ function carryOutSplit(
   return [left, right];
 }
 
-export function mergeRanges(
-  state: ShardState,
-  scope: EntryScope,
-  command: MergeRanges,
-): ShardResult {
+function mergeRanges(state: ShardState, scope: EntryScope, command: MergeRanges): ShardResult {
   const left = judgeRange(state, command.left);
   if ("reason" in left) return { ...left, item: 0 };
   const right = judgeRange(state, command.right);
@@ -200,7 +283,7 @@ function wish(
   return [slot.record];
 }
 
-export function refuseWish(state: ShardState, scope: EntryScope, command: RefuseWish): ShardResult {
+function refuseWish(state: ShardState, scope: EntryScope, command: RefuseWish): ShardResult {
   const { epoch, rangeId, wishRevision, why } = command;
   const slot = state.rangesById.get(rangeId);
   if (slot === undefined || slot.record.epoch !== epoch) return { kind: "done" };

@@ -6,15 +6,22 @@
 import { assert, defined } from "../../../base/assert.ts";
 import { type Epoch, type Revision, revisionToEpoch } from "../../../base/brands.ts";
 import { bytesMap, numberMap } from "../../../base/ordered-map.ts";
-import type { HoldChange } from "../answers.ts";
 import type { RecordChange } from "../events.ts";
-import { addRange, moveRanges, removeRange } from "./by-node.ts";
-import { detach, sessionOf, startLease } from "../leases/leases.ts";
 import type { MapDraft } from "../keyspaces/map-draft.ts";
-import { changeSlot, vacated } from "./slots.ts";
+import { detach, sessionOf, startLease } from "../leases/leases.ts";
 import type { EntryScope, Keyspace, Session, ShardState } from "../state.ts";
-import { type Holder, compareSlots, type RangeSlot, UNKNOWN_HOLDER } from "../types.ts";
-import type { KeyspaceTerms, Owner, RangeRecord } from "../types.ts";
+import {
+  compareSlots,
+  type HoldChange,
+  type Holder,
+  type KeyspaceTerms,
+  type Owner,
+  type RangeRecord,
+  type RangeSlot,
+  UNKNOWN_HOLDER,
+} from "../types.ts";
+import { addRange, moveRanges, removeRange } from "./by-node.ts";
+import { changeSlot, vacated } from "./slots.ts";
 
 /** Changes that a session keeps for renewals; a renewal with an older view must refresh it. */
 const HOLD_CHANGES_MAX = 4_096;

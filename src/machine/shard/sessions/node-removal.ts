@@ -4,16 +4,65 @@
  */
 
 import type { Epoch, Incarnation, Revision } from "../../../base/brands.ts";
+import { PLACEMENT_VERSION } from "../../../base/cluster-version.ts";
+import { bool, list, struct, text } from "../../../base/codec.ts";
 import { refused, type ShardResult } from "../answers.ts";
-import type { FenceNode, ForgetNodes } from "../commands.ts";
-import { ChangesByKeyspace } from "../grants/grants.ts";
+import { ChangesByKeyspace } from "../ranges/changes-by-keyspace.ts";
 import { forgetIntended } from "../ranges/ranges.ts";
-import { sessionRemainingMs } from "./sessions.ts";
 import { changeSlot } from "../ranges/slots.ts";
-import type { EntryScope, ShardState } from "../state.ts";
-import { type Holder, knownHolder, type RangeSlot, sameHolder } from "../types.ts";
+import type { EntryScope, ShardFeature, ShardState } from "../state.ts";
+import {
+  type Holder,
+  knownHolder,
+  type Owner,
+  OWNER_FIELDS,
+  type RangeSlot,
+  revisionCodec,
+  sameHolder,
+} from "../types.ts";
+import { sessionRemainingMs } from "./renewals.ts";
 
-export function fenceNode(state: ShardState, scope: EntryScope, command: FenceNode): ShardResult {
+declare module "../commands.ts" {
+  interface ShardFeatures {
+    nodeRemoval: { command: FenceNode | ForgetNodes; result: never };
+  }
+}
+
+/**
+ * The shard's part in removing a node: its incarnations up to this one never open a session again.
+ * Refused while it has one, or while local data waits for it. From cluster version 2.
+ */
+export interface FenceNode extends Owner, Holder {
+  readonly kind: "fenceNode";
+  /** Ranges whose local data only this node has start empty on another. */
+  readonly acceptsDataLoss: boolean;
+}
+
+/** Drops the records of nodes that the root no longer had at a revision. From cluster version 2. */
+export interface ForgetNodes {
+  readonly kind: "forgetNodes";
+  readonly nodeIds: readonly string[];
+  readonly rootRevision: Revision;
+}
+
+export const NODE_REMOVAL: ShardFeature<"nodeRemoval"> = {
+  commands: {
+    fenceNode: {
+      tag: 43,
+      version: PLACEMENT_VERSION,
+      fields: struct({ ...OWNER_FIELDS, dataUuid: text, acceptsDataLoss: bool }),
+      apply: fenceNode,
+    },
+    forgetNodes: {
+      tag: 44,
+      version: PLACEMENT_VERSION,
+      fields: struct({ nodeIds: list(text), rootRevision: revisionCodec }),
+      apply: forgetNodes,
+    },
+  },
+};
+
+function fenceNode(state: ShardState, scope: EntryScope, command: FenceNode): ShardResult {
   const { incarnation, nodeId } = command;
   const session = state.sessions.get(nodeId);
   if (session !== undefined) {
@@ -64,7 +113,7 @@ export function rangesWaitingFor(state: ShardState, node: Holder): readonly Rang
  * The floor takes over from the forgotten records: an OpenSession that is still on its way was made
  * from a registration read before the removal, and is refused for that.
  */
-export function forgetNodes(state: ShardState, command: ForgetNodes): ShardResult {
+function forgetNodes(state: ShardState, _scope: EntryScope, command: ForgetNodes): ShardResult {
   const { nodeIds, rootRevision } = command;
   state.registryFloor = Math.max(state.registryFloor, rootRevision) as Revision;
   for (const nodeId of nodeIds) {

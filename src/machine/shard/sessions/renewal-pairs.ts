@@ -4,7 +4,7 @@
  * know of what the original has sent since.
  */
 
-import type { Renewal, RenewalPair } from "../commands.ts";
+import type { RenewalPair } from "../types.ts";
 
 /**
  * "run": it follows the last applied renewal, or is that one again. "late": an older copy, without
@@ -15,7 +15,7 @@ export type PairVerdict = "run" | "late" | "otherProcess";
 /** Judges a renewal against the last one of its incarnation that was applied here. */
 export function judgePair(
   last: RenewalPair | undefined,
-  { pair, known }: Pick<Renewal, "pair" | "known">,
+  { pair, known }: { readonly pair: RenewalPair; readonly known: readonly RenewalPair[] },
 ): PairVerdict {
   if (last === undefined || isSamePair(pair, last)) return "run";
   if (pair.sequence < last.sequence) return "late";

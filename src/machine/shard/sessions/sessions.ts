@@ -1,114 +1,257 @@
 /**
- * Sessions, renewed as a whole and exact by range; they end with the last of their standings (laws
- * 8 and 11). How they are opened stands in restarts.ts.
+ * Opening a session, and what becomes of the incarnations of the node before it (law 13): proven
+ * dead, their leases end at once and go to the new one; otherwise it waits for that session to end.
  */
 
-import type { HoldChange, LeaseTerm, RenewalAnswer, ShardResult } from "../answers.ts";
-import type { ExceptedSpan, Renew, Renewal } from "../commands.ts";
-import { defined } from "../../../base/assert.ts";
-import { compareBytes } from "../../../base/bytes.ts";
-import { bytesMap, type OrderedMap } from "../../../base/ordered-map.ts";
-import { spansOverlap } from "../../../base/span.ts";
-import { effectiveMs } from "../leases/grace.ts";
-import { judgePair } from "./renewal-pairs.ts";
-import { detach, extend, nextLeaseOrder } from "../leases/leases.ts";
-import { BASE_KEYSPACE_ID, type EntryScope, type Session, type ShardState } from "../state.ts";
-import type { RangeSlot } from "../types.ts";
-import type { KeyspaceTerms } from "../types.ts";
+import { type Incarnation, type Revision, revisionToEpoch } from "../../../base/brands.ts";
+import { PLACEMENT_VERSION } from "../../../base/cluster-version.ts";
+import { bool, list, struct, text, uint } from "../../../base/codec.ts";
+import { numberMap } from "../../../base/ordered-map.ts";
+import { addressChangeCodec, type SetAddresses } from "../../common/address-change.ts";
+import { refused, type Refused, type ShardResult } from "../answers.ts";
+import { extend, nextLeaseOrder } from "../leases/leases.ts";
+import {
+  endOwnership,
+  grantAll,
+  grantIntended,
+  grantToSuccessors,
+  keyspaceOf,
+  liveSession,
+} from "../ranges/ranges.ts";
+import { changeSlot } from "../ranges/slots.ts";
+import {
+  BASE_DURATION_MS,
+  BASE_KEYSPACE_ID,
+  type EntryScope,
+  type Session,
+  type ShardFeature,
+  type ShardState,
+} from "../state.ts";
+import { type Holder, type Owner, OWNER_FIELDS, type RangeSlot, revisionCodec } from "../types.ts";
+import { type LeaseTerm, leaseTermCodec, sessionRemainingMs, toLeaseTerm } from "./renewals.ts";
+import { SESSION_TABLES } from "./stored.ts";
 
-/** How long the session lasts at most, in ms of log time. */
-export function sessionRemainingMs(state: ShardState, session: Session): number {
-  let deadline = 0;
-  for (const standing of session.standings.values()) {
-    deadline = Math.max(deadline, effectiveMs(standing, state.grace));
-  }
-  return Math.max(0, deadline - state.timeMs);
-}
-
-export function renewSessions(state: ShardState, scope: EntryScope, command: Renew): ShardResult {
-  const answers = command.renewals.map((renewal) => renewSession(state, scope, renewal));
-  return { kind: "renewed", answers };
-}
-
-/** Law 8, for one session, after law 13. What is due has ended before. */
-function renewSession(state: ShardState, scope: EntryScope, renewal: Renewal): RenewalAnswer {
-  const session = state.sessions.get(renewal.nodeId);
-  if (session === undefined || session.incarnation !== renewal.incarnation) {
-    return { kind: "noSession" };
-  }
-  const stopped = judgeLine(state, renewal);
-  if (stopped !== undefined) return stopped;
-  if (renewal.asOf > scope.revision) return { kind: "asOfAhead" };
-  if (renewal.asOf < session.changesFloor) {
-    return { kind: "viewTooOld", floor: session.changesFloor };
-  }
-  // The excepted ranges and the extension share one order: this renewal does not count for them.
-  const order = nextLeaseOrder(state);
-  for (const span of renewal.except) detachSpan(state, session, span, order);
-  // A session has a standing wherever it holds a range, and the base one.
-  const keyspaceIds = new Set([BASE_KEYSPACE_ID, ...session.standings.keys()]);
-  const { asOf } = renewal;
-  for (const keyspaceId of keyspaceIds) {
-    if (state.keyspaces.get(keyspaceId)?.isClosed === true) continue;
-    extend(state, scope, session, keyspaceId, { order, asOf });
-  }
-  session.changes = session.changes.filter((change) => change.revision > asOf);
-  session.changesFloor = asOf;
-  const changes: readonly HoldChange[] = [...session.changes];
-  return { kind: "extended", durations: termsOfStandings(state, session), changes };
-}
-
-/** Whether the renewal comes from the process whose renewals were applied before (law 13). */
-function judgeLine(state: ShardState, renewal: Renewal): RenewalAnswer | undefined {
-  const { nodeId, pair } = renewal;
-  const line = defined(state.incarnations.get(nodeId), "a session's incarnation is known");
-  if (line.isClosed) return { kind: "sessionClosed" };
-  const last = line.lastRenewal;
-  switch (judgePair(last, renewal)) {
-    case "run":
-      state.incarnations.set(nodeId, { ...line, lastRenewal: pair });
-      return undefined;
-    case "late":
-      return { kind: "lateCopy", lastSequence: last?.sequence ?? 0 };
-    case "otherProcess":
-      state.incarnations.set(nodeId, { ...line, isClosed: true });
-      return { kind: "sessionClosed" };
+declare module "../commands.ts" {
+  interface ShardFeatures {
+    sessions: { command: OpenSession | SetAddresses | IdentifySessions; result: SessionOpened };
   }
 }
 
-function detachSpan(state: ShardState, session: Session, span: ExceptedSpan, order: number): void {
-  const held = session.held.get(span.keyspaceId);
-  if (held === undefined) return;
-  const before = held.floor(span.startKey);
-  if (before !== undefined && spansOverlap(before[1].record, span)) {
-    detach(state, session, before[1], order);
-  }
-  for (const [startKey, slot] of held.entriesFrom(span.startKey)) {
-    if (span.endKey !== undefined && compareBytes(startKey, span.endKey) >= 0) return;
-    if (slot !== before?.[1]) detach(state, session, slot, order);
-  }
+/**
+ * Opens an incarnation's session, and grants it the ranges that are intended for its node. Carries
+ * what the root has recorded of the registration (law 13).
+ */
+export interface OpenSession {
+  readonly kind: "openSession";
+  readonly nodeId: string;
+  readonly incarnation: Incarnation;
+  /** Of the incarnations from this one on, all but the one that opens are proven dead. */
+  readonly provenSince: Incarnation;
+  /** Where this incarnation is reached. */
+  readonly addresses: readonly string[];
+  /** From cluster version 2. */
+  readonly registration?: Registration | undefined;
 }
 
-/** The terms where the session has a standing: what a renewal has extended. */
-function termsOfStandings(state: ShardState, session: Session): LeaseTerm[] {
-  const terms: LeaseTerm[] = [];
-  for (const keyspaceId of session.standings.keys()) {
-    const keyspace = state.keyspaces.get(keyspaceId);
-    if (keyspace?.isClosed === false) terms.push(toLeaseTerm(keyspace.terms));
-  }
-  return terms;
+export interface Registration {
+  readonly dataUuid: string;
+  /** The root's revision at which it was read. */
+  readonly readRevision: Revision;
 }
 
-export function toLeaseTerm(terms: KeyspaceTerms): LeaseTerm {
-  return {
-    keyspaceId: terms.keyspaceId,
-    keyspace: terms.name,
-    durationMs: terms.leaseDurationMs,
-    renewIntervalMs: terms.renewIntervalMs,
+/** Tells sessions that were opened at cluster version 1 their data directories. */
+export interface IdentifySessions {
+  readonly kind: "identifySessions";
+  readonly sessions: readonly (Owner & Holder)[];
+}
+
+export interface SessionOpened {
+  readonly kind: "sessionOpened";
+  readonly alreadyOpen: boolean;
+  readonly durations: readonly LeaseTerm[];
+  /** Ranges granted by this entry because they were intended for the node. */
+  readonly grantedCount: number;
+}
+
+const opening = { ...OWNER_FIELDS, provenSince: OWNER_FIELDS.incarnation, addresses: list(text) };
+const registration = struct<Registration>({ dataUuid: text, readRevision: revisionCodec });
+
+export const SESSIONS: ShardFeature<"sessions"> = {
+  commands: {
+    openSession: {
+      tag: 3,
+      fields: struct(opening),
+      later: [
+        {
+          tag: 41,
+          version: PLACEMENT_VERSION,
+          when: "registration",
+          fields: struct({ ...opening, registration }),
+        },
+      ],
+      apply: openSession,
+    },
+    setAddresses: { tag: 30, fields: addressChangeCodec, apply: setAddresses },
+    identifySessions: {
+      tag: 42,
+      version: PLACEMENT_VERSION,
+      fields: struct({ sessions: list(struct({ ...OWNER_FIELDS, dataUuid: text })) }),
+      apply: identifySessions,
+    },
+  },
+  results: {
+    sessionOpened: {
+      tag: 5,
+      fields: struct({ alreadyOpen: bool, durations: list(leaseTermCodec), grantedCount: uint }),
+    },
+  },
+  tables: SESSION_TABLES,
+};
+
+/**
+ * Opens a session. An older incarnation than has ever opened one here is refused for ever. A newer
+ * one than the present ends that one's session at once if it is proven dead: its ranges go to their
+ * recorded successors, and else to the new incarnation, by this entry and under new epochs. Without
+ * a proof, or if that session was closed, it waits until the session has ended; ranges whose leases
+ * end meanwhile become intended for the node, and the entry that opens the new one grants them.
+ */
+function openSession(state: ShardState, scope: EntryScope, command: OpenSession): ShardResult {
+  const { nodeId, incarnation, registration } = command;
+  const isOutdated = (registration?.readRevision ?? 0) < state.registryFloor;
+  if (isOutdated) return refused("registrationOutdated", nodeId);
+  const newest = state.incarnations.get(nodeId);
+  if (newest !== undefined && incarnation < newest.incarnation) {
+    return refused("staleIncarnation", nodeId);
+  }
+  const isAgain = newest?.incarnation === incarnation;
+  if (isAgain && newest.isClosed) return refused("sessionClosed", nodeId);
+  const present = state.sessions.get(nodeId);
+  if (present?.incarnation === incarnation) {
+    const durations = leaseTerms(state);
+    return { kind: "sessionOpened", alreadyOpen: true, durations, grantedCount: 0 };
+  }
+  const change = state.addressChanges.get(nodeId);
+  // A newer one has registered since this was asked, and this one's last addresses are forgotten.
+  if (incarnation < (change?.incarnation ?? 0)) return refused("staleIncarnation", nodeId);
+  // One process of a closed incarnation may be dead, but there were two.
+  const isDead = present !== undefined && present.incarnation >= command.provenSince;
+  if (present !== undefined && (!isDead || newest?.isClosed === true)) {
+    return waitFor(state, scope, present);
+  }
+  // As a successor it was granted something by this very entry, which can't be granted on under the
+  // same epoch (law 3): by the next entry it can.
+  if (present !== undefined && wasGrantedNow(scope, present)) {
+    return { ...waitFor(state, scope, present), waitMs: 0 };
+  }
+  const inherited = present === undefined ? [] : endRestarted(state, scope, present);
+  const session: Session = {
+    nodeId,
+    incarnation,
+    openedRevision: scope.revision,
+    identity: registration && { nodeId, dataUuid: registration.dataUuid },
+    addresses: (change?.incarnation === incarnation ? change : command).addresses,
+    supersededUntilMs: 0,
+    standings: numberMap(),
+    held: numberMap(),
+    changes: [],
+    // Before its first session it held nothing: that view is complete, too. But not before a second
+    // one, by whose very entry the first may have ended, ranges and all.
+    changesFloor: isAgain ? scope.revision : ((scope.revision - 1) as Revision),
   };
+  state.sessions.set(nodeId, session);
+  scope.addressedNodeId = nodeId;
+  if (!isAgain) {
+    state.incarnations.set(nodeId, { incarnation, lastRenewal: undefined, isClosed: false });
+  }
+  const order = nextLeaseOrder(state);
+  extend(state, scope, session, BASE_KEYSPACE_ID, { order, asOf: scope.revision });
+  const grantedCount =
+    grantAll(state, scope, session, inherited) + grantIntended(state, scope, session);
+  const durations = leaseTerms(state);
+  return { kind: "sessionOpened", alreadyOpen: false, durations, grantedCount };
 }
 
-/** The ranges that a session holds in a keyspace, in key order. */
-export function heldIn(session: Session, keyspaceId: number): OrderedMap<Uint8Array, RangeSlot> {
-  return session.held.get(keyspaceId) ?? bytesMap<RangeSlot>();
+/** For the incarnation's session, and for any that it opens later. */
+function setAddresses(state: ShardState, scope: EntryScope, command: SetAddresses): ShardResult {
+  const { kind: _, ...change } = command;
+  const { addresses, incarnation, nodeId, sequence } = change;
+  const newest = state.incarnations.get(nodeId);
+  const last = state.addressChanges.get(nodeId);
+  if (incarnation < Math.max(newest?.incarnation ?? 0, last?.incarnation ?? 0)) {
+    return refused("staleIncarnation", nodeId);
+  }
+  const isClosed = newest?.incarnation === incarnation && newest.isClosed;
+  if (isClosed) return refused("sessionClosed", nodeId);
+  if (last?.incarnation === incarnation && sequence <= last.sequence) return { kind: "done" };
+  state.addressChanges.set(nodeId, change);
+  const session = state.sessions.get(nodeId);
+  if (session?.incarnation === incarnation) {
+    session.addresses = addresses;
+    scope.addressedNodeId = nodeId;
+  }
+  return { kind: "done" };
+}
+
+/**
+ * While one waits (it comes back after the time that it is told), the older keeps what it has and
+ * gets what it was recorded for before, no more: grants to a dead process would keep its session,
+ * and the new one waiting, for as long as they go on.
+ */
+function waitFor(state: ShardState, scope: EntryScope, present: Session): Refused {
+  const waitMs = sessionRemainingMs(state, present);
+  present.supersededUntilMs = scope.timeMs + waitMs + BASE_DURATION_MS;
+  return refused("sessionLive", present.nodeId, { waitMs });
+}
+
+function wasGrantedNow(scope: EntryScope, { held }: Session): boolean {
+  for (const slots of held.values()) {
+    for (const { record } of slots.values()) {
+      if (record.epoch === revisionToEpoch(scope.revision)) return true;
+    }
+  }
+  return false;
+}
+
+/**
+ * Ends the session of an incarnation that is proven dead, and all its leases, whose time has not
+ * run out: nobody serves under them. Answers the ranges that no successor was waiting for.
+ */
+function endRestarted(state: ShardState, scope: EntryScope, dead: Session): RangeSlot[] {
+  const vacated: RangeSlot[] = [];
+  for (const [keyspaceId, held] of dead.held.entries()) {
+    const slots = [...held.values()];
+    const changes = slots.map((slot) => endOwnership(state, scope, slot, "restarted"));
+    scope.emit("restarted", keyspaceId, changes);
+    for (const slot of slots) vacated.push(slot);
+  }
+  state.sessions.delete(dead.nodeId);
+  grantToSuccessors(state, scope, vacated);
+  return vacated.filter(
+    (slot) => slot.record.owner === undefined && !keyspaceOf(state, slot).isClosed,
+  );
+}
+
+/** The terms of every keyspace, in force at this entry. */
+function leaseTerms(state: ShardState): LeaseTerm[] {
+  return [...state.keyspaces.values()].map(({ terms }) => toLeaseTerm(terms));
+}
+
+/** A range that a session owns under its accepted epoch was accepted by that session's node. */
+function identifySessions(
+  state: ShardState,
+  _scope: EntryScope,
+  { sessions }: IdentifySessions,
+): ShardResult {
+  for (const { dataUuid, ...owner } of sessions) {
+    const session = liveSession(state, owner);
+    if (session === undefined || session.identity !== undefined) continue;
+    const holder = { nodeId: session.nodeId, dataUuid };
+    session.identity = holder;
+    for (const held of session.held.values()) {
+      for (const slot of held.values()) {
+        if (slot.record.acceptedEpoch === slot.record.epoch) changeSlot(state, slot, { holder });
+      }
+    }
+  }
+  return { kind: "done" };
 }

@@ -3,12 +3,12 @@
  * since is undone from the recent changes, and COMPACTED says that they no longer reach back.
  */
 
-import type { Bytes } from "../../../base/bytes.ts";
+import { type Bytes, EMPTY_BYTES } from "../../../base/bytes.ts";
 import { base64ToBytes, bytesToBase64 } from "../../../base/base64.ts";
-import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import type { Revision } from "../../../base/brands.ts";
 import {
   brandedUint,
+  byteString,
   type Codec,
   decode,
   encode,
@@ -16,7 +16,6 @@ import {
   text,
   uint,
 } from "../../../base/codec.ts";
-import { byteString } from "../../../base/codec.ts";
 import type { OrderedMap } from "../../../base/ordered-map.ts";
 import { failed, ok, type Result } from "../../../base/result.ts";
 import { filterFingerprint, type Watched } from "../../../fanout/filter.ts";
@@ -24,19 +23,19 @@ import type { EventHistory } from "../../../fanout/history.ts";
 import { recordsAt } from "../../../fanout/records-at.ts";
 import { nodeProfile } from "../../../machine/root/state.ts";
 import type { NodeRecord } from "../../../machine/root/types.ts";
-import { sessionRemainingMs } from "../../../machine/shard/sessions/sessions.ts";
+import { sessionRemainingMs } from "../../../machine/shard/sessions/renewals.ts";
 import type { ShardState } from "../../../machine/shard/state.ts";
 import { countUntrusted } from "../../../machine/shard/grants/untrusted-marks.ts";
-import type * as api from "../../../wire/api.ts";
 import type { CallContext } from "../../../wire/api-services.ts";
 import { PAGE_SIZE_DEFAULT } from "../../../wire/limits.ts";
 import { refusal } from "../../../wire/refusal.ts";
 import { type ClusterGroups, headerOf, readAllGroups } from "../common/cluster-groups.ts";
 import { costOfRecords } from "../common/read-slices.ts";
-import { awaitTurn, presentKeyspace, readAnswer, readableKeyspace } from "../common/reading.ts";
+import { awaitTurn, presentKeyspace, readableKeyspace, readAnswer } from "../common/reading.ts";
 import type { ViewSources } from "../ranges/placement.ts";
 import { fromLabels, recordBytes, shardHeader, toRangeRecord } from "../common/records.ts";
 import { refuseUnavailable } from "../common/refusals.ts";
+import type * as api from "../../../wire/api.ts";
 
 /** A page ends when its records weigh more: clients receive at most 4 MiB. */
 const PAGE_BYTES_MAX = 1024 * 1024;

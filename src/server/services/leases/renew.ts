@@ -6,10 +6,12 @@
 import type { GroupId, Revision } from "../../../base/brands.ts";
 import { failed, ok, type Result } from "../../../base/result.ts";
 import { joinSpans, type Span } from "../../../base/span.ts";
-import type { LeaseTerm, RenewalAnswer } from "../../../machine/shard/answers.ts";
-import type { ExceptedSpan } from "../../../machine/shard/commands.ts";
+import type {
+  ExceptedSpan,
+  LeaseTerm,
+  RenewalAnswer,
+} from "../../../machine/shard/sessions/renewals.ts";
 import type { ShardState } from "../../../machine/shard/state.ts";
-import type * as api from "../../../wire/api.ts";
 import type { CallContext } from "../../../wire/api-services.ts";
 import { BULK_BYTES_MAX } from "../../../wire/limits.ts";
 import { refusal } from "../../../wire/refusal.ts";
@@ -23,6 +25,7 @@ import { shardHeader, toRangeRecord } from "../common/records.ts";
 import { closedText, refuseSubmit } from "../common/refusals.ts";
 import { exceptBytes, type RenewalBatcher } from "./renewal-batcher.ts";
 import { catchUp, unexpected } from "../common/group-calls.ts";
+import type * as api from "../../../wire/api.ts";
 
 export async function renew(
   groups: ClusterGroups,

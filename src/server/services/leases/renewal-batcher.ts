@@ -9,8 +9,7 @@
 
 import type { Revision } from "../../../base/brands.ts";
 import type { Span } from "../../../base/span.ts";
-import type { RenewalAnswer } from "../../../machine/shard/answers.ts";
-import type { Renewal } from "../../../machine/shard/commands.ts";
+import type { Renewal, RenewalAnswer } from "../../../machine/shard/sessions/renewals.ts";
 import type { Clock, Timers } from "../../../replica/ports.ts";
 import { isPassing, type SubmitFailure } from "../../../replica/requests/group-access.ts";
 import type { ShardAccess } from "../common/cluster-groups.ts";

@@ -8,9 +8,8 @@ import { PLACEMENT_VERSION } from "../../../base/cluster-version.ts";
 import { failed, ok, type Result } from "../../../base/result.ts";
 import { fitsRegistry } from "../../../machine/root/nodes.ts";
 import type { NodeRecord } from "../../../machine/root/types.ts";
-import type { RangeOutcome } from "../../../machine/shard/answers.ts";
+import type { RangeOutcome } from "../../../machine/shard/grants/owner-reports.ts";
 import type { ShardCommand } from "../../../machine/shard/commands.ts";
-import type * as api from "../../../wire/api.ts";
 import type { CallContext, OwnershipService } from "../../../wire/api-services.ts";
 import { reasonRow } from "../../../wire/errors.ts";
 import { refusal } from "../../../wire/refusal.ts";
@@ -31,6 +30,7 @@ import { renew, toLeaseDuration } from "../leases/renew.ts";
 import type { RenewalBatcher } from "../leases/renewal-batcher.ts";
 import { ask, unexpected } from "../common/group-calls.ts";
 import { requireVersion } from "../common/versions.ts";
+import type * as api from "../../../wire/api.ts";
 
 /** Records in the answer to one grant, about: below what peers accept as a forwarded result. */
 const GRANT_RECORDS_BYTES_MAX = 768 * 1024;

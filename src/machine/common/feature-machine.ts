@@ -1,0 +1,132 @@
+/**
+ * What the root and the shard machine have in common: request ids, codecs, snapshots and digests,
+ * all derived from a catalog of features. A subclass says what happens around each command.
+ */
+
+import { assert } from "../../base/assert.ts";
+import { type GroupId, type LogTimeMs, type Revision, revisionOf } from "../../base/brands.ts";
+import type { Bytes } from "../../base/bytes.ts";
+import { decode, encode, type Kinded } from "../../base/codec.ts";
+import type { Result as Decoded } from "../../base/result.ts";
+import type { EntryMeta, SnapshotCut, SnapshotRestore } from "../group.ts";
+import type { Catalog, MachineRequest } from "./feature.ts";
+import { answerOnce, type OnceAnswer } from "./requests/answer-once.ts";
+import type { RequestRefusal } from "./requests/request-ids.ts";
+import type { RequestMemory } from "./requests/request-memory.ts";
+import { digestOfCut, RecordCut } from "./snapshot/record-cut.ts";
+import { RecordRestore } from "./snapshot/record-restore.ts";
+import type { SnapshotForm } from "./snapshot/snapshot-form.ts";
+import type { TableState } from "./snapshot/table.ts";
+
+export interface MachineState<Result> extends TableState {
+  readonly generation: number;
+  /** Of the last applied entry. */
+  revision: Revision;
+  /** Log time of the last applied entry. */
+  timeMs: LogTimeMs;
+  readonly requests: RequestMemory<Result>;
+}
+
+export abstract class FeatureMachine<
+  State extends MachineState<Result>,
+  Scope,
+  Command extends Kinded,
+  Result extends Kinded,
+> {
+  readonly group: GroupId;
+  readonly #catalog: Catalog<State, Scope, Command, Result>;
+  readonly #form: SnapshotForm;
+  readonly #emptyState: () => State;
+  #state: State;
+
+  constructor(
+    group: GroupId,
+    catalog: Catalog<State, Scope, Command, Result>,
+    form: SnapshotForm,
+    emptyState: () => State,
+  ) {
+    this.group = group;
+    this.#catalog = catalog;
+    this.#form = form;
+    this.#emptyState = emptyState;
+    this.#state = emptyState();
+  }
+
+  /**
+   * To be read by views and checkers; only apply() changes it. A restored snapshot puts another
+   * object in its place: hold the machine, not its state.
+   */
+  get state(): State {
+    return this.#state;
+  }
+
+  get revision(): Revision {
+    return this.#state.revision;
+  }
+
+  openCut(pieceBytes?: number): SnapshotCut {
+    const state = this.#state;
+    const position = { group: this.group, revision: state.revision, timeMs: state.timeMs };
+    return new RecordCut(this.#form, position, { state, tables: this.#catalog.tables }, pieceBytes);
+  }
+
+  beginRestore(): SnapshotRestore {
+    const state = this.#emptyState();
+    return new RecordRestore(
+      this.#form,
+      this.group,
+      { state, tables: this.#catalog.tables },
+      () => {
+        this.#state = state;
+      },
+    );
+  }
+
+  digest(): string {
+    return digestOfCut(this.openCut());
+  }
+
+  encodeRequest(request: MachineRequest<Command>): Bytes {
+    return encode(this.#catalog.requestCodec, request);
+  }
+
+  decodeRequest(bytes: Bytes): Decoded<MachineRequest<Command>, string> {
+    return decode(this.#catalog.requestCodec, bytes);
+  }
+
+  encodeAnswer(answer: OnceAnswer<Result>): Bytes {
+    return encode(this.#catalog.answerCodec, answer);
+  }
+
+  decodeAnswer(bytes: Bytes): Decoded<OnceAnswer<Result>, string> {
+    return decode(this.#catalog.answerCodec, bytes);
+  }
+
+  protected abstract refuse(reason: RequestRefusal, clientId: string): Result;
+
+  /** Moves the state to the entry's position, and returns the entry's revision. */
+  protected advance(meta: EntryMeta): Revision {
+    const state = this.#state;
+    const revision = revisionOf(state.generation, meta.index);
+    assert(revision === state.revision + 1, "entries are applied one after the other");
+    assert(meta.timeMs >= state.timeMs, "log time never goes back (law 7)");
+    state.revision = revision;
+    state.timeMs = meta.timeMs;
+    state.requests.pass(meta.timeMs, revision);
+    return revision;
+  }
+
+  protected answer(
+    scope: Scope,
+    { requestId, command }: MachineRequest<Command>,
+  ): OnceAnswer<Result> {
+    const state = this.#state;
+    return answerOnce(state.requests, {
+      requestId,
+      revision: state.revision,
+      effect: () => encode(this.#catalog.commandCodec, command),
+      run: () => this.#catalog.apply(state, scope, command),
+      refuse: (reason, clientId) => this.refuse(reason, clientId),
+    });
+  }
+}

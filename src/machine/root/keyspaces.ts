@@ -1,0 +1,273 @@
+/**
+ * Keyspaces in the root. Work that spans root and shard is a sequence of idempotent entries (law
+ * 28): a keyspace is recorded as "creating" here, the shard makes its first ranges, and then it is
+ * marked "ready" here.
+ */
+
+import type { GroupId, Revision } from "../../base/brands.ts";
+import { EMPTY_BYTES } from "../../base/bytes.ts";
+import { PLACEMENT_VERSION } from "../../base/cluster-version.ts";
+import { brandedUint, oneOf, struct, uint } from "../../base/codec.ts";
+import { lastOf, mapTable, table } from "../common/snapshot/table.ts";
+import { RECORD_BYTES, refuse, type RootEvent, type RootResult } from "./commands.ts";
+import { keyspaceProfile, type RootFeature, type RootState } from "./state.ts";
+import {
+  type KeyspaceProfile,
+  keyspaceProfileCodec,
+  type KeyspaceRecord,
+  keyspaceRecordCodec,
+  type KeyspaceSettings,
+  keyspaceSettingsCodec,
+  type PlacementPolicy,
+  placementPolicyCodec,
+} from "./types.ts";
+
+declare module "./commands.ts" {
+  interface RootFeatures {
+    keyspaces: {
+      command: CreateKeyspace | MarkKeyspaceReady | UpdateKeyspace | DeleteKeyspace;
+      result: KeyspaceRecorded;
+    };
+  }
+}
+
+/** Records a keyspace as "creating"; the root's leader then has the shard make its first range. */
+export interface CreateKeyspace {
+  readonly kind: "createKeyspace";
+  readonly settings: KeyspaceSettings;
+  /** The shard that will hold its ranges. */
+  readonly group: GroupId;
+  /** From cluster version 2. */
+  readonly profile?: KeyspaceProfile | undefined;
+}
+
+/** The shard has made the first range. A repeat changes nothing. */
+export interface MarkKeyspaceReady {
+  readonly kind: "markKeyspaceReady";
+  readonly keyspaceId: number;
+}
+
+/** Records other lease terms; the root's leader then tells the shard. A repeat changes nothing. */
+export interface UpdateKeyspace {
+  readonly kind: "updateKeyspace";
+  readonly keyspaceId: number;
+  /** 0, with a policy: the lease terms stay as they are. */
+  readonly leaseDurationMs: number;
+  readonly renewIntervalMs: number;
+  /** From cluster version 2. */
+  readonly policy?: PlacementPolicy | undefined;
+}
+
+/**
+ * From cluster version 2, in two steps: "deleting", after which the root's leader has the shard end
+ * the leases and drop the ranges, and "deleted", which frees the name. A repeat changes nothing.
+ */
+export interface DeleteKeyspace {
+  readonly kind: "deleteKeyspace";
+  readonly keyspaceId: number;
+  readonly step: (typeof DELETION_STEPS)[number];
+}
+
+const DELETION_STEPS = ["deleting", "deleted"] as const;
+
+export interface KeyspaceRecorded {
+  readonly kind: "keyspaceRecorded";
+  readonly keyspace: KeyspaceRecord;
+}
+
+/**
+ * The root is small enough for every client to hold (law 27), and the lease terms of all keyspaces
+ * fit one answer.
+ */
+export const KEYSPACES_MAX = 1_000;
+
+const creation = { settings: keyspaceSettingsCodec, group: brandedUint<GroupId>() };
+const update = { keyspaceId: uint, leaseDurationMs: uint, renewIntervalMs: uint };
+
+type StoredKeyspace =
+  | { readonly kind: "keyspace"; readonly keyspace: KeyspaceRecord }
+  /** Follows a keyspace whose lease terms were changed. */
+  | { readonly kind: "update"; readonly revision: Revision };
+
+const keyspacesTable = table<RootState, StoredKeyspace>({
+  position: 3,
+  records: {
+    keyspace: {
+      tag: 2,
+      after: ["start", "keyspace", "update"],
+      fields: struct({ keyspace: keyspaceRecordCodec }),
+    },
+    update: { tag: 8, after: ["keyspace"], fields: struct({ revision: brandedUint<Revision>() }) },
+  },
+  cut: ({ keyspaces, keyspaceUpdates }) =>
+    keyspaces.toValues().flatMap((keyspace): StoredKeyspace[] => {
+      const revision = keyspaceUpdates.get(keyspace.keyspaceId);
+      const stored = { kind: "keyspace", keyspace } as const;
+      return revision === undefined ? [stored] : [stored, { kind: "update", revision }];
+    }),
+  load: (state) => ({
+    take: (stored) =>
+      stored.kind === "keyspace"
+        ? loadKeyspace(state, stored.keyspace)
+        : loadUpdate(state, stored.revision),
+  }),
+});
+
+const profilesTable = mapTable({
+  tag: 11,
+  version: PLACEMENT_VERSION,
+  map: (state: RootState) => state.keyspaceProfiles,
+  key: uint,
+  value: keyspaceProfileCodec,
+  loaded: (state, keyspaceId) =>
+    state.keyspaces.has(keyspaceId) ? undefined : "a keyspace is missing",
+});
+
+export const KEYSPACES: RootFeature<"keyspaces"> = {
+  commands: {
+    createKeyspace: {
+      tag: 2,
+      fields: struct(creation),
+      later: [
+        {
+          tag: 11,
+          version: PLACEMENT_VERSION,
+          when: "profile",
+          fields: struct({ ...creation, profile: keyspaceProfileCodec }),
+        },
+      ],
+      apply: createKeyspace,
+    },
+    markKeyspaceReady: { tag: 3, fields: struct({ keyspaceId: uint }), apply: markKeyspaceReady },
+    updateKeyspace: {
+      tag: 8,
+      fields: struct(update),
+      later: [
+        {
+          tag: 13,
+          version: PLACEMENT_VERSION,
+          when: "policy",
+          fields: struct({ ...update, policy: placementPolicyCodec }),
+        },
+      ],
+      apply: updateKeyspace,
+    },
+    deleteKeyspace: {
+      tag: 14,
+      version: PLACEMENT_VERSION,
+      fields: struct({ keyspaceId: uint, step: oneOf(DELETION_STEPS) }),
+      apply: deleteKeyspace,
+    },
+  },
+  results: {
+    keyspaceRecorded: {
+      tag: 2,
+      fields: struct({ keyspace: keyspaceRecordCodec }),
+      bytes: () => RECORD_BYTES,
+    },
+  },
+  tables: [keyspacesTable, profilesTable],
+};
+
+function createKeyspace(
+  state: RootState,
+  events: RootEvent[],
+  { settings, group, profile }: CreateKeyspace,
+): RootResult {
+  if (state.cluster === undefined) return refuse("clusterNotInitialised", settings.name);
+  if (!state.cluster.shardGroups.includes(group)) return refuse("groupNotFound", String(group));
+  if (state.keyspaceIds.has(settings.name)) return refuse("keyspaceExists", settings.name);
+  if (state.keyspaces.size >= KEYSPACES_MAX) return refuse("tooManyKeyspaces", settings.name);
+  const keyspaceId = ++state.lastKeyspaceId;
+  const keyspace: KeyspaceRecord = {
+    keyspaceId,
+    settings,
+    state: "creating",
+    spans: [{ startKey: EMPTY_BYTES, endKey: undefined, group }],
+    createdRevision: state.revision,
+  };
+  state.keyspaceIds.set(settings.name, keyspaceId);
+  if (profile !== undefined) state.keyspaceProfiles.set(keyspaceId, profile);
+  putKeyspace(state, events, keyspace);
+  return { kind: "keyspaceRecorded", keyspace };
+}
+
+function markKeyspaceReady(
+  state: RootState,
+  events: RootEvent[],
+  { keyspaceId }: MarkKeyspaceReady,
+): RootResult {
+  const keyspace = state.keyspaces.get(keyspaceId);
+  if (keyspace === undefined) return refuse("keyspaceNotFound", String(keyspaceId));
+  if (keyspace.state === "creating") putKeyspace(state, events, { ...keyspace, state: "ready" });
+  const profile = state.keyspaceProfiles.get(keyspaceId);
+  if (profile) state.keyspaceProfiles.set(keyspaceId, { ...profile, splitKeys: [] });
+  return { kind: "done" };
+}
+
+function updateKeyspace(
+  state: RootState,
+  events: RootEvent[],
+  command: UpdateKeyspace,
+): RootResult {
+  const { keyspaceId, leaseDurationMs, renewIntervalMs, policy } = command;
+  const known = state.keyspaces.get(keyspaceId);
+  if (known === undefined) return refuse("keyspaceNotFound", String(keyspaceId));
+  if (policy !== undefined) {
+    const profile = { ...keyspaceProfile(state, keyspaceId), policy };
+    state.keyspaceProfiles.set(keyspaceId, profile);
+    if (leaseDurationMs === 0) return { kind: "keyspaceRecorded", keyspace: known };
+  }
+  const { settings } = known;
+  const isSame =
+    settings.leaseDurationMs === leaseDurationMs && settings.renewIntervalMs === renewIntervalMs;
+  if (isSame) return { kind: "keyspaceRecorded", keyspace: known };
+  const keyspace = { ...known, settings: { ...settings, leaseDurationMs, renewIntervalMs } };
+  state.keyspaceUpdates.set(keyspaceId, state.revision);
+  putKeyspace(state, events, keyspace);
+  return { kind: "keyspaceRecorded", keyspace };
+}
+
+function deleteKeyspace(
+  state: RootState,
+  _events: RootEvent[],
+  { keyspaceId, step }: DeleteKeyspace,
+): RootResult {
+  const keyspace = state.keyspaces.get(keyspaceId);
+  if (keyspace === undefined) return { kind: "done" };
+  // The shard relies on keyspaces being made in the order of their ids, without gaps.
+  if (keyspace.state !== "ready") return refuse("keyspaceNotFound", String(keyspaceId));
+  const profile = keyspaceProfile(state, keyspaceId);
+  if (step === "deleting") {
+    state.keyspaceProfiles.set(keyspaceId, { ...profile, isDeleting: true });
+  } else if (profile.isDeleting) {
+    state.keyspaces.delete(keyspaceId);
+    state.keyspaceIds.delete(keyspace.settings.name);
+    state.keyspaceUpdates.delete(keyspaceId);
+    state.keyspaceProfiles.delete(keyspaceId);
+  }
+  return { kind: "done" };
+}
+
+function putKeyspace(state: RootState, events: RootEvent[], keyspace: KeyspaceRecord): void {
+  state.keyspaces.set(keyspace.keyspaceId, keyspace);
+  events.push({ kind: "keyspaceChanged", keyspace });
+}
+
+function loadKeyspace(state: RootState, keyspace: KeyspaceRecord): string | undefined {
+  const { keyspaces, keyspaceIds, lastKeyspaceId } = state;
+  const { keyspaceId, settings } = keyspace;
+  const isInOrder = keyspaceId > (keyspaces.last()?.[0] ?? 0) && keyspaceId <= lastKeyspaceId;
+  if (!isInOrder) return "keyspace ids are not in order";
+  if (keyspaceIds.has(settings.name)) return "two keyspaces have one name";
+  keyspaces.set(keyspaceId, keyspace);
+  keyspaceIds.set(settings.name, keyspaceId);
+  return undefined;
+}
+
+function loadUpdate(state: RootState, updated: Revision): string | undefined {
+  const { keyspaceId, createdRevision } = lastOf(state.keyspaces);
+  state.keyspaceUpdates.set(keyspaceId, updated);
+  const isInOrder = updated > createdRevision && updated <= state.revision;
+  return isInOrder ? undefined : "MR5: an update follows a creation";
+}

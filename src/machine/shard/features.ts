@@ -1,0 +1,69 @@
+/**
+ * The list of a shard's features. Its dispatch, codecs and snapshots are derived from it.
+ */
+
+import { defined } from "../../base/assert.ts";
+import { oneOf, optional, struct, text, uint } from "../../base/codec.ts";
+import { Catalog } from "../common/feature.ts";
+import { requestsTable } from "../common/requests/requests-table.ts";
+import { REFUSAL_REASONS, type ShardResult } from "./answers.ts";
+import type { ShardCommand, ShardFeatures } from "./commands.ts";
+import { GRANTS } from "./grants/grants.ts";
+import { OWNER_REPORTS } from "./grants/owner-reports.ts";
+import { UNTRUSTED } from "./grants/untrusted.ts";
+import { IMPORTS } from "./keyspaces/imports.ts";
+import { KEYSPACES } from "./keyspaces/keyspaces.ts";
+import { LEASES } from "./leases/due.ts";
+import { BOUNDS } from "./ranges/bounds.ts";
+import { NODE_REMOVAL } from "./sessions/node-removal.ts";
+import { RENEWALS } from "./sessions/renewals.ts";
+import { SESSIONS } from "./sessions/sessions.ts";
+import type { EntryScope, ShardFeature, ShardState } from "./state.ts";
+import { rangeRecordCodec, recordBytes } from "./types.ts";
+import { VERSION_TABLE } from "./upgrade.ts";
+
+const FEATURES: { readonly [Name in keyof ShardFeatures]: ShardFeature<Name> } = {
+  common: {
+    commands: {},
+    results: {
+      done: { tag: 1, fields: struct({}) },
+      refused: {
+        tag: 2,
+        fields: struct({
+          reason: oneOf(REFUSAL_REASONS),
+          subject: text,
+          item: optional(uint),
+          range: optional(rangeRecordCodec),
+          waitMs: optional(uint),
+        }),
+        bytes: ({ subject, range }) => subject.length + (range ? recordBytes(range) : 0),
+      },
+    },
+    tables: [VERSION_TABLE],
+  },
+  keyspaces: KEYSPACES,
+  imports: IMPORTS,
+  bounds: BOUNDS,
+  sessions: SESSIONS,
+  renewals: RENEWALS,
+  nodeRemoval: NODE_REMOVAL,
+  leases: LEASES,
+  grants: GRANTS,
+  ownerReports: OWNER_REPORTS,
+  untrusted: UNTRUSTED,
+};
+
+export const SHARD: Catalog<ShardState, EntryScope, ShardCommand, ShardResult> = new Catalog(
+  Object.values(FEATURES),
+  (result) => requestsTable({ client: 10, answer: 11, floor: 12 }, result),
+);
+
+const LISTENERS = Object.values(FEATURES).filter((one) => one.onEvent !== undefined);
+
+/** Tells the features of the entry's events from a position on, including those that they add. */
+export function announceEvents(state: ShardState, scope: EntryScope, from: number): void {
+  for (let at = from; at < scope.events.length; at++) {
+    const event = defined(scope.events[at], "events are only appended");
+    for (const feature of LISTENERS) feature.onEvent?.(state, scope, event);
+  }
+}

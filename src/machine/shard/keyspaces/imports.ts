@@ -1,0 +1,215 @@
+/**
+ * Imports: a keyspace's map is staged in parts and then switched in. No reader sees staged rows,
+ * and an import that is not committed expires by log time.
+ */
+
+import { byteString, list, optional, struct, text, uint } from "../../../base/codec.ts";
+import { isAboveAll, lastOf, table } from "../../common/snapshot/table.ts";
+import { refused, type ShardResult } from "../answers.ts";
+import { grantIntended, isClosed, isSuperseded, publishMap } from "../ranges/ranges.ts";
+import type { EntryScope, Keyspace, ShardFeature, ShardState, Staging } from "../state.ts";
+import { type DraftRow, firstDisordered, type ImportRow, MapDraft } from "./map-draft.ts";
+
+declare module "../commands.ts" {
+  interface ShardFeatures {
+    imports: {
+      command: StageImport | CommitImport | AbortImport;
+      result: ImportStaged | ImportCommitted;
+    };
+  }
+}
+
+/** A part of a map, invisible to readers until it is committed. A repeated part is left alone. */
+export interface StageImport {
+  readonly kind: "stageImport";
+  readonly importId: string;
+  readonly keyspaceId: number;
+  /** Counts from 0. */
+  readonly part: number;
+  readonly rows: readonly ImportRow[];
+}
+
+/** Switches a completely staged map in. Idempotent after success. */
+export interface CommitImport {
+  readonly kind: "commitImport";
+  readonly importId: string;
+  readonly keyspaceId: number;
+  readonly rowCount: number;
+}
+
+export interface AbortImport {
+  readonly kind: "abortImport";
+  readonly importId: string;
+  readonly keyspaceId: number;
+}
+
+export interface ImportStaged {
+  readonly kind: "importStaged";
+  readonly stagedRows: number;
+  readonly expiresInMs: number;
+}
+
+export interface ImportCommitted {
+  readonly kind: "importCommitted";
+  readonly rangeCount: number;
+  readonly grantedCount: number;
+}
+
+/** What is staged is dropped after so long without another part or a commit. */
+export const STAGING_MS = 600_000;
+
+/** Maps that may be staged at a time. */
+const STAGINGS_MAX = 8;
+
+/** Rows of all of them: switching more in at once would take longer than an election timeout. */
+const STAGED_ROWS_MAX = 1_000_000;
+
+type StoredImport =
+  | ({ readonly kind: "import" } & Readonly<Omit<Staging, "draft">>)
+  | ({ readonly kind: "row" } & DraftRow);
+
+const ids = { importId: text, keyspaceId: uint };
+const row = { startKey: byteString, intendedNodeId: optional(text) };
+
+const importsTable = table<ShardState, StoredImport>({
+  position: 9,
+  records: {
+    import: {
+      tag: 8,
+      after: ["start", "row"],
+      fields: struct({ ...ids, parts: uint, deadlineMs: uint }),
+    },
+    row: { tag: 9, after: ["import", "row"], fields: struct({ rangeId: text, ...row }) },
+  },
+  last: ["start", "row"],
+  cut: (state) =>
+    storedImports(state.imports.toValues().map((one) => [{ ...one }, one.draft.rowCount])),
+  load: (state) => ({ take: (stored) => loadImport(state, stored) }),
+});
+
+export const IMPORTS: ShardFeature<"imports"> = {
+  commands: {
+    stageImport: {
+      tag: 10,
+      fields: struct({ ...ids, part: uint, rows: list(struct<ImportRow>(row)) }),
+      apply: stageImport,
+    },
+    commitImport: { tag: 11, fields: struct({ ...ids, rowCount: uint }), apply: commitImport },
+    abortImport: { tag: 12, fields: struct(ids), apply: abortImport },
+  },
+  results: {
+    importStaged: { tag: 10, fields: struct({ stagedRows: uint, expiresInMs: uint }) },
+    importCommitted: { tag: 11, fields: struct({ rangeCount: uint, grantedCount: uint }) },
+  },
+  tables: [importsTable],
+};
+
+function stageImport(state: ShardState, scope: EntryScope, command: StageImport): ShardResult {
+  const { importId, keyspaceId, part, rows } = command;
+  const keyspace = state.keyspaces.get(keyspaceId);
+  if (keyspace === undefined) return refused("keyspaceNotFound", String(keyspaceId));
+  if (keyspace.everGranted) return refused("alreadyGranted", String(keyspaceId));
+  const known = state.imports.get(importId);
+  if (known !== undefined && known.keyspaceId !== keyspaceId) {
+    return refused("importInvalid", importId);
+  }
+  const expected = known?.parts ?? 0;
+  if (part > expected) return refused("importOutOfOrder", importId, { item: expected });
+  if (part === expected) {
+    const disordered = firstDisordered(rows, known?.draft.lastStartKey);
+    if (disordered !== undefined || rows.length === 0) {
+      return refused("importInvalid", importId, { item: disordered ?? 0 });
+    }
+    if (known === undefined && state.imports.size >= STAGINGS_MAX) {
+      return refused("importInvalid", importId, { waitMs: STAGING_MS });
+    }
+    if (stagedRowCount(state) + rows.length > STAGED_ROWS_MAX) {
+      return refused("importInvalid", importId, { waitMs: STAGING_MS });
+    }
+  }
+  const draft = known?.draft ?? new MapDraft(keyspaceId);
+  const staging = known ?? { importId, keyspaceId, parts: 0, draft, deadlineMs: 0 };
+  if (part === expected) {
+    staging.parts++;
+    draft.add(state.group, scope.revision, rows);
+  }
+  keepStaging(state, scope, staging);
+  return { kind: "importStaged", stagedRows: draft.rowCount, expiresInMs: STAGING_MS };
+}
+
+function commitImport(state: ShardState, scope: EntryScope, command: CommitImport): ShardResult {
+  const { importId, keyspaceId } = command;
+  const keyspace = state.keyspaces.get(keyspaceId);
+  if (keyspace === undefined) return refused("keyspaceNotFound", String(keyspaceId));
+  if (keyspace.importedBy === importId) {
+    const grantedCount = keyspace.ranges.size - keyspace.unownedCount;
+    return { kind: "importCommitted", rangeCount: keyspace.ranges.size, grantedCount };
+  }
+  if (keyspace.everGranted) return refused("alreadyGranted", String(keyspaceId));
+  const staging = state.imports.get(importId);
+  if (staging?.keyspaceId !== keyspaceId || staging.draft.rowCount !== command.rowCount) {
+    return refused("importIncomplete", importId, { item: staging?.draft.rowCount ?? 0 });
+  }
+  state.imports.delete(importId);
+  keyspace.importedBy = importId;
+  scope.emit("imported", keyspaceId, publishMap(state, scope, keyspace, staging.draft));
+  const grantedCount = grantToOpenSessions(state, scope, keyspace);
+  return { kind: "importCommitted", rangeCount: keyspace.ranges.size, grantedCount };
+}
+
+function abortImport(state: ShardState, _scope: EntryScope, command: AbortImport): ShardResult {
+  const staging = state.imports.get(command.importId);
+  if (staging?.keyspaceId === command.keyspaceId) state.imports.delete(command.importId);
+  return { kind: "done" };
+}
+
+/** Intended owners that are here already need not come again. */
+function grantToOpenSessions(state: ShardState, scope: EntryScope, keyspace: Keyspace): number {
+  const before = keyspace.unownedCount;
+  for (const session of state.sessions.values()) {
+    const isOpen = !isSuperseded(state, session) && !isClosed(state, session);
+    if (isOpen) grantIntended(state, scope, session);
+  }
+  return before - keyspace.unownedCount;
+}
+
+function keepStaging(state: ShardState, scope: EntryScope, staging: Staging): void {
+  const { importId } = staging;
+  staging.deadlineMs = scope.timeMs + STAGING_MS;
+  state.imports.set(importId, staging);
+  const { deadlineMs } = staging;
+  state.due.add({ kind: "import", deadlineMs, importId }, deadlineMs);
+}
+
+function stagedRowCount(state: ShardState): number {
+  let count = 0;
+  for (const staging of state.imports.values()) count += staging.draft.rowCount;
+  return count;
+}
+
+/** Rows are only appended to a draft, so a count fixes them. */
+function* storedImports(imports: readonly (readonly [Staging, number])[]): Generator<StoredImport> {
+  for (const [{ draft, ...fields }, rowCount] of imports) {
+    yield { kind: "import", ...fields };
+    for (const one of draft.rowsUpTo(rowCount)) yield { kind: "row", ...one };
+  }
+}
+
+function loadImport(state: ShardState, stored: StoredImport): string | undefined {
+  const { imports, keyspaces, timeMs, due } = state;
+  if (stored.kind === "row") {
+    const { draft } = lastOf(imports);
+    if (firstDisordered([stored], draft.lastStartKey) !== undefined)
+      return "staged rows are in order";
+    draft.append(stored);
+    return undefined;
+  }
+  const { importId, keyspaceId, parts, deadlineMs } = stored;
+  if (!isAboveAll(imports, importId)) return "imports: order";
+  if (!keyspaces.has(keyspaceId)) return "an import's keyspace is missing";
+  if (deadlineMs <= timeMs) return "MS5: no import is overdue";
+  const draft = new MapDraft(keyspaceId);
+  imports.set(importId, { importId, keyspaceId, parts, draft, deadlineMs });
+  due.add({ kind: "import", deadlineMs, importId }, deadlineMs);
+  return undefined;
+}
