@@ -13,8 +13,8 @@ import {
   pictureOfMemory,
 } from "../common/requests/request-checks.ts";
 import type { RootResult } from "./commands.ts";
-import { registrationBytes } from "./nodes.ts";
-import { keyspaceProfile, nodeProfile, type RootState } from "./state.ts";
+import { registryBytesOf } from "./nodes.ts";
+import { keyspaceProfile, type RootState } from "./state.ts";
 import type { KeyspaceRecord, KeyspaceSettings, NodeRecord, ServerEntry } from "./types.ts";
 
 /** What the delta checks compare with: a picture of the state before an entry. */
@@ -59,7 +59,7 @@ export function checkRoot(state: RootState): void {
   }
   let bytes = 0;
   for (const node of state.nodes.values()) {
-    bytes += registrationBytes({ ...node, ...nodeProfile(state, node.nodeId) });
+    bytes += registryBytesOf(state, node.nodeId);
   }
   assert(bytes === state.registryBytes, "MR11: the registry's weight is counted");
   const flaw = flawOfMemory(state.requests, state.revision);

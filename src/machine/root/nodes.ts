@@ -1,21 +1,21 @@
 /**
- * The registry of storage nodes: registration, addresses, draining and removal (laws 13 and 33).
- * Sessions and leases live in the shards.
+ * The registry of storage nodes: registration, addresses, an operator's updates, draining and
+ * removal (laws 13 and 33). Sessions and leases live in the shards.
  */
 
 import type { Incarnation } from "../../base/brands.ts";
-import { PLACEMENT_VERSION } from "../../base/cluster-version.ts";
+import { MOVES_VERSION, PLACEMENT_VERSION } from "../../base/cluster-version.ts";
 import { bool, brandedUint, list, optional, struct, text, uint } from "../../base/codec.ts";
-import type { FrozenMap } from "../../base/ordered-map.ts";
+import { compareStrings, stringMap } from "../../base/ordered-map.ts";
 import { addressChangeCodec, type SetAddresses } from "../common/address-change.ts";
-import { isAboveAll, lastOf, mapTable, table } from "../common/snapshot/table.ts";
+import { mapTable, perState } from "../common/snapshot/table.ts";
 import { RECORD_BYTES, refuse, type RootEvent, type RootResult } from "./commands.ts";
 import { nodeProfile, type RootFeature, type RootState } from "./state.ts";
+import { nodesTable, profilesTable, registrationBytes } from "./stored-nodes.ts";
 import {
   type Label,
   labelCodec,
   type NodeProfile,
-  nodeProfileCodec,
   type NodeRecord,
   nodeRecordCodec,
   type ProcessStart,
@@ -25,8 +25,8 @@ import {
 declare module "./commands.ts" {
   interface RootFeatures {
     nodes: {
-      command: RegisterNode | SetAddresses | DrainNode | RemoveNode;
-      result: NodeRegistered;
+      command: RegisterNode | SetAddresses | UpdateNode | DrainNode | RemoveNode;
+      result: NodeRegistered | NodeUpdated | { readonly kind: "tooManyLabels" };
     };
   }
 }
@@ -43,6 +43,21 @@ export interface RegisterNode {
   readonly capacity: number;
   /** The keyspaces that it serves; undefined: all. From cluster version 2. */
   readonly keyspaces?: readonly string[] | undefined;
+}
+
+/**
+ * Changes a registered node's labels and capacity. The changes outlast restarts: they are applied
+ * on top of every later registration, until they are reset or the node is removed.
+ */
+export interface UpdateNode {
+  readonly kind: "updateNode";
+  readonly nodeId: string;
+  readonly setLabels: readonly Label[];
+  /** Names. A label that is also set is not removed. */
+  readonly removeLabels: readonly string[];
+  readonly capacity: number | undefined;
+  /** Forgets earlier updates. The node's own values return when it next registers. */
+  readonly reset: boolean;
 }
 
 /** Starts or ends the draining of a storage node. From cluster version 2. */
@@ -66,11 +81,22 @@ export interface NodeRegistered {
   readonly node: NodeRecord;
 }
 
+export interface NodeUpdated {
+  readonly kind: "nodeUpdated";
+  readonly node: NodeRecord;
+}
+
+/** The updates of one node, taken together. */
+type Overrides = Pick<UpdateNode, "setLabels" | "removeLabels" | "capacity">;
+
+const NO_OVERRIDES: Overrides = { setLabels: [], removeLabels: [], capacity: undefined };
+const overridesOf = perState(() => stringMap<Overrides>());
+
+/** Of one node. It also limits the labels that are remembered as removed. */
+export const NODE_LABELS_MAX = 32;
 export const NODES_MAX = 10_000;
 /** Labels and keyspace names of all nodes together. Addresses are bounded by the count of nodes. */
 export const REGISTRY_BYTES_MAX: number = 16 * 1024 * 1024;
-/** What a string costs in memory beside its characters, about. */
-const TEXT_OVERHEAD_BYTES = 32;
 
 const incarnation = brandedUint<Incarnation>();
 const registration = {
@@ -83,34 +109,20 @@ const registration = {
   capacity: uint,
 };
 
-type StoredNode =
-  | { readonly kind: "node"; readonly node: NodeRecord }
-  /** Follows a node whose addresses were changed. */
-  | { readonly kind: "addressChange"; readonly sequence: number };
+const overrides = {
+  setLabels: list(labelCodec),
+  removeLabels: list(text),
+  capacity: optional(uint),
+};
 
-const nodesTable = table<RootState, StoredNode>({
-  position: 4,
-  records: {
-    node: {
-      tag: 3,
-      after: ["start", "node", "addressChange"],
-      fields: struct({ node: nodeRecordCodec }),
-    },
-    addressChange: { tag: 9, after: ["node"], fields: struct({ sequence: uint }) },
-  },
-  cut: (state, keep) =>
-    storedNodes(keep(state.nodes.freeze()), new Map(state.addressSequences.entries())),
-  load: (state) => ({ take: (record) => loadNode(state, record) }),
-});
-
-const profilesTable = mapTable({
-  tag: 12,
-  version: PLACEMENT_VERSION,
-  map: (state: RootState) => state.nodeProfiles,
+const overridesTable = mapTable({
+  tag: 20,
+  version: MOVES_VERSION,
+  map: (state: RootState) => overridesOf(state),
   key: text,
-  value: nodeProfileCodec,
-  loaded(state, nodeId, profile) {
-    state.registryBytes += registrationBytes(profile);
+  value: struct<Overrides>(overrides),
+  loaded(state, nodeId, value) {
+    state.registryBytes += overrideBytes(value);
     return state.nodes.has(nodeId) ? undefined : "a node is missing";
   },
 });
@@ -131,6 +143,12 @@ export const NODES: RootFeature<"nodes"> = {
       apply: registerNode,
     },
     setAddresses: { tag: 9, fields: addressChangeCodec, apply: setAddresses },
+    updateNode: {
+      tag: 20,
+      version: MOVES_VERSION,
+      fields: struct({ nodeId: text, ...overrides, reset: bool }),
+      apply: updateNode,
+    },
     drainNode: {
       tag: 15,
       version: PLACEMENT_VERSION,
@@ -146,11 +164,14 @@ export const NODES: RootFeature<"nodes"> = {
   },
   results: {
     nodeRegistered: { tag: 3, fields: struct({ node: nodeRecordCodec }), bytes: nodeBytes },
+    tooManyLabels: { tag: 21, fields: struct({}) },
+    nodeUpdated: { tag: 20, fields: struct({ node: nodeRecordCodec }), bytes: nodeBytes },
   },
-  tables: [nodesTable, profilesTable],
+  tables: [nodesTable, profilesTable, overridesTable],
 };
 
-function registerNode(state: RootState, events: RootEvent[], command: RegisterNode): RootResult {
+function registerNode(state: RootState, events: RootEvent[], stated: RegisterNode): RootResult {
+  const command = overridden(stated, overridesOf(state).get(stated.nodeId));
   const { kind: _, keyspaces = [], ...facts } = command;
   const { nodeId, dataUuid } = facts;
   const known = state.nodes.get(nodeId);
@@ -171,19 +192,64 @@ function registerNode(state: RootState, events: RootEvent[], command: RegisterNo
   return { kind: "nodeRegistered", node };
 }
 
+function updateNode(state: RootState, _events: RootEvent[], command: UpdateNode): RootResult {
+  const { nodeId, reset } = command;
+  const known = state.nodes.get(nodeId);
+  if (known === undefined) return refuse("nodeNotFound", nodeId);
+  const stored = overridesOf(state).get(nodeId) ?? NO_OVERRIDES;
+  const earlier = reset ? NO_OVERRIDES : stored;
+  const setLabels = changedLabels(earlier.setLabels, command);
+  const removeLabels = [...new Set([...earlier.removeLabels, ...command.removeLabels])]
+    .filter((removed) => !setLabels.some(({ name }) => name === removed))
+    .toSorted(compareStrings);
+  const all = { setLabels, removeLabels, capacity: command.capacity ?? earlier.capacity };
+  const labels = changedLabels(known.labels, all);
+  const node = { ...known, labels, capacity: all.capacity ?? known.capacity };
+  const growth =
+    registrationBytes(node) - registrationBytes(known) + overrideBytes(all) - overrideBytes(stored);
+  if (Math.max(labels.length, removeLabels.length) > NODE_LABELS_MAX)
+    return { kind: "tooManyLabels" };
+  if (growth > 0 && state.registryBytes + growth > REGISTRY_BYTES_MAX)
+    return refuse("registryFull", nodeId);
+  state.registryBytes += growth;
+  state.nodes.set(nodeId, node);
+  if (overrideBytes(all) === 0 && all.capacity === undefined) overridesOf(state).delete(nodeId);
+  else overridesOf(state).set(nodeId, all);
+  return { kind: "nodeUpdated", node };
+}
+
+/**
+ * A restart is never refused for its labels: beyond the limit, the node's last ones are dropped.
+ */
+function overridden(stated: RegisterNode, by: Overrides | undefined): RegisterNode {
+  if (by === undefined) return stated;
+  const own = changedLabels(stated.labels, by).filter((label) => !by.setLabels.includes(label));
+  const labels = changedLabels(own.slice(0, NODE_LABELS_MAX - by.setLabels.length), by);
+  return { ...stated, labels, capacity: by.capacity ?? stated.capacity };
+}
+
+function changedLabels(labels: readonly Label[], change: Overrides): readonly Label[] {
+  const byName = stringMap<Label>();
+  for (const label of labels) byName.set(label.name, label);
+  for (const name of change.removeLabels) byName.delete(name);
+  for (const label of change.setLabels) byName.set(label.name, label);
+  return byName.toValues();
+}
+
+function overrideBytes({ setLabels, removeLabels }: Overrides = NO_OVERRIDES): number {
+  return registrationBytes({ labels: setLabels, keyspaces: removeLabels });
+}
+
+/** Everything of one node that counts toward the registry's limit. */
+export function registryBytesOf(state: RootState, nodeId: string): number {
+  return storedBytes(state, nodeId) + overrideBytes(overridesOf(state).get(nodeId));
+}
+
 /** A known node can always restart with what it had, even in a registry that is over its limits. */
 export function fitsRegistry(state: RootState, command: RegisterNode): boolean {
   if (!state.nodes.has(command.nodeId) && state.nodes.size >= NODES_MAX) return false;
   const growth = registrationBytes(command) - storedBytes(state, command.nodeId);
   return growth <= 0 || state.registryBytes + growth <= REGISTRY_BYTES_MAX;
-}
-
-export function registrationBytes({
-  labels = [],
-  keyspaces = [],
-}: Partial<Pick<RegisterNode, "labels" | "keyspaces">>): number {
-  const texts = [...keyspaces, ...labels.flatMap(({ name, value }) => [name, value])];
-  return texts.reduce((bytes, { length }) => bytes + length + TEXT_OVERHEAD_BYTES, 0);
 }
 
 function setAddresses(state: RootState, _events: RootEvent[], command: SetAddresses): RootResult {
@@ -217,7 +283,8 @@ function removeNode(
   const node = state.nodes.get(nodeId);
   if (node === undefined) return { kind: "done" };
   if (node.incarnation !== incarnation) return refuse("nodeRestarted", nodeId);
-  state.registryBytes -= storedBytes(state, nodeId);
+  state.registryBytes -= registryBytesOf(state, nodeId);
+  overridesOf(state).delete(nodeId);
   state.nodes.delete(nodeId);
   state.nodeProfiles.delete(nodeId);
   state.addressSequences.delete(nodeId);
@@ -255,31 +322,4 @@ function provesEnd(before: ProcessStart | undefined, now: ProcessStart | undefin
 function nodeBytes({ node }: { readonly node: NodeRecord }): number {
   const texts = [...node.addresses, ...node.labels.flatMap(({ name, value }) => [name, value])];
   return texts.reduce((bytes, { length }) => bytes + length, RECORD_BYTES);
-}
-
-function* storedNodes(
-  nodes: FrozenMap<string, NodeRecord>,
-  sequences: ReadonlyMap<string, number>,
-): Generator<StoredNode> {
-  for (const [nodeId, node] of nodes.entries()) {
-    yield { kind: "node", node };
-    const sequence = sequences.get(nodeId);
-    if (sequence !== undefined) yield { kind: "addressChange", sequence };
-  }
-}
-
-function loadNode(state: RootState, stored: StoredNode): string | undefined {
-  if (stored.kind === "addressChange") {
-    state.addressSequences.set(lastOf(state.nodes).nodeId, stored.sequence);
-    return undefined;
-  }
-  const { node } = stored;
-  if (!isAboveAll(state.nodes, node.nodeId)) return "nodes are not in order";
-  const { incarnation, predecessor, provenSince } = node;
-  if (incarnation > state.revision) return "an incarnation is of the future";
-  const isChain = predecessor < incarnation && provenSince > 0 && provenSince <= incarnation;
-  if (!isChain) return "a registration does not follow the one before";
-  state.nodes.set(node.nodeId, node);
-  state.registryBytes += registrationBytes(node);
-  return undefined;
 }
