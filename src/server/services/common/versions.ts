@@ -92,8 +92,9 @@ export async function requireVersion(
   groups: ClusterGroups,
   feature: string,
   context: CallContext,
+  needed: number = PLACEMENT_VERSION,
 ): Promise<Refusal | undefined> {
-  const has = (): true | undefined => groups.rootState.version >= PLACEMENT_VERSION || undefined;
+  const has = (): true | undefined => groups.rootState.version >= needed || undefined;
   if (has()) return undefined;
   const waitMs = Math.min(VERSION_WAIT_MS, context.timeoutMs / 2);
   if (await waitUntil(groups, (groups.clock.nowMs() + waitMs) as MonotonicMs, has))
@@ -103,5 +104,5 @@ export async function requireVersion(
   if (has()) return undefined;
   const { version } = groups.rootState;
   const metadata = { cause: "clusterVersion", feature, cluster_version: String(version) };
-  return refusal("DENIED", upgradeNeededText(feature, version), { metadata });
+  return refusal("DENIED", upgradeNeededText(feature, version, needed), { metadata });
 }
