@@ -9,6 +9,8 @@ import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { fileURLToPath } from "node:url";
+import type { TlsOptions } from "../../../src/tls/tls-files.ts";
+import { httpsGet } from "./https.ts";
 
 export const ROOT = fileURLToPath(new URL("../../..", import.meta.url));
 export const BINARY = path.join(ROOT, "src/cli/cadastre.cjs");
@@ -33,6 +35,8 @@ export interface ClusterHooks {
   readonly binaryOf?: (id: number) => string;
   /** Added to a server's environment when it is started. */
   readonly envOf?: (id: number) => Readonly<Record<string, string>>;
+  /** A reader's files, for the HTTP ports of servers whose configuration has `tls`. */
+  readonly tls?: TlsOptions;
   readonly onOutput?: (id: number, text: string) => void;
   /** Its process has ended, by a signal of ours or otherwise. */
   readonly onEnded?: (id: number, code: number | null, signal: NodeJS.Signals | null) => void;
@@ -213,7 +217,9 @@ export class RealCluster {
 
   async get(id: number, url: string): Promise<Response | undefined> {
     const address = this.#server(id).http;
+    const { tls } = this.#hooks;
     try {
+      if (tls !== undefined) return await httpsGet(`https://${address}${url}`, tls);
       return await fetch(`http://${address}${url}`, { signal: AbortSignal.timeout(2_000) });
     } catch {
       return undefined;
