@@ -9,9 +9,6 @@ import { type Measured, overRounds, type RowHead } from "./report/results.ts";
 import { median } from "./statistics.ts";
 import { GrantPool } from "./writes/grant-pool.ts";
 
-/** Enough for any scenario of the short form, in which they all share one pool. */
-const POOL_MIN = 10_000;
-
 export interface Sizes {
   /** Rounds that are not recorded. The others join only the last: they have no compiler to warm. */
   readonly warmUpRounds: number;
@@ -69,6 +66,8 @@ export interface Setting {
   readonly sizes: Sizes;
   /** Whether etcd is wanted and installed. */
   readonly withPeer: boolean;
+  /** Whether the libraries are compared with the first release. */
+  readonly withRelease: boolean;
   readonly profiles: Profiles;
   readonly cleanups: Cleanups;
   readonly say: (line: string) => void;
@@ -76,6 +75,9 @@ export interface Setting {
 
 export interface Turns<T> {
   readonly what: string;
+  /** Fewer than the run has, for a scenario whose rounds are long. */
+  readonly rounds?: number;
+  readonly warmUpRounds?: number;
   /** Before each of our rounds, outside of the CPU profile. */
   readonly prepare?: () => Promise<void>;
   readonly ours: () => Promise<T>;
@@ -95,9 +97,11 @@ export class Bench {
   readonly say: (line: string) => void;
   readonly cleanups: Cleanups;
   readonly profiles: Profiles;
-  #pool: Promise<GrantPool> | undefined;
+  readonly setting: Setting;
+  #pool: GrantPool | undefined;
 
   constructor(setting: Setting, ours: OurCluster, peer: EtcdCluster | undefined) {
+    this.setting = setting;
     this.cleanups = setting.cleanups;
     this.profiles = setting.profiles;
     this.sizes = setting.sizes;
@@ -106,16 +110,17 @@ export class Bench {
     this.peer = peer;
   }
 
-  /** The ranges that are granted. The first call makes them, and so decides how many there are. */
-  pool(ranges: number = this.sizes.ranges): Promise<GrantPool> {
-    this.#pool ??= GrantPool.make(this.ours.client, Math.max(POOL_MIN, Math.ceil(ranges)));
+  /** The ranges of this cluster that are granted: at least so many. */
+  async pool(ranges: number = this.sizes.ranges): Promise<GrantPool> {
+    this.#pool ??= await GrantPool.make(this.ours.client);
+    await this.#pool.growTo(Math.ceil(ranges));
     return this.#pool;
   }
 
   /** Ours, theirs, ours, theirs. Our last round is the one that is profiled. */
   async takeTurns<T>(turns: Turns<T>): Promise<Rounds<T>> {
     const { what, beside, show } = turns;
-    const { rounds, warmUpRounds } = this.sizes;
+    const { rounds = this.sizes.rounds, warmUpRounds = this.sizes.warmUpRounds } = turns;
     const results: Rounds<T> = { ours: [], peer: [], beside: [] };
     for (let round = 1 - warmUpRounds; round <= rounds; round++) {
       const label = round < 1 ? "warm-up" : `round ${round} of ${rounds}`;

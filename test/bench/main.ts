@@ -42,7 +42,7 @@ async function run(options: BenchOptions): Promise<number> {
   const withPeer = options.withPeer && etcdVersion() !== undefined;
   if (options.withPeer && !withPeer) say("etcd is SKIPPED: install it (Debian: etcd-server)");
   const profiles = new Profiles(options.profileFolder, say);
-  const setting = { sizes, withPeer, profiles, cleanups, say };
+  const setting = { sizes, withPeer, withRelease: !isShort, profiles, cleanups, say };
   const facts = `${machineFacts(cleanups)}; ${sizes.rounds} rounds of ${sizes.measureMs} ms`;
   const rows: JsonRow[] = [];
   let shared: Promise<Bench> | undefined;

@@ -9,24 +9,31 @@ import { lookupStream } from "./reads/lookup-streams.ts";
 import { LOOKUP_SCENARIOS } from "./reads/lookups.ts";
 import { massExpiry } from "./leases/mass-expiry.ts";
 import { nodeDrain, nodeFailover } from "./outages/node-changes.ts";
-import { renewals } from "./leases/renewals.ts";
+import { renewals, renewalsMillion } from "./leases/renewals.ts";
 import { routeCached } from "./routing/route-cached.ts";
 import { stampede } from "./routing/stampede.ts";
 import { watchFanout } from "./reads/watch-fanout.ts";
+import { millionRanges } from "./scale/million-ranges.ts";
+import { rebalancePlan } from "./scale/rebalance-plan.ts";
+import { overload } from "./writes/overload.ts";
 
 export const SCENARIOS: readonly Scenario[] = [
   ...GRANT_SCENARIOS,
   ...LOOKUP_SCENARIOS,
   lookupStream,
+  overload,
+  millionRanges,
   watchFanout,
   failover,
   renewals,
+  renewalsMillion,
   massExpiry,
   guardCheck,
   routeCached,
   stampede,
   nodeFailover,
   nodeDrain,
+  rebalancePlan,
 ];
 
 const FULL: Sizes = {
@@ -67,7 +74,7 @@ const SHORT: Sizes = {
   rounds: 1,
   warmUpMs: 50,
   measureMs: 150,
-  ranges: 2_500,
+  ranges: 6_000,
   cachedRanges: 5_000,
   ownerLeaseMs: 2_000,
   kills: 1,
@@ -96,7 +103,7 @@ export const USAGE: string = [
   "--kills N       leaders killed (5)",
   "--nodes N       storage nodes that renew, watchers, and clients that route (1000)",
   "--ranges N      of each storage node that renews (100)",
-  "--large N       ranges of the larger map in million-ranges and rebalance-plan (1000000)",
+  "--large N       ranges of the scenarios with a million (1000000)",
   "--quick         smaller and shorter, for tuning: about 20 s a scenario",
   "--profile DIR   CPU profiles of the servers during the last round, which they slow down",
   "--page FILE     runs nothing: rewrites docs/performance.md from the JSON of a run",

@@ -17,6 +17,7 @@ import { Client } from "../../../src/client/client.ts";
 import { grpcChannel } from "../../../src/client/grpc/grpc-channel.ts";
 import { systemClock, systemTimers } from "../../../src/server/system.ts";
 import type { ClusterStatus, GroupStatus } from "../../../src/wire/api.ts";
+import { there } from "../../there.ts";
 import type { Cleanups } from "../cleanups.ts";
 import { freeBasePort } from "../ports.ts";
 import { eventually, startProcess, temporaryFolder } from "../processes.ts";
@@ -62,7 +63,11 @@ export class OurCluster {
       if (!launcher.isRunning()) throw new Error(`cadastre dev ended: ${launcher.lastWords()}`);
       return readClusterFile(folder);
     });
-    return new OurCluster(folder, cleanups, launcher.stop);
+    const cluster = new OurCluster(folder, cleanups, launcher.stop);
+    // Otherwise the servers would spread the two leaderships in the middle of a round.
+    const [root, shard] = [await cluster.leader(ROOT_GROUP), await cluster.leader()];
+    if (root.id === shard.id) await cluster.moveLeader(shard);
+    return cluster;
   }
 
   /** As cluster.json has them now. */
@@ -88,12 +93,37 @@ export class OurCluster {
     return client;
   }
 
-  /** The server that leads the shard, by its own word; with two, the one of the later term. */
-  async leader(): Promise<ClusterServerEntry> {
-    return eventually("the shard has a leader", READY_TIMEOUT_MS, async () => {
-      const leading = (await this.#shardStatuses()).filter(({ status }) => isLeading(status));
+  /** The server that leads the group, by its own word; with two, the one of the later term. */
+  async leader(group: GroupId = SHARD): Promise<ClusterServerEntry> {
+    return eventually(`group ${group} has a leader`, READY_TIMEOUT_MS, async () => {
+      const leading = (await this.#statuses(group)).filter(({ status }) => isLeading(status));
       return leading.toSorted((a, b) => b.status.term - a.status.term)[0]?.server;
     });
+  }
+
+  /** A server that leads no group. */
+  async follower(): Promise<ClusterServerEntry> {
+    const leaders = new Set([(await this.leader(ROOT_GROUP)).id, (await this.leader()).id]);
+    return there(this.servers.find(({ id }) => !leaders.has(id)));
+  }
+
+  /** The sum of the groups' terms, which grows by one with each election. */
+  async terms(): Promise<number> {
+    let sum = 0;
+    for (const group of [ROOT_GROUP, SHARD]) {
+      await this.leader(group);
+      sum += Math.max(...(await this.#statuses(group)).map(({ status }) => status.term));
+    }
+    return sum;
+  }
+
+  /** Scrapes a server. The answer sums the series of a metric that have the given label. */
+  async metrics({ http }: ClusterServerEntry): Promise<(name: string, label: string) => number> {
+    const lines = (await (await fetch(`http://${http}/metrics`)).text()).split("\n");
+    return (name, label) =>
+      lines
+        .filter((line) => line.startsWith(`${name}{`) && line.includes(label))
+        .reduce((sum, line) => sum + Number(line.slice(line.lastIndexOf(" "))), 0);
   }
 
   /** Has another server lead the shard; resolves when that one is ready. */
@@ -118,10 +148,10 @@ export class OurCluster {
   /** Every server answers, and has applied what the leader had committed when asked first. */
   async waitCaughtUp(): Promise<void> {
     const leader = await this.leader();
-    const all = await this.#shardStatuses();
+    const all = await this.#statuses(SHARD);
     const goal = all.find(({ server }) => server.id === leader.id)?.status.commitIndex ?? 0;
     await eventually("all servers have caught up", READY_TIMEOUT_MS, async () => {
-      const statuses = await this.#shardStatuses();
+      const statuses = await this.#statuses(SHARD);
       const caughtUp = statuses.filter(({ status }) => status.appliedIndex >= goal);
       return caughtUp.length === SERVERS ? true : undefined;
     });
@@ -145,19 +175,19 @@ export class OurCluster {
     return file;
   }
 
-  async #shardStatuses(): Promise<readonly ShardView[]> {
+  async #statuses(id: GroupId): Promise<readonly GroupView[]> {
     const heard = await Promise.all(
       this.servers.map(async (server) => {
         const status = await statusOf(server);
-        const shard = status?.groups.find(({ group }) => group === SHARD);
-        return shard === undefined ? undefined : { server, status: shard };
+        const found = status?.groups.find(({ group }) => group === id);
+        return found === undefined ? undefined : { server, status: found };
       }),
     );
     return heard.filter((one) => one !== undefined);
   }
 }
 
-interface ShardView {
+interface GroupView {
   readonly server: ClusterServerEntry;
   readonly status: GroupStatus;
 }

@@ -8,7 +8,7 @@ import type { ServerChannel } from "../../../src/client/channel.ts";
 import { grpcChannel } from "../../../src/client/grpc/grpc-channel.ts";
 import type { Bench, Finding, Scenario } from "../bench.ts";
 import { delay, eventually } from "../processes.ts";
-import { listRanges, RenewalLoad } from "./renewal-load.ts";
+import { RenewalLoad } from "./renewal-load.ts";
 import { atMost, overRounds } from "../report/results.ts";
 import { percentile } from "../statistics.ts";
 
@@ -48,28 +48,26 @@ async function measure(bench: Bench, name: string, nodes: number): Promise<Findi
   bench.say(`mass-expiry: granting ${ranges} ranges to ${nodes} nodes`);
   const { grpc } = await bench.ours.leader();
   const sizes = { nodes, rangesPerNode, renewIntervalMs, leaseDurationMs };
-  const load = await RenewalLoad.make(bench.ours, grpc, { name: `expiry-${name}`, ...sizes });
+  const keyspace = `expiry-${name}`;
+  const load = new RenewalLoad(bench.ours, grpc, { name: keyspace, ...sizes });
   const channel = grpcChannel(grpc);
-  const first = load.keyspaces[0] ?? "";
   const hasEnded = async (): Promise<boolean> => {
-    const page = await bench.ours.client.directory.listRanges({ keyspace: first, pageSize: 1 });
+    const page = await bench.ours.client.directory.listRanges({ keyspace, pageSize: 1 });
     return page.ranges[0]?.descriptor.owner === undefined;
   };
   try {
-    load.start();
-    await delay(renewIntervalMs);
-    load.renewAll();
-    await load.stop();
+    await load.acquire();
     if (await hasEnded()) throw new Error("granting took longer than a lease");
-    const quiet = await lookUpDuring(channel, first, delay(leaseDurationMs - renewIntervalMs));
+    const quiet = await lookUpDuring(channel, keyspace, delay(leaseDurationMs - renewIntervalMs));
     // Log time may be slower than this clock.
     const ended = delay(renewIntervalMs).then(() =>
       eventually("a lease has ended", LATE_MS, async () => (await hasEnded()) || undefined),
     );
     const over = ended.then(() => delay(renewIntervalMs));
-    const expiring = await lookUpDuring(channel, first, over);
-    const listed = await listRanges(bench.ours.client, load.keyspaces);
-    if (listed.some(({ owner }) => owner !== undefined)) throw new Error("a lease has not ended");
+    const expiring = await lookUpDuring(channel, keyspace, over);
+    const metrics = await bench.ours.metrics(await bench.ours.leader());
+    if (metrics("cadastre_unowned_ranges", `keyspace="${keyspace}"`) < ranges)
+      throw new Error("a lease has not ended");
     const [before, during] = [Math.max(...quiet), Math.max(...expiring)];
     bench.say(`mass-expiry: ${during.toFixed(1)} ms, before ${before.toFixed(1)} ms`);
     const p99 = [quiet, expiring].map((tookMs) => percentile(tookMs, 0.99).toFixed(1));

@@ -35,6 +35,18 @@ const WINDOW_BYTES_MAX = 2 ** 31 - 1;
 const WINDOW_STEP_BYTES = 2 ** 20;
 const NOTHING = Buffer.alloc(0);
 
+export class StatusError extends Error {
+  readonly status: number;
+
+  constructor(status: number) {
+    super(`answered with gRPC status ${status}; a run with grpc-js says why`);
+    this.status = status;
+  }
+}
+
+/** Made once, because a stack trace for each refusal would slow the generator. */
+const STATUS_ERRORS = Array.from({ length: 17 }, (_, status) => new StatusError(status));
+
 export async function openRawPipe(
   address: string,
   path: string,
@@ -195,7 +207,7 @@ class RawPipe implements Pipe {
     }
     if ((flags & FLAG.endStream) === 0) return;
     const status = statusIn(block);
-    const error = status === STATUS_OK ? undefined : new Error(refused(status, block));
+    const error = status === STATUS_OK ? undefined : statusError(status, block);
     this.#finish(streamId, error);
   }
 
@@ -217,9 +229,9 @@ class RawPipe implements Pipe {
   }
 }
 
-function refused(status: number | undefined, trailers: Buffer): string {
-  if (status === undefined) return `trailers without a status: ${trailers.toString("hex")}`;
-  return `answered with gRPC status ${status}; a run with grpc-js says why`;
+function statusError(status: number | undefined, trailers: Buffer): Error {
+  const known = status === undefined ? undefined : STATUS_ERRORS[status];
+  return known ?? new Error(`trailers without a status: ${trailers.toString("hex")}`);
 }
 
 function frame(type: number, flags: number, streamId: number, payload: Buffer): Buffer {

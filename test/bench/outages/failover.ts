@@ -8,7 +8,7 @@
 import type { Bench, Finding, Scenario } from "../bench.ts";
 import { callEtcd, KV } from "../clusters/etcd-api.ts";
 import type { EtcdCluster, EtcdMember } from "../clusters/etcd-cluster.ts";
-import { keyOf } from "../writes/grant-pool.ts";
+import { keyOf } from "../writes/names.ts";
 import { SHARD } from "../clusters/our-cluster.ts";
 import { delay } from "../processes.ts";
 import { atMost, type RowHead, type Measured } from "../report/results.ts";

@@ -19,7 +19,7 @@ import { callEtcd, KV, TXN_OPERATIONS } from "../clusters/etcd-api.ts";
 import type { EtcdCluster } from "../clusters/etcd-cluster.ts";
 import { runLoad } from "../load/load.ts";
 import { atLeast } from "../report/results.ts";
-import { keyOf } from "../writes/grant-pool.ts";
+import { keyOf } from "../writes/names.ts";
 import { LOOKUP_RANGES, rangeTarget, repeat, showRate, VALUE } from "./lookups.ts";
 
 const STREAMS = 4;

@@ -9,7 +9,7 @@ import { METHODS } from "../../../src/wire/methods.ts";
 import { type Bench, type Finding, findingOf, type Scenario, type Sizes } from "../bench.ts";
 import { KV, WATCH } from "../clusters/etcd-api.ts";
 import type { EtcdCluster } from "../clusters/etcd-cluster.ts";
-import { keyOf } from "../writes/grant-pool.ts";
+import { keyOf } from "../writes/names.ts";
 import { Pacer } from "../load/pacer.ts";
 import type { Pipe } from "../load/pipe.ts";
 import { openPipe } from "../load/pipes.ts";
@@ -64,6 +64,8 @@ async function measure(bench: Bench): Promise<readonly Finding[]> {
   const sizes = { ...bench.sizes, measureMs: 2 * bench.sizes.measureMs };
   const turns = await bench.takeTurns<Reading>({
     what: "watch-fanout",
+    rounds: Math.min(3, sizes.rounds),
+    warmUpRounds: Math.min(1, sizes.warmUpRounds),
     show: ({ p99Ms, perSecond }) => `${p99Ms} ms, ${perSecond.toFixed(0)} deliveries/s`,
     ours: async () => toldAfter(sizes, await ourContestant(bench, sizes)),
     peer: async (etcd) => toldAfter(sizes, await etcdContestant(etcd)),

@@ -14,10 +14,9 @@ import { serveKeyValue } from "../../../src/demo/wire.ts";
 import { ITEMS_MAX } from "../../../src/wire/limits.ts";
 import { BINARY, freePorts } from "../../integration/support/real-cluster.ts";
 import type { Bench, Finding, Scenario } from "../bench.ts";
-import { chunks } from "../writes/grant-pool.ts";
+import { chunks, listRanges } from "../writes/grant-pool.ts";
 import { SHARD } from "../clusters/our-cluster.ts";
 import { delay, eventually, type Started, startProcess, temporaryFolder } from "../processes.ts";
-import { listRanges } from "../leases/renewal-load.ts";
 import { atMost, type RowHead, overRounds } from "../report/results.ts";
 import { type HerdCount, type HerdOrder, hotKey, KEYSPACE } from "./herd-plan.ts";
 

@@ -3,7 +3,6 @@
  * afterwards all are released and listed anew, outside of what is measured.
  */
 
-import { utf8ToBytes } from "../../../src/base/bytes.ts";
 import type { Incarnation, Revision } from "../../../src/base/brands.ts";
 import type { Client } from "../../../src/client/client.ts";
 import type { Descriptor, GrantItem, Owner, RangeEpoch } from "../../../src/wire/api.ts";
@@ -15,6 +14,7 @@ import {
 } from "../../../src/wire/limits.ts";
 import { METHODS } from "../../../src/wire/methods.ts";
 import { SHARD } from "../clusters/our-cluster.ts";
+import { keyOf, uuidOf } from "./names.ts";
 import { SENT_AGAIN } from "../../sent-again.ts";
 
 const NODE_ID = "bench-node";
@@ -26,39 +26,44 @@ const PARALLEL_MAX = 32;
 
 export class GrantPool {
   readonly #client: Client;
-  readonly #keyspaces: readonly string[];
+  readonly #keyspaces: string[] = [];
+  #rangeCount = 0;
   readonly #owner: Owner;
   #unowned: Descriptor[] = [];
   #seenRevision = 0 as Revision;
   #sequence = 0;
 
-  private constructor(client: Client, keyspaces: readonly string[], owner: Owner) {
+  private constructor(client: Client, owner: Owner) {
     this.#client = client;
-    this.#keyspaces = keyspaces;
     this.#owner = owner;
   }
 
-  /** Keyspaces with this many ranges together, and the node. */
-  static async make(client: Client, rangeCount: number): Promise<GrantPool> {
-    const keyspaces: string[] = [];
-    for (let made = 0; made < rangeCount; made += SPLIT_KEYS_MAX) {
-      const name = `${KEYSPACE_PREFIX}${keyspaces.length}`;
-      await makeKeyspace(client, name, Math.min(SPLIT_KEYS_MAX, rangeCount - made));
-      keyspaces.push(name);
+  /** Registers the node. There are no ranges yet. */
+  static async make(client: Client): Promise<GrantPool> {
+    return new GrantPool(client, await addNode(client, NODE_ID));
+  }
+
+  /** The new ranges can be granted after the next `refill`. */
+  async growTo(rangeCount: number): Promise<void> {
+    while (this.#rangeCount < rangeCount) {
+      const name = `${KEYSPACE_PREFIX}${this.#keyspaces.length}`;
+      const added = Math.min(SPLIT_KEYS_MAX, rangeCount - this.#rangeCount);
+      await makeKeyspace(this.#client, name, added);
+      this.#keyspaces.push(name);
+      this.#rangeCount += added;
     }
-    return new GrantPool(client, keyspaces, await addNode(client, NODE_ID));
   }
 
   /** Sees to it that so many ranges can be granted, or all, by releasing those that are granted. */
   async refill(wanted: number = Number.POSITIVE_INFINITY): Promise<void> {
     if (this.#unowned.length < wanted) {
-      const held = await this.#list(NODE_ID);
+      const held = await listRanges(this.#client, this.#keyspaces, { nodeId: NODE_ID });
       const ranges = held.map(({ rangeId, epoch }): RangeEpoch => ({ rangeId, epoch }));
       const release = async (part: readonly RangeEpoch[]): Promise<void> => {
         await this.#client.ownership.release({ owner: this.#owner, group: SHARD, ranges: part });
       };
       await inParallel(chunks(ranges, ITEMS_MAX), release, 3);
-      this.#unowned = await this.#list(undefined);
+      this.#unowned = await listRanges(this.#client, this.#keyspaces, { unownedOnly: true });
     }
     await this.#keepSession();
   }
@@ -109,24 +114,9 @@ export class GrantPool {
   async #keepSession(): Promise<void> {
     const opened = await this.#client.ownership.openSession({ owner: this.#owner, group: SHARD });
     const asOf = opened.header.revision;
+    this.#seenRevision = asOf;
     const renewal = { owner: this.#owner, group: SHARD, asOf, except: [], ...SENT_AGAIN };
     await this.#client.ownership.renew(renewal);
-  }
-
-  async #list(nodeId: string | undefined): Promise<Descriptor[]> {
-    const found: Descriptor[] = [];
-    for (const keyspace of this.#keyspaces) {
-      let pageToken = "";
-      do {
-        const unownedOnly = nodeId === undefined;
-        const request = { keyspace, nodeId, unownedOnly, pageSize: PAGE_SIZE_MAX, pageToken };
-        const page = await this.#client.directory.listRanges(request);
-        found.push(...page.ranges.map(({ descriptor }) => descriptor));
-        this.#seenRevision = page.header.revision;
-        pageToken = page.nextPageToken;
-      } while (pageToken !== "");
-    }
-    return found;
   }
 }
 
@@ -150,12 +140,17 @@ export function grantProblem(bytes: Buffer, count: number): string | undefined {
   return isWhole ? undefined : `outcomes: ${kinds.join()}`;
 }
 
+export interface LeaseTerms {
+  readonly leaseDurationMs: number;
+  readonly renewIntervalMs: number;
+}
+
 /** An exclusive keyspace, with leases as long as they may be if nothing else is said. */
 export async function makeKeyspace(
   client: Client,
   name: string,
   rangeCount: number,
-  terms = { leaseDurationMs: LEASE_MS_MAX, renewIntervalMs: LEASE_MS_MAX / 3 },
+  terms: LeaseTerms = { leaseDurationMs: LEASE_MS_MAX, renewIntervalMs: LEASE_MS_MAX / 3 },
 ): Promise<void> {
   await client.keyspaces.createKeyspace({
     name,
@@ -203,11 +198,20 @@ export function chunks<T>(items: readonly T[], size: number): readonly (readonly
   return Array.from({ length: count }, (_, at) => items.slice(at * size, (at + 1) * size));
 }
 
-/** 20 bytes, as keys of a tenant and a bucket have. */
-export function keyOf(at: number): Uint8Array {
-  return utf8ToBytes(`tenant-${String(at).padStart(8, "0")}/0000`);
-}
-
-function uuidOf(nodeId: string): string {
-  return Buffer.from(nodeId).toString("hex").slice(-32).padStart(32, "0");
+export async function listRanges(
+  client: Client,
+  keyspaces: readonly string[],
+  filter: { readonly nodeId?: string; readonly unownedOnly?: boolean } = {},
+): Promise<Descriptor[]> {
+  const found: Descriptor[] = [];
+  for (const keyspace of keyspaces) {
+    let pageToken = "";
+    do {
+      const request = { keyspace, ...filter, pageSize: PAGE_SIZE_MAX, pageToken };
+      const page = await client.directory.listRanges(request);
+      found.push(...page.ranges.map(({ descriptor }) => descriptor));
+      pageToken = page.nextPageToken;
+    } while (pageToken !== "");
+  }
+  return found;
 }

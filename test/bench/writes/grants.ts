@@ -21,7 +21,8 @@ import { SHARD } from "../clusters/our-cluster.ts";
 import { type LoadReading, runCalls, runLoad } from "../load/load.ts";
 import type { PipeKind } from "../load/pipes.ts";
 import { atLeast, atMost, type RowHead } from "../report/results.ts";
-import { type GrantPool, grantProblem, keyOf } from "./grant-pool.ts";
+import { type GrantPool, grantProblem } from "./grant-pool.ts";
+import { keyOf } from "./names.ts";
 
 const CONNECTIONS_MAX = 4;
 /** A round is prepared for this many times the rate of the round before. */

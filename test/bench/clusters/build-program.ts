@@ -1,0 +1,18 @@
+/** The side of builds.ts that runs in the measuring program. */
+
+/** Named steps, whose arguments and answers are plain data. */
+export type Steps<S> = Record<keyof S, (...args: never[]) => Promise<unknown>>;
+
+/** Loads a module, such as "client/index.js", of the build that is being measured. */
+export function fromBuild<Module>(file: string): Promise<Module> {
+  return import(new URL(file, process.argv[2]).href) as Promise<Module>;
+}
+
+/** A step that fails ends the process, which fails the scenario. */
+export function serveSteps<S extends Steps<S>>(steps: S): void {
+  process.on("message", ({ name, args }: { name: keyof S; args: never[] }) => {
+    void steps[name](...args).then((answer) => process.send?.(answer ?? null));
+  });
+  process.once("disconnect", () => process.exit());
+  process.send?.("ready");
+}

@@ -1,0 +1,71 @@
+/**
+ * Runs one measuring program on this build and on the first release, each in a process of its own
+ * so that neither disturbs the other's compiled code. The program gets the build's folder, loads
+ * the public libraries from there, and answers one named step at a time.
+ */
+
+import { fork } from "node:child_process";
+import { once } from "node:events";
+import path from "node:path";
+import { fileURLToPath, pathToFileURL } from "node:url";
+import { RELEASED_COMMIT, releasedBuild } from "../../compat/released-build.ts";
+import type { Setting } from "../bench.ts";
+import type { Steps } from "./build-program.ts";
+
+const ROOT = fileURLToPath(new URL("../../..", import.meta.url));
+
+export const RELEASE: string = `0.1.0 (${RELEASED_COMMIT})`;
+
+export interface Programs<S> {
+  readonly ours: S;
+  /** Undefined in the short form, and without the git history. */
+  readonly released: S | undefined;
+}
+
+export async function startPrograms<S extends Steps<S>>(
+  program: URL,
+  setting: Setting,
+): Promise<Programs<S>> {
+  const build = setting.withRelease
+    ? await releasedBuild().catch((error: Error) => {
+        setting.say(`the release is SKIPPED: ${error.message}`);
+      })
+    : undefined;
+  const start = (root: string): S => startProgram(program, root, setting) as S;
+  return { ours: start(ROOT), released: build ? start(build.root) : undefined };
+}
+
+/** Ours, theirs, ours, theirs, after one round that is not recorded. */
+export async function alternate<S, T>(
+  { ours, released }: Programs<S>,
+  rounds: number,
+  run: (program: S) => Promise<T>,
+): Promise<Record<"ours" | "peer", T[]>> {
+  const results = { ours: [] as T[], peer: [] as T[] };
+  for (let round = 0; round <= rounds; round++) {
+    results.ours.push(await run(ours));
+    if (released !== undefined) results.peer.push(await run(released));
+  }
+  return { ours: results.ours.slice(1), peer: results.peer.slice(1) };
+}
+
+function startProgram(program: URL, root: string, { cleanups }: Setting): unknown {
+  const dist = pathToFileURL(path.join(root, "dist/")).href;
+  const child = fork(fileURLToPath(program), [dist], { serialization: "advanced" });
+  cleanups.add(() => void child.kill("SIGKILL"));
+  const ended = once(child, "exit").then(() => {
+    throw new Error(`the measuring program has ended on ${root}`);
+  });
+  const answer = async (): Promise<unknown> =>
+    (await Promise.race([once(child, "message"), ended]))[0];
+  const ready = answer();
+  ready.catch(() => {});
+  const step =
+    (name: string | symbol) =>
+    async (...args: unknown[]): Promise<unknown> => {
+      await ready;
+      child.send({ name, args });
+      return answer();
+    };
+  return new Proxy({}, { get: (_, name) => step(name) });
+}

@@ -1,0 +1,99 @@
+/**
+ * The planner alone, after a tenth of the nodes has joined empty: the time of all its plans until
+ * the ranges are even, for a large map against one with a tenth of the ranges and nodes. One plan
+ * is one slice of the server's event loop. Moves take effect at once and are not timed.
+ */
+
+import { plan } from "../../../src/balancer/planner.ts";
+import type { RangeView } from "../../../src/balancer/types.ts";
+import { Model } from "../../balancer/model.ts";
+import { there } from "../../there.ts";
+import { type Finding, findingOf, type Scenario, type Setting } from "../bench.ts";
+import { atMost } from "../report/results.ts";
+
+const RANGES_PER_NODE = 1_000;
+const NODES_MIN = 10;
+const ROUNDS_MAX = 3;
+const AGAINST = "100,000 on 100";
+
+export const rebalancePlan: Scenario = {
+  name: "rebalance-plan",
+  rows: [
+    {
+      name: "rebalance-plan",
+      what: "1,000,000 ranges on 1,000 nodes, 100 of them new: all plans until they are even",
+      unit: "s",
+      against: AGAINST,
+      floor: atMost(15, "peer"),
+      aim: atMost(2),
+    },
+    {
+      name: "rebalance-plan-slice",
+      what: "the longest of those plans",
+      unit: "ms",
+      against: AGAINST,
+      floor: atMost(50),
+    },
+  ],
+  runAlone: (setting) => Promise.resolve(measure(setting)),
+};
+
+interface Reading {
+  readonly totalMs: number;
+  readonly longestMs: number;
+  readonly moves: number;
+}
+
+function measure({ sizes, say }: Setting): readonly Finding[] {
+  const small = Math.ceil(sizes.largeRanges / 10);
+  const turns = { ours: [] as Reading[], peer: [] as Reading[] };
+  rebalance(small);
+  for (let round = 1; round <= Math.min(ROUNDS_MAX, sizes.rounds); round++) {
+    const [ours, peer] = [rebalance(sizes.largeRanges), rebalance(small)];
+    say(`rebalance-plan: ${ours.totalMs.toFixed(0)} ms, a tenth ${peer.totalMs.toFixed(0)} ms`);
+    turns.ours.push(ours);
+    turns.peer.push(peer);
+  }
+  const note = `${sizes.largeRanges} ranges, ${turns.ours[0]?.moves} moves`;
+  return [
+    findingOf(turns, ({ totalMs }) => totalMs / 1_000, note),
+    findingOf(turns, ({ longestMs }) => longestMs),
+  ];
+}
+
+/** Only counts are kept. The planner reads ranges one at a time, as it does on a server. */
+function rebalance(ranges: number): Reading {
+  const nodeCount = Math.max(NODES_MIN, Math.round(ranges / RANGES_PER_NODE));
+  const nodeIds = Array.from({ length: nodeCount }, (_, at) => `node-${10_000 + at}`);
+  const oldCount = Math.floor(nodeCount * 0.9);
+  const shareOf = (at: number): number =>
+    at < oldCount ? Math.floor((ranges + at) / oldCount) : 0;
+  const counts = new Map(nodeIds.map((nodeId, at) => [nodeId, shareOf(at)]));
+  const model = new Model(...nodeIds);
+  const range = there(model.keyspace("large", 1).ranges[0]);
+  function* rangesOf(ownerId: string): Generator<RangeView> {
+    for (let at = counts.get(ownerId) ?? 0; at > 0; at--) {
+      yield { ...range, rangeId: `${ownerId}.${at}`, ownerId, isAccepted: true };
+    }
+  }
+  const view = model.view();
+  const keyspace = { ...there(view.keyspaces[0]), counts, unowned: [], unownedCount: 0, rangesOf };
+  const reading = { totalMs: 0, longestMs: 0, moves: 0 };
+  for (let round = 0; ; round++) {
+    const startedAtMs = performance.now();
+    const moves = plan({ ...view, keyspaces: [keyspace] }, round);
+    const tookMs = performance.now() - startedAtMs;
+    reading.totalMs += tookMs;
+    reading.longestMs = Math.max(reading.longestMs, tookMs);
+    reading.moves += moves.length;
+    if (moves.length === 0) break;
+    for (const { range: moved, to } of moves) {
+      const from = there(moved.ownerId);
+      counts.set(from, there(counts.get(from)) - 1);
+      counts.set(to.nodeId, there(counts.get(to.nodeId)) + 1);
+    }
+  }
+  const least = Math.min(...counts.values());
+  if (least < (0.8 * ranges) / nodeCount) throw new Error(`a node was left with ${least} ranges`);
+  return reading;
+}
