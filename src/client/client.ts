@@ -14,14 +14,7 @@ import { reasonRow } from "../wire/errors.ts";
 import { Caller, type CallOptions } from "./call.ts";
 import type { ChannelFactory } from "./channel.ts";
 import { CoordinationError, localRefusal, noSuchKeyspace } from "./errors.ts";
-import {
-  clusterMethods,
-  directoryMethods,
-  keyspacesMethods,
-  type MethodCore,
-  ownershipMethods,
-  readStatus,
-} from "./methods.ts";
+import { type MethodCore, readStatus, stubs } from "./methods.ts";
 import type { Clock, Timers } from "./ports.ts";
 import { RequestIds } from "./request-ids.ts";
 import type {
@@ -86,10 +79,18 @@ export class Client {
     this.#seen = new SeenRevisions(options.clock);
     this.#ids = new RequestIds(options.clientId ?? randomClientId(options.prng));
     this.#methods = this.#core();
-    this.directory = directoryMethods(this.#methods);
-    this.ownership = ownershipMethods(this.#methods);
-    this.keyspaces = keyspacesMethods(this.#methods);
-    this.cluster = clusterMethods(this.#methods, (status) => this.#noteStatus(status));
+    const { cluster, directory, keyspaces, ownership } = stubs(this.#methods);
+    this.directory = directory;
+    this.ownership = ownership;
+    this.keyspaces = this.#notingGroups(keyspaces);
+    this.cluster = {
+      ...cluster,
+      getStatus: async (_request, limits = {}) => {
+        const status = await readStatus(this.#methods, undefined, limits);
+        this.#noteStatus(status);
+        return status;
+      },
+    };
   }
 
   /** The client id in every request id of this client. */
@@ -201,7 +202,7 @@ export class Client {
       reachQuorum: (options) => this.keyspaces.listKeyspaces({ pageSize: 1 }, options),
     });
     return {
-      requireVersion: (feature, options) => gate.require(feature, options),
+      requireVersion: (need, options) => gate.require(need, options),
       call: async (spec, options) => {
         const answer = await caller.call(spec, options);
         this.#learnLeaderAddresses();
@@ -211,8 +212,22 @@ export class Client {
         this.#withRequestId(given, group, options, run),
       groupOfKeyspace: (keyspace, options) => this.#groupOfKeyspace(keyspace, options),
       knownGroupOfKeyspace: (keyspace) => this.#keyspaceGroups.get(keyspace),
-      noteKeyspaces: (keyspaces) => {
-        for (const { name, group } of keyspaces) this.#keyspaceGroups.set(name, group);
+    };
+  }
+
+  /** Remembers the group of every keyspace that an answer names. */
+  #notingGroups(keyspaces: ClientKeyspaces): ClientKeyspaces {
+    return {
+      ...keyspaces,
+      createKeyspace: async (input, options) => {
+        const answer = await keyspaces.createKeyspace(input, options);
+        this.#keyspaceGroups.set(answer.keyspace.name, answer.keyspace.group);
+        return answer;
+      },
+      listKeyspaces: async (input, options) => {
+        const answer = await keyspaces.listKeyspaces(input, options);
+        for (const { name, group } of answer.keyspaces) this.#keyspaceGroups.set(name, group);
+        return answer;
       },
     };
   }

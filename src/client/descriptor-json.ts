@@ -4,11 +4,11 @@
  * proto/cadastre/v1/common.proto.
  */
 
+import type { GroupId } from "../base/brands.ts";
 import { type Bytes, EMPTY_BYTES } from "../base/bytes.ts";
 import { jsonToKey, type KeyJson, keyToJson } from "../keys/text.ts";
-import type { Descriptor } from "../wire/api.ts";
-import { Flaw } from "../wire/codec.ts";
-import { descriptor as descriptorCodec } from "../wire/convert-common.ts";
+import type { Descriptor, Owner } from "../wire/api.ts";
+import { checkedDescriptor } from "../wire/status-details.ts";
 
 export interface DescriptorJson {
   readonly rangeId: string;
@@ -43,20 +43,19 @@ export function jsonToDescriptor(json: unknown): Descriptor | undefined {
   const startKey = boundOf(fields["start"]);
   const endKey = boundOf(fields["end"]);
   if (startKey === undefined || endKey === undefined) return undefined;
-  const read = descriptorCodec.fromProto({
+  return checkedDescriptor({
     rangeId: textOf(fields["rangeId"]),
     keyspace: textOf(fields["keyspace"]),
-    span: { startKey: Buffer.from(startKey), endKey: Buffer.from(endKey) },
+    span: { startKey, endKey },
     epoch: digitsOf(fields["epoch"]),
-    owner: fields["owner"] === null ? null : ownerOf(fields["owner"]),
+    owner: fields["owner"] === null ? undefined : ownerOf(fields["owner"]),
     replicas: itemsOf(fields["replicas"]).map((one) => {
       const { inSync, nodeId } = fieldsOf(one);
       return { nodeId: textOf(nodeId), inSync: inSync === true };
     }),
     descriptorRevision: digitsOf(fields["descriptorRevision"]),
-    group: Number.isInteger(fields["group"]) ? Number(fields["group"]) : NONE,
+    group: (Number.isInteger(fields["group"]) ? Number(fields["group"]) : NONE) as GroupId,
   });
-  return read instanceof Flaw ? undefined : read;
 }
 
 /** No value of ours: the checks of the protobuf reader refuse it wherever it stands. */
@@ -69,13 +68,13 @@ function boundOf(json: unknown): Bytes | undefined {
   return key?.ok === true ? key.value : undefined;
 }
 
-function ownerOf(json: unknown): { nodeId: string; incarnation: string } {
+function ownerOf(json: unknown): Owner {
   const { incarnation, nodeId } = fieldsOf(json);
   return { nodeId: textOf(nodeId), incarnation: digitsOf(incarnation) };
 }
 
-function digitsOf(json: unknown): string {
-  return typeof json === "string" && /^\d{1,20}$/.test(json) ? json : String(NONE);
+function digitsOf<T extends number>(json: unknown): T {
+  return (typeof json === "string" && /^\d{1,20}$/.test(json) ? Number(json) : NONE) as T;
 }
 
 function textOf(json: unknown): string {

@@ -3,13 +3,9 @@
  * fields that they do not know (law 37). Once the cluster has the version, no older server is left.
  */
 
-import {
-  FIRST_VERSION,
-  PLACEMENT_VERSION,
-  upgradeNeededText,
-  VERSION_WAIT_MS,
-} from "../base/cluster-version.ts";
+import { FIRST_VERSION, upgradeNeededText, VERSION_WAIT_MS } from "../base/cluster-version.ts";
 import type { ClusterStatus } from "../wire/api.ts";
+import type { Need } from "../wire/rpc.ts";
 import type { CallOptions } from "./call.ts";
 import { CoordinationError, localRefusal } from "./errors.ts";
 import type { Clock, Timers } from "./ports.ts";
@@ -29,14 +25,15 @@ export interface VersionGateOptions {
 
 export class VersionGate {
   readonly #options: VersionGateOptions;
-  #isOpen = false;
+  /** The highest that the cluster was seen to have. */
+  #version: number = FIRST_VERSION;
 
   constructor(options: VersionGateOptions) {
     this.#options = options;
   }
 
   /** Throws DENIED, by the feature's name. A new cluster is given a moment to raise its version. */
-  async require(feature: string, options: CallOptions): Promise<void> {
+  async require([needed, feature]: Need, options: CallOptions): Promise<void> {
     const { clock, closed, defaultDeadlineMs, reachQuorum, readStatus, timers } = this.#options;
     const endMs = clock.nowMs() + (options.deadlineMs ?? defaultDeadlineMs);
     const left = (): CallOptions => ({
@@ -44,17 +41,18 @@ export class VersionGate {
       deadlineMs: Math.max(0, endMs - clock.nowMs()),
     });
     let giveUpAtMs: number | undefined;
-    while (!this.#isOpen) {
+    while (this.#version < needed) {
       const { clusterVersion = FIRST_VERSION, supportedVersion } = await readStatus(left());
-      if (clusterVersion >= PLACEMENT_VERSION) break;
+      this.#version = Math.max(this.#version, clusterVersion);
+      if (clusterVersion >= needed) break;
       if (giveUpAtMs === undefined) {
         // A server that is still replaying its log tells an old version.
         await reachQuorum(left());
         giveUpAtMs = clock.nowMs() + Math.min(VERSION_WAIT_MS, (endMs - clock.nowMs()) / 2);
       }
-      if (supportedVersion === undefined || clock.nowMs() >= giveUpAtMs) {
+      if ((supportedVersion ?? FIRST_VERSION) < needed || clock.nowMs() >= giveUpAtMs) {
         const metadata = { cause: "clusterVersion", feature };
-        const refusal = localRefusal("DENIED", upgradeNeededText(feature, clusterVersion), {
+        const refusal = localRefusal("DENIED", upgradeNeededText(feature, clusterVersion, needed), {
           metadata,
         });
         throw new CoordinationError({
@@ -66,6 +64,5 @@ export class VersionGate {
       }
       await sleep(timers, POLL_MS, closed);
     }
-    this.#isOpen = true;
   }
 }

@@ -6,8 +6,8 @@
 import { failed } from "../base/result.ts";
 import type { Clock } from "../client/ports.ts";
 import { countdown } from "../server/services/common/cluster-groups.ts";
-import type { ApiServices, CallContext, DirectoryService, Unary } from "../wire/api-services.ts";
-import { methodRows } from "../wire/methods.ts";
+import type { ApiServices, CallContext, DirectoryService } from "../wire/api-services.ts";
+import { byMethod } from "../wire/methods.ts";
 import { refusal } from "../wire/refusal.ts";
 import type { RouterReads } from "./reads.ts";
 
@@ -37,9 +37,5 @@ export function routerServices(
 
 function refusingServices(): ApiServices {
   const denied = refusal("DENIED", "this is a router, which serves only the map; ask a server");
-  const services: Record<string, Record<string, Unary<unknown, never>>> = {};
-  for (const { method, service } of methodRows()) {
-    (services[service] ??= {})[method] = () => Promise.resolve(failed(denied));
-  }
-  return services as unknown as ApiServices;
+  return byMethod(() => () => Promise.resolve(failed(denied)));
 }

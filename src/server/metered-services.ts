@@ -6,10 +6,8 @@
 import { DurationHistogram } from "../admin/duration-histogram.ts";
 import type { RpcMetrics } from "../admin/port.ts";
 import type { Clock } from "../replica/ports.ts";
-import type { ApiServices, Unary } from "../wire/api-services.ts";
-import { methodRows } from "../wire/methods.ts";
-
-type Loose = Record<string, Record<string, Unary<unknown, unknown>>>;
+import { type ApiServices, type CallContext, methodOf } from "../wire/api-services.ts";
+import { byMethod } from "../wire/methods.ts";
 
 export interface MeteredServices {
   readonly services: ApiServices;
@@ -18,18 +16,16 @@ export interface MeteredServices {
 }
 
 export function meteredServices(services: ApiServices, clock: Clock): MeteredServices {
-  const metered: Loose = {};
   const meters: { method: string; results: Record<string, number>; times: DurationHistogram }[] =
     [];
-  for (const { method, row, service } of methodRows()) {
-    const run = (services as unknown as Loose)[service]?.[method] as Unary<unknown, unknown>;
-    const methods = (metered[service] ??= {});
-    methods[method] = run;
-    if (row.kind !== "unary") continue;
+  const metered = byMethod<ApiServices>((named) => {
+    const { row } = named;
+    const run = methodOf(services, named);
+    if (row.kind !== "unary") return run;
     const results: Record<string, number> = {};
     const times = new DurationHistogram();
     meters.push({ method: row.path.slice(row.path.lastIndexOf("/") + 1), results, times });
-    methods[method] = async (request, context) => {
+    return async (request: unknown, context: CallContext) => {
       const startMs = clock.nowMs();
       const answer = await run(request, context);
       const result = answer.ok ? "OK" : answer.error.reason;
@@ -37,9 +33,9 @@ export function meteredServices(services: ApiServices, clock: Clock): MeteredSer
       times.observeMs(clock.nowMs() - startMs);
       return answer;
     };
-  }
+  });
   return {
-    services: metered as unknown as ApiServices,
+    services: metered,
     metrics: () =>
       meters
         .filter(({ results }) => Object.keys(results).length > 0)

@@ -15,9 +15,8 @@ import { CONFIG_DEFAULTS, type ServerConfig } from "../server/config/schema.ts";
 import { createServerCore, type ServerCore } from "../server/server-core.ts";
 import { productVersion } from "../server/version.ts";
 import type { Refusal } from "../wire/api.ts";
-import type { CallContext, Unary } from "../wire/api-services.ts";
-import { methodRows } from "../wire/methods.ts";
-import { calledServices } from "./called-services.ts";
+import { type ApiServices, type CallContext, methodOf } from "../wire/api-services.ts";
+import { byMethod } from "../wire/methods.ts";
 import { MemoryLogStore } from "./memory-log-store.ts";
 import { MemorySnapshotNetwork, MemorySnapshotStore } from "./memory-snapshots.ts";
 import { MemoryNetwork } from "./memory-transport.ts";
@@ -97,14 +96,10 @@ export class MemoryServer {
   }
 
   channel(): ServerChannel {
-    const rows = methodRows();
-    const { services } = this.#core;
-    const called = calledServices((service, method) => {
-      const serve = (services[service] as unknown as Record<string, Unary<unknown, unknown>>)[
-        method
-      ];
-      const row = rows.find((one) => one.service === service && one.method === method)?.row;
-      if (serve === undefined || row?.kind !== "unary") return serve;
+    const called = byMethod<ApiServices>((named) => {
+      const { row } = named;
+      const serve = methodOf(this.#core.services, named);
+      if (row.kind !== "unary") return serve;
       return async (request: unknown, context: CallContext): Promise<Result<unknown, Refusal>> => {
         const decoded = row.decodeRequest(row.encodeRequest(request));
         // A real call always yields to the event loop, and callers rely on that.

@@ -5,8 +5,11 @@
  * Each method's meaning, bounds and retry rules stand in proto/cadastre/v1.
  */
 
+import { defined } from "../base/assert.ts";
 import type { Result } from "../base/result.ts";
 import type * as api from "./api.ts";
+import type { MethodTable, NamedRow } from "./methods.ts";
+import type { MethodRow } from "./rpc.ts";
 
 /** What every call gets beside its request. */
 export interface CallContext {
@@ -37,57 +40,32 @@ export type ServerStream<Request, Frame> = (
   context: StreamContext,
 ) => AsyncIterable<Result<Frame, api.Refusal>>;
 
-export interface DirectoryService {
-  readonly lookup: Unary<api.LookupRequest, api.LookupAnswer>;
-  readonly lookupBatch: Unary<api.LookupBatchRequest, api.LookupBatchAnswer>;
-  readonly getRange: Unary<api.GetRangeRequest, api.GetRangeAnswer>;
-  readonly listRanges: Unary<api.ListRangesRequest, api.ListRangesAnswer>;
-  readonly listNodes: Unary<api.PageRequest, api.ListNodesAnswer>;
-  readonly watch: ServerStream<api.WatchRequest, api.WatchFrame>;
-}
-
-export interface OwnershipService {
-  readonly register: Unary<api.RegisterRequest, api.RegisterAnswer>;
-  readonly openSession: Unary<api.OpenSessionRequest, api.OpenSessionAnswer>;
-  readonly setAddresses: Unary<api.SetAddressesRequest, { readonly header: api.Header }>;
-  readonly accept: Unary<api.AcceptRequest, api.RangeEpochsAnswer>;
-  readonly renew: Unary<api.RenewRequest, api.RenewAnswer>;
-  readonly grant: Unary<api.ReceivedGrant, api.GrantAnswer>;
-  readonly withdrawSuccessor: Unary<api.WithdrawSuccessorRequest, api.WithdrawSuccessorAnswer>;
-  readonly release: Unary<api.ReleaseRequest, api.RangeEpochsAnswer>;
-  readonly splitRange: Unary<api.SplitRangeRequest, api.BoundsAnswer>;
-  readonly mergeRanges: Unary<api.MergeRangesRequest, api.BoundsAnswer>;
-  readonly refuseBounds: Unary<api.RefuseBoundsRequest, { readonly header: api.Header }>;
-  readonly drainNode: Unary<api.DrainNodeRequest, { readonly header: api.Header }>;
-  readonly removeNode: Unary<api.RemoveNodeRequest, { readonly header: api.Header }>;
-  readonly describeNode: Unary<api.DescribeNodeRequest, api.DescribeNodeAnswer>;
-  readonly explainRange: Unary<api.ExplainRangeRequest, api.ExplainRangeAnswer>;
-}
-
-export interface KeyspacesService {
-  readonly createKeyspace: Unary<api.CreateKeyspaceRequest, api.CreateKeyspaceAnswer>;
-  readonly updateKeyspace: Unary<api.UpdateKeyspaceRequest, api.UpdateKeyspaceAnswer>;
-  readonly deleteKeyspace: Unary<api.DeleteKeyspaceRequest, api.DeleteKeyspaceAnswer>;
-  readonly listKeyspaces: Unary<api.PageRequest, api.ListKeyspacesAnswer>;
-  readonly defineRanges: Unary<api.DefineRangesRequest, api.DefineRangesAnswer>;
-  readonly stageImport: Unary<api.StageImportRequest, api.StageImportAnswer>;
-  readonly commitImport: Unary<api.CommitImportRequest, api.CommitImportAnswer>;
-  readonly abortImport: Unary<api.AbortImportRequest, { readonly header: api.Header }>;
-}
-
-export interface ClusterService {
-  readonly getStatus: Unary<api.GetStatusRequest, api.ClusterStatus>;
-  readonly transferLeader: Unary<api.TransferLeaderRequest, api.TransferLeaderAnswer>;
-  readonly changeMembers: Unary<api.ChangeMembersRequest, api.ChangeMembersAnswer>;
-  readonly putServer: Unary<api.PutServerRequest, api.ServersAnswer>;
-  readonly removeServer: Unary<api.RemoveServerRequest, api.ServersAnswer>;
-  readonly listWatches: Unary<Readonly<Record<string, never>>, api.WatchesAnswer>;
-}
+/** The function that serves a method. */
+export type Served<Row> =
+  Row extends MethodRow<infer Request, infer Answer>
+    ? Row["kind"] extends "unary"
+      ? Unary<Request, Answer>
+      : ServerStream<Request, Answer>
+    : never;
 
 /** All public services of one server. */
-export interface ApiServices {
-  readonly directory: DirectoryService;
-  readonly ownership: OwnershipService;
-  readonly keyspaces: KeyspacesService;
-  readonly cluster: ClusterService;
+export type ApiServices = {
+  readonly [Service in keyof MethodTable]: {
+    readonly [Name in keyof MethodTable[Service]]: Served<MethodTable[Service][Name]>;
+  };
+};
+
+export type DirectoryService = ApiServices["directory"];
+export type OwnershipService = ApiServices["ownership"];
+export type KeyspacesService = ApiServices["keyspaces"];
+export type ClusterService = ApiServices["cluster"];
+
+/** The function that serves any row. Call it as the row's `kind` says. */
+export type AnyMethod = Unary<unknown, unknown> & AnyStream;
+export type AnyStream = ServerStream<unknown, unknown>;
+
+/** The function of `services` that serves a row. */
+export function methodOf(services: ApiServices, { method, service }: NamedRow): AnyMethod {
+  const methods: Readonly<Record<string, unknown>> = services[service];
+  return defined(methods[method], `the services have ${service}.${method}`) as AnyMethod;
 }

@@ -5,7 +5,7 @@
 
 import { failed, type Result } from "../base/result.ts";
 import type { Refusal } from "./api.ts";
-import type { MethodRow } from "./methods.ts";
+import type { MethodRow } from "./rpc.ts";
 import { detailsToRefusal, refusalToDetailBytes } from "./status-details.ts";
 
 /** The first byte. */
@@ -21,7 +21,7 @@ export function outcomeToBytes(outcome: Result<unknown, Refusal>, row: Row): Uin
 
 /** undefined: it is neither. */
 export function bytesToOutcome(bytes: Uint8Array, row: Row): Result<unknown, Refusal> | undefined {
-  const rest = Buffer.from(bytes.buffer, bytes.byteOffset + 1, Math.max(0, bytes.length - 1));
+  const rest = bytes.subarray(1);
   if (bytes[0] === ANSWER) return row.decodeAnswer(rest);
   const refusal = bytes[0] === REFUSAL ? detailsToRefusal(rest) : undefined;
   return refusal === undefined ? undefined : failed(refusal);

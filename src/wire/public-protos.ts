@@ -1,6 +1,6 @@
 /**
- * The public proto files, loaded once per process: serializers and deserializers by full name. The
- * loader types them loosely; this file is where a name is tied to a shape.
+ * The public proto files, loaded once per process. The loader types its definitions loosely, and
+ * this file is where a name is tied to a shape.
  */
 
 import type { MessageTypeDefinition, PackageDefinition } from "@grpc/proto-loader";
@@ -19,7 +19,7 @@ export const PUBLIC_PROTO_FILES: readonly string[] = [
 ];
 
 /** In one call, so that the imports they share are parsed once. */
-const definitions: PackageDefinition = loadProto(...PUBLIC_PROTO_FILES);
+export const PUBLIC_PROTOS: PackageDefinition = loadProto(...PUBLIC_PROTO_FILES);
 
 /** The two ways between a message's plain form and bytes. Deserializing throws on bad bytes. */
 export interface Serializer<In, Out> {
@@ -27,14 +27,7 @@ export interface Serializer<In, Out> {
   readonly deserialize: (bytes: Buffer) => Out;
 }
 
-/** The message of this full name; the caller names its generated types. */
-export function messageOf<In extends object, Out extends object>(
-  fullName: string,
-): Serializer<In, Out> {
-  return messageIn(definitions, fullName);
-}
-
-/** The same of another file than the public ones. */
+/** The loader's serializer of a message; the caller names its plain forms. */
 export function messageIn<In extends object, Out extends object>(
   loaded: PackageDefinition,
   fullName: string,
@@ -43,36 +36,20 @@ export function messageIn<In extends object, Out extends object>(
   return definition as unknown as MessageTypeDefinition<In, Out>;
 }
 
-export interface MessageField {
-  readonly name: string;
-  /** Of a field that holds one message; undefined for scalars, lists and maps. */
-  readonly message: string | undefined;
-}
-
-/** Of a message of cadastre.v1, by its short name. */
-export function fieldsOf(message: string): readonly MessageField[] {
-  const { type } = defined(definitions[`cadastre.v1.${message}`], `${message} is a message`);
-  const { field } = type as { field: Record<"name" | "label" | "type" | "typeName", string>[] };
-  return field.map((one) => {
-    const isOne = one.type === "TYPE_MESSAGE" && one.label !== "LABEL_REPEATED";
-    return { name: one.name, message: isOne ? one.typeName : undefined };
-  });
-}
-
 /** The loader's definition of a method, with its path and both of its messages. */
 export interface LoadedMethod {
   readonly path: string;
   readonly requestStream: boolean;
   readonly responseStream: boolean;
-  readonly requestType: Serializer<object, object>;
-  readonly responseType: Serializer<object, object>;
+  readonly requestType: Serializer<object, object> & { readonly type: { readonly name: string } };
+  readonly responseType: Serializer<object, object> & { readonly type: { readonly name: string } };
 }
 
 export type LoadedService = Readonly<Record<string, LoadedMethod>>;
 
 /** The methods of a service by name. */
 export function serviceOf(fullName: string): LoadedService {
-  return serviceIn(definitions, fullName);
+  return serviceIn(PUBLIC_PROTOS, fullName);
 }
 
 /** The same of another file than the public ones. */

@@ -3,9 +3,9 @@
  * and the values that the line names.
  */
 
-import type { Refusal } from "./api.ts";
-import type { Flaw } from "./codec.ts";
 import type { Reason } from "./errors.ts";
+import type { Flaw } from "./protobuf/codec.ts";
+import type { Refusal } from "./rpcs/records.ts";
 
 /** A refusal; what is not given is empty. `message` is one line with cause and remedy. */
 export function refusal(

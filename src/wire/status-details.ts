@@ -8,20 +8,22 @@
  */
 
 import { Metadata, status } from "@grpc/grpc-js";
-import type { Descriptor, Refusal } from "./api.ts";
-import { Flaw } from "./codec.ts";
-import { descriptor } from "./convert-common.ts";
 import { ERROR_DOMAIN, isReason, type Reason, reasonRow } from "./errors.ts";
-import type {
-  OwnershipDetail,
-  OwnershipDetail__Output,
-} from "./generated/cadastre/v1/OwnershipDetail.ts";
-import type { BadRequest, BadRequest__Output } from "./generated/google/rpc/BadRequest.ts";
-import type { ErrorInfo, ErrorInfo__Output } from "./generated/google/rpc/ErrorInfo.ts";
-import type { RetryInfo, RetryInfo__Output } from "./generated/google/rpc/RetryInfo.ts";
-import type { Status, Status__Output } from "./generated/google/rpc/Status.ts";
-import { messageOf, type Serializer } from "./public-protos.ts";
+import { type Codec, Flaw, mapped, optional, tolerant } from "./protobuf/codec.ts";
+import {
+  inferred,
+  list,
+  mapOf,
+  message,
+  partOf,
+  type Serializer,
+  serializer,
+} from "./protobuf/messages.ts";
+import { bytes, string, varint } from "./protobuf/scalars.ts";
+import { ProtoType } from "./protobuf/schema.ts";
+import { PUBLIC_PROTOS } from "./public-protos.ts";
 import { refusal as refuse } from "./refusal.ts";
+import { type Descriptor, descriptor, type Refusal } from "./rpcs/records.ts";
 
 export const DETAILS_KEY = "grpc-status-details-bin";
 
@@ -43,12 +45,69 @@ const WITH_RETRY_INFO: ReadonlySet<Reason> = new Set<Reason>([
 ]);
 const RETRY_MS_MAX = 3_600_000;
 
-const statusProto = messageOf<Status, Status__Output>("google.rpc.Status");
-const errorInfo = messageOf<ErrorInfo, ErrorInfo__Output>("google.rpc.ErrorInfo");
-const retryInfo = messageOf<RetryInfo, RetryInfo__Output>("google.rpc.RetryInfo");
-const badRequest = messageOf<BadRequest, BadRequest__Output>("google.rpc.BadRequest");
-const ownershipDetail = messageOf<OwnershipDetail, OwnershipDetail__Output>(
+const TYPE_PREFIX = "type.googleapis.com/";
+/** The type's name and the lengths around it. */
+const ANY_BYTES_MAX = 80;
+
+interface PackedAny {
+  readonly type_url: string;
+  readonly value: Uint8Array;
+}
+
+interface Violation {
+  readonly field: string;
+  readonly description: string;
+}
+
+interface RpcStatus {
+  readonly code: number;
+  readonly message: string;
+  readonly details: readonly PackedAny[];
+}
+
+/** Unchecked. A negative value arrives as a huge one. */
+const integer = varint<number>(["TYPE_INT32", "TYPE_INT64"], Number, Number);
+
+const rpcStatus: Codec<RpcStatus> = message({
+  code: integer,
+  message: string,
+  details: list(message({ type_url: string, value: bytes(Infinity) })),
+});
+
+interface Detail<T> extends Serializer<T> {
+  readonly url: string;
+}
+
+function detail<T>(fullName: string, codec: Codec<T>): Detail<T> {
+  const type = ProtoType.find(PUBLIC_PROTOS, fullName);
+  return { ...serializer(type, codec), url: TYPE_PREFIX + fullName };
+}
+
+const statusProto = detail("google.rpc.Status", rpcStatus);
+const errorInfo = detail(
+  "google.rpc.ErrorInfo",
+  inferred({ reason: string, domain: string, metadata: mapOf(string) }),
+);
+const retryInfo = detail(
+  "google.rpc.RetryInfo",
+  inferred({ retryDelay: optional(inferred({ seconds: integer, nanos: integer })) }),
+);
+const badRequest = detail(
+  "google.rpc.BadRequest",
+  inferred({ fieldViolations: list(partOf<Violation>({ field: string, description: string })) }),
+);
+const ownershipDetail = detail(
   "cadastre.v1.OwnershipDetail",
+  inferred({ descriptors: list(tolerant(descriptor)) }),
+);
+
+/** An error inside a stream's message. After a reason of a later release, try another server. */
+export const streamedRefusal: Codec<Refusal> = mapped(
+  rpcStatus,
+  (outer) =>
+    rpcStatusToRefusal(outer) ??
+    refuse("TRANSIENT", `rejected without a known reason: ${outer.message}`),
+  refusalToRpcStatus,
 );
 
 /** The gRPC status that a server sends for an error. */
@@ -59,68 +118,49 @@ export interface FailedStatus {
 }
 
 export function refusalToStatus(refusal: Refusal): FailedStatus {
-  const details = oneLine(refusal.message, MESSAGE_CHARS_MAX);
-  const code = reasonRow(refusal.reason).grpc;
+  const outer = refusalToRpcStatus(refusal);
   const metadata = new Metadata();
-  metadata.set(DETAILS_KEY, refusalToDetails(refusal, code, details));
-  return { code, details, metadata };
-}
-
-function refusalToDetails(refusal: Refusal, code: number, text: string): Buffer {
-  return statusProto.serialize(toRpcStatus(refusal, code, text));
+  metadata.set(DETAILS_KEY, statusProto.encode(outer));
+  return { code: outer.code, details: outer.message, metadata };
 }
 
 /** The same bytes where there is no call to refuse. */
 export function refusalToDetailBytes(refusal: Refusal): Buffer {
-  return statusProto.serialize(refusalToRpcStatus(refusal));
+  return statusProto.encode(refusalToRpcStatus(refusal));
 }
 
-/** For answers that carry refusals inside. */
-export function refusalToRpcStatus(refusal: Refusal): Status {
+function refusalToRpcStatus(refusal: Refusal): RpcStatus {
   const code = reasonRow(refusal.reason).grpc;
-  return toRpcStatus(refusal, code, oneLine(refusal.message, MESSAGE_CHARS_MAX));
-}
-
-function toRpcStatus(refusal: Refusal, code: number, text: string): Status {
+  const text = oneLine(refusal.message, MESSAGE_CHARS_MAX);
   const { reason, field } = refusal;
   const info = { reason, domain: ERROR_DOMAIN, metadata: boundedMetadata(refusal.metadata) };
-  const details = [anyOf("google.rpc.ErrorInfo", errorInfo, info)];
+  const details = [anyOf(errorInfo, info)];
   const retryAfterMs = retryDelayMs(refusal);
   if (retryAfterMs !== undefined) {
     const retryDelay = {
       seconds: Math.floor(retryAfterMs / 1_000),
       nanos: (retryAfterMs % 1_000) * 1_000_000,
     };
-    details.push(anyOf("google.rpc.RetryInfo", retryInfo, { retryDelay }));
+    details.push(anyOf(retryInfo, { retryDelay }));
   }
   if (field !== undefined) {
     const violation = { field: oneLine(field, FIELD_CHARS_MAX), description: text };
-    details.push(anyOf("google.rpc.BadRequest", badRequest, { fieldViolations: [violation] }));
+    details.push(anyOf(badRequest, { fieldViolations: [violation] }));
   }
   const withoutDescriptors = { code, message: text, details };
   if (refusal.descriptors.length === 0) return withoutDescriptors;
   const base64BytesLeft = TRAILER_BYTES_MAX - encodeURI(text).length;
-  const bytesUsed = statusProto.serialize(withoutDescriptors).length;
+  const bytesUsed = statusProto.encode(withoutDescriptors).length;
   const bytesLeft = Math.floor((base64BytesLeft * 3) / 4) - bytesUsed;
   const descriptors = fittingDescriptors(refusal.descriptors, bytesLeft - ANY_BYTES_MAX);
   if (descriptors.length === 0) return withoutDescriptors;
-  const owners = anyOf("cadastre.v1.OwnershipDetail", ownershipDetail, { descriptors });
+  const owners = anyOf(ownershipDetail, { descriptors });
   return { code, message: text, details: [...details, owners] };
 }
 
-function anyOf<In>(fullName: string, proto: Serializer<In, unknown>, value: In): PackedAny {
-  return { type_url: TYPE_PREFIX + fullName, value: proto.serialize(value) };
+function anyOf<T>({ encode, url }: Detail<T>, value: T): PackedAny {
+  return { type_url: url, value: encode(value) };
 }
-
-interface PackedAny {
-  readonly type_url: string;
-  readonly value: Buffer;
-}
-
-/** The type's name and the lengths around it. */
-const ANY_BYTES_MAX = 80;
-
-const TYPE_PREFIX = "type.googleapis.com/";
 
 function retryDelayMs({ reason, retryAfterMs }: Refusal): number | undefined {
   if (retryAfterMs === undefined) return WITH_RETRY_INFO.has(reason) ? RETRY_MS_DEFAULT : undefined;
@@ -142,12 +182,12 @@ function boundedMetadata(metadata: Readonly<Record<string, string>>): Record<str
 function fittingDescriptors(
   descriptors: readonly Descriptor[],
   bytesMax: number,
-): NonNullable<OwnershipDetail["descriptors"]> {
-  const fitting: NonNullable<OwnershipDetail["descriptors"]> = [];
+): { readonly value: Descriptor }[] {
+  const fitting: { readonly value: Descriptor }[] = [];
   let left = bytesMax;
   for (const one of descriptors) {
-    const proto = descriptor.toProto(one);
-    left -= ownershipDetail.serialize({ descriptors: [proto] }).length;
+    const proto = { value: one };
+    left -= ownershipDetail.encode({ descriptors: [proto] }).length;
     if (left < 0) break;
     fitting.push(proto);
   }
@@ -168,53 +208,45 @@ function oneLine(text: string, charsMax: number): string {
 }
 
 /** The refusal in the details of a status; undefined when they are none of ours, or broken. */
-export function detailsToRefusal(bytes: Uint8Array): Refusal | undefined {
-  const outer = unpack(statusProto, bytes);
-  return outer === undefined ? undefined : rpcStatusToRefusal(outer);
+export function detailsToRefusal(encoded: Uint8Array): Refusal | undefined {
+  const outer = statusProto.decode(encoded);
+  return outer instanceof Flaw ? undefined : rpcStatusToRefusal(outer);
 }
 
-/** The same of a status that an answer carries inside. */
-export function rpcStatusToRefusal(outer: Status__Output): Refusal | undefined {
-  const details = new Map(outer.details.map((detail) => [detail.type_url, detail.value]));
-  const info = part(details, "google.rpc.ErrorInfo", errorInfo);
+function rpcStatusToRefusal(outer: RpcStatus): Refusal | undefined {
+  const { details } = outer;
+  const info = part(details, errorInfo);
   if (info === undefined || info.domain !== ERROR_DOMAIN || !isReason(info.reason))
     return undefined;
-  const delay = part(details, "google.rpc.RetryInfo", retryInfo)?.retryDelay;
-  const violation = part(details, "google.rpc.BadRequest", badRequest)?.fieldViolations[0];
-  const owners = part(details, "cadastre.v1.OwnershipDetail", ownershipDetail)?.descriptors ?? [];
+  const delay = part(details, retryInfo)?.retryDelay;
+  const violation = part(details, badRequest)?.fieldViolations[0];
+  const owners = part(details, ownershipDetail)?.descriptors ?? [];
   return {
     reason: info.reason,
     message: outer.message,
     metadata: info.metadata,
     field: violation?.field,
     retryAfterMs: delay ? durationToMs(delay.seconds, delay.nanos) : undefined,
-    descriptors: owners.flatMap((one) => {
-      const known = descriptor.fromProto(one);
-      return known instanceof Flaw ? [] : [known];
-    }),
+    descriptors: owners.flatMap(({ value }) => (value instanceof Flaw ? [] : [value])),
   };
 }
 
-function part<Out>(
-  details: ReadonlyMap<string, Buffer>,
-  fullName: string,
-  proto: Serializer<never, Out>,
-): Out | undefined {
-  const bytes = details.get(TYPE_PREFIX + fullName);
-  return bytes === undefined ? undefined : unpack(proto, bytes);
+/** Checks a descriptor from another source against the bounds of the wire. */
+export function checkedDescriptor(value: Descriptor): Descriptor | undefined {
+  const read = ownershipDetail.decode(ownershipDetail.encode({ descriptors: [{ value }] }));
+  const checked = read instanceof Flaw ? read : read.descriptors[0]?.value;
+  return checked instanceof Flaw ? undefined : checked;
 }
 
-function unpack<Out>(proto: Serializer<never, Out>, bytes: Uint8Array): Out | undefined {
-  try {
-    return proto.deserialize(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length));
-  } catch {
-    return undefined;
-  }
+function part<T>(details: readonly PackedAny[], { decode, url }: Detail<T>): T | undefined {
+  const packed = details.findLast((one) => one.type_url === url);
+  const value = packed && decode(packed.value);
+  return value instanceof Flaw ? undefined : value;
 }
 
 /** Nonsense is read as the default, never as no wait at all or for ever. */
-function durationToMs(seconds: string, nanos: number): number {
-  const delayMs = Number(seconds) * 1_000 + Math.ceil(nanos / 1_000_000);
+function durationToMs(seconds: number, nanos: number): number {
+  const delayMs = seconds * 1_000 + Math.ceil(nanos / 1_000_000);
   return delayMs >= 0 && delayMs <= RETRY_MS_MAX ? delayMs : RETRY_MS_DEFAULT;
 }
 
@@ -286,10 +318,4 @@ function detailsOf(error: unknown): Uint8Array | undefined {
   if (!(error.metadata instanceof Metadata)) return undefined;
   const value = error.metadata.get(DETAILS_KEY)[0];
   return value instanceof Uint8Array ? value : undefined;
-}
-
-/** Of a status within a stream. For a reason of a later release another server is asked. */
-export function streamedRefusal(status: Parameters<typeof rpcStatusToRefusal>[0]): Refusal {
-  const unknown = `rejected without a known reason: ${status.message}`;
-  return rpcStatusToRefusal(status) ?? refuse("TRANSIENT", unknown);
 }

@@ -83,7 +83,8 @@ export function checkExports(sources: readonly Source[]): string[] {
   return sources.flatMap((source) => {
     if (source.path === "test/vitest.config.ts") return [];
     const defaults = findAll(source, /\bexport\s+default\b|\bas\s+default\b/g, "default export");
-    if (PUBLIC_ENTRY_POINTS.includes(source.path)) return defaults;
+    // wire/api.ts is the entry point of the public types.
+    if ([...PUBLIC_ENTRY_POINTS, "src/wire/api.ts"].includes(source.path)) return defaults;
     const stars = findAll(source, /\bexport\s+(type\s+)?\*/g, "export of everything");
     const isBarrel = source.imports.length > 0 && isOnlyReExports(source.code);
     return [...defaults, ...stars, ...(isBarrel ? [`${source.path}: is a barrel`] : [])];

@@ -3,10 +3,18 @@ import { expect, test } from "vitest";
 import type { Epoch, GroupId, Revision } from "../../src/base/brands.ts";
 import { prefixEnd } from "../../src/base/bytes.ts";
 import type { Refusal } from "../../src/wire/api.ts";
-import { Flaw, toSnakeCase, uint32, uint64 } from "../../src/wire/codec.ts";
 import { METHODS } from "../../src/wire/methods.ts";
+import { Flaw, toSnakeCase } from "../../src/wire/protobuf/codec.ts";
+import { inferred, serializer } from "../../src/wire/protobuf/messages.ts";
+import { string, uint32, uint64 } from "../../src/wire/protobuf/scalars.ts";
+import { ProtoType } from "../../src/wire/protobuf/schema.ts";
+import { messageIn, PUBLIC_PROTOS } from "../../src/wire/public-protos.ts";
 import { SAMPLES } from "./arbitraries.ts";
 import { SENT_AGAIN } from "../sent-again.ts";
+
+const OWNER = ProtoType.find(PUBLIC_PROTOS, "cadastre.v1.Owner");
+const ours = serializer(OWNER, inferred({ nodeId: string, incarnation: uint64() }));
+const loaders = messageIn(PUBLIC_PROTOS, OWNER.fullName);
 
 const NOT_COUNTS = [-1, -0.5, 0.5, 2 ** 53, 2 ** 64, NaN, Infinity, -Infinity];
 
@@ -27,25 +35,65 @@ test.each(NOT_COUNTS)(
 test.each([...NOT_COUNTS, 2 ** 32, 2 ** 32 - 1])(
   "%d is never rounded into a 32-bit field, but refused by its receiver",
   (bad) => {
-    const codec = uint32();
-    expect(codec.fromProto(codec.toProto(bad))).toBeInstanceOf(Flaw);
+    const { openSession: row } = METHODS.ownership;
+    const owner = { nodeId: "a", incarnation: 1 as never };
+    const sent = row.encodeRequest({ owner, group: bad as GroupId });
+    expect(fieldOf(row.decodeRequest(sent))).toBe("group");
   },
 );
 
 test("every safe integer passes a 64-bit field exactly, and no other number does", () => {
-  const codec = uint64();
   fc.assert(
     fc.property(fc.maxSafeNat(), (value) => {
-      expect(codec.fromProto(String(codec.toProto(value)))).toBe(value);
+      const bytes = ours.encode({ nodeId: "", incarnation: value });
+      expect(bytes).toEqual(loaders.serialize({ nodeId: "", incarnation: String(value) }));
+      expect(ours.decode(bytes)).toEqual({ nodeId: "", incarnation: value });
     }),
   );
   fc.assert(
     fc.property(fc.bigInt({ min: 2n ** 53n, max: 2n ** 64n - 1n }), (value) => {
-      const flaw = codec.fromProto(String(value));
+      const flaw = ours.decode(loaders.serialize({ incarnation: String(value) }));
       expect(flaw).toBeInstanceOf(Flaw);
       expect(flaw instanceof Flaw ? flaw.problem : "").toContain(String(value));
     }),
   );
+});
+
+test("text of any length and script is written as the protobuf library writes it", () => {
+  const texts = fc.oneof(fc.string({ maxLength: 300 }), fc.string({ unit: "grapheme" }));
+  fc.assert(
+    fc.property(texts, fc.constantFrom(1, 1, 200, 9_000), (text, times) => {
+      const value = { nodeId: text.repeat(times), incarnation: 1 };
+      const bytes = ours.encode(value);
+      expect(bytes.equals(loaders.serialize(value))).toBe(true);
+      expect(ours.decode(bytes)).toEqual(value);
+    }),
+  );
+});
+
+test("fields of a later release are skipped, whatever their wire type", () => {
+  const unknown = [0x48, 0xff, 0x01, 0x51, ...Buffer.alloc(8), 0x5a, 1, 7, 0x65, 0, 0, 0, 0];
+  const bytes = Uint8Array.of(...unknown, 0x10, 5);
+  expect(ours.decode(bytes)).toEqual({ nodeId: "", incarnation: 5 });
+  expect(ours.decode(bytes.subarray(0, 8))).toBeInstanceOf(Flaw);
+});
+
+test("a list of numbers is read packed or not", () => {
+  const { changeMembers: row } = METHODS.cluster;
+  const decoded = row.decodeRequest(Uint8Array.of(0x10, 4, 0x12, 2, 5, 6));
+  expect(decoded).toMatchObject({ value: { addServerIds: [4, 5, 6] } });
+});
+
+test.each([
+  ["lacks a field", inferred({ nodeId: string }), "Owner.incarnation has a codec"],
+  ["has another type", inferred({ nodeId: string, incarnation: uint32() }), "TYPE_UINT32"],
+  [
+    "has a field too many",
+    inferred({ nodeId: string, incarnation: uint64(), zone: string }),
+    "has a field zone",
+  ],
+])("a codec that %s fails when it is bound to its message", (_, codec, why) => {
+  expect(() => serializer(OWNER, codec as never)).toThrow(why);
 });
 
 test("two epochs next to each other below 2^53 stay distinct and ordered", () => {

@@ -1,6 +1,5 @@
 import { expect, test } from "vitest";
 import { GRPC_STATUS, isReason, REASONS } from "../../src/wire/errors.ts";
-import { Reason } from "../../src/wire/generated/cadastre/v1/Reason.ts";
 import { loadProto } from "../../src/wire/load.ts";
 import { readReasonTexts } from "../../src/wire/errors/texts.ts";
 
@@ -14,7 +13,6 @@ test("the reasons of errors.proto and those of the table are the same", () => {
   const inTable = ["REASON_UNSPECIFIED", ...Object.keys(REASONS)];
   expect(new Set(names)).toEqual(new Set(inTable));
   expect(names).toHaveLength(inTable.length);
-  expect(new Set(Object.keys(Reason))).toEqual(new Set(names));
 });
 
 test("errors.proto explains every reason, under the gRPC status of the table", () => {

@@ -1,21 +1,16 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { LOOKUP_STREAM } from "../../src/wire/lookup-stream.ts";
-import { methodRows } from "../../src/wire/methods.ts";
+import { methodRows, publicServices } from "../../src/wire/methods.ts";
 import { serviceOf } from "../../src/wire/public-protos.ts";
 import { WATCH_MANY } from "../../src/wire/watch-many.ts";
+import { there } from "../there.ts";
 import { samplesOf } from "./arbitraries.ts";
 
-const SERVICES = [
-  "cadastre.v1.Directory",
-  "cadastre.v1.Ownership",
-  "cadastre.v1.Keyspaces",
-  "cadastre.admin.v1.Cluster",
-];
+const LOADED = publicServices().flatMap((service) => Object.values(serviceOf(service)));
 
 test("every method of the proto files is in the table, once, and nothing else is", () => {
-  const loaded = SERVICES.flatMap((service) => Object.values(serviceOf(service)));
-  const paths = loaded.map((method) => method.path).toSorted((a, b) => (a < b ? -1 : 1));
+  const paths = LOADED.map((method) => method.path).toSorted((a, b) => (a < b ? -1 : 1));
   const rows = [LOOKUP_STREAM, WATCH_MANY, ...methodRows().map(({ row }) => row)].map(
     ({ path }) => path,
   );
@@ -40,6 +35,19 @@ for (const { service, method, row } of methodRows()) {
         expect(row.decodeAnswer(row.encodeAnswer(sent))).toEqual({ ok: true, value: sent });
       }),
       { numRuns: 60 },
+    );
+  });
+
+  test(`the protobuf library reads and writes the same messages of ${method}`, () => {
+    const { requestType, responseType } = there(LOADED.find(({ path }) => path === row.path));
+    fc.assert(
+      fc.property(request, answer, (asked, answered) => {
+        const plain = requestType.deserialize(row.encodeRequest(asked));
+        expect(row.decodeRequest(requestType.serialize(plain))).toEqual({ ok: true, value: asked });
+        const again = responseType.serialize(responseType.deserialize(row.encodeAnswer(answered)));
+        expect(row.decodeAnswer(again)).toEqual({ ok: true, value: answered });
+      }),
+      { numRuns: 20 },
     );
   });
 

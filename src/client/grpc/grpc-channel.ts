@@ -23,8 +23,9 @@ import type {
 } from "../../wire/api-services.ts";
 import { DEADLINE_MS_DEFAULT, DEADLINE_MS_MAX, REQUEST_BYTES_MAX } from "../../wire/limits.ts";
 import { LOOKUP_STREAM } from "../../wire/lookup-stream.ts";
-import { type MethodRow, methodRows } from "../../wire/methods.ts";
+import { byMethod } from "../../wire/methods.ts";
 import { refusal } from "../../wire/refusal.ts";
+import type { MethodRow } from "../../wire/rpc.ts";
 import { fromGrpcError } from "../../wire/status-details.ts";
 import { WATCH_MANY } from "../../wire/watch-many.ts";
 import type { ServerChannel } from "../channel.ts";
@@ -75,7 +76,9 @@ class GrpcChannel implements ServerChannel {
     const { connectTimeoutMs = CONNECT_TIMEOUT_MS_DEFAULT, gathersLookups = true } = options;
     this.address = address;
     this.#connection = new Connection(address, connectTimeoutMs, options.tls);
-    const services = this.#makeServices();
+    const services = byMethod<ApiServices>(({ row }) =>
+      row.kind === "unary" ? this.#unary(row) : this.#stream(row),
+    );
     const { directory } = services;
     const lookup = gathersLookups ? this.#gathered(directory.lookup) : directory.lookup;
     const shared = this.#shared(directory.watch);
@@ -87,16 +90,6 @@ class GrpcChannel implements ServerChannel {
   close(): void {
     this.#connection.close();
     for (const call of this.#openCalls) cancelStream(call);
-  }
-
-  /** Each row gives the function of its own types, which the table's type ties to ApiServices. */
-  #makeServices(): ApiServices {
-    const services: Record<string, Record<string, unknown>> = {};
-    for (const { service, method, row } of methodRows()) {
-      const methods = (services[service] ??= {});
-      methods[method] = row.kind === "unary" ? this.#unary(row) : this.#stream(row);
-    }
-    return services as unknown as ApiServices;
   }
 
   #gathered(alone: DirectoryService["lookup"]): DirectoryService["lookup"] {

@@ -7,7 +7,7 @@
 import type { Result } from "../../base/result.ts";
 import type { Refusal } from "../../wire/api.ts";
 import type { ServerStream } from "../../wire/api-services.ts";
-import type { MethodRow } from "../../wire/methods.ts";
+import type { MethodRow } from "../../wire/rpc.ts";
 import { refusal } from "../../wire/refusal.ts";
 import type { StreamClass } from "./admission.ts";
 import { type BugReports, bugToRefusal } from "./bugs.ts";

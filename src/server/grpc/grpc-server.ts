@@ -10,12 +10,11 @@ import {
   ServerCredentials,
   type UntypedServiceImplementation,
 } from "@grpc/grpc-js";
-import { defined } from "../../base/assert.ts";
 import { type Listener, BindError, listen } from "../../net/connect/listener.ts";
-import type { ApiServices, ServerStream, Unary } from "../../wire/api-services.ts";
+import { type ApiServices, methodOf } from "../../wire/api-services.ts";
 import { ANSWER_BYTES_MAX, REQUEST_BYTES_MAX } from "../../wire/limits.ts";
 import { LOOKUP_STREAM } from "../../wire/lookup-stream.ts";
-import { methodRows, METHODS } from "../../wire/methods.ts";
+import { methodRows } from "../../wire/methods.ts";
 import { refusal } from "../../wire/refusal.ts";
 import type { HealthApi } from "../../wire/standard/health.ts";
 import { WATCH_MANY } from "../../wire/watch-many.ts";
@@ -68,14 +67,6 @@ const SERVER_OPTIONS = {
   "grpc.keepalive_timeout_ms": 10_000,
   "grpc.enable_channelz": 0,
 } as const;
-
-/** The calls by which owners keep what they hold. */
-const KEEPS_RANGES: ReadonlySet<string> = new Set([
-  METHODS.ownership.renew.path,
-  METHODS.ownership.accept.path,
-  METHODS.ownership.release.path,
-  METHODS.ownership.openSession.path,
-]);
 
 /** Rejects with BindError when the address cannot be had; nothing is left open then. */
 export async function startGrpcServer(options: GrpcServerOptions): Promise<GrpcServer> {
@@ -140,30 +131,21 @@ async function listenForClients(...[address, onConnection]: Parameters<Listen>):
   }
 }
 
-/** The services as the table's rows see them: each row is of the types of its method. */
-type LooseServices = Readonly<
-  Record<string, Readonly<Record<string, Unary<unknown, unknown> & ServerStream<unknown, unknown>>>>
->;
-
 function addMethods(
   server: Server,
   options: GrpcServerOptions,
   admission: Admission,
   streams: Set<OpenStream>,
 ): void {
-  const services = options.services as unknown as LooseServices;
   const definitions: Record<string, MethodDefinition<Buffer, Buffer>> = {};
   const handlers: UntypedServiceImplementation = {};
-  for (const { service: serviceName, method, row } of methodRows()) {
-    const owner = services[serviceName];
-    const service = defined(owner?.[method], `the services have ${serviceName}.${method}`).bind(
-      owner,
-    );
-    const admissionClass = KEEPS_RANGES.has(row.path) ? "keepsRanges" : "other";
+  for (const named of methodRows()) {
+    const { row } = named;
+    const service = methodOf(options.services, named);
     definitions[row.path] = bytesMethod(row.path, { responseStream: row.kind === "serverStream" });
     handlers[row.path] =
       row.kind === "unary"
-        ? unaryHandler({ row, service, admission, admissionClass, reports: options })
+        ? unaryHandler({ row, service, admission, admissionClass: row.admission, reports: options })
         : watchHandler({
             rules: WATCH_RULES,
             row,

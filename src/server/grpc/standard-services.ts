@@ -6,7 +6,8 @@
 
 import type { MethodDefinition, Server, UntypedServiceImplementation } from "@grpc/grpc-js";
 import type { ServerStream, Unary } from "../../wire/api-services.ts";
-import { type MethodRow, publicServices, serviceOfPath } from "../../wire/methods.ts";
+import { publicServices, serviceOfPath } from "../../wire/methods.ts";
+import type { MethodRow } from "../../wire/rpc.ts";
 import { HEALTH, type HealthApi } from "../../wire/standard/health.ts";
 import { publicDescriptors, REFLECTION_PATHS, Reflector } from "../../wire/standard/reflection.ts";
 import type { Admission } from "./admission.ts";

@@ -8,7 +8,7 @@ import { failed, ok, type Result } from "../../base/result.ts";
 import type { Refusal } from "../../wire/api.ts";
 import type { CallContext, Unary } from "../../wire/api-services.ts";
 import { ANSWER_BYTES_MAX } from "../../wire/limits.ts";
-import type { MethodRow } from "../../wire/methods.ts";
+import type { MethodRow } from "../../wire/rpc.ts";
 import { refusal } from "../../wire/refusal.ts";
 import { refusalToStatus } from "../../wire/status-details.ts";
 import type { Admission, AdmissionClass } from "./admission.ts";
@@ -59,12 +59,13 @@ async function answerTo(
 ): Promise<Result<Buffer, Refusal>> {
   const request = row.decodeRequest(bytes);
   if (!request.ok) return request;
-  const encoder = row.maskedEncoder?.(bytes);
-  if (encoder?.ok === false) return encoder;
+  const mask = row.masker?.(bytes);
+  if (mask?.ok === false) return mask;
   try {
     const answer = await service(request.value, context);
     if (!answer.ok) return answer;
-    const encoded = (encoder?.value ?? row.encodeAnswer)(answer.value);
+    const whole = row.encodeAnswer(answer.value);
+    const encoded = mask?.value(whole) ?? whole;
     return encoded.length <= ANSWER_BYTES_MAX ? ok(encoded) : failed(tooLarge(encoded, row.path));
   } catch (error) {
     return failed(bugToRefusal(error, row.path, reports));

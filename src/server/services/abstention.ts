@@ -6,16 +6,19 @@
 import { defined } from "../../base/assert.ts";
 import { failed, type Result } from "../../base/result.ts";
 import type { Abstention, Refusal } from "../../wire/api.ts";
-import type { ApiServices, ClusterService, ServerStream, Unary } from "../../wire/api-services.ts";
-import { METHODS, methodRows } from "../../wire/methods.ts";
+import {
+  type AnyMethod,
+  type AnyStream,
+  type ApiServices,
+  type ClusterService,
+  methodOf,
+  type Unary,
+} from "../../wire/api-services.ts";
+import { byMethod } from "../../wire/methods.ts";
 import { refusal } from "../../wire/refusal.ts";
 
 /** About how long a quick repair takes; clients go to another server at once anyway. */
 const RETRY_MS = 1_000;
-
-/** The services as the table of methods sees them: each row is of the types of its method. */
-type Method = Unary<unknown, unknown> & ServerStream<unknown, unknown>;
-type LooseServices = Readonly<Record<string, Readonly<Record<string, Method>>>>;
 
 export function refuseAbstaining({ reason, details }: Abstention): Refusal {
   const message =
@@ -32,19 +35,13 @@ export function gatedServices(
   getStatus: ClusterService["getStatus"],
   abstention: () => Abstention | undefined,
 ): ApiServices {
-  const inner = services as unknown as LooseServices | undefined;
-  const gated: Record<string, Record<string, unknown>> = {};
-  for (const { service, method, row } of methodRows()) {
-    if (row === METHODS.cluster.getStatus) continue;
-    const call = (): Method => {
-      const owner = defined(inner?.[service], "a server that takes part has services");
-      return defined(owner[method], "the services have every method").bind(owner) as Method;
-    };
-    const gate =
-      row.kind === "unary" ? gatedUnary(call, abstention) : gatedStream(call, abstention);
-    (gated[service] ??= {})[method] = gate;
-  }
-  const { cluster, ...others } = gated as unknown as ApiServices;
+  const { cluster, ...others } = byMethod<ApiServices>((named) => {
+    const method = services && methodOf(services, named);
+    const call = (): AnyMethod => defined(method, "a server that takes part has services");
+    return named.row.kind === "unary"
+      ? gatedUnary(call, abstention)
+      : gatedStream(call, abstention);
+  });
   const gatedStatus: ClusterService["getStatus"] = (request, context) => {
     const abstains = request.linearizableGroup === undefined ? undefined : abstention();
     if (abstains !== undefined) return Promise.resolve(failed(refuseAbstaining(abstains)));
@@ -54,25 +51,22 @@ export function gatedServices(
 }
 
 function gatedUnary(
-  call: () => Method,
+  call: () => AnyMethod,
   abstention: () => Abstention | undefined,
 ): Unary<unknown, unknown> {
   return (request, context) => {
     const abstains = abstention();
     if (abstains !== undefined) return Promise.resolve(failed(refuseAbstaining(abstains)));
-    return call()(request, context) as Promise<Result<unknown, Refusal>>;
+    return call()(request, context);
   };
 }
 
-function gatedStream(
-  call: () => Method,
-  abstention: () => Abstention | undefined,
-): ServerStream<unknown, unknown> {
+function gatedStream(call: () => AnyMethod, abstention: () => Abstention | undefined): AnyStream {
   return (request, context) => ({
     [Symbol.asyncIterator]: () =>
       new GatedFrames(() => {
-        const stream = call()(request, context) as AsyncIterable<Frame>;
-        return stream[Symbol.asyncIterator]();
+        const open: AnyStream = call();
+        return open(request, context)[Symbol.asyncIterator]();
       }, abstention),
   });
 }

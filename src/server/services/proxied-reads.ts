@@ -5,16 +5,21 @@
  * A watch is not handed on: it goes on for long, and its client finds the other server by itself.
  */
 
-import { defined } from "../../base/assert.ts";
 import { ROOT_GROUP, type ServerId } from "../../base/brands.ts";
 import { ok, type Result } from "../../base/result.ts";
 import type { Clock, ForwardCall, Forwarder } from "../../replica/ports.ts";
 import type { Header, Refusal } from "../../wire/api.ts";
-import type { ApiServices, CallContext, Unary } from "../../wire/api-services.ts";
+import {
+  type ApiServices,
+  type CallContext,
+  methodOf,
+  type Unary,
+} from "../../wire/api-services.ts";
 import { reasonRow } from "../../wire/errors.ts";
-import { type MethodRow, methodRows } from "../../wire/methods.ts";
+import { byMethod, methodRows } from "../../wire/methods.ts";
 import { ENTRY_PAYLOAD_BYTES_MAX } from "../../wire/peer/packed-entries.ts";
 import { bytesToOutcome, outcomeToBytes } from "../../wire/proxied-read.ts";
+import type { MethodRow } from "../../wire/rpc.ts";
 import { countdown } from "./common/cluster-groups.ts";
 import { lacksReplica } from "./common/refusals.ts";
 
@@ -30,7 +35,6 @@ export interface ProxyOptions {
 }
 
 type AnyUnary = Unary<unknown, unknown>;
-type Services = Record<string, Record<string, AnyUnary>>;
 
 interface Read {
   readonly row: MethodRow<unknown, unknown>;
@@ -46,29 +50,26 @@ export class ProxiedReads {
 
   constructor(services: ApiServices, options: ProxyOptions) {
     this.#options = options;
-    for (const { method, row, service } of methodRows()) {
+    for (const named of methodRows()) {
+      const { row, service } = named;
       if (row.kind !== "unary" || row.mutates || service === "cluster") continue;
-      this.#reads.set(row.path, { row, run: methodOf(services, service, method) });
+      this.#reads.set(row.path, { row, run: methodOf(services, named) });
     }
   }
 
   /** The same services, but for the reads that another server must answer. */
   cover(services: ApiServices): ApiServices {
-    const covered: Services = {};
-    for (const { method, row, service } of methodRows()) {
-      const own = methodOf(services, service, method);
-      const read = this.#reads.get(row.path);
-      const methods = (covered[service] ??= {});
-      methods[method] =
-        read === undefined ? own : (request, context) => this.#run(read, request, context);
-    }
-    return covered as unknown as ApiServices;
+    return byMethod((named) => {
+      const read = this.#reads.get(named.row.path);
+      if (read === undefined) return methodOf(services, named);
+      return (request: unknown, context: CallContext) => this.#run(read, request, context);
+    });
   }
 
   /** Another server's, answered from what is here alone. undefined: there is no such read. */
   async answer({ command, method = "", timeoutMs }: ForwardCall): Promise<Uint8Array | undefined> {
     const read = this.#reads.get(method);
-    const request = read?.row.decodeRequest(Buffer.from(command));
+    const request = read?.row.decodeRequest(command);
     if (read === undefined || request?.ok !== true) return undefined;
     return outcomeToBytes(await read.run(request.value, { timeoutMs }), read.row);
   }
@@ -121,9 +122,4 @@ export class ProxiedReads {
 /** It has no replica, is behind, or hears no leader: the next one may do better. */
 function mayAskOther({ reason }: Refusal): boolean {
   return reasonRow(reason).retry === "otherServer";
-}
-
-function methodOf(services: ApiServices, service: keyof ApiServices, method: string): AnyUnary {
-  const owner = (services as unknown as Services)[service];
-  return defined(owner?.[method], "the services have every method").bind(owner);
 }

@@ -3,14 +3,12 @@
  * servers use it: a client of ours learns from a refusal that a server cannot serve.
  */
 
-import { defined } from "../../base/assert.ts";
 import type { ServerStream, Unary } from "../api-services.ts";
-import { type Codec, Flaw, message, oneOf, text } from "../codec.ts";
-import type { HealthCheckRequest__Output } from "../generated/grpc/health/v1/HealthCheckRequest.ts";
-import type { HealthListResponse__Output } from "../generated/grpc/health/v1/HealthListResponse.ts";
 import { loadProto } from "../load.ts";
-import { type MethodRow, methodRow } from "../methods.ts";
-import { serviceIn } from "../public-protos.ts";
+import { type Codec, mapped } from "../protobuf/codec.ts";
+import { inferred, mapOf, message } from "../protobuf/messages.ts";
+import { enumOf, text } from "../protobuf/scalars.ts";
+import { type MethodRow, methodRow } from "../rpc.ts";
 
 export const HEALTH_PROTO_FILE = "grpc/health/v1/health.proto";
 
@@ -32,66 +30,42 @@ export interface HealthApi {
   readonly watch: ServerStream<HealthRequest, ServingStatus>;
 }
 
-const status = oneOf({
-  serving: "SERVING",
-  notServing: "NOT_SERVING",
-  serviceUnknown: "SERVICE_UNKNOWN",
-});
+const checkRequest: Codec<HealthRequest> = message({ service: text({ max: SERVICE_CHARS_MAX }) });
 
-const checkRequest: Codec<
-  HealthRequest,
-  { service: string },
-  HealthCheckRequest__Output | null | undefined
-> = message({ service: text({ max: SERVICE_CHARS_MAX }) });
-
-interface StatusIn {
-  readonly status: "SERVING" | "NOT_SERVING" | "SERVICE_UNKNOWN";
-}
-
-const checkAnswer: Codec<ServingStatus, StatusIn, { readonly status: string }> = {
-  toProto: (value) => ({ status: status.toProto(value) }),
-  fromProto: (wire) => {
-    const value = status.fromProto(wire.status);
-    return value instanceof Flaw ? value.within("status") : value;
-  },
-};
-
-const listRequest: Codec<Readonly<Record<string, never>>, object, object> = {
-  toProto: () => ({}),
-  fromProto: () => ({}),
-};
-
-const listAnswer: Codec<
-  ReadonlyMap<string, ServingStatus>,
-  { statuses: Record<string, StatusIn> },
-  HealthListResponse__Output
-> = {
-  toProto: (statuses) => ({
-    statuses: Object.fromEntries(
-      [...statuses].map(([service, value]) => [service, checkAnswer.toProto(value)]),
-    ),
+const checkAnswer: Codec<ServingStatus> = mapped(
+  inferred({
+    status: enumOf({
+      serving: "SERVING",
+      notServing: "NOT_SERVING",
+      serviceUnknown: "SERVICE_UNKNOWN",
+    }),
   }),
-  fromProto: ({ statuses }) => {
-    const values = new Map<string, ServingStatus>();
-    for (const [service, wire] of Object.entries(statuses)) {
-      const value = checkAnswer.fromProto(wire);
-      if (value instanceof Flaw) return value.within("statuses");
-      values.set(service, value);
-    }
-    return values;
-  },
-};
+  ({ status }) => status,
+  (status) => ({ status }),
+);
 
-const loaded = serviceIn(loadProto(HEALTH_PROTO_FILE), "grpc.health.v1.Health");
-const methodOf = (name: string): NonNullable<(typeof loaded)[string]> =>
-  defined(loaded[name], `the health service has a method ${name}`);
+const listAnswer: Codec<ReadonlyMap<string, ServingStatus>> = mapped(
+  inferred({ statuses: mapOf(checkAnswer) }),
+  ({ statuses }) => new Map(Object.entries(statuses)),
+  (statuses) => ({ statuses: Object.fromEntries(statuses) }),
+);
+
+const protos = loadProto(HEALTH_PROTO_FILE);
+
+function row<Request, Answer>(
+  method: string,
+  request: Codec<Request>,
+  answer: Codec<Answer>,
+): MethodRow<Request, Answer> {
+  return methodRow("grpc.health.v1.Health", method, { role: "anyone", request, answer }, protos);
+}
 
 export const HEALTH: {
   readonly check: MethodRow<HealthRequest, ServingStatus>;
   readonly list: MethodRow<Readonly<Record<string, never>>, ReadonlyMap<string, ServingStatus>>;
   readonly watch: MethodRow<HealthRequest, ServingStatus>;
 } = {
-  check: methodRow(methodOf("Check"), false, checkRequest, checkAnswer),
-  list: methodRow(methodOf("List"), false, listRequest, listAnswer),
-  watch: methodRow(methodOf("Watch"), false, checkRequest, checkAnswer),
+  check: row("Check", checkRequest, checkAnswer),
+  list: row("List", message({}), listAnswer),
+  watch: row("Watch", checkRequest, checkAnswer),
 };

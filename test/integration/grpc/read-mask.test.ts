@@ -4,7 +4,7 @@ import { defined } from "../../../src/base/assert.ts";
 import { ok } from "../../../src/base/result.ts";
 import { GRPC_STATUS } from "../../../src/wire/errors.ts";
 import { METHODS } from "../../../src/wire/methods.ts";
-import { messageOf, serviceOf } from "../../../src/wire/public-protos.ts";
+import { messageIn, PUBLIC_PROTOS, serviceOf } from "../../../src/wire/public-protos.ts";
 import { record } from "../../client/support.ts";
 import { samplesOf } from "../../wire/arbitraries.ts";
 import { HEADER, sample, startHarness } from "./harness.ts";
@@ -56,7 +56,7 @@ test.each([
   "descriptor.replicas.node_id",
 ])("the path %j is refused by field", async (path) => {
   expect((await list([path])).status).toBe(GRPC_STATUS.INVALID_ARGUMENT);
-  const judged = METHODS.directory.listRanges.maskedEncoder?.(requestOf(["successor", path]));
+  const judged = METHODS.directory.listRanges.masker?.(requestOf(["successor", path]));
   expect(judged).toMatchObject({ error: { field: "read_mask.paths[1]" } });
 });
 
@@ -66,8 +66,8 @@ test.each([
 ] as const)("%s.%s takes a mask, too", (service, method, field, path, row) => {
   const hasRecords = (page: unknown): boolean => (page as Record<string, []>)[field]?.length !== 0;
   const page = sample(samplesOf(service, method).answer.filter(hasRecords)) as never;
-  const request = messageOf("cadastre.v1.ListNodesRequest");
-  const encoder = row.maskedEncoder?.(request.serialize({ readMask: { paths: [path] } }));
+  const request = messageIn(PUBLIC_PROTOS, "cadastre.v1.ListNodesRequest");
+  const encoder = row.masker?.(request.serialize({ readMask: { paths: [path] } }));
   if (encoder?.ok !== true) throw new Error("the mask was not taken");
-  expect(encoder.value(page).length).toBeLessThan(row.encodeAnswer(page).length);
+  expect(encoder.value(row.encodeAnswer(page)).length).toBeLessThan(row.encodeAnswer(page).length);
 });

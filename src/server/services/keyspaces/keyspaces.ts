@@ -10,7 +10,7 @@ import type { ShardResult } from "../../../machine/shard/answers.ts";
 import type { ShardCommand } from "../../../machine/shard/commands.ts";
 import type * as api from "../../../wire/api.ts";
 import type { CallContext, KeyspacesService } from "../../../wire/api-services.ts";
-import { usesPlacement } from "../../../wire/api-keyspaces.ts";
+import { usesPlacement } from "../../../wire/rpcs/keyspaces.ts";
 import { refusal } from "../../../wire/refusal.ts";
 import {
   type ClusterGroups,

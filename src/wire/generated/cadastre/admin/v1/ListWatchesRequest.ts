@@ -1,8 +1,0 @@
-// Original file: proto/cadastre/admin/v1/cluster.proto
-
-
-export interface ListWatchesRequest {
-}
-
-export interface ListWatchesRequest__Output {
-}

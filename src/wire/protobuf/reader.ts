@@ -1,0 +1,119 @@
+/**
+ * Reads protobuf's wire format from a buffer. Bytes that are not protobuf throw {@link MALFORMED},
+ * which the decoder of the outermost message turns into a value.
+ */
+
+export const VARINT = 0;
+export const LENGTH_DELIMITED = 2;
+const FIXED_64 = 1;
+const FIXED_32 = 5;
+
+/** Seven bytes hold 49 bits, which a number adds up exactly. */
+const SAFE_VARINT_SCALE = 2 ** 49;
+const VARINT_BITS_MAX = 70n;
+
+/** One instance, because building a stack trace would make garbage expensive to reject. */
+export const MALFORMED: Error = new Error("the bytes are not a protobuf message");
+
+export class Reader {
+  readonly #buffer: Buffer;
+  #at = 0;
+  /** End of the innermost message that is being read. */
+  #end: number;
+
+  constructor(bytes: Uint8Array) {
+    this.#buffer = Buffer.isBuffer(bytes)
+      ? bytes
+      : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
+    this.#end = bytes.length;
+  }
+
+  get hasMore(): boolean {
+    return this.#at < this.#end;
+  }
+
+  /** A bigint only if the value is not a safe integer. */
+  varint(): number | bigint {
+    let value = 0;
+    for (let scale = 1; scale < SAFE_VARINT_SCALE; scale *= 128) {
+      const byte = this.#byte();
+      if (byte < 0x80) return value + byte * scale;
+      value += (byte - 0x80) * scale;
+    }
+    let whole = BigInt(value);
+    for (let shift = 49n; shift < VARINT_BITS_MAX; shift += 7n) {
+      const byte = this.#byte();
+      whole = BigInt.asUintN(64, whole | (BigInt(byte & 0x7f) << shift));
+      if (byte < 0x80) return whole <= Number.MAX_SAFE_INTEGER ? Number(whole) : whole;
+    }
+    throw MALFORMED;
+  }
+
+  /** The field number times eight, plus the wire type. */
+  tag(): number {
+    const tag = this.varint();
+    if (typeof tag !== "number" || tag < 8 || tag > 0xffff_ffff) throw MALFORMED;
+    return tag;
+  }
+
+  string(): string {
+    const start = this.#take(this.#length());
+    return start === this.#at ? "" : this.#buffer.toString("utf8", start, this.#at);
+  }
+
+  /** A copy, because a view would keep the whole received frame in memory. */
+  bytes(): Uint8Array {
+    const start = this.#take(this.#length());
+    const copy = new Uint8Array(this.#at - start);
+    if (copy.length > 64) this.#buffer.copy(copy, 0, start, this.#at);
+    else for (let at = 0; at < copy.length; at++) copy[at] = this.#buffer[start + at] ?? 0;
+    return copy;
+  }
+
+  /** Enters a nested message or packed list. Read it to its end, then `leave` with the result. */
+  enter(): number {
+    const outerEnd = this.#end;
+    const length = this.#length();
+    this.#end = this.#at + length;
+    return outerEnd;
+  }
+
+  leave(outerEnd: number): void {
+    this.#end = outerEnd;
+  }
+
+  /** Skips the value of a field that this release does not know. */
+  skip(tag: number): void {
+    const wireType = tag & 7;
+    if (wireType === VARINT) this.varint();
+    else if (wireType === LENGTH_DELIMITED) this.#take(this.#length());
+    else if (wireType === FIXED_64) this.#take(8);
+    else if (wireType === FIXED_32) this.#take(4);
+    else throw MALFORMED;
+  }
+
+  /** The value of a field as it is on the wire, without a copy. */
+  encodedValue(tag: number): Uint8Array {
+    const start = this.#at;
+    this.skip(tag);
+    return this.#buffer.subarray(start, this.#at);
+  }
+
+  #byte(): number {
+    if (this.#at >= this.#end) throw MALFORMED;
+    return this.#buffer[this.#at++] ?? 0;
+  }
+
+  #length(): number {
+    const length = this.varint();
+    if (typeof length !== "number" || length > this.#end - this.#at) throw MALFORMED;
+    return length;
+  }
+
+  /** Returns where the bytes start. */
+  #take(length: number): number {
+    if (length > this.#end - this.#at) throw MALFORMED;
+    this.#at += length;
+    return this.#at - length;
+  }
+}

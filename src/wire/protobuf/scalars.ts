@@ -1,0 +1,170 @@
+/**
+ * Codecs of numbers, booleans, enums, strings and bytes, each with its bounds.
+ */
+
+import { defined } from "../../base/assert.ts";
+import type { Bytes } from "../../base/bytes.ts";
+import { type Codec, type Field, Flaw, mapped, optional, refined, tagOf } from "./codec.ts";
+import { LENGTH_DELIMITED, MALFORMED, VARINT } from "./reader.ts";
+
+export interface Bounds {
+  readonly min?: number;
+  readonly max?: number;
+}
+
+/** Never a value of ours: "none" in some fields, and rejected in all others. */
+export const UINT32_MAX: number = 2 ** 32 - 1;
+const UINT64_MAX_BYTES = Uint8Array.of(255, 255, 255, 255, 255, 255, 255, 255, 255, 1);
+
+/** A number that the field cannot hold is sent as its largest value, which receivers reject. */
+export function varint<T>(
+  types: readonly string[],
+  decode: (wire: number | bigint) => T | Flaw,
+  encode: (value: T) => number,
+): Codec<T> {
+  return (field): Field<T, number | bigint> => {
+    const scalarTag = tagOf(field, VARINT, ...types);
+    const is64 = field.type.endsWith("64");
+    return {
+      scalarTag,
+      write: (writer, value) => {
+        const wire = encode(value);
+        writer.varint(scalarTag);
+        if (Number.isSafeInteger(wire) && wire >= 0 && (is64 || wire < UINT32_MAX)) {
+          writer.varint(wire);
+        } else if (is64) writer.raw(UINT64_MAX_BYTES);
+        else writer.varint(UINT32_MAX);
+      },
+      read: (reader, tag) => {
+        if (tag !== scalarTag) throw MALFORMED;
+        return reader.varint();
+      },
+      finish: (wire = 0) => decode(wire),
+    };
+  };
+}
+
+/** 64 bits on the wire and a safe integer inside. */
+export function uint64<T extends number = number>(bounds: Bounds = {}): Codec<T> {
+  return integer(["TYPE_UINT64", "TYPE_INT64"], { max: Number.MAX_SAFE_INTEGER, ...bounds });
+}
+
+export function uint32<T extends number = number>(bounds: Bounds = {}): Codec<T> {
+  return integer(["TYPE_UINT32", "TYPE_INT32"], { max: UINT32_MAX - 1, ...bounds });
+}
+
+function integer<T extends number>(types: readonly string[], bounds: Bounds): Codec<T> {
+  const { min = 0, max = 0 } = bounds;
+  return varint<T>(
+    types,
+    (wire) => {
+      if (typeof wire === "bigint") return new Flaw(`is ${wire}, must be below 2^53`);
+      // This is where a checked number gets its brand.
+      return outOfBounds(wire, min, max) ?? (wire as T);
+    },
+    (value) => value,
+  );
+}
+
+export function outOfBounds(value: number, min: number, max: number): Flaw | undefined {
+  if (value < min) return new Flaw(`is ${value}, must be at least ${min}`);
+  if (value > max) return new Flaw(`is ${value}, must be at most ${max}`);
+  return undefined;
+}
+
+export const bool: Codec<boolean> = varint<boolean>(["TYPE_BOOL"], (wire) => wire !== 0, Number);
+
+/** A boolean that callers may leave out, which is the same as false. */
+export const flag: Codec<boolean | undefined> = optional(bool);
+
+/** An enum: internal words and the names of their values. `zeroMeans` is the default. */
+export function enumOf<Word extends string>(
+  names: Readonly<Record<Word, string>>,
+  zeroMeans?: NoInfer<Word>,
+): Codec<Word> {
+  return (field) => {
+    const { values } = field.target();
+    const numbers = new Map<string, number>();
+    const words = new Map<number | bigint, Word | undefined>([[0, zeroMeans]]);
+    for (const word in names) {
+      const number = defined(values.get(names[word]), `${field.fullName} can be ${names[word]}`);
+      numbers.set(word, number);
+      words.set(number, word);
+    }
+    const nameOf = (wire: number | bigint): string =>
+      [...values].find(([, number]) => number === wire)?.[0] ?? String(wire);
+    return varint<Word>(
+      ["TYPE_ENUM"],
+      (wire) => words.get(wire) ?? new Flaw(`is ${nameOf(wire)}, which is not valid here`),
+      (word) => numbers.get(word) ?? 0,
+    )(field);
+  };
+}
+
+/** Any string; the size of the whole message is its only bound. */
+export const string: Codec<string> = (field): Field<string, string> => {
+  const scalarTag = tagOf(field, LENGTH_DELIMITED, "TYPE_STRING");
+  return {
+    scalarTag,
+    write: (writer, value: unknown) => {
+      writer.varint(scalarTag);
+      // Callers in plain JavaScript leave fields out, and get the receiver's error for that.
+      writer.string(typeof value === "string" ? value : "");
+    },
+    read: (reader, tag) => {
+      if (tag !== scalarTag) throw MALFORMED;
+      return reader.string();
+    },
+    finish: (value = "") => value,
+  };
+};
+
+export interface TextRules extends Bounds {
+  readonly max: number;
+  /** Of the whole text. */
+  readonly pattern?: RegExp;
+  /** The pattern in words, after "must be". */
+  readonly form?: string;
+}
+
+export function text(rules: TextRules): Codec<string> {
+  return refined(string, (value) => textFlaw(value, rules) ?? value);
+}
+
+/** Lengths count UTF-16 units, which is what JavaScript's clients can count, too. */
+export function textFlaw(value: string, rules: TextRules): Flaw | undefined {
+  const { min = 0, max, pattern, form } = rules;
+  if (value.length < min) return new Flaw(value === "" ? "is empty" : `is below ${min} long`);
+  if (value.length > max) return new Flaw(`has ${value.length} characters, at most ${max}`);
+  return pattern?.test(value) === false ? new Flaw(`must be ${form}`) : undefined;
+}
+
+/** A string that is one of these words. */
+export function word<const Word extends string>(...words: readonly Word[]): Codec<Word> {
+  return mapped<Word, string>(
+    string,
+    (wire) => words.find((one) => one === wire) ?? new Flaw(`is ${wire}, which is not valid here`),
+    (value) => value,
+  );
+}
+
+export function bytes(bytesMax: number): Codec<Bytes> {
+  return (field): Field<Bytes, Bytes> => {
+    const scalarTag = tagOf(field, LENGTH_DELIMITED, "TYPE_BYTES");
+    return {
+      scalarTag,
+      write: (writer, value) => {
+        writer.varint(scalarTag);
+        writer.bytes(value);
+      },
+      read: (reader, tag) => {
+        if (tag !== scalarTag) throw MALFORMED;
+        return reader.bytes();
+      },
+      finish: (value = new Uint8Array(0)) =>
+        value.length > bytesMax
+          ? new Flaw(`has ${value.length} bytes, at most ${bytesMax} allowed`)
+          : value,
+    };
+  };
+}

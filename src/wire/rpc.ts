@@ -1,0 +1,198 @@
+/**
+ * How an RPC is declared. The modules in rpcs/ declare each RPC once, and the method table, the
+ * service interfaces, the client's stubs and the server's handlers are derived from that.
+ */
+
+import type { PackageDefinition } from "@grpc/proto-loader";
+import { defined } from "../base/assert.ts";
+import type { GroupId } from "../base/brands.ts";
+import { failed, ok, type Result } from "../base/result.ts";
+import { type Codec, Flaw } from "./protobuf/codec.ts";
+import { serializer } from "./protobuf/messages.ts";
+import { ProtoType } from "./protobuf/schema.ts";
+import { PUBLIC_PROTOS, serviceIn } from "./public-protos.ts";
+import { type Masker, masker } from "./read-mask.ts";
+import { invalidField, refusal } from "./refusal.ts";
+import type { Refusal } from "./rpcs/records.ts";
+
+/** The public services: their names in the program, and in the proto files. */
+export const SERVICES = {
+  directory: "cadastre.v1.Directory",
+  ownership: "cadastre.v1.Ownership",
+  keyspaces: "cadastre.v1.Keyspaces",
+  cluster: "cadastre.admin.v1.Cluster",
+} as const;
+
+export type ServiceName = keyof typeof SERVICES;
+
+export type Role = "anyone" | "reader" | "node" | "operator" | "admin";
+
+/** The request with some fields optional; by default all. */
+export type Loose<Request, Field extends keyof Request = keyof Request> = Omit<Request, Field> & {
+  readonly [Name in Field]?: Request[Name] | undefined;
+};
+
+/** What every method declares, whether it is unary or a stream. */
+interface MethodDeclaration<Request, Answer> {
+  /** The role that a caller needs. */
+  readonly role: Role;
+  readonly request: Codec<Request>;
+  readonly answer: Codec<Answer>;
+  /**
+   * Why a retry is safe: the call changes nothing, has the same effect when repeated, or carries a
+   * request id under which its group remembers the answer (law 5). Default: "read".
+   */
+  readonly retry?: "read" | "idempotent" | "requestId";
+  /** "keepsRanges": leases depend on the call, so it may use reserved capacity (law 36). */
+  readonly admission?: "keepsRanges" | "other";
+  /** Of a list: the answer's field with the records to which the request's read mask applies. */
+  readonly masks?: keyof Answer & string;
+}
+
+/** A request before the client library has given it its request id. */
+export type Draft<Request> = Omit<Request, "requestId">;
+
+/** A cluster version, and the feature that needs it in words for the operator (law 37). */
+export type Need = readonly [version: number, feature: string];
+
+/** How a unary RPC is called. */
+export interface CallRules<Request, Answer, Input> {
+  readonly retry: "read" | "idempotent" | "requestId";
+  /**
+   * The group that answers, whose leader the client tries first. A function returns a group or a
+   * keyspace's name. "chosenByCaller": the call concerns one server, and the client has no stub.
+   */
+  readonly group:
+    | "root"
+    | "any"
+    | "chosenByCaller"
+    | ((request: Draft<Request>) => GroupId | string);
+  /** Client and server both reject the request until the cluster has this version. */
+  readonly needs?: (request: Draft<Request>) => Need | undefined;
+  /** Fills in what callers of the client library may leave out. */
+  readonly complete?: (input: Input) => Draft<Request>;
+  /** Lets the client reject an answer of an older server that ignored part of the request. */
+  readonly verify?: (request: Request, answer: Answer) => Refusal | undefined;
+}
+
+/** A method as the gRPC adapters see it. Decoding never throws. */
+export interface MethodRow<Request, Answer> {
+  /** `/cadastre.v1.Directory/Lookup` */
+  readonly path: string;
+  readonly kind: "unary" | "serverStream";
+  readonly role: Role;
+  readonly admission: "keepsRanges" | "other";
+  /** Without an answer its outcome is unknown; a read is simply asked again. */
+  readonly mutates: boolean;
+  readonly encodeRequest: (request: Request) => Buffer;
+  /** INVALID names the field. */
+  readonly decodeRequest: (bytes: Uint8Array) => Result<Request, Refusal>;
+  readonly encodeAnswer: (answer: Answer) => Buffer;
+  /** INTERNAL: the server sent what this client cannot hold exactly. */
+  readonly decodeAnswer: (bytes: Uint8Array) => Result<Answer, Refusal>;
+  readonly masker: Masker | undefined;
+}
+
+/** A unary RPC. `Input` is what the client's stub takes. */
+export interface Rpc<
+  Service extends ServiceName,
+  Request,
+  Answer,
+  Input = Loose<Request, keyof Request & "requestId">,
+>
+  extends MethodRow<Request, Answer>, CallRules<Request, Answer, Input> {
+  readonly service: Service;
+  readonly kind: "unary";
+}
+
+/** A unary RPC whose group is "chosenByCaller". */
+export type ServerRpc<Service extends ServiceName, Request, Answer> = Rpc<
+  Service,
+  Request,
+  Answer,
+  never
+>;
+
+export interface StreamRpc<Service extends ServiceName, Request, Frame> extends MethodRow<
+  Request,
+  Frame
+> {
+  readonly service: Service;
+  readonly kind: "serverStream";
+}
+
+/** `complete` is required unless the input is a whole request already. */
+type Completed<Request, Input> = [Input] extends [Draft<Request>]
+  ? unknown
+  : { readonly complete: unknown };
+
+export function unary<Service extends ServiceName, Request, Answer, Input>(
+  service: Service,
+  method: string,
+  declaration: NoInfer<
+    MethodDeclaration<Request, Answer> &
+      CallRules<Request, Answer, Input> &
+      Completed<Request, Input>
+  >,
+): Rpc<Service, Request, Answer, Input> {
+  const row = methodRow<Request, Answer>(SERVICES[service], method, declaration);
+  return { ...declaration, ...row, service, kind: "unary" };
+}
+
+/** A frame that goes to many streams is encoded once (law 22). */
+export function serverStream<Service extends ServiceName, Request, Frame extends object>(
+  service: Service,
+  method: string,
+  declaration: MethodDeclaration<Request, Frame>,
+): StreamRpc<Service, Request, Frame> {
+  const row = methodRow(SERVICES[service], method, declaration);
+  const encoded = new WeakMap<Frame, Buffer>();
+  const encodeAnswer = (frame: Frame): Buffer => {
+    const bytes = encoded.get(frame) ?? row.encodeAnswer(frame);
+    encoded.set(frame, bytes);
+    return bytes;
+  };
+  return { ...row, encodeAnswer, service, kind: "serverStream" };
+}
+
+/** Binds a declaration to the method of the proto files. */
+export function methodRow<Request, Answer>(
+  service: string,
+  method: string,
+  declaration: MethodDeclaration<Request, Answer>,
+  protos: PackageDefinition = PUBLIC_PROTOS,
+): MethodRow<Request, Answer> {
+  const { role, retry = "read", admission = "other", masks } = declaration;
+  const loaded = defined(serviceIn(protos, service)[method], `${service} has a method ${method}`);
+  const requestType = ProtoType.find(protos, loaded.requestType.type.name, service);
+  const answerType = ProtoType.find(protos, loaded.responseType.type.name, service);
+  const request = serializer(requestType, declaration.request);
+  const answer = serializer(answerType, declaration.answer);
+  return {
+    path: loaded.path,
+    kind: loaded.responseStream ? "serverStream" : "unary",
+    role,
+    admission,
+    mutates: retry !== "read",
+    encodeRequest: request.encode,
+    decodeRequest: (bytes) => requestOrInvalid(request.decode(bytes)),
+    encodeAnswer: answer.encode,
+    decodeAnswer: (bytes) => {
+      const value = answer.decode(bytes);
+      return value instanceof Flaw ? failed(unreadableAnswer(value)) : ok(value);
+    },
+    masker: masks === undefined ? undefined : masker(requestType, answerType, masks),
+  };
+}
+
+export function requestOrInvalid<Request>(value: Request | Flaw): Result<Request, Refusal> {
+  return value instanceof Flaw ? failed(invalidField(value)) : ok(value);
+}
+
+function unreadableAnswer(flaw: Flaw): Refusal {
+  const what = flaw.field === "" ? flaw.problem : `${flaw.field} ${flaw.problem}`;
+  const text =
+    `the server's response cannot be read (${what}); check that client and server versions ` +
+    "are compatible";
+  return refusal("INTERNAL", text, { metadata: { field: flaw.field } });
+}

@@ -1,0 +1,133 @@
+/**
+ * Types and codecs that all public services share (proto/cadastre/v1/common.proto): names, keys,
+ * spans, owners, request ids and the header of every answer.
+ */
+
+import {
+  GENERATION_LIMIT,
+  type GroupId,
+  type Incarnation,
+  type Revision,
+  type ServerId,
+  type Term,
+} from "../../base/brands.ts";
+import type { Bytes } from "../../base/bytes.ts";
+import { isValidSpan, type Span, WHOLE_SPAN } from "../../base/span.ts";
+import {
+  ADDRESS_CHARS_MAX,
+  ADDRESSES_MAX,
+  KEY_BYTES_MAX,
+  LABEL_VALUE_CHARS_MAX,
+  LABELS_MAX,
+  NAME_CHARS_MAX,
+} from "../limits.ts";
+import { type Codec, Flaw, mapped, optional, refined } from "../protobuf/codec.ts";
+import { list, mapOf, message } from "../protobuf/messages.ts";
+import { bytes, string, text, textFlaw, uint32, uint64 } from "../protobuf/scalars.ts";
+
+/** Where an answer comes from and how new it is (law 19). */
+export interface Header {
+  readonly clusterId: string;
+  readonly group: GroupId;
+  readonly generation: number;
+  readonly revision: Revision;
+  readonly serverId: ServerId;
+  readonly leaderServerId: ServerId | undefined;
+  readonly term: Term;
+}
+
+/** The answer of a call that returns nothing else. */
+export interface HeaderAnswer {
+  readonly header: Header;
+}
+
+/** Names one mutation of one client (law 5). */
+export interface RequestId {
+  readonly clientId: string;
+  readonly sequence: number;
+  readonly seenRevision: Revision;
+  readonly acknowledgedBelow: number;
+}
+
+export interface Owner {
+  readonly nodeId: string;
+  readonly incarnation: Incarnation;
+}
+
+export type Labels = Readonly<Record<string, string>>;
+
+const NAME_RULES = {
+  min: 1,
+  max: NAME_CHARS_MAX,
+  pattern: /^[A-Za-z0-9_.-]+$/,
+  form: "made of letters, digits, _, . and -",
+};
+
+/** Keyspaces, node ids, range ids, client ids, import ids. */
+export const name: Codec<string> = text(NAME_RULES);
+
+export const key: Codec<Bytes> = bytes(KEY_BYTES_MAX);
+
+export const header: Codec<Header> = message({
+  clusterId: text({ max: NAME_CHARS_MAX }),
+  group: uint32(),
+  generation: uint32({ max: GENERATION_LIMIT - 1 }),
+  revision: uint64(),
+  serverId: uint32(),
+  leaderServerId: optional(uint32()),
+  term: uint64(),
+});
+
+export const headerAnswer: Codec<HeaderAnswer> = message({ header });
+
+export const requestId: Codec<RequestId> = message(
+  {
+    clientId: name,
+    sequence: uint64({ min: 1 }),
+    seenRevision: uint64(),
+    acknowledgedBelow: uint64(),
+  },
+  ({ sequence, acknowledgedBelow }) =>
+    acknowledgedBelow > sequence
+      ? new Flaw(`is ${acknowledgedBelow}, above the sequence ${sequence}`, "acknowledged_below")
+      : undefined,
+);
+
+/** Empty ends are infinite. A span that contains no key is rejected. */
+export const span: Codec<Span> = message({ startKey: key, endKey: optional(key) }, (value) =>
+  isValidSpan(value) ? undefined : new Flaw("must be above start_key", "end_key"),
+);
+
+/** A filter's span: an absent one is the whole keyspace. */
+export const spanOrWhole: Codec<Span> = mapped(
+  optional(span),
+  (given) => given ?? WHOLE_SPAN,
+  (value) => (value.startKey.length === 0 && value.endKey === undefined ? undefined : value),
+);
+
+export const owner: Codec<Owner> = message({ nodeId: name, incarnation: uint64({ min: 1 }) });
+
+/** Each is a host:port that a client may dial. */
+export const addresses: Codec<readonly string[]> = list(
+  text({
+    min: 1,
+    max: ADDRESS_CHARS_MAX,
+    pattern: /^[\x21-\x7e]+$/,
+    form: "printable ASCII without spaces",
+  }),
+  { max: ADDRESSES_MAX },
+);
+
+export const labels: Codec<Labels> = refined(mapOf(string), (all) => {
+  const entries = Object.entries(all);
+  if (entries.length > LABELS_MAX) {
+    return new Flaw(`has ${entries.length} labels, at most ${LABELS_MAX} allowed`);
+  }
+  for (const [label, value] of entries) {
+    const flaw = textFlaw(label, NAME_RULES);
+    if (flaw !== undefined) return new Flaw(`a label's name ${flaw.problem}`);
+    const valueFlaw = textFlaw(value, { max: LABEL_VALUE_CHARS_MAX });
+    if (valueFlaw !== undefined) return valueFlaw.within(`["${label}"]`);
+  }
+  return all;
+});

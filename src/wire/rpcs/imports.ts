@@ -1,0 +1,158 @@
+/**
+ * Replacing a keyspace's whole map: by a list of split keys, or by an import that is staged in
+ * parts (proto/cadastre/v1/keyspaces.proto). Keys must ascend, and one call fits one log entry.
+ */
+
+import { type Bytes, compareBytes } from "../../base/bytes.ts";
+import { BULK_BYTES_MAX, SPLIT_KEYS_MAX } from "../limits.ts";
+import { type Codec, Flaw, optional, refined } from "../protobuf/codec.ts";
+import { list, message } from "../protobuf/messages.ts";
+import { bool, uint32, uint64 } from "../protobuf/scalars.ts";
+import { type Rpc, unary } from "../rpc.ts";
+import {
+  type Header,
+  header,
+  type HeaderAnswer,
+  headerAnswer,
+  key,
+  name,
+  type RequestId,
+  requestId,
+} from "./common.ts";
+
+export interface DefineRangesRequest {
+  readonly requestId: RequestId;
+  readonly keyspace: string;
+  readonly splitKeys: readonly Bytes[];
+}
+
+export interface DefineRangesAnswer {
+  readonly header: Header;
+  readonly rangeCount: number;
+  readonly replayed: boolean;
+}
+
+export const splitKeys: Codec<readonly Bytes[]> = refined(
+  list(key, { max: SPLIT_KEYS_MAX }),
+  (keys) => {
+    if (keys[0]?.length === 0) return new Flaw("is empty, below every key", "[0]");
+    const at = firstNotAscending(keys);
+    if (at !== -1) return new Flaw("is not above the key before it", `[${at}]`);
+    return tooManyBytes(keys.reduce((total, one) => total + one.length, 0)) ?? keys;
+  },
+);
+
+export const defineRanges: Rpc<"keyspaces", DefineRangesRequest, DefineRangesAnswer> = unary(
+  "keyspaces",
+  "DefineRanges",
+  {
+    role: "operator",
+    retry: "requestId",
+    group: (request) => request.keyspace,
+    request: message({ requestId, keyspace: name, splitKeys }),
+    answer: message({ header, rangeCount: uint64(), replayed: bool }),
+  },
+);
+
+const IMPORT_STEP = {
+  role: "operator",
+  retry: "idempotent",
+  group: (request: { readonly keyspace: string }) => request.keyspace,
+} as const;
+
+export interface ImportRow {
+  readonly startKey: Bytes;
+  readonly intendedNodeId: string | undefined;
+}
+
+export interface StageImportRequest {
+  readonly keyspace: string;
+  readonly importId: string;
+  readonly part: number;
+  readonly rows: readonly ImportRow[];
+}
+
+export interface StageImportAnswer {
+  readonly header: Header;
+  readonly stagedRows: number;
+  readonly expiresInMs: number;
+}
+
+const importRow: Codec<ImportRow> = message({ startKey: key, intendedNodeId: optional(name) });
+
+export const stageImport: Rpc<"keyspaces", StageImportRequest, StageImportAnswer> = unary(
+  "keyspaces",
+  "StageImport",
+  {
+    ...IMPORT_STEP,
+    request: message(
+      { keyspace: name, importId: name, part: uint32(), rows: list(importRow, { min: 1 }) },
+      ({ part, rows }) => rowsFlaw(part, rows)?.within("rows"),
+    ),
+    answer: message({ header, stagedRows: uint64(), expiresInMs: uint64() }),
+  },
+);
+
+export interface CommitImportRequest {
+  readonly keyspace: string;
+  readonly importId: string;
+  readonly rowCount: number;
+}
+
+export interface CommitImportAnswer {
+  readonly header: Header;
+  readonly rangeCount: number;
+  readonly grantedCount: number;
+}
+
+export const commitImport: Rpc<"keyspaces", CommitImportRequest, CommitImportAnswer> = unary(
+  "keyspaces",
+  "CommitImport",
+  {
+    ...IMPORT_STEP,
+    request: message({ keyspace: name, importId: name, rowCount: uint64({ min: 1 }) }),
+    answer: message({ header, rangeCount: uint64(), grantedCount: uint64() }),
+  },
+);
+
+export interface AbortImportRequest {
+  readonly keyspace: string;
+  readonly importId: string;
+}
+
+export const abortImport: Rpc<"keyspaces", AbortImportRequest, HeaderAnswer> = unary(
+  "keyspaces",
+  "AbortImport",
+  { ...IMPORT_STEP, request: message({ keyspace: name, importId: name }), answer: headerAnswer },
+);
+
+function rowsFlaw(part: number, rows: readonly ImportRow[]): Flaw | undefined {
+  const startsAtMinusInfinity = rows[0]?.startKey.length === 0;
+  if (part === 0 && !startsAtMinusInfinity) {
+    return new Flaw("must be empty: part 0 starts at -inf", "[0].start_key");
+  }
+  if (part > 0 && startsAtMinusInfinity) {
+    return new Flaw("is empty: only part 0 starts at -inf", "[0].start_key");
+  }
+  const at = firstNotAscending(rows.map((row) => row.startKey));
+  if (at !== -1) return new Flaw("is not above the key before it", `[${at}].start_key`);
+  return tooManyBytes(rows.reduce((total, row) => total + importRowBytes(row), 0));
+}
+
+/** What counts towards {@link BULK_BYTES_MAX} in an import part. */
+export function importRowBytes(row: ImportRow): number {
+  return row.startKey.length + (row.intendedNodeId?.length ?? 0);
+}
+
+/** Position of the first key that does not lie above its predecessor; -1: none. */
+function firstNotAscending(keys: readonly Bytes[]): number {
+  return keys.findIndex((one, at) => {
+    const previous = keys[at - 1];
+    return previous !== undefined && compareBytes(previous, one) >= 0;
+  });
+}
+
+function tooManyBytes(bytesTotal: number): Flaw | undefined {
+  if (bytesTotal <= BULK_BYTES_MAX) return undefined;
+  return new Flaw(`holds ${bytesTotal} bytes, at most ${BULK_BYTES_MAX} allowed; send it in parts`);
+}

@@ -1,0 +1,268 @@
+/**
+ * Creating, changing, deleting and listing keyspaces (proto/cadastre/v1/keyspaces.proto). A handler
+ * gets a complete request: defaults are filled in, and lease terms are within their bounds.
+ */
+
+import type { GroupId, Revision } from "../../base/brands.ts";
+import type { Bytes } from "../../base/bytes.ts";
+import { PLACEMENT_VERSION } from "../../base/cluster-version.ts";
+import {
+  LEASE_MS_DEFAULT,
+  LEASE_MS_MAX,
+  LEASE_MS_MIN,
+  REASSIGN_MS_MAX,
+  RENEW_MS_MIN,
+  renewMsMax,
+} from "../limits.ts";
+import { type Codec, Flaw, optional, refined } from "../protobuf/codec.ts";
+import { type Fields, list, message, partOf } from "../protobuf/messages.ts";
+import { bool, enumOf, flag, outOfBounds, uint32, uint64 } from "../protobuf/scalars.ts";
+import { type Loose, type Rpc, unary } from "../rpc.ts";
+import { type Header, header, labels, name, type RequestId, requestId } from "./common.ts";
+import { splitKeys } from "./imports.ts";
+import {
+  pageFields,
+  type PageRequest,
+  pageRequest,
+  pageToken,
+  type Staleness,
+  staleness,
+} from "./reads.ts";
+
+export type KeyspaceKind = "range" | "hash";
+
+export type HashFunction = "given" | "xxh64" | "murmur3-cassandra" | "crc16-redis";
+
+export type LeaseMode = "exclusive" | "affinity";
+
+export type DataKind = "none" | "shared" | "local";
+
+export type Placement = "manual" | "auto";
+
+/** How a keyspace's ranges are assigned to nodes. Omitted fields have their defaults. */
+export interface PlacementSettings {
+  /** Default "manual". */
+  readonly placement?: Placement | undefined;
+  /** How long a range whose lease has ended waits for its last owner. Default 0. */
+  readonly reassignAfterMs?: number | undefined;
+  /** Only storage nodes with all these labels get ranges. */
+  readonly requiredLabels?: Readonly<Record<string, string>> | undefined;
+}
+
+/** Whether any setting differs from its default, so that cluster version 2 is needed. */
+export function usesPlacement(settings: PlacementSettings): boolean {
+  const { placement, reassignAfterMs = 0, requiredLabels = {} } = settings;
+  return placement === "auto" || reassignAfterMs > 0 || Object.keys(requiredLabels).length > 0;
+}
+
+export interface KeyspaceRecord extends PlacementSettings {
+  readonly name: string;
+  readonly keyspaceId: number;
+  readonly kind: KeyspaceKind;
+  /** Only with kind "hash". */
+  readonly hashFunction: HashFunction | undefined;
+  readonly leaseMode: LeaseMode;
+  readonly dataKind: DataKind;
+  readonly leaseDurationMs: number;
+  readonly renewIntervalMs: number;
+  readonly state: "creating" | "ready";
+  readonly group: GroupId;
+  readonly createdRevision: Revision;
+  readonly rangeCount: number;
+  readonly unownedCount: number;
+  readonly deleting?: boolean | undefined;
+}
+
+const settings: Fields<Pick<KeyspaceRecord, "kind" | "hashFunction" | "leaseMode" | "dataKind">> = {
+  kind: enumOf({ range: "RANGE", hash: "HASH" }),
+  hashFunction: optional(
+    enumOf({
+      given: "GIVEN",
+      xxh64: "XXH64",
+      "murmur3-cassandra": "MURMUR3_CASSANDRA",
+      "crc16-redis": "CRC16_REDIS",
+    }),
+  ),
+  leaseMode: enumOf({ exclusive: "EXCLUSIVE", affinity: "AFFINITY" }, "exclusive"),
+  dataKind: enumOf({ none: "NO_DATA", shared: "SHARED_DATA", local: "LOCAL_DATA" }, "local"),
+};
+
+interface LeaseTerms {
+  readonly leaseDurationMs: number;
+  readonly renewIntervalMs: number;
+}
+
+const changeableSettings: Fields<LeaseTerms & PlacementSettings> = {
+  leaseDurationMs: uint32(),
+  renewIntervalMs: uint32(),
+  placement: optional(enumOf({ manual: "MANUAL", auto: "AUTO" })),
+  reassignAfterMs: optional(uint32({ max: REASSIGN_MS_MAX })),
+  requiredLabels: optional(labels),
+};
+
+const keyspaceRecord: Codec<KeyspaceRecord> = message({
+  name,
+  keyspaceId: uint64(),
+  ...settings,
+  ...changeableSettings,
+  state: enumOf({ creating: "CREATING", ready: "READY" }),
+  group: uint32(),
+  createdRevision: uint64(),
+  rangeCount: uint64(),
+  unownedCount: uint64(),
+  deleting: flag,
+});
+
+export interface CreateKeyspaceRequest extends PlacementSettings {
+  /** The first boundaries. An auto keyspace needs them here: its ranges are granted at once. */
+  readonly splitKeys?: readonly Bytes[] | undefined;
+  readonly requestId: RequestId;
+  readonly name: string;
+  readonly kind: KeyspaceKind;
+  readonly hashFunction: HashFunction | undefined;
+  readonly leaseMode: LeaseMode;
+  readonly dataKind: DataKind;
+  readonly leaseDurationMs: number;
+  readonly renewIntervalMs: number;
+}
+
+export interface CreateKeyspaceAnswer {
+  readonly header: Header;
+  readonly keyspace: KeyspaceRecord;
+  readonly replayed: boolean;
+}
+
+const keyspaceAnswer: Codec<CreateKeyspaceAnswer> = message({
+  header,
+  keyspace: keyspaceRecord,
+  replayed: bool,
+});
+
+export const createKeyspace: Rpc<"keyspaces", CreateKeyspaceRequest, CreateKeyspaceAnswer> = unary(
+  "keyspaces",
+  "CreateKeyspace",
+  {
+    role: "operator",
+    retry: "requestId",
+    group: "root",
+    needs: (request) =>
+      usesPlacement(request) || request.splitKeys?.length
+        ? [PLACEMENT_VERSION, "automatic placement"]
+        : undefined,
+    request: refined(
+      message({
+        requestId,
+        name,
+        ...settings,
+        ...changeableSettings,
+        splitKeys: optional(splitKeys),
+      }),
+      (request) => {
+        if ((request.kind === "hash") !== (request.hashFunction !== undefined)) {
+          return new Flaw("goes with kind HASH, and only with it", "hash_function");
+        }
+        const leaseDurationMs = request.leaseDurationMs || LEASE_MS_DEFAULT;
+        return withLeaseTerms({ ...request, leaseDurationMs });
+      },
+    ),
+    answer: keyspaceAnswer,
+  },
+);
+
+/** With `placement` all three settings are replaced, and a lease duration of 0 keeps the terms. */
+export interface UpdateKeyspaceRequest extends PlacementSettings {
+  readonly requestId: RequestId;
+  readonly keyspace: string;
+  readonly leaseDurationMs: number;
+  readonly renewIntervalMs: number;
+}
+
+export type UpdateKeyspaceAnswer = CreateKeyspaceAnswer;
+
+/** Changes the lease terms or the placement; see the proto. */
+export const updateKeyspace: Rpc<
+  "keyspaces",
+  UpdateKeyspaceRequest,
+  UpdateKeyspaceAnswer,
+  Loose<UpdateKeyspaceRequest, "requestId" | "leaseDurationMs" | "renewIntervalMs">
+> = unary("keyspaces", "UpdateKeyspace", {
+  role: "operator",
+  retry: "requestId",
+  group: "root",
+  needs: (request) => request.placement && [PLACEMENT_VERSION, "automatic placement"],
+  request: refined(message({ requestId, keyspace: name, ...changeableSettings }), (request) => {
+    const { leaseDurationMs, placement, renewIntervalMs } = request;
+    if (placement === undefined && (request.reassignAfterMs ?? request.requiredLabels)) {
+      return new Flaw("must be given with reassign_after_ms or required_labels", "placement");
+    }
+    const keepsTerms = placement !== undefined && leaseDurationMs === 0 && renewIntervalMs === 0;
+    return keepsTerms ? request : withLeaseTerms(request);
+  }),
+  answer: keyspaceAnswer,
+  complete: ({ leaseDurationMs = 0, renewIntervalMs = 0, ...input }) => {
+    return { ...input, leaseDurationMs, renewIntervalMs };
+  },
+});
+
+/** Checks the terms. The default interval is a third of the duration. */
+function withLeaseTerms<Request extends LeaseTerms>(request: Request): Request | Flaw {
+  const { leaseDurationMs } = request;
+  const longestMs = renewMsMax(leaseDurationMs);
+  const renewIntervalMs = request.renewIntervalMs || longestMs;
+  const flaw =
+    outOfBounds(leaseDurationMs, LEASE_MS_MIN, LEASE_MS_MAX)?.within("lease_duration_ms") ??
+    outOfBounds(renewIntervalMs, RENEW_MS_MIN, longestMs)?.within("renew_interval_ms");
+  return flaw ?? { ...request, renewIntervalMs };
+}
+
+export interface DeleteKeyspaceRequest {
+  readonly keyspace: string;
+  /** Makes a repeat safe: only the keyspace with this id is meant. */
+  readonly keyspaceId?: number | undefined;
+  /** Ends the leases of owned ranges instead of refusing. */
+  readonly force?: boolean | undefined;
+}
+
+export interface DeleteKeyspaceAnswer {
+  readonly header: Header;
+  readonly keyspaceId: number;
+  readonly deleted: boolean;
+  readonly waitMs: number;
+}
+
+/** Starts a deletion. Call it again with the answer's `keyspaceId` until `deleted` is true. */
+export const deleteKeyspace: Rpc<"keyspaces", DeleteKeyspaceRequest, DeleteKeyspaceAnswer> = unary(
+  "keyspaces",
+  "DeleteKeyspace",
+  {
+    role: "operator",
+    retry: "idempotent",
+    group: "root",
+    needs: () => [PLACEMENT_VERSION, "deleting a keyspace"],
+    request: message({ keyspace: name, keyspaceId: optional(uint64()), force: flag }),
+    answer: message({ header, keyspaceId: uint64(), deleted: bool, waitMs: uint64() }),
+  },
+);
+
+export interface ListKeyspacesAnswer {
+  readonly header: Header;
+  readonly keyspaces: readonly KeyspaceRecord[];
+  readonly nextPageToken: string;
+  /** Only from a router that could not ask the directory: the list is its last one. */
+  readonly staleness?: Staleness | undefined;
+}
+
+export const listKeyspaces: Rpc<
+  "keyspaces",
+  PageRequest,
+  ListKeyspacesAnswer,
+  Loose<PageRequest>
+> = unary("keyspaces", "ListKeyspaces", {
+  role: "reader",
+  retry: "read",
+  group: "root",
+  request: partOf(pageFields),
+  answer: message({ header, keyspaces: list(keyspaceRecord), nextPageToken: pageToken, staleness }),
+  masks: "keyspaces",
+  complete: pageRequest,
+});

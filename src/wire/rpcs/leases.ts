@@ -1,0 +1,242 @@
+/**
+ * The calls by which a storage node keeps its ranges: it opens a session, accepts grants, renews
+ * its leases and releases ranges (proto/cadastre/v1/ownership.proto). All are idempotent.
+ */
+
+import type { Epoch, GroupId, Revision } from "../../base/brands.ts";
+import type { Span } from "../../base/span.ts";
+import { EXCEPT_MAX, ITEMS_MAX, KNOWN_PAIRS_MAX } from "../limits.ts";
+import { type Codec, optional } from "../protobuf/codec.ts";
+import { type Fields, list, message } from "../protobuf/messages.ts";
+import { bool, enumOf, uint32, uint64, varint, word } from "../protobuf/scalars.ts";
+import { type Loose, type Rpc, unary } from "../rpc.ts";
+import { type Header, header, name, type Owner, owner, span } from "./common.ts";
+import { type RangeRecord, rangeRecord } from "./records.ts";
+
+const KEEPS_RANGES = {
+  role: "node",
+  retry: "idempotent",
+  admission: "keepsRanges",
+  group: (request: { readonly group: GroupId }) => request.group,
+} as const;
+
+export interface OpenSessionRequest {
+  readonly owner: Owner;
+  readonly group: GroupId;
+}
+
+export interface LeaseDuration {
+  readonly keyspace: string;
+  readonly durationMs: number;
+  readonly renewIntervalMs: number;
+  /** Its owners serve on while the directory is away. */
+  readonly servesOn: boolean;
+}
+
+export interface OpenSessionAnswer {
+  readonly header: Header;
+  readonly alreadyOpen: boolean;
+  readonly durations: readonly LeaseDuration[];
+}
+
+const durations: Codec<readonly LeaseDuration[]> = list(
+  message({
+    keyspace: name,
+    durationMs: uint32({ min: 1 }),
+    renewIntervalMs: uint32({ min: 1 }),
+    servesOn: bool,
+  }),
+);
+
+export const openSession: Rpc<"ownership", OpenSessionRequest, OpenSessionAnswer> = unary(
+  "ownership",
+  "OpenSession",
+  {
+    ...KEEPS_RANGES,
+    request: message({ owner, group: uint32() }),
+    answer: message({ header, alreadyOpen: bool, durations }),
+  },
+);
+
+export interface RangeEpoch {
+  readonly rangeId: string;
+  readonly epoch: Epoch;
+}
+
+export interface AcceptItem extends RangeEpoch {
+  /** Of the range for whose span the epoch is stored. */
+  readonly descriptorRevision: Revision | undefined;
+}
+
+/** Each range on its own. */
+export interface AcceptRequest {
+  readonly owner: Owner;
+  readonly group: GroupId;
+  readonly ranges: readonly AcceptItem[];
+}
+
+export interface ItemOutcome {
+  readonly rangeId: string;
+  readonly refused:
+    | ("STALE_EPOCH" | "NOT_OWNER" | "NOT_FOUND" | "SESSION_CLOSED" | "NO_SUCCESSOR")
+    | undefined;
+  readonly currentEpoch: Epoch;
+}
+
+export interface RangeEpochsAnswer {
+  readonly header: Header;
+  readonly outcomes: readonly ItemOutcome[];
+}
+
+const itemOutcome: Codec<ItemOutcome> = message({
+  rangeId: name,
+  refused: optional(
+    word("STALE_EPOCH", "NOT_OWNER", "NOT_FOUND", "SESSION_CLOSED", "NO_SUCCESSOR"),
+  ),
+  currentEpoch: uint64(),
+});
+
+const outcomes: Codec<RangeEpochsAnswer> = message({ header, outcomes: list(itemOutcome) });
+
+const acceptFields: Fields<AcceptItem> = {
+  rangeId: name,
+  epoch: uint64({ min: 1 }),
+  descriptorRevision: optional(uint64()),
+};
+
+export const accept: Rpc<"ownership", AcceptRequest, RangeEpochsAnswer> = unary(
+  "ownership",
+  "Accept",
+  {
+    ...KEEPS_RANGES,
+    request: message({
+      owner,
+      group: uint32(),
+      ranges: list(message(acceptFields), { min: 1, max: ITEMS_MAX }),
+    }),
+    answer: outcomes,
+  },
+);
+
+export interface ReleaseItem extends RangeEpoch {
+  /** Set: given up only to the successor for whom this was asked. */
+  readonly handOverRevision: Revision | undefined;
+  /** Of the range as its owner knows it: given up only if it is still that one. */
+  readonly descriptorRevision: Revision | undefined;
+}
+
+export interface ReleaseRequest {
+  readonly owner: Owner;
+  readonly group: GroupId;
+  readonly ranges: readonly ReleaseItem[];
+  /** The node does not remember what it must hold of them. */
+  readonly untrusted: boolean;
+}
+
+/** An ordinary release needs only each range's id, epoch and `descriptorRevision`. */
+export interface ReleaseInput extends Omit<ReleaseRequest, "ranges" | "untrusted"> {
+  readonly untrusted?: boolean | undefined;
+  readonly ranges: readonly Loose<ReleaseItem, "handOverRevision" | "descriptorRevision">[];
+}
+
+export const release: Rpc<"ownership", ReleaseRequest, RangeEpochsAnswer, ReleaseInput> = unary(
+  "ownership",
+  "Release",
+  {
+    ...KEEPS_RANGES,
+    request: message({
+      owner,
+      group: uint32(),
+      ranges: list(message({ ...acceptFields, handOverRevision: optional(uint64()) }), {
+        min: 1,
+        max: ITEMS_MAX,
+      }),
+      untrusted: bool,
+    }),
+    answer: outcomes,
+    complete: ({ ranges, untrusted = false, ...input }) => ({
+      ...input,
+      untrusted,
+      ranges: ranges.map(({ rangeId, epoch, handOverRevision, descriptorRevision }) => {
+        return { rangeId, epoch, handOverRevision, descriptorRevision };
+      }),
+    }),
+  },
+);
+
+export interface KeyspaceSpan {
+  readonly keyspace: string;
+  readonly span: Span;
+}
+
+export interface RenewRequest {
+  readonly owner: Owner;
+  readonly group: GroupId;
+  readonly asOf: Revision;
+  readonly except: readonly KeyspaceSpan[];
+  readonly pair: RenewalPair;
+  readonly known: readonly RenewalPair[];
+}
+
+/** Tells two processes of one incarnation apart (law 13). */
+export interface RenewalPair {
+  readonly sequence: number;
+  readonly nonce: number;
+}
+
+export type HoldChangeKind =
+  | "granted"
+  | "released"
+  | "expired"
+  | "successorSet"
+  | "successorLifted"
+  | "reshaped"
+  | "retired";
+
+export interface HoldChange {
+  readonly revision: Revision;
+  readonly kind: HoldChangeKind;
+  readonly range: RangeRecord;
+}
+
+export interface RenewAnswer {
+  readonly header: Header;
+  readonly durations: readonly LeaseDuration[];
+  readonly changes: readonly HoldChange[];
+}
+
+/** Nonces are only compared, so one above 2^53 is folded into 53 bits instead of rejected. */
+const nonce = varint<number>(
+  ["TYPE_UINT64"],
+  (wire) => (typeof wire === "number" ? wire : Number(BigInt.asUintN(53, wire) ^ (wire >> 53n))),
+  (value) => value,
+);
+
+const renewalPair: Codec<RenewalPair> = message({ sequence: uint64({ min: 1 }), nonce });
+
+const holdChange: Codec<HoldChange> = message({
+  revision: uint64({ min: 1 }),
+  kind: enumOf({
+    granted: "HOLD_GRANTED",
+    released: "HOLD_RELEASED",
+    expired: "HOLD_EXPIRED",
+    successorSet: "HOLD_SUCCESSOR_SET",
+    successorLifted: "HOLD_SUCCESSOR_LIFTED",
+    reshaped: "HOLD_RESHAPED",
+    retired: "HOLD_RETIRED",
+  }),
+  range: rangeRecord,
+});
+
+export const renew: Rpc<"ownership", RenewRequest, RenewAnswer> = unary("ownership", "Renew", {
+  ...KEEPS_RANGES,
+  request: message({
+    owner,
+    group: uint32(),
+    asOf: uint64(),
+    except: list(message({ keyspace: name, span }), { max: EXCEPT_MAX }),
+    pair: renewalPair,
+    known: list(renewalPair, { max: KNOWN_PAIRS_MAX }),
+  }),
+  answer: message({ header, durations, changes: list(holdChange) }),
+});

@@ -1,0 +1,189 @@
+/**
+ * Reading the map: lookups by key, one range by its id, and lists of ranges
+ * (proto/cadastre/v1/directory.proto). Reads are linearizable unless `read` says otherwise.
+ */
+
+import type { Bytes } from "../../base/bytes.ts";
+import { type Key, keyToBytes, type WithKey } from "../../base/key.ts";
+import { type Span, WHOLE_SPAN } from "../../base/span.ts";
+import { ITEMS_MAX } from "../limits.ts";
+import { cached, type Codec, Flaw, optional, present } from "../protobuf/codec.ts";
+import { list, message, numbers, partOf } from "../protobuf/messages.ts";
+import { bool, flag, uint64 } from "../protobuf/scalars.ts";
+import { refusal } from "../refusal.ts";
+import { type Loose, type Rpc, unary } from "../rpc.ts";
+import { addresses, header, key, name, spanOrWhole } from "./common.ts";
+import {
+  LINEARIZABLE,
+  pageFields,
+  pageRequest,
+  pageToken,
+  type ReadAnswer,
+  type ReadOptions,
+  readOptions,
+  staleness,
+} from "./reads.ts";
+import { type RangeRecord, rangeRecord, type Refusal, type Route, route } from "./records.ts";
+
+export interface LookupRequest {
+  readonly keyspace: string;
+  readonly key: Bytes;
+  readonly read: ReadOptions;
+  /** The server hashes `key`. Without it, a key of a hash keyspace must be a position. */
+  readonly hashKey?: boolean | undefined;
+}
+
+export interface LookupAnswer extends ReadAnswer {
+  readonly route: Route;
+  /** Where the key lies; only with `hashKey`. */
+  readonly position?: Bytes | undefined;
+}
+
+export const lookup: Rpc<
+  "directory",
+  LookupRequest,
+  LookupAnswer,
+  WithKey<Loose<LookupRequest, "read">>
+> = unary("directory", "Lookup", {
+  role: "reader",
+  retry: "read",
+  group: (request) => request.keyspace,
+  request: message({ keyspace: name, key, read: readOptions, hashKey: flag }),
+  answer: message({ header, route, staleness, position: present(key) }),
+  complete: (input) => ({ ...input, key: keyToBytes(input.key), read: input.read ?? LINEARIZABLE }),
+  verify: (request, answer) => unhashed(request.hashKey, answer.position),
+});
+
+export interface LookupBatchRequest {
+  readonly keyspace: string;
+  readonly keys: readonly Bytes[];
+  readonly read: ReadOptions;
+  /** As `hashKey` of a single lookup, for all keys. */
+  readonly hashKeys?: boolean | undefined;
+}
+
+export interface LookupBatchAnswer extends ReadAnswer {
+  readonly routes: readonly Route[];
+  readonly routeOfKey: readonly number[];
+  /** Where each key lies; only with `hashKeys`. */
+  readonly positions?: readonly Bytes[] | undefined;
+}
+
+export const lookupBatchRequest: Codec<LookupBatchRequest> = message({
+  keyspace: name,
+  keys: list(key, { min: 1, max: ITEMS_MAX }),
+  read: readOptions,
+  hashKeys: flag,
+});
+
+export const lookupBatchAnswer: Codec<LookupBatchAnswer> = message(
+  {
+    header,
+    // Routes are most of the answer, and the same ones are asked for again and again.
+    routes: list(cached(route)),
+    routeOfKey: numbers({}),
+    staleness,
+    positions: optional(list(key, { max: ITEMS_MAX })),
+  },
+  ({ routes, routeOfKey }) => {
+    const strayAt = routeOfKey.findIndex((index) => index >= routes.length);
+    return strayAt === -1 ? undefined : new Flaw("names no route", `route_of_key[${strayAt}]`);
+  },
+);
+
+export const lookupBatch: Rpc<
+  "directory",
+  LookupBatchRequest,
+  LookupBatchAnswer,
+  Omit<Loose<LookupBatchRequest, "read">, "keys"> & { readonly keys: readonly Key[] }
+> = unary("directory", "LookupBatch", {
+  role: "reader",
+  retry: "read",
+  group: (request) => request.keyspace,
+  request: lookupBatchRequest,
+  answer: lookupBatchAnswer,
+  complete: (input) => ({
+    ...input,
+    keys: input.keys.map(keyToBytes),
+    read: input.read ?? LINEARIZABLE,
+  }),
+  verify: (request, answer) => unhashed(request.hashKeys, answer.positions),
+});
+
+/**
+ * A server from before hashing ignores the request's field and answers for the unhashed bytes. The
+ * error is TRANSIENT, because during an upgrade another server may be able to hash.
+ */
+function unhashed(mustHash: boolean | undefined, positions: unknown): Refusal | undefined {
+  if (mustHash !== true || positions !== undefined) return undefined;
+  const why = "the server is too old to hash keys; upgrade it, or hash with positionOf";
+  return refusal("TRANSIENT", why);
+}
+
+export interface GetRangeRequest {
+  readonly rangeId: string;
+  readonly read: ReadOptions;
+}
+
+export interface GetRangeAnswer extends ReadAnswer {
+  readonly range: RangeRecord;
+  readonly leaseRemainingMs: number;
+  readonly addresses: readonly string[];
+}
+
+export const getRange: Rpc<
+  "directory",
+  GetRangeRequest,
+  GetRangeAnswer,
+  Loose<GetRangeRequest, "read">
+> = unary("directory", "GetRange", {
+  role: "reader",
+  retry: "read",
+  group: "any",
+  request: message({ rangeId: name, read: readOptions }),
+  answer: message({ header, range: rangeRecord, leaseRemainingMs: uint64(), addresses, staleness }),
+  complete: (input) => ({ ...input, read: input.read ?? LINEARIZABLE }),
+});
+
+export interface ListRangesRequest {
+  readonly keyspace: string;
+  readonly span: Span;
+  readonly nodeId: string | undefined;
+  readonly unownedOnly: boolean;
+  readonly pageSize: number;
+  readonly pageToken: string;
+  readonly read: ReadOptions;
+}
+
+export type ListRangesInput = Loose<
+  ListRangesRequest,
+  "span" | "nodeId" | "unownedOnly" | "pageSize" | "pageToken" | "read"
+>;
+
+export interface ListRangesAnswer extends ReadAnswer {
+  readonly ranges: readonly RangeRecord[];
+  /** Empty: the last page. */
+  readonly nextPageToken: string;
+}
+
+/** One page. Defaults: the whole keyspace, any node, owned or not, from the first page. */
+export const listRanges: Rpc<"directory", ListRangesRequest, ListRangesAnswer, ListRangesInput> =
+  unary("directory", "ListRanges", {
+    role: "reader",
+    retry: "read",
+    group: (request) => request.keyspace,
+    request: partOf({
+      keyspace: name,
+      span: spanOrWhole,
+      nodeId: optional(name),
+      unownedOnly: bool,
+      ...pageFields,
+      read: readOptions,
+    }),
+    answer: message({ header, ranges: list(rangeRecord), nextPageToken: pageToken, staleness }),
+    masks: "ranges",
+    complete: ({ keyspace, span = WHOLE_SPAN, nodeId, unownedOnly = false, ...input }) => {
+      const read = input.read ?? LINEARIZABLE;
+      return { keyspace, span, nodeId, unownedOnly, ...pageRequest(input), read };
+    },
+  });

@@ -1,0 +1,266 @@
+/**
+ * The registry of storage nodes: registering, listing, draining and removing them
+ * (proto/cadastre/v1/ownership.proto; ListNodes is in directory.proto).
+ */
+
+import type { GroupId, Incarnation } from "../../base/brands.ts";
+import { PLACEMENT_VERSION } from "../../base/cluster-version.ts";
+import { SERVED_KEYSPACES_MAX } from "../limits.ts";
+import { type Codec, Flaw, mapped, optional, refined } from "../protobuf/codec.ts";
+import { list, message, numbers, partOf } from "../protobuf/messages.ts";
+import { bool, flag, string, text, uint64 } from "../protobuf/scalars.ts";
+import { type Loose, type Rpc, unary } from "../rpc.ts";
+import {
+  addresses,
+  type Header,
+  header,
+  type HeaderAnswer,
+  headerAnswer,
+  labels,
+  name,
+  type Owner,
+  owner,
+  type RequestId,
+  requestId,
+} from "./common.ts";
+import { pageFields, type PageRequest, pageRequest, pageToken } from "./reads.ts";
+
+export interface RegisterRequest {
+  readonly requestId: RequestId;
+  readonly nodeId: string;
+  readonly dataUuid: string;
+  readonly addresses: readonly string[];
+  readonly zone: string;
+  readonly labels: Readonly<Record<string, string>>;
+  readonly capacity: number;
+  readonly start: ProcessStart | undefined;
+  /** Those that automatic placement may give it ranges of; absent or empty: all. */
+  readonly keyspaces?: readonly string[] | undefined;
+}
+
+/** By it the directory tells that the process before this one is dead (law 13). */
+export interface ProcessStart {
+  readonly bootId: string;
+  /** "device:inode". */
+  readonly lockFile: string;
+  readonly startCount: number;
+  readonly lockSurvivesClose?: boolean | undefined;
+}
+
+export interface RegisterAnswer {
+  readonly header: Header;
+  readonly incarnation: Incarnation;
+  readonly shardGroups: readonly GroupId[];
+  readonly replayed: boolean;
+  /** undefined: the first registration of the node. */
+  readonly predecessor: Incarnation | undefined;
+  readonly proven: boolean;
+}
+
+/** One spelling inside, lower case without dashes: two spellings are not two UUIDs. */
+const uuid: Codec<string> = refined(string, (wire) => {
+  const value = wire.length > 64 ? "" : wire.replaceAll("-", "").toLowerCase();
+  return /^[0-9a-f]{32}$/.test(value) ? value : new Flaw("must be 32 hex digits, dashes allowed");
+});
+
+const processStart: Codec<ProcessStart> = message({
+  bootId: uuid,
+  lockFile: text({ max: 41, pattern: /^\d{1,20}:\d{1,20}$/, form: "a device and an inode, D:I" }),
+  startCount: uint64({ min: 1 }),
+  lockSurvivesClose: flag,
+});
+
+const ownAddresses = refined(addresses, (all) =>
+  all.length === 0 ? new Flaw("has no address; clients need one") : all,
+);
+
+const zone: Codec<string> = mapped(
+  optional(name),
+  (given) => given ?? "",
+  (value) => value,
+);
+
+const servedKeyspaces = optional(list(name, { max: SERVED_KEYSPACES_MAX }));
+
+export const register: Rpc<
+  "ownership",
+  RegisterRequest,
+  RegisterAnswer,
+  Loose<RegisterRequest, "requestId" | "start">
+> = unary("ownership", "Register", {
+  role: "node",
+  retry: "requestId",
+  group: "root",
+  needs: (request) =>
+    request.keyspaces?.length ? [PLACEMENT_VERSION, "naming a node's keyspaces"] : undefined,
+  request: message({
+    requestId,
+    nodeId: name,
+    dataUuid: uuid,
+    addresses: ownAddresses,
+    zone,
+    labels,
+    capacity: uint64(),
+    start: optional(processStart),
+    keyspaces: servedKeyspaces,
+  }),
+  answer: message({
+    header,
+    incarnation: uint64({ min: 1 }),
+    shardGroups: numbers({ min: 1 }),
+    replayed: bool,
+    predecessor: optional(uint64()),
+    proven: bool,
+  }),
+  complete: (input) => ({ ...input, start: input.start }),
+});
+
+export interface SetAddressesRequest {
+  readonly owner: Owner;
+  /** From 1, higher with each change of this incarnation: the highest holds. */
+  readonly sequence: number;
+  readonly addresses: readonly string[];
+}
+
+/** Changes a live incarnation's addresses. A failed call may be partly applied: retry it. */
+export const setAddresses: Rpc<"ownership", SetAddressesRequest, HeaderAnswer> = unary(
+  "ownership",
+  "SetAddresses",
+  {
+    role: "node",
+    retry: "idempotent",
+    group: "root",
+    request: message({ owner, sequence: uint64({ min: 1 }), addresses: ownAddresses }),
+    answer: headerAnswer,
+  },
+);
+
+export interface NodeRecord {
+  readonly nodeId: string;
+  readonly incarnation: Incarnation;
+  readonly addresses: readonly string[];
+  readonly zone: string;
+  readonly labels: Readonly<Record<string, string>>;
+  readonly capacity: number;
+  readonly sessionOpen: boolean;
+  readonly rangesOwned: number;
+  readonly sessionRemainingMs: number;
+  readonly rangesUntrusted: number;
+  /** Those that it serves; absent: all. */
+  readonly keyspaces?: readonly string[] | undefined;
+  readonly draining?: boolean | undefined;
+}
+
+export interface ListNodesAnswer {
+  readonly header: Header;
+  readonly nodes: readonly NodeRecord[];
+  readonly nextPageToken: string;
+}
+
+const nodeRecord: Codec<NodeRecord> = message({
+  nodeId: name,
+  incarnation: uint64({ min: 1 }),
+  addresses,
+  zone,
+  labels,
+  capacity: uint64(),
+  sessionOpen: bool,
+  rangesOwned: uint64(),
+  sessionRemainingMs: uint64(),
+  rangesUntrusted: uint64(),
+  keyspaces: servedKeyspaces,
+  draining: flag,
+});
+
+export const listNodes: Rpc<"directory", PageRequest, ListNodesAnswer, Loose<PageRequest>> = unary(
+  "directory",
+  "ListNodes",
+  {
+    role: "reader",
+    retry: "read",
+    group: "root",
+    request: partOf(pageFields),
+    answer: message({ header, nodes: list(nodeRecord), nextPageToken: pageToken }),
+    masks: "nodes",
+    complete: pageRequest,
+  },
+);
+
+export interface DrainNodeRequest {
+  readonly requestId: RequestId;
+  readonly nodeId: string;
+  /** Set by a process that shuts down: the node's next registration ends the drain. */
+  readonly incarnation?: Incarnation | undefined;
+  readonly undrain?: boolean | undefined;
+}
+
+/** Starts or ends a drain and returns at once. `describeNode` shows its progress. */
+export const drainNode: Rpc<"ownership", DrainNodeRequest, HeaderAnswer> = unary(
+  "ownership",
+  "DrainNode",
+  {
+    role: "operator",
+    retry: "requestId",
+    group: "root",
+    needs: () => [PLACEMENT_VERSION, "draining a node"],
+    request: message({ requestId, nodeId: name, incarnation: optional(uint64()), undrain: flag }),
+    answer: headerAnswer,
+  },
+);
+
+export interface RemoveNodeRequest {
+  readonly nodeId: string;
+  /** Makes a repeat safe: only this registration is meant. */
+  readonly incarnation?: Incarnation | undefined;
+  readonly acceptDataLoss?: boolean | undefined;
+}
+
+/** Frees a node id. Name the `incarnation`, so that a retry after a lost answer succeeds. */
+export const removeNode: Rpc<"ownership", RemoveNodeRequest, HeaderAnswer> = unary(
+  "ownership",
+  "RemoveNode",
+  {
+    role: "operator",
+    retry: "idempotent",
+    group: "root",
+    needs: () => [PLACEMENT_VERSION, "removing a node"],
+    request: message({ nodeId: name, incarnation: optional(uint64()), acceptDataLoss: flag }),
+    answer: headerAnswer,
+  },
+);
+
+export interface DescribeNodeRequest {
+  readonly nodeId: string;
+}
+
+export interface DescribeNodeAnswer {
+  readonly header: Header;
+  readonly incarnation: Incarnation;
+  readonly draining: boolean;
+  /** A drain is over when this is 0. */
+  readonly rangesMovable: number;
+  readonly rangesWithoutTarget: number;
+  readonly rangesLocal: number;
+  readonly rangesManual: number;
+}
+
+export const describeNode: Rpc<"ownership", DescribeNodeRequest, DescribeNodeAnswer> = unary(
+  "ownership",
+  "DescribeNode",
+  {
+    role: "reader",
+    retry: "read",
+    group: "any",
+    needs: () => [PLACEMENT_VERSION, "draining or removing a node"],
+    request: message({ nodeId: name }),
+    answer: message({
+      header,
+      incarnation: uint64({ min: 1 }),
+      draining: bool,
+      rangesMovable: uint64(),
+      rangesWithoutTarget: uint64(),
+      rangesLocal: uint64(),
+      rangesManual: uint64(),
+    }),
+  },
+);

@@ -1,0 +1,101 @@
+/**
+ * What all reads share: the consistency level that is asked for, the staleness that is reported,
+ * and pages.
+ */
+
+import type { Revision } from "../../base/brands.ts";
+import { PAGE_SIZE_DEFAULT, PAGE_SIZE_MAX, PAGE_TOKEN_CHARS_MAX } from "../limits.ts";
+import { type Codec, Flaw, mapped, optional, refined } from "../protobuf/codec.ts";
+import { type Fields, message } from "../protobuf/messages.ts";
+import { enumOf, text, uint32, UINT32_MAX, uint64 } from "../protobuf/scalars.ts";
+import type { Loose } from "../rpc.ts";
+import type { Header } from "./common.ts";
+
+export type ReadOptions =
+  | { readonly kind: "linearizable" }
+  | { readonly kind: "atLeast"; readonly revision: Revision }
+  /** With a bound (at least 1 ms): the response reflects everything acknowledged that long ago. */
+  | { readonly kind: "local"; readonly maxStalenessMs?: number };
+
+export interface Staleness {
+  readonly revisions: number;
+  /** undefined: this replica has never confirmed its position with a leader. */
+  readonly confirmedMsAgo: number | undefined;
+}
+
+/** What an answered read carries beside its data. */
+export interface ReadAnswer {
+  readonly header: Header;
+  /** From a server only with a local read; from a router always. */
+  readonly staleness: Staleness | undefined;
+}
+
+export interface PageRequest {
+  readonly pageSize: number;
+  readonly pageToken: string;
+}
+
+export const LINEARIZABLE: ReadOptions = { kind: "linearizable" };
+
+interface ReadFields {
+  readonly consistency: ReadOptions["kind"];
+  readonly atLeastRevision: Revision | undefined;
+  readonly maxStalenessMs: number | undefined;
+}
+
+const readFields: Codec<ReadFields> = message({
+  consistency: enumOf(
+    { linearizable: "LINEARIZABLE", atLeast: "AT_LEAST", local: "LOCAL" },
+    "linearizable",
+  ),
+  atLeastRevision: optional(uint64()),
+  maxStalenessMs: optional(uint32()),
+});
+
+/** Absent: linearizable. A field that would have no effect is rejected, not ignored. */
+export const readOptions: Codec<ReadOptions> = mapped(
+  optional(readFields),
+  (fields) => {
+    if (fields === undefined) return LINEARIZABLE;
+    const { consistency: kind, atLeastRevision, maxStalenessMs } = fields;
+    if (atLeastRevision !== undefined && kind !== "atLeast") {
+      return new Flaw("is for AT_LEAST only", "at_least_revision");
+    }
+    if (maxStalenessMs !== undefined) {
+      if (kind === "local") return { kind, maxStalenessMs };
+      return new Flaw("is for LOCAL only", "max_staleness_ms");
+    }
+    return kind === "atLeast" ? { kind, revision: atLeastRevision ?? (0 as Revision) } : { kind };
+  },
+  (read) => {
+    const boundMs = read.kind === "local" ? read.maxStalenessMs : undefined;
+    return {
+      consistency: read.kind,
+      atLeastRevision: read.kind === "atLeast" ? read.revision : undefined,
+      // A bound of 0 must be rejected and not become none. One beyond 49 days is sent as 49 days.
+      maxStalenessMs: boundMs === undefined ? undefined : Math.min(boundMs, UINT32_MAX - 1) || -1,
+    };
+  },
+);
+
+const confirmedMsAgo: Codec<number | undefined> = mapped(
+  uint32({ max: UINT32_MAX }),
+  (wire) => (wire === UINT32_MAX ? undefined : wire),
+  (value) => value ?? UINT32_MAX,
+);
+
+export const staleness: Codec<Staleness | undefined> = optional(
+  message({ revisions: uint64(), confirmedMsAgo }),
+);
+
+export const pageToken: Codec<string> = text({ max: PAGE_TOKEN_CHARS_MAX });
+
+/** List requests are declared with `partOf`: no handler sees the read mask (read-mask.ts). */
+export const pageFields: Fields<PageRequest> = {
+  pageSize: refined(uint32({ max: PAGE_SIZE_MAX }), (size) => size || PAGE_SIZE_DEFAULT),
+  pageToken,
+};
+
+export function pageRequest({ pageSize = 0, pageToken = "" }: Loose<PageRequest>): PageRequest {
+  return { pageSize, pageToken };
+}

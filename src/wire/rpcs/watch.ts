@@ -1,0 +1,192 @@
+/**
+ * Watches (proto/cadastre/v1/directory.proto). A frame is a oneof in the proto and a union inside.
+ */
+
+import type { Revision } from "../../base/brands.ts";
+import type { Bytes } from "../../base/bytes.ts";
+import { type Span, WHOLE_SPAN } from "../../base/span.ts";
+import { RESUME_TOKEN_BYTES_MAX } from "../limits.ts";
+import { type Codec, Flaw, mapped, optional, present } from "../protobuf/codec.ts";
+import { list, message } from "../protobuf/messages.ts";
+import { bool, bytes, enumOf, flag, uint64 } from "../protobuf/scalars.ts";
+import { serverStream, type StreamRpc } from "../rpc.ts";
+import { addresses, type Header, header, name, type Owner, owner, spanOrWhole } from "./common.ts";
+import { type RangeRecord, rangeRecord } from "./records.ts";
+
+export interface WatchRequest {
+  readonly keyspace: string | undefined;
+  readonly span: Span;
+  readonly nodeId: string | undefined;
+  readonly resumeToken: Bytes | undefined;
+  readonly failIfCompacted: boolean;
+  readonly everyRevision: boolean;
+  readonly withAddresses: boolean;
+  readonly promptProgress: boolean;
+}
+
+export type Cause =
+  | "keyspaceCreated"
+  | "rangesDefined"
+  | "imported"
+  | "granted"
+  | "grantedNow"
+  | "released"
+  | "expired"
+  | "successorSet"
+  | "successorLifted"
+  | "accepted"
+  | "restarted"
+  | "reOnboarded"
+  | "split"
+  | "merged"
+  | "boundsWished";
+
+export interface RangeChange {
+  readonly before: RangeRecord | undefined;
+  readonly after: RangeRecord | undefined;
+  readonly cause: Cause;
+}
+
+export interface RevisionChanges {
+  /** undefined: of one revision. Otherwise of all above this one: each range has one change. */
+  readonly coalescedAfter: Revision | undefined;
+  readonly revision: Revision;
+  readonly changes: readonly RangeChange[];
+}
+
+/** Where one incarnation of a storage node is reached. */
+export interface NodeAddresses {
+  readonly owner: Owner;
+  readonly addresses: readonly string[];
+  /** Of the shard, at which this was so. Against a look-up's revision, too, the higher holds. */
+  readonly revision: Revision;
+}
+
+interface Snapshot {
+  readonly ranges: readonly RangeRecord[];
+  readonly first: boolean;
+  readonly last: boolean;
+  readonly afterCompaction: boolean;
+}
+
+interface Changes {
+  readonly revisions: readonly RevisionChanges[];
+  readonly continues: boolean;
+}
+
+export type WatchFrame = {
+  readonly header: Header;
+  /** undefined in the middle of a snapshot or revision: wait for the rest before acting on it. */
+  readonly resumeToken: Bytes | undefined;
+  /**
+   * Only with `withAddresses`, on frames with a token: first all nodes, then those that changed.
+   */
+  readonly addresses?: readonly NodeAddresses[];
+  /**
+   * More addresses follow in the next frame. `client.watch()` reassembles them and never sets it.
+   */
+  readonly moreAddresses?: true;
+} & (
+  | ({ readonly kind: "snapshot" } & Snapshot)
+  | ({ readonly kind: "changes" } & Changes)
+  | { readonly kind: "progress" }
+);
+
+const resumeToken = optional(bytes(RESUME_TOKEN_BYTES_MAX));
+
+export const watchRequest: Codec<WatchRequest> = message(
+  {
+    keyspace: optional(name),
+    span: spanOrWhole,
+    nodeId: optional(name),
+    resumeToken,
+    failIfCompacted: bool,
+    everyRevision: bool,
+    withAddresses: bool,
+    promptProgress: bool,
+  },
+  (request) =>
+    request.span !== WHOLE_SPAN && request.keyspace === undefined
+      ? new Flaw("is empty; a span needs a keyspace", "keyspace")
+      : undefined,
+);
+
+const rangeChange: Codec<RangeChange> = message({
+  before: optional(rangeRecord),
+  after: optional(rangeRecord),
+  cause: enumOf({
+    keyspaceCreated: "KEYSPACE_CREATED",
+    rangesDefined: "RANGES_DEFINED",
+    imported: "IMPORTED",
+    granted: "GRANTED",
+    grantedNow: "GRANTED_NOW",
+    released: "RELEASED",
+    expired: "EXPIRED",
+    successorSet: "SUCCESSOR_SET",
+    successorLifted: "SUCCESSOR_LIFTED",
+    accepted: "ACCEPTED",
+    restarted: "RESTARTED",
+    reOnboarded: "RE_ONBOARDED",
+    split: "SPLIT",
+    merged: "MERGED",
+    boundsWished: "BOUNDS_WISHED",
+  }),
+});
+
+const revisionChanges: Codec<RevisionChanges> = message({
+  revision: uint64({ min: 1 }),
+  changes: list(rangeChange),
+  coalescedAfter: optional(uint64()),
+});
+
+interface FrameFields {
+  readonly header: Header;
+  readonly resumeToken: Bytes | undefined;
+  readonly snapshot: Snapshot | undefined;
+  readonly changes: Changes | undefined;
+  readonly progress: object | undefined;
+  readonly addresses: readonly NodeAddresses[] | undefined;
+  readonly moreAddresses: boolean | undefined;
+}
+
+const frameFields: Codec<FrameFields> = message({
+  header,
+  resumeToken,
+  snapshot: present(
+    message({ ranges: list(rangeRecord), first: bool, last: bool, afterCompaction: bool }),
+  ),
+  changes: present(message({ revisions: list(revisionChanges), continues: bool })),
+  progress: present(message({})),
+  addresses: optional(list(message({ owner, addresses, revision: uint64({ min: 1 }) }))),
+  moreAddresses: flag,
+});
+
+export const watchFrame: Codec<WatchFrame> = mapped(
+  frameFields,
+  (fields) => {
+    const common = {
+      header: fields.header,
+      resumeToken: fields.resumeToken,
+      ...(fields.addresses && { addresses: fields.addresses }),
+      ...(fields.moreAddresses && { moreAddresses: fields.moreAddresses }),
+    };
+    if (fields.snapshot) return { ...common, kind: "snapshot", ...fields.snapshot };
+    if (fields.changes) return { ...common, kind: "changes", ...fields.changes };
+    return fields.progress ? { ...common, kind: "progress" } : new Flaw("is missing", "frame");
+  },
+  (frame) => ({
+    header: frame.header,
+    resumeToken: frame.resumeToken,
+    snapshot: frame.kind === "snapshot" ? frame : undefined,
+    changes: frame.kind === "changes" ? frame : undefined,
+    progress: frame.kind === "progress" ? frame : undefined,
+    addresses: frame.addresses,
+    moreAddresses: frame.moreAddresses,
+  }),
+);
+
+export const watch: StreamRpc<"directory", WatchRequest, WatchFrame> = serverStream(
+  "directory",
+  "Watch",
+  { role: "reader", request: watchRequest, answer: watchFrame },
+);
