@@ -4,7 +4,13 @@
  */
 
 import { assert } from "../../base/assert.ts";
-import { type GroupId, type LogTimeMs, type Revision, revisionOf } from "../../base/brands.ts";
+import {
+  type GroupId,
+  type LogIndex,
+  type LogTimeMs,
+  type Revision,
+  revisionOf,
+} from "../../base/brands.ts";
 import type { Bytes } from "../../base/bytes.ts";
 import { decode, encode, type Kinded } from "../../base/codec.ts";
 import type { Result as Decoded } from "../../base/result.ts";
@@ -12,14 +18,14 @@ import type { EntryMeta, SnapshotCut, SnapshotRestore } from "../group.ts";
 import type { Catalog, MachineRequest } from "./feature.ts";
 import { answerOnce, type OnceAnswer } from "./requests/answer-once.ts";
 import type { RequestRefusal } from "./requests/request-ids.ts";
-import type { RequestMemory } from "./requests/request-memory.ts";
+import { RequestMemory } from "./requests/request-memory.ts";
 import { digestOfCut, RecordCut } from "./snapshot/record-cut.ts";
 import { RecordRestore } from "./snapshot/record-restore.ts";
 import type { SnapshotForm } from "./snapshot/snapshot-form.ts";
 import type { TableState } from "./snapshot/table.ts";
 
 export interface MachineState<Result> extends TableState {
-  readonly generation: number;
+  generation: number;
   /** Of the last applied entry. */
   revision: Revision;
   /** Log time of the last applied entry. */
@@ -72,6 +78,8 @@ export abstract class FeatureMachine<
 
   beginRestore(): SnapshotRestore {
     const state = this.#emptyState();
+    state.generation = this.#state.generation;
+    state.revision = this.#state.revision;
     return new RecordRestore(
       this.#form,
       this.group,
@@ -100,6 +108,23 @@ export abstract class FeatureMachine<
 
   decodeAnswer(bytes: Bytes): Decoded<OnceAnswer<Result>, string> {
     return decode(this.#catalog.answerCodec, bytes);
+  }
+
+  /**
+   * Moves the state to the first index of a later generation, and resets it (law 31). No request id
+   * of the past is accepted there. Afterwards the machine is good for writing a snapshot only.
+   */
+  protected enterGeneration(generation: number, reset: (state: State) => void): void {
+    const state = this.#state;
+    assert(generation > state.generation, "generations only rise (law 2)");
+    const requests = new RequestMemory(
+      revisionOf(generation, 0 as LogIndex),
+      this.#catalog.resultBytes,
+    );
+    const revision = revisionOf(generation, 1 as LogIndex);
+    Object.assign(state, { generation, revision, timeMs: 0, requests });
+    reset(state);
+    for (const feature of this.#catalog.features) feature.restored?.(state);
   }
 
   protected abstract refuse(reason: RequestRefusal, clientId: string): Result;

@@ -48,6 +48,11 @@ export interface Feature<State, Scope, Result, Own extends FeatureTypes> {
   };
   readonly results?: { readonly [R in Own["result"] as R["kind"]]: ResultDeclaration<R> };
   readonly tables?: readonly Table<State>[];
+  /**
+   * Resets what must not outlive a restore (law 31). Sessions and owners are gone by then, and log
+   * time begins at 0 again. The state is reloaded afterwards, so only what is stored matters.
+   */
+  restored?(state: State): void;
 }
 
 /** A feature after its declarations were checked against its own types. */
@@ -55,6 +60,7 @@ export interface AnyFeature<State> {
   readonly commands: Readonly<Record<string, unknown>>;
   readonly results?: Readonly<Record<string, unknown>>;
   readonly tables?: readonly Table<State>[];
+  restored?(state: State): void;
 }
 
 export interface MachineRequest<Command> {
@@ -81,6 +87,7 @@ export class Catalog<
   readonly answerCodec: Codec<OnceAnswer<Result>>;
   /** In the order in which they appear in a snapshot. */
   readonly tables: readonly Table<State>[];
+  readonly features: readonly AnyFeature<State>[];
   readonly #commands: ReadonlyMap<string, CommandDeclaration<State, Scope, Command, Result>>;
   readonly #results: ReadonlyMap<string, ResultDeclaration<Result>>;
 
@@ -88,6 +95,7 @@ export class Catalog<
     features: readonly AnyFeature<State>[],
     requestsTable: (resultCodec: Codec<Result>) => Table<State>,
   ) {
+    this.features = features;
     this.#commands = byKind(features.map(({ commands }) => commands));
     this.#results = byKind(features.map(({ results }) => results ?? {}));
     const result = unionOf<Result>(this.#results);

@@ -2,6 +2,7 @@
  * The root's requests, answers and events. Each feature module adds its commands and results.
  */
 
+import type { DigestMarkTypes } from "../common/digest-mark.ts";
 import type { Done, MachineRequest } from "../common/feature.ts";
 import type { OnceAnswer } from "../common/requests/answer-once.ts";
 import type { ClusterRecord, KeyspaceRecord, NodeRecord, ServerEntry } from "./types.ts";
@@ -9,6 +10,7 @@ import type { ClusterRecord, KeyspaceRecord, NodeRecord, ServerEntry } from "./t
 /** Each feature module adds one member to this interface, and features.ts lists the module. */
 export interface RootFeatures {
   common: { command: never; result: Done | RootRefused };
+  digestMark: DigestMarkTypes;
 }
 
 export type RootCommand = RootFeatures[keyof RootFeatures]["command"];

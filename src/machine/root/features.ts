@@ -3,6 +3,7 @@
  */
 
 import { oneOf, struct, text } from "../../base/codec.ts";
+import { digestMark } from "../common/digest-mark.ts";
 import { Catalog } from "../common/feature.ts";
 import { requestsTable } from "../common/requests/requests-table.ts";
 import {
@@ -32,6 +33,7 @@ const FEATURES: { readonly [Name in keyof RootFeatures]: RootFeature<Name> } = {
   servers: SERVERS,
   keyspaces: KEYSPACES,
   nodes: NODES,
+  digestMark: digestMark(40),
 };
 
 export const ROOT: Catalog<RootState, RootEvent[], RootCommand, RootResult> = new Catalog(

@@ -32,6 +32,10 @@ export class RootMachine
     return { revision, answer, events };
   }
 
+  beginGeneration(generation: number): void {
+    this.enterGeneration(generation, () => {});
+  }
+
   nextDueMs(): undefined {
     return undefined;
   }

@@ -28,7 +28,7 @@ import {
 
 /** Only the root machine changes it, inside apply(). */
 export interface RootState {
-  readonly generation: number;
+  generation: number;
   revision: Revision;
   timeMs: LogTimeMs;
   /** undefined until the first leader's initCluster. */

@@ -3,6 +3,7 @@
  * kept for the request id of the client that got them (law 5).
  */
 
+import type { DigestMarkTypes } from "../common/digest-mark.ts";
 import type { Done } from "../common/feature.ts";
 import type { OnceAnswer } from "../common/requests/answer-once.ts";
 import type { ShardFeatures } from "./commands.ts";
@@ -11,6 +12,7 @@ import type { RangeRecord } from "./types.ts";
 declare module "./commands.ts" {
   interface ShardFeatures {
     common: { command: never; result: Done | Refused };
+    digestMark: DigestMarkTypes;
   }
 }
 
@@ -51,6 +53,9 @@ export const REFUSAL_REASONS = [
   "nodeAlive",
   "dataWaits",
   "keyspaceClosed",
+  "oldLeasesRun",
+  "epochsAwaited",
+  "generationUsed",
 ] as const;
 
 export type RefusalReason = (typeof REFUSAL_REASONS)[number];

@@ -4,6 +4,7 @@
 
 import { defined } from "../../base/assert.ts";
 import { oneOf, optional, struct, text, uint } from "../../base/codec.ts";
+import { digestMark } from "../common/digest-mark.ts";
 import { Catalog } from "../common/feature.ts";
 import { requestsTable } from "../common/requests/requests-table.ts";
 import { REFUSAL_REASONS, type ShardResult } from "./answers.ts";
@@ -15,6 +16,7 @@ import { IMPORTS } from "./keyspaces/imports.ts";
 import { KEYSPACES } from "./keyspaces/keyspaces.ts";
 import { LEASES } from "./leases/due.ts";
 import { BOUNDS } from "./ranges/bounds.ts";
+import { RESTORE } from "./restore/reports.ts";
 import { NODE_REMOVAL } from "./sessions/node-removal.ts";
 import { RENEWALS } from "./sessions/renewals.ts";
 import { SESSIONS } from "./sessions/sessions.ts";
@@ -51,6 +53,8 @@ const FEATURES: { readonly [Name in keyof ShardFeatures]: ShardFeature<Name> } =
   grants: GRANTS,
   ownerReports: OWNER_REPORTS,
   untrusted: UNTRUSTED,
+  restore: RESTORE,
+  digestMark: digestMark(80),
 };
 
 export const SHARD: Catalog<ShardState, EntryScope, ShardCommand, ShardResult> = new Catalog(

@@ -18,6 +18,7 @@ import type { ShardEvent } from "./events.ts";
 import { announceEvents, SHARD } from "./features.ts";
 import { endDue } from "./leases/due.ts";
 import { graceAfter } from "./leases/grace.ts";
+import { resetShard, type ShardReset } from "./restore/reset.ts";
 import { EntryScope, ShardState } from "./state.ts";
 import { raiseVersion } from "./upgrade.ts";
 
@@ -49,6 +50,14 @@ export class ShardMachine
       announceEvents(state, scope, announced);
     }
     return { revision, answer, events: scope.events, addressedNodeId: scope.addressedNodeId };
+  }
+
+  beginGeneration(generation: number, reset: ShardReset): void {
+    this.enterGeneration(generation, (state) => {
+      const scope = new EntryScope(state.revision, state.timeMs);
+      resetShard(state, scope, reset);
+      announceEvents(state, scope, 0);
+    });
   }
 
   nextDueMs(): LogTimeMs | undefined {

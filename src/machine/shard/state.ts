@@ -137,7 +137,7 @@ export interface Staging {
 
 export class ShardState {
   readonly group: GroupId;
-  readonly generation: number;
+  generation: number;
   /** Of the last applied entry. */
   revision: Revision;
   /** Log time of the last applied entry. */

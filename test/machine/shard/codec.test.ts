@@ -465,7 +465,8 @@ test("the words of the stored forms keep their places", () => {
       "epochAhead staleDescriptor leaseHeld successorRecorded noSuccessor repeatedRange " +
       "importIncomplete importOutOfOrder importInvalid notOwner sessionClosed requestMemoryFull " +
       "untrusted splitKeyAtBound splitKeyOutside notNeighbours ownersDiffer notAccepted " +
-      "registrationOutdated nodeAlive dataWaits keyspaceClosed",
+      "registrationOutdated nodeAlive dataWaits keyspaceClosed " +
+      "oldLeasesRun epochsAwaited generationUsed",
   );
 });
 

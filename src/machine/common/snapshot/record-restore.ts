@@ -23,7 +23,7 @@ import {
 import type { Loader, TableState } from "./table.ts";
 
 interface RestoredState extends TableState {
-  readonly generation: number;
+  generation: number;
   revision: Revision;
   timeMs: LogTimeMs;
 }
@@ -163,6 +163,8 @@ export class RecordRestore<State extends RestoredState> implements SnapshotResto
     const position = decode(positionCodec, payload);
     if (!position.ok) return DAMAGED;
     const { group, revision, timeMs } = position.value;
+    // A server starts in generation 0, and learns of a restore from its first snapshot.
+    if (this.#state.revision === 0) this.#state.generation = generationOf(revision);
     if (group !== this.#group || generationOf(revision) !== this.#state.generation) {
       const own = `group ${this.#group}, generation ${this.#state.generation}`;
       const theirs = `group ${group}, generation ${generationOf(revision)}`;

@@ -26,6 +26,7 @@ import {
   ownerOf,
   setSuccessor,
 } from "../ranges/ranges.ts";
+import { restoreBlock } from "../restore/gate.ts";
 import type { EntryScope, Session, ShardFeature, ShardState } from "../state.ts";
 import {
   EXPECTED_FIELDS,
@@ -208,7 +209,7 @@ function judgeItem(state: ShardState, item: GrantItem, onlyUnowned: boolean): Pl
   if (slot === undefined) return refused("rangeNotFound", item.rangeId);
   const { isClosed: isDeleting, terms } = keyspaceOf(state, slot);
   if (isDeleting) return refused("keyspaceClosed", terms.name);
-  const unexpected = judgeExpected(slot, item);
+  const unexpected = restoreBlock(state, terms) ?? judgeExpected(slot, item);
   if (unexpected !== undefined) return unexpected;
   const session = state.sessions.get(item.nodeId);
   if (session === undefined) return refused("noSession", item.nodeId);

@@ -134,16 +134,18 @@ function splitRange(state: ShardState, scope: EntryScope, command: SplitRange): 
   return { kind: "boundsAnswered", isWished: isWish, ranges };
 }
 
-function carryOutSplit(
+/** `ordinal` tells apart the ranges that one entry makes. */
+export function carryOutSplit(
   state: ShardState,
   scope: EntryScope,
   slot: RangeSlot,
   splitKey: RangeRecord["startKey"],
+  ordinal = 0,
 ): RangeRecord[] {
   const before = slot.record;
   const owner = withoutWish(before.owner);
   const left = { ...before, owner, endKey: splitKey, descriptorRevision: scope.revision };
-  const rangeId = `${state.group}.${scope.revision}.0`;
+  const rangeId = `${state.group}.${scope.revision}.${ordinal}`;
   const right = { ...left, rangeId, startKey: splitKey, endKey: before.endKey };
   changeSlot(state, slot, { record: left });
   // The lease is the same on both sides: nothing was taken from its keys, and nothing given.

@@ -10,6 +10,7 @@ import { refused, type ShardResult } from "../answers.ts";
 import { ChangesByKeyspace } from "../ranges/changes-by-keyspace.ts";
 import { forgetIntended } from "../ranges/ranges.ts";
 import { changeSlot } from "../ranges/slots.ts";
+import { removeFromGate } from "../restore/gate.ts";
 import type { EntryScope, ShardFeature, ShardState } from "../state.ts";
 import {
   type Holder,
@@ -75,6 +76,8 @@ function fenceNode(state: ShardState, scope: EntryScope, command: FenceNode): Sh
   if (waiting[0] !== undefined && !command.acceptsDataLoss) {
     return refused("dataWaits", nodeId, { range: waiting[0].record });
   }
+  const blocked = removeFromGate(state, nodeId, command.acceptsDataLoss);
+  if (blocked !== undefined) return blocked;
   const changes = new ChangesByKeyspace();
   for (const slot of waiting) {
     const before = slot.record;

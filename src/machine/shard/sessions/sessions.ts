@@ -29,6 +29,7 @@ import {
 } from "../state.ts";
 import { type Holder, type Owner, OWNER_FIELDS, type RangeSlot, revisionCodec } from "../types.ts";
 import { type LeaseTerm, leaseTermCodec, sessionRemainingMs, toLeaseTerm } from "./renewals.ts";
+import { restoreBlock } from "../restore/gate.ts";
 import { SESSION_TABLES } from "./stored.ts";
 
 declare module "../commands.ts" {
@@ -130,6 +131,8 @@ function openSession(state: ShardState, scope: EntryScope, command: OpenSession)
     const durations = leaseTerms(state);
     return { kind: "sessionOpened", alreadyOpen: true, durations, grantedCount: 0 };
   }
+  const blocked = restoreBlock(state);
+  if (blocked !== undefined) return blocked;
   const change = state.addressChanges.get(nodeId);
   // A newer one has registered since this was asked, and this one's last addresses are forgotten.
   if (incarnation < (change?.incarnation ?? 0)) return refused("staleIncarnation", nodeId);

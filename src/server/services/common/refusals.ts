@@ -9,6 +9,7 @@ import type { Refused } from "../../../machine/shard/answers.ts";
 import type { ReadPermission, SubmitFailure } from "../../../replica/requests/group-access.ts";
 import type { Descriptor, Refusal } from "../../../wire/api.ts";
 import { refusal } from "../../../wire/refusal.ts";
+import { RESTORE_PHRASES } from "../../backup/phrases.ts";
 import type { Reason } from "../../../wire/errors.ts";
 import { ROOT_LIFECYCLE_PHRASES, SHARD_LIFECYCLE_PHRASES } from "../lifecycle-errors.ts";
 
@@ -243,6 +244,7 @@ const SHARD_PHRASES: Readonly<Record<Refused["reason"], Phrase>> = {
     text: (id) => `range ${id} is being taken over by its owner; try again in a moment`,
   },
   ...SHARD_LIFECYCLE_PHRASES,
+  ...RESTORE_PHRASES,
 };
 
 /** Also of a renewal. */

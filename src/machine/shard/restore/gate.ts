@@ -1,0 +1,127 @@
+/**
+ * What holds grants back after a restore (law 31). There are three reasons:
+ *
+ *   oldLeases      owners of the old cluster may still serve. No session opens meanwhile, and
+ *                  without a session nothing can be granted in any way.
+ *   epochReports   a node that has not reported may have newer local data than all that have.
+ *   generation     a node remembers an epoch that this cluster could issue again.
+ */
+
+import type { Epoch, Revision } from "../../../base/brands.ts";
+import { MOVES_VERSION } from "../../../base/cluster-version.ts";
+import { struct, text, uint } from "../../../base/codec.ts";
+import { type OrderedMap, stringMap } from "../../../base/ordered-map.ts";
+import { mapTable, perState, type Table, table } from "../../common/snapshot/table.ts";
+import { type Refused, refused } from "../answers.ts";
+import type { ShardState } from "../state.ts";
+import { epochCodec, type KeyspaceTerms, revisionCodec } from "../types.ts";
+
+export interface RestorePoint {
+  /** The last revision of the old generation that this shard knows. */
+  readonly fromRevision: Revision;
+  /** Keyspaces with higher ids were created after the restore. */
+  readonly lastKeyspaceId: number;
+  /** The log time at which every lease of the old cluster has ended. */
+  readonly grantsAtMs: number;
+}
+
+export interface RestoreGate {
+  /** undefined in a cluster that was never restored. */
+  point: RestorePoint | undefined;
+  /** The ids of the nodes that have yet to report their epochs. */
+  readonly awaited: OrderedMap<string, string>;
+  /** By node id: the highest epoch that it remembers and this cluster did not issue. */
+  readonly foreignEpochs: OrderedMap<string, Epoch>;
+}
+
+export const gateOf: (state: ShardState) => RestoreGate = perState<RestoreGate>(() => ({
+  point: undefined,
+  awaited: stringMap(),
+  foreignEpochs: stringMap(),
+}));
+
+export const GATE_TABLES: readonly Table<ShardState>[] = [
+  table<ShardState, { readonly kind: "point"; readonly point: RestorePoint }>({
+    position: 80,
+    records: {
+      point: {
+        tag: 80,
+        version: MOVES_VERSION,
+        after: ["start"],
+        fields: struct({
+          point: struct<RestorePoint>({
+            fromRevision: revisionCodec,
+            lastKeyspaceId: uint,
+            grantsAtMs: uint,
+          }),
+        }),
+      },
+    },
+    cut(state) {
+      const { point } = gateOf(state);
+      return point === undefined ? [] : [{ kind: "point", point }];
+    },
+    load: (state) => ({ take: ({ point }) => void (gateOf(state).point = point) }),
+  }),
+  mapTable({
+    tag: 81,
+    version: MOVES_VERSION,
+    map: (state: ShardState) => gateOf(state).awaited,
+    key: (nodeId: string) => nodeId,
+    value: text,
+  }),
+  mapTable({
+    tag: 82,
+    version: MOVES_VERSION,
+    map: (state: ShardState) => gateOf(state).foreignEpochs,
+    key: text,
+    value: epochCodec,
+  }),
+];
+
+/**
+ * Why nothing of the keyspace may be granted; undefined: nothing holds it back. Without a keyspace,
+ * why no session may open.
+ */
+export function restoreBlock(
+  state: ShardState,
+  terms?: KeyspaceTerms,
+  timeMs: number = state.timeMs,
+): Refused | undefined {
+  if (state.generation === 0) return undefined;
+  const { awaited, foreignEpochs, point } = gateOf(state);
+  if (point === undefined) return undefined;
+  if (foreignEpochs.size > 0)
+    return refused("generationUsed", String(highestForeign(state)?.epoch));
+  const waitMs = Math.ceil(point.grantsAtMs - timeMs);
+  if (waitMs > 0) return refused("oldLeasesRun", "", { waitMs });
+  const waits = terms?.dataKind === "local" && terms.keyspaceId <= point.lastKeyspaceId;
+  const [nodeId] = awaited.last() ?? [];
+  return waits && nodeId !== undefined ? refused("epochsAwaited", nodeId) : undefined;
+}
+
+export function highestForeign(state: ShardState): { nodeId: string; epoch: Epoch } | undefined {
+  const all = [...gateOf(state).foreignEpochs.entries()].map(([nodeId, epoch]) => ({
+    nodeId,
+    epoch,
+  }));
+  return all.toSorted((a, b) => b.epoch - a.epoch)[0];
+}
+
+/**
+ * A node that the restore waits for is removed only if the operator accepts a loss. And while no
+ * session can open, a node without one need not be down. Returns why it has to stay.
+ */
+export function removeFromGate(
+  state: ShardState,
+  nodeId: string,
+  acceptsDataLoss: boolean,
+): Refused | undefined {
+  const { awaited, foreignEpochs } = gateOf(state);
+  if (!acceptsDataLoss) {
+    return awaited.has(nodeId) ? refused("epochsAwaited", nodeId) : restoreBlock(state);
+  }
+  awaited.delete(nodeId);
+  foreignEpochs.delete(nodeId);
+  return undefined;
+}

@@ -1,0 +1,173 @@
+/**
+ * The commands that follow a restore (law 31): storage nodes report their high-water marks, and the
+ * operator ends waits.
+ *
+ * Local data may have moved since the backup, and only the nodes know where. For each key, the node
+ * with the highest mark becomes the range's holder, and that mark becomes the epoch that a grantee
+ * must hold (law 17). Ranges are split where marks end, because they may have been split since.
+ */
+
+import { defined } from "../../../base/assert.ts";
+import { type Epoch, generationOf } from "../../../base/brands.ts";
+import { type Bytes, compareBytes } from "../../../base/bytes.ts";
+import { MOVES_VERSION } from "../../../base/cluster-version.ts";
+import { bool, byteString, list, optional, struct, text, uint } from "../../../base/codec.ts";
+import type { Span } from "../../../base/span.ts";
+import type { ShardResult } from "../answers.ts";
+import { carryOutSplit } from "../ranges/bounds.ts";
+import { changeSlot } from "../ranges/slots.ts";
+import type { EntryScope, Keyspace, ShardFeature, ShardState } from "../state.ts";
+import { epochCodec, type Holder, knownHolder, type RangeSlot, sameHolder } from "../types.ts";
+import { UNKNOWN_HOLDER } from "../types.ts";
+import { GATE_TABLES, gateOf, type RestorePoint } from "./gate.ts";
+
+declare module "../commands.ts" {
+  interface ShardFeatures {
+    restore: { command: ReportEpochs | ResumeGrants; result: never };
+  }
+}
+
+export interface Mark extends Span {
+  readonly keyspaceId: number;
+  readonly epoch: Epoch;
+}
+
+/** A part of a node's marks. Parts can be repeated, and can come in any order but for the last. */
+export interface ReportEpochs extends Holder {
+  readonly kind: "reportEpochs";
+  readonly marks: readonly Mark[];
+  /** The highest of its epochs, in any shard, that this cluster could issue again; 0: none. */
+  readonly foreignEpoch: Epoch;
+  readonly isLast: boolean;
+}
+
+export interface ResumeGrants {
+  readonly kind: "resumeGrants";
+  readonly ownersStopped: boolean;
+  readonly acceptDataLoss: boolean;
+}
+
+export const RESTORE: ShardFeature<"restore"> = {
+  commands: {
+    reportEpochs: {
+      tag: 81,
+      version: MOVES_VERSION,
+      fields: struct({
+        nodeId: text,
+        dataUuid: text,
+        marks: list(
+          struct<Mark>({
+            keyspaceId: uint,
+            startKey: byteString,
+            endKey: optional(byteString),
+            epoch: epochCodec,
+          }),
+        ),
+        foreignEpoch: epochCodec,
+        isLast: bool,
+      }),
+      apply: reportEpochs,
+    },
+    resumeGrants: {
+      tag: 82,
+      version: MOVES_VERSION,
+      fields: struct({ ownersStopped: bool, acceptDataLoss: bool }),
+      apply: resumeGrants,
+    },
+  },
+  tables: GATE_TABLES,
+};
+
+function resumeGrants(state: ShardState, _scope: EntryScope, command: ResumeGrants): ShardResult {
+  const gate = gateOf(state);
+  if (command.ownersStopped && gate.point) gate.point = { ...gate.point, grantsAtMs: 0 };
+  if (command.acceptDataLoss) for (const id of gate.awaited.toValues()) gate.awaited.delete(id);
+  return { kind: "done" };
+}
+
+function reportEpochs(state: ShardState, scope: EntryScope, command: ReportEpochs): ShardResult {
+  const { dataUuid, foreignEpoch, nodeId } = command;
+  const { awaited, foreignEpochs, point } = gateOf(state);
+  if (point === undefined) return { kind: "done" };
+  if (foreignEpoch > (foreignEpochs.get(nodeId) ?? 0)) foreignEpochs.set(nodeId, foreignEpoch);
+  const claims = new Claims(state, scope, point, { nodeId, dataUuid });
+  for (const mark of command.marks) claims.add(mark);
+  if (command.isLast) awaited.delete(nodeId);
+  return { kind: "done" };
+}
+
+/** The marks of one node, applied to the ranges by one entry. */
+class Claims {
+  readonly #state: ShardState;
+  readonly #scope: EntryScope;
+  readonly #point: RestorePoint;
+  readonly #node: Holder;
+  #splitCount = 0;
+
+  constructor(state: ShardState, scope: EntryScope, point: RestorePoint, node: Holder) {
+    this.#state = state;
+    this.#scope = scope;
+    this.#point = point;
+    this.#node = node;
+  }
+
+  add(mark: Mark): void {
+    const keyspace = this.#state.keyspaces.get(mark.keyspaceId);
+    if (keyspace?.terms.dataKind !== "local" || mark.keyspaceId > this.#point.lastKeyspaceId)
+      return;
+    if (mark.epoch <= keyspace.epochFloor || !this.#isOld(mark.epoch)) return;
+    for (let key: Bytes | undefined = mark.startKey; key && isBefore(key, mark.endKey);) {
+      const holder = this.#holderAfter(slotAt(keyspace, key), mark.epoch);
+      if (holder !== undefined) {
+        this.#splitAt(keyspace, key);
+        const { endKey } = slotAt(keyspace, key).record;
+        if (mark.endKey && isBefore(mark.endKey, endKey)) this.#splitAt(keyspace, mark.endKey);
+        this.#claim(slotAt(keyspace, key), holder, mark.epoch);
+        keyspace.everGranted = true;
+      }
+      key = slotAt(keyspace, key).record.endKey;
+    }
+  }
+
+  /** Who holds the range's data, given a mark of this node; undefined: the mark changes nothing. */
+  #holderAfter({ holder, record }: RangeSlot, epoch: Epoch): Holder | undefined {
+    if (!this.#isOld(record.epoch) || epoch < record.acceptedEpoch) return undefined;
+    if (epoch > record.acceptedEpoch) return this.#node;
+    if (sameHolder(holder, this.#node)) return undefined;
+    // Range replicas remember their owner's epoch too, and may have fallen behind under it. The
+    // backup tells who the owner was, unless the epoch is newer. Then only the operator can.
+    const isKnown = knownHolder(holder) !== undefined;
+    if (epoch > this.#point.fromRevision) return isKnown ? UNKNOWN_HOLDER : undefined;
+    return isKnown ? undefined : this.#node;
+  }
+
+  #claim(slot: RangeSlot, holder: Holder, epoch: Epoch): void {
+    const before = slot.record;
+    const after = {
+      ...before,
+      epoch: Math.max(before.epoch, epoch) as Epoch,
+      acceptedEpoch: epoch,
+      descriptorRevision: this.#scope.revision,
+    };
+    changeSlot(this.#state, slot, { record: after, holder });
+    this.#scope.emit("accepted", before.keyspaceId, [{ before, after }]);
+  }
+
+  #splitAt(keyspace: Keyspace, key: Bytes): void {
+    const slot = slotAt(keyspace, key);
+    if (compareBytes(slot.record.startKey, key) === 0) return;
+    carryOutSplit(this.#state, this.#scope, slot, key, this.#splitCount++);
+  }
+
+  #isOld(epoch: Epoch): boolean {
+    return generationOf(epoch as number as ShardState["revision"]) < this.#state.generation;
+  }
+}
+
+function slotAt(keyspace: Keyspace, key: Bytes): RangeSlot {
+  return defined(keyspace.ranges.floor(key), "every key has a range")[1];
+}
+
+function isBefore(key: Bytes, endKey: Bytes | undefined): boolean {
+  return endKey === undefined || compareBytes(key, endKey) < 0;
+}
