@@ -41,6 +41,8 @@ export interface WatchOptions {
    * the yielded frame then has no ranges. An interrupted snapshot starts again from the beginning.
    */
   readonly takeSnapshotPart?: ((part: SnapshotFrame) => Promise<void>) | undefined;
+  /** Called with each part of a large frame that has arrived, while the rest is still to come. */
+  readonly onPart?: ((part: WatchFrame) => void) | undefined;
 }
 
 export interface WatchContext {
@@ -165,7 +167,10 @@ async function* oneStream(
       const isTaken = frame.kind === "snapshot" && takeSnapshotPart !== undefined;
       const assembled = assembler.push(isTaken ? { ...frame, ranges: [] } : frame);
       if (isTaken && assembled.kind !== "violation") await takeSnapshotPart(frame);
-      if (assembled.kind === "more") continue;
+      if (assembled.kind === "more") {
+        at.options.onPart?.(frame);
+        continue;
+      }
       if (assembled.kind === "violation") return interruption(`${address}: ${assembled.what}`);
       servers.noteAnswer(address, header);
       yield delivered(assembled.frame, state);

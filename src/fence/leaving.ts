@@ -6,7 +6,7 @@
 import { CoordinationError } from "../client/errors.ts";
 import { sleep } from "../client/wait.ts";
 import type { Owner } from "../wire/api.ts";
-import type { SeatOptions } from "./seat-options.ts";
+import type { GroupContext } from "./group/group-context.ts";
 
 /** Below the 30 s that Kubernetes and most service managers allow before SIGKILL. */
 const LEAVE_MS = 20_000;
@@ -16,7 +16,7 @@ const POLL_MS = 100;
 
 /** Resolves when nothing more can be handed over, or the time is up. Throws a CoordinationError. */
 export async function handRangesOver(
-  { client, clock, timers }: Pick<SeatOptions, "client" | "clock" | "timers">,
+  { client, clock, timers }: Pick<GroupContext, "client" | "clock" | "timers">,
   owner: Owner,
   timeoutMs: number | undefined,
   signal: AbortSignal,

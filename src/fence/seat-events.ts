@@ -6,7 +6,7 @@ import type { Epoch, GroupId, Incarnation, MonotonicMs, Revision } from "../base
 import type { Span } from "../base/span.ts";
 import type { CoordinationError } from "../client/errors.ts";
 import type { Reason } from "../wire/errors.ts";
-import type { EndCause } from "./leases/lease-steps.ts";
+import type { EndCause } from "./leases/hold.ts";
 
 /** The range that an event is about. */
 export interface EventRange {

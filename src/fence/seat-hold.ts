@@ -22,7 +22,7 @@ export interface SeatHold {
 
 export function toSeatHold(
   group: GroupId,
-  { deadlineMs, epoch, record }: Hold,
+  { epoch, lease: { deadlineMs }, record }: Hold,
   kind: HoldKind,
   nowMs: MonotonicMs,
 ): SeatHold {

@@ -9,6 +9,7 @@ import type { EpochMemory } from "./epochs/epochs.ts";
 import type { ProcessStart } from "./process/process-start.ts";
 import type { OpenSender } from "./renewal/renewal-sender.ts";
 import type { EventRange, SeatEvent } from "./seat-events.ts";
+import type { RangeCopies } from "./group/hand-over.ts";
 import type { DecideBounds } from "./group/wishes.ts";
 
 /** Options and dependencies of {@link takeSeat}. */
@@ -80,6 +81,8 @@ export interface SeatOptions {
    * lease expires. The other ranges are still renewed.
    */
   readonly isHealthy?: ((range: EventRange) => boolean) | undefined;
+  /** For a node that copies its ranges' data to other nodes. */
+  readonly copies?: RangeCopies | undefined;
   /** Deadline of the registration, in ms. Default: 30,000. */
   readonly registerDeadlineMs?: number | undefined;
   /** Closes the seat without releasing its ranges. */

@@ -11,13 +11,14 @@ import { utf8ToBytes } from "../base/bytes.ts";
 import { type Key, keyToBytes, type WithKey, withKeyBytes } from "../base/key.ts";
 import { Prng } from "../base/prng.ts";
 import type { Result } from "../base/result.ts";
-import { Backoff } from "../client/backoff.ts";
 import { asCoordinationError, CoordinationError } from "../client/errors.ts";
 import { type LinkedAbort, linkAborts, sleep } from "../client/wait.ts";
-import type { Owner, Refusal, RegisterAnswer } from "../wire/api.ts";
+import type { Owner, RangeRecord, Refusal, RegisterAnswer } from "../wire/api.ts";
 import type { Reason } from "../wire/errors.ts";
-import { type GivenUp, tellAll, untilDrained } from "./group/giving-up.ts";
-import { type DrainLeft, GroupSeat, refusedHere } from "./group/group-seat.ts";
+import { type DrainLeft, tellAll, untilDrained } from "./group/giving-up.ts";
+import { refusedHere } from "./group/group-context.ts";
+import { GroupSeat } from "./group/group-seat.ts";
+import { SeatWatch } from "./seat-watch.ts";
 import type { Admission, JointAdmission } from "./guard/admission.ts";
 import { admit, admitAll, type GuardRequest, type GuardWorld } from "./guard/guard.ts";
 import { holdKindAt, isServable } from "./leases/hold.ts";
@@ -72,8 +73,6 @@ export class Seat {
   readonly #stopping = new AbortController();
   /** Aborted with that, or when another process turns out to be this incarnation. */
   readonly #acting: LinkedAbort = linkAborts(this.#stopping.signal);
-  /** The present watch, to be begun anew. */
-  #watching: LinkedAbort | undefined;
   readonly #guardWorld: GuardWorld;
   #affineCount = 0;
   #addressSequence = 0;
@@ -91,25 +90,28 @@ export class Seat {
     const ended = this.#stopping.signal;
     const stopped = this.#acting.signal;
     const emit = (event: TimelessSeatEvent): void => this.#emit(event);
-    const refreshView = (): void => this.#watching?.abort();
+    const watch = new SeatWatch({ client, timers, prng: this.#prng.clone(), owner, ended, emit });
     const fail = (reason: Reason, message: string): void => this.#stop(reason, message);
     const onCopied = (message: string): Promise<void> => this.#runOut(message);
     this.#groups = registered.shardGroups.map((group) => {
-      const prng = this.#prng.clone();
-      const { decideBounds } = options;
-      const world = { client, clock, timers, prng, epochs, freshNonce, drainMs, decideBounds };
-      const signals = { stopped, ended };
+      const { copies, decideBounds, isHealthy, openSender } = options;
+      const world = {
+        client,
+        clock,
+        timers,
+        prng: this.#prng.clone(),
+        epochs,
+        freshNonce,
+        drainMs,
+      };
+      const hooks = { copies, decideBounds, isHealthy, openSender };
+      const seat = { owner, stopped, ended, emit, fail, onCopied };
       return new GroupSeat({
         ...world,
-        ...signals,
-        openSender: options.openSender,
-        isHealthy: options.isHealthy,
-        owner,
+        ...hooks,
+        ...seat,
         group,
-        emit,
-        refreshView,
-        fail,
-        onCopied,
+        restartWatch: () => watch.restart(),
       });
     });
     const unknown = new UnknownEpochs({
@@ -126,7 +128,7 @@ export class Seat {
       epochs,
       groups: this.#groups,
       isOpen: () => !ended.aborted,
-      catchUp: () => this.#groups.filter((group) => group.catchUp()).length > 0,
+      catchUp: () => this.#groups.filter((group) => group.session.catchUp()).length > 0,
       askDirectory: (question) => unknown.ask(question),
       onAffine: () => this.#affineCount++,
     };
@@ -134,7 +136,7 @@ export class Seat {
     const registration = { incarnation, predecessor, proven, groups: shardGroups };
     this.#emit({ kind: "registered", nodeId, ...registration });
     const runs = this.#groups.map((one) => one.run());
-    this.#running = Promise.all([this.#runWatch(owner), unknown.run(), ...runs]);
+    this.#running = Promise.all([watch.run(this.#groups), unknown.run(), ...runs]);
     const { signal } = options;
     if (signal?.aborted === true) this.#stopByProcess();
     else signal?.addEventListener("abort", () => this.#stopByProcess(), { once: true });
@@ -177,6 +179,11 @@ export class Seat {
       }
     }
     return holds;
+  }
+
+  /** The newest record of a range that this process owns. */
+  recordOf(rangeId: string): RangeRecord | undefined {
+    return this.#groups.flatMap(({ keeper }) => keeper.hold(rangeId)?.record ?? [])[0];
   }
 
   /** Whether this node may serve the key right now. Does not check the caller's epoch. */
@@ -242,7 +249,8 @@ export class Seat {
     rangeIds: readonly string[] | "all",
     options: { readonly drain?: (() => Promise<void>) | undefined } = {},
   ): Promise<void> {
-    const given = this.#stopServing(rangeIds);
+    const given = this.#groups.map((group) => group.stopServing(rangeIds));
+    for (const { stopping } of given) if (stopping !== undefined) await stopping;
     await options.drain?.();
     await tellAll(given);
   }
@@ -256,7 +264,8 @@ export class Seat {
     rangeIds: readonly string[] | "all" = "all",
     onProgress: (left: DrainLeft) => void = () => {},
   ): Promise<void> {
-    const given = this.#stopServing(rangeIds);
+    const given = this.#groups.map((group) => group.stopServing(rangeIds));
+    for (const { stopping } of given) if (stopping !== undefined) await stopping;
     const { clock, drainMs = DRAIN_MS, timers } = this.#options;
     const ended = this.#stopping.signal;
     await untilDrained(given, { clock, timers, drainMs, ended }, onProgress);
@@ -301,35 +310,6 @@ export class Seat {
     await this.#running;
   }
 
-  /** One watch for all groups; it resumes by itself, and is begun again when it can't. */
-  async #runWatch({ nodeId }: Owner): Promise<void> {
-    const { client, timers } = this.#options;
-    const { signal } = this.#stopping;
-    const backoff = new Backoff(this.#prng.clone());
-    // Each end has a cause, and what was held in between may have been lost for good.
-    const input = { nodeId, everyRevision: true };
-    while (!signal.aborted) {
-      const watching = linkAborts(signal);
-      this.#watching = watching;
-      try {
-        for await (const frame of client.watch(input, { signal: watching.signal })) {
-          if (signal.aborted) return;
-          backoff.reset();
-          this.#groupSeat(frame.header.group)?.onFrame(frame);
-        }
-        // Begun anew, or the client was closed under us: renewals say what that means.
-        await sleep(timers, backoff.nextMs(), signal);
-      } catch (error) {
-        if (!(error instanceof CoordinationError)) throw error;
-        if (signal.aborted) return;
-        this.#emit(refusedEvent("watch", error));
-        await sleep(timers, backoff.nextMs(error.refusal.retryAfterMs), signal);
-      } finally {
-        watching.release();
-      }
-    }
-  }
-
   /**
    * Another process is this incarnation, one of the groups has said. In no group is anything asked
    * any more: what one process gives up the other may serve (law 13). What is held is served to its
@@ -350,16 +330,12 @@ export class Seat {
         "a restart";
     }
     for (;;) {
-      const restMs = Math.max(0, ...this.#groups.map((group) => group.longestRestMs()));
+      const restMs = Math.max(0, ...this.#groups.map((group) => group.session.longestRestMs()));
       if (restMs === 0 || signal.aborted) break;
       await sleep(timers, restMs, signal);
     }
     for (const group of this.#groups) group.onTime();
     this.#stop("SESSION_CLOSED", message + whyNot);
-  }
-
-  #stopServing(rangeIds: readonly string[] | "all"): readonly GivenUp[] {
-    return this.#groups.map((group) => ({ group, ranges: group.stopServing(rangeIds) }));
   }
 
   #groupSeat(group: GroupId): GroupSeat | undefined {
@@ -378,7 +354,7 @@ export class Seat {
     const longestPauseMs = this.#options.longestPauseMs?.() ?? 0;
     if (longestPauseMs <= this.#longestPauseMs) return;
     this.#longestPauseMs = longestPauseMs;
-    const leaseMs = Math.min(...this.#groups.map((group) => group.shortestLeaseMs()));
+    const leaseMs = Math.min(...this.#groups.map((group) => group.session.shortestLeaseMs()));
     if (leaseMs >= 3 * longestPauseMs + GUARD_MS) return;
     this.#emit({ kind: "pausesTooLong", longestPauseMs, leaseMs });
   }

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { utf8ToBytes } from "../../src/base/bytes.ts";
 import { ok } from "../../src/base/result.ts";
 import type { Admission } from "../../src/fence/guard/admission.ts";
-import type { DrainLeft } from "../../src/fence/group/group-seat.ts";
+import type { DrainLeft } from "../../src/fence/group/giving-up.ts";
 import type { Seat } from "../../src/fence/seat.ts";
 import type * as api from "../../src/wire/api.ts";
 import { errorOf, header } from "../client/support.ts";

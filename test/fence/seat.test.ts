@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { utf8ToBytes } from "../../src/base/bytes.ts";
 import { ok } from "../../src/base/result.ts";
-import { deadlineOf } from "../../src/fence/leases/hold.ts";
+import { deadlineOf } from "../../src/fence/leases/shared-lease.ts";
 import type * as api from "../../src/wire/api.ts";
 import { errorOf, header, refuse, span } from "../client/support.ts";
 import { ADDRESSES, FakeDirectory, holding, seated } from "./fake-directory.ts";

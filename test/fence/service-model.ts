@@ -2,7 +2,7 @@
 // another one, a log of entries, and log time. What is due ends before every entry (law 9).
 import type * as api from "../../src/wire/api.ts";
 import { spansOverlap } from "../../src/base/span.ts";
-import type { SentRenewal } from "../../src/fence/leases/renewal.ts";
+import type { SentRenewal } from "../../src/fence/leases/lease-steps.ts";
 import { changesFrame, header, progressFrame, record, snapshotFrame } from "../client/support.ts";
 import { revision } from "./support.ts";
 

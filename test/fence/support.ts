@@ -1,6 +1,7 @@
 // What the fence's tests share: answers by hand, an epoch memory without a disk, and a keeper that
 // is driven step by step.
 import type { Epoch, GroupId, Incarnation, MonotonicMs, Revision } from "../../src/base/brands.ts";
+import { compareStrings } from "../../src/base/ordered-map.ts";
 import type { Span } from "../../src/base/span.ts";
 import { EpochMap } from "../../src/fence/epochs/epoch-map.ts";
 import type { EpochMemory, RememberedEpoch } from "../../src/fence/epochs/epochs.ts";
@@ -40,6 +41,12 @@ export function holdChange(
   range: api.RangeRecord,
 ): api.HoldChange {
   return { kind, revision: revision(atRevision), range };
+}
+
+/** The ids of the ranges that these events report as extended, sorted. */
+export function extendedIds(events: readonly LeaseEvent[]): string[] {
+  const leases = events.flatMap((event) => (event.kind === "extended" ? event.leases : []));
+  return leases.flatMap(({ rangeIds }) => [...rangeIds]).toSorted(compareStrings);
 }
 
 export class MemoryEpochs implements EpochMemory {

@@ -1,14 +1,17 @@
 /**
- * What a seat gives to each of the three that keep a group for it: the session, the take-over and
- * the hand-overs.
+ * What a seat gives to the parts that work for it in one group: the session, the take-over, the
+ * hand-overs and the releases.
  */
 
-import type { GroupId } from "../../base/brands.ts";
+import type { GroupId, MonotonicMs } from "../../base/brands.ts";
 import type { Prng } from "../../base/prng.ts";
 import type { Client } from "../../client/client.ts";
+import { CoordinationError, localRefusal } from "../../client/errors.ts";
 import type { Clock, Timers } from "../../client/ports.ts";
 import type { Owner } from "../../wire/api.ts";
 import type { Reason } from "../../wire/errors.ts";
+import type { EpochMemory } from "../epochs/epochs.ts";
+import type { LeaseEvent, TimelessLeaseInput } from "../leases/lease-steps.ts";
 import type { TimelessSeatEvent } from "../seat-events.ts";
 
 export interface GroupContext {
@@ -23,7 +26,40 @@ export interface GroupContext {
    * this incarnation and may hold what this one would renew, accept or give up (law 13).
    */
   readonly stopped: AbortSignal;
+  /** Nothing is served any more. */
+  readonly ended: AbortSignal;
+  readonly epochs: EpochMemory;
+  /** How long what was admitted may take to end when a range is handed over. */
+  readonly drainMs: number;
+  /** Begins the watch anew, at another server. */
+  readonly restartWatch: () => void;
   readonly emit: (event: TimelessSeatEvent) => void;
   /** The seat can't go on; aborts `stopped`. */
   readonly fail: (reason: Reason, message: string) => void;
+}
+
+/** How those parts act on the group's leases and its session. */
+export interface GroupSteps {
+  /** `heardMs`: when what is told was heard in this process; undefined: now. */
+  step(input: TimelessLeaseInput, heardMs?: MonotonicMs): readonly LeaseEvent[];
+  /** Renews now, instead of when the interval is over. */
+  renewSoon(): void;
+  /** Whether anything may be given up yet; asked again at every step. */
+  mayGiveUp(): boolean;
+}
+
+/** Lets requests and renewals run between two slices of long work. */
+export function nextTurn(timers: Timers): Promise<void> {
+  return new Promise((resolve) => timers.afterReading(resolve));
+}
+
+/** Of what the seat refuses by itself. */
+export function refusedHere(
+  reason: Reason,
+  why: string,
+  then = "the leases will expire",
+): CoordinationError {
+  const refusal = localRefusal(reason, `${why}; ${then}`);
+  const failure = { refusal, outcome: "notApplied", attempts: [], requestId: undefined } as const;
+  return new CoordinationError(failure);
 }

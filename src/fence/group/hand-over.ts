@@ -15,40 +15,50 @@ import { smallest } from "../../base/extremes.ts";
 import { Backoff } from "../../client/backoff.ts";
 import { asCoordinationError } from "../../client/errors.ts";
 import { Waker } from "../../client/wait.ts";
-import type { ItemOutcome } from "../../wire/api.ts";
-import type { GroupContext } from "./group-context.ts";
-import { type AskedRange, type Hold, holdKindAt } from "../leases/hold.ts";
+import type { ItemOutcome, RangeRecord } from "../../wire/api.ts";
+import { ITEMS_MAX } from "../../wire/limits.ts";
+import { type AskedHold, type AskedRange, type Hold, holdKindAt, isAsked } from "../leases/hold.ts";
 import type { LeaseKeeper } from "../leases/lease.ts";
-import type { TimelessLeaseInput } from "../leases/lease-steps.ts";
 import { refusedEvent } from "../seat-events.ts";
-import { RANGES_PER_CALL } from "./take-over.ts";
+import type { GroupContext, GroupSteps } from "./group-context.ts";
 
 const RELEASE_DEADLINE_MS = 5_000;
 
-export interface HandOverContext extends GroupContext {
-  /** How long what was admitted may take to end. */
-  readonly drainMs: number;
+/** `kept`: the range is served here again. `over`: it is no longer ours, for another reason. */
+type Became = "handedOver" | "kept" | "over";
+
+/** Hooks for a node that copies its ranges' data to other nodes. */
+export interface RangeCopies {
+  /** An owned range has a newer descriptor under the same epoch. It must not call the seat. */
+  onRecord(record: RangeRecord): void;
+  /**
+   * Takes the place of the release when the guard has closed for a successor that has a copy of the
+   * range. It is called once for each request, and resolves when the directory has decided or the
+   * seat has stopped. It must not reject. `isIdle`: every admitted request has finished.
+   */
+  handOver(
+    record: RangeRecord,
+    ask: { readonly revision: Revision; readonly successorId: string; readonly isIdle: boolean },
+  ): Promise<{ readonly became: Became; readonly revision: Revision }>;
 }
 
-export interface HandOverEvents {
-  step(input: TimelessLeaseInput): void;
-  /** A range is served here again: its lease may have missed some renewals. */
-  onKept(): void;
-  /** Whether anything may be given up yet; asked again at every step. */
-  mayGiveUp(): boolean;
+export interface HandOverContext extends GroupContext {
+  readonly copies: RangeCopies | undefined;
 }
 
 export class HandOvers {
   readonly #with: HandOverContext;
   readonly #keeper: LeaseKeeper;
-  readonly #on: HandOverEvents;
+  readonly #on: GroupSteps;
   readonly #draining = new Waker();
   readonly #releasing = new Waker();
   readonly #onIdle = (): void => this.#draining.wake();
   /** When each range's time to drain is up, by range id. */
   readonly #drainUntil = new Map<string, { revision: Revision; atMs: number }>();
+  /** The ids of the ranges for which `copies.handOver` is running. */
+  readonly #withCopies = new Set<string>();
 
-  constructor(context: HandOverContext, keeper: LeaseKeeper, events: HandOverEvents) {
+  constructor(context: HandOverContext, keeper: LeaseKeeper, events: GroupSteps) {
     this.#with = context;
     this.#keeper = keeper;
     this.#on = events;
@@ -68,7 +78,7 @@ export class HandOvers {
   async #drain(): Promise<void> {
     const { stopped, timers } = this.#with;
     while (!stopped.aborted) {
-      const open = this.#asked().filter(({ handOver }) => !handOver.isDrained);
+      const open = this.#keeper.queued("draining").filter(isAsked);
       this.#noteTimes(open);
       const drained = open.filter((hold) => this.#isDrained(hold));
       if (drained.length > 0) {
@@ -82,15 +92,38 @@ export class HandOvers {
   }
 
   async #release(): Promise<void> {
-    const { prng, stopped, timers } = this.#with;
+    const { copies, prng, stopped, timers } = this.#with;
     const backoff = new Backoff(prng);
+    const isUnderWay = ({ record }: Hold): boolean =>
+      this.#withCopies.has(record.descriptor.rangeId);
     while (!stopped.aborted) {
-      const due = this.#asked().filter(({ handOver }) => handOver.isDrained);
-      const mayRelease = due.length > 0 && this.#on.mayGiveUp();
-      if (!mayRelease) await this.#releasing.pause(timers, undefined, stopped);
-      else if (await this.#releaseOnce(due.slice(0, RANGES_PER_CALL))) backoff.reset();
+      const drained = this.#on.mayGiveUp()
+        ? this.#keeper.queued("drained", ITEMS_MAX, isUnderWay)
+        : [];
+      const due: AskedHold[] = [];
+      for (const hold of drained.filter(isAsked)) {
+        const { handOver, record } = hold;
+        const hasCopy = record.descriptor.replicas.some(
+          (one) => one.nodeId === handOver.successorId,
+        );
+        if (copies !== undefined && hasCopy) void this.#handOverCopy(copies, hold);
+        else due.push(hold);
+      }
+      if (drained.length === 0) await this.#releasing.pause(timers, undefined, stopped);
+      else if (due.length === 0 || (await this.#releaseOnce(due))) backoff.reset();
       else await this.#releasing.pause(timers, backoff.nextMs(), stopped);
     }
+  }
+
+  async #handOverCopy(copies: RangeCopies, hold: AskedHold): Promise<void> {
+    const range = toAskedRange(hold);
+    const ask = { ...hold.handOver, isIdle: hold.work.count === 0 };
+    this.#withCopies.add(range.rangeId);
+    const { became, revision } = await copies.handOver(hold.record, ask);
+    this.#withCopies.delete(range.rangeId);
+    if (this.#with.stopped.aborted) return;
+    this.#settle([range], () => became, revision);
+    this.#releasing.wake();
   }
 
   /** False: nothing is known, try again after a while. */
@@ -107,7 +140,10 @@ export class HandOvers {
         { deadlineMs: RELEASE_DEADLINE_MS, signal: stopped },
       );
       if (stopped.aborted) return false;
-      return this.#onAnswer(asked, answer.outcomes, answer.header.revision);
+      const byId = new Map(answer.outcomes.map((outcome) => [outcome.rangeId, outcome]));
+      const fate = (range: AskedRange): Became | undefined =>
+        becameOf(byId.get(range.rangeId), range);
+      return this.#settle(asked, fate, answer.header.revision);
     } catch (error) {
       const failure = asCoordinationError(error);
       if (!stopped.aborted) emit(refusedEvent("release", failure, group));
@@ -116,27 +152,19 @@ export class HandOvers {
   }
 
   /** Whether every range was answered for good. */
-  #onAnswer(
+  #settle(
     asked: readonly AskedRange[],
-    outcomes: readonly ItemOutcome[],
+    fate: (range: AskedRange) => Became | undefined,
     revision: Revision,
   ): boolean {
-    const byId = new Map(outcomes.map((outcome) => [outcome.rangeId, outcome]));
-    const of = (became: ReturnType<typeof becameOf>): AskedRange[] =>
-      asked.filter((range) => {
-        const outcome = byId.get(range.rangeId);
-        return outcome !== undefined && becameOf(outcome, range) === became;
-      });
+    const of = (became: Became): AskedRange[] => asked.filter((range) => fate(range) === became);
     const [kept, over, handedOver] = [of("kept"), of("over"), of("handedOver")];
     this.#on.step({ kind: "handedOver", ranges: handedOver, revision });
     for (const range of over) this.#on.step({ kind: "refused", range, revision });
     this.#on.step({ kind: "handOverRefused", ranges: kept });
-    if (kept.length > 0) this.#on.onKept();
+    // Their leases may have missed some renewals.
+    if (kept.length > 0) this.#on.renewSoon();
     return handedOver.length + over.length + kept.length === asked.length;
-  }
-
-  #asked(): AskedHold[] {
-    return this.#keeper.holds().filter((hold): hold is AskedHold => hold.handOver !== undefined);
   }
 
   #noteTimes(open: readonly AskedHold[]): void {
@@ -166,17 +194,15 @@ export class HandOvers {
     return Math.max(0, untilMs - this.#with.clock.nowMs());
   }
 
-  #untilMs({ deadlineMs, record }: AskedHold): number {
+  #untilMs({ lease: { deadlineMs }, record }: AskedHold): number {
     const until = this.#drainUntil.get(record.descriptor.rangeId);
     return Math.min(until?.atMs ?? 0, deadlineMs ?? 0);
   }
 }
 
 /** What the answer to a release makes of a range; undefined: it says nothing for good. */
-function becameOf(
-  outcome: ItemOutcome,
-  { epoch }: AskedRange,
-): "handedOver" | "kept" | "over" | undefined {
+function becameOf(outcome: ItemOutcome | undefined, { epoch }: AskedRange): Became | undefined {
+  if (outcome === undefined) return undefined;
   const { refused } = outcome;
   if (refused === undefined) return "handedOver";
   // What was split or merged has no successor.
@@ -188,8 +214,6 @@ function becameOf(
 function hasOtherBounds({ currentEpoch, refused }: ItemOutcome, epoch: Epoch): boolean {
   return refused === "STALE_EPOCH" && currentEpoch === epoch;
 }
-
-type AskedHold = Hold & { readonly handOver: NonNullable<Hold["handOver"]> };
 
 /** It is over with the hold, whatever became of the request. */
 const OVER: ReadonlySet<NonNullable<ItemOutcome["refused"]>> = new Set([

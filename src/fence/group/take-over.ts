@@ -13,38 +13,22 @@ import { asCoordinationError } from "../../client/errors.ts";
 import { Waker } from "../../client/wait.ts";
 import type { ItemOutcome, RangeEpoch } from "../../wire/api.ts";
 import type { Reason } from "../../wire/errors.ts";
-import type { EpochMemory } from "../epochs/epochs.ts";
-import type { GroupContext } from "./group-context.ts";
+import { ITEMS_MAX } from "../../wire/limits.ts";
+import type { GroupContext, GroupSteps } from "./group-context.ts";
 import type { Hold } from "../leases/hold.ts";
 import type { LeaseKeeper } from "../leases/lease.ts";
-import type { AcceptedHold, TimelessLeaseInput } from "../leases/lease-steps.ts";
+import type { AcceptedHold } from "../leases/lease-steps.ts";
 import { refusedEvent } from "../seat-events.ts";
 
-/** The directory's bound on the ranges of one Accept or Release. */
-export const RANGES_PER_CALL = 1_000;
 const ACCEPT_DEADLINE_MS = 5_000;
 
-export interface TakeOverContext extends GroupContext {
-  readonly epochs: EpochMemory;
-}
-
-export interface TakeOverEvents {
-  step(input: TimelessLeaseInput): void;
-  /** Something was accepted: it needs a deadline. */
-  onAccepted(): void;
-  /** The group knows no session of ours. */
-  onNoSession(): void;
-  /** Whether anything may be given up yet; asked again at every step. */
-  mayGiveUp(): boolean;
-}
-
 export class TakeOver {
-  readonly #with: TakeOverContext;
+  readonly #with: GroupContext;
   readonly #keeper: LeaseKeeper;
-  readonly #on: TakeOverEvents;
+  readonly #on: GroupSteps;
   readonly #waker = new Waker();
 
-  constructor(context: TakeOverContext, keeper: LeaseKeeper, events: TakeOverEvents) {
+  constructor(context: GroupContext, keeper: LeaseKeeper, events: GroupSteps) {
     this.#with = context;
     this.#keeper = keeper;
     this.#on = events;
@@ -60,9 +44,9 @@ export class TakeOver {
     const { stopped, timers, prng } = this.#with;
     const backoff = new Backoff(prng);
     while (!stopped.aborted) {
-      const fresh = this.#due(({ isUntrusted }) => !isUntrusted);
+      const fresh = this.#keeper.queued("unaccepted", ITEMS_MAX);
       const trusted = this.#judgeMemory(fresh);
-      const untrusted = this.#on.mayGiveUp() ? this.#due(({ isUntrusted }) => isUntrusted) : [];
+      const untrusted = this.#on.mayGiveUp() ? this.#keeper.queued("untrusted", ITEMS_MAX) : [];
       if (fresh.length + untrusted.length === 0) {
         await this.#waker.pause(timers, undefined, stopped);
         continue;
@@ -72,11 +56,6 @@ export class TakeOver {
       if (isTaken && isReported) backoff.reset();
       else await this.#waker.pause(timers, backoff.nextMs(), stopped);
     }
-  }
-
-  #due(isMeant: (hold: Hold) => boolean): readonly Hold[] {
-    const holds = this.#keeper.holds().filter((hold) => !hold.accepted && isMeant(hold));
-    return holds.slice(0, RANGES_PER_CALL);
   }
 
   /** Answers those that may be taken over. */
@@ -176,7 +155,7 @@ export class TakeOver {
       const failure = asCoordinationError(error);
       if (stopped.aborted) return false;
       emit(refusedEvent("accept", failure, group));
-      if (failure.reason === "NO_SESSION") this.#on.onNoSession();
+      if (failure.reason === "NO_SESSION") this.#on.renewSoon();
       return false;
     }
   }
@@ -206,7 +185,7 @@ export class TakeOver {
       this.#refused(range.rangeId, reason, `${what}; nothing is served under it`);
       this.#on.step({ kind: "refused", range, revision });
     }
-    if (accepted.length > 0) this.#on.onAccepted();
+    if (accepted.length > 0) this.#on.renewSoon();
     return ranges.every(({ rangeId }) => outcomeOf.has(rangeId));
   }
 

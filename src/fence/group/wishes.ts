@@ -92,7 +92,7 @@ export class Wishes {
   /** Those that wait for an answer of ours. */
   #open(): readonly Wished[] {
     const nowMs = this.#with.clock.nowMs();
-    const wished = this.#keeper.holds().filter((hold): hold is Wished => {
+    const wished = this.#keeper.queued("wished").filter((hold): hold is Wished => {
       return hold.record.wish !== undefined;
     });
     const standing = new Set(wished.map(({ record }) => record.wish.revision));

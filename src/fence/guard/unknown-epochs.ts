@@ -37,7 +37,10 @@ interface Answer {
   readonly heardMs: number;
 }
 
-export type UnknownEpochsContext = Omit<GroupContext, "owner" | "group" | "emit" | "fail"> & {
+export type UnknownEpochsContext = Pick<
+  GroupContext,
+  "client" | "clock" | "timers" | "prng" | "stopped"
+> & {
   /** What the directory has said of the key's range; the view may have yet to show it. */
   readonly onTold: (range: Descriptor, key: Bytes) => void;
 };

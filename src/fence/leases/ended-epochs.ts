@@ -1,41 +1,50 @@
 /**
- * Epochs that were seen to end by something newer than the watch's view: never held again, whatever
- * the view still shows. Forgotten when the view has come that far.
+ * Ranges that ended here, or by an answer, before the watch showed it. They are never held again
+ * under that epoch, whatever the view still shows, and are forgotten when the view has caught up.
  */
 
-import type { Epoch, Revision } from "../../base/brands.ts";
-import type { HoldChange, RangeRecord } from "../../wire/api.ts";
+import type { Epoch } from "../../base/brands.ts";
+import type { RangeRecord } from "../../wire/api.ts";
 import type { WatchView } from "./watch-view.ts";
 
-export class EndedEpochs {
-  readonly #byRange = new Map<string, { readonly epoch: Epoch; readonly seenAt: number }>();
+interface Ended {
+  readonly epoch: Epoch;
+  /** A view as of this revision, or a later one, shows the range or what has become of it. */
+  readonly seenAt: number;
+}
 
-  note(rangeId: string, epoch: Epoch, seenAt: number): void {
-    this.#byRange.set(rangeId, { epoch, seenAt });
-  }
+export class EndedEpochs<Note extends Ended = Ended> {
+  protected readonly byRange: Map<string, Note> = new Map();
+  /** The notes that the next frame may make obsolete. */
+  readonly #unchecked = new Set<string>();
 
-  /** An id that a merge has retired stays so, whatever becomes of the merged range (law 24). */
-  noteRetired(changes: readonly HoldChange[]): void {
-    for (const { kind, range, revision } of changes) {
-      if (kind === "retired") this.note(range.descriptor.rangeId, range.descriptor.epoch, revision);
-    }
+  note(rangeId: string, note: Note): void {
+    this.byRange.set(rangeId, note);
+    this.#unchecked.add(rangeId);
   }
 
   has({ descriptor: { epoch, rangeId } }: RangeRecord): boolean {
-    const ended = this.#byRange.get(rangeId);
-    return ended !== undefined && epoch <= ended.epoch;
+    return epoch <= (this.byRange.get(rangeId)?.epoch ?? -1);
   }
 
   delete(rangeId: string): void {
-    this.#byRange.delete(rangeId);
+    this.byRange.delete(rangeId);
   }
 
-  /** What the view no longer shows, and never will again, needs no memory. */
-  forget(view: WatchView, asOf: Revision): void {
-    for (const [rangeId, { epoch, seenAt }] of this.#byRange) {
-      const shown = view.get(rangeId)?.descriptor.epoch;
-      const isOver = asOf >= seenAt && (shown === undefined || shown > epoch);
-      if (isOver) this.#byRange.delete(rangeId);
+  /** The view's record of the range has changed. */
+  recheck(rangeId: string): void {
+    if (this.byRange.has(rangeId)) this.#unchecked.add(rangeId);
+  }
+
+  /** Drops what the view no longer shows, and never will again. Yields after each range. */
+  *forget(view: WatchView): Generator<void> {
+    for (const rangeId of this.#unchecked) {
+      yield;
+      const note = this.byRange.get(rangeId);
+      if (note !== undefined && (view.asOf ?? -1) < note.seenAt) continue;
+      this.#unchecked.delete(rangeId);
+      const shown = view.get(rangeId)?.descriptor.epoch ?? Infinity;
+      if (shown > (note?.epoch ?? 0)) this.byRange.delete(rangeId);
     }
   }
 }

@@ -12,7 +12,9 @@ import { BULK_BYTES_MAX, EXCEPT_MAX } from "../../wire/limits.ts";
 /** Beside its keys, about. */
 const SPAN_BYTES = 8;
 
-export function exceptionsFor(givenUp: Iterable<RangeRecord>): readonly KeyspaceSpan[] {
+export function exceptionsFor(
+  givenUp: Iterable<Pick<RangeRecord, "descriptor">>,
+): readonly KeyspaceSpan[] {
   const except: KeyspaceSpan[] = [];
   let bytes = 0;
   for (const { keyspace, span } of joined(givenUp)) {
@@ -23,7 +25,7 @@ export function exceptionsFor(givenUp: Iterable<RangeRecord>): readonly Keyspace
   return except;
 }
 
-function joined(ranges: Iterable<RangeRecord>): readonly KeyspaceSpan[] {
+function joined(ranges: Iterable<Pick<RangeRecord, "descriptor">>): readonly KeyspaceSpan[] {
   const byKeyspace = new Map<string, Span[]>();
   for (const { descriptor } of ranges) {
     const { keyspace, span } = descriptor;

@@ -11,22 +11,26 @@
  *   ended     over at the service, or given up: never served again under this epoch
  */
 
-import { assert } from "../../base/assert.ts";
 import type { Epoch, MonotonicMs, Revision } from "../../base/brands.ts";
-import { CLOCK_RATE_ERROR, GUARD_MS } from "../../base/lease-timing.ts";
 import type { Clock } from "../../client/ports.ts";
-import type { LeaseDuration, RangeRecord } from "../../wire/api.ts";
-import { LEASE_MS_MIN } from "../../wire/limits.ts";
+import type { RangeRecord } from "../../wire/api.ts";
+import { isRunning, phaseAt, type SharedLease } from "./shared-lease.ts";
 import type { HoldWork } from "./work.ts";
-
-assert(
-  deadlineOf(0 as MonotonicMs, LEASE_MS_MIN) > (2 / 3) * LEASE_MS_MIN,
-  "the shortest lease outlasts two renewal intervals of a third each",
-);
 
 export type HoldKind =
   | ("granted" | "held" | "suspect" | "draining")
   | ("closed" | "affine" | "expired" | "untrusted" | "ended");
+
+/** Why a lease ended. */
+export type EndCause =
+  | ("released" | "expired" | "successor" | "sessionEnded")
+  | ("refused" | "handedOver" | "untrusted");
+
+/** Holds that took the place of others. */
+export interface Reshaping {
+  readonly before: readonly Hold[];
+  readonly after: readonly Hold[];
+}
 
 /** The owner was asked to give the range up to a successor (law 12). */
 export interface AskedHandOver {
@@ -59,12 +63,8 @@ export interface Hold {
   readonly kind: HoldKind;
   /** Accept of this epoch has committed, its high-water being durable here. */
   readonly accepted: boolean;
-  /** By this process's clock; undefined: no request of ours has set one yet. */
-  readonly deadlineMs: MonotonicMs | undefined;
-  /** When two renewals will be overdue; before the deadline. */
-  readonly suspectAtMs: MonotonicMs | undefined;
-  /** Served on until then, if the deadline passes; undefined: not beyond it. */
-  readonly affineUntilMs: MonotonicMs | undefined;
+  /** Changes in place, and only belongs to the newest version of this hold. */
+  readonly lease: SharedLease;
   readonly handOver: AskedHandOver | undefined;
   /** Requests for a hand-over up to this one are over: taken back, or refused. */
   readonly handOversOver: Revision;
@@ -76,20 +76,26 @@ export interface Hold {
   readonly isKept: boolean;
 }
 
+export type AskedHold = Hold & { readonly handOver: AskedHandOver };
+
+export function isAsked(hold: Hold): hold is AskedHold {
+  return hold.handOver !== undefined;
+}
+
 /** A hold without a break has one number, and what was admitted to it is counted together. */
 export type HoldRun = Pick<Hold, "number" | "unbrokenSince" | "work">;
 
 /** Of a range that has just been seen as ours. */
-export function grantedHold(record: RangeRecord, run: HoldRun): Hold {
+export function grantedHold(record: RangeRecord, run: HoldRun, lease: SharedLease): Hold {
   return {
     record,
     epoch: record.descriptor.epoch,
-    ...run,
+    number: run.number,
+    work: run.work,
+    unbrokenSince: run.unbrokenSince,
     kind: "granted",
     accepted: false,
-    deadlineMs: undefined,
-    suspectAtMs: undefined,
-    affineUntilMs: undefined,
+    lease,
     handOver: undefined,
     handOversOver: 0 as Revision,
     isGivenUp: false,
@@ -98,53 +104,15 @@ export function grantedHold(record: RangeRecord, run: HoldRun): Hold {
   };
 }
 
-/**
- * The time at which the owner stops serving (law 10). Read `firstSentMs` before the first
- * transmission of the request that was answered.
- */
-export function deadlineOf(firstSentMs: MonotonicMs, durationMs: number): MonotonicMs {
-  const ownMs = (durationMs * (1 - CLOCK_RATE_ERROR)) / (1 + CLOCK_RATE_ERROR);
-  return (firstSentMs + ownMs - GUARD_MS) as MonotonicMs;
-}
-
-/** Between two renewals that failed, beside the interval; the longest pause between attempts. */
-const AWAY_SLACK_MS = 1_500;
-
-/**
- * The hold after a renewal that the directory has left unanswered, or answered (`isAway` false). It
- * is served on for as long as that goes on failing: a process that has slept finds out first.
- */
-export function withDirectory(
-  hold: Hold,
-  nowMs: MonotonicMs,
-  terms: Pick<LeaseDuration, "servesOn" | "renewIntervalMs"> | undefined,
-  isAway: boolean,
-): Hold {
-  const isFree = hold.record.successor === undefined && hold.handOver === undefined;
-  const mayServeOn = isAway && terms?.servesOn === true && isFree && isServable(hold, nowMs);
-  if (!mayServeOn) {
-    return hold.affineUntilMs === undefined ? hold : { ...hold, affineUntilMs: undefined };
-  }
-  const untilMs = nowMs + 2 * terms.renewIntervalMs + AWAY_SLACK_MS;
-  return { ...hold, affineUntilMs: untilMs as MonotonicMs };
-}
-
 /** What a hold is at a moment. Time alone leads from held or draining over suspect to expired. */
-export function holdKindAt(
-  hold: Omit<Hold, "record" | "epoch" | "number" | "unbrokenSince" | "work" | "handOversOver">,
-  nowMs: MonotonicMs,
-): HoldKind {
-  if (hold.kind === "ended") return "ended";
+export function holdKindAt(hold: Hold, nowMs: MonotonicMs): HoldKind {
+  const phase = phaseAt(hold.lease, nowMs);
+  if (hold.kind === "ended" || phase === "ended") return "ended";
   if (hold.isUntrusted) return "untrusted";
   if (hold.handOver?.isDrained === true) return "closed";
-  if (!hold.accepted || hold.deadlineMs === undefined) return "granted";
-  const isLeaving = hold.handOver !== undefined || hold.isGivenUp;
-  if (nowMs >= hold.deadlineMs) {
-    const isAffine = !isLeaving && nowMs < (hold.affineUntilMs ?? hold.deadlineMs);
-    return isAffine ? "affine" : "expired";
-  }
-  if (isLeaving) return "draining";
-  return hold.suspectAtMs !== undefined && nowMs >= hold.suspectAtMs ? "suspect" : "held";
+  if (!hold.accepted || phase === "granted") return "granted";
+  if (hold.handOver === undefined && !hold.isGivenUp) return phase;
+  return phase === "held" || phase === "suspect" ? "draining" : "expired";
 }
 
 /**
@@ -153,36 +121,16 @@ export function holdKindAt(
  * number that is handed on may be allocated.
  */
 export function isBeforeEnd(
-  { deadlineMs }: Hold,
+  { lease: { deadlineMs } }: Hold,
   clock: Clock & { isBefore?(deadlineMs: MonotonicMs): boolean },
 ): boolean {
   if (deadlineMs === undefined) return false;
   return clock.isBefore?.(deadlineMs) ?? clock.nowMs() < deadlineMs;
 }
 
-/** When time alone will next change it; undefined: never. */
-export function changesAtMs(hold: Hold): MonotonicMs | undefined {
-  switch (hold.kind) {
-    case "held":
-      return hold.suspectAtMs;
-    case "suspect":
-    case "draining":
-      return hold.deadlineMs;
-    case "affine":
-      return hold.affineUntilMs;
-    case "granted":
-    case "closed":
-    case "expired":
-    case "untrusted":
-    case "ended":
-      return undefined;
-  }
-}
-
 /** Whether a request may be admitted at this moment (law 6). */
 export function isServable(hold: Hold, nowMs: MonotonicMs): boolean {
-  const kind = holdKindAt(hold, nowMs);
-  return kind === "held" || kind === "suspect" || kind === "affine";
+  return isRunning(holdKindAt(hold, nowMs));
 }
 
 /** Whether what was admitted may end at this moment, and its result leave. */

@@ -7,43 +7,63 @@
  *
  * What moves what (laws 6, 8, 10): a hold comes from the watch or from a grant that we asked for;
  * a deadline only from the answer to a renewal or to such a grant; an end from anyone.
+ *
+ * A step costs what it changes. Large frames and mass expiries take several steps.
  */
 
-import { type Span, spanCovers } from "../../base/span.ts";
 import type { GroupId, MonotonicMs, Revision } from "../../base/brands.ts";
-import type {
-  GrantAnswer,
-  LeaseDuration,
-  Owner,
-  RangeRecord,
-  RenewAnswer,
-  WatchFrame,
-} from "../../wire/api.ts";
-import { GivenUpRanges, shownFrom } from "./given-up-ranges.ts";
-import { grantedHold, type Hold, holdKindAt, type HoldRun, isHolding, withAsked } from "./hold.ts";
-import { HoldTable } from "./hold-table.ts";
+import { type Span, spanCovers } from "../../base/span.ts";
+import type * as api from "../../wire/api.ts";
 import { EndedEpochs } from "./ended-epochs.ts";
-import type { AcceptedHold, EndCause, LeaseEvent, LeaseInput } from "./lease-steps.ts";
+import { GivenUpRanges, shownFrom } from "./given-up-ranges.ts";
+import {
+  type EndCause,
+  grantedHold,
+  type Hold,
+  holdKindAt,
+  type HoldRun,
+  isHolding,
+  withAsked,
+} from "./hold.ts";
+import { type HoldQueue, HoldTable } from "./hold-table.ts";
+import type { AcceptedHold, LeaseEvent, LeaseInput, SentRenewal } from "./lease-steps.ts";
+import { fitsRenewal, renewedLeases, sortChanges } from "./renewal.ts";
 import { isOutdated, reshape } from "./reshaping.ts";
-import { renewalEffect, type SentRenewal } from "./renewal.ts";
+import {
+  changedTerms,
+  extend,
+  freshTerms,
+  noteDirectory,
+  type SharedLease,
+} from "./shared-lease.ts";
 import { WatchView } from "./watch-view.ts";
 import { HoldWork } from "./work.ts";
 
+/** The ranges that one step looks at: some milliseconds of work. */
+const SLICE = 2_048;
+
 export class LeaseKeeper {
-  readonly owner: Owner;
+  readonly owner: api.Owner;
   readonly group: GroupId;
   readonly #view: WatchView;
   readonly #holds = new HoldTable();
-  /** Epochs that ended by a later answer than the view: never held again. Dropped with the view. */
   readonly #endedEpochs = new EndedEpochs();
   readonly #released = new GivenUpRanges();
-  readonly #durations = new Map<string, LeaseDuration>();
+  readonly #durations = new Map<string, api.LeaseDuration>();
   #lastNumber = 0;
+  /** Of the present step. */
+  #events: LeaseEvent[] = [];
+  /** The rest of a large frame. */
+  #reading: Generator<void> | undefined;
 
-  constructor(owner: Owner, group: GroupId) {
+  constructor(owner: api.Owner, group: GroupId) {
     this.owner = owner;
     this.group = group;
-    this.#view = new WatchView(owner);
+    this.#view = new WatchView(owner, {
+      onReshaped: (records) => this.#reshape(records),
+      onOurs: (record, asOf) => this.#onOurs(record, asOf),
+      onGone: (rangeId, cause) => this.#onGone(rangeId, cause),
+    });
   }
 
   /** The view is complete up to here; undefined: nothing is known yet. */
@@ -51,9 +71,28 @@ export class LeaseKeeper {
     return this.#view.asOf;
   }
 
-  /** In no particular order; ended holds are gone. */
+  /** The last frame needs more "clock" steps. */
+  get isReading(): boolean {
+    return this.#reading !== undefined;
+  }
+
+  /** The number of ranges in the view. */
+  get size(): number {
+    return this.#view.size;
+  }
+
+  /** The leases that the holds share. */
+  get leases(): ReadonlySet<Readonly<SharedLease>> {
+    return this.#holds.leases;
+  }
+
+  /** Copies all of them, in no particular order; ended holds are gone. */
   holds(): readonly Hold[] {
-    return this.#holds.all();
+    return [...this.#holds.all()];
+  }
+
+  queued(queue: HoldQueue, limit: number = Infinity, skip?: (hold: Hold) => boolean): Hold[] {
+    return this.#holds.queued(queue, limit, skip);
   }
 
   hold(rangeId: string): Hold | undefined {
@@ -77,37 +116,28 @@ export class LeaseKeeper {
   }
 
   /** Where a range went that was here, as far as the watch has shown it. */
-  findDeparted(keyspace: string, key: Uint8Array): RangeRecord | undefined {
+  findDeparted(keyspace: string, key: Uint8Array): api.RangeRecord | undefined {
     return this.#view.findDeparted(keyspace, key);
   }
 
-  /**
-   * Of the newest hold. What is unbroken since a hold with this number, or a lower one, was held at
-   * this moment, too.
-   */
+  /** Of the newest hold. What is unbroken since this number, or a lower one, is held now, too. */
   get lastNumber(): number {
     return this.#lastNumber;
   }
 
-  /** Lease terms last stated for a keyspace. */
-  duration(keyspace: string): LeaseDuration | undefined {
-    return this.#durations.get(keyspace);
-  }
-
-  /** Those of every keyspace that was told of, whether anything is held in it or not. */
-  durations(): readonly LeaseDuration[] {
-    return [...this.#durations.values()];
+  /** The lease terms last stated for each keyspace, whether anything is held in it or not. */
+  get durations(): ReadonlyMap<string, api.LeaseDuration> {
+    return this.#durations;
   }
 
   /** The renewal to send now; undefined while nothing is known of what we hold. */
   renewal(
     firstSentMs: MonotonicMs,
-    unhealthy: readonly RangeRecord[] = [],
+    unhealthy: readonly api.RangeRecord[] = [],
   ): SentRenewal | undefined {
     const { asOf } = this;
     if (asOf === undefined) return undefined;
-    const except = this.#released.exceptions(unhealthy);
-    return { firstSentMs, asOf, except, view: this.#view.copy() };
+    return { firstSentMs, asOf, except: this.#released.exceptions(unhealthy) };
   }
 
   /** When time alone will next change a hold; undefined: never. */
@@ -116,260 +146,239 @@ export class LeaseKeeper {
   }
 
   step(input: LeaseInput): readonly LeaseEvent[] {
-    const { nowMs } = input;
     const events: LeaseEvent[] = [];
+    this.#events = events;
     // Lapses are noticed before anything is extended: a deadline that has passed stays passed.
-    this.#passTime(nowMs, events);
+    this.#passTime(input.nowMs);
+    this.#apply(input);
+    this.#passTime(input.nowMs);
+    return events;
+  }
+
+  #apply(input: LeaseInput): void {
     switch (input.kind) {
       case "clock":
-        break;
+        return this.#readOn(SLICE);
       case "frame":
-        this.#onFrame(input.frame, events);
-        break;
+        this.#readOn(Infinity);
+        this.#reading = this.#read(input.frame);
+        return this.#readOn(SLICE);
       case "sessionOpened":
-        this.#noteDurations(input.durations);
-        break;
+        return this.#noteDurations(input.durations);
       case "sessionEnded":
-        for (const hold of this.#holds.all()) {
-          this.#end(hold, "sessionEnded", shownFrom(hold.record), events);
+        for (const lease of this.#holds.leases) {
+          Object.assign(lease, { isOver: true, deadlineMs: undefined, waiting: undefined });
         }
-        break;
+        return;
       case "accepted":
-        for (const range of input.ranges) this.#onAccepted(range, events);
-        break;
+        return input.ranges.forEach((range) => this.#onAccepted(range));
       case "distrusted":
-        for (const { epoch, rangeId } of input.ranges) {
-          const hold = this.#holds.get(rangeId);
-          if (hold?.epoch === epoch) this.#holds.put({ ...hold, isUntrusted: true });
-        }
-        break;
-      case "refused": {
-        const hold = this.#holds.get(input.range.rangeId);
-        if (hold?.epoch === input.range.epoch) this.#end(hold, "refused", input.revision, events);
-        break;
-      }
+        for (const hold of this.#holds.named(input.ranges))
+          this.#holds.put({ ...hold, isUntrusted: true });
+        return;
+      case "refused":
+        for (const hold of this.#holds.named([input.range]))
+          this.#end(hold, "refused", input.revision);
+        return;
       case "renewed":
-        this.#holds.noteDirectory(this.#durations, nowMs, false);
-        this.#onRenewed(input.sent, input.answer, events);
-        break;
+        this.#onRenewed(input.sent, input.answer, input.nowMs);
+        return this.#noteDirectory(input.nowMs, false);
       case "notRenewed":
-        this.#holds.noteDirectory(this.#durations, nowMs, input.isAway);
-        break;
+        return this.#noteDirectory(input.nowMs, input.isAway);
       case "grantAnswered":
-        this.#onGrantAnswered(input.firstSentMs, input.answer, events);
-        break;
+        return this.#onGrantAnswered(input.firstSentMs, input.answer, input.nowMs);
       case "givingUp":
-        this.#onGivingUp(input.rangeIds, nowMs, events);
-        break;
       case "released":
-        this.#onReleased(input.rangeIds, events);
-        break;
+        for (const hold of input.rangeIds.flatMap((rangeId) => this.hold(rangeId) ?? [])) {
+          this.#released.add(hold.record);
+          // Where nothing can be under way any more, nothing is waited for.
+          const drains = input.kind === "givingUp" && isHolding(hold, input.nowMs);
+          if (drains) this.#holds.put({ ...hold, isGivenUp: true });
+          else this.#end(hold, "released", shownFrom(hold.record));
+        }
+        return;
       case "drained":
         for (const hold of this.#holds.asked(input.ranges)) {
           this.#holds.put({ ...hold, handOver: { ...hold.handOver, isDrained: true } });
         }
-        break;
+        return;
       case "handedOver":
-        for (const hold of this.#holds.asked(input.ranges)) {
-          this.#end(hold, "handedOver", input.revision, events);
-        }
-        break;
+        for (const hold of this.#holds.asked(input.ranges))
+          this.#end(hold, input.kind, input.revision);
+        return;
       case "handOverRefused":
         for (const hold of this.#holds.asked(input.ranges)) {
-          const handOversOver = hold.handOver.revision;
-          this.#holds.put({ ...hold, handOver: undefined, handOversOver });
+          this.#holds.put({ ...hold, handOver: undefined, handOversOver: hold.handOver.revision });
         }
-        break;
     }
-    this.#passTime(nowMs, events);
-    return events;
   }
 
-  /** Brings every hold's kind to this moment. */
-  #passTime(nowMs: MonotonicMs, events: LeaseEvent[]): void {
-    for (const hold of this.#holds.all()) {
+  /** Brings the holds' kinds to this moment. */
+  #passTime(nowMs: MonotonicMs): void {
+    this.#holds.passTime(nowMs, SLICE, (hold) => {
       const kind = holdKindAt(hold, nowMs);
-      if (kind === hold.kind) continue;
+      if (kind === hold.kind) return;
+      if (kind === "ended") return this.#end(hold, "sessionEnded", shownFrom(hold.record));
       const wasServed = hold.kind === "held" || hold.kind === "suspect";
       const isServed = kind === "held" || kind === "suspect";
       // It was not held in between, and what was admitted before must not count as held all along.
       const wasLost = hold.kind === "expired" || hold.kind === "closed";
-      const isBroken = wasLost && (isServed || kind === "draining");
-      const run = isBroken ? this.#newRun() : {};
+      const run = wasLost && isHolding(hold, nowMs) ? this.#newRun() : {};
       const changed: Hold = { ...hold, kind, ...run };
       this.#holds.put(changed);
       const again = hold.kind !== "granted";
-      if (isServed && !wasServed) events.push({ kind: "held", hold: changed, again });
+      if (isServed && !wasServed) this.#events.push({ kind: "held", hold: changed, again });
       if (kind === "expired" || kind === "suspect" || kind === "draining" || kind === "affine") {
-        events.push({ kind, hold: changed });
+        this.#events.push({ kind, hold: changed });
       }
+    });
+  }
+
+  *#read(frame: api.WatchFrame): Generator<void> {
+    yield* this.#view.read(frame);
+    // A snapshot also ends what no frame has ever shown, if that is older.
+    for (const { record } of frame.kind === "snapshot" ? this.#holds.all() : []) {
+      const { rangeId } = record.descriptor;
+      if (this.#view.get(rangeId) === undefined) this.#onGone(rangeId, "expired");
+      yield;
     }
+    yield* this.#endedEpochs.forget(this.#view);
+    yield* this.#released.forget(this.#view);
   }
 
-  #onFrame(frame: WatchFrame, events: LeaseEvent[]): void {
-    for (const changes of this.#view.apply(frame)) {
-      this.#reshape(
-        changes.flatMap(({ record }) => record ?? []),
-        events,
-      );
-      for (const { rangeId, record, asOf, cause } of changes) {
-        const hold = this.#holds.get(rangeId);
-        if (record !== undefined) this.#onOurs(record, asOf, events);
-        else if (hold !== undefined && !this.#isAhead(hold)) {
-          const isOurDoing = cause === "released" && hold.handOver?.isDrained === true;
-          this.#end(hold, isOurDoing ? "handedOver" : cause, undefined, events);
-        }
-      }
-    }
-    if (frame.kind === "snapshot") this.#endWhatIsNotShown(events);
-    this.#forgetEnded();
-  }
-
-  /** Of a grant that we asked for, or told by a renewal: the view can be older than this. */
-  #isAhead({ record }: Hold): boolean {
-    return record.descriptor.descriptorRevision > (this.#view.asOf ?? 0);
-  }
-
-  /** A snapshot also ends what no frame has ever shown, if that is older. */
-  #endWhatIsNotShown(events: LeaseEvent[]): void {
-    for (const hold of this.#holds.all()) {
-      const isShown = this.#view.get(hold.record.descriptor.rangeId) !== undefined;
-      if (!isShown && !this.#isAhead(hold)) this.#end(hold, "expired", undefined, events);
+  #readOn(ranges: number): void {
+    for (let count = 0; count < ranges && this.#reading !== undefined; count++) {
+      if (this.#reading.next().done === true) this.#reading = undefined;
     }
   }
 
   /** Holds follow the splits and merges of one revision. */
-  #reshape(records: readonly RangeRecord[], events: LeaseEvent[]): void {
-    const news = records.filter(({ descriptor: { descriptorRevision, rangeId } }) => {
-      return descriptorRevision > (this.hold(rangeId)?.record.descriptor.descriptorRevision ?? 0);
+  #reshape(records: readonly api.RangeRecord[]): void {
+    const news = records.filter((record) => {
+      const known = this.hold(record.descriptor.rangeId)?.record;
+      return known === undefined || shownFrom(record) > shownFrom(known);
     });
     const ours = records.filter((record) => !this.#endedEpochs.has(record));
-    const freshNumber = (): number => ++this.#lastNumber;
-    const reshaping = reshape(this.#holds, ours, freshNumber);
-    if (reshaping !== undefined) events.push({ kind: "reshaped", ...reshaping });
+    const reshaping = reshape(this.#holds, ours, () => ++this.#lastNumber);
+    if (reshaping !== undefined) this.#events.push({ kind: "reshaped", ...reshaping });
     for (const heir of this.#released.follow(news)) {
       const { epoch, rangeId, span } = heir.descriptor;
       const hold = this.#holds.get(rangeId);
       if (hold?.isGivenUp === true && spanCovers(hold.record.descriptor.span, span)) continue;
       // Some of it has been drained already, and must not be taken over anew.
-      if (hold !== undefined) this.#end(hold, "released", undefined, events);
-      this.#endedEpochs.note(rangeId, epoch, shownFrom(heir));
+      if (hold !== undefined) this.#end(hold, "released");
+      this.#endedEpochs.note(rangeId, { epoch, seenAt: shownFrom(heir) });
     }
   }
 
   /** The record says that the range is ours, as of this revision. */
-  #onOurs(record: RangeRecord, asOf: Revision, events: LeaseEvent[]): void {
-    const { rangeId, epoch, span } = record.descriptor;
+  #onOurs(record: api.RangeRecord, asOf: Revision): void {
+    const { epoch, rangeId, span } = record.descriptor;
+    this.#recheck(rangeId);
     const isOver = this.#endedEpochs.has(record) && !this.#released.hasGrown(record);
     if (isOver || isOutdated(this.#holds, record)) return;
     const hold = this.#holds.get(rangeId);
+    const shownAt = Math.max(asOf, this.#view.readingTo);
     // With more keys than before, not all of them held: the epoch has yet to be stored for these.
     if (hold?.epoch === epoch && spanCovers(hold.record.descriptor.span, span)) {
       const { wish } = record;
       const isWish = wish?.refusal === undefined && wish?.revision !== hold.record.wish?.revision;
-      if (isWish) events.push({ kind: "boundsWished", hold });
-      this.#noteAsked({ ...hold, record }, record, asOf, events);
+      if (isWish) this.#events.push({ kind: "boundsWished", hold });
+      const terms = changedTerms(hold.lease, hold.record, record, shownAt);
+      const lease = terms === undefined ? hold.lease : this.#holds.leaseWith(terms);
+      const updated = this.#noteAsked({ ...hold, record, lease }, record, asOf);
+      if (shownFrom(record) > shownFrom(hold.record))
+        this.#events.push({ kind: "updated", hold: updated });
       return;
     }
-    if (hold !== undefined) this.#end(hold, "expired", undefined, events);
+    if (hold !== undefined) this.#end(hold, "expired");
     this.#released.delete(rangeId);
     this.#endedEpochs.delete(rangeId);
-    const granted = grantedHold(record, this.#newRun());
-    this.#holds.put(granted);
-    events.push({ kind: "granted", hold: granted });
-    this.#noteAsked(granted, record, asOf, events);
+    const lease = this.#holds.leaseWith(freshTerms(record, shownAt));
+    const granted = grantedHold(record, this.#newRun(), lease);
+    this.#events.push({ kind: "granted", hold: granted });
+    this.#noteAsked(granted, record, asOf);
   }
 
-  #noteAsked(hold: Hold, record: RangeRecord, asOf: Revision, events: LeaseEvent[]): void {
+  #onGone(rangeId: string, cause: EndCause): void {
+    this.#recheck(rangeId);
+    const hold = this.#holds.get(rangeId);
+    // Of a grant that we asked for, or told by a renewal: the view can be older than the hold.
+    if (hold === undefined || shownFrom(hold.record) > this.#view.readingTo) return;
+    const isOurDoing = cause === "released" && hold.handOver?.isDrained === true;
+    this.#end(hold, isOurDoing ? "handedOver" : cause);
+  }
+
+  #recheck(rangeId: string): void {
+    this.#endedEpochs.recheck(rangeId);
+    this.#released.recheck(rangeId);
+  }
+
+  #noteAsked(hold: Hold, record: api.RangeRecord, asOf: Revision): Hold {
     const changed = withAsked(hold, record, asOf);
     this.#holds.put(changed);
     const isNews = changed.handOver?.revision !== hold.handOver?.revision;
-    if (isNews && changed.handOver !== undefined) {
-      events.push({ kind: "handOverAsked", hold: changed });
-    }
+    if (isNews && changed.handOver) this.#events.push({ kind: "handOverAsked", hold: changed });
+    return changed;
   }
 
-  #onAccepted({ epoch, number, rangeId }: AcceptedHold, events: LeaseEvent[]): void {
+  #onAccepted({ epoch, number, rangeId }: AcceptedHold): void {
     const hold = this.#holds.get(rangeId);
     if (hold === undefined || hold.epoch !== epoch || hold.accepted) return;
     // It has grown by a merge meanwhile, and the epoch is not stored for all of it.
     if (number !== undefined && hold.number !== number) return;
     const accepted: Hold = { ...hold, accepted: true };
     this.#holds.put(accepted);
-    events.push({ kind: "accepted", hold: accepted });
+    this.#events.push({ kind: "accepted", hold: accepted });
   }
 
-  #onRenewed(sent: SentRenewal, answer: RenewAnswer, events: LeaseEvent[]): void {
-    const effect = renewalEffect(sent, answer);
-    if (effect === undefined) return;
-    this.#noteDurations(answer.durations);
-    for (const records of effect.reshaped) this.#reshape(records, events);
-    this.#endedEpochs.noteRetired(answer.changes);
-    for (const { rangeId, epoch, why } of effect.ended) {
-      const hold = this.#holds.get(rangeId);
-      if (hold?.epoch === epoch) this.#end(hold, why, answer.header.revision, events);
+  #onRenewed(sent: SentRenewal, answer: api.RenewAnswer, nowMs: MonotonicMs): void {
+    if (!fitsRenewal(sent, answer)) return;
+    const { changes, durations, header } = answer;
+    this.#noteDurations(durations);
+    const { reshaped, successors } = sortChanges(changes);
+    for (const records of reshaped) this.#reshape(records);
+    for (const { kind, range, revision } of changes) {
+      const { epoch, rangeId } = range.descriptor;
+      // An id that a merge has retired stays so, whatever becomes of the merged range (law 24).
+      if (kind === "retired") this.#endedEpochs.note(rangeId, { epoch, seenAt: revision });
+      if (kind !== "released" && kind !== "expired") continue;
+      for (const hold of this.#holds.named([range.descriptor]))
+        this.#end(hold, kind, header.revision);
     }
-    for (const { range, revision } of effect.successors) {
-      const { rangeId, epoch } = range.descriptor;
-      const hold = this.#holds.get(rangeId);
-      if (hold?.epoch === epoch) this.#noteAsked(hold, range, revision, events);
+    for (const { range, revision } of successors) {
+      for (const hold of this.#holds.named([range.descriptor]))
+        this.#noteAsked(hold, range, revision);
     }
-    const rangeIds: string[] = [];
-    // What was split since is extended on both sides: at the renewal it was one.
-    for (const { keyspace, span, epoch, durationMs, renewIntervalMs } of effect.extended) {
-      for (const hold of this.#holds.within(keyspace, span)) {
-        const { rangeId, span: held } = hold.record.descriptor;
-        if (hold.epoch !== epoch || !spanCovers(span, held)) continue;
-        this.#holds.extend(hold, { firstSentMs: sent.firstSentMs, durationMs, renewIntervalMs });
-        rangeIds.push(rangeId);
+    const stated = new Map(durations.map((duration) => [duration.keyspace, duration]));
+    const leases = [...renewedLeases(this.#holds, sent, changes)].filter((lease) => {
+      const duration = lease.isOver ? undefined : stated.get(lease.keyspace);
+      if (duration !== undefined) extend(lease, sent.firstSentMs, duration, nowMs);
+      return duration !== undefined;
+    });
+    this.#events.push({ kind: "extended", leases });
+  }
+
+  #onGrantAnswered(firstSentMs: MonotonicMs, answer: api.GrantAnswer, nowMs: MonotonicMs): void {
+    for (const { kind, range, leaseDurationMs: durationMs } of answer.outcomes) {
+      const { epoch, keyspace, rangeId } = range.descriptor;
+      if (kind !== "granted" || !this.#view.isOurs(range)) continue;
+      if (epoch > this.#view.readingTo) this.#onOurs(range, answer.header.revision);
+      const renewIntervalMs = this.#durations.get(keyspace)?.renewIntervalMs ?? durationMs / 3;
+      for (const hold of this.#holds.named([range.descriptor])) {
+        const lease = this.#holds.separate(hold.lease, [rangeId]);
+        extend(lease, firstSentMs, { durationMs, renewIntervalMs }, nowMs);
       }
-    }
-    events.push({ kind: "extended", rangeIds });
-  }
-
-  #onGrantAnswered(firstSentMs: MonotonicMs, answer: GrantAnswer, events: LeaseEvent[]): void {
-    for (const { kind, range, leaseDurationMs } of answer.outcomes) {
-      const { epoch, keyspace, owner, rangeId } = range.descriptor;
-      if (kind !== "granted" || owner === undefined || !this.#isOurs(owner)) continue;
-      const isNewerThanView = this.#view.asOf === undefined || epoch > this.#view.asOf;
-      if (isNewerThanView) this.#onOurs(range, answer.header.revision, events);
-      const hold = this.#holds.get(rangeId);
-      if (hold?.epoch !== epoch) continue;
-      const renewIntervalMs = this.#durations.get(keyspace)?.renewIntervalMs ?? leaseDurationMs / 3;
-      this.#holds.extend(hold, { firstSentMs, durationMs: leaseDurationMs, renewIntervalMs });
-    }
-  }
-
-  /** Where nothing can be under way any more, nothing is waited for. */
-  #onGivingUp(rangeIds: readonly string[], nowMs: MonotonicMs, events: LeaseEvent[]): void {
-    for (const rangeId of rangeIds) {
-      const hold = this.#holds.get(rangeId);
-      if (hold === undefined) continue;
-      if (!isHolding(hold, nowMs)) {
-        this.#onReleased([rangeId], events);
-        continue;
-      }
-      this.#released.note(hold.record);
-      this.#holds.put({ ...hold, isGivenUp: true });
-    }
-  }
-
-  #onReleased(rangeIds: readonly string[], events: LeaseEvent[]): void {
-    for (const rangeId of rangeIds) {
-      const hold = this.#holds.get(rangeId);
-      if (hold === undefined) continue;
-      this.#released.note(hold.record);
-      this.#end(hold, "released", shownFrom(hold.record), events);
     }
   }
 
   /** `seenAt`: where the end was seen, if the view does not show it yet. */
-  #end(hold: Hold, why: EndCause, seenAt: number | undefined, events: LeaseEvent[]): void {
+  #end(hold: Hold, why: EndCause, seenAt?: number): void {
     const { rangeId } = hold.record.descriptor;
     this.#holds.delete(rangeId);
-    if (seenAt !== undefined) this.#endedEpochs.note(rangeId, hold.epoch, seenAt);
+    if (seenAt !== undefined) this.#endedEpochs.note(rangeId, { epoch: hold.epoch, seenAt });
     const cause = hold.isUntrusted ? "untrusted" : why;
-    events.push({ kind: "ended", hold: { ...hold, kind: "ended" }, why: cause });
+    this.#events.push({ kind: "ended", hold: { ...hold, kind: "ended" }, why: cause });
   }
 
   #newRun(): HoldRun {
@@ -377,19 +386,13 @@ export class LeaseKeeper {
     return { number, unbrokenSince: number, work: new HoldWork() };
   }
 
-  /** What the view no longer shows, and never will again, needs no memory. */
-  #forgetEnded(): void {
-    const { asOf } = this.#view;
-    if (asOf === undefined) return;
-    this.#endedEpochs.forget(this.#view, asOf);
-    this.#released.forget(this.#view, asOf);
+  #noteDirectory(nowMs: MonotonicMs, isAway: boolean): void {
+    for (const lease of this.#holds.leases) {
+      noteDirectory(lease, this.#durations.get(lease.keyspace), nowMs, isAway);
+    }
   }
 
-  #noteDurations(durations: readonly LeaseDuration[]): void {
+  #noteDurations(durations: readonly api.LeaseDuration[]): void {
     for (const duration of durations) this.#durations.set(duration.keyspace, duration);
-  }
-
-  #isOurs(owner: Owner): boolean {
-    return owner.nodeId === this.owner.nodeId && owner.incarnation === this.owner.incarnation;
   }
 }

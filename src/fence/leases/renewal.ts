@@ -1,138 +1,110 @@
 /**
- * What a renewal extends, computed from the view that was sent and the changes that the answer
- * carries (law 8). Nothing that was learnt elsewhere in the meantime takes part here: a later view
- * may take away from the result, never add to it.
+ * What a renewal extends (law 8): every range that the view had at `asOf` with no successor, less
+ * the exceptions, as changed by the answer. The view is never copied. Each shared lease knows since
+ * which revision the view has shown its ranges unchanged, so only the ranges that the answer or an
+ * exception names are looked at. A later view may take away from the result, never add to it.
  */
 
-import type { Epoch, MonotonicMs, Revision } from "../../base/brands.ts";
-import { type Span, spansOverlap } from "../../base/span.ts";
-import type { HoldChange, KeyspaceSpan, RangeRecord, RenewAnswer } from "../../wire/api.ts";
+import type { Revision } from "../../base/brands.ts";
+import { spanCovers, spansOverlap } from "../../base/span.ts";
+import type { HoldChange, RangeRecord, RenewAnswer } from "../../wire/api.ts";
+import type { Hold } from "./hold.ts";
+import type { HoldTable } from "./hold-table.ts";
+import type { SentRenewal } from "./lease-steps.ts";
+import type { SharedLease } from "./shared-lease.ts";
 
-/** A renewal as it was sent: what its answer is to be understood by. */
-export interface SentRenewal {
-  /** Read before the first transmission; the same for every retransmission. */
-  readonly firstSentMs: MonotonicMs;
-  /** If another thread has sent it: when its view and its exceptions were chosen, before that. */
-  readonly madeMs?: MonotonicMs;
-  readonly asOf: Revision;
-  readonly except: readonly KeyspaceSpan[];
-  /** All that this incarnation held at `asOf`, by range id. */
-  readonly view: ReadonlyMap<string, RangeRecord>;
-}
-
-export interface RenewalEffect {
-  /** Extended at the service, with the duration in force there. */
-  readonly extended: readonly {
-    readonly rangeId: string;
-    readonly keyspace: string;
-    readonly span: Span;
-    readonly epoch: Epoch;
-    readonly durationMs: number;
-    readonly renewIntervalMs: number;
-  }[];
-  /** Seen to end in (asOf, revision]. */
-  readonly ended: readonly {
-    readonly rangeId: string;
-    readonly epoch: Epoch;
-    readonly why: "released" | "expired";
-  }[];
-  /** What splits and merges in (asOf, revision] have made, by revision. */
-  readonly reshaped: readonly (readonly RangeRecord[])[];
-  /** Successors set or taken back in (asOf, revision], the last change of each range. */
-  readonly successors: readonly HoldChange[];
-}
-
-interface ViewEntry {
-  readonly epoch: Epoch;
-  readonly keyspace: string;
-  readonly span: Span;
-  readonly hasSuccessor: boolean;
-}
-
-/** undefined: the answer does not fit the renewal, and extends nothing. */
-export function renewalEffect(
-  sent: SentRenewal,
-  answer: Pick<RenewAnswer, "header" | "durations" | "changes">,
-): RenewalEffect | undefined {
-  const { revision } = answer.header;
-  if (!areInOrder(answer.changes, sent.asOf, revision)) return undefined;
-  const view = new Map([...sent.view].map(([rangeId, record]) => [rangeId, entryOf(record)]));
-  const ended: RenewalEffect["ended"][number][] = [];
-  const successors = new Map<string, HoldChange>();
-  const reshaped = new Map<Revision, RangeRecord[]>();
-  for (const change of answer.changes) {
-    if (change.kind === "successorSet" || change.kind === "successorLifted") {
-      successors.set(change.range.descriptor.rangeId, change);
-    }
-    if (change.kind === "reshaped") {
-      reshaped.set(change.revision, [...(reshaped.get(change.revision) ?? []), change.range]);
-    }
-    const end = applyChange(view, change);
-    if (end !== undefined) ended.push(end);
-  }
-  const durations = new Map(answer.durations.map((duration) => [duration.keyspace, duration]));
-  const extended: RenewalEffect["extended"][number][] = [];
-  for (const [rangeId, entry] of view) {
-    const duration = durations.get(entry.keyspace);
-    if (duration === undefined || entry.epoch > sent.asOf || entry.hasSuccessor) continue;
-    if (isExcepted(sent.except, entry)) continue;
-    const { durationMs, renewIntervalMs } = duration;
-    const { epoch, keyspace, span } = entry;
-    extended.push({ rangeId, keyspace, span, epoch, durationMs, renewIntervalMs });
-  }
-  return {
-    extended,
-    ended,
-    reshaped: [...reshaped.values()],
-    successors: [...successors.values()],
-  };
-}
-
-function areInOrder(changes: readonly HoldChange[], asOf: Revision, revision: Revision): boolean {
-  if (revision < asOf) return false;
+/** Whether the changes are in order and within (asOf, revision]. If not, nothing is extended. */
+export function fitsRenewal({ asOf }: SentRenewal, { changes, header }: RenewAnswer): boolean {
   let previous: number = asOf + 1;
+  for (const { revision } of changes) {
+    if (revision < previous || revision > header.revision) return false;
+    previous = revision;
+  }
+  return header.revision >= asOf;
+}
+
+/** What splits and merges have made, by revision, and the last word on each successor. */
+export function sortChanges(changes: readonly HoldChange[]): {
+  readonly reshaped: Iterable<readonly RangeRecord[]>;
+  readonly successors: Iterable<HoldChange>;
+} {
+  const reshaped = new Map<Revision, RangeRecord[]>();
+  const successors = new Map<string, HoldChange>();
   for (const change of changes) {
-    if (change.revision < previous || change.revision > revision) return false;
-    previous = change.revision;
+    const { kind, range, revision } = change;
+    if (kind === "reshaped") reshaped.set(revision, [...(reshaped.get(revision) ?? []), range]);
+    if (kind === "successorSet" || kind === "successorLifted") {
+      successors.set(range.descriptor.rangeId, change);
+    }
   }
-  return true;
+  return { reshaped: reshaped.values(), successors: successors.values() };
 }
 
-/** Changes the view; answers what ended by it. */
-function applyChange(
-  view: Map<string, ViewEntry>,
-  { kind, range }: HoldChange,
-): RenewalEffect["ended"][number] | undefined {
-  const { rangeId, epoch } = range.descriptor;
-  const entry = view.get(rangeId);
-  switch (kind) {
-    case "granted":
-    case "reshaped":
-      view.set(rangeId, entryOf(range));
-      return undefined;
-    case "retired":
-      view.delete(rangeId);
-      return undefined;
-    case "released":
-    case "expired":
-      if (entry?.epoch === epoch) view.delete(rangeId);
-      return { rangeId, epoch, why: kind };
-    case "successorSet":
-    case "successorLifted":
-      if (entry?.epoch === epoch) {
-        view.set(rangeId, { ...entry, hasSuccessor: kind === "successorSet" });
-      }
-      return undefined;
-  }
-}
-
-function entryOf({ descriptor, successor }: RangeRecord): ViewEntry {
-  const { epoch, keyspace, span } = descriptor;
-  return { epoch, keyspace, span, hasSuccessor: successor !== undefined };
-}
-
-function isExcepted(except: readonly KeyspaceSpan[], entry: ViewEntry): boolean {
-  return except.some(
-    ({ keyspace, span }) => keyspace === entry.keyspace && spansOverlap(span, entry.span),
+/** The leases to extend. Holds that differ from the rest of their lease are moved out of it. */
+export function renewedLeases(
+  holds: HoldTable,
+  sent: SentRenewal,
+  changes: readonly HoldChange[],
+): Set<SharedLease> {
+  holds.pack(sent.asOf);
+  // An exception may touch the other half of a split range, and then leaves out the whole.
+  const from = sent.except.length === 0 ? "inheritedFrom" : "renewableFrom";
+  const renewed = new Set(
+    [...holds.leases].filter(
+      (lease) => lease[from] <= sent.asOf && sent.asOf < lease.renewableUntil,
+    ),
   );
+  const odd = new Map<SharedLease, string[]>();
+  for (const [{ lease, record }, isExtended] of verdicts(holds, sent, changes)) {
+    if (isExtended === renewed.has(lease)) continue;
+    const rangeIds = odd.get(lease) ?? [];
+    odd.set(lease, rangeIds);
+    rangeIds.push(record.descriptor.rangeId);
+  }
+  for (const [lease, rangeIds] of odd) {
+    const isExtended = !renewed.has(lease);
+    const separated = holds.separate(lease, rangeIds);
+    if (isExtended) renewed.add(separated);
+    else renewed.delete(separated);
+  }
+  return renewed;
+}
+
+/** For each hold that a change or an exception touches, whether the service extended it. */
+function verdicts(
+  holds: HoldTable,
+  { asOf, except }: SentRenewal,
+  changes: readonly HoldChange[],
+): ReadonlyMap<Hold, boolean> {
+  const found = new Map<Hold, boolean>();
+  for (const { kind, range } of lastChanges(changes)) {
+    const { epoch, keyspace, span } = range.descriptor;
+    const isFree =
+      kind === "successorLifted" || (kind === "reshaped" && range.successor === undefined);
+    const isExtended =
+      isFree &&
+      epoch <= asOf &&
+      !except.some((one) => one.keyspace === keyspace && spansOverlap(one.span, span));
+    for (const hold of holds.within(keyspace, span)) {
+      if (hold.epoch > epoch) continue;
+      // A range that was split since is extended on both sides: at the renewal it was one.
+      const isPart = hold.epoch === epoch && spanCovers(span, hold.record.descriptor.span);
+      found.set(hold, isExtended && isPart && found.get(hold) !== false);
+    }
+  }
+  for (const { keyspace, span } of except) {
+    for (const hold of holds.within(keyspace, span)) found.set(hold, false);
+  }
+  return found;
+}
+
+/** The state of each changed range at the renewal's revision. */
+function lastChanges(changes: readonly HoldChange[]): Iterable<HoldChange> {
+  const last = new Map<string, HoldChange>();
+  for (const change of changes) {
+    const { rangeId } = change.range.descriptor;
+    if (change.kind === "retired") last.delete(rangeId);
+    else last.set(rangeId, change);
+  }
+  return last.values();
 }

@@ -13,15 +13,10 @@ import { compareBytes } from "../../base/bytes.ts";
 import type { MonotonicMs, Revision } from "../../base/brands.ts";
 import { compareEndKeys, spansEqual } from "../../base/span.ts";
 import type { RangeRecord } from "../../wire/api.ts";
-import type { Hold } from "./hold.ts";
+import type { Hold, Reshaping } from "./hold.ts";
 import type { HoldTable } from "./hold-table.ts";
+import { freshTerms, type LeaseTerms, type SharedLease } from "./shared-lease.ts";
 import { HoldWork } from "./work.ts";
-
-/** Holds that took the place of others. */
-export interface Reshaping {
-  readonly before: readonly Hold[];
-  readonly after: readonly Hold[];
-}
 
 /** Puts new holds in the place of those that the records of one revision are made of. */
 export function reshape(
@@ -39,7 +34,7 @@ export function reshape(
     const parts = holds.within(keyspace, span);
     if (!areWhole(parts, record)) continue;
     for (const part of parts) before.set(part.record.descriptor.rangeId, part);
-    after.push(join(parts, record, freshNumber));
+    after.push(join(parts, record, freshNumber(), holds.leaseWith(joinedTerms(parts, record))));
   }
   if (after.length === 0) return undefined;
   for (const rangeId of before.keys()) holds.delete(rangeId);
@@ -58,11 +53,12 @@ function areWhole(parts: readonly Hold[], { descriptor }: RangeRecord): boolean 
   const { epoch, span, descriptorRevision } = descriptor;
   let end: Uint8Array | undefined = span.startKey;
   let newest = 0;
-  for (const { epoch: partEpoch, isGivenUp, isUntrusted, record } of parts) {
+  for (const { epoch: partEpoch, isGivenUp, isUntrusted, lease, record } of parts) {
     const { span: part, descriptorRevision: known } = record.descriptor;
     const meets = end !== undefined && compareBytes(part.startKey, end) <= 0;
     const isMixed = isGivenUp !== parts[0]?.isGivenUp;
-    if (!meets || isMixed || isUntrusted || known > descriptorRevision) return false;
+    if (!meets || isMixed || isUntrusted || lease.isOver || known > descriptorRevision)
+      return false;
     end = part.endKey;
     newest = Math.max(newest, partEpoch);
   }
@@ -70,7 +66,26 @@ function areWhole(parts: readonly Hold[], { descriptor }: RangeRecord): boolean 
 }
 
 /** The earlier deadline counts: each part is held for as long as its own (law 24). */
-function join(parts: readonly Hold[], record: RangeRecord, freshNumber: () => number): Hold {
+function joinedTerms(parts: readonly Hold[], record: RangeRecord): LeaseTerms {
+  const leases = parts.map(({ lease }) => lease);
+  const terms = freshTerms(record, record.descriptor.descriptorRevision);
+  const [parent] = leases;
+  const isSplit = leases.length === 1 && parent?.renewableUntil === Infinity;
+  return {
+    ...terms,
+    inheritedFrom: Math.min(terms.inheritedFrom, isSplit ? parent.inheritedFrom : Infinity),
+    deadlineMs: earliest(leases.map((lease) => lease.deadlineMs)),
+    suspectAtMs: earliest(leases.map((lease) => lease.suspectAtMs)),
+    affineUntilMs: earliest(leases.map((lease) => lease.affineUntilMs)),
+  };
+}
+
+function join(
+  parts: readonly Hold[],
+  record: RangeRecord,
+  number: number,
+  lease: SharedLease,
+): Hold {
   const { epoch } = record.descriptor;
   const accepted = parts.every((part) => part.accepted && part.epoch === epoch);
   // A part that was lost comes first: it is a break for the whole, when that is served again.
@@ -78,7 +93,6 @@ function join(parts: readonly Hold[], record: RangeRecord, freshNumber: () => nu
     parts.find(({ kind }) => kind === "expired" || kind === "closed") ??
     parts.find(({ kind }) => kind !== "held" && kind !== "suspect") ??
     parts[0];
-  const number = freshNumber();
   return {
     record,
     epoch,
@@ -88,8 +102,7 @@ function join(parts: readonly Hold[], record: RangeRecord, freshNumber: () => nu
     unbrokenSince: accepted ? Math.max(...parts.map((part) => part.unbrokenSince)) : number,
     kind: accepted && unserved !== undefined ? unserved.kind : "granted",
     accepted,
-    deadlineMs: earliest(parts.map((part) => part.deadlineMs)),
-    suspectAtMs: earliest(parts.map((part) => part.suspectAtMs)),
+    lease,
     // None of them may have a successor: whatever was asked before is over.
     handOver: undefined,
     handOversOver: Math.max(
@@ -98,7 +111,6 @@ function join(parts: readonly Hold[], record: RangeRecord, freshNumber: () => nu
     isGivenUp: parts.every((part) => part.isGivenUp),
     isUntrusted: false,
     isKept: parts.every((part) => part.accepted || part.isKept),
-    affineUntilMs: earliest(parts.map((part) => part.affineUntilMs)),
   };
 }
 

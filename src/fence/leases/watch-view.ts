@@ -1,46 +1,45 @@
 /**
- * What the watch by node id has shown of one group: the ranges of this incarnation, exact as of a
- * revision, and where ranges went that it had before.
+ * What the watch by node id has shown of one group: the ranges of this incarnation, and where
+ * ranges went that it had before. A frame may name 500,000 ranges, so it is read by a generator
+ * that yields after each one. `asOf` advances only when the whole frame has been read.
  */
 
 import type { Revision } from "../../base/brands.ts";
-import { spanContains } from "../../base/span.ts";
+import { spanContains, spansEqual } from "../../base/span.ts";
 import type { Owner, RangeChange, RangeRecord, WatchFrame } from "../../wire/api.ts";
 
 /** Enough to send clients on; the directory knows all of them. */
 const DEPARTED_MAX = 1_024;
 
-/** A range that is ours as of a frame, or (undefined) no longer is. */
-export interface ViewChange {
-  readonly rangeId: string;
-  readonly record: RangeRecord | undefined;
-  /** The revision as of which it is so. */
-  readonly asOf: Revision;
-  /** Why it is no longer ours. */
-  readonly cause: "released" | "expired" | "successor";
+/** Told of the changes of each revision, in this order. */
+export interface ViewListener {
+  /** The ranges of ours that a split or a merge may have made. */
+  onReshaped(records: readonly RangeRecord[]): void;
+  onOurs(record: RangeRecord, asOf: Revision): void;
+  onGone(rangeId: string, cause: "released" | "expired" | "successor"): void;
 }
 
 export class WatchView {
   readonly #owner: Owner;
+  readonly #listener: ViewListener;
   #ours: Map<string, RangeRecord> = new Map();
   readonly #departed = new Map<string, RangeRecord>();
-  #asOf: Revision | undefined;
+  /** The view is complete up to here; undefined: no snapshot yet. */
+  asOf: Revision | undefined;
+  /** The same once the present frame has been read. */
+  readingTo: Revision = 0 as Revision;
 
-  constructor(owner: Owner) {
+  constructor(owner: Owner, listener: ViewListener) {
     this.#owner = owner;
+    this.#listener = listener;
   }
 
-  /** undefined: no snapshot yet. */
-  get asOf(): Revision | undefined {
-    return this.#asOf;
+  get size(): number {
+    return this.#ours.size;
   }
 
   get(rangeId: string): RangeRecord | undefined {
     return this.#ours.get(rangeId);
-  }
-
-  copy(): ReadonlyMap<string, RangeRecord> {
-    return new Map(this.#ours);
   }
 
   findDeparted(keyspace: string, key: Uint8Array): RangeRecord | undefined {
@@ -51,66 +50,92 @@ export class WatchView {
     return undefined;
   }
 
-  /**
-   * Applies a whole frame; one that is older than the view changes nothing. Answers what has
-   * changed, by revision.
-   */
-  apply(frame: WatchFrame): readonly (readonly ViewChange[])[] {
-    const asOf = this.#asOf ?? 0;
-    switch (frame.kind) {
-      case "progress":
-        if (this.#asOf !== undefined && frame.header.revision > asOf) {
-          this.#asOf = frame.header.revision;
-        }
-        return [];
-      case "snapshot":
-        return frame.header.revision < asOf
-          ? []
-          : [this.#replace(frame.ranges, frame.header.revision)];
-      case "changes": {
-        if (this.#asOf === undefined) return [];
-        return frame.revisions.flatMap(({ revision, changes }) => {
-          if (revision <= asOf) return [];
-          this.#asOf = revision;
-          const changed = [...outcomes(changes)];
-          return [changed.flatMap(([rangeId, change]) => this.#change(rangeId, change, revision))];
-        });
-      }
-    }
+  isOurs({ descriptor: { owner } }: RangeRecord): boolean {
+    return owner?.nodeId === this.#owner.nodeId && owner.incarnation === this.#owner.incarnation;
   }
 
-  #replace(ranges: readonly RangeRecord[], revision: Revision): readonly ViewChange[] {
-    const before = this.#ours;
-    this.#ours = new Map();
-    this.#asOf = revision;
-    const changes: ViewChange[] = [];
+  /** A frame that is older than the view changes nothing. */
+  *read(frame: WatchFrame): Generator<void> {
+    const { asOf } = this;
+    const last = frame.kind === "changes" ? frame.revisions.at(-1) : frame.header;
+    if (last === undefined) return;
+    if (asOf === undefined ? frame.kind !== "snapshot" : last.revision < asOf) return;
+    this.readingTo = last.revision;
+    if (frame.kind === "snapshot") yield* this.#readSnapshot(frame.ranges, last.revision);
+    for (const { changes, revision } of frame.kind === "changes" ? frame.revisions : []) {
+      if (revision > (asOf ?? 0)) yield* this.#readRevision(changes, revision);
+    }
+    this.asOf = last.revision;
+  }
+
+  *#readSnapshot(ranges: readonly RangeRecord[], revision: Revision): Generator<void> {
+    const ours = new Map<string, RangeRecord>();
+    const reshaped: RangeRecord[] = [];
     for (const record of ranges) {
-      const { rangeId } = record.descriptor;
-      if (!this.#isOurs(record)) continue;
-      this.#ours.set(rangeId, record);
-      changes.push({ rangeId, record, asOf: revision, cause: "expired" });
+      if (this.isOurs(record)) ours.set(record.descriptor.rangeId, this.#lean(record));
+      if (this.#mayBeReshaped(record)) reshaped.push(record);
+      yield;
     }
+    const before = this.#ours;
+    this.#ours = ours;
+    this.#listener.onReshaped(reshaped);
+    for (const record of ours.values()) yield this.#listener.onOurs(record, revision);
     for (const rangeId of before.keys()) {
-      if (this.#ours.has(rangeId)) continue;
-      changes.push({ rangeId, record: undefined, asOf: revision, cause: "expired" });
+      if (!ours.has(rangeId)) this.#listener.onGone(rangeId, "expired");
+      yield;
     }
-    return changes;
   }
 
-  #change(rangeId: string, change: RangeChange, asOf: Revision): readonly ViewChange[] {
-    const { before, after } = change;
-    if (after !== undefined && this.#isOurs(after)) {
-      this.#ours.set(rangeId, after);
+  /** An end and the grant that follows it in the same revision are one change. */
+  *#readRevision(changes: readonly RangeChange[], revision: Revision): Generator<void> {
+    const byRange = new Map<string, RangeChange>();
+    const reshaped = new Map<string, RangeRecord>();
+    for (const change of changes) {
+      const { after, before } = change;
+      const rangeId = (after ?? before)?.descriptor.rangeId;
+      if (rangeId === undefined) continue;
+      const first = byRange.get(rangeId);
+      byRange.set(rangeId, first === undefined ? change : { ...first, after });
+      if (after !== undefined && this.#mayBeReshaped(after)) reshaped.set(rangeId, after);
+      else reshaped.delete(rangeId);
+      yield;
+    }
+    this.#listener.onReshaped([...reshaped.values()]);
+    for (const [rangeId, change] of byRange) yield this.#change(rangeId, change, revision);
+  }
+
+  #mayBeReshaped(record: RangeRecord): boolean {
+    const { descriptorRevision, epoch, rangeId } = record.descriptor;
+    const known = this.#ours.get(rangeId)?.descriptor.descriptorRevision ?? 0;
+    return descriptorRevision > Math.max(epoch, known) && this.isOurs(record);
+  }
+
+  #change(rangeId: string, { after, before, cause }: RangeChange, asOf: Revision): void {
+    if (after !== undefined && this.isOurs(after)) {
+      const record = this.#lean(after);
+      this.#ours.set(rangeId, record);
       this.#departed.delete(rangeId);
-      return [{ rangeId, record: after, asOf, cause: "expired" }];
+      return this.#listener.onOurs(record, asOf);
     }
     const wasOurs = this.#ours.delete(rangeId);
     if (after !== undefined && (wasOurs || this.#departed.has(rangeId))) this.#depart(after);
-    if (!wasOurs) return [];
+    if (!wasOurs) return;
     const isTaken = before?.successor !== undefined || after?.descriptor.owner !== undefined;
     const taken = isTaken ? "successor" : "expired";
-    const cause = change.cause === "released" ? "released" : taken;
-    return [{ rangeId, record: undefined, asOf, cause }];
+    this.#listener.onGone(rangeId, cause === "released" ? cause : taken);
+  }
+
+  /** Shares the id and keys that the indexes already hold, so that they are in memory once. */
+  #lean(record: RangeRecord): RangeRecord {
+    const { descriptor } = record;
+    const known = this.#ours.get(descriptor.rangeId)?.descriptor;
+    const isSame =
+      known?.keyspace === descriptor.keyspace && spansEqual(known.span, descriptor.span);
+    const { keyspace, rangeId, span } = isSame ? known : descriptor;
+    return {
+      ...record,
+      descriptor: { ...descriptor, keyspace, rangeId, span, owner: this.#owner },
+    };
   }
 
   #depart(record: RangeRecord): void {
@@ -121,20 +146,4 @@ export class WatchView {
     const [oldest] = this.#departed.keys();
     if (oldest !== undefined) this.#departed.delete(oldest);
   }
-
-  #isOurs({ descriptor: { owner } }: RangeRecord): boolean {
-    return owner?.nodeId === this.#owner.nodeId && owner.incarnation === this.#owner.incarnation;
-  }
-}
-
-/** What a revision makes of each range: an end and the grant that follows it are one step. */
-function outcomes(changes: readonly RangeChange[]): ReadonlyMap<string, RangeChange> {
-  const byRange = new Map<string, RangeChange>();
-  for (const change of changes) {
-    const rangeId = (change.after ?? change.before)?.descriptor.rangeId;
-    if (rangeId === undefined) continue;
-    const first = byRange.get(rangeId);
-    byRange.set(rangeId, first === undefined ? change : { ...first, after: change.after });
-  }
-  return byRange;
 }

@@ -8,8 +8,8 @@ export class HoldWork {
   #count = 0;
   #whenIdle: Set<() => void> | undefined;
 
-  constructor(earlier: readonly HoldWork[] = []) {
-    this.#earlier = [...new Set(earlier.flatMap((work) => work.#open()))];
+  constructor(earlier?: readonly HoldWork[]) {
+    this.#earlier = earlier ? [...new Set(earlier.flatMap((work) => work.#open()))] : NONE;
   }
 
   get count(): number {
@@ -47,3 +47,5 @@ export class HoldWork {
     return [this, ...this.#earlier].filter((work) => work.#count > 0);
   }
 }
+
+const NONE: readonly HoldWork[] = [];

@@ -7,14 +7,15 @@
 import type { MonotonicMs } from "../../base/brands.ts";
 import { Waker } from "../../client/wait.ts";
 import type { GroupContext } from "../group/group-context.ts";
-import type { SentRenewal } from "../leases/renewal.ts";
+import type { SentRenewal } from "../leases/lease-steps.ts";
 
 type Context = Pick<GroupContext, "clock" | "stopped" | "timers">;
 
 interface Asked {
   readonly atMs: MonotonicMs;
   readonly waker: Waker;
-  extended: ReadonlySet<string> | undefined;
+  readonly rangeId: string;
+  isExtended?: boolean;
 }
 
 export class AskedRenewals {
@@ -25,22 +26,23 @@ export class AskedRenewals {
     this.#with = context;
   }
 
-  /** The ids that the next renewal extends; undefined: none was answered in time. */
-  async next(withinMs: number): Promise<ReadonlySet<string> | undefined> {
+  /** Whether the next renewal extends the range; undefined: none was answered in time. */
+  async next(rangeId: string, withinMs: number): Promise<boolean | undefined> {
     const { clock, stopped, timers } = this.#with;
-    const asked: Asked = { atMs: clock.nowMs(), waker: new Waker(), extended: undefined };
+    const asked: Asked = { atMs: clock.nowMs(), waker: new Waker(), rangeId };
     this.#waiting.add(asked);
     await asked.waker.pause(timers, withinMs, stopped);
     this.#waiting.delete(asked);
-    return asked.extended;
+    return asked.isExtended;
   }
 
-  onRenewed({ firstSentMs, madeMs = firstSentMs }: SentRenewal, rangeIds: readonly string[]): void {
-    if (this.#waiting.size === 0) return;
-    const extended = new Set(rangeIds);
+  onRenewed(
+    { firstSentMs, madeMs = firstSentMs }: SentRenewal,
+    isExtended: (rangeId: string) => boolean,
+  ): void {
     for (const asked of this.#waiting) {
       if (asked.atMs > madeMs) continue;
-      asked.extended = extended;
+      asked.isExtended = isExtended(asked.rangeId);
       asked.waker.wake();
     }
   }

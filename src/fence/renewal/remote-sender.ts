@@ -1,7 +1,7 @@
 /**
- * The holder's side of renewals that another thread sends (renewal-stand-in.ts). It keeps the views
- * by which answers are understood, and turns the thread's times into the seat's: what was sent is
- * never dated too late (law 10), and what was heard never too early.
+ * The holder's side of renewals that another thread sends (renewal-stand-in.ts). It keeps the
+ * renewals by which answers are understood, and turns the thread's times into the seat's: what was
+ * sent is never dated too late (law 10), and what was heard never too early.
  */
 
 import type { MonotonicMs } from "../../base/brands.ts";
@@ -16,7 +16,7 @@ import type {
   RenewedSession,
 } from "./renewal-sender.ts";
 import type { FailureWord, RenewalAsk, RenewalWord } from "./renewal-stand-in.ts";
-import type { SentRenewal } from "../leases/renewal.ts";
+import type { SentRenewal } from "../leases/lease-steps.ts";
 
 /** By how much two clocks may differ over a while without one of them having stood still. */
 const DISAGREEMENT_MS = 10;
@@ -85,7 +85,7 @@ export class RemoteSender implements RenewalSender {
 
   /**
    * Those before it are over, but for one that waits so long for an answer that it is sent again in
-   * the place of others. Each has a view, and a directory may be away for long.
+   * the place of others. The directory may be away for long.
    */
   #forget(before: number, except: number | undefined): void {
     for (const number of this.#asked.keys()) {

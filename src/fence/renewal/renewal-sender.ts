@@ -10,7 +10,7 @@ import { asCoordinationError, type CoordinationError } from "../../client/errors
 import type { Clock } from "../../client/ports.ts";
 import type { Owner, RenewAnswer } from "../../wire/api.ts";
 import { RenewalLine } from "./renewal-line.ts";
-import type { SentRenewal } from "../leases/renewal.ts";
+import type { SentRenewal } from "../leases/lease-steps.ts";
 
 /** The times of one renewal, all in ms. */
 export interface RenewalLimits {

@@ -15,7 +15,7 @@ import type { Clock, Timers } from "../../client/ports.ts";
 import type { CoordinationFailure } from "../../client/errors.ts";
 import type { RenewAnswer } from "../../wire/api.ts";
 import type { FailedRenewal, OnRenewed, RenewalLimits } from "./renewal-sender.ts";
-import type { SentRenewal } from "../leases/renewal.ts";
+import type { SentRenewal } from "../leases/lease-steps.ts";
 
 /** Of an interval: a holder in good health asks before. */
 const LATE = 1.1;

@@ -11,10 +11,11 @@ import { asCoordinationError } from "../../client/errors.ts";
 import { sleep, Waker } from "../../client/wait.ts";
 import type { LeaseDuration, RangeRecord, RenewAnswer } from "../../wire/api.ts";
 import type { Reason } from "../../wire/errors.ts";
-import { AskedRenewals } from "./asked-renewals.ts";
-import type { GroupContext } from "../group/group-context.ts";
+import type { GroupContext, GroupSteps } from "../group/group-context.ts";
 import type { LeaseKeeper } from "../leases/lease.ts";
-import type { LeaseEvent, TimelessLeaseInput } from "../leases/lease-steps.ts";
+import type { SentRenewal } from "../leases/lease-steps.ts";
+import { type EventRange, refusedEvent } from "../seat-events.ts";
+import { AskedRenewals } from "./asked-renewals.ts";
 import {
   DirectSender,
   type FailedRenewal,
@@ -22,9 +23,6 @@ import {
   type OpenSender,
   type RenewalSender,
 } from "./renewal-sender.ts";
-import type { SentRenewal } from "../leases/renewal.ts";
-import { refusedEvent } from "../seat-events.ts";
-import type { SeatOptions } from "../seat-options.ts";
 
 /** A session's base duration; a third of it is the longest interval. */
 const SESSION_DURATION_MS = 10_000;
@@ -46,22 +44,18 @@ export interface SessionContext extends GroupContext {
   readonly freshNonce: () => number;
   /** undefined: the client itself, in this thread. */
   readonly openSender: OpenSender | undefined;
-  readonly isHealthy: SeatOptions["isHealthy"];
+  readonly isHealthy: ((range: EventRange) => boolean) | undefined;
   /**
    * Another process is this incarnation, said this group: aborts `stopped` in all groups. Resolves
    * when nothing is held in any of them.
    */
   readonly onCopied: (message: string) => Promise<void>;
-  /** Begins the watch anew, with a snapshot, at another server. */
-  readonly refreshView: () => void;
 }
 
-export interface SessionEvents {
-  /** `heardMs`: when what is told was heard in this process; undefined: now. */
-  step(input: TimelessLeaseInput, heardMs?: MonotonicMs): readonly LeaseEvent[];
-  onOpened(): void;
-  /** The view must come to show this: a renewal has told of it, or can't be sent without it. */
-  onViewNeeded(revision: Revision): void;
+/** See watch-repair.ts. */
+interface ViewRepair {
+  expect(revision: number): void;
+  restart(): void;
 }
 
 /** What a renewal has led to. */
@@ -79,7 +73,8 @@ interface ClosedOutcome {
 export class GroupSession {
   readonly #with: SessionContext;
   readonly #keeper: LeaseKeeper;
-  readonly #on: SessionEvents;
+  readonly #on: GroupSteps;
+  readonly #repair: ViewRepair;
   readonly #waker = new Waker();
   readonly #backoff: Backoff;
   readonly #asked: AskedRenewals;
@@ -93,10 +88,11 @@ export class GroupSession {
   #isSlow = false;
   #tooOldAsOf: Revision | undefined;
 
-  constructor(context: SessionContext, keeper: LeaseKeeper, events: SessionEvents) {
+  constructor(context: SessionContext, keeper: LeaseKeeper, steps: GroupSteps, repair: ViewRepair) {
     this.#with = context;
     this.#keeper = keeper;
-    this.#on = events;
+    this.#on = steps;
+    this.#repair = repair;
     this.#backoff = new Backoff(context.prng);
     this.#asked = new AskedRenewals(context);
     const onRenewed: OnRenewed = (...renewed) => this.#onRenewed(...renewed);
@@ -122,11 +118,14 @@ export class GroupSession {
     this.#waker.wake();
   }
 
-  /** The same, and answers the ids that were extended; undefined: no answer within a lease. */
-  renewNow(keyspace: string): Promise<ReadonlySet<string> | undefined> {
+  /** The same, and says whether the range was extended; undefined: no answer within a lease. */
+  renewNow(keyspace: string, rangeId: string): Promise<boolean | undefined> {
     if (!this.#isAskedFor) this.wake();
     this.#isAskedFor = true;
-    return this.#asked.next(this.#keeper.duration(keyspace)?.durationMs ?? SESSION_DURATION_MS);
+    return this.#asked.next(
+      rangeId,
+      this.#keeper.durations.get(keyspace)?.durationMs ?? SESSION_DURATION_MS,
+    );
   }
 
   /** A renewal may be waiting for a first or a newer view. */
@@ -175,7 +174,6 @@ export class GroupSession {
       const { revision } = header;
       emit({ kind: "sessionOpened", group, revision, alreadyOpen });
       this.#on.step({ kind: "sessionOpened", durations });
-      this.#on.onOpened();
       return "open";
     } catch (error) {
       const failure = asCoordinationError(error);
@@ -232,20 +230,20 @@ export class GroupSession {
     this.#isRenewed = true;
     const events = this.#on.step({ kind: "renewed", sent, answer }, heardMs);
     const told = answer.changes.at(-1)?.revision;
-    if (told !== undefined) this.#on.onViewNeeded(told);
-    const extended = events.find((event) => event.kind === "extended");
-    this.#asked.onRenewed(sent, extended?.rangeIds ?? []);
+    if (told !== undefined) this.#repair.expect(told);
+    const leases = events.find((event) => event.kind === "extended")?.leases ?? [];
+    this.#asked.onRenewed(sent, (rangeId) => leases.some(({ rangeIds }) => rangeIds.has(rangeId)));
     emit({
       kind: "renewed",
       group,
       revision: answer.header.revision,
-      rangeCount: extended?.rangeIds.length ?? 0,
+      rangeCount: leases.reduce((sum, { rangeIds }) => sum + rangeIds.size, 0),
       remainingMs: this.remainingMs(),
     });
   }
 
   #onRenewalFailed({ failure, isCopied, sent }: FailedRenewal): RenewOutcome {
-    const { clock, emit, fail, group, refreshView } = this.#with;
+    const { clock, emit, fail, group } = this.#with;
     const { reason, message } = failure;
     emit({ kind: "renewalFailed", group, reason, message, remainingMs: this.remainingMs() });
     this.#on.step({ kind: "notRenewed", isAway: AWAY.has(reason) });
@@ -261,7 +259,7 @@ export class GroupSession {
     if (reason === "VIEW_TOO_OLD") {
       this.#tooOldAsOf = sent.asOf;
       // A watch that has moved on meanwhile works, and the next server may not.
-      if (this.#keeper.asOf === sent.asOf) refreshView();
+      if (this.#keeper.asOf === sent.asOf) this.#repair.restart();
       return { kind: "next", nextMs: clock.nowMs() };
     }
     return { kind: "next", nextMs: clock.nowMs() + this.#backoff.nextMs() };
@@ -272,7 +270,7 @@ export class GroupSession {
     const sent = this.#keeper.renewal(firstSentMs, this.#unhealthy());
     this.#awaitsView = sent === undefined || sent.asOf === this.#tooOldAsOf;
     if (!this.#awaitsView) return sent;
-    this.#on.onViewNeeded(((this.#tooOldAsOf ?? 0) + 1) as Revision);
+    this.#repair.expect((this.#tooOldAsOf ?? 0) + 1);
     return undefined;
   }
 
@@ -293,7 +291,7 @@ export class GroupSession {
   /** Until each deadline; negative: since when it is over. */
   #rests(): number[] {
     const nowMs = this.#with.clock.nowMs();
-    return this.#keeper.holds().flatMap(({ deadlineMs }) => {
+    return [...this.#keeper.leases].flatMap(({ deadlineMs }) => {
       return deadlineMs === undefined ? [] : [deadlineMs - nowMs];
     });
   }
@@ -305,7 +303,7 @@ export class GroupSession {
   #intervalMs(): number {
     const held = this.#durations();
     if (held.length > 0) return Math.min(...held.map(({ renewIntervalMs }) => renewIntervalMs));
-    const any = this.#keeper.durations().map(({ renewIntervalMs }) => renewIntervalMs);
+    const any = [...this.#keeper.durations.values()].map(({ renewIntervalMs }) => renewIntervalMs);
     return Math.min(SESSION_DURATION_MS / 3, ...any);
   }
 
@@ -322,8 +320,8 @@ export class GroupSession {
   }
 
   #durations(): readonly LeaseDuration[] {
-    const keyspaces = new Set(this.#keeper.holds().map(({ record }) => record.descriptor.keyspace));
-    return [...keyspaces].flatMap((keyspace) => this.#keeper.duration(keyspace) ?? []);
+    const keyspaces = new Set([...this.#keeper.leases].map(({ keyspace }) => keyspace));
+    return [...keyspaces].flatMap((keyspace) => this.#keeper.durations.get(keyspace) ?? []);
   }
 }
 

@@ -1,7 +1,8 @@
 // The states of a hold: the whole table of states and events, and the arithmetic of deadlines.
 import { expect, test } from "vitest";
 import { GUARD_MS } from "../../../src/base/lease-timing.ts";
-import { deadlineOf, type HoldKind, isServable } from "../../../src/fence/leases/hold.ts";
+import { deadlineOf } from "../../../src/fence/leases/shared-lease.ts";
+import { type HoldKind, isServable } from "../../../src/fence/leases/hold.ts";
 import type { LeaseEvent, LeaseInput } from "../../../src/fence/leases/lease-steps.ts";
 import { change, changesFrame, header, snapshotFrame } from "../../client/support.ts";
 import {
@@ -100,7 +101,7 @@ const EVENTS = {
     return bench.step({ kind: "frame", frame });
   },
   "end in a renewal's answer": (bench: Bench) => {
-    const sent = { firstSentMs: ms(0), asOf: revision(5), except: [], view: new Map() };
+    const sent = { firstSentMs: ms(0), asOf: revision(5), except: [] };
     const answer = renewAnswer(20, [holdChange("expired", 6, ours(5))]);
     return bench.step({ kind: "renewed", sent, answer });
   },

@@ -5,10 +5,10 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { CLOCK_RATE_ERROR } from "../../../src/base/lease-timing.ts";
 import { type AskedRange, isHolding } from "../../../src/fence/leases/hold.ts";
-import type { SentRenewal } from "../../../src/fence/leases/renewal.ts";
+import type { SentRenewal } from "../../../src/fence/leases/lease-steps.ts";
 import type { RangeEpoch, RenewAnswer } from "../../../src/wire/api.ts";
 import { ServiceModel } from "../service-model.ts";
-import { Bench, ms, revision } from "../support.ts";
+import { Bench, extendedIds, ms, revision } from "../support.ts";
 
 const RATE_MIN = 1 - CLOCK_RATE_ERROR;
 const RATE_MAX = 1 + CLOCK_RATE_ERROR;
@@ -213,9 +213,9 @@ class World {
         expect(service.isGrantedToUs(rangeId, hold.epoch)).toBe(true);
       }
       // In the worst of the futures that the clocks' bounds allow, too.
-      const ownMs = (hold.deadlineMs ?? 0) - bench.nowMs;
+      const ownMs = (hold.lease.deadlineMs ?? 0) - bench.nowMs;
       const isClosed = hold.handOver?.isDrained === true;
-      if (hold.deadlineMs === undefined || ownMs <= 0 || isClosed) continue;
+      if (hold.lease.deadlineMs === undefined || ownMs <= 0 || isClosed) continue;
       expect(service.isGrantedToUs(rangeId, hold.epoch)).toBe(true);
       expect(ownMs / RATE_MIN).toBeLessThanOrEqual(service.remainingMs(rangeId) / RATE_MAX);
     }
@@ -271,7 +271,7 @@ class World {
 
   #count(events: ReturnType<Bench["step"]>): void {
     for (const event of events) {
-      if (event.kind === "extended") this.extendedCount += event.rangeIds.length;
+      this.extendedCount += extendedIds([event]).length;
       if (event.kind === "held" && event.again) this.lapsedCount++;
     }
   }

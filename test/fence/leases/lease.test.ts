@@ -1,8 +1,8 @@
 // The lease keeper: what a renewal's answer extends, what it may not, and what takes away.
 import { expect, test } from "vitest";
 import { utf8ToBytes } from "../../../src/base/bytes.ts";
-import { deadlineOf } from "../../../src/fence/leases/hold.ts";
-import type { SentRenewal } from "../../../src/fence/leases/renewal.ts";
+import { deadlineOf } from "../../../src/fence/leases/shared-lease.ts";
+import type { SentRenewal } from "../../../src/fence/leases/lease-steps.ts";
 import { exceptBytes } from "../../../src/server/services/leases/renewal-batcher.ts";
 import type { HoldChange } from "../../../src/wire/api.ts";
 import { BULK_BYTES_MAX } from "../../../src/wire/limits.ts";
@@ -15,7 +15,16 @@ import {
   snapshotFrame,
   span,
 } from "../../client/support.ts";
-import { Bench, durations, epoch, holdChange, ms, ours, renewAnswer } from "../support.ts";
+import {
+  Bench,
+  durations,
+  epoch,
+  extendedIds,
+  holdChange,
+  ms,
+  ours,
+  renewAnswer,
+} from "../support.ts";
 
 /** A bench that holds these ranges, as of a revision. */
 function holding(atRevision: number, ...ranges: ReturnType<typeof ours>[]): Bench {
@@ -41,7 +50,7 @@ function renewed(
   sent: SentRenewal = sentBy(bench),
 ): string[] {
   const events = bench.step({ kind: "renewed", sent, answer: renewAnswer(atRevision, changes) });
-  return events.flatMap((event) => (event.kind === "extended" ? event.rangeIds : []));
+  return extendedIds(events);
 }
 
 const R1 = ours(5, { id: "r1", end: "m" });
@@ -53,7 +62,7 @@ test("a renewal extends all that was held at as_of, counted from its first send"
   expect(sent.asOf).toBe(10);
   bench.at(2_500);
   expect(renewed(bench, 12, [], sent)).toEqual(["r1", "r2"]);
-  expect(bench.keeper.hold("r1")?.deadlineMs).toBe(deadlineOf(ms(500), 10_000));
+  expect(bench.keeper.hold("r1")?.lease.deadlineMs).toBe(deadlineOf(ms(500), 10_000));
 });
 
 test("an answer that comes after the whole lease makes nothing servable", () => {
@@ -73,7 +82,7 @@ test("a range granted after as_of is not extended, not even when the answer show
     frame: changesFrame([[11, [change("granted", undefined, granted)]]]),
   });
   expect(renewed(bench, 12, [holdChange("granted", 11, granted)], sent)).toEqual(["r1"]);
-  expect(bench.keeper.hold("r2")?.deadlineMs).toBeUndefined();
+  expect(bench.keeper.hold("r2")?.lease.deadlineMs).toBeUndefined();
 });
 
 test.each([
@@ -134,7 +143,7 @@ test("a later view takes away from a late answer, and never adds to it", () => {
   bench.step({ kind: "accepted", ranges: [{ rangeId: "r2", epoch: epoch(13) }] });
   expect(renewed(bench, 11, [], sent)).toEqual([]);
   expect(bench.keeper.hold("r1")).toBeUndefined();
-  expect(bench.keeper.hold("r2")?.deadlineMs).toBeUndefined();
+  expect(bench.keeper.hold("r2")?.lease.deadlineMs).toBeUndefined();
 });
 
 test("a late answer for an earlier epoch moves nothing of the present one", () => {
@@ -148,7 +157,7 @@ test("a late answer for an earlier epoch moves nothing of the present one", () =
   ]);
   expect(bench.kinds({ kind: "frame", frame })).toEqual(["ended", "granted"]);
   expect(renewed(bench, 11, [], sent)).toEqual([]);
-  expect(bench.keeper.hold("r1")).toMatchObject({ epoch: 13, deadlineMs: undefined });
+  expect(bench.keeper.hold("r1")).toMatchObject({ epoch: 13, lease: { deadlineMs: undefined } });
 });
 
 test("an older answer that comes late does not shorten a deadline", () => {
@@ -156,10 +165,10 @@ test("an older answer that comes late does not shorten a deadline", () => {
   const early = sentBy(bench);
   bench.at(3_000);
   renewed(bench, 12);
-  const deadlineMs = bench.keeper.hold("r1")?.deadlineMs;
+  const deadlineMs = bench.keeper.hold("r1")?.lease.deadlineMs;
   bench.at(3_500);
   renewed(bench, 11, [], early);
-  expect(bench.keeper.hold("r1")?.deadlineMs).toBe(deadlineMs);
+  expect(bench.keeper.hold("r1")?.lease.deadlineMs).toBe(deadlineMs);
 });
 
 test.each([
@@ -176,7 +185,7 @@ test.each([
   (_what, atRevision, changes) => {
     const bench = holding(10, R1);
     expect(renewed(bench, atRevision, changes)).toEqual([]);
-    expect(bench.keeper.hold("r1")?.deadlineMs).toBeUndefined();
+    expect(bench.keeper.hold("r1")?.lease.deadlineMs).toBeUndefined();
   },
 );
 
@@ -185,8 +194,8 @@ test("a keyspace whose duration the answer leaves out was not extended", () => {
   const sent = sentBy(bench);
   const answer = renewAnswer(12, [], durations(4_000, "other"));
   bench.step({ kind: "renewed", sent, answer });
-  expect(bench.keeper.hold("r1")?.deadlineMs).toBeUndefined();
-  expect(bench.keeper.hold("o1")?.deadlineMs).toBe(deadlineOf(ms(0), 4_000));
+  expect(bench.keeper.hold("r1")?.lease.deadlineMs).toBeUndefined();
+  expect(bench.keeper.hold("o1")?.lease.deadlineMs).toBe(deadlineOf(ms(0), 4_000));
 });
 
 test("what was released here is excepted as far as the directory takes it, neighbours as one", () => {
@@ -226,14 +235,14 @@ test("what was released here is excepted from renewals until the watch shows its
 test("no frame, accept or clock ever moves a deadline (law 10)", () => {
   const bench = holding(10, R1);
   renewed(bench, 11);
-  const deadlineMs = bench.keeper.hold("r1")?.deadlineMs;
+  const deadlineMs = bench.keeper.hold("r1")?.lease.deadlineMs;
   bench.at(4_000);
   const accepted = { ...R1, acceptedEpoch: epoch(5) };
   bench.step({ kind: "frame", frame: snapshotFrame(30, [accepted]) });
   bench.step({ kind: "frame", frame: progressFrame(40) });
   bench.step({ kind: "accepted", ranges: [{ rangeId: "r1", epoch: epoch(5) }] });
   bench.step({ kind: "clock" });
-  expect(bench.keeper.hold("r1")?.deadlineMs).toBe(deadlineMs);
+  expect(bench.keeper.hold("r1")?.lease.deadlineMs).toBe(deadlineMs);
   expect(bench.keeper.asOf).toBe(40);
 });
 
@@ -289,7 +298,7 @@ test("the answer to a grant of our own makes a hold and its deadline", () => {
   const answer = { header: header({ revision: 14 }), outcomes: [outcome], replayed: false };
   const input = { kind: "grantAnswered", firstSentMs: ms(100), answer } as const;
   expect(bench.at(200).kinds(input)).toEqual(["granted"]);
-  expect(bench.keeper.hold("r2")?.deadlineMs).toBe(deadlineOf(ms(100), 6_000));
+  expect(bench.keeper.hold("r2")?.lease.deadlineMs).toBe(deadlineOf(ms(100), 6_000));
   // A watch that has not come so far does not end it; a snapshot that has, does.
   bench.step({ kind: "frame", frame: snapshotFrame(13, [R1]) });
   expect(bench.keeper.hold("r2")).toBeDefined();

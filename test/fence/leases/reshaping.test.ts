@@ -60,7 +60,7 @@ test("both sides of a split are served on, with the deadline that there was", ()
   expect(kindsOf(bench)).toEqual(["r1 held", "r2 held"]);
   for (const hold of bench.keeper.holds()) {
     expect(hold).toMatchObject({
-      deadlineMs: before?.deadlineMs,
+      lease: { deadlineMs: before?.lease.deadlineMs },
       unbrokenSince: before?.unbrokenSince,
     });
   }
@@ -84,12 +84,12 @@ test("a merge keeps the earlier deadline at the owner", () => {
   const right = ours(5, { id: "r2", start: "m" });
   bench.at(2_000).step({ kind: "frame", frame: snapshotFrame(11, [LEFT, right]) });
   accept(bench);
-  const deadlineMs = bench.keeper.hold("r1")?.deadlineMs;
+  const deadlineMs = bench.keeper.hold("r1")?.lease.deadlineMs;
   const left = bench.keeper.renewal(ms(2_000));
   if (left === undefined) throw new Error("there is a view");
   const except = [{ keyspace: "k", span: span("", "m") }];
   bench.step({ kind: "renewed", sent: { ...left, except }, answer: renewAnswer(12) });
-  expect(bench.keeper.hold("r2")?.deadlineMs).toBeGreaterThan(deadlineMs ?? 0);
+  expect(bench.keeper.hold("r2")?.lease.deadlineMs).toBeGreaterThan(deadlineMs ?? 0);
   const merged = part(5, { id: "r1", revision: 13 });
   const changes = [
     { before: right, after: undefined, cause: "merged" as const },
@@ -97,7 +97,7 @@ test("a merge keeps the earlier deadline at the owner", () => {
   ];
   bench.step({ kind: "frame", frame: changesFrame([[13, changes]]) });
   expect(kindsOf(bench)).toEqual(["r1 held"]);
-  expect(bench.keeper.hold("r1")?.deadlineMs).toBe(deadlineMs);
+  expect(bench.keeper.hold("r1")?.lease.deadlineMs).toBe(deadlineMs);
 });
 
 test("keys that get a larger epoch by a merge are served when it is accepted (law 6)", () => {
@@ -117,7 +117,7 @@ test("a renewal that crosses a split extends both sides, whichever is seen first
     if (sent === undefined) throw new Error("there is a view");
     if (isSeenFirst) split(bench);
     bench.step({ kind: "renewed", sent, answer: renewAnswer(12, told) });
-    const deadlines = bench.keeper.holds().map(({ deadlineMs }) => deadlineMs);
+    const deadlines = bench.keeper.holds().map(({ lease }) => lease.deadlineMs);
     expect(deadlines).toHaveLength(2);
     expect(new Set(deadlines).size).toBe(1);
     expect(deadlines[0]).toBeGreaterThan(10_000);

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { AskedRenewals } from "../../../src/fence/renewal/asked-renewals.ts";
 import { RemoteSender } from "../../../src/fence/renewal/remote-sender.ts";
 import type { RenewalAsk } from "../../../src/fence/renewal/renewal-stand-in.ts";
-import type { SentRenewal } from "../../../src/fence/leases/renewal.ts";
+import type { SentRenewal } from "../../../src/fence/leases/lease-steps.ts";
 import { localRefusal } from "../../../src/client/errors.ts";
 import { VirtualClock } from "../../../src/testing/virtual-clock.ts";
 import { GROUP, ms, OWNER, renewAnswer, revision } from "../support.ts";
@@ -28,7 +28,7 @@ class Bench {
     stopped: new AbortController().signal,
     onRenewed: (sent) => {
       this.renewed.push(sent.asOf);
-      this.asked.onRenewed(sent, []);
+      this.asked.onRenewed(sent, () => false);
     },
     ask: (ask) => this.asks.push(ask),
     catchUp: () => false,
@@ -36,8 +36,7 @@ class Bench {
 
   /** One that is not answered; `sentNumber`: what the thread has sent in its place. */
   async fail(asOf: number, sentNumber: number): Promise<number | undefined> {
-    const view = new Map();
-    const sent: SentRenewal = { firstSentMs: ms(5_000), asOf: revision(asOf), except: [], view };
+    const sent: SentRenewal = { firstSentMs: ms(5_000), asOf: revision(asOf), except: [] };
     const failed = this.sender.send(sent, LIMITS);
     const refusal = localRefusal("TRANSIENT", "no answer");
     const word = { number: sentNumber, refusal, outcome: "unknown", isCopied: false } as const;
@@ -68,7 +67,7 @@ test("a renewal that the thread repeats does not answer who has asked since it w
   const bench = new Bench();
   await bench.fail(101, 1);
   await bench.clock.advance(100);
-  const next = bench.asked.next(1_000);
+  const next = bench.asked.next("r1", 1_000);
   await bench.clock.advance(100);
   bench.answer(1);
   await bench.clock.advance(1_000);

@@ -2,14 +2,14 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { RenewalLine } from "../../../src/fence/renewal/renewal-line.ts";
-import type { SentRenewal } from "../../../src/fence/leases/renewal.ts";
+import type { SentRenewal } from "../../../src/fence/leases/lease-steps.ts";
 import { judgePair } from "../../../src/machine/shard/sessions/renewal-pairs.ts";
 import type { RenewalPair } from "../../../src/wire/api.ts";
 import { KNOWN_PAIRS_MAX } from "../../../src/wire/limits.ts";
 import { ms, revision } from "../support.ts";
 
 function sentAt(firstSentMs: number): SentRenewal {
-  return { firstSentMs: ms(firstSentMs), asOf: revision(10), except: [], view: new Map() };
+  return { firstSentMs: ms(firstSentMs), asOf: revision(10), except: [] };
 }
 
 /** A line whose nonces are 1,000 times their sequence. */

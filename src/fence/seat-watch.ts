@@ -1,0 +1,67 @@
+/**
+ * A seat's one watch, for all groups. It resumes by itself, and is begun again when it can't, or
+ * when a group finds it stuck (group/watch-repair.ts).
+ */
+
+import type { Bytes } from "../base/bytes.ts";
+import { Backoff } from "../client/backoff.ts";
+import { CoordinationError } from "../client/errors.ts";
+import { type LinkedAbort, linkAborts, sleep } from "../client/wait.ts";
+import type { WatchFrame } from "../wire/api.ts";
+import type { GroupContext } from "./group/group-context.ts";
+import type { GroupSeat } from "./group/group-seat.ts";
+import { refusedEvent } from "./seat-events.ts";
+
+/** A larger view is resumed from its token: a snapshot of it could take longer than a lease. */
+const SNAPSHOT_RANGES_MAX = 10_000;
+
+type Context = Pick<GroupContext, "client" | "timers" | "prng" | "owner" | "ended" | "emit">;
+
+export class SeatWatch {
+  readonly #with: Context;
+  #watching: LinkedAbort | undefined;
+
+  constructor(context: Context) {
+    this.#with = context;
+  }
+
+  restart(): void {
+    this.#watching?.abort();
+  }
+
+  /** Runs until the seat has ended. */
+  async run(groups: readonly GroupSeat[]): Promise<void> {
+    const { client, emit, ended, owner, prng, timers } = this.#with;
+    const backoff = new Backoff(prng);
+    const groupOf = ({ header }: WatchFrame): GroupSeat | undefined =>
+      groups.find(({ keeper }) => keeper.group === header.group);
+    const onPart = (part: WatchFrame): void => groupOf(part)?.repair.onFrame(part);
+    let token: Bytes | undefined;
+    while (!ended.aborted) {
+      const watching = linkAborts(ended);
+      this.#watching = watching;
+      const isLarge = groups.some(({ keeper }) => keeper.size > SNAPSHOT_RANGES_MAX);
+      // Each end has a cause, and what was held in between may have been lost for good.
+      const input = { nodeId: owner.nodeId, everyRevision: true };
+      try {
+        const resumed = isLarge ? { ...input, resumeToken: token } : input;
+        for await (const frame of client.watch(resumed, { signal: watching.signal, onPart })) {
+          if (ended.aborted) return;
+          backoff.reset();
+          await groupOf(frame)?.onFrame(frame);
+          token = frame.resumeToken;
+        }
+        // Begun anew, or the client was closed under us: renewals say what that means.
+        await sleep(timers, backoff.nextMs(), ended);
+      } catch (error) {
+        if (!(error instanceof CoordinationError)) throw error;
+        if (ended.aborted) return;
+        token = undefined;
+        emit(refusedEvent("watch", error));
+        await sleep(timers, backoff.nextMs(error.refusal.retryAfterMs), ended);
+      } finally {
+        watching.release();
+      }
+    }
+  }
+}
