@@ -21,6 +21,11 @@ export interface PeerTuning {
   readonly backoffMsMax: number;
   /** Between knocks at a peer that does not dial; one that knows this server is faster. */
   readonly knockMs: number;
+  /**
+   * How long a message that only tells the commit index waits for another message to share a frame
+   * with. It is also how much later an idle follower applies an entry.
+   */
+  readonly commitNoticeMs: number;
   /** A frame is closed when it reaches this; one larger message travels alone. */
   readonly frameBytesMax: number;
   /** Bulk up to this much may share a frame with urgent messages: it does not delay them. */
@@ -46,6 +51,7 @@ export const DEFAULT_TUNING: PeerTuning = {
   backoffMsMin: 100,
   backoffMsMax: 1_000,
   knockMs: 1_500,
+  commitNoticeMs: 3,
   frameBytesMax: 256 * 1024,
   mixedBulkBytesMax: 16 * 1024,
   urgentMessagesMax: 8_192,

@@ -13,6 +13,8 @@ export const systemClock: Clock = {
   nowMs: () => performance.now() as MonotonicMs,
 };
 
+const RESOLVED = Promise.resolve();
+
 export const systemTimers: Timers = {
   after: startTimer,
   // What lay in the sockets when the loop came back is read in the poll phase between the two.
@@ -20,7 +22,8 @@ export const systemTimers: Timers = {
     setImmediate(() => setImmediate(run));
   },
   soon: (run) => {
-    queueMicrotask(run);
+    // queueMicrotask would make an AsyncResource for each call.
+    void RESOLVED.then(run);
   },
 };
 

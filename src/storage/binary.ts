@@ -12,6 +12,7 @@ import { type Bytes, bytesToUtf8 } from "../base/bytes.ts";
 import { crc32c } from "../base/crc32c.ts";
 import { failed, ok, type Result } from "../base/result.ts";
 import type { LogPosition } from "../raft/types.ts";
+import { allocate } from "./slab.ts";
 
 export const CHECKSUM_BYTES = 4;
 export const POSITION_BYTES: number = 3 * 8;
@@ -33,42 +34,39 @@ export function unknownVersion(version: number): { readonly ok: false; readonly 
 
 export class RecordWriter {
   readonly bytes: Bytes;
-  readonly #view: DataView;
   #at = 0;
 
   /** A record of exactly this many bytes, its checksum included. */
   constructor(recordVersion: number, recordBytes: number) {
-    this.bytes = new Uint8Array(recordBytes);
-    this.#view = new DataView(this.bytes.buffer);
+    this.bytes = allocate(recordBytes);
     this.uint8(recordVersion);
   }
 
   uint8(value: number): this {
-    this.#view.setUint8(this.#at, value);
-    this.#at += 1;
+    this.bytes[this.#at++] = value;
     return this;
   }
 
   uint16(value: number): this {
     assert(value >= 0 && value < 2 ** 16, "a 16-bit field is in bounds");
-    this.#view.setUint16(this.#at, value);
-    this.#at += 2;
-    return this;
+    return this.uint8(value >>> 8).uint8(value);
   }
 
   uint32(value: number): this {
     assert(value >= 0 && value < 2 ** 32, "a 32-bit field is in bounds");
-    this.#view.setUint32(this.#at, value);
-    this.#at += 4;
+    const { bytes } = this;
+    const at = this.#at;
+    bytes[at] = value >>> 24;
+    bytes[at + 1] = value >>> 16;
+    bytes[at + 2] = value >>> 8;
+    bytes[at + 3] = value;
+    this.#at = at + 4;
     return this;
   }
 
   uint64(value: number): this {
     assert(Number.isSafeInteger(value) && value >= 0, "a 64-bit field is a safe integer");
-    this.#view.setUint32(this.#at, Math.floor(value / 2 ** 32));
-    this.#view.setUint32(this.#at + 4, value % 2 ** 32);
-    this.#at += 8;
-    return this;
+    return this.uint32(Math.floor(value / 2 ** 32)).uint32(value >>> 0);
   }
 
   position({ index, term, timeMs }: LogPosition): this {

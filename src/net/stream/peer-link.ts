@@ -101,7 +101,9 @@ export class PeerLink {
       return;
     }
     this.#queue.push(envelope);
-    this.#stream.wake();
+    const { message } = envelope;
+    if (message.kind === "heartbeat" && message.round === 0) this.#stream.wakeLater();
+    else this.#stream.wake();
   }
 
   /**

@@ -60,6 +60,7 @@ export class PeerStream {
   #lastReceivedMs: MonotonicMs;
   #lastWrittenMs: MonotonicMs;
   #cancelTimer: () => void = () => {};
+  #cancelNotice: (() => void) | undefined;
   /** Of the newest list of servers that either end has told the other. */
   #listRevision: number;
   #framesSent = 0;
@@ -95,18 +96,33 @@ export class PeerStream {
     });
   }
 
+  /**
+   * The queue has a commit notice. A caller that writes again at once makes an append, and the
+   * notice rides in its frame. That saves each write a socket write and a wake-up per follower.
+   */
+  wakeLater(): void {
+    this.#cancelNotice ??= this.#options.timers.after(this.#options.tuning.commitNoticeMs, () => {
+      this.#cancelNotice = undefined;
+      this.#flush();
+    });
+  }
+
   /** Ends the stream without telling its owner. Nothing is delivered afterwards. */
   end(): void {
     if (!this.#isOpen) return;
     this.#isOpen = false;
     this.#cancelTimer();
+    this.#cancelNotice?.();
     this.#options.cut();
   }
 
   #flush(): void {
     if (!this.#isOpen || this.#isWriting) return;
     const envelopes = this.#options.queue.takeFrame();
-    if (envelopes.length > 0) this.#write(envelopes);
+    if (envelopes.length === 0) return;
+    this.#cancelNotice?.();
+    this.#cancelNotice = undefined;
+    this.#write(envelopes);
   }
 
   #write(envelopes: readonly Envelope[]): void {

@@ -198,7 +198,7 @@ export class LevelLogStore implements LogStore, StoreMemory {
       addedRecords: 0,
     };
     this.#waiting = batch;
-    if (!this.#isWriting) queueMicrotask(() => this.#startNext());
+    if (!this.#isWriting) void Promise.resolve().then(() => this.#startNext());
     return batch;
   }
 

@@ -13,6 +13,7 @@
 import { assert } from "../../base/assert.ts";
 import type { GroupId, LogIndex, ServerId } from "../../base/brands.ts";
 import type { Bytes } from "../../base/bytes.ts";
+import { allocate } from "../slab.ts";
 
 const ADMISSION = 0x41;
 const CONFIGURATION = 0x43;
@@ -61,7 +62,7 @@ export function peerKey(server: ServerId): Bytes {
 }
 
 export function entryKey(group: GroupId, index: LogIndex): Bytes {
-  const key = new Uint8Array(ENTRY_KEY_BYTES);
+  const key = allocate(ENTRY_KEY_BYTES);
   key[0] = ENTRY;
   writeGroup(key, group);
   writeUint64(key, 5, index);
@@ -106,7 +107,7 @@ function parseGroupKey(
 }
 
 function groupKey(letter: number, group: GroupId): Bytes {
-  const key = new Uint8Array(GROUP_KEY_BYTES);
+  const key = allocate(GROUP_KEY_BYTES);
   key[0] = letter;
   writeGroup(key, group);
   return key;
