@@ -7,6 +7,7 @@
 
 import { assert, defined } from "../base/assert.ts";
 import type { LogIndex, ReplicaId, Term } from "../base/brands.ts";
+import { isVoter } from "./configuration.ts";
 import { advanceFollowerCommit } from "./leader/commit.ts";
 import type { AppendEntries, AppendEntriesReply, Heartbeat } from "./messages.ts";
 import { appendToLog, truncateLog } from "./log/own-log.ts";
@@ -45,7 +46,14 @@ export function onHeartbeat(state: RaftState, from: ReplicaId, heartbeat: Heartb
   advanceFollowerCommit(state, heartbeat.commitIndex);
   const { round } = heartbeat;
   if (round === 0) return;
-  sendInTerm(state, from, { kind: "heartbeatReply", term, round, ...makePromise(state) });
+  const told = { ...makePromise(state), ...learnerReport(state) };
+  sendInTerm(state, from, { kind: "heartbeatReply", term, round, ...told });
+}
+
+/** A learner tells the leader how far it has applied. Voters have no need to. */
+function learnerReport(state: RaftState): { readonly appliedIndex: LogIndex } | undefined {
+  const { configurations, self, appliedIndex } = state;
+  return isVoter(configurations.current.configuration, self) ? undefined : { appliedIndex };
 }
 
 /** Entry by entry: keeps what agrees, cuts at the first real conflict, appends the rest. */
@@ -80,7 +88,7 @@ export function acknowledge(state: RaftState, to: ReplicaId, matchIndex: LogInde
   const reply: AppendEntriesReply = {
     kind: "appendEntriesReply",
     term: state.term,
-    result: { kind: "accepted", matchIndex },
+    result: { kind: "accepted", matchIndex, ...learnerReport(state) },
   };
   if (matchIndex <= durability.durableIndex) sendInTerm(state, to, reply);
   else outbox.sendAfterPersist(to, reply);

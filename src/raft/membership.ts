@@ -159,17 +159,14 @@ function riskOf(
   { promote }: MembershipChange,
   next: Configuration,
 ): Refusal | undefined {
-  const { self, config, log } = state;
-  const { electionTimeoutTicksMin, promotionLagBytesMax } = config;
+  const { self } = state;
+  const { electionTimeoutTicksMin } = state.config;
   const heard = leader.progress.filter((each) => each.isHeardWithin(electionTimeoutTicksMin));
   for (const peer of promote) {
     const progress = heard.find((each) => each.peer === peer);
     if (progress === undefined) return { reason: "lagging", details: `${peer} is unreachable` };
-    const { matchIndex, mode } = progress;
-    const isHeld = mode === "replicate" && log.bytesAfter(matchIndex) <= promotionLagBytesMax;
-    if (isHeld) continue;
-    const lag = log.lastIndex - matchIndex;
-    return { reason: "lagging", details: `${peer} lacks ${lag} of ${log.lastIndex} entries` };
+    const details = lagOf(state, progress);
+    if (details !== undefined) return { reason: "lagging", details };
   }
   const isUp = (voter: ReplicaId): boolean =>
     voter === self || heard.some(({ peer }) => peer === voter);
@@ -184,6 +181,23 @@ function riskOf(
       `voters ${voters.join(", ")} would need ${quorumSize(voters.length)} of ` +
       `${voters.length}, and these are unreachable: ${silent.join(", ")}`,
   };
+}
+
+/**
+ * Why a learner may not vote yet (R32). Holding the log is not enough: a voter that is still busy
+ * applying it slows commits down, and would serve nobody if it were elected.
+ */
+function lagOf(state: RaftState, progress: Progress): string | undefined {
+  const { log, config, configurations } = state;
+  const { peer, mode, matchIndex, appliedIndex } = progress;
+  const isNear = (index: LogIndex): boolean => log.bytesAfter(index) <= config.promotionLagBytesMax;
+  const missing = (index: LogIndex): string => `${log.lastIndex - index} of ${log.lastIndex}`;
+  if (mode !== "replicate" || !isNear(matchIndex)) {
+    return `${peer} lacks ${missing(matchIndex)} entries`;
+  }
+  if (appliedIndex === undefined) return undefined;
+  if (appliedIndex >= configurations.current.index && isNear(appliedIndex)) return undefined;
+  return `${peer} has not applied ${missing(appliedIndex)} entries`;
 }
 
 function appendConfiguration(state: RaftState, leader: LeaderRole, next: Configuration): void {

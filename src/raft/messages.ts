@@ -87,6 +87,8 @@ export interface AppendEntriesReply {
         readonly kind: "accepted";
         /** prevIndex + entries of that message: what it verified, and is durable here. */
         readonly matchIndex: LogIndex;
+        /** Only from a replica that is not a voter, for its promotion (R32). */
+        readonly appliedIndex?: LogIndex;
       }
     | {
         readonly kind: "rejected";
@@ -117,6 +119,8 @@ export interface HeartbeatReply {
   readonly round: number;
   /** So long from the heartbeat on, by its own clock, the sender elects nobody (R30). Never 0. */
   readonly promiseMs?: number;
+  /** Only from a replica that is not a voter, for its promotion (R32). */
+  readonly appliedIndex?: LogIndex;
 }
 
 /** A follower asks for a read index; readId is fresh for every attempt. */

@@ -83,7 +83,10 @@ export interface RaftConfig {
   readonly logTrailingBytes: number;
   /** Bytes of entries beyond which the log is cut even if a snapshot in use then is useless. */
   readonly logHeldBytesMax: number;
-  /** Bytes of entries (entryBytes) that a learner may lack and yet be made a voter. */
+  /**
+   * Bytes of entries (entryBytes) that a learner may lack, or not have applied, and yet be made a
+   * voter.
+   */
   readonly promotionLagBytesMax: number;
   /** Reads that may wait for confirmation; beyond it they are refused. */
   readonly pendingReadsMax: number;

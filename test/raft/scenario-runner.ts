@@ -96,6 +96,9 @@ export class ScenarioRunner {
         this.#step(this.#replica(first), { kind: "readIndex", readId });
         return;
       }
+      case "apply":
+        this.#apply(this.#replica(first));
+        return;
       case "checkpoint":
         this.#checkpoint(this.#replica(first), Number(second) as LogIndex);
         return;
@@ -232,11 +235,15 @@ export class ScenarioRunner {
     return known;
   }
 
+  #apply(replica: Replica): void {
+    const { deliveredIndex } = defined(replica.core, "a replica that applies runs").status();
+    this.#step(replica, { kind: "applied", index: deliveredIndex });
+  }
+
   /** The machine has applied what it was given; its state at index is on disk. */
   #checkpoint(replica: Replica, index: LogIndex): void {
     const core = defined(replica.core, "a replica that takes a checkpoint runs");
-    const { deliveredIndex } = core.status();
-    this.#step(replica, { kind: "applied", index: deliveredIndex });
+    this.#apply(replica);
     const { term, timeMs } = defined(core.entryAt(index), "a checkpoint is of an entry of the log");
     const position = { index, term, timeMs };
     replica.disk.addFile(position);

@@ -59,7 +59,10 @@ const appendEntries: fc.Arbitrary<Message> = fc
 const kind = <K extends Message["kind"]>(value: K): fc.Arbitrary<K> => fc.constant(value);
 
 const appendResult = fc.oneof(
-  fc.record({ kind: fc.constant("accepted" as const), matchIndex: index }),
+  fc.record(
+    { kind: fc.constant("accepted" as const), matchIndex: index, appliedIndex: index },
+    { requiredKeys: ["kind", "matchIndex"] },
+  ),
   fc.record({
     kind: fc.constant("rejected" as const),
     prevIndex: index,
@@ -96,7 +99,13 @@ export const MESSAGES: { readonly [K in Message["kind"]]: fc.Arbitrary<Message> 
   }),
   heartbeat: fc.record({ kind: kind("heartbeat"), term, commitIndex: index, round: integer() }),
   heartbeatReply: fc.record(
-    { kind: kind("heartbeatReply"), term, round: integer(), promiseMs: integer(1) },
+    {
+      kind: kind("heartbeatReply"),
+      term,
+      round: integer(),
+      promiseMs: integer(1),
+      appliedIndex: index,
+    },
     { requiredKeys: ["kind", "term", "round"] },
   ),
   readIndexRequest: fc.record({ kind: kind("readIndexRequest"), term, readId: integer() }),

@@ -230,6 +230,13 @@ function checkMembership({ before, input, output }: CheckedStep, after: RaftStat
     assert(before.configurationIndex <= after.commitIndex, "R26: and of the one in force");
     const isAsked = input.kind === "changeMembership" && !isJoint(from);
     assert(isAsked || isJoint(from), "R26: nobody asked for it, and there was none to leave");
+    const promoted = before.progress.filter(
+      ({ peer }) => from.learners.includes(peer) && isVoter(after.configuration, peer),
+    );
+    assert(
+      promoted.every(({ appliedIndex = Infinity }) => appliedIndex >= before.configurationIndex),
+      "R32: a learner is promoted only after it has applied the configuration in force",
+    );
   }
   if (after.role === "preCandidate" || after.role === "candidate") {
     const { configuration, self, isCountedOn } = after;

@@ -55,6 +55,7 @@ export interface ProgressStatus {
   readonly peer: ReplicaId;
   readonly mode: ProgressMode;
   readonly matchIndex: LogIndex;
+  readonly appliedIndex: LogIndex | undefined;
   readonly nextIndex: LogIndex;
   readonly inflightMessages: number;
 }
@@ -106,11 +107,14 @@ function pendingReads(role: Role): number {
 
 function progressStatus(role: Role): readonly ProgressStatus[] {
   if (role.kind !== "leader") return [];
-  return role.progress.map(({ peer, mode, matchIndex, nextIndex, inflightMessages }) => ({
-    peer,
-    mode,
-    matchIndex,
-    nextIndex,
-    inflightMessages,
-  }));
+  return role.progress.map(
+    ({ peer, mode, matchIndex, appliedIndex, nextIndex, inflightMessages }) => ({
+      peer,
+      mode,
+      matchIndex,
+      appliedIndex,
+      nextIndex,
+      inflightMessages,
+    }),
+  );
 }

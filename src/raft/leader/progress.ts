@@ -51,6 +51,8 @@ export class Progress {
   promisedUntilMs: number = -Infinity;
   /** Highest commit index that it has been told, as far as sending tells. */
   toldCommitIndex = 0 as LogIndex;
+  /** As a learner last reported it. Voters, and servers of the first release, report nothing. */
+  appliedIndex: LogIndex | undefined = undefined;
 
   constructor(peer: ReplicaId, nextIndex: LogIndex) {
     assert(nextIndex >= 1, "nextIndex is above matchIndex (R12)");
@@ -245,6 +247,7 @@ export class Progress {
       this.ackedRound,
       this.promisedUntilMs,
       this.toldCommitIndex,
+      this.appliedIndex ?? -1,
       ...this.#inflight,
     ];
   }
@@ -264,6 +267,7 @@ export class Progress {
     copy.ackedRound = this.ackedRound;
     copy.promisedUntilMs = this.promisedUntilMs;
     copy.toldCommitIndex = this.toldCommitIndex;
+    copy.appliedIndex = this.appliedIndex;
     return copy;
   }
 }

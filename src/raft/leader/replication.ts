@@ -50,6 +50,7 @@ export function onAppendEntriesReply(
     return;
   }
   assert(result.matchIndex <= state.log.lastIndex, "followers acknowledge only what we sent");
+  progress.appliedIndex = result.appliedIndex;
   if (progress.accepted(result.matchIndex, state.log.base.index))
     advanceLeaderCommit(state, leader);
   sendAppends(state, progress, undefined);
@@ -66,6 +67,7 @@ export function onHeartbeatReply(
   const progress = progressOf(leader, from);
   if (progress === undefined) return;
   progress.answered();
+  if (reply.round > 0) progress.appliedIndex = reply.appliedIndex;
   if (reply.round > progress.ackedRound) progress.ackedRound = reply.round;
   countPromise(leader, progress, reply);
   if (progress.takeResend()) askAgain(state, progress);
@@ -89,7 +91,7 @@ function sendAppends(
 ): AppendEntries | undefined {
   let append = shared;
   while (progress.mayAppend(state.config.inflightMessagesMax)) {
-    if (progress.nextIndex <= state.log.base.index) {
+    if (needsSnapshot(state, progress)) {
       offerSnapshot(state, progress);
       break;
     }
@@ -109,9 +111,19 @@ function sendAppends(
   return append;
 }
 
+/**
+ * The log no longer holds what the follower lacks, or the follower is a new server. A new server
+ * would otherwise replay the whole retained log, which is usually far larger than the snapshot.
+ */
+function needsSnapshot(state: RaftState, { nextIndex, peer }: Progress): boolean {
+  if (nextIndex <= state.log.base.index) return true;
+  if (nextIndex > 1 || state.snapshot.index === 0) return false;
+  return state.configurations.current.configuration.learners.includes(peer);
+}
+
 /** Asks, without sending them again, whether the entries or the snapshot have arrived. */
 function askAgain(state: RaftState, progress: Progress): void {
-  if (progress.mode === "snapshot" || progress.nextIndex <= state.log.base.index) {
+  if (progress.mode === "snapshot" || needsSnapshot(state, progress)) {
     offerSnapshot(state, progress);
     return;
   }

@@ -90,8 +90,8 @@ function messageToProto(message: Message): RaftEnvelope {
     case "heartbeat":
       return { heartbeat: { commitIndex: message.commitIndex, round: message.round } };
     case "heartbeatReply": {
-      const { round, promiseMs } = message;
-      return { heartbeatReply: promiseMs === undefined ? { round } : { round, promiseMs } };
+      const { kind: _, term: __, ...heartbeatReply } = message;
+      return { heartbeatReply };
     }
     case "readIndexRequest":
       return { readIndexRequest: { readId: message.readId } };
@@ -123,7 +123,7 @@ function messageToProto(message: Message): RaftEnvelope {
 function appendReplyToProto(
   result: AppendEntriesReply["result"],
 ): NonNullable<RaftEnvelope["appendEntriesReply"]> {
-  if (result.kind === "accepted") return { accepted: { matchIndex: result.matchIndex } };
+  if (result.kind === "accepted") return { accepted: result };
   const { prevIndex, hintIndex, hintTerm } = result;
   return { rejected: { prevIndex, hintIndex, hintTerm } };
 }
@@ -161,7 +161,8 @@ function protoToMessage(
   if (proto.heartbeatReply) {
     const round = fields.integer(proto.heartbeatReply.round, "heartbeatReply.round");
     const promiseMs = fields.integer(proto.heartbeatReply.promiseMs, "heartbeatReply.promiseMs");
-    return { kind: "heartbeatReply", term, round, ...(promiseMs > 0 && { promiseMs }) };
+    const applied = protoToApplied(proto.heartbeatReply, "heartbeatReply", fields);
+    return { kind: "heartbeatReply", term, round, ...(promiseMs > 0 && { promiseMs }), ...applied };
   }
   if (proto.readIndexRequest) {
     const readId = fields.integer(proto.readIndexRequest.readId, "readIndexRequest.readId");
@@ -243,7 +244,9 @@ function protoToAppendReply(
     fields.integer(text, `appendEntriesReply.${field}`) as T;
   if (proto.accepted) {
     const matchIndex = number<LogIndex>(proto.accepted.matchIndex, "accepted.matchIndex");
-    return { kind: "appendEntriesReply", term, result: { kind: "accepted", matchIndex } };
+    const applied = protoToApplied(proto.accepted, "appendEntriesReply.accepted", fields);
+    const result = { kind: "accepted", matchIndex, ...applied } as const;
+    return { kind: "appendEntriesReply", term, result };
   }
   if (proto.rejected) {
     const prevIndex = number<LogIndex>(proto.rejected.prevIndex, "rejected.prevIndex");
@@ -254,6 +257,15 @@ function protoToAppendReply(
   }
   fields.refuse("appendEntriesReply.result", "is missing");
   return undefined;
+}
+
+function protoToApplied(
+  proto: { readonly appliedIndex?: string },
+  path: string,
+  fields: Fields,
+): { readonly appliedIndex: LogIndex } | undefined {
+  if (proto.appliedIndex === undefined) return undefined;
+  return { appliedIndex: fields.integer(proto.appliedIndex, `${path}.appliedIndex`) as LogIndex };
 }
 
 function protoToReadReply(

@@ -4,7 +4,7 @@
  * other addresses.
  */
 
-import { rm } from "node:fs/promises";
+import { rm, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { expect, test } from "vitest";
 import { grpcChannel } from "../../../src/client/grpc/grpc-channel.ts";
@@ -77,11 +77,16 @@ test(
         const checkpoint = `cadastre_last_checkpoint_bytes{group="0"}`;
         await until(async () => ((await cluster.metric(1, checkpoint)) ?? 0) > 0);
         const { id, grpc } = await cluster.join();
+        // With a file in place of this folder, it cannot store the snapshot, however long we take.
+        const snapshots = path.join(cluster.dataDir(id), "snapshots");
+        await rm(snapshots, { recursive: true, force: true });
+        await writeFile(snapshots, "");
         expect(learners(await change(cluster, "add", grpc))).toEqual([[2], [2]]);
         const early = await cadastre(cluster, "cluster", "promote", "2");
         expect(early.err).toMatch(/2 lacks \d+ of \d+ entries/);
         expect(Number(/lacks (\d+)/.exec(early.err)?.[1])).toBeGreaterThan(ENTRIES / 2);
         await cluster.kill(id);
+        await rm(snapshots);
         await delay(1_500);
         const away = await cadastre(cluster, "cluster", "promote", "2", "--dry-run");
         expect(away.err).toMatch(/2 is unreachable|lacks \d+ of \d+ entries/);

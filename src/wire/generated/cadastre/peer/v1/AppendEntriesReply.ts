@@ -4,10 +4,14 @@ import type { Long } from '@grpc/proto-loader';
 
 export interface _cadastre_peer_v1_AppendEntriesReply_Accepted {
   'matchIndex'?: (number | string | Long);
+  'appliedIndex'?: (number | string | Long);
+  '_appliedIndex'?: "appliedIndex";
 }
 
 export interface _cadastre_peer_v1_AppendEntriesReply_Accepted__Output {
   'matchIndex': (string);
+  'appliedIndex'?: (string);
+  '_appliedIndex'?: "appliedIndex";
 }
 
 export interface _cadastre_peer_v1_AppendEntriesReply_Rejected {
