@@ -14,24 +14,23 @@ import type { ApiServices } from "../wire/api-services.ts";
 import { ClusterServers } from "./cluster-servers.ts";
 import type { ServerConfig } from "./config/schema.ts";
 import { shardGroups } from "./data-store.ts";
+import { dutiesOf, type Duty } from "./duties/duties.ts";
 import { forwardedHandler } from "./forwarded.ts";
 import { type GroupsOptions, type ServerGroups, startGroups } from "./groups.ts";
 import { LeaderSpreader } from "./leader-spreader.ts";
 import { meteredServices } from "./metered-services.ts";
 import { OwnAddress } from "./own-address.ts";
 import { REMOVED } from "./participation.ts";
-import { placementDuties } from "./duties/duties.ts";
+import { placements } from "./placement/placements.ts";
 import { gatedServices } from "./services/abstention.ts";
-import { type ClusterFacts, clusterService } from "./services/cluster/status.ts";
 import type { ClusterGroups } from "./services/common/cluster-groups.ts";
-import { directoryService } from "./services/directory/directory.ts";
-import { keyspacesService } from "./services/keyspaces/keyspaces.ts";
 import { accessesOf } from "./services/cluster/operated-group.ts";
-import { ownershipService } from "./services/ranges/grants.ts";
 import { ProxiedReads } from "./services/proxied-reads.ts";
 import { RenewalBatcher } from "./services/leases/renewal-batcher.ts";
-import { RootDuties } from "./duties/root-duties.ts";
 import { answerVersion } from "./services/common/versions.ts";
+import { Routes } from "./services/common/records.ts";
+import type { ClusterFacts, Serving } from "./services/common/serving.ts";
+import { ERROR_TEXTS, servicesOf } from "./services/services.ts";
 import { Drain } from "./watch/news.ts";
 import { OpenWatches } from "./watch/open-watches.ts";
 import { shardFeeds } from "./watch/shard-feed.ts";
@@ -82,30 +81,42 @@ export interface ServerCore extends ServerGroups {
 
 export function createServerCore(options: ServerCoreOptions): ServerCore {
   const { config, clock, logger, spreadsLeaders = () => true } = options;
-  let runDuties = (): void => {};
+  let duties: readonly Duty[] = [];
   const servers = options.servers ?? new ClusterServers(config);
-  const started = startGroups({ ...options, servers, onRootApplied: () => runDuties() });
+  const onRootApplied = (): void => {
+    for (const duty of duties) duty.onRootApplied?.();
+  };
+  const started = startGroups({ ...options, servers, onRootApplied });
   const { groups, host } = started;
-  const duties = new RootDuties(groups, {
-    cluster: clusterRecord(config, servers),
-    rememberedStoreOf: options.rememberedStoreOf ?? (() => undefined),
-    logger,
-  });
   const ownAddress = new OwnAddress({ servers, root: groups.root, clock, logger });
-  runDuties = () => duties.run();
   const renewals = renewalBatchers(groups);
-  const placement = placementDuties(groups, config.nodes?.expireAfterMs ?? 0, logger);
+  const placement = placements(groups, logger);
   const openWatches = new OpenWatches();
   const clusterFacts = clusterFactsOf({ ...options, servers, abstention: () => abstention() });
   const abstention = (): Abstention | undefined =>
     options.abstention?.() ?? (isRemoved(groups) ? REMOVED : undefined);
   const takesPart = (): boolean => abstention() === undefined;
-  const services = {
-    directory: directoryService(groups, watchesOf(groups, options, openWatches), placement.sources),
-    ownership: ownershipService(groups, renewals, placement.sources),
-    keyspaces: keyspacesService(groups),
-    cluster: clusterService(groups, clusterFacts, logger, openWatches),
+  const serving: Serving = {
+    ...groups,
+    get rootState() {
+      return groups.rootState;
+    },
+    views: placement.views,
+    renewals,
+    routes: new Routes(),
+    openWatches,
+    facts: clusterFacts,
+    errors: ERROR_TEXTS,
+    logger,
   };
+  const services = servicesOf(serving, watchesOf(groups, options, openWatches));
+  duties = dutiesOf(serving, {
+    config,
+    logger,
+    placement,
+    cluster: clusterRecord(config, servers),
+    rememberedStoreOf: options.rememberedStoreOf ?? (() => undefined),
+  });
   const probe = readProbe(started, options);
   const spreader = leaderSpreader(started, options, servers);
   const { forwarder } = options;
@@ -124,8 +135,7 @@ export function createServerCore(options: ServerCoreOptions): ServerCore {
       // Also of a server that was removed: calls under way wait for their answer.
       host.tick();
       if (!takesPart()) return;
-      duties.run();
-      placement.tick();
+      for (const duty of duties) duty.tick();
       ownAddress.tick();
       probe();
       spreader.tick(spreadsLeaders());

@@ -20,7 +20,8 @@ import type { ClusterServers } from "./cluster-servers.ts";
 import type { Participation } from "./participation.ts";
 import type { ServerCore } from "./server-core.ts";
 import { gatedServices } from "./services/abstention.ts";
-import { abstainingStatus, type ClusterFacts, clusterStatus } from "./services/cluster/status.ts";
+import { abstainingStatus, clusterStatus } from "./services/cluster/status.ts";
+import type { ClusterFacts } from "./services/common/serving.ts";
 
 export interface Serving {
   readonly services: ApiServices;

@@ -40,11 +40,18 @@ const EXPORTS: Exports = {
   ...watch,
 };
 
+/** Every RPC, by name. */
+export type Rpcs = {
+  readonly [
+    Name in keyof Exports as Exports[Name] extends { readonly service: ServiceName } ? Name : never
+  ]: Exports[Name];
+};
+
 export type MethodTable = {
   readonly [Service in ServiceName]: {
     readonly [
-      Name in keyof Exports as Exports[Name] extends { readonly service: Service } ? Name : never
-    ]: Exports[Name];
+      Name in keyof Rpcs as Rpcs[Name] extends { readonly service: Service } ? Name : never
+    ]: Rpcs[Name];
   };
 };
 

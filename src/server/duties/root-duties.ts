@@ -36,8 +36,11 @@ export class RootDuties {
     this.#options = options;
   }
 
-  /** Called on every tick and after every entry of the root. Does nothing unless it leads. */
-  run(): void {
+  onRootApplied(): void {
+    this.tick();
+  }
+
+  tick(): void {
     const { root, rootState } = this.#groups;
     if (this.#isBusy || !root.isLeader || !root.replica.core.isLeaderReady) return;
     const duty =

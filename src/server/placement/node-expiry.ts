@@ -7,14 +7,14 @@
 import type { Incarnation } from "../../base/brands.ts";
 import { PLACEMENT_VERSION } from "../../base/cluster-version.ts";
 import type { Logger } from "../../replica/ports.ts";
-import type { ClusterGroups } from "../services/common/cluster-groups.ts";
+import type { Serving } from "../services/common/serving.ts";
 import { removeNode } from "../services/nodes/lifecycle.ts";
 
 const LOOK_EVERY_MS = 1_000;
 const STEP_TIMEOUT_MS = 2_000;
 
 export class NodeExpiry {
-  readonly #groups: ClusterGroups;
+  readonly #groups: Serving;
   readonly #afterMs: number;
   readonly #logger: Logger;
   /** Since when this server has seen each registration without a session. */
@@ -23,7 +23,7 @@ export class NodeExpiry {
   #isBusy = false;
 
   /** `afterMs` 0: never. */
-  constructor(groups: ClusterGroups, afterMs: number, logger: Logger) {
+  constructor(groups: Serving, afterMs: number, logger: Logger) {
     this.#groups = groups;
     this.#afterMs = afterMs;
     this.#logger = logger;

@@ -16,6 +16,7 @@ import {
   refuseSubmit,
   refuseUnavailable,
 } from "../../../src/server/services/common/refusals.ts";
+import { ERROR_TEXTS } from "../../../src/server/services/services.ts";
 import type { Descriptor, Refusal } from "../../../src/wire/api.ts";
 import { type Reason, REASONS } from "../../../src/wire/errors.ts";
 import { SHARD } from "../../sim/virtual-cluster.ts";
@@ -106,11 +107,16 @@ describe("a shard's refusal", () => {
     test(`${reason} has its reason and field, with and without details`, () => {
       const [expected, field, item] = BY_SHARD[reason];
       const details = item === undefined ? {} : { item };
-      const bare = refuseByShard(refused(reason, "1.4.0", details), AT, () => DESCRIPTOR);
+      const bare = refuseByShard(
+        ERROR_TEXTS,
+        refused(reason, "1.4.0", details),
+        AT,
+        () => DESCRIPTOR,
+      );
       expect(bare).toMatchObject({ reason: expected, field, descriptors: [] });
       judgeText(bare);
       const full = { ...details, range: RANGE, waitMs: 1_234 };
-      const rich = refuseByShard(refused(reason, "1.4.0", full), AT, () => DESCRIPTOR);
+      const rich = refuseByShard(ERROR_TEXTS, refused(reason, "1.4.0", full), AT, () => DESCRIPTOR);
       expect(rich).toMatchObject({ reason: expected, field, descriptors: [DESCRIPTOR] });
       expect(rich.metadata).toMatchObject({ subject: "1.4.0", epoch: "17", wait_ms: "1234" });
       expect(rich.metadata["revision"]).toBe("99");
@@ -122,7 +128,8 @@ describe("a shard's refusal", () => {
 test("a live session is looked at again within a second, and not at once", () => {
   const retryMs = (waitMs: number | undefined): number | undefined => {
     const details = waitMs === undefined ? {} : { waitMs };
-    return refuseByShard(refused("sessionLive", "n1", details), AT, () => DESCRIPTOR).retryAfterMs;
+    return refuseByShard(ERROR_TEXTS, refused("sessionLive", "n1", details), AT, () => DESCRIPTOR)
+      .retryAfterMs;
   };
   expect([undefined, 0, 50, 500, 60_000].map(retryMs)).toEqual([100, 100, 100, 500, 1_000]);
 });
@@ -152,7 +159,7 @@ const BY_ROOT: Record<RootRefused["reason"], readonly [Reason, string | undefine
 describe("the root's refusal", () => {
   for (const reason of ROOT_REFUSALS) {
     test(`${reason} has its reason and field`, () => {
-      const refusal = refuseByRoot({ kind: "refused", reason, subject: "demo" }, AT);
+      const refusal = refuseByRoot(ERROR_TEXTS, { kind: "refused", reason, subject: "demo" }, AT);
       const [expected, field] = BY_ROOT[reason];
       expect(refusal).toMatchObject({ reason: expected, field, metadata: { subject: "demo" } });
       expect(refusal.metadata["revision"]).toBe("99");
@@ -218,8 +225,8 @@ test("a read that may not be answered says why, and which revision there is", ()
 test("a full memory is looked at again after a second, by both machines' refusals", () => {
   const reason = "requestMemoryFull";
   const refusals = [
-    refuseByShard(refused(reason, "cli"), AT, () => DESCRIPTOR),
-    refuseByRoot({ kind: "refused", reason, subject: "cli" }, AT),
+    refuseByShard(ERROR_TEXTS, refused(reason, "cli"), AT, () => DESCRIPTOR),
+    refuseByRoot(ERROR_TEXTS, { kind: "refused", reason, subject: "cli" }, AT),
   ];
   for (const { retryAfterMs } of refusals) expect(retryAfterMs).toBe(1_000);
   for (const { reason: told } of refusals) expect(REASONS[told].retry).toBe("afterBackoff");

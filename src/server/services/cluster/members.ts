@@ -21,7 +21,7 @@ import type {
 } from "../../../wire/api.ts";
 import type { CallContext } from "../../../wire/api-services.ts";
 import { refusal } from "../../../wire/refusal.ts";
-import { type ClusterGroups, countdown, headerOf } from "../common/cluster-groups.ts";
+import { type ClusterGroups, headerOf } from "../common/cluster-groups.ts";
 import {
   type Access,
   accessesOf,
@@ -29,10 +29,26 @@ import {
   refuseGroup,
   refuseNotLeader,
 } from "./operated-group.ts";
-import { refuseByRoot, refuseSubmit } from "../common/refusals.ts";
 import { askVersion } from "../common/versions.ts";
+import { changeRoot } from "../common/group-calls.ts";
+import type { Phrases } from "../common/refusals.ts";
+import type { Serving } from "../common/serving.ts";
 
 export async function changeMembers(
+  groups: Serving,
+  request: ChangeMembersRequest,
+  context: CallContext,
+): Promise<Result<ChangeMembersAnswer, Refusal>> {
+  const answer = await change(groups, request, context);
+  // Other errors are temporary, or concern only their caller.
+  if (!answer.ok && !request.dryRun && answer.error.metadata["cause"] === "wouldLoseQuorum") {
+    const fields = { group: request.group, reason: answer.error.message };
+    groups.logger.warn("membersChangeRefused", fields);
+  }
+  return answer;
+}
+
+async function change(
   groups: ClusterGroups,
   request: ChangeMembersRequest,
   context: CallContext,
@@ -80,42 +96,38 @@ async function refuseOutdated(
 }
 
 export async function putServer(
-  groups: ClusterGroups,
+  groups: Serving,
   { storeUuid, ...server }: PutServerRequest,
   context: CallContext,
 ): Promise<Result<ServersAnswer, Refusal>> {
-  return await submitToRoot(groups, { kind: "addServer", server, storeUuid }, context);
+  return await changeRoot(groups, { command: { kind: "addServer", server, storeUuid } }, context);
 }
 
 export async function removeServer(
-  groups: ClusterGroups,
+  groups: Serving,
   { serverId }: RemoveServerRequest,
   context: CallContext,
 ): Promise<Result<ServersAnswer, Refusal>> {
-  const left = countdown(groups, context);
-  const inGroup = await findInGroups(groups, serverId, left);
+  const inGroup = await findInGroups(groups, serverId, context);
   if (inGroup !== undefined) return failed(inGroup);
   // From here on no group takes it in; one that did in between is found by the second look.
-  const leaving = await submitToRoot(
-    groups,
-    { kind: "removeServer", serverId, step: "leaving" },
-    left,
-  );
+  const command = { kind: "removeServer", serverId, step: "leaving" } as const;
+  const leaving = await changeRoot(groups, { command }, context);
   if (!leaving.ok) return leaving;
-  const meanwhile = await findInGroups(groups, serverId, left);
+  const meanwhile = await findInGroups(groups, serverId, context);
   if (meanwhile !== undefined) return failed(meanwhile);
-  return await submitToRoot(groups, { kind: "removeServer", serverId, step: "removed" }, left);
+  return await changeRoot(groups, { command: { ...command, step: "removed" } }, context);
 }
 
 /** Why the server cannot leave the cluster yet; undefined: no group has it. */
 async function findInGroups(
   groups: ClusterGroups,
   serverId: ServerId,
-  left: Pick<CallContext, "timeoutMs">,
+  context: Pick<CallContext, "timeoutMs">,
 ): Promise<Refusal | undefined> {
   for (const access of accessesOf(groups)) {
     // What this replica knows is as new as the group itself, once a read is confirmed.
-    const permission = await access.read({ kind: "linearizable" }, left.timeoutMs);
+    const permission = await access.read({ kind: "linearizable" }, context.timeoutMs);
     if (permission.kind !== "ready") return refuseUnseen(access);
     const { core } = access.replica;
     const { index, configuration } = core.configuration;
@@ -134,24 +146,6 @@ export function membershipOf(configuration: Configuration): Membership {
     learnerServerIds: learners.map(serverOf),
     changeCount,
   };
-}
-
-type ServersCommand = Extract<
-  Parameters<ClusterGroups["root"]["submit"]>[0]["command"],
-  { readonly kind: "addServer" | "removeServer" }
->;
-
-async function submitToRoot(
-  groups: ClusterGroups,
-  command: ServersCommand,
-  { timeoutMs }: CallContext,
-): Promise<Result<ServersAnswer, Refusal>> {
-  const { root } = groups;
-  const outcome = await root.submit({ requestId: undefined, command }, timeoutMs);
-  if (outcome.kind === "failed") return failed(refuseSubmit(root, outcome));
-  const { result, revision } = outcome.answer;
-  if (result.kind === "refused") return failed(refuseByRoot(result, revision));
-  return ok({ header: { ...headerOf(groups, root.group), revision } });
 }
 
 /** Of the cluster, and not on its way out, by what this server's root has applied. */
@@ -211,3 +205,49 @@ function refuseInGroup({ group }: Access, serverId: ServerId): Refusal {
     metadata: { group: String(group), cause: "inGroup", subject: String(serverId) },
   });
 }
+
+export const ROOT_ERRORS: Phrases<
+  | "serverNotFound"
+  | "serverIdTaken"
+  | "serverIdNotNew"
+  | "serverRemoved"
+  | "serverStays"
+  | "lastServer"
+> = {
+  serverNotFound: {
+    reason: "NOT_FOUND",
+    text: (id) =>
+      `there never was a server ${id} in this cluster; add a new server with its store's uuid`,
+    field: "server_id",
+  },
+  serverIdTaken: {
+    reason: "ALREADY_EXISTS",
+    text: (id) =>
+      `server ${id} is known with another data directory; give the new server a higher id ` +
+      "than any other",
+    field: "server_id",
+  },
+  serverIdNotNew: {
+    reason: "INVALID",
+    text: (id) =>
+      `server id ${id} is not higher than every id used so far; start the server with a ` +
+      "higher id and an empty data directory",
+    field: "server_id",
+  },
+  serverRemoved: {
+    reason: "INVALID",
+    text: (id) =>
+      `server ${id} was permanently removed; give the machine a new id and an empty data ` +
+      "directory",
+    field: "server_id",
+  },
+  serverStays: {
+    reason: "TRANSIENT",
+    text: (id) => `server ${id} must be marked as leaving before it is removed; try again`,
+  },
+  lastServer: {
+    reason: "INVALID",
+    text: (id) => `server ${id} is the last one in the cluster; add another before removing it`,
+    field: "server_id",
+  },
+};

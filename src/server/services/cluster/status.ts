@@ -1,73 +1,40 @@
 /**
- * The Cluster service. Its status is what this server knows of itself and of the others, without
+ * A server's status is what this server knows of itself and of the others, without
  * waiting for anyone unless the caller asks for that: it answers when nothing else does.
  */
 
-import {
-  type GroupId,
-  type Revision,
-  ROOT_GROUP,
-  type ServerId,
-  type Term,
-} from "../../../base/brands.ts";
+import { type Revision, ROOT_GROUP, type ServerId, type Term } from "../../../base/brands.ts";
 import { SUPPORTED_VERSION } from "../../../base/cluster-version.ts";
-import { failed, ok } from "../../../base/result.ts";
+import { failed, ok, type Result } from "../../../base/result.ts";
 import { serverOf } from "../../../replica/host.ts";
-import type { Logger } from "../../../replica/ports.ts";
 import type * as api from "../../../wire/api.ts";
-import type { ClusterService } from "../../../wire/api-services.ts";
+import type { CallContext } from "../../../wire/api-services.ts";
 import {
   type ClusterGroups,
   headerOf,
   type RootAccess,
   type ShardAccess,
 } from "../common/cluster-groups.ts";
-import { changeMembers, membershipOf, putServer, removeServer } from "./members.ts";
+import { membershipOf } from "./members.ts";
 import { accessOf } from "./operated-group.ts";
 import { refuseUnavailable } from "../common/refusals.ts";
-import type { OpenWatches } from "../../watch/open-watches.ts";
-import { transferLeader } from "./transfer-leader.ts";
+import type { ClusterFacts, Serving } from "../common/serving.ts";
 
-export interface ClusterFacts {
-  readonly clusterName: string;
-  readonly productVersion: string;
-  readonly uptimeMs: () => number;
-  readonly servers: () => readonly api.ServerStatus[];
-  readonly abstention: () => api.Abstention | undefined;
-  readonly storeUuid: string;
+export async function getStatus(
+  groups: Serving,
+  { linearizableGroup: group }: api.GetStatusRequest,
+  { timeoutMs }: CallContext,
+): Promise<Result<api.ClusterStatus, api.Refusal>> {
+  const access = group === undefined ? undefined : accessOf(groups, group);
+  if (access !== undefined) {
+    const permission = await access.read({ kind: "linearizable" }, timeoutMs);
+    if (permission.kind !== "ready") return failed(refuseUnavailable(access, permission));
+  }
+  return ok(clusterStatus(groups, groups.facts));
 }
 
-export function clusterService(
-  groups: ClusterGroups,
-  facts: ClusterFacts,
-  logger: Logger,
-  openWatches: OpenWatches,
-): ClusterService {
-  return {
-    listWatches: () => openWatches.list(groups),
-    getStatus: async ({ linearizableGroup: group }, { timeoutMs }) => {
-      const access = group === undefined ? undefined : accessOf(groups, group);
-      if (access !== undefined) {
-        const permission = await access.read({ kind: "linearizable" }, timeoutMs);
-        if (permission.kind !== "ready") return failed(refuseUnavailable(access, permission));
-      }
-      return ok(clusterStatus(groups, facts));
-    },
-    transferLeader: (request, context) => transferLeader(groups, request, context),
-    changeMembers: async (request, context) => {
-      const answer = await changeMembers(groups, request, context);
-      if (!answer.ok && !request.dryRun) logDangerous(logger, request.group, answer.error);
-      return answer;
-    },
-    putServer: (request, context) => putServer(groups, request, context),
-    removeServer: (request, context) => removeServer(groups, request, context),
-  };
-}
-
-/** Other refusals pass, or are their caller's own affair. */
-function logDangerous(logger: Logger, group: GroupId, { message, metadata }: api.Refusal): void {
-  if (metadata["cause"] !== "wouldLoseQuorum") return;
-  logger.warn("membersChangeRefused", { group, reason: message });
+export function listWatches(groups: Serving): Promise<Result<api.WatchesAnswer, api.Refusal>> {
+  return groups.openWatches.list(groups);
 }
 
 export function clusterStatus(groups: ClusterGroups, facts: ClusterFacts): api.ClusterStatus {

@@ -1,19 +1,21 @@
 /**
- * From a command to a shard's answer, on whichever server: submitted, compared with what was
+ * From a command to its group's answer, on whichever server: submitted, compared with what was
  * expected, and told only when this server knows every keyspace that it names.
  */
 
 import type { GroupId, Revision } from "../../../base/brands.ts";
 import { failed, ok, type Result } from "../../../base/result.ts";
+import type { RootAnswer, RootRequest } from "../../../machine/root/commands.ts";
 import type { ShardResult } from "../../../machine/shard/answers.ts";
 import type { ShardCommand, ShardRequest } from "../../../machine/shard/commands.ts";
 import type { RangeRecord } from "../../../machine/shard/types.ts";
 import type * as api from "../../../wire/api.ts";
 import type { CallContext } from "../../../wire/api-services.ts";
 import { refusal } from "../../../wire/refusal.ts";
-import { type ClusterGroups, type ShardGroup, shardOf } from "./cluster-groups.ts";
+import { headerOf, type ShardGroup, shardOf } from "./cluster-groups.ts";
 import { shardHeader, toDescriptor } from "./records.ts";
-import { refuseByShard, refuseSubmit } from "./refusals.ts";
+import { refuseByRoot, refuseByShard, refuseSubmit } from "./refusals.ts";
+import type { Serving } from "./serving.ts";
 
 /** A shard's answer of the kind that was expected. */
 export type Answered<K extends ShardResult["kind"]> = {
@@ -25,7 +27,7 @@ export type Answered<K extends ShardResult["kind"]> = {
 
 /** Submits a command to a shard and expects one kind of result, or a refusal. */
 export async function ask<K extends ShardResult["kind"]>(
-  groups: ClusterGroups,
+  groups: Serving,
   group: GroupId,
   kind: K,
   call: { readonly requestId?: api.RequestId | undefined; readonly command: ShardCommand },
@@ -42,10 +44,38 @@ export async function ask<K extends ShardResult["kind"]>(
   if (behind !== undefined) return failed(behind);
   if (result.kind === "refused") {
     const describe = (range: RangeRecord): api.Descriptor => toDescriptor(shard.state, range);
-    return failed(refuseByShard(result, revision, describe));
+    return failed(refuseByShard(groups.errors, result, revision, describe));
   }
   if (!isKind(result, kind)) return failed(unexpected(result.kind));
   return ok({ shard, header: shardHeader(groups, shard, revision), replayed, result });
+}
+
+interface RootCall {
+  readonly requestId?: api.RequestId | undefined;
+  readonly command: RootRequest["command"];
+}
+
+/** Submits a command to the root. A rejection by the machine is an error. */
+export async function askRoot(
+  groups: Serving,
+  { command, requestId }: RootCall,
+  context: CallContext,
+): Promise<Result<RootAnswer & api.HeaderAnswer, api.Refusal>> {
+  const outcome = await groups.root.submit({ requestId, command }, context.timeoutMs);
+  if (outcome.kind === "failed") return failed(refuseSubmit(groups.root, outcome));
+  const { result, revision } = outcome.answer;
+  if (result.kind === "refused") return failed(refuseByRoot(groups.errors, result, revision));
+  return ok({ ...outcome.answer, header: headerOf(groups, groups.root.group, revision) });
+}
+
+/** {@link askRoot} for a call whose answer is only a header. */
+export async function changeRoot(
+  groups: Serving,
+  call: RootCall,
+  context: CallContext,
+): Promise<Result<api.HeaderAnswer, api.Refusal>> {
+  const answered = await askRoot(groups, call, context);
+  return answered.ok ? ok({ header: answered.value.header }) : answered;
 }
 
 /**

@@ -1,6 +1,6 @@
 /**
- * The cluster version (law 37): asking servers which they support, raising it when all support the
- * next, and refusing new features until then.
+ * The cluster version (law 37): asking servers which they support, and rejecting new features
+ * until the cluster has their version.
  *
  * The question travels as a forwarded read. A server of the first release knows no read of that
  * name and answers "notLeader", so the peer protocol needed no change.
@@ -19,7 +19,7 @@ import {
   upgradeNeededText,
   VERSION_WAIT_MS,
 } from "../../../base/cluster-version.ts";
-import type { ForwardAnswer, ForwardCall, Logger } from "../../../replica/ports.ts";
+import type { ForwardAnswer, ForwardCall } from "../../../replica/ports.ts";
 import type { Refusal } from "../../../wire/api.ts";
 import type { CallContext } from "../../../wire/api-services.ts";
 import { refusal } from "../../../wire/refusal.ts";
@@ -27,7 +27,6 @@ import { type ClusterGroups, waitUntil } from "./cluster-groups.ts";
 import { refuseUnavailable } from "./refusals.ts";
 
 const VERSION_METHOD = "/cadastre.peer.v1.Peer/SupportedVersion";
-const ASK_EVERY_MS = 500;
 const STEP_TIMEOUT_MS = 1_000;
 
 /** undefined: the call asks for something else. */
@@ -46,45 +45,6 @@ export async function askVersion(
   const answer = await groups.forwarder.forward(server, { ...call, timeoutMs: STEP_TIMEOUT_MS });
   if (answer.kind === "applied") return answer.result[0];
   return answer.reason === "notLeader" ? FIRST_VERSION : undefined;
-}
-
-/** A duty of the root's leader. */
-export class VersionRaiser {
-  readonly #groups: ClusterGroups;
-  readonly #logger: Logger;
-  #dueAtMs = 0;
-
-  constructor(groups: ClusterGroups, logger: Logger) {
-    this.#groups = groups;
-    this.#logger = logger;
-  }
-
-  tick(): void {
-    const { clock, root, rootState, supportedVersion } = this.#groups;
-    if (rootState.version >= supportedVersion || rootState.cluster === undefined) return;
-    if (!root.replica.core.isLeaderReady || clock.nowMs() < this.#dueAtMs) return;
-    this.#dueAtMs = Infinity;
-    void this.#raise().finally(() => {
-      this.#dueAtMs = clock.nowMs() + ASK_EVERY_MS;
-    });
-  }
-
-  /** Answers are not kept between attempts: a server may have been rolled back since. */
-  async #raise(): Promise<void> {
-    const groups = this.#groups;
-    const members = (): readonly ServerId[] =>
-      groups.rootState.servers.toValues().flatMap((one) => (one.isRemoved ? [] : [one.serverId]));
-    const serverIds = members();
-    const versions = await Promise.all(serverIds.map((id) => askVersion(groups, id)));
-    const version = Math.min(...versions.map((one) => one ?? FIRST_VERSION));
-    if (version <= groups.rootState.version || !groups.root.isLeader) return;
-    // A server that was added meanwhile might not be able to read the entry.
-    if (members().some((id) => !serverIds.includes(id))) return;
-    const command = { kind: "raiseVersion", version, serverIds } as const;
-    await groups.root.submitOnce({ requestId: undefined, command }, STEP_TIMEOUT_MS);
-    if (groups.rootState.version === version)
-      this.#logger.info("clusterVersionRaised", { version });
-  }
 }
 
 /** undefined: the cluster has the feature. A new cluster is given a moment to get there. */

@@ -1,5 +1,5 @@
 /**
- * The Directory service: look-ups at the level that is asked for, and lists. Everything is read in
+ * Lookups by key and by range id, at the level that is asked for. Everything is read in
  * one turn after the level was reached, so an answer reflects exactly one revision of its shard.
  */
 
@@ -7,19 +7,16 @@ import { failed, ok, type Result } from "../../../base/result.ts";
 import type { RangeSlot } from "../../../machine/shard/types.ts";
 import { remainingMs } from "../../../machine/shard/leases/leases.ts";
 import type * as api from "../../../wire/api.ts";
-import type { CallContext, DirectoryService } from "../../../wire/api-services.ts";
+import type { CallContext } from "../../../wire/api-services.ts";
 import { refusal } from "../../../wire/refusal.ts";
 import {
   addressesOf,
   type ClusterGroups,
-  countdown,
   type KeyspacePlace,
   type ShardGroup,
   shardOf,
 } from "../common/cluster-groups.ts";
-import { listNodes, listRanges } from "./lists.ts";
 import { answerBatch, answerLookup, type LookupSource } from "./lookups.ts";
-import type { ViewSources } from "../ranges/placement.ts";
 import { costOfRecords } from "../common/read-slices.ts";
 import {
   awaitTurn,
@@ -28,54 +25,35 @@ import {
   readAnswer,
   readableKeyspace,
 } from "../common/reading.ts";
-import { Routes, toRangeRecord } from "../common/records.ts";
+import { toRangeRecord } from "../common/records.ts";
 import { refuseUnavailable } from "../common/refusals.ts";
+import type { Serving } from "../common/serving.ts";
 
-export function directoryService(
-  groups: ClusterGroups,
-  watch: DirectoryService["watch"],
-  sources: ViewSources,
-): DirectoryService {
-  const timed = (context: CallContext): CallContext => countdown(groups, context);
-  const routes = new Routes();
-  return {
-    lookup: (request, context) => lookup(groups, routes, request, timed(context)),
-    lookupBatch: (request, context) => lookupBatch(groups, routes, request, timed(context)),
-    getRange: (request, context) => getRange(groups, request, timed(context)),
-    listRanges: (request, context) => listRanges(groups, request, timed(context)),
-    listNodes: (request, context) => listNodes(groups, sources, request, timed(context)),
-    watch,
-  };
-}
-
-async function lookup(
-  groups: ClusterGroups,
-  routes: Routes,
+export async function lookup(
+  groups: Serving,
   request: api.LookupRequest,
   context: CallContext,
 ): Promise<Result<api.LookupAnswer, api.Refusal>> {
   const place = await readableKeyspace(groups, request, context, 1);
   if (!place.ok) return place;
-  const source = sourceOf(groups, routes, place.value, request.read, request.hashKey);
+  const source = sourceOf(groups, place.value, request.read, request.hashKey);
   return source.ok ? answerLookup(source.value, request) : source;
 }
 
-async function lookupBatch(
-  groups: ClusterGroups,
-  routes: Routes,
+export async function lookupBatch(
+  groups: Serving,
   request: api.LookupBatchRequest,
   context: CallContext,
 ): Promise<Result<api.LookupBatchAnswer, api.Refusal>> {
   const cost = costOfRecords(request.keys.length);
   const place = await readableKeyspace(groups, request, context, cost);
   if (!place.ok) return place;
-  const source = sourceOf(groups, routes, place.value, request.read, request.hashKeys);
+  const source = sourceOf(groups, place.value, request.read, request.hashKeys);
   return source.ok ? answerBatch(source.value, request) : source;
 }
 
 function sourceOf(
-  groups: ClusterGroups,
-  routes: Routes,
+  groups: Serving,
   place: KeyspacePlace,
   read: api.ReadOptions,
   mustHash = false,
@@ -94,11 +72,11 @@ function sourceOf(
     stamp: readAnswer(groups, shard, read),
     hashFunction: settings?.hashFunction,
     ranges: present.value.ranges,
-    toRoute: (record) => routes.to(shard.state, record),
+    toRoute: (record) => groups.routes.to(shard.state, record),
   });
 }
 
-async function getRange(
+export async function getRange(
   groups: ClusterGroups,
   request: api.GetRangeRequest,
   context: CallContext,

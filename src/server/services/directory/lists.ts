@@ -32,10 +32,10 @@ import { refusal } from "../../../wire/refusal.ts";
 import { type ClusterGroups, headerOf, readAllGroups } from "../common/cluster-groups.ts";
 import { costOfRecords } from "../common/read-slices.ts";
 import { awaitTurn, presentKeyspace, readableKeyspace, readAnswer } from "../common/reading.ts";
-import type { ViewSources } from "../ranges/placement.ts";
 import { fromLabels, recordBytes, shardHeader, toRangeRecord } from "../common/records.ts";
-import { refuseUnavailable } from "../common/refusals.ts";
 import type * as api from "../../../wire/api.ts";
+import { refuseUnavailable } from "../common/refusals.ts";
+import type { Serving } from "../common/serving.ts";
 
 /** A page ends when its records weigh more: clients receive at most 4 MiB. */
 const PAGE_BYTES_MAX = 1024 * 1024;
@@ -140,8 +140,7 @@ function queryOf({ nodeId, span, unownedOnly }: api.ListRangesRequest, keyspaceI
 
 /** Storage nodes in the order of their ids, with what the shards know of their sessions. */
 export async function listNodes(
-  groups: ClusterGroups,
-  sources: ViewSources,
+  groups: Serving,
   request: api.PageRequest,
   context: CallContext,
 ): Promise<Result<api.ListNodesAnswer, api.Refusal>> {
@@ -154,7 +153,7 @@ export async function listNodes(
   if (late !== undefined) return failed(late);
   const after = parseNameToken(request.pageToken);
   if (!after.ok) return failed(badPageToken(after.error));
-  const shards = [...sources.values()].map((read) => {
+  const shards = [...groups.views.values()].map((read) => {
     const { logTimeMs, shard: state } = read();
     return {
       state,

@@ -11,28 +11,20 @@ import type { Keyspace, ShardState } from "../../../machine/shard/state.ts";
 import type * as api from "../../../wire/api.ts";
 import type { CallContext } from "../../../wire/api-services.ts";
 import { refusal } from "../../../wire/refusal.ts";
-import {
-  type ClusterGroups,
-  findKeyspace,
-  headerOf,
-  readAllGroups,
-  waitUntil,
-} from "../common/cluster-groups.ts";
-import { refuseByRoot, refuseSubmit } from "../common/refusals.ts";
-import { requireVersion } from "../common/versions.ts";
+import { findKeyspace, headerOf, readAllGroups, waitUntil } from "../common/cluster-groups.ts";
+import { askRoot } from "../common/group-calls.ts";
+import type { Serving } from "../common/serving.ts";
 
 /** How long one call waits for the end. */
 const WAIT_MS = 500;
 const OWNERS_NAMED_MAX = 5;
 
 export async function deleteKeyspace(
-  groups: ClusterGroups,
+  groups: Serving,
   request: api.DeleteKeyspaceRequest,
   context: CallContext,
 ): Promise<Result<api.DeleteKeyspaceAnswer, api.Refusal>> {
-  const unfit =
-    (await requireVersion(groups, "deleting a keyspace", context)) ??
-    (await readAllGroups(groups, context));
+  const unfit = await readAllGroups(groups, context);
   if (unfit !== undefined) return failed(unfit);
   const answer = (
     keyspaceId: number,
@@ -56,10 +48,8 @@ export async function deleteKeyspace(
     const inUse = request.force === true ? undefined : local && refuseInUse(shard.state, local);
     if (inUse !== undefined) return failed(inUse);
     const command = { kind: "deleteKeyspace", keyspaceId, step: "deleting" } as const;
-    const outcome = await groups.root.submit({ requestId: undefined, command }, context.timeoutMs);
-    if (outcome.kind === "failed") return failed(refuseSubmit(groups.root, outcome));
-    const { result, revision } = outcome.answer;
-    if (result.kind === "refused") return failed(refuseByRoot(result, revision));
+    const recorded = await askRoot(groups, { command }, context);
+    if (!recorded.ok) return recorded;
   }
   const endMs = (groups.clock.nowMs() + Math.min(WAIT_MS, context.timeoutMs / 2)) as MonotonicMs;
   const isGone = (): true | undefined => !groups.rootState.keyspaces.has(keyspaceId) || undefined;

@@ -1,20 +1,17 @@
 /**
- * The Keyspaces service: creation, lists, first boundaries, and imports of whole maps. A creation
- * is recorded at the root and finished by the root's leader (root-duties.ts).
+ * Creating, changing and listing keyspaces. A creation or change is recorded at the root and
+ * finished by the root's leader (root-duties.ts).
  */
 
 import { failed, ok, type Result } from "../../../base/result.ts";
 import type { MonotonicMs } from "../../../base/brands.ts";
 import type { KeyspaceProfile, PlacementPolicy } from "../../../machine/root/types.ts";
-import type { ShardResult } from "../../../machine/shard/answers.ts";
-import type { ShardCommand } from "../../../machine/shard/commands.ts";
 import type * as api from "../../../wire/api.ts";
-import type { CallContext, KeyspacesService } from "../../../wire/api-services.ts";
+import type { CallContext } from "../../../wire/api-services.ts";
 import { usesPlacement } from "../../../wire/rpcs/keyspaces.ts";
 import { refusal } from "../../../wire/refusal.ts";
 import {
   type ClusterGroups,
-  countdown,
   findKeyspace,
   headerOf,
   readAllGroups,
@@ -23,32 +20,17 @@ import {
 import { badPageToken, nameToken, pageLimit, parseNameToken } from "../directory/lists.ts";
 import { costOfRecords } from "../common/read-slices.ts";
 import { awaitTurn } from "../common/reading.ts";
-import { deleteKeyspace } from "./delete-keyspace.ts";
 import { toKeyspaceRecord, toLabels } from "../common/records.ts";
-import { requireVersion } from "../common/versions.ts";
-import { refuseByRoot, refuseSubmit } from "../common/refusals.ts";
-import { type Answered, ask } from "../common/group-calls.ts";
-
-export function keyspacesService(groups: ClusterGroups): KeyspacesService {
-  const timed = (context: CallContext): CallContext => countdown(groups, context);
-  return {
-    createKeyspace: (request, context) => createKeyspace(groups, request, timed(context)),
-    updateKeyspace: (request, context) => updateKeyspace(groups, request, timed(context)),
-    deleteKeyspace: (request, context) => deleteKeyspace(groups, request, timed(context)),
-    listKeyspaces: (request, context) => listKeyspaces(groups, request, timed(context)),
-    defineRanges: (request, context) => defineRanges(groups, request, timed(context)),
-    stageImport: (request, context) => stageImport(groups, request, timed(context)),
-    commitImport: (request, context) => commitImport(groups, request, timed(context)),
-    abortImport: (request, context) => abortImport(groups, request, timed(context)),
-  };
-}
+import { askRoot, unexpected } from "../common/group-calls.ts";
+import type { Phrases } from "../common/refusals.ts";
+import type { Serving } from "../common/serving.ts";
 
 /**
  * Records the keyspace at the root, then waits until it is ready: the root's leader has the shard
  * make its first range (root-duties.ts), whoever leads by then.
  */
-async function createKeyspace(
-  groups: ClusterGroups,
+export async function createKeyspace(
+  groups: Serving,
   request: api.CreateKeyspaceRequest,
   context: CallContext,
 ): Promise<Result<api.CreateKeyspaceAnswer, api.Refusal>> {
@@ -64,8 +46,6 @@ async function createKeyspace(
     renewIntervalMs,
   };
   const profile = profileOf(request);
-  const tooOld = profile && (await requireVersion(groups, "automatic placement", context));
-  if (tooOld !== undefined) return failed(tooOld);
   const deadlineMs = (groups.clock.nowMs() + context.timeoutMs) as MonotonicMs;
   // A refusal would be remembered for the request id, so what will pass is waited for here.
   await waitUntil(groups, deadlineMs, () => groups.rootState.cluster);
@@ -75,13 +55,10 @@ async function createKeyspace(
     return failed(refusal("TRANSIENT", message, { retryAfterMs: 100 }));
   }
   const command = { kind: "createKeyspace", settings, group, profile } as const;
-  const outcome = await groups.root.submit({ requestId, command }, context.timeoutMs);
-  if (outcome.kind === "failed") return failed(refuseSubmit(groups.root, outcome));
-  const { replayed, revision, result } = outcome.answer;
-  if (result.kind === "refused") return failed(refuseByRoot(result, revision));
-  if (result.kind !== "keyspaceRecorded") {
-    return failed(refusal("INTERNAL", `the root answered "${result.kind}" to a creation`));
-  }
+  const answered = await askRoot(groups, { requestId, command }, context);
+  if (!answered.ok) return answered;
+  const { header, replayed, result } = answered.value;
+  if (result.kind !== "keyspaceRecorded") return failed(unexpected(result.kind));
   const { keyspaceId } = result.keyspace;
   const ready = await waitUntil(groups, deadlineMs, () => {
     const keyspace = groups.rootState.keyspaces.get(keyspaceId);
@@ -94,35 +71,31 @@ async function createKeyspace(
     const more = { metadata: { keyspace: request.name }, retryAfterMs: 100 };
     return failed(refusal("UNCERTAIN", message, more));
   }
-  const header = headerOf(groups, groups.root.group, revision);
   return ok({ header, keyspace: toKeyspaceRecord(groups, ready), replayed });
 }
 
 /** As a creation: recorded at the root, and waited for until it is in force in the shard. */
-async function updateKeyspace(
-  groups: ClusterGroups,
+export async function updateKeyspace(
+  groups: Serving,
   request: api.UpdateKeyspaceRequest,
   context: CallContext,
 ): Promise<Result<api.UpdateKeyspaceAnswer, api.Refusal>> {
   const { requestId, keyspace: name, leaseDurationMs, renewIntervalMs } = request;
   const policy = request.placement === undefined ? undefined : policyOf(request);
-  const tooOld = policy && (await requireVersion(groups, "automatic placement", context));
-  if (tooOld !== undefined) return failed(tooOld);
   const place = await findKeyspace(groups, name, context.timeoutMs);
   if (!place.ok) return place;
   const { keyspaceId } = place.value;
   const terms = { leaseDurationMs, renewIntervalMs };
   const command = { kind: "updateKeyspace", keyspaceId, ...terms, policy } as const;
-  const outcome = await groups.root.submit({ requestId, command }, context.timeoutMs);
-  if (outcome.kind === "failed") return failed(refuseSubmit(groups.root, outcome));
-  const { replayed, revision, result } = outcome.answer;
-  if (result.kind === "refused") return failed(refuseByRoot(result, revision));
+  const answered = await askRoot(groups, { requestId, command }, context);
+  if (!answered.ok) return answered;
+  const { header, replayed } = answered.value;
   const deadlineMs = (groups.clock.nowMs() + context.timeoutMs) as MonotonicMs;
   const updated = await waitUntil(groups, deadlineMs, () => {
     const { keyspaces, keyspaceUpdates, revision: known } = groups.rootState;
     const local = place.value.shard.state.keyspaces.get(keyspaceId);
     const wanted = keyspaceUpdates.get(keyspaceId) ?? 0;
-    const isInForce = known >= revision && (local?.updatedRevision ?? -1) >= wanted;
+    const isInForce = known >= header.revision && (local?.updatedRevision ?? -1) >= wanted;
     return isInForce ? keyspaces.get(keyspaceId) : undefined;
   });
   if (updated === undefined) {
@@ -130,7 +103,6 @@ async function updateKeyspace(
     const more = { metadata: { keyspace: name }, retryAfterMs: 100 };
     return failed(refusal("UNCERTAIN", message, more));
   }
-  const header = headerOf(groups, groups.root.group, revision);
   return ok({ header, keyspace: toKeyspaceRecord(groups, updated), replayed });
 }
 
@@ -146,7 +118,7 @@ function profileOf(request: api.CreateKeyspaceRequest): KeyspaceProfile | undefi
   return isPlain ? undefined : { policy: policyOf(request), splitKeys, isDeleting: false };
 }
 
-async function listKeyspaces(
+export async function listKeyspaces(
   groups: ClusterGroups,
   request: api.PageRequest,
   context: CallContext,
@@ -174,87 +146,27 @@ async function listKeyspaces(
   return ok({ header: headerOf(groups, groups.root.group), keyspaces, nextPageToken });
 }
 
-async function defineRanges(
-  groups: ClusterGroups,
-  request: api.DefineRangesRequest,
-  context: CallContext,
-): Promise<Result<api.DefineRangesAnswer, api.Refusal>> {
-  const { keyspace, requestId, splitKeys } = request;
-  const call = { keyspace, requestId, kind: "rangesDefined" } as const;
-  const answered = await askKeyspace(groups, call, context, (keyspaceId) => ({
-    kind: "defineRanges",
-    keyspaceId,
-    splitKeys,
-  }));
-  if (!answered.ok) return answered;
-  const { header, replayed, result } = answered.value;
-  return ok({ header, rangeCount: result.rangeCount, replayed });
-}
+export const SHARD_ERRORS: Phrases<"keyspaceNotFound" | "keyspaceClosed"> = {
+  keyspaceNotFound: { reason: "NOT_FOUND", text: (id) => `the shard has no keyspace ${id}` },
+  keyspaceClosed: {
+    reason: "NOT_FOUND",
+    text: (name) => `keyspace ${name} is being deleted; create it again when it is gone`,
+  },
+};
 
-async function stageImport(
-  groups: ClusterGroups,
-  request: api.StageImportRequest,
-  context: CallContext,
-): Promise<Result<api.StageImportAnswer, api.Refusal>> {
-  const { keyspace, importId, part, rows } = request;
-  const call = { keyspace, kind: "importStaged" } as const;
-  const answered = await askKeyspace(groups, call, context, (keyspaceId) => ({
-    kind: "stageImport",
-    importId,
-    keyspaceId,
-    part,
-    rows,
-  }));
-  if (!answered.ok) return answered;
-  const { stagedRows, expiresInMs } = answered.value.result;
-  return ok({ header: answered.value.header, stagedRows, expiresInMs });
-}
-
-async function commitImport(
-  groups: ClusterGroups,
-  request: api.CommitImportRequest,
-  context: CallContext,
-): Promise<Result<api.CommitImportAnswer, api.Refusal>> {
-  const { keyspace, importId, rowCount } = request;
-  const call = { keyspace, kind: "importCommitted" } as const;
-  const answered = await askKeyspace(groups, call, context, (keyspaceId) => ({
-    kind: "commitImport",
-    importId,
-    keyspaceId,
-    rowCount,
-  }));
-  if (!answered.ok) return answered;
-  const { rangeCount, grantedCount } = answered.value.result;
-  return ok({ header: answered.value.header, rangeCount, grantedCount });
-}
-
-async function abortImport(
-  groups: ClusterGroups,
-  request: api.AbortImportRequest,
-  context: CallContext,
-): Promise<Result<{ readonly header: api.Header }, api.Refusal>> {
-  const { keyspace, importId } = request;
-  const call = { keyspace, kind: "done" } as const;
-  const answered = await askKeyspace(groups, call, context, (keyspaceId) => ({
-    kind: "abortImport",
-    importId,
-    keyspaceId,
-  }));
-  return answered.ok ? ok({ header: answered.value.header }) : answered;
-}
-
-/** Asks the shard of a keyspace, which the command names by its id. */
-async function askKeyspace<K extends ShardResult["kind"]>(
-  groups: ClusterGroups,
-  call: { readonly keyspace: string; readonly kind: K; readonly requestId?: api.RequestId },
-  context: CallContext,
-  commandFor: (keyspaceId: number) => ShardCommand,
-): Promise<Result<Answered<K>, api.Refusal>> {
-  const place = await findKeyspace(groups, call.keyspace, context.timeoutMs);
-  if (!place.ok) return place;
-  const { keyspaceId, shard } = place.value;
-  const command = commandFor(keyspaceId);
-  const { kind, requestId } = call;
-  const request = requestId === undefined ? { command } : { requestId, command };
-  return ask(groups, shard.access.group, kind, request, context);
-}
+export const ROOT_ERRORS: Phrases<
+  "keyspaceExists" | "keyspaceNotFound" | "tooManyKeyspaces" | "groupNotFound"
+> = {
+  keyspaceExists: {
+    reason: "ALREADY_EXISTS",
+    text: (name) => `keyspace "${name}" exists; choose another name`,
+    field: "name",
+  },
+  keyspaceNotFound: { reason: "NOT_FOUND", text: (id) => `there is no keyspace ${id}` },
+  tooManyKeyspaces: {
+    reason: "INVALID",
+    text: () => "the cluster has reached its limit of keyspaces; use an existing one",
+    field: "name",
+  },
+  groupNotFound: { reason: "WRONG_GROUP", text: (group) => `there is no metadata shard ${group}` },
+};

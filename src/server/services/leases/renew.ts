@@ -3,7 +3,7 @@
  * Its size is judged here, before it becomes part of an entry.
  */
 
-import type { GroupId, Revision } from "../../../base/brands.ts";
+import type { Revision } from "../../../base/brands.ts";
 import { failed, ok, type Result } from "../../../base/result.ts";
 import { joinSpans, type Span } from "../../../base/span.ts";
 import type {
@@ -22,14 +22,14 @@ import {
   shardOf,
 } from "../common/cluster-groups.ts";
 import { shardHeader, toRangeRecord } from "../common/records.ts";
-import { closedText, refuseSubmit } from "../common/refusals.ts";
-import { exceptBytes, type RenewalBatcher } from "./renewal-batcher.ts";
+import { refuseSubmit } from "../common/refusals.ts";
+import { exceptBytes } from "./renewal-batcher.ts";
 import { catchUp, unexpected } from "../common/group-calls.ts";
 import type * as api from "../../../wire/api.ts";
+import type { Serving } from "../common/serving.ts";
 
 export async function renew(
-  groups: ClusterGroups,
-  renewals: ReadonlyMap<GroupId, RenewalBatcher>,
+  groups: Serving,
   request: api.RenewRequest,
   context: CallContext,
 ): Promise<Result<api.RenewAnswer, api.Refusal>> {
@@ -39,7 +39,7 @@ export async function renew(
   const except = await findExcepted(groups, shard, request, context);
   if (!except.ok) return except;
   const { nodeId, incarnation } = request.owner;
-  const batcher = renewals.get(request.group);
+  const batcher = groups.renewals.get(request.group);
   if (batcher === undefined) return failed(unexpected("no batcher"));
   const { asOf, pair, known } = request;
   const renewal = { nodeId, incarnation, asOf, except: except.value, pair, known };
@@ -144,4 +144,11 @@ export function toLeaseDuration(
 ): api.LeaseDuration {
   const servesOn = keyspaces.get(keyspaceId)?.terms.leaseMode === "affinity";
   return { keyspace, durationMs, renewIntervalMs, servesOn };
+}
+
+export function closedText(nodeId: string): string {
+  return (
+    `storage node ${nodeId} has two processes of one incarnation (a copied machine); its ` +
+    "leases will expire: stop the copy, restart the node"
+  );
 }

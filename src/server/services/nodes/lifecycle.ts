@@ -8,43 +8,38 @@ import { noEligibleNodeText } from "../../../balancer/explain.ts";
 import { obstacleOf } from "../../../balancer/rules.ts";
 import type { ClusterView, KeyspaceView } from "../../../balancer/types.ts";
 import { clusterView } from "../../../balancer/view.ts";
-import type { RootRequest } from "../../../machine/root/commands.ts";
 import { nodeProfile } from "../../../machine/root/state.ts";
 import type { ShardState } from "../../../machine/shard/state.ts";
 import type * as api from "../../../wire/api.ts";
 import type { CallContext } from "../../../wire/api-services.ts";
 import { refusal } from "../../../wire/refusal.ts";
-import { type ClusterGroups, headerOf, readAllGroups } from "../common/cluster-groups.ts";
-import { refuseByRoot, refuseSubmit } from "../common/refusals.ts";
-import { ask } from "../common/group-calls.ts";
-import type { ViewSources } from "../ranges/placement.ts";
-import { requireVersion } from "../common/versions.ts";
+import { headerOf, readAllGroups } from "../common/cluster-groups.ts";
+import { ask, changeRoot } from "../common/group-calls.ts";
+import { type Phrases, refuseByRoot } from "../common/refusals.ts";
+import type { Serving } from "../common/serving.ts";
 
-type Changed = Promise<Result<{ readonly header: api.Header }, api.Refusal>>;
+type Changed = Promise<Result<api.HeaderAnswer, api.Refusal>>;
 
 export async function drainNode(
-  groups: ClusterGroups,
-  sources: ViewSources,
+  groups: Serving,
   { incarnation, nodeId, requestId, undrain }: api.DrainNodeRequest,
   context: CallContext,
 ): Changed {
-  const tooOld = await requireVersion(groups, "draining a node", context);
-  if (tooOld !== undefined) return failed(tooOld);
   const isDraining = undrain !== true;
   // A process that shuts down goes whether or not another node can take its ranges.
   if (isDraining && incarnation === undefined) {
     const unread = await readAllGroups(groups, context);
     if (unread !== undefined) return failed(unread);
     const isRepeat = nodeProfile(groups.rootState, nodeId).isDrained;
-    const stranded = isRepeat ? undefined : refuseLastNode(sources, nodeId);
+    const stranded = isRepeat ? undefined : refuseLastNode(groups, nodeId);
     if (stranded !== undefined) return failed(stranded);
   }
   const command = { kind: "drainNode", nodeId, incarnation, isDraining } as const;
   return await changeRoot(groups, { requestId, command }, context);
 }
 
-function refuseLastNode(sources: ViewSources, nodeId: string): api.Refusal | undefined {
-  for (const source of sources.values()) {
+function refuseLastNode(groups: Serving, nodeId: string): api.Refusal | undefined {
+  for (const source of groups.views.values()) {
     const cluster = clusterView(source());
     const last = cluster.keyspaces.find(
       (one) => !one.hasLocalData && one.counts.get(nodeId) && !hasOtherNode(cluster, one, nodeId),
@@ -66,8 +61,7 @@ function hasOtherNode({ nodes }: ClusterView, keyspace: KeyspaceView, nodeId: st
 }
 
 export async function describeNode(
-  groups: ClusterGroups,
-  sources: ViewSources,
+  groups: Serving,
   { nodeId }: api.DescribeNodeRequest,
   context: CallContext,
 ): Promise<Result<api.DescribeNodeAnswer, api.Refusal>> {
@@ -76,7 +70,7 @@ export async function describeNode(
   const node = groups.rootState.nodes.get(nodeId);
   if (node === undefined) return failed(noSuchNode(groups, nodeId));
   const counts = { rangesMovable: 0, rangesWithoutTarget: 0, rangesLocal: 0, rangesManual: 0 };
-  for (const read of sources.values()) {
+  for (const read of groups.views.values()) {
     const source = read();
     const cluster = clusterView(source);
     for (const [name, count] of countByKeyspace(source.shard, nodeId)) {
@@ -109,14 +103,12 @@ function countByKeyspace(state: ShardState, nodeId: string): Map<string, number>
  * is still registered and can register again, and a repeat finishes the removal.
  */
 export async function removeNode(
-  groups: ClusterGroups,
+  groups: Serving,
   request: api.RemoveNodeRequest,
   context: CallContext,
 ): Changed {
   const { nodeId } = request;
-  const unfit =
-    (await requireVersion(groups, "removing a node", context)) ??
-    (await readAllGroups(groups, context));
+  const unfit = await readAllGroups(groups, context);
   if (unfit !== undefined) return failed(unfit);
   const node = groups.rootState.nodes.get(nodeId);
   if (node === undefined) {
@@ -126,7 +118,7 @@ export async function removeNode(
   const { dataUuid, incarnation } = node;
   if ((request.incarnation ?? incarnation) !== incarnation) {
     const restarted = { kind: "refused", reason: "nodeRestarted", subject: nodeId } as const;
-    return failed(refuseByRoot(restarted, groups.rootState.revision));
+    return failed(refuseByRoot(groups.errors, restarted, groups.rootState.revision));
   }
   const acceptsDataLoss = request.acceptDataLoss === true;
   const command = { kind: "fenceNode", nodeId, incarnation, dataUuid, acceptsDataLoss } as const;
@@ -138,19 +130,35 @@ export async function removeNode(
   return await changeRoot(groups, { requestId: undefined, command: removal }, context);
 }
 
-async function changeRoot(
-  groups: ClusterGroups,
-  request: RootRequest,
-  context: CallContext,
-): Changed {
-  const outcome = await groups.root.submit(request, context.timeoutMs);
-  if (outcome.kind === "failed") return failed(refuseSubmit(groups.root, outcome));
-  const { result, revision } = outcome.answer;
-  if (result.kind === "refused") return failed(refuseByRoot(result, revision));
-  return ok({ header: headerOf(groups, groups.root.group, revision) });
+function noSuchNode(groups: Serving, nodeId: string): api.Refusal {
+  const missing = { kind: "refused", reason: "nodeNotFound", subject: nodeId } as const;
+  return refuseByRoot(groups.errors, missing, groups.rootState.revision);
 }
 
-function noSuchNode({ rootState }: ClusterGroups, nodeId: string): api.Refusal {
-  const missing = { kind: "refused", reason: "nodeNotFound", subject: nodeId } as const;
-  return refuseByRoot(missing, rootState.revision);
-}
+export const SHARD_ERRORS: Phrases<"nodeAlive" | "dataWaits"> = {
+  nodeAlive: {
+    reason: "LEASE_HELD",
+    text: (id) =>
+      `storage node ${id} still has a session and may own ranges; drain it, stop it, and remove ` +
+      "it when its session has ended",
+  },
+  dataWaits: {
+    reason: "NO_SUCCESSOR",
+    text: (id) =>
+      `storage node ${id} has the only data of ranges that wait for it; start it again, or give ` +
+      "that data up with --accept-data-loss --yes",
+  },
+};
+
+export const ROOT_ERRORS: Phrases<"nodeNotFound" | "nodeRestarted"> = {
+  nodeNotFound: {
+    reason: "NOT_FOUND",
+    text: (id) =>
+      `there is no storage node ${id}; \`cadastre node list\` shows the registered nodes`,
+  },
+  nodeRestarted: {
+    reason: "STALE_INCARNATION",
+    text: (id) =>
+      `storage node ${id} has registered again in the meantime; check it, and try again`,
+  },
+};

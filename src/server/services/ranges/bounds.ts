@@ -1,40 +1,47 @@
 /**
- * Changes of ranges' bounds, as a part of the Ownership service.
+ * Splitting and merging ranges, and an owner's rejection of either.
  */
 
 import type { GroupId } from "../../../base/brands.ts";
 import { ok, type Result } from "../../../base/result.ts";
 import type { ShardCommand } from "../../../machine/shard/commands.ts";
 import type * as api from "../../../wire/api.ts";
-import type { CallContext, OwnershipService } from "../../../wire/api-services.ts";
-import { type ClusterGroups, countdown } from "../common/cluster-groups.ts";
+import type { CallContext } from "../../../wire/api-services.ts";
 import { toRangeRecord } from "../common/records.ts";
 import { ask } from "../common/group-calls.ts";
+import type { Phrases } from "../common/refusals.ts";
+import type { Serving } from "../common/serving.ts";
 
-type BoundsMethods = Pick<OwnershipService, "splitRange" | "mergeRanges" | "refuseBounds">;
+export function splitRange(
+  groups: Serving,
+  { requestId, group, range, splitKey, atOnce }: api.SplitRangeRequest,
+  context: CallContext,
+): Promise<Result<api.BoundsAnswer, api.Refusal>> {
+  const command = { kind: "splitRange", ...range, splitKey, atOnce } as const;
+  return changeBounds(groups, group, { requestId, command }, context);
+}
 
-export function boundsMethods(groups: ClusterGroups): BoundsMethods {
-  return {
-    splitRange: ({ requestId, group, range, splitKey, atOnce }, context) => {
-      const command = { kind: "splitRange", ...range, splitKey, atOnce } as const;
-      return changeBounds(groups, group, { requestId, command }, countdown(groups, context));
-    },
-    mergeRanges: ({ requestId, group, left, right, atOnce }, context) => {
-      const command = { kind: "mergeRanges", left, right, atOnce } as const;
-      return changeBounds(groups, group, { requestId, command }, countdown(groups, context));
-    },
-    refuseBounds: async ({ owner, group, rangeId, epoch, wishRevision, why }, context) => {
-      const { nodeId, incarnation } = owner;
-      const wish = { nodeId, incarnation, rangeId, epoch, wishRevision };
-      const command = { kind: "refuseWish", ...wish, why } as const;
-      const answered = await ask(groups, group, "done", { command }, countdown(groups, context));
-      return answered.ok ? ok({ header: answered.value.header }) : answered;
-    },
-  };
+export function mergeRanges(
+  groups: Serving,
+  { requestId, group, left, right, atOnce }: api.MergeRangesRequest,
+  context: CallContext,
+): Promise<Result<api.BoundsAnswer, api.Refusal>> {
+  const command = { kind: "mergeRanges", left, right, atOnce } as const;
+  return changeBounds(groups, group, { requestId, command }, context);
+}
+
+export async function refuseBounds(
+  groups: Serving,
+  { owner, group, rangeId, epoch, wishRevision, why }: api.RefuseBoundsRequest,
+  context: CallContext,
+): Promise<Result<api.HeaderAnswer, api.Refusal>> {
+  const command = { kind: "refuseWish", ...owner, rangeId, epoch, wishRevision, why } as const;
+  const answered = await ask(groups, group, "done", { command }, context);
+  return answered.ok ? ok({ header: answered.value.header }) : answered;
 }
 
 async function changeBounds(
-  groups: ClusterGroups,
+  groups: Serving,
   group: GroupId,
   call: { readonly requestId: api.RequestId; readonly command: ShardCommand },
   context: CallContext,
@@ -45,3 +52,31 @@ async function changeBounds(
   const ranges = result.ranges.map((range) => toRangeRecord(shard.state, range));
   return ok({ header, isWished: result.isWished, ranges, replayed });
 }
+
+export const SHARD_ERRORS: Phrases<
+  "splitKeyAtBound" | "splitKeyOutside" | "notNeighbours" | "ownersDiffer" | "notAccepted"
+> = {
+  splitKeyAtBound: {
+    reason: "INVALID",
+    text: (id) => `range ${id} already begins at the split key; there is nothing to split`,
+    field: "split_key",
+  },
+  splitKeyOutside: {
+    reason: "INVALID",
+    text: (id) => `the split key is not in range ${id}; split the range that holds it`,
+    field: "split_key",
+  },
+  notNeighbours: {
+    reason: "INVALID",
+    text: (id) => `the other range does not begin where range ${id} ends; name two adjacent ranges`,
+    field: "right.range_id",
+  },
+  ownersDiffer: {
+    reason: "BOUNDS_STAY",
+    text: (id) => `range ${id} and the one after it have different owners; move one of them first`,
+  },
+  notAccepted: {
+    reason: "BOUNDS_STAY",
+    text: (id) => `range ${id} is being taken over by its owner; try again in a moment`,
+  },
+};

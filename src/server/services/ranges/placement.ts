@@ -3,10 +3,9 @@
  * data of the ranges that it is to be granted.
  */
 
-import type { GroupId } from "../../../base/brands.ts";
 import { failed, ok, type Result } from "../../../base/result.ts";
 import { explain } from "../../../balancer/explain.ts";
-import { clusterView, rangeView, type ViewSource } from "../../../balancer/view.ts";
+import { clusterView, rangeView } from "../../../balancer/view.ts";
 import { keyspaceProfile, type RootState } from "../../../machine/root/state.ts";
 import { keyspaceOf } from "../../../machine/shard/ranges/ranges.ts";
 import type { ShardState } from "../../../machine/shard/state.ts";
@@ -14,10 +13,8 @@ import { knownHolder, type RangeSlot } from "../../../machine/shard/types.ts";
 import type * as api from "../../../wire/api.ts";
 import type { CallContext } from "../../../wire/api-services.ts";
 import { refusal } from "../../../wire/refusal.ts";
-import { type ClusterGroups, headerOf, readAllGroups } from "../common/cluster-groups.ts";
-
-/** By shard: reads the present state as its placement controller sees it. */
-export type ViewSources = ReadonlyMap<GroupId, () => ViewSource>;
+import { headerOf, readAllGroups } from "../common/cluster-groups.ts";
+import type { Serving } from "../common/serving.ts";
 
 const MANUAL = {
   reason: "manual",
@@ -26,14 +23,13 @@ const MANUAL = {
 const DELETING = { reason: "deleting", message: "its keyspace is being deleted" };
 
 export async function explainRange(
-  groups: ClusterGroups,
-  sources: ViewSources,
+  groups: Serving,
   { rangeId }: api.ExplainRangeRequest,
   context: CallContext,
 ): Promise<Result<api.ExplainRangeAnswer, api.Refusal>> {
   const unread = await readAllGroups(groups, context);
   if (unread !== undefined) return failed(unread);
-  for (const [group, read] of sources) {
+  for (const [group, read] of groups.views) {
     const source = read();
     const slot = source.shard.rangesById.get(rangeId);
     if (slot === undefined) continue;

@@ -1,0 +1,137 @@
+/**
+ * Registering a storage node, and changing what the registry says about it.
+ */
+
+import type { Revision } from "../../../base/brands.ts";
+import { PLACEMENT_VERSION } from "../../../base/cluster-version.ts";
+import { failed, ok, type Result } from "../../../base/result.ts";
+import { fitsRegistry } from "../../../machine/root/nodes.ts";
+import type { NodeRecord } from "../../../machine/root/types.ts";
+import type { CallContext } from "../../../wire/api-services.ts";
+import { reasonRow } from "../../../wire/errors.ts";
+import { refusal } from "../../../wire/refusal.ts";
+import { type ClusterGroups, headerOf } from "../common/cluster-groups.ts";
+import { toLabels } from "../common/records.ts";
+import type * as api from "../../../wire/api.ts";
+import { ask, askRoot, unexpected } from "../common/group-calls.ts";
+import { type Phrases, refuseByRoot, refuseSubmit, refuseUnavailable } from "../common/refusals.ts";
+import type { Serving } from "../common/serving.ts";
+
+export async function register(
+  groups: Serving,
+  request: api.RegisterRequest,
+  context: CallContext,
+): Promise<Result<api.RegisterAnswer, api.Refusal>> {
+  const { requestId, nodeId, dataUuid, addresses, zone, capacity } = request;
+  const keyspaces = request.keyspaces?.length === 0 ? undefined : request.keyspaces;
+  const command = {
+    kind: "registerNode",
+    nodeId,
+    dataUuid: dataUuid.replaceAll("-", "").toLowerCase(),
+    start: provableStart(request.start),
+    addresses,
+    zone,
+    labels: toLabels(request.labels),
+    capacity,
+    keyspaces,
+  } as const;
+  const { rootState } = groups;
+  if (rootState.version < PLACEMENT_VERSION && !fitsRegistry(rootState, command)) {
+    const full = { kind: "refused", reason: "registryFull", subject: nodeId } as const;
+    return failed(refuseByRoot(groups.errors, full, rootState.revision));
+  }
+  const answered = await askRoot(groups, { requestId, command }, context);
+  if (!answered.ok) return answered;
+  const { header, replayed, result } = answered.value;
+  if (result.kind !== "nodeRegistered") return failed(unexpected(result.kind));
+  const { incarnation, predecessor, provenSince } = result.node;
+  return ok({
+    header,
+    incarnation,
+    predecessor: predecessor === 0 ? undefined : predecessor,
+    proven: provenSince < incarnation,
+    shardGroups: groups.rootState.cluster?.shardGroups ?? [...groups.shards.keys()],
+    replayed,
+  });
+}
+
+/**
+ * A process can lose an `fcntl` lock and live on, so holding one proves nothing about the previous
+ * holder. Such a start is dropped here and not in the machine, so that old logs replay unchanged.
+ */
+function provableStart(start: api.ProcessStart | undefined): NodeRecord["start"] {
+  if (start?.lockSurvivesClose !== true) return undefined;
+  return { bootId: start.bootId, lockFile: start.lockFile, startCount: start.startCount };
+}
+
+/**
+ * The shards come first. So a session that is opened meanwhile never brings from the root what its
+ * shard has yet to hear of, and a late, older change would overwrite there.
+ */
+export async function setAddresses(
+  groups: Serving,
+  { addresses, owner, sequence }: api.SetAddressesRequest,
+  context: CallContext,
+): Promise<Result<api.HeaderAnswer, api.Refusal>> {
+  const registered = await readRegistration(groups, owner, context);
+  if (!registered.ok) return registered;
+  const command = { kind: "setAddresses", ...owner, sequence, addresses } as const;
+  for (const [at, group] of [...groups.shards.keys()].entries()) {
+    const told = await ask(groups, group, "done", { command }, context);
+    if (!told.ok) return at === 0 ? told : failed(halfDone(told.error));
+  }
+  const outcome = await groups.root.submit({ requestId: undefined, command }, context.timeoutMs);
+  if (outcome.kind === "failed") return failed(halfDone(refuseSubmit(groups.root, outcome)));
+  return ok({ header: headerOf(groups, groups.root.group, outcome.answer.revision) });
+}
+
+/** What may pass must not say that nothing was changed. */
+function halfDone(cause: api.Refusal): api.Refusal {
+  if (reasonRow(cause.reason).retry === "never") return cause;
+  const message = "not all groups have the new addresses yet; repeat the same request";
+  return { ...cause, reason: "UNCERTAIN", message };
+}
+
+export async function readRegistration(
+  groups: ClusterGroups,
+  owner: api.Owner,
+  context: CallContext,
+): Promise<Result<NodeRecord & { readonly readRevision: Revision }, api.Refusal>> {
+  const permission = await groups.root.read({ kind: "linearizable" }, context.timeoutMs);
+  if (permission.kind !== "ready") return failed(refuseUnavailable(groups.root, permission));
+  const node = groups.rootState.nodes.get(owner.nodeId);
+  const metadata = { node_id: owner.nodeId, incarnation: String(owner.incarnation) };
+  if (node === undefined && owner.incarnation < groups.rootState.nodeRemovedRevision) {
+    const message = `storage node ${owner.nodeId} was removed; restart it to register again`;
+    return failed(refusal("STALE_INCARNATION", message, { metadata, field: "owner.incarnation" }));
+  }
+  if (node === undefined || node.incarnation < owner.incarnation) {
+    const message = `storage node ${owner.nodeId} is not registered as this incarnation; register`;
+    return failed(refusal("NOT_FOUND", message, { metadata, field: "owner.incarnation" }));
+  }
+  if (node.incarnation === owner.incarnation)
+    return ok({ ...node, readRevision: groups.rootState.revision });
+  const message = `a newer process of storage node ${owner.nodeId} has registered; stop this one`;
+  return failed(refusal("STALE_INCARNATION", message, { metadata, field: "owner.incarnation" }));
+}
+
+export const ROOT_ERRORS: Phrases<"clusterNotInitialised" | "nodeIdTaken" | "registryFull"> = {
+  clusterNotInitialised: {
+    reason: "TRANSIENT",
+    text: () => "the cluster is being initialised; try again",
+    retryAfterMs: 250,
+  },
+  nodeIdTaken: {
+    reason: "NODE_ID_TAKEN",
+    text: (id) =>
+      `storage node id ${id} is bound to another data directory; use that one or another id, ` +
+      `or free the id with \`cadastre node remove ${id}\``,
+    field: "node_id",
+  },
+  registryFull: {
+    reason: "INVALID",
+    field: "node_id",
+    text: (id) =>
+      `the registry has no room for storage node ${id}; remove dead nodes, or shorten its labels`,
+  },
+};

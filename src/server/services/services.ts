@@ -1,0 +1,93 @@
+/**
+ * The public services of a server, assembled from the feature modules. A module exports one handler
+ * per RPC, under the RPC's name, and the error texts of its commands. The compiler reports an RPC
+ * without a handler, and a machine's reason without a text.
+ */
+
+import { failed } from "../../base/result.ts";
+import type { ApiServices, CallContext, Served, Unary } from "../../wire/api-services.ts";
+import { byMethod, type Rpcs } from "../../wire/methods.ts";
+import { RESTORE_PHRASES } from "../backup/phrases.ts";
+import * as members from "./cluster/members.ts";
+import * as status from "./cluster/status.ts";
+import * as transferLeader from "./cluster/transfer-leader.ts";
+import * as directory from "./directory/directory.ts";
+import * as lists from "./directory/lists.ts";
+import * as deletion from "./keyspaces/delete-keyspace.ts";
+import * as imports from "./keyspaces/imports.ts";
+import * as keyspaces from "./keyspaces/keyspaces.ts";
+import * as renewal from "./leases/renew.ts";
+import * as sessions from "./leases/sessions.ts";
+import * as lifecycle from "./nodes/lifecycle.ts";
+import * as registration from "./nodes/registration.ts";
+import * as bounds from "./ranges/bounds.ts";
+import * as grants from "./ranges/grants.ts";
+import * as placement from "./ranges/placement.ts";
+import { countdown } from "./common/cluster-groups.ts";
+import { type ErrorTexts, REQUEST_ID_ERRORS } from "./common/refusals.ts";
+import type { Serving } from "./common/serving.ts";
+import { requireVersion } from "./common/versions.ts";
+
+type Handler<Method> = Method extends (request: infer Request, context: infer Context) => infer Out
+  ? (groups: Serving, request: Request, context: Context) => Out
+  : never;
+
+type Handlers = { readonly [Name in keyof Rpcs]: Handler<Served<Rpcs[Name]>> };
+
+const HANDLERS: Omit<Handlers, "watch"> = {
+  ...members,
+  ...status,
+  ...transferLeader,
+  ...directory,
+  ...lists,
+  ...deletion,
+  ...imports,
+  ...keyspaces,
+  ...renewal,
+  ...sessions,
+  ...lifecycle,
+  ...registration,
+  ...bounds,
+  ...grants,
+  ...placement,
+};
+
+export const ERROR_TEXTS: ErrorTexts = {
+  shard: {
+    ...REQUEST_ID_ERRORS,
+    ...imports.SHARD_ERRORS,
+    ...keyspaces.SHARD_ERRORS,
+    ...sessions.SHARD_ERRORS,
+    ...lifecycle.SHARD_ERRORS,
+    ...bounds.SHARD_ERRORS,
+    ...grants.SHARD_ERRORS,
+    ...RESTORE_PHRASES,
+  },
+  root: {
+    ...REQUEST_ID_ERRORS,
+    ...members.ROOT_ERRORS,
+    ...keyspaces.ROOT_ERRORS,
+    ...lifecycle.ROOT_ERRORS,
+    ...registration.ROOT_ERRORS,
+  },
+};
+
+/** A unary handler runs once the cluster has the version that its request needs (law 37). */
+export function servicesOf(groups: Serving, watch: ApiServices["directory"]["watch"]): ApiServices {
+  const handlers: Readonly<Record<string, unknown>> = HANDLERS;
+  return byMethod(({ method, row }) => {
+    if (method === "watch") return watch;
+    const handle = handlers[method] as Handler<Unary<unknown, unknown>>;
+    if (row.kind !== "unary") return handle.bind(undefined, groups);
+    return (request: object, context: CallContext) => {
+      const timed = countdown(groups, context);
+      const need = row.needs?.(request);
+      if (need === undefined || groups.rootState.version >= need[0]) {
+        return handle(groups, request, timed);
+      }
+      return requireVersion(groups, need[1], timed, need[0]).then((tooOld) =>
+        tooOld === undefined ? handle(groups, request, timed) : failed(tooOld),
+      );
+    };
+  });
+}
