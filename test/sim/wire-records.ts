@@ -3,7 +3,7 @@
  * instead of numbers, and nothing else. What depends on the keyspace is left out.
  */
 
-import type { Epoch, GroupId } from "../../src/base/brands.ts";
+import type { Epoch, Revision, GroupId } from "../../src/base/brands.ts";
 import { type RangeRecord as MachineRange, withoutWish } from "../../src/machine/shard/types.ts";
 import type { RangeRecord } from "../../src/wire/api.ts";
 
@@ -39,7 +39,10 @@ export function asRecorded(range: RangeRecord): RangeRecord {
 export function machineRecordOf(range: RangeRecord, keyspaceId: number): MachineRange {
   const { descriptor, ...told } = range;
   const { mustHoldEpoch: _, overlapMs: _overlap, untrustedNodeId: _node, wish, ...rest } = told;
-  const { rangeId, span, epoch, replicas, descriptorRevision } = descriptor;
+  const { rangeId, span, epoch, descriptorRevision } = descriptor;
+  // The wire does not carry the epoch of a copy.
+  const unknown = { copyId: 0 as Revision, syncedEpoch: 0 as Epoch };
+  const replicas = descriptor.replicas.map((copy) => ({ ...unknown, ...copy }));
   const owner = descriptor.owner && (wish ? { ...descriptor.owner, wish } : descriptor.owner);
   return { rangeId, keyspaceId, ...span, epoch, owner, replicas, descriptorRevision, ...rest };
 }

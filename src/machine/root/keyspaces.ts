@@ -6,7 +6,7 @@
 
 import type { GroupId, Revision } from "../../base/brands.ts";
 import { EMPTY_BYTES } from "../../base/bytes.ts";
-import { PLACEMENT_VERSION } from "../../base/cluster-version.ts";
+import { MOVES_VERSION, PLACEMENT_VERSION } from "../../base/cluster-version.ts";
 import { brandedUint, oneOf, struct, uint } from "../../base/codec.ts";
 import { lastOf, mapTable, table } from "../common/snapshot/table.ts";
 import { RECORD_BYTES, refuse, type RootEvent, type RootResult } from "./commands.ts";
@@ -39,6 +39,8 @@ export interface CreateKeyspace {
   readonly group: GroupId;
   /** From cluster version 2. */
   readonly profile?: KeyspaceProfile | undefined;
+  /** Copies of each range, if more than one. From cluster version 3, and only with a profile. */
+  readonly replicas?: number | undefined;
 }
 
 /** The shard has made the first range. A repeat changes nothing. */
@@ -123,6 +125,16 @@ const profilesTable = mapTable({
     state.keyspaces.has(keyspaceId) ? undefined : "a keyspace is missing",
 });
 
+const replicasTable = mapTable({
+  tag: 30,
+  version: MOVES_VERSION,
+  map: (state: RootState) => state.keyspaceReplicas,
+  key: uint,
+  value: uint,
+  loaded: (state, keyspaceId) =>
+    state.keyspaces.has(keyspaceId) ? undefined : "a keyspace is missing",
+});
+
 export const KEYSPACES: RootFeature<"keyspaces"> = {
   commands: {
     createKeyspace: {
@@ -134,6 +146,12 @@ export const KEYSPACES: RootFeature<"keyspaces"> = {
           version: PLACEMENT_VERSION,
           when: "profile",
           fields: struct({ ...creation, profile: keyspaceProfileCodec }),
+        },
+        {
+          tag: 30,
+          version: MOVES_VERSION,
+          when: "replicas",
+          fields: struct({ ...creation, profile: keyspaceProfileCodec, replicas: uint }),
         },
       ],
       apply: createKeyspace,
@@ -166,13 +184,13 @@ export const KEYSPACES: RootFeature<"keyspaces"> = {
       bytes: () => RECORD_BYTES,
     },
   },
-  tables: [keyspacesTable, profilesTable],
+  tables: [keyspacesTable, profilesTable, replicasTable],
 };
 
 function createKeyspace(
   state: RootState,
   events: RootEvent[],
-  { settings, group, profile }: CreateKeyspace,
+  { settings, group, profile, replicas }: CreateKeyspace,
 ): RootResult {
   if (state.cluster === undefined) return refuse("clusterNotInitialised", settings.name);
   if (!state.cluster.shardGroups.includes(group)) return refuse("groupNotFound", String(group));
@@ -188,6 +206,7 @@ function createKeyspace(
   };
   state.keyspaceIds.set(settings.name, keyspaceId);
   if (profile !== undefined) state.keyspaceProfiles.set(keyspaceId, profile);
+  if (replicas !== undefined) state.keyspaceReplicas.set(keyspaceId, replicas);
   putKeyspace(state, events, keyspace);
   return { kind: "keyspaceRecorded", keyspace };
 }
@@ -245,6 +264,7 @@ function deleteKeyspace(
     state.keyspaceIds.delete(keyspace.settings.name);
     state.keyspaceUpdates.delete(keyspaceId);
     state.keyspaceProfiles.delete(keyspaceId);
+    state.keyspaceReplicas.delete(keyspaceId);
   }
   return { kind: "done" };
 }

@@ -41,6 +41,8 @@ export interface RootState {
   readonly keyspaceUpdates: OrderedMap<number, Revision>;
   /** By keyspace id. Read it through {@link keyspaceProfile}. */
   readonly keyspaceProfiles: OrderedMap<number, KeyspaceProfile>;
+  /** By keyspace id. Read it through {@link replicaCount}. */
+  readonly keyspaceReplicas: OrderedMap<number, number>;
   /** Never goes back: ids are not reused. */
   lastKeyspaceId: number;
   readonly nodes: OrderedMap<string, NodeRecord>;
@@ -80,6 +82,7 @@ export function emptyRoot(
     keyspaceIds: stringMap(),
     keyspaceUpdates: numberMap(),
     keyspaceProfiles: numberMap(),
+    keyspaceReplicas: numberMap(),
     lastKeyspaceId: 0,
     nodes: stringMap(),
     addressSequences: stringMap(),
@@ -93,6 +96,11 @@ export function emptyRoot(
 
 export function keyspaceProfile(state: RootState, keyspaceId: number): KeyspaceProfile {
   return state.keyspaceProfiles.get(keyspaceId) ?? DEFAULT_KEYSPACE_PROFILE;
+}
+
+/** How many copies each range of the keyspace should have, the owner's included. */
+export function replicaCount(state: RootState, keyspaceId: number): number {
+  return state.keyspaceReplicas.get(keyspaceId) ?? 1;
 }
 
 export function nodeProfile(state: RootState, nodeId: string): NodeProfile {

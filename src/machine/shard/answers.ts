@@ -56,6 +56,18 @@ export const REFUSAL_REASONS = [
   "oldLeasesRun",
   "epochsAwaited",
   "generationUsed",
+  "moveNotFound",
+  "moveUnderWay",
+  "moveCutOver",
+  "rangeUnowned",
+  "alreadyThere",
+  "noCopy",
+  "noMover",
+  "copyDeleting",
+  "sameZone",
+  "tooManyMoves",
+  "notInSync",
+  "copiesDiffer",
 ] as const;
 
 export type RefusalReason = (typeof REFUSAL_REASONS)[number];

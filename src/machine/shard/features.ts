@@ -23,6 +23,7 @@ import { SESSIONS } from "./sessions/sessions.ts";
 import type { EntryScope, ShardFeature, ShardState } from "./state.ts";
 import { rangeRecordCodec, recordBytes } from "./types.ts";
 import { VERSION_TABLE } from "./upgrade.ts";
+import { MOVES } from "./moves/feature.ts";
 
 const FEATURES: { readonly [Name in keyof ShardFeatures]: ShardFeature<Name> } = {
   common: {
@@ -55,6 +56,7 @@ const FEATURES: { readonly [Name in keyof ShardFeatures]: ShardFeature<Name> } =
   untrusted: UNTRUSTED,
   restore: RESTORE,
   digestMark: digestMark(80),
+  moves: MOVES,
 };
 
 export const SHARD: Catalog<ShardState, EntryScope, ShardCommand, ShardResult> = new Catalog(

@@ -23,6 +23,7 @@ import { checkIncarnations } from "./sessions/invariants.ts";
 import { isClosed } from "./ranges/ranges.ts";
 import type { Keyspace, NewestIncarnation, Overlap, Session, ShardState } from "./state.ts";
 import { type Owner, type RangeRecord, type RangeSlot, sameOwner, sameRecord } from "./types.ts";
+import { checkMoves } from "./moves/invariants.ts";
 
 /** The state before an entry, as far as the delta checks look at it. */
 export interface ShardPicture {
@@ -88,6 +89,7 @@ export function checkShard(state: ShardState): void {
     assert(slots.size > 0 && isRight, "MS8: and no other is");
   }
   for (const session of state.sessions.values()) checkSession(state, session);
+  checkMoves(state);
   for (const staging of state.imports.values()) {
     assert(staging.deadlineMs > state.timeMs, "MS5: no staged import is overdue");
   }

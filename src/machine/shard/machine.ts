@@ -23,6 +23,7 @@ import { EntryScope, ShardState } from "./state.ts";
 import { raiseVersion } from "./upgrade.ts";
 
 import { nextDueMs } from "./leases/due.ts";
+import { nextMoveDueMs, reviewMoves } from "./moves/moves.ts";
 
 const FORM: SnapshotForm = { machine: "shard", firstNumber: 1 };
 
@@ -39,6 +40,7 @@ export class ShardMachine
     const revision = this.advance(meta);
     const scope = new EntryScope(revision, meta.timeMs);
     endDue(state, scope);
+    reviewMoves(state, scope);
     announceEvents(state, scope, 0);
     let answer: ShardAnswer | undefined;
     if (request === undefined) {
@@ -47,6 +49,7 @@ export class ShardMachine
       const announced = scope.events.length;
       raiseVersion(state, scope, SHARD.versionOf(request.command));
       answer = this.answer(scope, request);
+      reviewMoves(state, scope);
       announceEvents(state, scope, announced);
     }
     return { revision, answer, events: scope.events, addressedNodeId: scope.addressedNodeId };
@@ -61,7 +64,8 @@ export class ShardMachine
   }
 
   nextDueMs(): LogTimeMs | undefined {
-    return nextDueMs(this.state) as LogTimeMs | undefined;
+    const dueMs = Math.min(nextDueMs(this.state) ?? Infinity, nextMoveDueMs(this.state));
+    return dueMs === Infinity ? undefined : (dueMs as LogTimeMs);
   }
 
   expireRequest(): ShardRequest {

@@ -37,6 +37,7 @@ import type {
   RenewalPair,
   UntrustedMark,
 } from "./types.ts";
+import { MoveTables } from "./moves/tables.ts";
 
 /** Keyspace id of the standing that every session has, whatever keyspaces there are. */
 export const BASE_KEYSPACE_ID = 0;
@@ -159,6 +160,7 @@ export class ShardState {
   readonly imports: OrderedMap<string, Staging> = stringMap();
   /** By range id; to be read through untrusted-marks.ts, because some mean nothing any more. */
   readonly untrusted: OrderedMap<string, UntrustedMark> = stringMap();
+  readonly moves: MoveTables = new MoveTables();
   readonly requests: RequestMemory<ShardResult>;
   readonly due: DueQueue = new DueQueue();
   /** Tells open cuts what slots were before they changed. */

@@ -54,6 +54,10 @@ export interface RangeOwner extends Owner {
 export interface RangeReplica {
   readonly nodeId: string;
   readonly inSync: boolean;
+  /** The revision at which the copy was added. */
+  readonly copyId: Revision;
+  /** The node has stored at least this epoch with the copy, once the copy is in sync. */
+  readonly syncedEpoch: Epoch;
 }
 
 /** One range `[startKey, endKey)` of a keyspace. */
@@ -159,6 +163,8 @@ export const rangeOwnerCodec: Codec<RangeOwner | undefined> = oneForm<RangeOwner
 export const rangeReplicaCodec: Codec<RangeReplica> = struct<RangeReplica>({
   nodeId: text,
   inSync: bool,
+  copyId: brandedUint<Revision>(),
+  syncedEpoch: brandedUint<Epoch>(),
 });
 
 export const rangeRecordCodec: Codec<RangeRecord> = struct<RangeRecord>({

@@ -27,6 +27,7 @@ import { countdown } from "./common/cluster-groups.ts";
 import { type ErrorTexts, REQUEST_ID_ERRORS } from "./common/refusals.ts";
 import type { Serving } from "./common/serving.ts";
 import { requireVersion } from "./common/versions.ts";
+import { MOVE_PHRASES } from "./moves/errors.ts";
 
 type Handler<Method> = Method extends (request: infer Request, context: infer Context) => infer Out
   ? (groups: Serving, request: Request, context: Context) => Out
@@ -62,6 +63,7 @@ export const ERROR_TEXTS: ErrorTexts = {
     ...bounds.SHARD_ERRORS,
     ...grants.SHARD_ERRORS,
     ...RESTORE_PHRASES,
+    ...MOVE_PHRASES,
   },
   root: {
     ...REQUEST_ID_ERRORS,

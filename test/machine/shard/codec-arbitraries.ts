@@ -40,7 +40,15 @@ const record: fc.Arbitrary<RangeRecord> = fc.record({
   intendedNodeId: maybe(anyText),
   handOverRevision: branded<Revision>(),
   acceptedEpoch: branded<Epoch>(),
-  replicas: fc.array(fc.record({ nodeId: anyText, inSync: fc.boolean() }), { maxLength: 3 }),
+  replicas: fc.array(
+    fc.record({
+      nodeId: anyText,
+      inSync: fc.boolean(),
+      copyId: branded<Revision>(),
+      syncedEpoch: branded<Epoch>(),
+    }),
+    { maxLength: 3 },
+  ),
   descriptorRevision: branded<Revision>(),
 });
 

@@ -266,7 +266,7 @@ const RECORD: RangeRecord = {
   handOverRevision: 300 as Revision,
   intendedNodeId: undefined,
   acceptedEpoch: 9 as Epoch,
-  replicas: [{ nodeId: "a", inSync: true }],
+  replicas: [{ nodeId: "a", inSync: true, copyId: 8 as Revision, syncedEpoch: 7 as Epoch }],
   descriptorRevision: 10 as Revision,
 };
 /**
@@ -275,7 +275,7 @@ const RECORD: RangeRecord = {
  */
 const RECORD_BYTES =
   "05 312e322e30  01  01 63  01 01 66  09  01 01 61 07  01 01 62 08  ac02  00  09 " +
-  "01 [01 61 01]  0a";
+  "01 [01 61 01 08 07]  0a";
 
 const UNOWNED: RangeRecord = {
   rangeId: "1.2.1",
@@ -466,7 +466,9 @@ test("the words of the stored forms keep their places", () => {
       "importIncomplete importOutOfOrder importInvalid notOwner sessionClosed requestMemoryFull " +
       "untrusted splitKeyAtBound splitKeyOutside notNeighbours ownersDiffer notAccepted " +
       "registrationOutdated nodeAlive dataWaits keyspaceClosed " +
-      "oldLeasesRun epochsAwaited generationUsed",
+      "oldLeasesRun epochsAwaited generationUsed " +
+      "moveNotFound moveUnderWay moveCutOver rangeUnowned alreadyThere noCopy noMover " +
+      "copyDeleting sameZone tooManyMoves notInSync copiesDiffer",
   );
 });
 

@@ -326,7 +326,9 @@ export function factsOf(command: ShardCommand): EntryFacts {
   const grantedNow = command.kind === "grantNow" ? command.items : [];
   const isRelease =
     command.kind === "release" || command.kind === "giveUp" || command.kind === "reportUntrusted";
-  const released = isRelease ? command.ranges.map(({ rangeId }) => rangeId) : [];
+  const reports = command.kind === "reportCopies" ? command.reports : [];
+  const confirmed = reports.filter(({ event }) => event === "confirmed");
+  const released = (isRelease ? command.ranges : confirmed).map(({ rangeId }) => rangeId);
   const provenSince = new Map<string, number>();
   if (command.kind === "openSession" && command.provenSince < command.incarnation) {
     provenSince.set(command.nodeId, command.provenSince);

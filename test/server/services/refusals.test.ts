@@ -100,6 +100,18 @@ const BY_SHARD: Record<RefusalReason, readonly [Reason, string | undefined, item
   nodeAlive: ["LEASE_HELD", undefined],
   dataWaits: ["NO_SUCCESSOR", undefined],
   keyspaceClosed: ["NOT_FOUND", undefined],
+  moveNotFound: ["NOT_FOUND", undefined],
+  notInSync: ["UNTRUSTED", undefined],
+  moveUnderWay: ["BOUNDS_STAY", undefined],
+  moveCutOver: ["BOUNDS_STAY", undefined],
+  rangeUnowned: ["BOUNDS_STAY", undefined],
+  alreadyThere: ["BOUNDS_STAY", undefined],
+  noCopy: ["BOUNDS_STAY", undefined],
+  noMover: ["BOUNDS_STAY", undefined],
+  copyDeleting: ["BOUNDS_STAY", undefined],
+  sameZone: ["BOUNDS_STAY", undefined],
+  tooManyMoves: ["BOUNDS_STAY", undefined],
+  copiesDiffer: ["BOUNDS_STAY", undefined],
 };
 
 describe("a shard's refusal", () => {

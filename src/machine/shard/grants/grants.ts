@@ -40,6 +40,7 @@ import {
 } from "../types.ts";
 import { addOverlap, overlapMs, OVERLAPS_TABLE } from "./overlaps.ts";
 import { untrustedNodeId } from "./untrusted-marks.ts";
+import { isDeleting as isDeletingCopy, mayOwn } from "../moves/copies.ts";
 
 declare module "../commands.ts" {
   interface ShardFeatures {
@@ -157,8 +158,18 @@ interface Plan {
   readonly kind: GrantOutcome["kind"] | "taken";
 }
 
-export function grantRanges(state: ShardState, scope: EntryScope, command: Grant): ShardResult {
-  const plans = judgeItems(state, command.items, command.onlyUnowned);
+interface Terms {
+  readonly onlyUnowned: boolean;
+  /** An operator allows a grantee whose copy is not in sync (law 26). */
+  readonly acceptsLoss?: boolean;
+}
+
+export function grantRanges(
+  state: ShardState,
+  scope: EntryScope,
+  command: Grant & Terms,
+): ShardResult {
+  const plans = judgeItems(state, command.items, command);
   if ("reason" in plans) return plans;
   return { kind: "grantsDone", outcomes: carryOut(state, scope, plans, command.handOver) };
 }
@@ -168,7 +179,7 @@ export function grantRanges(state: ShardState, scope: EntryScope, command: Grant
  * by its watch or its next renewal; until when it may serve without is recorded (overlaps.ts).
  */
 function grantNow(state: ShardState, scope: EntryScope, command: GrantNow): ShardResult {
-  const plans = judgeItems(state, command.items, false);
+  const plans = judgeItems(state, command.items, { onlyUnowned: false });
   if ("reason" in plans) return plans;
   const taken = new ChangesByKeyspace();
   for (const { slot, session, kind } of plans) {
@@ -190,21 +201,25 @@ function grantNow(state: ShardState, scope: EntryScope, command: GrantNow): Shar
 function judgeItems(
   state: ShardState,
   items: readonly GrantItem[],
-  onlyUnowned: boolean,
+  terms: Terms,
 ): readonly Plan[] | Refused {
   const plans: Plan[] = [];
   const seen = new Set<string>();
   for (const [position, item] of items.entries()) {
     if (seen.has(item.rangeId)) return refused("repeatedRange", item.rangeId, { item: position });
     seen.add(item.rangeId);
-    const plan = judgeItem(state, item, onlyUnowned);
+    const plan = judgeItem(state, item, terms);
     if ("reason" in plan) return { ...plan, item: position };
     plans.push(plan);
   }
   return plans;
 }
 
-function judgeItem(state: ShardState, item: GrantItem, onlyUnowned: boolean): Plan | Refused {
+function judgeItem(
+  state: ShardState,
+  item: GrantItem,
+  { acceptsLoss, onlyUnowned }: Terms,
+): Plan | Refused {
   const slot = state.rangesById.get(item.rangeId);
   if (slot === undefined) return refused("rangeNotFound", item.rangeId);
   const { isClosed: isDeleting, terms } = keyspaceOf(state, slot);
@@ -226,6 +241,10 @@ function judgeItem(state: ShardState, item: GrantItem, onlyUnowned: boolean): Pl
   if (isSuperseded(state, session)) return refused("staleIncarnation", item.nodeId);
   if (untrustedNodeId(state, slot.record) === item.nodeId) {
     return refused("untrusted", item.rangeId, { range: slot.record });
+  }
+  const isLagging = acceptsLoss !== true && !mayOwn(slot.record, item.nodeId);
+  if (isLagging || isDeletingCopy(state, slot.record, item.nodeId)) {
+    return refused(isLagging ? "notInSync" : "copyDeleting", item.nodeId, { range: slot.record });
   }
   if (owner === undefined) return { slot, session, kind: "granted" };
   const details = { range: slot.record, waitMs: remainingMs(state, slot) };

@@ -36,6 +36,7 @@ import {
   revisionCodec,
   sameOwner,
 } from "../types.ts";
+import { mayOwn } from "../moves/copies.ts";
 
 declare module "../commands.ts" {
   interface ShardFeatures {
@@ -191,7 +192,8 @@ export function releaseRanges(
       if (isReshaped(slot.record, named)) return "staleEpoch";
       if (named.handOverRevision !== 0) {
         if (named.handOverRevision !== handOverRevision) return "noSuccessor";
-        if (successor === undefined || liveSuccessor(state, successor) === undefined) {
+        const isLive = successor !== undefined && liveSuccessor(state, successor) !== undefined;
+        if (!isLive || !mayOwn(slot.record, successor.nodeId)) {
           lifted.add(liftSuccessor(state, scope, slot));
           return "noSuccessor";
         }
@@ -214,7 +216,7 @@ function isReshaped(record: RangeRecord, named: RangeEpoch | KnownRange): boolea
 }
 
 /** Runs `act`, which may refuse, when exactly this incarnation holds it under this very epoch. */
-function judgeHeld(
+export function judgeHeld(
   state: ShardState,
   holder: Owner,
   named: RangeEpoch,

@@ -13,6 +13,7 @@ import type { EntryScope, ShardFeature, ShardState } from "../state.ts";
 import { epochCodec, type RangeEpoch, type UntrustedMark } from "../types.ts";
 import { type GrantItem, grantItemsCodec, grantRanges } from "./grants.ts";
 import { releaseRanges, reportOf } from "./owner-reports.ts";
+import { afterUntrusted } from "../moves/hooks.ts";
 
 declare module "../commands.ts" {
   interface ShardFeatures {
@@ -70,7 +71,9 @@ function reportUntrusted(
   const result = releaseRanges(state, scope, command);
   if (result.kind !== "rangesJudged") return result;
   for (const [at, { epoch, rangeId }] of ranges.entries()) {
-    if (result.outcomes[at]?.refused === undefined) state.untrusted.set(rangeId, { epoch, nodeId });
+    if (result.outcomes[at]?.refused !== undefined) continue;
+    state.untrusted.set(rangeId, { epoch, nodeId });
+    afterUntrusted(state, scope, rangeId, nodeId);
   }
   return result;
 }
@@ -80,7 +83,7 @@ function reOnboard(state: ShardState, scope: EntryScope, { items }: ReOnboard): 
   const marks = items.map(({ rangeId }) => [rangeId, state.untrusted.get(rangeId)] as const);
   for (const [rangeId] of marks) state.untrusted.delete(rangeId);
   const grant = { kind: "grant", items, onlyUnowned: true, handOver: false } as const;
-  const result = grantRanges(state, scope, grant);
+  const result = grantRanges(state, scope, { ...grant, acceptsLoss: true });
   if (result.kind !== "grantsDone") {
     for (const [rangeId, mark] of marks) {
       if (mark !== undefined) state.untrusted.set(rangeId, mark);

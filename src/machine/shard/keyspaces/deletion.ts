@@ -10,6 +10,7 @@ import { effectiveMs } from "../leases/grace.ts";
 import { forgetIntended } from "../ranges/ranges.ts";
 import type { EntryScope, Keyspace, ShardState } from "../state.ts";
 import type { KeyspaceTerms } from "../types.ts";
+import { afterKeyspaceDeletion } from "../moves/hooks.ts";
 
 /**
  * Closes a keyspace, and drops it if no lease in it runs; otherwise it is refused with how long to
@@ -49,6 +50,7 @@ export function deleteKeyspace(
     if (staging.keyspaceId === keyspaceId) state.imports.delete(staging.importId);
   }
   state.keyspaces.delete(keyspaceId);
+  afterKeyspaceDeletion(state, keyspaceId);
   state.deletedKeyspaces = [...state.deletedKeyspaces, keyspace.terms].slice(-DELETED_KEPT);
   state.deletedKeyspaceIdMax = Math.max(state.deletedKeyspaceIdMax, keyspaceId);
   // Released clients reject causes that they do not know. This one already retires whole maps.

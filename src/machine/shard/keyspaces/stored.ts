@@ -270,6 +270,7 @@ class KeyspaceLoader implements Loader<StoredKeyspace> {
       replicas: stored.replicas.length === 0 ? NO_REPLICAS : stored.replicas,
       descriptorRevision: stored.descriptorRevision,
     };
+    if (record.replicas.length > 0) this.#state.moves.index(undefined, record);
     const { ownDeadlineMs, ownCapMs, detachedOrder } = stored;
     return newSlot(record, { ownDeadlineMs, ownCapMs, detachedOrder, holder: this.#pendingHolder });
   }

@@ -35,6 +35,7 @@ import {
 import { addRange } from "./by-node.ts";
 import { forgetIntended, keyspaceOf, noteHold, unknownHolder } from "./ranges.ts";
 import { changeSlot, newSlot } from "./slots.ts";
+import { afterMerge, afterSplit, judgeUnsettled, mergedCopies } from "../moves/hooks.ts";
 
 declare module "../commands.ts" {
   interface ShardFeatures {
@@ -166,6 +167,7 @@ export function carryOutSplit(
     noteHold(session, scope, "reshaped", left);
     noteHold(session, scope, "reshaped", right);
   }
+  afterSplit(state, left, right);
   scope.emit("split", left.keyspaceId, [
     { before, after: left },
     { before: undefined, after: right },
@@ -180,6 +182,9 @@ function mergeRanges(state: ShardState, scope: EntryScope, command: MergeRanges)
   if ("reason" in right) return { ...right, item: 1 };
   const unfit = judgeNeighbours(left.record, right.record);
   if (unfit !== undefined) return unfit;
+  if (mergedCopies(left, right) === undefined) {
+    return refused("copiesDiffer", left.record.rangeId, { range: right.record });
+  }
   const isWish = left.record.owner !== undefined && !command.atOnce;
   const ranges = isWish
     ? [...wish(state, scope, left, undefined), right.record]
@@ -214,6 +219,7 @@ function carryOutMerge(
     endKey: retired.endKey,
     owner: withoutWish(before.owner),
     epoch: larger(before.epoch, retired.epoch),
+    replicas: defined(mergedCopies(left, right), "both sides are on the same nodes"),
     acceptedEpoch: acceptedOf(before, retired, isHeldAlike),
     // Nobody is meant for the whole of it: whoever holds one part lacks the other.
     intendedNodeId: isMeantAlike ? intendedNodeId : undefined,
@@ -240,6 +246,7 @@ function carryOutMerge(
     noteHold(session, scope, "retired", retired);
     noteHold(session, scope, "reshaped", after);
   }
+  afterMerge(state, after, retired);
   scope.emit("merged", keyspaceId, [
     { before: retired, after: undefined },
     { before, after },
@@ -315,6 +322,8 @@ function judgeRange(state: ShardState, expected: ExpectedRange): RangeSlot | Ref
   if (slot === undefined) return refused("rangeNotFound", expected.rangeId);
   const unexpected = judgeExpected(slot, expected);
   if (unexpected !== undefined) return unexpected;
+  const unsettled = judgeUnsettled(state, slot.record);
+  if (unsettled !== undefined) return unsettled;
   const { acceptedEpoch, epoch, owner, rangeId, successor } = slot.record;
   if (successor !== undefined) return refused("successorRecorded", rangeId, { range: slot.record });
   // An Accept that is under way would count for a part only, and the owner take it for the whole.

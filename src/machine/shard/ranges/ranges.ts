@@ -22,6 +22,7 @@ import {
 } from "../types.ts";
 import { addRange, moveRanges, removeRange } from "./by-node.ts";
 import { changeSlot, vacated } from "./slots.ts";
+import { grantCopies, mayOwn } from "../moves/copies.ts";
 
 /** Changes that a session keeps for renewals; a renewal with an older view must refresh it. */
 const HOLD_CHANGES_MAX = 4_096;
@@ -52,6 +53,7 @@ export function grantRange(
     descriptorRevision: scope.revision,
   };
   changeSlot(state, slot, { record: after });
+  if (after.replicas.length > 0) grantCopies(state, slot, session.nodeId);
   // An import named the node that has the data. That stays true if it dies before it accepts.
   const isImported = before.epoch === 0 && before.intendedNodeId === session.nodeId;
   if (isImported)
@@ -118,7 +120,8 @@ export function grantToSuccessors(
     if (slot.record.keyspaceId !== keyspaceId) flush();
     keyspaceId = slot.record.keyspaceId;
     const session = liveSuccessor(state, successor);
-    if (session === undefined) lifted.push(changeSuccessor(state, slot, undefined));
+    if (session === undefined || !mayOwn(slot.record, session.nodeId))
+      lifted.push(changeSuccessor(state, slot, undefined));
     else granted.push(grantRange(state, scope, slot, session));
   }
   flush();

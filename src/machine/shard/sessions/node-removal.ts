@@ -22,6 +22,8 @@ import {
   sameHolder,
 } from "../types.ts";
 import { sessionRemainingMs } from "./renewals.ts";
+import { hasOtherCopyInSync } from "../moves/copies.ts";
+import { afterNodeRemoval } from "../moves/hooks.ts";
 
 declare module "../commands.ts" {
   interface ShardFeatures {
@@ -88,6 +90,7 @@ function fenceNode(state: ShardState, scope: EntryScope, command: FenceNode): Sh
     changes.add({ before, after: record });
   }
   changes.emit(scope, "reOnboarded");
+  afterNodeRemoval(state, scope, nodeId);
   if (newest <= incarnation) {
     const next = (incarnation + 1) as Incarnation;
     state.incarnations.set(nodeId, { incarnation: next, lastRenewal: undefined, isClosed: false });
@@ -105,6 +108,7 @@ export function rangesWaitingFor(state: ShardState, node: Holder): readonly Rang
     if (terms.dataKind !== "local" || isClosed) continue;
     for (const slot of ranges.values()) {
       const { holder, record } = slot;
+      if (hasOtherCopyInSync(record, node.nodeId)) continue;
       const isIntended = knownHolder(holder) === undefined && record.intendedNodeId === node.nodeId;
       if (isIntended || sameHolder(holder, node)) waiting.push(slot);
     }

@@ -1,0 +1,93 @@
+/**
+ * The commands of moves and range replicas. feature.ts has their stored forms.
+ */
+
+import type { Incarnation, Revision } from "../../../base/brands.ts";
+import type { ExpectedRange, Owner, RangeEpoch } from "../types.ts";
+import type {
+  CopyProgress,
+  DataPosition,
+  MoveCause,
+  MoveOptions,
+  Mover,
+  MoveRecord,
+  NodeCheck,
+} from "./records.ts";
+
+declare module "../commands.ts" {
+  interface ShardFeatures {
+    moves: {
+      command:
+        | StartMove
+        | AbortMove
+        | ReportCopies
+        | CleanUp
+        | CheckIn
+        | StartCheck
+        | RecordFindings;
+      result: MoveAnswered;
+    };
+  }
+}
+
+export interface StartMove extends ExpectedRange {
+  readonly kind: "startMove";
+  readonly toNodeId: string;
+  /** The node whose copy moves; undefined: the owner. */
+  readonly fromNodeId: string | undefined;
+  /** The destination becomes one more replica, and no node gives anything up. */
+  readonly addsCopy: boolean;
+  readonly cause: MoveCause;
+  readonly options: MoveOptions;
+}
+
+export interface AbortMove {
+  readonly kind: "abortMove";
+  readonly moveId: Revision;
+}
+
+export const COPY_EVENTS = ["copying", "catchingUp", "caughtUp", "confirmed", "failed"] as const;
+
+export interface CopyReport extends RangeEpoch {
+  readonly nodeId: string;
+  readonly copyId: Revision;
+  readonly event: (typeof COPY_EVENTS)[number];
+  readonly position: DataPosition | undefined;
+  readonly progress: CopyProgress | undefined;
+  /** With "confirmed": the request that is answered, and the process that has everything. */
+  readonly handOverRevision: Revision;
+  readonly incarnation: Incarnation;
+  readonly why: string;
+}
+
+export interface ReportCopies extends Owner {
+  readonly kind: "reportCopies";
+  readonly reports: readonly CopyReport[];
+}
+
+export interface CleanUp {
+  readonly kind: "cleanUp";
+  /** Each with the number of copies that its keyspace asks for. */
+  readonly ranges: readonly { readonly rangeId: string; readonly copyCount: number }[];
+}
+
+export interface CheckIn {
+  readonly kind: "checkIn";
+  readonly nodeId: string;
+  readonly mover: Mover;
+  readonly deleted: readonly { readonly rangeId: string; readonly deletionId: Revision }[];
+}
+
+export interface StartCheck {
+  readonly kind: "startCheck";
+}
+
+export interface RecordFindings extends Owner {
+  readonly kind: "recordFindings";
+  readonly check: NodeCheck;
+}
+
+export interface MoveAnswered {
+  readonly kind: "moveAnswered";
+  readonly move: MoveRecord;
+}

@@ -1,0 +1,142 @@
+/**
+ * Moves and range replicas as a feature of the shard: commands, results and stored tables.
+ */
+
+import type { Incarnation } from "../../../base/brands.ts";
+import { MOVES_VERSION as version } from "../../../base/cluster-version.ts";
+import {
+  bool,
+  brandedUint,
+  list,
+  oneOf,
+  optional,
+  struct,
+  text,
+  uint,
+} from "../../../base/codec.ts";
+import { mapTable } from "../../common/snapshot/table.ts";
+import type { ShardFeature, ShardState } from "../state.ts";
+import { epochCodec, EXPECTED_FIELDS, OWNER_FIELDS, revisionCodec } from "../types.ts";
+import { cleanUp } from "./cleanup.ts";
+import { COPY_EVENTS, type CopyReport } from "./commands.ts";
+import { checkIn, recordFindings, startCheck } from "./movers.ts";
+import { abortMove, startMove } from "./moves.ts";
+import {
+  deletionCodec,
+  MOVE_CAUSES,
+  moveCodec,
+  moveOptionsCodec,
+  moverCodec,
+  type MoveRecord,
+  nodeCheckCodec,
+  positionCodec,
+  progressCodec,
+  retiredCopyCodec,
+} from "./records.ts";
+import { reportCopies } from "./reports.ts";
+import { afterRestore } from "./hooks.ts";
+
+const MOVE_BYTES = 256;
+
+const copyReport = struct<CopyReport>({
+  rangeId: text,
+  epoch: epochCodec,
+  nodeId: text,
+  copyId: revisionCodec,
+  event: oneOf(COPY_EVENTS),
+  position: optional(positionCodec),
+  progress: optional(progressCodec),
+  handOverRevision: revisionCodec,
+  incarnation: brandedUint<Incarnation>(),
+  why: text,
+});
+
+function hasRange({ rangesById }: ShardState, rangeId: string): string | undefined {
+  return rangesById.has(rangeId) ? undefined : "a move or a retired copy has no range";
+}
+
+const byRange = { version, key: (move: MoveRecord) => move.rangeId, value: moveCodec };
+const byNode = { version, key: text };
+
+export const MOVES: ShardFeature<"moves"> = {
+  commands: {
+    startMove: {
+      tag: 60,
+      version,
+      fields: struct({
+        ...EXPECTED_FIELDS,
+        toNodeId: text,
+        fromNodeId: optional(text),
+        addsCopy: bool,
+        cause: oneOf(MOVE_CAUSES),
+        options: moveOptionsCodec,
+      }),
+      apply: startMove,
+    },
+    abortMove: { tag: 61, version, fields: struct({ moveId: revisionCodec }), apply: abortMove },
+    reportCopies: {
+      tag: 62,
+      version,
+      fields: struct({ ...OWNER_FIELDS, reports: list(copyReport) }),
+      apply: reportCopies,
+    },
+    cleanUp: {
+      tag: 63,
+      version,
+      fields: struct({ ranges: list(struct({ rangeId: text, copyCount: uint })) }),
+      apply: cleanUp,
+    },
+    checkIn: {
+      tag: 64,
+      version,
+      fields: struct({
+        nodeId: text,
+        mover: moverCodec,
+        deleted: list(struct({ rangeId: text, deletionId: revisionCodec })),
+      }),
+      apply: checkIn,
+    },
+    startCheck: { tag: 65, version, fields: struct({}), apply: startCheck },
+    recordFindings: {
+      tag: 66,
+      version,
+      fields: struct({ ...OWNER_FIELDS, check: nodeCheckCodec }),
+      apply: recordFindings,
+    },
+  },
+  results: {
+    moveAnswered: {
+      tag: 60,
+      fields: struct({ move: moveCodec }),
+      bytes: ({ move }) => MOVE_BYTES + move.startKey.length + (move.endKey?.length ?? 0),
+    },
+  },
+  restored: afterRestore,
+  tables: [
+    mapTable({ tag: 60, ...byRange, map: (s: ShardState) => s.moves.active, loaded: hasRange }),
+    mapTable({ tag: 61, ...byRange, map: (s: ShardState) => s.moves.settling, loaded: hasRange }),
+    mapTable({
+      tag: 62,
+      version,
+      map: (state: ShardState) => state.moves.finished,
+      key: (move: MoveRecord) => move.moveId,
+      value: moveCodec,
+    }),
+    mapTable({ tag: 63, ...byNode, map: (s: ShardState) => s.moves.movers, value: moverCodec }),
+    mapTable({
+      tag: 64,
+      version,
+      map: (state: ShardState) => state.moves.retired,
+      key: text,
+      value: list(retiredCopyCodec),
+      loaded: hasRange,
+    }),
+    mapTable({
+      tag: 65,
+      ...byNode,
+      map: (state: ShardState) => state.moves.deletions,
+      value: list(deletionCodec),
+    }),
+    mapTable({ tag: 66, ...byNode, map: (s: ShardState) => s.moves.checks, value: nodeCheckCodec }),
+  ],
+};

@@ -1,0 +1,66 @@
+/**
+ * The shard's state for moves and range replicas. A range's copies are in its own record.
+ */
+
+import type { Revision } from "../../../base/brands.ts";
+import { numberMap, type OrderedMap, stringMap } from "../../../base/ordered-map.ts";
+import type { RangeRecord } from "../types.ts";
+import type { Deletion, Mover, MoveRecord, NodeCheck, RetiredCopy } from "./records.ts";
+
+export class MoveTables {
+  /** By range id: moves up to their cutover. Every entry reviews them, so they are limited. */
+  readonly active: OrderedMap<string, MoveRecord> = stringMap();
+  /** By range id: moves that only wait for the old copy to be deleted. */
+  readonly settling: OrderedMap<string, MoveRecord> = stringMap();
+  /** By move id: the latest few. */
+  readonly finished: OrderedMap<Revision, MoveRecord> = numberMap();
+  /** By node id. Kept until the node is removed, because its zone still counts while it is down. */
+  readonly movers: OrderedMap<string, Mover> = stringMap();
+  /** By range id. */
+  readonly retired: OrderedMap<string, readonly RetiredCopy[]> = stringMap();
+  /** By node id. */
+  readonly deletions: OrderedMap<string, readonly Deletion[]> = stringMap();
+  /** By node id. */
+  readonly checks: OrderedMap<string, NodeCheck> = stringMap();
+  /** Derived, and unordered: the ids of the ranges that list a copy, by keyspace id and node id. */
+  readonly copies: Map<number, Map<string, Set<string>>> = new Map();
+
+  /** The range's unfinished move. */
+  of(rangeId: string): MoveRecord | undefined {
+    return this.active.get(rangeId) ?? this.settling.get(rangeId);
+  }
+
+  find(moveId: Revision): MoveRecord | undefined {
+    return this.finished.get(moveId) ?? this.unfinished().find((move) => move.moveId === moveId);
+  }
+
+  unfinished(): MoveRecord[] {
+    return [...this.active.values(), ...this.settling.values()];
+  }
+
+  /** Must be told of every change of a range's replicas. */
+  index(before: RangeRecord | undefined, after: RangeRecord | undefined): void {
+    for (const { nodeId } of before?.replicas ?? []) {
+      const byNode = before && this.copies.get(before.keyspaceId);
+      const rangeIds = byNode?.get(nodeId);
+      if (before !== undefined) rangeIds?.delete(before.rangeId);
+      if (rangeIds?.size === 0) byNode?.delete(nodeId);
+    }
+    if (after === undefined || after.replicas.length === 0) return;
+    const byNode = this.copies.get(after.keyspaceId) ?? new Map<string, Set<string>>();
+    this.copies.set(after.keyspaceId, byNode);
+    for (const { nodeId } of after.replicas) {
+      byNode.set(nodeId, (byNode.get(nodeId) ?? new Set<string>()).add(after.rangeId));
+    }
+  }
+}
+
+/** Stores a list, or deletes the row if the list is empty. */
+export function setList<T>(
+  table: OrderedMap<string, readonly T[]>,
+  key: string,
+  values: readonly T[],
+): void {
+  if (values.length === 0) table.delete(key);
+  else table.set(key, values);
+}

@@ -1,0 +1,183 @@
+// Replica sets (law 26): who may take a range over, the zone rule, and random runs of all of it.
+import { expect, test } from "vitest";
+import { Prng } from "../../../../src/base/prng.ts";
+import { ShardMachine } from "../../../../src/machine/shard/machine.ts";
+import { COPY_EVENTS } from "../../../../src/machine/shard/moves/commands.ts";
+import { DEFAULT_MOVE_OPTIONS } from "../../../../src/machine/shard/moves/records.ts";
+import { there } from "../../../there.ts";
+import { restore, snapshotOf } from "../../snapshots.ts";
+import { changesOf, GROUP, reasonOf } from "../harness.ts";
+import { type MoveHarness, ownedRange } from "./harness.ts";
+
+function kill(shard: MoveHarness, nodeId: string): void {
+  shard.running.delete(nodeId);
+  shard.pass(11_000);
+}
+
+function remove(shard: MoveHarness, nodeId: string, acceptsDataLoss = false): string {
+  const node = { nodeId, incarnation: shard.incarnationOf(nodeId), dataUuid: `uuid-${nodeId}` };
+  return reasonOf(shard.apply({ kind: "fenceNode", ...node, acceptsDataLoss }));
+}
+
+test("only an in-sync copy is granted the range, unless an operator accepts the loss", () => {
+  const { rangeId, shard } = ownedRange();
+  shard.replicate(rangeId, "b", "c");
+  shard.report(rangeId, "c", "failed");
+  shard.start(rangeId, "d", { addsCopy: true });
+  for (const nodeId of ["c", "d"]) {
+    expect(reasonOf(shard.grant(rangeId, nodeId))).toBe("notInSync");
+    expect(reasonOf(shard.grantNow(rangeId, nodeId))).toBe("notInSync");
+  }
+  kill(shard, "a");
+  expect(shard.copies(rangeId)).toBe("a b");
+  expect(reasonOf(shard.grant(rangeId, "c"))).toBe("notInSync");
+  expect(shard.reOnboard("c", rangeId).events.at(-1)?.cause).toBe("reOnboarded");
+  expect(shard.copies(rangeId)).toBe("c");
+});
+
+test("a recorded successor that falls behind is not granted the range", () => {
+  const { rangeId, shard } = ownedRange();
+  shard.replicate(rangeId, "b");
+  shard.grant(rangeId, "b");
+  shard.report(rangeId, "b", "failed");
+  kill(shard, "a");
+  expect(shard.range(rangeId).owner).toBeUndefined();
+});
+
+test("the owner learns of a change of its copies with its next renewal", () => {
+  const { rangeId, shard } = ownedRange();
+  const asOf = shard.revision;
+  shard.replicate(rangeId, "b");
+  expect(changesOf(shard.renewed("a", asOf))).toEqual(["reshaped ", "reshaped "]);
+});
+
+test("after two failures a replica must hold the epoch that it followed, not a later one", () => {
+  const { epoch, rangeId, shard } = ownedRange();
+  shard.replicate(rangeId, "b", "c");
+  kill(shard, "a");
+  shard.own(rangeId, "b");
+  const second = shard.range(rangeId).epoch;
+  kill(shard, "b");
+  shard.grant(rangeId, "c");
+  expect(shard.range(rangeId).acceptedEpoch).toBe(epoch);
+  kill(shard, "c");
+  shard.boot("b");
+  shard.grant(rangeId, "b");
+  expect(shard.range(rangeId).acceptedEpoch).toBe(second);
+});
+
+test("a copy that turns out to lack the data leaves the set", () => {
+  const { rangeId, shard } = ownedRange();
+  shard.replicate(rangeId, "b", "c");
+  kill(shard, "a");
+  shard.grant(rangeId, "b");
+  shard.distrust(rangeId, "b");
+  expect(shard.copies(rangeId)).toBe("a c");
+});
+
+test("a node can be removed without a loss while another copy is in sync", () => {
+  const { rangeId, shard } = ownedRange();
+  shard.replicate(rangeId, "b");
+  kill(shard, "b");
+  kill(shard, "a");
+  expect([remove(shard, "a"), remove(shard, "b")]).toEqual(["done", "dataWaits"]);
+  expect(shard.copies(rangeId)).toBe("b");
+  expect([remove(shard, "b", true), shard.copies(rangeId)]).toEqual(["done", ""]);
+});
+
+test("a removed copy is kept until the range has all its copies again", () => {
+  const { rangeId, shard } = ownedRange();
+  shard.replicate(rangeId, "b");
+  shard.report(rangeId, "b", "failed");
+  shard.cleanUp(rangeId, 1_000, 2);
+  expect(shard.moves.deletions.size).toBe(0);
+  shard.replicate(rangeId, "c");
+  shard.cleanUp(rangeId, 0, 2);
+  expect([...shard.moves.deletions.keys()]).toEqual(["b"]);
+});
+
+test("ranges on different nodes are not merged", () => {
+  const { rangeId, shard } = ownedRange();
+  shard.splitAt(rangeId, "m");
+  const rightId = there(shard.ranges(1)[1]).rangeId;
+  shard.replicate(rangeId, "b");
+  expect(reasonOf(shard.merge(rangeId, rightId))).toBe("copiesDiffer");
+  shard.replicate(rightId, "b");
+  expect(reasonOf(shard.merge(rangeId, rightId))).toBe("boundsAnswered");
+});
+
+test("two copies share a zone only by a recorded override", () => {
+  const { rangeId, shard } = ownedRange();
+  for (const [id, zone] of Object.entries({ b: "z2", c: "z3", d: "z3", e: "z2" })) {
+    shard.boot(id, zone);
+  }
+  shard.replicate(rangeId, "b", "c");
+  expect(reasonOf(shard.start(rangeId, "d"))).toBe("sameZone");
+  expect(reasonOf(shard.start(rangeId, "d", { fromNodeId: "b" }))).toBe("sameZone");
+  shard.start(rangeId, "e", { fromNodeId: "b" });
+  shard.boot("e", "z3");
+  expect(shard.report(rangeId, "e", "caughtUp")).toBe("notFound");
+  const options = { ...DEFAULT_MOVE_OPTIONS, allowSameZone: true };
+  shard.start(rangeId, "d", { fromNodeId: "b", options });
+  shard.report(rangeId, "d", "caughtUp");
+  expect(shard.copies(rangeId)).toBe("a c d");
+  expect(shard.moves.of(rangeId)?.options.allowSameZone).toBe(true);
+});
+
+test("random runs keep the invariants and the zone rule, and every state loads again", () => {
+  const zones = { a: "z1", b: "z2", c: "z3", d: "z3", e: "" };
+  const seen = new Set<string>();
+  for (let seed = 1; seed <= 25; seed++) {
+    const prng = Prng.fromSeed(seed);
+    const { shard } = ownedRange();
+    for (const [id, zone] of Object.entries(zones)) shard.boot(id, zone);
+    const late: (() => unknown)[] = [];
+    for (let turn = 0; turn < 300; turn++) {
+      randomStep(shard, prng, late);
+      for (const move of shard.moves.unfinished()) seen.add(move.step);
+      for (const { rangeId } of shard.ranges(1)) {
+        expect(shard.copies(rangeId).match(/[cd](?!\?)/g)?.length ?? 0).toBeLessThan(2);
+      }
+    }
+    const restored = new ShardMachine(GROUP);
+    restore(restored, snapshotOf(shard.machine));
+    expect(restored.digest()).toBe(shard.machine.digest());
+  }
+  expect(seen.size).toBe(7);
+});
+
+function randomStep(shard: MoveHarness, prng: Prng, late: (() => unknown)[]): void {
+  const pick = <T>(all: readonly T[]): T => there(all[prng.nextUint32() % all.length]);
+  const ranges = shard.ranges(1);
+  const range = pick(ranges);
+  const { owner, rangeId, replicas } = range;
+  const nodeId = pick(["a", "b", "c", "d", "e"]);
+  const copyId = replicas.length === 0 ? nodeId : pick(replicas).nodeId;
+  const moving = shard.moves.active.get(rangeId)?.toNodeId ?? copyId;
+  const report = (): unknown => owner && shard.report(rangeId, moving, pick(COPY_EVENTS));
+  pick<() => unknown>([
+    () => shard.start(rangeId, nodeId),
+    () => shard.start(rangeId, nodeId, { fromNodeId: copyId }),
+    () => shard.start(rangeId, nodeId, { addsCopy: true, cause: "repair" }),
+    ...Array.from({ length: 6 }, () => report),
+    () => owner && shard.takeOver(rangeId),
+    () => owner && shard.takeOver(rangeId),
+    () => owner && late.push(shard.prepare(rangeId, copyId, pick(COPY_EVENTS))),
+    () => late.shift()?.(),
+    () => shard.grant(rangeId, copyId, false, pick([true, false])),
+    () => shard.checkIn(nodeId),
+    () => shard.cleanUp(rangeId, pick([0, 2_000, 11_000])),
+    () =>
+      pick<() => unknown>([
+        () => shard.boot(nodeId),
+        () => shard.boot(nodeId),
+        () => shard.running.delete(nodeId),
+        () => shard.grantNow(rangeId, nodeId),
+        () => shard.reOnboard(nodeId, rangeId),
+        () => owner && shard.distrust(rangeId, owner.nodeId),
+        () => remove(shard, nodeId, true) === "done" && shard.boot(nodeId),
+        () => shard.splitAt(rangeId, pick(["g", "m"])),
+        () => shard.merge(rangeId, (ranges[ranges.indexOf(range) + 1] ?? range).rangeId),
+      ])(),
+  ])();
+}
