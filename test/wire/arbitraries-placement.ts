@@ -22,6 +22,7 @@ interface Pair<Request, Answer> {
 
 export function nodeSamples({ header, name, requestId }: Words): {
   drainNode: Pair<api.DrainNodeRequest, { header: api.Header }>;
+  updateNode: Pair<api.UpdateNodeRequest, api.UpdateNodeAnswer>;
   removeNode: Pair<api.RemoveNodeRequest, { header: api.Header }>;
   describeNode: Pair<api.DescribeNodeRequest, api.DescribeNodeAnswer>;
   explainRange: Pair<api.ExplainRangeRequest, api.ExplainRangeAnswer>;
@@ -35,6 +36,17 @@ export function nodeSamples({ header, name, requestId }: Words): {
         undrain: flag,
       }),
       answer: fc.record({ header }),
+    },
+    updateNode: {
+      request: fc.record({
+        requestId,
+        nodeId: name,
+        setLabels: orNone(fc.record({ disk: fc.string() })),
+        removeLabels: orNone(fc.constant(["rack"])),
+        capacity: orNone(fc.oneof(fc.constant(0), count)),
+        reset: flag,
+      }),
+      answer: fc.record({ header, labels: fc.record({ disk: fc.string() }), capacity: count }),
     },
     removeNode: {
       request: fc.record({ nodeId: name, incarnation: orNone(incarnation), acceptDataLoss: flag }),

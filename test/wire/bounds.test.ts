@@ -55,6 +55,7 @@ const VALID: Readonly<Record<string, Plain>> = {
   createKeyspace: { requestId, name: "orders", kind: "RANGE" },
   updateKeyspace: { requestId, keyspace: "orders", leaseDurationMs: 10_000 },
   drainNode: { requestId, nodeId: "node-a" },
+  updateNode: { requestId, nodeId: "node-a" },
   removeNode: { nodeId: "node-a" },
   describeNode: { nodeId: "node-a" },
   explainRange: { rangeId: "1.17.0" },

@@ -57,7 +57,7 @@ export function nodeCommand(
     register(program: Command, context: CliContext): void {
       const node = program
         .command("node")
-        .description("List, drain and remove storage nodes, or run one.");
+        .description("List, update, drain and remove storage nodes, or run one.");
       addExamples(node, [
         { run: "npx cadastre node list", does: "list registered nodes" },
         {
@@ -74,6 +74,7 @@ export function nodeCommand(
         { run: "npx cadastre node list -o json", does: "the same as JSON" },
       ]);
       registerRun(node, context, world, nodeWorld);
+      registerUpdate(node, context, world);
       registerLifeCycle(node, context, world);
       registerReOnboard(node, context, world);
     },
@@ -133,6 +134,50 @@ function registerRun(
   ]);
 }
 
+interface UpdateOptions extends Pick<RunOptions, "label" | "capacity"> {
+  readonly removeLabel?: readonly string[];
+  readonly reset?: boolean;
+}
+
+function registerUpdate(node: Command, context: CliContext, world: VerbWorld): void {
+  const update = node
+    .command("update")
+    .description("Change a node's labels or capacity. The change outlasts the node's restarts.")
+    .argument("<id>", "node id", parseName)
+    .option("--label <name=value>", "label to set; repeatable", gatherPairs)
+    .option("--remove-label <name>", "label to remove; repeatable", gatherLabelNames)
+    .option("--capacity <n>", "the node's capacity, in units of your choice", parseCapacity)
+    .option("--reset", "forget earlier updates; the node's own values return at its next start")
+    .action((nodeId: string, options: UpdateOptions) => {
+      const { label: setLabels, removeLabel: removeLabels, capacity, reset } = options;
+      if ((setLabels ?? removeLabels ?? capacity ?? reset) === undefined) {
+        throw usageError("nothing to change; give --label, --remove-label, --capacity or --reset");
+      }
+      checkLabels(setLabels ?? {}, "--label");
+      return withConnection(world, context, async ({ client }, call) => {
+        const request = { nodeId, setLabels, removeLabels, capacity, reset };
+        const now = await client.ownership.updateNode(request, call);
+        context.print({
+          json: () => ({ nodeId, labels: now.labels, capacity: String(now.capacity) }),
+          text: () =>
+            `${nodeId} has capacity ${groupDigits(now.capacity)} and labels ` +
+            `${labelsText(now.labels) ?? "(none)"}.`,
+        });
+      });
+    });
+  addExamples(update, [
+    {
+      run: "npx cadastre node update n1 --label disk=ssd --capacity 200",
+      does: "after an upgrade",
+    },
+    { run: "npx cadastre node update n1 --remove-label disk", does: "remove a label" },
+  ]);
+}
+
+function gatherLabelNames(text: string, before: readonly string[] = []): readonly string[] {
+  return [...before, parseName(text)];
+}
+
 function parseCapacity(text: string): number {
   try {
     return parseWholeNumber(text, { min: 0, max: 1e15 - 1, what: "a capacity" });
@@ -158,7 +203,6 @@ async function listNodes(world: VerbWorld, context: CliContext): Promise<void> {
 }
 
 function nodeRow(node: NodeRecord): string[] {
-  const labels = Object.entries(node.labels).map(([name, value]) => `${name}=${value}`);
   return [
     node.nodeId,
     String(node.incarnation),
@@ -167,9 +211,14 @@ function nodeRow(node: NodeRecord): string[] {
     node.zone === "" ? "-" : node.zone,
     node.capacity === 0 ? "-" : groupDigits(node.capacity),
     node.addresses.join(","),
-    labels.length === 0 ? "-" : labels.join(","),
+    labelsText(node.labels) ?? "-",
     node.keyspaces?.join(",") ?? "all",
   ];
+}
+
+function labelsText(labels: NodeRecord["labels"]): string | undefined {
+  const pairs = Object.entries(labels).map(([name, value]) => `${name}=${value}`);
+  return pairs.length === 0 ? undefined : pairs.join(",");
 }
 
 function sessionText({ draining, sessionOpen, sessionRemainingMs }: NodeRecord): string {

@@ -1,12 +1,12 @@
 /**
- * The registry of storage nodes: registering, listing, draining and removing them
+ * The registry of storage nodes: registering, listing, updating, draining and removing them
  * (proto/cadastre/v1/ownership.proto; ListNodes is in directory.proto).
  */
 
 import type { GroupId, Incarnation } from "../../base/brands.ts";
-import { PLACEMENT_VERSION } from "../../base/cluster-version.ts";
-import { SERVED_KEYSPACES_MAX } from "../limits.ts";
-import { type Codec, Flaw, mapped, optional, refined } from "../protobuf/codec.ts";
+import { MOVES_VERSION, PLACEMENT_VERSION } from "../../base/cluster-version.ts";
+import { LABELS_MAX, SERVED_KEYSPACES_MAX } from "../limits.ts";
+import { type Codec, Flaw, mapped, optional, present, refined } from "../protobuf/codec.ts";
 import { list, message, numbers, partOf } from "../protobuf/messages.ts";
 import { bool, flag, string, text, uint64 } from "../protobuf/scalars.ts";
 import { type Loose, type Rpc, unary } from "../rpc.ts";
@@ -16,6 +16,7 @@ import {
   header,
   type HeaderAnswer,
   headerAnswer,
+  type Labels,
   labels,
   name,
   type Owner,
@@ -183,6 +184,48 @@ export const listNodes: Rpc<"directory", PageRequest, ListNodesAnswer, Loose<Pag
     answer: message({ header, nodes: list(nodeRecord), nextPageToken: pageToken }),
     masks: "nodes",
     complete: pageRequest,
+  },
+);
+
+export interface UpdateNodeRequest {
+  readonly requestId: RequestId;
+  readonly nodeId: string;
+  readonly setLabels?: Labels | undefined;
+  readonly removeLabels?: readonly string[] | undefined;
+  readonly capacity?: number | undefined;
+  /** Forgets earlier updates. The node's own values return when it next registers. */
+  readonly reset?: boolean | undefined;
+}
+
+export interface UpdateNodeAnswer extends HeaderAnswer {
+  readonly labels: Labels;
+  readonly capacity: number;
+}
+
+/** Changes a node's labels and capacity. The changes outlast the node's restarts. */
+export const updateNode: Rpc<"ownership", UpdateNodeRequest, UpdateNodeAnswer> = unary(
+  "ownership",
+  "UpdateNode",
+  {
+    role: "operator",
+    retry: "requestId",
+    group: "root",
+    needs: () => [MOVES_VERSION, "updating a node"],
+    request: message(
+      {
+        requestId,
+        nodeId: name,
+        setLabels: optional(labels),
+        removeLabels: optional(list(name, { max: LABELS_MAX })),
+        capacity: present(uint64()),
+        reset: flag,
+      },
+      ({ removeLabels = [], setLabels = {} }) => {
+        const at = removeLabels.findIndex((label) => Object.hasOwn(setLabels, label));
+        return at === -1 ? undefined : new Flaw("is also set", `remove_labels[${at}]`);
+      },
+    ),
+    answer: message({ header, labels, capacity: uint64() }),
   },
 );
 

@@ -222,6 +222,7 @@ export class FakeDirectory {
         mergeRanges: noted("mergeRanges", () => NOT_HERE),
         setAddresses: noted("setAddresses", () => NOT_HERE),
         refuseBounds: noted("refuseBounds", () => NOT_HERE),
+        updateNode: noted("updateNode", () => NOT_HERE),
         drainNode: noted("drainNode", () => NOT_HERE),
         removeNode: noted("removeNode", () => NOT_HERE),
         describeNode: noted("describeNode", () => NOT_HERE),

@@ -1,4 +1,4 @@
-// `node drain`, `node undrain` and `node remove`.
+// `node update`, `node drain`, `node undrain` and `node remove`.
 import { describe, expect, test } from "vitest";
 import { failureOf, Operator } from "./operator.ts";
 
@@ -10,6 +10,51 @@ async function clusterOf(nodeIds: readonly string[], data = "none"): Promise<Ope
   await operator.wait(1_000);
   return operator;
 }
+
+describe("node update", () => {
+  test("labels and capacity change, outlast a restart, and return after a reset", async () => {
+    const operator = await clusterOf(["a"]);
+    expect(await operator.must("node update a --label disk=ssd --label r=1 --capacity 2000")).toBe(
+      "a has capacity 2,000 and labels disk=ssd,r=1.\n",
+    );
+    expect(await operator.json("node update a --remove-label r")).toEqual({
+      nodeId: "a",
+      labels: { disk: "ssd" },
+      capacity: "2000",
+    });
+    const restart = async (): Promise<string> => {
+      await operator.stopNode("a");
+      await operator.startNode("a");
+      return operator.must("node list");
+    };
+    expect(await restart()).toMatch(/^a .* 2,000 .* disk=ssd /m);
+    await operator.must("node update a --reset");
+    expect(await restart()).not.toContain("ssd");
+  });
+
+  test("placement follows the new labels", async () => {
+    const operator = await clusterOf(["a", "b"]);
+    await operator.must("keyspace create fast --placement auto --data none --require-label d=ssd");
+    await operator.must("node update b --label d=ssd");
+    await operator.wait(1_000);
+    expect(await operator.owners("fast")).toEqual(["b"]);
+  });
+
+  const labels = (from: number): string =>
+    Array.from({ length: 20 }, (_, at) => `--label l${from + at}=x`).join(" ");
+
+  test.each([
+    ["a", "nothing to change"],
+    ["b --capacity 1", "there is no storage node b"],
+    ["a --label x=1 --remove-label x", "is also set"],
+    [`a ${labels(20)}`, "over 32 labels"],
+  ])("node update %s changes nothing", async (line, why) => {
+    const operator = await clusterOf(["a"]);
+    const before = await operator.json(`node update a ${labels(0)}`);
+    expect((await operator.run(`node update ${line}`)).stderr).toContain(why);
+    expect(await operator.json("node update a --remove-label none")).toEqual(before);
+  });
+});
 
 describe("node drain", () => {
   test("--wait returns when the node owns nothing, and undrain gives it its share", async () => {

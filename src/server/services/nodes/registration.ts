@@ -9,9 +9,10 @@ import { fitsRegistry } from "../../../machine/root/nodes.ts";
 import type { NodeRecord } from "../../../machine/root/types.ts";
 import type { CallContext } from "../../../wire/api-services.ts";
 import { reasonRow } from "../../../wire/errors.ts";
+import { LABELS_MAX } from "../../../wire/limits.ts";
 import { refusal } from "../../../wire/refusal.ts";
 import { type ClusterGroups, headerOf } from "../common/cluster-groups.ts";
-import { toLabels } from "../common/records.ts";
+import { fromLabels, toLabels } from "../common/records.ts";
 import type * as api from "../../../wire/api.ts";
 import { ask, askRoot, unexpected } from "../common/group-calls.ts";
 import { type Phrases, refuseByRoot, refuseSubmit, refuseUnavailable } from "../common/refusals.ts";
@@ -90,6 +91,25 @@ function halfDone(cause: api.Refusal): api.Refusal {
   if (reasonRow(cause.reason).retry === "never") return cause;
   const message = "not all groups have the new addresses yet; repeat the same request";
   return { ...cause, reason: "UNCERTAIN", message };
+}
+
+export async function updateNode(
+  groups: Serving,
+  { requestId, nodeId, capacity, ...request }: api.UpdateNodeRequest,
+  context: CallContext,
+): Promise<Result<api.UpdateNodeAnswer, api.Refusal>> {
+  const { setLabels = {}, removeLabels = [], reset = false } = request;
+  const changes = { setLabels: toLabels(setLabels), removeLabels, capacity, reset };
+  const command = { kind: "updateNode", nodeId, ...changes } as const;
+  const answered = await askRoot(groups, { requestId, command }, context);
+  if (!answered.ok) return answered;
+  const { header, result } = answered.value;
+  if (result.kind === "tooManyLabels") {
+    const message = `storage node ${nodeId} would have over ${LABELS_MAX} labels; remove some`;
+    return failed(refusal("INVALID", message, { field: "set_labels" }));
+  }
+  if (result.kind !== "nodeUpdated") return failed(unexpected(result.kind));
+  return ok({ header, labels: fromLabels(result.node.labels), capacity: result.node.capacity });
 }
 
 export async function readRegistration(
