@@ -17,11 +17,9 @@ import {
 } from "@grpc/grpc-js";
 import type { PeerClient, PeerDefinition } from "../wire/generated/cadastre/peer/v1/Peer.ts";
 import type { ProtoGrpcType } from "../wire/generated/peer.ts";
-import { loadProto } from "../wire/load.ts";
+import { PEER_PROTO } from "../wire/peer/schema.ts";
 
-const loaded = loadPackageDefinition(
-  loadProto("cadastre/peer/v1/peer.proto"),
-) as unknown as ProtoGrpcType;
+const loaded = loadPackageDefinition(PEER_PROTO) as unknown as ProtoGrpcType;
 
 const { Peer } = loaded.cadastre.peer.v1;
 

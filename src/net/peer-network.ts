@@ -21,12 +21,13 @@ import type {
 } from "../replica/ports.ts";
 import type { Trust } from "../tls/trust.ts";
 import { Dialer } from "./connect/dialer.ts";
-import { GrpcForwarder } from "./forwarder.ts";
+import { GrpcForwarder } from "./forward/forwarder.ts";
 import { dials } from "./connect/handshake.ts";
 import { Knocker } from "./connect/knocker.ts";
 import { LogLimit } from "./log-limit.ts";
 import { type NetworkContext, PeerLink, type PeerStats } from "./stream/peer-link.ts";
-import { type OnForward, PeerServer } from "./peer-server.ts";
+import type { OnForward } from "./forward/forward-receiver.ts";
+import { PeerServer } from "./peer-server.ts";
 import { type SendStats, SnapshotSender } from "./snapshots/snapshot-sender.ts";
 import { GrpcSnapshotSource } from "./snapshots/snapshot-source.ts";
 import type { Standing } from "./connect/standing.ts";
@@ -128,7 +129,9 @@ class GrpcPeerNetwork implements PeerNetwork {
       randomFraction: options.randomFraction ?? Math.random,
     };
     const addressOf = (id: ServerId): string | undefined => this.#peers.get(id)?.address;
-    this.#forwarder = new GrpcForwarder(this.#context, addressOf);
+    const takesMany = (id: ServerId): boolean =>
+      this.#peers.get(id)?.link.takesForwardMany === true;
+    this.#forwarder = new GrpcForwarder(this.#context, addressOf, takesMany);
     this.forwarder = this.#forwarder;
     this.#snapshotSource = new GrpcSnapshotSource(this.#context, addressOf);
     this.snapshotSource = this.#snapshotSource;

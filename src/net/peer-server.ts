@@ -13,8 +13,7 @@ import {
 } from "@grpc/grpc-js";
 import { defined } from "../base/assert.ts";
 import type { ServerId } from "../base/brands.ts";
-import type { Result } from "../base/result.ts";
-import type { ForwardAnswer, ForwardCall } from "../replica/ports.ts";
+import { failed, ok, type Result } from "../base/result.ts";
 import { invalidArgumentText, type InvalidArgument } from "../wire/fields.ts";
 import type { ForwardReply } from "../wire/generated/cadastre/peer/v1/ForwardReply.ts";
 import type { ForwardRequest__Output } from "../wire/generated/cadastre/peer/v1/ForwardRequest.ts";
@@ -28,6 +27,13 @@ import {
   protoToForward,
   protoToHello,
 } from "../wire/peer/peer-forward.ts";
+import {
+  FORWARDED_ANSWERS,
+  FORWARDED_COMMANDS,
+  type ForwardedCommands,
+} from "../wire/peer/forward-many.ts";
+import { Flaw } from "../wire/protobuf/codec.ts";
+import { ForwardReceiver, type ForwardsCall, type OnForward } from "./forward/forward-receiver.ts";
 import { protoToFetchSnapshot } from "../wire/peer/peer-snapshot.ts";
 import {
   type Refusal,
@@ -46,8 +52,6 @@ import { refusalByStores } from "./connect/standing.ts";
 import { serverOptions } from "./tuning.ts";
 import { StrayConnections } from "./connect/stray-connections.ts";
 
-export type OnForward = (from: ServerId, call: ForwardCall) => Promise<ForwardAnswer>;
-
 export interface PeerServerOptions {
   readonly listen: string;
   readonly context: NetworkContext;
@@ -64,13 +68,16 @@ export class PeerServer {
   readonly #server: Server;
   readonly #strays = new StrayConnections();
   readonly #identities: PeerIdentities;
+  readonly #receivers = new Set<ForwardReceiver>();
   #listener: Listener | undefined;
 
   private constructor(options: PeerServerOptions) {
     this.#options = options;
     this.#identities = new PeerIdentities(options.context.trust);
     this.#server = new Server(serverOptions(options.context.tuning));
-    const handlers: PeerHandlers = {
+    const handlers: Pick<PeerHandlers, "Exchange" | "Forward" | "FetchSnapshot"> & {
+      ForwardMany(call: ForwardsCall): void;
+    } = {
       Exchange: (call) => {
         this.#strays.noteCall(call);
         this.#onExchange(call);
@@ -79,12 +86,18 @@ export class PeerServer {
         this.#strays.noteCall(call);
         this.#onForward(call, reply);
       },
+      ForwardMany: (call) => this.#onForwardMany(call),
       FetchSnapshot: (call) => {
         this.#strays.noteCall(call);
         this.#onFetchSnapshot(call);
       },
     };
-    this.#server.addService(PEER_SERVICE, handlers);
+    const ForwardMany = {
+      ...PEER_SERVICE.ForwardMany,
+      requestDeserialize: FORWARDED_COMMANDS.decode,
+      responseSerialize: FORWARDED_ANSWERS.encode,
+    };
+    this.#server.addService({ ...PEER_SERVICE, ForwardMany }, handlers);
   }
 
   /** Rejects with BindError. */
@@ -106,6 +119,7 @@ export class PeerServer {
   async close(): Promise<void> {
     const stopped = this.#listener?.stop();
     this.#options.sender.close();
+    for (const receiver of this.#receivers) receiver.drain();
     await new Promise<void>((resolve) => {
       const cancel = this.#options.context.timers.after(
         this.#options.context.tuning.drainMs,
@@ -237,9 +251,25 @@ export class PeerServer {
       return;
     }
     // A rejection is a bug of the handler and reaches the process as one: it is not caught here.
-    void onForward(request.value.ids.from, request.value.call).then((answer) => {
+    const forwarded = { ...request.value.call, isAbandoned: () => call.cancelled };
+    void onForward(request.value.ids.from, forwarded).then((answer) => {
       reply(null, forwardAnswerToProto(answer));
     });
+  }
+
+  #onForwardMany(call: ForwardsCall): void {
+    const { onForward, context } = this.#options;
+    const remote = call.getPeer();
+    call.once("data", () => this.#strays.noteCall(call));
+    const receiver: ForwardReceiver = new ForwardReceiver({
+      call,
+      timers: context.timers,
+      frameBytesMax: context.tuning.frameBytesMax,
+      refusalOf: (batch) => this.#callRefusal(senderOf(batch), "forwardRefused", remote),
+      onForward,
+      onEnd: () => this.#receivers.delete(receiver),
+    });
+    this.#receivers.add(receiver);
   }
 
   #onFetchSnapshot(call: FetchCall): void {
@@ -270,6 +300,14 @@ export class PeerServer {
 
 /** What a call has made of its request, and says of itself. */
 type ReadRequest = Result<{ readonly ids: PeerIds }, InvalidArgument>;
+
+function senderOf(batch: ForwardedCommands | Flaw): ReadRequest {
+  if (batch instanceof Flaw) {
+    return failed({ kind: "invalidArgument", field: batch.field, problem: batch.problem });
+  }
+  const { protocolVersion, clusterId, fromServer: from, toServer: to } = batch;
+  return ok({ ids: { protocolVersion, clusterId, from, to } });
+}
 
 const NO_HELLO: Refusal = {
   code: status.INVALID_ARGUMENT,

@@ -78,6 +78,11 @@ export class PeerLink {
     return this.#state === "reachable";
   }
 
+  /** Whether the peer's present process has said so. False while there is no stream. */
+  get takesForwardMany(): boolean {
+    return this.isReachable && this.#accepted?.takesForwardMany === true;
+  }
+
   get stats(): PeerStats {
     return {
       peer: this.peer,
@@ -121,7 +126,7 @@ export class PeerLink {
     const { storeUuid, isJoined } = standing;
     const known = { servers: standing.servers(), acknowledged: this.#seen.all };
     const ids = localIds(this.#context, this.peer);
-    return { ...ids, bootNonce, attempt, storeUuid, isJoined, ...known };
+    return { ...ids, bootNonce, attempt, storeUuid, isJoined, ...known, takesForwardMany: true };
   }
 
   /** The Hello exchange is complete. `onEnd` is called when it breaks, not when it is replaced. */

@@ -8,6 +8,8 @@ import type { Batch as _cadastre_peer_v1_Batch, Batch__Output as _cadastre_peer_
 import type { FetchSnapshotRequest as _cadastre_peer_v1_FetchSnapshotRequest, FetchSnapshotRequest__Output as _cadastre_peer_v1_FetchSnapshotRequest__Output } from './cadastre/peer/v1/FetchSnapshotRequest.ts';
 import type { ForwardReply as _cadastre_peer_v1_ForwardReply, ForwardReply__Output as _cadastre_peer_v1_ForwardReply__Output } from './cadastre/peer/v1/ForwardReply.ts';
 import type { ForwardRequest as _cadastre_peer_v1_ForwardRequest, ForwardRequest__Output as _cadastre_peer_v1_ForwardRequest__Output } from './cadastre/peer/v1/ForwardRequest.ts';
+import type { ForwardedAnswers as _cadastre_peer_v1_ForwardedAnswers, ForwardedAnswers__Output as _cadastre_peer_v1_ForwardedAnswers__Output } from './cadastre/peer/v1/ForwardedAnswers.ts';
+import type { ForwardedCommands as _cadastre_peer_v1_ForwardedCommands, ForwardedCommands__Output as _cadastre_peer_v1_ForwardedCommands__Output } from './cadastre/peer/v1/ForwardedCommands.ts';
 import type { Heartbeat as _cadastre_peer_v1_Heartbeat, Heartbeat__Output as _cadastre_peer_v1_Heartbeat__Output } from './cadastre/peer/v1/Heartbeat.ts';
 import type { HeartbeatReply as _cadastre_peer_v1_HeartbeatReply, HeartbeatReply__Output as _cadastre_peer_v1_HeartbeatReply__Output } from './cadastre/peer/v1/HeartbeatReply.ts';
 import type { Hello as _cadastre_peer_v1_Hello, Hello__Output as _cadastre_peer_v1_Hello__Output } from './cadastre/peer/v1/Hello.ts';
@@ -42,6 +44,8 @@ export interface ProtoGrpcType {
         FetchSnapshotRequest: MessageTypeDefinition<_cadastre_peer_v1_FetchSnapshotRequest, _cadastre_peer_v1_FetchSnapshotRequest__Output>
         ForwardReply: MessageTypeDefinition<_cadastre_peer_v1_ForwardReply, _cadastre_peer_v1_ForwardReply__Output>
         ForwardRequest: MessageTypeDefinition<_cadastre_peer_v1_ForwardRequest, _cadastre_peer_v1_ForwardRequest__Output>
+        ForwardedAnswers: MessageTypeDefinition<_cadastre_peer_v1_ForwardedAnswers, _cadastre_peer_v1_ForwardedAnswers__Output>
+        ForwardedCommands: MessageTypeDefinition<_cadastre_peer_v1_ForwardedCommands, _cadastre_peer_v1_ForwardedCommands__Output>
         Heartbeat: MessageTypeDefinition<_cadastre_peer_v1_Heartbeat, _cadastre_peer_v1_Heartbeat__Output>
         HeartbeatReply: MessageTypeDefinition<_cadastre_peer_v1_HeartbeatReply, _cadastre_peer_v1_HeartbeatReply__Output>
         Hello: MessageTypeDefinition<_cadastre_peer_v1_Hello, _cadastre_peer_v1_Hello__Output>

@@ -22,13 +22,13 @@ import type { Hello as ProtoHello, Hello__Output } from "../generated/cadastre/p
 import { ENTRY_PAYLOAD_BYTES_MAX } from "./packed-entries.ts";
 
 /** Timers wrap above this. */
-const TIMEOUT_MS_MAX: number = 2 ** 31 - 1;
+export const TIMEOUT_MS_MAX: number = 2 ** 31 - 1;
 /** Far more groups than a server has. */
 const ACKNOWLEDGED_MAX = 10_000;
 /** Hundreds of servers with the longest addresses. */
 const SERVERS_BYTES_MAX: number = 256 * 1024;
 /** A machine's encoded result, or an answer to a read. */
-const RESULT_BYTES_MAX: number = 2 * 1024 * 1024;
+export const RESULT_BYTES_MAX: number = 2 * 1024 * 1024;
 
 /** Who speaks to whom, on a stream or in a forwarded call. */
 export interface PeerIds {
@@ -52,6 +52,8 @@ export interface Hello extends PeerIds {
   readonly servers: ServerList | undefined;
   /** What the sender has seen the receiver acknowledge, at most one per group. */
   readonly acknowledged: readonly SeenAcknowledged[];
+  /** The sender serves ForwardMany. Absent from the Hello of the first release. */
+  readonly takesForwardMany?: true;
 }
 
 /** The most that a replica was seen to acknowledge: it held and promised this, durably. */
@@ -104,7 +106,8 @@ export function protoToHello(proto: Hello__Output): Result<Hello, InvalidArgumen
     bootNonce: one.bootNonce,
   }));
   if (fields.error !== undefined) return failed(fields.error);
-  return ok({ ...ids, bootNonce, attempt, storeUuid, isJoined, servers, acknowledged });
+  const hello = { ...ids, bootNonce, attempt, storeUuid, isJoined, servers, acknowledged };
+  return ok(proto.takesForwardMany ? { ...hello, takesForwardMany: true } : hello);
 }
 
 function protoToServers(bytes: Bytes, fields: Fields): ServerList | undefined {
@@ -163,19 +166,19 @@ export function protoToIds(
 
 type Failed = NonNullable<ForwardReply__Output["failed"]>;
 
-const OUTCOMES = {
+export const OUTCOMES: Readonly<Record<"notApplied" | "unknown", Failed["outcome"]>> = {
   notApplied: "OUTCOME_NOT_APPLIED",
   unknown: "OUTCOME_UNKNOWN",
-} as const satisfies Record<"notApplied" | "unknown", Failed["outcome"]>;
+};
 
-const REASONS = {
+export const REASONS: Readonly<Record<ForwardFailure, Failed["reason"]>> = {
   notLeader: "REASON_NOT_LEADER",
   overloaded: "REASON_OVERLOADED",
   leaderChanged: "REASON_LEADER_CHANGED",
   deadlineExceeded: "REASON_DEADLINE_EXCEEDED",
   unreachable: "REASON_UNREACHABLE",
   shuttingDown: "REASON_SHUTTING_DOWN",
-} as const satisfies Record<ForwardFailure, Failed["reason"]>;
+};
 
 export function forwardAnswerToProto(answer: ForwardAnswer): ForwardReply {
   if (answer.kind === "applied") {

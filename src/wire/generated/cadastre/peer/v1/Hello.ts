@@ -14,6 +14,7 @@ export interface Hello {
   'acknowledged'?: (_cadastre_peer_v1_Acknowledged)[];
   'isJoined'?: (boolean);
   'servers'?: (Buffer | Uint8Array | string);
+  'takesForwardMany'?: (boolean);
 }
 
 export interface Hello__Output {
@@ -27,4 +28,5 @@ export interface Hello__Output {
   'acknowledged': (_cadastre_peer_v1_Acknowledged__Output)[];
   'isJoined': (boolean);
   'servers': (Buffer);
+  'takesForwardMany': (boolean);
 }

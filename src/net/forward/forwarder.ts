@@ -1,6 +1,8 @@
 /**
  * The calling side of forwarded commands. Each peer has a channel for them beside its stream, so
- * that a large command never stands before a heartbeat; it is opened by the first call.
+ * that a large command never stands before a heartbeat; it is opened by the first call. Commands
+ * travel on a stream (forward-stream.ts). Reads, and commands for a server of the first release,
+ * are unary calls.
  *
  * What matters is when a command may have had an effect. A call is made only on a channel that is
  * ready: until then the outcome is `notApplied` for certain. From then on every failure is
@@ -9,43 +11,62 @@
 
 import type { ServiceError } from "@grpc/grpc-js";
 import { connectivityState, status } from "@grpc/grpc-js";
-import { assert } from "../base/assert.ts";
-import type { ServerId } from "../base/brands.ts";
-import type { ForwardAnswer, ForwardCall, Forwarder, ForwardFailure } from "../replica/ports.ts";
-import { invalidArgumentText } from "../wire/fields.ts";
-import type { PeerClient } from "../wire/generated/cadastre/peer/v1/Peer.ts";
-import { ENTRY_PAYLOAD_BYTES_MAX } from "../wire/peer/packed-entries.ts";
-import { forwardToProto, protoToForwardAnswer } from "../wire/peer/peer-forward.ts";
-import { localIds } from "./connect/handshake.ts";
-import { peerCredentials } from "./connect/peer-identity.ts";
-import type { NetworkContext } from "./stream/peer-link.ts";
-import { openPeerChannel, type PeerChannel } from "./peer-channel.ts";
-import { channelOptions } from "./tuning.ts";
+import { assert } from "../../base/assert.ts";
+import type { ServerId } from "../../base/brands.ts";
+import type { ForwardAnswer, ForwardCall, Forwarder, ForwardFailure } from "../../replica/ports.ts";
+import { invalidArgumentText } from "../../wire/fields.ts";
+import type { PeerClient } from "../../wire/generated/cadastre/peer/v1/Peer.ts";
+import { ENTRY_PAYLOAD_BYTES_MAX } from "../../wire/peer/packed-entries.ts";
+import { FORWARDED_ANSWERS, FORWARDED_COMMANDS } from "../../wire/peer/forward-many.ts";
+import { forwardToProto, protoToForwardAnswer } from "../../wire/peer/peer-forward.ts";
+import { localIds } from "../connect/handshake.ts";
+import { peerCredentials } from "../connect/peer-identity.ts";
+import type { NetworkContext } from "../stream/peer-link.ts";
+import { openPeerChannel, PEER_SERVICE, type PeerChannel } from "../peer-channel.ts";
+import { channelOptions } from "../tuning.ts";
+import { ForwardStream } from "./forward-stream.ts";
 
 interface ForwardChannel extends PeerChannel {
   readonly address: string;
   /** Since when it has been connecting; undefined while it is ready. */
   connectingSinceMs: number | undefined;
+  stream?: ForwardStream;
 }
 
 export class GrpcForwarder implements Forwarder {
   readonly #context: NetworkContext;
   readonly #addressOf: (peer: ServerId) => string | undefined;
+  readonly #takesMany: (peer: ServerId) => boolean;
   readonly #channels = new Map<ServerId, ForwardChannel>();
   /** A peer that just refused a connection is not tried again before this. */
   readonly #retryAtMs = new Map<ServerId, number>();
   #isClosed = false;
 
-  constructor(context: NetworkContext, addressOf: (peer: ServerId) => string | undefined) {
+  constructor(
+    context: NetworkContext,
+    addressOf: (peer: ServerId) => string | undefined,
+    takesMany: (peer: ServerId) => boolean,
+  ) {
+    this.#takesMany = takesMany;
     this.#context = context;
     this.#addressOf = addressOf;
   }
 
-  async forward(to: ServerId, call: ForwardCall): Promise<ForwardAnswer> {
+  forward(to: ServerId, call: ForwardCall): Promise<ForwardAnswer> {
     assert(
       call.command.length <= ENTRY_PAYLOAD_BYTES_MAX,
       "a forwarded command is within its bound",
     );
+    const stream = this.#channels.get(to)?.stream;
+    if (stream?.isEnded === false && this.#isForStream(to, call)) return stream.forward(call);
+    return this.#connectAndForward(to, call);
+  }
+
+  #isForStream(to: ServerId, call: ForwardCall): boolean {
+    return call.method === undefined && this.#takesMany(to);
+  }
+
+  async #connectAndForward(to: ServerId, call: ForwardCall): Promise<ForwardAnswer> {
     if (this.#isClosed) return notApplied("shuttingDown");
     if (!(call.timeoutMs > 0)) return notApplied("deadlineExceeded");
     const startMs = this.#context.clock.nowMs();
@@ -58,7 +79,17 @@ export class GrpcForwarder implements Forwarder {
     }
     const leftMs = call.timeoutMs - (this.#context.clock.nowMs() - startMs);
     if (leftMs <= 0) return notApplied("deadlineExceeded");
-    return this.#call(to, channel.client, { ...call, timeoutMs: leftMs });
+    const remaining = { ...call, timeoutMs: leftMs };
+    if (!this.#isForStream(to, call)) return this.#call(to, channel.client, remaining);
+    // The channel can have been closed while this call waited for it.
+    if (this.#channels.get(to) !== channel) return notApplied("unreachable");
+    if (channel.stream?.isEnded !== false) {
+      const { path } = PEER_SERVICE.ForwardMany;
+      const [{ encode }, { decode }] = [FORWARDED_COMMANDS, FORWARDED_ANSWERS];
+      const opened = channel.client.makeBidiStreamRequest(path, encode, decode);
+      channel.stream = new ForwardStream(to, opened, this.#context);
+    }
+    return channel.stream.forward(remaining);
   }
 
   /** Forgets channels to peers that are gone or have moved. */
@@ -149,6 +180,7 @@ export class GrpcForwarder implements Forwarder {
 
   #discard(peer: ServerId, channel: ForwardChannel): void {
     if (this.#channels.get(peer) === channel) this.#channels.delete(peer);
+    channel.stream?.end(this.#isClosed ? "shuttingDown" : "unreachable");
     channel.cut();
   }
 }
