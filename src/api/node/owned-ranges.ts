@@ -9,10 +9,14 @@ import { compareBytes } from "../../base/bytes.ts";
 import { compareEndKeys, type Span, spansOverlap } from "../../base/span.ts";
 import type { Timers } from "../../client/ports.ts";
 import { sleep } from "../../client/wait.ts";
+import { nextTurn } from "../../fence/group/group-context.ts";
 import type { EventRange, SeatEvent } from "../../fence/seat-events.ts";
 import type { KnownKeyspaces } from "./known-keyspaces.ts";
+import { PendingLosses } from "./pending-losses.ts";
 
 const LISTENER_RETRY_MS = 1_000;
+/** The ranges that a stopping node reports as lost in one turn of the event loop. */
+const LOSSES_PER_TURN = 2_000;
 
 export interface OwnedRange {
   readonly keyspace: string;
@@ -69,9 +73,9 @@ interface Entry {
 
 export class OwnedRanges {
   readonly #parts: OwnedRangesParts;
-  readonly #entries = new Map<string, Entry>();
-  /** Ranges whose `lost` listeners have not finished. */
-  readonly #losing = new Map<OwnedRange, Promise<void>>();
+  #entries = new Map<string, Entry>();
+  readonly #losing = new PendingLosses();
+  #stopping: Promise<void> | undefined;
 
   constructor(parts: OwnedRangesParts) {
     this.#parts = parts;
@@ -87,7 +91,8 @@ export class OwnedRanges {
 
   /** Resolves when the `lost` listeners for all events so far have finished. */
   async whenIdle(): Promise<void> {
-    await Promise.all(this.#losing.values());
+    await this.#stopping;
+    await this.#losing.all();
   }
 
   /** Runs inside the seat's step, so the listeners are only ever called later. */
@@ -97,7 +102,7 @@ export class OwnedRanges {
     else if (event.kind === "handingOver") this.#loseWithin(event.rangeId, event.remainingMs);
     else if (event.kind === "expired" || event.kind === "ended") this.#lose(event.rangeId);
     else if (event.kind === "reshaped") this.#reshape(event.before, event.after);
-    else if (event.kind === "stopped") for (const id of this.#entries.keys()) this.#lose(id);
+    else if (event.kind === "stopped") this.#stopping = this.#loseAll();
   }
 
   #acquire(range: OwnedRange): void {
@@ -109,10 +114,10 @@ export class OwnedRanges {
       return;
     }
     const { keyspaces, stopped } = this.#parts;
-    const earlier = [keyspaces.whenFresh()];
-    for (const [other, done] of this.#losing) if (overlap(range, other)) earlier.push(done);
+    const fresh = keyspaces.whenFresh();
+    const earlier = this.#losing.overlapping(range);
     this.#add(range, async (entry) => {
-      await Promise.all(earlier);
+      await (earlier.length === 0 ? fresh : Promise.all([fresh, ...earlier]));
       if (stopped.aborted) return false;
       await this.#prepare(entry);
       return true;
@@ -149,8 +154,22 @@ export class OwnedRanges {
   #lose(rangeId: string): void {
     const entry = this.#entries.get(rangeId);
     if (entry === undefined) return;
-    entry.keep?.();
     this.#entries.delete(rangeId);
+    this.#end(entry);
+  }
+
+  async #loseAll(): Promise<void> {
+    const entries = this.#entries;
+    this.#entries = new Map();
+    let count = 0;
+    for (const entry of entries.values()) {
+      this.#end(entry);
+      if (++count % LOSSES_PER_TURN === 0) await nextTurn(this.#parts.timers);
+    }
+  }
+
+  #end(entry: Entry): void {
+    entry.keep?.();
     entry.isLost = true;
     this.#announceLoss(entry, entry.range);
   }
@@ -158,9 +177,8 @@ export class OwnedRanges {
   #announceLoss({ announced }: Entry, range: OwnedRange): void {
     const done = announced.then(async (wasAnnounced) => {
       if (wasAnnounced) await this.#parts.notify("lost", range);
-      this.#losing.delete(range);
     });
-    this.#losing.set(range, done);
+    this.#losing.add(range, done);
   }
 
   /**
