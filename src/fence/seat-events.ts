@@ -143,12 +143,14 @@ const EVENTS_MAX = 10_000;
 /** One writer, one reader. */
 export class SeatEventQueue implements AsyncIterable<SeatEvent> {
   readonly #events: SeatEvent[] = [];
+  /** Those before this position were read or dropped. */
+  #first = 0;
   #isEnded = false;
   #rouse: (() => void) | undefined;
 
   push(event: SeatEvent): void {
     if (this.#isEnded) return;
-    if (this.#events.length >= EVENTS_MAX) this.#events.shift();
+    if (this.#events.length - this.#first >= EVENTS_MAX) this.#take();
     this.#events.push(event);
     this.#rouse?.();
   }
@@ -159,9 +161,19 @@ export class SeatEventQueue implements AsyncIterable<SeatEvent> {
     this.#rouse?.();
   }
 
+  /** `Array.shift` would move thousands of events each time. */
+  #take(): SeatEvent | undefined {
+    const event = this.#events[this.#first++];
+    if (2 * this.#first >= this.#events.length) {
+      this.#events.splice(0, this.#first);
+      this.#first = 0;
+    }
+    return event;
+  }
+
   async *[Symbol.asyncIterator](): AsyncGenerator<SeatEvent, void> {
     for (;;) {
-      const event = this.#events.shift();
+      const event = this.#take();
       if (event !== undefined) {
         yield event;
         continue;

@@ -343,7 +343,7 @@ export class Seat {
   }
 
   #emit(event: TimelessSeatEvent): void {
-    const timed = { ...event, atMs: this.#options.clock.nowMs() };
+    const timed = Object.assign(event, { atMs: this.#options.clock.nowMs() });
     this.#queue.push(timed);
     this.#options.onEvent?.(timed);
     if (event.kind === "renewed") this.#judgePauses();

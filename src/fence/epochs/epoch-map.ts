@@ -6,9 +6,9 @@
 
 import { type Bytes, bytesToHex, compareBytes } from "../../base/bytes.ts";
 import type { Epoch } from "../../base/brands.ts";
-import { smallest } from "../../base/extremes.ts";
+import { largest, smallest } from "../../base/extremes.ts";
 import { bytesMap, type OrderedMap } from "../../base/ordered-map.ts";
-import { type Span, spanContains, spanCovers, spansOverlap } from "../../base/span.ts";
+import { type Span, spanCovers, spansEqual } from "../../base/span.ts";
 import type { RememberedEpoch } from "./epochs.ts";
 
 /** The records to store and delete to bring the stored form up to date. */
@@ -24,33 +24,29 @@ export function spanKey({ keyspace, span }: Pick<RememberedEpoch, "keyspace" | "
 }
 
 interface KeyspaceEpochs {
-  /** Pairwise disjoint, by start key: only the one at or before a key can reach over it. */
-  readonly disjoint: OrderedMap<Bytes, RememberedEpoch>;
-  /** Those that overlap one of them: few, since ranges of a keyspace tile it. */
-  readonly overlapping: Map<string, RememberedEpoch>;
+  /** The high-water mark from each key up to the next one. It is 0 before the first. */
+  readonly steps: OrderedMap<Bytes, number>;
+  /** The stored records, by start key. */
+  readonly marks: OrderedMap<Bytes, readonly RememberedEpoch[]>;
 }
 
 export class EpochMap {
   readonly #keyspaces = new Map<string, KeyspaceEpochs>();
 
   highWater(keyspace: string, span: Span): Epoch {
-    let highest = 0 as Epoch;
-    for (const known of this.#overlapping(keyspace, span)) {
-      if (known.epoch > highest) highest = known.epoch;
-    }
-    return highest;
+    return largest(this.#levels(keyspace, span)) as Epoch;
   }
 
   /** The lowest high-water mark of any key in the span. See {@link EpochMemory.lowWater}. */
   lowWater(keyspace: string, span: Span): Epoch {
-    const known = [...this.#overlapping(keyspace, span)];
-    const starts = known.flatMap((one) => [one.span.startKey, one.span.endKey ?? []].flat());
-    const inside = starts.filter((key) => spanContains(span, key));
-    const fences = [span.startKey, ...inside].map((key) => {
-      const holding = known.filter((one) => spanContains(one.span, key));
-      return Math.max(0, ...holding.map(({ epoch }) => epoch));
-    });
-    return smallest(fences) as Epoch;
+    return smallest(this.#levels(keyspace, span)) as Epoch;
+  }
+
+  /** All that it holds. Spans may overlap. */
+  *marks(): Generator<RememberedEpoch> {
+    for (const { marks } of this.#keyspaces.values()) {
+      for (const some of marks.values()) yield* some;
+    }
   }
 
   /**
@@ -61,66 +57,58 @@ export class EpochMap {
     const put: RememberedEpoch[] = [];
     const drop: RememberedEpoch[] = [];
     for (const next of epochs.toSorted((a, b) => a.epoch - b.epoch)) {
-      const known = [...this.#overlapping(next.keyspace, next.span)];
-      const covered = known.filter(
-        (one) => spanCovers(next.span, one.span) && one.epoch <= next.epoch,
-      );
-      const isNews = !known.some(
-        (one) => spanCovers(one.span, next.span) && one.epoch >= next.epoch,
-      );
-      if (!isNews) continue;
+      const { epoch, keyspace, span } = next;
+      if (this.lowWater(keyspace, span) >= epoch) continue;
       put.push(next);
-      for (const one of covered) if (spanKey(one) !== spanKey(next)) drop.push(one);
+      for (const [, some] of inside(this.#keyspaces.get(keyspace)?.marks, span)) {
+        for (const old of some) {
+          const isCovered = old.epoch <= epoch && spanCovers(span, old.span);
+          if (isCovered && !spansEqual(span, old.span)) drop.push(old);
+        }
+      }
     }
     return { put, drop };
   }
 
+  /** A dropped record is covered by one that is put, so no key's mark goes down. */
   apply({ put, drop }: EpochMapChange): void {
-    for (const old of drop) this.#remove(old);
+    for (const old of drop) this.#replace(old, []);
     for (const next of put) {
-      this.#remove(next);
-      const { disjoint, overlapping } = this.#ofKeyspace(next.keyspace);
-      const meets = reachedBy(disjoint, next.span).next().done !== true;
-      if (meets) overlapping.set(spanKey(next), next);
-      else disjoint.set(next.span.startKey, next);
+      const { epoch, span } = next;
+      const { steps } = this.#replace(next, [next]);
+      for (const key of [span.startKey, span.endKey]) {
+        if (key !== undefined) steps.set(key, steps.floorValue(key) ?? 0);
+      }
+      for (const [key, level] of inside(steps, span)) if (level < epoch) steps.set(key, epoch);
     }
   }
 
-  #remove(old: RememberedEpoch): void {
-    const { disjoint, overlapping } = this.#ofKeyspace(old.keyspace);
-    if (overlapping.delete(spanKey(old))) return;
-    const there = disjoint.get(old.span.startKey);
-    if (there !== undefined && spanKey(there) === spanKey(old)) disjoint.delete(old.span.startKey);
-  }
-
-  #ofKeyspace(keyspace: string): KeyspaceEpochs {
-    let ofKeyspace = this.#keyspaces.get(keyspace);
-    if (ofKeyspace === undefined) {
-      ofKeyspace = { disjoint: bytesMap(), overlapping: new Map() };
-      this.#keyspaces.set(keyspace, ofKeyspace);
-    }
+  /** Replaces the record of a span with none or one. */
+  #replace({ keyspace, span }: RememberedEpoch, by: RememberedEpoch[]): KeyspaceEpochs {
+    const ofKeyspace = this.#keyspaces.get(keyspace) ?? { steps: bytesMap(), marks: bytesMap() };
+    this.#keyspaces.set(keyspace, ofKeyspace);
+    const { marks } = ofKeyspace;
+    const others = marks.get(span.startKey)?.filter((one) => !spansEqual(one.span, span));
+    const all = others?.concat(by) ?? by;
+    if (all.length > 0) marks.set(span.startKey, all);
+    else marks.delete(span.startKey);
     return ofKeyspace;
   }
 
-  *#overlapping(keyspace: string, span: Span): Generator<RememberedEpoch> {
-    const ofKeyspace = this.#keyspaces.get(keyspace);
-    if (ofKeyspace === undefined) return;
-    yield* reachedBy(ofKeyspace.disjoint, span);
-    for (const known of ofKeyspace.overlapping.values()) {
-      if (spansOverlap(known.span, span)) yield known;
-    }
+  /** The marks of the keys in a span. */
+  #levels(keyspace: string, span: Span): number[] {
+    const steps = this.#keyspaces.get(keyspace)?.steps;
+    const later = inside(steps, span).map(([, level]) => level);
+    return [steps?.floorValue(span.startKey) ?? 0, ...later];
   }
 }
 
-/** Those of the disjoint ones that a span overlaps, in key order. */
-function* reachedBy(
-  disjoint: OrderedMap<Bytes, RememberedEpoch>,
-  span: Span,
-): Generator<RememberedEpoch> {
-  const before = disjoint.floor(span.startKey)?.[1];
-  if (before !== undefined && spansOverlap(before.span, span)) yield before;
-  for (const [startKey, known] of disjoint.entriesFrom(span.startKey)) {
-    if (span.endKey !== undefined && compareBytes(startKey, span.endKey) >= 0) return;
-    if (known !== before) yield known;
+/** The entries whose keys lie in a span. */
+function inside<V>(map: OrderedMap<Bytes, V> | undefined, span: Span): [Bytes, V][] {
+  const found: [Bytes, V][] = [];
+  for (const entry of map?.entriesFrom(span.startKey) ?? []) {
+    if (span.endKey !== undefined && compareBytes(entry[0], span.endKey) >= 0) break;
+    found.push(entry);
   }
+  return found;
 }

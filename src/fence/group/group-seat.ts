@@ -138,11 +138,11 @@ export class GroupSeat {
     switch (kind) {
       case "granted":
         this.#takeOver.wake();
-        return emit({ kind, ...range });
+        return emit(Object.assign(range, { kind }));
       case "accepted":
       case "affine":
       case "expired":
-        return emit({ kind, ...range });
+        return emit(Object.assign(range, { kind }));
       case "updated":
         return this.#with.copies?.onRecord(hold.record);
       case "handOverAsked":
@@ -152,15 +152,17 @@ export class GroupSeat {
       case "draining": {
         if (hold.handOver === undefined) return;
         const { successorId } = hold.handOver;
-        return emit({ kind: "handingOver", successorId, remainingMs, ...range });
+        return emit(
+          Object.assign(range, { kind: "handingOver", successorId, remainingMs } as const),
+        );
       }
       case "held":
         this.#wishes.wake();
-        return emit({ kind, again: event.again, remainingMs, ...range });
+        return emit(Object.assign(range, { kind, again: event.again, remainingMs }));
       case "suspect":
-        return emit({ kind, remainingMs, ...range });
+        return emit(Object.assign(range, { kind, remainingMs }));
       case "ended":
-        return emit({ kind, why: event.why, ...range });
+        return emit(Object.assign(range, { kind, why: event.why }));
     }
   }
 

@@ -84,8 +84,9 @@ export class TakeOver {
         "if the cluster was created anew, start this node with an empty data directory"
       );
     }
+    if (isKept || record.mustHoldEpoch === 0) return undefined;
     const lowest = epochs.lowWater(keyspace, span);
-    if (isKept || lowest >= record.mustHoldEpoch) return undefined;
+    if (lowest >= record.mustHoldEpoch) return undefined;
     const known = lowest === 0 ? "does not know all of it" : `knows it up to epoch ${lowest} only`;
     return (
       `range ${rangeId} was served under epoch ${record.mustHoldEpoch} before, and this node ` +

@@ -8,7 +8,7 @@ import { defined } from "../../base/assert.ts";
 import type { MonotonicMs } from "../../base/brands.ts";
 import { type Bytes, bytesEqual, compareBytes } from "../../base/bytes.ts";
 import { bytesMap, type OrderedMap } from "../../base/ordered-map.ts";
-import { type Span, spansOverlap } from "../../base/span.ts";
+import { type Span, spanCovers, spansOverlap } from "../../base/span.ts";
 import type { RangeEpoch } from "../../wire/api.ts";
 import { type AskedHold, type AskedRange, type Hold, isAsked } from "./hold.ts";
 import {
@@ -98,6 +98,7 @@ export class HoldTable {
     if (ofKeyspace === undefined) return [];
     const before = ofKeyspace.floorValue(span.startKey)?.hold;
     const found = before !== undefined && spansOverlap(spanOf(before), span) ? [before] : [];
+    if (before !== undefined && spanCovers(spanOf(before), span)) return found;
     for (const [startKey, { hold }] of ofKeyspace.entriesFrom(span.startKey)) {
       if (span.endKey !== undefined && compareBytes(startKey, span.endKey) >= 0) break;
       if (hold !== before) found.push(hold);

@@ -40,7 +40,7 @@ import { WatchView } from "./watch-view.ts";
 import { HoldWork } from "./work.ts";
 
 /** The ranges that one step looks at: some milliseconds of work. */
-const SLICE = 2_048;
+const SLICE = 2_000;
 
 export class LeaseKeeper {
   readonly owner: api.Owner;
@@ -223,8 +223,8 @@ export class LeaseKeeper {
       const isServed = kind === "held" || kind === "suspect";
       // It was not held in between, and what was admitted before must not count as held all along.
       const wasLost = hold.kind === "expired" || hold.kind === "closed";
-      const run = wasLost && isHolding(hold, nowMs) ? this.#newRun() : {};
-      const changed: Hold = { ...hold, kind, ...run };
+      const changed: Hold = { ...hold, kind };
+      if (wasLost && isHolding(hold, nowMs)) Object.assign(changed, this.#newRun());
       this.#holds.put(changed);
       const again = hold.kind !== "granted";
       if (isServed && !wasServed) this.#events.push({ kind: "held", hold: changed, again });

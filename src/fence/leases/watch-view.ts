@@ -5,11 +5,13 @@
  */
 
 import type { Revision } from "../../base/brands.ts";
+import { bytesEqual } from "../../base/bytes.ts";
 import { spanContains, spansEqual } from "../../base/span.ts";
-import type { Owner, RangeChange, RangeRecord, WatchFrame } from "../../wire/api.ts";
+import type { Descriptor, Owner, RangeChange, RangeRecord, WatchFrame } from "../../wire/api.ts";
 
 /** Enough to send clients on; the directory knows all of them. */
 const DEPARTED_MAX = 1_024;
+const NO_REPLICAS: Descriptor["replicas"] = [];
 
 /** Told of the changes of each revision, in this order. */
 export interface ViewListener {
@@ -24,6 +26,7 @@ export class WatchView {
   readonly #listener: ViewListener;
   #ours: Map<string, RangeRecord> = new Map();
   readonly #departed = new Map<string, RangeRecord>();
+  #lastShown: Descriptor | undefined;
   /** The view is complete up to here; undefined: no snapshot yet. */
   asOf: Revision | undefined;
   /** The same once the present frame has been read. */
@@ -125,17 +128,22 @@ export class WatchView {
     this.#listener.onGone(rangeId, cause === "released" ? cause : taken);
   }
 
-  /** Shares the id and keys that the indexes already hold, so that they are in memory once. */
+  /** Shares what other records already hold. A key alone takes over 200 bytes of heap. */
   #lean(record: RangeRecord): RangeRecord {
-    const { descriptor } = record;
-    const known = this.#ours.get(descriptor.rangeId)?.descriptor;
-    const isSame =
-      known?.keyspace === descriptor.keyspace && spansEqual(known.span, descriptor.span);
-    const { keyspace, rangeId, span } = isSame ? known : descriptor;
-    return {
-      ...record,
-      descriptor: { ...descriptor, keyspace, rangeId, span, owner: this.#owner },
-    };
+    const descriptor = { ...record.descriptor, owner: this.#owner };
+    const { keyspace, rangeId, span } = descriptor;
+    const known = this.#ours.get(rangeId)?.descriptor;
+    const last = this.#lastShown;
+    if (last?.keyspace === keyspace) descriptor.keyspace = last.keyspace;
+    if (descriptor.replicas.length === 0) descriptor.replicas = NO_REPLICAS;
+    if (known !== undefined && spansEqual(known.span, span)) {
+      descriptor.rangeId = known.rangeId;
+      descriptor.span = known.span;
+    } else if (last?.span.endKey !== undefined && bytesEqual(last.span.endKey, span.startKey)) {
+      descriptor.span = { startKey: last.span.endKey, endKey: span.endKey };
+    }
+    this.#lastShown = descriptor;
+    return { ...record, descriptor };
   }
 
   #depart(record: RangeRecord): void {

@@ -103,3 +103,15 @@ test("remembering many ranges side by side costs no look at all the others", () 
   expect(map.highWater("k", { startKey: key(5), endKey: key(9) })).toBe(7);
   expect(map.highWater("k", { startKey: key(count), endKey: undefined })).toBe(0);
 });
+
+test("neither does remembering the parts of ranges that were split", () => {
+  const map = new EpochMap();
+  const key = (at: number): Uint8Array => Uint8Array.of(at >> 16, (at >> 8) & 0xff, at & 0xff);
+  for (const width of [60_000, 1]) {
+    for (let at = 0; at < 60_000; at += width) {
+      const part = { startKey: key(at), endKey: key(at + width) };
+      map.apply(map.changeFor([{ keyspace: "k", span: part, epoch: epoch(width === 1 ? 8 : 7) }]));
+    }
+  }
+  expect(map.lowWater("k", { startKey: key(0), endKey: key(60_000) })).toBe(8);
+});
