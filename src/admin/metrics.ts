@@ -173,6 +173,18 @@ const OWNERSHIP_SERIES: readonly Series[] = [
   ofShards("placement_moves_total", "Moves decided by this server's planner, by reason.", (shard) =>
     byLabel("reason", shard.moves, groupLabel(shard)),
   ),
+  ofShards("unfinished_moves", "Moves of ranges that have not ended, by step.", (shard) =>
+    byLabel("step", shard.copies?.unfinished ?? {}, groupLabel(shard)),
+  ),
+  ofShards("moves_total", "Moves of ranges that have ended, by result.", (shard) =>
+    byLabel("result", shard.copies?.ended ?? {}, groupLabel(shard)),
+  ),
+  ofShards("missing_copies", "In-sync copies that a keyspace with replicas lacks.", (shard) =>
+    byLabel("keyspace", shard.copies?.missing ?? {}, groupLabel(shard)),
+  ),
+  ofShards("undeleted_copies", "Retired copies that storage nodes still keep.", (shard) => [
+    { labels: groupLabel(shard), value: shard.copies?.undeleted ?? 0 },
+  ]),
   {
     name: "cadastre_rpcs_total",
     type: "counter",

@@ -71,6 +71,16 @@ export interface PlacementMetrics {
   readonly ownerChanges: Readonly<Record<string, number>>;
   /** Decided by this server's planner, by reason. */
   readonly moves: Readonly<Record<string, number>>;
+  readonly copies?: CopyMetrics;
+}
+
+export interface CopyMetrics {
+  /** Moves by step. */
+  readonly unfinished: Readonly<Record<string, number>>;
+  readonly ended: Readonly<Record<string, number>>;
+  /** By keyspace, for those with replicas. */
+  readonly missing: Readonly<Record<string, number>>;
+  readonly undeleted: number;
 }
 
 export interface RpcMetrics {

@@ -32,7 +32,7 @@ const CHOICES = {
 const READY_POLL_MS = 50;
 const READY_POLLS_MAX = 200;
 
-/** An existing keyspace must match the first four, if they are given. */
+/** An existing keyspace must match the first four and `replicas`, if they are given. */
 export interface KeyspaceOptions extends PlacementSettings {
   /** Default: "hash", or "range" if `splitAt` is given. */
   readonly kind?: KeyspaceKind | undefined;
@@ -50,6 +50,8 @@ export interface KeyspaceOptions extends PlacementSettings {
   readonly splitAt?: readonly Key[] | undefined;
   /** 1,500 to 600,000. A dead node's ranges move after this long. Default: 10,000. */
   readonly leaseMs?: number | undefined;
+  /** Copies of each range, the owner's included, 1 to 7. The nodes need a mover. Default: 1. */
+  readonly replicas?: number | undefined;
 }
 
 export async function ensureKeyspace(
@@ -73,6 +75,7 @@ export async function ensureKeyspace(
     placement: options.placement ?? "auto",
     reassignAfterMs,
     requiredLabels,
+    replicas: options.replicas,
     splitKeys: splitKeysOf(hashFunction, options),
   };
   for (let polls = 0; polls < READY_POLLS_MAX; polls++) {
@@ -116,6 +119,7 @@ function checked(record: KeyspaceRecord, options: KeyspaceOptions): KeyspaceReco
     ["hashFunction", record.hashFunction, options.hashFunction],
     ["data", record.dataKind, options.data],
     ["mode", record.leaseMode, options.mode],
+    ["replicas", record.replicas ?? 1, options.replicas],
   ] as const;
   for (const [option, actual, wanted] of settings) {
     if (wanted === undefined || wanted === actual) continue;

@@ -57,8 +57,8 @@ export function explain(
       `${ownerId} has stopped renewing; it keeps the range until its lease ends`,
     );
   }
-  if (keyspace.hasLocalData) {
-    return say("localData", `${ownerId} has its data, and ranges with local data are not moved`);
+  if (keyspace.hasLocalData && owner.hasMover !== true) {
+    return say("localData", `${ownerId} has its data, and no mover to send it to another node`);
   }
   const rule = ruleAgainst(owner, keyspace);
   if (rule === undefined) return explainBalance(cluster, keyspace, range, owner);
@@ -77,6 +77,10 @@ function explainUnowned(
   switch (verdict.kind) {
     case "return":
       return say("assigning", `it is about to go back to ${verdict.node.nodeId}`);
+    case "failover": {
+      const ids = verdict.nodes.map(({ nodeId }) => nodeId).join(" or ");
+      return say("assigning", `it is about to go to an in-sync copy, on ${ids}`);
+    }
     case "awaitOwner": {
       const wait = `${Math.ceil(verdict.waitMs / 1_000)}s`;
       return say("awaitingOwner", `it waits up to ${wait} more for ${verdict.nodeId} to come back`);
@@ -155,7 +159,9 @@ function explainBalance(
   owner: NodeView,
 ): Explanation {
   const shares = new Shares(cluster);
-  const eligible = eligibleNodes(cluster, keyspace);
+  const eligible = eligibleNodes(cluster, keyspace).filter(
+    ({ hasMover }) => hasMover === true || !keyspace.hasLocalData,
+  );
   const gains = eligible.filter((node) => shares.gain(keyspace, owner, node) !== undefined);
   const steady = gains.filter(({ isFlapping }) => !isFlapping);
   const to = shares.lightest(keyspace, steady.length > 0 ? steady : gains);

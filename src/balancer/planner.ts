@@ -28,7 +28,7 @@ export function plan(cluster: ClusterView, round = 0): readonly Move[] {
   };
   const lacking = cluster.keyspaces.filter(({ unownedCount }) => unownedCount > 0);
   for (const keyspace of turn(lacking)) draft.placeUnowned(keyspace);
-  // Until ranges can move with their data, an owner of local data keeps them.
+  // Ranges with local data have their own planner, in copies/.
   const movable = turn(cluster.keyspaces.filter(({ hasLocalData }) => !hasLocalData));
   for (const keyspace of movable) draft.vacate(keyspace);
   if (draft.moves.length > 0 || isMassLoss(cluster)) return draft.moves;
@@ -56,7 +56,7 @@ class Plan {
 
   placeUnowned(keyspace: KeyspaceView): void {
     const eligible = eligibleNodes(this.#cluster, keyspace);
-    if (eligible.length === 0) return;
+    if (eligible.length === 0 && !keyspace.hasLocalData) return;
     const { comparisonsMax, grantsMax } = TUNING;
     const grantCountMax = Math.min(grantsMax, comparisonsMax / this.#cluster.nodes.size);
     const free: RangeView[] = [];
@@ -65,6 +65,10 @@ class Plan {
       const verdict = judgeUnowned(this.#cluster, keyspace, range);
       if (verdict.kind === "return") this.#add(keyspace, "return", range, verdict.node);
       else if (verdict.kind === "anywhere") free.push(range);
+      else if (verdict.kind === "failover") {
+        const to = this.#shares.lightest(keyspace, preferSteady(verdict.nodes));
+        if (to !== undefined) this.#add(keyspace, "failover", range, to);
+      }
     }
     const targets = preferSteady(eligible);
     for (const range of free) {
@@ -130,7 +134,7 @@ class Plan {
 }
 
 /** A flapping node is better than none. */
-function preferSteady(nodes: readonly NodeView[]): readonly NodeView[] {
+export function preferSteady(nodes: readonly NodeView[]): readonly NodeView[] {
   const steady = nodes.filter(({ isFlapping }) => !isFlapping);
   return steady.length > 0 ? steady : nodes;
 }

@@ -11,13 +11,17 @@ export type Obstacle = "otherKeyspaces" | "labels" | "draining" | "down" | "sile
 type Rules = Pick<KeyspaceView, "name" | "policy">;
 
 /** Why the node may not keep ranges of the keyspace; undefined: it may. */
-export function ruleAgainst(node: NodeView, { name, policy }: Rules): Obstacle | undefined {
-  if (node.keyspaces.length > 0 && !node.keyspaces.includes(name)) return "otherKeyspaces";
-  const hasLabels = policy.requiredLabels.every((required) =>
+export function ruleAgainst(node: NodeView, keyspace: Rules): Obstacle | undefined {
+  if (!serves(node, keyspace)) return "otherKeyspaces";
+  const hasLabels = keyspace.policy.requiredLabels.every((required) =>
     node.labels.some((label) => label.name === required.name && label.value === required.value),
   );
   if (!hasLabels) return "labels";
   return node.isDraining ? "draining" : undefined;
+}
+
+export function serves({ keyspaces }: NodeView, { name }: Rules): boolean {
+  return keyspaces.length === 0 || keyspaces.includes(name);
 }
 
 /** Why the node gets no range of the keyspace now; undefined: it is eligible. */
@@ -32,6 +36,8 @@ export function eligibleNodes({ nodes }: ClusterView, keyspace: Rules): NodeView
 export type UnownedVerdict =
   | { readonly kind: "return"; readonly node: NodeView }
   | { readonly kind: "anywhere" }
+  /** Any of these has an in-sync copy, and can take over. */
+  | { readonly kind: "failover"; readonly nodes: readonly NodeView[] }
   /** Its last owner may be restarting. */
   | { readonly kind: "awaitOwner"; readonly nodeId: string; readonly waitMs: number }
   /** Only this node has its data. `node` is undefined if it is not registered with that data. */
@@ -41,6 +47,30 @@ export type UnownedVerdict =
 
 export function judgeUnowned(
   { nodes }: ClusterView,
+  keyspace: Rules,
+  range: RangeView,
+): UnownedVerdict {
+  const verdict = judgeHolder(nodes, keyspace, range);
+  if (!range.isPinned || verdict.kind === "return") return verdict;
+  const { ageMs, inSyncIds, untrustedNodeId } = range;
+  const waitsFor = verdict.kind === "awaitData" ? verdict.node : undefined;
+  const copies = inSyncIds?.map((nodeId) => nodes.get(nodeId)) ?? [waitsFor];
+  const live = copies.flatMap((node) => {
+    const mayServe = node?.health === "up" && node.hasMover === true && node.isLeaving !== true;
+    return mayServe && node.nodeId !== untrustedNodeId ? [node] : [];
+  });
+  // A copy on a draining node is better than none, and only as the owner can it be moved away.
+  const eligible = live.filter((node) => obstacleOf(node, keyspace) === undefined);
+  const heirs = eligible.length > 0 ? eligible : live.filter((node) => serves(node, keyspace));
+  if (heirs.length === 0) return verdict;
+  const waitMs = keyspace.policy.reassignAfterMs - ageMs;
+  const mayCome = waitsFor !== undefined && ruleAgainst(waitsFor, keyspace) === undefined;
+  if (mayCome && waitMs > 0) return { kind: "awaitOwner", nodeId: waitsFor.nodeId, waitMs };
+  return { kind: "failover", nodes: heirs };
+}
+
+function judgeHolder(
+  nodes: ClusterView["nodes"],
   keyspace: Rules,
   { ageMs, holder, isPinned, untrustedNodeId }: RangeView,
 ): UnownedVerdict {

@@ -19,10 +19,13 @@ export class Shares {
   /** Of nodes that state none: the mean of the others. */
   readonly #defaultCapacity: number;
 
-  constructor({ keyspaces, nodes }: ClusterView) {
+  constructor(
+    { keyspaces, nodes }: ClusterView,
+    countsOf: (keyspace: KeyspaceView) => KeyspaceView["counts"] = ({ counts }) => counts,
+  ) {
     for (const keyspace of keyspaces) {
       this.#counts.set(keyspace, new Map());
-      for (const [nodeId, count] of keyspace.counts) this.add(keyspace, nodeId, count);
+      for (const [nodeId, count] of countsOf(keyspace)) this.add(keyspace, nodeId, count);
     }
     const stated = [...nodes.values()].filter(({ capacity }) => capacity > 0);
     const sum = stated.reduce((total, { capacity }) => total + capacity, 0);

@@ -22,6 +22,10 @@ export interface NodeView {
   readonly upMs: number;
   /** It has opened several sessions within a short time. */
   readonly isFlapping: boolean;
+  /** It drains only because its process is shutting down. */
+  readonly isLeaving?: boolean;
+  /** Its process can send and receive copies. */
+  readonly hasMover?: boolean;
 }
 
 export interface RangeView {
@@ -39,6 +43,8 @@ export interface RangeView {
   readonly isPinned: boolean;
   /** Has given it up for lack of its data. */
   readonly untrustedNodeId: string | undefined;
+  /** The nodes with an in-sync copy, if the range lists its copies. */
+  readonly inSyncIds?: readonly string[] | undefined;
 }
 
 export interface KeyspaceView {

@@ -33,9 +33,14 @@ export interface ViewSource {
   readonly logTimeMs: number;
   /** By keyspace id: where the search for unowned ranges goes on. Reading `unowned` moves it. */
   readonly cursors: Map<number, Bytes>;
+  /** The same for the search for ranges that lack a copy. */
+  readonly copyCursors?: Map<number, Bytes>;
 }
 
-export function clusterView(source: ViewSource): ClusterView {
+export function clusterView(
+  source: ViewSource,
+  shown: readonly Keyspace[] = automaticKeyspaces(source.root, source.shard),
+): ClusterView {
   const { observations, root, shard } = source;
   const flapping = observations.flappingNodeIds();
   const nodes = new Map<string, NodeView>();
@@ -47,7 +52,7 @@ export function clusterView(source: ViewSource): ClusterView {
     if (isLost && !node.isDraining) lostNodeCount++;
   }
   const counts = new Map<number, Map<string, number>>();
-  const keyspaces = automaticKeyspaces(root, shard).map((keyspace) => {
+  const keyspaces = shown.map((keyspace) => {
     const ofKeyspace = new Map<string, number>();
     counts.set(keyspace.terms.keyspaceId, ofKeyspace);
     return keyspaceView(source, keyspace, ofKeyspace);
@@ -94,7 +99,9 @@ function nodeView(source: ViewSource, record: NodeRecord, isFlapping: boolean): 
   if (session === undefined || !isOurs) return { ...facts, isDraining, health: "down", upMs: 0 };
   const upMs = source.observations.ageMs(session.openedRevision, source.nowMs);
   const health = isSilent(source, session) ? "silent" : "up";
-  return { ...facts, incarnation: session.incarnation, isDraining, health, upMs };
+  const hasMover = source.shard.moves.movers.get(nodeId)?.incarnation === session.incarnation;
+  const process = { incarnation: session.incarnation, hasMover, isLeaving };
+  return { ...facts, ...process, isDraining, health, upMs };
 }
 
 /**
@@ -182,5 +189,9 @@ export function rangeView(source: ViewSource, keyspace: Keyspace, slot: RangeSlo
     holder,
     isPinned: keyspace.terms.dataKind === "local" && hasData,
     untrustedNodeId: untrustedNodeId(shard, record),
+    inSyncIds:
+      record.replicas.length === 0
+        ? undefined
+        : record.replicas.flatMap(({ inSync, nodeId }) => (inSync ? [nodeId] : [])),
   };
 }

@@ -19,6 +19,7 @@ const LOADERS: Readonly<Record<string, () => Promise<CommandModule>>> = {
   release: async () => (await import("./commands/release.ts")).releaseCommand(world),
   split: async () => (await import("./commands/split.ts")).splitCommand(world),
   merge: async () => (await import("./commands/merge.ts")).mergeCommand(world),
+  move: async () => (await import("./commands/move.ts")).moveCommand(world),
   watch: async () => (await import("./commands/watch.ts")).watchCommand(world),
   top: async () => (await import("./commands/top.ts")).topCommand(world),
   demo: async () => (await import("./commands/demo.ts")).demoCommand(world),

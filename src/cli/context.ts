@@ -61,6 +61,8 @@ export interface CliContext {
   print(answer: Answer): void;
   /** One line for people on stderr; nothing with `-o json`, so that scripts see errors alone. */
   note(line: string): void;
+  /** Replaces the last line of a terminal's stderr; "" clears it. Nothing with `-o json`. */
+  showProgress(line: string): void;
   /** For verbs that answer and still fail (a check that found something): printed, then exit. */
   setExitCode(exit: number): void;
 }

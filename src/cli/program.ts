@@ -179,6 +179,12 @@ class Run implements CliContext {
     if (this.#options.output !== "json") this.stderr.write(`${printableLine(line)}\n`);
   }
 
+  showProgress(line: string): void {
+    const { stderr } = this.#world;
+    if (stderr.columns === undefined || this.#options.output === "json") return;
+    stderr.write(`\r${printableLine(line).slice(0, Math.max(20, stderr.columns - 1))}\u001b[K`);
+  }
+
   setExitCode(exit: number): void {
     this.#exitCode = exit;
   }

@@ -21,6 +21,7 @@ import type {
   ClientCluster,
   ClientDirectory,
   ClientKeyspaces,
+  ClientMoves,
   ClientOwnership,
   WatchInput,
 } from "./requests.ts";
@@ -63,6 +64,7 @@ export class Client {
   readonly directory: ClientDirectory;
   readonly ownership: ClientOwnership;
   readonly keyspaces: ClientKeyspaces;
+  readonly moves: ClientMoves;
   readonly cluster: ClientCluster;
   readonly #options: ClientOptions;
   readonly #methods: MethodCore;
@@ -79,9 +81,10 @@ export class Client {
     this.#seen = new SeenRevisions(options.clock);
     this.#ids = new RequestIds(options.clientId ?? randomClientId(options.prng));
     this.#methods = this.#core();
-    const { cluster, directory, keyspaces, ownership } = stubs(this.#methods);
+    const { cluster, directory, keyspaces, moves, ownership } = stubs(this.#methods);
     this.directory = directory;
     this.ownership = ownership;
+    this.moves = moves;
     this.keyspaces = this.#notingGroups(keyspaces);
     this.cluster = {
       ...cluster,

@@ -32,7 +32,7 @@ export function descriptorToJson(descriptor: Descriptor): DescriptorJson {
     end: span.endKey === undefined ? null : keyToJson(span.endKey),
     epoch: String(epoch),
     owner: owner === undefined ? null : { ...owner, incarnation: String(owner.incarnation) },
-    replicas,
+    replicas: replicas.map(({ inSync, nodeId }) => ({ nodeId, inSync })),
     descriptorRevision: String(descriptorRevision),
   };
 }

@@ -38,6 +38,7 @@ export type Stubs = { readonly [Service in keyof MethodTable]: StubsOf<MethodTab
 export type ClientDirectory = Stubs["directory"];
 export type ClientOwnership = Stubs["ownership"];
 export type ClientKeyspaces = Stubs["keyspaces"];
+export type ClientMoves = Stubs["moves"];
 
 export interface ClientCluster extends StubsOf<MethodTable["cluster"]> {
   /** One server's view of the cluster. It does not wait for a quorum, so it may be stale. */

@@ -49,7 +49,7 @@ export function forwardedHandler(
 
 /** Commands without which an owner stops serving. They never wait behind other work (law 36). */
 export function keepsLease({ command }: ShardRequest): boolean {
-  return command.kind === "renew" || command.kind === "accept";
+  return command.kind === "renew" || command.kind === "accept" || command.kind === "reportCopies";
 }
 
 async function renew(

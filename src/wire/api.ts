@@ -5,12 +5,14 @@
 
 export type * from "./rpcs/bounds.ts";
 export type * from "./rpcs/common.ts";
+export type * from "./rpcs/copies.ts";
 export type * from "./rpcs/grants.ts";
 export type * from "./rpcs/imports.ts";
 export type * from "./rpcs/keyspaces.ts";
 export type * from "./rpcs/leases.ts";
 export type * from "./rpcs/lookups.ts";
 export type * from "./rpcs/members.ts";
+export type * from "./rpcs/moves.ts";
 export type * from "./rpcs/nodes.ts";
 export type * from "./rpcs/reads.ts";
 export type * from "./rpcs/records.ts";

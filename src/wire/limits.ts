@@ -26,6 +26,12 @@ export const LABEL_VALUE_CHARS_MAX = 256;
 /** Keyspaces that one storage node names as those that it serves. */
 export const SERVED_KEYSPACES_MAX = 64;
 export const REASSIGN_MS_MAX = 3_600_000;
+/** Copies of one range, the owner's included. */
+export const REPLICAS_MAX = 7;
+export const MOVE_SETTLE_MS_MAX = 86_400_000;
+export const MOVE_TIMEOUT_MS_MAX: number = 30 * 86_400_000;
+/** Spans in one storage node's report of what it holds. */
+export const HOLDINGS_MAX = 50_000;
 
 /** Keys of one LookupBatch, and items of one Accept, Release or Grant. */
 export const ITEMS_MAX = 1_000;

@@ -15,6 +15,8 @@ import * as members from "./rpcs/members.ts";
 import * as nodes from "./rpcs/nodes.ts";
 import * as status from "./rpcs/status.ts";
 import * as watch from "./rpcs/watch.ts";
+import * as copies from "./rpcs/copies.ts";
+import * as moves from "./rpcs/moves.ts";
 
 type Exports = typeof bounds &
   typeof grants &
@@ -23,6 +25,8 @@ type Exports = typeof bounds &
   typeof leases &
   typeof lookups &
   typeof members &
+  typeof moves &
+  typeof copies &
   typeof nodes &
   typeof status &
   typeof watch;
@@ -35,6 +39,8 @@ const EXPORTS: Exports = {
   ...leases,
   ...lookups,
   ...members,
+  ...moves,
+  ...copies,
   ...nodes,
   ...status,
   ...watch,

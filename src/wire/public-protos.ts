@@ -12,6 +12,7 @@ export const PUBLIC_PROTO_FILES: readonly string[] = [
   "cadastre/v1/directory.proto",
   "cadastre/v1/ownership.proto",
   "cadastre/v1/keyspaces.proto",
+  "cadastre/v1/moves.proto",
   "cadastre/v1/errors.proto",
   "cadastre/admin/v1/cluster.proto",
   "google/rpc/status.proto",

@@ -20,6 +20,7 @@ export const SERVICES = {
   directory: "cadastre.v1.Directory",
   ownership: "cadastre.v1.Ownership",
   keyspaces: "cadastre.v1.Keyspaces",
+  moves: "cadastre.v1.Moves",
   cluster: "cadastre.admin.v1.Cluster",
 } as const;
 

@@ -10,7 +10,12 @@ const world = { stdout: sink, stderr: sink, env: {}, cwd: "/", commands: COMMAND
 
 function program(): Command {
   const options = { output: "table", endpoints: undefined, timeoutMs: 1, color: false } as const;
-  const print = { print: () => undefined, note: () => undefined, setExitCode: () => undefined };
+  const print = {
+    print: () => undefined,
+    note: () => undefined,
+    showProgress: () => {},
+    setExitCode: () => undefined,
+  };
   return createProgram({ ...world, ...print, options }, world);
 }
 

@@ -161,9 +161,9 @@ test("a second watch that has brought nothing is followed by one at another serv
       ).value;
       await new Promise(() => {});
     };
-    const { cluster: admin, directory, keyspaces, ownership } = sound.services;
+    const { directory } = sound.services;
     const reads = { listRanges: directory.listRanges, watch } as typeof directory;
-    return { ...sound, services: { cluster: admin, directory: reads, keyspaces, ownership } };
+    return { ...sound, services: { ...sound.services, directory: reads } };
   };
   const { signal } = new AbortController();
   const relay = new Relay({ client: clients.client("router"), clock, timers: clock, signal });

@@ -41,8 +41,9 @@ export function machineRecordOf(range: RangeRecord, keyspaceId: number): Machine
   const { mustHoldEpoch: _, overlapMs: _overlap, untrustedNodeId: _node, wish, ...rest } = told;
   const { rangeId, span, epoch, descriptorRevision } = descriptor;
   // The wire does not carry the epoch of a copy.
-  const unknown = { copyId: 0 as Revision, syncedEpoch: 0 as Epoch };
-  const replicas = descriptor.replicas.map((copy) => ({ ...unknown, ...copy }));
+  const replicas = descriptor.replicas.map(({ copyId, inSync, nodeId }) => {
+    return { nodeId, inSync, copyId: copyId ?? (0 as Revision), syncedEpoch: 0 as Epoch };
+  });
   const owner = descriptor.owner && (wish ? { ...descriptor.owner, wish } : descriptor.owner);
   return { rangeId, keyspaceId, ...span, epoch, owner, replicas, descriptorRevision, ...rest };
 }

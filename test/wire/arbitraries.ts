@@ -21,6 +21,7 @@ import { HASH_FUNCTIONS } from "../../src/machine/root/types.ts";
 import type * as api from "../../src/wire/api.ts";
 import type { ApiServices, ServerStream, Unary } from "../../src/wire/api-services.ts";
 import { LEASE_MS_MAX, LEASE_MS_MIN, RENEW_MS_MIN } from "../../src/wire/limits.ts";
+import { checkSamples, copySamples, operatorSamples } from "./arbitraries-moves.ts";
 
 export type Samples = {
   readonly [S in keyof ApiServices]: {
@@ -251,6 +252,8 @@ const grantItems = fc.uniqueArray(
   }),
   { minLength: 1, maxLength: 4, selector: (item) => item.rangeId },
 );
+
+const words = { requestId, group, owner, header, range, name, span };
 
 export const SAMPLES: Samples = {
   directory: {
@@ -489,6 +492,7 @@ export const SAMPLES: Samples = {
       answer: fc.record({ header }),
     },
   },
+  moves: { ...operatorSamples(words), ...checkSamples(words), ...copySamples(words) },
   cluster: {
     getStatus: {
       request: fc.oneof(fc.constant({}), fc.record({ linearizableGroup: group })),

@@ -16,6 +16,8 @@ const grantItem = {
 };
 const expectedRange = { rangeId: "1.17.0", expectedEpoch: "0", expectedDescriptorRevision: "17" };
 const start = { bootId: "0".repeat(32), lockFile: "2049:77", startCount: "3" };
+const copy = { rangeId: "1.17.0", nodeId: "node-b", copyId: "57" };
+const copyReport = { ...copy, epoch: "17", event: "CAUGHT_UP" };
 const pair = { sequence: "7", nonce: "123456789" };
 const MAX_UINT64 = "18446744073709551615";
 const TWO_53 = "9007199254740992";
@@ -29,6 +31,15 @@ const VALID: Readonly<Record<string, Plain>> = {
   getRange: { rangeId: "1.17.0" },
   listRanges: { keyspace: "orders" },
   listNodes: {},
+  startMove: { requestId, ...expectedRange, toNodeId: "node-b" },
+  getMove: { moveId: "57" },
+  abortMove: { moveId: "57" },
+  reverseMove: { moveId: "57" },
+  canStop: { nodeIds: ["node-a"] },
+  checkIn: { owner, address: "10.0.0.1:7001" },
+  getCopy: copy,
+  reportCopies: { owner, reports: [copyReport] },
+  reportHoldings: { owner, checkId: "57" },
   watch: {},
   register: {
     requestId,
@@ -323,12 +334,20 @@ const KEYSPACES: readonly Case[] = [
   ["commitImport", { rowCount: "0" }, "row_count"],
   ["commitImport", { rowCount: TWO_53 }, "row_count"],
   ...namesOf("abortImport", "keyspace", "keyspace"),
+  ...namesOf("startMove", "toNodeId", "to_node_id"),
+  ["startMove", { settleMs: 86_400_001 }, "settle_ms"],
+  ["canStop", { nodeIds: [] }, "node_ids"],
+  ["checkIn", { address: "" }, "address"],
+  ["reportCopies", { reports: [{ ...copyReport, event: "CONFIRMED" }] }, "reports[0].event"],
+  ["createKeyspace", { replicas: 8 }, "replicas"],
+  ["createKeyspace", { replicas: 2, dataKind: "NO_DATA" }, "replicas"],
 ];
 
 const SERVICES = {
   directory: serviceOf("cadastre.v1.Directory"),
   ownership: serviceOf("cadastre.v1.Ownership"),
   keyspaces: serviceOf("cadastre.v1.Keyspaces"),
+  moves: serviceOf("cadastre.v1.Moves"),
   cluster: serviceOf("cadastre.admin.v1.Cluster"),
 };
 

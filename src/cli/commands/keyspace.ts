@@ -20,6 +20,7 @@ import {
   LEASE_MS_MIN,
   RENEW_MS_MIN,
   renewMsMax,
+  REPLICAS_MAX,
 } from "../../wire/limits.ts";
 import { parseDurationMs, parseWholeNumber } from "../arguments.ts";
 import type { CliContext, CommandModule } from "../context.ts";
@@ -67,6 +68,7 @@ interface CreateOptions extends PlacementOptions {
   readonly data: DataKind;
   readonly splitAt?: string;
   readonly splitFile?: string;
+  readonly replicas?: number;
 }
 
 type UpdateOptions = Pick<CreateOptions, "lease" | "renew"> & PlacementOptions;
@@ -150,7 +152,7 @@ function registerCreate(keyspace: Command, context: CliContext, world: VerbWorld
       ).conflicts("splitFile"),
     )
     .option("--split-file <file>", "file of split keys, one per line");
-  addPlacementOptions(create);
+  addPlacementOptions(create.addOption(replicasOption()));
   keyspaceAction<CreateOptions>(
     create,
     "keyspace name: 1 to 64 of A-Z a-z 0-9 _ . -",
@@ -267,7 +269,7 @@ async function createKeyspace(
       text: () =>
         `Created keyspace ${name}: ${countText(rangeCount, "range")}, leases of ` +
         `${durationToText(made.leaseDurationMs)} renewed every ` +
-        `${durationToText(made.renewIntervalMs)}, ${made.leaseMode}, data ${made.dataKind}` +
+        `${durationToText(made.renewIntervalMs)}, ${made.leaseMode}, data ${dataText(made)}` +
         (isAuto ? `, placement ${placementText(made)}.` : "."),
     });
   });
@@ -280,7 +282,12 @@ function settingsOf(name: string, options: CreateOptions): Settings {
     const flag = hashFunction === undefined ? "--partitions" : "--hash-function";
     throw usageError(`${flag}: only for hash keyspaces`, "add --kind hash, or leave it out");
   }
+  const { replicas = 1 } = options;
+  if (replicas > 1 && (data !== "local" || mode !== "exclusive")) {
+    throw usageError("--replicas: only with --data local and --mode exclusive", "leave it out");
+  }
   return {
+    ...(replicas > 1 ? { replicas } : {}),
     name,
     kind,
     hashFunction: kind === "hash" ? (hashFunction ?? "xxh64") : undefined,
@@ -339,7 +346,7 @@ async function createOrResume(
 }
 
 function hasSettings(keyspace: KeyspaceRecord, settings: Settings): boolean {
-  if (keyspace.placement === "auto") return false;
+  if (keyspace.placement === "auto" || keyspace.replicas !== settings.replicas) return false;
   return Object.entries(settings).every(
     ([field, value]) => keyspace[field as keyof Settings] === value,
   );
@@ -360,6 +367,17 @@ async function listKeyspaces(world: VerbWorld, context: CliContext): Promise<voi
   });
 }
 
+function replicasOption(): Option {
+  const help = "copies of each range, the owner's included (default: 1)";
+  return new Option("--replicas <n>", help).argParser((text) =>
+    parseWholeNumber(text, { min: 1, max: REPLICAS_MAX, what: "a number of copies" }),
+  );
+}
+
+function dataText({ dataKind, replicas = 1 }: KeyspaceRecord): string {
+  return replicas > 1 ? `${dataKind}, ${replicas} replicas` : dataKind;
+}
+
 export function keyspaceRow(keyspace: KeyspaceRecord): string[] {
   const { kind, hashFunction } = keyspace;
   return [
@@ -370,7 +388,7 @@ export function keyspaceRow(keyspace: KeyspaceRecord): string[] {
     durationToText(keyspace.leaseDurationMs),
     durationToText(keyspace.renewIntervalMs),
     keyspace.leaseMode,
-    keyspace.dataKind,
+    dataText(keyspace),
     keyspace.deleting === true ? "deleting" : keyspace.state,
     placementText(keyspace),
   ];

@@ -22,6 +22,7 @@ import { durationToText } from "../render/duration.ts";
 import { headerJson, nodeJson } from "../render/json.ts";
 import { type Column, groupDigits, tableLines } from "../render/table.ts";
 import { type VerbWorld, withConnection } from "../verb-world.ts";
+import { registerCanStop } from "../move/can-stop.ts";
 
 /** This owner listens nowhere, and says so. */
 const ADDRESS_DEFAULT = "localhost:1";
@@ -76,6 +77,7 @@ export function nodeCommand(
       registerRun(node, context, world, nodeWorld);
       registerUpdate(node, context, world);
       registerLifeCycle(node, context, world);
+      registerCanStop(node, context, world);
       registerReOnboard(node, context, world);
     },
   };

@@ -34,6 +34,7 @@ import { type EitherKind, spanText } from "../render/keys.ts";
 import { holderText, incarnationText, ownerText } from "../render/owner.ts";
 import { type Column, countText, fieldLines, Table } from "../render/table.ts";
 import { type VerbWorld, withConnection } from "../verb-world.ts";
+import { registerCheck } from "../move/range-check.ts";
 
 const LIMIT_DEFAULT = 100;
 
@@ -64,6 +65,7 @@ export function rangeCommand(world: VerbWorld): CommandModule {
       ]);
       registerList(range, context, world);
       registerGet(range, context, world);
+      registerCheck(range, context, world);
     },
   };
 }
@@ -255,6 +257,12 @@ function rangeText(answer: GetRangeAnswer, kind: KeyspaceKind): string {
       ["addresses", addresses.join(", ")],
       ["lease left", durationToText(leaseRemainingMs)],
     );
+  }
+  if (descriptor.replicas.length > 0) {
+    const copies = descriptor.replicas.map(
+      (one) => `${one.nodeId} (${one.inSync ? "in sync" : "being built"})`,
+    );
+    fields.push(["copies", copies.join(", ")]);
   }
   if (range.overlapMs > 0) {
     const most = durationToText(range.overlapMs);

@@ -117,9 +117,12 @@ function stayingText(node: DescribeNodeAnswer): string | undefined {
     [node.rangesWithoutTarget, "that no other node may take (start one)"],
     [
       node.rangesLocal,
-      "with local data, which is not moved (they wait for it while it is stopped)",
+      "with local data that it has no mover for (they wait for it while it is stopped)",
     ],
-    [node.rangesManual, "of manual keyspaces (move them with `cadastre grant --hand-over`)"],
+    [
+      node.rangesManual,
+      "of manual keyspaces (move them with `cadastre move start` or `cadastre grant --hand-over`)",
+    ],
   ] as const;
   const texts = parts
     .filter(([count]) => count > 0)

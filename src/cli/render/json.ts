@@ -105,6 +105,7 @@ export function keyspaceJson(keyspace: KeyspaceRecord): JsonObject {
     unownedCount: String(keyspace.unownedCount),
     placement: keyspace.placement ?? "manual",
     reassignAfterMs: keyspace.reassignAfterMs ?? 0,
+    replicas: keyspace.replicas ?? 1,
     requiredLabels: { ...keyspace.requiredLabels },
     deleting: keyspace.deleting === true,
   };

@@ -15,6 +15,7 @@ import type { Logger } from "../../replica/ports.ts";
 import type { ClusterGroups, ShardGroup } from "../services/common/cluster-groups.ts";
 import { nextRegistrySync } from "./registry-sync.ts";
 import { RootContact } from "./root-contact.ts";
+import { CopyDuties } from "./copy-duties.ts";
 
 /** Between plans while no range and no registration changes: waits and residence times run out. */
 const IDLE_MS = 250;
@@ -27,6 +28,7 @@ export class PlacementController {
   readonly #shard: ShardGroup;
   readonly #logger: Logger;
   readonly #contact: RootContact;
+  readonly #copies: CopyDuties;
   readonly #observations = new Observations();
   readonly #cursors = new Map<number, Bytes>();
   #isBusy = false;
@@ -40,6 +42,7 @@ export class PlacementController {
     this.#shard = shard;
     this.#logger = logger;
     this.#contact = new RootContact(groups, shard, logger);
+    this.#copies = new CopyDuties(logger, (command) => this.#submit(command));
   }
 
   /** The state as it is now. Reading it does not disturb the plans. */
@@ -77,9 +80,13 @@ export class PlacementController {
     const source = { ...this.source(), cursors: this.#cursors };
     const sync = nextRegistrySync(source.root, source.shard);
     if (sync !== undefined) return [this.#submit(sync)];
-    if (automaticKeyspaces(source.root, source.shard).length === 0) return [];
+    const copies = this.#copies.plan(source);
+    const isAutomatic = automaticKeyspaces(source.root, source.shard).length > 0;
     const before = new Map(this.#cursors);
-    const moves = plan(clusterView(source), this.#round++);
+    const moves = [
+      ...(isAutomatic ? plan(clusterView(source), this.#round++) : []),
+      ...copies.grants,
+    ];
     // A large keyspace is searched for unowned ranges over several ticks.
     if ([...this.#cursors].some(([id, key]) => before.get(id) !== key)) this.#dueAtMs = 0;
     const batches = new Map<string, Move[]>();
@@ -89,7 +96,7 @@ export class PlacementController {
       batch.push(move);
       batches.set(name, batch);
     }
-    return [...batches.values()].map((batch) => this.#carryOut(batch));
+    return [...[...batches.values()].map((batch) => this.#carryOut(batch)), ...copies.steps];
   }
 
   /** Moves of one keyspace with one reason. If any is outdated none is made, and a plan follows. */

@@ -9,6 +9,7 @@ import type { Logger } from "../../replica/ports.ts";
 import type { ClusterGroups } from "../services/common/cluster-groups.ts";
 import type { Serving } from "../services/common/serving.ts";
 import { PlacementController } from "./controller.ts";
+import { copyMetrics } from "./copy-duties.ts";
 
 export interface Placements {
   readonly views: Serving["views"];
@@ -44,6 +45,7 @@ export function placements(groups: ClusterGroups, logger: Logger): Placements {
           leaseExpiries: shard.counts.leaseExpiries,
           ownerChanges: { ...shard.counts.ownerChanges },
           moves: { ...controller.moveCounts },
+          copies: copyMetrics(source),
         };
       }),
   };

@@ -28,6 +28,9 @@ import { type ErrorTexts, REQUEST_ID_ERRORS } from "./common/refusals.ts";
 import type { Serving } from "./common/serving.ts";
 import { requireVersion } from "./common/versions.ts";
 import { MOVE_PHRASES } from "./moves/errors.ts";
+import * as copies from "./moves/copies.ts";
+import * as moves from "./moves/moves.ts";
+import * as checks from "./moves/checks.ts";
 
 type Handler<Method> = Method extends (request: infer Request, context: infer Context) => infer Out
   ? (groups: Serving, request: Request, context: Context) => Out
@@ -51,6 +54,9 @@ const HANDLERS: Omit<Handlers, "watch"> = {
   ...bounds,
   ...grants,
   ...placement,
+  ...moves,
+  ...copies,
+  ...checks,
 };
 
 export const ERROR_TEXTS: ErrorTexts = {

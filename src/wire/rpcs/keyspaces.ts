@@ -5,7 +5,7 @@
 
 import type { GroupId, Revision } from "../../base/brands.ts";
 import type { Bytes } from "../../base/bytes.ts";
-import { PLACEMENT_VERSION } from "../../base/cluster-version.ts";
+import { MOVES_VERSION, PLACEMENT_VERSION } from "../../base/cluster-version.ts";
 import {
   LEASE_MS_DEFAULT,
   LEASE_MS_MAX,
@@ -13,6 +13,7 @@ import {
   REASSIGN_MS_MAX,
   RENEW_MS_MIN,
   renewMsMax,
+  REPLICAS_MAX,
 } from "../limits.ts";
 import { type Codec, Flaw, optional, refined } from "../protobuf/codec.ts";
 import { type Fields, list, message, partOf } from "../protobuf/messages.ts";
@@ -71,6 +72,8 @@ export interface KeyspaceRecord extends PlacementSettings {
   readonly rangeCount: number;
   readonly unownedCount: number;
   readonly deleting?: boolean | undefined;
+  /** Copies of each range, the owner's included. Absent: one. */
+  readonly replicas?: number | undefined;
 }
 
 const settings: Fields<Pick<KeyspaceRecord, "kind" | "hashFunction" | "leaseMode" | "dataKind">> = {
@@ -111,11 +114,14 @@ const keyspaceRecord: Codec<KeyspaceRecord> = message({
   rangeCount: uint64(),
   unownedCount: uint64(),
   deleting: flag,
+  replicas: optional(uint32()),
 });
 
 export interface CreateKeyspaceRequest extends PlacementSettings {
   /** The first boundaries. An auto keyspace needs them here: its ranges are granted at once. */
   readonly splitKeys?: readonly Bytes[] | undefined;
+  /** Copies of each range, the owner's included. Default: 1. */
+  readonly replicas?: number | undefined;
   readonly requestId: RequestId;
   readonly name: string;
   readonly kind: KeyspaceKind;
@@ -145,10 +151,11 @@ export const createKeyspace: Rpc<"keyspaces", CreateKeyspaceRequest, CreateKeysp
     role: "operator",
     retry: "requestId",
     group: "root",
-    needs: (request) =>
-      usesPlacement(request) || request.splitKeys?.length
-        ? [PLACEMENT_VERSION, "automatic placement"]
-        : undefined,
+    needs: (request) => {
+      if ((request.replicas ?? 1) > 1) return [MOVES_VERSION, "a keyspace with replicas"];
+      const isPlaced = usesPlacement(request) || Boolean(request.splitKeys?.length);
+      return isPlaced ? [PLACEMENT_VERSION, "automatic placement"] : undefined;
+    },
     request: refined(
       message({
         requestId,
@@ -156,10 +163,15 @@ export const createKeyspace: Rpc<"keyspaces", CreateKeyspaceRequest, CreateKeysp
         ...settings,
         ...changeableSettings,
         splitKeys: optional(splitKeys),
+        replicas: optional(uint32({ max: REPLICAS_MAX })),
       }),
       (request) => {
         if ((request.kind === "hash") !== (request.hashFunction !== undefined)) {
           return new Flaw("goes with kind HASH, and only with it", "hash_function");
+        }
+        const mayReplicate = request.dataKind === "local" && request.leaseMode === "exclusive";
+        if ((request.replicas ?? 1) > 1 && !mayReplicate) {
+          return new Flaw("above 1 needs local data and exclusive leases", "replicas");
         }
         const leaseDurationMs = request.leaseDurationMs || LEASE_MS_DEFAULT;
         return withLeaseTerms({ ...request, leaseDurationMs });

@@ -16,6 +16,8 @@ import { addresses, key, name, type Owner, owner, span } from "./common.ts";
 export interface RangeReplica {
   readonly nodeId: string;
   readonly inSync: boolean;
+  /** Names the copy in the calls of storage nodes. The route cache does not keep it. */
+  readonly copyId?: Revision | undefined;
 }
 
 export interface Descriptor {
@@ -85,7 +87,7 @@ export const descriptor: Codec<Descriptor> = message({
   span,
   epoch: uint64(),
   owner: optional(owner),
-  replicas: list(message({ nodeId: name, inSync: bool })),
+  replicas: list(message({ nodeId: name, inSync: bool, copyId: optional(uint64()) })),
   descriptorRevision: uint64(),
   group: uint32(),
 });

@@ -15,6 +15,7 @@ import { type Span, spanContains, spansOverlap } from "../../../src/base/span.ts
 import type * as api from "../../../src/wire/api.ts";
 import type { ApiServices } from "../../../src/wire/api-services.ts";
 import type { Reason } from "../../../src/wire/errors.ts";
+import { byMethod } from "../../../src/wire/methods.ts";
 
 const SHARD = 1 as GroupId;
 
@@ -250,6 +251,7 @@ export class FakeDirectory {
           return done(request);
         },
       },
+      moves: byMethod<ApiServices>(({ method }) => noted(method, () => NOT_HERE)).moves,
       cluster: {
         getStatus: noted("getStatus", () => ok(this.status())),
         transferLeader: noted("transferLeader", () => NOT_HERE),

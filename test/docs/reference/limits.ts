@@ -5,6 +5,7 @@ import { DEPTH_MAX } from "../../../src/keys/composite/tuple.ts";
 import { PARTITIONS_MAX } from "../../../src/keys/partitions.ts";
 import * as api from "../../../src/wire/limits.ts";
 import { bytes, count, duration, table } from "./table.ts";
+import { MOVE_LIMITS } from "../../../src/machine/shard/moves/records.ts";
 
 const characters = (value: number): string => `${count(value)} characters`;
 
@@ -36,6 +37,11 @@ export function apiLimits(): string {
       `${duration(api.RENEW_MS_MIN)} to 1/${api.RENEWALS_PER_LEASE} of the lease`,
     ],
     ["delay before a range is reassigned", duration(api.REASSIGN_MS_MAX)],
+    ["copies of a range", count(api.REPLICAS_MAX)],
+    ["moves at a time", `${MOVE_LIMITS.cluster}, and ${MOVE_LIMITS.node} per storage node`],
+    ["settling time of a move", duration(api.MOVE_SETTLE_MS_MAX)],
+    ["timeout of a move", duration(api.MOVE_TIMEOUT_MS_MAX)],
+    ["spans in a storage node's report of its data", count(api.HOLDINGS_MAX)],
     ["partitions of a new hash keyspace", count(PARTITIONS_MAX)],
     ["buckets of a bucketed key", count(BUCKETS_MAX)],
     ["nesting of a tuple key", `${DEPTH_MAX} levels`],

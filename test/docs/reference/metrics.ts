@@ -15,6 +15,7 @@ export function serverMetrics(): string {
     leaseExpiries: 0,
     ownerChanges: { first: 0 },
     moves: { assign: 0 },
+    copies: { unfinished: { copy: 0 }, ended: { done: 0 }, missing: { kv: 0 }, undeleted: 0 },
   };
   const rpcs = [{ method: "Lookup", results: { OK: 0 }, times }];
   const snapshot = { ...new FakePort().metrics(), clusterVersion: 2, placement: [shard], rpcs };

@@ -24,7 +24,7 @@ export const UNSAFE = "not asked for: too few servers could come back";
 export function operatingChannels(options: OperatingOptions): ChannelFactory {
   return (address) => {
     const channel = options.channels(address);
-    const { directory, ownership, keyspaces, cluster } = channel.services;
+    const { cluster } = channel.services;
     const changeMembers: typeof cluster.changeMembers = async (request, context) => {
       if (!options.allows(request)) return failed(localRefusal("INVALID", UNSAFE));
       options.count("changesAsked");
@@ -47,7 +47,7 @@ export function operatingChannels(options: OperatingOptions): ChannelFactory {
       changeMembers,
       listWatches: (request, context) => cluster.listWatches(request, context),
     };
-    const services = { directory, ownership, keyspaces, cluster: guarded };
+    const services = { ...channel.services, cluster: guarded };
     return { address, services, close: () => channel.close() };
   };
 }

@@ -235,6 +235,7 @@ export function finish(
   moves.active.delete(move.rangeId);
   moves.settling.delete(move.rangeId);
   moves.finished.set(move.moveId, ended);
+  moves.endings[step] = (moves.endings[step] ?? 0) + 1;
   return ended;
 }
 

@@ -24,6 +24,8 @@ export class MoveTables {
   readonly checks: OrderedMap<string, NodeCheck> = stringMap();
   /** Derived, and unordered: the ids of the ranges that list a copy, by keyspace id and node id. */
   readonly copies: Map<number, Map<string, Set<string>>> = new Map();
+  /** For metrics, and not replicated: the moves that ended since this state was loaded. */
+  readonly endings: Record<string, number> = { done: 0, aborted: 0, reversed: 0 };
 
   /** The range's unfinished move. */
   of(rangeId: string): MoveRecord | undefined {

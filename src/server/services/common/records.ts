@@ -16,6 +16,7 @@ import { type RangeRecord as MachineRange, withoutWish } from "../../../machine/
 import type { ShardState } from "../../../machine/shard/state.ts";
 import { untrustedNodeId } from "../../../machine/shard/grants/untrusted-marks.ts";
 import type { Descriptor, Header, KeyspaceRecord, RangeRecord, Route } from "../../../wire/api.ts";
+import type { RangeReplica } from "../../../wire/rpcs/records.ts";
 
 /** What a range's record takes beside its keys, about. */
 const RECORD_OVERHEAD_BYTES = 200;
@@ -36,10 +37,14 @@ export function toDescriptor(state: ShardState, range: MachineRange): Descriptor
     span: { startKey: range.startKey, endKey: range.endKey },
     epoch: range.epoch,
     owner: withoutWish(range.owner),
-    replicas: range.replicas,
+    replicas: range.replicas.length === 0 ? range.replicas : range.replicas.map(toReplica),
     descriptorRevision: range.descriptorRevision,
     group: state.group,
   };
+}
+
+function toReplica({ copyId, inSync, nodeId }: RangeReplica): RangeReplica {
+  return { nodeId, inSync, copyId };
 }
 
 export function toRangeRecord(state: ShardState, range: MachineRange): RangeRecord {
@@ -96,6 +101,7 @@ export function toKeyspaceRecord(groups: ClusterGroups, keyspace: RootKeyspace):
     reassignAfterMs: reassignAfterMs || undefined,
     requiredLabels: requiredLabels.length === 0 ? undefined : fromLabels(requiredLabels),
     deleting: isDeleting || undefined,
+    replicas: groups.rootState.keyspaceReplicas.get(keyspaceId),
     keyspaceId,
     state,
     group,

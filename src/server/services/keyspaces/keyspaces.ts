@@ -54,7 +54,8 @@ export async function createKeyspace(
     const message = "the cluster is being initialised; try again";
     return failed(refusal("TRANSIENT", message, { retryAfterMs: 100 }));
   }
-  const command = { kind: "createKeyspace", settings, group, profile } as const;
+  const replicas = request.replicas === 1 ? undefined : request.replicas;
+  const command = { kind: "createKeyspace", settings, group, profile, replicas } as const;
   const answered = await askRoot(groups, { requestId, command }, context);
   if (!answered.ok) return answered;
   const { header, replayed, result } = answered.value;
@@ -113,8 +114,8 @@ function policyOf(request: api.PlacementSettings): PlacementPolicy {
 
 /** undefined: nothing is asked for that servers of version 1 would not understand. */
 function profileOf(request: api.CreateKeyspaceRequest): KeyspaceProfile | undefined {
-  const { splitKeys = [] } = request;
-  const isPlain = !usesPlacement(request) && splitKeys.length === 0;
+  const { replicas = 1, splitKeys = [] } = request;
+  const isPlain = !usesPlacement(request) && splitKeys.length === 0 && replicas === 1;
   return isPlain ? undefined : { policy: policyOf(request), splitKeys, isDeleting: false };
 }
 

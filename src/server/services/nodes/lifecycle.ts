@@ -7,7 +7,7 @@ import { failed, ok, type Result } from "../../../base/result.ts";
 import { noEligibleNodeText } from "../../../balancer/explain.ts";
 import { obstacleOf } from "../../../balancer/rules.ts";
 import type { ClusterView, KeyspaceView } from "../../../balancer/types.ts";
-import { clusterView } from "../../../balancer/view.ts";
+import { clusterView, type ViewSource } from "../../../balancer/view.ts";
 import { nodeProfile } from "../../../machine/root/state.ts";
 import type { ShardState } from "../../../machine/shard/state.ts";
 import type * as api from "../../../wire/api.ts";
@@ -17,6 +17,8 @@ import { headerOf, readAllGroups } from "../common/cluster-groups.ts";
 import { ask, changeRoot } from "../common/group-calls.ts";
 import { type Phrases, refuseByRoot } from "../common/refusals.ts";
 import type { Serving } from "../common/serving.ts";
+import { drainCounts } from "../../../balancer/copies/explain.ts";
+import { copiesView } from "../../../balancer/copies/view.ts";
 
 type Changed = Promise<Result<api.HeaderAnswer, api.Refusal>>;
 
@@ -73,10 +75,12 @@ export async function describeNode(
   for (const read of groups.views.values()) {
     const source = read();
     const cluster = clusterView(source);
+    const hasMover = cluster.nodes.get(nodeId)?.hasMover === true;
+    if (hasMover) countCopies(source, nodeId, counts);
     for (const [name, count] of countByKeyspace(source.shard, nodeId)) {
       const keyspace = cluster.keyspaces.find((one) => one.name === name);
       if (keyspace === undefined) counts.rangesManual += count;
-      else if (keyspace.hasLocalData) counts.rangesLocal += count;
+      else if (keyspace.hasLocalData) counts.rangesLocal += hasMover ? 0 : count;
       else if (hasOtherNode(cluster, keyspace, nodeId)) counts.rangesMovable += count;
       else counts.rangesWithoutTarget += count;
     }
@@ -84,6 +88,27 @@ export async function describeNode(
   const { isDrained, isLeaving } = nodeProfile(groups.rootState, nodeId);
   const header = headerOf(groups, groups.root.group);
   return ok({ header, incarnation: node.incarnation, draining: isDrained || isLeaving, ...counts });
+}
+
+/** Adds the node's copies, and the moves that it takes part in until they have been accepted. */
+function countCopies(
+  source: ViewSource,
+  nodeId: string,
+  counts: Record<"rangesMovable" | "rangesWithoutTarget" | "rangesLocal", number>,
+): void {
+  const copies = copiesView(source);
+  const node = copies.cluster.nodes.get(nodeId);
+  if (node === undefined) return;
+  for (const keyspace of copies.keyspaces) {
+    const { movable, staying, withoutTarget } = drainCounts(copies, keyspace, node);
+    counts.rangesMovable += movable;
+    counts.rangesWithoutTarget += withoutTarget;
+    counts.rangesLocal += staying;
+  }
+  counts.rangesMovable += copies.active.filter(({ senderId, step, toNodeId }) => {
+    const isAccepting = step === "cutover" && copies.cluster.nodes.get(toNodeId)?.health === "up";
+    return senderId === nodeId && (step === "handOver" || isAccepting);
+  }).length;
 }
 
 /** The ranges that a node owns or is the successor of, by the name of their keyspace. */

@@ -15,6 +15,8 @@ import type { CallContext } from "../../../wire/api-services.ts";
 import { refusal } from "../../../wire/refusal.ts";
 import { headerOf, readAllGroups } from "../common/cluster-groups.ts";
 import type { Serving } from "../common/serving.ts";
+import { explainCopies } from "../../../balancer/copies/explain.ts";
+import { copiesView } from "../../../balancer/copies/view.ts";
 
 const MANUAL = {
   reason: "manual",
@@ -39,7 +41,14 @@ export async function explainRange(
     const automatic = cluster.keyspaces.find((one) => one.name === name);
     const range = rangeView(source, keyspace, slot);
     const other = keyspaceProfile(source.root, keyspaceId).isDeleting ? DELETING : MANUAL;
-    const explanation = automatic === undefined ? other : explain(cluster, automatic, range);
+    const copies = copiesView(source);
+    const copied = copies.keyspaces.find(({ view }) => view.name === name);
+    // Replicas take over in a manual keyspace too.
+    const failsOver = copied !== undefined && copied.copyCount > 1 && range.ownerId === undefined;
+    const placed = automatic ?? (failsOver && range.isPinned ? copied.view : undefined);
+    const explanation =
+      (copied && explainCopies(copies, copied, copies.rangeOf(keyspace, slot))) ??
+      (placed === undefined ? other : explain(cluster, placed, range));
     return ok({
       header: headerOf(groups, group),
       ...explanation,
@@ -64,13 +73,15 @@ export function refuseWithoutData(
     const slot = shard.rangesById.get(rangeId);
     // Of a range that has changed, the shard says that it has, or repeats its first answer.
     if (slot?.record.descriptorRevision !== expectedDescriptorRevision) continue;
+    // The shard itself judges a grantee of a range that lists its copies.
+    if (slot.record.replicas.length > 0) continue;
     const holder = localHolder(root, shard, slot);
     const grantee = root.nodes.get(nodeId);
     if (holder === undefined || grantee === undefined || holder.dataUuid === grantee.dataUuid)
       continue;
     const message =
       `${nodeId} would give range ${rangeId} up, because its data is on the disk of ` +
-      `${holder.nodeId} and is not moved; grant it to that node, or add --has-data if ` +
+      `${holder.nodeId}; use \`cadastre move start\`, or add --has-data if ` +
       `${nodeId} has a copy`;
     const metadata = { subject: rangeId, item: String(at), holder: holder.nodeId };
     return refusal("UNTRUSTED", message, { metadata, field: `items[${at}].node_id` });

@@ -1,0 +1,235 @@
+/**
+ * The planner for ranges with local data (laws 26, 34 and 35). Lost copies come first, draining
+ * second, balance last. An in-sync replica takes a range over by a plain hand-over, and any other
+ * node by a move. In a manual keyspace it places the replicas, and grants only after a failure.
+ */
+
+import { MoveSlots } from "../../machine/shard/moves/moves.ts";
+import type { MoveCause } from "../../machine/shard/moves/records.ts";
+import { preferSteady } from "../planner.ts";
+import { isMassLoss, judgeUnowned, ruleAgainst } from "../rules.ts";
+import { Shares } from "../shares.ts";
+import { type Move, type NodeView, TUNING } from "../types.ts";
+import { hasSender, heirsOf, mayReceive, receivers } from "./rules.ts";
+import {
+  type CopiedKeyspace,
+  type CopiedRange,
+  type CopiesView,
+  COPY_TUNING,
+  type Transfer,
+} from "./types.ts";
+
+export interface CopyPlan {
+  readonly grants: readonly Move[];
+  readonly transfers: readonly Transfer[];
+}
+
+export function planCopies(copies: CopiesView): CopyPlan {
+  const draft = new Draft(copies);
+  const automatic = copies.keyspaces.filter(({ view }) => view.policy.placement === "auto");
+  for (const keyspace of copies.keyspaces) {
+    if (!automatic.includes(keyspace)) draft.failOver(keyspace);
+    if (keyspace.copyCount > 1) draft.repair(keyspace);
+  }
+  for (const keyspace of copies.keyspaces) draft.vacate(keyspace);
+  if (draft.grants.length + draft.transfers.length > 0 || isMassLoss(copies.cluster)) return draft;
+  for (const keyspace of automatic) {
+    if (keyspace.view.unownedCount > 0) continue;
+    draft.balanceCopies(keyspace);
+    if (keyspace.copyCount > 1) draft.balanceOwners(keyspace);
+  }
+  return draft;
+}
+
+class Draft implements CopyPlan {
+  readonly grants: Move[] = [];
+  readonly transfers: Transfer[] = [];
+  readonly #view: CopiesView;
+  readonly #slots: MoveSlots;
+  readonly #owners: Shares;
+  readonly #copies: Shares;
+  readonly #planned = new Set<string>();
+  #handOverCount: number;
+
+  constructor(copies: CopiesView) {
+    const counts = new Map(copies.keyspaces.map(({ copyCounts, view }) => [view, copyCounts]));
+    this.#view = copies;
+    this.#slots = new MoveSlots(copies.active);
+    this.#owners = new Shares(copies.cluster);
+    this.#copies = new Shares(copies.cluster, (view) => counts.get(view) ?? view.counts);
+    this.#handOverCount = copies.cluster.movesUnderWay;
+  }
+
+  /** The main planner does this for automatic keyspaces. */
+  failOver(keyspace: CopiedKeyspace): void {
+    const { copyCount, view } = keyspace;
+    if (view.unownedCount === 0) return;
+    for (const range of keyspace.unowned) {
+      if (this.grants.length >= TUNING.grantsMax) return;
+      if (!range.isPinned || (copyCount === 1 && range.move?.step !== "cutover")) continue;
+      const verdict = judgeUnowned(this.#view.cluster, view, range);
+      if (verdict.kind === "return") this.#grant(keyspace, "return", range, verdict.node);
+      const to = verdict.kind === "failover" && this.#owners.lightest(view, verdict.nodes);
+      if (to) this.#grant(keyspace, "failover", range, to);
+    }
+  }
+
+  /** Adds missing copies, and replaces those whose nodes have lost their sessions. */
+  repair(keyspace: CopiedKeyspace): void {
+    const { copyCounts, view } = keyspace;
+    const targets = preferSteady(receivers(this.#view, view));
+    const rebuild = (range: CopiedRange, fromNodeId: string | undefined): void => {
+      const isEarly = range.ageMs < view.policy.reassignAfterMs;
+      const mayReturn = isEarly && (fromNodeId !== undefined || range.retiredIds.length > 0);
+      const nodes = mayReturn
+        ? targets.filter(({ nodeId }) => range.retiredIds.includes(nodeId))
+        : targets;
+      this.#moveToBest(keyspace, { cause: "repair", range, fromNodeId }, nodes);
+    };
+    for (const range of keyspace.lacking) {
+      if (this.#slots.full("repair") !== undefined) return;
+      rebuild(range, undefined);
+    }
+    for (const nodeId of copyCounts.keys()) {
+      if (this.#view.cluster.nodes.get(nodeId)?.health !== "down") continue;
+      for (const range of some(keyspace.replicatedOn(nodeId))) rebuild(range, nodeId);
+    }
+  }
+
+  /** A node that is only shutting down will be back, so its data stays where it is. */
+  vacate(keyspace: CopiedKeyspace): void {
+    const { copyCounts, view } = keyspace;
+    for (const nodeId of copyCounts.keys()) {
+      const node = this.#view.cluster.nodes.get(nodeId);
+      const rule = node?.hasMover === true ? ruleAgainst(node, view) : undefined;
+      if (node === undefined || rule === undefined) continue;
+      const cause = rule === "draining" ? "drain" : "rules";
+      const targets = node.isLeaving === true ? [] : preferSteady(receivers(this.#view, view));
+      const isAutomatic = view.policy.placement === "auto";
+      for (const range of isAutomatic ? some(keyspace.ownedBy(nodeId)) : []) {
+        const heir = this.#owners.lightest(view, heirsOf(this.#view, view, range));
+        const mayHandOver = this.#handOverCount < TUNING.drainMovesMax && this.#isIdle(range);
+        if (heir === undefined) {
+          this.#moveToBest(keyspace, { cause, range, fromNodeId: nodeId }, targets);
+        } else if (mayHandOver) this.#grant(keyspace, cause, range, heir);
+      }
+      for (const range of some(keyspace.replicatedOn(nodeId))) {
+        this.#moveToBest(keyspace, { cause, range, fromNodeId: nodeId }, targets);
+      }
+    }
+  }
+
+  /** Moves copies from the heaviest nodes to the lightest that the zone rule allows. */
+  balanceCopies(keyspace: CopiedKeyspace): void {
+    const { copyCount, view } = keyspace;
+    const sources = new Set(receivers(this.#view, view));
+    const steady = [...sources].filter(({ isFlapping }) => !isFlapping);
+    // Any move made before a new node may receive might have to be undone.
+    if (steady.some(({ upMs }) => upMs < TUNING.settleMs)) return;
+    for (let looks = 0; looks < COPY_TUNING.looksMax; looks += steady.length) {
+      const from = this.#copies.heaviest(view, [...sources]);
+      const gains = (to: NodeView): boolean =>
+        from !== undefined && this.#copies.gain(view, from, to) === "keyspace";
+      const targets = steady.filter(gains);
+      if (from === undefined || targets.length === 0) return;
+      const ranges =
+        copyCount > 1 ? keyspace.replicatedOn(from.nodeId) : keyspace.ownedBy(from.nodeId);
+      let isWaiting = false;
+      const countBefore = this.transfers.length;
+      for (const range of some(ranges)) {
+        looks++;
+        const legal = targets.filter((to) => mayReceive(this.#view, range, to, from.nodeId));
+        const to = this.#copies.lightest(view, legal);
+        if (to === undefined || hasJustFailed(range, "balance")) continue;
+        const transfer = { cause: "balance", range, fromNodeId: from.nodeId } as const;
+        if (range.ageMs >= TUNING.residenceMs && this.#move(keyspace, transfer, to)) break;
+        isWaiting = true;
+      }
+      if (this.transfers.length > countBefore) continue;
+      if (isWaiting) return;
+      sources.delete(from);
+    }
+  }
+
+  /** Evens out the ownership among each range's in-sync copies, which moves no data. */
+  balanceOwners(keyspace: CopiedKeyspace): void {
+    const { view } = keyspace;
+    const sources = new Set(receivers(this.#view, view));
+    const lightest = this.#owners.lightest(view, [...sources]);
+    for (let looks = 0; looks < COPY_TUNING.looksMax; looks += sources.size) {
+      const from = this.#owners.heaviest(view, [...sources]);
+      if (from === undefined || lightest === undefined) return;
+      sources.delete(from);
+      for (const range of some(keyspace.ownedBy(from.nodeId))) {
+        looks++;
+        if (this.#handOverCount >= TUNING.balanceMovesMax) return;
+        const heirs = heirsOf(this.#view, view, range).filter(
+          ({ isFlapping, upMs }) => !isFlapping && upMs >= TUNING.settleMs,
+        );
+        const to = this.#owners.lightest(view, heirs);
+        const isGain = to !== undefined && this.#owners.gain(view, from, to) === "keyspace";
+        const mayMove = range.ageMs >= TUNING.residenceMs && this.#isIdle(range);
+        if (isGain && mayMove) this.#grant(keyspace, "balance", range, to);
+      }
+    }
+  }
+
+  #isIdle({ isAccepted, move, rangeId, successorId }: CopiedRange): boolean {
+    const isCopying = move !== undefined && move.step !== "settle" && move.step !== "cleanup";
+    return isAccepted && successorId === undefined && !isCopying && !this.#planned.has(rangeId);
+  }
+
+  /** Prefers a node that still has old data of the range, and avoids one that has just failed. */
+  #moveToBest(keyspace: CopiedKeyspace, wish: Wish, nodes: readonly NodeView[]): void {
+    const { cause, fromNodeId, range } = wish;
+    if (this.#slots.full(cause, range.ownerId ?? "") !== undefined) return;
+    const legal = nodes.filter((node) => mayReceive(this.#view, range, node, fromNodeId));
+    const untried = legal.filter(({ nodeId }) => nodeId !== range.aborted?.move.toNodeId);
+    const former = untried.filter(({ nodeId }) => range.retiredIds.includes(nodeId));
+    const best = [former, untried, legal].find((choice) => choice.length > 0) ?? [];
+    const to = this.#copies.lightest(keyspace.view, best);
+    if (to !== undefined && !hasJustFailed(range, cause)) this.#move(keyspace, wish, to);
+  }
+
+  /** Whether the move can start now. */
+  #move({ view }: CopiedKeyspace, wish: Wish, to: NodeView): boolean {
+    const { cause, fromNodeId, range } = wish;
+    const senderId = range.ownerId ?? "";
+    const isSettling = range.move?.step === "settle" && cause !== "repair";
+    if (isSettling || !this.#isIdle(range) || !hasSender(this.#view, range)) return false;
+    const isFull = this.#slots.full(cause, senderId, to.nodeId) !== undefined;
+    if (isFull || range.isDeletedAt(to.nodeId)) return false;
+    this.transfers.push({ ...wish, keyspace: view.name, to });
+    this.#planned.add(range.rangeId);
+    this.#slots.take({ senderId, toNodeId: to.nodeId });
+    this.#copies.add(view, to.nodeId, 1);
+    if (fromNodeId !== undefined) this.#copies.add(view, fromNodeId, -1);
+    return true;
+  }
+
+  #grant({ view }: CopiedKeyspace, reason: Move["reason"], range: CopiedRange, to: NodeView): void {
+    this.grants.push({ reason, keyspace: view.name, range, to });
+    this.#planned.add(range.rangeId);
+    this.#owners.add(view, to.nodeId, 1);
+    if (range.ownerId === undefined) return;
+    this.#handOverCount++;
+    this.#owners.add(view, range.ownerId, -1);
+  }
+}
+
+interface Wish extends Pick<Transfer, "cause" | "fromNodeId"> {
+  readonly range: CopiedRange;
+}
+
+function hasJustFailed({ aborted }: CopiedRange, cause: MoveCause): boolean {
+  const waitMs = cause === "balance" ? COPY_TUNING.balanceRetryMs : COPY_TUNING.retryMs;
+  return aborted !== undefined && aborted.agoMs < waitMs;
+}
+
+function* some(ranges: Iterable<CopiedRange>): Generator<CopiedRange> {
+  let looks = 0;
+  for (const range of ranges) {
+    if (looks++ === COPY_TUNING.looksMax) return;
+    yield range;
+  }
+}

@@ -1,0 +1,44 @@
+/**
+ * Where a copy may go, and when a range may move. The planner and the explanations share them.
+ */
+
+import { obstacleOf } from "../rules.ts";
+import type { KeyspaceView, NodeView } from "../types.ts";
+import type { CopiedRange, CopiesView } from "./types.ts";
+
+/** Eligible nodes that can send and receive copies. */
+export function receivers({ cluster }: CopiesView, keyspace: KeyspaceView): NodeView[] {
+  return [...cluster.nodes.values()].filter(
+    (node) => node.hasMover === true && obstacleOf(node, keyspace) === undefined,
+  );
+}
+
+/** Whether the node may take the place of `fromNodeId`, or be one more copy (law 26). */
+export function mayReceive(
+  { zones }: CopiesView,
+  range: CopiedRange,
+  { nodeId }: NodeView,
+  fromNodeId: string | undefined,
+): boolean {
+  if (range.copyIds.includes(nodeId)) return false;
+  const zone = zones.get(nodeId) ?? "";
+  return zone === "" || range.copyIds.every((id) => id === fromNodeId || zones.get(id) !== zone);
+}
+
+/** The eligible in-sync replicas: they can become the owner without a copy being made. */
+export function heirsOf(
+  { cluster }: CopiesView,
+  keyspace: KeyspaceView,
+  { copyIds, ownerId }: CopiedRange,
+): NodeView[] {
+  return copyIds.flatMap((nodeId) => {
+    const node = nodeId === ownerId ? undefined : cluster.nodes.get(nodeId);
+    return node !== undefined && obstacleOf(node, keyspace) === undefined ? [node] : [];
+  });
+}
+
+/** Whether the range's owner is able to send a copy. */
+export function hasSender({ cluster }: CopiesView, { ownerId }: CopiedRange): boolean {
+  const owner = ownerId === undefined ? undefined : cluster.nodes.get(ownerId);
+  return owner?.hasMover === true && owner.health === "up" && owner.isLeaving !== true;
+}

@@ -1,0 +1,61 @@
+/**
+ * The picture of the keyspaces whose ranges move with their data, and the plans made from it.
+ */
+
+import type { MoveCause, MoveRecord } from "../../machine/shard/moves/records.ts";
+import type { ClusterView, KeyspaceView, NodeView, RangeView } from "../types.ts";
+
+export interface CopiedRange extends RangeView {
+  /** The nodes that have an in-sync copy, the owner included. */
+  readonly copyIds: readonly string[];
+  /** Its unfinished move. */
+  readonly move: MoveRecord | undefined;
+  /** Nodes that still have the data of a copy that was removed. */
+  readonly retiredIds: readonly string[];
+  /** Its latest move, if that was aborted. */
+  readonly aborted: { readonly move: MoveRecord; readonly agoMs: number } | undefined;
+  /** Whether the node is deleting some of the range's keys, and so cannot receive them. */
+  isDeletedAt(nodeId: string): boolean;
+}
+
+export interface CopiedKeyspace {
+  readonly view: KeyspaceView;
+  /** How many copies each range should have. */
+  readonly copyCount: number;
+  /** By node: its copies once the moves that are under way have ended. */
+  readonly copyCounts: ReadonlyMap<string, number>;
+  /** Those to look at in this round. */
+  readonly unowned: Iterable<CopiedRange>;
+  /** Owned ranges that list too few copies, as far as this round looks. */
+  readonly lacking: Iterable<CopiedRange>;
+  ownedBy(nodeId: string): Iterable<CopiedRange>;
+  /** The ranges of which the node has a copy without owning them. */
+  replicatedOn(nodeId: string): Iterable<CopiedRange>;
+}
+
+export interface CopiesView {
+  /** Its keyspaces are those below. */
+  readonly cluster: ClusterView;
+  readonly keyspaces: readonly CopiedKeyspace[];
+  /** By node id. */
+  readonly zones: ReadonlyMap<string, string>;
+  readonly active: readonly MoveRecord[];
+}
+
+/** A move to start. */
+export interface Transfer {
+  readonly cause: MoveCause;
+  readonly keyspace: string;
+  readonly range: RangeView;
+  /** undefined: a copy is added. */
+  readonly fromNodeId: string | undefined;
+  readonly to: NodeView;
+}
+
+export const COPY_TUNING = {
+  /** How long a range is left alone after its move was aborted. */
+  retryMs: 2_000,
+  balanceRetryMs: 600_000,
+  /** Ranges that one plan looks at for each of its purposes. */
+  looksMax: 4_000,
+} as const;

@@ -1,0 +1,155 @@
+// What the verbs of `cadastre move` do.
+// Each calls the Moves service, and `--wait` then polls the move until its destination has
+// accepted.
+import type { Revision } from "../../base/brands.ts";
+import { printableLine } from "../../base/printable.ts";
+import type { CallOptions } from "../../client/call.ts";
+import type { Client } from "../../client/client.ts";
+import { expectedOf } from "../../client/expected-range.ts";
+import type { Move } from "../../wire/api.ts";
+import { EXIT } from "../../wire/errors.ts";
+import { findRange } from "../bounds/find-range.ts";
+import type { CliContext } from "../context.ts";
+import { KeyspaceKinds } from "../directory/keyspace-kinds.ts";
+import type { KeyOptions } from "../directory/positions.ts";
+import { CliError } from "../failure.ts";
+import { durationToText } from "../render/duration.ts";
+import { tableLines } from "../render/table.ts";
+import { type VerbWorld, withConnection } from "../verb-world.ts";
+import { MOVE_COLUMNS, moveJson, moveLines, moveRow, progressLine } from "./move-view.ts";
+
+const POLL_MS = 100;
+const RUNNING_STEPS = new Set(["prepare", "copy", "catchUp", "handOver", "cutover"]);
+
+export interface StartOptions extends KeyOptions {
+  readonly to: string;
+  readonly from?: string;
+  readonly maxRate?: number;
+  readonly settle?: number;
+  readonly abortAfter?: number;
+  readonly allowSameZone?: boolean;
+  readonly wait?: boolean;
+}
+
+export interface ListOptions {
+  readonly keyspace?: string;
+  readonly unfinished?: boolean;
+}
+
+type Ask = (client: Client, call: CallOptions) => Promise<{ readonly move: Move }>;
+
+export class MoveVerbs {
+  readonly #world: VerbWorld;
+  readonly #context: CliContext;
+
+  constructor(world: VerbWorld, context: CliContext) {
+    this.#world = world;
+    this.#context = context;
+  }
+
+  start(range: string, options: StartOptions): Promise<void> {
+    const ask: Ask = async (client, call) => {
+      const { descriptor } = await findRange(client, range, options, call);
+      const request = {
+        ...expectedOf(descriptor),
+        group: descriptor.group,
+        toNodeId: options.to,
+        fromNodeId: options.from,
+        maxBytesPerSecond: options.maxRate,
+        settleMs: options.settle,
+        timeoutMs: options.abortAfter,
+        allowSameZone: options.allowSameZone,
+      };
+      return client.moves.startMove(request, call);
+    };
+    return this.#show(ask, options.wait === true, summary);
+  }
+
+  get(moveId: Revision, waits: boolean): Promise<void> {
+    return this.#show((client, call) => client.moves.getMove({ moveId }, call), waits);
+  }
+
+  abort(moveId: Revision): Promise<void> {
+    return this.#show((client, call) => client.moves.abortMove({ moveId }, call), false, summary);
+  }
+
+  reverse(moveId: Revision, waits: boolean): Promise<void> {
+    return this.#show((client, call) => client.moves.reverseMove({ moveId }, call), waits, summary);
+  }
+
+  async list({ keyspace, unfinished: unfinishedOnly = false }: ListOptions): Promise<void> {
+    const context = this.#context;
+    await withConnection(this.#world, context, async ({ client }, call) => {
+      const moves: Move[] = [];
+      for (let hasMore = true; hasMore;) {
+        const afterMoveId = moves.at(-1)?.moveId;
+        const page = await client.moves.listMoves({ keyspace, unfinishedOnly, afterMoveId }, call);
+        moves.push(...page.moves);
+        hasMore = page.hasMore;
+      }
+      const kinds = new KeyspaceKinds(client, call);
+      await kinds.learn(moves.map((move) => move.keyspace));
+      context.print({
+        json: () => ({ moves: moves.map((move) => moveJson(move, kinds.kindOf(move.keyspace))) }),
+        text: () =>
+          moves.length === 0
+            ? "No moves."
+            : tableLines(MOVE_COLUMNS, moves.map(moveRow), context.options).join("\n"),
+      });
+    });
+  }
+
+  async #show(ask: Ask, waits: boolean, toText?: (move: Move) => string): Promise<void> {
+    await withConnection(this.#world, this.#context, async ({ client }, call) => {
+      const { move: first } = await ask(client, call);
+      const move = waits ? await this.#untilTakenOver(client, first, call) : first;
+      const kinds = new KeyspaceKinds(client, call);
+      await kinds.learn([move.keyspace]);
+      const kind = kinds.kindOf(move.keyspace);
+      this.#context.print({
+        json: () => moveJson(move, kind),
+        text: () => toText?.(move) ?? moveLines(move, kind).join("\n"),
+      });
+    });
+  }
+
+  async #untilTakenOver(client: Client, first: Move, call: CallOptions): Promise<Move> {
+    const context = this.#context;
+    const { moveId } = first;
+    let move = first;
+    context.note(`Waiting for move ${moveId}. It goes on if you interrupt this command.`);
+    try {
+      for (let lastStep = ""; RUNNING_STEPS.has(move.step);) {
+        if (context.stderr.columns !== undefined) context.showProgress(progressLine(move));
+        else if (move.step !== lastStep) context.note(progressLine(move));
+        lastStep = move.step;
+        await this.#world.sleep(POLL_MS);
+        ({ move } = await client.moves.getMove({ moveId }, call));
+      }
+    } finally {
+      context.showProgress("");
+    }
+    if (move.step !== "aborted") return move;
+    throw new CliError({
+      message: `move ${moveId} was aborted: ${move.reason}`,
+      remedy: "nothing was moved; start it again when the cause is gone",
+      exit: EXIT.conflict,
+    });
+  }
+}
+
+function summary(move: Move): string {
+  const { fromNodeId, moveId, rangeId, reason, step, toNodeId } = move;
+  const what = `${move.purpose === "owner" ? "range" : "a replica of range"} ${rangeId}`;
+  const way = `${what}${fromNodeId === undefined ? "" : ` from ${fromNodeId}`} to ${toNodeId}`;
+  if (step === "aborted") return `Move ${moveId} of ${way} is aborted: ${printableLine(reason)}.`;
+  if (RUNNING_STEPS.has(step)) {
+    return `Started move ${moveId} of ${way}. Follow it with \`cadastre move get ${moveId}\`.`;
+  }
+  const moved = `Moved ${way} in ${durationToText(move.elapsedMs)}`;
+  if (step !== "settle") return `${moved}${reason === "" ? "" : `, but ${reason}`}.`;
+  return (
+    `${moved}. \`cadastre move reverse ${moveId}\` takes it back within the next ` +
+    `${durationToText(move.deadlineInMs)}.`
+  );
+}

@@ -1,0 +1,100 @@
+// `cadastre range check`: compares the map with what the storage nodes say they hold.
+// The nodes answer with their next check-in, so the command polls until all have.
+import type { Command } from "commander";
+import type { CallOptions } from "../../client/call.ts";
+import type { Client } from "../../client/client.ts";
+import type { CheckFinding, NodeCheck } from "../../wire/api.ts";
+import { EXIT } from "../../wire/errors.ts";
+import type { CliContext } from "../context.ts";
+import { KeyspaceKinds, type KindOf } from "../directory/keyspace-kinds.ts";
+import { addExamples } from "../help.ts";
+import { spanJson, spanText } from "../render/keys.ts";
+import { countText, tableLines } from "../render/table.ts";
+import { type VerbWorld, withConnection } from "../verb-world.ts";
+
+const POLL_MS = 200;
+
+const COLUMNS = ["NODE", "KEYSPACE", "RANGE", "SPAN", "FINDING"].map((title) => ({ title }));
+
+const UNCHECKED: Readonly<Record<string, string>> = {
+  awaited: "did not answer in time; check that it runs, or raise --timeout",
+  unreachable: "has no session; start it",
+  unsupported: "has no mover, so it cannot report what it holds",
+};
+
+export function registerCheck(range: Command, context: CliContext, world: VerbWorld): void {
+  const command = range
+    .command("check")
+    .description(
+      "Compare the map with the data on the storage nodes. It deletes nothing. Exits 7 if they " +
+        "differ, or if a node with a mover could not be asked.",
+    )
+    .action(() => checkRanges(world, context));
+  addExamples(command, [{ run: "npx cadastre range check", does: "after a failure or a restore" }]);
+}
+
+async function checkRanges(world: VerbWorld, context: CliContext): Promise<void> {
+  await withConnection(world, context, async ({ client }, call) => {
+    const nodes = await collect(world, client, call, context.options.timeoutMs);
+    const findings = nodes.flatMap((node) => node.findings);
+    const kinds = new KeyspaceKinds(client, call);
+    await kinds.learn(findings.map(({ keyspace }) => keyspace));
+    const isComplete = nodes.every(({ state }) => state === "reported" || state === "unsupported");
+    const ok = isComplete && findings.length === 0;
+    context.print({
+      json: () => ({
+        ok,
+        nodes: nodes.map(({ findingCount, nodeId, state }) => ({ nodeId, state, findingCount })),
+        findings: findings.map(({ mapEpoch, nodeEpoch, rangeId, span, ...finding }) => ({
+          ...finding,
+          rangeId: rangeId ?? null,
+          ...spanJson(span, kinds.kindOf(finding.keyspace)),
+          mapEpoch: String(mapEpoch),
+          nodeEpoch: String(nodeEpoch),
+        })),
+      }),
+      text: () => reportLines(context, nodes, kinds.kindOf).join("\n"),
+    });
+    if (!ok) context.setExitCode(EXIT.unhealthy);
+  });
+}
+
+async function collect(
+  world: VerbWorld,
+  client: Client,
+  call: CallOptions,
+  timeoutMs: number,
+): Promise<readonly NodeCheck[]> {
+  await client.moves.startCheck({}, call);
+  for (let waitedMs = 0; ; waitedMs += POLL_MS) {
+    const { nodes } = await client.moves.getCheck({}, call);
+    if (waitedMs >= timeoutMs || nodes.every(({ state }) => state !== "awaited")) return nodes;
+    await world.sleep(POLL_MS);
+  }
+}
+
+function reportLines(context: CliContext, nodes: readonly NodeCheck[], kindOf: KindOf): string[] {
+  const rows = nodes.flatMap(({ findings }) =>
+    findings.map((one) => {
+      const span = spanText(one.span, kindOf(one.keyspace));
+      return [one.nodeId, one.keyspace, one.rangeId ?? "-", span, findingText(one)];
+    }),
+  );
+  const total = nodes.reduce((sum, { findingCount }) => sum + findingCount, 0);
+  const checked = countText(nodes.filter(({ state }) => state === "reported").length, "node");
+  const found = total === 0 ? "no differences" : countText(total, "difference");
+  const shown = total > rows.length ? ` The first ${rows.length} are shown.` : "";
+  return [
+    ...(rows.length === 0 ? [] : tableLines(COLUMNS, rows, context.options)),
+    ...nodes.flatMap(({ nodeId, state }) =>
+      state === "reported" ? [] : [`${nodeId} ${UNCHECKED[state] ?? state}.`],
+    ),
+    `Checked ${checked}: ${found}.${shown}`,
+  ];
+}
+
+function findingText({ kind, mapEpoch, nodeEpoch }: CheckFinding): string {
+  if (kind === "dataWithoutRight") return `data without a right (epoch ${nodeEpoch})`;
+  if (kind === "rightWithoutData") return "a right without data";
+  return `epoch ${nodeEpoch} on the node, ${mapEpoch} in the map`;
+}

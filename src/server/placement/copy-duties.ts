@@ -1,0 +1,120 @@
+/**
+ * What the shard's leader does for ranges with local data: it starts the planner's moves and orders
+ * the deletion of retired copies. The shard checks each command again.
+ */
+
+import type { CopyMetrics } from "../../admin/port.ts";
+import { planCopies } from "../../balancer/copies/planner.ts";
+import type { Transfer } from "../../balancer/copies/types.ts";
+import { copiesView } from "../../balancer/copies/view.ts";
+import type { Move } from "../../balancer/types.ts";
+import type { ViewSource } from "../../balancer/view.ts";
+import type { Bytes } from "../../base/bytes.ts";
+import { replicaCount } from "../../machine/root/state.ts";
+import type { ShardCommand } from "../../machine/shard/commands.ts";
+import { isCleanUpDue } from "../../machine/shard/moves/cleanup.ts";
+import { DEFAULT_MOVE_OPTIONS, MOVE_STEPS } from "../../machine/shard/moves/records.ts";
+import type { Logger } from "../../replica/ports.ts";
+
+const CLEANUP_EVERY_MS = 200;
+const CLEANUP_RANGES_MAX = 1_000;
+
+type Submit = (command: ShardCommand) => Promise<boolean>;
+
+export class CopyDuties {
+  readonly #logger: Logger;
+  readonly #submit: Submit;
+  readonly #copyCursors = new Map<number, Bytes>();
+  #cleanedAtMs = -Infinity;
+
+  constructor(logger: Logger, submit: Submit) {
+    this.#logger = logger;
+    this.#submit = submit;
+  }
+
+  /** Submits its own commands, and leaves the grants to the caller. */
+  plan(source: ViewSource): { grants: readonly Move[]; steps: readonly Promise<unknown>[] } {
+    if (source.shard.moves.movers.size === 0) return { grants: [], steps: [] };
+    const view = copiesView({ ...source, copyCursors: this.#copyCursors });
+    const { grants, transfers } = planCopies(view);
+    return {
+      grants,
+      steps: [...transfers.map((one) => this.#start(one)), ...this.#cleanUp(source)],
+    };
+  }
+
+  async #start({ cause, fromNodeId, keyspace, range, to }: Transfer): Promise<void> {
+    const { descriptorRevision, epoch, rangeId } = range;
+    const isStarted = await this.#submit({
+      kind: "startMove",
+      rangeId,
+      expectedEpoch: epoch,
+      expectedDescriptorRevision: descriptorRevision,
+      toNodeId: to.nodeId,
+      fromNodeId,
+      addsCopy: fromNodeId === undefined,
+      cause,
+      options: DEFAULT_MOVE_OPTIONS,
+    });
+    const fields = { cause, keyspace, rangeId, from: fromNodeId ?? "", to: to.nodeId };
+    if (isStarted) this.#logger.info("moveStarted", fields);
+  }
+
+  #cleanUp({ logTimeMs, nowMs, root, shard }: ViewSource): Promise<unknown>[] {
+    if (nowMs - this.#cleanedAtMs < CLEANUP_EVERY_MS) return [];
+    this.#cleanedAtMs = nowMs;
+    const ranges: { rangeId: string; copyCount: number }[] = [];
+    for (const rangeId of new Set([
+      ...shard.moves.settling.keys(),
+      ...shard.moves.retired.keys(),
+    ])) {
+      const record = shard.rangesById.get(rangeId)?.record;
+      if (record === undefined) continue;
+      const copyCount = replicaCount(root, record.keyspaceId);
+      if (isCleanUpDue(shard, record, copyCount, logTimeMs)) ranges.push({ rangeId, copyCount });
+      if (ranges.length === CLEANUP_RANGES_MAX) break;
+    }
+    return ranges.length === 0 ? [] : [this.#submit({ kind: "cleanUp", ranges })];
+  }
+}
+
+export function copyMetrics({ root, shard }: ViewSource): CopyMetrics {
+  const { deletions, endings, retired } = shard.moves;
+  const moves = shard.moves.unfinished();
+  const steps = MOVE_STEPS.filter((step) => !(step in endings));
+  const missing = [...root.keyspaceReplicas.entries()].flatMap(([keyspaceId, copyCount]) => {
+    const keyspace = shard.keyspaces.get(keyspaceId);
+    if (keyspace === undefined) return [];
+    const present = inSyncCount(shard, keyspaceId);
+    return [
+      [keyspace.terms.name, Math.max(0, copyCount * keyspace.ranges.size - present)] as const,
+    ];
+  });
+  const lists = [...retired.values(), ...deletions.values()];
+  return {
+    unfinished: Object.fromEntries(
+      steps.map((step) => [step, moves.filter((move) => move.step === step).length]),
+    ),
+    ended: { ...endings },
+    missing: Object.fromEntries(missing),
+    undeleted: lists.reduce((sum, list) => sum + list.length, 0),
+  };
+}
+
+/** Of nodes that have a session. An owner is a copy before its range lists any. */
+function inSyncCount(
+  { moves, rangesById, sessions }: ViewSource["shard"],
+  keyspaceId: number,
+): number {
+  let count = 0;
+  for (const { held, nodeId } of sessions.values()) {
+    const listed = moves.copies.get(keyspaceId)?.get(nodeId)?.size ?? 0;
+    count += Math.max(listed, held.get(keyspaceId)?.size ?? 0);
+  }
+  const built = moves.active.toValues().filter((move) => {
+    const replicas =
+      move.keyspaceId === keyspaceId ? rangesById.get(move.rangeId)?.record.replicas : [];
+    return replicas?.some(({ inSync }) => !inSync);
+  });
+  return count - built.length;
+}

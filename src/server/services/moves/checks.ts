@@ -1,0 +1,119 @@
+/**
+ * Two checks that change nothing: whether nodes can be stopped, and whether the map and the nodes'
+ * data agree. A node's holdings are compared on the server that receives them, and only the
+ * differences go into the log.
+ */
+
+import { stopObstacles } from "../../../balancer/copies/can-stop.ts";
+import { compareHoldings } from "../../../balancer/copies/holdings.ts";
+import { compareBytes } from "../../../base/bytes.ts";
+import { compareStrings } from "../../../base/ordered-map.ts";
+import { failed, ok } from "../../../base/result.ts";
+import { spansOverlap } from "../../../base/span.ts";
+import type { Finding } from "../../../machine/shard/moves/records.ts";
+import type { ShardState } from "../../../machine/shard/state.ts";
+import type * as api from "../../../wire/api.ts";
+import type { CallContext } from "../../../wire/api-services.ts";
+import { ITEMS_MAX } from "../../../wire/limits.ts";
+import { refusal } from "../../../wire/refusal.ts";
+import { headerOf, readAllGroups } from "../common/cluster-groups.ts";
+import { ask } from "../common/group-calls.ts";
+import { refuseByRoot } from "../common/refusals.ts";
+import type { Serving } from "../common/serving.ts";
+import { type Answer, readShard } from "./reading.ts";
+
+const FINDINGS_PER_NODE = 20;
+const FINDINGS_PER_ANSWER = 200;
+
+export async function canStop(
+  groups: Serving,
+  request: api.CanStopRequest,
+  context: CallContext,
+): Answer<api.CanStopAnswer> {
+  const unread = await readAllGroups(groups, context);
+  if (unread !== undefined) return failed(unread);
+  const nodeIds = [...new Set(request.nodeIds)];
+  const subject = nodeIds.find((nodeId) => !groups.rootState.nodes.has(nodeId));
+  if (subject !== undefined) {
+    const missing = { kind: "refused", reason: "nodeNotFound", subject } as const;
+    return failed(refuseByRoot(groups.errors, missing, groups.rootState.revision));
+  }
+  const all = [...groups.views.values()].flatMap((read) => stopObstacles(read(), nodeIds));
+  return ok({ header: headerOf(groups, groups.root.group), obstacles: all.slice(0, ITEMS_MAX) });
+}
+
+export async function startCheck(
+  groups: Serving,
+  request: api.CheckRequest,
+  context: CallContext,
+): Answer<api.CheckAnswer> {
+  const command = { kind: "startCheck" } as const;
+  const answered = await ask(groups, request.group, "done", { command }, context);
+  return answered.ok ? await getCheck(groups, request, context) : answered;
+}
+
+export async function getCheck(
+  groups: Serving,
+  { group }: api.CheckRequest,
+  context: CallContext,
+): Answer<api.CheckAnswer> {
+  const read = await readShard(groups, group, context);
+  if (!read.ok) return read;
+  const { root, shard } = read.value;
+  let room = FINDINGS_PER_ANSWER;
+  const nodes = [...root.nodes.keys()].map((nodeId) => {
+    const check = shard.moves.checks.get(nodeId);
+    const shown = check?.findings.slice(0, room) ?? [];
+    room -= shown.length;
+    const findings = shown.map(({ endKey, startKey, ...finding }) => {
+      return { ...finding, nodeId, span: { startKey, endKey } };
+    });
+    const findingCount = check?.findingCount ?? 0;
+    return { nodeId, state: stateOf(shard, nodeId), findings, findingCount };
+  });
+  return ok({ header: headerOf(groups, group), nodes });
+}
+
+function stateOf({ moves, sessions }: ShardState, nodeId: string): string {
+  const check = moves.checks.get(nodeId);
+  if (check?.findingCount !== undefined) return "reported";
+  if (check !== undefined && sessions.has(nodeId)) return "awaited";
+  return moves.movers.has(nodeId) && !sessions.has(nodeId) ? "unreachable" : "unsupported";
+}
+
+export async function reportHoldings(
+  groups: Serving,
+  { checkId, group, holdings, owner }: api.ReportHoldingsRequest,
+  context: CallContext,
+): Answer<api.HeaderAnswer> {
+  if (overlap(holdings)) {
+    const message = "two holdings overlap; report each key once";
+    return failed(refusal("INVALID", message, { field: "holdings" }));
+  }
+  const read = await readShard(groups, group, context);
+  if (!read.ok) return read;
+  const { shard } = read.value;
+  const findings: Finding[] = [];
+  let findingCount = 0;
+  for (const finding of compareHoldings(shard, owner.nodeId, holdings)) {
+    // The node may have looked before the range changed.
+    const record = shard.rangesById.get(finding.rangeId ?? "")?.record;
+    if (record !== undefined && record.descriptorRevision > checkId) continue;
+    if (findingCount++ < FINDINGS_PER_NODE) findings.push(finding);
+  }
+  const check = { checkId, findingCount, findings };
+  const command = { kind: "recordFindings", ...owner, check } as const;
+  const answered = await ask(groups, group, "done", { command }, context);
+  return answered.ok ? ok({ header: answered.value.header }) : answered;
+}
+
+function overlap(holdings: readonly api.Holding[]): boolean {
+  const sorted = holdings.toSorted(
+    (a, b) =>
+      compareStrings(a.keyspace, b.keyspace) || compareBytes(a.span.startKey, b.span.startKey),
+  );
+  return sorted.some(({ keyspace, span }, at) => {
+    const next = sorted[at + 1];
+    return next?.keyspace === keyspace && spansOverlap(span, next.span);
+  });
+}

@@ -1,0 +1,120 @@
+/**
+ * The calls of storage nodes that send and receive copies.
+ */
+
+import type { Incarnation, Revision } from "../../../base/brands.ts";
+import { failed, ok } from "../../../base/result.ts";
+import { termsOf } from "../../../machine/shard/keyspaces/deletion.ts";
+import { copyOf } from "../../../machine/shard/moves/copies.ts";
+import { moverSession } from "../../../machine/shard/moves/moves.ts";
+import { ownerOf } from "../../../machine/shard/ranges/ranges.ts";
+import type { ShardState } from "../../../machine/shard/state.ts";
+import type * as api from "../../../wire/api.ts";
+import type { CallContext } from "../../../wire/api-services.ts";
+import { refusal } from "../../../wire/refusal.ts";
+import { headerOf, readAllGroups } from "../common/cluster-groups.ts";
+import { ask } from "../common/group-calls.ts";
+import { toRangeRecord } from "../common/records.ts";
+import type { Serving } from "../common/serving.ts";
+import { type Answer, readShard, sourceOf } from "./reading.ts";
+
+const REFUSALS = {
+  notFound: "NOT_FOUND",
+  staleEpoch: "STALE_EPOCH",
+  notOwner: "NOT_OWNER",
+  sessionClosed: "SESSION_CLOSED",
+  noSuccessor: "NO_SUCCESSOR",
+} as const;
+
+/** Only a read, unless the node is new, has changed, or has deleted something. */
+export async function checkIn(
+  groups: Serving,
+  request: api.CheckInRequest,
+  context: CallContext,
+): Answer<api.CheckInAnswer> {
+  const { address, deleted, group, owner } = request;
+  const { incarnation, nodeId } = owner;
+  const read = await readShard(groups, group, context);
+  if (!read.ok) return read;
+  const known = read.value.shard.moves.movers.get(nodeId);
+  const isKnown =
+    moverSession(read.value.shard, nodeId)?.incarnation === incarnation &&
+    known?.address === address &&
+    known.zone === groups.rootState.nodes.get(nodeId)?.zone;
+  if (isKnown && deleted.length === 0) {
+    return ok({ header: headerOf(groups, group), ...ordersOf(read.value.shard, request) });
+  }
+  const unread = isKnown ? undefined : await readAllGroups(groups, context);
+  if (unread !== undefined) return failed(unread);
+  const { dataUuid = "", zone = "" } = groups.rootState.nodes.get(nodeId) ?? {};
+  const mover = { incarnation, dataUuid, address, zone };
+  const command = { kind: "checkIn", nodeId, mover, deleted } as const;
+  const answered = await ask(groups, group, "done", { command }, context);
+  if (!answered.ok) return answered;
+  return ok({ header: answered.value.header, ...ordersOf(sourceOf(groups, group).shard, request) });
+}
+
+/** This server may not have applied the node's own report yet. */
+function ordersOf(
+  shard: ShardState,
+  { deleted, owner: { nodeId } }: api.CheckInRequest,
+): Omit<api.CheckInAnswer, "header"> {
+  const done = new Set(deleted.map(({ deletionId, rangeId }) => `${deletionId} ${rangeId}`));
+  const deletions = (shard.moves.deletions.get(nodeId) ?? []).flatMap((order) => {
+    const { deletionId, endKey, keyspaceId, rangeId, retiredEpoch, startKey } = order;
+    const keyspace = termsOf(shard, keyspaceId)?.name;
+    if (keyspace === undefined || done.has(`${deletionId} ${rangeId}`)) return [];
+    return [{ rangeId, deletionId, keyspace, span: { startKey, endKey }, retiredEpoch }];
+  });
+  const check = shard.moves.checks.get(nodeId);
+  const isAwaited = check !== undefined && check.findingCount === undefined;
+  return { deletions, checkId: isAwaited ? check.checkId : (0 as Revision) };
+}
+
+export async function getCopy(
+  groups: Serving,
+  { copyId, group, nodeId, rangeId }: api.GetCopyRequest,
+  context: CallContext,
+): Answer<api.GetCopyAnswer> {
+  const read = await readShard(groups, group, context);
+  if (!read.ok) return read;
+  const { shard } = read.value;
+  const record = shard.rangesById.get(rangeId)?.record;
+  if (record === undefined || copyOf(record, nodeId)?.copyId !== copyId) {
+    const message = `range ${rangeId} has no copy ${copyId} on ${nodeId}; read the range again`;
+    const metadata = { range_id: rangeId, copy_id: String(copyId), node_id: nodeId };
+    return failed(refusal("NOT_FOUND", message, { metadata }));
+  }
+  const session = moverSession(shard, nodeId);
+  const move = shard.moves.active.get(rangeId);
+  return ok({
+    header: headerOf(groups, group),
+    range: toRangeRecord(shard, record),
+    holder: session && ownerOf(session),
+    address: (session && shard.moves.movers.get(nodeId)?.address) ?? "",
+    maxBytesPerSecond: move?.moveId === copyId ? move.options.maxBytesPerSecond : 0,
+  });
+}
+
+export async function reportCopies(
+  groups: Serving,
+  request: api.ReportCopiesRequest,
+  context: CallContext,
+): Answer<api.ReportCopiesAnswer> {
+  const reports = request.reports.map(({ position, progress, ...report }) => ({
+    ...report,
+    position,
+    progress,
+    handOverRevision: report.handOverRevision ?? (0 as Revision),
+    incarnation: report.incarnation ?? (0 as Incarnation),
+    why: report.why ?? "no cause was given",
+  }));
+  const command = { kind: "reportCopies", ...request.owner, reports } as const;
+  const answered = await ask(groups, request.group, "rangesJudged", { command }, context);
+  if (!answered.ok) return answered;
+  const { header, result } = answered.value;
+  return ok({
+    header,
+    refused: result.outcomes.map(({ refused }) => refused && REFUSALS[refused]),
+  });
+}

@@ -1,0 +1,33 @@
+/**
+ * The linearizable read that the calls about moves begin with.
+ */
+
+import type { ViewSource } from "../../../balancer/view.ts";
+import { defined } from "../../../base/assert.ts";
+import type { GroupId } from "../../../base/brands.ts";
+import { failed, ok, type Result } from "../../../base/result.ts";
+import type * as api from "../../../wire/api.ts";
+import type { CallContext } from "../../../wire/api-services.ts";
+import { shardOf } from "../common/cluster-groups.ts";
+import { refuseUnavailable } from "../common/refusals.ts";
+import type { Serving } from "../common/serving.ts";
+
+export type Answer<T> = Promise<Result<T, api.Refusal>>;
+
+/** The shard's state is current, and the root's may be older. Both hold until the next await. */
+export async function readShard(
+  groups: Serving,
+  group: GroupId,
+  context: CallContext,
+): Answer<ViewSource> {
+  const found = shardOf(groups, group);
+  if (!found.ok) return found;
+  const { access } = found.value;
+  const permission = await access.read({ kind: "linearizable" }, context.timeoutMs);
+  if (permission.kind !== "ready") return failed(refuseUnavailable(access, permission));
+  return ok(sourceOf(groups, group));
+}
+
+export function sourceOf(groups: Serving, group: GroupId): ViewSource {
+  return defined(groups.views.get(group), "every shard has a view")();
+}

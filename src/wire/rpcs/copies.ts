@@ -1,0 +1,264 @@
+/**
+ * What storage nodes call to build, use and delete copies of ranges
+ * (proto/cadastre/v1/moves.proto).
+ */
+
+import type { Epoch, GroupId, Incarnation, Revision } from "../../base/brands.ts";
+import { MOVES_VERSION } from "../../base/cluster-version.ts";
+import type { Span } from "../../base/span.ts";
+import { ADDRESS_CHARS_MAX, HOLDINGS_MAX, ITEMS_MAX, WHY_CHARS_MAX } from "../limits.ts";
+import { type Codec, Flaw, mapped, optional } from "../protobuf/codec.ts";
+import { list, message } from "../protobuf/messages.ts";
+import { enumOf, text, uint32, uint64, word } from "../protobuf/scalars.ts";
+import { type Loose, type Need, type Rpc, unary } from "../rpc.ts";
+import {
+  type Header,
+  header,
+  type HeaderAnswer,
+  headerAnswer,
+  name,
+  type Owner,
+  owner,
+  span,
+} from "./common.ts";
+import { type RangeRecord, rangeRecord } from "./records.ts";
+
+/** What the calls of the Moves service have in common. */
+export const IN_GROUP: {
+  readonly group: (request: { readonly group: GroupId }) => GroupId;
+  readonly needs: () => Need;
+} = { group: (request) => request.group, needs: () => [MOVES_VERSION, "moving ranges"] };
+
+export function inFirstShard<Input extends { readonly group?: GroupId | undefined }>(
+  input: Input,
+): Input & { readonly group: GroupId } {
+  return { ...input, group: input.group ?? (1 as GroupId) };
+}
+
+export interface DataPosition {
+  readonly epoch: Epoch;
+  readonly offset: number;
+}
+
+export const dataPosition: Codec<DataPosition> = message({ epoch: uint64(), offset: uint64() });
+
+export interface CopyProgress {
+  readonly totalBytes: number;
+  readonly copiedBytes: number;
+  readonly changedBytes: number;
+  readonly appliedBytes: number;
+}
+
+export const copyProgress: Codec<CopyProgress> = message({
+  totalBytes: uint64(),
+  copiedBytes: uint64(),
+  changedBytes: uint64(),
+  appliedBytes: uint64(),
+});
+
+export interface DeletionRef {
+  readonly rangeId: string;
+  readonly deletionId: Revision;
+}
+
+export interface Deletion extends DeletionRef {
+  readonly keyspace: string;
+  readonly span: Span;
+  readonly retiredEpoch: Epoch;
+}
+
+export interface CheckInRequest {
+  readonly owner: Owner;
+  readonly group: GroupId;
+  readonly address: string;
+  readonly deleted: readonly DeletionRef[];
+}
+
+export interface CheckInAnswer {
+  readonly header: Header;
+  readonly deletions: readonly Deletion[];
+  /** 0: no report is wanted. */
+  readonly checkId: Revision;
+}
+
+/** Offers a node for moves, and fetches its orders to delete. Call it about once a second. */
+export const checkIn: Rpc<"moves", CheckInRequest, CheckInAnswer> = unary("moves", "CheckIn", {
+  ...IN_GROUP,
+  role: "node",
+  retry: "idempotent",
+  request: message({
+    owner,
+    group: uint32(),
+    address: text({
+      min: 1,
+      max: ADDRESS_CHARS_MAX,
+      pattern: /^[\x21-\x7e]+$/,
+      form: "printable ASCII without spaces",
+    }),
+    deleted: list(message({ rangeId: name, deletionId: uint64({ min: 1 }) }), { max: ITEMS_MAX }),
+  }),
+  answer: message({
+    header,
+    deletions: list(
+      message({
+        rangeId: name,
+        deletionId: uint64(),
+        keyspace: name,
+        span,
+        retiredEpoch: uint64(),
+      }),
+    ),
+    checkId: uint64(),
+  }),
+});
+
+export interface CopyRef {
+  readonly rangeId: string;
+  readonly nodeId: string;
+  readonly copyId: Revision;
+}
+
+export interface GetCopyRequest extends CopyRef {
+  readonly group: GroupId;
+}
+
+export interface GetCopyAnswer {
+  readonly header: Header;
+  readonly range: RangeRecord;
+  readonly holder: Owner | undefined;
+  readonly address: string;
+  readonly maxBytesPerSecond: number;
+}
+
+/** A linearizable read of one copy. It fails with NOT_FOUND once the copy has been removed. */
+export const getCopy: Rpc<
+  "moves",
+  GetCopyRequest,
+  GetCopyAnswer,
+  Loose<GetCopyRequest, "group">
+> = unary("moves", "GetCopy", {
+  ...IN_GROUP,
+  role: "reader",
+  retry: "read",
+  admission: "keepsRanges",
+  request: message({ rangeId: name, nodeId: name, copyId: uint64({ min: 1 }), group: uint32() }),
+  answer: message({
+    header,
+    range: rangeRecord,
+    holder: optional(owner),
+    address: text({ max: ADDRESS_CHARS_MAX }),
+    maxBytesPerSecond: uint64(),
+  }),
+  complete: inFirstShard,
+});
+
+export type CopyEvent = "copying" | "catchingUp" | "caughtUp" | "confirmed" | "failed";
+
+export interface CopyReport extends CopyRef {
+  readonly epoch: Epoch;
+  readonly event: CopyEvent;
+  readonly position?: DataPosition | undefined;
+  readonly progress?: CopyProgress | undefined;
+  readonly handOverRevision?: Revision | undefined;
+  readonly incarnation?: Incarnation | undefined;
+  readonly why?: string | undefined;
+}
+
+export interface ReportCopiesRequest {
+  readonly owner: Owner;
+  readonly group: GroupId;
+  readonly reports: readonly CopyReport[];
+}
+
+export type CopyRefusal =
+  | "NOT_FOUND"
+  | "STALE_EPOCH"
+  | "NOT_OWNER"
+  | "SESSION_CLOSED"
+  | "NO_SUCCESSOR";
+
+export interface ReportCopiesAnswer {
+  readonly header: Header;
+  /** One per report; undefined: it was applied. */
+  readonly refused: readonly (CopyRefusal | undefined)[];
+}
+
+const copyReport: Codec<CopyReport> = message(
+  {
+    rangeId: name,
+    epoch: uint64({ min: 1 }),
+    nodeId: name,
+    copyId: uint64({ min: 1 }),
+    event: enumOf({
+      copying: "COPYING",
+      catchingUp: "CATCHING_UP",
+      caughtUp: "CAUGHT_UP",
+      confirmed: "CONFIRMED",
+      failed: "COPY_FAILED",
+    }),
+    position: optional(dataPosition),
+    progress: optional(copyProgress),
+    handOverRevision: optional(uint64()),
+    incarnation: optional(uint64()),
+    why: optional(text({ max: WHY_CHARS_MAX })),
+  },
+  ({ event, handOverRevision, incarnation, position }) =>
+    event === "confirmed" && !(handOverRevision && incarnation && position)
+      ? new Flaw("CONFIRMED needs position, hand_over_revision and incarnation", "event")
+      : undefined,
+);
+
+const copyRefusal: Codec<CopyRefusal | undefined> = mapped(
+  word("", "NOT_FOUND", "STALE_EPOCH", "NOT_OWNER", "SESSION_CLOSED", "NO_SUCCESSOR"),
+  (told) => (told === "" ? undefined : told),
+  (refused) => refused ?? "",
+);
+
+/** Called by an owner. Writes wait for some reports, so they may use reserved capacity. */
+export const reportCopies: Rpc<"moves", ReportCopiesRequest, ReportCopiesAnswer> = unary(
+  "moves",
+  "ReportCopies",
+  {
+    ...IN_GROUP,
+    role: "node",
+    retry: "idempotent",
+    admission: "keepsRanges",
+    request: message({
+      owner,
+      group: uint32(),
+      reports: list(copyReport, { min: 1, max: ITEMS_MAX }),
+    }),
+    answer: message({ header, refused: list(copyRefusal) }),
+  },
+);
+
+export interface Holding {
+  readonly keyspace: string;
+  readonly span: Span;
+  readonly epoch: Epoch;
+}
+
+export interface ReportHoldingsRequest {
+  readonly owner: Owner;
+  readonly group: GroupId;
+  readonly checkId: Revision;
+  readonly holdings: readonly Holding[];
+}
+
+/** Answers the `checkId` of a check-in. */
+export const reportHoldings: Rpc<"moves", ReportHoldingsRequest, HeaderAnswer> = unary(
+  "moves",
+  "ReportHoldings",
+  {
+    ...IN_GROUP,
+    role: "node",
+    retry: "idempotent",
+    request: message({
+      owner,
+      group: uint32(),
+      checkId: uint64({ min: 1 }),
+      holdings: list(message({ keyspace: name, span, epoch: uint64() }), { max: HOLDINGS_MAX }),
+    }),
+    answer: headerAnswer,
+  },
+);
