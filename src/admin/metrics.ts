@@ -143,6 +143,12 @@ const SERIES: readonly Series[] = [
     samples: ({ watches }) => [{ labels: {}, value: watches }],
   },
   {
+    name: "cadastre_overload_refusals_total",
+    type: "counter",
+    help: "Calls refused with OVERLOADED by admission control.",
+    samples: ({ refusedCalls = 0 }) => [{ labels: {}, value: refusedCalls }],
+  },
+  {
     name: "cadastre_renewals_total",
     type: "counter",
     help: "Session renewals, by outcome.",

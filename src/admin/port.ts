@@ -38,6 +38,8 @@ export interface MetricsSnapshot {
   readonly groups: readonly GroupMetrics[];
   /** Watch streams that are open on this server. */
   readonly watches: number;
+  /** Calls that admission control has answered with OVERLOADED. */
+  readonly refusedCalls?: number | undefined;
   /** Renewals of sessions, by how they ended. */
   readonly renewals: Readonly<Record<string, number>>;
   /** Of synced writes to the log store. */

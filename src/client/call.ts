@@ -1,29 +1,30 @@
 /**
- * One call, over as many attempts as its deadline allows, each at one server with a limit of its
- * own. What follows a refusal is the contract's table (wire/errors.ts) and nothing else:
+ * One call, over as many attempts as its deadline allows. The contract's table (wire/errors.ts)
+ * says what follows a refusal. No answer counts as UNCERTAIN, which for a read is like TRANSIENT.
  *
  *   never, refresh   thrown
  *   otherServer      the next server: at once while one is untried, then after a backoff
  *   sameRequest      the same for the identical request; the outcome is unknown from then on
- *   afterBackoff     the same server, after the delay that it states; another one, if it is
- *                    overloaded even then
+ *   afterBackoff     the same server after its stated delay; another if it is overloaded even then
  *
- * No answer counts as UNCERTAIN. Reads have no outcome: for them UNCERTAIN is like TRANSIENT.
+ * A call is hedged once: when a server has answered no call for a while, its attempt stays open
+ * and the next attempts begin. A server that answers other calls is only busy, and is waited for.
  */
 
 import { defined } from "../base/assert.ts";
 import type { GroupId, MonotonicMs } from "../base/brands.ts";
 import type { Prng } from "../base/prng.ts";
-import type { Result } from "../base/result.ts";
+import { failed, type Result } from "../base/result.ts";
 import type { ApiServices, CallContext } from "../wire/api-services.ts";
 import type { Header, Refusal, RequestId } from "../wire/api.ts";
 import { reasonRow } from "../wire/errors.ts";
 import { Backoff } from "./backoff.ts";
-import { type Attempt, CoordinationError, localRefusal } from "./errors.ts";
+import { cancelled, deadlineEnded, type Ending, type History, refused } from "./call-errors.ts";
+import { localRefusal } from "./errors.ts";
 import type { Clock, Timers } from "./ports.ts";
 import type { SeenRevisions } from "./seen-revisions.ts";
 import type { Servers } from "./servers.ts";
-import { limited, linkAborts, sleep } from "./wait.ts";
+import { type Limited, limited, linkAborts, sleep } from "./wait.ts";
 
 /** A server that swallows packets costs at most this much of a call's time. */
 const ATTEMPT_MS = 2_000;
@@ -32,6 +33,8 @@ const ATTEMPT_MS = 2_000;
  * broken, and its call counts as unanswered.
  */
 const OVERDUE_MS = 100;
+/** Below the shortest election timeout, so that the hedge is waiting when a new leader is ready. */
+const HEDGE_MS = 500;
 /** Less time than this is not worth another attempt. */
 const ATTEMPT_MS_MIN = 5;
 
@@ -41,6 +44,11 @@ export interface CallOptions {
   readonly deadlineMs?: number | undefined;
   /** Timeout of each attempt at one server, in ms. Default: 2,000. */
   readonly attemptMs?: number | undefined;
+  /**
+   * Also asks another server when one has been silent this long, in ms; Infinity: never. Default:
+   * 500, or twice what the last answer took if that is more. With `attemptMs`: never.
+   */
+  readonly hedgeMs?: number | undefined;
   /** Cancels the wait. A mutation in flight may still be applied. */
   readonly signal?: AbortSignal | undefined;
 }
@@ -55,6 +63,8 @@ export interface CallSpec<Answer> {
   readonly presentState: boolean;
   /** It never goes back, and may be old all the same: no request id is made from its revision. */
   readonly mayLag?: boolean;
+  /** A second copy does no harm, even if it arrives after the caller's next call. */
+  readonly mayHedge: boolean;
   readonly requestId: RequestId | undefined;
   readonly send: (services: ApiServices, context: CallContext) => Promise<Result<Answer, Refusal>>;
 }
@@ -71,95 +81,98 @@ export interface CallDependencies {
 }
 
 /** What the loop remembers between attempts. */
-interface Progress {
-  readonly name: string;
-  readonly requestId: RequestId | undefined;
-  readonly startMs: MonotonicMs;
+interface Progress<Answer = unknown> extends History {
+  readonly spec: CallSpec<Answer>;
   readonly endMs: number;
-  readonly deadlineMs: number;
-  readonly attempts: Attempt[];
+  readonly attemptMs: number;
   readonly triedInRound: Set<string>;
   readonly backoff: Backoff;
+  /** Infinity once the call has been hedged, or if it may not be. */
+  hedgeMs: number;
   firstRound: boolean;
-  mayBeApplied: boolean;
-  lastRefusal: Refusal | undefined;
   /** Asked again by "afterBackoff". */
   stayAt: string | undefined;
+  /** The server whose attempt is still open beside the later ones. */
+  silentAt: string | undefined;
+  /** The silent server has refused for good after all, so no further attempt begins. */
+  final: Ending | undefined;
 }
+
+/** An attempt that was sent. */
+interface Sent<Answer> {
+  readonly address: string;
+  readonly sentMs: MonotonicMs;
+  readonly limitMs: number;
+  readonly floors: ReturnType<SeenRevisions["floors"]>;
+  readonly answer: Promise<Result<Answer, Refusal>>;
+  readonly controller: AbortController;
+}
+
+type Headed = { readonly header: Header };
 
 export class Caller {
   readonly #with: CallDependencies;
+  /** How long the last good answer took. */
+  #lastAnswerMs = 0;
 
   constructor(dependencies: CallDependencies) {
     this.#with = dependencies;
   }
 
-  async call<Answer extends { readonly header: Header }>(
-    spec: CallSpec<Answer>,
-    options: CallOptions,
-  ): Promise<Answer> {
-    if (options.signal === undefined) return this.#attempts(spec, options, this.#with.closed);
-    const linked = linkAborts(this.#with.closed, options.signal);
+  async call<Answer extends Headed>(spec: CallSpec<Answer>, options: CallOptions): Promise<Answer> {
+    const linked = options.signal && linkAborts(this.#with.closed, options.signal);
+    const progress = this.#start(spec, options);
     try {
-      return await this.#attempts(spec, options, linked.signal);
+      const result = await this.#attempts(progress, linked?.signal ?? this.#with.closed);
+      if (result.ok) return result.value;
+      throw result.error(progress);
     } finally {
-      linked.release();
+      linked?.release();
     }
   }
 
-  async #attempts<Answer extends { readonly header: Header }>(
-    spec: CallSpec<Answer>,
-    options: CallOptions,
+  async #attempts<Answer extends Headed>(
+    progress: Progress<Answer>,
     signal: AbortSignal,
-  ): Promise<Answer> {
-    const { clock, seen, servers } = this.#with;
-    const progress = this.#start(spec, options);
+  ): Promise<Result<Answer, Ending>> {
+    const { clock, timers } = this.#with;
     for (;;) {
-      if (isAborted(signal)) throw cancelled(progress);
+      if (isAborted(signal)) return failed(cancelled);
+      if (progress.final !== undefined) return failed(progress.final);
       const restMs = progress.endMs - clock.nowMs();
       // Negated, so that a deadline of NaN ends the call too.
-      if (!(restMs >= ATTEMPT_MS_MIN)) throw deadlineEnded(progress);
-      const address = progress.stayAt ?? this.#nextServer(spec.group, progress);
-      progress.stayAt = undefined;
-      const floors = seen.floors();
-      const sentMs = clock.nowMs();
-      const limitMs = Math.min(restMs, options.attemptMs ?? ATTEMPT_MS);
-      const result = await this.#attempt(spec, { address, limitMs, signal });
-      const elapsedMs = clock.nowMs() - sentMs;
-      let refusal: Refusal;
-      if (result.ok) {
-        const { header } = result.value;
-        const { presentState, mayLag = false, effect } = spec;
-        const isCurrent = (presentState && !mayLag) || effect === "mutation";
-        const verdict = seen.judge(header, floors, { presentState, isCurrent });
-        if (verdict === "accepted") {
-          servers.noteAnswer(address, header);
-          return result.value;
-        }
-        refusal = unacceptable(verdict, header, address, seen, effect);
-      } else {
-        refusal = result.error;
+      if (!(restMs >= ATTEMPT_MS_MIN)) return failed(deadlineEnded);
+      const sent = this.#send(progress, Math.min(restMs, progress.attemptMs));
+      let ended: Limited<Result<Answer, Refusal>>;
+      for (;;) {
+        const { hedgeMs } = progress;
+        const leftMs = this.#leftMs(sent);
+        const isLastWait = !(hedgeMs > 0 && hedgeMs + OVERDUE_MS < leftMs);
+        ended = await limited(sent.answer, timers, isLastWait ? leftMs : hedgeMs, signal);
+        if (isLastWait || ended.kind !== "timedOut") break;
+        if (this.#isWorthHedging(sent, progress)) return this.#hedge(sent, progress, signal);
       }
-      const { reason, message } = refusal;
-      progress.attempts.push({ address, reason, message, elapsedMs });
-      progress.lastRefusal = refusal;
-      // What answers for another cluster or an older generation has done there what it was asked.
-      const mayBeApplied = result.ok || reasonRow(reason).outcome === "unknown";
-      if (spec.effect === "mutation" && mayBeApplied) progress.mayBeApplied = true;
-      if (isAborted(signal)) throw cancelled(progress);
-      await this.#follow(refusal, address, progress, signal);
+      const result = this.#conclude(sent, ended, progress);
+      if (result.ok) return result;
+      if (isAborted(signal)) return failed(cancelled);
+      const ending = await this.#follow(result.error, sent.address, progress, signal);
+      if (ending !== undefined) return failed(ending);
     }
   }
 
-  #start(spec: CallSpec<unknown>, options: CallOptions): Progress {
-    const startMs = this.#with.clock.nowMs();
+  #start<Answer>(spec: CallSpec<Answer>, options: CallOptions): Progress<Answer> {
     const deadlineMs = options.deadlineMs ?? this.#with.defaultDeadlineMs;
+    // Many clients with one call each must not double the load of a cluster that is slow for all.
+    const usualMs =
+      options.attemptMs === undefined ? Math.max(HEDGE_MS, 2 * this.#lastAnswerMs) : Infinity;
     return {
+      spec,
       name: spec.name,
       requestId: spec.requestId,
-      startMs,
-      endMs: startMs + deadlineMs,
+      endMs: this.#with.clock.nowMs() + deadlineMs,
       deadlineMs,
+      attemptMs: options.attemptMs ?? ATTEMPT_MS,
+      hedgeMs: spec.mayHedge ? (options.hedgeMs ?? usualMs) : Infinity,
       attempts: [],
       triedInRound: new Set(),
       backoff: new Backoff(this.#with.prng),
@@ -167,51 +180,117 @@ export class Caller {
       mayBeApplied: false,
       lastRefusal: undefined,
       stayAt: undefined,
+      silentAt: undefined,
+      final: undefined,
     };
   }
 
-  #nextServer(group: GroupId | undefined, progress: Progress): string {
+  #send<Answer>(progress: Progress<Answer>, limitMs: number): Sent<Answer> {
+    const { clock, seen, servers } = this.#with;
+    const address = progress.stayAt ?? this.#nextServer(progress);
+    progress.stayAt = undefined;
+    const [floors, sentMs] = [seen.floors(), clock.nowMs()];
+    const controller = new AbortController();
+    const context = { timeoutMs: Math.max(1, Math.floor(limitMs)), signal: controller.signal };
+    const answer = progress.spec.send(servers.channel(address).services, context);
+    return { address, sentMs, limitMs, floors, answer, controller };
+  }
+
+  #nextServer({ spec: { group }, triedInRound }: Progress): string {
     const { servers } = this.#with;
     const next =
-      servers.pick({ group, exclude: progress.triedInRound }) ??
-      servers.pick({ group, exclude: new Set() });
+      servers.pick({ group, exclude: triedInRound }) ?? servers.pick({ group, exclude: new Set() });
     const address = defined(next, "a client has at least one server");
-    progress.triedInRound.add(address);
+    triedInRound.add(address);
     return address;
   }
 
-  async #attempt<Answer>(
-    spec: CallSpec<Answer>,
-    at: { address: string; limitMs: number; signal: AbortSignal },
-  ): Promise<Result<Answer, Refusal>> {
-    const { servers, timers } = this.#with;
-    const controller = new AbortController();
-    const context = { timeoutMs: Math.max(1, Math.floor(at.limitMs)), signal: controller.signal };
-    const answer = spec.send(servers.channel(at.address).services, context);
-    const ended = await limited(answer, timers, at.limitMs + OVERDUE_MS, at.signal);
-    if (ended.kind === "answered") return ended.value;
-    controller.abort();
-    const why = ended.kind === "timedOut" ? `within ${Math.round(at.limitMs)} ms` : "in time";
-    return { ok: false, error: localRefusal("UNCERTAIN", `${at.address} did not answer ${why}`) };
+  #leftMs({ limitMs, sentMs }: Sent<unknown>): number {
+    return Math.max(0, limitMs + OVERDUE_MS - (this.#with.clock.nowMs() - sentMs));
   }
 
-  /** Throws, or waits as prescribed; afterwards the next attempt may be made. */
+  #isWorthHedging({ address }: Sent<unknown>, progress: Progress): boolean {
+    return this.#with.servers.isSilent(address, progress.hedgeMs) && !this.#isRoundOver(progress);
+  }
+
+  /**
+   * Goes on at other servers, and takes the first good answer of either side. A mutation fails only
+   * when both sides have ended: one may be refused because the other was applied.
+   */
+  async #hedge<Answer extends Headed>(
+    sent: Sent<Answer>,
+    progress: Progress<Answer>,
+    signal: AbortSignal,
+  ): Promise<Result<Answer, Ending>> {
+    const { servers, timers } = this.#with;
+    const isRead = progress.spec.effect === "read";
+    const both = linkAborts(signal);
+    progress.hedgeMs = Infinity;
+    progress.silentAt = sent.address;
+    servers.noteFailure(sent.address, noAnswer(sent, "timedOut"));
+    const first = limited(sent.answer, timers, this.#leftMs(sent), both.signal).then((ended) => {
+      const result = this.#conclude(sent, ended, progress);
+      progress.silentAt = undefined;
+      if (!result.ok && isFinal(result.error)) progress.final = refused(result.error);
+      if (result.ok || (isRead && progress.final !== undefined)) both.abort();
+      return result;
+    });
+    const rest = this.#attempts(progress, both.signal).then((result) => {
+      if (result.ok || (isRead && result.error !== deadlineEnded)) both.abort();
+      return result;
+    });
+    const [late, hedged] = await Promise.all([first, rest]).finally(() => both.release());
+    if (late.ok) return late;
+    return hedged.ok || progress.final === undefined ? hedged : failed(progress.final);
+  }
+
+  /** Checks the answer of an attempt that has ended, or enters its failure into the history. */
+  #conclude<Answer extends Headed>(
+    sent: Sent<Answer>,
+    ended: Limited<Result<Answer, Refusal>>,
+    progress: Progress<Answer>,
+  ): Result<Answer, Refusal> {
+    const { clock, seen, servers } = this.#with;
+    const { address } = sent;
+    const { presentState, mayLag = false, effect } = progress.spec;
+    if (ended.kind !== "answered") sent.controller.abort();
+    const result = ended.kind === "answered" ? ended.value : failed(noAnswer(sent, ended.kind));
+    let refusal: Refusal;
+    if (result.ok) {
+      const { header } = result.value;
+      const isCurrent = (presentState && !mayLag) || effect === "mutation";
+      const verdict = seen.judge(header, sent.floors, { presentState, isCurrent });
+      if (verdict === "accepted") {
+        servers.noteAnswer(address, header);
+        this.#lastAnswerMs = clock.nowMs() - sent.sentMs;
+        return result;
+      }
+      refusal = unacceptable(verdict, header, address, seen, effect);
+    } else {
+      refusal = result.error;
+    }
+    const { reason, message } = refusal;
+    if (reason === "OVERLOADED" || isFinal(refusal)) servers.noteHeard(address);
+    progress.attempts.push({ address, reason, message, elapsedMs: clock.nowMs() - sent.sentMs });
+    progress.lastRefusal = refusal;
+    // What answers for another cluster or an older generation has done there what it was asked.
+    const mayBeApplied = result.ok || reasonRow(reason).outcome === "unknown";
+    if (effect === "mutation" && mayBeApplied) progress.mayBeApplied = true;
+    return failed(refusal);
+  }
+
+  /** Waits as prescribed. Undefined: the next attempt may be made. */
   async #follow(
     refusal: Refusal,
     address: string,
     progress: Progress,
     signal: AbortSignal,
-  ): Promise<void> {
+  ): Promise<Ending | undefined> {
     const { retry } = reasonRow(refusal.reason);
     switch (retry) {
       case "never":
       case "refresh":
-        throw new CoordinationError({
-          refusal,
-          outcome: progress.mayBeApplied ? "unknown" : "notApplied",
-          attempts: progress.attempts,
-          requestId: progress.requestId,
-        });
+        return refused(refusal);
       case "afterBackoff":
         if (isFullForLong(progress)) this.#with.servers.noteFailure(address, refusal);
         else progress.stayAt = address;
@@ -221,11 +300,11 @@ export class Caller {
         this.#with.servers.noteFailure(address, refusal);
         if (this.#isRoundOver(progress)) {
           progress.triedInRound.clear();
+          if (progress.silentAt !== undefined) progress.triedInRound.add(progress.silentAt);
           progress.firstRound = false;
           this.#with.servers.noteNoneAnswers();
         }
-        if (progress.firstRound) return;
-        return this.#wait(refusal, progress, signal);
+        return progress.firstRound ? undefined : this.#wait(refusal, progress, signal);
     }
   }
 
@@ -233,17 +312,31 @@ export class Caller {
     return this.#with.servers.addresses.every((address) => progress.triedInRound.has(address));
   }
 
-  async #wait(refusal: Refusal, progress: Progress, signal: AbortSignal): Promise<void> {
+  async #wait(
+    refusal: Refusal,
+    progress: Progress,
+    signal: AbortSignal,
+  ): Promise<Ending | undefined> {
     const { clock, timers } = this.#with;
     const restMs = progress.endMs - clock.nowMs();
-    if (restMs < ATTEMPT_MS_MIN) throw deadlineEnded(progress);
     const isSameServer = progress.stayAt !== undefined;
     const statedMs = refusal.retryAfterMs ?? 0;
-    if (isSameServer && statedMs >= restMs) throw deadlineEnded(progress);
+    if (restMs < ATTEMPT_MS_MIN || (isSameServer && statedMs >= restMs)) return deadlineEnded;
     const atLeastMs = isSameServer ? statedMs : Math.min(statedMs, restMs / 2);
     const waitMs = progress.backoff.nextMs(atLeastMs);
     await sleep(timers, Math.min(waitMs, Math.max(atLeastMs, restMs / 2)), signal);
+    return undefined;
   }
+}
+
+function isFinal({ reason }: Refusal): boolean {
+  const { retry } = reasonRow(reason);
+  return retry === "never" || retry === "refresh";
+}
+
+function noAnswer({ address, limitMs }: Sent<unknown>, why: "timedOut" | "aborted"): Refusal {
+  const when = why === "timedOut" ? `within ${Math.round(limitMs)} ms` : "in time";
+  return localRefusal("UNCERTAIN", `${address} did not answer ${when}`);
 }
 
 /** It said so again after the delay that it had asked for: another server may have room. */
@@ -280,56 +373,4 @@ function unacceptable(
       `${seenRevision}, which was seen before`,
     { metadata: { address, revision: String(header.revision), seen: String(seenRevision) } },
   );
-}
-
-/** The deadline is over, or the stated delay would outlast it. */
-function deadlineEnded(progress: Progress): CoordinationError {
-  const { attempts, deadlineMs, lastRefusal: last, mayBeApplied, name, requestId } = progress;
-  const servers = new Set(attempts.map((attempt) => attempt.address)).size;
-  const tried = `${attempts.length} attempt(s) at ${servers} server(s)`;
-  const lastAttempt = attempts.at(-1);
-  const lastWords =
-    lastAttempt === undefined ? "" : `; last ${lastAttempt.reason}: ${lastAttempt.message}`;
-  const remedy = mayBeApplied
-    ? `it may have been applied: ${repeatAdvice(requestId)}`
-    : "nothing was changed: try again later, or check that the servers are running and reachable";
-  const lastReason = lastAttempt?.reason ?? "TRANSIENT";
-  const settled = lastReason === "UNCERTAIN" ? "TRANSIENT" : lastReason;
-  return new CoordinationError({
-    refusal: localRefusal(
-      mayBeApplied ? "UNCERTAIN" : settled,
-      `${name} did not succeed within ${Math.round(deadlineMs)} ms, after ${tried};` +
-        ` ${remedy}${lastWords}`,
-      {
-        metadata: last?.metadata ?? {},
-        retryAfterMs: last?.retryAfterMs,
-        descriptors: last?.descriptors ?? [],
-      },
-    ),
-    outcome: mayBeApplied ? "unknown" : "notApplied",
-    attempts,
-    requestId,
-  });
-}
-
-function cancelled(progress: Progress): CoordinationError {
-  const { attempts, mayBeApplied, name, requestId } = progress;
-  const remedy = mayBeApplied
-    ? `it may have been applied: ${repeatAdvice(requestId)}`
-    : "nothing was changed";
-  return new CoordinationError({
-    refusal: localRefusal(
-      mayBeApplied ? "UNCERTAIN" : "TRANSIENT",
-      `${name} was cancelled; ${remedy}`,
-    ),
-    outcome: mayBeApplied ? "unknown" : "notApplied",
-    attempts,
-    requestId,
-  });
-}
-
-function repeatAdvice(requestId: RequestId | undefined): string {
-  return requestId === undefined
-    ? "repeat the same call"
-    : `repeat it with request id ${requestId.clientId}/${requestId.sequence}`;
 }

@@ -100,6 +100,8 @@ function specOf(
     // A later page is at the revision of the first.
     presentState: isRead && !request.pageToken,
     mayLag,
+    // A late copy of another idempotent call could undo the caller's next one, as with addresses.
+    mayHedge: rules.retry !== "idempotent" || named.row.admission === "keepsRanges",
     requestId: request.requestId,
     send: (services, context) => send(methodOf(services, named), rules, request, context),
   };
@@ -131,6 +133,7 @@ export function readStatus(
     effect: "read",
     group,
     presentState: false,
+    mayHedge: true,
     requestId: undefined,
     send: (services, context) => services.cluster.getStatus(request, context),
   };

@@ -31,6 +31,7 @@ export class Servers {
   readonly #onLost: () => void;
   readonly #channels = new Map<string, ServerChannel>();
   readonly #failedAt = new Map<string, MonotonicMs>();
+  readonly #heardAt = new Map<string, MonotonicMs>();
   /** When a watch was left that it had told nothing. It may still be good for calls. */
   readonly #silentAt = new Map<string, MonotonicMs>();
   readonly #leaders = new Map<GroupId, ServerId>();
@@ -108,7 +109,18 @@ export class Servers {
     return [...this.#leaders.values()].some((leader) => this.#addressOf(leader) === undefined);
   }
 
+  /** Whether the server has answered no call for so long. */
+  isSilent(address: string, forMs: number): boolean {
+    return this.#clock.nowMs() - (this.#heardAt.get(address) ?? -Infinity) >= forMs;
+  }
+
+  /** It has answered a call, if only to refuse it. */
+  noteHeard(address: string): void {
+    this.#heardAt.set(address, this.#clock.nowMs());
+  }
+
   noteAnswer(address: string, header: Header): void {
+    this.noteHeard(address);
     this.#failedAt.delete(address);
     this.#lastGood = address;
     if (this.#answeredFrom.get(header.serverId) !== address) {
@@ -155,6 +167,7 @@ export class Servers {
       this.#channels.delete(address);
       this.#failedAt.delete(address);
       this.#silentAt.delete(address);
+      this.#heardAt.delete(address);
     }
   }
 

@@ -30,6 +30,8 @@ export interface AdminPortOptions {
   readonly drain: AbortSignal;
   readonly clock: Clock;
   readonly status: () => ClusterStatus;
+  /** Absent where there is no gRPC port. */
+  readonly refusedCalls?: () => number;
   readonly syncHistogram: () => HistogramSnapshot | undefined;
   readonly snapshotSends: () => MetricsSnapshot["snapshotSends"];
 }
@@ -49,6 +51,7 @@ export function adminPort(options: AdminPortOptions): AdminPort {
     metrics: () => ({
       groups: accesses.map((access) => groupMetrics(access, core.leaderChanges)),
       watches: core.watches(),
+      refusedCalls: options.refusedCalls?.(),
       renewals: core.renewalCounts(),
       logSync: syncHistogram(),
       snapshotSends: options.snapshotSends(),

@@ -255,6 +255,7 @@ class ServerProcess implements RunningServer {
       drain: this.#drain.signal,
       clock: systemClock,
       syncHistogram,
+      refusedCalls: () => this.#grpc?.load().refusedCalls ?? 0,
       snapshotSends: () => {
         const { active, sentBytes, ...results } = peers.snapshotStats();
         return { active, sentBytes, results };
@@ -321,9 +322,10 @@ class ServerProcess implements RunningServer {
     this.#closers.push(() => ticker.stop());
   }
 
-  async #startGrpc({ services }: Serving, health: HealthService): Promise<GrpcServer> {
+  async #startGrpc(serving: Serving, health: HealthService): Promise<GrpcServer> {
     const grpc = await startGrpcServer({
-      services,
+      services: serving.services,
+      proposalDelayMs: serving.proposalDelayMs,
       health,
       listen: this.#config.listen.grpc,
       security: this.#security,

@@ -26,6 +26,8 @@ import type { ClusterFacts } from "./services/common/serving.ts";
 export interface Serving {
   readonly services: ApiServices;
   readonly admin: AdminPort;
+  /** How long the oldest unanswered proposal of any group has waited. */
+  readonly proposalDelayMs: () => number;
   onEnvelope(from: ServerId, envelope: Envelope): void;
   onPeerUnreachable(peer: ServerId): void;
   onForward(call: ForwardCall): Promise<ForwardAnswer>;
@@ -44,6 +46,13 @@ export function servingGroups(
   return {
     services: core.services,
     admin: adminPort({ ...options, core, status }),
+    proposalDelayMs: () => {
+      let longestMs = core.groups.root.queueDelayMs;
+      for (const { access } of core.groups.shards.values()) {
+        longestMs = Math.max(longestMs, access.queueDelayMs);
+      }
+      return longestMs;
+    },
     onEnvelope: (from, envelope) => core.host.onEnvelope(from, envelope),
     onPeerUnreachable: (peer) => core.host.onPeerUnreachable(peer),
     onForward: (call) => core.onForward(call),
@@ -65,6 +74,7 @@ export function servingNothing(
   return {
     services: gatedServices(undefined, getStatus, clusterFacts.abstention),
     admin: abstainingAdminPort({ ...options, status }),
+    proposalDelayMs: () => 0,
     onEnvelope: () => {},
     onPeerUnreachable: () => {},
     onForward: () => Promise.resolve(NOT_LEADER),

@@ -17,6 +17,8 @@ export interface CallContext {
   readonly timeoutMs: number;
   /** Aborted when the caller no longer waits. The call may still be applied. */
   readonly signal?: AbortSignal | undefined;
+  /** The same fact without the cost of a signal. A server drops such a call if it still can. */
+  readonly isAbandoned?: (() => boolean) | undefined;
 }
 
 export type Unary<Request, Answer> = (

@@ -2,6 +2,7 @@
 import { expect, test } from "vitest";
 import { utf8ToBytes } from "../../src/base/bytes.ts";
 import type { GroupId, Incarnation } from "../../src/base/brands.ts";
+import type { CallOptions } from "../../src/client/call.ts";
 import type { Client } from "../../src/client/client.ts";
 import { CoordinationError } from "../../src/client/errors.ts";
 import type { Reason, ReasonRow } from "../../src/wire/errors.ts";
@@ -9,6 +10,7 @@ import { REASONS } from "../../src/wire/errors.ts";
 import { answer, errorOf, FakeNetwork, refuse, status } from "./support.ts";
 
 const ADDRESSES = ["a:1", "b:1", "c:1"];
+const UNHEDGED = { hedgeMs: Infinity };
 const ALL_REASONS = Object.keys(REASONS) as Reason[];
 
 type Action = "throws" | "other server at once" | "same server later";
@@ -22,13 +24,13 @@ const ACTION_OF_RETRY: Record<ReasonRow["retry"], Action> = {
   afterBackoff: "same server later",
 };
 
-function lookup(client: Client): Promise<unknown> {
-  return client.directory.lookup({ keyspace: "k", key: utf8ToBytes("x") });
+function lookup(client: Client, options?: CallOptions): Promise<unknown> {
+  return client.directory.lookup({ keyspace: "k", key: utf8ToBytes("x") }, options);
 }
 
-function renew(client: Client): Promise<unknown> {
+function renew(client: Client, options?: CallOptions): Promise<unknown> {
   const owner = { nodeId: "n1", incarnation: 1 as Incarnation };
-  return client.ownership.openSession({ owner, group: 1 as GroupId });
+  return client.ownership.openSession({ owner, group: 1 as GroupId }, options);
 }
 
 const KINDS = [
@@ -87,7 +89,7 @@ test("a server that swallows everything costs one attempt's limit, then another 
   await lookup(client);
   const black = network.addressesOf("lookup")[0] ?? "";
   network.handlers.delete(black);
-  const running = lookup(client);
+  const running = lookup(client, UNHEDGED);
   await network.clock.advance(1_999);
   expect(network.callsOf("lookup")).toHaveLength(2);
   await network.clock.advance(1);
@@ -127,7 +129,7 @@ test("while no server can serve, each is tried at once and then with growing pau
 
 test("a deadline that ends a mutation without an answer leaves its outcome unknown", async () => {
   const network = new FakeNetwork();
-  const failing = errorOf(renew(network.client(ADDRESSES)));
+  const failing = errorOf(renew(network.client(ADDRESSES), UNHEDGED));
   await network.clock.advance(5_100);
   const error = await failing;
   expect(error).toMatchObject({ reason: "UNCERTAIN", outcome: "unknown", retry: "sameRequest" });

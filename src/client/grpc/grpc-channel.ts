@@ -10,6 +10,7 @@ import {
   type ClientReadableStream,
   type ClientUnaryCall,
   Metadata,
+  status,
 } from "@grpc/grpc-js";
 import { failed, ok, type Result } from "../../base/result.ts";
 import type { TlsOptions } from "../../tls/tls-files.ts";
@@ -174,27 +175,39 @@ class GrpcChannel implements ServerChannel {
     { timeoutMs, signal }: CallContext,
   ): Promise<Result<unknown, Refusal>> {
     return new Promise((resolve) => {
+      // With a deadline of its own, grpc-js would reset every stream that reaches it, past the
+      // budget. So only the server is told the deadline, and the timer here ends the wait.
+      const metadata = new Metadata();
+      metadata.set("grpc-timeout", `${Math.ceil(timeoutMs)}m`);
+      const end = (result: Result<unknown, Refusal>): void => {
+        clearTimeout(timer);
+        signal?.removeEventListener("abort", cancel);
+        resolve(result);
+      };
+      let whyGivenUp: Error | undefined;
+      const giveUp = (why: Error): void => {
+        whyGivenUp ??= why;
+        // Without a connection the call has no stream to reset, and it must not be sent later.
+        if (!this.#connection.isReady || this.#resets.spend()) return call.cancel();
+        const abandoned = { address: this.address, mutates: row.mutates, wasSent: true };
+        end(failed(fromGrpcError(why, abandoned)));
+      };
       const call = client.makeUnaryRequest<Buffer, Buffer>(
         row.path,
         asIs,
         asIs,
         bytes,
-        new Metadata(),
-        { deadline: Date.now() + timeoutMs },
+        metadata,
         (error, answer) => {
           this.#openCalls.delete(call);
-          signal?.removeEventListener("abort", cancel);
-          if (error !== null) resolve(failed(this.#toRefusal(error, row, call)));
-          else if (answer === undefined) resolve(row.decodeAnswer(Buffer.alloc(0)));
-          else resolve(row.decodeAnswer(answer));
+          if (error !== null) end(failed(this.#toRefusal(whyGivenUp ?? error, row, call)));
+          else end(row.decodeAnswer(answer ?? Buffer.alloc(0)));
         },
       );
-      const cancel = (): void => {
-        // Without a connection the call has no stream to reset, and it must not be sent later.
-        if (!this.#connection.isReady || this.#resets.spend()) return call.cancel();
-        const abandoned = { address: this.address, mutates: row.mutates, wasSent: true };
-        resolve(failed(fromGrpcError(new Error("cancelled"), abandoned)));
-      };
+      const cancel = (): void => giveUp(localError(status.CANCELLED, "cancelled"));
+      const timer = setTimeout(() => {
+        giveUp(localError(status.DEADLINE_EXCEEDED, `no answer within ${timeoutMs} ms`));
+      }, timeoutMs);
       this.#openCalls.add(call);
       signal?.addEventListener("abort", cancel);
     });
@@ -261,6 +274,10 @@ function boundedTimeoutMs(timeoutMs: number): number {
 function notInTime(address: string): Refusal {
   const text = `${address}: not sent, the deadline had passed`;
   return refusal("TRANSIENT", text, { metadata: { address } });
+}
+
+function localError(code: status, details: string): Error {
+  return Object.assign(new Error(details), { code, details, metadata: new Metadata() });
 }
 
 function asIs(bytes: Buffer): Buffer {

@@ -36,6 +36,7 @@ export function openScope(call: IncomingCall): CallScope {
   return {
     context: {
       timeoutMs: timeLeftMs(call.getDeadline(), Date.now()),
+      isAbandoned: () => state === "cancelled",
       get signal(): AbortSignal {
         if (controller === undefined) {
           controller = new AbortController();

@@ -17,7 +17,8 @@ import type { Accept } from "../../tls/trust.ts";
 import { ConnectionLimit } from "../connection-limit.ts";
 import { systemClock } from "../system.ts";
 import { Budget } from "./budget.ts";
-import { capTimeout } from "./http2-internals.ts";
+import type { EarlyRefusal } from "./early-refusal.ts";
+import { capTimeout, skipAnsweredStreams } from "./http2-internals.ts";
 import { type MeteredConnection, StreamMeter } from "./stream-meter.ts";
 import { WaitingFrames } from "./waiting-frames.ts";
 
@@ -56,6 +57,7 @@ interface Connection extends MeteredConnection {
 export class ClientConnections {
   readonly #http2: Http2Server;
   readonly #limit: ConnectionLimit;
+  readonly #refuseEarly: EarlyRefusal;
   readonly #log: LogLimit;
   readonly #all = new Set<Connection>();
   readonly #streams: Budget<Connection>;
@@ -68,9 +70,12 @@ export class ClientConnections {
     http2: Http2Server,
     limits: ConnectionLimits & { readonly connectionsMax: number },
     logger: Logger,
+    refuseEarly: EarlyRefusal,
   ) {
     const { connectionsMax, unreadMsMax } = limits;
     this.#http2 = http2;
+    this.#refuseEarly = refuseEarly;
+    skipAnsweredStreams(http2);
     this.#limit = new ConnectionLimit({ port: "grpc", connectionsMax, clock: systemClock, logger });
     this.#log = new LogLimit(logger, systemClock);
     const bytes = {
@@ -128,6 +133,7 @@ export class ClientConnections {
     session.once("close", () => this.#forget(connection));
     // Before grpc-js sees the stream, its headers or its data.
     session.prependListener("stream", (stream, headers) => {
+      if (this.#refuseEarly(stream, headers)) return;
       capTimeout(headers);
       if (connection.streams.size === 0) this.#limit.onBusy(socket);
       connection.streams.add(new StreamMeter(stream, connection));

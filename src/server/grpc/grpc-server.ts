@@ -20,7 +20,8 @@ import type { HealthApi } from "../../wire/standard/health.ts";
 import { WATCH_MANY } from "../../wire/watch-many.ts";
 import type { Security } from "../auth/security.ts";
 import { connectionCounts } from "../descriptor-limit.ts";
-import { Admission, DEFAULT_LIMITS, type GrpcLimits } from "./admission.ts";
+import { systemClock, systemTimers } from "../system.ts";
+import { Admission, callClassOf, DEFAULT_LIMITS, type GrpcLimits } from "./admission.ts";
 import type { BugReports } from "./bugs.ts";
 import { bytesMethod } from "./bytes-method.ts";
 import {
@@ -28,6 +29,7 @@ import {
   type ConnectionLimits,
   DEFAULT_CONNECTION_LIMITS,
 } from "./client-connections.ts";
+import { earlyRefusal } from "./early-refusal.ts";
 import { http2ServerOf } from "./http2-internals.ts";
 import { lookupStreamHandler } from "./lookup-stream-handler.ts";
 import { unaryHandler } from "./unary-handler.ts";
@@ -43,6 +45,8 @@ export interface GrpcServerOptions extends BugReports {
   readonly listen: string;
   /** Absent: no TLS, and every caller may do everything. */
   readonly security?: Security | undefined;
+  /** See `AdmissionHost`. */
+  readonly proposalDelayMs?: () => number;
   /** `connectionsMax` is lowered to what the descriptor limit allows. */
   readonly limits?: Partial<GrpcLimits & ConnectionLimits & { readonly connectionsMax: number }>;
 }
@@ -50,8 +54,8 @@ export interface GrpcServerOptions extends BugReports {
 export interface GrpcServer {
   /** host:port as bound. */
   readonly address: string;
-  /** Unary calls and watches under way. */
-  readonly load: () => { readonly calls: number; readonly watches: number };
+  /** Unary calls and watches under way, and the calls that admission has refused so far. */
+  readonly load: () => Pick<Admission, "calls" | "watches" | "refusedCalls">;
   /**
    * Takes no new calls, ends watches, lets unary calls finish for up to graceMs and then cuts them.
    * A second call answers the same promise. Never rejects.
@@ -77,7 +81,11 @@ export async function startGrpcServer(options: GrpcServerOptions): Promise<GrpcS
     ...options.limits,
     connectionsMax,
   };
-  const admission = new Admission(limits);
+  const admission = new Admission(limits, {
+    clock: systemClock,
+    timers: systemTimers,
+    proposalDelayMs: options.proposalDelayMs,
+  });
   const streams = new Set<OpenStream>();
   const server = new Server({
     ...SERVER_OPTIONS,
@@ -95,7 +103,12 @@ export async function startGrpcServer(options: GrpcServerOptions): Promise<GrpcS
   );
   addStandardServices(server, { health: options.health, admission, reports: options, streams });
   const injector = server.createConnectionInjector(ServerCredentials.createInsecure());
-  const connections = new ClientConnections(http2ServerOf(server), limits, options.logger);
+  const connections = new ClientConnections(
+    http2ServerOf(server),
+    limits,
+    options.logger,
+    earlyRefusal(admission),
+  );
   const handshake = options.security?.trust.acceptor("h2");
   const listener = await listenForClients(options.listen, (socket) =>
     connections.accept(socket, injector, handshake),
@@ -106,7 +119,11 @@ export async function startGrpcServer(options: GrpcServerOptions): Promise<GrpcS
   let closing: Promise<void> | undefined;
   return {
     address: listener.address,
-    load: () => ({ calls: admission.calls, watches: admission.watches }),
+    load: () => ({
+      calls: admission.calls,
+      watches: admission.watches,
+      refusedCalls: admission.refusedCalls,
+    }),
     close: (graceMs) =>
       (closing ??= closeServer(server, listener, streams, graceMs).then(() => connections.close())),
   };
@@ -145,7 +162,13 @@ function addMethods(
     definitions[row.path] = bytesMethod(row.path, { responseStream: row.kind === "serverStream" });
     handlers[row.path] =
       row.kind === "unary"
-        ? unaryHandler({ row, service, admission, admissionClass: row.admission, reports: options })
+        ? unaryHandler({
+            row,
+            service,
+            admission,
+            admissionClass: callClassOf(row),
+            reports: options,
+          })
         : watchHandler({
             rules: WATCH_RULES,
             row,

@@ -9,8 +9,17 @@ import type { Http2Server, IncomingHttpHeaders, ServerHttp2Stream } from "node:h
 import type { Server } from "@grpc/grpc-js";
 import { defined } from "../../base/assert.ts";
 
+type StreamListener = (stream: ServerHttp2Stream, headers: IncomingHttpHeaders) => void;
+
 const TIMEOUT_HEADER = "grpc-timeout";
-const UNIT_MS: Readonly<Record<string, number>> = { H: 3_600_000, M: 60_000, S: 1_000 };
+const UNIT_MS: Readonly<Record<string, number>> = {
+  H: 3_600_000,
+  M: 60_000,
+  S: 1_000,
+  m: 1,
+  u: 1e-3,
+  n: 1e-6,
+};
 /** 24 days: the most whole days that fit into 2^31 ms. */
 const TIMEOUT_HOURS_MAX = 24 * 24;
 
@@ -31,8 +40,23 @@ export function http2StreamOf(call: object): ServerHttp2Stream {
  * a longer one into a deadline in the past or an arbitrary short one.
  */
 export function capTimeout(headers: IncomingHttpHeaders): void {
-  const [, count, unit = ""] = /(\d+)\s*([HMS])/.exec(String(headers[TIMEOUT_HEADER])) ?? [];
-  if (Number(count) * (UNIT_MS[unit] ?? 0) > TIMEOUT_HOURS_MAX * 3_600_000) {
+  if ((timeoutMsOf(headers) ?? 0) > TIMEOUT_HOURS_MAX * 3_600_000) {
     headers[TIMEOUT_HEADER] = `${TIMEOUT_HOURS_MAX}H`;
   }
+}
+
+/** Undefined: the call has no deadline, or none that can be read. */
+export function timeoutMsOf(headers: IncomingHttpHeaders): number | undefined {
+  const [, count, unit = ""] = /(\d+)\s*([HMSmun])/.exec(String(headers[TIMEOUT_HEADER])) ?? [];
+  return count === undefined ? undefined : Number(count) * (UNIT_MS[unit] ?? 0);
+}
+
+/** Keeps from grpc-js the streams that have been answered or reset before it would see them. */
+export function skipAnsweredStreams(http2: Http2Server): void {
+  const [serve] = http2.listeners("stream") as StreamListener[];
+  const inner = defined(serve, "grpc-js listens for streams");
+  http2.removeAllListeners("stream");
+  http2.on("stream", (stream, headers) => {
+    if (!stream.headersSent && !stream.closed) inner(stream, headers);
+  });
 }

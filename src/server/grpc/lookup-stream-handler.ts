@@ -127,7 +127,7 @@ class LookupStream {
   async #answer({ batch, id, timeoutMs }: StreamedLookups): Promise<StreamedRoutes> {
     if (!batch.ok) return { id, outcome: batch };
     const { admission, reports, service } = this.#options;
-    const full = admission.enter("other");
+    const full = admission.enter("other", { timeoutMs });
     if (full !== undefined) return { id, outcome: failed(full) };
     try {
       const context = { timeoutMs, signal: this.#aborter.signal };

@@ -9,9 +9,9 @@
 import { constants, type ServerHttp2Stream } from "node:http2";
 import { defined } from "../../base/assert.ts";
 import type { Refusal } from "../../wire/api.ts";
-import { refusalToStatus } from "../../wire/status-details.ts";
 import { systemClock } from "../system.ts";
 import { overloaded } from "./admission.ts";
+import { refusalToHeaders } from "./early-refusal.ts";
 import { http2StreamOf } from "./http2-internals.ts";
 import { RequestBytes } from "./request-bytes.ts";
 import type { WaitingFrames } from "./waiting-frames.ts";
@@ -135,10 +135,7 @@ export class StreamMeter {
     // Only a stream of requests gets here with answers under way, and those change nothing.
     if (stream.headersSent) return stream.close(constants.NGHTTP2_ENHANCE_YOUR_CALM);
     const full = overloaded("bytes of requests on one connection", this.connection.bytesMax);
-    const { code, details, metadata } = refusalToStatus(full);
-    const status = { "grpc-status": code, "grpc-message": encodeURI(details) };
-    const headers = { "content-type": "application/grpc", ...status, ...metadata.toHttp2Headers() };
-    stream.respond(headers, { endStream: true });
+    stream.respond(refusalToHeaders(full), { endStream: true });
     // Tells the client to stop sending.
     stream.close();
   }

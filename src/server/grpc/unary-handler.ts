@@ -32,12 +32,12 @@ export function unaryHandler(
     const meter = meterOf(call);
     if (meter.wasRefused) return;
     meter.takeRequest(call.request.length);
-    const full = admission.enter(admissionClass);
+    const scope = openScope(call);
+    const full = admission.enter(admissionClass, { timeoutMs: scope.context.timeoutMs });
     if (full !== undefined) {
       reply(refusalToStatus(full));
       return;
     }
-    const scope = openScope(call);
     void answerTo(call.request, scope.context, options).then((answer) => {
       admission.leave(admissionClass);
       scope.settle();

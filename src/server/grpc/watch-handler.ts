@@ -45,7 +45,7 @@ export function watchHandler(
     const meter = meterOf(call);
     if (meter.wasRefused) return;
     meter.takeRequest(call.request.length);
-    const full = admission.enter(admissionClass, meter.connection);
+    const full = admission.enter(admissionClass, meter);
     const request = full === undefined ? row.decodeRequest(call.request) : failed(full);
     if (!request.ok) {
       if (full === undefined) admission.leave(admissionClass, meter.connection);

@@ -95,7 +95,7 @@ class SharedStream {
     const meter = meterOf(this.#call);
     const full =
       this.#watches.size < STREAM_WATCHES_MAX
-        ? admission.enter("watch", meter.connection)
+        ? admission.enter("watch", meter)
         : overloaded("watches on one stream", STREAM_WATCHES_MAX);
     if (full !== undefined) return this.#end(id, full);
     // The slot is free when the service has ended and nothing of the watch lies here any more.

@@ -58,7 +58,7 @@ export function servicesOf(overrides: Overrides): ApiServices {
 
 export async function startHarness(
   overrides: Overrides,
-  options: { readonly limits?: GrpcServerOptions["limits"]; readonly listen?: string } = {},
+  options: Partial<Pick<GrpcServerOptions, "limits" | "listen" | "proposalDelayMs">> = {},
 ): Promise<Harness> {
   const logged: string[] = [];
   const fatal: InvariantError[] = [];
@@ -77,6 +77,7 @@ export async function startHarness(
     drain: new Drain(drain.signal),
   });
   const server = await startGrpcServer({
+    ...options,
     services: servicesOf(overrides),
     health,
     listen: options.listen ?? "127.0.0.1:0",

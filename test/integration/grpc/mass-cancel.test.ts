@@ -5,7 +5,7 @@ import { expect, test } from "vitest";
 import { failed, ok } from "../../../src/base/result.ts";
 import type { CallContext } from "../../../src/wire/api-services.ts";
 import { refusal } from "../../../src/wire/refusal.ts";
-import { frameOf, LOOKUP, nextNumber, startHarness, until, WATCH } from "./harness.ts";
+import { frameOf, LOOKUP, nextNumber, pause, startHarness, until, WATCH } from "./harness.ts";
 
 const MANY = 1_500;
 
@@ -75,5 +75,21 @@ test("so do 1,500 cancelled calls, which all end at once for their callers", asy
     }
     for (const answer of lookups.splice(0)) answer();
   }
+  await expectSurvivor();
+});
+
+test("so do 2,000 calls whose deadlines pass at once", async () => {
+  const { expectSurvivor, lookups, services } = await start();
+  const call = () => services.directory.lookup(LOOKUP, { timeoutMs: 1_500 });
+  const calls: ReturnType<typeof call>[] = [];
+  // In batches, because a burst would be refused for its queue delay.
+  while (calls.length < 2_000) {
+    calls.push(...Array.from({ length: 100 }, call));
+    await pause(0);
+  }
+  // The client's timers must be due before the server's, as they are when a server is stalled.
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1_600);
+  for (const answer of await Promise.all(calls)) expect(answer.ok).toBe(false);
+  for (const answer of lookups.splice(0)) answer();
   await expectSurvivor();
 });

@@ -50,7 +50,7 @@ test("a server that refuses everything else as overloaded answers health and ref
   const asked = reflection(harness);
   void asked.send(NO_FILE);
   await until(() => watch.messages.length === 1 && asked.messages.length === 1);
-  expect(harness.server.load()).toEqual({ calls: 1, watches: 0 });
+  expect(harness.server.load()).toEqual({ calls: 1, watches: 0, refusedCalls: 1 });
 });
 
 test("health of an unknown service is NOT_FOUND to a check and SERVICE_UNKNOWN to a watch", async () => {

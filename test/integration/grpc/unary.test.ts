@@ -265,11 +265,11 @@ test("a full server refuses at once with a delay, and keeps slots for owners who
     ownership.openSession(openSession, CONTEXT),
   ];
   await until(() => started === 4);
-  expect(harness.server.load()).toEqual({ calls: 4, watches: 0 });
+  expect(harness.server.load()).toEqual({ calls: 4, watches: 0, refusedCalls: 1 });
   expect(await ownership.openSession(openSession, CONTEXT)).toMatchObject(refused);
   release.open();
   for (const answer of await Promise.all([...lookups, ...sessions])) expect(answer.ok).toBe(true);
-  expect(harness.server.load()).toEqual({ calls: 0, watches: 0 });
+  expect(harness.server.load()).toEqual({ calls: 0, watches: 0, refusedCalls: 2 });
   expect(await directory.lookup(LOOKUP, CONTEXT)).toMatchObject({ ok: true });
 });
 

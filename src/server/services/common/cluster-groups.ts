@@ -100,6 +100,10 @@ class Countdown implements CallContext {
   get signal(): AbortSignal | undefined {
     return this.#context.signal;
   }
+
+  get isAbandoned(): CallContext["isAbandoned"] {
+    return this.#context.isAbandoned;
+  }
 }
 
 /** How often a state is looked at while a call waits for it. */

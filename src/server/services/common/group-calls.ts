@@ -37,7 +37,7 @@ export async function ask<K extends ShardResult["kind"]>(
   if (!found.ok) return found;
   const shard = found.value;
   const request: ShardRequest = { requestId: call.requestId, command: call.command };
-  const outcome = await shard.access.submit(request, context.timeoutMs);
+  const outcome = await shard.access.submit(request, context.timeoutMs, context);
   if (outcome.kind === "failed") return failed(refuseSubmit(shard.access, outcome));
   const { replayed, revision, result } = outcome.answer;
   const behind = await catchUp(shard, rangesOf(result), revision, context);
@@ -61,7 +61,7 @@ export async function askRoot(
   { command, requestId }: RootCall,
   context: CallContext,
 ): Promise<Result<RootAnswer & api.HeaderAnswer, api.Refusal>> {
-  const outcome = await groups.root.submit({ requestId, command }, context.timeoutMs);
+  const outcome = await groups.root.submit({ requestId, command }, context.timeoutMs, context);
   if (outcome.kind === "failed") return failed(refuseSubmit(groups.root, outcome));
   const { result, revision } = outcome.answer;
   if (result.kind === "refused") return failed(refuseByRoot(groups.errors, result, revision));
