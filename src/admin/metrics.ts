@@ -1,21 +1,9 @@
 // The series of /metrics. Those of the process and its event loop are prom-client's; those of
 // Cadastre are a table from the snapshot of the port to samples, written in the text format
 // 0.0.4. Base units, `_total` for counters; a series that exists keeps its name.
+import { BACKUP_SERIES } from "./backup-metrics.ts";
 import type { GroupMetrics, HistogramSnapshot, MetricsSnapshot, PlacementMetrics } from "./port.ts";
-
-type Labels = Readonly<Record<string, string>>;
-
-interface Sample {
-  readonly labels: Labels;
-  readonly value: number;
-}
-
-export interface Series<Snapshot = MetricsSnapshot> {
-  readonly name: string;
-  readonly type: "gauge" | "counter";
-  readonly help: string;
-  samples(snapshot: Snapshot): readonly Sample[];
-}
+import type { Labels, Sample, Series } from "./series.ts";
 
 /** The text of all `cadastre_*` series, each line ended. */
 export function metricsText(snapshot: MetricsSnapshot): string {
@@ -23,7 +11,7 @@ export function metricsText(snapshot: MetricsSnapshot): string {
   const syncs = logSync === undefined ? [] : [{ labels: {}, times: logSync }];
   const calls = rpcs.map(({ method, times }) => ({ labels: { method }, times }));
   return (
-    seriesText([...SERIES, ...OWNERSHIP_SERIES], snapshot) +
+    seriesText([...SERIES, ...OWNERSHIP_SERIES, ...BACKUP_SERIES], snapshot) +
     histogramText(RPC_TIMES, calls) +
     histogramText(LOG_SYNC, syncs)
   );

@@ -51,10 +51,30 @@ export interface MetricsSnapshot {
     readonly results: Readonly<Record<string, number>>;
     readonly sentBytes: number;
   };
-  /** These three are absent on a server without groups. */
+  /** These are absent on a server without groups. */
   readonly clusterVersion?: number;
   readonly placement?: readonly PlacementMetrics[];
   readonly rpcs?: readonly RpcMetrics[];
+  readonly safety?: SafetyMetrics;
+}
+
+export interface BackupMetrics {
+  readonly everyMs: number;
+  readonly failures: number;
+  /** The newest backup in the folder, by the wall clock. */
+  readonly last: { readonly atMs: number; readonly bytes: number } | undefined;
+}
+
+export type DigestCounts = Record<"match" | "mismatch" | "inconclusive", number>;
+
+export interface SafetyMetrics {
+  /** undefined: this server takes no backups. */
+  readonly backups: BackupMetrics | undefined;
+  readonly digests: readonly { readonly group: number; readonly counts: DigestCounts }[];
+  readonly restoreBlocks: readonly {
+    readonly group: number;
+    readonly blocks: Readonly<Record<"oldLeases" | "epochReports" | "generation", boolean>>;
+  }[];
 }
 
 /** Of one shard. */

@@ -11,6 +11,7 @@ const LOADERS: Readonly<Record<string, () => Promise<CommandModule>>> = {
   router: async () => (await import("./commands/router.ts")).routerCommand(world),
   status: async () => (await import("./commands/status.ts")).statusCommand(world),
   cluster: async () => (await import("./commands/cluster.ts")).clusterCommand(world),
+  backup: async () => (await import("./commands/backup.ts")).backupCommand(world),
   keyspace: async () => (await import("./commands/keyspace.ts")).keyspaceCommand(world),
   node: async () => (await import("./commands/node.ts")).nodeCommand(world),
   range: async () => (await import("./commands/range.ts")).rangeCommand(world),

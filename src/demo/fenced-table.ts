@@ -101,6 +101,10 @@ export class FencedTable implements Store, EpochMemory {
     return this.#epochs.lowWater(keyspace, span);
   }
 
+  marks(): Iterable<RememberedEpoch> {
+    return this.#epochs.marks();
+  }
+
   async close(): Promise<void> {
     await Promise.allSettled([this.#lastWrite]);
     await this.#db.close();

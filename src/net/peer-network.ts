@@ -22,7 +22,7 @@ import type {
 import type { Trust } from "../tls/trust.ts";
 import { Dialer } from "./connect/dialer.ts";
 import { GrpcForwarder } from "./forward/forwarder.ts";
-import { dials } from "./connect/handshake.ts";
+import { type Lineage, dials } from "./connect/handshake.ts";
 import { Knocker } from "./connect/knocker.ts";
 import { LogLimit } from "./log-limit.ts";
 import { type NetworkContext, PeerLink, type PeerStats } from "./stream/peer-link.ts";
@@ -42,6 +42,8 @@ export interface PeerAddress {
 export interface PeerNetworkOptions {
   readonly self: ServerId;
   readonly clusterId: string;
+  /** Default: the cluster goes by its id alone. */
+  readonly lineage?: Lineage;
   /** This server's store, and what it remembers of others; peers that met it refuse any other. */
   readonly standing: Standing;
   /** host:port of the peer port; port 0 for any free one. */
@@ -116,7 +118,9 @@ class GrpcPeerNetwork implements PeerNetwork {
     const { self, clusterId, standing, events, logger, clock, timers } = options;
     this.#context = {
       self,
-      clusterId,
+      get clusterId() {
+        return options.lineage?.clusterId() ?? clusterId;
+      },
       standing,
       trust: options.trust,
       bootNonce: randomBytes(12).toString("hex"),
@@ -151,6 +155,7 @@ class GrpcPeerNetwork implements PeerNetwork {
     this.#server = await PeerServer.start({
       listen,
       context: this.#context,
+      lineage: this.#options.lineage,
       linkTo,
       onForward,
       sender: this.#sender,

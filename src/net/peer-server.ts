@@ -40,6 +40,7 @@ import {
   dials,
   distrusted,
   KNOCKED,
+  type Lineage,
   refusalOf,
   removed,
 } from "./connect/handshake.ts";
@@ -55,6 +56,7 @@ import { StrayConnections } from "./connect/stray-connections.ts";
 export interface PeerServerOptions {
   readonly listen: string;
   readonly context: NetworkContext;
+  readonly lineage?: Lineage | undefined;
   /** The link to a peer; undefined: no such peer. */
   readonly linkTo: (server: ServerId) => PeerLink | undefined;
   readonly onForward: OnForward;
@@ -184,6 +186,7 @@ export class PeerServer {
   #learnServers(hello: Hello): void {
     const { standing, clusterId, self } = this.#options.context;
     const isForUs = hello.clusterId === clusterId && hello.to === self;
+    if (!isForUs && hello.to === self) this.#options.lineage?.onCalledBy(hello.clusterId);
     if (isForUs && hello.servers !== undefined) standing.onServers(hello.servers);
   }
 
@@ -199,12 +202,14 @@ export class PeerServer {
   }
 
   #helloRefusal(hello: Hello): Refusal | undefined {
-    const { context, linkTo } = this.#options;
+    const { context, lineage, linkTo } = this.#options;
     const distrust = context.standing.distrust();
     if (distrust !== undefined) return distrusted(distrust);
     const refusal = refusalOf(hello, context, (server) => linkTo(server) !== undefined);
-    const isPast = refusal?.reason === "unknownPeer" && context.standing.isRemoved(hello.from);
-    if (isPast) return removed(hello.from);
+    // A server that was given up for lost must not form a majority with another such server.
+    const isPast =
+      refusal?.reason === "unknownPeer" || lineage?.isEarlier(hello.clusterId) === true;
+    if (isPast && context.standing.isRemoved(hello.from)) return removed(hello.from);
     if (refusal !== undefined) return refusal;
     if (!dials(hello.from, context.self)) {
       const details = `wrong direction: server ${context.self} dials server ${hello.from}`;

@@ -4,7 +4,8 @@
  */
 
 import type { HealthCheck } from "../admin/checks.ts";
-import { byLabel, type Series, seriesText } from "../admin/metrics.ts";
+import { byLabel, seriesText } from "../admin/metrics.ts";
+import type { Series } from "../admin/series.ts";
 import type { Surface } from "../admin/server.ts";
 import type { RouterReads } from "./reads.ts";
 import type { Relay } from "./relay.ts";

@@ -6,6 +6,7 @@
 import type {
   AdminPort,
   AdminStatus,
+  BackupMetrics,
   GroupHealth,
   GroupMetrics,
   HistogramSnapshot,
@@ -33,6 +34,7 @@ export interface AdminPortOptions {
   /** Absent where there is no gRPC port. */
   readonly refusedCalls?: () => number;
   readonly syncHistogram: () => HistogramSnapshot | undefined;
+  readonly backups?: () => BackupMetrics | undefined;
   readonly snapshotSends: () => MetricsSnapshot["snapshotSends"];
 }
 
@@ -58,6 +60,7 @@ export function adminPort(options: AdminPortOptions): AdminPort {
       clusterVersion: core.groups.rootState.version,
       placement: core.placementMetrics(),
       rpcs: core.rpcMetrics(),
+      safety: { ...core.safetyMetrics(), backups: options.backups?.() },
     }),
     status: () => toAdminStatus(options.status()),
   };

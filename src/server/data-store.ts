@@ -4,6 +4,7 @@
  */
 
 import { randomUUID } from "node:crypto";
+import { installStagedStore } from "../backup/data-dir.ts";
 import type { GroupId, ServerId } from "../base/brands.ts";
 import { ROOT_GROUP } from "../base/brands.ts";
 import { replicaOf } from "../replica/host.ts";
@@ -38,6 +39,7 @@ export async function openDataStore(
   const { dataDir } = config.server;
   const serverId = config.server.id as ServerId;
   const expect = { clusterId: config.cluster.id, serverId };
+  await installStagedStore(dataDir);
   const found = await inspectDataDir(dataDir);
   if (found !== "initialised") {
     const voters = config.cluster.servers.map(({ id }) => replicaOf(id as ServerId));

@@ -82,6 +82,8 @@ export interface GroupsOptions {
   readonly onHalt: (reason: string) => void;
   /** After every applied entry of the root. */
   readonly onRootApplied: () => void;
+  /** A group has just applied a digest mark, and nothing after it. */
+  readonly onDigestMark: (group: GroupId) => void;
   /** Learns from the root who is part of the cluster. */
   readonly servers: ClusterServers;
   /** Why the server takes no part; undefined: it does, as always by default. */
@@ -130,7 +132,10 @@ export function startGroups(options: GroupsOptions): ServerGroups {
     options.onRootApplied();
   };
   const root = startReplica(shared, rootMachine, {
-    onApplied: onRootChanged,
+    onApplied: ({ answer }) => {
+      if (answer?.result.kind === "digestMarked") options.onDigestMark(ROOT_GROUP);
+      onRootChanged();
+    },
     onReplaced: onRootChanged,
   });
   host.add(root.replica);
@@ -172,7 +177,8 @@ function startShard(shared: Shared, group: GroupId): ShardGroup {
   const counts = new OwnershipCounts();
   const access = startReplica(shared, machine, {
     isUrgent: keepsLease,
-    onApplied: ({ revision, events, addressedNodeId }) => {
+    onApplied: ({ revision, events, addressedNodeId, answer }) => {
+      if (answer?.result.kind === "digestMarked") shared.onDigestMark(group);
       history.add(revision, events);
       if (events.length > 0) counts.note(events);
       if (addressedNodeId !== undefined) noteAddresses(addressedNodeId);

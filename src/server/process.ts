@@ -12,6 +12,7 @@ import { defined, type InvariantError } from "../base/assert.ts";
 import type { ServerId } from "../base/brands.ts";
 import type { ServerRecord } from "../machine/root/types.ts";
 import { createPeerNetwork, type PeerAddress, type PeerNetwork } from "../net/peer-network.ts";
+import type { Lineage } from "../net/connect/handshake.ts";
 import type { Standing } from "../net/connect/standing.ts";
 import type { Logger, SnapshotStore } from "../replica/ports.ts";
 import { startTicker } from "../replica/ticker.ts";
@@ -22,6 +23,10 @@ import { publicServices } from "../wire/methods.ts";
 import type { AdminFacts } from "./admin-port.ts";
 import { httpGuard } from "./auth/http-guard.ts";
 import { Security } from "./auth/security.ts";
+import { peerLineage } from "./backup/peer-lineage.ts";
+import { backupPorts, backupSchedule } from "./backup/process-parts.ts";
+import { restartingServer } from "./backup/restarting-server.ts";
+import type { BackupSchedule } from "./backup/schedule.ts";
 import { ClusterServers } from "./cluster-servers.ts";
 import { type ServerConfig, splitAddress } from "./config/schema.ts";
 import { limitHttpConnections } from "./connection-limit.ts";
@@ -50,21 +55,24 @@ const STOP_GRACE_MS = 1_500;
 const FILES_GRACE_MS = 1_000;
 
 /** Opens everything, or nothing: what was opened is closed again when a later part fails. */
-export async function startServer(config: ServerConfig, logger: Logger): Promise<RunningServer> {
-  const server = new ServerProcess(config, logger);
-  try {
-    await server.start();
-  } catch (error) {
-    await server.stop();
-    throw error;
-  }
-  return server;
+export function startServer(config: ServerConfig, logger: Logger): Promise<RunningServer> {
+  return restartingServer(async (restart) => {
+    const server = new ServerProcess(config, logger, restart);
+    try {
+      await server.start();
+    } catch (error) {
+      await server.stop();
+      throw error;
+    }
+    return server;
+  });
 }
 
 class ServerProcess implements RunningServer {
   readonly failed: Promise<Error>;
   readonly #config: ServerConfig;
   readonly #logger: Logger;
+  readonly #restart: () => void;
   readonly #drain = new AbortController();
   readonly #reachable = new Set<ServerId>();
   readonly #closers: (() => Promise<void> | void)[] = [];
@@ -76,10 +84,12 @@ class ServerProcess implements RunningServer {
   #security: Security | undefined;
   #serving: Serving | undefined;
   #peers: PeerNetwork | undefined;
+  #schedule: BackupSchedule | undefined;
   #grpc: GrpcServer | undefined;
   #admin: AdminServer | undefined;
 
-  constructor(config: ServerConfig, logger: Logger) {
+  constructor(config: ServerConfig, logger: Logger, restart: () => void) {
+    this.#restart = restart;
     this.#config = config;
     this.#logger = logger;
     this.#servers = new ClusterServers(config);
@@ -107,6 +117,7 @@ class ServerProcess implements RunningServer {
     const peers = await this.#startPeers(
       standingOf(store, participation, this.#servers),
       store instanceof StorageError ? NO_SNAPSHOTS : store.snapshots,
+      await peerLineage(this.#config, participation, this.#logger),
     );
     const serving =
       store instanceof StorageError
@@ -197,11 +208,13 @@ class ServerProcess implements RunningServer {
   async #startPeers(
     standing: Standing,
     snapshots: Pick<SnapshotStore, "openFile">,
+    lineage: Lineage,
   ): Promise<PeerNetwork> {
     const { cluster, server, listen, storage } = this.#config;
     const peers = await createPeerNetwork({
       self: server.id as ServerId,
       clusterId: cluster.id,
+      lineage,
       standing,
       listen: listen.peer,
       trust: this.#security?.trust,
@@ -245,10 +258,16 @@ class ServerProcess implements RunningServer {
       seed: Math.floor(Math.random() * 2 ** 32),
       onHalt: (reason) => this.#fail(new Error(reason)),
       drain: this.#drain.signal,
+      backupPorts: backupPorts(this.#config, participation, this.#restart),
     });
+    this.#schedule = backupSchedule(this.#config, core, this.#logger);
     this.#closers.push(async () => {
       core.host.stop();
-      await within(FILES_GRACE_MS, core.host.settled());
+      const saving = this.#schedule?.stop();
+      await within(
+        FILES_GRACE_MS,
+        core.host.settled().then(() => saving),
+      );
     });
     return (this.#serving = servingGroups(core, {
       facts: this.#facts,
@@ -256,6 +275,7 @@ class ServerProcess implements RunningServer {
       clock: systemClock,
       syncHistogram,
       refusedCalls: () => this.#grpc?.load().refusedCalls ?? 0,
+      backups: () => this.#schedule?.metrics(),
       snapshotSends: () => {
         const { active, sentBytes, ...results } = peers.snapshotStats();
         return { active, sentBytes, results };
@@ -316,6 +336,7 @@ class ServerProcess implements RunningServer {
     const timing = { tickMs, clock: systemClock, timers: systemTimers };
     const onTick = (): void => {
       serving.tick();
+      this.#schedule?.tick();
       health.refresh();
     };
     const ticker = startTicker({ ...timing, onTick });

@@ -4,15 +4,17 @@
  */
 
 import { READ_INDEX_AGE_MS_MAX } from "../admin/checks.ts";
-import type { PlacementMetrics, RpcMetrics } from "../admin/port.ts";
+import type { PlacementMetrics, RpcMetrics, SafetyMetrics } from "../admin/port.ts";
+import { BackupError } from "../backup/errors.ts";
 import type { GroupId, ServerId } from "../base/brands.ts";
 import type { ClusterRecord } from "../machine/root/types.ts";
 import { SETTLE_ELECTIONS } from "../replica/leader-spread.ts";
 import type { ForwardAnswer, ForwardCall } from "../replica/ports.ts";
 import type { Abstention, ServerStatus } from "../wire/api.ts";
 import type { ApiServices } from "../wire/api-services.ts";
+import { BackupDuties, type BackupPorts } from "./backup/duties.ts";
 import { ClusterServers } from "./cluster-servers.ts";
-import type { ServerConfig } from "./config/schema.ts";
+import { CONFIG_DEFAULTS, type ServerConfig } from "./config/schema.ts";
 import { shardGroups } from "./data-store.ts";
 import { dutiesOf, type Duty } from "./duties/duties.ts";
 import { forwardedHandler } from "./forwarded.ts";
@@ -46,7 +48,10 @@ const RENEWAL_INTERVAL_MS = 50;
 const LEASE_TERM_BYTES = 96;
 const WATCH_START_TIMEOUT_MS = 5_000;
 
-export interface ServerCoreOptions extends Omit<GroupsOptions, "onRootApplied" | "servers"> {
+export interface ServerCoreOptions extends Omit<
+  GroupsOptions,
+  "onRootApplied" | "onDigestMark" | "servers"
+> {
   /** By default what the configuration says, and the root. */
   readonly servers?: ClusterServers;
   /** The store that a server is durably known by here; by default none is. */
@@ -62,6 +67,8 @@ export interface ServerCoreOptions extends Omit<GroupsOptions, "onRootApplied" |
   readonly drain: AbortSignal;
   /** Whether leaders are spread over the servers now; by default always. */
   readonly spreadsLeaders?: () => boolean;
+  /** By default the server cannot be recovered, and halts if its state diverges. */
+  readonly backupPorts?: BackupPorts;
 }
 
 export interface ServerCore extends ServerGroups {
@@ -77,6 +84,7 @@ export interface ServerCore extends ServerGroups {
   renewalCounts(): Readonly<Record<string, number>>;
   placementMetrics(): readonly PlacementMetrics[];
   rpcMetrics(): readonly RpcMetrics[];
+  safetyMetrics(): Omit<SafetyMetrics, "backups">;
 }
 
 export function createServerCore(options: ServerCoreOptions): ServerCore {
@@ -86,29 +94,26 @@ export function createServerCore(options: ServerCoreOptions): ServerCore {
   const onRootApplied = (): void => {
     for (const duty of duties) duty.onRootApplied?.();
   };
-  const started = startGroups({ ...options, servers, onRootApplied });
+  const onDigestMark = (group: GroupId): void => backups.onDigestMark(group);
+  const started = startGroups({ ...options, servers, onRootApplied, onDigestMark });
   const { groups, host } = started;
   const ownAddress = new OwnAddress({ servers, root: groups.root, clock, logger });
   const renewals = renewalBatchers(groups);
   const placement = placements(groups, logger);
+  const backups = backupDuties({ ...options, servers }, groups, placement.views);
   const openWatches = new OpenWatches();
   const clusterFacts = clusterFactsOf({ ...options, servers, abstention: () => abstention() });
   const abstention = (): Abstention | undefined =>
     options.abstention?.() ?? (isRemoved(groups) ? REMOVED : undefined);
   const takesPart = (): boolean => abstention() === undefined;
-  const serving: Serving = {
-    ...groups,
-    get rootState() {
-      return groups.rootState;
-    },
+  const serving = servingOf(groups, {
     views: placement.views,
     renewals,
-    routes: new Routes(),
+    backups,
     openWatches,
     facts: clusterFacts,
-    errors: ERROR_TEXTS,
     logger,
-  };
+  });
   const services = servicesOf(serving, watchesOf(groups, options, openWatches));
   duties = dutiesOf(serving, {
     config,
@@ -130,7 +135,8 @@ export function createServerCore(options: ServerCoreOptions): ServerCore {
     services: metered.services,
     clusterFacts,
     onForward: async (call) =>
-      answerVersion(groups, call) ?? (takesPart() ? onForward(call) : ABSTAINING),
+      answerVersion(groups, call) ??
+      (takesPart() ? (backups.answerPeer(call) ?? onForward(call)) : ABSTAINING),
     tick: () => {
       // Also of a server that was removed: calls under way wait for their answer.
       host.tick();
@@ -142,9 +148,40 @@ export function createServerCore(options: ServerCoreOptions): ServerCore {
     },
     watches: () => openWatches.count,
     placementMetrics: () => placement.metrics(),
+    safetyMetrics: () => backups.metrics(),
     rpcMetrics: () => metered.metrics(),
     renewalCounts: () => sumCounts([...renewals.values()]),
   };
+}
+
+function servingOf(
+  groups: ClusterGroups,
+  parts: Omit<Serving, keyof ClusterGroups | "routes" | "errors">,
+): Serving {
+  return {
+    ...groups,
+    get rootState() {
+      return groups.rootState;
+    },
+    ...parts,
+    routes: new Routes(),
+    errors: ERROR_TEXTS,
+  };
+}
+
+function backupDuties(
+  options: ServerCoreOptions & { readonly servers: ClusterServers },
+  groups: ClusterGroups,
+  views: Serving["views"],
+): BackupDuties {
+  const ports: BackupPorts = options.backupPorts ?? {
+    wallNowMs: () => 0,
+    replaceStore: () =>
+      Promise.reject(new BackupError("this server has no data directory", "start a new one")),
+    onDiverged: options.onHalt,
+  };
+  const { checkEveryMs } = options.config.integrity ?? CONFIG_DEFAULTS.integrity;
+  return new BackupDuties({ ...options, ...ports, groups, views, checkEveryMs });
 }
 
 function renewalBatchers({ clock, shards, timers }: ClusterGroups): Map<GroupId, RenewalBatcher> {

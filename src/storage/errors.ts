@@ -19,7 +19,7 @@ export const STORAGE_ERROR_CODES = [
   "dataDirInUse",
   "clusterMismatch",
   "serverMismatch",
-  /** Stored data contradict themselves. The server takes no part (law 30), as with the next 4. */
+  /** Stored data contradict themselves. The server takes no part (law 30), as with the next 5. */
   "damaged",
   /** The log store is sound and behind what was acknowledged from it. */
   "regressed",
@@ -29,6 +29,8 @@ export const STORAGE_ERROR_CODES = [
   "foreign",
   /** Other servers saw this one acknowledge more than it has, or know it with another store. */
   "disowned",
+  /** Its state differs from that of a majority of the replicas. */
+  "diverged",
   /** A snapshot from another server that is not what was asked for. It was dropped. */
   "badSnapshot",
   /** Written by another version of this program. */
@@ -57,6 +59,7 @@ const REMEDIES: Record<StorageErrorCode, string> = {
   missing: `an empty store in its place would forget what it promised; ${KEEP}`,
   foreign: `restore the files that belong together, and never copy them between servers; ${KEEP}`,
   disowned: `restore this server's latest data directory, if there is one; ${KEEP}`,
+  diverged: `replace it with a new server, and report this if its hardware is sound; ${KEEP}`,
   badSnapshot: "it was dropped and is fetched again; check the network and the sender's disk",
   formatUnknown: "start a version of cadastre that knows this format, or give another directory",
   notADirectory: "give a path that is a directory or does not exist yet",
@@ -81,6 +84,7 @@ const DISTRUSTED: ReadonlySet<StorageErrorCode> = new Set([
   "missing",
   "foreign",
   "disowned",
+  "diverged",
 ]);
 
 /** Where a damage was found; parts that do not apply are undefined. */

@@ -45,6 +45,7 @@ export class MemoryNodeData {
       remember: async (used) => epochs.apply(epochs.changeFor(used)),
       highWater: (keyspace, span) => epochs.highWater(keyspace, span),
       lowWater: (keyspace, span) => epochs.lowWater(keyspace, span),
+      marks: () => epochs.marks(),
       voidProof: async () => void directory.startCount++,
       close: async () => void (directory.isOpen = false),
     };

@@ -3,6 +3,7 @@
  * The proto files document each field's meaning and bounds, under the same names.
  */
 
+export type * from "./rpcs/backups.ts";
 export type * from "./rpcs/bounds.ts";
 export type * from "./rpcs/common.ts";
 export type * from "./rpcs/copies.ts";

@@ -5,6 +5,7 @@
 
 import { defined } from "../base/assert.ts";
 import { type CallRules, type MethodRow, type ServiceName, SERVICES } from "./rpc.ts";
+import * as backups from "./rpcs/backups.ts";
 import * as bounds from "./rpcs/bounds.ts";
 import * as grants from "./rpcs/grants.ts";
 import * as imports from "./rpcs/imports.ts";
@@ -18,7 +19,8 @@ import * as watch from "./rpcs/watch.ts";
 import * as copies from "./rpcs/copies.ts";
 import * as moves from "./rpcs/moves.ts";
 
-type Exports = typeof bounds &
+type Exports = typeof backups &
+  typeof bounds &
   typeof grants &
   typeof imports &
   typeof keyspaces &
@@ -32,6 +34,7 @@ type Exports = typeof bounds &
   typeof watch;
 
 const EXPORTS: Exports = {
+  ...backups,
   ...bounds,
   ...grants,
   ...imports,

@@ -5,7 +5,7 @@ import { run } from "./run-cli.ts";
 
 test.each<[string, string[]]>([
   ["ro", ["router", "route"]],
-  ["cluster re", ["remove", "replace"]],
+  ["cluster re", ["remove", "replace", "recover"]],
   ["help sta", ["status"]],
   ["completion ", ["bash", "zsh", "fish", "help"]],
   ["--endpoints node cluster mem", ["members"]],

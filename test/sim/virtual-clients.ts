@@ -56,7 +56,11 @@ export class VirtualClients {
   channel(address: string): ServerChannel {
     const server = Number(/^server-(\d+):/.exec(address)?.[1]) as ServerId;
     const services = calledServices((service, method) => {
-      if (method === "watch") return this.#watchAt(server);
+      if (method === "watch") {
+        const watch: ApiServices["directory"]["watch"] = (...args) =>
+          this.#watchAt(server)(...args);
+        return watch;
+      }
       return (request: unknown, context: CallContext) =>
         this.#call({ server, method, request }, service, context);
     });

@@ -15,6 +15,7 @@ import {
 import type { Envelope } from "../../src/raft/messages.ts";
 import type { Entry } from "../../src/raft/types.ts";
 import { startTicker, type Ticker } from "../../src/replica/ticker.ts";
+import type { BackupPorts } from "../../src/server/backup/duties.ts";
 import type { ServerConfig } from "../../src/server/config/schema.ts";
 import type { HistoryBounds } from "../../src/fanout/history.ts";
 import { createServerCore, type ServerCore } from "../../src/server/server-core.ts";
@@ -39,6 +40,10 @@ export interface VirtualClusterOptions {
   /** When checkpoints are taken, and how much of the log is kept; by default none are. */
   readonly storage?: ServerConfig["storage"];
   readonly nodes?: ServerConfig["nodes"];
+  readonly integrity?: ServerConfig["integrity"];
+  readonly backupPortsOf?: (id: ServerId) => BackupPorts;
+  /** Takes what servers log as an error, which otherwise fails the test. */
+  readonly onError?: (id: ServerId, event: string) => void;
   /** The cluster version that a server supports when it starts; undefined: the newest. */
   readonly versionOf?: (id: ServerId) => number | undefined;
   /** A server's own clock, over the cluster's. */
@@ -69,7 +74,7 @@ const QUIET: Logger = {
 };
 
 /** What a process leaves behind. */
-interface Disk {
+export interface Disk {
   readonly store: MemoryLogStore;
   readonly snapshots: MemorySnapshotStore;
 }
@@ -244,6 +249,12 @@ export class VirtualCluster {
     this.#start(id, { store: disk.store.reopen().store, snapshots: disk.snapshots.reopen() });
   }
 
+  /** Starts a server that is not running, with another disk than it had. */
+  startFrom(id: ServerId, disk: Disk): void {
+    this.#crashed.set(id, disk);
+    this.restart(id);
+  }
+
   #start(id: ServerId, { store, snapshots }: Disk): void {
     const drain = new AbortController();
     const hosted: { core: ServerCore | undefined } = { core: undefined };
@@ -263,8 +274,13 @@ export class VirtualCluster {
         return hosted.core?.onForward(call) ?? Promise.resolve(refused);
       },
     });
-    const { nodes, storage = ROOMY, versionOf } = this.#options;
-    const config = { ...configOf(id, this.ids), storage, ...(nodes && { nodes }) };
+    const { backupPortsOf, integrity, nodes, onError, storage = ROOMY, versionOf } = this.#options;
+    const config = {
+      ...configOf(id, this.ids),
+      storage,
+      ...(nodes && { nodes }),
+      ...(integrity && { integrity }),
+    };
     const clock = this.#options.clockOf?.(id, this.clock) ?? this.clock;
     const core = createServerCore({
       config,
@@ -276,7 +292,12 @@ export class VirtualCluster {
       forwarder,
       clock,
       timers: clock,
-      logger: { ...QUIET, warn: (event) => void this.warnings.push({ server: id, event }) },
+      logger: {
+        ...QUIET,
+        warn: (event) => void this.warnings.push({ server: id, event }),
+        ...(onError && { error: (event) => onError(id, event) }),
+      },
+      ...(backupPortsOf && { backupPorts: backupPortsOf(id) }),
       seed: (this.#options.seed ?? 0) + id * 7_919 + Math.floor(this.clock.nowMs()),
       onHalt: (reason) => {
         throw new Error(reason);

@@ -13,6 +13,7 @@ import {
 } from "../../src/base/brands.ts";
 import { type Bytes, compareBytes, EMPTY_BYTES } from "../../src/base/bytes.ts";
 import { isValidSpan, type Span } from "../../src/base/span.ts";
+import { backupSamples, reportSamples } from "./arbitraries-backup.ts";
 import { anyWish, boundsPairs } from "./arbitraries-bounds.ts";
 import { groupStatus, watchStatus } from "./arbitraries-cluster.ts";
 import { deletionSamples, nodeSamples } from "./arbitraries-placement.ts";
@@ -321,6 +322,7 @@ export const SAMPLES: Samples = {
   },
   ownership: {
     ...nodeSamples({ requestId, header, name }),
+    reportEpochs: reportSamples({ header, name }, owner, span),
     register: {
       request: fc.record({
         requestId,
@@ -350,8 +352,8 @@ export const SAMPLES: Samples = {
       }),
     },
     openSession: {
-      request: fc.record({ owner, group }),
-      answer: fc.record({ header, alreadyOpen: fc.boolean(), durations }),
+      request: fc.record({ owner, group, canReportEpochs: flag, hasReportedEpochs: flag }),
+      answer: fc.record({ header, alreadyOpen: fc.boolean(), durations, reportEpochsFirst: flag }),
     },
     setAddresses: {
       request: fc.record({ owner, sequence: whole<number>(1), addresses: list(address, 1) }),
@@ -494,6 +496,7 @@ export const SAMPLES: Samples = {
   },
   moves: { ...operatorSamples(words), ...checkSamples(words), ...copySamples(words) },
   cluster: {
+    ...backupSamples({ header, name }),
     getStatus: {
       request: fc.oneof(fc.constant({}), fc.record({ linearizableGroup: group })),
       answer: fc.record({

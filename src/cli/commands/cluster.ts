@@ -22,6 +22,7 @@ import type { CliContext, CommandModule } from "../context.ts";
 import { addExamples } from "../help.ts";
 import { askServers, nobodyAnswers } from "../status/ask-servers.ts";
 import { type VerbWorld, withConnection } from "../verb-world.ts";
+import { registerRecover } from "./backup.ts";
 
 interface TransferOptions {
   readonly group: number;
@@ -47,6 +48,7 @@ export function clusterCommand(world: VerbWorld): CommandModule {
       registerPromote(cluster, context, world);
       registerRemove(cluster, context, world);
       registerReplace(cluster, context, world);
+      registerRecover(cluster, context, world);
     },
   };
 }

@@ -5,6 +5,7 @@ import { Option, type Command } from "commander";
 import { EXIT } from "../../wire/errors.ts";
 import { nearMiss } from "../../server/config/near-miss.ts";
 import { parsePort, parseServerId } from "../arguments.ts";
+import { addRestoreOptions, type RestoreFlags } from "../backup/restore-options.ts";
 import type { CliContext, CommandModule } from "../context.ts";
 import type { ServerCommand } from "../dev/child-server.ts";
 import type { ClusterServerEntry } from "../dev/cluster-file.ts";
@@ -55,6 +56,8 @@ function registerDev(program: Command, context: CliContext, command: ServerComma
     .addOption(
       new Option("--log <format>", "format of the servers' logs").choices(["pretty", "json"]),
     )
+    .option("--restore <file>", "begin with the state of a backup; the options below apply to it");
+  addRestoreOptions(dev)
     .allowExcessArguments()
     .action(async (options: DevFlags) => {
       const [unknown] = dev.args;
@@ -70,7 +73,8 @@ function registerDev(program: Command, context: CliContext, command: ServerComma
   for (const verb of VERBS) registerVerb(dev, verb, context);
 }
 
-interface DevFlags {
+interface DevFlags extends RestoreFlags {
+  readonly restore?: string;
   readonly dataDir?: string;
   readonly basePort?: number;
   readonly servers?: string;
@@ -84,6 +88,11 @@ async function runDevVerb(
   context: CliContext,
   command: ServerCommand,
 ): Promise<void> {
+  const { acceptDataLoss, generation, oldClusterDead, ownersStopped, restore, waitForNode } = flags;
+  const forRestore = acceptDataLoss ?? generation ?? oldClusterDead ?? ownersStopped ?? waitForNode;
+  if (restore === undefined && forRestore !== undefined) {
+    throw usageError("an option of a restore was given without a backup", "add --restore FILE");
+  }
   const { runDev } = await import("../dev/run-dev.ts");
   await runDev(
     {
@@ -91,6 +100,8 @@ async function runDevVerb(
       basePort: flags.basePort,
       servers: flags.servers === undefined ? undefined : Number(flags.servers),
       fresh: flags.fresh === true,
+      restore:
+        restore === undefined ? undefined : { ...flags, file: path.resolve(context.cwd, restore) },
       tls: flags.tls === undefined ? undefined : path.resolve(context.cwd, flags.tls),
       log: flags.log ?? (context.options.output === "json" ? "json" : "pretty"),
     },

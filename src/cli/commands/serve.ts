@@ -16,13 +16,8 @@ export const serveCommand: CommandModule = {
   register(program: Command, context: CliContext): void {
     const command = program
       .command("serve")
-      .description("Run one server in this process, until SIGTERM or Ctrl-C.")
-      .option("--config <file>", "YAML configuration file (default: CADASTRE_CONFIG)");
-    for (const { flag, help, variable } of SETTINGS) {
-      // The TLS flags are global options.
-      if (flag === undefined || flag.startsWith("tls-")) continue;
-      command.option(`--${flag} <value>`, `${help} (else ${variable})`);
-    }
+      .description("Run one server in this process, until SIGTERM or Ctrl-C.");
+    addConfigOptions(command);
     addExamples(command, [
       { run: "npx cadastre serve --config server-1.yaml", does: "configure from a file" },
       {
@@ -39,9 +34,22 @@ export const serveCommand: CommandModule = {
   },
 };
 
-type ServeOptions = Readonly<Record<string, string | undefined>>;
+export function addConfigOptions(command: Command): Command {
+  command.option("--config <file>", "YAML configuration file (default: CADASTRE_CONFIG)");
+  for (const { flag, help, variable } of SETTINGS) {
+    // The TLS flags are global options.
+    if (flag === undefined || flag.startsWith("tls-")) continue;
+    command.option(`--${flag} <value>`, `${help} (else ${variable})`);
+  }
+  return command;
+}
 
-async function loadServeConfig(options: ServeOptions, context: CliContext): Promise<LoadedConfig> {
+export type ServeOptions = Readonly<Record<string, string | undefined>>;
+
+export async function loadServeConfig(
+  options: ServeOptions,
+  context: CliContext,
+): Promise<LoadedConfig> {
   const { loadConfig } = await import("../../server/config/load.ts");
   const fileName = options["config"] ?? variableOf(context.env, "CADASTRE_CONFIG");
   const file = fileName === undefined ? undefined : await readConfig(fileName, context);

@@ -59,7 +59,11 @@ export function emptyFolder(folder: string): void {
 /** What the folder's cluster is, after the wishes were held against what is there already. */
 export function settleMarker(
   folder: string,
-  wishes: { readonly basePort: number | undefined; readonly servers: number | undefined },
+  wishes: {
+    readonly basePort: number | undefined;
+    readonly servers: number | undefined;
+    readonly clusterId?: string | undefined;
+  },
 ): Marker {
   const kept = readMarker(folder);
   if (kept !== undefined && wishes.servers !== undefined && wishes.servers !== kept.servers) {
@@ -70,7 +74,7 @@ export function settleMarker(
   }
   const marker = {
     format: FORMAT,
-    clusterId: kept?.clusterId ?? randomBytes(16).toString("hex"),
+    clusterId: kept?.clusterId ?? wishes.clusterId ?? randomBytes(16).toString("hex"),
     name: kept?.name ?? CLUSTER_NAME,
     basePort: wishes.basePort ?? kept?.basePort ?? DEFAULT_BASE_PORT,
     servers: wishes.servers ?? kept?.servers ?? DEFAULT_SERVERS,

@@ -3,6 +3,7 @@
 import { mkdirSync } from "node:fs";
 import path from "node:path";
 import { SETTINGS } from "../../server/config/settings.ts";
+import { explained } from "../backup/restore-options.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../failure.ts";
 import { StopSignals } from "../stop-signals.ts";
@@ -28,6 +29,7 @@ import { lockFolder } from "./lock.ts";
 import { checkPortsFree, serverAddresses } from "./ports.ts";
 import { processRef } from "./processes.ts";
 import { commandWords, isFoundFrom, quoted, readyWords, serverCount } from "./ready-words.ts";
+import type { DevRestore } from "./restore.ts";
 import { createVoice, type Voice } from "./voice.ts";
 
 export interface DevOptions {
@@ -36,6 +38,7 @@ export interface DevOptions {
   readonly basePort: number | undefined;
   readonly servers: number | undefined;
   readonly fresh: boolean;
+  readonly restore?: DevRestore | undefined;
   /** The absolute path of a folder of certificates. */
   readonly tls?: string | undefined;
   readonly log: "json" | "pretty";
@@ -58,11 +61,7 @@ export async function runDev(
   try {
     await waitForOrphans(folder, voice);
     removeClusterFile(folder);
-    if (options.fresh) {
-      voice.say("emptying", `deleting the data of an earlier cluster in ${folder}`, { folder });
-      emptyFolder(folder);
-    }
-    const marker = settleMarker(folder, options);
+    const marker = await prepareFolder(folder, options, voice);
     await checkPortsFree(serverAddresses(marker));
     await runCluster({ options, context, command, signals, folder, voice, marker });
   } finally {
@@ -70,6 +69,19 @@ export async function runDev(
     unlock();
     signals.dispose();
   }
+}
+
+async function prepareFolder(folder: string, options: DevOptions, voice: Voice): Promise<Marker> {
+  const { restore } = options;
+  if (restore !== undefined) {
+    const { restoreFolder } = await import("./restore.ts");
+    return explained(() => restoreFolder(folder, options, restore, voice));
+  }
+  if (options.fresh) {
+    voice.say("emptying", `deleting the data of an earlier cluster in ${folder}`, { folder });
+    emptyFolder(folder);
+  }
+  return settleMarker(folder, options);
 }
 
 /** Servers of a launcher that was killed end by themselves; a paused one cannot. */

@@ -31,4 +31,9 @@ export interface EpochMemory {
    * of it. The node's data for the span is at least that recent.
    */
   lowWater(keyspace: string, span: Span): Epoch;
+  /**
+   * Everything that is stored, for a cluster that was restored from a backup (law 31). Without it,
+   * ranges with local data wait for the operator after a restore.
+   */
+  marks?(): Iterable<RememberedEpoch>;
 }

@@ -81,7 +81,8 @@ export class TakeOver {
       return (
         `range ${rangeId} was granted under epoch ${epoch}, but epoch ${highest} was used ` +
         "here before: the cluster has lost state, or this data belongs to another cluster; " +
-        "if the cluster was created anew, start this node with an empty data directory"
+        "if the cluster was created anew, start this node with an empty data directory; " +
+        "if it was restored, restore it again with a higher --generation"
       );
     }
     if (isKept || record.mustHoldEpoch === 0) return undefined;

@@ -11,6 +11,8 @@ import { asCoordinationError } from "../../client/errors.ts";
 import { sleep, Waker } from "../../client/wait.ts";
 import type { LeaseDuration, RangeRecord, RenewAnswer } from "../../wire/api.ts";
 import type { Reason } from "../../wire/errors.ts";
+import { SessionOpener } from "./session-opener.ts";
+import type { EpochMemory } from "../epochs/epochs.ts";
 import type { GroupContext, GroupSteps } from "../group/group-context.ts";
 import type { LeaseKeeper } from "../leases/lease.ts";
 import type { SentRenewal } from "../leases/lease-steps.ts";
@@ -40,6 +42,7 @@ const FATAL: ReadonlySet<Reason> = new Set([
 const AWAY: ReadonlySet<Reason> = new Set(["TRANSIENT", "UNCERTAIN", "OVERLOADED"]);
 
 export interface SessionContext extends GroupContext {
+  readonly epochs: EpochMemory;
   /** Fresh random numbers below 2^53; see {@link SeatOptions}. */
   readonly freshNonce: () => number;
   /** undefined: the client itself, in this thread. */
@@ -77,6 +80,7 @@ export class GroupSession {
   readonly #repair: ViewRepair;
   readonly #waker = new Waker();
   readonly #backoff: Backoff;
+  readonly #opener: SessionOpener;
   readonly #asked: AskedRenewals;
   readonly #sender: RenewalSender;
   /** A renewal had no view to send, or one that was too old: this old. */
@@ -93,6 +97,7 @@ export class GroupSession {
     this.#keeper = keeper;
     this.#on = steps;
     this.#repair = repair;
+    this.#opener = new SessionOpener(context);
     this.#backoff = new Backoff(context.prng);
     this.#asked = new AskedRenewals(context);
     const onRenewed: OnRenewed = (...renewed) => this.#onRenewed(...renewed);
@@ -162,12 +167,9 @@ export class GroupSession {
    * undefined.
    */
   async #open(): Promise<"open" | ClosedOutcome | undefined> {
-    const { client, owner, group, stopped, timers, emit, fail } = this.#with;
+    const { group, stopped, timers, emit, fail } = this.#with;
     try {
-      const answer = await client.ownership.openSession(
-        { owner, group },
-        { deadlineMs: CALL_DEADLINE_MS, signal: stopped },
-      );
+      const answer = await this.#opener.open({ deadlineMs: CALL_DEADLINE_MS, signal: stopped });
       if (stopped.aborted) return undefined;
       this.#backoff.reset();
       const { alreadyOpen, durations, header } = answer;

@@ -139,6 +139,10 @@ class StoredEpochs implements EpochFile {
     return this.#epochs.lowWater(keyspace, span);
   }
 
+  marks(): Iterable<RememberedEpoch> {
+    return this.#epochs.marks();
+  }
+
   remember(epochs: readonly RememberedEpoch[]): Promise<void> {
     this.#lastWrite = this.#lastWrite.then(() => this.#remember(epochs));
     return this.#lastWrite;

@@ -200,6 +200,10 @@ class LevelNodeData implements NodeData {
     return this.#epochs.lowWater(keyspace, span);
   }
 
+  marks(): Iterable<RememberedEpoch> {
+    return this.#epochs.marks();
+  }
+
   #inTurn(write: () => Promise<void>): Promise<void> {
     this.#lastWrite = this.#lastWrite.then(write);
     return this.#lastWrite;

@@ -40,6 +40,16 @@ export interface LocalIds {
   readonly clusterId: string;
 }
 
+/** Keeps apart servers of different restores that share a cluster id (backup/lineage.ts). */
+export interface Lineage {
+  /** What this server calls its cluster now. */
+  clusterId(): string;
+  /** Whether a peer's name for its cluster is ours from before a restore. */
+  isEarlier(clusterId: string): boolean;
+  /** A peer that names another cluster has said Hello to this server. */
+  onCalledBy(clusterId: string): void;
+}
+
 export function localIds(local: LocalIds, to: ServerId): PeerIds {
   return {
     protocolVersion: PEER_PROTOCOL_VERSION,

@@ -269,6 +269,8 @@ export class GroupAccess<Request, Answer, Event> {
     const { machine } = this.replica;
     if (revision === 0) return { kind: "ready" };
     if (generationOf(revision) !== generationOf(machine.revision)) {
+      // A server that has just joined learns the generation from its first snapshot.
+      if (machine.revision === 0) return { kind: "unavailable", reason: "behind" };
       return { kind: "otherGeneration" };
     }
     const index = (revision % REVISION_INDEX_LIMIT) as LogIndex;

@@ -5,7 +5,8 @@
 
 import { createServer, type RequestListener, type Server } from "node:http";
 import type { Socket } from "node:net";
-import { byLabel, type Series, seriesText } from "../../admin/metrics.ts";
+import { byLabel, seriesText } from "../../admin/metrics.ts";
+import type { Series } from "../../admin/series.ts";
 import type { HttpGuard } from "../../admin/server.ts";
 import { defined } from "../../base/assert.ts";
 import { identityText } from "../../tls/identity.ts";

@@ -4,6 +4,7 @@
  */
 
 import { generationOf, type Revision } from "../../base/brands.ts";
+import type { Blocked } from "../../machine/shard/restore/gate.ts";
 
 export function generationUsedText(who: string, epoch: number): string {
   const used = generationOf(epoch as Revision);
@@ -17,17 +18,23 @@ export const RESTORE_PHRASES = {
   oldLeasesRun: {
     reason: "LEASE_HELD",
     text: (): string =>
-      "the cluster was restored, and waits for the old cluster's leases to end; if no owner " +
-      "still serves, run `cadastre backup resume --owners-stopped`",
+      "leases from before the restore may still run; wait, or if none does, " +
+      "run `cadastre backup resume --owners-stopped`",
   },
   epochsAwaited: {
     reason: "UNTRUSTED",
     text: (id: string): string =>
-      `the cluster was restored, and storage node ${id} may have the newest local data; start ` +
-      "it so that it reports its epochs, or run `cadastre backup resume --accept-data-loss`",
+      `after the restore, node ${id} may have the newest local data; start it, ` +
+      "or run `cadastre backup resume --accept-data-loss`",
   },
   generationUsed: {
     reason: "UNTRUSTED",
-    text: (epoch: string): string => generationUsedText("a storage node", Number(epoch)),
+    text: (next: string): string =>
+      "a storage node remembers epochs that this cluster could repeat, so nothing is granted; " +
+      `restore again with --generation ${next}`,
   },
 } as const;
+
+export function explainBlock({ reason, subject }: Blocked): { reason: string; message: string } {
+  return { reason: "restored", message: RESTORE_PHRASES[reason].text(subject) };
+}

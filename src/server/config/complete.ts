@@ -65,6 +65,8 @@ export function completeConfig(merged: MergedConfig): Result<CompletedConfig, re
     shards: merged.shards,
     limits: merged.limits,
     nodes: merged.nodes,
+    backup: merged.backup,
+    integrity: merged.integrity,
   };
   if (security.ok && security.value !== undefined) {
     return ok({ config: { ...config, security: security.value }, warnings: [] });

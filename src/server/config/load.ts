@@ -199,7 +199,7 @@ function resolveText(
   const isFolder = name === "server.dataDir";
   // Whoever sets a variable or a flag has had a shell to expand it.
   let text = origin === undefined ? expandVariables(written, sources.env) : ok(written);
-  const isFile = /^(?:tls\.|auth\.(?:keySet|revoked))/.test(name);
+  const isFile = /^(?:backup\.dir|tls\.|auth\.(?:keySet|revoked))/.test(name);
   if ((isFolder || isFile) && text.ok) text = expandHome(text.value, sources.env);
   if (text.ok && text.value.includes("\ufffd"))
     text = failed("is not valid UTF-8; save it as UTF-8");

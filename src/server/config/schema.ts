@@ -35,6 +35,8 @@ export interface MergedConfig {
   readonly shards: number;
   readonly limits: ClientLimits;
   readonly nodes: NodeSettings;
+  readonly backup: BackupSettings;
+  readonly integrity: IntegritySettings;
   readonly tls: TlsSection;
   readonly auth: AuthSection;
 }
@@ -42,6 +44,19 @@ export interface MergedConfig {
 export interface NodeSettings {
   /** Storage nodes without a session for so long are removed. Absent or 0: never. */
   readonly expireAfterMs?: number;
+}
+
+export interface BackupSettings {
+  /** Absent: this server takes no backups. */
+  readonly dir?: string;
+  readonly everyMs: number;
+  /** How many of its own backups the server keeps. */
+  readonly keep: number;
+}
+
+export interface IntegritySettings {
+  /** 0: this server starts no comparison of state digests. */
+  readonly checkEveryMs: number;
 }
 
 /** What clients may hold on the gRPC port. The port has a default for each that is left out. */
@@ -106,6 +121,8 @@ export interface ServerConfig {
   readonly shards: number;
   readonly limits?: ClientLimits;
   readonly nodes?: NodeSettings;
+  readonly backup?: BackupSettings;
+  readonly integrity?: IntegritySettings;
   /** Absent: no TLS, and every caller may do everything. */
   readonly security?: SecuritySettings;
 }
@@ -139,6 +156,8 @@ export const CONFIG_DEFAULTS = {
   shards: 1,
   limits: {},
   nodes: {},
+  backup: { everyMs: 3_600_000, keep: 24 },
+  integrity: { checkEveryMs: 600_000 },
   tls: {},
   auth: {},
 } as const;
@@ -218,6 +237,12 @@ const schema = z.strictObject({
   tls: tlsSchema,
   auth: authSchema,
   nodes: z.strictObject({ expireAfterMs: z.int().min(0).exactOptional() }),
+  backup: z.strictObject({
+    dir: z.string().min(1).exactOptional(),
+    everyMs: z.int().min(1_000),
+    keep: z.int().min(1).max(10_000),
+  }),
+  integrity: z.strictObject({ checkEveryMs: z.int().min(0) }),
 });
 
 export const configSchema: z.ZodType<MergedConfig> = schema;

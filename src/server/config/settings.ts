@@ -45,6 +45,10 @@ export const SETTINGS: readonly Setting[] = [
     "number",
     "remove storage nodes that have had no session for this long",
   ),
+  setting("backup.dir", "text", "folder for scheduled backups; none are taken without it"),
+  setting("backup.everyMs", "number", "time between scheduled backups"),
+  setting("backup.keep", "number", "how many scheduled backups this server keeps"),
+  setting("integrity.checkEveryMs", "number", "time between comparisons of the replicas; 0: never"),
   setting("limits.connectionsMax", "number", "maximum client connections"),
   setting("limits.streamsMax", "number", "maximum open calls and watches"),
   setting(

@@ -28,5 +28,6 @@ export function dutiesOf(groups: Serving, options: DutyOptions): readonly Duty[]
     new VersionRaiser(groups, logger),
     new NodeExpiry(groups, config.nodes?.expireAfterMs ?? 0, logger),
     placement,
+    groups.backups,
   ];
 }

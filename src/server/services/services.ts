@@ -8,6 +8,8 @@ import { failed } from "../../base/result.ts";
 import type { ApiServices, CallContext, Served, Unary } from "../../wire/api-services.ts";
 import { byMethod, type Rpcs } from "../../wire/methods.ts";
 import { RESTORE_PHRASES } from "../backup/phrases.ts";
+import * as backups from "./backups/backups.ts";
+import { reportEpochs } from "./backups/epoch-reports.ts";
 import * as members from "./cluster/members.ts";
 import * as status from "./cluster/status.ts";
 import * as transferLeader from "./cluster/transfer-leader.ts";
@@ -39,6 +41,8 @@ type Handler<Method> = Method extends (request: infer Request, context: infer Co
 type Handlers = { readonly [Name in keyof Rpcs]: Handler<Served<Rpcs[Name]>> };
 
 const HANDLERS: Omit<Handlers, "watch"> = {
+  ...backups,
+  reportEpochs,
   ...members,
   ...status,
   ...transferLeader,

@@ -307,8 +307,13 @@ async function resumePoint<R>(
     return failed(refusal("CLUSTER_MISMATCH", message, { metadata, field: "resume_token" }));
   }
   const position = positions[0];
+  if (generation !== own.generation && own.revision === 0) {
+    return failed(refusal("TRANSIENT", "this server has not loaded its state yet; try another"));
+  }
   if (generation !== own.generation || position === undefined) {
-    return failed(badToken("it is from another generation of the cluster"));
+    return failed(
+      badToken("it is from another generation of the cluster, before or after a restore"),
+    );
   }
   if (token.value.filterFingerprint !== fingerprint || positions.length !== 1) {
     return failed(badToken("it was issued for another filter"));

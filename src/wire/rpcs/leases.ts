@@ -8,7 +8,7 @@ import type { Span } from "../../base/span.ts";
 import { EXCEPT_MAX, ITEMS_MAX, KNOWN_PAIRS_MAX } from "../limits.ts";
 import { type Codec, optional } from "../protobuf/codec.ts";
 import { type Fields, list, message } from "../protobuf/messages.ts";
-import { bool, enumOf, uint32, uint64, varint, word } from "../protobuf/scalars.ts";
+import { bool, enumOf, flag, uint32, uint64, varint, word } from "../protobuf/scalars.ts";
 import { type Loose, type Rpc, unary } from "../rpc.ts";
 import { type Header, header, name, type Owner, owner, span } from "./common.ts";
 import { type RangeRecord, rangeRecord } from "./records.ts";
@@ -23,6 +23,9 @@ const KEEPS_RANGES = {
 export interface OpenSessionRequest {
   readonly owner: Owner;
   readonly group: GroupId;
+  /** The caller understands `reportEpochsFirst`. */
+  readonly canReportEpochs?: boolean | undefined;
+  readonly hasReportedEpochs?: boolean | undefined;
 }
 
 export interface LeaseDuration {
@@ -37,6 +40,8 @@ export interface OpenSessionAnswer {
   readonly header: Header;
   readonly alreadyOpen: boolean;
   readonly durations: readonly LeaseDuration[];
+  /** No session was opened: a restored cluster wants the node's high-water marks first (law 31). */
+  readonly reportEpochsFirst?: boolean | undefined;
 }
 
 const durations: Codec<readonly LeaseDuration[]> = list(
@@ -53,8 +58,8 @@ export const openSession: Rpc<"ownership", OpenSessionRequest, OpenSessionAnswer
   "OpenSession",
   {
     ...KEEPS_RANGES,
-    request: message({ owner, group: uint32() }),
-    answer: message({ header, alreadyOpen: bool, durations }),
+    request: message({ owner, group: uint32(), canReportEpochs: flag, hasReportedEpochs: flag }),
+    answer: message({ header, alreadyOpen: bool, durations, reportEpochsFirst: flag }),
   },
 );
 

@@ -54,6 +54,7 @@ class FakeCluster {
   #server(id: number): ApiServices {
     const fake = new FakeDirectory();
     const cluster: ApiServices["cluster"] = {
+      ...fake.services.cluster,
       getStatus: () => Promise.resolve(ok(this.#status(fake, id))),
       transferLeader: ({ group, toServerId }) => {
         const to = toServerId === undefined ? "" : ` to ${toServerId}`;

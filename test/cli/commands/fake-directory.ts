@@ -219,6 +219,7 @@ export class FakeDirectory {
         grant: noted("grant", (request) => this.#grant(request)),
         withdrawSuccessor: noted("withdrawSuccessor", ({ rangeId }) => this.#withdraw(rangeId)),
         release: noted("release", (request) => this.#release(request)),
+        reportEpochs: noted("reportEpochs", () => NOT_HERE),
         splitRange: noted("splitRange", () => NOT_HERE),
         mergeRanges: noted("mergeRanges", () => NOT_HERE),
         setAddresses: noted("setAddresses", () => NOT_HERE),
@@ -258,6 +259,10 @@ export class FakeDirectory {
         changeMembers: noted("changeMembers", () => NOT_HERE),
         putServer: noted("putServer", () => NOT_HERE),
         removeServer: noted("removeServer", () => NOT_HERE),
+        readBackup: noted("readBackup", () => NOT_HERE),
+        recover: noted("recover", () => NOT_HERE),
+        getRestoreStatus: noted("getRestoreStatus", () => NOT_HERE),
+        resumeGrants: noted("resumeGrants", () => NOT_HERE),
         listWatches: noted("listWatches", () => NOT_HERE),
       },
     };

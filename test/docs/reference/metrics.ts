@@ -18,7 +18,20 @@ export function serverMetrics(): string {
     copies: { unfinished: { copy: 0 }, ended: { done: 0 }, missing: { kv: 0 }, undeleted: 0 },
   };
   const rpcs = [{ method: "Lookup", results: { OK: 0 }, times }];
-  const snapshot = { ...new FakePort().metrics(), clusterVersion: 2, placement: [shard], rpcs };
+  const safety = {
+    backups: { everyMs: 1, failures: 0, last: undefined },
+    digests: [{ group: 0, counts: { match: 0, mismatch: 0, inconclusive: 0 } }],
+    restoreBlocks: [
+      { group: 1, blocks: { oldLeases: false, epochReports: false, generation: false } },
+    ],
+  };
+  const snapshot = {
+    ...new FakePort().metrics(),
+    clusterVersion: 2,
+    placement: [shard],
+    rpcs,
+    safety,
+  };
   return seriesTable(metricsText(snapshot));
 }
 

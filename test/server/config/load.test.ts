@@ -63,6 +63,8 @@ test("a file with the servers is enough; the rest is defaults", () => {
     },
     shards: 1,
     limits: {},
+    backup: { everyMs: 3_600_000, keep: 24 },
+    integrity: { checkEveryMs: 600_000 },
     nodes: {},
   });
 });

@@ -25,11 +25,14 @@ export class Placed {
   /** "a+" for each range that node a acquired, "a-" for each that it lost. */
   readonly events: string[] = [];
 
-  constructor(options: VirtualClusterOptions = {}) {
-    this.cluster = new VirtualCluster(options);
+  readonly #directories: MemoryNodeData;
+
+  /** With `earlier`: its cluster and its nodes' disks, and a client that has seen nothing yet. */
+  constructor(options: VirtualClusterOptions = {}, earlier?: Placed) {
+    this.cluster = earlier?.cluster ?? new VirtualCluster(options);
     const { clock } = this.cluster;
-    const directories = new MemoryNodeData();
-    this.client = new VirtualClients(this.cluster).client("test");
+    const directories = (this.#directories = earlier ? earlier.#directories : new MemoryNodeData());
+    this.client = new VirtualClients(this.cluster).client(earlier ? "again" : "test");
     this.cadastre = new Cadastre({
       client: this.client,
       clock,

@@ -33,6 +33,7 @@ export function operatingChannels(options: OperatingOptions): ChannelFactory {
       return answer;
     };
     const guarded: ServerChannel["services"]["cluster"] = {
+      ...cluster,
       getStatus: async (request, context) => {
         if (options.isSilent(address)) return failed(localRefusal("TRANSIENT", "it is out"));
         return await cluster.getStatus(request, context);

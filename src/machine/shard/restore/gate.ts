@@ -7,7 +7,7 @@
  *   generation     a node remembers an epoch that this cluster could issue again.
  */
 
-import type { Epoch, Revision } from "../../../base/brands.ts";
+import { type Epoch, type Revision, REVISION_INDEX_LIMIT } from "../../../base/brands.ts";
 import { MOVES_VERSION } from "../../../base/cluster-version.ts";
 import { struct, text, uint } from "../../../base/codec.ts";
 import { type OrderedMap, stringMap } from "../../../base/ordered-map.ts";
@@ -17,7 +17,7 @@ import type { ShardState } from "../state.ts";
 import { epochCodec, type KeyspaceTerms, revisionCodec } from "../types.ts";
 
 export interface RestorePoint {
-  /** The last revision of the old generation that this shard knows. */
+  /** Of every grant up to this revision, the saved state tells who accepted it. */
   readonly fromRevision: Revision;
   /** Keyspaces with higher ids were created after the restore. */
   readonly lastKeyspaceId: number;
@@ -79,6 +79,14 @@ export const GATE_TABLES: readonly Table<ShardState>[] = [
   }),
 ];
 
+export interface Blocked extends Refused {
+  readonly reason: "oldLeasesRun" | "epochsAwaited" | "generationUsed";
+}
+
+function blocked(reason: Blocked["reason"], subject: string, waitMs?: number): Blocked {
+  return { ...refused(reason, subject, { waitMs }), reason };
+}
+
 /**
  * Why nothing of the keyspace may be granted; undefined: nothing holds it back. Without a keyspace,
  * why no session may open.
@@ -87,17 +95,19 @@ export function restoreBlock(
   state: ShardState,
   terms?: KeyspaceTerms,
   timeMs: number = state.timeMs,
-): Refused | undefined {
+): Blocked | undefined {
   if (state.generation === 0) return undefined;
   const { awaited, foreignEpochs, point } = gateOf(state);
   if (point === undefined) return undefined;
-  if (foreignEpochs.size > 0)
-    return refused("generationUsed", String(highestForeign(state)?.epoch));
+  if (foreignEpochs.size > 0) {
+    const used = Math.floor((highestForeign(state)?.epoch ?? 0) / REVISION_INDEX_LIMIT);
+    return blocked("generationUsed", String(used + 1));
+  }
   const waitMs = Math.ceil(point.grantsAtMs - timeMs);
-  if (waitMs > 0) return refused("oldLeasesRun", "", { waitMs });
+  if (waitMs > 0) return blocked("oldLeasesRun", "", waitMs);
   const waits = terms?.dataKind === "local" && terms.keyspaceId <= point.lastKeyspaceId;
   const [nodeId] = awaited.last() ?? [];
-  return waits && nodeId !== undefined ? refused("epochsAwaited", nodeId) : undefined;
+  return waits && nodeId !== undefined ? blocked("epochsAwaited", nodeId) : undefined;
 }
 
 export function highestForeign(state: ShardState): { nodeId: string; epoch: Epoch } | undefined {

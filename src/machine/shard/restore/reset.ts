@@ -35,6 +35,7 @@ export function resetShard(state: ShardState, scope: EntryScope, reset: ShardRes
   for (const map of [sessions, incarnations, addressChanges, overlaps, imports]) map.clear();
   for (const map of [gate.awaited, gate.foreignEpochs]) map.clear();
   state.grace = NO_GRACE;
+  let knownUpTo: number = reset.fromRevision;
   for (const keyspace of state.keyspaces.toValues()) {
     const { keyspaceId } = keyspace.terms;
     const recorded = reset.recordedTerms(keyspaceId);
@@ -45,16 +46,25 @@ export function resetShard(state: ShardState, scope: EntryScope, reset: ShardRes
     const { updatedRevision, ...durations } = recorded;
     keyspace.terms = { ...keyspace.terms, ...durations };
     keyspace.updatedRevision = updatedRevision;
-    vacate(state, scope, keyspace, reset);
+    knownUpTo = Math.min(knownUpTo, vacate(state, scope, keyspace, reset));
   }
-  const { fromRevision, grantsAtMs, lastKeyspaceId } = reset;
-  gate.point = { fromRevision, lastKeyspaceId, grantsAtMs };
+  const { grantsAtMs, lastKeyspaceId } = reset;
+  gate.point = { fromRevision: knownUpTo as Revision, lastKeyspaceId, grantsAtMs };
   for (const nodeId of reset.awaitedNodeIds) gate.awaited.set(nodeId, nodeId);
 }
 
-function vacate(state: ShardState, scope: EntryScope, keyspace: Keyspace, reset: ShardReset): void {
+/** Returns the revision before the first grant that was not accepted yet; Infinity: none is. */
+function vacate(
+  state: ShardState,
+  scope: EntryScope,
+  keyspace: Keyspace,
+  reset: ShardReset,
+): number {
+  let knownUpTo = Infinity;
   for (const slot of keyspace.ranges.values()) {
     const { record } = slot;
+    const isPending = record.owner !== undefined && record.acceptedEpoch !== record.epoch;
+    if (isPending) knownUpTo = Math.min(knownUpTo, record.epoch - 1);
     // A pending assignment is granted when its node opens a session, before the others have
     // reported. With local data it becomes the holder instead, which a report can overrule.
     const named = keyspace.terms.dataKind === "local" ? record.intendedNodeId : undefined;
@@ -74,4 +84,5 @@ function vacate(state: ShardState, scope: EntryScope, keyspace: Keyspace, reset:
       holder,
     });
   }
+  return knownUpTo;
 }

@@ -7,6 +7,7 @@ import type { ViewSource } from "../../../balancer/view.ts";
 import type { GroupId } from "../../../base/brands.ts";
 import type { Logger } from "../../../replica/ports.ts";
 import type * as api from "../../../wire/api.ts";
+import type { BackupDuties } from "../../backup/duties.ts";
 import type { OpenWatches } from "../../watch/open-watches.ts";
 import type { RenewalBatcher } from "../leases/renewal-batcher.ts";
 import type { ClusterGroups } from "./cluster-groups.ts";
@@ -17,6 +18,7 @@ export interface Serving extends ClusterGroups {
   /** By shard: reads the present state as its placement controller sees it. */
   readonly views: ReadonlyMap<GroupId, () => ViewSource>;
   readonly renewals: ReadonlyMap<GroupId, RenewalBatcher>;
+  readonly backups: BackupDuties;
   readonly routes: Routes;
   readonly openWatches: OpenWatches;
   readonly facts: ClusterFacts;

@@ -12,6 +12,8 @@ import type { CallContext } from "../../../wire/api-services.ts";
 import { closedText, toLeaseDuration } from "./renew.ts";
 import type * as api from "../../../wire/api.ts";
 import { readRegistration } from "../nodes/registration.ts";
+import { needsReport } from "../backups/epoch-reports.ts";
+import { headerOf } from "../common/cluster-groups.ts";
 import { ask } from "../common/group-calls.ts";
 import type { Phrases } from "../common/refusals.ts";
 import type { Serving } from "../common/serving.ts";
@@ -27,6 +29,12 @@ export async function openSession(
   const { nodeId, incarnation } = request.owner;
   const registered = await readRegistration(groups, request.owner, context);
   if (!registered.ok) return registered;
+  const mustReport = await needsReport(groups, request, context);
+  if (!mustReport.ok) return mustReport;
+  if (mustReport.value) {
+    const header = headerOf(groups, request.group);
+    return ok({ header, alreadyOpen: false, durations: [], reportEpochsFirst: true });
+  }
   const { provenSince, addresses, dataUuid, readRevision } = registered.value;
   const isUpgraded = groups.rootState.version >= PLACEMENT_VERSION;
   const registration = isUpgraded ? { dataUuid, readRevision } : undefined;

@@ -2,7 +2,7 @@
  * Registering a storage node, and changing what the registry says about it.
  */
 
-import type { Revision } from "../../../base/brands.ts";
+import { REVISION_INDEX_LIMIT, type Revision } from "../../../base/brands.ts";
 import { PLACEMENT_VERSION } from "../../../base/cluster-version.ts";
 import { failed, ok, type Result } from "../../../base/result.ts";
 import { fitsRegistry } from "../../../machine/root/nodes.ts";
@@ -126,6 +126,14 @@ export async function readRegistration(
     return failed(refusal("STALE_INCARNATION", message, { metadata, field: "owner.incarnation" }));
   }
   if (node === undefined || node.incarnation < owner.incarnation) {
+    if (Math.floor(owner.incarnation / REVISION_INDEX_LIMIT) !== groups.rootState.generation) {
+      const message =
+        "the cluster was restored to a state that does not know this process of storage node " +
+        `${owner.nodeId}; restart it`;
+      return failed(
+        refusal("STALE_INCARNATION", message, { metadata, field: "owner.incarnation" }),
+      );
+    }
     const message = `storage node ${owner.nodeId} is not registered as this incarnation; register`;
     return failed(refusal("NOT_FOUND", message, { metadata, field: "owner.incarnation" }));
   }

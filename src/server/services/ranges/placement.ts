@@ -8,11 +8,13 @@ import { explain } from "../../../balancer/explain.ts";
 import { clusterView, rangeView } from "../../../balancer/view.ts";
 import { keyspaceProfile, type RootState } from "../../../machine/root/state.ts";
 import { keyspaceOf } from "../../../machine/shard/ranges/ranges.ts";
+import { restoreBlock } from "../../../machine/shard/restore/gate.ts";
 import type { ShardState } from "../../../machine/shard/state.ts";
 import { knownHolder, type RangeSlot } from "../../../machine/shard/types.ts";
 import type * as api from "../../../wire/api.ts";
 import type { CallContext } from "../../../wire/api-services.ts";
 import { refusal } from "../../../wire/refusal.ts";
+import { explainBlock } from "../../backup/phrases.ts";
 import { headerOf, readAllGroups } from "../common/cluster-groups.ts";
 import type { Serving } from "../common/serving.ts";
 import { explainCopies } from "../../../balancer/copies/explain.ts";
@@ -46,7 +48,11 @@ export async function explainRange(
     // Replicas take over in a manual keyspace too.
     const failsOver = copied !== undefined && copied.copyCount > 1 && range.ownerId === undefined;
     const placed = automatic ?? (failsOver && range.isPinned ? copied.view : undefined);
+    const blocked = range.ownerId
+      ? undefined
+      : restoreBlock(source.shard, keyspace.terms, source.logTimeMs);
     const explanation =
+      (blocked && explainBlock(blocked)) ??
       (copied && explainCopies(copies, copied, copies.rangeOf(keyspace, slot))) ??
       (placed === undefined ? other : explain(cluster, placed, range));
     return ok({

@@ -1,0 +1,134 @@
+/**
+ * Turning a cluster's saved state into the first state of a new generation (law 31). It depends on
+ * its inputs alone, so servers that restore the same file with the same options get the same bytes.
+ *
+ * A recovery takes its groups from different moments. The root and the shards are therefore made to
+ * agree on the keyspaces here, and the root's leader finishes what is left as it always does.
+ */
+
+import { defined } from "../base/assert.ts";
+import { GENERATION_LIMIT, type Revision } from "../base/brands.ts";
+import { SUPPORTED_VERSION } from "../base/cluster-version.ts";
+import { keyspaceProfile, type RootState } from "../machine/root/state.ts";
+import type { ServerRecord } from "../machine/root/types.ts";
+import type { ShardMachine } from "../machine/shard/machine.ts";
+import type { ShardReset } from "../machine/shard/restore/reset.ts";
+import { LEASE_MS_MAX } from "../wire/limits.ts";
+import { BackupError } from "./errors.ts";
+import type { ClusterImage } from "./load.ts";
+
+/** What the operator states. */
+export interface RestoreChoices {
+  /** No storage node serves under a lease of the old cluster any more. */
+  readonly ownersStopped: boolean;
+  /** Ranges with local data do not wait for the nodes' epochs. */
+  readonly acceptDataLoss: boolean;
+  /** Nodes to wait for beside those that the saved state knows. */
+  readonly waitForNodes: readonly string[];
+}
+
+export interface NewGeneration extends RestoreChoices {
+  readonly generation: number;
+  readonly clusterId: string;
+  /** Default: as before. */
+  readonly name?: string;
+  readonly servers: readonly ServerRecord[];
+  /** Servers whose ids must never take part again, unless they are among `servers`. */
+  readonly removed: readonly ServerRecord[];
+}
+
+/** Throws a BackupError unless the generation is above the old one, and within the limit. */
+export function nextGeneration(old: number, wanted: number | undefined): number {
+  const generation = wanted ?? old + 1;
+  if (generation <= old) {
+    throw new BackupError(
+      `generation ${generation} is not above that of the saved state, ${old}`,
+      "give a higher --generation, or leave it out",
+    );
+  }
+  if (generation < GENERATION_LIMIT) return generation;
+  throw new BackupError(
+    `a cluster has at most ${GENERATION_LIMIT} generations`,
+    "create a new cluster, and start its storage nodes with empty data directories",
+  );
+}
+
+/**
+ * Changes the image in place. Returns the names of keyspaces that only a shard knew, now dropped.
+ */
+export function beginGeneration({ root, shards }: ClusterImage, next: NewGeneration): string[] {
+  const { state } = root;
+  const lost = shards
+    .flatMap((shard) => shard.state.keyspaces.toValues())
+    .filter(({ terms }) => terms.keyspaceId > state.lastKeyspaceId);
+  for (const { terms } of lost)
+    state.lastKeyspaceId = Math.max(state.lastKeyspaceId, terms.keyspaceId);
+  for (const shard of shards) {
+    state.lastKeyspaceId = Math.max(state.lastKeyspaceId, shard.state.deletedKeyspaceIdMax);
+    followShard(state, shard);
+  }
+  for (const shard of shards) shard.beginGeneration(next.generation, resetOf(state, shard, next));
+  root.beginGeneration(next.generation);
+  state.version = SUPPORTED_VERSION;
+  replaceServers(state, next);
+  return lost.map(({ terms }) => terms.name);
+}
+
+/**
+ * A keyspace that the shard has closed or deleted is deleted. One that it lacks is created again.
+ */
+function followShard(root: RootState, { group, state }: ShardMachine): void {
+  for (const keyspace of root.keyspaces.toValues()) {
+    const { keyspaceId, spans } = keyspace;
+    if (spans[0]?.group !== group) continue;
+    const profile = keyspaceProfile(root, keyspaceId);
+    const local = state.keyspaces.get(keyspaceId);
+    if (profile.isDeleting || (local?.isClosed ?? keyspaceId <= state.deletedKeyspaceIdMax)) {
+      root.keyspaces.set(keyspaceId, { ...keyspace, state: "ready" });
+      root.keyspaceProfiles.set(keyspaceId, { ...profile, isDeleting: true });
+    } else if (local === undefined) {
+      root.keyspaces.set(keyspaceId, { ...keyspace, state: "creating" });
+    }
+  }
+}
+
+function resetOf(root: RootState, shard: ShardMachine, next: NewGeneration): ShardReset {
+  const hasLocalData = root.keyspaces
+    .toValues()
+    .some(
+      ({ settings, spans }) => settings.dataKind === "local" && spans[0]?.group === shard.group,
+    );
+  // In a recovery the shard may know of nodes that the root's copy does not.
+  const nodeIds = [...root.nodes.keys(), ...shard.state.sessions.keys(), ...next.waitForNodes];
+  return {
+    fromRevision: shard.revision,
+    lastKeyspaceId: root.lastKeyspaceId,
+    // The keyspaces' durations may have been raised since the backup.
+    grantsAtMs: next.ownersStopped ? 0 : LEASE_MS_MAX,
+    awaitedNodeIds: hasLocalData && !next.acceptDataLoss ? nodeIds : [],
+    recordedTerms(keyspaceId) {
+      const { settings } = root.keyspaces.get(keyspaceId) ?? {};
+      if (settings === undefined) return undefined;
+      const { leaseDurationMs, renewIntervalMs } = settings;
+      const updatedRevision = root.keyspaceUpdates.get(keyspaceId) ?? (0 as Revision);
+      return { leaseDurationMs, renewIntervalMs, updatedRevision };
+    },
+    nodeOf(nodeId) {
+      const node = root.nodes.get(nodeId);
+      return node && { nodeId, dataUuid: node.dataUuid };
+    },
+  };
+}
+
+function replaceServers(root: RootState, next: NewGeneration): void {
+  const { clusterId, removed, servers } = next;
+  const old = defined(root.cluster, "an image has a cluster");
+  root.cluster = { ...old, clusterId, name: next.name ?? old.name, servers };
+  const retired = removed.length === 0 ? [] : [...root.servers.toValues(), ...removed];
+  root.servers.clear();
+  for (const server of [...retired, ...servers]) {
+    const isRemoved = !servers.includes(server);
+    const standing = { storeUuid: "", isBorn: true, isLeaving: isRemoved, isRemoved };
+    root.servers.set(server.serverId, { ...server, ...standing });
+  }
+}

@@ -1,0 +1,243 @@
+// Law 31 on virtual time: three servers, real storage nodes, and a restore under the same id.
+import { expect, test } from "vitest";
+import { REVISION_INDEX_LIMIT } from "../../src/base/brands.ts";
+import { bytesToUtf8, utf8ToBytes } from "../../src/base/bytes.ts";
+import type { RestoreStatus } from "../../src/wire/api.ts";
+import { LEASE_MS_MAX } from "../../src/wire/limits.ts";
+import { Placed } from "../server/placement/placed.ts";
+import { VirtualClients } from "../sim/virtual-clients.ts";
+import { SHARD } from "../sim/virtual-cluster.ts";
+import { there } from "../there.ts";
+import { backupOf, ONE, restore, servedEpochs, untilServed } from "./support.ts";
+
+const STOPPED = { ownersStopped: true };
+
+function status(placed: Placed): Promise<RestoreStatus> {
+  return placed.run(placed.client.cluster.getRestoreStatus({}));
+}
+
+async function expected(placed: Placed, at = 0) {
+  const { descriptorRevision, epoch, rangeId } = there((await placed.ranges())[at]).descriptor;
+  return { rangeId, expectedEpoch: epoch, expectedDescriptorRevision: descriptorRevision };
+}
+
+async function grantRequest(placed: Placed, nodeId: string, at = 0) {
+  return {
+    group: SHARD,
+    onlyUnowned: false,
+    items: [{ ...(await expected(placed, at)), nodeId, incarnation: undefined }],
+  };
+}
+
+async function whyNotGranted(placed: Placed, nodeId: string): Promise<string> {
+  const request = await grantRequest(placed, nodeId);
+  return (await placed.error(placed.client.ownership.grant(request))).message;
+}
+
+/** The node comes to hold the range's data, as after a move. */
+async function give(placed: Placed, at: number, nodeId: string): Promise<void> {
+  const { owner, rangeId } = there((await placed.ranges())[at]).descriptor;
+  if (owner) await placed.run(there(placed.nodes.get(owner.nodeId)).seat.release([rangeId]));
+  const request = await grantRequest(placed, nodeId, at);
+  await placed.run(placed.client.ownership.grant({ ...request, reOnboard: true }));
+  await placed.pass(500);
+}
+
+/** Keyspace "kv" with local data, placed by hand, and its one range on node a. */
+async function localOnA(): Promise<Placed> {
+  const placed = new Placed();
+  for (const id of ["a", "b"]) await placed.join(id);
+  await placed.create({ data: "local", partitions: undefined, kind: "range", placement: "manual" });
+  await give(placed, 0, "a");
+  return placed;
+}
+
+async function makeAutomatic(placed: Placed): Promise<void> {
+  await placed.run(placed.client.keyspaces.updateKeyspace({ keyspace: "kv", placement: "auto" }));
+}
+
+async function owners(placed: Placed): Promise<string[]> {
+  return (await placed.ranges()).map(({ descriptor: { owner, span } }) => {
+    return `${bytesToUtf8(span.startKey)}:${owner?.nodeId ?? "-"}`;
+  });
+}
+
+test("nothing is granted for the longest permitted lease, and then the nodes serve again", async () => {
+  const placed = await Placed.with(["a", "b"]);
+  await restore(placed.cluster, await backupOf(placed.cluster));
+  await placed.pass(5_000);
+  expect(await whyNotGranted(placed, "a")).toContain("--owners-stopped");
+  await placed.pass(LEASE_MS_MAX - 6_000);
+  expect(servedEpochs(placed)).toEqual([]);
+  expect((await placed.ranges()).filter(({ descriptor }) => descriptor.owner)).toEqual([]);
+  expect((await status(placed)).waitMs).toBeGreaterThan(0);
+  await untilServed(placed, 12, 1);
+}, 120_000);
+
+test("the operator can end the wait, and epochs are above those issued after the backup", async () => {
+  const placed = await Placed.with(["a", "b"]);
+  const backup = await backupOf(placed.cluster);
+  await placed.kill("b");
+  await placed.until({ a: 12 });
+  const highest = Math.max(...servedEpochs(placed));
+  await restore(placed.cluster, backup);
+  await placed.pass(5_000);
+  expect(servedEpochs(placed)).toEqual([]);
+  const resumed = { ownersStopped: true, acceptDataLoss: false };
+  expect((await placed.run(placed.client.cluster.resumeGrants(resumed))).waitMs).toBe(0);
+  await untilServed(placed, 12, 1);
+  expect(Math.min(...servedEpochs(placed))).toBeGreaterThan(highest);
+});
+
+test("a process that registered after the backup is told to restart, and then serves", async () => {
+  const placed = await Placed.with(["a"]);
+  const backup = await backupOf(placed.cluster);
+  await placed.kill("a");
+  const told: string[] = [];
+  (await placed.join("a")).on("stopped", (error) => void told.push(String(error)));
+  await restore(placed.cluster, backup, STOPPED);
+  await placed.cluster.until(() => told.length > 0);
+  expect(told[0]).toMatch(/restored .* restart it/);
+  await placed.kill("a");
+  await placed.join("a");
+  await untilServed(placed, 12, 1);
+});
+
+test.each(["restarted", "left running"])(
+  "a generation that was used before blocks all grants, and names the flag (node %s)",
+  async (how) => {
+    const placed = await Placed.with(["a"]);
+    const backup = await backupOf(placed.cluster);
+    await restore(placed.cluster, backup, STOPPED);
+    await untilServed(placed, 12, 1);
+    await placed.pass(30_000);
+    if (how === "restarted") await placed.kill("a");
+    await restore(placed.cluster, backup, STOPPED);
+    const again = new Placed({}, placed);
+    if (how === "restarted") await again.join("a");
+    await again.pass(8_000);
+    await again.join("fresh");
+    await again.pass(5_000);
+    expect([...servedEpochs(again), ...servedEpochs(placed)]).toEqual([]);
+    expect((await status(again)).conflict).toMatch(/^storage node a .* --generation 2 or higher$/);
+    expect(await whyNotGranted(again, "fresh")).toContain("--generation 2");
+    expect(again.cluster.core(ONE).safetyMetrics().restoreBlocks[0]?.blocks.generation).toBe(true);
+
+    await again.kill("fresh");
+    await (how === "restarted" ? again : placed).kill("a");
+    await restore(again.cluster, backup, { ...STOPPED, generation: 2 });
+    await again.join("a");
+    await untilServed(again, 12, 2);
+  },
+);
+
+test("a node that registers anew does not block a restored cluster with its own epochs", async () => {
+  const placed = await Placed.with(["a"]);
+  await restore(placed.cluster, await backupOf(placed.cluster), STOPPED);
+  await untilServed(placed, 12, 1);
+  await placed.kill("a");
+  await placed.pass(15_000);
+  await placed.run(placed.client.ownership.removeNode({ nodeId: "a" }));
+  await placed.pass(1_000);
+  await placed.join("a");
+  await untilServed(placed, 12, 1);
+  expect((await status(placed)).conflict).toBe("");
+});
+
+test("local data goes to the node with the newest copy, even of half a range", async () => {
+  const placed = await localOnA();
+  const backup = await backupOf(placed.cluster);
+  const split = { group: SHARD, range: await expected(placed), splitKey: utf8ToBytes("m") };
+  await placed.run(placed.client.ownership.splitRange({ ...split, atOnce: true }));
+  await placed.pass(500);
+  await give(placed, 1, "b");
+  expect(await owners(placed)).toEqual([":a", "m:b"]);
+  await placed.kill("b");
+  await restore(placed.cluster, backup, STOPPED);
+  await makeAutomatic(placed);
+  await placed.pass(15_000);
+
+  expect(await owners(placed)).toEqual([":-"]);
+  expect((await status(placed)).awaitedNodeIds).toEqual(["b"]);
+  expect(await whyNotGranted(placed, "a")).toContain("node b may have the newest");
+  expect(await placed.reasons()).toEqual(["restored"]);
+  const removal = await placed.error(placed.client.ownership.removeNode({ nodeId: "b" }));
+  expect(removal.message).toContain("node b may have the newest");
+
+  await placed.join("b");
+  await untilServed(placed, 2, 1);
+  expect(await owners(placed)).toEqual([":a", "m:b"]);
+});
+
+test("a stale copy is not served even if the operator grants the range to it", async () => {
+  const placed = await localOnA();
+  const backup = await backupOf(placed.cluster);
+  await give(placed, 0, "b");
+  await restore(placed.cluster, backup, STOPPED);
+  await placed.pass(8_000);
+  await placed.run(placed.client.ownership.grant(await grantRequest(placed, "a")));
+  await placed.pass(5_000);
+  expect(placed.counts()).toEqual({});
+});
+
+const ACCEPTANCES: Record<string, (placed: Placed) => Promise<unknown>> = {
+  resumes: ({ client }) =>
+    client.cluster.resumeGrants({ ownersStopped: false, acceptDataLoss: true }),
+  "removes the node": ({ client }) =>
+    client.ownership.removeNode({ nodeId: "b", acceptDataLoss: true }),
+};
+
+test.each(Object.entries(ACCEPTANCES))(
+  "an older copy is served when the operator accepts the loss and %s",
+  async (_, accept) => {
+    const placed = await localOnA();
+    const backup = await backupOf(placed.cluster);
+    await give(placed, 0, "b");
+    await placed.kill("b");
+    await restore(placed.cluster, backup, STOPPED);
+    await makeAutomatic(placed);
+    await placed.pass(8_000);
+    expect(placed.counts()).toEqual({});
+    await placed.run(accept(placed));
+    await untilServed(placed, 1, 1);
+    expect(await owners(placed)).toEqual([":a"]);
+  },
+);
+
+test("a node that the backup does not know is waited for if the operator names it", async () => {
+  const placed = await localOnA();
+  const backup = await backupOf(placed.cluster);
+  await placed.join("c");
+  await give(placed, 0, "c");
+  await placed.kill("c");
+  await restore(placed.cluster, backup, { ...STOPPED, waitForNodes: ["c"] });
+  await makeAutomatic(placed);
+  await placed.pass(8_000);
+  expect((await status(placed)).awaitedNodeIds).toEqual(["c"]);
+  await placed.join("c");
+  await untilServed(placed, 1, 1);
+  expect(await owners(placed)).toEqual([":c"]);
+});
+
+test("an old watch ends with a clear error, an old request id is not run, and routes recover", async () => {
+  const placed = await Placed.with(["a"]);
+  const client = new VirtualClients(placed.cluster).client("old");
+  const routes = await placed.run(client.routes({ keyspace: "kv" }));
+  const requestId = await placed.run(client.newRequestId(SHARD));
+  const backup = await backupOf(placed.cluster);
+  const watched = (async () => {
+    for await (const { header } of client.watch({ keyspace: "kv" }))
+      expect(header.generation).toBe(0);
+  })();
+  watched.catch(() => {});
+  await placed.pass(100);
+  await restore(placed.cluster, backup, STOPPED);
+  expect((await placed.error(watched)).message).toContain("another generation");
+
+  await untilServed(placed, 12, 1);
+  const request = { ...(await grantRequest(placed, "a")), requestId };
+  expect((await placed.error(client.ownership.grant(request))).reason).toBe("EXPIRED_ID");
+  await placed.cluster.until(
+    () => (routes.peek("k")?.descriptor.epoch ?? 0) > REVISION_INDEX_LIMIT,
+  );
+});
