@@ -18,7 +18,6 @@ import { invalidArgumentText, type InvalidArgument } from "../wire/fields.ts";
 import type { ForwardReply } from "../wire/generated/cadastre/peer/v1/ForwardReply.ts";
 import type { ForwardRequest__Output } from "../wire/generated/cadastre/peer/v1/ForwardRequest.ts";
 import type { PeerHandlers } from "../wire/generated/cadastre/peer/v1/Peer.ts";
-import type { PeerFrame, PeerFrame__Output } from "../wire/generated/cadastre/peer/v1/PeerFrame.ts";
 import {
   forwardAnswerToProto,
   type Hello,
@@ -46,6 +45,7 @@ import {
 } from "./connect/handshake.ts";
 import { type Listener, listen } from "./connect/listener.ts";
 import { PeerIdentities } from "./connect/peer-identity.ts";
+import { decodeFrame, encodeFrame, type ReceivedFrame, type SentFrame } from "./stream/frames.ts";
 import type { NetworkContext, PeerLink } from "./stream/peer-link.ts";
 import { PEER_SERVICE } from "./peer-channel.ts";
 import type { FetchCall, SnapshotSender } from "./snapshots/snapshot-sender.ts";
@@ -63,7 +63,27 @@ export interface PeerServerOptions {
   readonly sender: SnapshotSender;
 }
 
-type Incoming = ServerDuplexStream<PeerFrame__Output, PeerFrame>;
+type Incoming = ServerDuplexStream<ReceivedFrame, SentFrame>;
+
+type Handlers = Pick<PeerHandlers, "Forward" | "FetchSnapshot"> & {
+  readonly Exchange: (call: Incoming) => void;
+  readonly ForwardMany: (call: ForwardsCall) => void;
+};
+
+/** The two busy streams have serializers of their own. */
+const SERVICE = {
+  ...PEER_SERVICE,
+  Exchange: {
+    ...PEER_SERVICE.Exchange,
+    requestDeserialize: decodeFrame,
+    responseSerialize: encodeFrame,
+  },
+  ForwardMany: {
+    ...PEER_SERVICE.ForwardMany,
+    requestDeserialize: FORWARDED_COMMANDS.decode,
+    responseSerialize: FORWARDED_ANSWERS.encode,
+  },
+};
 
 export class PeerServer {
   readonly #options: PeerServerOptions;
@@ -77,9 +97,7 @@ export class PeerServer {
     this.#options = options;
     this.#identities = new PeerIdentities(options.context.trust);
     this.#server = new Server(serverOptions(options.context.tuning));
-    const handlers: Pick<PeerHandlers, "Exchange" | "Forward" | "FetchSnapshot"> & {
-      ForwardMany(call: ForwardsCall): void;
-    } = {
+    const handlers: Handlers = {
       Exchange: (call) => {
         this.#strays.noteCall(call);
         this.#onExchange(call);
@@ -94,12 +112,7 @@ export class PeerServer {
         this.#onFetchSnapshot(call);
       },
     };
-    const ForwardMany = {
-      ...PEER_SERVICE.ForwardMany,
-      requestDeserialize: FORWARDED_COMMANDS.decode,
-      responseSerialize: FORWARDED_ANSWERS.encode,
-    };
-    this.#server.addService({ ...PEER_SERVICE, ForwardMany }, handlers);
+    this.#server.addService(SERVICE, handlers);
   }
 
   /** Rejects with BindError. */
@@ -157,7 +170,7 @@ export class PeerServer {
     // The listeners stay for good: a stream without one for "error" would throw.
     call.on("error", settle);
     call.on("cancelled", settle);
-    call.once("data", (frame: PeerFrame__Output) => {
+    call.once("data", (frame: ReceivedFrame) => {
       if (isSettled) return;
       const hello = frame.hello ? protoToHello(frame.hello) : undefined;
       const impostor = this.#identities.refusalOf(remote, hello?.ok ? hello.value.from : undefined);

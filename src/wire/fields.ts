@@ -49,6 +49,6 @@ export class Fields {
 }
 
 /** "field: problem", for statuses and logs. */
-export function invalidArgumentText(error: InvalidArgument): string {
+export function invalidArgumentText(error: Pick<InvalidArgument, "field" | "problem">): string {
   return `${error.field}: ${error.problem}`;
 }

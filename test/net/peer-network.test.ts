@@ -12,7 +12,6 @@ import type {
   PeerFrame,
   PeerFrame__Output,
 } from "../../src/wire/generated/cadastre/peer/v1/PeerFrame.ts";
-import { envelopeToProto } from "../../src/wire/peer/peer.ts";
 import {
   append,
   closeAll,
@@ -65,6 +64,11 @@ const HELLO: Hello = {
   attempt: 1,
   storeUuid: "store 1",
 };
+
+/** `heartbeat(round)` as the loader takes it. */
+function rawHeartbeat(round: number) {
+  return { group: 1, fromReplica: 1, toReplica: 2, term: 3, heartbeat: { round } };
+}
 
 const NOWHERE = { 1: "127.0.0.1:1" };
 
@@ -145,7 +149,7 @@ test.each<[string, Hello, status, RegExp]>([
   for (let attempt = 0; attempt < 3; attempt++) {
     const stream = rawStream(two);
     stream.write({ hello: { ...HELLO, ...change } });
-    stream.write({ batch: { envelopes: [envelopeToProto(heartbeat(1))] } });
+    stream.write({ batch: { envelopes: [rawHeartbeat(1)] } });
     await until("it is refused", () => stream.error() !== undefined);
     expect(stream.error()?.code).toBe(code);
     expect(stream.error()?.details).toMatch(details);
@@ -215,7 +219,7 @@ test("nobody knocks who is dialled, abstains, has closed or knows no servers, no
 test("a stream that begins with a batch is refused and delivers nothing", async () => {
   const two = await startServer({ self: 2, peers: NOWHERE });
   const stream = rawStream(two);
-  stream.write({ batch: { envelopes: [envelopeToProto(heartbeat(1))] } });
+  stream.write({ batch: { envelopes: [rawHeartbeat(1)] } });
   await until("it is refused", () => stream.error() !== undefined);
   expect(stream.error()?.code).toBe(status.INVALID_ARGUMENT);
   expect(two.received).toEqual([]);
@@ -241,8 +245,8 @@ test("a new Hello replaces the old stream, whose late data are dropped", async (
   const young = rawStream(two);
   young.write({ hello: { ...HELLO, attempt: 2 } });
   await until("the Hello is answered", () => young.frames.length > 0);
-  old.write({ batch: { envelopes: [envelopeToProto(heartbeat(1))] } });
-  young.write({ batch: { envelopes: [envelopeToProto(heartbeat(2))] } });
+  old.write({ batch: { envelopes: [rawHeartbeat(1)] } });
+  young.write({ batch: { envelopes: [rawHeartbeat(2)] } });
   await until("the new stream's message arrives", () => two.received.length > 0);
   await until("the old stream is cut", () => old.error() !== undefined);
   expect(two.received.map((r) => r.envelope)).toEqual([heartbeat(2)]);
@@ -267,13 +271,13 @@ test("a malformed message is dropped and counted, its neighbours are delivered",
   const two = await startServer({ self: 2, peers: NOWHERE });
   const stream = rawStream(two);
   stream.write({ hello: HELLO });
-  const bad = { ...envelopeToProto(heartbeat(2)), toReplica: 0 };
-  const envelopes = [envelopeToProto(heartbeat(1)), bad, envelopeToProto(heartbeat(3))];
+  const bad = { ...rawHeartbeat(2), toReplica: 0 };
+  const envelopes = [rawHeartbeat(1), bad, rawHeartbeat(3)];
   stream.write({ batch: { envelopes } });
   await until("the others arrive", () => two.received.length === 2);
   expect(two.network.stats()[0]?.messagesInvalid).toBe(1);
   const [line] = two.log.filter(({ event }) => event === "peerMessageInvalid");
-  expect(line?.fields["problem"]).toBe("toReplica: is below 1");
+  expect(line?.fields["problem"]).toBe("to_replica: is 0, must be at least 1");
 });
 
 test("what is sent while there is no stream is dropped, not kept for later", async () => {

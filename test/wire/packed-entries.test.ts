@@ -28,7 +28,7 @@ function entry(index: number, change: Partial<Entry> = {}): Entry {
 
 function unpack(packed: Uint8Array, context = CONTEXT): Entry[] | InvalidArgument {
   const fields = new Fields();
-  const entries = unpackEntries(packed, context, fields);
+  const entries = unpackEntries(new Uint8Array(packed), context, fields);
   return fields.error ?? entries;
 }
 
@@ -61,7 +61,7 @@ test.each<[string, Entry[], string]>([
   ["a noop with a payload", [entry(10, { kind: "noop" })], "[0].payload"],
   ["a succession with a payload", [entry(10, { kind: "succession" })], "[0].payload"],
 ])("%s is refused", (_, entries, field) => {
-  expect(unpack(packEntries(entries))).toMatchObject({ field: `appendEntries.entries${field}` });
+  expect(unpack(packEntries(entries))).toMatchObject({ field: `append_entries.entries${field}` });
 });
 
 test.each([
@@ -84,14 +84,14 @@ test.each([
 ])("%s is refused", (_, hex, field) => {
   const packed = hexToBytes(hex) ?? new Uint8Array(0);
   const context = { ...CONTEXT, prevTerm: 0 as Term };
-  expect(unpack(packed, context)).toMatchObject({ field: `appendEntries.entries${field}` });
+  expect(unpack(packed, context)).toMatchObject({ field: `append_entries.entries${field}` });
 });
 
 test("entries whose indexes would pass 2^53 are refused", () => {
   const prevIndex = (Number.MAX_SAFE_INTEGER - 1) as LogIndex;
   const packed = packEntries([entry(0), entry(0)]);
   const problem = unpack(packed, { ...CONTEXT, prevIndex });
-  expect(problem).toMatchObject({ field: "appendEntries.entries[1].index" });
+  expect(problem).toMatchObject({ field: "append_entries.entries[1].index" });
 });
 
 test("the largest payload passes, one byte more is a bug of the sender", () => {
@@ -104,7 +104,7 @@ test("the largest payload passes, one byte more is a bug of the sender", () => {
 
 test("a message of too many bytes is refused as a whole", () => {
   const packed = new Uint8Array(PACKED_ENTRIES_BYTES_MAX + 1);
-  expect(unpack(packed)).toMatchObject({ field: "appendEntries.entries" });
+  expect(unpack(packed)).toMatchObject({ field: "append_entries.entries" });
 });
 
 test("arbitrary and damaged bytes give entries or a refusal, never an exception", () => {

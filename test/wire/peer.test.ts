@@ -2,34 +2,47 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import type { Envelope, Message } from "../../src/raft/messages.ts";
 import { PEER_SERVICE } from "../../src/net/peer-channel.ts";
-import type { PeerFrame } from "../../src/wire/generated/cadastre/peer/v1/PeerFrame.ts";
+import { decodeFrame, encodeFrame } from "../../src/net/stream/frames.ts";
 import type { RaftEnvelope } from "../../src/wire/generated/cadastre/peer/v1/RaftEnvelope.ts";
-import { envelopeBytes, envelopeToProto, protoToEnvelope } from "../../src/wire/peer/peer.ts";
+import { envelopeBytes } from "../../src/wire/peer/peer.ts";
+import { Flaw, toSnakeCase } from "../../src/wire/protobuf/codec.ts";
+import { there } from "../there.ts";
 import { envelopeOf, MESSAGES } from "./peer-arbitraries.ts";
 
 const { requestSerialize, requestDeserialize } = PEER_SERVICE.Exchange;
 
-/** Through the bytes of the wire, as a receiver sees it. */
-function received(envelope: RaftEnvelope): ReturnType<typeof protoToEnvelope> {
-  const frame: PeerFrame = { batch: { envelopes: [envelope] } };
-  const [proto] = requestDeserialize(requestSerialize(frame)).batch?.envelopes ?? [];
-  if (proto === undefined) throw new Error("the frame lost its envelope");
-  return protoToEnvelope(proto);
+/** What a receiver makes of a frame with one envelope. */
+function decoded(frame: Buffer): Envelope | Flaw {
+  return there(decodeFrame(frame).batch?.envelopes[0]).value;
 }
 
-test.each(Object.entries(MESSAGES))("a %s arrives as it was sent", (_, message) => {
-  fc.assert(
-    fc.property(envelopeOf(message), (envelope) => {
-      expect(received(envelopeToProto(envelope))).toEqual({ ok: true, value: envelope });
-    }),
-  );
-});
+function encoded(value: Envelope): Buffer {
+  return encodeFrame({ batch: { envelopes: [{ value }], servers: new Uint8Array(0) } });
+}
+
+/** Written by the loader, as the first release writes it. */
+function received(envelope: RaftEnvelope): Envelope | Flaw {
+  return decoded(requestSerialize({ batch: { envelopes: [envelope] } }));
+}
+
+test.each(Object.entries(MESSAGES))(
+  "a %s arrives as it was sent, also by way of the loader",
+  (kind, message) => {
+    fc.assert(
+      fc.property(envelopeOf(message), (envelope) => {
+        expect(decoded(encoded(envelope))).toEqual(envelope);
+        const loaded = there(requestDeserialize(encoded(envelope)).batch?.envelopes[0]);
+        expect(loaded.message).toBe(kind);
+        expect(received(loaded)).toEqual(envelope);
+      }),
+    );
+  },
+);
 
 test("the estimated size of a message is never below its encoded size by much", () => {
   fc.assert(
     fc.property(envelopeOf(fc.oneof(...Object.values(MESSAGES))), (envelope) => {
-      const frame = { batch: { envelopes: [envelopeToProto(envelope)] } };
-      expect(requestSerialize(frame).length).toBeLessThanOrEqual(envelopeBytes(envelope));
+      expect(encoded(envelope).length).toBeLessThanOrEqual(envelopeBytes(envelope));
     }),
   );
 });
@@ -73,11 +86,11 @@ const REFUSED: readonly [RaftEnvelope, string][] = [
 ];
 
 test.each(REFUSED)("an envelope with %j is refused and names the field %s", (change, field) => {
-  expect(received(VALID)).toMatchObject({ ok: true });
+  expect(received(VALID)).not.toBeInstanceOf(Flaw);
   // A oneof holds one member: another message replaces the heartbeat.
   const isMessage = Object.values(change).some((value) => typeof value === "object");
   const base = isMessage ? { ...VALID, heartbeat: null } : VALID;
-  expect(received({ ...base, ...change })).toMatchObject({ ok: false, error: { field } });
+  expect(received({ ...base, ...change })).toMatchObject({ field: toSnakeCase(field) });
 });
 
 test("a message of an unknown kind is refused, not taken for another", () => {
@@ -87,17 +100,16 @@ test("a message of an unknown kind is refused, not taken for another", () => {
   const unknown = Buffer.concat([envelope, Buffer.from([0x9a, 0x06, 0x00])]);
   const batch = Buffer.concat([Buffer.from([0x0a, unknown.length]), unknown]);
   const frame = Buffer.concat([Buffer.from([0x12, batch.length]), batch]);
-  const [proto] = requestDeserialize(frame).batch?.envelopes ?? [];
-  expect(proto).toMatchObject({ toReplica: "2", term: "5" });
-  expect(proto && protoToEnvelope(proto)).toMatchObject({ ok: false, error: { field: "message" } });
+  expect(decoded(frame)).toMatchObject({ field: "message" });
 });
 
 test("payloads of a received append do not hold on to the received frame", () => {
   const message = fc.sample(MESSAGES.appendEntries, { numRuns: 200, seed: 1 }).find(hasPayload);
   const sent = { group: 1, from: 1, to: 2, message } as unknown as Envelope;
-  const result = received(envelopeToProto(sent));
-  if (!result.ok || result.value.message.kind !== "appendEntries") throw new Error("not received");
-  const payloads = result.value.message.entries.map((entry) => entry.payload);
+  const result = decoded(encoded(sent));
+  if (result instanceof Flaw || result.message.kind !== "appendEntries")
+    throw new Error("not received");
+  const payloads = result.message.entries.map((entry) => entry.payload);
   const bytes = payloads.reduce((sum, payload) => sum + payload.length, 0);
   for (const payload of payloads.filter(({ length }) => length > 0)) {
     expect(payload.buffer.byteLength).toBe(bytes + 21 * payloads.length);

@@ -5,14 +5,18 @@
  */
 
 import { type ServiceError, status } from "@grpc/grpc-js";
-import type { PeerFrame__Output } from "../../wire/generated/cadastre/peer/v1/PeerFrame.ts";
 import { invalidArgumentText } from "../../wire/fields.ts";
 import { type Hello, helloToProto, protoToHello } from "../../wire/peer/peer-forward.ts";
 import { readableCause } from "../../wire/status-details.ts";
 import { KNOCKED, type Refusal, refusalOf } from "./handshake.ts";
-import { openPeerChannel, type PeerChannel } from "../peer-channel.ts";
+import { openPeerChannel, PEER_SERVICE, type PeerChannel } from "../peer-channel.ts";
 import type { NetworkContext, PeerLink } from "../stream/peer-link.ts";
-import type { FrameStream } from "../stream/peer-stream.ts";
+import {
+  decodeFrame,
+  encodeFrame,
+  type FrameStream,
+  type ReceivedFrame,
+} from "../stream/frames.ts";
 import { peerCredentials } from "./peer-identity.ts";
 import { heedRefusal, refusalByStores } from "./standing.ts";
 import { channelOptions } from "../tuning.ts";
@@ -41,7 +45,8 @@ export class DialAttempt {
     const { timers, tuning } = options.context;
     const credentials = peerCredentials(options.context.trust, options.link.peer, options.address);
     this.#channel = openPeerChannel(options.address, channelOptions(tuning), credentials);
-    const frames = this.#channel.client.exchange();
+    const { path } = PEER_SERVICE.Exchange;
+    const frames = this.#channel.client.makeBidiStreamRequest(path, encodeFrame, decodeFrame);
     this.#frames = frames;
     this.#cancelTimer = timers.after(tuning.connectTimeoutMs, () => {
       timers.afterReading(() => this.#fail(`no Hello within ${tuning.connectTimeoutMs} ms`));
@@ -52,7 +57,7 @@ export class DialAttempt {
       this.#fail(readableCause(error.details || error.message));
     });
     frames.on("end", () => this.#fail("ended before its Hello"));
-    frames.once("data", (frame: PeerFrame__Output) => this.#onFirstFrame(frame));
+    frames.once("data", (frame: ReceivedFrame) => this.#onFirstFrame(frame));
     frames.write({ hello: helloToProto(options.hello) });
   }
 
@@ -60,7 +65,7 @@ export class DialAttempt {
     if (this.#settle()) this.#cut();
   }
 
-  #onFirstFrame(frame: PeerFrame__Output): void {
+  #onFirstFrame(frame: ReceivedFrame): void {
     if (this.#isSettled) return;
     const answer = this.#readHello(frame);
     if (typeof answer === "string") {
@@ -83,7 +88,7 @@ export class DialAttempt {
   }
 
   /** The answer to our Hello from the peer that was meant, or what it is instead. */
-  #readHello(frame: PeerFrame__Output): Hello | string {
+  #readHello(frame: ReceivedFrame): Hello | string {
     const { link, context, hello } = this.#options;
     const { peer } = link;
     if (frame.refusal) {

@@ -7,27 +7,18 @@
  * most one bulk frame. The write's callback may never come; only the next write waits for it.
  */
 
-import type { ClientDuplexStream, ServerDuplexStream } from "@grpc/grpc-js";
 import type { MonotonicMs } from "../../base/brands.ts";
 import type { Envelope } from "../../raft/messages.ts";
 import type { Clock, Timers } from "../../replica/ports.ts";
 import type { InvalidArgument } from "../../wire/fields.ts";
-import type {
-  PeerFrame,
-  PeerFrame__Output,
-} from "../../wire/generated/cadastre/peer/v1/PeerFrame.ts";
 import type { Refusal__Output } from "../../wire/generated/cadastre/peer/v1/Refusal.ts";
-import { envelopeToProto, protoToEnvelope } from "../../wire/peer/peer.ts";
 import { type Hello, protoToServerList, serversToProto } from "../../wire/peer/peer-forward.ts";
+import { Flaw } from "../../wire/protobuf/codec.ts";
+import type { FrameStream, ReceivedFrame } from "./frames.ts";
 import type { SendQueue } from "./send-queue.ts";
 import type { PeerTuning } from "../tuning.ts";
 
 type ServerList = NonNullable<Hello["servers"]>;
-
-/** Either end of Exchange. */
-export type FrameStream =
-  | ClientDuplexStream<PeerFrame, PeerFrame__Output>
-  | ServerDuplexStream<PeerFrame__Output, PeerFrame>;
 
 export interface PeerStreamOptions {
   readonly frames: FrameStream;
@@ -42,7 +33,7 @@ export interface PeerStreamOptions {
   /** The peer wants no part of this stream; it ends. */
   readonly onRefusal: (refusal: Refusal__Output) => void;
   readonly onEnvelope: (envelope: Envelope) => void;
-  readonly onInvalid: (error: InvalidArgument) => void;
+  readonly onInvalid: (error: Pick<InvalidArgument, "field" | "problem">) => void;
   /** What this server knows of the root's list, and what the peer is known to know. */
   readonly servers: () => ServerList | undefined;
   readonly peerServers: ServerList | undefined;
@@ -131,7 +122,7 @@ export class PeerStream {
     this.#framesSent++;
     this.#messagesSent += envelopes.length;
     const servers = serversToProto(this.#newServers());
-    const frame: PeerFrame = { batch: { envelopes: envelopes.map(envelopeToProto), servers } };
+    const frame = { batch: { envelopes: envelopes.map((value) => ({ value })), servers } };
     this.#options.frames.write(frame, () => {
       this.#isWriting = false;
       this.#flush();
@@ -148,14 +139,14 @@ export class PeerStream {
 
   #listen(): void {
     const { frames } = this.#options;
-    frames.on("data", (frame: PeerFrame__Output) => this.#receive(frame));
+    frames.on("data", (frame: ReceivedFrame) => this.#receive(frame));
     frames.on("error", (error: Error) => this.#fail(error.message));
     frames.on("end", () => this.#fail("ended by the peer"));
     frames.on("close", () => this.#fail("closed"));
     frames.on("cancelled", () => this.#fail("cancelled by the peer"));
   }
 
-  #receive(frame: PeerFrame__Output): void {
+  #receive(frame: ReceivedFrame): void {
     if (!this.#isOpen) return;
     this.#lastReceivedMs = this.#options.clock.nowMs();
     if (frame.refusal) {
@@ -176,10 +167,9 @@ export class PeerStream {
     else if (servers.value !== undefined) this.#hearServers(servers.value);
     // By that list the peer may be none any more.
     if (!this.#isOpen) return;
-    for (const proto of frame.batch.envelopes) {
-      const envelope = protoToEnvelope(proto);
-      if (envelope.ok) this.#options.onEnvelope(envelope.value);
-      else this.#options.onInvalid(envelope.error);
+    for (const { value } of frame.batch.envelopes) {
+      if (value instanceof Flaw) this.#options.onInvalid(value);
+      else this.#options.onEnvelope(value);
       if (!this.#isOpen) return;
     }
   }

@@ -24,6 +24,7 @@ const KIND_BYTES: Readonly<Record<EntryKind, number>> = {
   configuration: 3,
   succession: 4,
 };
+const KINDS = new Map(ENTRY_KINDS.map((kind) => [KIND_BYTES[kind], kind]));
 const HIGH = 2 ** 32;
 /** High halves of safe integers stay below this. */
 const HIGH_END = 2 ** 21;
@@ -60,16 +61,15 @@ export interface EntriesContext {
 }
 
 /**
- * The entries; what breaks a bound is refused in fields. Payloads are views of one copy, so that
- * an entry in the log holds on to its own message and not to a whole received frame.
+ * The entries; what breaks a bound is refused in fields. Payloads are views of `bytes`, which
+ * must therefore be a copy and not a part of a received frame.
  */
-export function unpackEntries(packed: Bytes, context: EntriesContext, fields: Fields): Entry[] {
+export function unpackEntries(bytes: Bytes, context: EntriesContext, fields: Fields): Entry[] {
   const entries: Entry[] = [];
-  if (fields.bytes(packed, "appendEntries.entries", PACKED_ENTRIES_BYTES_MAX).length === 0) {
+  if (fields.bytes(bytes, "append_entries.entries", PACKED_ENTRIES_BYTES_MAX).length === 0) {
     return entries;
   }
-  const bytes = new Uint8Array(packed);
-  const view = new DataView(bytes.buffer);
+  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
   let offset = 0;
   let index = context.prevIndex as number;
   let term: number = context.prevTerm;
@@ -79,7 +79,7 @@ export function unpackEntries(packed: Bytes, context: EntriesContext, fields: Fi
     const problem = headerProblem(view, offset, { term, termMax: context.term, timeMs });
     if (problem !== undefined || !Number.isSafeInteger(index)) {
       const [field, text] = problem ?? ["index", "is not below 2^53"];
-      fields.refuse(`appendEntries.entries[${entries.length}].${field}`, text);
+      fields.refuse(`append_entries.entries[${entries.length}].${field}`, text);
       return [];
     }
     term = readInteger(view, offset + 1);
@@ -91,7 +91,7 @@ export function unpackEntries(packed: Bytes, context: EntriesContext, fields: Fi
     if (kind === "configuration") {
       const decoded = bytesToConfiguration(payload);
       if (!decoded.ok) {
-        const field = `appendEntries.entries[${entries.length}].payload`;
+        const field = `append_entries.entries[${entries.length}].payload`;
         fields.refuse(field, `is no configuration: ${decoded.error}`);
         return [];
       }
@@ -143,5 +143,5 @@ function readInteger(view: DataView, offset: number): number {
 }
 
 function kindOf(byte: number): EntryKind | undefined {
-  return ENTRY_KINDS.find((kind) => KIND_BYTES[kind] === byte);
+  return KINDS.get(byte);
 }
