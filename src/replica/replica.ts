@@ -18,7 +18,7 @@ import { RaftCore } from "../raft/core.ts";
 import type { Input } from "../raft/input.ts";
 import type { Message } from "../raft/messages.ts";
 import type { Outbound, Output, Persist, Transition } from "../raft/output.ts";
-import type { Entry, LogPosition } from "../raft/types.ts";
+import type { LogPosition } from "../raft/types.ts";
 import { Applier } from "./apply/applier.ts";
 import { Expiry } from "./apply/expiry.ts";
 import { GroupSnapshots } from "./snapshots/group-snapshots.ts";
@@ -188,10 +188,7 @@ export class Replica<Request, Answer, Event> {
    */
   transferLeadership(target?: ReplicaId): Promise<TransferOutcome> {
     return new Promise((settle) => {
-      if (this.#refusal() !== undefined) {
-        settle("refused");
-        return;
-      }
+      if (this.#refusal() !== undefined) return settle("refused");
       this.#transfers.asked(settle);
       this.#post({ kind: "transfer", nowMs: this.#now(), target });
     });
@@ -213,10 +210,7 @@ export class Replica<Request, Answer, Event> {
   /** Resolves "ready" when everything acknowledged before the call is applied here. */
   readIndex(deadlineMs: MonotonicMs): Promise<ReadOutcome> {
     return new Promise((resolve) => {
-      if (this.#isStopped || !this.#isRestored) {
-        resolve("notLeader");
-        return;
-      }
+      if (this.#isStopped || !this.#isRestored) return resolve("notLeader");
       this.#reads.join({
         deadlineMs,
         settle: (outcome) => {
@@ -308,18 +302,23 @@ export class Replica<Request, Answer, Event> {
     });
   }
 
-  /** Steps all that waits. What is posted meanwhile (by callbacks) is stepped as well. */
+  /**
+   * Steps all that waits, also what callbacks post meanwhile. A flush that has submitted a write
+   * leaves applying to the next one, so that the disk already works while the machine does.
+   */
   #flush(): void {
     if (this.#isStopped) return;
     this.#isFlushing = true;
     this.#applier.beginTurn();
-    this.#apply([]);
+    const { lastIndex } = this.core;
+    const mayApply = (): boolean => this.core.lastIndex === lastIndex;
     for (;;) {
+      if (this.#queue.length === 0 && mayApply()) this.#apply();
+      if (this.#queue.length === 0) this.#takeProposals();
       if (this.#reads.hasGathered) {
         const nowMs = this.#now();
         this.#queue.push({ kind: "readIndex", nowMs, readId: this.#reads.take(nowMs) });
       }
-      if (this.#queue.length === 0) this.#takeProposals();
       const queue = this.#queue;
       if (queue.length === 0) break;
       this.#queue = [];
@@ -330,6 +329,7 @@ export class Replica<Request, Answer, Event> {
       }
     }
     this.#isFlushing = false;
+    if (!mayApply() && this.#applier.hasWork) this.#planFlush();
   }
 
   #takeProposals(): void {
@@ -352,7 +352,7 @@ export class Replica<Request, Answer, Event> {
     if (input.kind === "transfer") this.#transfers.stepped(output.transitions);
     const fetched = this.snapshots.stepped(input, output);
     if (fetched !== undefined) this.#replace(fetched);
-    this.#apply(output.committed);
+    this.#applier.add(output.committed);
     this.#memberships.look(this.core);
     for (const { readId, readIndex } of output.readsReady) {
       this.#reads.confirmed(readId, readIndex);
@@ -386,15 +386,14 @@ export class Replica<Request, Answer, Event> {
     this.#reportApplied();
   }
 
-  #apply(committed: readonly Entry[]): void {
-    const work = this.#applier.apply(committed);
+  #apply(): void {
+    const work = this.#applier.apply();
     if (work === undefined) return;
     this.#reportApplied();
     this.snapshots.applied(work);
   }
 
   #reportApplied(): void {
-    const index = this.appliedIndex;
-    this.#queue.push({ kind: "applied", nowMs: this.#now(), index });
+    this.#queue.push({ kind: "applied", nowMs: this.#now(), index: this.appliedIndex });
   }
 }

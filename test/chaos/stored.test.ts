@@ -77,7 +77,8 @@ test("a log is read as a server applies it: a leader's noop gives grace, a confi
       onSliceDue: () => {},
     });
     applier.beginTurn();
-    applier.apply(entries.slice(0, count));
+    applier.add(entries.slice(0, count));
+    applier.apply();
     for (const entry of entries.slice(0, count)) applyEntry(read as never, entry);
     expect(served.revision).toBe(revisionOf(0, count as LogIndex));
     expect(read.digest()).toBe(served.digest());

@@ -23,7 +23,8 @@ class Groups {
   commit(group: number, { count }: { readonly count: number }): void {
     const applier = this.appliers[group] as Applier<unknown, unknown, unknown>;
     applier.beginTurn();
-    applier.apply(Array.from({ length: count }, (_, at) => entry(at + 1, 1, addBytes(1))));
+    applier.add(Array.from({ length: count }, (_, at) => entry(at + 1, 1, addBytes(1))));
+    applier.apply();
   }
 
   #applier(group: number): Applier<unknown, unknown, unknown> {
@@ -39,7 +40,7 @@ class Groups {
       onUnreadable: (reason) => expect.fail(reason),
       onSliceDue: () => {
         applier.beginTurn();
-        applier.apply([]);
+        applier.apply();
       },
     });
     return applier;

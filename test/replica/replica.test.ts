@@ -264,15 +264,12 @@ test("a command that cannot be read stops the replica exactly there, and takes n
   const waiter = watchOutcome(
     lone.replica.waitApplied((index + 2) as LogIndex, lone.deadline(500)),
   );
-  // One turn: the commit that halts, and an append behind it.
+  // The commit that halts, and then an append.
   const prevIndex = (index + 2) as LogIndex;
   const tail = { kind: "appendEntries", term: (term + 1) as Term, prevIndex } as const;
   const append = { ...tail, prevTerm: (term + 1) as Term, commitIndex: prevIndex };
-  await lone.receive(
-    PEER,
-    { ...append, entries: [] },
-    { ...append, entries: [entry(index + 3, term + 1)] },
-  );
+  await lone.receive(PEER, { ...append, entries: [] });
+  await lone.receive(PEER, { ...append, entries: [entry(index + 3, term + 1)] });
   await lone.flush();
   expect(lone.halts).toEqual([
     `group 1: the command at index ${index + 1} is unknown: tag 99 is unknown;` +

@@ -59,13 +59,18 @@ export class Applier<Request, Answer, Event> {
     this.#sliceEndMs = this.#options.clock.nowMs() + APPLY_SLICE_MS;
   }
 
-  /**
-   * Takes committed entries and applies what the turn has time for. What that took; undefined when
-   * nothing was applied.
-   */
-  apply(committed: readonly Entry[]): AppliedWork | undefined {
+  /** Entries wait, and no slice is planned for them. */
+  get hasWork(): boolean {
+    return !this.#isStopped && !this.#isSlicePlanned && !this.#committed.isEmpty;
+  }
+
+  add(committed: readonly Entry[]): void {
     this.#committed.push(committed);
-    if (this.#isStopped || this.#isSlicePlanned || this.#committed.isEmpty) return undefined;
+  }
+
+  /** Applies what the turn has time for. Returns what that took; undefined: nothing was applied. */
+  apply(): AppliedWork | undefined {
+    if (!this.hasWork) return undefined;
     if (this.#options.slices.hasLine && !this.#hasSlice) {
       this.#planSlice();
       return undefined;
