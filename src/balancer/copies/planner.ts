@@ -154,24 +154,39 @@ class Draft implements CopyPlan {
   /** Evens out the ownership among each range's in-sync copies, which moves no data. */
   balanceOwners(keyspace: CopiedKeyspace): void {
     const { view } = keyspace;
-    const sources = new Set(receivers(this.#view, view));
-    const lightest = this.#owners.lightest(view, [...sources]);
-    for (let looks = 0; looks < COPY_TUNING.looksMax; looks += sources.size) {
+    const nodes = receivers(this.#view, view);
+    const sources = new Set(nodes);
+    const budget = { looks: COPY_TUNING.looksMax };
+    while (budget.looks > 0 && this.#handOverCount < TUNING.balanceMovesMax) {
       const from = this.#owners.heaviest(view, [...sources]);
-      if (from === undefined || lightest === undefined) return;
-      sources.delete(from);
-      for (const range of some(keyspace.ownedBy(from.nodeId))) {
-        looks++;
-        if (this.#handOverCount >= TUNING.balanceMovesMax) return;
-        const heirs = heirsOf(this.#view, view, range).filter(
-          ({ isFlapping, upMs }) => !isFlapping && upMs >= TUNING.settleMs,
-        );
-        const to = this.#owners.lightest(view, heirs);
-        const isGain = to !== undefined && this.#owners.gain(view, from, to) === "keyspace";
-        const mayMove = range.ageMs >= TUNING.residenceMs && this.#isIdle(range);
-        if (isGain && mayMove) this.#grant(keyspace, "balance", range, to);
+      const to = this.#owners.lightest(view, nodes);
+      if (!from || !to || this.#owners.gain(view, from, to) !== "keyspace") return;
+      const chain = this.#chainFrom(keyspace, from, budget);
+      if (chain.length === 0) sources.delete(from);
+      for (const link of chain) this.#grant(keyspace, "balance", link.range, link.to);
+    }
+  }
+
+  /**
+   * The shortest chain of hand-overs that takes one range from the node and gives one to a lighter
+   * node. Two nodes of one zone share no range, so a third must pass one on between them.
+   */
+  #chainFrom(keyspace: CopiedKeyspace, from: NodeView, budget: { looks: number }): readonly Link[] {
+    const { view } = keyspace;
+    const chains = new Map<NodeView, readonly Link[]>([[from, []]]);
+    for (const [node, chain] of chains) {
+      for (const range of keyspace.ownedBy(node.nodeId)) {
+        if (budget.looks-- <= 0) return [];
+        if (range.ageMs < TUNING.residenceMs || !this.#isIdle(range)) continue;
+        for (const to of heirsOf(this.#view, view, range)) {
+          if (chains.has(to) || to.isFlapping || to.upMs < TUNING.settleMs) continue;
+          const longer = [...chain, { range, to }];
+          if (this.#owners.gain(view, from, to) === "keyspace") return longer;
+          chains.set(to, longer);
+        }
       }
     }
+    return [];
   }
 
   #isIdle({ isAccepted, move, rangeId, successorId }: CopiedRange): boolean {
@@ -180,26 +195,26 @@ class Draft implements CopyPlan {
   }
 
   /** Prefers a node that still has old data of the range, and avoids one that has just failed. */
-  #moveToBest(keyspace: CopiedKeyspace, wish: Wish, nodes: readonly NodeView[]): void {
-    const { cause, fromNodeId, range } = wish;
+  #moveToBest(keyspace: CopiedKeyspace, intent: Intent, nodes: readonly NodeView[]): void {
+    const { cause, fromNodeId, range } = intent;
     if (this.#slots.full(cause, range.ownerId ?? "") !== undefined) return;
     const legal = nodes.filter((node) => mayReceive(this.#view, range, node, fromNodeId));
     const untried = legal.filter(({ nodeId }) => nodeId !== range.aborted?.move.toNodeId);
     const former = untried.filter(({ nodeId }) => range.retiredIds.includes(nodeId));
     const best = [former, untried, legal].find((choice) => choice.length > 0) ?? [];
     const to = this.#copies.lightest(keyspace.view, best);
-    if (to !== undefined && !hasJustFailed(range, cause)) this.#move(keyspace, wish, to);
+    if (to !== undefined && !hasJustFailed(range, cause)) this.#move(keyspace, intent, to);
   }
 
   /** Whether the move can start now. */
-  #move({ view }: CopiedKeyspace, wish: Wish, to: NodeView): boolean {
-    const { cause, fromNodeId, range } = wish;
+  #move({ view }: CopiedKeyspace, intent: Intent, to: NodeView): boolean {
+    const { cause, fromNodeId, range } = intent;
     const senderId = range.ownerId ?? "";
     const isSettling = range.move?.step === "settle" && cause !== "repair";
     if (isSettling || !this.#isIdle(range) || !hasSender(this.#view, range)) return false;
     const isFull = this.#slots.full(cause, senderId, to.nodeId) !== undefined;
     if (isFull || range.isDeletedAt(to.nodeId)) return false;
-    this.transfers.push({ ...wish, keyspace: view.name, to });
+    this.transfers.push({ ...intent, keyspace: view.name, to });
     this.#planned.add(range.rangeId);
     this.#slots.take({ senderId, toNodeId: to.nodeId });
     this.#copies.add(view, to.nodeId, 1);
@@ -217,7 +232,12 @@ class Draft implements CopyPlan {
   }
 }
 
-interface Wish extends Pick<Transfer, "cause" | "fromNodeId"> {
+interface Link {
+  readonly range: CopiedRange;
+  readonly to: NodeView;
+}
+
+interface Intent extends Pick<Transfer, "cause" | "fromNodeId"> {
   readonly range: CopiedRange;
 }
 

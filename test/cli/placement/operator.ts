@@ -5,6 +5,7 @@ import { Prng } from "../../../src/base/prng.ts";
 import { explainCommand } from "../../../src/cli/commands/explain.ts";
 import { grantCommand } from "../../../src/cli/commands/grant.ts";
 import { keyspaceCommand } from "../../../src/cli/commands/keyspace.ts";
+import { moveCommand } from "../../../src/cli/commands/move.ts";
 import { nodeCommand } from "../../../src/cli/commands/node.ts";
 import { rangeCommand } from "../../../src/cli/commands/range.ts";
 import { statusCommand } from "../../../src/cli/commands/status.ts";
@@ -32,7 +33,12 @@ export class Operator {
   readonly #server = new MemoryServer(this.#clock, this.#clock);
   readonly #directories = new MemoryNodeData();
   readonly #nodes = new Map<string, { interrupt: AbortController; ended: Promise<CliRun> }>();
+  readonly #takeSeat: typeof takeSeat;
   #seed = 0;
+
+  constructor(take = takeSeat) {
+    this.#takeSeat = take;
+  }
 
   /** `line` is split at spaces; `more` are further words, taken as they are. */
   run(line: string, ...more: string[]): Promise<CliRun> {
@@ -98,7 +104,7 @@ export class Operator {
     const world = this.#verbWorld(signal);
     const verbs = [explainCommand, grantCommand, keyspaceCommand, rangeCommand, statusCommand];
     const node = nodeCommand(world, this.#nodeWorld(world));
-    return run(argv, [node, ...verbs.map((command) => command(world))]);
+    return run(argv, [node, moveCommand(world), ...verbs.map((command) => command(world))]);
   }
 
   #verbWorld(signal: AbortSignal): VerbWorld {
@@ -128,7 +134,7 @@ export class Operator {
       timers: this.#clock,
       freshNonce: () => ++this.#seed,
       openNodeData: (dataDir) => this.#directories.open(dataDir),
-      takeSeat: (options) => takeSeat({ ...options, openSender: undefined }),
+      takeSeat: (options) => this.#takeSeat({ ...options, openSender: undefined }),
       startRenewals: () => Promise.resolve({ openSender, close: () => Promise.resolve() }),
       watchPauses: () => () => 0,
     };
