@@ -175,7 +175,8 @@ export function rangeView(source: ViewSource, keyspace: Keyspace, slot: RangeSlo
   const { nowMs, observations, shard } = source;
   const { record } = slot;
   const { rangeId, epoch, acceptedEpoch, descriptorRevision, intendedNodeId, owner } = record;
-  const named = intendedNodeId === undefined ? undefined : { nodeId: intendedNodeId };
+  const namedId = intendedNodeId ?? record.replicas.find(({ inSync }) => inSync)?.nodeId;
+  const named = namedId === undefined ? undefined : { nodeId: namedId };
   const holder = knownHolder(slot.holder) ?? named;
   const hasData = acceptedEpoch > 0 || slot.holder !== undefined || named !== undefined;
   return {

@@ -24,20 +24,22 @@ export interface CopyPlan {
   readonly transfers: readonly Transfer[];
 }
 
-export function planCopies(copies: CopiesView): CopyPlan {
+export function planCopies(copies: CopiesView, mayBalance: boolean): CopyPlan {
   const draft = new Draft(copies);
   const automatic = copies.keyspaces.filter(({ view }) => view.policy.placement === "auto");
   for (const keyspace of copies.keyspaces) {
     if (!automatic.includes(keyspace)) draft.failOver(keyspace);
     if (keyspace.copyCount > 1) draft.repair(keyspace);
   }
+  draft.renewBudget();
   for (const keyspace of copies.keyspaces) draft.vacate(keyspace);
-  if (draft.grants.length + draft.transfers.length > 0 || isMassLoss(copies.cluster)) return draft;
-  for (const keyspace of automatic) {
-    if (keyspace.view.unownedCount > 0) continue;
-    draft.balanceCopies(keyspace);
-    if (keyspace.copyCount > 1) draft.balanceOwners(keyspace);
-  }
+  const isBusy = draft.grants.length + draft.transfers.length > 0;
+  if (!mayBalance || isBusy || isMassLoss(copies.cluster)) return draft;
+  const whole = automatic.filter(({ view }) => view.unownedCount === 0);
+  draft.renewBudget();
+  for (const keyspace of whole) draft.balanceCopies(keyspace);
+  draft.renewBudget();
+  for (const keyspace of whole) if (keyspace.copyCount > 1) draft.balanceOwners(keyspace);
   return draft;
 }
 
@@ -50,6 +52,7 @@ class Draft implements CopyPlan {
   readonly #copies: Shares;
   readonly #planned = new Set<string>();
   #handOverCount: number;
+  #comparisons = 0;
 
   constructor(copies: CopiesView) {
     const counts = new Map(copies.keyspaces.map(({ copyCounts, view }) => [view, copyCounts]));
@@ -58,6 +61,11 @@ class Draft implements CopyPlan {
     this.#owners = new Shares(copies.cluster);
     this.#copies = new Shares(copies.cluster, (view) => counts.get(view) ?? view.counts);
     this.#handOverCount = copies.cluster.movesUnderWay;
+  }
+
+  /** Each purpose has its own budget, so that one that is blocked cannot starve the next. */
+  renewBudget(): void {
+    this.#comparisons = 0;
   }
 
   /** The main planner does this for automatic keyspaces. */
@@ -87,7 +95,7 @@ class Draft implements CopyPlan {
       this.#moveToBest(keyspace, { cause: "repair", range, fromNodeId }, nodes);
     };
     for (const range of keyspace.lacking) {
-      if (this.#slots.full("repair") !== undefined) return;
+      if (this.#slots.full("repair") !== undefined || !this.#spend(0)) return;
       rebuild(range, undefined);
     }
     for (const nodeId of copyCounts.keys()) {
@@ -121,34 +129,49 @@ class Draft implements CopyPlan {
 
   /** Moves copies from the heaviest nodes to the lightest that the zone rule allows. */
   balanceCopies(keyspace: CopiedKeyspace): void {
-    const { copyCount, view } = keyspace;
+    const { view } = keyspace;
     const sources = new Set(receivers(this.#view, view));
     const steady = [...sources].filter(({ isFlapping }) => !isFlapping);
     // Any move made before a new node may receive might have to be undone.
     if (steady.some(({ upMs }) => upMs < TUNING.settleMs)) return;
-    for (let looks = 0; looks < COPY_TUNING.looksMax; looks += steady.length) {
+    while (this.#spend(2 * steady.length)) {
       const from = this.#copies.heaviest(view, [...sources]);
-      const gains = (to: NodeView): boolean =>
-        from !== undefined && this.#copies.gain(view, from, to) === "keyspace";
-      const targets = steady.filter(gains);
-      if (from === undefined || targets.length === 0) return;
-      const ranges =
-        copyCount > 1 ? keyspace.replicatedOn(from.nodeId) : keyspace.ownedBy(from.nodeId);
-      let isWaiting = false;
-      const countBefore = this.transfers.length;
-      for (const range of some(ranges)) {
-        looks++;
-        const legal = targets.filter((to) => mayReceive(this.#view, range, to, from.nodeId));
-        const to = this.#copies.lightest(view, legal);
-        if (to === undefined || hasJustFailed(range, "balance")) continue;
-        const transfer = { cause: "balance", range, fromNodeId: from.nodeId } as const;
-        if (range.ageMs >= TUNING.residenceMs && this.#move(keyspace, transfer, to)) break;
-        isWaiting = true;
-      }
-      if (this.transfers.length > countBefore) continue;
-      if (isWaiting) return;
-      sources.delete(from);
+      if (from === undefined) return;
+      const targets = steady.filter((to) => this.#copies.gain(view, from, to) === "keyspace");
+      const outcome = targets.length === 0 ? "wait" : this.#shed(keyspace, from, targets);
+      if (outcome === "wait") return;
+      if (outcome === "stuck") sources.delete(from);
     }
+  }
+
+  /** Moves one copy of the node. The zone rule may keep all of them where they are. */
+  #shed(
+    keyspace: CopiedKeyspace,
+    { nodeId }: NodeView,
+    targets: readonly NodeView[],
+  ): "moved" | "wait" | "stuck" {
+    const ranges =
+      keyspace.copyCount > 1 ? keyspace.replicatedOn(nodeId) : keyspace.ownedBy(nodeId);
+    let outcome: "wait" | "stuck" = "stuck";
+    let illegalCount = 0;
+    for (const range of some(ranges)) {
+      if (!this.#spend(targets.length) || illegalCount === COPY_TUNING.illegalMax) break;
+      const legal = targets.filter((to) => mayReceive(this.#view, range, to, nodeId));
+      const to = this.#copies.lightest(keyspace.view, legal);
+      if (to === undefined) illegalCount++;
+      if (to === undefined || hasJustFailed(range, "balance")) continue;
+      if (this.#slots.full("balance", to.nodeId) !== undefined) return "wait";
+      const intent = { cause: "balance", range, fromNodeId: nodeId } as const;
+      if (range.ageMs >= TUNING.residenceMs && this.#move(keyspace, intent, to)) return "moved";
+      outcome = "wait";
+    }
+    return outcome;
+  }
+
+  /** Whether the plan may still make so many comparisons of nodes, which bounds its time. */
+  #spend(comparisons: number): boolean {
+    this.#comparisons += comparisons + COPY_TUNING.comparisonsPerLook;
+    return this.#comparisons <= TUNING.comparisonsMax;
   }
 
   /** Evens out the ownership among each range's in-sync copies, which moves no data. */
@@ -156,12 +179,11 @@ class Draft implements CopyPlan {
     const { view } = keyspace;
     const nodes = receivers(this.#view, view);
     const sources = new Set(nodes);
-    const budget = { looks: COPY_TUNING.looksMax };
-    while (budget.looks > 0 && this.#handOverCount < TUNING.balanceMovesMax) {
+    while (this.#spend(2 * nodes.length) && this.#handOverCount < TUNING.balanceMovesMax) {
       const from = this.#owners.heaviest(view, [...sources]);
       const to = this.#owners.lightest(view, nodes);
       if (!from || !to || this.#owners.gain(view, from, to) !== "keyspace") return;
-      const chain = this.#chainFrom(keyspace, from, budget);
+      const chain = this.#chainFrom(keyspace, from);
       if (chain.length === 0) sources.delete(from);
       for (const link of chain) this.#grant(keyspace, "balance", link.range, link.to);
     }
@@ -171,12 +193,12 @@ class Draft implements CopyPlan {
    * The shortest chain of hand-overs that takes one range from the node and gives one to a lighter
    * node. Two nodes of one zone share no range, so a third must pass one on between them.
    */
-  #chainFrom(keyspace: CopiedKeyspace, from: NodeView, budget: { looks: number }): readonly Link[] {
+  #chainFrom(keyspace: CopiedKeyspace, from: NodeView): readonly Link[] {
     const { view } = keyspace;
     const chains = new Map<NodeView, readonly Link[]>([[from, []]]);
     for (const [node, chain] of chains) {
-      for (const range of keyspace.ownedBy(node.nodeId)) {
-        if (budget.looks-- <= 0) return [];
+      for (const range of some(keyspace.ownedBy(node.nodeId))) {
+        if (!this.#spend(0)) return [];
         if (range.ageMs < TUNING.residenceMs || !this.#isIdle(range)) continue;
         for (const to of heirsOf(this.#view, view, range)) {
           if (chains.has(to) || to.isFlapping || to.upMs < TUNING.settleMs) continue;
@@ -197,7 +219,8 @@ class Draft implements CopyPlan {
   /** Prefers a node that still has old data of the range, and avoids one that has just failed. */
   #moveToBest(keyspace: CopiedKeyspace, intent: Intent, nodes: readonly NodeView[]): void {
     const { cause, fromNodeId, range } = intent;
-    if (this.#slots.full(cause, range.ownerId ?? "") !== undefined) return;
+    const isFull = this.#slots.full(cause, range.ownerId ?? "") !== undefined;
+    if (isFull || !this.#isIdle(range) || !this.#spend(nodes.length)) return;
     const legal = nodes.filter((node) => mayReceive(this.#view, range, node, fromNodeId));
     const untried = legal.filter(({ nodeId }) => nodeId !== range.aborted?.move.toNodeId);
     const former = untried.filter(({ nodeId }) => range.retiredIds.includes(nodeId));

@@ -56,6 +56,10 @@ export const COPY_TUNING = {
   /** How long a range is left alone after its move was aborted. */
   retryMs: 2_000,
   balanceRetryMs: 600_000,
-  /** Ranges that one plan looks at for each of its purposes. */
-  looksMax: 4_000,
+  /** Ranges of one node, or of one keyspace, that a search looks at. */
+  looksMax: 2_000,
+  /** After so many copies that may go nowhere, balancing turns to the next node. */
+  illegalMax: 32,
+  /** What reading one range costs, in comparisons of nodes. */
+  comparisonsPerLook: 20,
 } as const;

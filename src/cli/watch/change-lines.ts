@@ -136,6 +136,13 @@ function detailOf({ before, after, cause }: RangeChange): string {
     const most = durationToText(after.overlapMs);
     return `${text}: the old lease may run for ${most} more`;
   }
+  // An acceptance leaves the descriptor as it is; a change of the copies is sent under its cause.
+  const copies = after?.descriptor.replicas;
+  const isOfCopies = before?.descriptor.descriptorRevision !== after?.descriptor.descriptorRevision;
+  if (cause === "accepted" && isOfCopies && copies !== undefined && copies.length > 0) {
+    const names = copies.map(({ inSync, nodeId }) => (inSync ? nodeId : `${nodeId} (being built)`));
+    return `copies: ${names.join(", ")}`;
+  }
   if (cause === "accepted") return `${text} epoch ${after?.acceptedEpoch ?? 0}`;
   return text;
 }

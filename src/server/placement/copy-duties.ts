@@ -5,7 +5,7 @@
 
 import type { CopyMetrics } from "../../admin/port.ts";
 import { planCopies } from "../../balancer/copies/planner.ts";
-import type { Transfer } from "../../balancer/copies/types.ts";
+import type { CopiesView, Transfer } from "../../balancer/copies/types.ts";
 import { copiesView } from "../../balancer/copies/view.ts";
 import type { Move } from "../../balancer/types.ts";
 import type { ViewSource } from "../../balancer/view.ts";
@@ -17,7 +17,11 @@ import { DEFAULT_MOVE_OPTIONS, MOVE_STEPS } from "../../machine/shard/moves/reco
 import type { Logger } from "../../replica/ports.ts";
 
 const CLEANUP_EVERY_MS = 200;
-const CLEANUP_RANGES_MAX = 1_000;
+const RANGES_PER_ENTRY = 1_000;
+/** Between searches for a better balance, once one has found nothing. */
+const BALANCE_EVERY_MS = 1_000;
+/** How long after opening its session a node with a mover has certainly checked in. */
+const CHECK_IN_MS = 3_000;
 
 type Submit = (command: ShardCommand) => Promise<boolean>;
 
@@ -26,6 +30,9 @@ export class CopyDuties {
   readonly #submit: Submit;
   readonly #copyCursors = new Map<number, Bytes>();
   #cleanedAtMs = -Infinity;
+  #balanceAtMs = 0;
+  /** In log time. */
+  #loggedUntilMs: number | undefined;
 
   constructor(logger: Logger, submit: Submit) {
     this.#logger = logger;
@@ -36,11 +43,16 @@ export class CopyDuties {
   plan(source: ViewSource): { grants: readonly Move[]; steps: readonly Promise<unknown>[] } {
     if (source.shard.moves.movers.size === 0) return { grants: [], steps: [] };
     const view = copiesView({ ...source, copyCursors: this.#copyCursors });
-    const { grants, transfers } = planCopies(view);
-    return {
-      grants,
-      steps: [...transfers.map((one) => this.#start(one)), ...this.#cleanUp(source)],
-    };
+    const mayBalance = source.nowMs >= this.#balanceAtMs;
+    const { grants, transfers } = planCopies(view, mayBalance);
+    const isIdle = grants.length + transfers.length + view.active.length === 0;
+    if (mayBalance && isIdle) this.#balanceAtMs = source.nowMs + BALANCE_EVERY_MS;
+    const steps = transfers.map((one) => this.#start(one));
+    if (source.nowMs - this.#cleanedAtMs < CLEANUP_EVERY_MS) return { grants, steps };
+    this.#cleanedAtMs = source.nowMs;
+    this.#logAborts(source);
+    const commands = [...cleanUpDue(source), ...unfedReplicas(source, view)];
+    return { grants, steps: [...steps, ...commands.map(this.#submit)] };
   }
 
   async #start({ cause, fromNodeId, keyspace, range, to }: Transfer): Promise<void> {
@@ -60,22 +72,42 @@ export class CopyDuties {
     if (isStarted) this.#logger.info("moveStarted", fields);
   }
 
-  #cleanUp({ logTimeMs, nowMs, root, shard }: ViewSource): Promise<unknown>[] {
-    if (nowMs - this.#cleanedAtMs < CLEANUP_EVERY_MS) return [];
-    this.#cleanedAtMs = nowMs;
-    const ranges: { rangeId: string; copyCount: number }[] = [];
-    for (const rangeId of new Set([
-      ...shard.moves.settling.keys(),
-      ...shard.moves.retired.keys(),
-    ])) {
-      const record = shard.rangesById.get(rangeId)?.record;
-      if (record === undefined) continue;
-      const copyCount = replicaCount(root, record.keyspaceId);
-      if (isCleanUpDue(shard, record, copyCount, logTimeMs)) ranges.push({ rangeId, copyCount });
-      if (ranges.length === CLEANUP_RANGES_MAX) break;
+  #logAborts({ shard }: ViewSource): void {
+    const sinceMs = this.#loggedUntilMs ?? shard.timeMs;
+    this.#loggedUntilMs = shard.timeMs;
+    for (const { moveId, rangeId, reason, step, untilMs } of shard.moves.finished.values()) {
+      if (step !== "aborted" || untilMs <= sinceMs) continue;
+      this.#logger.warn("moveAborted", { moveId, rangeId, reason });
     }
-    return ranges.length === 0 ? [] : [this.#submit({ kind: "cleanUp", ranges })];
   }
+}
+
+function cleanUpDue({ logTimeMs, root, shard }: ViewSource): ShardCommand[] {
+  const ranges: { rangeId: string; copyCount: number }[] = [];
+  for (const rangeId of new Set([...shard.moves.settling.keys(), ...shard.moves.retired.keys()])) {
+    const record = shard.rangesById.get(rangeId)?.record;
+    if (record === undefined) continue;
+    const copyCount = replicaCount(root, record.keyspaceId);
+    if (isCleanUpDue(shard, record, copyCount, logTimeMs)) ranges.push({ rangeId, copyCount });
+    if (ranges.length === RANGES_PER_ENTRY) break;
+  }
+  return ranges.length === 0 ? [] : [{ kind: "cleanUp", ranges }];
+}
+
+/** A node that was restarted without its mover acknowledges writes that no replica gets. */
+function unfedReplicas({ shard }: ViewSource, { cluster }: CopiesView): ShardCommand[] {
+  const rangeIds: string[] = [];
+  for (const { hasMover, health, nodeId, upMs } of cluster.nodes.values()) {
+    if (health !== "up" || hasMover === true || upMs < CHECK_IN_MS) continue;
+    for (const byNode of shard.moves.copies.values()) {
+      for (const rangeId of byNode.get(nodeId) ?? []) {
+        const record = shard.rangesById.get(rangeId)?.record;
+        if (record?.owner?.nodeId === nodeId && record.replicas.length > 1) rangeIds.push(rangeId);
+      }
+    }
+  }
+  if (rangeIds.length === 0) return [];
+  return [{ kind: "dropReplicas", rangeIds: rangeIds.slice(0, RANGES_PER_ENTRY) }];
 }
 
 export function copyMetrics({ root, shard }: ViewSource): CopyMetrics {

@@ -23,6 +23,8 @@ export class Movers {
   slow: ((turn: number) => Pick<api.CopyReport, "event" | "progress">) | undefined;
   /** Called just before a source confirms H. */
   onCutover: (() => Promise<void>) | undefined;
+  /** Further nodes that start without a mover. */
+  readonly without = new Set<string>();
   readonly #running = new Map<string, Process>();
   readonly #disks = new Map<string, Map<string, api.Holding>>();
   #turn = 0;
@@ -64,7 +66,8 @@ export class Movers {
   }
 
   async #start(options: SeatOptions): Promise<Seat> {
-    if (options.nodeId.startsWith("old")) return await takeSeat(options);
+    if (options.nodeId.startsWith("old") || this.without.has(options.nodeId))
+      return await takeSeat(options);
     const handOver: NonNullable<SeatOptions["copies"]>["handOver"] = async (record, ask) => {
       const { epoch } = record.descriptor;
       await this.onCutover?.();

@@ -49,7 +49,7 @@ test("nodes without a mover neither give nor get ranges with local data", async 
   expect(await moveCount(movers)).toBe(0);
 });
 
-test.each(["auto", "manual"])("in a %s keyspace a replica takes over", async (placement) => {
+test.each(["auto", "manual"])("with %s placement a replica takes over", async (placement) => {
   const movers = await cluster(`--placement ${placement} --replicas 2`, "a", "b", "c");
   const { operator } = movers;
   if (placement === "manual") await operator.must("grant --keyspace kv --all --to a");
@@ -116,4 +116,27 @@ test("a node that shuts down hands over to replicas, and copies nothing", async 
   await operator.wait(20_000);
   expect(await moveCount(movers)).toBe(before);
   expect(await operator.run("node can-stop b -o json")).toMatchObject({ exitCode: 4 });
+});
+
+test("the replicas of an owner that comes back without its mover stop counting", async () => {
+  const movers = await cluster("--placement auto --replicas 2 --reassign-after 1m", "a", "b");
+  await movers.kill("a");
+  movers.without.add("a");
+  await movers.start("a");
+  await movers.operator.wait(3_000);
+  expect(await movers.layout()).toEqual(["a:a"]);
+});
+
+test("a range that was re-onboarded to a node that died at once waits for that node", async () => {
+  const movers = await cluster("--placement auto --replicas 2", "a", "b");
+  const { operator } = movers;
+  await Promise.all([movers.kill("a"), movers.kill("b")]);
+  await movers.start("c");
+  await operator.wait(11_000);
+  await movers.kill("c");
+  const rangeId = await operator.firstRangeId("kv");
+  await operator.must(`node re-onboard c --range ${rangeId} --yes`);
+  await operator.wait(20_000);
+  await movers.start("d", "c");
+  expect(await movers.layout()).toEqual(["c:cd"]);
 });

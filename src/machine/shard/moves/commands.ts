@@ -22,6 +22,7 @@ declare module "../commands.ts" {
         | AbortMove
         | ReportCopies
         | CleanUp
+        | DropReplicas
         | CheckIn
         | StartCheck
         | RecordFindings;
@@ -69,6 +70,12 @@ export interface CleanUp {
   readonly kind: "cleanUp";
   /** Each with the number of copies that its keyspace asks for. */
   readonly ranges: readonly { readonly rangeId: string; readonly copyCount: number }[];
+}
+
+/** Removes the other copies of these ranges, if their owner has no mover to keep them in sync. */
+export interface DropReplicas {
+  readonly kind: "dropReplicas";
+  readonly rangeIds: readonly string[];
 }
 
 export interface CheckIn {

@@ -4,7 +4,7 @@
  * those may be granted it.
  */
 
-import type { Revision } from "../../../base/brands.ts";
+import type { Epoch, Revision } from "../../../base/brands.ts";
 import { spansOverlap } from "../../../base/span.ts";
 import { changeSlot } from "../ranges/slots.ts";
 import type { ShardState } from "../state.ts";
@@ -62,8 +62,9 @@ export function grantCopies(state: ShardState, slot: RangeSlot, nodeId: string):
     if (own === undefined || !copy.inSync) return [];
     return [copy.nodeId === holderId ? { ...copy, syncedEpoch: acceptedEpoch } : copy];
   });
-  const first = { nodeId, inSync: true, copyId: epoch as number as Revision };
-  const replicas = own === undefined ? [{ ...first, syncedEpoch: acceptedEpoch }] : kept;
+  const copyId = epoch as number as Revision;
+  const first = { nodeId, inSync: true, copyId, syncedEpoch: 0 as Epoch };
+  const replicas = own === undefined ? [first] : kept;
   const record = { ...before, replicas };
   const isHolder = own === undefined || nodeId === holderId;
   changeSlot(state, slot, isHolder ? { record } : heldBy(state, record, own));
