@@ -17,6 +17,7 @@ import type { Prng } from "../base/prng.ts";
 import { failed, type Result } from "../base/result.ts";
 import type { ApiServices, CallContext } from "../wire/api-services.ts";
 import type { Header, Refusal, RequestId } from "../wire/api.ts";
+import { CallScope } from "../wire/call-scope.ts";
 import { reasonRow } from "../wire/errors.ts";
 import { Backoff } from "./backoff.ts";
 import { cancelled, deadlineEnded, type Ending, type History, refused } from "./call-errors.ts";
@@ -105,7 +106,7 @@ interface Sent<Answer> {
   readonly limitMs: number;
   readonly floors: ReturnType<SeenRevisions["floors"]>;
   readonly answer: Promise<Result<Answer, Refusal>>;
-  readonly controller: AbortController;
+  readonly context: CallScope;
 }
 
 type Headed = { readonly header: Header };
@@ -190,10 +191,9 @@ export class Caller {
     const address = progress.stayAt ?? this.#nextServer(progress);
     progress.stayAt = undefined;
     const [floors, sentMs] = [seen.floors(), clock.nowMs()];
-    const controller = new AbortController();
-    const context = { timeoutMs: Math.max(1, Math.floor(limitMs)), signal: controller.signal };
+    const context = new CallScope(Math.max(1, Math.floor(limitMs)));
     const answer = progress.spec.send(servers.channel(address).services, context);
-    return { address, sentMs, limitMs, floors, answer, controller };
+    return { address, sentMs, limitMs, floors, answer, context };
   }
 
   #nextServer({ spec: { group }, triedInRound }: Progress): string {
@@ -253,7 +253,7 @@ export class Caller {
     const { clock, seen, servers } = this.#with;
     const { address } = sent;
     const { presentState, mayLag = false, effect } = progress.spec;
-    if (ended.kind !== "answered") sent.controller.abort();
+    if (ended.kind !== "answered") sent.context.cancel();
     const result = ended.kind === "answered" ? ended.value : failed(noAnswer(sent, ended.kind));
     let refusal: Refusal;
     if (result.ok) {

@@ -116,9 +116,19 @@ export class Client {
    * later ids of this client.
    */
   async newRequestId(group: GroupId, options: CallOptions = {}): Promise<api.RequestId> {
-    if (this.#seen.recentRevision(group, RECENT_REVISION_MS) === undefined) {
-      this.#noteStatus(await readStatus(this.#methods, group, options), group);
-    }
+    if (!this.#knowsRevision(group)) await this.#readRevision(group, options);
+    return this.#makeRequestId(group);
+  }
+
+  #knowsRevision(group: GroupId): boolean {
+    return this.#seen.recentRevision(group, RECENT_REVISION_MS) !== undefined;
+  }
+
+  async #readRevision(group: GroupId, options: CallOptions): Promise<void> {
+    this.#noteStatus(await readStatus(this.#methods, group, options), group);
+  }
+
+  #makeRequestId(group: GroupId): api.RequestId {
     const seenRevision = this.#seen.revision(group);
     if (seenRevision === undefined) {
       throw new CoordinationError({
@@ -248,7 +258,10 @@ export class Client {
       deadlineMs: Math.max(0, endMs - clock.nowMs()),
     });
     for (;;) {
-      const id = given ?? (await this.newRequestId(group, left()));
+      if (given === undefined && !this.#knowsRevision(group))
+        await this.#readRevision(group, left());
+      // No await before `begin`: a burst of calls would give up ids that have not started yet.
+      const id = given ?? this.#makeRequestId(group);
       this.#ids.begin(group, id);
       let isResolved = false;
       try {

@@ -16,7 +16,8 @@ const UNRESOLVED_MAX = 256;
 const LATER_IDS_MAX = 1_000;
 
 interface GroupIds {
-  /** In ascending order: sequences are made in order, and re-used ids are rare. */
+  /** No outstanding id is below it. It only catches up when the next id is made. */
+  lowest: number;
   readonly inFlight: Set<number>;
   readonly unresolved: Set<number>;
 }
@@ -35,13 +36,15 @@ export class RequestIds {
     const sequence = ++this.#lastSequence;
     const ids = this.#ids(group);
     ids.unresolved.add(sequence);
-    for (const old of [...ids.unresolved].toSorted((a, b) => a - b)) {
-      const isTooFar = sequence - old > LATER_IDS_MAX;
-      if (!isTooFar && ids.unresolved.size <= UNRESOLVED_MAX) break;
-      ids.unresolved.delete(old);
+    if (ids.unresolved.size > UNRESOLVED_MAX || sequence - ids.lowest > LATER_IDS_MAX) {
+      for (const old of [...ids.unresolved].toSorted((a, b) => a - b)) {
+        const isTooFar = sequence - old > LATER_IDS_MAX;
+        if (!isTooFar && ids.unresolved.size <= UNRESOLVED_MAX) break;
+        ids.unresolved.delete(old);
+      }
     }
-    const acknowledgedBelow = Math.min(sequence, ...ids.inFlight, ...ids.unresolved);
-    return { clientId: this.clientId, sequence, seenRevision, acknowledgedBelow };
+    while (!ids.inFlight.has(ids.lowest) && !ids.unresolved.has(ids.lowest)) ids.lowest++;
+    return { clientId: this.clientId, sequence, seenRevision, acknowledgedBelow: ids.lowest };
   }
 
   /** A call with this id starts: it can't be given up while it runs. */
@@ -50,6 +53,7 @@ export class RequestIds {
     const ids = this.#ids(group);
     ids.unresolved.delete(id.sequence);
     ids.inFlight.add(id.sequence);
+    ids.lowest = Math.min(ids.lowest, id.sequence);
   }
 
   /** The call has ended; `resolved`: its answer, or a decision against it, is held. */
@@ -57,7 +61,9 @@ export class RequestIds {
     if (id.clientId !== this.clientId) return;
     const ids = this.#ids(group);
     ids.inFlight.delete(id.sequence);
-    if (!resolved) ids.unresolved.add(id.sequence);
+    if (resolved) return;
+    ids.unresolved.add(id.sequence);
+    ids.lowest = Math.min(ids.lowest, id.sequence);
   }
 
   /** The caller will never ask for this id's answer. */
@@ -68,7 +74,7 @@ export class RequestIds {
   #ids(group: GroupId): GroupIds {
     let ids = this.#groups.get(group);
     if (ids === undefined) {
-      ids = { inFlight: new Set(), unresolved: new Set() };
+      ids = { lowest: this.#lastSequence, inFlight: new Set(), unresolved: new Set() };
       this.#groups.set(group, ids);
     }
     return ids;

@@ -2,6 +2,7 @@ import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { LOOKUP_STREAM } from "../../src/wire/lookup-stream.ts";
 import { methodRows, publicServices } from "../../src/wire/methods.ts";
+import { MUTATION_STREAM } from "../../src/wire/mutation-stream.ts";
 import { serviceOf } from "../../src/wire/public-protos.ts";
 import { WATCH_MANY } from "../../src/wire/watch-many.ts";
 import { there } from "../there.ts";
@@ -11,9 +12,12 @@ const LOADED = publicServices().flatMap((service) => Object.values(serviceOf(ser
 
 test("every method of the proto files is in the table, once, and nothing else is", () => {
   const paths = LOADED.map((method) => method.path).toSorted((a, b) => (a < b ? -1 : 1));
-  const rows = [LOOKUP_STREAM, WATCH_MANY, ...methodRows().map(({ row }) => row)].map(
-    ({ path }) => path,
-  );
+  const rows = [
+    LOOKUP_STREAM,
+    WATCH_MANY,
+    MUTATION_STREAM,
+    ...methodRows().map(({ row }) => row),
+  ].map(({ path }) => path);
   expect(rows.toSorted((a, b) => (a < b ? -1 : 1))).toEqual(paths);
 });
 

@@ -25,6 +25,7 @@ import type {
 import { DEADLINE_MS_DEFAULT, DEADLINE_MS_MAX, REQUEST_BYTES_MAX } from "../../wire/limits.ts";
 import { LOOKUP_STREAM } from "../../wire/lookup-stream.ts";
 import { byMethod } from "../../wire/methods.ts";
+import { MUTATION_STREAM } from "../../wire/mutation-stream.ts";
 import { refusal } from "../../wire/refusal.ts";
 import type { MethodRow } from "../../wire/rpc.ts";
 import { fromGrpcError } from "../../wire/status-details.ts";
@@ -33,6 +34,7 @@ import type { ServerChannel } from "../channel.ts";
 import { cancelStream } from "./cancel.ts";
 import { Connection } from "./connection.ts";
 import { LookupBatches } from "./lookup-batches.ts";
+import { MutationPipeline } from "./mutation-pipeline.ts";
 import { ResetBudget } from "./reset-budget.ts";
 import { sharedWatches, type SharedWatchesOptions } from "./shared-watches.ts";
 import { WatchIterator } from "./watch-iterator.ts";
@@ -42,6 +44,8 @@ export interface GrpcChannelOptions {
   readonly connectTimeoutMs?: number;
   /** Batches the lookups made in one turn of the event loop. Default: true. */
   readonly gathersLookups?: boolean;
+  /** Sends concurrent mutations in batches on one stream. Default: true. */
+  readonly pipelinesMutations?: boolean;
   /**
    * Multiplexes all watches, 256 per stream, for proxies that allow few streams. By default the
    * first 256 watches get a stream each, and only further ones share.
@@ -71,12 +75,21 @@ class GrpcChannel implements ServerChannel {
   readonly #openCalls = new Set<OpenCall>();
   /** Those of the open calls that carry one watch. */
   readonly #watchStreams = new Set<OpenCall>();
+  readonly #pipeline: MutationPipeline | undefined;
   readonly #resets = new ResetBudget();
 
   constructor(address: string, options: GrpcChannelOptions) {
     const { connectTimeoutMs = CONNECT_TIMEOUT_MS_DEFAULT, gathersLookups = true } = options;
     this.address = address;
     this.#connection = new Connection(address, connectTimeoutMs, options.tls);
+    if (options.pipelinesMutations !== false) {
+      this.#pipeline = new MutationPipeline({
+        address,
+        isConnected: () => this.#connection.isReady,
+        alone: (row, request, context) => this.#alone(row, request, context),
+        ...this.#duplex(MUTATION_STREAM),
+      });
+    }
     const services = byMethod<ApiServices>(({ row }) =>
       row.kind === "unary" ? this.#unary(row) : this.#stream(row),
     );
@@ -155,17 +168,26 @@ class GrpcChannel implements ServerChannel {
   }
 
   #unary(row: Row): Unary<unknown, unknown> {
+    // Calls that leases depend on must not queue behind other work on the stream.
+    const pipeline = row.mutates && row.admission === "other" ? this.#pipeline : undefined;
     return (request, context) => {
       const bytes = encodeRequest(row, request);
       if (!bytes.ok) return Promise.resolve(bytes);
-      const client = this.#connection.client();
-      if (client === undefined) return Promise.resolve(failed(this.#notDialled()));
       const timeoutMs = boundedTimeoutMs(context.timeoutMs);
-      if (timeoutMs <= 0 || context.signal?.aborted === true) {
-        return Promise.resolve(failed(notInTime(this.address)));
-      }
-      return this.#call(client, row, bytes.value, { signal: context.signal, timeoutMs });
+      return (
+        pipeline?.call(row, bytes.value, timeoutMs, context) ??
+        this.#alone(row, bytes.value, { signal: context.signal, timeoutMs })
+      );
     };
+  }
+
+  #alone(row: Row, request: Buffer, context: CallContext): Promise<Result<unknown, Refusal>> {
+    const client = this.#connection.client();
+    if (client === undefined) return Promise.resolve(failed(this.#notDialled()));
+    if (context.timeoutMs <= 0 || context.signal?.aborted === true) {
+      return Promise.resolve(failed(notInTime(this.address)));
+    }
+    return this.#call(client, row, request, context);
   }
 
   #call(

@@ -23,6 +23,8 @@ export interface GrpcLimits {
   readonly watchesPerConnectionMax: number;
   /** Of Directory.LookupStream. Each batch takes a call's slot beside. */
   readonly lookupStreamsMax: number;
+  /** Of Ownership.Mutate. Each of its calls takes a call's slot beside. */
+  readonly mutationStreamsMax: number;
   /** Of the health service. Apart from the others, so that probes work on a full server. */
   readonly healthWatchesMax: number;
   /** Streams of server reflection, each with one person or tool behind it. */
@@ -35,6 +37,7 @@ export const DEFAULT_LIMITS: GrpcLimits = {
   watchesMax: 8_192,
   watchesPerConnectionMax: 4_096,
   lookupStreamsMax: 4_096,
+  mutationStreamsMax: 16_384,
   healthWatchesMax: 4_096,
   reflectionsMax: 32,
 };
@@ -59,6 +62,7 @@ const STREAM_LIMITS = {
   watch: { what: "watches", limit: "watchesMax" },
   sharedWatches: { what: "streams of several watches", limit: "watchesMax" },
   lookupStream: { what: "streams of look-ups", limit: "lookupStreamsMax" },
+  mutationStream: { what: "streams of mutations", limit: "mutationStreamsMax" },
   healthWatch: { what: "health watches", limit: "healthWatchesMax" },
   reflection: { what: "reflection streams", limit: "reflectionsMax" },
 } as const;
@@ -92,6 +96,7 @@ export class Admission {
     watch: 0,
     sharedWatches: 0,
     lookupStream: 0,
+    mutationStream: 0,
     healthWatch: 0,
     reflection: 0,
   };

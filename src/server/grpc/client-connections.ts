@@ -18,7 +18,6 @@ import { ConnectionLimit } from "../connection-limit.ts";
 import { systemClock } from "../system.ts";
 import { Budget } from "./budget.ts";
 import type { EarlyRefusal } from "./early-refusal.ts";
-import { capTimeout, skipAnsweredStreams } from "./http2-internals.ts";
 import { type MeteredConnection, StreamMeter } from "./stream-meter.ts";
 import { WaitingFrames } from "./waiting-frames.ts";
 
@@ -75,7 +74,6 @@ export class ClientConnections {
     const { connectionsMax, unreadMsMax } = limits;
     this.#http2 = http2;
     this.#refuseEarly = refuseEarly;
-    skipAnsweredStreams(http2);
     this.#limit = new ConnectionLimit({ port: "grpc", connectionsMax, clock: systemClock, logger });
     this.#log = new LogLimit(logger, systemClock);
     const bytes = {
@@ -134,7 +132,6 @@ export class ClientConnections {
     // Before grpc-js sees the stream, its headers or its data.
     session.prependListener("stream", (stream, headers) => {
       if (this.#refuseEarly(stream, headers)) return;
-      capTimeout(headers);
       if (connection.streams.size === 0) this.#limit.onBusy(socket);
       connection.streams.add(new StreamMeter(stream, connection));
       this.#streams.add(connection, 1);

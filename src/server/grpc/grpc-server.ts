@@ -15,6 +15,7 @@ import { type ApiServices, methodOf } from "../../wire/api-services.ts";
 import { ANSWER_BYTES_MAX, REQUEST_BYTES_MAX } from "../../wire/limits.ts";
 import { LOOKUP_STREAM } from "../../wire/lookup-stream.ts";
 import { methodRows } from "../../wire/methods.ts";
+import { MUTATION_STREAM } from "../../wire/mutation-stream.ts";
 import { refusal } from "../../wire/refusal.ts";
 import type { HealthApi } from "../../wire/standard/health.ts";
 import { WATCH_MANY } from "../../wire/watch-many.ts";
@@ -30,8 +31,11 @@ import {
   DEFAULT_CONNECTION_LIMITS,
 } from "./client-connections.ts";
 import { earlyRefusal } from "./early-refusal.ts";
-import { http2ServerOf } from "./http2-internals.ts";
+import { serveDirectly } from "./direct-unary.ts";
+import { http2ServerOf, interceptStreams } from "./http2-internals.ts";
 import { lookupStreamHandler } from "./lookup-stream-handler.ts";
+import { mutationStreamHandler } from "./mutation-stream-handler.ts";
+import type { UnaryMethod } from "./serve-call.ts";
 import { unaryHandler } from "./unary-handler.ts";
 import { addStandardServices } from "./standard-services.ts";
 import { type OpenStream, WATCH_RULES, watchHandler } from "./watch-handler.ts";
@@ -91,18 +95,24 @@ export async function startGrpcServer(options: GrpcServerOptions): Promise<GrpcS
     ...SERVER_OPTIONS,
     "grpc.max_concurrent_streams": limits.streamsPerConnectionMax,
   });
-  addMethods(server, options, admission, streams);
+  const methods = addMethods(server, options, admission, streams);
   const duplex = { service: options.services.directory, admission, reports: options, streams };
   const bothWays = { requestStream: true, responseStream: true };
   server.addService(
     {
       lookups: bytesMethod(LOOKUP_STREAM.path, bothWays),
       watches: bytesMethod(WATCH_MANY.path, bothWays),
+      mutations: bytesMethod(MUTATION_STREAM.path, bothWays),
     },
-    { lookups: lookupStreamHandler(duplex), watches: watchManyHandler(duplex) },
+    {
+      lookups: lookupStreamHandler(duplex),
+      watches: watchManyHandler(duplex),
+      mutations: mutationStreamHandler({ methods, admission, streams }),
+    },
   );
   addStandardServices(server, { health: options.health, admission, reports: options, streams });
   const injector = server.createConnectionInjector(ServerCredentials.createInsecure());
+  interceptStreams(http2ServerOf(server), serveDirectly.bind(undefined, methods));
   const connections = new ClientConnections(
     http2ServerOf(server),
     limits,
@@ -148,37 +158,29 @@ async function listenForClients(...[address, onConnection]: Parameters<Listen>):
   }
 }
 
+/** Returns the unary methods by path. */
 function addMethods(
   server: Server,
   options: GrpcServerOptions,
   admission: Admission,
   streams: Set<OpenStream>,
-): void {
+): ReadonlyMap<unknown, UnaryMethod> {
+  const methods = new Map<unknown, UnaryMethod>();
   const definitions: Record<string, MethodDefinition<Buffer, Buffer>> = {};
   const handlers: UntypedServiceImplementation = {};
   for (const named of methodRows()) {
     const { row } = named;
     const service = methodOf(options.services, named);
     definitions[row.path] = bytesMethod(row.path, { responseStream: row.kind === "serverStream" });
-    handlers[row.path] =
-      row.kind === "unary"
-        ? unaryHandler({
-            row,
-            service,
-            admission,
-            admissionClass: callClassOf(row),
-            reports: options,
-          })
-        : watchHandler({
-            rules: WATCH_RULES,
-            row,
-            service,
-            admission,
-            reports: options,
-            streams,
-          });
+    const common = { row, service, admission, reports: options };
+    if (row.kind === "unary") {
+      const method = { ...common, admissionClass: callClassOf(row) };
+      methods.set(row.path, method);
+      handlers[row.path] = unaryHandler(method);
+    } else handlers[row.path] = watchHandler({ ...common, rules: WATCH_RULES, streams });
   }
   server.addService(definitions, handlers);
+  return methods;
 }
 
 async function closeServer(

@@ -39,7 +39,7 @@ export function http2StreamOf(call: object): ServerHttp2Stream {
  * Shortens a deadline of more than 24 days. grpc-js truncates the timeout to 32 bits, which turns
  * a longer one into a deadline in the past or an arbitrary short one.
  */
-export function capTimeout(headers: IncomingHttpHeaders): void {
+function capTimeout(headers: IncomingHttpHeaders): void {
   if ((timeoutMsOf(headers) ?? 0) > TIMEOUT_HOURS_MAX * 3_600_000) {
     headers[TIMEOUT_HEADER] = `${TIMEOUT_HOURS_MAX}H`;
   }
@@ -51,12 +51,17 @@ export function timeoutMsOf(headers: IncomingHttpHeaders): number | undefined {
   return count === undefined ? undefined : Number(count) * (UNIT_MS[unit] ?? 0);
 }
 
-/** Keeps from grpc-js the streams that have been answered or reset before it would see them. */
-export function skipAnsweredStreams(http2: Http2Server): void {
-  const [serve] = http2.listeners("stream") as StreamListener[];
-  const inner = defined(serve, "grpc-js listens for streams");
+/** Offers each stream to `serve` first. grpc-js gets those that are neither taken nor answered. */
+export function interceptStreams(
+  http2: Http2Server,
+  serve: (stream: ServerHttp2Stream, headers: IncomingHttpHeaders) => boolean,
+): void {
+  const [listener] = http2.listeners("stream") as StreamListener[];
+  const inner = defined(listener, "grpc-js listens for streams");
   http2.removeAllListeners("stream");
   http2.on("stream", (stream, headers) => {
-    if (!stream.headersSent && !stream.closed) inner(stream, headers);
+    if (stream.headersSent || stream.closed || serve(stream, headers)) return;
+    capTimeout(headers);
+    inner(stream, headers);
   });
 }

@@ -8,6 +8,7 @@
 
 import { constants, type ServerHttp2Stream } from "node:http2";
 import { defined } from "../../base/assert.ts";
+import { failed, type Result } from "../../base/result.ts";
 import type { Refusal } from "../../wire/api.ts";
 import { systemClock } from "../system.ts";
 import { overloaded } from "./admission.ts";
@@ -37,7 +38,11 @@ const meters = new WeakMap<ServerHttp2Stream, StreamMeter>();
 
 /** The meter of the call that a handler was given. */
 export function meterOf(call: object): StreamMeter {
-  return defined(meters.get(http2StreamOf(call)), "every stream of the client port is metered");
+  return meterOfStream(http2StreamOf(call));
+}
+
+export function meterOfStream(stream: ServerHttp2Stream): StreamMeter {
+  return defined(meters.get(stream), "every stream of the client port is metered");
 }
 
 export class StreamMeter {
@@ -92,9 +97,17 @@ export class StreamMeter {
     return overloaded("bytes of unread answers", this.connection.bytesMax);
   }
 
-  /** Charges an answer until the stream closes. */
-  holdAnswer(answer: Buffer): void {
-    this.#chargeAnswers(answer.length);
+  /** Charges a unary answer until the stream closes, or replaces it if there is no room. */
+  admitAnswer(
+    { mutates }: { readonly mutates: boolean },
+    answer: Result<Buffer, Refusal>,
+  ): Result<Buffer, Refusal> {
+    if (!answer.ok) return answer;
+    // A change has been applied by now, so its answer is sent even without room.
+    const noRoom = mutates ? undefined : this.refusalFor(answer.value);
+    if (noRoom !== undefined) return failed(noRoom);
+    this.#chargeAnswers(answer.value.length);
+    return answer;
   }
 
   /** Writes an answer, and charges it until the client has taken it. */
@@ -132,7 +145,7 @@ export class StreamMeter {
     const stream = this.#stream;
     this.#wasRefused = true;
     if (stream.closed || stream.destroyed) return;
-    // Only a stream of requests gets here with answers under way, and those change nothing.
+    // A stream of requests may have calls under way, whose outcome a status would misstate.
     if (stream.headersSent) return stream.close(constants.NGHTTP2_ENHANCE_YOUR_CALM);
     const full = overloaded("bytes of requests on one connection", this.connection.bytesMax);
     stream.respond(refusalToHeaders(full), { endStream: true });

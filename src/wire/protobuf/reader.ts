@@ -61,13 +61,10 @@ export class Reader {
     return start === this.#at ? "" : this.#buffer.toString("utf8", start, this.#at);
   }
 
-  /** A copy, because a view would keep the whole received frame in memory. */
+  /** Without a copy. */
   bytes(): Uint8Array {
     const start = this.#take(this.#length());
-    const copy = new Uint8Array(this.#at - start);
-    if (copy.length > 64) this.#buffer.copy(copy, 0, start, this.#at);
-    else for (let at = 0; at < copy.length; at++) copy[at] = this.#buffer[start + at] ?? 0;
-    return copy;
+    return this.#buffer.subarray(start, this.#at);
   }
 
   /** Enters a nested message or packed list. Read it to its end, then `leave` with the result. */

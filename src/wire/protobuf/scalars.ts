@@ -3,7 +3,7 @@
  */
 
 import { defined } from "../../base/assert.ts";
-import type { Bytes } from "../../base/bytes.ts";
+import { type Bytes, EMPTY_BYTES } from "../../base/bytes.ts";
 import { type Codec, type Field, Flaw, mapped, optional, refined, tagOf } from "./codec.ts";
 import { LENGTH_DELIMITED, MALFORMED, VARINT } from "./reader.ts";
 
@@ -148,23 +148,28 @@ export function word<const Word extends string>(...words: readonly Word[]): Code
   );
 }
 
-export function bytes(bytesMax: number): Codec<Bytes> {
-  return (field): Field<Bytes, Bytes> => {
-    const scalarTag = tagOf(field, LENGTH_DELIMITED, "TYPE_BYTES");
-    return {
-      scalarTag,
-      write: (writer, value) => {
-        writer.varint(scalarTag);
-        writer.bytes(value);
-      },
-      read: (reader, tag) => {
-        if (tag !== scalarTag) throw MALFORMED;
-        return reader.bytes();
-      },
-      finish: (value = new Uint8Array(0)) =>
-        value.length > bytesMax
-          ? new Flaw(`has ${value.length} bytes, at most ${bytesMax} allowed`)
-          : value,
-    };
+/** Bytes without a copy. They keep the whole received message in memory. */
+export const view: Codec<Bytes> = (field): Field<Bytes, Bytes> => {
+  const scalarTag = tagOf(field, LENGTH_DELIMITED, "TYPE_BYTES");
+  return {
+    scalarTag,
+    write: (writer, value) => {
+      writer.varint(scalarTag);
+      writer.bytes(value);
+    },
+    read: (reader, tag) => {
+      if (tag !== scalarTag) throw MALFORMED;
+      return reader.bytes();
+    },
+    finish: (value = EMPTY_BYTES) => value,
   };
+};
+
+/** A copy of the received bytes. */
+export function bytes(bytesMax: number): Codec<Bytes> {
+  return refined(view, (value) =>
+    value.length > bytesMax
+      ? new Flaw(`has ${value.length} bytes, at most ${bytesMax} allowed`)
+      : new Uint8Array(value),
+  );
 }

@@ -7,6 +7,7 @@ const LIMITS = {
   inFlightMax: 5,
   inFlightReserved: 2,
   lookupStreamsMax: 2,
+  mutationStreamsMax: 2,
   watchesMax: 1,
   watchesPerConnectionMax: 1,
   healthWatchesMax: 1,

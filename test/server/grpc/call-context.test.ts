@@ -1,12 +1,6 @@
-import { EventEmitter } from "node:events";
 import { expect, test } from "vitest";
-import { type IncomingCall, openScope, timeLeftMs } from "../../../src/server/grpc/call-context.ts";
-
-class FakeCall extends EventEmitter implements IncomingCall {
-  getDeadline(): number {
-    return Infinity;
-  }
-}
+import { timeLeftMs } from "../../../src/server/grpc/call-context.ts";
+import { CallScope } from "../../../src/wire/call-scope.ts";
 
 test.each([
   ["no deadline gets the default", Infinity, 5_000],
@@ -19,30 +13,21 @@ test.each([
 });
 
 test("the signal tells of a cancellation before and after it is asked for", () => {
-  const early = new FakeCall();
-  const earlyScope = openScope(early);
-  early.emit("cancelled");
-  expect(earlyScope.context.signal.aborted).toBe(true);
+  const early = new CallScope(1);
+  early.cancel();
+  expect([early.signal.aborted, early.isAbandoned()]).toEqual([true, true]);
 
-  const late = new FakeCall();
-  const { signal } = openScope(late).context;
-  expect(signal.aborted).toBe(false);
-  late.emit("cancelled");
+  const late = new CallScope(1);
+  const { signal } = late;
+  expect([signal.aborted, late.isAbandoned()]).toEqual([false, false]);
+  late.cancel();
   expect(signal.aborted).toBe(true);
 });
 
-test("a copy of the context keeps the signal", () => {
-  const call = new FakeCall();
-  const copy = { ...openScope(call).context, timeoutMs: 1 };
-  call.emit("cancelled");
-  expect(copy.signal.aborted).toBe(true);
-});
-
-test("what grpc-js calls a cancellation after the answer aborts nothing", () => {
-  const call = new FakeCall();
-  const scope = openScope(call);
-  const { signal } = scope.context;
+test("a stream that closes after the answer aborts nothing", () => {
+  const scope = new CallScope(1);
+  const { signal } = scope;
   scope.settle();
-  call.emit("cancelled");
+  scope.cancel();
   expect(signal.aborted).toBe(false);
 });

@@ -1,0 +1,221 @@
+/**
+ * Sends one server's mutations in batches on one stream (Ownership.Mutate), which saves both sides
+ * an HTTP/2 stream per call. A caller cannot tell: each call has its own deadline and outcome.
+ *
+ * A batch holds the calls that were made while the previous one was being written, so no call waits
+ * for company. A call that is alone, with no stream open, goes as an ordinary unary call.
+ */
+
+import type { ClientDuplexStream } from "@grpc/grpc-js";
+import { failed, type Result } from "../../base/result.ts";
+import type { Refusal } from "../../wire/api.ts";
+import type { CallContext } from "../../wire/api-services.ts";
+import { ITEMS_MAX } from "../../wire/limits.ts";
+import { BATCH_BYTES, MUTATION_STREAM, type StreamedCall } from "../../wire/mutation-stream.ts";
+import { refusal } from "../../wire/refusal.ts";
+import type { MethodRow } from "../../wire/rpc.ts";
+
+/** An open stream takes a slot at the server, and keeps this process alive. */
+const IDLE_MS = 1_000;
+/** A stream is opened for a call that follows another this closely. */
+const BUSY_MS = 100;
+/** After a server has rejected the stream. It may be upgraded, or have room again. */
+const UNARY_ONLY_MS = 30_000;
+/** Deadlines are checked at most this often, because each check looks at every call. */
+const SWEEP_MS_MIN = 10;
+
+type Row = MethodRow<unknown, unknown>;
+type Answered = Result<unknown, Refusal>;
+type Stream = ClientDuplexStream<Buffer, Buffer>;
+
+export interface MutationPipelineOptions {
+  readonly address: string;
+  readonly isConnected: () => boolean;
+  readonly open: () => Result<Stream, Refusal>;
+  readonly toRefusal: (error: unknown, stream: Stream) => Refusal;
+  readonly onClosed: (stream: Stream) => void;
+  /** Makes one unary call. */
+  readonly alone: (row: Row, request: Buffer, context: CallContext) => Promise<Answered>;
+}
+
+interface Call {
+  readonly row: Row;
+  readonly request: Buffer;
+  readonly context: CallContext;
+  readonly endMs: number;
+  readonly settle: (answer: Answered | Promise<Answered>) => void;
+}
+
+export class MutationPipeline {
+  readonly #options: MutationPipelineOptions;
+  #unsent: Call[] = [];
+  readonly #sent = new Map<number, Call>();
+  #stream: Stream | undefined;
+  #isWriting = false;
+  #lastId = 0;
+  #lastCallMs = -Infinity;
+  #unaryUntilMs = -Infinity;
+  #timer: NodeJS.Timeout | undefined;
+  #timerDueMs = Infinity;
+
+  constructor(options: MutationPipelineOptions) {
+    this.#options = options;
+  }
+
+  /** Resolves, at the latest shortly after the timeout. undefined: make the call alone. */
+  call(
+    row: Row,
+    request: Buffer,
+    timeoutMs: number,
+    context: CallContext,
+  ): Promise<Answered> | undefined {
+    const nowMs = performance.now();
+    const isBusy = nowMs - this.#lastCallMs < BUSY_MS;
+    this.#lastCallMs = nowMs;
+    // Without a connection, only a unary call can tell later that it was never sent.
+    const mayStream =
+      this.#stream !== undefined ||
+      (isBusy && nowMs >= this.#unaryUntilMs && this.#options.isConnected());
+    if (!mayStream || request.length > BATCH_BYTES) return undefined;
+    return new Promise((settle) => {
+      const endMs = nowMs + timeoutMs;
+      if (this.#unsent.push({ row, request, context, endMs, settle }) === 1 && !this.#isWriting) {
+        process.nextTick(() => this.#flush());
+      }
+      this.#wakeAt(endMs, nowMs);
+    });
+  }
+
+  #flush(): void {
+    if (this.#isWriting || this.#unsent.length === 0) return;
+    const opened = this.#open();
+    if (!opened.ok) return this.#unsent.splice(0).forEach((call) => call.settle(opened));
+    const nowMs = performance.now();
+    const calls: StreamedCall[] = [];
+    let taken = 0;
+    let bytes = 0;
+    for (const call of this.#unsent) {
+      if (calls.length === ITEMS_MAX || bytes >= BATCH_BYTES) break;
+      taken++;
+      if (call.endMs <= nowMs || isAbandoned(call.context)) {
+        call.settle(this.#notSent());
+        continue;
+      }
+      const { request, row } = call;
+      const timeoutMs = Math.ceil(call.endMs - nowMs);
+      calls.push({ id: ++this.#lastId, method: row.path, timeoutMs, request });
+      this.#sent.set(this.#lastId, call);
+      bytes += request.length;
+    }
+    this.#unsent.splice(0, taken);
+    if (calls.length === 0) return;
+    const stream = opened.value;
+    this.#isWriting = true;
+    stream.write(MUTATION_STREAM.encodeRequest({ calls }), () => {
+      if (this.#stream !== stream) return;
+      this.#isWriting = false;
+      this.#flush();
+    });
+  }
+
+  #open(): Result<Stream, Refusal> {
+    if (this.#stream !== undefined) return { ok: true, value: this.#stream };
+    const opened = this.#options.open();
+    if (!opened.ok) return opened;
+    const stream = opened.value;
+    this.#stream = stream;
+    stream.on("data", (bytes: Buffer) => this.#hear(bytes, stream));
+    // Stays for good: the cancellation of a stream that is over arrives as an error, too.
+    stream.on("error", (error) => this.#end(stream, this.#options.toRefusal(error, stream)));
+    stream.on("end", () => this.#end(stream, this.#lost("closed the stream")));
+    return opened;
+  }
+
+  #hear(bytes: Buffer, stream: Stream): void {
+    const batch = MUTATION_STREAM.decodeAnswer(bytes);
+    if (!batch.ok) {
+      this.#end(stream, batch.error);
+      return stream.cancel();
+    }
+    for (const { id, error, response = bytes.subarray(0, 0) } of batch.value.outcomes) {
+      const call = this.#sent.get(id);
+      this.#sent.delete(id);
+      call?.settle(error === undefined ? call.row.decodeAnswer(response) : failed(error));
+    }
+    if (this.#sent.size === 0) this.#wakeAt(this.#lastCallMs + IDLE_MS, performance.now());
+  }
+
+  #end(stream: Stream, why: Refusal): void {
+    if (this.#stream !== stream) return;
+    this.#stream = undefined;
+    this.#isWriting = false;
+    this.#options.onClosed(stream);
+    clearTimeout(this.#timer);
+    this.#timerDueMs = Infinity;
+    const sent = [...this.#sent.values()];
+    this.#sent.clear();
+    // These say that the server has started none of the calls: it is too old for the stream, has
+    // no room for it, or does not permit it.
+    const isRejected = ["INVALID", "OVERLOADED", "DENIED"].includes(why.reason);
+    if (isRejected) this.#unaryUntilMs = performance.now() + UNARY_ONLY_MS;
+    for (const call of sent) call.settle(isRejected ? this.#alone(call) : failed(why));
+    for (const call of this.#unsent.splice(0)) call.settle(this.#alone(call));
+  }
+
+  #alone({ context, endMs, request, row }: Call): Promise<Answered> {
+    const timeoutMs = endMs - performance.now();
+    return this.#options.alone(row, request, { signal: context.signal, timeoutMs });
+  }
+
+  #wakeAt(atMs: number, nowMs: number): void {
+    if (atMs >= this.#timerDueMs) return;
+    clearTimeout(this.#timer);
+    this.#timerDueMs = atMs;
+    // The stream keeps the process alive while there is one.
+    this.#timer = setTimeout(() => this.#sweep(), Math.max(0, atMs - nowMs)).unref();
+  }
+
+  /** Fails the calls whose time is over, and closes a stream that is idle. */
+  #sweep(): void {
+    this.#timerDueMs = Infinity;
+    const nowMs = performance.now();
+    let nextMs = Infinity;
+    let late: Answered | undefined;
+    for (const [id, call] of this.#sent) {
+      if (call.endMs > nowMs) nextMs = Math.min(nextMs, call.endMs);
+      else {
+        this.#sent.delete(id);
+        call.settle((late ??= failed(this.#lost("did not answer in time"))));
+      }
+    }
+    this.#unsent = this.#unsent.filter((call) => {
+      if (call.endMs > nowMs) nextMs = Math.min(nextMs, call.endMs);
+      else call.settle(this.#notSent());
+      return call.endMs > nowMs;
+    });
+    const stream = this.#stream;
+    if (nextMs < Infinity) return this.#wakeAt(Math.max(nextMs, nowMs + SWEEP_MS_MIN), nowMs);
+    if (stream === undefined) return;
+    if (nowMs < this.#lastCallMs + IDLE_MS) return this.#wakeAt(this.#lastCallMs + IDLE_MS, nowMs);
+    this.#end(stream, this.#lost("was idle"));
+    // Not `end()`, which a frozen server would never confirm.
+    stream.cancel();
+  }
+
+  #lost(what: string): Refusal {
+    const { address } = this.#options;
+    const text = `${address} ${what}, the request may have been applied; repeat it unchanged`;
+    return refusal("UNCERTAIN", text, { metadata: { address } });
+  }
+
+  #notSent(): Answered {
+    const { address } = this.#options;
+    const text = `${address}: not sent, the deadline had passed`;
+    return failed(refusal("TRANSIENT", text, { metadata: { address } }));
+  }
+}
+
+/** Asking for a signal makes one, which costs more than the rest of a call. */
+function isAbandoned(context: CallContext): boolean {
+  return context.isAbandoned?.() ?? context.signal?.aborted === true;
+}
