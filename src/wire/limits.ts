@@ -61,6 +61,8 @@ export const LEASE_MS_DEFAULT = 10_000;
 export const LEASE_MS_MIN = 1_500;
 export const LEASE_MS_MAX = 600_000;
 export const RENEW_MS_MIN = 500;
+/** The share of its interval for which a routine renewal lets the server hold it back. */
+export const RENEWAL_WAIT_SHARE: number = 1 / 16;
 /** A renewal may be lost twice before the lease ends. */
 export const RENEWALS_PER_LEASE = 3;
 

@@ -368,6 +368,7 @@ export const SAMPLES: Samples = {
         except: list(fc.record({ keyspace: name, span })),
         pair: renewalPair,
         known: list(renewalPair),
+        mayWaitMs: orNone(fc.integer({ min: 1, max: 1_000 })),
       }),
       answer: fc.record({
         header,

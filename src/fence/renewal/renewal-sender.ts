@@ -17,6 +17,8 @@ export interface RenewalLimits {
   /** For all attempts together. */
   readonly deadlineMs: number;
   readonly attemptMs: number;
+  /** For other renewals to share its log entry; undefined: a range may be waiting for it. */
+  readonly mayWaitMs?: number | undefined;
   /** When the next one will be asked for. */
   readonly intervalMs: number;
   /** How long somebody else may go on renewing without hearing from the holder. */
@@ -84,14 +86,14 @@ export class DirectSender<Sent extends Sendable = SentRenewal> {
 
   async send(
     wanted: Sent,
-    { attemptMs, deadlineMs }: Pick<RenewalLimits, "attemptMs" | "deadlineMs">,
+    { attemptMs, deadlineMs, mayWaitMs }: Omit<RenewalLimits, "intervalMs" | "patienceMs">,
   ): Promise<FailedRenewal<Sent> | undefined> {
     const { client, group, owner, stopped } = this.#with;
     const { known, pair, sent } = this.#line.next(wanted);
     const { asOf, except } = sent;
     try {
       const answer = await client.ownership.renew(
-        { owner, group, asOf, except, pair, known },
+        { owner, group, asOf, except, pair, known, mayWaitMs },
         { deadlineMs, attemptMs, signal: stopped },
       );
       this.#line.noteAnswered(pair);

@@ -13,6 +13,7 @@ import type { LeaseDuration, RangeRecord, RenewAnswer } from "../../wire/api.ts"
 import type { Reason } from "../../wire/errors.ts";
 import { SessionOpener } from "./session-opener.ts";
 import type { EpochMemory } from "../epochs/epochs.ts";
+import { RENEWAL_WAIT_SHARE } from "../../wire/limits.ts";
 import type { GroupContext, GroupSteps } from "../group/group-context.ts";
 import type { LeaseKeeper } from "../leases/lease.ts";
 import type { SentRenewal } from "../leases/lease-steps.ts";
@@ -90,6 +91,8 @@ export class GroupSession {
   #isAskedFor = false;
   /** Answers take longer than a third of the interval: then one attempt has all of it. */
   #isSlow = false;
+  /** The last renewal succeeded, and nothing has asked for the next one. */
+  #isRoutine = false;
   #tooOldAsOf: Revision | undefined;
 
   constructor(context: SessionContext, keeper: LeaseKeeper, steps: GroupSteps, repair: ViewRepair) {
@@ -120,6 +123,7 @@ export class GroupSession {
 
   /** Renews now, instead of when the interval is over. */
   wake(): void {
+    this.#isRoutine = false;
     this.#waker.wake();
   }
 
@@ -212,12 +216,15 @@ export class GroupSession {
     const sent = this.#freshRenewal(startMs);
     if (sent === undefined) return { kind: "next", nextMs: startMs + intervalMs };
     const attemptMs = this.#isSlow ? intervalMs : intervalMs / 3;
-    const limits = { deadlineMs: intervalMs, attemptMs, intervalMs };
+    const mayWaitMs = this.#isRoutine ? Math.floor(intervalMs * RENEWAL_WAIT_SHARE) : undefined;
+    this.#isRoutine = true;
+    const limits = { deadlineMs: intervalMs, attemptMs, intervalMs, mayWaitMs };
     const failed = await this.#sender.send(sent, { ...limits, patienceMs: this.#patienceMs() });
     if (stopped.aborted) return { kind: "sessionOver" };
     if (failed !== undefined) {
       // In turns: it may as well be one server that does not answer at all.
       this.#isSlow = !this.#isSlow;
+      this.#isRoutine = false;
       return this.#onRenewalFailed(failed);
     }
     this.#isSlow = clock.nowMs() - startMs > intervalMs / 3;

@@ -181,6 +181,8 @@ export interface RenewRequest {
   readonly except: readonly KeyspaceSpan[];
   readonly pair: RenewalPair;
   readonly known: readonly RenewalPair[];
+  /** How long the server may wait for other renewals to share its entry. Default: briefly. */
+  readonly mayWaitMs?: number | undefined;
 }
 
 /** Tells two processes of one incarnation apart (law 13). */
@@ -242,6 +244,7 @@ export const renew: Rpc<"ownership", RenewRequest, RenewAnswer> = unary("ownersh
     except: list(message({ keyspace: name, span }), { max: EXCEPT_MAX }),
     pair: renewalPair,
     known: list(renewalPair, { max: KNOWN_PAIRS_MAX }),
+    mayWaitMs: optional(uint32()),
   }),
   answer: message({ header, durations, changes: list(holdChange) }),
 });

@@ -8,7 +8,7 @@ import type { Revision } from "../../../src/base/brands.ts";
 import type { ServerChannel } from "../../../src/client/channel.ts";
 import { grpcChannel } from "../../../src/client/grpc/grpc-channel.ts";
 import type { Owner, RenewalPair } from "../../../src/wire/api.ts";
-import { KNOWN_PAIRS_MAX } from "../../../src/wire/limits.ts";
+import { KNOWN_PAIRS_MAX, RENEWAL_WAIT_SHARE } from "../../../src/wire/limits.ts";
 import { there } from "../../there.ts";
 import type { BackgroundLoad } from "../bench.ts";
 import { type OurCluster, SHARD } from "../clusters/our-cluster.ts";
@@ -57,7 +57,10 @@ export class RenewalLoad implements BackgroundLoad {
     this.#cluster = cluster;
     this.#options = options;
     this.#channels = Array.from({ length: CONNECTIONS }, () => grpcChannel(address));
-    this.#pacer = new Pacer(options.nodes, options.renewIntervalMs, (at) => void this.#renew(at));
+    const { nodes, renewIntervalMs } = options;
+    // As the library does for its routine renewals.
+    const mayWaitMs = Math.floor(renewIntervalMs * RENEWAL_WAIT_SHARE);
+    this.#pacer = new Pacer(nodes, renewIntervalMs, (at) => void this.#renew(at, mayWaitMs));
   }
 
   /** Imports the ranges, has the nodes join, and waits until every range is owned. */
@@ -124,13 +127,13 @@ export class RenewalLoad implements BackgroundLoad {
     for (const channel of this.#channels) channel.close();
   }
 
-  async #renew(at: number): Promise<void> {
+  async #renew(at: number, mayWaitMs?: number): Promise<void> {
     const renewer = this.#renewers[at];
     if (renewer === undefined) return;
     const { owner, channel, asOf, known } = renewer;
     const pair = { sequence: ++renewer.sequence, nonce: randomInt(2 ** 47) };
     renewer.known = [...known, pair].slice(-KNOWN_PAIRS_MAX);
-    const request = { owner, group: SHARD, asOf, except: [], pair, known };
+    const request = { owner, group: SHARD, asOf, except: [], pair, known, mayWaitMs };
     this.#underWay++;
     const answer = await channel.services.ownership.renew(request, { timeoutMs: CALL_TIMEOUT_MS });
     this.#underWay--;

@@ -1,6 +1,7 @@
 // A process has one range renewed now, and learns what became of that range (laws 8 and 10).
 import { expect, test } from "vitest";
 import { deadlineOf } from "../../../src/fence/leases/shared-lease.ts";
+import type { RenewRequest } from "../../../src/wire/api.ts";
 import { errorOf } from "../../client/support.ts";
 import { ADDRESSES, holding } from "../fake-directory.ts";
 import { LEASE_MS } from "../service-model.ts";
@@ -67,4 +68,17 @@ test("nobody waits for longer than a lease, or than the seat lasts", async () =>
   const cutShort = errorOf(seat.renew("r0"));
   await Promise.all([seat.close({ release: false }), directory.clock.settle()]);
   expect(await cutShort).toMatchObject({ reason: "LOST_AUTHORITY" });
+});
+
+test("only a renewal that nothing is waiting for lets the server hold it back", async () => {
+  const { directory, seat } = await holding();
+  const waits: (number | undefined)[] = [];
+  directory.override = (method, request: RenewRequest) => {
+    if (method === "renew") waits.push(request.mayWaitMs);
+    return undefined;
+  };
+  await directory.pass(LEASE_MS / 2);
+  await directory.grant(1);
+  await Promise.all([seat.renew("r0"), directory.clock.settle()]);
+  expect(waits).toEqual([Math.floor(LEASE_MS / 3 / 16), undefined, undefined]);
 });

@@ -130,6 +130,27 @@ test("the first renewal after a quiet interval leaves at once, the next ones gat
   expect(entries.map(({ atMs }) => atMs)).toEqual([0, 100, 600]);
 });
 
+test("routine renewals gather for longer, within bounds, and leave with one that cannot wait", async () => {
+  const { batcher, clock, entries } = new World();
+  const renew = async (nodeId: string, mayWaitMs: number, thenMs: number, timeoutMs = 5_000) => {
+    void batcher.renew([renewal(nodeId)], { timeoutMs, isForwarded: false, mayWaitMs });
+    await clock.advance(thenMs);
+  };
+  await renew("first", 200, 0);
+  await renew("routine", 200, 200);
+  await renew("greedy", 60_000, 250);
+  await renew("short of time", 200, 150, 600);
+  await renew("routine", 200, 20);
+  await renew("urgent", 0, 1_000);
+  expect(entries.map(({ atMs, nodeIds }) => [atMs, ...nodeIds])).toEqual([
+    [0, "first"],
+    [200, "routine"],
+    [450, "greedy"],
+    [600, "short of time"],
+    [700, "routine", "urgent"],
+  ]);
+});
+
 test("each renewal gets its own answer and the entry's revision", async () => {
   const world = new World();
   const outcomes = ["a", "gone", "old"].map((nodeId) => world.renew(nodeId));

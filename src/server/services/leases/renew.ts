@@ -43,7 +43,7 @@ export async function renew(
   if (batcher === undefined) return failed(unexpected("no batcher"));
   const { asOf, pair, known } = request;
   const renewal = { nodeId, incarnation, asOf, except: except.value, pair, known };
-  const call = { timeoutMs: context.timeoutMs, isForwarded: false };
+  const call = { timeoutMs: context.timeoutMs, isForwarded: false, mayWaitMs: request.mayWaitMs };
   const outcome = await batcher.renew([renewal], call);
   if (outcome.kind === "failed") return failed(refuseSubmit(shard.access, outcome));
   const { revision, answers } = outcome;
