@@ -75,7 +75,20 @@ export class EpochMap {
     for (const old of drop) this.#replace(old, []);
     for (const next of put) {
       const { epoch, span } = next;
-      const { steps } = this.#replace(next, [next]);
+      const { marks, steps } = this.#ofKeyspace(next.keyspace);
+      const [lastKey = span.startKey, lastLevel = 0] = steps.last() ?? [];
+      // A store is loaded in key order, and then nothing has to be searched.
+      if (
+        lastLevel === 0 &&
+        compareBytes(lastKey, span.startKey) <= 0 &&
+        span.endKey !== undefined
+      ) {
+        marks.set(span.startKey, [next]);
+        steps.set(span.startKey, epoch);
+        steps.set(span.endKey, 0);
+        continue;
+      }
+      this.#replace(next, [next]);
       for (const key of [span.startKey, span.endKey]) {
         if (key !== undefined) steps.set(key, steps.floorValue(key) ?? 0);
       }
@@ -84,14 +97,17 @@ export class EpochMap {
   }
 
   /** Replaces the record of a span with none or one. */
-  #replace({ keyspace, span }: RememberedEpoch, by: RememberedEpoch[]): KeyspaceEpochs {
-    const ofKeyspace = this.#keyspaces.get(keyspace) ?? { steps: bytesMap(), marks: bytesMap() };
-    this.#keyspaces.set(keyspace, ofKeyspace);
-    const { marks } = ofKeyspace;
+  #replace({ keyspace, span }: RememberedEpoch, by: RememberedEpoch[]): void {
+    const { marks } = this.#ofKeyspace(keyspace);
     const others = marks.get(span.startKey)?.filter((one) => !spansEqual(one.span, span));
     const all = others?.concat(by) ?? by;
     if (all.length > 0) marks.set(span.startKey, all);
     else marks.delete(span.startKey);
+  }
+
+  #ofKeyspace(keyspace: string): KeyspaceEpochs {
+    const ofKeyspace = this.#keyspaces.get(keyspace) ?? { steps: bytesMap(), marks: bytesMap() };
+    this.#keyspaces.set(keyspace, ofKeyspace);
     return ofKeyspace;
   }
 

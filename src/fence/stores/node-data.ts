@@ -13,7 +13,6 @@ import { mkdir, readdir, stat } from "node:fs/promises";
 import path from "node:path";
 import { Level } from "level";
 import type { Epoch } from "../../base/brands.ts";
-import { concatBytes, utf8ToBytes } from "../../base/bytes.ts";
 import { crc32c } from "../../base/crc32c.ts";
 import type { Span } from "../../base/span.ts";
 import { type DirectoryLock, lockDirectory } from "../../storage/directory-lock.ts";
@@ -33,6 +32,9 @@ const FORMAT = 1;
 const META_KEY = "meta";
 const START_KEY = "start";
 const EPOCH_PREFIX = "epoch/";
+/** Records are loaded a page at a time: a restart must not outlast the leases. */
+const PAGE = { records: 2_000, bytes: 512 * 1024 };
+const SCRATCH = Buffer.alloc(4 * 1024);
 
 /** An open data directory. */
 export interface NodeData extends EpochMemory {
@@ -240,23 +242,25 @@ async function load(store: Level<string, string>, folder: string): Promise<Loade
   let dataUuid: string | undefined;
   let startCount = 0;
   let count = 0;
-  for await (const [key, value] of store.iterator()) {
-    const text = unsealed(key, value);
-    if (text === undefined) throw damaged(folder, `record ${key} fails its checksum`);
-    count++;
-    if (key === META_KEY) {
-      dataUuid = metaToUuid(text);
-      if (dataUuid === undefined) throw damaged(folder, `its format is not ${FORMAT}`);
-      continue;
+  for await (const page of pagesOf(store)) {
+    for (const [key, value] of page) {
+      const text = unsealed(key, value);
+      if (text === undefined) throw damaged(folder, `record ${key} fails its checksum`);
+      count++;
+      if (key === META_KEY) {
+        dataUuid = metaToUuid(text);
+        if (dataUuid === undefined) throw damaged(folder, `its format is not ${FORMAT}`);
+        continue;
+      }
+      if (key === START_KEY) {
+        startCount = Number(text);
+        if (!Number.isSafeInteger(startCount)) throw damaged(folder, "its starts are not counted");
+        continue;
+      }
+      const epoch = key.startsWith(EPOCH_PREFIX) ? textToEpoch(text) : undefined;
+      if (epoch === undefined) throw damaged(folder, `record ${key} is not understood`);
+      epochs.apply({ put: [epoch], drop: [] });
     }
-    if (key === START_KEY) {
-      startCount = Number(text);
-      if (!Number.isSafeInteger(startCount)) throw damaged(folder, "its starts are not counted");
-      continue;
-    }
-    const epoch = key.startsWith(EPOCH_PREFIX) ? textToEpoch(text) : undefined;
-    if (epoch === undefined) throw damaged(folder, `record ${key} is not understood`);
-    epochs.apply({ put: [epoch], drop: [] });
   }
   if (dataUuid !== undefined) return { dataUuid, startCount, epochs };
   if (count > 0) throw damaged(folder, "it holds epochs and no uuid");
@@ -266,6 +270,20 @@ async function load(store: Level<string, string>, folder: string): Promise<Loade
     sync: true,
   });
   return { dataUuid: fresh, startCount, epochs };
+}
+
+async function* pagesOf(store: Level<string, string>): AsyncGenerator<[string, string][]> {
+  const options = { keys: true, highWaterMarkBytes: PAGE.bytes };
+  const iterator = store.iterator(options);
+  try {
+    for (;;) {
+      const page = await iterator.nextv(PAGE.records);
+      if (page.length === 0) return;
+      yield page;
+    }
+  } finally {
+    await iterator.close();
+  }
 }
 
 function damaged(folder: string, what: string): NodeDataError {
@@ -307,11 +325,13 @@ function sealed(key: string, text: string): string {
 
 function unsealed(key: string, value: string): string | undefined {
   const text = value.slice(9);
-  return value === sealed(key, text) ? text : undefined;
+  return value.startsWith(`${checksum(key, text)} `) ? text : undefined;
 }
 
 function checksum(key: string, text: string): string {
-  const bytes = concatBytes(utf8ToBytes(key), Uint8Array.of(0), utf8ToBytes(text));
+  const whole = `${key}\0${text}`;
+  const fits = 3 * whole.length <= SCRATCH.length;
+  const bytes = fits ? SCRATCH.subarray(0, SCRATCH.write(whole)) : Buffer.from(whole);
   return crc32c(bytes).toString(16).padStart(8, "0");
 }
 
