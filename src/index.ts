@@ -9,9 +9,16 @@ export { connect, type ConnectOptions } from "./api/connect.ts";
 export type { KeyspaceOptions } from "./api/ensure-keyspace.ts";
 export type { HttpAnswer, HttpContext, HttpHandler, HttpOptions } from "./api/http/answer.ts";
 export type { FetchOptions } from "./api/http/fetch.ts";
-export { Rejection, type RequestContext, type RunOptions } from "./api/node/gate.ts";
+export type { GrpcOptions } from "./api/node/grpc-handler.ts";
 export type { JoinOptions } from "./api/node/join-options.ts";
+export { receiptOf } from "./api/node/moving/receipts.ts";
 export type { NodeEvents, OwnedRange } from "./api/node/owned-ranges.ts";
+export {
+  type ForwardTarget,
+  Rejection,
+  type RequestContext,
+  type RunOptions,
+} from "./api/node/request.ts";
 export type { StorageNode } from "./api/node/storage-node.ts";
 export type { GrpcTarget, Routes, RoutesOptions, SendOptions, Target } from "./api/routes.ts";
 export type { Key } from "./base/key.ts";
@@ -20,6 +27,20 @@ export { CoordinationError } from "./client/errors.ts";
 export { RouteError } from "./client/routing/route-error.ts";
 export type { FenceToken } from "./fence/guard/admission.ts";
 export { NodeDataError } from "./fence/epochs/node-data-error.ts";
+export { ChangeLog, type LogEdit } from "./mover/change-log.ts";
+export {
+  type Change,
+  type ChangePage,
+  type DataRange,
+  type Entry,
+  type KeyRange,
+  type LoggedChange,
+  namespaceOf,
+  type RangeMover,
+  type Receipt,
+  type SelfReplicatingStore,
+  type SnapshotPage,
+} from "./mover/range-mover.ts";
 export type { KeyspaceRecord, Refusal } from "./wire/api.ts";
 export { TlsError } from "./tls/read-text.ts";
 export type { TlsOptions } from "./tls/tls-files.ts";

@@ -22,6 +22,10 @@ export interface Claim {
   readonly nodeId?: string | undefined;
   /** The same in every attempt: 1 to 128 visible ASCII characters. Without it, no deduplication. */
   readonly operationId?: string | OperationId | undefined;
+  /** Above 0, a read may be answered by a replica whose copy is at most this stale, in ms. */
+  readonly maxStalenessMs?: number | undefined;
+  /** How many nodes have forwarded the request. */
+  readonly hops?: number | undefined;
 }
 
 /** A claim whose fields are within their limits. */
@@ -30,7 +34,8 @@ export interface CheckedClaim extends Claim {
   readonly operationId: string | undefined;
 }
 
-const FIELDS = ["keyspace", "key", "epoch", "node", "operation"];
+const FIELDS = ["keyspace", "key", "epoch", "node", "operation", "staleness", "hops"];
+const CLAIMS_MAX = 1_000;
 const NAME = new RegExp(`^[\\w.-]{1,${NAME_CHARS_MAX}}$`);
 const OPERATION_ID = /^[!-~]{1,128}$/;
 
@@ -49,7 +54,26 @@ export function checkClaim(claim: Claim): Result<CheckedClaim, Refusal> {
   if (operationId !== undefined && !OPERATION_ID.test(operationId)) {
     return invalid("operation", "1 to 128 visible ASCII characters");
   }
-  return ok({ keyspace, key, epoch, nodeId, operationId });
+  const [maxStalenessMs, hops] = [claim.maxStalenessMs, claim.hops].map((count) =>
+    count === 0 ? undefined : (count ?? undefined),
+  );
+  if (!isCount(maxStalenessMs)) return invalid("staleness", "a whole number of milliseconds");
+  if (!isCount(hops)) return invalid("hops", "a whole number");
+  const counts = { ...(maxStalenessMs && { maxStalenessMs }), ...(hops && { hops }) };
+  return ok({ keyspace, key, epoch, nodeId, operationId, ...counts });
+}
+
+export function checkClaims(
+  claims: readonly Claim[],
+): Result<readonly [CheckedClaim, ...CheckedClaim[]], Refusal> {
+  const checked: CheckedClaim[] = [];
+  for (const claim of claims.length > CLAIMS_MAX ? [] : claims) {
+    const one = checkClaim(claim);
+    if (!one.ok) return one;
+    checked.push(one.value);
+  }
+  const [first, ...others] = checked;
+  return first === undefined ? invalid("keys", `1 to ${CLAIMS_MAX} keys`) : ok([first, ...others]);
 }
 
 export function isName(text: unknown): text is string {
@@ -67,7 +91,7 @@ export function operationIdToText(id: string | OperationId): string {
 }
 
 export function claimToHeaders(claim: CheckedClaim): Record<string, string> {
-  const { nodeId, operationId } = claim;
+  const { hops, maxStalenessMs, nodeId, operationId } = claim;
   const key = Buffer.from(claim.key)
     .toString("latin1")
     .replace(/[^\w.~-]/g, (byte) => `%${byte.charCodeAt(0).toString(16).padStart(2, "0")}`);
@@ -77,13 +101,15 @@ export function claimToHeaders(claim: CheckedClaim): Record<string, string> {
     "cadastre-epoch": String(claim.epoch),
     ...(nodeId !== undefined && { "cadastre-node": nodeId }),
     ...(operationId !== undefined && { "cadastre-operation": operationId }),
+    ...(maxStalenessMs && { "cadastre-staleness": String(maxStalenessMs) }),
+    ...(hops && { "cadastre-hops": String(hops) }),
   };
 }
 
 export function headersToClaim(
   headers: Readonly<Record<string, unknown>>,
 ): Result<CheckedClaim, Refusal> {
-  const [keyspace, key, epoch, nodeId, operationId] = FIELDS.map((field) => {
+  const [keyspace, key, epoch, nodeId, operationId, staleness, hops] = FIELDS.map((field) => {
     const value = headers[`cadastre-${field}`];
     return typeof value === "string" ? value : undefined;
   });
@@ -98,10 +124,20 @@ export function headersToClaim(
   return checkClaim({
     keyspace,
     key: Buffer.from(bytes, "latin1"),
-    epoch: /^\d+$/.test(epoch) ? Number(epoch) : Number.NaN,
+    epoch: toNumber(epoch),
     nodeId,
     operationId,
+    maxStalenessMs: toNumber(staleness),
+    hops: toNumber(hops),
   });
+}
+
+function toNumber(text = "0"): number {
+  return /^\d+$/.test(text) ? Number(text) : Number.NaN;
+}
+
+function isCount(value: number | undefined): boolean {
+  return value === undefined || (Number.isSafeInteger(value) && value > 0);
 }
 
 function invalid(field: string, wanted: string): Result<never, Refusal> {

@@ -8,6 +8,7 @@ import { connect as connectClient, processTimers } from "../client/grpc/process-
 import { startRenewalThread } from "../fence/grpc/renewal-thread.ts";
 import { openNodeData } from "../fence/stores/node-data.ts";
 import { OwnerClock } from "../fence/process/owner-clock.ts";
+import { openTransfer } from "../mover/grpc/transfer.ts";
 import { tlsFilesOf, type TlsOptions } from "../tls/tls-files.ts";
 import { Cadastre } from "./cadastre.ts";
 import { isAddress } from "./claim.ts";
@@ -51,6 +52,7 @@ export function connect(
     agent: new Agent({ keepAlive: true, timeout: IDLE_CONNECTION_MS }),
     tls: tls && tlsFilesOf(tls),
     openNodeData,
+    openTransfer: (address, serve) => openTransfer(address, serve, tls && tlsFilesOf(tls)),
     startRenewalThread: () => startRenewalThread(servers, { tls }),
     onSignals,
     onHttpListener: () => {},

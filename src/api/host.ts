@@ -8,6 +8,7 @@ import type { Client } from "../client/client.ts";
 import type { Clock, Timers } from "../client/ports.ts";
 import type { RenewalThread } from "../fence/grpc/renewal-thread.ts";
 import type { NodeData } from "../fence/stores/node-data.ts";
+import type { OpenTransfer } from "../mover/ports.ts";
 import type { TlsFiles } from "../tls/tls-files.ts";
 
 export interface Host {
@@ -21,6 +22,8 @@ export interface Host {
   readonly tls?: TlsFiles | undefined;
   /** Throws a NodeDataError. */
   openNodeData(dataDir: string): Promise<NodeData>;
+  /** Opens the port on which a node with a mover receives data. */
+  readonly openTransfer: OpenTransfer;
   /** Returns undefined where there are no threads. */
   startRenewalThread(): RenewalThread | undefined;
   /** Calls `leave` when one of the signals arrives. The returned function unsubscribes. */

@@ -22,11 +22,15 @@ import type { Signal } from "../client/signals.ts";
 import type { Refusal } from "../wire/api.ts";
 import { type CheckedClaim, checkClaim, claimToHeaders } from "./claim.ts";
 import { checkLimits } from "./errors.ts";
-import { type FetchOptions, prepareRequest, sendRequest } from "./http/fetch.ts";
+import {
+  type FetchOptions,
+  prepareRequest,
+  RESPONSE_BYTES_MAX,
+  sendRequest,
+} from "./http/fetch.ts";
 
 /** Twice the default lease, so that a request outlasts a failover. */
 const DEADLINE_MS = 20_000;
-const RESPONSE_BYTES_MAX = 64 * 1024 * 1024;
 
 export interface RoutesOptions extends Omit<RouteCacheOptions, "keyspace"> {
   /** The largest response body that `fetch` accepts. Default: 64 MiB. */
@@ -38,6 +42,11 @@ export interface SendOptions extends Pick<RouteOptions, "attemptMs" | "hopsMax">
   readonly deadlineMs?: number | undefined;
   /** The id from a RouteError, to retry its operation, or an idempotency key of your own. */
   readonly operationId?: string | OperationId | undefined;
+  /**
+   * For reads: a replica may answer if its copy is at most this stale, in ms. The owner answers if
+   * none does. Default: 0, only the owner.
+   */
+  readonly maxStalenessMs?: number | undefined;
   readonly signal?: AbortSignal | null | undefined;
 }
 
@@ -96,11 +105,7 @@ export class Routes {
     start: (to: GrpcTarget, done: requestCallback<Answer>) => ClientUnaryCall,
     options: SendOptions = {},
   ): Promise<Answer> {
-    const send = ({ address, claim, timeoutMs }: Target): Promise<Result<Answer, Signal>> => {
-      const metadata = Metadata.fromHttp2Headers(claimToHeaders(claim));
-      const to = { address, metadata, deadline: Date.now() + timeoutMs };
-      return callNode({ address, mutates: true }, (done) => start(to, done));
-    };
+    const send = (to: Target): Promise<Result<Answer, Signal>> => callTarget(to, start);
     return (await this.withOwner(key, send, options)).value;
   }
 
@@ -114,7 +119,8 @@ export class Routes {
     options: SendOptions = {},
   ): Promise<Routed<Value>> {
     const { attemptMs, deadlineMs = DEADLINE_MS, hopsMax, operationId: given } = options;
-    checkLimits({ attemptMs, deadlineMs });
+    const { maxStalenessMs = 0 } = options;
+    checkLimits({ attemptMs, deadlineMs, maxStalenessMs: maxStalenessMs || undefined });
     const bytes = keyToBytes(key);
     if (!(bytes instanceof Uint8Array)) throw new TypeError("a key is a string or a Uint8Array");
     const attempt = async (to: Destination): Promise<Result<Value, Signal>> => {
@@ -127,7 +133,16 @@ export class Routes {
     const operationId = typeof given === "string" ? { clientId: given, sequence: 0 } : given;
     const signal = options.signal ?? undefined;
     const limits = { attemptMs, deadlineMs, hopsMax, operationId, signal };
-    return this.#cache.withOwner(bytes, attempt, limits);
+    return this.#cache.withReplica(bytes, attempt, { ...limits, maxStalenessMs });
+  }
+
+  /** As `withOwner`, for a read that a replica may answer. The node must run it as `readOnly`. */
+  withReplica<Value>(
+    key: Key,
+    send: (to: Target) => Promise<Result<Value, Refusal | Signal>>,
+    options: SendOptions & { readonly maxStalenessMs: number },
+  ): Promise<Routed<Value>> {
+    return this.withOwner(key, send, options);
   }
 
   stats(): RouteStats {
@@ -138,4 +153,14 @@ export class Routes {
   close(): Promise<void> {
     return this.#cache.close();
   }
+}
+
+/** One attempt of a unary call, with the claim in its metadata. */
+export function callTarget<Answer>(
+  { address, claim, timeoutMs }: Pick<Target, "address" | "claim" | "timeoutMs">,
+  start: (to: GrpcTarget, done: requestCallback<Answer>) => ClientUnaryCall,
+): Promise<Result<Answer, Signal>> {
+  const metadata = Metadata.fromHttp2Headers(claimToHeaders(claim));
+  const to = { address, metadata, deadline: Date.now() + timeoutMs };
+  return callNode({ address, mutates: true }, (done) => start(to, done));
 }

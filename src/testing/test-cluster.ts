@@ -14,6 +14,7 @@ import { systemClock, systemTimers } from "../server/system.ts";
 import { MemoryHttp } from "./memory-http.ts";
 import { MemoryNodeData } from "./memory-node-data.ts";
 import { MEMORY_ENDPOINT, MemoryServer } from "./memory-server.ts";
+import { MemoryTransfers } from "./mover/memory-transfers.ts";
 
 export interface TestClusterOptions {
   /** A VirtualClock lets a test skip over leases. Default: real time. */
@@ -26,6 +27,8 @@ export interface TestCluster {
    * a server. A `dataDir` is only a name: joining with the same one again is a restart.
    */
   connect(): Cadastre;
+  /** The network between nodes that joined with a mover. */
+  readonly transfers: MemoryTransfers;
   /** Stops all nodes, all connections and the cluster. */
   close(): Promise<void>;
 }
@@ -38,7 +41,9 @@ export function createTestCluster(options: TestClusterOptions = {}): TestCluster
   const http = new MemoryHttp();
   const directories = new MemoryNodeData();
   const connections: TestConnection[] = [];
+  const transfers = new MemoryTransfers(timers);
   return {
+    transfers,
     connect: () => {
       const connection = new TestConnection({
         client: new Client({
@@ -52,6 +57,7 @@ export function createTestCluster(options: TestClusterOptions = {}): TestCluster
         timers,
         agent: http.agent(),
         openNodeData: (dataDir) => directories.open(dataDir),
+        openTransfer: transfers.open,
         startRenewalThread: () => undefined,
         onSignals: () => () => {},
         onHttpListener: (address, listener) => http.serve(address, listener),

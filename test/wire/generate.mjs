@@ -11,8 +11,9 @@ const root = fileURLToPath(new URL("../..", import.meta.url));
 const generator = "node_modules/@grpc/proto-loader/build/bin/proto-loader-gen-types.js";
 const outDir = resolve(root, process.argv[2] ?? "src/wire/generated");
 
-/** These have codecs in src/wire. Reflection's older name has the messages of v1. */
-const DECLARED = /^(cadastre\/(admin\/)?v1|google|grpc\/health|grpc\/reflection\/v1alpha)\//;
+/** These have codecs in src/wire or src/mover. Reflection's older name has the messages of v1. */
+const DECLARED =
+  /^(cadastre\/(admin\/|transfer\/)?v1|google|grpc\/health|grpc\/reflection\/v1alpha)\//;
 
 const protos = readdirSync(join(root, "proto"), { recursive: true, encoding: "utf8" })
   .filter((path) => path.endsWith(".proto") && !DECLARED.test(path))

@@ -10,7 +10,8 @@ import { refusalToHttp } from "../../client/http-signals.ts";
 import type { Refusal } from "../../wire/api.ts";
 import { headersToClaim } from "../claim.ts";
 import { checkLimits } from "../errors.ts";
-import type { Gate, RequestContext } from "../node/gate.ts";
+import type { Gate } from "../node/gate.ts";
+import type { Forward, ForwardTarget, RequestContext } from "../node/request.ts";
 import { readBody } from "./body.ts";
 
 /** Marks a response that is final. Every other response is a routing signal, or foreign. */
@@ -58,13 +59,25 @@ interface HttpRequest {
   readonly headers: IncomingHttpHeaders;
 }
 
+export type HttpForwarder = (
+  to: ForwardTarget,
+  request: HttpRequest,
+  body: Buffer,
+) => ReturnType<Forward<HttpResponse>>;
+
+/** What a node gives to its HTTP adapters. */
+export interface HttpNode {
+  readonly gate: Gate;
+  readonly forward: HttpForwarder;
+}
+
 export function isReadMethod(method: string | undefined): boolean {
   return method === "GET" || method === "HEAD";
 }
 
 /** The returned function never rejects. */
 export function httpResponder<Request extends HttpRequest>(
-  gate: Gate,
+  { forward, gate }: HttpNode,
   handler: HttpHandler<Request>,
   { maxBodyBytes = BODY_BYTES_MAX }: HttpOptions,
 ): (request: Request, stream: Readable) => Promise<HttpResponse> {
@@ -86,7 +99,12 @@ export function httpResponder<Request extends HttpRequest>(
     return gate.run(
       claim.value,
       async (context) => toResponse(await handler({ ...context, body }, request)),
-      { scope: `${method} ${url}`, readOnly: isReadMethod(method) },
+      {
+        scope: `${method} ${url}`,
+        readOnly: isReadMethod(method),
+        replay: (answer) => toResponse(answer as HttpAnswer | undefined),
+        forward: (to) => forward(to, request, body),
+      },
     );
   };
   return async (request, stream) => {

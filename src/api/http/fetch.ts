@@ -15,6 +15,7 @@ import { type CheckedClaim, claimToHeaders } from "../claim.ts";
 import { ANSWERED_HEADER, FRAMING_HEADERS, isReadMethod } from "./answer.ts";
 import { readBody } from "./body.ts";
 
+export const RESPONSE_BYTES_MAX: number = 64 * 1024 * 1024;
 const STATUSES_WITHOUT_BODY: ReadonlySet<number> = new Set([204, 205, 304]);
 
 /** As for the global `fetch`. The body is buffered, because it may be sent more than once. */
@@ -53,7 +54,7 @@ export async function prepareRequest(options: FetchOptions): Promise<PreparedReq
 
 export function sendRequest(
   transport: Transport,
-  { address, timeoutMs }: Destination,
+  { address, timeoutMs }: Pick<Destination, "address" | "timeoutMs">,
   claim: CheckedClaim,
   { body, headers, method, path }: PreparedRequest,
 ): Promise<Attempt> {

@@ -6,15 +6,14 @@
 import type { IncomingMessage, RequestListener } from "node:http";
 import type { Readable } from "node:stream";
 import type { FastifyPluginCallback, FastifyRequest } from "fastify";
-import type { Gate } from "../node/gate.ts";
-import { type HttpHandler, type HttpOptions, httpResponder } from "./answer.ts";
+import { type HttpHandler, type HttpNode, type HttpOptions, httpResponder } from "./answer.ts";
 
 export function httpListener(
-  gate: Gate,
+  node: HttpNode,
   handler: HttpHandler<IncomingMessage>,
   options: HttpOptions,
 ): RequestListener {
-  const respond = httpResponder(gate, handler, options);
+  const respond = httpResponder(node, handler, options);
   return (request, response) => {
     void respond(request, request).then(({ body, headers, status }) => {
       // Middleware around us, such as a timeout, may have answered already.
@@ -28,12 +27,12 @@ export function httpListener(
 
 /** The plugin is encapsulated: the application's other routes keep their body parsers. */
 export function fastifyPlugin(
-  gate: Gate,
+  node: HttpNode,
   handler: HttpHandler<FastifyRequest>,
   options: HttpOptions,
   onListener: (listener: RequestListener) => void,
 ): FastifyPluginCallback {
-  const respond = httpResponder(gate, handler, options);
+  const respond = httpResponder(node, handler, options);
   return (app, _options, done) => {
     app.removeAllContentTypeParsers();
     app.addContentTypeParser("*", (_request, payload, parsed) => parsed(null, payload));

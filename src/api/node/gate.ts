@@ -3,7 +3,8 @@
  *
  *   1. admit it: this node holds the key's range, under the epoch that the client used;
  *   2. run the handler, or take the result of an earlier attempt of the same operation;
- *   3. check that the lease has held without a break, and only then release the result.
+ *   3. on a node with a mover, wait until the range's in-sync copies have what the store has;
+ *   4. check that the lease has held without a break, and only then release the result.
  *
  * A repeated operation skips only the handler. It is admitted and checked like any other request,
  * so a former owner never answers from its memory.
@@ -14,57 +15,36 @@ import type { Epoch } from "../../base/brands.ts";
 import { type Bytes, bytesToUtf8 } from "../../base/bytes.ts";
 import { failed, ok, type Result } from "../../base/result.ts";
 import { localRefusal } from "../../client/errors.ts";
-import type { Admission, FenceToken } from "../../fence/guard/admission.ts";
+import {
+  type Admission,
+  JoinedAdmissions,
+  type JointAdmission,
+} from "../../fence/guard/admission.ts";
 import type { Seat } from "../../fence/seat.ts";
 import { positionOf } from "../../keys/position.ts";
+import type { UsedKey } from "../../mover/mover.ts";
 import type { Refusal } from "../../wire/api.ts";
-import type { Reason } from "../../wire/errors.ts";
 import type { CheckedClaim } from "../claim.ts";
 import type { KnownKeyspaces } from "./known-keyspaces.ts";
+import type { Moving } from "./moving/attach-mover.ts";
+import { runWithReceipt } from "./moving/receipts.ts";
 import type { Operation, Operations } from "./operations.ts";
 import type { OwnedRanges } from "./owned-ranges.ts";
+import { Rejection, type RequestContext, type RunOptions, type Some } from "./request.ts";
 
 const NOT_READY_RETRY_MS = 20;
 const OVERLOADED_RETRY_MS = 100;
 /** Attempts of one operation that may wait for its handler together. */
 const WAITERS_MAX = 8;
 
-/** What a handler is told about an admitted request. */
-export interface RequestContext {
-  readonly keyspace: string;
-  /** Data written under an epoch up to this one belongs to a deleted keyspace of the same name. */
-  readonly epochFloor: number;
-  /** The key as text. Keys that are not UTF-8 get distinct strings too; use `keyBytes` for them. */
-  readonly key: string;
-  readonly keyBytes: Bytes;
-  /** What range spans are compared with: the key's hash, or in a range keyspace the key itself. */
-  readonly position: Bytes;
-  readonly rangeId: string;
-  /** Pass it to the store behind this node, which must reject an epoch older than it has seen. */
-  readonly fenceToken: FenceToken;
-  /** The same in every attempt of this operation, at every owner. */
-  readonly operationId: string;
+export interface GateOptions<Value> extends RunOptions<Value> {
+  /** Turns the result in a receipt into what the handler that was passed here returns. */
+  readonly replay?: ((result: unknown) => Value) | undefined;
 }
 
-export interface RunOptions {
-  /** The operation changes nothing, so its result is not kept for repeats. Default: false. */
-  readonly readOnly?: boolean | undefined;
-  /** Names the method. Operations in different scopes never share a result. */
-  readonly scope?: string | undefined;
-}
-
-/**
- * Throw it from a handler to answer with one of the reasons of errors.proto, for example
- * STALE_EPOCH when the store has rejected the fence token. The client reacts as that file says.
- */
-export class Rejection extends Error {
-  override readonly name = "Rejection";
-  readonly refusal: Refusal;
-
-  constructor(reason: Reason, message: string, details: Partial<Refusal> = {}) {
-    super(message);
-    this.refusal = localRefusal(reason, message, details);
-  }
+interface Admitted {
+  readonly admission: JointAdmission;
+  readonly contexts: Some<RequestContext>;
 }
 
 export interface GateParts {
@@ -72,6 +52,7 @@ export interface GateParts {
   readonly keyspaces: KnownKeyspaces;
   readonly ranges: OwnedRanges;
   readonly operations: Operations;
+  readonly moving?: Moving | undefined;
   readonly maxInFlight: number;
   readonly warn: (error: unknown) => void;
 }
@@ -111,58 +92,134 @@ export class Gate {
   async run<T>(
     claim: CheckedClaim,
     handler: (context: RequestContext) => T | Promise<T>,
-    options: RunOptions,
+    options: GateOptions<T>,
   ): Promise<Result<T, Refusal>> {
-    const { keyspaces, ranges, seat } = this.#parts;
-    const { key, keyspace, nodeId = seat.nodeId } = claim;
-    const record = keyspaces.get(keyspace);
-    // Without the record we cannot hash the key. WRONG_NODE does not depend on the key.
-    if (record === undefined && nodeId === seat.nodeId) {
-      const message = `this node was never granted a range of ${keyspace}; ask the directory`;
-      return notReady(message, { cause: "behind" });
+    const { moving, seat } = this.#parts;
+    if (moving !== undefined && claim.maxStalenessMs && options.readOnly === true) {
+      const key = this.#keyOf(claim, options);
+      const isOwner = seat.isHeld(key.keyspace, key.position);
+      if (!isOwner) return this.#readReplica(moving, claim, key, handler);
     }
-    const position = positionOf(record?.hashFunction, key);
-    const admitted = seat.guard({ keyspace, key: position, epoch: claim.epoch as Epoch, nodeId });
-    if (!admitted.ok) return admitted;
-    const admission = admitted.value;
+    return this.runAll([claim], ([context]) => handler(context), options);
+  }
+
+  /** One operation on several keys: all of them are admitted, or none. */
+  async runAll<T>(
+    claims: Some<CheckedClaim>,
+    handler: (contexts: Some<RequestContext>) => T | Promise<T>,
+    options: GateOptions<T>,
+  ): Promise<Result<T, Refusal>> {
+    const { moving } = this.#parts;
+    const [claim] = claims;
+    const admit = (): Result<Admitted, Refusal> => this.#admit(claims, options);
+    let admitted = admit();
+    if (!admitted.ok && moving !== undefined) admitted = await moving.ranges.waitFor(admit);
+    if (!admitted.ok) {
+      if (moving === undefined || options.forward === undefined) return admitted;
+      const key = this.#keyOf(claim, options);
+      return moving.ranges.forward(claim, key, admitted.error, options.forward);
+    }
+    const { admission, contexts } = admitted.value;
     try {
-      const { rangeId } = admission.descriptor;
-      if (record === undefined || !ranges.isReady(rangeId)) {
-        return notReady(`range ${rangeId} is still being prepared here; try it again`, { rangeId });
-      }
-      const fenceToken = admission.fenceToken();
-      const context: RequestContext = {
-        keyspace,
-        epochFloor: fenceToken.epochFloor ?? 0,
-        key: keyToText(key),
-        keyBytes: key,
-        position,
-        rangeId,
-        fenceToken,
-        operationId: claim.operationId ?? randomUUID(),
-      };
       const readOnly = options.readOnly === true || claim.operationId === undefined;
-      return await this.#runOnce(admission, context, handler, { ...options, readOnly });
+      return await this.#runOnce(admission, contexts, handler, { ...options, readOnly });
     } finally {
       admission.finish();
     }
   }
 
-  async #runOnce<T>(
-    admission: Admission,
-    context: RequestContext,
+  #keyOf({ key, keyspace }: CheckedClaim, { isPosition }: RunOptions<unknown>): UsedKey {
+    const { hashFunction } = this.#parts.keyspaces.get(keyspace) ?? {};
+    return { keyspace, position: isPosition === true ? key : positionOf(hashFunction, key) };
+  }
+
+  #admit(claims: Some<CheckedClaim>, options: RunOptions<unknown>): Result<Admitted, Refusal> {
+    const { keyspaces, moving, ranges, seat } = this.#parts;
+    const operationId = claims[0].operationId ?? randomUUID();
+    const admissions: Admission[] = [];
+    const contexts: RequestContext[] = [];
+    const admitOne = (claim: CheckedClaim): Result<never, Refusal> | undefined => {
+      const { keyspace, nodeId = seat.nodeId } = claim;
+      const isKnown = keyspaces.get(keyspace) !== undefined;
+      // Without the record we cannot hash the key. WRONG_NODE does not depend on the key.
+      if (!isKnown && nodeId === seat.nodeId) {
+        const message = `this node was never granted a range of ${keyspace}; ask the directory`;
+        return notReady(message, { cause: "behind" });
+      }
+      const { position } = this.#keyOf(claim, options);
+      const admitted = seat.guard({ keyspace, key: position, epoch: claim.epoch as Epoch, nodeId });
+      if (!admitted.ok) return admitted;
+      admissions.push(admitted.value);
+      const { rangeId } = admitted.value.descriptor;
+      if (!isKnown || !ranges.isReady(rangeId) || moving?.mover.isReady(rangeId) === false) {
+        return notReady(`range ${rangeId} is still being prepared here; try it again`, { rangeId });
+      }
+      const fenceToken = admitted.value.fenceToken();
+      contexts.push(contextOf(claim, { position, rangeId, fenceToken, operationId }));
+      return undefined;
+    };
+    const admission = new JoinedAdmissions(admissions);
+    for (const claim of claims) {
+      const refused = admitOne(claim);
+      if (refused === undefined) continue;
+      admission.finish();
+      return refused;
+    }
+    return ok({ admission, contexts: contexts as unknown as Some<RequestContext> });
+  }
+
+  /** A copy has no lease to check. It has to be complete and recent, before and after the read. */
+  async #readReplica<T>(
+    { mover }: Moving,
+    claim: CheckedClaim,
+    key: UsedKey,
     handler: (context: RequestContext) => T | Promise<T>,
-    { readOnly, scope = "" }: RunOptions,
   ): Promise<Result<T, Refusal>> {
-    const { operations, warn } = this.#parts;
-    const { epoch } = admission;
-    const { epochFloor, key, keyspace, operationId } = context;
-    const id = JSON.stringify([keyspace, epochFloor, operationId, scope, key]);
-    const operation =
-      operations.find(id, epoch) ?? operations.start(id, epoch, () => handler(context), !readOnly);
+    const { maxStalenessMs = 0, operationId = randomUUID() } = claim;
+    const read = mover.readReplica(key, maxStalenessMs);
+    const stale = (): Result<never, Refusal> =>
+      notReady(`this node has no copy as recent as ${maxStalenessMs} ms; ask the owner`, {});
+    if (read === undefined) return stale();
+    const { fenceToken, rangeId } = read;
+    const { position } = key;
+    try {
+      const value = await handler(contextOf(claim, { position, rangeId, fenceToken, operationId }));
+      return read.isValid() ? ok(value) : stale();
+    } catch (error) {
+      if (error instanceof Rejection) return failed(error.refusal);
+      throw error;
+    }
+  }
+
+  async #runOnce<T>(
+    admission: JointAdmission,
+    contexts: Some<RequestContext>,
+    handler: (contexts: Some<RequestContext>) => T | Promise<T>,
+    { readOnly, replay = (result) => result as T, scope = "" }: GateOptions<T>,
+  ): Promise<Result<T, Refusal>> {
+    const { moving, operations, warn } = this.#parts;
+    const epoch = Math.max(...contexts.map(({ fenceToken }) => fenceToken.epoch)) as Epoch;
+    const [{ epochFloor, keyspace, operationId }] = contexts;
+    const keys = contexts.map(({ key }) => key);
+    const id = JSON.stringify([keyspace, epochFloor, operationId, scope, ...keys]);
+    const work = (): unknown => {
+      if (moving === undefined) return handler(contexts);
+      return runWithReceipt(
+        moving.mover,
+        readOnly === true ? undefined : id,
+        contexts,
+        handler,
+        replay,
+      );
+    };
+    const operation = operations.find(id, epoch) ?? operations.start(id, epoch, work, !readOnly);
     const outcome = await outcomeOf(operation);
     if (outcome === undefined) {
       return failed(localRefusal("UNCERTAIN", "the operation is still running; repeat it later"));
+    }
+    if (moving !== undefined && !(await moving.mover.replicate(contexts))) {
+      const message = "the range's replicas have not confirmed the operation; repeat it";
+      return failed(localRefusal("UNCERTAIN", message));
     }
     const held = admission.assertStillHeld();
     if (held.ok && (operation.isConfirmed || operation.epoch === epoch)) {
@@ -195,6 +252,14 @@ function outcomeOf({
       resolve(outcome);
     });
   });
+}
+
+function contextOf(
+  { key, keyspace }: CheckedClaim,
+  facts: Pick<RequestContext, "position" | "rangeId" | "fenceToken" | "operationId">,
+): RequestContext {
+  const epochFloor = facts.fenceToken.epochFloor ?? 0;
+  return { keyspace, epochFloor, key: keyToText(key), keyBytes: key, ...facts };
 }
 
 function notReady(message: string, metadata: Record<string, string>): Result<never, Refusal> {

@@ -3,26 +3,42 @@
  * so the service's own messages need no fields for Cadastre.
  */
 
-import type { handleUnaryCall, ServerUnaryCall } from "@grpc/grpc-js";
+import type {
+  ClientUnaryCall,
+  handleUnaryCall,
+  requestCallback,
+  ServerUnaryCall,
+} from "@grpc/grpc-js";
 import { refusalToStatus } from "../../wire/status-details.ts";
 import { headersToClaim } from "../claim.ts";
-import type { Gate, RequestContext, RunOptions } from "./gate.ts";
+import { callTarget, type GrpcTarget } from "../routes.ts";
+import type { Gate } from "./gate.ts";
+import type { Forward, RequestContext, RunOptions } from "./request.ts";
 
 export type GrpcHandler<Request, Answer> = (
   context: RequestContext,
   call: ServerUnaryCall<Request, Answer>,
 ) => Answer | Promise<Answer>;
 
+export interface GrpcOptions<Request, Answer> extends Pick<RunOptions, "readOnly"> {
+  /** Calls the same method at the new owner after a move, as for `routes.grpc`. */
+  readonly forward?:
+    | ((to: GrpcTarget, request: Request, done: requestCallback<Answer>) => ClientUnaryCall)
+    | undefined;
+}
+
 export function grpcHandler<Request, Answer>(
   gate: Gate,
   handler: GrpcHandler<Request, Answer>,
-  { readOnly }: Pick<RunOptions, "readOnly">,
+  { forward: start, readOnly }: GrpcOptions<Request, Answer>,
 ): handleUnaryCall<Request, Answer> {
   return (call, reply) => {
     const served = gate.serve(async () => {
       const claim = headersToClaim(call.metadata.getMap());
       if (!claim.ok) return claim;
-      const options = { scope: call.getPath(), readOnly };
+      const forward: Forward<Answer> | undefined =
+        start && ((to) => callTarget(to, (target, done) => start(target, call.request, done)));
+      const options = { scope: call.getPath(), readOnly, forward };
       return gate.run(claim.value, (context) => handler(context, call), options);
     });
     void served.then((result) => {

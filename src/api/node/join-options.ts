@@ -6,6 +6,11 @@
 import { noSuchKeyspace } from "../../client/errors.ts";
 import type { EpochMemory } from "../../fence/epochs/epochs.ts";
 import type { SeatOptions } from "../../fence/seat-options.ts";
+import {
+  isRangeMover,
+  type RangeMover,
+  type SelfReplicatingStore,
+} from "../../mover/range-mover.ts";
 import type { KeyspaceRecord } from "../../wire/api.ts";
 import { isAddress, isName } from "../claim.ts";
 import { checkLimits } from "../errors.ts";
@@ -28,6 +33,15 @@ export interface JoinOptions extends Pick<SeatOptions, PassedToSeat> {
   readonly dataDir?: string | undefined;
   /** Keeps the high-water marks in your own store instead of in `dataDir`. */
   readonly epochs?: EpochMemory | undefined;
+  /**
+   * The node's store, if it keeps `local` data. With it, ranges move with their data and can have
+   * replicas. Handlers must then use the store only through this node's wrappers.
+   */
+  readonly mover?: RangeMover | SelfReplicatingStore | undefined;
+  /** Where the mover listens for other nodes. Default: the host of `address`, and a free port. */
+  readonly transferAddress?: string | undefined;
+  /** How long requests wait for a silent replica before it is removed. Default: 2,000 ms. */
+  readonly copyTimeoutMs?: number | undefined;
   /**
    * On these signals the node leaves. Afterwards the process exits, unless the application listens
    * for the signal too. `false` installs no listener. Default: SIGTERM and SIGINT.
@@ -56,6 +70,22 @@ export function checkJoinOptions(options: JoinOptions): void {
     throw new TypeError('keyspaces is not a list of names; give one such as ["kv"]');
   }
   checkLimits({ leaveTimeoutMs, maxInFlight, ...deduplication });
+  checkMover(options);
+}
+
+function checkMover({ copyTimeoutMs, mover, transferAddress }: JoinOptions): void {
+  checkLimits({ copyTimeoutMs });
+  if (transferAddress !== undefined && !isAddress(transferAddress)) {
+    throw new TypeError(`transferAddress is ${JSON.stringify(transferAddress)}; give host:port`);
+  }
+  if (mover === undefined) return;
+  const store = Object(mover) as typeof mover;
+  const needed =
+    isRangeMover(store) || !("hasReached" in store)
+      ? ["snapshot", "changes", "apply", "drop", "receipt"]
+      : ["position", "hasReached", "drop"];
+  const missing = needed.filter((name) => typeof Reflect.get(store, name) !== "function");
+  if (missing.length > 0) throw new TypeError(`mover lacks ${missing.join(", ")}; see RangeMover`);
 }
 
 /** Throws NOT_FOUND for an unknown keyspace, and a TypeError if there is no safe default. */

@@ -13,18 +13,21 @@ import { freshNonce } from "../../fence/process/fresh-nonce.ts";
 import { type Seat, takeSeat } from "../../fence/seat.ts";
 import type { SeatEvent } from "../../fence/seat-events.ts";
 import type { Refusal } from "../../wire/api.ts";
-import { checkClaim, type Claim } from "../claim.ts";
+import { checkClaim, checkClaims, type Claim } from "../claim.ts";
 import { checkLimits, localError, toError } from "../errors.ts";
 import type { Host } from "../host.ts";
-import type { HttpHandler, HttpOptions } from "../http/answer.ts";
+import type { HttpHandler, HttpNode, HttpOptions } from "../http/answer.ts";
+import { httpForwarder } from "../http/forward.ts";
 import { fastifyPlugin, httpListener } from "../http/listeners.ts";
 import { keyspacesByName } from "../keyspace-list.ts";
-import { Gate, type RequestContext, type RunOptions } from "./gate.ts";
-import { type GrpcHandler, grpcHandler } from "./grpc-handler.ts";
+import { Gate } from "./gate.ts";
+import { type GrpcHandler, grpcHandler, type GrpcOptions } from "./grpc-handler.ts";
 import { checkJoinOptions, dataDirOf, type JoinOptions } from "./join-options.ts";
 import { KnownKeyspaces } from "./known-keyspaces.ts";
+import { attachMover, type MoverAttachment } from "./moving/attach-mover.ts";
 import { Operations } from "./operations.ts";
 import { type NodeEvents, type OwnedRange, OwnedRanges } from "./owned-ranges.ts";
+import type { RequestContext, RunOptions, Some } from "./request.ts";
 
 /** With the wait for listeners, this fits the 30 s that Kubernetes allows after SIGTERM. */
 const UNTRUSTED_QUIET_MS = 10_000;
@@ -38,6 +41,7 @@ interface NodeParts {
   readonly seat: Seat;
   readonly keyspaces: KnownKeyspaces;
   readonly ranges: OwnedRanges;
+  readonly attachment: MoverAttachment | undefined;
   /** Closes what was opened for the seat. */
   readonly release: () => Promise<void>;
 }
@@ -50,6 +54,7 @@ export class StorageNode extends EventEmitter<NodeEvents> {
   readonly seat: Seat;
   readonly #parts: NodeParts;
   readonly #gate: Gate;
+  readonly #http: HttpNode;
   readonly #unsubscribe: () => void;
   #stopping: Promise<void> | undefined;
   #failure: Error | undefined;
@@ -66,9 +71,11 @@ export class StorageNode extends EventEmitter<NodeEvents> {
     this.#gate = new Gate({
       ...parts,
       operations: new Operations(deduplication),
+      moving: parts.attachment?.start(parts.seat, (error) => this.#warn(error)),
       maxInFlight: options.maxInFlight ?? IN_FLIGHT_MAX,
       warn: (error) => this.#warn(error),
     });
+    this.#http = { gate: this.#gate, forward: httpForwarder(host.agent) };
     this.#unsubscribe = host.onSignals(leaveOnSignals || [], () => this.leave());
   }
 
@@ -80,8 +87,10 @@ export class StorageNode extends EventEmitter<NodeEvents> {
     const data = await host.openNodeData(dataDirOf(options, records));
     const renewals = options.renewalThread === true ? host.startRenewalThread() : undefined;
     const stopping = new AbortController();
+    let attachment: MoverAttachment | undefined;
     const release = async (): Promise<void> => {
       stopping.abort();
+      await attachment?.close();
       await renewals?.close();
       await data.close();
       onStopped();
@@ -97,6 +106,13 @@ export class StorageNode extends EventEmitter<NodeEvents> {
     });
     let seat: Seat | undefined;
     try {
+      const epochs = options.epochs ?? data;
+      attachment = await attachMover(options, {
+        host,
+        epochs,
+        keyspaces,
+        stopped: stopping.signal,
+      });
       seat = await takeSeat({
         ...options,
         client,
@@ -107,18 +123,20 @@ export class StorageNode extends EventEmitter<NodeEvents> {
         start: data.start,
         nodeId: options.id,
         addresses: [options.address],
-        epochs: options.epochs ?? data,
+        epochs,
+        ...attachment?.seatOptions,
         voidProof: () => data.voidProof(),
         openSender: renewals?.openSender,
         onEvent: (event) => {
           ranges.onEvent(event);
+          attachment?.onEvent(event);
           if (event.kind === "refused" && node !== undefined) node.#onRefused(event);
           if (event.kind !== "stopped") return;
           stopping.abort();
           if (node !== undefined) node.#onSeatStopped(event);
         },
       });
-      node = new StorageNode({ host, options, seat, keyspaces, ranges, release });
+      node = new StorageNode({ host, options, seat, keyspaces, ranges, attachment, release });
       return node;
     } catch (error) {
       await seat?.close({ release: true });
@@ -134,14 +152,14 @@ export class StorageNode extends EventEmitter<NodeEvents> {
 
   /** A listener for `http.createServer` that serves the requests of `routes.fetch`. */
   http(handler: HttpHandler<IncomingMessage>, options: HttpOptions = {}): RequestListener {
-    const listener = httpListener(this.#gate, handler, options);
+    const listener = httpListener(this.#http, handler, options);
     this.#parts.host.onHttpListener(this.address, listener);
     return listener;
   }
 
   /** The same as a Fastify plugin. It serves every path under the prefix it is registered with. */
   fastify(handler: HttpHandler<FastifyRequest>, options: HttpOptions = {}): FastifyPluginCallback {
-    return fastifyPlugin(this.#gate, handler, options, (listener) =>
+    return fastifyPlugin(this.#http, handler, options, (listener) =>
       this.#parts.host.onHttpListener(this.address, listener),
     );
   }
@@ -149,7 +167,7 @@ export class StorageNode extends EventEmitter<NodeEvents> {
   /** A unary method for a grpc-js server that serves the calls of `routes.grpc`. */
   grpc<Request, Answer>(
     handler: GrpcHandler<Request, Answer>,
-    options: Pick<RunOptions, "readOnly"> = {},
+    options: GrpcOptions<Request, Answer> = {},
   ): handleUnaryCall<Request, Answer> {
     return grpcHandler(this.#gate, handler, options);
   }
@@ -162,11 +180,28 @@ export class StorageNode extends EventEmitter<NodeEvents> {
   run<Value>(
     request: Claim,
     handler: (context: RequestContext) => Value | Promise<Value>,
-    options: RunOptions = {},
+    options: RunOptions<Value> = {},
   ): Promise<Result<Value, Refusal>> {
     return this.#gate.limit(async () => {
       const claim = checkClaim(request);
       return claim.ok ? this.#gate.run(claim.value, handler, options) : claim;
+    });
+  }
+
+  /**
+   * As `run`, for one operation on 1 to 1,000 keys, each with the epoch of its own route. It runs
+   * only if this node owns them all, and a move of any of them waits for it. The first claim's
+   * operation id counts.
+   */
+  runAll<Value>(
+    requests: readonly Claim[],
+    handler: (contexts: Some<RequestContext>) => Value | Promise<Value>,
+    { isPosition, readOnly, scope }: Omit<RunOptions, "forward"> = {},
+  ): Promise<Result<Value, Refusal>> {
+    return this.#gate.limit(async () => {
+      const claims = checkClaims(requests);
+      const options = { isPosition, readOnly, scope };
+      return claims.ok ? this.#gate.runAll(claims.value, handler, options) : claims;
     });
   }
 

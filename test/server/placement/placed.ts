@@ -39,6 +39,7 @@ export class Placed {
       timers: clock,
       agent: new MemoryHttp().agent(),
       openNodeData: (dataDir) => directories.open(dataDir),
+      openTransfer: () => Promise.reject(new Error("these nodes have no mover")),
       startRenewalThread: () => undefined,
       onSignals: () => () => {},
       onHttpListener: () => {},

@@ -1,0 +1,35 @@
+/**
+ * Forwards an HTTP request to the node that a range has just moved to, and turns its response into
+ * this node's own.
+ */
+
+import type { Agent } from "node:http";
+import { ok } from "../../base/result.ts";
+import { FRAMING_HEADERS, type HttpForwarder } from "./answer.ts";
+import { RESPONSE_BYTES_MAX, sendRequest } from "./fetch.ts";
+
+/** These describe one connection, and not the message. */
+const HOP_HEADERS: ReadonlySet<string> = new Set([
+  ...FRAMING_HEADERS,
+  "connection",
+  "keep-alive",
+  "expect",
+  "host",
+]);
+
+export function httpForwarder(agent: Agent): HttpForwarder {
+  const transport = { agent, maxResponseBytes: RESPONSE_BYTES_MAX };
+  return async (to, { headers: given, method = "GET", url: path = "/" }, body) => {
+    const passed = Object.entries(given).filter(([name]) => !HOP_HEADERS.has(name));
+    const headers = Object.fromEntries(passed.map(([name, value]) => [name, String(value)]));
+    const request = { method, path, headers, body: body.length === 0 ? undefined : body };
+    const answer = await sendRequest(transport, to, to.claim, request);
+    if (!answer.ok) return answer;
+    const theirs: Record<string, string[]> = {};
+    for (const [name, value] of answer.value.headers) {
+      if (!HOP_HEADERS.has(name)) theirs[name] = [...(theirs[name] ?? []), value];
+    }
+    const bytes = new Uint8Array(await answer.value.arrayBuffer());
+    return ok({ status: answer.value.status, headers: theirs, body: bytes });
+  };
+}

@@ -1,0 +1,69 @@
+/**
+ * What a storage node's handlers are given, what they may throw, and the options for running them.
+ * gate.ts does the running.
+ */
+
+import type { Bytes } from "../../base/bytes.ts";
+import type { Result } from "../../base/result.ts";
+import { localRefusal } from "../../client/errors.ts";
+import type { Destination } from "../../client/routing/types.ts";
+import type { Signal } from "../../client/signals.ts";
+import type { FenceToken } from "../../fence/guard/admission.ts";
+import type { Refusal } from "../../wire/api.ts";
+import type { Reason } from "../../wire/errors.ts";
+import type { CheckedClaim } from "../claim.ts";
+
+/** What a handler is told about an admitted request. */
+export interface RequestContext {
+  readonly keyspace: string;
+  /** Data written under an epoch up to this one belongs to a deleted keyspace of the same name. */
+  readonly epochFloor: number;
+  /** The key as text. Keys that are not UTF-8 get distinct strings too; use `keyBytes` for them. */
+  readonly key: string;
+  readonly keyBytes: Bytes;
+  /** What range spans are compared with: the key's hash, or in a range keyspace the key itself. */
+  readonly position: Bytes;
+  readonly rangeId: string;
+  /** Pass it to the store behind this node, which must reject an epoch older than it has seen. */
+  readonly fenceToken: FenceToken;
+  /** The same in every attempt of this operation, at every owner. */
+  readonly operationId: string;
+  /** For `receiptOf`. Only a node with a mover sets it. */
+  readonly receiptId?: string | undefined;
+}
+
+export interface RunOptions<Value = never> {
+  /** The operation changes nothing, so its result is not kept for repeats. Default: false. */
+  readonly readOnly?: boolean | undefined;
+  /** Names the method. Operations in different scopes never share a result. */
+  readonly scope?: string | undefined;
+  /** The client has hashed the key: it is a position, or begins with one. Default: false. */
+  readonly isPosition?: boolean | undefined;
+  /**
+   * Sends the request on to the new owner after a move, with the target's claim, and returns what
+   * came back. Without it, the client is told to refresh its route.
+   */
+  readonly forward?: Forward<Value> | undefined;
+}
+
+export type Forward<Value> = (to: ForwardTarget) => Promise<Result<Value, Refusal | Signal>>;
+
+export interface ForwardTarget extends Omit<Destination, "operationId"> {
+  readonly claim: CheckedClaim;
+}
+
+export type Some<T> = readonly [T, ...T[]];
+
+/**
+ * Throw it from a handler to answer with one of the reasons of errors.proto, for example
+ * STALE_EPOCH when the store has rejected the fence token. The client reacts as that file says.
+ */
+export class Rejection extends Error {
+  override readonly name = "Rejection";
+  readonly refusal: Refusal;
+
+  constructor(reason: Reason, message: string, details: Partial<Refusal> = {}) {
+    super(message);
+    this.refusal = localRefusal(reason, message, details);
+  }
+}

@@ -1,0 +1,162 @@
+/**
+ * The transfer endpoint of a real process: a gRPC server on its own port, and one channel to each
+ * other node. With TLS, both sides must present a certificate with the role `node`, and the mover
+ * learns which node is calling.
+ */
+
+import { once } from "node:events";
+import { type AddressInfo, createServer, type Socket } from "node:net";
+import { fileURLToPath } from "node:url";
+import {
+  Client,
+  credentials,
+  type handleUnaryCall,
+  type MethodDefinition,
+  Server,
+  ServerCredentials,
+  type ServiceDefinition,
+} from "@grpc/grpc-js";
+import { loadSync } from "@grpc/proto-loader";
+import { TlsAcceptor } from "../../tls/acceptor.ts";
+import { channelCredentials } from "../../tls/dial.ts";
+import { type Identity, identityInNames } from "../../tls/identity.ts";
+import { presentedOn } from "../../tls/presented.ts";
+import type { TlsFiles } from "../../tls/tls-files.ts";
+import type { Frame } from "../messages.ts";
+import type { Peer, ServeTransfer, TransferEndpoint } from "../ports.ts";
+
+const FRAME_BYTES_MAX = 64 * 1024 * 1024;
+const CONNECTIONS_MAX = 4_096;
+const SIZES = {
+  "grpc.max_receive_message_length": FRAME_BYTES_MAX,
+  "grpc.max_send_message_length": FRAME_BYTES_MAX,
+  "grpc.enable_channelz": 0,
+};
+const CHANNEL_OPTIONS = {
+  ...SIZES,
+  "grpc.enable_retries": 0,
+  // Otherwise grpc-js sends every call to the proxy in http_proxy or https_proxy.
+  "grpc.enable_http_proxy": 0,
+  "grpc.initial_reconnect_backoff_ms": 100,
+  "grpc.max_reconnect_backoff_ms": 500,
+  // A peer that vanishes without closing its socket would otherwise keep the channel forever.
+  "grpc.keepalive_time_ms": 10_000,
+  "grpc.keepalive_timeout_ms": 5_000,
+};
+/** Certificates are checked in the handshake only, so connections are renewed. */
+const CONNECTION_AGE_MS = 3_600_000;
+
+type Exchange = MethodDefinition<Frame, Frame>;
+
+/** Rejects if the address cannot be bound. */
+export async function openTransfer(
+  address: string,
+  serve: ServeTransfer,
+  tls: TlsFiles | undefined,
+): Promise<TransferEndpoint> {
+  if (tls !== undefined && tls.current.identity?.role !== "node") {
+    throw new TypeError("with TLS, a node that moves data needs a certificate with the role node");
+  }
+  const service = loadService();
+  const server = new Server({ ...SIZES, "grpc.max_connection_age_ms": CONNECTION_AGE_MS });
+  const exchange: handleUnaryCall<Frame, Frame> = (call, reply) => {
+    const callerId = tls && nameIn(call.getAuthContext().sslPeerCertificate?.subjectaltname);
+    void serve(call.request, callerId).then((frame) => reply(null, frame));
+  };
+  server.addService(service, { Exchange: exchange });
+  const injector = server.createConnectionInjector(ServerCredentials.createInsecure());
+  const admit = admitter(tls, (socket) => injector.injectConnection(socket));
+  const sockets = new Set<Socket>();
+  const listener = createServer({ noDelay: true }, (socket) => {
+    sockets.add(socket.on("error", () => {}).once("close", () => sockets.delete(socket)));
+    admit(socket);
+  });
+  listener.maxConnections = CONNECTIONS_MAX;
+  const host = address.replace(/:\d+$/, "");
+  const port = Number(address.slice(host.length + 1));
+  await once(listener.listen(port, host.replace(/^\[(.*)\]$/, "$1")), "listening");
+  const channels = new Channels(service["Exchange"] as Exchange, tls);
+  return {
+    address: `${host}:${(listener.address() as AddressInfo).port}`,
+    send: (peer, frame, timeoutMs) => channels.send(peer, frame, timeoutMs),
+    close: async () => {
+      channels.close();
+      server.forceShutdown();
+      for (const socket of sockets) socket.destroy();
+      await once(listener.close(), "close");
+    },
+  };
+}
+
+function loadService(): ServiceDefinition {
+  const includeDirs = [fileURLToPath(new URL("../../../proto", import.meta.url))];
+  const loaded = loadSync("cadastre/transfer/v1/transfer.proto", { includeDirs, defaults: true });
+  return loaded["cadastre.transfer.v1.Transfer"] as ServiceDefinition;
+}
+
+function admitter(
+  tls: TlsFiles | undefined,
+  onAdmitted: (socket: Socket) => void,
+): (socket: Socket) => void {
+  if (tls === undefined) return onAdmitted;
+  const acceptor = new TlsAcceptor(tls, "h2");
+  const check = (socket: Socket): void => {
+    const presented = presentedOn(socket);
+    if ("identity" in presented && presented.identity.role === "node") onAdmitted(socket);
+    else socket.destroy();
+  };
+  return (raw) => {
+    // Files that are being replaced leave the previous ones in use.
+    const reloaded = tls.reload().catch(() => false);
+    void reloaded.then(() => acceptor.accept(raw, check));
+  };
+}
+
+/** "" matches no node. */
+function nameIn(subjectAltNames: string | undefined): string {
+  const identity = identityInNames(subjectAltNames);
+  return (identity.ok && identity.value?.name) || "";
+}
+
+/** One channel for each node, to the address that it announced last. */
+class Channels {
+  readonly #method: Exchange;
+  readonly #tls: TlsFiles | undefined;
+  readonly #clients = new Map<string, { readonly address: string; readonly client: Client }>();
+
+  constructor(method: Exchange, tls: TlsFiles | undefined) {
+    this.#method = method;
+    this.#tls = tls;
+  }
+
+  send(peer: Peer, frame: Frame, timeoutMs: number): Promise<Frame> {
+    const { path, requestSerialize: write, responseDeserialize: read } = this.#method;
+    const options = { deadline: Date.now() + timeoutMs };
+    return new Promise((resolve, reject) => {
+      this.#clientOf(peer).makeUnaryRequest(path, write, read, frame, options, (error, reply) => {
+        if (reply === undefined) reject(new Error(`${peer.address}: ${error?.details}`));
+        else resolve(reply);
+      });
+    });
+  }
+
+  close(): void {
+    for (const { client } of this.#clients.values()) client.close();
+    this.#clients.clear();
+  }
+
+  #clientOf({ address, nodeId }: Peer): Client {
+    const known = this.#clients.get(nodeId);
+    if (known?.address === address) return known.client;
+    known?.client.close();
+    const expected = {
+      text: `storage node ${nodeId}`,
+      matches: (identity?: Identity) => identity?.role === "node" && identity.name === nodeId,
+    };
+    const files = this.#tls;
+    const secure = files && channelCredentials({ files, address, expected });
+    const client = new Client(address, secure ?? credentials.createInsecure(), CHANNEL_OPTIONS);
+    this.#clients.set(nodeId, { address, client });
+    return client;
+  }
+}

@@ -1,0 +1,53 @@
+/**
+ * What the mover needs from its environment. It opens no socket or file and reads no clock itself,
+ * so tests run it in virtual time.
+ */
+
+import type { Client } from "../client/client.ts";
+import type { Clock, Timers } from "../client/ports.ts";
+import type { EpochMemory } from "../fence/epochs/epochs.ts";
+import type { Owner } from "../wire/api.ts";
+import type { Holdings } from "./holdings.ts";
+import type { Frame } from "./messages.ts";
+import type { KeyRange, RangeMover, SelfReplicatingStore } from "./range-mover.ts";
+
+export interface Peer {
+  readonly nodeId: string;
+  readonly address: string;
+}
+
+/** One node's endpoint for transfers. Frames may be lost, delayed, repeated or damaged. */
+export interface TransferEndpoint {
+  /** Where other nodes reach it. */
+  readonly address: string;
+  /** Rejects if the frame cannot be delivered, and may never settle if the reply is lost. */
+  send(peer: Peer, frame: Frame, timeoutMs: number): Promise<Frame>;
+  close(): Promise<void>;
+}
+
+/** Never rejects. `callerId` is the node that the transport has authenticated, if it does that. */
+export type ServeTransfer = (frame: Frame, callerId: string | undefined) => Promise<Frame>;
+
+/** Port 0 in `address` picks a free port. */
+export type OpenTransfer = (address: string, serve: ServeTransfer) => Promise<TransferEndpoint>;
+
+export interface MoverContext {
+  readonly client: Client;
+  readonly clock: Clock;
+  readonly timers: Timers;
+  readonly store: RangeMover | SelfReplicatingStore;
+  readonly holdings: Holdings;
+  readonly epochs: EpochMemory;
+  readonly owner: Owner;
+  readonly endpoint: TransferEndpoint;
+  /** How long writes wait for a copy that does not answer, before it is removed. */
+  readonly copyTimeoutMs: number;
+  readonly stopped: AbortSignal;
+  /** Whether a handler is still running for a key of the range, so that it may yet write. */
+  readonly isBusy: (range: KeyRange) => boolean;
+  readonly warn: (error: unknown) => void;
+}
+
+export function messageOf(thrown: unknown): string {
+  return thrown instanceof Error ? thrown.message : String(thrown);
+}

@@ -1,0 +1,132 @@
+/**
+ * What a store implements so that its ranges can be moved and replicated. The store sees ordered
+ * keys, values and a log of its own writes. It knows nothing of nodes, epochs or the network.
+ */
+
+import type { Bytes } from "../base/bytes.ts";
+import type { Span } from "../base/span.ts";
+
+/** Some keys of one namespace. Namespaces share nothing. */
+export interface DataRange {
+  /**
+   * The keyspace's name, with a suffix if a deleted keyspace had the same name. The library keeps
+   * its own records in a namespace that begins with "#". Never contains "/".
+   */
+  readonly namespace: string;
+  readonly span: Span;
+}
+
+export interface Entry {
+  /** Compared bytewise with spans. In a hash keyspace it must begin with the key's position. */
+  readonly key: Bytes;
+  /** undefined: the key is deleted. */
+  readonly value: Bytes | undefined;
+}
+
+/** Proof that an operation was applied, with its result. `context.receipt` makes one. */
+export interface Receipt {
+  readonly id: string;
+  /** The receipt belongs to the range that contains this key. */
+  readonly key: Bytes;
+  readonly result: Bytes;
+}
+
+/** One atomic write. Entries hold whole values, so applying one twice does no harm. */
+export interface Change {
+  readonly namespace: string;
+  readonly entries: readonly Entry[];
+  readonly receipt?: Receipt | undefined;
+}
+
+export interface LoggedChange extends Change {
+  /** From one counter for the whole store, which starts above 0 and never goes back. */
+  readonly position: number;
+}
+
+export interface SnapshotPage {
+  /** In key order. */
+  readonly entries: readonly Entry[];
+  /** Where the next page starts, above every key of this one. undefined: this is the last page. */
+  readonly nextKey: Bytes | undefined;
+}
+
+export interface ChangePage {
+  /** In log order, without the entries and receipts that lie outside the range. */
+  readonly changes: readonly LoggedChange[];
+  /** How far the log was read. On the last page, this is the store's latest position. */
+  readonly position: number;
+  /** Roughly how much is left for this range. It is 0 on the last page and on no other. */
+  readonly backlogBytes: number;
+  /** The log no longer reaches back to the given position, so the page starts later. */
+  readonly isTruncated: boolean;
+}
+
+/**
+ * A store whose data the library copies. `changes` must have every write that a handler has made or
+ * could have read, and none that is not durable. `checkRangeMover` of `cadastre/testing` tests an
+ * implementation. A page has about `maxBytes`, and at least one item if any is left.
+ */
+export interface RangeMover {
+  /** The first entries of the range. Pages need not be consistent with each other. */
+  snapshot(range: DataRange, maxBytes: number): Promise<SnapshotPage>;
+  /**
+   * The logged changes after a position, which may lie beyond the end of the log. This is called
+   * for every request to a replicated range, so keep the recent log in memory.
+   */
+  changes(range: DataRange, after: number, maxBytes: number): Promise<ChangePage>;
+  /**
+   * Writes the changes in order, all or none, and resolves when they are durable. Their receipts
+   * must enter the log. Their entries should not, or a large copy would push everything else out.
+   */
+  apply(changes: readonly Change[]): Promise<void>;
+  /** Durably deletes the range's entries and receipts. It is repeated after a crash. */
+  drop(range: DataRange): Promise<void>;
+  /** The receipt with this id, for as long as it is in the log. */
+  receipt(id: string): Promise<Receipt | undefined>;
+  /** An estimate of the range's size, for the progress of a move. */
+  sizeBytes?(range: DataRange): Promise<number>;
+}
+
+export interface KeyRange {
+  readonly keyspace: string;
+  readonly span: Span;
+}
+
+/** A store that copies its data by itself. The library only asks it to confirm a position. */
+export interface SelfReplicatingStore {
+  /** At the owner: a position that covers every write to the range so far. */
+  position(range: KeyRange): Promise<number>;
+  /**
+   * At the node that receives the range: starts copying from `fromNodeId` if necessary, and returns
+   * whether everything up to the position is durable here. It is asked again until it says yes.
+   */
+  hasReached(range: KeyRange, position: number, fromNodeId: string): Promise<boolean>;
+  /** Durably deletes this node's copy. It is repeated after a crash. */
+  drop(range: KeyRange): Promise<void>;
+}
+
+/** The namespace of a range, or of a request's context. */
+export function namespaceOf(range: {
+  readonly keyspace: string;
+  readonly epochFloor?: number | undefined;
+}): string {
+  const { epochFloor = 0, keyspace } = range;
+  return epochFloor === 0 ? keyspace : `${keyspace}@${epochFloor}`;
+}
+
+export function isRangeMover(store: RangeMover | SelfReplicatingStore): store is RangeMover {
+  return "snapshot" in store;
+}
+
+/** What an entry or a receipt costs beside its keys and values, roughly. */
+const ITEM_BYTES = 8;
+
+export function entryBytes({ key, value }: Entry): number {
+  return ITEM_BYTES + key.length + (value?.length ?? 0);
+}
+
+export function changeBytes({ entries, receipt }: Change): number {
+  const ofEntries = entries.reduce((sum, entry) => sum + entryBytes(entry), 0);
+  if (receipt === undefined) return ofEntries;
+  return ofEntries + receipt.id.length + entryBytes({ key: receipt.key, value: receipt.result });
+}

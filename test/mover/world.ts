@@ -1,0 +1,216 @@
+// Storage nodes with movers on a test cluster in virtual time. Their one operation appends a mark
+// to a value, so a write that is lost or applied twice shows.
+import { expect } from "vitest";
+import { bytesToUtf8, utf8ToBytes } from "../../src/base/bytes.ts";
+import { spanContains } from "../../src/base/span.ts";
+import { expectedOf } from "../../src/client/expected-range.ts";
+import {
+  type Claim,
+  failed,
+  type JoinOptions,
+  type KeyspaceOptions,
+  namespaceOf,
+  receiptOf,
+  type Refusal,
+  type RequestContext,
+  type Result,
+  type Routes,
+  type SendOptions,
+  type StorageNode,
+} from "../../src/index.ts";
+import { localRefusal } from "../../src/client/errors.ts";
+import { type Delivery, MemoryStore } from "../../src/testing/index.ts";
+import type { Descriptor, Move, StartMoveRequest } from "../../src/wire/api.ts";
+import { World } from "../api/world.ts";
+import { there } from "../there.ts";
+
+export class MoverWorld extends World {
+  readonly nodes = new Map<string, StorageNode>();
+  readonly stores = new Map<string, MemoryStore>();
+  /** Every request between movers, as it was sent. */
+  readonly sent: Delivery[] = [];
+  /** undefined: the request is delivered. */
+  fault: (delivery: Delivery) => ReturnType<Delivery["deliver"]> | undefined = () => undefined;
+  #routes: Promise<Routes> | undefined;
+
+  /** Node "a" owns all of keyspace "kv", and the replicas, if there are any, are in sync. */
+  static async start(ids: string, keyspace: KeyspaceOptions = {}): Promise<MoverWorld> {
+    const world = new MoverWorld();
+    world.cluster.transfers.intercept = (delivery) => {
+      world.sent.push(delivery);
+      return world.fault(delivery) ?? delivery.deliver();
+    };
+    await world.keyspace({ kind: "range", data: "local", ...keyspace });
+    for (const id of ids) await world.start(id);
+    await world.grant(world.node("a"));
+    await world.inSync(keyspace.replicas ?? 0);
+    await world.pass(200);
+    return world;
+  }
+
+  /** Starts a node, or starts it again on its store. */
+  async start(id: string, options: Partial<JoinOptions> = {}): Promise<StorageNode> {
+    const mover = this.stores.get(id) ?? new MemoryStore();
+    this.stores.set(id, mover);
+    const node = await this.join(id, { dataDir: id, mover, copyTimeoutMs: 500, ...options });
+    this.nodes.set(id, node);
+    return node;
+  }
+
+  async kill(id: string): Promise<void> {
+    const node = this.node(id);
+    this.nodes.delete(id);
+    await node.abandon();
+  }
+
+  node(id: string): StorageNode {
+    return there(this.nodes.get(id));
+  }
+
+  store(id: string): MemoryStore {
+    return there(this.stores.get(id));
+  }
+
+  /** What a node's store has, whether or not the node may serve it. */
+  contents(id: string): Record<string, string> {
+    const entries = [...this.store(id).entries("kv")];
+    return Object.fromEntries(entries.map(({ key, value }) => [textOf(key), textOf(value)]));
+  }
+
+  /** Writes `count` values of 1,000 bytes at node "a". */
+  async fill(count: number): Promise<void> {
+    for (let at = 0; at < count; at++) await this.append(`big${at}`, "x".repeat(1_000));
+  }
+
+  async rangeOf(key = ""): Promise<Descriptor> {
+    return there((await this.ranges()).find(({ span }) => spanContains(span, utf8ToBytes(key))));
+  }
+
+  async inSync(count: number): Promise<void> {
+    await this.until(async () =>
+      (await this.ranges()).every(({ replicas }) => {
+        const copies = replicas.filter(({ inSync, nodeId }) => inSync && this.nodes.has(nodeId));
+        return copies.length === count && replicas.length === count;
+      }),
+    );
+  }
+
+  async startMove(
+    toNodeId: string,
+    { key = "", ...options }: Partial<Omit<StartMoveRequest, "requestId">> & { key?: string } = {},
+  ): Promise<Move> {
+    const range = expectedOf(await this.rangeOf(key));
+    return (await this.cadastre.client.moves.startMove({ ...range, toNodeId, ...options })).move;
+  }
+
+  async now({ moveId }: Move): Promise<Move> {
+    return (await this.cadastre.client.moves.getMove({ moveId })).move;
+  }
+
+  async reached(move: Move, ...steps: string[]): Promise<Move> {
+    const ends = [...steps, "done", "aborted"];
+    await this.until(async () => ends.includes((await this.now(move)).step));
+    const reached = await this.now(move);
+    expect(steps, reached.reason).toContain(reached.step);
+    return reached;
+  }
+
+  async move(toNodeId: string, key = ""): Promise<void> {
+    await this.reached(await this.startMove(toNodeId, { key, settleMs: 100 }), "done");
+    await this.read(key);
+  }
+
+  async split(key: string): Promise<void> {
+    const { length } = await this.ranges();
+    const range = await this.rangeOf(key);
+    const request = { group: range.group, range: expectedOf(range), splitKey: utf8ToBytes(key) };
+    await this.cadastre.client.ownership.splitRange(request);
+    await this.until(async () => (await this.ranges()).length > length);
+  }
+
+  async mergeFirstTwo(): Promise<void> {
+    const ranges = await this.ranges();
+    const [left, right] = ranges.map(expectedOf);
+    const sides = { group: there(ranges[0]).group, left: there(left), right: there(right) };
+    await this.cadastre.client.ownership.mergeRanges(sides);
+    await this.until(async () => (await this.ranges()).length < ranges.length);
+  }
+
+  /** Appends through the key's owner, and returns the new value. */
+  async append(key: string, mark: string, options: SendOptions = {}): Promise<string> {
+    const routes = await (this.#routes ??= this.cadastre.routes("kv"));
+    const send = ({ claim }: { claim: Claim }) => this.appendAt(claim, mark);
+    return (await routes.withOwner(key, send, options)).value;
+  }
+
+  appendAt(claim: Claim, mark: string): Promise<Result<string, Refusal>> {
+    const id = there(claim.nodeId);
+    const appending = this.nodes.get(id)?.run(claim, (one) => this.write(id, [one], mark), {
+      forward: (to) => this.appendAt(to.claim, mark),
+    });
+    return appending ?? Promise.resolve(DOWN);
+  }
+
+  /** The handler: one atomic change for all keys. */
+  write(id: string, contexts: readonly RequestContext[], mark: string): string {
+    const store = this.store(id);
+    const first = there(contexts[0]);
+    const namespace = namespaceOf(first);
+    const entries = contexts.map(({ keyBytes: key }) => {
+      return { key, value: utf8ToBytes(textOf(store.get(namespace, key)) + mark) };
+    });
+    const result = textOf(entries[0]?.value);
+    store.write({ namespace, entries, receipt: receiptOf(first, result) });
+    return result;
+  }
+
+  async read(key: string, options: SendOptions = {}): Promise<{ value: string; nodeId: string }> {
+    const routes = await (this.#routes ??= this.cadastre.routes("kv"));
+    const send = async ({ claim, nodeId }: { claim: Claim; nodeId: string }) => {
+      const handler = ({ keyBytes }: RequestContext) =>
+        textOf(this.store(nodeId).get("kv", keyBytes));
+      return this.nodes.get(nodeId)?.run(claim, handler, { readOnly: true }) ?? DOWN;
+    };
+    const { nodeId, value } = await routes.withOwner(key, send, options);
+    return { nodeId, value };
+  }
+
+  /** Appends to each key until stopped. `stop` checks that each write is there exactly once. */
+  load(keys: readonly string[], pauseMs = 50): { stop(): Promise<{ slowestMs: number }> } {
+    let isRunning = true;
+    let slowestMs = 0;
+    const writers = keys.map(async (key) => {
+      let expected = (await this.read(key)).value;
+      for (let count = 0; isRunning; count++) {
+        const startMs = this.clock.nowMs();
+        expected += `${count},`;
+        expect(await this.append(key, `${count},`)).toBe(expected);
+        slowestMs = Math.max(slowestMs, this.clock.nowMs() - startMs);
+        await this.pass(pauseMs);
+      }
+      expect((await this.read(key)).value).toBe(expected);
+    });
+    const all = Promise.all(writers);
+    all.catch(() => {});
+    return {
+      stop: async () => {
+        isRunning = false;
+        await all;
+        return { slowestMs };
+      },
+    };
+  }
+
+  /** How often a node was told to drop its data and start a fresh copy. */
+  resetsOf(id: string): number {
+    return this.sent.filter(({ request, to }) => to === id && request.kind === "reset").length;
+  }
+}
+
+const DOWN = failed({ ...localRefusal("LOST_AUTHORITY", "the node is down") });
+
+export const SILENCE: Promise<never> = new Promise(() => {});
+
+export function textOf(bytes: Uint8Array | undefined): string {
+  return bytes === undefined ? "" : there(bytesToUtf8(bytes));
+}
