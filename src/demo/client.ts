@@ -33,12 +33,13 @@ export class DemoClient {
     this.#deadlineMs = deadlineMs;
   }
 
-  get(key: Bytes): Promise<Routed<Bytes | undefined>> {
-    return this.#routes.withOwner(
+  /** With `maxStalenessMs`, a replica may answer. */
+  get(key: Bytes, maxStalenessMs = 0): Promise<Routed<Bytes | undefined>> {
+    return this.#routes.withReplica(
       key,
       (to) =>
         this.#nodes.at(to.address).get(this.#claim(to), storedKey(key, to.position), to.timeoutMs),
-      { deadlineMs: this.#deadlineMs },
+      { deadlineMs: this.#deadlineMs, maxStalenessMs },
     );
   }
 
@@ -55,8 +56,8 @@ export class DemoClient {
     return put;
   }
 
-  #claim({ epoch, nodeId }: Destination): Claim {
-    return { keyspace: this.#routes.keyspace, epoch, nodeId, span: NO_SPAN };
+  #claim({ epoch, maxStalenessMs, nodeId }: Destination): Claim {
+    return { keyspace: this.#routes.keyspace, epoch, nodeId, maxStalenessMs, span: NO_SPAN };
   }
 }
 

@@ -31,7 +31,8 @@ import {
 import type { PutAnswer, Store, Write } from "./store.ts";
 
 export class FencedTable implements Store, EpochMemory {
-  readonly #db: Level<string, string>;
+  /** Also for replicated/level-store.ts, which keeps its values in the same form. */
+  readonly db: Level<string, string>;
   readonly #epochs = new EpochMap();
   /**
    * Writes go one by one: what was checked before a batch still holds when that is written. Once
@@ -40,7 +41,7 @@ export class FencedTable implements Store, EpochMemory {
   #lastWrite: Promise<unknown> = Promise.resolve();
 
   private constructor(db: Level<string, string>) {
-    this.#db = db;
+    this.db = db;
   }
 
   /** LevelDB's lock keeps other processes out. */
@@ -61,7 +62,7 @@ export class FencedTable implements Store, EpochMemory {
     if (this.#judge(token, key) === undefined) await this.remember([token]);
     const stale = this.#judge(token, key);
     if (stale !== undefined) return failed(stale);
-    const value = await this.#db.get(valueKey(token, key));
+    const value = await this.db.get(valueKey(token, key));
     return ok(value === undefined ? undefined : Buffer.from(value, "base64"));
   }
 
@@ -69,7 +70,7 @@ export class FencedTable implements Store, EpochMemory {
     return this.#inTurn(async () => {
       const stale = this.#judge(token, key);
       if (stale !== undefined) return failed(stale);
-      const earlier = await this.#earlierAnswer(operation);
+      const earlier = await this.earlierAnswer(operation);
       if (earlier !== undefined) return earlier;
 
       const { epoch } = token;
@@ -107,7 +108,7 @@ export class FencedTable implements Store, EpochMemory {
 
   async close(): Promise<void> {
     await Promise.allSettled([this.#lastWrite]);
-    await this.#db.close();
+    await this.db.close();
   }
 
   /** By key and not by range: ranges are split and merged, and the key stays. */
@@ -119,8 +120,8 @@ export class FencedTable implements Store, EpochMemory {
   }
 
   /** What a repeated operation is answered with; undefined: it is a new one. */
-  async #earlierAnswer(operation: OperationId): Promise<Result<PutAnswer, Refusal> | undefined> {
-    const text = await this.#db.get(operationKey(operation));
+  async earlierAnswer(operation: OperationId): Promise<Result<PutAnswer, Refusal> | undefined> {
+    const text = await this.db.get(operationKey(operation));
     if (text === undefined) return undefined;
     const last = JSON.parse(text) as { readonly sequence: number; readonly epoch: number };
     if (operation.sequence > last.sequence) return undefined;
@@ -129,7 +130,7 @@ export class FencedTable implements Store, EpochMemory {
   }
 
   #batchOf({ drop, put }: EpochMapChange): ReturnType<Level<string, string>["batch"]> {
-    const batch = this.#db.batch();
+    const batch = this.db.batch();
     for (const old of drop) batch.del(`epoch/${spanKey(old)}`);
     for (const next of put) batch.put(`epoch/${spanKey(next)}`, epochToText(next));
     return batch;

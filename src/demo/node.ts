@@ -1,9 +1,9 @@
 /**
  * A storage node that serves the key ranges that Cadastre grants it, and stops by itself when it
- * may not any more. The whole of the contract is in {@link GuardedStore}.
+ * may not any more. Its values are in a shared store, and it uses `cadastre/fence` directly. The
+ * whole of the contract is in {@link GuardedStore}.
  */
 
-import path from "node:path";
 import { processTimers } from "../client/grpc/index.ts";
 import {
   type Bytes,
@@ -21,7 +21,6 @@ import {
   type Seat,
   takeSeat,
 } from "../fence/index.ts";
-import { FencedTable } from "./fenced-table.ts";
 import { SharedStore } from "./shared-store.ts";
 import type { PutAnswer, Store, Write } from "./store.ts";
 import { type Claim, type KeyValueService, serveKeyValue } from "./wire.ts";
@@ -29,14 +28,15 @@ import { type Claim, type KeyValueService, serveKeyValue } from "./wire.ts";
 export interface NodeOptions {
   readonly directory: Client;
   readonly nodeId: string;
-  /** Holds the node's identity and its memory of epochs, and the values if it keeps them itself. */
+  /** Holds the node's identity and its memory of epochs. */
   readonly dataDir: string;
   /** host:port, where this process listens and clients find it. */
   readonly address: string;
-  /** host:port of the store that nodes share; undefined: this node keeps the values. */
-  readonly storeAddress?: string | undefined;
+  /** host:port of the store that nodes share. */
+  readonly storeAddress: string;
   /** The keyspaces that automatic placement may give it ranges of. Default: all. */
   readonly keyspaces?: readonly string[] | undefined;
+  readonly zone?: string | undefined;
 }
 
 /** A storage node at work. */
@@ -51,22 +51,20 @@ export interface RunningNode {
 export async function startNode(options: NodeOptions): Promise<RunningNode> {
   const { address, dataDir, directory, nodeId, storeAddress } = options;
   const data = await openNodeData(dataDir);
-  const table =
-    storeAddress === undefined ? await FencedTable.open(path.join(dataDir, "values")) : undefined;
-  const store = table ?? new SharedStore(storeAddress ?? "", nodeId);
+  const store = new SharedStore(storeAddress, nodeId);
   const seat = await takeSeat({
     client: directory,
     nodeId,
     addresses: [address],
     keyspaces: options.keyspaces,
+    zone: options.zone,
     dataUuid: data.dataUuid,
     start: data.start,
     voidProof: () => data.voidProof(),
     clock: new OwnerClock(),
     timers: processTimers,
     freshNonce,
-    // The memory of epochs lies where the values are; a shared store has one of its own.
-    epochs: table ?? data,
+    epochs: data,
   });
   const service = new GuardedStore(seat, store);
   const server = await serveKeyValue(service, address).catch(async (error: unknown) => {

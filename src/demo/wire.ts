@@ -52,6 +52,8 @@ const { KeyValue } = loaded.cadastre.demo.v1;
 export interface Claim extends FenceToken {
   /** The storage node that the client means, or that asks. */
   readonly nodeId: string;
+  readonly maxStalenessMs?: number | undefined;
+  readonly hops?: number | undefined;
 }
 
 /** What a server of the service does. */
@@ -97,9 +99,10 @@ function readClaim(claim: Claim__Output | null, key: Bytes): Result<Claim, Refus
   const floor = Number(claim.epochFloor);
   if (floor > epoch) return invalid("epoch_floor", "is above the epoch");
   if (key.length > KEY_BYTES_MAX) return invalid("key", "is too long");
-  const { endKey, keyspace, nodeId, startKey } = claim;
+  const { endKey, hops, keyspace, maxStalenessMs, nodeId, startKey } = claim;
   const span = { startKey, endKey: endKey.length === 0 ? undefined : endKey };
-  return ok({ keyspace, nodeId, span, epoch: epoch as Epoch, epochFloor: floor as Epoch });
+  const token = { keyspace, span, epoch: epoch as Epoch, epochFloor: floor as Epoch };
+  return ok({ ...token, nodeId, maxStalenessMs, hops });
 }
 
 function invalid(field: string, problem: string): Result<never, Refusal> {
@@ -151,7 +154,8 @@ export class KeyValueStub {
   }
 }
 
-function claimToWire({ epoch, epochFloor, keyspace, nodeId, span }: Claim): WireClaim {
+function claimToWire(claim: Claim): WireClaim {
+  const { epoch, epochFloor = 0, hops = 0, keyspace, maxStalenessMs = 0, nodeId, span } = claim;
   const { startKey, endKey = NO_BYTES } = span;
-  return { keyspace, epoch, epochFloor: epochFloor ?? 0, nodeId, startKey, endKey };
+  return { keyspace, epoch, epochFloor, nodeId, startKey, endKey, maxStalenessMs, hops };
 }

@@ -16,6 +16,7 @@ interface ServeOptions {
   readonly listen: string;
   readonly dataDir: string;
   readonly store?: string;
+  readonly zone?: string;
 }
 
 export function demoCommand(world: VerbWorld): CommandModule {
@@ -48,7 +49,7 @@ export function demoCommand(world: VerbWorld): CommandModule {
 function registerTour(demo: Command, world: VerbWorld, context: CliContext): void {
   const tour = demo
     .command("tour")
-    .description("Kill, add and drain storage nodes under load (exit 0: no write was lost).")
+    .description("Kill, add and drain nodes and move a range under load (exit 0: no write lost).")
     .option("--base-port <port>", "first of 23 ports (default: as before, else 7800)", parsePort)
     .option("--data-dir <dir>", "data directory (default: a temporary one)")
     .action(async (options: TourOptions) => {
@@ -96,9 +97,13 @@ function registerNode(demo: Command, world: VerbWorld, context: CliContext): voi
       "directory for the node's epochs, and for its values if there is no --store",
     )
     .option("--store <host:port>", "address of a `demo store` that holds the values", parseAddress)
+    .option("--zone <name>", "failure domain; a range's replicas are in different zones", parseName)
     .addOption(servedKeyspacesOption())
     .action(
-      async (nodeId: string, { dataDir, keyspace: keyspaces, listen, store }: ServeOptions) => {
+      async (
+        nodeId: string,
+        { dataDir, keyspace: keyspaces, listen, store, zone }: ServeOptions,
+      ) => {
         const { runNode } = await import("../demo/serve.ts");
         const folder = path.resolve(context.cwd, dataDir);
         const options = {
@@ -107,6 +112,7 @@ function registerNode(demo: Command, world: VerbWorld, context: CliContext): voi
           dataDir: folder,
           storeAddress: store,
           keyspaces,
+          zone,
         };
         await runNode(world, context, options);
       },
@@ -114,7 +120,7 @@ function registerNode(demo: Command, world: VerbWorld, context: CliContext): voi
   addExamples(node, [
     {
       run: "npx cadastre demo node n1 --listen 127.0.0.1:7601 --data-dir .n1",
-      does: "store values locally",
+      does: "store, move and replicate values",
     },
     {
       run: "npx cadastre demo node b --listen localhost:7602 --data-dir .b --store localhost:7600",
@@ -179,6 +185,7 @@ interface ClientOptions {
   readonly keyspace?: string;
   readonly routes?: string;
   readonly store?: string;
+  readonly zone?: string;
 }
 
 function registerGet(demo: Command, world: VerbWorld, context: CliContext): void {

@@ -5,24 +5,33 @@ import type { Refusal, Result } from "../../client/index.ts";
 import { FencedTable } from "../../demo/fenced-table.ts";
 import { type HttpNodeOptions, startHttpNode } from "../../demo/http-node.ts";
 import { type NodeOptions, type RunningNode, startNode } from "../../demo/node.ts";
+import { startReplicatedNode } from "../../demo/replicated/node.ts";
 import { type Claim, serveKeyValue } from "../../demo/wire.ts";
 import { connect } from "../../index.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../failure.ts";
 import { dataFailure, printEvents, stoppedError } from "../node/run-node.ts";
 import { wallTimeToText } from "../render/duration.ts";
-import { type VerbWorld, withConnection } from "../verb-world.ts";
+import { type Connection, type VerbWorld, withConnection } from "../verb-world.ts";
+
+interface DemoNodeOptions extends Omit<NodeOptions, "directory" | "storeAddress"> {
+  /** undefined: the node keeps the values, and moves and replicates them. */
+  readonly storeAddress: string | undefined;
+}
 
 export async function runNode(
   world: VerbWorld,
   context: CliContext,
-  options: Omit<NodeOptions, "directory">,
+  options: DemoNodeOptions,
 ): Promise<void> {
   await withConnection(world, context, async (connection) => {
     const interrupt = world.catchInterrupt();
     try {
+      const { storeAddress } = options;
       const node = await opened(`serve at ${options.address}`, () =>
-        startNode({ ...options, directory: connection.client }),
+        storeAddress === undefined
+          ? startLocalNode(connection, context, options)
+          : startNode({ ...options, storeAddress, directory: connection.client }),
       );
       const closing = whenAborted(interrupt.signal).then(() => node.close());
       const print = { world, context, connection, options: { quiet: true } };
@@ -33,6 +42,32 @@ export async function runNode(
       interrupt.dispose();
     }
   });
+}
+
+async function startLocalNode(
+  { endpoints, tls }: Connection,
+  context: CliContext,
+  { nodeId: id, ...options }: DemoNodeOptions,
+): Promise<RunningNode> {
+  const cadastre = connect(endpoints, { timeoutMs: context.options.timeoutMs, tls });
+  try {
+    const running = await startReplicatedNode(cadastre, { ...options, id, leaveOnSignals: false });
+    // The seat's events report these two.
+    running.node.on("stopped", () => {});
+    running.node.on("warning", (error) => {
+      if (error.name !== "CoordinationError") context.stderr.write(`warning: ${error.message}\n`);
+    });
+    return {
+      seat: running.node.seat,
+      close: async () => {
+        await running.close();
+        await cadastre.close();
+      },
+    };
+  } catch (error) {
+    await cadastre.close();
+    throw error;
+  }
 }
 
 async function failStopped(

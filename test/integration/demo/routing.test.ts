@@ -9,7 +9,8 @@ import { connect, mapFile, resolveEndpoints } from "../../../src/client/grpc/ind
 import type { Client, RouteEvent } from "../../../src/client/index.ts";
 import { DemoClient, NodeStubs } from "../../../src/demo/client.ts";
 import type { HistoryEntry } from "../../../src/demo/load.ts";
-import { type RunningNode, startNode } from "../../../src/demo/node.ts";
+import { type ReplicatedNode, startReplicatedNode } from "../../../src/demo/replicated/node.ts";
+import { type Cadastre, connect as connectNode } from "../../../src/index.ts";
 import { cleanUp, freshFolder, start } from "../cli/processes.ts";
 import { BINARY, freePorts, RealCluster, until } from "../support/real-cluster.ts";
 
@@ -17,7 +18,8 @@ const KEY = Buffer.from("apple");
 
 let cluster: RealCluster;
 let directory: Client;
-let node: RunningNode;
+let connection: Cadastre;
+let running: ReplicatedNode;
 let address: string;
 
 beforeAll(async () => {
@@ -25,14 +27,17 @@ beforeAll(async () => {
   directory = connect(cluster.endpoints);
   address = `127.0.0.1:${(await freePorts(1))[0]}`;
   await cadastre("keyspace create hashed --kind hash --lease 1m");
-  node = await startNode({ directory, nodeId: "n1", address, dataDir: freshFolder() });
+  connection = connectNode(cluster.endpoints);
+  const options = { id: "n1", address, dataDir: freshFolder(), leaveOnSignals: false } as const;
+  running = await startReplicatedNode(connection, options);
   await until(async () => (await directory.directory.listNodes({})).nodes[0]?.sessionOpen === true);
   await cadastre("grant --keyspace hashed --all --to n1");
 });
 
 afterAll(async () => {
   directory.close();
-  await node.close();
+  await running.close();
+  await connection.close();
   await cluster.stop();
   await cleanUp();
 });
@@ -95,7 +100,7 @@ test("a node's new address reaches a cache by its watch, under the same descript
   const routes = await connected().routes({ keyspace: "hashed", onEvent });
   const descriptor = routes.peek(KEY)?.descriptor;
   const addresses = [address, "elsewhere:1"];
-  await node.seat.setAddresses(addresses);
+  await running.node.seat.setAddresses(addresses);
   await until(() => events.length > 0);
   expect(events).toEqual([{ kind: "addressChanged", nodeId: "n1", before: [address], addresses }]);
   expect(routes.peek(KEY)).toMatchObject({ addresses, descriptor });

@@ -11,7 +11,7 @@ const PORT_OFFSETS = Array.from({ length: 23 }, (_, offset) => offset);
 
 afterEach(cleanUp);
 
-test("the demo narrates a kill, a join and a drain, and loses no write", async () => {
+test("the demo narrates a kill, a join, a drain and a move, and loses no write", async () => {
   const [port, folder] = [await freeBasePort(PORT_OFFSETS), freshFolder()];
   const demo = start(BOOTSTRAP, ["demo", "--base-port", String(port), "--data-dir", folder]);
   expect(await demo.ended, demo.output()).toEqual({ code: 0, signal: null });
@@ -19,6 +19,7 @@ test("the demo narrates a kill, a join and a drain, and loses no write", async (
     /Killing node b.*a 12, c 12.*Adding node d.*a 8, c 8, d 8.*Draining node a.*c 12, d 12/s,
   );
   expect(demo.output()).toMatch(/Read back [1-9][\d,]* acknowledged writes: 0 lost\. 0 failed/);
+  expect(demo.output()).toMatch(/Moving a range.*copy: .*settle: .*done: /s);
   expect(readdirSync(folder)).toContain("tour-store");
 
   const moved = start(BOOTSTRAP, ["demo", "--base-port", String(port + 1), "--data-dir", folder]);

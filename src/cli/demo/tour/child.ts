@@ -38,8 +38,13 @@ export class Child {
     return this.#process.pid;
   }
 
+  /** Looks at its recent output only. */
+  hasSaid(text: string): boolean {
+    return this.#output.includes(text);
+  }
+
   /** Throws a CliError with the child's last line if it ends first. */
-  async ready(isReady = (): boolean => this.#output.includes(" ready at ")): Promise<void> {
+  async ready(isReady = (): boolean => this.hasSaid(" ready at ")): Promise<void> {
     const endMs = performance.now() + START_TIMEOUT_MS;
     while (!isReady()) {
       if (this.#hasEnded || performance.now() > endMs) {

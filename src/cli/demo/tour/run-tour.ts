@@ -1,5 +1,6 @@
 // `cadastre demo tour`: a cluster, storage nodes and a load, all real processes on this machine.
-// It kills a node, adds one and drains one, and says what the clients saw of each step.
+// It kills a node, adds one, drains one and moves a range with its data, and says what the clients
+// saw of each step.
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
@@ -14,6 +15,8 @@ import { countText } from "../../render/table.ts";
 import type { VerbWorld } from "../../verb-world.ts";
 import { Child } from "./child.ts";
 import { Fleet } from "./fleet.ts";
+import { LocalFleet } from "./local-fleet.ts";
+import { LOCAL_KEYSPACE, type MoveStage, showMove } from "./show-move.ts";
 import { Writers } from "./writers.ts";
 
 const KEYSPACE = "tour";
@@ -23,6 +26,7 @@ const PARTITIONS = 24;
 const LEASE_MS = 3_000;
 /** The first server takes three ports, and the second begins ten after the first. */
 const FLEET_PORT_OFFSET = 3;
+const LOCAL_FLEET_PORT_OFFSET = 8;
 /** The load runs on after each step, so that the requests which the step delayed count for it. */
 const AFTER_STEP_MS = 1_500;
 
@@ -32,12 +36,9 @@ export interface TourOptions {
   readonly dataDir?: string | undefined;
 }
 
-interface Stage {
+interface Stage extends MoveStage {
   readonly context: CliContext;
-  readonly cadastre: Cadastre;
   readonly fleet: Fleet;
-  readonly signal: AbortSignal;
-  readonly say: (line: string) => void;
 }
 
 /** Throws a CliError unless the tour ran to its end and no acknowledged write was lost. */
@@ -64,6 +65,7 @@ export async function runTour(
   ]);
   let cadastre: Cadastre | undefined;
   let fleet: Fleet | undefined;
+  let localFleet: LocalFleet | undefined;
   try {
     say(`Starting a cluster at port ${basePort}, with its data in ${folder}.`);
     await cluster.ready(() => {
@@ -80,12 +82,14 @@ export async function runTour(
       folder,
       firstPort,
     });
-    await play({ context, cadastre, fleet, signal, say });
+    localFleet = new LocalFleet({ endpoints, keyspace: LOCAL_KEYSPACE, folder });
+    const localPort = basePort + LOCAL_FLEET_PORT_OFFSET;
+    await play({ context, cadastre, fleet, localFleet, localPort, signal, say });
   } catch (error) {
     throw signal.aborted ? new CliError({ message: "the tour was interrupted" }) : error;
   } finally {
     await cadastre?.close();
-    await Promise.all([fleet?.close(), cluster.end("SIGTERM")]);
+    await Promise.all([fleet?.close(), localFleet?.close(), cluster.end("SIGTERM")]);
     if (dataDir === undefined) rmSync(folder, { recursive: true, force: true });
     interrupt.dispose();
   }
@@ -115,6 +119,15 @@ async function play(stage: Stage): Promise<void> {
 
   const writers = new Writers(await cadastre.routes(KEYSPACE));
   let failed = 0;
+  const sayTally = (of: Writers): void => {
+    const tally = of.takeTally();
+    failed += tally.failed;
+    say(
+      `  ${countText(tally.acknowledged, "write")} acknowledged, ` +
+        `${countText(tally.failed, "failed request")}; ` +
+        `the slowest took ${seconds(tally.slowestMs)}.`,
+    );
+  };
   const step = async (title: string, act: () => unknown, owners: string[]): Promise<void> => {
     say(`\n${title}`);
     const startMs = performance.now();
@@ -122,13 +135,7 @@ async function play(stage: Stage): Promise<void> {
     const shares = await fleet.balanced(owners, signal);
     say(`  Ranges per node after ${seconds(performance.now() - startMs)}: ${shares}.`);
     await delay(AFTER_STEP_MS, undefined, { signal });
-    const tally = writers.takeTally();
-    failed += tally.failed;
-    say(
-      `  ${countText(tally.acknowledged, "write")} acknowledged, ` +
-        `${countText(tally.failed, "failed request")}; ` +
-        `the slowest took ${seconds(tally.slowestMs)}.`,
-    );
+    sayTally(writers);
   };
   try {
     say("Clients are writing from now on.");
@@ -143,8 +150,12 @@ async function play(stage: Stage): Promise<void> {
     void writers.stop();
     throw error;
   }
-  const { checked, lost } = await writers.verify();
+  const shared = await writers.verify();
   failed += writers.takeTally().failed;
+  const localWriters = await showMove(stage, LEASE_MS);
+  const local = await localWriters.verify();
+  sayTally(localWriters);
+  const [checked, lost] = [shared.checked + local.checked, [...shared.lost, ...local.lost]];
   context.print({
     json: () => ({ acknowledgedWrites: checked, lostWrites: lost.length, failedRequests: failed }),
     text: () =>

@@ -2,6 +2,7 @@
 // at the end every acknowledged write is read back.
 import { randomUUID } from "node:crypto";
 import { setTimeout as delay } from "node:timers/promises";
+import type { OperationId } from "../../../client/index.ts";
 import { RouteError, type Routes } from "../../../index.ts";
 
 const WRITERS = 8;
@@ -14,16 +15,23 @@ export interface Tally {
   readonly slowestMs: number;
 }
 
+/** Both throw a RouteError if no owner answers. */
+export interface KeyValues {
+  /** Whether the write was acknowledged. */
+  put(key: string, value: string, operationId: OperationId): Promise<boolean>;
+  get(key: string): Promise<string>;
+}
+
 export class Writers {
-  readonly #routes: Pick<Routes, "fetch">;
+  readonly #values: KeyValues;
   readonly #acknowledged: string[] = [];
   readonly #running: Promise<unknown>;
   #tally = { acknowledged: 0, failed: 0, slowestMs: 0 };
   #isStopping = false;
 
   /** Starts writing at once. */
-  constructor(routes: Pick<Routes, "fetch">) {
-    this.#routes = routes;
+  constructor(target: Pick<Routes, "fetch"> | KeyValues) {
+    this.#values = "fetch" in target ? overHttp(target) : target;
     this.#running = Promise.all(Array.from({ length: WRITERS }, () => this.#write(randomUUID())));
   }
 
@@ -47,8 +55,7 @@ export class Writers {
     const lost: string[] = [];
     const read = async (): Promise<void> => {
       for (const key of keys) {
-        const response = await this.#routes.fetch(key);
-        if ((await response.text()) !== valueOf(key)) lost.push(key);
+        if ((await this.#values.get(key)) !== valueOf(key)) lost.push(key);
       }
     };
     await Promise.all(Array.from({ length: WRITERS }, read));
@@ -59,18 +66,23 @@ export class Writers {
     for (let sequence = 1; !this.#isStopping; sequence++) {
       const key = `${clientId}-${sequence}`;
       const startMs = performance.now();
-      const isAcknowledged = await this.#routes
-        .fetch(key, { method: "PUT", body: valueOf(key), operationId: { clientId, sequence } })
-        .then(
-          (response) => response.ok,
-          (error: unknown) => (error instanceof RouteError ? false : Promise.reject(error)),
-        );
+      const isAcknowledged = await this.#values
+        .put(key, valueOf(key), { clientId, sequence })
+        .catch((error: unknown) => (error instanceof RouteError ? false : Promise.reject(error)));
       if (isAcknowledged) this.#acknowledged.push(key);
       this.#tally[isAcknowledged ? "acknowledged" : "failed"]++;
       this.#tally.slowestMs = Math.max(this.#tally.slowestMs, performance.now() - startMs);
       await delay(PAUSE_MS);
     }
   }
+}
+
+function overHttp(routes: Pick<Routes, "fetch">): KeyValues {
+  return {
+    put: async (key, body, operationId) =>
+      (await routes.fetch(key, { method: "PUT", body, operationId })).ok,
+    get: async (key) => (await routes.fetch(key)).text(),
+  };
 }
 
 function valueOf(key: string): string {

@@ -9,6 +9,8 @@ export interface Claim {
   'startKey'?: (Buffer | Uint8Array | string);
   'endKey'?: (Buffer | Uint8Array | string);
   'epochFloor'?: (number | string | Long);
+  'maxStalenessMs'?: (number);
+  'hops'?: (number);
 }
 
 export interface Claim__Output {
@@ -18,4 +20,6 @@ export interface Claim__Output {
   'startKey': (Buffer);
   'endKey': (Buffer);
   'epochFloor': (string);
+  'maxStalenessMs': (number);
+  'hops': (number);
 }

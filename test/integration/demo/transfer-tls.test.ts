@@ -1,0 +1,41 @@
+// The transfer port between storage nodes, with certificates from two authorities.
+import { afterAll, expect, onTestFinished, test } from "vitest";
+import { initFolder, issueInto, LOOPBACK_HOSTS, pathsOf } from "../../../src/cli/certs/folder.ts";
+import { openTransfer } from "../../../src/mover/grpc/transfer.ts";
+import type { ServeTransfer, TransferEndpoint } from "../../../src/mover/ports.ts";
+import type { Role } from "../../../src/tls/identity.ts";
+import { TlsFiles } from "../../../src/tls/tls-files.ts";
+import { cleanUp, freshFolder } from "../cli/processes.ts";
+
+const FRAME = { payload: Buffer.from("hello"), crc32c: 7 };
+
+afterAll(cleanUp);
+
+test("only nodes of the same cluster exchange frames, and each knows the other", async () => {
+  const [ours, foreign] = [freshFolder(), freshFolder()];
+  await Promise.all([initFolder(ours), initFolder(foreign)]);
+  const filesOf = async (folder: string, name: string, role: Role = "node"): Promise<TlsFiles> => {
+    const identity = { role, name, keyspaces: undefined };
+    const { cert, key } = await issueInto(folder, { name, identity, hosts: LOOPBACK_HOSTS });
+    return new TlsFiles({ ca: pathsOf(ours, "ca").cert, cert, key });
+  };
+  const callers: unknown[] = [];
+  const open = async (files: TlsFiles | undefined): Promise<TransferEndpoint> => {
+    const echo: ServeTransfer = async (frame, callerId) => {
+      callers.push(callerId);
+      return frame;
+    };
+    const endpoint = await openTransfer("127.0.0.1:0", echo, files);
+    onTestFinished(() => endpoint.close());
+    return endpoint;
+  };
+  const [a, b] = [await open(await filesOf(ours, "a")), await open(await filesOf(ours, "b"))];
+  const toB = { nodeId: "b", address: b.address };
+  expect(await a.send(toB, FRAME, 20_000)).toEqual(FRAME);
+  await expect(a.send({ ...toB, nodeId: "c" }, FRAME, 20_000)).rejects.toThrow("for node/b");
+  for (const files of [undefined, await filesOf(foreign, "a")]) {
+    await expect((await open(files)).send(toB, FRAME, 20_000)).rejects.toThrow(b.address);
+  }
+  expect(callers).toEqual(["a"]);
+  await expect(open(await filesOf(ours, "o", "operator"))).rejects.toThrow("the role node");
+});
