@@ -1,7 +1,6 @@
 // Storage nodes that speak the cluster's side of the move protocol through real node handles. They
 // carry no data, only the record of which spans they would hold.
 import type { Epoch, GroupId, Revision } from "../../../src/base/brands.ts";
-import { sleep } from "../../../src/client/wait.ts";
 import { type Seat, takeSeat } from "../../../src/fence/seat.ts";
 import type { SeatOptions } from "../../../src/fence/seat-options.ts";
 import type * as api from "../../../src/wire/api.ts";
@@ -93,7 +92,7 @@ export class Movers {
     const { seat, options } = process;
     let deleted: readonly api.DeletionRef[] = [];
     while (this.#running.get(seat.nodeId) === process) {
-      await sleep(options.timers, TURN_MS);
+      await new Promise<void>((resolve) => void options.timers.after(TURN_MS, resolve));
       try {
         for (const { rangeId } of seat.holds()) await this.#feed(process, seat.recordOf(rangeId));
         deleted = await this.#checkIn(process, deleted);
