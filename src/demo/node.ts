@@ -5,14 +5,7 @@
  */
 
 import { processTimers } from "../client/grpc/index.ts";
-import {
-  type Bytes,
-  type Client,
-  failed,
-  type Refusal,
-  refusal,
-  type Result,
-} from "../client/index.ts";
+import { type Bytes, type Client, type Refusal, type Result } from "../client/index.ts";
 import {
   type FenceToken,
   freshNonce,
@@ -86,15 +79,10 @@ export async function startNode(options: NodeOptions): Promise<RunningNode> {
   };
 }
 
-/** More are refused at once: an owner that only queues them looks dead to its clients. */
-const UNDER_WAY_MAX = 128;
-const FULL = failed(refusal("OVERLOADED", "this node is busy; back off", { retryAfterMs: 500 }));
-
 /** What stands between a request and the values. */
 class GuardedStore implements KeyValueService {
   readonly #seat: Seat;
   readonly #store: Store;
-  #underWay = 0;
 
   constructor(seat: Seat, store: Store) {
     this.#seat = seat;
@@ -118,7 +106,6 @@ class GuardedStore implements KeyValueService {
     const admission = this.#seat.guard({ keyspace, key, epoch, nodeId });
     if (!admission.ok) return admission;
     try {
-      if (++this.#underWay > UNDER_WAY_MAX) return FULL;
       // 2. Carried out, with a token by which the store refuses an owner of the past.
       const answer = await run(admission.value.fenceToken());
       if (!answer.ok) return answer;
@@ -126,7 +113,6 @@ class GuardedStore implements KeyValueService {
       const held = admission.value.assertStillHeld();
       return held.ok ? answer : held;
     } finally {
-      this.#underWay--;
       admission.value.finish();
     }
   }

@@ -12,7 +12,7 @@ import {
 } from "@grpc/grpc-js";
 import { loadSync } from "@grpc/proto-loader";
 import { fileURLToPath } from "node:url";
-import { callNode } from "../client/grpc/index.ts";
+import { callNode, processClock, processTimers } from "../client/grpc/index.ts";
 import {
   type Bytes,
   failed,
@@ -23,7 +23,7 @@ import {
   type Signal,
 } from "../client/index.ts";
 import { unary } from "../fence/grpc/index.ts";
-import type { Epoch, FenceToken } from "../fence/index.ts";
+import { type Epoch, type FenceToken, RequestQueue } from "../fence/index.ts";
 import type {
   Claim as WireClaim,
   Claim__Output,
@@ -64,15 +64,18 @@ export interface KeyValueService {
 
 /** Resolves when clients can connect; rejects when the address, host:port, is taken. */
 export function serveKeyValue(service: KeyValueService, address: string): Promise<Server> {
+  const queue = new RequestQueue({ clock: processClock, timers: processTimers });
+  const queued = <Request, Answer>(serve: (request: Request) => Promise<Result<Answer, Refusal>>) =>
+    unary<Request, Answer>((request, patience) => queue.run(() => serve(request), patience));
   const handlers: KeyValueHandlers = {
-    Get: unary(async ({ claim, key }) => {
+    Get: queued(async ({ claim, key }) => {
       const asked = readClaim(claim, key);
       if (!asked.ok) return asked;
       const found = await service.get(asked.value, key);
       if (!found.ok) return found;
       return ok({ found: found.value !== undefined, value: found.value ?? NO_BYTES });
     }),
-    Put: unary(async ({ claim, key, operation, value }) => {
+    Put: queued(async ({ claim, key, operation, value }) => {
       const asked = readClaim(claim, key);
       if (!asked.ok) return asked;
       const sequence = Number(operation?.sequence);

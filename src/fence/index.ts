@@ -15,6 +15,7 @@ export { EpochMap, type EpochMapChange, spanKey } from "./epochs/epoch-map.ts";
 export { epochToText, textToEpoch } from "./epochs/epoch-text.ts";
 export type { EpochMemory, RememberedEpoch } from "./epochs/epochs.ts";
 export type { Admission, FenceToken, JointAdmission } from "./guard/admission.ts";
+export { type Patience, RequestQueue, type RequestQueueOptions } from "./guard/request-queue.ts";
 export type { GuardRequest } from "./guard/guard.ts";
 export { type EpochFile, type EpochFileOptions, openEpochFile } from "./stores/epoch-file.ts";
 export { freshNonce } from "./process/fresh-nonce.ts";

@@ -16,6 +16,8 @@ import { readBody } from "./body.ts";
 
 /** Marks a response that is final. Every other response is a routing signal, or foreign. */
 export const ANSWERED_HEADER = "cadastre-answered";
+/** How long the client waits for the response, in ms. */
+export const TIMEOUT_HEADER = "cadastre-timeout";
 /** Bodies are buffered, so we set these ourselves. */
 export const FRAMING_HEADERS: ReadonlySet<string> = new Set([
   "content-length",
@@ -56,6 +58,7 @@ export interface HttpResponse {
 interface HttpRequest {
   readonly method?: string | undefined;
   readonly url?: string | undefined;
+  readonly socket?: { readonly destroyed: boolean } | undefined;
   readonly headers: IncomingHttpHeaders;
 }
 
@@ -108,7 +111,11 @@ export function httpResponder<Request extends HttpRequest>(
     );
   };
   return async (request, stream) => {
-    const result = await gate.serve(() => serve(request, stream));
+    const timeoutMs = Number(request.headers[TIMEOUT_HEADER]);
+    const result = await gate.serve(() => serve(request, stream), {
+      timeoutMs: timeoutMs > 0 ? timeoutMs : undefined,
+      isAbandoned: () => request.socket?.destroyed === true,
+    });
     if (result.ok) return result.value;
     const { reason } = result.error;
     const response = refusalToHttp(result.error);

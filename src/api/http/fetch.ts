@@ -12,7 +12,7 @@ import type { Destination } from "../../client/routing/types.ts";
 import type { Signal } from "../../client/signals.ts";
 import type { Reason } from "../../wire/errors.ts";
 import { type CheckedClaim, claimToHeaders } from "../claim.ts";
-import { ANSWERED_HEADER, FRAMING_HEADERS, isReadMethod } from "./answer.ts";
+import { ANSWERED_HEADER, FRAMING_HEADERS, isReadMethod, TIMEOUT_HEADER } from "./answer.ts";
 import { readBody } from "./body.ts";
 
 export const RESPONSE_BYTES_MAX: number = 64 * 1024 * 1024;
@@ -65,7 +65,7 @@ export function sendRequest(
     const request = httpRequest(url, {
       agent: transport.agent,
       method,
-      headers: { ...headers, ...length, ...claimToHeaders(claim) },
+      headers: { ...headers, ...length, ...claimToHeaders(claim), [TIMEOUT_HEADER]: timeoutMs },
     });
     let isConnected = false;
     const fail = (why: string): Attempt =>

@@ -20,6 +20,7 @@ import {
   JoinedAdmissions,
   type JointAdmission,
 } from "../../fence/guard/admission.ts";
+import type { Patience, RequestQueue } from "../../fence/guard/request-queue.ts";
 import type { Seat } from "../../fence/seat.ts";
 import { positionOf } from "../../keys/position.ts";
 import type { UsedKey } from "../../mover/mover.ts";
@@ -33,7 +34,6 @@ import type { OwnedRanges } from "./owned-ranges.ts";
 import { Rejection, type RequestContext, type RunOptions, type Some } from "./request.ts";
 
 const NOT_READY_RETRY_MS = 20;
-const OVERLOADED_RETRY_MS = 100;
 /** Attempts of one operation that may wait for its handler together. */
 const WAITERS_MAX = 8;
 
@@ -53,36 +53,31 @@ export interface GateParts {
   readonly ranges: OwnedRanges;
   readonly operations: Operations;
   readonly moving?: Moving | undefined;
-  readonly maxInFlight: number;
+  readonly queue: RequestQueue;
   readonly warn: (error: unknown) => void;
 }
 
 export class Gate {
   readonly #parts: GateParts;
-  #inFlight = 0;
 
   constructor(parts: GateParts) {
     this.#parts = parts;
   }
 
-  /** Counts a request against the node's limit while it runs, or rejects it with OVERLOADED. */
-  async limit<T>(request: () => Promise<Result<T, Refusal>>): Promise<Result<T, Refusal>> {
-    const { maxInFlight } = this.#parts;
-    if (this.#inFlight >= maxInFlight) {
-      const message = `this node has ${maxInFlight} requests in flight; back off`;
-      return failed(localRefusal("OVERLOADED", message, { retryAfterMs: OVERLOADED_RETRY_MS }));
-    }
-    this.#inFlight++;
-    try {
-      return await request();
-    } finally {
-      this.#inFlight--;
-    }
+  /** Runs a request in its turn, or rejects it with OVERLOADED. */
+  limit<T>(
+    request: () => Promise<Result<T, Refusal>>,
+    patience?: Patience,
+  ): Promise<Result<T, Refusal>> {
+    return this.#parts.queue.run(request, patience);
   }
 
   /** As `limit`, for servers. An exception becomes a warning here, and INTERNAL for the client. */
-  serve<T>(request: () => Promise<Result<T, Refusal>>): Promise<Result<T, Refusal>> {
-    return this.limit(request).catch((error: unknown) => {
+  serve<T>(
+    request: () => Promise<Result<T, Refusal>>,
+    patience: Patience,
+  ): Promise<Result<T, Refusal>> {
+    return this.limit(request, patience).catch((error: unknown) => {
       this.#parts.warn(error);
       return failed(localRefusal("INTERNAL", "the handler failed; see the storage node's log"));
     });

@@ -9,6 +9,7 @@ import type {
   requestCallback,
   ServerUnaryCall,
 } from "@grpc/grpc-js";
+import { patienceOf } from "../../fence/grpc/unary.ts";
 import { refusalToStatus } from "../../wire/status-details.ts";
 import { headersToClaim } from "../claim.ts";
 import { callTarget, type GrpcTarget } from "../routes.ts";
@@ -40,7 +41,7 @@ export function grpcHandler<Request, Answer>(
         start && ((to) => callTarget(to, (target, done) => start(target, call.request, done)));
       const options = { scope: call.getPath(), readOnly, forward };
       return gate.run(claim.value, (context) => handler(context, call), options);
-    });
+    }, patienceOf(call));
     void served.then((result) => {
       if (result.ok) reply(null, result.value);
       else reply(refusalToStatus(result.error));

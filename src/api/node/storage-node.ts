@@ -10,6 +10,7 @@ import type { FastifyPluginCallback, FastifyRequest } from "fastify";
 import type { Result } from "../../base/result.ts";
 import { limited } from "../../client/wait.ts";
 import { freshNonce } from "../../fence/process/fresh-nonce.ts";
+import { type Patience, RequestQueue } from "../../fence/guard/request-queue.ts";
 import { type Seat, takeSeat } from "../../fence/seat.ts";
 import type { SeatEvent } from "../../fence/seat-events.ts";
 import type { Refusal } from "../../wire/api.ts";
@@ -33,7 +34,6 @@ import type { RequestContext, RunOptions, Some } from "./request.ts";
 const UNTRUSTED_QUIET_MS = 10_000;
 const LEAVE_TIMEOUT_MS = 20_000;
 const LAST_LISTENERS_MS = 5_000;
-const IN_FLIGHT_MAX = 1_024;
 
 interface NodeParts {
   readonly host: Host;
@@ -72,7 +72,7 @@ export class StorageNode extends EventEmitter<NodeEvents> {
       ...parts,
       operations: new Operations(deduplication),
       moving: parts.attachment?.start(parts.seat, (error) => this.#warn(error)),
-      maxInFlight: options.maxInFlight ?? IN_FLIGHT_MAX,
+      queue: new RequestQueue({ ...options, clock: host.clock, timers: host.timers }),
       warn: (error) => this.#warn(error),
     });
     this.#http = { gate: this.#gate, forward: httpForwarder(host.agent) };
@@ -180,12 +180,12 @@ export class StorageNode extends EventEmitter<NodeEvents> {
   run<Value>(
     request: Claim,
     handler: (context: RequestContext) => Value | Promise<Value>,
-    options: RunOptions<Value> = {},
+    options: RunOptions<Value> & Patience = {},
   ): Promise<Result<Value, Refusal>> {
     return this.#gate.limit(async () => {
       const claim = checkClaim(request);
       return claim.ok ? this.#gate.run(claim.value, handler, options) : claim;
-    });
+    }, options);
   }
 
   /**
@@ -196,13 +196,13 @@ export class StorageNode extends EventEmitter<NodeEvents> {
   runAll<Value>(
     requests: readonly Claim[],
     handler: (contexts: Some<RequestContext>) => Value | Promise<Value>,
-    { isPosition, readOnly, scope }: Omit<RunOptions, "forward"> = {},
+    { isPosition, readOnly, scope, ...patience }: Omit<RunOptions, "forward"> & Patience = {},
   ): Promise<Result<Value, Refusal>> {
     return this.#gate.limit(async () => {
       const claims = checkClaims(requests);
       const options = { isPosition, readOnly, scope };
       return claims.ok ? this.#gate.runAll(claims.value, handler, options) : claims;
-    });
+    }, patience);
   }
 
   /**

@@ -22,6 +22,7 @@ import type { Target } from "./map/targets.ts";
 import type { Refresher } from "./refresher.ts";
 import { type Advice, RouteError } from "./route-error.ts";
 import type { OperationId, RouteAttempt, Routed, RouteOptions, Send } from "./types.ts";
+import type { TurnQuota } from "./turn-quota.ts";
 import type { Upkeep } from "./upkeep.ts";
 
 const ATTEMPT_MS = 1_000;
@@ -50,6 +51,7 @@ export interface Routing {
   readonly refresher: Refresher;
   readonly doubts: Doubts;
   readonly upkeep: Upkeep;
+  readonly quota: TurnQuota;
   misroutes: number;
 }
 
@@ -96,6 +98,8 @@ export class Operation<Value> {
   async run(): Promise<Routed<Value>> {
     let replicas: Target[] | undefined;
     for (;;) {
+      const turn = this.#with.quota.take();
+      if (turn !== undefined) await turn;
       const route = this.#nextRoute();
       if (route === undefined) {
         await this.#lookUp();

@@ -12,6 +12,7 @@ import { emptyMap, Knowledge, type RoutingWorld } from "./knowledge.ts";
 import type { CachedRoute } from "./map/packed-route.ts";
 import type { SavedMap } from "./map/saved-map.ts";
 import { Operation, type Routing } from "./operation.ts";
+import { TurnQuota } from "./turn-quota.ts";
 import { Refresher } from "./refresher.ts";
 import type {
   ReplicaOptions,
@@ -45,7 +46,8 @@ export class RouteCache {
     const doubts = new Doubts(known, refresher);
     this.keyspace = options.keyspace;
     this.#known = known;
-    this.#routing = { known, refresher, upkeep, doubts, misroutes: 0 };
+    const quota = new TurnQuota(known.world.timers);
+    this.#routing = { known, refresher, upkeep, doubts, quota, misroutes: 0 };
     this.#running = upkeep.run();
   }
 

@@ -4,21 +4,27 @@
  * descriptors in the details.
  */
 
-import type { handleUnaryCall } from "@grpc/grpc-js";
+import type { handleUnaryCall, ServerUnaryCall } from "@grpc/grpc-js";
 import type { Result } from "../../base/result.ts";
 import type { Refusal } from "../../wire/api.ts";
 import { refusalToStatus } from "../../wire/status-details.ts";
+import type { Patience } from "../guard/request-queue.ts";
 
 /**
  * Adapts `serve` to a unary grpc-js handler. `serve` must return errors as values, never reject.
+ * Its second argument is for `RequestQueue.run`.
  */
 export function unary<Request, Answer>(
-  serve: (request: Request) => Promise<Result<Answer, Refusal>>,
+  serve: (request: Request, patience: Patience) => Promise<Result<Answer, Refusal>>,
 ): handleUnaryCall<Request, Answer> {
   return (call, reply) => {
-    void serve(call.request).then((result) => {
+    void serve(call.request, patienceOf(call)).then((result) => {
       if (result.ok) reply(null, result.value);
       else reply(refusalToStatus(result.error));
     });
   };
+}
+
+export function patienceOf(call: ServerUnaryCall<unknown, unknown>): Patience {
+  return { timeoutMs: Number(call.getDeadline()) - Date.now(), isAbandoned: () => call.cancelled };
 }

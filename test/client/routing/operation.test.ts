@@ -3,6 +3,7 @@ import { expect, test } from "vitest";
 import { utf8ToBytes } from "../../../src/base/bytes.ts";
 import { failed } from "../../../src/base/result.ts";
 import type { RouteCache, Routed, RouteError } from "../../../src/client/index.ts";
+import { ATTEMPTS_PER_TURN } from "../../../src/client/routing/turn-quota.ts";
 import { record, refusal } from "../support.ts";
 import {
   LEASE_MS,
@@ -25,6 +26,18 @@ function splitInto(world: World, count: number, more = {}): string[] {
   world.commit(...ranges.map((range) => ({ ...LEFT, ...range, ...more })));
   return keys;
 }
+
+test("a burst of operations begins over several turns of the event loop", async () => {
+  const world = new World();
+  const cache = await world.warm();
+  await world.clock.settle();
+  const all = Array.from({ length: 1_000 }, () => world.begin(cache, "a", {}));
+  expect(world.sent).toHaveLength(ATTEMPTS_PER_TURN);
+  for (const ended of await world.run(Promise.all(all))) {
+    expect(ended).toMatchObject({ value: "n1" });
+  }
+  expect(world.sent).toHaveLength(1_000);
+});
 
 test("ten redirects to an older epoch move nothing, and cost no look-up", async () => {
   const world = new World();

@@ -1,0 +1,109 @@
+// A storage node's queue under overload, in virtual time.
+import { expect, test } from "vitest";
+import type { MonotonicMs } from "../../src/base/brands.ts";
+import { ok } from "../../src/base/result.ts";
+import { type Patience, RequestQueue } from "../../src/fence/index.ts";
+import { VirtualClock } from "../../src/testing/virtual-clock.ts";
+
+const OVERLOADED = { ok: false, error: { reason: "OVERLOADED" } };
+
+/** Handlers that take processor time, on an event loop that the test turns. */
+function busyLoop(maxInFlight?: number) {
+  const loop = { nowMs: 0, started: [] as number[], due: [] as (() => void)[] };
+  const queue = new RequestQueue({
+    maxInFlight,
+    clock: { nowMs: () => loop.nowMs as MonotonicMs },
+    timers: {
+      after: () => () => {},
+      soon: () => {},
+      afterReading: (run) => void loop.due.push(run),
+    },
+  });
+  const send = (id: number, patience?: Patience) =>
+    queue.run(() => {
+      loop.started.push(id);
+      loop.nowMs += 10;
+      return Promise.resolve(ok(id));
+    }, patience);
+  const microtasks = new VirtualClock();
+  const turn = async (): Promise<void> => {
+    for (const run of loop.due.splice(0)) {
+      run();
+      await microtasks.settle();
+    }
+  };
+  return { loop, send, turn };
+}
+
+test("a burst runs in order, and returns to the event loop after each slice", async () => {
+  const { loop, send, turn } = busyLoop();
+  const ids = Array.from({ length: 40 }, (_, id) => id);
+  const answers = ids.map((id) => send(id));
+  const turnsMs = [loop.nowMs];
+  while (loop.started.length < ids.length) {
+    const beforeMs = loop.nowMs;
+    await turn();
+    turnsMs.push(loop.nowMs - beforeMs);
+  }
+  expect(Math.max(...turnsMs)).toBe(60);
+  expect(loop.started).toEqual(ids);
+  expect(await Promise.all(answers)).toEqual(ids.map((id) => ok(id)));
+});
+
+test("a waiting request is dropped when its caller has left or its time is half over", async () => {
+  const { loop, send, turn } = busyLoop();
+  for (let id = 0; id < 6; id++) void send(id);
+  let hasLeft = false;
+  const answers = [send(6, { isAbandoned: () => hasLeft }), send(7, { timeoutMs: 100 }), send(8)];
+  hasLeft = true;
+  loop.nowMs += 50;
+  await turn();
+  expect(await Promise.all(answers)).toMatchObject([OVERLOADED, OVERLOADED, ok(8)]);
+  expect(loop.started.slice(6)).toEqual([8]);
+});
+
+test("10,000 refused callers are told to come back spread over five seconds", async () => {
+  const { loop, send, turn } = busyLoop(1);
+  const [, ...refused] = await Promise.all(Array.from({ length: 10_001 }, (_, id) => send(id)));
+  const delaysMs = refused.map((answer) => (answer.ok ? 0 : (answer.error.retryAfterMs ?? 0)));
+  expect([delaysMs[0], delaysMs[2_000], delaysMs.at(-1)]).toEqual([100, 1_100, 5_000]);
+  loop.nowMs += 5_000;
+  await turn();
+  const [, later] = await Promise.all([send(0), send(1)]);
+  expect(later).toMatchObject({ error: { retryAfterMs: 100 } });
+});
+
+/** Offers a request every `everyMs` for 20 s. Answers the outcomes of the last 10 s. */
+async function offer(everyMs: number, doneAtMs: (nowMs: number, count: number) => number) {
+  const clock = new VirtualClock();
+  const queue = new RequestQueue({ clock, timers: clock });
+  const counts = { inTime: 0, late: 0, refused: 0 };
+  const send = async (count: number): Promise<void> => {
+    const sentMs = clock.nowMs();
+    const handler = async () => {
+      const waitMs = doneAtMs(clock.nowMs(), count) - clock.nowMs();
+      await new Promise<void>((resolve) => void clock.after(waitMs, resolve));
+      return ok(undefined);
+    };
+    const answer = await queue.run(handler, { timeoutMs: 1_000 });
+    if (sentMs < 10_000) return;
+    counts[answer.ok ? (clock.nowMs() - sentMs < 1_000 ? "inTime" : "late") : "refused"]++;
+  };
+  for (let count = 0; count * everyMs < 20_000; count++) {
+    clock.after(count * everyMs, () => void send(count));
+  }
+  await clock.advance(40_000);
+  return counts;
+}
+
+test("a store that does 100 requests a second still does them in time when offered 333", async () => {
+  let freeAtMs = 0;
+  const { inTime, late } = await offer(3, (nowMs) => (freeAtMs = Math.max(nowMs, freeAtMs) + 10));
+  expect(inTime).toBeGreaterThan(900);
+  expect(late).toBe(0);
+});
+
+test("one stuck request in fifty costs the others nothing", async () => {
+  const counts = await offer(4, (nowMs, count) => nowMs + (count % 50 === 0 ? 3_000 : 200));
+  expect(counts).toMatchObject({ refused: 0, late: 50 });
+});
