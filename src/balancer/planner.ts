@@ -105,6 +105,8 @@ class Plan {
   balance(keyspace: KeyspaceView, goal: "keyspace" | "total"): boolean {
     const eligible = eligibleNodes(this.#cluster, keyspace);
     const steady = eligible.filter(({ isFlapping }) => !isFlapping);
+    const { balanceMovesMax, nodesPerBalanceMove } = TUNING;
+    const movesMax = Math.max(balanceMovesMax, Math.floor(steady.length / nodesPerBalanceMove));
     const sources = new Map<NodeView, Iterator<RangeView, undefined>>();
     for (;;) {
       const from = this.#shares.heaviest(keyspace, eligible);
@@ -112,7 +114,7 @@ class Plan {
       if (from === undefined || to === undefined) return true;
       const gain = this.#shares.gain(keyspace, from, to);
       if (gain !== "keyspace" && gain !== goal) return true;
-      if (to.upMs < TUNING.settleMs || this.#handOverCount >= TUNING.balanceMovesMax) return false;
+      if (to.upMs < TUNING.settleMs || this.#handOverCount >= movesMax) return false;
       const source = sources.get(from) ?? movableRanges(keyspace, from.nodeId, TUNING.residenceMs);
       sources.set(from, source);
       const range = source.next().value;

@@ -8,16 +8,22 @@
  * Equal costs within a keyspace are decided by the counts over all keyspaces.
  */
 
+import { type Cost, isLess, Ranking } from "./ranking.ts";
 import type { ClusterView, KeyspaceView, NodeView } from "./types.ts";
 
-/** Within the keyspace, then over all keyspaces. */
-type Cost = readonly [number, number];
+interface Ranked {
+  readonly keyspace: KeyspaceView;
+  readonly ranking: Ranking;
+}
 
 export class Shares {
   readonly #counts = new Map<KeyspaceView, Map<string, number>>();
   readonly #totals = new Map<string, number>();
   /** Of nodes that state none: the mean of the others. */
   readonly #defaultCapacity: number;
+  /** For the lists that were asked about last. */
+  #lightest: Ranked | undefined;
+  #heaviest: Ranked | undefined;
 
   constructor(
     { keyspaces, nodes }: ClusterView,
@@ -39,20 +45,26 @@ export class Shares {
   add(keyspace: KeyspaceView, nodeId: string, count: number): void {
     this.#counts.get(keyspace)?.set(nodeId, this.count(keyspace, nodeId) + count);
     this.#totals.set(nodeId, (this.#totals.get(nodeId) ?? 0) + count);
+    this.#lightest?.ranking.update(nodeId);
+    this.#heaviest?.ranking.update(nodeId);
   }
 
-  /** Where one more range costs least. */
+  /** Where one more range costs least. Cheap if it is asked again about the same list. */
   lightest(keyspace: KeyspaceView, nodes: readonly NodeView[]): NodeView | undefined {
-    return least(nodes, (node) => this.#cost(keyspace, node, 1));
+    this.#lightest = ranked(this.#lightest, keyspace, nodes, (node) =>
+      this.#cost(keyspace, node, 1),
+    );
+    return this.#lightest.ranking.best;
   }
 
   /** Whose last range costs most. */
   heaviest(keyspace: KeyspaceView, nodes: readonly NodeView[]): NodeView | undefined {
-    const owners = nodes.filter(({ nodeId }) => this.count(keyspace, nodeId) > 0);
-    return least(owners, (node) => {
+    this.#heaviest = ranked(this.#heaviest, keyspace, nodes, (node) => {
+      if (this.count(keyspace, node.nodeId) <= 0) return undefined;
       const [own, total] = this.#cost(keyspace, node, -1);
       return [-own, -total];
     });
+    return this.#heaviest.ranking.best;
   }
 
   /** What moving one range would make more even; undefined: nothing. */
@@ -70,16 +82,12 @@ export class Shares {
   }
 }
 
-function isLess(a: Cost, b: Cost): boolean {
-  return a[0] < b[0] || (a[0] === b[0] && a[1] < b[1]);
-}
-
-/** The first among equals. */
-function least(nodes: readonly NodeView[], costOf: (node: NodeView) => Cost): NodeView | undefined {
-  let best: { readonly node: NodeView; readonly cost: Cost } | undefined;
-  for (const node of nodes) {
-    const cost = costOf(node);
-    if (best === undefined || isLess(cost, best.cost)) best = { node, cost };
-  }
-  return best?.node;
+function ranked(
+  last: Ranked | undefined,
+  keyspace: KeyspaceView,
+  nodes: readonly NodeView[],
+  costOf: (node: NodeView) => Cost | undefined,
+): Ranked {
+  const isSame = last?.keyspace === keyspace && last.ranking.nodes === nodes;
+  return isSame ? last : { keyspace, ranking: new Ranking(nodes, costOf) };
 }

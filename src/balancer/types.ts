@@ -97,6 +97,8 @@ export const TUNING = {
   lossWindowMs: 60_000,
   /** Balancing starts a hand-over only while fewer are under way. */
   balanceMovesMax: 32,
+  /** A large cluster may have more under way, or balancing it would take longer as it grows. */
+  nodesPerBalanceMove: 3,
   drainMovesMax: 256,
   /** Unowned ranges granted by one plan. */
   grantsMax: 1_000,
