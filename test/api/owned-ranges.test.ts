@@ -3,6 +3,7 @@ import { expect, test } from "vitest";
 import { OwnedRanges } from "../../src/api/node/owned-ranges.ts";
 import { bytesToUtf8, EMPTY_BYTES, utf8ToBytes } from "../../src/base/bytes.ts";
 import type { Span } from "../../src/base/span.ts";
+import { sleep } from "../../src/client/wait.ts";
 import type { EventRange, SeatEvent } from "../../src/fence/seat-events.ts";
 import { VirtualClock } from "../../src/testing/index.ts";
 
@@ -57,4 +58,32 @@ test.each([
   for (const event of events) ranges.onEvent(event as SeatEvent);
   await timers.settle();
   expect([heard, ranges.list().map(({ span }) => spanText(span))]).toEqual([told, served]);
+});
+
+test("a range waits for the unfinished losses of its keys, and for no others", async () => {
+  const [timers, heard] = [new VirtualClock(), [] as string[]];
+  const ranges = new OwnedRanges({
+    keyspaces: { refresh: () => {}, whenFresh: () => Promise.resolve() },
+    timers,
+    stopped: new AbortController().signal,
+    notify: async (name, ...[about]) => {
+      if (name === "lost") await sleep(timers, 100);
+      if (about !== undefined && "span" in about) heard.push(`${name} ${spanText(about.span)}`);
+      return true;
+    },
+  });
+  const expired = (text: string): object => ({ kind: "expired", ...range(text) });
+  const events = [
+    held("a-m"),
+    expired("a-m"),
+    held("a-c"),
+    expired("a-c"),
+    held("f-g"),
+    held("m-z"),
+  ];
+  for (const event of events) ranges.onEvent(event as SeatEvent);
+  await timers.advance(50);
+  expect(heard.splice(0)).toEqual(["acquired a-m", "acquired m-z"]);
+  await timers.advance(200);
+  expect(heard).toEqual(["lost a-m", "acquired a-c", "lost a-c", "acquired f-g"]);
 });

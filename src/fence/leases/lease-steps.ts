@@ -4,7 +4,6 @@
 
 import type { MonotonicMs, Revision } from "../../base/brands.ts";
 import type {
-  GrantAnswer,
   KeyspaceSpan,
   LeaseDuration,
   RangeEpoch,
@@ -48,12 +47,6 @@ export type LeaseInput = { readonly nowMs: MonotonicMs } &
     | { readonly kind: "renewed"; readonly sent: SentRenewal; readonly answer: RenewAnswer }
     /** A renewal has failed: nobody has answered it, or somebody has, with a refusal. */
     | { readonly kind: "notRenewed"; readonly isAway: boolean }
-    /** A grant that this incarnation asked for itself; `firstSentMs` as in a renewal. */
-    | {
-        readonly kind: "grantAnswered";
-        readonly firstSentMs: MonotonicMs;
-        readonly answer: GrantAnswer;
-      }
     /** To be given up: nothing new is admitted, what was admitted may end. */
     | { readonly kind: "givingUp"; readonly rangeIds: readonly string[] }
     /** Given up here, before the directory is told. */

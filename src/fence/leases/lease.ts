@@ -5,8 +5,8 @@
  * Two things are kept apart. The *view* is what the watch has shown, exact as of `asOf`; a renewal
  * sends it. The *holds* are what is served: the view, less what some later answer has seen to end.
  *
- * What moves what (laws 6, 8, 10): a hold comes from the watch or from a grant that we asked for;
- * a deadline only from the answer to a renewal or to such a grant; an end from anyone.
+ * What moves what (laws 6, 8, 10): a hold comes from the watch, a deadline only from the answer to
+ * a renewal, and an end from anyone.
  *
  * A step costs what it changes. Large frames and mass expiries take several steps.
  */
@@ -185,8 +185,6 @@ export class LeaseKeeper {
         return this.#noteDirectory(input.nowMs, false);
       case "notRenewed":
         return this.#noteDirectory(input.nowMs, input.isAway);
-      case "grantAnswered":
-        return this.#onGrantAnswered(input.firstSentMs, input.answer, input.nowMs);
       case "givingUp":
       case "released":
         for (const hold of input.rangeIds.flatMap((rangeId) => this.hold(rangeId) ?? [])) {
@@ -236,7 +234,7 @@ export class LeaseKeeper {
 
   *#read(frame: api.WatchFrame): Generator<void> {
     yield* this.#view.read(frame);
-    // A snapshot also ends what no frame has ever shown, if that is older.
+    // A snapshot also ends the parts of a split that only a renewal has told of.
     for (const { record } of frame.kind === "snapshot" ? this.#holds.all() : []) {
       const { rangeId } = record.descriptor;
       if (this.#view.get(rangeId) === undefined) this.#onGone(rangeId, "expired");
@@ -278,7 +276,7 @@ export class LeaseKeeper {
     const isOver = this.#endedEpochs.has(record) && !this.#released.hasGrown(record);
     if (isOver || isOutdated(this.#holds, record)) return;
     const hold = this.#holds.get(rangeId);
-    const shownAt = Math.max(asOf, this.#view.readingTo);
+    const shownAt = this.#view.readingTo;
     // With more keys than before, not all of them held: the epoch has yet to be stored for these.
     if (hold?.epoch === epoch && spanCovers(hold.record.descriptor.span, span)) {
       const { wish } = record;
@@ -303,7 +301,7 @@ export class LeaseKeeper {
   #onGone(rangeId: string, cause: EndCause): void {
     this.#recheck(rangeId);
     const hold = this.#holds.get(rangeId);
-    // Of a grant that we asked for, or told by a renewal: the view can be older than the hold.
+    // A renewal can tell of a split before the watch does.
     if (hold === undefined || shownFrom(hold.record) > this.#view.readingTo) return;
     const isOurDoing = cause === "released" && hold.handOver?.isDrained === true;
     this.#end(hold, isOurDoing ? "handedOver" : cause);
@@ -357,19 +355,6 @@ export class LeaseKeeper {
       return duration !== undefined;
     });
     this.#events.push({ kind: "extended", leases });
-  }
-
-  #onGrantAnswered(firstSentMs: MonotonicMs, answer: api.GrantAnswer, nowMs: MonotonicMs): void {
-    for (const { kind, range, leaseDurationMs: durationMs } of answer.outcomes) {
-      const { epoch, keyspace, rangeId } = range.descriptor;
-      if (kind !== "granted" || !this.#view.isOurs(range)) continue;
-      if (epoch > this.#view.readingTo) this.#onOurs(range, answer.header.revision);
-      const renewIntervalMs = this.#durations.get(keyspace)?.renewIntervalMs ?? durationMs / 3;
-      for (const hold of this.#holds.named([range.descriptor])) {
-        const lease = this.#holds.separate(hold.lease, [rangeId]);
-        extend(lease, firstSentMs, { durationMs, renewIntervalMs }, nowMs);
-      }
-    }
   }
 
   /** `seenAt`: where the end was seen, if the view does not show it yet. */

@@ -53,7 +53,7 @@ export class WatchView {
     return undefined;
   }
 
-  isOurs({ descriptor: { owner } }: RangeRecord): boolean {
+  #isOurs({ descriptor: { owner } }: RangeRecord): boolean {
     return owner?.nodeId === this.#owner.nodeId && owner.incarnation === this.#owner.incarnation;
   }
 
@@ -75,7 +75,7 @@ export class WatchView {
     const ours = new Map<string, RangeRecord>();
     const reshaped: RangeRecord[] = [];
     for (const record of ranges) {
-      if (this.isOurs(record)) ours.set(record.descriptor.rangeId, this.#lean(record));
+      if (this.#isOurs(record)) ours.set(record.descriptor.rangeId, this.#lean(record));
       if (this.#mayBeReshaped(record)) reshaped.push(record);
       yield;
     }
@@ -110,11 +110,11 @@ export class WatchView {
   #mayBeReshaped(record: RangeRecord): boolean {
     const { descriptorRevision, epoch, rangeId } = record.descriptor;
     const known = this.#ours.get(rangeId)?.descriptor.descriptorRevision ?? 0;
-    return descriptorRevision > Math.max(epoch, known) && this.isOurs(record);
+    return descriptorRevision > Math.max(epoch, known) && this.#isOurs(record);
   }
 
   #change(rangeId: string, { after, before, cause }: RangeChange, asOf: Revision): void {
-    if (after !== undefined && this.isOurs(after)) {
+    if (after !== undefined && this.#isOurs(after)) {
       const record = this.#lean(after);
       this.#ours.set(rangeId, record);
       this.#departed.delete(rangeId);

@@ -62,18 +62,6 @@ interface ViewRepair {
   restart(): void;
 }
 
-/** What a renewal has led to. */
-type RenewOutcome =
-  | { readonly kind: "next"; readonly nextMs: number }
-  | { readonly kind: "sessionOver" }
-  | ClosedOutcome;
-
-/** Another process is this incarnation. */
-interface ClosedOutcome {
-  readonly kind: "closed";
-  readonly message: string;
-}
-
 export class GroupSession {
   readonly #with: SessionContext;
   readonly #keeper: LeaseKeeper;
@@ -93,6 +81,8 @@ export class GroupSession {
   #isSlow = false;
   /** The last renewal succeeded, and nothing has asked for the next one. */
   #isRoutine = false;
+  /** Another process is this incarnation, the group has said in these words. */
+  #copied: string | undefined;
   #tooOldAsOf: Revision | undefined;
 
   constructor(context: SessionContext, keeper: LeaseKeeper, steps: GroupSteps, repair: ViewRepair) {
@@ -155,22 +145,23 @@ export class GroupSession {
 
   /** Runs until stopped; and if this group was the first to tell of a copy, until all runs out. */
   async run(): Promise<void> {
-    const { emit, group, onCopied, stopped } = this.#with;
-    while (!stopped.aborted) {
-      const opened = await this.#open();
-      const end = opened === "open" ? await this.#renewWhileOpen() : opened;
-      if (end?.kind !== "closed") continue;
-      const { message } = end;
-      emit({ kind: "sessionClosed", group, message, remainingMs: this.longestRestMs() });
-      return onCopied(message);
+    const { clock, emit, group, onCopied, stopped, timers } = this.#with;
+    /** undefined: there is no open session. */
+    let nextMs: number | undefined;
+    while (!stopped.aborted && this.#copied === undefined) {
+      const waitMs = (nextMs ?? 0) - clock.nowMs();
+      if (nextMs !== undefined && waitMs > 0) await this.#waker.pause(timers, waitMs, stopped);
+      if (isAborted(stopped)) return;
+      nextMs = await (nextMs === undefined ? this.#open() : this.#renew());
     }
+    const message = this.#copied;
+    if (message === undefined) return;
+    emit({ kind: "sessionClosed", group, message, remainingMs: this.longestRestMs() });
+    await onCopied(message);
   }
 
-  /**
-   * One attempt. An earlier process's leases, or an absent directory, are waited for; then
-   * undefined.
-   */
-  async #open(): Promise<"open" | ClosedOutcome | undefined> {
+  /** One attempt. Answers when to renew; undefined: it has failed, and waited for the next. */
+  async #open(): Promise<number | undefined> {
     const { group, stopped, timers, emit, fail } = this.#with;
     try {
       const answer = await this.#opener.open({ deadlineMs: CALL_DEADLINE_MS, signal: stopped });
@@ -180,47 +171,33 @@ export class GroupSession {
       const { revision } = header;
       emit({ kind: "sessionOpened", group, revision, alreadyOpen });
       this.#on.step({ kind: "sessionOpened", durations });
-      return "open";
+      return this.#with.clock.nowMs();
     } catch (error) {
       const failure = asCoordinationError(error);
       if (stopped.aborted) return undefined;
       emit(refusedEvent("openSession", failure, group));
       const { message, reason, refusal } = failure;
-      if (reason === "SESSION_CLOSED") return { kind: "closed", message };
-      if (FATAL.has(reason)) fail(reason, message);
+      if (reason === "SESSION_CLOSED") this.#copied = message;
+      else if (FATAL.has(reason)) fail(reason, message);
       else await sleep(timers, this.#backoff.nextMs(refusal.retryAfterMs), stopped);
       return undefined;
     }
   }
 
-  /** Until the service says that the session is over or closed, or the seat stops. */
-  async #renewWhileOpen(): Promise<RenewOutcome | undefined> {
-    const { clock, stopped, timers } = this.#with;
-    let nextMs: number = clock.nowMs();
-    while (!stopped.aborted) {
-      const waitMs = nextMs - clock.nowMs();
-      if (waitMs > 0) await this.#waker.pause(timers, waitMs, stopped);
-      if (isAborted(stopped)) return undefined;
-      const outcome = await this.#renewOnce();
-      if (outcome.kind !== "next") return outcome;
-      nextMs = outcome.nextMs;
-    }
-    return undefined;
-  }
-
-  async #renewOnce(): Promise<RenewOutcome> {
+  /** One renewal. Answers when to send the next; undefined: the session is over. */
+  async #renew(): Promise<number | undefined> {
     const { clock, prng, stopped } = this.#with;
     const intervalMs = this.#intervalMs();
     this.#isAskedFor = false;
     const startMs = clock.nowMs();
     const sent = this.#freshRenewal(startMs);
-    if (sent === undefined) return { kind: "next", nextMs: startMs + intervalMs };
+    if (sent === undefined) return startMs + intervalMs;
     const attemptMs = this.#isSlow ? intervalMs : intervalMs / 3;
     const mayWaitMs = this.#isRoutine ? Math.floor(intervalMs * RENEWAL_WAIT_SHARE) : undefined;
     this.#isRoutine = true;
     const limits = { deadlineMs: intervalMs, attemptMs, intervalMs, mayWaitMs };
     const failed = await this.#sender.send(sent, { ...limits, patienceMs: this.#patienceMs() });
-    if (stopped.aborted) return { kind: "sessionOver" };
+    if (stopped.aborted) return undefined;
     if (failed !== undefined) {
       // In turns: it may as well be one server that does not answer at all.
       this.#isSlow = !this.#isSlow;
@@ -230,7 +207,7 @@ export class GroupSession {
     this.#isSlow = clock.nowMs() - startMs > intervalMs / 3;
     this.#backoff.reset();
     const jitter = 0.9 + prng.nextFraction() / 10;
-    return { kind: "next", nextMs: startMs + this.#intervalMs() * jitter };
+    return startMs + this.#intervalMs() * jitter;
   }
 
   #onRenewed(sent: SentRenewal, answer: RenewAnswer, heardMs: MonotonicMs | undefined): void {
@@ -251,27 +228,27 @@ export class GroupSession {
     });
   }
 
-  #onRenewalFailed({ failure, isCopied, sent }: FailedRenewal): RenewOutcome {
+  #onRenewalFailed({ failure, isCopied, sent }: FailedRenewal): number | undefined {
     const { clock, emit, fail, group } = this.#with;
     const { reason, message } = failure;
     emit({ kind: "renewalFailed", group, reason, message, remainingMs: this.remainingMs() });
     this.#on.step({ kind: "notRenewed", isAway: AWAY.has(reason) });
     if (reason === "NO_SESSION") {
       this.#on.step({ kind: "sessionEnded" });
-      return { kind: "sessionOver" };
+      return undefined;
     }
     if (reason === "STALE_INCARNATION") {
       fail(reason, message);
-      return { kind: "sessionOver" };
+      return undefined;
     }
-    if (isCopied) return { kind: "closed", message };
+    if (isCopied) this.#copied = message;
     if (reason === "VIEW_TOO_OLD") {
       this.#tooOldAsOf = sent.asOf;
       // A watch that has moved on meanwhile works, and the next server may not.
       if (this.#keeper.asOf === sent.asOf) this.#repair.restart();
-      return { kind: "next", nextMs: clock.nowMs() };
+      return clock.nowMs();
     }
-    return { kind: "next", nextMs: clock.nowMs() + this.#backoff.nextMs() };
+    return clock.nowMs() + this.#backoff.nextMs();
   }
 
   /** undefined while the view has to come, or to be refreshed. */

@@ -4,7 +4,7 @@ import { GUARD_MS } from "../../../src/base/lease-timing.ts";
 import { deadlineOf } from "../../../src/fence/leases/shared-lease.ts";
 import { type HoldKind, isServable } from "../../../src/fence/leases/hold.ts";
 import type { LeaseEvent, LeaseInput } from "../../../src/fence/leases/lease-steps.ts";
-import { change, changesFrame, header, snapshotFrame } from "../../client/support.ts";
+import { change, changesFrame, snapshotFrame } from "../../client/support.ts";
 import {
   Bench,
   durations,
@@ -122,12 +122,6 @@ const EVENTS = {
     bench.step({ kind: "handedOver", ranges: [ASKED], revision: revision(9) }),
   distrusted: (bench: Bench) => bench.step({ kind: "distrusted", ranges: [RANGE] }),
   "session opened": (bench: Bench) => bench.step({ kind: "sessionOpened", durations: [] }),
-  "own grant answered": (bench: Bench) => {
-    const outcome = { kind: "granted", range: ours(5), leaseDurationMs: LEASE_MS } as const;
-    const outcomes = [{ ...outcome, rangeId: "r1", waitMs: 0 }];
-    const answer = { header: header({ revision: 5 }), outcomes, replayed: false };
-    return bench.step({ kind: "grantAnswered", firstSentMs: ms(bench.nowMs), answer });
-  },
 } satisfies Record<string, (bench: Bench) => readonly LeaseEvent[]>;
 type EventName = keyof typeof EVENTS;
 
@@ -142,7 +136,6 @@ const EVENTS_OF: Record<LeaseInput["kind"], readonly [EventName, ...EventName[]]
   refused: ["accept refused"],
   renewed: ["extended", "end in a renewal's answer"],
   notRenewed: ["renewal not answered", "renewal refused"],
-  grantAnswered: ["own grant answered"],
   givingUp: ["to be given up"],
   released: ["released"],
   drained: ["drained"],
@@ -182,7 +175,6 @@ const TABLE: Record<HoldKind, Record<EventName, HoldKind>> = {
   granted: {
     ...NOT_RENEWED("granted"),
     "session opened": "granted",
-    "own grant answered": "granted",
     ...DISTRUST,
     "to be given up": "ended",
     accepted: "granted",
@@ -196,7 +188,6 @@ const TABLE: Record<HoldKind, Record<EventName, HoldKind>> = {
   held: {
     ...NOT_RENEWED("held"),
     "session opened": "held",
-    "own grant answered": "held",
     ...DISTRUST,
     "to be given up": "draining",
     accepted: "held",
@@ -210,7 +201,6 @@ const TABLE: Record<HoldKind, Record<EventName, HoldKind>> = {
   suspect: {
     ...NOT_RENEWED("suspect"),
     "session opened": "suspect",
-    "own grant answered": "held",
     ...DISTRUST,
     "to be given up": "draining",
     accepted: "suspect",
@@ -224,7 +214,6 @@ const TABLE: Record<HoldKind, Record<EventName, HoldKind>> = {
   draining: {
     ...NOT_RENEWED("draining"),
     "session opened": "draining",
-    "own grant answered": "draining",
     ...DISTRUST,
     "to be given up": "draining",
     accepted: "draining",
@@ -241,7 +230,6 @@ const TABLE: Record<HoldKind, Record<EventName, HoldKind>> = {
   closed: {
     ...NOT_RENEWED("closed"),
     "session opened": "closed",
-    "own grant answered": "closed",
     ...DISTRUST,
     "to be given up": "ended",
     accepted: "closed",
@@ -258,7 +246,6 @@ const TABLE: Record<HoldKind, Record<EventName, HoldKind>> = {
   affine: {
     ...NOT_RENEWED("affine"),
     "session opened": "affine",
-    "own grant answered": "held",
     ...DISTRUST,
     "to be given up": "expired",
     accepted: "affine",
@@ -272,7 +259,6 @@ const TABLE: Record<HoldKind, Record<EventName, HoldKind>> = {
   expired: {
     ...NOT_RENEWED("expired"),
     "session opened": "expired",
-    "own grant answered": "held",
     ...DISTRUST,
     "to be given up": "ended",
     accepted: "expired",
@@ -286,7 +272,6 @@ const TABLE: Record<HoldKind, Record<EventName, HoldKind>> = {
   untrusted: {
     ...NOT_RENEWED("untrusted"),
     "session opened": "untrusted",
-    "own grant answered": "untrusted",
     ...DISTRUST,
     "to be given up": "ended",
     accepted: "untrusted",
@@ -300,7 +285,6 @@ const TABLE: Record<HoldKind, Record<EventName, HoldKind>> = {
   ended: {
     ...NOT_RENEWED("ended"),
     "session opened": "ended",
-    "own grant answered": "ended",
     distrusted: "ended",
     "to be given up": "ended",
     accepted: "ended",

@@ -9,7 +9,6 @@ import { BULK_BYTES_MAX } from "../../../src/wire/limits.ts";
 import {
   change,
   changesFrame,
-  header,
   progressFrame,
   record,
   snapshotFrame,
@@ -285,28 +284,15 @@ test("a session that ended takes everything with it, however late the watch", ()
   expect(bench.keeper.holds()).toEqual([]);
 });
 
-test("the answer to a grant of our own makes a hold and its deadline", () => {
+test("a part that only a renewal has told of outlasts an older snapshot, but not a newer one", () => {
   const bench = holding(10, R1);
-  const range = ours(14, { id: "r2", start: "m" });
-  const outcome = {
-    rangeId: "r2",
-    kind: "granted",
-    range,
-    leaseDurationMs: 6_000,
-    waitMs: 0,
-  } as const;
-  const answer = { header: header({ revision: 14 }), outcomes: [outcome], replayed: false };
-  const input = { kind: "grantAnswered", firstSentMs: ms(100), answer } as const;
-  expect(bench.at(200).kinds(input)).toEqual(["granted"]);
-  expect(bench.keeper.hold("r2")?.lease.deadlineMs).toBe(deadlineOf(ms(100), 6_000));
-  // A watch that has not come so far does not end it; a snapshot that has, does.
+  const left = ours(5, { id: "r1", end: "f", revision: 14 });
+  const right = ours(5, { id: "r3", start: "f", end: "m", revision: 14 });
+  renewed(bench, 14, [holdChange("reshaped", 14, left), holdChange("reshaped", 14, right)]);
   bench.step({ kind: "frame", frame: snapshotFrame(13, [R1]) });
-  expect(bench.keeper.hold("r2")).toBeDefined();
-  bench.step({ kind: "frame", frame: snapshotFrame(15, [R1]) });
-  expect(bench.keeper.hold("r2")).toBeUndefined();
-  // And once it has been seen to end, the answer's copy revives nothing.
-  bench.step(input);
-  expect(bench.keeper.hold("r2")).toBeUndefined();
+  expect(bench.keeper.hold("r3")).toBeDefined();
+  bench.step({ kind: "frame", frame: snapshotFrame(15, [left]) });
+  expect(bench.keeper.hold("r3")).toBeUndefined();
 });
 
 test("frames that are older than the view change nothing", () => {
@@ -318,32 +304,17 @@ test("frames that are older than the view change nothing", () => {
   expect(bench.keeper.holds()).toHaveLength(1);
 });
 
-function grantAnswered(bench: Bench, range: ReturnType<typeof ours>): string[] {
-  const { rangeId, epoch: granted } = range.descriptor;
-  const outcome = { rangeId, kind: "granted", range, leaseDurationMs: 6_000, waitMs: 0 } as const;
-  const answer = { header: header({ revision: granted }), outcomes: [outcome], replayed: false };
-  return bench.kinds({ kind: "grantAnswered", firstSentMs: ms(bench.nowMs), answer });
-}
-
-test("a watch that is behind a grant of our own does not end it by an older end", () => {
-  const bench = holding(10, R1);
-  const again = ours(14, { id: "r1", end: "m" });
-  expect(grantAnswered(bench, again)).toEqual(["ended", "granted"]);
-  const gone = change("expired", R1, record({ epoch: 5, end: "m" }));
-  expect(bench.kinds({ kind: "frame", frame: changesFrame([[12, [gone]]]) })).toEqual([]);
-  expect(bench.keeper.hold("r1")).toMatchObject({ epoch: 14 });
-});
-
 test("an end that was seen ahead of the watch is remembered until the watch has passed it", () => {
   const bench = holding(10, R1);
-  const granted = ours(14, { id: "r2", start: "m" });
-  grantAnswered(bench, granted);
-  renewed(bench, 18, [holdChange("granted", 14, granted), holdChange("expired", 16, granted)]);
-  expect(bench.keeper.hold("r2")).toBeUndefined();
+  const left = ours(5, { id: "r1", end: "f", revision: 14 });
+  const right = ours(5, { id: "r3", start: "f", end: "m", revision: 14 });
+  const told = [holdChange("reshaped", 14, left), holdChange("reshaped", 14, right)];
+  renewed(bench, 18, [...told, holdChange("expired", 16, right)]);
+  expect(bench.keeper.hold("r3")).toBeUndefined();
   bench.step({ kind: "frame", frame: progressFrame(12) });
-  const grant = change("granted", undefined, granted);
-  expect(bench.kinds({ kind: "frame", frame: changesFrame([[14, [grant]]]) })).toEqual([]);
-  expect(bench.keeper.hold("r2")).toBeUndefined();
+  const split = [change("split", R1, left), change("split", undefined, right)];
+  expect(bench.kinds({ kind: "frame", frame: changesFrame([[14, split]]) })).toEqual([]);
+  expect(bench.keeper.hold("r3")).toBeUndefined();
 });
 
 test("holds are found by key, and a range that left by where it went", () => {
