@@ -3,7 +3,6 @@ import { expect, test } from "vitest";
 import { OwnedRanges } from "../../src/api/node/owned-ranges.ts";
 import { bytesToUtf8, EMPTY_BYTES, utf8ToBytes } from "../../src/base/bytes.ts";
 import type { Span } from "../../src/base/span.ts";
-import { sleep } from "../../src/client/wait.ts";
 import type { EventRange, SeatEvent } from "../../src/fence/seat-events.ts";
 import { VirtualClock } from "../../src/testing/index.ts";
 
@@ -67,7 +66,7 @@ test("a range waits for the unfinished losses of its keys, and for no others", a
     timers,
     stopped: new AbortController().signal,
     notify: async (name, ...[about]) => {
-      if (name === "lost") await sleep(timers, 100);
+      if (name === "lost") await new Promise<void>((done) => timers.after(100, done));
       if (about !== undefined && "span" in about) heard.push(`${name} ${spanText(about.span)}`);
       return true;
     },

@@ -2,7 +2,6 @@
 // because it has much to deliver is left to finish.
 import { expect, test } from "vitest";
 import { ok } from "../../src/base/result.ts";
-import { sleep } from "../../src/client/wait.ts";
 import type * as api from "../../src/wire/api.ts";
 import { ITEMS_MAX } from "../../src/wire/limits.ts";
 import { header, snapshotFrame, token } from "../client/support.ts";
@@ -24,7 +23,7 @@ async function joined() {
     directory.network.watches.set(address, async function* (request) {
       seen.watches.push(request);
       for (let at = 0; at < PARTS && request.resumeToken === undefined; at++) {
-        await sleep(directory.clock, 500);
+        await new Promise<void>((done) => directory.clock.after(500, done));
         const part = { first: at === 0, last: at === PARTS - 1 };
         yield ok(snapshotFrame(10, RANGES.slice(at * PART, (at + 1) * PART), part));
       }
