@@ -51,7 +51,7 @@ export class CopyDuties {
     if (source.nowMs - this.#cleanedAtMs < CLEANUP_EVERY_MS) return { grants, steps };
     this.#cleanedAtMs = source.nowMs;
     this.#logAborts(source);
-    const commands = [...cleanUpDue(source), ...unfedReplicas(source, view)];
+    const commands = [...cleanUpDue(source), ...unfedReplicas(source, view), ...hopeless(view)];
     return { grants, steps: [...steps, ...commands.map(this.#submit)] };
   }
 
@@ -92,6 +92,16 @@ function cleanUpDue({ logTimeMs, root, shard }: ViewSource): ShardCommand[] {
     if (ranges.length === RANGES_PER_ENTRY) break;
   }
   return ranges.length === 0 ? [] : [{ kind: "cleanUp", ranges }];
+}
+
+/** A dead node's session outlasts its leases, and a repair should not wait for it to end. */
+function hopeless({ active, cluster }: CopiesView): ShardCommand[] {
+  return active.flatMap(({ cause, moveId, progress, step, toNodeId }) => {
+    const hasNotBegun = step === "prepare" || (step === "copy" && progress.copiedBytes === 0);
+    const isSilent = cluster.nodes.get(toNodeId)?.health === "silent";
+    if (cause !== "repair" || !hasNotBegun || !isSilent) return [];
+    return [{ kind: "abortMove", moveId, why: `${toNodeId} has stopped renewing` } as const];
+  });
 }
 
 /** A node that was restarted without its mover acknowledges writes that no replica gets. */

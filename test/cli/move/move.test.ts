@@ -73,6 +73,19 @@ test("a running move shows an estimate from its measured rates, and can be abort
   expect(await movers.layout()).toEqual(["a:a", "a:"]);
 });
 
+test("on a terminal the progress bar is redrawn in place, and then cleared", async () => {
+  const movers = await cluster();
+  movers.slow = (turn) => {
+    if (turn === 9) movers.slow = undefined;
+    const bytes = { totalBytes: 10e6, copiedBytes: turn * 1e6, changedBytes: 0, appliedBytes: 0 };
+    return { event: "copying", progress: bytes };
+  };
+  movers.operator.columns = 100;
+  const { stderr } = await movers.operator.run(`${START} b --wait`);
+  expect(stderr).toMatch(/\r\[#{10}-{10}\] {2}50% {2}copy {2}5MB of 10MB, [\d.]+MB\/s, \S+ left/);
+  expect(stderr.endsWith("\r\u001B[K")).toBe(true);
+});
+
 test("--wait fails with the reason of a move that cannot converge", async () => {
   const movers = await cluster();
   movers.slow = (turn) => {

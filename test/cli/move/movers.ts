@@ -124,6 +124,7 @@ export class Movers {
       own.set(rangeId, { keyspace, span, epoch });
     for (const { inSync, nodeId } of replicas) {
       const receiver = this.#running.get(nodeId);
+      if (receiver === undefined && !inSync) continue;
       if (receiver === undefined) {
         await this.#report(process, record, nodeId, { event: "failed", why: "no connection" });
       } else if (!inSync && this.slow !== undefined) {

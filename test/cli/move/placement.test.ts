@@ -140,3 +140,11 @@ test("a range that was re-onboarded to a node that died at once waits for that n
   await movers.start("d", "c");
   expect(await movers.layout()).toEqual(["c:cd"]);
 });
+
+test("a repair does not wait for the session of a dead node to end", async () => {
+  const movers = await cluster(`${AUTO} 6 --replicas 2`, "a", "b", "c");
+  await movers.kill("c");
+  await movers.operator.wait(6_500);
+  expect((await spread(movers)).copies).toBe("a6 b6");
+  expect(await movers.operator.must("move list")).toContain("c has stopped renewing");
+});

@@ -35,6 +35,8 @@ export class Operator {
   readonly #nodes = new Map<string, { interrupt: AbortController; ended: Promise<CliRun> }>();
   readonly #takeSeat: typeof takeSeat;
   #seed = 0;
+  /** Set: the commands write to a terminal of this width. */
+  columns: number | undefined;
 
   constructor(take = takeSeat) {
     this.#takeSeat = take;
@@ -104,7 +106,11 @@ export class Operator {
     const world = this.#verbWorld(signal);
     const verbs = [explainCommand, grantCommand, keyspaceCommand, rangeCommand, statusCommand];
     const node = nodeCommand(world, this.#nodeWorld(world));
-    return run(argv, [node, moveCommand(world), ...verbs.map((command) => command(world))]);
+    return run(
+      argv,
+      [node, moveCommand(world), ...verbs.map((command) => command(world))],
+      this.columns === undefined ? {} : { columns: this.columns },
+    );
   }
 
   #verbWorld(signal: AbortSignal): VerbWorld {

@@ -45,6 +45,8 @@ export interface StartMove extends ExpectedRange {
 export interface AbortMove {
   readonly kind: "abortMove";
   readonly moveId: Revision;
+  /** Default: an operator asked for it. */
+  readonly why?: string | undefined;
 }
 
 export const COPY_EVENTS = ["copying", "catchingUp", "caughtUp", "confirmed", "failed"] as const;

@@ -73,7 +73,12 @@ export const MOVES: ShardFeature<"moves"> = {
       }),
       apply: startMove,
     },
-    abortMove: { tag: 61, version, fields: struct({ moveId: revisionCodec }), apply: abortMove },
+    abortMove: {
+      tag: 61,
+      version,
+      fields: struct({ moveId: revisionCodec, why: optional(text) }),
+      apply: abortMove,
+    },
     reportCopies: {
       tag: 62,
       version,

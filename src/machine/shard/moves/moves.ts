@@ -202,7 +202,8 @@ export function abortMove(state: ShardState, scope: EntryScope, command: AbortMo
   if (move === undefined) return refused("moveNotFound", String(command.moveId));
   if (move.step === "aborted") return { kind: "moveAnswered", move };
   if (!isBeforeCutover(move)) return refused("moveCutOver", String(move.moveId));
-  return { kind: "moveAnswered", move: abort(state, scope, move, "an operator aborted it") };
+  const { why = "an operator aborted it" } = command;
+  return { kind: "moveAnswered", move: abort(state, scope, move, why) };
 }
 
 /** Takes back the successor and the unfinished copy. An in-sync replica stays what it was. */
