@@ -274,3 +274,14 @@ test("reads are linearizable and lists begin at the first page unless said other
     read: { kind: "linearizable" },
   });
 });
+
+test("no id of a burst is acknowledged while its call is under way", async () => {
+  const network = new FakeNetwork();
+  network.serve(ADDRESSES, (method) =>
+    method === "getStatus" ? status(ADDRESSES, { 0: 4, 1: 77 }) : answer({ revision: 80 }),
+  );
+  const client = network.client(ADDRESSES);
+  await grant(client);
+  await Promise.all(Array.from({ length: 1_500 }, () => grant(client)));
+  expect(new Set(idsOf(network).map((id) => id.acknowledgedBelow))).toEqual(new Set([1, 2]));
+});
