@@ -3,6 +3,7 @@
  */
 
 import { assert, defined } from "../../base/assert.ts";
+import { compile } from "../../base/compile.ts";
 import { type Codec, type Field, Flaw, mapped, tagOf, toSnakeCase } from "./codec.ts";
 import { LENGTH_DELIMITED, MALFORMED, Reader, VARINT } from "./reader.ts";
 import { type Bounds, string, uint32, UINT32_MAX } from "./scalars.ts";
@@ -11,8 +12,6 @@ import { WRITER, type Writer } from "./writer.ts";
 
 /** One codec per field, under the field's name in camelCase. */
 export type Fields<T> = { readonly [Name in keyof Required<T>]: Codec<T[Name]> };
-
-type Plain = Record<string, unknown>;
 
 const MISSING = new Flaw("is missing");
 const NOT_A_MESSAGE = new Flaw("is not a message of this method");
@@ -42,22 +41,21 @@ export function partOf<T extends object>(
 ): Codec<T> {
   return (field): Field<T, T | Flaw> => {
     const ownTag = tagOf(field, LENGTH_DELIMITED, "TYPE_MESSAGE");
-    // `Fields<T>` ties each codec to its property, so the body may treat all alike.
-    const body = new Body(field.target(), fields as Readonly<Record<string, Codec<unknown>>>);
+    const body = bodyOf<T>(field.target(), fields);
     const isNested = field.number !== OUTERMOST;
     return {
       scalarTag: undefined,
       write: (writer, value) => {
-        if (!isNested) return body.write(writer, value as Plain);
+        if (!isNested) return body.write(writer, value);
         writer.varint(ownTag);
         const start = writer.open();
-        body.write(writer, value as Plain);
+        body.write(writer, value);
         writer.close(start);
       },
       read: (reader, tag) => {
         if (tag !== ownTag) throw MALFORMED;
         const outerEnd = isNested ? reader.enter() : 0;
-        const value = body.read(reader) as T | Flaw;
+        const value = body.read(reader);
         reader.leave(outerEnd);
         return value instanceof Flaw ? value : (check?.(value) ?? value);
       },
@@ -66,54 +64,51 @@ export function partOf<T extends object>(
   };
 }
 
-interface Slot {
-  readonly name: string;
-  readonly number: number;
-  /** Position in the declaration. */
-  readonly at: number;
-  readonly field: Field<unknown>;
+/** The fields of a message, without its tag and length. */
+interface Body<T> {
+  readonly write: (writer: Writer, value: T) => void;
+  readonly read: (reader: Reader) => T | Flaw;
 }
 
-class Body {
-  /** In the order of the declaration, which decides the flaw that is reported. */
-  readonly #slots: readonly Slot[];
-  readonly #ascending: readonly Slot[];
-  readonly #byNumber: (Slot | undefined)[] = [];
-  /** Cloning it gives every decoded value the same hidden class, without transitions. */
-  readonly #template: Plain;
-
-  constructor(type: ProtoType, codecs: Readonly<Record<string, Codec<unknown>>>) {
-    const { fields, fullName } = type;
-    this.#slots = Object.entries(codecs).map(([name, codec], at) => {
-      const found = fields.find((one) => one.name === name);
-      const field = defined(found, `${fullName} has a field ${name}`);
-      return { name, number: field.number, at, field: codec(field) };
-    });
-    this.#ascending = this.#slots.toSorted((a, b) => a.number - b.number);
-    for (const slot of this.#ascending) this.#byNumber[slot.number] = slot;
-    this.#template = Object.fromEntries(this.#slots.map(({ name }) => [name, undefined]));
-  }
-
-  write(writer: Writer, value: Plain): void {
-    for (const { field, name } of this.#ascending) field.write(writer, value[name]);
-  }
-
-  read(reader: Reader): Plain | Flaw {
-    const raws: unknown[] = this.#slots.map(() => undefined);
-    while (reader.hasMore) {
-      const tag = reader.tag();
-      const slot = this.#byNumber[tag >>> 3];
-      if (slot === undefined) reader.skip(tag);
-      else raws[slot.at] = slot.field.read(reader, tag, raws[slot.at]);
-    }
-    const value = { ...this.#template };
-    for (const { at, field, name } of this.#slots) {
-      const part = field.finish(raws[at]);
-      if (part instanceof Flaw) return part.within(toSnakeCase(name));
-      value[name] = part;
-    }
-    return value;
-  }
+/** Fields are written by ascending number, and checked in the order of their declaration. */
+function bodyOf<T>(type: ProtoType, codecs: Fields<T>): Body<T> {
+  const { fields } = type;
+  const slots = Object.entries<(field: ProtoField) => object>(codecs).map(([name, codec], at) => {
+    const found = fields.find((one) => one.name === name);
+    const field = defined(found, `${type.fullName} has a field ${name}`);
+    return { name, number: field.number, f: `f${at}`, v: `v${at}`, bound: codec(field) };
+  });
+  const each = (code: (slot: (typeof slots)[number]) => string, all = slots): string =>
+    all.map(code).join("\n");
+  const ascending = slots.toSorted((a, b) => a.number - b.number);
+  const reads = each(
+    ({ f, number, v }) => `case ${number}: ${v} = ${f}.read(reader, tag, ${v}); break;`,
+  );
+  const checks = each(
+    ({ f, name, v }) =>
+      `${v} = ${f}.finish(${v});
+      if (${v} instanceof Flaw) return ${v}.within("${toSnakeCase(name)}");`,
+  );
+  return compile(
+    { Flaw, ...Object.fromEntries(slots.map(({ bound, f }) => [f, bound])) },
+    `{
+      write(writer, value) {
+        ${each(({ f, name }) => `${f}.write(writer, value.${name});`, ascending)}
+      },
+      read(reader) {
+        ${each(({ v }) => `let ${v};`)}
+        while (reader.hasMore) {
+          const tag = reader.tag();
+          switch (tag >>> 3) {
+            ${reads}
+            default: reader.skip(tag);
+          }
+        }
+        ${checks}
+        return { ${each(({ name, v }) => `${name}: ${v},`)} };
+      },
+    }`,
+  );
 }
 
 export function list<T>(codec: Codec<T>, bounds: Bounds = {}): Codec<readonly T[]> {

@@ -3,6 +3,8 @@
  * which the decoder of the outermost message turns into a value.
  */
 
+import { shortAscii } from "../../base/short-ascii.ts";
+
 export const VARINT = 0;
 export const LENGTH_DELIMITED = 2;
 const FIXED_64 = 1;
@@ -58,7 +60,9 @@ export class Reader {
 
   string(): string {
     const start = this.#take(this.#length());
-    return start === this.#at ? "" : this.#buffer.toString("utf8", start, this.#at);
+    return (
+      shortAscii(this.#buffer, start, this.#at) ?? this.#buffer.toString("utf8", start, this.#at)
+    );
   }
 
   /** Without a copy. */

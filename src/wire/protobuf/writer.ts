@@ -90,7 +90,7 @@ export class Writer {
     let next = at;
     let rest = value;
     // Shifts work on 32 bits only.
-    for (; rest > 0x7fff_ffff; rest = Math.floor(rest / 128)) buffer[next++] = (rest % 128) | 0x80;
+    for (; rest > 0x7fff_ffff; rest = Math.floor(rest / 128)) buffer[next++] = (rest & 0x7f) | 0x80;
     for (; rest > 0x7f; rest >>>= 7) buffer[next++] = (rest & 0x7f) | 0x80;
     buffer[next++] = rest;
     return next;

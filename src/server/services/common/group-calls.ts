@@ -40,7 +40,8 @@ export async function ask<K extends ShardResult["kind"]>(
   const outcome = await shard.access.submit(request, context.timeoutMs, context);
   if (outcome.kind === "failed") return failed(refuseSubmit(shard.access, outcome));
   const { replayed, revision, result } = outcome.answer;
-  const behind = await catchUp(shard, rangesOf(result), revision, context);
+  const isApplied = shard.state.revision >= revision;
+  const behind = isApplied ? undefined : await catchUp(shard, rangesOf(result), revision, context);
   if (behind !== undefined) return failed(behind);
   if (result.kind === "refused") {
     const describe = (range: RangeRecord): api.Descriptor => toDescriptor(shard.state, range);

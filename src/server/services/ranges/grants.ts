@@ -22,6 +22,8 @@ import type { Serving } from "../common/serving.ts";
 
 /** Records in the answer to one grant, about: below what peers accept as a forwarded result. */
 const GRANT_RECORDS_BYTES_MAX = 768 * 1024;
+/** Fewer ranges than this stay below that even with the longest keys. */
+const ITEMS_ALWAYS_LIGHT = 90;
 
 export async function grant(
   groups: Serving,
@@ -32,7 +34,13 @@ export async function grant(
   const group = request.group === ROOT_GROUP ? groupOfRange(groups, items[0]) : request.group;
   const found = shardOf(groups, group);
   if (!found.ok) return found;
-  const heavy = await judgeWeight(found.value, items, context);
+  const { access, state } = found.value;
+  // A range that is not known here is looked for first, so that its weight can be judged.
+  if (items.some(({ rangeId }) => !state.rangesById.has(rangeId))) {
+    const permission = await access.read({ kind: "linearizable" }, context.timeoutMs);
+    if (permission.kind !== "ready") return failed(refuseUnavailable(access, permission));
+  }
+  const heavy = items.length < ITEMS_ALWAYS_LIGHT ? undefined : refuseHeavy(found.value, items);
   if (heavy !== undefined) return failed(heavy);
   if (request.requireData === true && !request.reOnboard) {
     const lacking =
@@ -46,9 +54,10 @@ export async function grant(
   const { shard, header, replayed, result } = answered.value;
   const outcomes = result.outcomes.map(({ kind, range, leaseDurationMs, waitMs }) => {
     const record = toRangeRecord(shard.state, range);
-    const rest = { rangeId: range.rangeId, kind, leaseDurationMs, waitMs };
     // This server may not have applied the grant yet.
-    return { ...rest, range: kind === "granted" ? { ...record, overlapMs: waitMs } : record };
+    const isBehind = kind === "granted" && record.overlapMs !== waitMs;
+    const told = isBehind ? { ...record, overlapMs: waitMs } : record;
+    return { rangeId: range.rangeId, kind, range: told, leaseDurationMs, waitMs };
   });
   return ok({ header, outcomes, replayed });
 }
@@ -66,19 +75,11 @@ function grantCommand(request: api.ReceivedGrant): ShardCommand {
   return { kind: "grant", items, onlyUnowned, handOver };
 }
 
-/**
- * The answer carries every range; a leader on another server sends it as one bounded message. A
- * range that is not known here is looked for first: it must not come as a surprise in the answer.
- */
-async function judgeWeight(
-  { access, state }: ShardGroup,
+/** The answer carries every range, and a leader on another server sends it as one message. */
+function refuseHeavy(
+  { state }: ShardGroup,
   items: readonly api.GrantItem[],
-  context: CallContext,
-): Promise<api.Refusal | undefined> {
-  if (items.some(({ rangeId }) => !state.rangesById.has(rangeId))) {
-    const permission = await access.read({ kind: "linearizable" }, context.timeoutMs);
-    if (permission.kind !== "ready") return refuseUnavailable(access, permission);
-  }
+): api.Refusal | undefined {
   let bytes = 0;
   for (const { rangeId } of items) {
     const slot = state.rangesById.get(rangeId);
