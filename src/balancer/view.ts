@@ -78,10 +78,10 @@ function countRanges(shard: ShardState, counts: Map<number, Map<string, number>>
   }
   let movingCount = 0;
   for (const [successorId, slots] of shard.succeeding) {
-    for (const { record } of slots) {
-      if (record.owner === undefined || !counts.has(record.keyspaceId)) continue;
-      add(record.keyspaceId, record.owner.nodeId, -1);
-      add(record.keyspaceId, successorId, 1);
+    for (const { keyspaceId, status } of slots) {
+      if (status.owner === undefined || !counts.has(keyspaceId)) continue;
+      add(keyspaceId, status.owner.nodeId, -1);
+      add(keyspaceId, successorId, 1);
       movingCount++;
     }
   }
@@ -113,8 +113,8 @@ function isSilent({ logTimeMs, shard }: ViewSource, session: Session): boolean {
   // A renewal drops the changes that the node has seen. A range that it released without a
   // successor counts too, because that is what a node does just before it exits.
   const hasUnseenLoss = session.changes.some(
-    ({ kind, range }) =>
-      kind === "expired" || (kind === "released" && range.successor === undefined),
+    (one) =>
+      one.kind === "expired" || (one.kind === "released" && one.range.successor === undefined),
   );
   if (hasUnseenLoss) return true;
   let intervalMs = Infinity;
@@ -159,12 +159,10 @@ function* unownedRanges(source: ViewSource, keyspace: Keyspace): Generator<Range
   const { cursors } = source;
   const { keyspaceId } = keyspace.terms;
   let looks = 0;
-  for (const [startKey, slot] of keyspace.ranges.entriesFrom(
-    cursors.get(keyspaceId) ?? EMPTY_BYTES,
-  )) {
+  for (const slot of keyspace.ranges.valuesFrom(cursors.get(keyspaceId) ?? EMPTY_BYTES)) {
     const isLast = looks++ === SCAN_LOOKS_MAX;
-    if (!isLast && slot.record.owner !== undefined) continue;
-    cursors.set(keyspaceId, startKey);
+    if (!isLast && slot.status.owner !== undefined) continue;
+    cursors.set(keyspaceId, slot.record.startKey);
     if (isLast) return;
     yield rangeView(source, keyspace, slot);
   }

@@ -111,3 +111,32 @@ export function prefixEnd(prefix: Bytes): Bytes | undefined {
   end[length - 1] = (end[length - 1] as number) + 1;
   return end;
 }
+
+/** For keys, a loop is faster than `slice`, and the copy never shares memory with a Buffer. */
+export function copyOfBytes(bytes: Bytes, start: number, end: number): Bytes {
+  const copy = new Uint8Array(end - start);
+  if (copy.length > 64) copy.set(bytes.subarray(start, end));
+  else for (let at = 0; at < copy.length; at++) copy[at] = bytes[start + at] as number;
+  return copy;
+}
+
+/** Names repeat in entries and snapshots. Finding one here saves building and hashing a string. */
+const recentTexts: string[] = Array.from({ length: 4_096 }, () => "");
+/** By length: a list to spread, which makes a string in one step. */
+const unitLists: number[][] = [];
+
+/** A short part of the bytes as text; undefined: it is not all ASCII. */
+export function shortAscii(bytes: Bytes, start: number, end: number): string | undefined {
+  const units = (unitLists[end - start] ??= Array.from({ length: end - start }, () => 0));
+  let hash = 0;
+  for (let at = 0; at < units.length; at++) {
+    const unit = bytes[start + at] as number;
+    if (unit >= 0x80) return undefined;
+    units[at] = unit;
+    hash = Math.imul(hash ^ unit, 0x9e3779b1);
+  }
+  const known = recentTexts[hash >>> 20] as string;
+  let isSame = known.length === units.length;
+  for (let at = 0; isSame && at < units.length; at++) isSame = known.charCodeAt(at) === units[at];
+  return isSame ? known : (recentTexts[hash >>> 20] = String.fromCharCode(...units));
+}

@@ -7,7 +7,7 @@
  */
 
 import { assert, InvariantError } from "./assert.ts";
-import { type Bytes, bytesToUtf8, utf8ToBytes } from "./bytes.ts";
+import { type Bytes, bytesToUtf8, copyOfBytes, shortAscii, utf8ToBytes } from "./bytes.ts";
 import { failed, ok, type Result } from "./result.ts";
 
 export interface Codec<T> {
@@ -28,10 +28,18 @@ function broken(whatMustHold: string, value: number | string): never {
   throw new InvariantError(`${whatMustHold}: ${value}`);
 }
 
+/** Kept between calls, because growing a new buffer takes longer than encoding most values. */
+let spareWriter: ByteWriter | undefined;
+const SPARE_BYTES_MAX: number = 64 * 1024;
+
 export function encode<T>(codec: Codec<T>, value: T): Bytes {
-  const writer = new ByteWriter();
+  const writer = spareWriter ?? new ByteWriter();
+  spareWriter = undefined;
   codec.write(writer, value);
-  return writer.finish();
+  const bytes = writer.finish();
+  writer.clear();
+  if (bytes.length <= SPARE_BYTES_MAX) spareWriter = writer;
+  return bytes;
 }
 
 /** The value, or why the bytes are not exactly one. */
@@ -68,8 +76,8 @@ export class ByteWriter {
     this.#reserve(8);
     let rest = value;
     while (rest >= 0x80) {
-      this.#buffer[this.#length++] = (rest % 0x80) | 0x80;
-      rest = Math.floor(rest / 0x80);
+      this.#buffer[this.#length++] = (rest & 0x7f) | 0x80;
+      rest = rest < 2 ** 31 ? rest >> 7 : Math.floor(rest / 0x80);
     }
     this.#buffer[this.#length++] = rest;
   }
@@ -131,10 +139,6 @@ export class ByteWriter {
   }
 }
 
-const ASCII: readonly string[] = Array.from({ length: 0x80 }, (_, unit) =>
-  String.fromCharCode(unit),
-);
-
 export class ByteReader {
   readonly #bytes: Bytes;
   #at = 0;
@@ -171,35 +175,25 @@ export class ByteReader {
 
   /** A copy: what is decoded outlives the buffer that it came in. */
   bytes(): Bytes {
-    const [start, end] = this.#span();
-    return this.#bytes.slice(start, end);
+    const start = this.#skipBytes();
+    return copyOfBytes(this.#bytes, start, this.#at);
   }
 
   text(): string {
-    const [start, end] = this.#span();
-    const ascii = end - start < SHORT_TEXT ? this.#shortAscii(start, end) : undefined;
+    const start = this.#skipBytes();
+    const end = this.#at;
+    const ascii = end - start < SHORT_TEXT ? shortAscii(this.#bytes, start, end) : undefined;
     const value = ascii ?? bytesToUtf8(this.#bytes.subarray(start, end));
     if (value === undefined) throw new DecodeError("a text is not UTF-8");
     return value;
   }
 
-  /** Reads a length, and passes over so many bytes. */
-  #span(): readonly [start: number, end: number] {
+  /** Reads a length, passes over so many bytes, and returns where they start. */
+  #skipBytes(): number {
     const length = this.uint();
     if (length > this.remaining) throw new DecodeError("a byte string ends too early");
-    const start = this.#at;
     this.#at += length;
-    return [start, this.#at];
-  }
-
-  #shortAscii(start: number, end: number): string | undefined {
-    let value = "";
-    for (let i = start; i < end; i++) {
-      const unit = this.#bytes[i] as number;
-      if (unit >= 0x80) return undefined;
-      value += ASCII[unit];
-    }
-    return value;
+    return this.#at - length;
   }
 }
 
@@ -275,26 +269,23 @@ export function oneOf<const Words extends readonly string[]>(words: Words): Code
   };
 }
 
-type Fields = Readonly<Record<string, Codec<never>>>;
 export type FieldsOf<T> = { readonly [K in keyof T]-?: Codec<T[K]> };
 
-/** An object with these fields, in the order of the declaration. */
+/**
+ * An object with these fields, in the order of the declaration. Its two functions are compiled from
+ * the field names: one loop for all structs would see every shape and take three times as long.
+ */
 export function struct<T extends object>(fields: FieldsOf<T>): Codec<T> {
-  const entries = Object.entries(fields as unknown as Fields).map(([name, codec]) => ({
-    name,
-    codec,
-  }));
-  return {
-    write: (writer, value) => {
-      const record = value as Readonly<Record<string, never>>;
-      for (const { name, codec } of entries) codec.write(writer, record[name] as never);
-    },
-    read: (reader) => {
-      const record: Record<string, unknown> = {};
-      for (const { name, codec } of entries) record[name] = codec.read(reader);
-      return record as T;
-    },
-  };
+  const names = Object.keys(fields).map((name) => JSON.stringify(name));
+  const writes = names.map((name, at) => `codec${at}.write(writer, value[${name}]);`);
+  const reads = names.map((name, at) => `${name}: codec${at}.read(reader)`);
+  const source = `return {
+    write(writer, value) { ${writes.join(" ")} },
+    read: (reader) => ({ ${reads.join(", ")} }),
+  };`;
+  // oxlint-disable-next-line typescript/no-implied-eval -- The source holds only our field names.
+  const compiled = new Function(...names.map((_, at) => `codec${at}`), source);
+  return (compiled as (...codecs: unknown[]) => Codec<T>)(...Object.values(fields));
 }
 
 /** For a form without any content. */
@@ -341,7 +332,8 @@ export interface Variant<T> extends Form<T> {
 }
 
 export function formOf<T>(variant: Variant<T>, value: T): Form<T> {
-  return variant.later?.findLast(({ when }) => value[when] !== undefined) ?? variant;
+  if (variant.later === undefined) return variant;
+  return variant.later.findLast(({ when }) => value[when] !== undefined) ?? variant;
 }
 
 type Variants<U extends Kinded> = {
@@ -374,7 +366,9 @@ export function unionOf<U extends Kinded>(variants: ReadonlyMap<string, Variant<
       const tag = reader.byte();
       const variant = byTag.get(tag);
       if (variant === undefined) throw new DecodeError(`tag ${tag} is unknown`);
-      return { kind: variant[0], ...(variant[1].read(reader) as object) } as unknown as U;
+      const value = variant[1].read(reader) as { kind: string };
+      value.kind = variant[0];
+      return value as U;
     },
   };
 }

@@ -254,7 +254,30 @@ export function numberMap<K extends number, V>(): OrderedMap<K, V> {
 
 /** Ordered by UTF-16 code units, like `<`: the same on every machine and in every locale. */
 export function stringMap<V>(): OrderedMap<string, V> {
-  return new OrderedMap<string, V>(compareStrings);
+  return new HashedMap<string, V>(compareStrings);
+}
+
+/** Keeps a hash table beside the chunks, because comparing strings is slow. */
+class HashedMap<K, V> extends OrderedMap<K, V> {
+  readonly #byKey = new Map<K, V>();
+
+  override get(key: K): V | undefined {
+    return this.#byKey.get(key);
+  }
+
+  override set(key: K, value: V): void {
+    super.set(key, value);
+    this.#byKey.set(key, value);
+  }
+
+  override delete(key: K): boolean {
+    return this.#byKey.delete(key) && super.delete(key);
+  }
+
+  override clear(): void {
+    super.clear();
+    this.#byKey.clear();
+  }
 }
 
 export function compareStrings(a: string, b: string): number {

@@ -8,7 +8,7 @@ import { crc32c } from "../base/crc32c.ts";
 import { byteString, type Codec, encode, optional, struct, text, uint } from "../base/codec.ts";
 import type { OrderedMap } from "../base/ordered-map.ts";
 import { type Span, spansOverlap } from "../base/span.ts";
-import type { RecordChange } from "../machine/shard/events.ts";
+import type { Parties, RecordChange, ShardEvent } from "../machine/shard/events.ts";
 import type { RangeRecord } from "../machine/shard/types.ts";
 
 /** What watches look at in a record: a shard's own, or what a relay was told of it. */
@@ -29,7 +29,10 @@ export function matchesRecord(filter: WatchFilter, record: Watched): boolean {
   if (filter.keyspaceId !== undefined) {
     if (record.keyspaceId !== filter.keyspaceId || !spansOverlap(filter.span, record)) return false;
   }
-  const { nodeId } = filter;
+  return matchesParties(filter, record);
+}
+
+export function matchesParties({ nodeId }: WatchFilter, record: Parties): boolean {
   return (
     nodeId === undefined ||
     record.owner?.nodeId === nodeId ||
@@ -46,6 +49,15 @@ export function matchesChange(
     (before !== undefined && matchesRecord(filter, before)) ||
     (after !== undefined && matchesRecord(filter, after))
   );
+}
+
+/** The event's changes that may match. A large event finds them without making the others. */
+export function candidates<R>(
+  filter: WatchFilter,
+  { changes, keyspaceId }: ShardEvent<R>,
+): Iterable<RecordChange<R>> {
+  if ((filter.keyspaceId ?? keyspaceId) !== keyspaceId) return [];
+  return changes.select?.(filter.span, (parties) => matchesParties(filter, parties)) ?? changes;
 }
 
 /** The records that match, in order of keyspace and key. Ranges are listed by their start keys. */

@@ -18,7 +18,7 @@ export interface HistoryBounds {
 
 /**
  * What watches can resume from: a minute or more of grants one by one, twenty seconds of ranges
- * that change by the hundred. A change takes about half a kilobyte.
+ * that change by the hundred. A change takes 25 bytes in a large event, and some hundred alone.
  */
 export const HISTORY: HistoryBounds = { changesMax: 200_000, revisionsMax: 100_000 };
 

@@ -8,7 +8,7 @@ import { assert, defined } from "../base/assert.ts";
 import type { Revision } from "../base/brands.ts";
 import type { EventCause, RecordChange, ShardEvent } from "../machine/shard/events.ts";
 import type { RangeRecord } from "../machine/shard/types.ts";
-import { matchesChange, type Watched, type WatchFilter } from "./filter.ts";
+import { candidates, matchesChange, type Watched, type WatchFilter } from "./filter.ts";
 import type { EventHistory } from "./history.ts";
 
 export interface CausedChange<R = RangeRecord> extends RecordChange<R> {
@@ -49,7 +49,13 @@ export type CursorFrame<R = RangeRecord> =
 /** All matching records at one revision, in key order. */
 export interface Snapshot<R = RangeRecord> {
   readonly revision: Revision;
-  readonly records: readonly R[];
+  readonly records: RecordList<R>;
+}
+
+/** An array, or a list that makes each record when it is read. */
+export interface RecordList<R> {
+  readonly length: number;
+  at(position: number): R | undefined;
 }
 
 export interface WatchCursorOptions<R = RangeRecord> {
@@ -103,7 +109,7 @@ export class WatchCursor<R extends Watched = RangeRecord> {
   }
 
   /** Of the snapshot that is half told; undefined: none is. */
-  get snapshotRecords(): readonly R[] | undefined {
+  get snapshotRecords(): RecordList<R> | undefined {
     return this.#snapshot?.records;
   }
 
@@ -159,7 +165,7 @@ export class WatchCursor<R extends Watched = RangeRecord> {
 
   #nextOfSnapshot(pending: PendingSnapshot<R>): CursorFrame<R> {
     const { revision, records, at, afterCompaction } = pending;
-    const part = records.slice(at, at + this.#countThatFit(records, at));
+    const part = this.#thatFit(records, at);
     const last = at + part.length >= records.length;
     pending.at += part.length;
     if (last) {
@@ -257,15 +263,16 @@ export class WatchCursor<R extends Watched = RangeRecord> {
     return { kind: "changes", revision, revisions: [{ revision, changes }], continues, at };
   }
 
-  #countThatFit(records: readonly R[], from: number): number {
+  #thatFit(records: RecordList<R>, from: number): R[] {
+    const part: R[] = [];
     let room = this.#options.frameBytesMax;
-    let count = 0;
     for (let at = from; at < records.length; at++) {
-      room -= recordBytes(records[at] as R);
-      if (room < 0 && count > 0) break;
-      count++;
+      const record = records.at(at) as R;
+      room -= recordBytes(record);
+      if (room < 0 && part.length > 0) break;
+      part.push(record);
     }
-    return count;
+    return part;
   }
 }
 
@@ -281,11 +288,13 @@ function* matchingChanges<R extends Watched>(
   events: readonly ShardEvent<R>[],
 ): Generator<CausedChange<R>, undefined> {
   const followed = new Set<string | undefined>();
-  for (const [at, { cause, changes }] of events.entries()) {
+  for (const [at, event] of events.entries()) {
+    const { cause, changes } = event;
     if (filter.nodeId !== undefined && changes.nodeIds?.has(filter.nodeId) === false) continue;
     // Only owners change more than once in an entry.
     const mayGoOn = filter.nodeId !== undefined && at < events.length - 1;
-    for (const change of changes) {
+    const mayFollow = followed.size > 0 && changes.nodeIds === undefined;
+    for (const change of mayFollow ? changes : candidates(filter, event)) {
       const isFollowed = followed.size > 0 && followed.has(rangeIdOf(change));
       if (!isFollowed && !matchesChange(filter, change)) continue;
       if (mayGoOn) followed.add(rangeIdOf(change));

@@ -3,15 +3,16 @@
  * stop at the first one that is exceeded, so a map's size in memory is bounded whatever the input.
  */
 
+import { IMPORT_BYTES_MAX, IMPORTED_RANGE_BYTES, importedBytes } from "../base/import-size.ts";
 import type { Span } from "../base/span.ts";
 import { MapRejected } from "./findings.ts";
 
 /** The servers' own limit for a key. */
 export const BOUNDARY_BYTES_MAX = 4_096;
-/** The servers stage at most this many rows. */
-export const RANGES_MAX = 1_000_000;
-/** Start and end keys of all ranges together. */
-export const BOUNDARIES_BYTES_MAX: number = 256 * 1024 * 1024;
+/** Start and end keys of all ranges together. Only overlapping ranges can reach it. */
+export const BOUNDARIES_BYTES_MAX: number = 2 * IMPORT_BYTES_MAX;
+/** An entry without a span becomes a range that starts at a hash position, at most. */
+const POSITION = new Uint8Array(8);
 /** One line, or one object where a list of JSON objects may share a line. */
 export const LINE_CHARS_MAX: number = 1024 * 1024;
 /** `pd-ctl` prints about a kilobyte for each region. */
@@ -24,14 +25,16 @@ export function limitExceeded(line: number, what: string, limit: number, remedy:
 
 /** Counts what a reader keeps in memory. Throws MapRejected past a limit. */
 export class MapSize {
-  #entries = 0;
+  #bytes = 0;
   #keyBytes = 0;
 
   /** Counts a range, or another entry that the reader keeps, such as a node or a datacenter. */
   add(line: number, span?: Span): void {
     const remedy = "divide the map between several keyspaces";
-    if (++this.#entries > RANGES_MAX) {
-      throw limitExceeded(line, "too many ranges", RANGES_MAX, remedy);
+    this.#bytes += importedBytes(span?.startKey ?? POSITION);
+    if (this.#bytes > IMPORT_BYTES_MAX) {
+      const what = `too many ranges, at ${IMPORTED_RANGE_BYTES} bytes plus the start key for each`;
+      throw limitExceeded(line, what, IMPORT_BYTES_MAX, remedy);
     }
     const lengths = [span?.startKey.length ?? 0, span?.endKey?.length ?? 0] as const;
     const longest = Math.max(...lengths);

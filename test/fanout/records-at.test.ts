@@ -23,7 +23,10 @@ function listed(run: ShardRun, keyspaceId: number, span: Span, revision: number)
   const from = (startKey: Uint8Array): Iterable<RangeRecord> =>
     presentFrom(run, keyspaceId, startKey);
   const query = { keyspaceId, span, revision: revision as Revision };
-  return [...recordsAt({ from }, run.history, query)];
+  const whole = [...recordsAt({ from }, run.history, query)];
+  for (const window of [1, 2, 3])
+    expect([...recordsAt({ from }, run.history, query, window)]).toEqual(whole);
+  return whole;
 }
 
 test("every kept revision and any span is listed as it was, in key order (law 19's pages)", () => {

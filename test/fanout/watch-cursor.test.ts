@@ -12,7 +12,8 @@ import { WHOLE_SPAN } from "../../src/base/span.ts";
 import { filterFingerprint, matchesRecord, type WatchFilter } from "../../src/fanout/filter.ts";
 import { decodeToken, encodeToken } from "../../src/fanout/tokens.ts";
 import { type CursorFrame, type Snapshot, WatchCursor } from "../../src/fanout/watch-cursor.ts";
-import { type RangeRecord, sameRecord } from "../../src/machine/shard/types.ts";
+import type { RangeRecord } from "../../src/machine/shard/types.ts";
+import { sameRecord } from "../../src/machine/shard/ranges/store/statuses.ts";
 import { inShort, ShardRun } from "./shard-run.ts";
 
 const ENTRIES = 170;

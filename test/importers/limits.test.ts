@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { importMap } from "../../src/importers/import-map.ts";
 import { isImportable, MAP_FORMATS } from "../../src/importers/imported-map.ts";
-import { BOUNDARY_BYTES_MAX, MapSize, RANGES_MAX } from "../../src/importers/limits.ts";
+import { BOUNDARY_BYTES_MAX, MapSize } from "../../src/importers/limits.ts";
 import { KEY_BYTES_MAX } from "../../src/wire/limits.ts";
 import { kindsOf } from "./maps.ts";
 
@@ -22,13 +22,13 @@ test("a boundary may be as long as a key on the wire, and no longer", () => {
   }
 });
 
-test("the count of ranges and the bytes of their keys are limited", () => {
+test("the size of a map and the bytes of its keys are limited", () => {
   const many = new MapSize();
-  for (let line = 1; line <= RANGES_MAX; line++) many.add(line);
-  expect(() => many.add(7)).toThrow("line 7: too many ranges; the limit is 1,000,000");
+  for (let line = 1; line <= 2_485_513; line++) many.add(line);
+  expect(() => many.add(7)).toThrow(/^line 7: too many ranges, .*; the limit is 268,435,456/);
   const long = new MapSize();
-  const span = { startKey: new Uint8Array(4_096), endKey: new Uint8Array(4_096) };
-  for (let line = 1; line <= 32_768; line++) long.add(line, span);
+  const span = { startKey: new Uint8Array(0), endKey: new Uint8Array(4_096) };
+  for (let line = 1; line <= 131_072; line++) long.add(line, span);
   expect(() => long.add(7, span)).toThrow("too many bytes of keys in all");
 });
 

@@ -6,7 +6,8 @@
  * twice (its lease ended, then it was granted to its successor).
  */
 
-import type { RangeRecord } from "./types.ts";
+import type { Span } from "../../base/span.ts";
+import type { RangeRecord, RangeStatus } from "./types.ts";
 
 export type EventCause =
   | "keyspaceCreated"
@@ -35,12 +36,19 @@ export interface ShardEvent<R = RangeRecord> {
   readonly changes: RecordChanges<R>;
 }
 
-/** A list, or what works its changes out anew at each walk (mass-expiry.ts). */
+/** A list, or what works its changes out anew at each walk (ranges/store/range-list.ts). */
 export interface RecordChanges<R = RangeRecord> extends Iterable<RecordChange<R>> {
   readonly length: number;
   /** If given: its records name no other nodes; no earlier event of the entry has its ranges. */
-  readonly nodeIds?: ReadonlySet<string>;
+  readonly nodeIds?: ReadonlySet<string> | undefined;
+  /** If given: how the ranges were before, for readers that need no ids and keys. */
+  readonly statusesBefore?: readonly RangeStatus[] | undefined;
+  /** If given: the changes in a span with a wanted record, found without making the others. */
+  select?(span: Span, isWanted: (parties: Parties) => boolean): Iterable<RecordChange<R>>;
 }
+
+/** The nodes that a record names. */
+export type Parties = Pick<RangeRecord, "owner" | "successor" | "intendedNodeId">;
 
 /** undefined before: the range is new; undefined after: it is retired. Never both. */
 export interface RecordChange<R = RangeRecord> {

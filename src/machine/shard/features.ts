@@ -11,10 +11,12 @@ import { REFUSAL_REASONS, type ShardResult } from "./answers.ts";
 import type { ShardCommand, ShardFeatures } from "./commands.ts";
 import { GRANTS } from "./grants/grants.ts";
 import { OWNER_REPORTS } from "./grants/owner-reports.ts";
+import { PACING } from "./grants/pacing.ts";
 import { UNTRUSTED } from "./grants/untrusted.ts";
 import { IMPORTS } from "./keyspaces/imports.ts";
 import { KEYSPACES } from "./keyspaces/keyspaces.ts";
 import { LEASES } from "./leases/due.ts";
+import { MOVES } from "./moves/feature.ts";
 import { BOUNDS } from "./ranges/bounds.ts";
 import { RESTORE } from "./restore/reports.ts";
 import { NODE_REMOVAL } from "./sessions/node-removal.ts";
@@ -23,7 +25,6 @@ import { SESSIONS } from "./sessions/sessions.ts";
 import type { EntryScope, ShardFeature, ShardState } from "./state.ts";
 import { rangeRecordCodec, recordBytes } from "./types.ts";
 import { VERSION_TABLE } from "./upgrade.ts";
-import { MOVES } from "./moves/feature.ts";
 
 const FEATURES: { readonly [Name in keyof ShardFeatures]: ShardFeature<Name> } = {
   common: {
@@ -52,6 +53,7 @@ const FEATURES: { readonly [Name in keyof ShardFeatures]: ShardFeature<Name> } =
   nodeRemoval: NODE_REMOVAL,
   leases: LEASES,
   grants: GRANTS,
+  pacing: PACING,
   ownerReports: OWNER_REPORTS,
   untrusted: UNTRUSTED,
   restore: RESTORE,

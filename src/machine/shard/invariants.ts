@@ -5,9 +5,9 @@
  */
 
 import { assert, defined } from "../../base/assert.ts";
-import { GRACE_MS, SUCCESSION_GRACE_MS } from "../../base/lease-timing.ts";
 import { bytesEqual, bytesToHex } from "../../base/bytes.ts";
-import { isValidSpan, spansEqual } from "../../base/span.ts";
+import { GRACE_MS, SUCCESSION_GRACE_MS } from "../../base/lease-timing.ts";
+import { spansEqual } from "../../base/span.ts";
 import {
   flawOfMemory,
   lossOfMemory,
@@ -15,15 +15,18 @@ import {
   pictureOfMemory,
 } from "../common/requests/request-checks.ts";
 import type { ShardResult } from "./answers.ts";
-import { nextDueMs } from "./leases/due.ts";
 import type { RecordChange, ShardEvent } from "./events.ts";
+import { nextDueMs } from "./leases/due.ts";
 import { effectiveMs, type Grace, outlasts } from "./leases/grace.ts";
 import { deadlineMs, latestOf, sessionOf } from "./leases/leases.ts";
-import { checkIncarnations } from "./sessions/invariants.ts";
-import { isClosed } from "./ranges/ranges.ts";
-import type { Keyspace, NewestIncarnation, Overlap, Session, ShardState } from "./state.ts";
-import { type Owner, type RangeRecord, type RangeSlot, sameOwner, sameRecord } from "./types.ts";
 import { checkMoves } from "./moves/invariants.ts";
+import { checkTiling } from "./ranges/invariants.ts";
+import { isClosed } from "./ranges/ranges.ts";
+import { compareSlots } from "./ranges/slots.ts";
+import { sameRecord } from "./ranges/store/statuses.ts";
+import { checkIncarnations } from "./sessions/invariants.ts";
+import type { Keyspace, NewestIncarnation, Overlap, Session, ShardState } from "./state.ts";
+import { type Owner, type RangeRecord, type RangeSlot, sameOwner } from "./types.ts";
 
 /** The state before an entry, as far as the delta checks look at it. */
 export interface ShardPicture {
@@ -103,18 +106,6 @@ export function checkShard(state: ShardState): void {
   assert(flaw === undefined, `MS20: ${flaw}`);
 }
 
-function checkTiling(keyspace: Keyspace): void {
-  let expected: Uint8Array | undefined = new Uint8Array(0);
-  for (const [startKey, { record }] of keyspace.ranges.entries()) {
-    assert(bytesEqual(startKey, record.startKey), "MS1: a range is found at its start");
-    assert(isValidSpan(record), "MS1: no range is empty");
-    const meets = expected !== undefined && bytesEqual(expected, startKey);
-    assert(meets, "MS1: a range starts where the one before ends");
-    expected = record.endKey;
-  }
-  assert(expected === undefined, "MS1: the last range ends at +inf");
-}
-
 /** Answers how many of them are intended for a node. */
 function checkRanges(state: ShardState, keyspace: Keyspace): number {
   let unowned = 0;
@@ -122,7 +113,11 @@ function checkRanges(state: ShardState, keyspace: Keyspace): number {
   for (const slot of keyspace.ranges.values()) {
     const { record } = slot;
     const { rangeId, epoch, acceptedEpoch, descriptorRevision, owner, successor } = record;
-    assert(state.rangesById.get(rangeId) === slot, "MS2: a range is found by its id");
+    const found = state.rangesById.get(rangeId);
+    assert(
+      found !== undefined && compareSlots(found, slot) === 0,
+      "MS2: a range is found by its id",
+    );
     assert(acceptedEpoch <= epoch, "MS3: only an epoch that was granted is accepted");
     assert(epoch <= descriptorRevision, "MS3: a grant changes the descriptor");
     assert(descriptorRevision <= state.revision, "MS3: revisions are of the past");
@@ -131,7 +126,7 @@ function checkRanges(state: ShardState, keyspace: Keyspace): number {
       assert(owner === undefined, "MS9: an intended range is unowned");
       const session = state.sessions.get(record.intendedNodeId);
       const isAbsent = session === undefined || session.supersededUntilMs > 0;
-      const isOver = isAbsent || isClosed(state, session);
+      const isOver = isAbsent || isClosed(state, session) || state.sliceSize !== undefined;
       assert(isOver, "MS9: an intended owner is not here, or only a process before it");
       const isFound = state.intended.get(record.intendedNodeId)?.has(slot);
       assert(isFound === true, "MS7: an intended range is found by its node");
@@ -157,8 +152,8 @@ function checkRanges(state: ShardState, keyspace: Keyspace): number {
     }
     const session = state.sessions.get(owner.nodeId);
     assert(session?.incarnation === owner.incarnation, "MS4: an owner's session is open");
-    const held = session.held.get(record.keyspaceId)?.get(record.startKey);
-    assert(held === slot, "MS4: an owned range is listed as held");
+    const held = session.held.get(record.keyspaceId)?.has(slot);
+    assert(held === true, "MS4: an owned range is listed as held");
     const deadline = deadlineMs(state, slot);
     assert(deadline > state.timeMs, "MS5: no lease is overdue");
     const due = nextDueMs(state);

@@ -38,7 +38,7 @@ export class ShardMachine
   apply(meta: EntryMeta, request: ShardRequest | undefined): AppliedEntry<ShardAnswer, ShardEvent> {
     const { state } = this;
     const revision = this.advance(meta);
-    const scope = new EntryScope(revision, meta.timeMs);
+    const scope = new EntryScope(state.revision, state.timeMs);
     endDue(state, scope);
     reviewMoves(state, scope);
     announceEvents(state, scope, 0);

@@ -15,9 +15,8 @@ import {
   type Revision,
   revisionOf,
 } from "../../base/brands.ts";
-import type { Bytes } from "../../base/bytes.ts";
 import { FIRST_VERSION } from "../../base/cluster-version.ts";
-import { bytesMap, numberMap, type OrderedMap, stringMap } from "../../base/ordered-map.ts";
+import { numberMap, type OrderedMap, stringMap } from "../../base/ordered-map.ts";
 import type { AddressChange } from "../common/address-change.ts";
 import type { Feature } from "../common/feature.ts";
 import { RequestMemory } from "../common/requests/request-memory.ts";
@@ -27,17 +26,13 @@ import type { RecordChange, ShardEvent } from "./events.ts";
 import type { MapDraft } from "./keyspaces/map-draft.ts";
 import { DueQueue, type GrantReminder, type StandingReminder } from "./leases/due-queue.ts";
 import { type Deadline, type Grace, NO_GRACE } from "./leases/grace.ts";
-import type { RangesByNode } from "./ranges/by-node.ts";
-import { type SlotImages, slotImages } from "./ranges/slots.ts";
-import type {
-  HoldChange,
-  Holder,
-  KeyspaceTerms,
-  RangeSlot,
-  RenewalPair,
-  UntrustedMark,
-} from "./types.ts";
 import { MoveTables } from "./moves/tables.ts";
+import type { RangesByNode } from "./ranges/by-node.ts";
+import { packChanges } from "./ranges/lazy-changes.ts";
+import type { RangeMap } from "./ranges/store/range-map.ts";
+import { RangeIndex } from "./ranges/store/range-map.ts";
+import type { RangeSet } from "./ranges/store/range-set.ts";
+import type { HoldChange, Holder, KeyspaceTerms, RenewalPair, UntrustedMark } from "./types.ts";
 
 /** Keyspace id of the standing that every session has, whatever keyspaces there are. */
 export const BASE_KEYSPACE_ID = 0;
@@ -75,8 +70,8 @@ export interface Session {
   /** Until then a newer incarnation waits for its end, and nothing more is granted to it. */
   supersededUntilMs: number;
   readonly standings: OrderedMap<number, Standing>;
-  /** By keyspace id and start key. */
-  readonly held: OrderedMap<number, OrderedMap<Bytes, RangeSlot>>;
+  /** By keyspace id. */
+  readonly held: OrderedMap<number, RangeSet>;
   /** Ascending by revision; all after changesFloor. Only appended to or replaced (stored.ts). */
   changes: HoldChange[];
   /** Changes at or below it are no longer kept. */
@@ -102,7 +97,7 @@ export interface Keyspace {
   /** The root's revision that recorded the terms; 0: those that it was made with. */
   updatedRevision: Revision;
   /** By start key. They tile -inf to +inf. */
-  ranges: OrderedMap<Bytes, RangeSlot>;
+  ranges: RangeMap;
   /** Whether any range of it was ever granted. Never goes back. */
   everGranted: boolean;
   unownedCount: number;
@@ -144,7 +139,7 @@ export class ShardState {
   /** Log time of the last applied entry. */
   timeMs: LogTimeMs = 0 as LogTimeMs;
   readonly keyspaces: OrderedMap<number, Keyspace> = numberMap();
-  readonly rangesById: Map<string, RangeSlot> = new Map();
+  readonly rangesById: RangeIndex = new RangeIndex();
   /** By node id. */
   readonly sessions: OrderedMap<string, Session> = stringMap();
   /** Of each node, the largest incarnation that has opened a session here. Kept until removal. */
@@ -163,8 +158,8 @@ export class ShardState {
   readonly moves: MoveTables = new MoveTables();
   readonly requests: RequestMemory<ShardResult>;
   readonly due: DueQueue = new DueQueue();
-  /** Tells open cuts what slots were before they changed. */
-  readonly slotImages: SlotImages = slotImages();
+  /** undefined: all of a node's intended ranges are granted at once (grants/pacing.ts). */
+  sliceSize: number | undefined;
   /** Replaced by each new leader's noop (law 11). Neither of its times goes back. */
   grace: Grace = NO_GRACE;
   /** The last order given to a renewal, grant or detachment. */
@@ -203,12 +198,9 @@ export class EntryScope {
     this.timeMs = timeMs;
   }
 
-  /**
-   * The changes are copied: events are kept for a long time, and an array that was filled one by
-   * one has room for sixteen more.
-   */
   emit(cause: ShardEvent["cause"], keyspaceId: number, changes: readonly RecordChange[]): void {
-    if (changes.length > 0) this.events.push({ cause, keyspaceId, changes: changes.slice() });
+    if (changes.length === 0) return;
+    this.events.push({ cause, keyspaceId, changes: packChanges(changes) });
   }
 }
 
@@ -225,9 +217,4 @@ export interface ShardFeature<Name extends keyof ShardFeatures> extends Feature<
    * first.
    */
   onEvent?(state: ShardState, scope: EntryScope, event: ShardEvent): void;
-}
-
-/** An empty map of held ranges, by start key. */
-export function heldRanges(): OrderedMap<Bytes, RangeSlot> {
-  return bytesMap<RangeSlot>();
 }

@@ -4,7 +4,7 @@
  */
 
 import type { Epoch, Incarnation, Revision } from "../../base/brands.ts";
-import { type Bytes, compareBytes } from "../../base/bytes.ts";
+import type { Bytes } from "../../base/bytes.ts";
 import {
   bool,
   brandedUint,
@@ -92,12 +92,11 @@ export interface RangeRecord {
   readonly descriptorRevision: Revision;
 }
 
-/**
- * A range and its lease: one object for a range's whole life, changed in place, and that only by
- * slots.ts. Two readings of its record need not be one object.
- */
-export interface RangeSlot {
-  readonly record: RangeRecord;
+/** Everything about a range but its id and its bounds. Immutable, and shared between ranges. */
+export interface RangeStatus extends Omit<
+  RangeRecord,
+  "rangeId" | "keyspaceId" | "startKey" | "endKey"
+> {
   /**
    * The deadline that is the range's own: set by the grant, or when it was cut loose from its
    * session's renewals (excepted, successor recorded). Meaningless without an owner.
@@ -105,13 +104,26 @@ export interface RangeSlot {
   readonly ownDeadlineMs: number;
   /** How far changes of leaders may move it (law 11). */
   readonly ownCapMs: number;
-  /** Renewals of its session count for it when their order is larger. */
-  readonly detachedOrder: number;
   /**
    * The last node that accepted the range, or the one that an import named once it was granted to
    * it. undefined: there is none, or it was not recorded. It is never guessed.
    */
-  readonly holder?: Holder | undefined;
+  readonly holder: Holder | undefined;
+}
+
+/**
+ * A handle on a range and its lease, which always shows their present values. Two handles on one
+ * range are different objects, and a handle means nothing once its range is retired.
+ */
+export interface RangeSlot {
+  readonly keyspaceId: number;
+  /** Costs nothing to read: prefer it when walking many ranges. */
+  readonly status: RangeStatus;
+  /** Copies the keys, unless the range was read recently. */
+  readonly record: RangeRecord;
+  /** Renewals of its session count for it when their order is larger. */
+  readonly detachedOrder: number;
+  readonly holder: Holder | undefined;
 }
 
 /** A storage node and its data directory. The same id with another uuid has other data. */
@@ -211,19 +223,6 @@ export function knownHolder(holder: Holder | undefined): Holder | undefined {
 /** False if either is unknown. */
 export function sameHolder(a: Holder | undefined, b: Holder | undefined): boolean {
   return knownHolder(a) !== undefined && a?.nodeId === b?.nodeId && a?.dataUuid === b?.dataUuid;
-}
-
-/** Whether they are readings of one record: each field is the very same. */
-export function sameRecord(a: RangeRecord | undefined, b: RangeRecord | undefined): boolean {
-  if (a === b || a === undefined || b === undefined) return a === b;
-  return (Object.keys(a) as (keyof RangeRecord)[]).every((field) => a[field] === b[field]);
-}
-
-/** By keyspace and key: the order in which several ranges change by one entry. */
-export function compareSlots(a: RangeSlot, b: RangeSlot): number {
-  return (
-    a.record.keyspaceId - b.record.keyspaceId || compareBytes(a.record.startKey, b.record.startKey)
-  );
 }
 
 /** Names one renewal of one process, even if two processes are the same incarnation (law 13). */

@@ -6,7 +6,6 @@
 import { FIRST_VERSION, MOVES_VERSION, PLACEMENT_VERSION } from "../../base/cluster-version.ts";
 import { list, struct, uint } from "../../base/codec.ts";
 import { type Table, table } from "../common/snapshot/table.ts";
-import { changeSlot } from "./ranges/slots.ts";
 import type { EntryScope, ShardState } from "./state.ts";
 import { keyspaceTermsCodec, revisionCodec, UNKNOWN_HOLDER } from "./types.ts";
 
@@ -65,10 +64,9 @@ export function raiseVersion(state: ShardState, scope: EntryScope, version: numb
   // In version 1 a grant or a merge erased the node that an import had named, accepted or not.
   for (const { importedBy, ranges, terms } of state.keyspaces.values()) {
     if (importedBy === undefined || terms.dataKind !== "local") continue;
-    for (const slot of ranges.values()) {
-      const { acceptedEpoch, intendedNodeId } = slot.record;
+    ranges.rows.rewrite(ranges.toRows(), ({ acceptedEpoch, intendedNodeId }) => {
       const hasLostName = acceptedEpoch === 0 && intendedNodeId === undefined;
-      if (hasLostName) changeSlot(state, slot, { holder: UNKNOWN_HOLDER });
-    }
+      return hasLostName ? { holder: UNKNOWN_HOLDER } : {};
+    });
   }
 }

@@ -8,7 +8,7 @@ import type { Bytes } from "../../base/bytes.ts";
 import type { Revision } from "../../base/brands.ts";
 import { Observations } from "../../balancer/observations.ts";
 import { plan } from "../../balancer/planner.ts";
-import type { Move } from "../../balancer/types.ts";
+import { type Move, TUNING } from "../../balancer/types.ts";
 import { automaticKeyspaces, clusterView, type ViewSource } from "../../balancer/view.ts";
 import type { ShardCommand } from "../../machine/shard/commands.ts";
 import type { Logger } from "../../replica/ports.ts";
@@ -16,6 +16,8 @@ import type { ClusterGroups, ShardGroup } from "../services/common/cluster-group
 import { nextRegistrySync } from "./registry-sync.ts";
 import { RootContact } from "./root-contact.ts";
 import { CopyDuties } from "./copy-duties.ts";
+import type { ShardState } from "../../machine/shard/state.ts";
+import { roomOf } from "../../machine/shard/grants/pacing.ts";
 
 /** Between plans while no range and no registration changes: waits and residence times run out. */
 const IDLE_MS = 250;
@@ -71,8 +73,12 @@ export class PlacementController {
     const steps = this.#nextSteps();
     if (steps.length === 0) return;
     this.#isBusy = true;
+    const { revision } = state;
     void Promise.all(steps).finally(() => {
       this.#isBusy = false;
+      // The ranges of a large node take hundreds of plans, which should not wait for a tick each.
+      const hasChanged = history.looksAfter(revision) >= TUNING.grantsMax;
+      if (hasChanged) this.tick();
     });
   }
 
@@ -83,10 +89,17 @@ export class PlacementController {
     const copies = this.#copies.plan(source);
     const isAutomatic = automaticKeyspaces(source.root, source.shard).length > 0;
     const before = new Map(this.#cursors);
-    const moves = [
+    const planned = [
       ...(isAutomatic ? plan(clusterView(source), this.#round++) : []),
       ...copies.grants,
     ];
+    const moves = paced(source.shard, planned);
+    if (moves.length < planned.length) {
+      // The next plan looks at the same ranges again, by when their nodes may have caught up.
+      this.#cursors.clear();
+      for (const [keyspaceId, key] of before) this.#cursors.set(keyspaceId, key);
+      this.#dueAtMs = 0;
+    }
     // A large keyspace is searched for unowned ranges over several ticks.
     if ([...this.#cursors].some(([id, key]) => before.get(id) !== key)) this.#dueAtMs = 0;
     const batches = new Map<string, Move[]>();
@@ -123,6 +136,16 @@ export class PlacementController {
     const outcome = await this.#shard.access.submitOnce(request, STEP_TIMEOUT_MS);
     return outcome.kind === "applied" && outcome.answer.result.kind !== "refused";
   }
+}
+
+/** Leaves out grants to nodes that have yet to see many earlier ones (machine's pacing.ts). */
+function paced(shard: ShardState, moves: readonly Move[]): readonly Move[] {
+  const counts = new Map<string, number>();
+  return moves.filter(({ to: { nodeId } }) => {
+    const [session, count] = [shard.sessions.get(nodeId), counts.get(nodeId) ?? 0];
+    counts.set(nodeId, count + 1);
+    return session === undefined || count < roomOf(shard, session);
+  });
 }
 
 function listed(nodeIds: readonly (string | undefined)[]): string {

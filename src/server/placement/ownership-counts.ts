@@ -25,7 +25,7 @@ export class OwnershipCounts {
       if (cause === "expired") this.leaseExpiries += changes.length;
       if (cause === "grantedNow") counts.immediate += changes.length;
       if (cause !== "granted") continue;
-      for (const { before } of changes) {
+      for (const before of changes.statusesBefore ?? [...changes].map((one) => one.before)) {
         if (before?.epoch === 0) counts.first++;
         else if (before?.successor === undefined) counts[isRestart ? "restart" : "unowned"]++;
         else counts[before.handOverRevision === 0 ? "leaseEnd" : "handOver"]++;

@@ -10,6 +10,8 @@ import type { EventHistory } from "../../fanout/history.ts";
 import type { Header, RangeRecord, Refusal } from "../../wire/api.ts";
 import type { AddressLog } from "./address-log.ts";
 
+import type { RecordList } from "../../fanout/watch-cursor.ts";
+
 /** The ranges of one group, as records of the type R, and their recent changes. */
 export interface Feed<R> {
   readonly group: GroupId;
@@ -25,7 +27,7 @@ export interface Feed<R> {
   /** Waits until the history holds a revision, or all that was acknowledged by now. */
   reach(goal: Revision | "present", timeoutMs: number): Promise<Refusal | undefined>;
   /** As of the history's revision, in order of keyspace and key. */
-  records(filter: WatchFilter): readonly R[];
+  records(filter: WatchFilter): RecordList<R>;
   /** As of the history's revision. */
   isDeleted(keyspaceId: number): boolean;
   header(revision: Revision): Header;

@@ -4,7 +4,8 @@
  */
 
 import { failed, ok } from "../../base/result.ts";
-import { matchesRecord, matchingRecords } from "../../fanout/filter.ts";
+import { matchesParties, type WatchFilter } from "../../fanout/filter.ts";
+import type { RecordList } from "../../fanout/watch-cursor.ts";
 import { rangesOfNode } from "../../machine/shard/ranges/ranges.ts";
 import type { RangeRecord } from "../../machine/shard/types.ts";
 import type { ReadLevel } from "../../replica/requests/group-access.ts";
@@ -17,6 +18,7 @@ import {
 import { shardHeader, toRangeRecord } from "../services/common/records.ts";
 import { refuseUnavailable } from "../services/common/refusals.ts";
 import type { Feed, FindFeed } from "./feed.ts";
+import type { ShardState } from "../../machine/shard/state.ts";
 
 export function shardFeeds(groups: ClusterGroups): FindFeed<RangeRecord> {
   return async (name, timeoutMs) => {
@@ -47,14 +49,37 @@ function feedOf(groups: ClusterGroups, shard: ShardGroup): Feed<RangeRecord> {
       const permission = await access.read(level, timeoutMs);
       return permission.kind === "ready" ? undefined : refuseUnavailable(access, permission);
     },
-    records: (filter) => {
-      const { state } = shard;
-      if (filter.nodeId === undefined) return matchingRecords(filter, state.keyspaces.entries());
-      const ofNode = rangesOfNode(state, filter.nodeId).map(({ record }) => record);
-      return ofNode.filter((record) => matchesRecord(filter, record));
-    },
+    records: (filter) => frozenRecords(shard.state, filter),
     isDeleted: (id) => id <= shard.state.deletedKeyspaceIdMax && !shard.state.keyspaces.has(id),
     header: (revision) => shardHeader(groups, shard, revision),
     toRangeRecord: (record) => toRangeRecord(shard.state, record),
+  };
+}
+
+/** The records that match, by keyspace and key. They are made when their frame is sent. */
+function frozenRecords(state: ShardState, filter: WatchFilter): RecordList<RangeRecord> {
+  const { keyspaceId, nodeId, span } = filter;
+  const sets =
+    nodeId === undefined
+      ? state.keyspaces.toValues().map(({ ranges }) => ranges)
+      : rangesOfNode(state, nodeId);
+  const lists = sets
+    .filter(({ rows }) => rows.keyspaceId === (keyspaceId ?? rows.keyspaceId))
+    .map((set) =>
+      nodeId === undefined ? set : set.filter(({ status }) => matchesParties(filter, status)),
+    )
+    .map((set) => set.freeze(span));
+  // Records are read in order, so the search goes on from the list of the last one.
+  let [list, start] = [0, 0];
+  return {
+    length: lists.reduce((sum, { length }) => sum + length, 0),
+    at(position) {
+      if (position < start) [list, start] = [0, 0];
+      for (let one = lists[list]; one !== undefined; one = lists[++list]) {
+        if (position < start + one.length) return one.at(position - start);
+        start += one.length;
+      }
+      return undefined;
+    },
   };
 }

@@ -1,5 +1,5 @@
 /**
- * What watches begin with. A list of a million ranges takes 8 MB and some ten milliseconds, and
+ * What watches begin with. A list of a million ranges takes 16 MB and some ten milliseconds, and
  * after a failure thousands of watches begin at one moment: those that ask for the same share it,
  * and are told by the history what has changed since (law 22).
  */

@@ -1,13 +1,13 @@
 /**
- * A watch that is in the middle of a snapshot keeps its list of records, 8 bytes for each. Watches
+ * A watch that is in the middle of a snapshot keeps its list of records, 16 bytes for each. Watches
  * of one filter share a list; thousands of stalled ones with filters of their own must not fill the
  * memory (law 22). A snapshot that fits into one frame is never counted.
  */
 
 /** 128 MB of lists. */
-const RECORDS_MAX = 16_000_000;
+const RECORDS_MAX = 8_000_000;
 
-type List = readonly unknown[];
+type List = { readonly length: number };
 
 export class SnapshotBudget {
   readonly #recordsMax: number;

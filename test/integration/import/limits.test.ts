@@ -66,9 +66,9 @@ test("150 MB of PD's JSON on one line is imported in 64 MB", async () => {
   expect(code).toBe(0);
 });
 
-test("the range after the millionth is refused in 512 MB", async () => {
-  const text = [...generateMapLines({ ranges: 1_000_001, owners: 4, seed: 1 })].join("");
-  const { code, output } = await dryRun(512, [text]);
-  expect(output).toContain("line 1000001: too many ranges; the limit is 1,000,000");
+test("the range that exceeds the size limit is refused in 1,280 MB", async () => {
+  const text = [...generateMapLines({ ranges: 2_700_000, owners: 4, seed: 1 })].join("");
+  const { code, output } = await dryRun(1_280, [text]);
+  expect(output).toMatch(/line 2\d{6}: too many ranges, .*; the limit is 268,435,456/);
   expect(code).toBe(1);
-});
+}, 180_000);

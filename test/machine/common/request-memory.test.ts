@@ -60,8 +60,7 @@ class Subject {
     const cut = this.memory.openCut();
     const restored = new RequestMemory(0 as Revision, bytesOf, this.#bounds);
     const at = { timeMs: this.timeMs as LogTimeMs, revision: this.revision as Revision };
-    for (const record of cut.records()) expect(restored.restore(record, at)).toBeUndefined();
-    cut.close();
+    for (const record of cut) expect(restored.restore(record, at)).toBeUndefined();
     expect(pictureOfMemory(restored)).toEqual(pictureOfMemory(this.memory));
     this.memory = restored;
   }

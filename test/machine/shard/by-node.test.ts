@@ -20,7 +20,8 @@ test("the ranges of a node are all that name it as owner, successor or intended 
           if (intendedNodeId === nodeId) seen.intended++;
           return [owner?.nodeId, successor?.nodeId, intendedNodeId].includes(nodeId);
         });
-        expect(rangesOfNode(state, nodeId)).toEqual(named);
+        const found = rangesOfNode(state, nodeId).flatMap((set) => [...set.values()]);
+        expect(found.map(({ record }) => record)).toEqual(named.map(({ record }) => record));
       }
     }
   }

@@ -118,11 +118,9 @@ test("a cut does not show a mass expiry after it, and shows one before it, whate
   const shard = new BusyShard(20);
   const { machine } = shard;
   const owned = { digest: machine.digest(), cut: machine.openCut() };
-  const kept = vi.spyOn(machine.state.slotImages, "keep");
   shard.timeMs += LEASE_MS;
   shard.apply({ kind: "expire" });
   expect(shard.ownedCount).toBe(0);
-  expect(kept).not.toHaveBeenCalled();
   const expired = { digest: machine.digest(), cut: machine.openCut() };
   const incarnation = 1 as Incarnation;
   const unproven = { incarnation, provenSince: incarnation, addresses: [] };
@@ -210,7 +208,7 @@ test("a map for many nodes is walked once, and no more when those that are late 
   shard.apply({ kind: "stageImport", importId: "i", keyspaceId, part: 0, rows });
   const ranges = state.imports.get("i")?.draft.ranges;
   if (ranges === undefined) throw new Error("the import is staged");
-  const walked = vi.spyOn(ranges, "values");
+  const walked = vi.spyOn(ranges, "toRows");
   shard.apply({ kind: "commitImport", importId: "i", keyspaceId, rowCount: rows.length });
   const incarnation = 1 as Incarnation;
   const unproven = { incarnation, provenSince: incarnation, addresses: [] };

@@ -18,7 +18,7 @@ export function randomCommand(prng: Prng, shard: ShardHarness): ShardCommand {
   const session = state.sessions.get(nodeId);
   const newest = state.incarnations.get(nodeId)?.incarnation ?? 1;
   const incarnation = (session?.incarnation ?? newest) as Incarnation;
-  const ids = [...state.rangesById.keys()];
+  const ids = [...state.rangesById].map(([rangeId]) => rangeId);
   const keyspaceId = prng.nextInteger(1, 2);
   const roll = prng.nextInteger(0, 99);
   if (state.keyspaces.size < 2 || roll < 1) return createKeyspace(prng, state.keyspaces.size + 1);

@@ -27,6 +27,7 @@ import {
 import { SENT_AGAIN } from "../../sent-again.ts";
 import { GROUP, ShardHarness } from "./harness.ts";
 import { RandomRun } from "./random-run.ts";
+import type { RangeSlot } from "../../../src/machine/shard/types.ts";
 
 const ids = (
   nodeId: string,
@@ -160,9 +161,20 @@ test("a shard's form is stored: its golden bytes never change within a version",
   const restored = new ShardMachine(GROUP);
   expect(restore(restored, bytes)).toEqual(ok(undefined));
   checkShard(restored.state);
-  for (const derived of ["rangesById", "sessions", "intended", "succeeding", "imports"] as const) {
-    expect(restored.state[derived], derived).toEqual(goldenShard().state[derived]);
-  }
+  const derived = ({ state }: ShardMachine): unknown => {
+    const records = (slots: Iterable<RangeSlot>): unknown[] => [...slots].map((one) => one.record);
+    return {
+      byId: new Map([...state.rangesById].map(([id, { record }]) => [id, record])),
+      held: state.sessions
+        .toValues()
+        .map(({ held }) => held.toValues().map((set) => records(set.values()))),
+      named: [...state.intended, ...state.succeeding].map(([id, slots]) => [id, records(slots)]),
+      staged: state.imports
+        .toValues()
+        .map(({ draft }) => [draft.bytes, records(draft.ranges.values())]),
+    };
+  };
+  expect(derived(restored)).toEqual(derived(goldenShard()));
 });
 
 test("changed lease terms and overlaps have records of their own", () => {

@@ -21,15 +21,13 @@ interface ClientPicture<Answer> {
 }
 
 export function pictureOfMemory<Answer>(memory: RequestMemory<Answer>): MemoryPicture<Answer> {
-  const cut = memory.openCut();
   let floor = 0 as Revision;
   const clients: (ClientPicture<Answer> & { readonly answers: StoredAnswer<Answer>[] })[] = [];
-  for (const record of cut.records()) {
+  for (const record of memory.openCut()) {
     if (record.kind === "floor") floor = record.floor;
     else if (record.kind === "client") clients.push({ answers: [], ...record });
     else clients.at(-1)?.answers.push(record);
   }
-  cut.close();
   return { floor, clients };
 }
 

@@ -32,8 +32,7 @@ export type RequestRefusal =
   | "requestMemoryFull";
 
 /** An answer that was given, and to what. */
-export interface Remembered<Answer> {
-  readonly clientId: string;
+export interface StoredAnswer<Answer> {
   readonly sequence: number;
   readonly seenRevision: Revision;
   /** A digest of the request's effect. */
@@ -53,8 +52,6 @@ export interface StoredClient {
   readonly clientId: string;
   readonly mark: number;
 }
-
-export type StoredAnswer<Answer> = Omit<Remembered<Answer>, "clientId">;
 
 const revision = brandedUint<Revision>();
 

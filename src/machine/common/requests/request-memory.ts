@@ -7,20 +7,14 @@
  * may be, too: whatever was below the mark was made from an older revision than that answer's own,
  * so it is below the floor.
  *
- * Values are immutable, so that a snapshot's cut is a frozen view of the two maps.
+ * Every mutation passes through here, so adding and dropping an answer take constant time as long
+ * as a client's requests come in order.
  */
 
-import { assert } from "../../../base/assert.ts";
 import type { LogTimeMs, Revision } from "../../../base/brands.ts";
-import {
-  compareStrings,
-  type FrozenMap,
-  numberMap,
-  OrderedMap,
-  stringMap,
-} from "../../../base/ordered-map.ts";
-import { type Milestone, RequestFloor } from "./request-floor.ts";
-import type { Remembered, RequestId, RequestRefusal, StoredMemory } from "./request-ids.ts";
+import { type OrderedMap, stringMap } from "../../../base/ordered-map.ts";
+import { type Milestone, RequestFloor, type StoredFloor } from "./request-floor.ts";
+import type { RequestId, RequestRefusal, StoredAnswer, StoredMemory } from "./request-ids.ts";
 
 /** What the table says of a request before it runs. */
 export type RequestVerdict<Answer> =
@@ -44,26 +38,37 @@ export const MEMORY_BOUNDS: MemoryBounds = {
   answerBytesMax: 64 * 1024 * 1024,
 };
 
-/** The memory as it was when the cut was opened. */
-export interface MemoryCut<Answer> {
-  readonly records: () => Generator<StoredMemory<Answer>>;
-  readonly close: () => void;
-}
-
 /** Forgotten with one entry, at the most: more than it can add, and too few to be felt. */
 const FORGET_MAX = 32;
 
-type AnswerKey = Pick<Remembered<never>, "clientId" | "sequence">;
+interface Client<Answer> {
+  readonly clientId: string;
+  mark: number;
+  /** By sequence. */
+  readonly answers: Kept<Answer>[];
+}
+
+/** An answer, linked to its neighbours in the order in which they were given. */
+interface Kept<Answer> extends StoredAnswer<Answer> {
+  readonly client: Client<Answer>;
+  readonly bytes: number;
+  older: Kept<Answer> | undefined;
+  newer: Kept<Answer> | undefined;
+}
 
 export class RequestMemory<Answer> {
   readonly #bytesOf: (answer: Answer) => number;
   readonly #bounds: MemoryBounds;
   readonly #floor: RequestFloor;
-  /** Of every client that has an answer here. */
-  readonly #marks: OrderedMap<string, number> = stringMap();
-  readonly #answers: OrderedMap<AnswerKey, Remembered<Answer>> = new OrderedMap(compareKeys);
-  /** The same answers in the order in which they were given. */
-  readonly #byRevision: OrderedMap<number, Remembered<Answer>> = numberMap();
+  /** Those that have an answer here. */
+  readonly #clients: OrderedMap<string, Client<Answer>> = stringMap();
+  #oldest: Kept<Answer> | undefined;
+  #newest: Kept<Answer> | undefined;
+  /**
+   * By revision: answers from a snapshot, which lists them by client. The next entry links them.
+   */
+  readonly #restored = new Map<number, Kept<Answer>>();
+  #answerCount = 0;
   #answerBytes = 0;
 
   /** `bytesOf` tells about how large an answer is, encoded; the same on every replica. */
@@ -78,11 +83,11 @@ export class RequestMemory<Answer> {
   }
 
   get clientCount(): number {
-    return this.#marks.size;
+    return this.#clients.size;
   }
 
   get answerCount(): number {
-    return this.#answers.size;
+    return this.#answerCount;
   }
 
   /** Of all answers, about. */
@@ -100,12 +105,19 @@ export class RequestMemory<Answer> {
    */
   pass(timeMs: LogTimeMs, revision: Revision): void {
     this.#floor.pass(timeMs, revision);
+    if (this.#restored.size > 0) {
+      const restored = [...this.#restored.values()].toSorted((a, b) => a.revision - b.revision);
+      for (const kept of restored) this.#link(kept);
+      this.#restored.clear();
+    }
     for (let count = 0; count < FORGET_MAX; count++) {
-      const oldest = this.#byRevision.first();
-      if (oldest === undefined || oldest[0] >= this.floor) return;
-      const [, answer] = oldest;
-      this.#drop(answer);
-      if (!this.#hasAnswers(answer.clientId)) this.#marks.delete(answer.clientId);
+      const oldest = this.#oldest;
+      if (oldest === undefined || oldest.revision >= this.floor) return;
+      const { answers, clientId } = oldest.client;
+      this.#unlink(oldest);
+      if (answers[0] === oldest) answers.shift();
+      else answers.splice(countBelow(answers, oldest.sequence), 1);
+      if (answers.length === 0) this.#clients.delete(clientId);
     }
   }
 
@@ -113,11 +125,12 @@ export class RequestMemory<Answer> {
   judge(request: RequestId, fingerprint: number, revision: Revision): RequestVerdict<Answer> {
     const { clientId, sequence, seenRevision } = request;
     if (seenRevision > revision) return { kind: "refused", reason: "seenRevisionAhead" };
-    const isBelow = seenRevision < this.floor || sequence < (this.#marks.get(clientId) ?? 0);
+    const client = this.#clients.get(clientId);
+    const isBelow = seenRevision < this.floor || sequence < (client?.mark ?? 0);
     if (isBelow) return { kind: "refused", reason: "requestIdExpired" };
-    const remembered = this.#answers.get(request);
-    if (remembered === undefined) {
-      if (this.#hasRoom(request)) return { kind: "new" };
+    const remembered = client?.answers[countBelow(client.answers, sequence)];
+    if (remembered?.sequence !== sequence) {
+      if (this.#hasRoom(client?.answers ?? [], markOf(request))) return { kind: "new" };
       return { kind: "refused", reason: "requestMemoryFull" };
     }
     const isSame =
@@ -129,117 +142,135 @@ export class RequestMemory<Answer> {
   /** Remembers an answer, refusals included, and drops what the client says it holds. */
   remember(request: RequestId, fingerprint: number, answer: Answer, revision: Revision): void {
     const { clientId, sequence, seenRevision } = request;
-    const mark = Math.max(this.#marks.get(clientId) ?? 0, markOf(request));
-    this.#marks.set(clientId, mark);
-    for (const acknowledged of this.#below(clientId, mark)) this.#drop(acknowledged);
-    this.#add({ clientId, sequence, seenRevision, fingerprint, answer, revision });
+    const client = this.#clients.get(clientId) ?? this.#addClient(clientId, 0);
+    const { answers } = client;
+    client.mark = Math.max(client.mark, markOf(request));
+    const count = countBelow(answers, client.mark);
+    for (let at = 0; at < count; at++) this.#unlink(answers[at] as Kept<Answer>);
+    if (count === 1) answers.shift();
+    else if (count > 1) answers.splice(0, count);
+    this.#link(this.#add(client, { sequence, seenRevision, fingerprint, answer, revision }));
   }
 
   /** The memory's records as they are now, whatever is remembered or forgotten later. */
-  openCut(): MemoryCut<Answer> {
-    const floor = this.#floor.store();
-    const marks = this.#marks.freeze();
-    const answers = this.#answers.freeze();
-    const close = (): void => {
-      marks.close();
-      answers.close();
-    };
-    return { records: () => recordsOf(floor, marks, answers), close };
+  openCut(): Iterable<StoredMemory<Answer>> {
+    const clients = this.#clients
+      .toValues()
+      .map((one) => ({ ...one, answers: one.answers.slice() }));
+    return recordsOf(this.#floor.store(), clients);
   }
 
   /** Adds what was stored at an entry, in its order; answers what is wrong, or undefined. */
   restore(stored: StoredMemory<Answer>, at: Milestone): string | undefined {
-    const last = this.#marks.last();
+    const client = this.#clients.last()?.[1];
     switch (stored.kind) {
       case "floor":
         return this.#floor.restore(stored, at);
       case "client":
-        if (last !== undefined && last[0] >= stored.clientId) return "clients are not in order";
-        this.#marks.set(stored.clientId, stored.mark);
+        if (client && client.clientId >= stored.clientId) return "clients are not in order";
+        this.#addClient(stored.clientId, stored.mark);
         return undefined;
       case "answer": {
-        if (last === undefined) return "an answer has no client";
-        const [clientId, mark] = last;
+        if (client === undefined) return "an answer has no client";
         const { sequence, seenRevision, revision } = stored;
-        const before = this.#answers.last()?.[0];
-        const lowest = before?.clientId === clientId ? before.sequence + 1 : 0;
-        if (sequence < Math.max(mark, lowest)) return "answers are not in order";
+        const lowest = (client.answers.at(-1)?.sequence ?? -1) + 1;
+        if (sequence < Math.max(client.mark, lowest)) return "answers are not in order";
         const isOfThePast = seenRevision <= revision && revision <= at.revision;
-        if (!isOfThePast || this.#byRevision.has(revision)) return "answers have an entry each";
-        const { fingerprint, answer } = stored;
-        this.#add({ clientId, sequence, seenRevision, fingerprint, answer, revision });
+        if (!isOfThePast || this.#restored.has(revision)) return "answers have an entry each";
+        this.#restored.set(revision, this.#add(client, stored));
         return undefined;
       }
     }
   }
 
-  /** Whether there is room for one answer more once the request's mark has been raised. */
-  #hasRoom(request: RequestId): boolean {
-    let count = this.#answers.size;
+  /** Whether there is room for one answer more once a client's mark has been raised. */
+  #hasRoom(answers: readonly Kept<Answer>[], mark: number): boolean {
+    let count = this.#answerCount;
     let bytes = this.#answerBytes;
     const { answersMax, answerBytesMax } = this.#bounds;
-    if (count < answersMax && bytes < answerBytesMax) return true;
-    for (const { answer } of this.#below(request.clientId, markOf(request))) {
+    for (let at = 0; count >= answersMax || bytes >= answerBytesMax; at++) {
+      const acknowledged = answers[at];
+      if (acknowledged === undefined || acknowledged.sequence >= mark) return false;
       count--;
-      bytes -= this.#bytesOf(answer);
-      if (count < answersMax && bytes < answerBytesMax) return true;
+      bytes -= acknowledged.bytes;
     }
-    return false;
+    return true;
   }
 
-  /** A client's answers with a lower sequence. */
-  #below(clientId: string, mark: number): Remembered<Answer>[] {
-    const below: Remembered<Answer>[] = [];
-    for (const [key, remembered] of this.#answers.entriesFrom({ clientId, sequence: 0 })) {
-      if (key.clientId !== clientId || key.sequence >= mark) break;
-      below.push(remembered);
-    }
-    return below;
+  #addClient(clientId: string, mark: number): Client<Answer> {
+    const client = { clientId, mark, answers: [] };
+    this.#clients.set(clientId, client);
+    return client;
   }
 
-  #hasAnswers(clientId: string): boolean {
-    const [first] = this.#answers.entriesFrom({ clientId, sequence: 0 });
-    return first?.[0].clientId === clientId;
+  #add(client: Client<Answer>, stored: StoredAnswer<Answer>): Kept<Answer> {
+    const { sequence, seenRevision, fingerprint, answer, revision } = stored;
+    const bytes = this.#bytesOf(answer);
+    const kept = {
+      sequence,
+      seenRevision,
+      fingerprint,
+      answer,
+      revision,
+      client,
+      bytes,
+      older: undefined,
+      newer: undefined,
+    };
+    const at = countBelow(client.answers, sequence);
+    if (at === client.answers.length) client.answers.push(kept);
+    else client.answers.splice(at, 0, kept);
+    this.#answerCount++;
+    this.#answerBytes += bytes;
+    return kept;
   }
 
-  #add(remembered: Remembered<Answer>): void {
-    this.#answers.set(remembered, remembered);
-    this.#byRevision.set(remembered.revision, remembered);
-    this.#answerBytes += this.#bytesOf(remembered.answer);
+  #link(kept: Kept<Answer>): void {
+    kept.older = this.#newest;
+    if (this.#newest === undefined) this.#oldest = kept;
+    else this.#newest.newer = kept;
+    this.#newest = kept;
   }
 
-  #drop(remembered: Remembered<Answer>): void {
-    this.#answers.delete(remembered);
-    this.#byRevision.delete(remembered.revision);
-    this.#answerBytes -= this.#bytesOf(remembered.answer);
+  #unlink(kept: Kept<Answer>): void {
+    const { older, newer } = kept;
+    if (older === undefined) this.#oldest = newer;
+    else older.newer = newer;
+    if (newer === undefined) this.#newest = older;
+    else newer.older = older;
+    // A dead object in the old generation would keep its younger neighbours alive.
+    kept.older = kept.newer = undefined;
+    this.#answerCount--;
+    this.#answerBytes -= kept.bytes;
   }
 }
 
 function* recordsOf<Answer>(
-  floor: ReturnType<RequestFloor["store"]>,
-  marks: FrozenMap<string, number>,
-  answers: FrozenMap<AnswerKey, Remembered<Answer>>,
+  floor: StoredFloor,
+  clients: readonly Client<Answer>[],
 ): Generator<StoredMemory<Answer>> {
   yield { kind: "floor", ...floor };
-  const clients = marks.entries();
-  let present: string | undefined;
-  for (const [{ clientId, sequence }, remembered] of answers.entries()) {
-    if (clientId !== present) {
-      const client = clients.next();
-      assert(client.done !== true && client.value[0] === clientId, "a client has a mark");
-      yield { kind: "client", clientId, mark: client.value[1] };
-      present = clientId;
+  for (const { clientId, mark, answers } of clients) {
+    yield { kind: "client", clientId, mark };
+    for (const { sequence, seenRevision, fingerprint, answer, revision } of answers) {
+      yield { kind: "answer", sequence, seenRevision, fingerprint, answer, revision };
     }
-    const { seenRevision, fingerprint, answer, revision } = remembered;
-    yield { kind: "answer", sequence, seenRevision, fingerprint, answer, revision };
   }
+}
+
+/** How many of a client's answers have a lower sequence. */
+function countBelow(answers: readonly { readonly sequence: number }[], sequence: number): number {
+  let low = 0;
+  let high = answers.length;
+  while (low < high) {
+    const middle = (low + high) >> 1;
+    if ((answers[middle]?.sequence ?? 0) < sequence) low = middle + 1;
+    else high = middle;
+  }
+  return low;
 }
 
 /** No mark forgets the request that carries it. */
 function markOf({ acknowledgedBelow, sequence }: RequestId): number {
   return Math.min(acknowledgedBelow, sequence);
-}
-
-function compareKeys(a: AnswerKey, b: AnswerKey): number {
-  return compareStrings(a.clientId, b.clientId) || a.sequence - b.sequence;
 }

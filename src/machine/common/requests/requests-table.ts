@@ -40,7 +40,7 @@ export function requestsTable<State extends TableState & Remembering<Result>, Re
       },
     },
     last: ["floor", "answer"],
-    cut: (state, keep) => keep(state.requests.openCut()).records(),
+    cut: (state) => state.requests.openCut(),
     load: (state) => ({ take: (record) => state.requests.restore(record, state) }),
   });
 }

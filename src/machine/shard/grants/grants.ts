@@ -204,10 +204,10 @@ function judgeItems(
   terms: Terms,
 ): readonly Plan[] | Refused {
   const plans: Plan[] = [];
-  const seen = new Set<string>();
+  const seen = items.length > 1 ? new Set<string>() : undefined;
   for (const [position, item] of items.entries()) {
-    if (seen.has(item.rangeId)) return refused("repeatedRange", item.rangeId, { item: position });
-    seen.add(item.rangeId);
+    if (seen?.has(item.rangeId)) return refused("repeatedRange", item.rangeId, { item: position });
+    seen?.add(item.rangeId);
     const plan = judgeItem(state, item, terms);
     if ("reason" in plan) return { ...plan, item: position };
     plans.push(plan);
@@ -257,18 +257,20 @@ function judgeItem(
 
 /** The caller's picture of the range must be the present one (law 5). */
 export function judgeExpected(slot: RangeSlot, expected: ExpectedRange): Refused | undefined {
-  const { record } = slot;
-  const details = { range: record };
-  if (expected.expectedEpoch < record.epoch) {
+  const { epoch, descriptorRevision } = slot.status;
+  if (
+    expected.expectedEpoch === epoch &&
+    expected.expectedDescriptorRevision === descriptorRevision
+  )
+    return undefined;
+  const details = { range: slot.record };
+  if (expected.expectedEpoch < epoch) {
     return refused("staleEpoch", expected.rangeId, details);
   }
-  if (expected.expectedEpoch > record.epoch) {
+  if (expected.expectedEpoch > epoch) {
     return refused("epochAhead", expected.rangeId, details);
   }
-  if (expected.expectedDescriptorRevision !== record.descriptorRevision) {
-    return refused("staleDescriptor", expected.rangeId, details);
-  }
-  return undefined;
+  return refused("staleDescriptor", expected.rangeId, details);
 }
 
 function carryOut(

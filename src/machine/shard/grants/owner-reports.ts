@@ -14,7 +14,9 @@ import {
 } from "../../../base/codec.ts";
 import type { ShardResult } from "../answers.ts";
 import { sessionOf } from "../leases/leases.ts";
+import { mayOwn } from "../moves/copies.ts";
 import { ChangesByKeyspace } from "../ranges/changes-by-keyspace.ts";
+import { StatusChange } from "../ranges/lazy-changes.ts";
 import {
   endOwnership,
   grantToSuccessors,
@@ -23,20 +25,18 @@ import {
   liveSession,
   liveSuccessor,
 } from "../ranges/ranges.ts";
-import { changeSlot } from "../ranges/slots.ts";
+import { changeSlot, compareSlots } from "../ranges/slots.ts";
 import type { EntryScope, ShardFeature, ShardState } from "../state.ts";
 import {
-  compareSlots,
   epochCodec,
   type Owner,
   OWNER_FIELDS,
   type RangeEpoch,
-  type RangeRecord,
   type RangeSlot,
+  type RangeStatus,
   revisionCodec,
   sameOwner,
 } from "../types.ts";
-import { mayOwn } from "../moves/copies.ts";
 
 declare module "../commands.ts" {
   interface ShardFeatures {
@@ -158,14 +158,14 @@ function acceptRanges(
   const changes = new ChangesByKeyspace();
   const outcomes = command.ranges.map((named) =>
     judgeHeld(state, command, named, (slot) => {
-      if (slot.record.acceptedEpoch === named.epoch) return;
-      if (isReshaped(slot.record, named)) return "staleEpoch";
-      const before = slot.record;
+      if (slot.status.acceptedEpoch === named.epoch) return;
+      if (isReshaped(slot.status, named)) return "staleEpoch";
+      const before = slot.status;
       changeSlot(state, slot, {
         record: { ...before, acceptedEpoch: named.epoch },
         holder: sessionOf(state, slot).identity,
       });
-      changes.add({ before, after: slot.record });
+      changes.add(new StatusChange(slot, before));
       return undefined;
     }),
   );
@@ -189,7 +189,7 @@ export function releaseRanges(
   const outcomes = command.ranges.map((named) =>
     judgeHeld(state, command, named, (slot) => {
       const { successor, handOverRevision } = slot.record;
-      if (isReshaped(slot.record, named)) return "staleEpoch";
+      if (isReshaped(slot.status, named)) return "staleEpoch";
       if (named.handOverRevision !== 0) {
         if (named.handOverRevision !== handOverRevision) return "noSuccessor";
         const isLive = successor !== undefined && liveSuccessor(state, successor) !== undefined;
@@ -210,7 +210,7 @@ export function releaseRanges(
 }
 
 /** Whether the owner speaks of the range as it was before a split or a merge (law 24). */
-function isReshaped(record: RangeRecord, named: RangeEpoch | KnownRange): boolean {
+function isReshaped(record: RangeStatus, named: RangeEpoch | KnownRange): boolean {
   const known = "descriptorRevision" in named ? named.descriptorRevision : 0;
   return known !== 0 && known !== record.descriptorRevision;
 }
@@ -225,9 +225,9 @@ export function judgeHeld(
   const { rangeId } = named;
   const slot = state.rangesById.get(rangeId);
   if (slot === undefined) return { rangeId, refused: "notFound", currentEpoch: named.epoch };
-  const currentEpoch = slot.record.epoch;
+  const currentEpoch = slot.status.epoch;
   if (named.epoch !== currentEpoch) return { rangeId, refused: "staleEpoch", currentEpoch };
-  const { owner } = slot.record;
+  const { owner } = slot.status;
   const isHolder = owner !== undefined && sameOwner(owner, holder);
   if (!isHolder || liveSession(state, owner) === undefined) {
     return { rangeId, refused: "notOwner", currentEpoch };

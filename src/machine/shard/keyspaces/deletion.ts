@@ -5,12 +5,11 @@
  */
 
 import { refused, type ShardResult } from "../answers.ts";
-import type { RecordChange } from "../events.ts";
 import { effectiveMs } from "../leases/grace.ts";
-import { forgetIntended } from "../ranges/ranges.ts";
+import { afterKeyspaceDeletion } from "../moves/hooks.ts";
+import { withdrawMap } from "../ranges/ranges.ts";
 import type { EntryScope, Keyspace, ShardState } from "../state.ts";
 import type { KeyspaceTerms } from "../types.ts";
-import { afterKeyspaceDeletion } from "../moves/hooks.ts";
 
 /**
  * Closes a keyspace, and drops it if no lease in it runs; otherwise it is refused with how long to
@@ -34,13 +33,10 @@ export function deleteKeyspace(
   keyspace.isClosed = true;
   const waitMs = leasesRemainingMs(state, keyspace);
   if (waitMs > 0) return refused("keyspaceClosed", keyspace.terms.name, { waitMs });
-  const changes: RecordChange[] = [];
-  for (const slot of keyspace.ranges.values()) {
-    forgetIntended(state, slot);
-    state.rangesById.delete(slot.record.rangeId);
-    state.untrusted.delete(slot.record.rangeId);
-    changes.push({ before: slot.record, after: undefined });
+  for (const rangeId of Array.from(state.untrusted.keys())) {
+    if (state.rangesById.get(rangeId)?.keyspaceId === keyspaceId) state.untrusted.delete(rangeId);
   }
+  const changes = withdrawMap(state, keyspace);
   for (const session of state.sessions.toValues()) {
     session.held.delete(keyspaceId);
     session.standings.delete(keyspaceId);
@@ -54,7 +50,7 @@ export function deleteKeyspace(
   state.deletedKeyspaces = [...state.deletedKeyspaces, keyspace.terms].slice(-DELETED_KEPT);
   state.deletedKeyspaceIdMax = Math.max(state.deletedKeyspaceIdMax, keyspaceId);
   // Released clients reject causes that they do not know. This one already retires whole maps.
-  scope.emit("rangesDefined", keyspaceId, changes);
+  scope.events.push({ cause: "rangesDefined", keyspaceId, changes });
   return { kind: "done" };
 }
 

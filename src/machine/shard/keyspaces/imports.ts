@@ -3,12 +3,18 @@
  * and an import that is not committed expires by log time.
  */
 
+import { defined } from "../../../base/assert.ts";
+import { MOVES_VERSION } from "../../../base/cluster-version.ts";
 import { byteString, list, optional, struct, text, uint } from "../../../base/codec.ts";
+import { IMPORT_BYTES_MAX, importedBytes } from "../../../base/import-size.ts";
 import { isAboveAll, lastOf, table } from "../../common/snapshot/table.ts";
 import { refused, type ShardResult } from "../answers.ts";
-import { grantIntended, isClosed, isSuperseded, publishMap } from "../ranges/ranges.ts";
+import { grantIntended } from "../grants/pacing.ts";
+import { isClosed, isSuperseded, publishMap } from "../ranges/ranges.ts";
+import type { RangeList } from "../ranges/store/range-list.ts";
+import { splitId } from "../ranges/store/row-keys.ts";
 import type { EntryScope, Keyspace, ShardFeature, ShardState, Staging } from "../state.ts";
-import { type DraftRow, firstDisordered, type ImportRow, MapDraft } from "./map-draft.ts";
+import { type ImportRow, MapDraft } from "./map-draft.ts";
 
 declare module "../commands.ts" {
   interface ShardFeatures {
@@ -61,12 +67,12 @@ export const STAGING_MS = 600_000;
 /** Maps that may be staged at a time. */
 const STAGINGS_MAX = 8;
 
-/** Rows of all of them: switching more in at once would take longer than an election timeout. */
+/** Rows of all of them, below cluster version 3. From then on their size is limited instead. */
 const STAGED_ROWS_MAX = 1_000_000;
 
 type StoredImport =
   | ({ readonly kind: "import" } & Readonly<Omit<Staging, "draft">>)
-  | ({ readonly kind: "row" } & DraftRow);
+  | ({ readonly kind: "row"; readonly rangeId: string } & ImportRow);
 
 const ids = { importId: text, keyspaceId: uint };
 const row = { startKey: byteString, intendedNodeId: optional(text) };
@@ -83,7 +89,7 @@ const importsTable = table<ShardState, StoredImport>({
   },
   last: ["start", "row"],
   cut: (state) =>
-    storedImports(state.imports.toValues().map((one) => [{ ...one }, one.draft.rowCount])),
+    storedImports(state.imports.toValues().map((one) => [{ ...one }, one.draft.ranges.freeze()])),
   load: (state) => ({ take: (stored) => loadImport(state, stored) }),
 });
 
@@ -115,19 +121,19 @@ function stageImport(state: ShardState, scope: EntryScope, command: StageImport)
   }
   const expected = known?.parts ?? 0;
   if (part > expected) return refused("importOutOfOrder", importId, { item: expected });
+  const draft = known?.draft ?? new MapDraft(state.rangesById.newMap(keyspaceId));
   if (part === expected) {
-    const disordered = firstDisordered(rows, known?.draft.lastStartKey);
+    const disordered = draft.firstDisordered(rows);
     if (disordered !== undefined || rows.length === 0) {
       return refused("importInvalid", importId, { item: disordered ?? 0 });
     }
     if (known === undefined && state.imports.size >= STAGINGS_MAX) {
       return refused("importInvalid", importId, { waitMs: STAGING_MS });
     }
-    if (stagedRowCount(state) + rows.length > STAGED_ROWS_MAX) {
+    if (!hasRoom(state, rows)) {
       return refused("importInvalid", importId, { waitMs: STAGING_MS });
     }
   }
-  const draft = known?.draft ?? new MapDraft(keyspaceId);
   const staging = known ?? { importId, keyspaceId, parts: 0, draft, deadlineMs: 0 };
   if (part === expected) {
     staging.parts++;
@@ -152,7 +158,8 @@ function commitImport(state: ShardState, scope: EntryScope, command: CommitImpor
   }
   state.imports.delete(importId);
   keyspace.importedBy = importId;
-  scope.emit("imported", keyspaceId, publishMap(state, scope, keyspace, staging.draft));
+  const changes = publishMap(state, scope, keyspace, staging.draft);
+  scope.events.push({ cause: "imported", keyspaceId, changes });
   const grantedCount = grantToOpenSessions(state, scope, keyspace);
   return { kind: "importCommitted", rangeCount: keyspace.ranges.size, grantedCount };
 }
@@ -166,10 +173,11 @@ function abortImport(state: ShardState, _scope: EntryScope, command: AbortImport
 /** Intended owners that are here already need not come again. */
 function grantToOpenSessions(state: ShardState, scope: EntryScope, keyspace: Keyspace): number {
   const before = keyspace.unownedCount;
-  for (const session of state.sessions.values()) {
+  const waiting = state.sessions.toValues().filter((session) => {
     const isOpen = !isSuperseded(state, session) && !isClosed(state, session);
-    if (isOpen) grantIntended(state, scope, session);
-  }
+    return isOpen && state.intended.has(session.nodeId);
+  });
+  for (const session of waiting) grantIntended(state, scope, session, waiting.length);
   return before - keyspace.unownedCount;
 }
 
@@ -181,17 +189,24 @@ function keepStaging(state: ShardState, scope: EntryScope, staging: Staging): vo
   state.due.add({ kind: "import", deadlineMs, importId }, deadlineMs);
 }
 
-function stagedRowCount(state: ShardState): number {
-  let count = 0;
-  for (const staging of state.imports.values()) count += staging.draft.rowCount;
-  return count;
+function hasRoom({ imports, version }: ShardState, rows: readonly ImportRow[]): boolean {
+  const drafts = imports.toValues().map(({ draft }) => draft);
+  if (version < MOVES_VERSION) {
+    return drafts.reduce((sum, { rowCount }) => sum + rowCount, rows.length) <= STAGED_ROWS_MAX;
+  }
+  const added = rows.reduce((sum, { startKey }) => sum + importedBytes(startKey), 0);
+  return drafts.reduce((sum, { bytes }) => sum + bytes, added) <= IMPORT_BYTES_MAX;
 }
 
-/** Rows are only appended to a draft, so a count fixes them. */
-function* storedImports(imports: readonly (readonly [Staging, number])[]): Generator<StoredImport> {
-  for (const [{ draft, ...fields }, rowCount] of imports) {
+function* storedImports(
+  imports: readonly (readonly [Staging, RangeList])[],
+): Generator<StoredImport> {
+  for (const [{ draft: _, ...fields }, rows] of imports) {
     yield { kind: "import", ...fields };
-    for (const one of draft.rowsUpTo(rowCount)) yield { kind: "row", ...one };
+    for (let at = 0; at < rows.length; at++) {
+      const { rangeId, startKey, intendedNodeId } = defined(rows.at(at), "it is in the list");
+      yield { kind: "row", rangeId, startKey, intendedNodeId };
+    }
   }
 }
 
@@ -199,16 +214,15 @@ function loadImport(state: ShardState, stored: StoredImport): string | undefined
   const { imports, keyspaces, timeMs, due } = state;
   if (stored.kind === "row") {
     const { draft } = lastOf(imports);
-    if (firstDisordered([stored], draft.lastStartKey) !== undefined)
-      return "staged rows are in order";
-    draft.append(stored);
-    return undefined;
+    if (!draft.ranges.isNextKey(stored.startKey)) return "staged rows are in order";
+    const id = splitId(stored.rangeId);
+    return id && draft.append(id, stored) ? undefined : "MS2: a staged row has an id of its own";
   }
   const { importId, keyspaceId, parts, deadlineMs } = stored;
   if (!isAboveAll(imports, importId)) return "imports: order";
   if (!keyspaces.has(keyspaceId)) return "an import's keyspace is missing";
   if (deadlineMs <= timeMs) return "MS5: no import is overdue";
-  const draft = new MapDraft(keyspaceId);
+  const draft = new MapDraft(state.rangesById.newMap(keyspaceId));
   imports.set(importId, { importId, keyspaceId, parts, draft, deadlineMs });
   due.add({ kind: "import", deadlineMs, importId }, deadlineMs);
   return undefined;

@@ -14,7 +14,7 @@ import { newKeyspace, publishMap } from "../ranges/ranges.ts";
 import type { EntryScope, ShardFeature, ShardState } from "../state.ts";
 import { type KeyspaceTerms, keyspaceTermsCodec, revisionCodec } from "../types.ts";
 import { deleteKeyspace, type DeleteKeyspace } from "./deletion.ts";
-import { firstDisordered, type ImportRow, MapDraft } from "./map-draft.ts";
+import { type ImportRow, MapDraft } from "./map-draft.ts";
 import { KEYSPACES_TABLE } from "./stored.ts";
 
 declare module "../commands.ts" {
@@ -119,8 +119,13 @@ function createKeyspace(
   if (existed) return { kind: "keyspaceCreated", existed };
   const keyspace = newKeyspace(state, command.terms);
   const rows = [EMPTY_BYTES, ...(command.splitKeys ?? [])].map((startKey) => toRow(startKey));
-  const draft = draftOf(state, scope, keyspaceId, rows);
-  scope.emit("keyspaceCreated", keyspaceId, publishMap(state, scope, keyspace, draft));
+  const draft = new MapDraft(state.rangesById.newMap(keyspaceId));
+  draft.add(state.group, scope.revision, rows);
+  scope.events.push({
+    cause: "keyspaceCreated",
+    keyspaceId,
+    changes: publishMap(state, scope, keyspace, draft),
+  });
   return { kind: "keyspaceCreated", existed: false };
 }
 
@@ -146,25 +151,19 @@ function defineRanges(state: ShardState, scope: EntryScope, command: DefineRange
   if (keyspace === undefined) return refused("keyspaceNotFound", subject);
   if (keyspace.everGranted) return refused("alreadyGranted", subject);
   const rows = [EMPTY_BYTES, ...command.splitKeys].map((startKey) => toRow(startKey));
-  const disordered = firstDisordered(rows, undefined);
+  const draft = new MapDraft(state.rangesById.newMap(command.keyspaceId));
+  const disordered = draft.firstDisordered(rows);
   if (disordered !== undefined) {
     return refused("invalidSplitKeys", subject, { item: disordered - 1 });
   }
   keyspace.importedBy = undefined;
-  const draft = draftOf(state, scope, command.keyspaceId, rows);
-  scope.emit("rangesDefined", command.keyspaceId, publishMap(state, scope, keyspace, draft));
-  return { kind: "rangesDefined", rangeCount: rows.length };
-}
-
-function draftOf(
-  state: ShardState,
-  scope: EntryScope,
-  keyspaceId: number,
-  rows: readonly ImportRow[],
-): MapDraft {
-  const draft = new MapDraft(keyspaceId);
   draft.add(state.group, scope.revision, rows);
-  return draft;
+  scope.events.push({
+    cause: "rangesDefined",
+    keyspaceId: command.keyspaceId,
+    changes: publishMap(state, scope, keyspace, draft),
+  });
+  return { kind: "rangesDefined", rangeCount: rows.length };
 }
 
 function toRow(startKey: Bytes): ImportRow {

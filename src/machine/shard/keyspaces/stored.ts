@@ -4,42 +4,80 @@
  * that no state can have is rejected with the invariant that it breaks (SPEC.md).
  */
 
+import { defined } from "../../../base/assert.ts";
 import type { Epoch, Revision } from "../../../base/brands.ts";
-import { type Bytes, compareBytes } from "../../../base/bytes.ts";
+import type { Bytes } from "../../../base/bytes.ts";
 import { PLACEMENT_VERSION } from "../../../base/cluster-version.ts";
-import { bool, byteString, list, optional, struct, text, uint } from "../../../base/codec.ts";
-import { bytesMap } from "../../../base/ordered-map.ts";
-import {
-  type KeepView,
-  lastOf,
-  type Loader,
-  type Table,
-  table,
-} from "../../common/snapshot/table.ts";
+import { bool, type Codec, list, optional, struct, text, uint } from "../../../base/codec.ts";
+import { lastOf, type Loader, type Table, table } from "../../common/snapshot/table.ts";
 import { isOverCap, outlasts } from "../leases/grace.ts";
 import { deadlineMs, latestOf, resumeLease } from "../leases/leases.ts";
 import { addRange } from "../ranges/by-node.ts";
-import { isClosed, liveSession, ownerOf } from "../ranges/ranges.ts";
-import { newSlot, pictureAt, type SlotPicture } from "../ranges/slots.ts";
-import { BASE_KEYSPACE_ID, type Keyspace, type Session, type ShardState } from "../state.ts";
+import { isClosed, liveSession } from "../ranges/ranges.ts";
+import type { RangeSet } from "../ranges/store/range-set.ts";
+import { splitId } from "../ranges/store/row-keys.ts";
+import { BASE_KEYSPACE_ID, type Keyspace, type ShardState } from "../state.ts";
 import {
   epochCodec,
   type Holder,
   holderCodec,
   keyspaceTermsCodec,
-  type Owner,
   ownerCodec,
   rangeOwnerCodec,
-  type RangeRecord,
   rangeReplicaCodec,
   type RangeSlot,
+  type RangeStatus,
   revisionCodec,
   sameOwner,
 } from "../types.ts";
-import { NO_REPLICAS } from "./map-draft.ts";
 
-type StoredRange = Omit<RangeRecord, "keyspaceId" | "endKey"> &
-  Omit<RangeSlot, "record" | "holder">;
+interface StoredRange {
+  readonly rangeId: string;
+  readonly startKey: Bytes;
+  /** Without its holder, which has records of its own. */
+  readonly status: Omit<RangeStatus, "holder">;
+  readonly detachedOrder: number;
+}
+
+const optionalOwner = optional(ownerCodec);
+const optionalText = optional(text);
+const replicasCodec = list(rangeReplicaCodec);
+
+/** Written out by hand, because nearly all records of a large snapshot are of this kind. */
+const rangeCodec: Codec<StoredRange> = {
+  write(writer, { rangeId, startKey, status, detachedOrder }) {
+    writer.text(rangeId);
+    writer.bytes(startKey);
+    writer.uint(status.epoch);
+    rangeOwnerCodec.write(writer, status.owner);
+    optionalOwner.write(writer, status.successor);
+    writer.uint(status.handOverRevision);
+    optionalText.write(writer, status.intendedNodeId);
+    writer.uint(status.acceptedEpoch);
+    replicasCodec.write(writer, status.replicas);
+    writer.uint(status.descriptorRevision);
+    writer.uint(status.ownDeadlineMs);
+    writer.uint(status.ownCapMs);
+    writer.uint(detachedOrder);
+  },
+  read: (reader) => ({
+    rangeId: reader.text(),
+    startKey: reader.bytes(),
+    status: {
+      epoch: epochCodec.read(reader),
+      owner: rangeOwnerCodec.read(reader),
+      successor: optionalOwner.read(reader),
+      handOverRevision: revisionCodec.read(reader),
+      intendedNodeId: optionalText.read(reader),
+      acceptedEpoch: epochCodec.read(reader),
+      replicas: replicasCodec.read(reader),
+      descriptorRevision: revisionCodec.read(reader),
+      ownDeadlineMs: reader.uint(),
+      ownCapMs: reader.uint(),
+    },
+    detachedOrder: reader.uint(),
+  }),
+};
 
 type StoredKeyspace =
   | ({ readonly kind: "keyspace" } & Pick<Keyspace, "terms" | "everGranted" | "importedBy">)
@@ -78,21 +116,7 @@ export const KEYSPACES_TABLE: Table<ShardState> = table<ShardState, StoredKeyspa
     range: {
       tag: 7,
       after: ["keyspace", "update", "lifecycle", "holder", "range"],
-      fields: struct<StoredRange>({
-        rangeId: text,
-        startKey: byteString,
-        epoch: epochCodec,
-        owner: rangeOwnerCodec,
-        successor: optional(ownerCodec),
-        handOverRevision: revisionCodec,
-        intendedNodeId: optional(text),
-        acceptedEpoch: epochCodec,
-        replicas: list(rangeReplicaCodec),
-        descriptorRevision: revisionCodec,
-        ownDeadlineMs: uint,
-        ownCapMs: uint,
-        detachedOrder: uint,
-      }),
+      fields: rangeCodec,
     },
   },
   last: ["start", "range"],
@@ -100,13 +124,12 @@ export const KEYSPACES_TABLE: Table<ShardState> = table<ShardState, StoredKeyspa
   load: (state) => new KeyspaceLoader(state),
 });
 
-function cutKeyspaces(state: ShardState, keep: KeepView): Iterable<StoredKeyspace> {
-  const { revision } = state;
-  const keyspaces = state.keyspaces
-    .toValues()
-    .map((one) => ({ ...one, ranges: keep(one.ranges.freeze()) }));
-  const slots = state.slotImages.open();
-  keep({ close: () => state.slotImages.close(slots) });
+/** Copies 24 bytes for each range, in about 20 ms for a million. */
+function cutKeyspaces(state: ShardState): Iterable<StoredKeyspace> {
+  const keyspaces = state.keyspaces.toValues().map((one) => {
+    const { orders, statuses } = one.ranges.rows;
+    return { ...one, ranges: one.ranges.freeze(), orders: orders.slice(0, statuses.length) };
+  });
   function* records(): Generator<StoredKeyspace> {
     const holders = new HolderRecords();
     for (const keyspace of keyspaces) {
@@ -114,29 +137,46 @@ function cutKeyspaces(state: ShardState, keep: KeepView): Iterable<StoredKeyspac
       yield { kind: "keyspace", terms, everGranted, importedBy };
       if (updatedRevision !== 0) yield { kind: "update", updatedRevision };
       if (isClosed || epochFloor !== 0) yield { kind: "lifecycle", isClosed, epochFloor };
-      for (const [, slot] of keyspace.ranges.entries()) {
-        const picture = pictureAt(slots.get(slot) ?? slot, revision);
-        const holder = holders.before(picture);
+      const { listed, statuses } = keyspace.ranges;
+      for (let at = 0; at < statuses.length; at++) {
+        const [row, status] = [listed.rows[at] as number, statuses[at] as RangeStatus];
+        const holder = holders.before(status);
         if (holder !== undefined) yield holder;
-        yield storedRange(picture);
+        const [rangeId, startKey] = [listed.keys.id(row), listed.keys.key(row)];
+        yield {
+          kind: "range",
+          rangeId,
+          startKey,
+          status,
+          detachedOrder: keyspace.orders[row] as number,
+        };
       }
     }
   }
   return records();
 }
 
+const SEEN_MAX = 20_000;
+
+function nameOf(holder: Holder | undefined): string {
+  return `${holder?.nodeId} ${holder?.dataUuid}`;
+}
+
 /** Numbers holders in the order of their first use. */
 class HolderRecords {
   readonly #numbers = new Map<string, number>();
   #present = 0;
+  /** The same by object, which saves building the name. */
+  readonly #seen = new Map<Holder | undefined, number>([[undefined, 0]]);
 
   /** The record that must come before this range, if it has another holder than the last one. */
-  before({ holder }: SlotPicture): StoredKeyspace | undefined {
-    const name = holder === undefined ? "" : `${holder.nodeId} ${holder.dataUuid}`;
-    const known = holder === undefined ? 0 : this.#numbers.get(name);
-    if (known === this.#present) return undefined;
-    this.#present = known ?? this.#numbers.size + 1;
-    if (known === undefined) this.#numbers.set(name, this.#present);
+  before({ holder }: RangeStatus): StoredKeyspace | undefined {
+    const known = this.#seen.get(holder) ?? this.#numbers.get(nameOf(holder));
+    const number = known ?? this.#numbers.size + 1;
+    if (known === undefined) this.#numbers.set(nameOf(holder), number);
+    if (this.#seen.size < SEEN_MAX) this.#seen.set(holder, number);
+    if (number === this.#present) return undefined;
+    this.#present = number;
     return {
       kind: "holder",
       number: this.#present,
@@ -145,30 +185,18 @@ class HolderRecords {
   }
 }
 
-function storedRange({ record, ...lease }: SlotPicture): StoredKeyspace {
-  return {
-    kind: "range",
-    rangeId: record.rangeId,
-    startKey: record.startKey,
-    epoch: record.epoch,
-    owner: record.owner,
-    successor: record.successor,
-    handOverRevision: record.handOverRevision,
-    intendedNodeId: record.intendedNodeId,
-    acceptedEpoch: record.acceptedEpoch,
-    replicas: record.replicas,
-    descriptorRevision: record.descriptorRevision,
-    ...lease,
-  };
-}
-
 class KeyspaceLoader implements Loader<StoredKeyspace> {
   readonly #state: ShardState;
-  /** One object for each owner: most ranges have one of a few. */
-  readonly #owners = new Map<Session, Owner>();
-  /** A range whose end is not known yet: it is where the next one begins. */
-  #pending: StoredRange | undefined;
-  #pendingHolder: Holder | undefined;
+  /** Whose ranges are being loaded. */
+  #keyspace: Keyspace | undefined;
+  /**
+   * Owned statuses that were checked and need no reminder, each with the detached orders for which
+   * the same renewals count. Other ranges like that only need to be listed as held.
+   */
+  readonly #checked = new Map<
+    RangeStatus,
+    { readonly held: RangeSet; readonly orderEnd: number; readonly orderMin: number }
+  >();
   /** By their numbers, and that of the ranges that come next. */
   readonly #holders: (Holder | undefined)[] = [undefined];
   #holder: Holder | undefined;
@@ -181,7 +209,7 @@ class KeyspaceLoader implements Loader<StoredKeyspace> {
     const { keyspaces } = this.#state;
     switch (stored.kind) {
       case "keyspace":
-        return this.#addPending(undefined) ?? this.#addKeyspace(stored);
+        return this.#publish() ?? this.#addKeyspace(stored);
       case "update":
         lastOf(keyspaces).updatedRevision = stored.updatedRevision;
         return stored.updatedRevision === 0 ? "an update has a revision" : undefined;
@@ -208,7 +236,7 @@ class KeyspaceLoader implements Loader<StoredKeyspace> {
         if (!isKnown) return "a standing's keyspace is missing";
       }
     }
-    return this.#addPending(undefined);
+    return this.#publish();
   }
 
   #addKeyspace({
@@ -219,71 +247,45 @@ class KeyspaceLoader implements Loader<StoredKeyspace> {
     const { keyspaces } = this.#state;
     const { keyspaceId } = terms;
     if (keyspaceId <= (keyspaces.last()?.[0] ?? 0)) return "keyspaces: order";
-    const ranges = bytesMap<RangeSlot>();
+    const ranges = this.#state.rangesById.newMap(keyspaceId);
     const updatedRevision = 0 as Revision;
     const counted = { unownedCount: 0, importedBy, isClosed: false, epochFloor: 0 as Epoch };
-    keyspaces.set(keyspaceId, { terms, updatedRevision, ranges, everGranted, ...counted });
+    this.#checked.clear();
+    this.#keyspace = { terms, updatedRevision, ranges, everGranted, ...counted };
+    keyspaces.set(keyspaceId, this.#keyspace);
+    return undefined;
+  }
+
+  #publish(): string | undefined {
+    const { rangesById } = this.#state;
+    if (this.#keyspace === undefined) return undefined;
+    if (rangesById.collides(this.#keyspace.ranges)) return "MS2: range ids are not repeated";
+    rangesById.publish(this.#keyspace.ranges);
     return undefined;
   }
 
   #addRange(stored: StoredRange): string | undefined {
-    if (!isNextKey(this.#pending?.startKey, stored.startKey)) return "MS1: ranges are in order";
-    const wrong = this.#addPending(stored.startKey);
-    this.#pending = stored;
-    this.#pendingHolder = this.#holder;
-    return wrong;
-  }
-
-  /** Adds the pending range, if there is one, now that its end is known. */
-  #addPending(endKey: Bytes | undefined): string | undefined {
-    const stored = this.#pending;
-    if (stored === undefined) return undefined;
-    this.#pending = undefined;
     const { rangesById, intended, succeeding } = this.#state;
-    const knownCount = rangesById.size;
-    const keyspace = lastOf(this.#state.keyspaces);
-    const slot = this.#slotOf(stored, keyspace, endKey);
-    const { rangeId, startKey, intendedNodeId, successor } = slot.record;
-    const wrong = this.#judge(slot.record, keyspace);
+    const keyspace = defined(this.#keyspace, "a range follows its keyspace");
+    if (!keyspace.ranges.isNextKey(stored.startKey)) return "MS1: ranges are in order";
+    const { ownDeadlineMs, ownCapMs } = stored.status;
+    const status = rangesById.caches.statuses.of(stored.status, {
+      ownDeadlineMs,
+      ownCapMs,
+      holder: this.#holder,
+    });
+    const wrong = this.#judge(status, keyspace);
     if (wrong !== undefined) return wrong;
-    keyspace.ranges.set(startKey, slot);
-    // A repeated id shows by the size: looking it up first would cost a tenth of a restore.
-    const idCount = rangesById.set(rangeId, slot).size;
-    if (idCount === knownCount) return "MS2: range ids are not repeated";
-    if (intendedNodeId !== undefined) addRange(intended, intendedNodeId, slot);
-    if (successor !== undefined) addRange(succeeding, successor.nodeId, slot);
+    const id = splitId(stored.rangeId);
+    const slot = id && keyspace.ranges.push(id, stored.startKey, status, stored.detachedOrder);
+    if (slot === undefined) return "MS2: range ids are not repeated";
+    if (status.intendedNodeId !== undefined) addRange(intended, status.intendedNodeId, slot);
+    if (status.successor !== undefined) addRange(succeeding, status.successor.nodeId, slot);
+    if (status.replicas.length > 0) this.#state.moves.index(undefined, slot.record);
     return this.#resume(slot, keyspace);
   }
 
-  #slotOf(stored: StoredRange, keyspace: Keyspace, endKey: Bytes | undefined): RangeSlot {
-    const record: RangeRecord = {
-      rangeId: stored.rangeId,
-      keyspaceId: keyspace.terms.keyspaceId,
-      startKey: stored.startKey,
-      endKey,
-      epoch: stored.epoch,
-      owner: stored.owner?.wish === undefined ? this.#shared(stored.owner) : stored.owner,
-      successor: this.#shared(stored.successor),
-      handOverRevision: stored.handOverRevision,
-      intendedNodeId: stored.intendedNodeId,
-      acceptedEpoch: stored.acceptedEpoch,
-      replicas: stored.replicas.length === 0 ? NO_REPLICAS : stored.replicas,
-      descriptorRevision: stored.descriptorRevision,
-    };
-    if (record.replicas.length > 0) this.#state.moves.index(undefined, record);
-    const { ownDeadlineMs, ownCapMs, detachedOrder } = stored;
-    return newSlot(record, { ownDeadlineMs, ownCapMs, detachedOrder, holder: this.#pendingHolder });
-  }
-
-  #shared(owner: Owner | undefined): Owner | undefined {
-    const session = owner && liveSession(this.#state, owner);
-    if (session === undefined) return owner;
-    const known = this.#owners.get(session) ?? ownerOf(session);
-    this.#owners.set(session, known);
-    return known;
-  }
-
-  #judge(record: RangeRecord, keyspace: Keyspace): string | undefined {
+  #judge(record: RangeStatus, keyspace: Keyspace): string | undefined {
     const { epoch, acceptedEpoch, descriptorRevision, owner, successor, intendedNodeId } = record;
     if (acceptedEpoch > epoch) return "MS3: only an epoch that was granted is accepted";
     if (epoch > descriptorRevision) return "MS3: a grant changes the descriptor";
@@ -297,6 +299,7 @@ class KeyspaceLoader implements Loader<StoredKeyspace> {
     if (record.handOverRevision > this.#state.revision) return "MS22: of the future";
     if (intendedNodeId === undefined) return undefined;
     if (owner !== undefined) return "MS9: an intended range is unowned";
+    if (this.#state.sliceSize !== undefined) return undefined;
     const session = this.#state.sessions.get(intendedNodeId);
     const isAbsent = session === undefined || session.supersededUntilMs > 0;
     const isHere = !isAbsent && !isClosed(this.#state, session);
@@ -305,9 +308,16 @@ class KeyspaceLoader implements Loader<StoredKeyspace> {
 
   /** Puts the range under its owner's session, or counts it as unowned. */
   #resume(slot: RangeSlot, keyspace: Keyspace): string | undefined {
-    const { owner, keyspaceId } = slot.record;
+    const { keyspaceId } = slot;
+    const { owner } = slot.status;
     if (owner === undefined) {
       keyspace.unownedCount++;
+      return undefined;
+    }
+    const { detachedOrder, status } = slot;
+    const checked = this.#checked.get(status);
+    if (checked && detachedOrder >= checked.orderMin && detachedOrder < checked.orderEnd) {
+      checked.held.add(slot);
       return undefined;
     }
     const session = liveSession(this.#state, owner);
@@ -317,12 +327,16 @@ class KeyspaceLoader implements Loader<StoredKeyspace> {
     if (isOverCap(lease)) return "MS6: no deadline is beyond its cap";
     if (deadlineMs(this.#state, slot) <= this.#state.timeMs) return "MS5: no lease is overdue";
     if (!outlasts(standing, lease)) return "MS6: a standing outlasts leases";
+    const reminderCount = this.#state.due.size;
     resumeLease(this.#state, session, slot);
+    if (this.#state.due.size > reminderCount) return undefined;
+    const orders = standing.extensions.map(({ order }) => order);
+    if (this.#checked.size === SEEN_MAX) this.#checked.clear();
+    this.#checked.set(status, {
+      held: defined(session.held.get(keyspaceId), "it holds the range"),
+      orderMin: Math.max(0, ...orders.filter((order) => order <= detachedOrder)),
+      orderEnd: Math.min(...orders.filter((order) => order > detachedOrder)),
+    });
     return undefined;
   }
-}
-
-/** The first key is -inf, and the others ascend. */
-function isNextKey(last: Bytes | undefined, key: Bytes): boolean {
-  return last === undefined ? key.length === 0 : compareBytes(last, key) < 0;
 }

@@ -9,8 +9,9 @@ import { compareStrings } from "../../../base/ordered-map.ts";
 import { table } from "../../common/snapshot/table.ts";
 import type { RecordChange } from "../events.ts";
 import { endOwnership, grantToSuccessors } from "../ranges/ranges.ts";
+import { compareSlots } from "../ranges/slots.ts";
 import type { EntryScope, Session, ShardFeature, ShardState, Standing } from "../state.ts";
-import { compareSlots, type RangeSlot } from "../types.ts";
+import type { RangeSlot } from "../types.ts";
 import type { GrantReminder, Reminder } from "./due-queue.ts";
 import { effectiveMs, type Grace } from "./grace.ts";
 import { deadlineMs, grantEndMs, isAsGranted, ownEndMs } from "./leases.ts";
@@ -61,6 +62,12 @@ export function nextDueMs(state: ShardState): number | undefined {
 }
 
 export function endDue(state: ShardState, scope: EntryScope): void {
+  // Most entries find nothing, and allocate nothing for it.
+  if ((nextDueMs(state) ?? Infinity) <= scope.timeMs) endOverdue(state, scope);
+  state.due.sweep((reminder) => dueMsOf(state, reminder));
+}
+
+function endOverdue(state: ShardState, scope: EntryScope): void {
   const due = collectDue(state, scope);
   for (const [session, { keyspaceId }] of due.standings) {
     session.standings.delete(keyspaceId);
@@ -73,7 +80,6 @@ export function endDue(state: ShardState, scope: EntryScope): void {
   endSingles(state, scope, singles);
   grantToSuccessors(state, scope, [...awaited, ...singles].toSorted(compareSlots));
   for (const importId of due.imports) state.imports.delete(importId);
-  state.due.sweep((reminder) => dueMsOf(state, reminder));
 }
 
 interface Due {
@@ -88,7 +94,7 @@ interface Due {
 function collectDue(state: ShardState, scope: EntryScope): Due {
   const standings = new Map<Standing, Session>();
   const thinned = new Map<Standing, Session>();
-  const slots = new Set<RangeSlot>();
+  const slots = new Map<string, RangeSlot>();
   const imports = new Set<string>();
   for (;;) {
     const reminder = state.due.takeUpTo(scope.timeMs, (one) => dueMsOf(state, one));
@@ -115,7 +121,8 @@ function collectDue(state: ShardState, scope: EntryScope): Due {
         break;
       case "range": {
         const slot = state.rangesById.get(reminder.rangeId);
-        if (slot !== undefined && deadlineMs(state, slot) <= scope.timeMs) slots.add(slot);
+        if (slot !== undefined && deadlineMs(state, slot) <= scope.timeMs)
+          slots.set(reminder.rangeId, slot);
         break;
       }
       case "import":
@@ -129,7 +136,7 @@ function collectDue(state: ShardState, scope: EntryScope): Due {
   return {
     standings: byName(standings),
     thinned: byName(thinned),
-    slots: [...slots].toSorted(compareSlots),
+    slots: [...slots.values()].toSorted(compareSlots),
     imports: [...imports].toSorted(compareStrings),
   };
 }
@@ -143,11 +150,12 @@ function byName(standings: ReadonlyMap<Standing, Session>): Due["standings"] {
 }
 
 /** Finds the ranges that no renewal has covered, unless they end with their standing anyway. */
-function endGrant(state: ShardState, grant: GrantReminder, into: Set<RangeSlot>): void {
+function endGrant(state: ShardState, grant: GrantReminder, into: Map<string, RangeSlot>): void {
   const standing = state.sessions.get(grant.nodeId)?.standings.get(grant.keyspaceId);
   if (standing === undefined || effectiveMs(standing, state.grace) <= state.timeMs) return;
   for (const slot of grant.slots) {
-    if (isAsGranted(state, grant, slot) && deadlineMs(state, slot) <= state.timeMs) into.add(slot);
+    if (isAsGranted(grant, slot) && deadlineMs(state, slot) <= state.timeMs)
+      into.set(slot.record.rangeId, slot);
   }
 }
 
@@ -180,10 +188,10 @@ function dueMsOf(state: ShardState, reminder: Reminder): number | undefined {
       return grantEndMs(state, reminder);
     case "range": {
       const slot = state.rangesById.get(reminder.rangeId);
-      if (slot?.record.owner === undefined || slot.record.epoch !== reminder.epoch) {
+      if (slot?.status.owner === undefined || slot.status.epoch !== reminder.epoch) {
         return undefined;
       }
-      return slot.ownDeadlineMs === reminder.deadlineMs ? ownEndMs(state, slot) : undefined;
+      return slot.status.ownDeadlineMs === reminder.deadlineMs ? ownEndMs(state, slot) : undefined;
     }
     case "import": {
       const staging = state.imports.get(reminder.importId);

@@ -12,10 +12,21 @@
  */
 
 import { defined } from "../../../base/assert.ts";
-import type { Bytes } from "../../../base/bytes.ts";
-import type { OrderedMap } from "../../../base/ordered-map.ts";
-import type { GrantReminder } from "./due-queue.ts";
 import { changeSlot } from "../ranges/slots.ts";
+import { opened } from "../ranges/store/range-rows.ts";
+import { RangeSet } from "../ranges/store/range-set.ts";
+import type { RecordFields } from "../ranges/store/statuses.ts";
+import {
+  BASE_DURATION_MS,
+  BASE_KEYSPACE_ID,
+  type EntryScope,
+  type Extension,
+  type Session,
+  type ShardState,
+  type Standing,
+} from "../state.ts";
+import type { RangeSlot, RangeStatus } from "../types.ts";
+import type { GrantReminder } from "./due-queue.ts";
 import {
   type Deadline,
   deadlineAfter,
@@ -24,13 +35,10 @@ import {
   latest,
   outlasts,
 } from "./grace.ts";
-import type { EntryScope, Extension, Session, ShardState, Standing } from "../state.ts";
-import type { RangeSlot } from "../types.ts";
-import { BASE_DURATION_MS, BASE_KEYSPACE_ID, heldRanges } from "../state.ts";
 
 /** The session that owns a range. An owned range always has one. */
 export function sessionOf(state: ShardState, slot: RangeSlot): Session {
-  const owner = defined(slot.record.owner, "an owned range has an owner");
+  const owner = defined(slot.status.owner, "an owned range has an owner");
   return defined(state.sessions.get(owner.nodeId), "an owner has an open session");
 }
 
@@ -87,22 +95,29 @@ function joined(state: ShardState, deadlines: readonly Deadline[]): Deadline {
 
 /** How long the range's lease lasts at most from the entry's time on, in ms of log time. */
 export function remainingMs(state: ShardState, slot: RangeSlot): number {
-  if (slot.record.owner === undefined) return 0;
+  if (slot.status.owner === undefined) return 0;
   return Math.max(0, deadlineMs(state, slot) - state.timeMs);
 }
 
-/** Starts a lease for a range that `session` was just granted. */
+/** Starts a lease for a range that `session` is granted, and gives the range its new record. */
 export function startLease(
   state: ShardState,
   scope: EntryScope,
   session: Session,
   slot: RangeSlot,
+  record: RecordFields,
 ): void {
-  const { epoch, keyspaceId, startKey } = slot.record;
+  const { keyspaceId } = slot;
+  const { epoch } = record;
   const lease = deadlineAfter(scope.timeMs, durationOf(state, keyspaceId));
   const order = nextLeaseOrder(state);
-  changeSlot(state, slot, { ...toOwn(lease), detachedOrder: order });
-  heldOf(session, keyspaceId).set(startKey, slot);
+  changeSlot(state, slot, {
+    record,
+    ownDeadlineMs: lease.deadlineMs,
+    ownCapMs: lease.capMs,
+    detachedOrder: order,
+  });
+  heldOf(session, slot).add(slot);
   const standing = standingOf(session, keyspaceId);
   let grant = scope.grants?.get(standing);
   if (grant?.deadlineMs === lease.deadlineMs) {
@@ -111,7 +126,16 @@ export function startLease(
     return;
   }
   const { nodeId } = session;
-  grant = { kind: "grant", nodeId, keyspaceId, epoch, order, slots: [slot], ...lease };
+  grant = {
+    kind: "grant",
+    nodeId,
+    keyspaceId,
+    epoch,
+    order,
+    slots: [slot],
+    deadlineMs: lease.deadlineMs,
+    capMs: lease.capMs,
+  };
   (scope.grants ??= new Map()).set(standing, grant);
   state.due.add(grant, lease.deadlineMs);
   raiseStanding(state, session, standing, lease);
@@ -126,16 +150,16 @@ export function grantEndMs(state: ShardState, grant: GrantReminder): number | un
   );
   if (isRenewed) return undefined;
   for (let last = grant.slots.at(-1); last !== undefined; last = grant.slots.at(-1)) {
-    if (isAsGranted(state, grant, last)) return effectiveMs(grant, state.grace);
+    if (isAsGranted(grant, last)) return effectiveMs(grant, state.grace);
     grant.slots.pop();
   }
   return undefined;
 }
 
 /** Whether the range's own deadline is still that of the grant. Once it is not, it never is. */
-export function isAsGranted(state: ShardState, grant: GrantReminder, slot: RangeSlot): boolean {
-  if (slot.detachedOrder > grant.order) return false;
-  return slot.record.owner !== undefined && state.rangesById.has(slot.record.rangeId);
+export function isAsGranted(grant: GrantReminder, { detachedOrder, status }: RangeSlot): boolean {
+  // The epoch tells it from a later range in the row of a retired one.
+  return detachedOrder <= grant.order && status.owner !== undefined && status.epoch === grant.epoch;
 }
 
 /** A fresh position among all renewals, grants and detachments. */
@@ -169,8 +193,7 @@ export function remindOfStanding(state: ShardState, session: Session, standing: 
  * own deadline needs a reminder only if it is not over and no extension outlasts it.
  */
 export function resumeLease(state: ShardState, session: Session, slot: RangeSlot): void {
-  const { keyspaceId, startKey } = slot.record;
-  heldOf(session, keyspaceId).set(startKey, slot);
+  heldOf(session, slot).add(slot);
   const endMs = ownEndMs(state, slot);
   if (endMs !== undefined && endMs > state.timeMs) remindOfRange(state, slot);
 }
@@ -189,7 +212,7 @@ export function joinLeases(
   }: Readonly<Record<"slot" | "neighbour", RangeSlot> & Pick<RangeSlot, "record">>,
 ): void {
   const lease = joined(state, [...deadlinesOf(session, slot), ...deadlinesOf(session, neighbour)]);
-  session.held.get(record.keyspaceId)?.delete(neighbour.record.startKey);
+  session.held.get(record.keyspaceId)?.delete(neighbour);
   changeSlot(state, slot, { record, ...toOwn(lease), detachedOrder: nextLeaseOrder(state) });
   remindOfRange(state, slot);
 }
@@ -220,33 +243,32 @@ export function durationOf(state: ShardState, keyspaceId: number): number {
   return keyspace.terms.leaseDurationMs;
 }
 
-function ownDeadline(slot: RangeSlot): Deadline {
-  return { deadlineMs: slot.ownDeadlineMs, capMs: slot.ownCapMs };
+function ownDeadline({ status }: RangeSlot): Deadline {
+  return { deadlineMs: status.ownDeadlineMs, capMs: status.ownCapMs };
 }
 
-function heldOf(session: Session, keyspaceId: number): OrderedMap<Bytes, RangeSlot> {
-  const known = session.held.get(keyspaceId);
-  if (known !== undefined) return known;
-  const held = heldRanges();
-  session.held.set(keyspaceId, held);
+function heldOf(session: Session, slot: RangeSlot): RangeSet {
+  let held = session.held.get(slot.keyspaceId);
+  if (held === undefined)
+    session.held.set(slot.keyspaceId, (held = new RangeSet(opened(slot).rows)));
   return held;
 }
 
 function toOwn({
   deadlineMs: atMs,
   capMs,
-}: Deadline): Pick<RangeSlot, "ownDeadlineMs" | "ownCapMs"> {
+}: Deadline): Pick<RangeStatus, "ownDeadlineMs" | "ownCapMs"> {
   return { ownDeadlineMs: atMs, ownCapMs: capMs };
 }
 
 /** The extensions that count for the range. */
 function extensionsOf(session: Session, slot: RangeSlot): readonly Extension[] {
-  const extensions = session.standings.get(slot.record.keyspaceId)?.extensions ?? NO_EXTENSIONS;
+  const extensions = session.standings.get(slot.keyspaceId)?.extensions ?? NO_EXTENSIONS;
   return extensions.filter((extension) => countsFor(extension, slot));
 }
 
-function countsFor({ asOf, order }: Extension, { detachedOrder, record }: RangeSlot): boolean {
-  return record.successor === undefined && asOf >= record.epoch && order > detachedOrder;
+function countsFor({ asOf, order }: Extension, { detachedOrder, status }: RangeSlot): boolean {
+  return status.successor === undefined && asOf >= status.epoch && order > detachedOrder;
 }
 
 const NO_EXTENSIONS: readonly Extension[] = [];
@@ -273,7 +295,7 @@ function raiseStanding(
 
 function remindOfRange(state: ShardState, slot: RangeSlot): void {
   const { rangeId, epoch } = slot.record;
-  const deadline = slot.ownDeadlineMs;
+  const deadline = slot.status.ownDeadlineMs;
   state.due.add({ kind: "range", deadlineMs: deadline, rangeId, epoch }, deadline);
 }
 

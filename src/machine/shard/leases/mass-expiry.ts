@@ -1,16 +1,15 @@
 /**
  * The end of many leases of one session in one keyspace: one event (law 9). No record is made while
- * the entry is applied, neither for the state nor for the event (decision 0029).
+ * the entry is applied, neither for the state nor for the event.
  */
 
 import { defined } from "../../../base/assert.ts";
-import type { RecordChange, RecordChanges } from "../events.ts";
-import { addRange } from "../ranges/by-node.ts";
+import { addRanges } from "../ranges/by-node.ts";
 import { isSuperseded, noteHold } from "../ranges/ranges.ts";
-import { type Vacancy, vacated, vacateSlots } from "../ranges/slots.ts";
-import { heldIn } from "../sessions/renewals.ts";
-import { type EntryScope, heldRanges, type Session, type ShardState } from "../state.ts";
-import type { RangeRecord, RangeSlot } from "../types.ts";
+import { changeAll } from "../ranges/slots.ts";
+import type { RangeSet } from "../ranges/store/range-set.ts";
+import type { EntryScope, Session, ShardState } from "../state.ts";
+import type { RangeSlot, RangeStatus } from "../types.ts";
 import { isLeaseAlive } from "./leases.ts";
 
 /**
@@ -23,68 +22,73 @@ export function expireHeld(
   session: Session,
   keyspaceId: number,
 ): readonly RangeSlot[] {
-  const slots = takeExpired(state, session, keyspaceId);
-  if (slots.length === 0) return [];
-  const { nodeId } = session;
-  const keyspace = defined(state.keyspaces.get(keyspaceId), "a range's keyspace exists");
-  keyspace.unownedCount += slots.length;
-  const awaited =
-    state.succeeding.size === 0 ? [] : slots.filter(({ record }) => record.successor !== undefined);
-  const nodeIds = new Set([
-    nodeId,
-    ...awaited.flatMap(({ record }) => record.successor?.nodeId ?? []),
-  ]);
-  const intendedNodeId = isSuperseded(state, session) ? nodeId : undefined;
-  if (intendedNodeId !== undefined)
-    for (const slot of slots) addRange(state.intended, nodeId, slot);
-  const vacancy = { intendedNodeId, descriptorRevision: scope.revision };
-  const records = vacateSlots(slots, vacancy);
+  const expired = takeExpired(state, session, keyspaceId);
+  if (expired === undefined) return [];
   // Of a session that is over nobody asks any more.
   if (session.standings.size > 0) {
-    for (const record of records) {
-      if (session.changesFloor >= scope.revision) break;
+    for (const { record } of expired.values()) {
       noteHold(session, scope, "expired", record);
+      if (session.changesFloor >= scope.revision) break;
     }
   }
-  const changes = new Expiries(records, vacancy, nodeIds);
-  scope.events.push({ cause: "expired", keyspaceId, changes });
+  const isAwaited = isSuperseded(state, session);
+  return vacateAll(state, scope, expired, { cause: "expired", nodeId: session.nodeId, isAwaited });
+}
+
+export interface Vacancy {
+  readonly cause: "expired" | "restarted";
+  /** Of the owner. */
+  readonly nodeId: string;
+  /** The ranges become intended for that node. */
+  readonly isAwaited: boolean;
+}
+
+/**
+ * Takes the owner from ranges that its session no longer lists, and takes the set over. Answers the
+ * ranges that have a successor.
+ */
+export function vacateAll(
+  state: ShardState,
+  scope: EntryScope,
+  ranges: RangeSet,
+  { cause, nodeId, isAwaited }: Vacancy,
+): readonly RangeSlot[] {
+  if (ranges.size === 0) return [];
+  const { keyspaceId } = ranges.rows;
+  defined(state.keyspaces.get(keyspaceId), "a range's keyspace exists").unownedCount += ranges.size;
+  const nodeIds = new Set([nodeId]);
+  const intendedNodeId = isAwaited ? nodeId : undefined;
+  let hasSuccessors = false;
+  const vacate = ({ successor }: RangeStatus): Partial<RangeStatus> => {
+    if (successor !== undefined) nodeIds.add(successor.nodeId);
+    hasSuccessors ||= successor !== undefined;
+    return { owner: undefined, intendedNodeId, descriptorRevision: scope.revision };
+  };
+  scope.events.push({ cause, keyspaceId, changes: changeAll(ranges, vacate, nodeIds) });
+  const awaited = hasSuccessors
+    ? [...ranges.filter(({ status }) => status.successor !== undefined).values()]
+    : [];
+  if (isAwaited) addRanges(state.intended, nodeId, ranges);
   return awaited;
 }
 
-/** Out of what the session holds, in key order. */
-function takeExpired(state: ShardState, session: Session, keyspaceId: number): RangeSlot[] {
-  const slots = heldIn(session, keyspaceId).toValues();
+/** Out of what the session holds. */
+function takeExpired(
+  state: ShardState,
+  session: Session,
+  keyspaceId: number,
+): RangeSet | undefined {
+  const held = session.held.get(keyspaceId);
   const standing = session.standings.get(keyspaceId);
-  if (standing === undefined) {
+  if (held === undefined || standing === undefined) {
     session.held.delete(keyspaceId);
-    return slots;
+    return held;
   }
-  const kept: RangeSlot[] = [];
-  const expired: RangeSlot[] = [];
-  for (const slot of slots) (isLeaseAlive(state, standing, slot) ? kept : expired).push(slot);
-  if (expired.length === 0) return expired;
-  const held = heldRanges();
-  for (const slot of kept) held.set(slot.record.startKey, slot);
-  session.held.set(keyspaceId, held);
+  const expired = held.filter((slot) => !isLeaseAlive(state, standing, slot));
+  if (expired.size > 0)
+    session.held.set(
+      keyspaceId,
+      held.filter((slot) => isLeaseAlive(state, standing, slot)),
+    );
   return expired;
-}
-
-class Expiries implements RecordChanges {
-  readonly records: readonly RangeRecord[];
-  readonly vacancy: Vacancy;
-  readonly nodeIds: ReadonlySet<string>;
-
-  constructor(records: readonly RangeRecord[], vacancy: Vacancy, nodeIds: ReadonlySet<string>) {
-    this.records = records;
-    this.vacancy = vacancy;
-    this.nodeIds = nodeIds;
-  }
-
-  get length(): number {
-    return this.records.length;
-  }
-
-  *[Symbol.iterator](): Generator<RecordChange> {
-    for (const before of this.records) yield { before, after: vacated(before, this.vacancy) };
-  }
 }

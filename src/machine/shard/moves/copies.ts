@@ -20,7 +20,10 @@ export function mayOwn(record: RangeRecord, nodeId: string): boolean {
   return record.replicas.length === 0 || copyOf(record, nodeId)?.inSync === true;
 }
 
-export function hasOtherCopyInSync({ replicas }: RangeRecord, nodeId: string): boolean {
+export function hasOtherCopyInSync(
+  { replicas }: Pick<RangeRecord, "replicas">,
+  nodeId: string,
+): boolean {
   return replicas.some((copy) => copy.inSync && copy.nodeId !== nodeId);
 }
 

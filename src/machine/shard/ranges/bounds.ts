@@ -16,6 +16,7 @@ import { type Refused, refused, type ShardResult } from "../answers.ts";
 import { judgeExpected } from "../grants/grants.ts";
 import { addOverlap } from "../grants/overlaps.ts";
 import { joinLeases, resumeLease, sessionOf } from "../leases/leases.ts";
+import { afterMerge, afterSplit, judgeUnsettled, mergedCopies } from "../moves/hooks.ts";
 import type { EntryScope, ShardFeature, ShardState } from "../state.ts";
 import {
   type BoundsWish,
@@ -34,8 +35,7 @@ import {
 } from "../types.ts";
 import { addRange } from "./by-node.ts";
 import { forgetIntended, keyspaceOf, noteHold, unknownHolder } from "./ranges.ts";
-import { changeSlot, newSlot } from "./slots.ts";
-import { afterMerge, afterSplit, judgeUnsettled, mergedCopies } from "../moves/hooks.ts";
+import { changeSlot } from "./slots.ts";
 
 declare module "../commands.ts" {
   interface ShardFeatures {
@@ -146,14 +146,13 @@ export function carryOutSplit(
   const before = slot.record;
   const owner = withoutWish(before.owner);
   const left = { ...before, owner, endKey: splitKey, descriptorRevision: scope.revision };
-  const rangeId = `${state.group}.${scope.revision}.${ordinal}`;
-  const right = { ...left, rangeId, startKey: splitKey, endKey: before.endKey };
   changeSlot(state, slot, { record: left });
   // The lease is the same on both sides: nothing was taken from its keys, and nothing given.
-  const rightSlot = newSlot(right, slot);
   const keyspace = keyspaceOf(state, slot);
-  keyspace.ranges.set(splitKey, rightSlot);
-  state.rangesById.set(rangeId, rightSlot);
+  const id = { prefix: `${state.group}.${scope.revision}.`, ordinal };
+  const rightSlot = keyspace.ranges.split(state.rangesById, slot, splitKey, id);
+  const right = rightSlot.record;
+  const { rangeId } = right;
   const overlap = state.overlaps.get(left.rangeId);
   if (overlap !== undefined) addOverlap(state, rangeId, overlap);
   if (owner === undefined) {
@@ -232,8 +231,6 @@ function carryOutMerge(
     changeSlot(state, left, { holder: hasData ? unknownHolder(state, left) : undefined });
   }
   const keyspace = keyspaceOf(state, left);
-  keyspace.ranges.delete(retired.startKey);
-  state.rangesById.delete(retired.rangeId);
   const overlap = state.overlaps.get(retired.rangeId);
   state.overlaps.delete(retired.rangeId);
   if (overlap !== undefined) addOverlap(state, before.rangeId, overlap);
@@ -247,6 +244,7 @@ function carryOutMerge(
     noteHold(session, scope, "reshaped", after);
   }
   afterMerge(state, after, retired);
+  keyspace.ranges.merge(state.rangesById, left, right);
   scope.emit("merged", keyspaceId, [
     { before: retired, after: undefined },
     { before, after },

@@ -3,28 +3,25 @@
  */
 
 import { defined } from "../../../base/assert.ts";
-import type { RecordChange } from "../events.ts";
+import type { EventCause, RecordChange } from "../events.ts";
 import type { EntryScope } from "../state.ts";
+import { StatusChange } from "./lazy-changes.ts";
 
 export class ChangesByKeyspace {
-  readonly #changes = new Map<number, RecordChange[]>();
-  readonly #order: number[] = [];
+  /** Nearly always one or none, so a list is faster than a map. */
+  readonly #groups: { readonly keyspaceId: number; readonly changes: RecordChange[] }[] = [];
 
   add(change: RecordChange): void {
-    const record = defined(change.after ?? change.before, "a change has a record");
-    const { keyspaceId } = record;
-    let changes = this.#changes.get(keyspaceId);
-    if (changes === undefined) {
-      changes = [];
-      this.#changes.set(keyspaceId, changes);
-      this.#order.push(keyspaceId);
-    }
-    changes.push(change);
+    const { keyspaceId } =
+      change instanceof StatusChange
+        ? change.slot
+        : defined(change.after ?? change.before, "a change has a record");
+    const group = this.#groups.findLast((one) => one.keyspaceId === keyspaceId);
+    if (group === undefined) this.#groups.push({ keyspaceId, changes: [change] });
+    else group.changes.push(change);
   }
 
-  emit(scope: EntryScope, cause: Parameters<EntryScope["emit"]>[0]): void {
-    for (const keyspaceId of this.#order) {
-      scope.emit(cause, keyspaceId, this.#changes.get(keyspaceId) ?? []);
-    }
+  emit(scope: EntryScope, cause: EventCause): void {
+    for (const { keyspaceId, changes } of this.#groups) scope.emit(cause, keyspaceId, changes);
   }
 }

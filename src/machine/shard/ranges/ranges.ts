@@ -5,13 +5,13 @@
 
 import { assert, defined } from "../../../base/assert.ts";
 import { type Epoch, type Revision, revisionToEpoch } from "../../../base/brands.ts";
-import { bytesMap, numberMap } from "../../../base/ordered-map.ts";
-import type { RecordChange } from "../events.ts";
+import { numberMap } from "../../../base/ordered-map.ts";
+import type { RecordChange, RecordChanges } from "../events.ts";
 import type { MapDraft } from "../keyspaces/map-draft.ts";
 import { detach, sessionOf, startLease } from "../leases/leases.ts";
+import { grantCopies, mayOwn } from "../moves/copies.ts";
 import type { EntryScope, Keyspace, Session, ShardState } from "../state.ts";
 import {
-  compareSlots,
   type HoldChange,
   type Holder,
   type KeyspaceTerms,
@@ -20,15 +20,18 @@ import {
   type RangeSlot,
   UNKNOWN_HOLDER,
 } from "../types.ts";
-import { addRange, moveRanges, removeRange } from "./by-node.ts";
-import { changeSlot, vacated } from "./slots.ts";
-import { grantCopies, mayOwn } from "../moves/copies.ts";
+import { addRange, addRanges, removeRange, removeRanges } from "./by-node.ts";
+import { GrantedHold, StatusChange } from "./lazy-changes.ts";
+import { changeSlot } from "./slots.ts";
+import { joinChanges, ListChanges } from "./store/range-list.ts";
+import type { RangeSet } from "./store/range-set.ts";
+import type { RecordFields } from "./store/statuses.ts";
 
 /** Changes that a session keeps for renewals; a renewal with an older view must refresh it. */
 const HOLD_CHANGES_MAX = 4_096;
 
 export function keyspaceOf(state: ShardState, slot: RangeSlot): Keyspace {
-  return defined(state.keyspaces.get(slot.record.keyspaceId), "a range's keyspace exists");
+  return defined(state.keyspaces.get(slot.keyspaceId), "a range's keyspace exists");
 }
 
 /** Grants an unowned range. The new epoch is the revision of this entry (law 3). */
@@ -38,13 +41,14 @@ export function grantRange(
   slot: RangeSlot,
   session: Session,
 ): RecordChange {
-  const before = slot.record;
+  const before = slot.status;
   assert(before.owner === undefined, "only an unowned range is granted");
   const keyspace = keyspaceOf(state, slot);
   forgetIntended(state, slot);
   forgetSuccessor(state, slot);
-  const after: RangeRecord = {
-    ...before,
+  const after: RecordFields = {
+    acceptedEpoch: before.acceptedEpoch,
+    replicas: before.replicas,
     epoch: revisionToEpoch(scope.revision),
     owner: ownerOf(session),
     successor: undefined,
@@ -52,7 +56,7 @@ export function grantRange(
     intendedNodeId: undefined,
     descriptorRevision: scope.revision,
   };
-  changeSlot(state, slot, { record: after });
+  startLease(state, scope, session, slot, after);
   if (after.replicas.length > 0) grantCopies(state, slot, session.nodeId);
   // An import named the node that has the data. That stays true if it dies before it accepts.
   const isImported = before.epoch === 0 && before.intendedNodeId === session.nodeId;
@@ -60,9 +64,8 @@ export function grantRange(
     changeSlot(state, slot, { holder: session.identity ?? unknownHolder(state, slot) });
   keyspace.unownedCount--;
   keyspace.everGranted = true;
-  startLease(state, scope, session, slot);
-  noteHold(session, scope, "granted", slot.record);
-  return { before, after: slot.record };
+  keepHold(session, new GrantedHold(slot, scope.revision));
+  return new StatusChange(slot, before);
 }
 
 /** The mark of local data whose node is not on record. Cluster version 1 has no such mark. */
@@ -79,21 +82,18 @@ export function endOwnership(
   state: ShardState,
   scope: EntryScope,
   slot: RangeSlot,
-  why: "released" | "expired" | "restarted" | "replaced",
+  why: "released" | "expired" | "replaced",
 ): RecordChange {
   const before = slot.record;
   const session = sessionOf(state, slot);
-  session.held.get(before.keyspaceId)?.delete(before.startKey);
+  session.held.get(before.keyspaceId)?.delete(slot);
   const isAwaited = why === "expired" && isSuperseded(state, session);
   const intendedNodeId = isAwaited ? session.nodeId : undefined;
   if (isAwaited) addRange(state.intended, session.nodeId, slot);
-  const after = vacated(before, { intendedNodeId, descriptorRevision: scope.revision });
+  const after = { ...before, owner: undefined, intendedNodeId, descriptorRevision: scope.revision };
   changeSlot(state, slot, { record: after });
   keyspaceOf(state, slot).unownedCount++;
-  // Of a session that is over nobody asks any more.
-  if (why !== "restarted") {
-    noteHold(session, scope, why === "replaced" ? "expired" : why, before);
-  }
+  noteHold(session, scope, why === "replaced" ? "expired" : why, before);
   return { before, after: slot.record };
 }
 
@@ -171,14 +171,16 @@ export function liveSuccessor(state: ShardState, successor: Owner): Session | un
   return session !== undefined && isClosed(state, session) ? undefined : session;
 }
 
-/** The ranges whose owner, successor or intended owner the node is, by keyspace and key. */
-export function rangesOfNode(state: ShardState, nodeId: string): readonly RangeSlot[] {
-  const slots = new Set<RangeSlot>(state.intended.get(nodeId));
-  for (const slot of state.succeeding.get(nodeId) ?? []) slots.add(slot);
-  for (const held of state.sessions.get(nodeId)?.held.values() ?? []) {
-    for (const slot of held.values()) slots.add(slot);
+/** The ranges whose owner, successor or intended owner the node is, by keyspace. Read-only. */
+export function rangesOfNode(state: ShardState, nodeId: string): readonly RangeSet[] {
+  const held = state.sessions.get(nodeId)?.held;
+  const named = [state.intended, state.succeeding].map((ranges) => ranges.get(nodeId)?.sets);
+  const byKeyspace = numberMap<number, RangeSet>();
+  for (const sets of [held, ...named]) {
+    for (const [id, set] of sets?.entries() ?? [])
+      byKeyspace.set(id, byKeyspace.get(id)?.union(set) ?? set);
   }
-  return [...slots].toSorted(compareSlots);
+  return byKeyspace.toValues();
 }
 
 /** The open session of exactly this incarnation. */
@@ -196,7 +198,7 @@ export function newKeyspace(state: ShardState, terms: KeyspaceTerms): Keyspace {
   const keyspace: Keyspace = {
     terms,
     updatedRevision: 0 as Revision,
-    ranges: bytesMap(),
+    ranges: state.rangesById.newMap(terms.keyspaceId),
     everGranted: false,
     unownedCount: 0,
     importedBy: undefined,
@@ -216,28 +218,28 @@ export function publishMap(
   scope: EntryScope,
   keyspace: Keyspace,
   draft: MapDraft,
-): RecordChange[] {
+): RecordChanges {
   assert(!keyspace.everGranted, "only a map without grants is replaced");
-  const changes: RecordChange[] = [];
-  for (const slot of keyspace.ranges.values()) {
-    forgetIntended(state, slot);
-    state.rangesById.delete(slot.record.rangeId);
-    changes.push({ before: slot.record, after: undefined });
+  const retired = withdrawMap(state, keyspace);
+  const { ranges } = draft;
+  const listed = ranges.rows.listed(ranges.toRows());
+  const after = ranges.rows.rewrite(listed.rows, () => ({ descriptorRevision: scope.revision }));
+  state.rangesById.publish(ranges);
+  for (const [nodeId, { sets }] of draft.intended) {
+    for (const set of sets.values()) addRanges(state.intended, nodeId, set);
   }
-  for (const record of draft.finish(scope.revision)) {
-    changes.push({ before: undefined, after: record });
-  }
-  for (const slot of draft.ranges.values()) state.rangesById.set(slot.record.rangeId, slot);
-  moveRanges(draft.intended, state.intended);
-  keyspace.ranges = draft.ranges;
-  keyspace.unownedCount = draft.rowCount;
-  return changes;
+  keyspace.ranges = ranges;
+  keyspace.unownedCount = ranges.size;
+  return joinChanges([retired, new ListChanges(listed, { after })]);
 }
 
-/** Grants every unowned range that is intended for the session's node. */
-export function grantIntended(state: ShardState, scope: EntryScope, session: Session): number {
-  const slots = [...(state.intended.get(session.nodeId) ?? [])];
-  return grantAll(state, scope, session, slots.toSorted(compareSlots));
+/** Retires all ranges of a keyspace, none of which has an owner. */
+export function withdrawMap(state: ShardState, { ranges, terms }: Keyspace): ListChanges {
+  for (const nodeId of state.intended.keys())
+    removeRanges(state.intended, nodeId, terms.keyspaceId);
+  state.rangesById.withdraw(ranges);
+  const { listed, statuses } = ranges.freeze();
+  return new ListChanges(listed, { before: statuses });
 }
 
 /** Grants unowned ranges to one session, and answers how many there were. */
@@ -249,10 +251,9 @@ export function grantAll(
 ): number {
   const byKeyspace = numberMap<number, RecordChange[]>();
   for (const slot of slots) {
-    const { keyspaceId } = slot.record;
-    const changes = byKeyspace.get(keyspaceId) ?? [];
+    let changes = byKeyspace.get(slot.keyspaceId);
+    if (changes === undefined) byKeyspace.set(slot.keyspaceId, (changes = []));
     changes.push(grantRange(state, scope, slot, session));
-    byKeyspace.set(keyspaceId, changes);
   }
   for (const [keyspaceId, changes] of byKeyspace.entries()) {
     scope.emit("granted", keyspaceId, changes);
@@ -274,12 +275,12 @@ function changeSuccessor(
 }
 
 function forgetSuccessor(state: ShardState, slot: RangeSlot): void {
-  const { successor } = slot.record;
+  const { successor } = slot.status;
   if (successor !== undefined) removeRange(state.succeeding, successor.nodeId, slot);
 }
 
 export function forgetIntended(state: ShardState, slot: RangeSlot): void {
-  const { intendedNodeId } = slot.record;
+  const { intendedNodeId } = slot.status;
   if (intendedNodeId !== undefined) removeRange(state.intended, intendedNodeId, slot);
 }
 
@@ -290,8 +291,12 @@ export function noteHold(
   kind: HoldChange["kind"],
   range: RangeRecord,
 ): void {
-  if (session.changesFloor >= scope.revision) return;
-  session.changes.push({ revision: scope.revision, kind, range });
+  keepHold(session, { revision: scope.revision, kind, range });
+}
+
+function keepHold(session: Session, added: HoldChange): void {
+  if (session.changesFloor >= added.revision) return;
+  session.changes.push(added);
   if (session.changes.length <= HOLD_CHANGES_MAX) return;
   const keptFrom = session.changes[session.changes.length >> 1] as HoldChange;
   const floor = keptFrom.revision;

@@ -7,10 +7,11 @@ import type { Epoch, Incarnation, Revision } from "../../../base/brands.ts";
 import { PLACEMENT_VERSION } from "../../../base/cluster-version.ts";
 import { bool, list, struct, text } from "../../../base/codec.ts";
 import { refused, type ShardResult } from "../answers.ts";
-import { ChangesByKeyspace } from "../ranges/changes-by-keyspace.ts";
-import { forgetIntended } from "../ranges/ranges.ts";
-import { changeSlot } from "../ranges/slots.ts";
-import { removeFromGate } from "../restore/gate.ts";
+import { hasOtherCopyInSync } from "../moves/copies.ts";
+import { afterNodeRemoval } from "../moves/hooks.ts";
+import { addRanges, removeRanges } from "../ranges/by-node.ts";
+import { changeAll } from "../ranges/slots.ts";
+import type { RangeSet } from "../ranges/store/range-set.ts";
 import type { EntryScope, ShardFeature, ShardState } from "../state.ts";
 import {
   type Holder,
@@ -22,8 +23,6 @@ import {
   sameHolder,
 } from "../types.ts";
 import { sessionRemainingMs } from "./renewals.ts";
-import { hasOtherCopyInSync } from "../moves/copies.ts";
-import { afterNodeRemoval } from "../moves/hooks.ts";
 
 declare module "../commands.ts" {
   interface ShardFeatures {
@@ -75,21 +74,11 @@ function fenceNode(state: ShardState, scope: EntryScope, command: FenceNode): Sh
   // A request that has been on its way for long must not strip a node that has the id by now.
   if (newest > incarnation + 1) return refused("nodeAlive", nodeId, { waitMs: 0 });
   const waiting = rangesWaitingFor(state, command);
-  if (waiting[0] !== undefined && !command.acceptsDataLoss) {
-    return refused("dataWaits", nodeId, { range: waiting[0].record });
+  const [first] = waiting[0]?.values() ?? [];
+  if (first !== undefined && !command.acceptsDataLoss) {
+    return refused("dataWaits", nodeId, { range: first.record });
   }
-  const blocked = removeFromGate(state, nodeId, command.acceptsDataLoss);
-  if (blocked !== undefined) return blocked;
-  const changes = new ChangesByKeyspace();
-  for (const slot of waiting) {
-    const before = slot.record;
-    forgetIntended(state, slot);
-    const record = { ...before, acceptedEpoch: 0 as Epoch, intendedNodeId: undefined };
-    changeSlot(state, slot, { record, holder: undefined });
-    state.untrusted.delete(before.rangeId);
-    changes.add({ before, after: record });
-  }
-  changes.emit(scope, "reOnboarded");
+  for (const ranges of waiting) giveUpData(state, scope, ranges);
   afterNodeRemoval(state, scope, nodeId);
   if (newest <= incarnation) {
     const next = (incarnation + 1) as Incarnation;
@@ -98,22 +87,43 @@ function fenceNode(state: ShardState, scope: EntryScope, command: FenceNode): Sh
   return { kind: "done" };
 }
 
+function giveUpData(state: ShardState, scope: EntryScope, ranges: RangeSet): void {
+  const { keyspaceId } = ranges.rows;
+  for (const rangeId of Array.from(state.untrusted.keys())) {
+    const slot = state.rangesById.get(rangeId);
+    if (slot !== undefined && ranges.has(slot)) state.untrusted.delete(rangeId);
+  }
+  const named = new Set<string>();
+  const changes = changeAll(ranges, ({ intendedNodeId }) => {
+    if (intendedNodeId !== undefined) named.add(intendedNodeId);
+    return { acceptedEpoch: 0 as Epoch, intendedNodeId: undefined, holder: undefined };
+  });
+  for (const nodeId of named) {
+    const intended = state.intended.get(nodeId)?.sets.get(keyspaceId);
+    const kept = intended?.filter(({ status }) => status.intendedNodeId === nodeId);
+    removeRanges(state.intended, nodeId, keyspaceId);
+    if (kept !== undefined) addRanges(state.intended, nodeId, kept);
+  }
+  scope.events.push({ cause: "reOnboarded", keyspaceId, changes });
+}
+
 /**
  * The ranges of keyspaces with local data whose only copy is on this node, which has no session.
- * One that another node has been granted counts until that node accepts it.
+ * One that another node has been granted counts until that node accepts it. No set is empty.
  */
-export function rangesWaitingFor(state: ShardState, node: Holder): readonly RangeSlot[] {
-  const waiting: RangeSlot[] = [];
-  for (const { isClosed, ranges, terms } of state.keyspaces.values()) {
-    if (terms.dataKind !== "local" || isClosed) continue;
-    for (const slot of ranges.values()) {
-      const { holder, record } = slot;
-      if (hasOtherCopyInSync(record, node.nodeId)) continue;
-      const isIntended = knownHolder(holder) === undefined && record.intendedNodeId === node.nodeId;
-      if (isIntended || sameHolder(holder, node)) waiting.push(slot);
-    }
-  }
-  return waiting;
+function rangesWaitingFor(state: ShardState, node: Holder): readonly RangeSet[] {
+  const isWaiting = ({ status }: RangeSlot): boolean => {
+    const isIntended =
+      knownHolder(status.holder) === undefined && status.intendedNodeId === node.nodeId;
+    return (
+      (isIntended || sameHolder(status.holder, node)) && !hasOtherCopyInSync(status, node.nodeId)
+    );
+  };
+  return state.keyspaces
+    .toValues()
+    .filter(({ isClosed, terms }) => terms.dataKind === "local" && !isClosed)
+    .map(({ ranges }) => ranges.filter(isWaiting))
+    .filter(({ size }) => size > 0);
 }
 
 /**

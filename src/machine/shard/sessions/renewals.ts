@@ -5,7 +5,7 @@
 
 import { defined } from "../../../base/assert.ts";
 import type { Incarnation, Revision } from "../../../base/brands.ts";
-import { type Bytes, compareBytes } from "../../../base/bytes.ts";
+import type { Bytes } from "../../../base/bytes.ts";
 import {
   byteString,
   type Codec,
@@ -16,11 +16,12 @@ import {
   uint,
   union,
 } from "../../../base/codec.ts";
-import { bytesMap, type OrderedMap } from "../../../base/ordered-map.ts";
-import { spansOverlap } from "../../../base/span.ts";
 import type { ShardResult } from "../answers.ts";
+import { grantIntended } from "../grants/pacing.ts";
 import { effectiveMs } from "../leases/grace.ts";
 import { detach, extend, nextLeaseOrder } from "../leases/leases.ts";
+import { isSuperseded } from "../ranges/ranges.ts";
+import { Slot } from "../ranges/store/range-rows.ts";
 import {
   BASE_KEYSPACE_ID,
   type EntryScope,
@@ -33,7 +34,6 @@ import {
   holdChangeCodec,
   type KeyspaceTerms,
   OWNER_FIELDS,
-  type RangeSlot,
   type RenewalPair,
   renewalPairCodec,
   revisionCodec,
@@ -152,12 +152,18 @@ export function sessionRemainingMs(state: ShardState, session: Session): number 
 }
 
 function renewSessions(state: ShardState, scope: EntryScope, command: Renew): ShardResult {
-  const answers = command.renewals.map((renewal) => renewSession(state, scope, renewal));
+  const waiting = command.renewals.filter(({ nodeId }) => state.intended.has(nodeId));
+  const answers = command.renewals.map((one) => renewSession(state, scope, one, waiting.length));
   return { kind: "renewed", answers };
 }
 
 /** Law 8, for one session, after law 13. What is due has ended before. */
-function renewSession(state: ShardState, scope: EntryScope, renewal: Renewal): RenewalAnswer {
+function renewSession(
+  state: ShardState,
+  scope: EntryScope,
+  renewal: Renewal,
+  waitingCount: number,
+): RenewalAnswer {
   const session = state.sessions.get(renewal.nodeId);
   if (session === undefined || session.incarnation !== renewal.incarnation) {
     return { kind: "noSession" };
@@ -180,6 +186,9 @@ function renewSession(state: ShardState, scope: EntryScope, renewal: Renewal): R
   }
   session.changes = session.changes.filter((change) => change.revision > asOf);
   session.changesFloor = asOf;
+  // A grant at the revision that the node claims to have seen could not be listed as a change.
+  const isPaced = state.sliceSize !== undefined && asOf < scope.revision;
+  if (isPaced && !isSuperseded(state, session)) grantIntended(state, scope, session, waitingCount);
   const changes: readonly HoldChange[] = [...session.changes];
   return { kind: "extended", durations: termsOfStandings(state, session), changes };
 }
@@ -205,14 +214,7 @@ function judgeLine(state: ShardState, renewal: Renewal): RenewalAnswer | undefin
 function detachSpan(state: ShardState, session: Session, span: ExceptedSpan, order: number): void {
   const held = session.held.get(span.keyspaceId);
   if (held === undefined) return;
-  const before = held.floor(span.startKey);
-  if (before !== undefined && spansOverlap(before[1].record, span)) {
-    detach(state, session, before[1], order);
-  }
-  for (const [startKey, slot] of held.entriesFrom(span.startKey)) {
-    if (span.endKey !== undefined && compareBytes(startKey, span.endKey) >= 0) return;
-    if (slot !== before?.[1]) detach(state, session, slot, order);
-  }
+  for (const row of held.toRows(span)) detach(state, session, new Slot(held.rows, row), order);
 }
 
 /** The terms where the session has a standing: what a renewal has extended. */
@@ -232,9 +234,4 @@ export function toLeaseTerm(terms: KeyspaceTerms): LeaseTerm {
     durationMs: terms.leaseDurationMs,
     renewIntervalMs: terms.renewIntervalMs,
   };
-}
-
-/** The ranges that a session holds in a keyspace, in key order. */
-export function heldIn(session: Session, keyspaceId: number): OrderedMap<Uint8Array, RangeSlot> {
-  return session.held.get(keyspaceId) ?? bytesMap<RangeSlot>();
 }

@@ -9,16 +9,11 @@ import { bool, list, struct, text, uint } from "../../../base/codec.ts";
 import { numberMap } from "../../../base/ordered-map.ts";
 import { addressChangeCodec, type SetAddresses } from "../../common/address-change.ts";
 import { refused, type Refused, type ShardResult } from "../answers.ts";
+import { grantIntended } from "../grants/pacing.ts";
 import { extend, nextLeaseOrder } from "../leases/leases.ts";
-import {
-  endOwnership,
-  grantAll,
-  grantIntended,
-  grantToSuccessors,
-  keyspaceOf,
-  liveSession,
-} from "../ranges/ranges.ts";
-import { changeSlot } from "../ranges/slots.ts";
+import { vacateAll } from "../leases/mass-expiry.ts";
+import { grantAll, grantToSuccessors, keyspaceOf, liveSession } from "../ranges/ranges.ts";
+import { restoreBlock } from "../restore/gate.ts";
 import {
   BASE_DURATION_MS,
   BASE_KEYSPACE_ID,
@@ -29,7 +24,6 @@ import {
 } from "../state.ts";
 import { type Holder, type Owner, OWNER_FIELDS, type RangeSlot, revisionCodec } from "../types.ts";
 import { type LeaseTerm, leaseTermCodec, sessionRemainingMs, toLeaseTerm } from "./renewals.ts";
-import { restoreBlock } from "../restore/gate.ts";
 import { SESSION_TABLES } from "./stored.ts";
 
 declare module "../commands.ts" {
@@ -208,30 +202,30 @@ function waitFor(state: ShardState, scope: EntryScope, present: Session): Refuse
 
 function wasGrantedNow(scope: EntryScope, { held }: Session): boolean {
   for (const slots of held.values()) {
-    for (const { record } of slots.values()) {
-      if (record.epoch === revisionToEpoch(scope.revision)) return true;
-    }
+    if (slots.filter(({ status }) => status.epoch === revisionToEpoch(scope.revision)).size > 0)
+      return true;
   }
   return false;
 }
 
 /**
  * Ends the session of an incarnation that is proven dead, and all its leases, whose time has not
- * run out: nobody serves under them. Answers the ranges that no successor was waiting for.
+ * run out: nobody serves under them. Answers the ranges that no successor was waiting for, unless
+ * they are more than a slice: then they become intended for the node.
  */
 function endRestarted(state: ShardState, scope: EntryScope, dead: Session): RangeSlot[] {
-  const vacated: RangeSlot[] = [];
-  for (const [keyspaceId, held] of dead.held.entries()) {
-    const slots = [...held.values()];
-    const changes = slots.map((slot) => endOwnership(state, scope, slot, "restarted"));
-    scope.emit("restarted", keyspaceId, changes);
-    for (const slot of slots) vacated.push(slot);
-  }
-  state.sessions.delete(dead.nodeId);
-  grantToSuccessors(state, scope, vacated);
-  return vacated.filter(
-    (slot) => slot.record.owner === undefined && !keyspaceOf(state, slot).isClosed,
-  );
+  const { nodeId } = dead;
+  const sets = dead.held.toValues();
+  const isPaced = sets.reduce((sum, { size }) => sum + size, 0) > (state.sliceSize ?? Infinity);
+  const awaited = sets.flatMap((held) => {
+    const isAwaited = isPaced && state.keyspaces.get(held.rows.keyspaceId)?.isClosed === false;
+    return vacateAll(state, scope, held, { cause: "restarted", nodeId, isAwaited });
+  });
+  state.sessions.delete(nodeId);
+  grantToSuccessors(state, scope, awaited);
+  return (isPaced ? [] : sets)
+    .flatMap((held) => [...held.values()])
+    .filter((slot) => slot.status.owner === undefined && !keyspaceOf(state, slot).isClosed);
 }
 
 /** The terms of every keyspace, in force at this entry. */
@@ -251,9 +245,9 @@ function identifySessions(
     const holder = { nodeId: session.nodeId, dataUuid };
     session.identity = holder;
     for (const held of session.held.values()) {
-      for (const slot of held.values()) {
-        if (slot.record.acceptedEpoch === slot.record.epoch) changeSlot(state, slot, { holder });
-      }
+      held.rows.rewrite(held.toRows(), (one) =>
+        one.acceptedEpoch === one.epoch ? { holder } : {},
+      );
     }
   }
   return { kind: "done" };

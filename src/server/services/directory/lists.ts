@@ -50,7 +50,10 @@ const NODE_OVERHEAD_BYTES = 200;
 /** A keyspace's ranges by start key, as of the history's end: a replica's, or a router's. */
 export interface RangeSource<R> {
   readonly keyspaceId: number;
-  readonly ranges: Pick<OrderedMap<Bytes, { readonly record: R }>, "floor" | "entriesFrom">;
+  readonly ranges: Pick<
+    OrderedMap<Bytes, { readonly record: R }>,
+    "floor" | "floorValue" | "entriesFrom"
+  >;
   readonly history: EventHistory<R>;
 }
 

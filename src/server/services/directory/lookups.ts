@@ -18,6 +18,7 @@ import { recordBytes } from "../common/records.ts";
 const ROUTES_BYTES_MAX: number = ANSWER_BYTES_MAX / 2;
 
 interface Started {
+  readonly rangeId: string;
   readonly startKey: Bytes;
 }
 
@@ -25,7 +26,7 @@ interface Started {
 export interface LookupSource<R extends Started> {
   readonly stamp: api.ReadAnswer;
   readonly hashFunction: api.HashFunction | undefined;
-  readonly ranges: Pick<OrderedMap<Bytes, { readonly record: R }>, "floor">;
+  readonly ranges: Pick<OrderedMap<Bytes, { readonly record: R }>, "floorValue">;
   readonly toRoute: (record: R) => api.Route;
 }
 
@@ -60,8 +61,10 @@ export function answerBatch<R extends Started>(
     }
     ofKey.push(record);
   }
-  const distinct = [...new Set(ofKey)].toSorted((a, b) => compareBytes(a.startKey, b.startKey));
-  const indexes = new Map(distinct.map((record, at) => [record, at]));
+  const distinct = [...new Map(ofKey.map((one) => [one.rangeId, one])).values()].toSorted((a, b) =>
+    compareBytes(a.startKey, b.startKey),
+  );
+  const indexes = new Map(distinct.map((record, at) => [record.rangeId, at]));
   const routes = distinct.map(source.toRoute);
   const bytes = routes.reduce((sum, route) => sum + routeBytes(route), 0);
   if (bytes > ROUTES_BYTES_MAX) {
@@ -72,7 +75,9 @@ export function answerBatch<R extends Started>(
   return ok({
     ...stamp,
     routes,
-    routeOfKey: ofKey.map((record) => defined(indexes.get(record), "each record is listed")),
+    routeOfKey: ofKey.map((record) =>
+      defined(indexes.get(record.rangeId), "each record is listed"),
+    ),
     positions: hashKeys ? positions : undefined,
   });
 }
@@ -82,7 +87,7 @@ export function answerBatch<R extends Started>(
  * accepted: clients refresh ranges by it, and routers probe any keyspace with the empty key.
  */
 function recordAt<R extends Started>(source: LookupSource<R>, position: Bytes): R | string {
-  const [, { record }] = defined(source.ranges.floor(position), "ranges tile the keyspace");
+  const { record } = defined(source.ranges.floorValue(position), "ranges tile the keyspace");
   const problem = positionProblem(source.hashFunction, position);
   return problem === undefined || compareBytes(record.startKey, position) === 0 ? record : problem;
 }

@@ -1,0 +1,162 @@
+/**
+ * A keyspace's whole map, and the index that finds the ranges of all published maps by their ids.
+ *
+ * The ranges that one entry makes have ids with one prefix and ordinals from 0. So the index needs
+ * an entry for each prefix and an array by ordinal, and publishing an import does not walk its
+ * rows.
+ */
+
+import { defined } from "../../../../base/assert.ts";
+import type { Bytes } from "../../../../base/bytes.ts";
+import type { RangeSlot, RangeStatus } from "../../types.ts";
+import { opened, RangeCaches, RangeRows, Slot } from "./range-rows.ts";
+import { RangeSet } from "./range-set.ts";
+import { splitId, type SplitId } from "./row-keys.ts";
+
+/** The ranges of one map whose ids have one prefix. */
+interface Run {
+  readonly map: RangeRows;
+  readonly rowByOrdinal: (number | undefined)[];
+  count: number;
+  /** The run of another published map with the same prefix. */
+  next: Run | undefined;
+}
+
+/** A map is compacted when it has so many more retired rows than ranges. */
+const RETIRED_SLACK = 16;
+
+export class RangeMap extends RangeSet {
+  readonly runs: Map<string, Run> = new Map();
+
+  /** Whether a range that starts here may be appended: the first key is -inf, the others ascend. */
+  isNextKey(key: Bytes): boolean {
+    const last = this.lastRow;
+    return last === undefined ? key.length === 0 : this.rows.keys.compare(last, key) < 0;
+  }
+
+  /** Adds a last range to a map that is not published yet. undefined: its id is taken. */
+  push(id: SplitId, startKey: Bytes, status: RangeStatus, order = 0): RangeSlot | undefined {
+    if (this.runs.get(id.prefix)?.rowByOrdinal[id.ordinal] !== undefined) return undefined;
+    const [last, row] = [this.lastRow, this.rows.add(id, startKey, status, order)];
+    if (last !== undefined) this.rows.ends[last] = row;
+    this.append(row);
+    this.#enter(id, row);
+    return new Slot(this.rows, row);
+  }
+
+  /** Ends the range at the key. The new range after it has the same status and lease. */
+  split(index: RangeIndex, left: RangeSlot, key: Bytes, id: SplitId): RangeSlot {
+    const { rows, row } = opened(left);
+    const right = new Slot(rows, rows.add(id, key, left.status, left.detachedOrder));
+    rows.ends[right.row] = rows.ends[row] as number;
+    rows.ends[row] = right.row;
+    this.add(right);
+    const run = this.#enter(id, right.row);
+    if (run.count === 1) index.link(id.prefix, run);
+    index.size++;
+    return right;
+  }
+
+  /** Gives the right range's keys to the left one. No other set may have the right one any more. */
+  merge(index: RangeIndex, left: RangeSlot, right: RangeSlot): void {
+    const { rows, row } = opened(right);
+    this.delete(right);
+    rows.ends[opened(left).row] = rows.ends[row] as number;
+    const { prefix, ordinal } = rows.keys.splitId(row);
+    const run = defined(this.runs.get(prefix), "a range is found by its id");
+    run.rowByOrdinal[ordinal] = undefined;
+    if (--run.count === 0) {
+      this.runs.delete(prefix);
+      index.unlink(prefix, run);
+    }
+    index.size--;
+    if (rows.retire(row) > this.size + RETIRED_SLACK) rows.compact(this.toRows());
+  }
+
+  #enter({ prefix, ordinal }: SplitId, row: number): Run {
+    let run = this.runs.get(prefix);
+    if (run === undefined) {
+      run = { map: this.rows, rowByOrdinal: [undefined], count: 0, next: undefined };
+      this.runs.set(prefix, run);
+    }
+    run.rowByOrdinal[ordinal] = row;
+    run.count++;
+    return run;
+  }
+}
+
+export class RangeIndex {
+  readonly caches: RangeCaches = new RangeCaches();
+  /** The number of ranges. Only this module changes it. */
+  size = 0;
+  readonly #runs = new Map<string, Run>();
+
+  newMap(keyspaceId: number): RangeMap {
+    return new RangeMap(new RangeRows(keyspaceId, this.caches));
+  }
+
+  get(rangeId: string): RangeSlot | undefined {
+    const id = splitId(rangeId);
+    if (id === undefined) return undefined;
+    for (let run = this.#runs.get(id.prefix); run !== undefined; run = run.next) {
+      const row = run.rowByOrdinal[id.ordinal];
+      if (row !== undefined) return new Slot(run.map, row);
+    }
+    return undefined;
+  }
+
+  has(rangeId: string): boolean {
+    return this.get(rangeId) !== undefined;
+  }
+
+  /** Whether a range of the map has the id of a published one. */
+  collides(map: RangeMap): boolean {
+    for (const [prefix, { rowByOrdinal }] of map.runs) {
+      if (!this.#runs.has(prefix)) continue;
+      const entries = Object.entries(rowByOrdinal);
+      if (entries.some(([ordinal, row]) => row !== undefined && this.has(prefix + ordinal)))
+        return true;
+    }
+    return false;
+  }
+
+  publish(map: RangeMap): void {
+    for (const [prefix, run] of map.runs) this.link(prefix, run);
+    this.size += map.size;
+  }
+
+  withdraw(map: RangeMap): void {
+    for (const [prefix, run] of map.runs) this.unlink(prefix, run);
+    this.size -= map.size;
+  }
+
+  link(prefix: string, run: Run): void {
+    run.next = this.#runs.get(prefix);
+    this.#runs.set(prefix, run);
+  }
+
+  unlink(prefix: string, run: Run): void {
+    let other = this.#runs.get(prefix);
+    this.#runs.delete(prefix);
+    while (other !== undefined) {
+      const { next } = other;
+      if (other !== run) this.link(prefix, other);
+      other = next;
+    }
+  }
+
+  /** For tests and checkers: the order differs between a replayed and a restored shard. */
+  *values(): Generator<RangeSlot> {
+    for (const first of this.#runs.values()) {
+      for (let run: Run | undefined = first; run !== undefined; run = run.next) {
+        for (const row of Object.values(run.rowByOrdinal)) {
+          if (row !== undefined) yield new Slot(run.map, row);
+        }
+      }
+    }
+  }
+
+  *[Symbol.iterator](): Generator<[string, RangeSlot]> {
+    for (const slot of this.values()) yield [slot.record.rangeId, slot];
+  }
+}
