@@ -24,7 +24,7 @@ import type {
 } from "../../wire/api-services.ts";
 import { DEADLINE_MS_DEFAULT, DEADLINE_MS_MAX, REQUEST_BYTES_MAX } from "../../wire/limits.ts";
 import { LOOKUP_STREAM } from "../../wire/lookup-stream.ts";
-import { byMethod } from "../../wire/methods.ts";
+import { byMethod, METHODS } from "../../wire/methods.ts";
 import { MUTATION_STREAM } from "../../wire/mutation-stream.ts";
 import { refusal } from "../../wire/refusal.ts";
 import type { MethodRow } from "../../wire/rpc.ts";
@@ -34,7 +34,7 @@ import type { ServerChannel } from "../channel.ts";
 import { cancelStream } from "./cancel.ts";
 import { Connection } from "./connection.ts";
 import { LookupBatches } from "./lookup-batches.ts";
-import { MutationPipeline } from "./mutation-pipeline.ts";
+import { BURSTS, MutationPipeline, RENEWALS, type StreamTiming } from "./mutation-pipeline.ts";
 import { ResetBudget } from "./reset-budget.ts";
 import { sharedWatches, type SharedWatchesOptions } from "./shared-watches.ts";
 import { WatchIterator } from "./watch-iterator.ts";
@@ -44,7 +44,7 @@ export interface GrpcChannelOptions {
   readonly connectTimeoutMs?: number;
   /** Batches the lookups made in one turn of the event loop. Default: true. */
   readonly gathersLookups?: boolean;
-  /** Sends concurrent mutations in batches on one stream. Default: true. */
+  /** Sends concurrent mutations in batches on one stream, renewals on another. Default: true. */
   readonly pipelinesMutations?: boolean;
   /**
    * Multiplexes all watches, 256 per stream, for proxies that allow few streams. By default the
@@ -76,6 +76,7 @@ class GrpcChannel implements ServerChannel {
   /** Those of the open calls that carry one watch. */
   readonly #watchStreams = new Set<OpenCall>();
   readonly #pipeline: MutationPipeline | undefined;
+  readonly #renewals: MutationPipeline | undefined;
   readonly #resets = new ResetBudget();
 
   constructor(address: string, options: GrpcChannelOptions) {
@@ -83,12 +84,16 @@ class GrpcChannel implements ServerChannel {
     this.address = address;
     this.#connection = new Connection(address, connectTimeoutMs, options.tls);
     if (options.pipelinesMutations !== false) {
-      this.#pipeline = new MutationPipeline({
-        address,
-        isConnected: () => this.#connection.isReady,
-        alone: (row, request, context) => this.#alone(row, request, context),
-        ...this.#duplex(MUTATION_STREAM),
-      });
+      const pipeline = (timing: StreamTiming): MutationPipeline =>
+        new MutationPipeline({
+          ...timing,
+          address,
+          isConnected: () => this.#connection.isReady,
+          alone: (row, request, context) => this.#alone(row, request, context),
+          ...this.#duplex(MUTATION_STREAM),
+        });
+      this.#pipeline = pipeline(BURSTS);
+      this.#renewals = pipeline(RENEWALS);
     }
     const services = byMethod<ApiServices>(({ row }) =>
       row.kind === "unary" ? this.#unary(row) : this.#stream(row),
@@ -169,7 +174,8 @@ class GrpcChannel implements ServerChannel {
 
   #unary(row: Row): Unary<unknown, unknown> {
     // Calls that leases depend on must not queue behind other work on the stream.
-    const pipeline = row.mutates && row.admission === "other" ? this.#pipeline : undefined;
+    const shared = row.mutates && row.admission === "other" ? this.#pipeline : undefined;
+    const pipeline = row.path === METHODS.ownership.renew.path ? this.#renewals : shared;
     return (request, context) => {
       const bytes = encodeRequest(row, request);
       if (!bytes.ok) return Promise.resolve(bytes);

@@ -15,10 +15,17 @@ import { BATCH_BYTES, MUTATION_STREAM, type StreamedCall } from "../../wire/muta
 import { refusal } from "../../wire/refusal.ts";
 import type { MethodRow } from "../../wire/rpc.ts";
 
-/** An open stream takes a slot at the server, and keeps this process alive. */
-const IDLE_MS = 1_000;
-/** A stream is opened for a call that follows another this closely. */
-const BUSY_MS = 100;
+/** When a stream is opened and closed. */
+export interface StreamTiming {
+  /** A stream is opened for a call that follows another this closely. */
+  readonly busyMs: number;
+  /** An open stream takes a slot at the server, and keeps this process alive. */
+  readonly idleMs: number;
+}
+
+export const BURSTS: StreamTiming = { busyMs: 100, idleMs: 1_000 };
+/** Outlasts the default renewal interval, so that a storage node keeps its stream. */
+export const RENEWALS: StreamTiming = { busyMs: 5_000, idleMs: 5_000 };
 /** After a server has rejected the stream. It may be upgraded, or have room again. */
 const UNARY_ONLY_MS = 30_000;
 /** Deadlines are checked at most this often, because each check looks at every call. */
@@ -28,7 +35,7 @@ type Row = MethodRow<unknown, unknown>;
 type Answered = Result<unknown, Refusal>;
 type Stream = ClientDuplexStream<Buffer, Buffer>;
 
-export interface MutationPipelineOptions {
+export interface MutationPipelineOptions extends StreamTiming {
   readonly address: string;
   readonly isConnected: () => boolean;
   readonly open: () => Result<Stream, Refusal>;
@@ -70,7 +77,7 @@ export class MutationPipeline {
     context: CallContext,
   ): Promise<Answered> | undefined {
     const nowMs = performance.now();
-    const isBusy = nowMs - this.#lastCallMs < BUSY_MS;
+    const isBusy = nowMs - this.#lastCallMs < this.#options.busyMs;
     this.#lastCallMs = nowMs;
     // Without a connection, only a unary call can tell later that it was never sent.
     const mayStream =
@@ -142,7 +149,8 @@ export class MutationPipeline {
       this.#sent.delete(id);
       call?.settle(error === undefined ? call.row.decodeAnswer(response) : failed(error));
     }
-    if (this.#sent.size === 0) this.#wakeAt(this.#lastCallMs + IDLE_MS, performance.now());
+    if (this.#sent.size === 0)
+      this.#wakeAt(this.#lastCallMs + this.#options.idleMs, performance.now());
   }
 
   #end(stream: Stream, why: Refusal): void {
@@ -196,7 +204,8 @@ export class MutationPipeline {
     const stream = this.#stream;
     if (nextMs < Infinity) return this.#wakeAt(Math.max(nextMs, nowMs + SWEEP_MS_MIN), nowMs);
     if (stream === undefined) return;
-    if (nowMs < this.#lastCallMs + IDLE_MS) return this.#wakeAt(this.#lastCallMs + IDLE_MS, nowMs);
+    const idleAtMs = this.#lastCallMs + this.#options.idleMs;
+    if (nowMs < idleAtMs) return this.#wakeAt(idleAtMs, nowMs);
     this.#end(stream, this.#lost("was idle"));
     // Not `end()`, which a frozen server would never confirm.
     stream.cancel();

@@ -9,6 +9,7 @@ import type { CallContext, KeyspacesService } from "../../../src/wire/api-servic
 import { METHODS } from "../../../src/wire/methods.ts";
 import { MUTATION_STREAM } from "../../../src/wire/mutation-stream.ts";
 import { refusal } from "../../../src/wire/refusal.ts";
+import { GROUP, OWNER } from "../../fence/support.ts";
 import {
   COMMIT_IMPORT,
   HEADER,
@@ -64,6 +65,36 @@ test("calls start in order on one stream, and a slow or failed one holds up no o
   }
   release();
   expect(await slow).toEqual(answerTo(100));
+});
+
+test("renewals keep a stream of their own, although they come one at a time", async () => {
+  const signals: unknown[] = [];
+  const note = <T>({ signal }: CallContext, answer: T): Promise<T> => {
+    signals.push(signal);
+    return Promise.resolve(answer);
+  };
+  const harness = await startHarness({
+    ownership: {
+      renew: (_, call) => note(call, ok({ header: HEADER, durations: [], changes: [] })),
+    },
+    keyspaces: { commitImport: (_, call) => note(call, answerTo(1)) },
+  });
+  const channel = harness.channel();
+  const pair = { sequence: 1, nonce: 1 };
+  const request = {
+    owner: OWNER,
+    group: GROUP,
+    asOf: HEADER.revision,
+    except: [],
+    pair,
+    known: [],
+  };
+  for (let count = 0; count < 3; count++) {
+    expect((await channel.services.ownership.renew(request, { timeoutMs: 20_000 })).ok).toBe(true);
+  }
+  await Promise.all([commit(channel, 1), commit(channel, 1)]);
+  // Calls on one stream share its signal.
+  expect(signals.map((signal) => signal === signals[1])).toEqual([false, true, true, false, false]);
 });
 
 test("an invalid call is rejected by its field, and its neighbours are served", async () => {
