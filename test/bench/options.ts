@@ -15,13 +15,13 @@ import { stampede } from "./routing/stampede.ts";
 import { watchFanout } from "./reads/watch-fanout.ts";
 import { millionRanges } from "./scale/million-ranges.ts";
 import { rebalancePlan } from "./scale/rebalance-plan.ts";
-import { overload } from "./writes/overload.ts";
+import { OVERLOAD_SCENARIOS } from "./writes/overload.ts";
 
 export const SCENARIOS: readonly Scenario[] = [
   ...GRANT_SCENARIOS,
   ...LOOKUP_SCENARIOS,
   lookupStream,
-  overload,
+  ...OVERLOAD_SCENARIOS,
   millionRanges,
   watchFanout,
   failover,

@@ -11,7 +11,7 @@ import { refusalToStatus } from "../../wire/status-details.ts";
 import { type Admission, type CallClass, callClassOf } from "./admission.ts";
 import { timeoutMsOf } from "./http2-internals.ts";
 
-const END_STREAM = { endStream: true };
+const END_STREAM = { endStream: true, sendDate: false };
 
 /** Answers whether it has refused the call. */
 export type EarlyRefusal = (stream: ServerHttp2Stream, headers: IncomingHttpHeaders) => boolean;

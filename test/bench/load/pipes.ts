@@ -6,26 +6,34 @@
 
 import { Metadata } from "@grpc/grpc-js";
 import { connect } from "./connections.ts";
+import { openMutationPipe } from "./mutation-pipe.ts";
 import type { Done, Pipe } from "./pipe.ts";
 import { openRawPipe } from "./raw-pipe.ts";
 
-export type PipeKind = "grpc-js" | "raw HTTP/2" | "stream";
+export type PipeKind = "grpc-js" | "raw HTTP/2" | "stream" | "mutation stream";
 
 const CALL_TIMEOUT_MS = 10_000;
 const NOTHING = Buffer.alloc(0);
 
-export function openPipe(kind: PipeKind, address: string, path: string): Promise<Pipe> {
-  if (kind === "raw HTTP/2") return openRawPipe(address, path, CALL_TIMEOUT_MS);
+export function openPipe(
+  kind: PipeKind,
+  address: string,
+  path: string,
+  timeoutMs: number = CALL_TIMEOUT_MS,
+): Promise<Pipe> {
+  if (kind === "raw HTTP/2") return openRawPipe(address, path, timeoutMs);
+  if (kind === "mutation stream")
+    return Promise.resolve(openMutationPipe(address, path, timeoutMs));
   return Promise.resolve(
-    kind === "stream" ? openStream(address, path) : openGrpcPipe(address, path),
+    kind === "stream" ? openStream(address, path) : openGrpcPipe(address, path, timeoutMs),
   );
 }
 
-function openGrpcPipe(address: string, path: string): Pipe {
+function openGrpcPipe(address: string, path: string, timeoutMs: number): Pipe {
   const client = connect(address);
   return {
     call: (request, done) => {
-      const options = { deadline: Date.now() + CALL_TIMEOUT_MS };
+      const options = { deadline: Date.now() + timeoutMs };
       const metadata = new Metadata();
       client.makeUnaryRequest<Buffer, Buffer>(
         path,

@@ -45,7 +45,10 @@ export class StatusError extends Error {
 }
 
 /** Made once, because a stack trace for each refusal would slow the generator. */
-const STATUS_ERRORS = Array.from({ length: 17 }, (_, status) => new StatusError(status));
+export const STATUS_ERRORS: readonly StatusError[] = Array.from(
+  { length: 17 },
+  (_, status) => new StatusError(status),
+);
 
 export async function openRawPipe(
   address: string,

@@ -1,5 +1,5 @@
 /**
- * Overload: unary grants are offered at three times the rate that the cluster has just sustained,
+ * Overload: grants are offered at three times the rate that the cluster has just sustained,
  * whatever it answers, each with a deadline of one second and no retry. Meanwhile a real storage
  * node with default leases, which has nothing to do with those grants, must go on serving.
  */
@@ -9,12 +9,14 @@ import * as fence from "../../../src/fence/index.ts";
 import type { GrantItem } from "../../../src/wire/api.ts";
 import { LEASE_MS_DEFAULT, renewMsMax } from "../../../src/wire/limits.ts";
 import { METHODS } from "../../../src/wire/methods.ts";
+import { there } from "../../there.ts";
 import { type Bench, cpuText, type Finding, type Scenario, watchedPids } from "../bench.ts";
 import { holdRanges, isServed } from "../leases/bench-seat.ts";
 import { importRanges } from "../leases/owned-ranges.ts";
 import { coresBetween, readCpu } from "../load/load.ts";
 import { Pacer } from "../load/pacer.ts";
-import { openRawPipe, StatusError } from "../load/raw-pipe.ts";
+import { openPipe, type PipeKind } from "../load/pipes.ts";
+import { StatusError } from "../load/raw-pipe.ts";
 import { delay } from "../processes.ts";
 import { atLeast, atMost, overRounds } from "../report/results.ts";
 import { median, percentile } from "../statistics.ts";
@@ -28,42 +30,45 @@ const CONNECTIONS = 8;
 const OPEN_CALLS_MAX = 8_000;
 const RESOURCE_EXHAUSTED = 8;
 const PROBE_MS = 20;
-const OWNER = "bystander";
 const OWNER_RANGES = 16;
 
-export const overload: Scenario = {
-  name: "overload",
-  rows: [
+export const OVERLOAD_SCENARIOS: readonly Scenario[] = [
+  scenario("overload", "raw HTTP/2", "unary grants"),
+  scenario("overload-stream", "mutation stream", "grants on the `Mutate` stream"),
+];
+
+function scenario(name: string, pipe: PipeKind, what: string): Scenario {
+  const rows = [
     {
-      name: "overload",
-      what: `unary grants offered at ${FACTOR} x capacity with 1 s deadlines, for 20 s: goodput`,
+      name,
+      what: `${what} offered at ${FACTOR} x capacity with 1 s deadlines, for 20 s: goodput`,
       unit: "% of capacity",
       floor: atLeast(50),
       aim: atLeast(90),
     },
     {
-      name: "overload-lapses",
+      name: `${name}-lapses`,
       what: "meanwhile: time in which an owner with 10 s leases could not serve",
       unit: "s",
       floor: atMost(0),
     },
-    { name: "overload-elections", what: "meanwhile", unit: "elections", floor: atMost(0) },
-  ],
-  run: measure,
-};
+    { name: `${name}-elections`, what: "meanwhile", unit: "elections", floor: atMost(0) },
+  ];
+  return { name, rows, run: (bench) => measure(bench, name, pipe) };
+}
 
-async function measure(bench: Bench): Promise<readonly Finding[]> {
+async function measure(bench: Bench, name: string, pipe: PipeKind): Promise<readonly Finding[]> {
   const { ours, sizes } = bench;
   const pool = await bench.pool();
-  const capacity = await capacityOf(bench, pool);
+  const capacity = await capacityOf(bench, pool, pipe);
   await pool.growTo(Math.ceil((1.3 * capacity * sizes.overloadMs) / 1_000));
   const terms = {
     leaseDurationMs: LEASE_MS_DEFAULT,
     renewIntervalMs: renewMsMax(LEASE_MS_DEFAULT),
   };
-  await importRanges(ours, { name: OWNER, nodeIds: [OWNER], ranges: OWNER_RANGES, ...terms });
+  await importRanges(ours, { name, nodeIds: [name], ranges: OWNER_RANGES, ...terms });
   const endpoints = ours.servers.map((server) => server.grpc);
-  const owner = await holdRanges({ ...grpc, ...fence }, endpoints, OWNER, OWNER_RANGES);
+  const owner = await holdRanges({ ...grpc, ...fence }, endpoints, name, OWNER_RANGES);
   bench.cleanups.add(owner.close);
   await pool.refill();
   const termsBefore = await ours.terms();
@@ -71,9 +76,9 @@ async function measure(bench: Bench): Promise<readonly Finding[]> {
   const probe = setInterval(() => {
     if (!owner.requests.every((request) => isServed(owner.seat, request))) lapsedMs += PROBE_MS;
   }, PROBE_MS);
-  const offered = bench.profiles.during("overload", ours, () => offer(bench, pool, capacity));
+  const offered = bench.profiles.during(name, ours, () => offer(bench, pool, pipe, capacity));
   const { goodput, note } = await offered.finally(() => clearInterval(probe));
-  bench.say(`overload: ${note}`);
+  bench.say(`${name}: ${note}`);
   const elections = (await ours.terms()) - termsBefore;
   return [(100 * goodput) / capacity, lapsedMs / 1_000, elections].map((value, at) => ({
     ours: overRounds([value]),
@@ -82,10 +87,10 @@ async function measure(bench: Bench): Promise<readonly Finding[]> {
   }));
 }
 
-/** The rate of `grants-256-raw`. */
-async function capacityOf(bench: Bench, pool: GrantPool): Promise<number> {
+/** The rate with 256 calls in flight. */
+async function capacityOf(bench: Bench, pool: GrantPool, pipe: PipeKind): Promise<number> {
   const { warmUpRounds, rounds } = bench.sizes;
-  const grants = new GrantRounds(bench, pool, RAW_GRANTS);
+  const grants = new GrantRounds(bench, pool, { ...RAW_GRANTS, pipe });
   const rates: number[] = [];
   for (let round = 0; round < warmUpRounds + Math.min(3, rounds); round++) {
     await grants.prepare();
@@ -98,14 +103,15 @@ async function capacityOf(bench: Bench, pool: GrantPool): Promise<number> {
 async function offer(
   { ours, sizes }: Bench,
   pool: GrantPool,
+  kind: PipeKind,
   capacity: number,
 ): Promise<{ readonly goodput: number; readonly note: string }> {
   const leader = await ours.leader();
-  const open = () => openRawPipe(leader.grpc, METHODS.ownership.grant.path, DEADLINE_MS);
+  const open = () => openPipe(kind, leader.grpc, METHODS.ownership.grant.path, DEADLINE_MS);
   const pipes = await Promise.all(Array.from({ length: CONNECTIONS }, open));
   const lanes = pipes.map((pipe) => ({ pipe, openCalls: 0 }));
   const rate = Math.ceil(FACTOR * capacity);
-  const requests = new Requests(pool, 2 * rate);
+  const requests = new Requests(pool);
   const tally = { offered: 0, refused: 0, late: 0, answers: [] as Buffer[], ms: [] as number[] };
   const pacer = new Pacer(rate, 1_000, () => {
     const lane = lanes[tally.offered++ % CONNECTIONS];
@@ -113,13 +119,13 @@ async function offer(
     const request = requests.take();
     const sentAtMs = performance.now();
     lane.openCalls++;
-    lane.pipe.call(request, (error, answer) => {
+    lane.pipe.call(request.bytes, (error, answer) => {
       lane.openCalls--;
       const tookMs = performance.now() - sentAtMs;
-      if (error instanceof StatusError && error.status === RESOURCE_EXHAUSTED) {
-        tally.refused++;
-        requests.giveBack(request);
-      } else if (error === undefined && tookMs > DEADLINE_MS) tally.late++;
+      const wasRefused = error instanceof StatusError && error.status === RESOURCE_EXHAUSTED;
+      request.end(wasRefused);
+      if (wasRefused) tally.refused++;
+      else if (error === undefined && tookMs > DEADLINE_MS) tally.late++;
       else if (error === undefined && tally.answers.push(answer) > 0) tally.ms.push(tookMs);
     });
   });
@@ -146,26 +152,29 @@ async function offer(
 /** A refused grant has changed nothing, so its range is offered again and the pool lasts. */
 class Requests {
   readonly #pool: GrantPool;
-  readonly #window: number;
   readonly #items: readonly GrantItem[];
-  readonly #refused: Buffer[] = [];
+  readonly #refused: GrantItem[] = [];
+  /** The numbers of the requests that have no answer yet, from the oldest on. */
+  readonly #open = new Set<number>();
+  #oldest = 0;
+  #sent = 0;
   #taken = 0;
 
-  constructor(pool: GrantPool, window: number) {
+  constructor(pool: GrantPool) {
     this.#pool = pool;
-    this.#window = window;
     this.#items = pool.takeItems(Number.POSITIVE_INFINITY);
   }
 
   /** When calls that timed out have used up the pool, it starts over with their ranges. */
-  take(): Buffer {
-    const refused = this.#refused.shift();
-    if (refused !== undefined) return refused;
-    const at = this.#taken++ % this.#items.length;
-    return this.#pool.encode(this.#items.slice(at, at + 1), this.#window);
-  }
-
-  giveBack(request: Buffer): void {
-    this.#refused.push(request);
+  take(): { readonly bytes: Buffer; readonly end: (wasRefused: boolean) => void } {
+    const item = this.#refused.pop() ?? there(this.#items[this.#taken++ % this.#items.length]);
+    const number = this.#sent++;
+    this.#open.add(number);
+    while (!this.#open.has(this.#oldest)) this.#oldest++;
+    const end = (wasRefused: boolean): void => {
+      this.#open.delete(number);
+      if (wasRefused) this.#refused.push(item);
+    };
+    return { bytes: this.#pool.encode([item], number - this.#oldest), end };
   }
 }
