@@ -19,8 +19,8 @@ COPY --from=build /app/proto proto
 COPY --from=build /app/src/cli/*.cjs src/cli/
 # A named volume takes over the owner of the folder that it is first mounted on.
 RUN ln -s /app/src/cli/cadastre.cjs /usr/local/bin/cadastre \
-  && mkdir -p /var/lib/cadastre /etc/cadastre \
-  && chown 65532:65532 /var/lib/cadastre
+  && mkdir -p /var/lib/cadastre /etc/cadastre/tls \
+  && chown 65532:65532 /var/lib/cadastre /etc/cadastre/tls
 USER 65532:65532
 VOLUME /var/lib/cadastre
 # gRPC for clients, gRPC between servers, HTTP for health and metrics.

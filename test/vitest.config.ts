@@ -19,10 +19,11 @@ const BUSY = tests(
 );
 /** The short forms of `npm run explore` and `npm run mutants`. */
 const VERIFY_UNIT = tests("sim/explore/*", "sim/mutants/verdicts");
-/** The short forms of `npm run bench`, `npm run chaos` and `npm run disks`. */
+/** The short forms of `npm run bench`, `npm run chaos` and `npm run disks`, and deployments. */
 const VERIFY_PROCESSES = tests(
   "integration/bench/{every-scenario,harness,short}",
   "integration/chaos/{harness,short}",
+  "integration/deploy/*",
   "integration/soak/routed-chaos",
   "integration/storage/real-disks",
 );

@@ -14,17 +14,22 @@ import { run } from "../cli/run-cli.ts";
 const root = fileURLToPath(new URL("../..", import.meta.url));
 const read = (file: string): string => readFileSync(path.join(root, file), "utf8");
 
+const Server = z.looseObject({
+  build: z.object({ context: z.string(), dockerfile: z.string() }),
+  command: z.string(),
+  hostname: z.string(),
+  ports: z.array(z.string()),
+  volumes: z.array(z.string()),
+  healthcheck: z.object({ test: z.array(z.string()) }),
+  environment: z.record(z.string(), z.string()),
+});
+
 const Compose = z.object({
   services: z.record(
     z.string(),
     z.looseObject({
-      build: z.object({ context: z.string(), dockerfile: z.string() }),
-      command: z.array(z.string()),
-      hostname: z.string(),
-      ports: z.array(z.string()),
+      ports: z.array(z.string()).default([]),
       volumes: z.array(z.string()),
-      healthcheck: z.object({ test: z.array(z.string()) }),
-      environment: z.record(z.string(), z.string()),
       read_only: z.literal(true),
     }),
   ),
@@ -32,11 +37,15 @@ const Compose = z.object({
 });
 
 const compose = Compose.parse(parse(read("docker-compose.yml"), { merge: true }));
-const services = Object.values(compose.services);
+const containers = Object.values(compose.services);
+const services = [1, 2, 3].map((id) => Server.parse(compose.services[`cadastre-${id}`]));
 const dockerfile = read("deploy/Dockerfile");
 
-function loadedOf({ environment }: (typeof services)[number]): LoadedConfig {
-  const loaded = loadConfig({ env: environment, flags: {} });
+function loadedOf({ environment, command }: (typeof services)[number]): LoadedConfig {
+  const flags = [...command.matchAll(/--(\S+) (\S+)/g)].map(
+    ([, name = "", value]) => [name, value] as const,
+  );
+  const loaded = loadConfig({ env: environment, flags: Object.fromEntries(flags) });
   if (!loaded.ok) throw new Error(loaded.error.join("\n"));
   return loaded.value;
 }
@@ -50,18 +59,20 @@ function distinct(values: readonly unknown[]): number {
 }
 
 test("there are three servers with ids, host ports and volumes of their own", () => {
-  expect(services).toHaveLength(3);
   expect(services.map((service) => configOf(service).server.id)).toEqual([1, 2, 3]);
   const hostPorts = services.flatMap(({ ports }) => ports.map((port) => port.split(":").at(-2)));
   expect(hostPorts).toHaveLength(6);
   expect(distinct(hostPorts)).toBe(6);
-  const volumes = services.flatMap((service) => service.volumes.map((one) => one.split(":")[0]));
+  const volumes = services.map((service) => service.volumes[0]?.split(":")[0]);
   expect(distinct(volumes)).toBe(3);
-  expect(new Set(volumes)).toEqual(new Set(Object.keys(compose.volumes)));
+  const named = containers.flatMap((one) =>
+    one.volumes.flatMap((text) => /^[\w-]+/.exec(text) ?? []),
+  );
+  expect(new Set(named)).toEqual(new Set(Object.keys(compose.volumes)));
 });
 
-test("host ports are open to this machine only, since the cluster has no TLS", () => {
-  for (const port of services.flatMap(({ ports }) => ports)) {
+test("host ports are open to this machine only", () => {
+  for (const port of containers.flatMap(({ ports }) => ports)) {
     expect(port).toMatch(/^127\.0\.0\.1:\d+:\d+$/);
   }
 });
@@ -83,10 +94,11 @@ test("each configuration names all three servers by their host names, the same e
   }
 });
 
-test("a server starts from its environment alone, and warns only that there is no TLS", () => {
+test("a server needs no file, and uses TLS with its own certificate", () => {
   for (const service of services) {
-    expect(service.command).toEqual(["serve"]);
-    expect(loadedOf(service).warnings).toEqual([expect.stringContaining("without TLS")]);
+    const { config, warnings } = loadedOf(service);
+    expect(warnings).toEqual([]);
+    expect(config.security?.tls.cert).toBe(`/etc/cadastre/tls/server-${config.server.id}.pem`);
   }
 });
 
@@ -126,7 +138,7 @@ test("a server keeps its data on its volume", () => {
 test("the health check asks for readiness on the port that the server listens on", () => {
   for (const service of services) {
     const port = configOf(service).listen.http.split(":")[1];
-    expect(service.healthcheck.test.join(" ")).toContain(`http://127.0.0.1:${port}/readyz`);
+    expect(service.healthcheck.test.join(" ")).toContain(`https://127.0.0.1:${port}/readyz`);
   }
 });
 

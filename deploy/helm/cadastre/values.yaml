@@ -1,0 +1,49 @@
+image:
+  # No image is published. Build one with deploy/Dockerfile and push it to your registry.
+  repository: cadastre
+  # Default: the chart's appVersion.
+  tag: ""
+  pullPolicy: IfNotPresent
+  pullSecrets: []
+
+# The size of the cluster at its first start: 1, 3 or 5. Never change it afterwards.
+initialServers: 3
+# The number of pods. Default: initialServers. Further pods wait for `cadastre cluster add`.
+replicas: null
+# Pod NAME-N is server N+1. A server that has lost its disk needs an id that was never used:
+# {"1": 4} makes pod NAME-1 join as server 4.
+serverIds: {}
+# 32 hex digits. Default: derived from the namespace and the release name.
+clusterId: ""
+clusterDomain: cluster.local
+
+tls:
+  enabled: true
+  # Holds ca.pem, and server-ID.pem and server-ID-key.pem for each server. Default: NAME-tls.
+  # Servers pick up changes to it without a restart.
+  secretName: ""
+
+# Further settings, as in docs/configuration.md. The Secret is mounted at /etc/cadastre/tls:
+#   auth: {keySet: /etc/cadastre/tls/jwks.json, revoked: /etc/cadastre/tls/revoked}
+config: {}
+
+storage:
+  size: 8Gi
+  # Default: the cluster's default class. Every write waits for this disk, so choose SSDs.
+  className: ""
+
+# There is no CPU limit, because throttling delays heartbeats and renewals.
+resources:
+  requests: {cpu: "1", memory: 1Gi}
+  limits: {memory: 2Gi}
+
+# required: one server per Kubernetes node. preferred: servers may share one, for test clusters.
+antiAffinity: required
+nodeSelector: {}
+tolerations: []
+priorityClassName: ""
+podAnnotations: {}
+extraEnv: []
+# For example, a volume for scheduled backups.
+extraVolumes: []
+extraVolumeMounts: []

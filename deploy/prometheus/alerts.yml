@@ -1,0 +1,126 @@
+# Alert rules for one Cadastre cluster, scraped as the jobs `cadastre` and `cadastre-router`.
+# docs/runbook.md has an entry for each. The thresholds are starting points.
+groups:
+  - name: cadastre-servers
+    rules:
+      - alert: CadastreProcessDown
+        expr: up{job=~"cadastre.*"} == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} does not answer."
+          runbook: docs/runbook.md#cadastreprocessdown
+      - alert: CadastreQuorumLost
+        expr: sum by (job) (up{job="cadastre"}) <= count by (job) (up{job="cadastre"}) / 2
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Half of the servers or more do not answer."
+          runbook: docs/runbook.md#cadastrequorumlost
+      - alert: CadastreNoLeader
+        expr: cadastre_has_leader == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} knows no leader of group {{ $labels.group }}."
+          runbook: docs/runbook.md#cadastrenoleader
+      - alert: CadastreServerInactive
+        expr: up{job="cadastre"} == 1 unless on (job, instance) cadastre_has_leader
+        for: 10m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} runs, but holds no replica."
+          runbook: docs/runbook.md#cadastreserverinactive
+      - alert: CadastreFrequentElections
+        expr: max by (job, group) (increase(cadastre_leader_changes_total[15m])) > 5
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Group {{ $labels.group }} keeps changing its leader."
+          runbook: docs/runbook.md#cadastrefrequentelections
+      - alert: CadastreSlowDisk
+        expr: histogram_quantile(0.99, rate(cadastre_log_sync_seconds_bucket[5m])) > 0.1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Synced writes on {{ $labels.instance }} take over 100 ms."
+          runbook: docs/runbook.md#cadastreslowdisk
+      - alert: CadastreCallsFailing
+        expr: >-
+          sum by (job, instance) (rate(cadastre_rpcs_total{result=~"OVERLOADED|UNCERTAIN|INTERNAL"}[5m]))
+          / sum by (job, instance) (rate(cadastre_rpcs_total[5m])) > 0.05
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} fails over 5% of its calls."
+          runbook: docs/runbook.md#cadastrecallsfailing
+      - alert: CadastreRouterStale
+        expr: cadastre_router_staleness_seconds > 10
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "Router {{ $labels.instance }} answers from an old map."
+          runbook: docs/runbook.md#cadastrerouterstale
+  - name: cadastre-ownership
+    rules:
+      - alert: CadastreRangesUnowned
+        expr: min by (job, keyspace) (cadastre_unowned_ranges{placement="auto"}) > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} ranges of {{ $labels.keyspace }} have no owner."
+          runbook: docs/runbook.md#cadastrerangesunowned
+      - alert: CadastreLeasesExpiring
+        expr: max by (job, group) (increase(cadastre_lease_expiries_total[10m])) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Storage nodes keep losing their leases."
+          runbook: docs/runbook.md#cadastreleasesexpiring
+  - name: cadastre-security
+    rules:
+      - alert: CadastreCertificateExpiring
+        expr: cadastre_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The {{ $labels.certificate }} certificate of {{ $labels.instance }} expires within 14 days."
+          runbook: docs/runbook.md#cadastrecertificateexpiring
+      - alert: CadastreCredentialFilesBroken
+        expr: cadastre_credential_files_ok == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot reload a credential file, and would not start again."
+          runbook: docs/runbook.md#cadastrecredentialfilesbroken
+      - alert: CadastreCallsDenied
+        expr: sum by (job, cause) (rate(cadastre_denials_total[5m])) > 0.1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Calls keep being denied ({{ $labels.cause }})."
+          runbook: docs/runbook.md#cadastrecallsdenied
+  - name: cadastre-data
+    rules:
+      - alert: CadastreBackupStale
+        expr: >-
+          time() - max by (job) (cadastre_backup_last_success_timestamp_seconds)
+          > 2 * max by (job) (cadastre_backup_interval_seconds)
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "No scheduled backup has succeeded for two intervals."
+          runbook: docs/runbook.md#cadastrebackupstale
+      - alert: CadastreStateMismatch
+        expr: cadastre_digest_checks_total{result="mismatch"} > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "The state of group {{ $labels.group }} on {{ $labels.instance }} differs from the other replicas."
+          runbook: docs/runbook.md#cadastrestatemismatch
+      - alert: CadastreRestoreBlocked
+        expr: max by (job) (cadastre_restore_blocked{reason="generation"}) == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "A storage node remembers epochs above the restored generation, so nothing is granted."
+          runbook: docs/runbook.md#cadastrerestoreblocked

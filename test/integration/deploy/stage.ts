@@ -1,0 +1,122 @@
+// Runs the command lines of a deployment as processes of this machine. Each host name becomes a
+// loopback address of its own and each mount point a temporary folder; nothing else is changed.
+// Linux only: other systems have a single loopback address.
+import { type ChildProcess, spawn, spawnSync } from "node:child_process";
+import { randomInt } from "node:crypto";
+import { once } from "node:events";
+import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import path from "node:path";
+import { onTestFailed, onTestFinished } from "vitest";
+import { BINARY, ROOT } from "../support/real-cluster.ts";
+
+export interface Machine {
+  readonly host: string;
+  /** The name of the volume at each mount point. */
+  readonly mounts: Readonly<Record<string, string>>;
+  readonly env?: Readonly<Record<string, string>>;
+}
+
+export interface Finished {
+  readonly exit: number | null;
+  readonly output: string;
+}
+
+/** Runs a checking tool in the repository, and returns its output. Throws if it fails. */
+export function tool(program: string, ...args: string[]): string {
+  const { error, status, stdout, stderr } = spawnSync(program, args, {
+    cwd: ROOT,
+    encoding: "utf8",
+  });
+  if (error !== undefined) throw new Error(`this test needs ${program}; see docs/testing.md`);
+  if (status !== 0) throw new Error(`${program} exited with ${status}:\n${stdout}${stderr}`);
+  return stdout;
+}
+
+/** Create it inside a test. It stops its processes when the test ends. */
+export class Stage {
+  readonly #dir = mkdtempSync(path.join(tmpdir(), "cadastre-stage-"));
+  readonly #network = `127.${randomInt(1, 255)}.${randomInt(255)}`;
+  readonly #hosts: readonly string[];
+  readonly #children = new Map<ChildProcess, { host: string; output: string }>();
+
+  constructor(hosts: readonly string[]) {
+    this.#hosts = hosts;
+    symlinkSync(BINARY, path.join(this.volume("bin"), "cadastre"));
+    onTestFailed(() => {
+      for (const { host, output } of this.#children.values())
+        process.stderr.write(`${host}: ${output.slice(-1_500)}\n`);
+    });
+    onTestFinished(async () => {
+      await Promise.all([...this.#children.keys()].map(end));
+      rmSync(this.#dir, { recursive: true, force: true });
+    });
+  }
+
+  addressOf(host: string): string {
+    return `${this.#network}.${this.#hosts.indexOf(host) + 1}`;
+  }
+
+  volume(name: string): string {
+    const folder = path.join(this.#dir, name);
+    mkdirSync(folder, { recursive: true });
+    return folder;
+  }
+
+  /** Writes a file as the machine would see it. */
+  write(machine: Machine, file: string, text: string): void {
+    writeFileSync(this.translate(machine, file), this.translate(machine, text));
+  }
+
+  translate({ host, mounts }: Machine, text: string): string {
+    const own = `${this.addressOf(host)}:`;
+    let result = text.replaceAll(/(?:0\.0\.0\.0|127\.0\.0\.1):/g, own);
+    for (const name of this.#hosts) {
+      const pattern = new RegExp(`(?<![\\w./-])${name.replaceAll(".", "\\.")}(?![\\w./-])`, "g");
+      result = result.replaceAll(pattern, this.addressOf(name));
+    }
+    for (const [point, name] of Object.entries(mounts)) {
+      result = result.replaceAll(point, `\0${name}\0`);
+    }
+    return result.replaceAll(/\0([^\0]*)\0/g, (_all, name: string) => this.volume(name));
+  }
+
+  /** Starts a command, and resolves when it has ended. */
+  async run(machine: Machine, words: readonly string[]): Promise<Finished> {
+    const [program = "", ...args] = words.map((word) => this.translate(machine, word));
+    const env = Object.entries(machine.env ?? {}).map(
+      ([name, value]) => [name, this.translate(machine, value)] as const,
+    );
+    const child = spawn(program, args, {
+      cwd: this.#dir,
+      env: { PATH: `${this.volume("bin")}:${process.env["PATH"]}`, ...Object.fromEntries(env) },
+    });
+    const record = { host: machine.host, output: "" };
+    this.#children.set(child, record);
+    for (const stream of [child.stdout, child.stderr]) {
+      stream.setEncoding("utf8").on("data", (text: string) => (record.output += text));
+    }
+    await once(child, "close");
+    return { exit: child.exitCode, output: record.output };
+  }
+
+  /** The output of a command that must succeed. */
+  async must(machine: Machine, line: string | readonly string[]): Promise<string> {
+    const { exit, output } = await this.run(
+      machine,
+      typeof line === "string" ? line.split(" ") : line,
+    );
+    if (exit !== 0) throw new Error(`${String(line)} exited with ${exit}: ${output}`);
+    return output;
+  }
+
+  async kill(host: string): Promise<void> {
+    for (const [child, record] of this.#children) {
+      if (record.host === host) await end(child);
+    }
+  }
+}
+
+async function end(child: ChildProcess): Promise<void> {
+  if (child.kill("SIGKILL")) await once(child, "exit");
+}
