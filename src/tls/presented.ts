@@ -17,7 +17,14 @@ export interface Credential {
 }
 
 export interface Unproved {
-  readonly cause: "plaintext" | "noCredential" | "expired" | "untrusted" | "noIdentity" | "revoked";
+  readonly cause:
+    | "plaintext"
+    | "noCredential"
+    | "expired"
+    | "untrusted"
+    | "noIdentity"
+    | "revoked"
+    | "busy";
   /** The cause and the remedy, for the caller and the log. */
   readonly message: string;
 }

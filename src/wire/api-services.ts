@@ -7,12 +7,22 @@
 
 import { defined } from "../base/assert.ts";
 import type { Result } from "../base/result.ts";
+import type { Identity } from "../tls/identity.ts";
 import type * as api from "./api.ts";
 import type { MethodTable, NamedRow } from "./methods.ts";
 import type { MethodRow } from "./rpc.ts";
 
+/** Who is calling, as their credential proves. */
+export interface Caller {
+  readonly identity: Identity;
+  /** address:port. */
+  readonly remote: string;
+}
+
 /** What every call gets beside its request. */
 export interface CallContext {
+  /** Only on a server with TLS. */
+  readonly caller?: Caller | undefined;
   /** Time left to the caller in ms; the service answers before it has run out. */
   readonly timeoutMs: number;
   /** Aborted when the caller no longer waits. The call may still be applied. */
@@ -27,6 +37,7 @@ export type Unary<Request, Answer> = (
 ) => Promise<Result<Answer, api.Refusal>>;
 
 export interface StreamContext {
+  readonly caller?: Caller | undefined;
   readonly signal?: AbortSignal;
   /** Where the caller is connected from, for people. */
   readonly peer?: string;

@@ -3,16 +3,18 @@
  * for it: that costs microseconds, and most calls are over before anybody does.
  */
 
-import type { CallContext } from "./api-services.ts";
+import type { CallContext, Caller } from "./api-services.ts";
 
 /** A class, since an object literal with a getter gets a shape of its own at every call. */
 export class CallScope implements CallContext {
   readonly timeoutMs: number;
+  readonly caller: Caller | undefined;
   readonly isAbandoned = (): boolean => this.#state === "cancelled";
   #state: "running" | "cancelled" | "settled" = "running";
   #controller: AbortController | undefined;
 
-  constructor(timeoutMs: number) {
+  constructor(timeoutMs: number, caller?: Caller) {
+    this.caller = caller;
     this.timeoutMs = timeoutMs;
   }
 

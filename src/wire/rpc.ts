@@ -5,7 +5,7 @@
 
 import type { PackageDefinition } from "@grpc/proto-loader";
 import { defined } from "../base/assert.ts";
-import type { GroupId } from "../base/brands.ts";
+import type { GroupId, Revision } from "../base/brands.ts";
 import { failed, ok, type Result } from "../base/result.ts";
 import { type Codec, Flaw } from "./protobuf/codec.ts";
 import { serializer } from "./protobuf/messages.ts";
@@ -33,10 +33,48 @@ export type Loose<Request, Field extends keyof Request = keyof Request> = Omit<R
   readonly [Name in Field]?: Request[Name] | undefined;
 };
 
-/** What every method declares, whether it is unary or a stream. */
-interface MethodDeclaration<Request, Answer> {
+export interface NamedRange {
+  readonly rangeId: string;
+  /** Give it if the request fails unless the range has exactly this descriptor revision. */
+  readonly expectedDescriptorRevision?: Revision | undefined;
+}
+
+/**
+ * What a request concerns. An identity that is limited to keyspaces may send it if its `keyspaces`
+ * and `ranges` are all within them. If it has neither, only the storage node `node` may.
+ */
+export interface Scope {
+  readonly node?: string | undefined;
+  readonly keyspaces?: readonly string[] | "all" | undefined;
+  readonly ranges?: readonly NamedRange[] | undefined;
+  /** Stands for the keyspace of this move. */
+  readonly move?: { readonly moveId: Revision; readonly group: GroupId } | undefined;
+}
+
+/** Who may call a method (law 32). */
+export interface Access<Request, Answer> {
   /** The role that a caller needs. */
   readonly role: Role;
+  /** Default: the whole cluster. For the role "node": the node in `owner` or `nodeId`. */
+  readonly scope?: ((request: Request) => Scope) | undefined;
+  /** A storage node may call it too, for itself or for ranges that it owns. */
+  readonly ownerMay?: boolean | undefined;
+  /** Removes from an answer what an identity with these keyspaces must not see. */
+  readonly limitTo?: ((answer: Answer, keyspaces: readonly string[]) => Answer) | undefined;
+  /** A change that is too frequent for the audit log, and changes no owner. */
+  readonly isRoutine?: boolean | undefined;
+}
+
+export function inKeyspace({ keyspace }: { readonly keyspace: string }): Scope {
+  return { keyspaces: [keyspace] };
+}
+
+export function onRange(range: NamedRange): Scope {
+  return { ranges: [range] };
+}
+
+/** What every method declares, whether it is unary or a stream. */
+interface MethodDeclaration<Request, Answer> extends Access<Request, Answer> {
   readonly request: Codec<Request>;
   readonly answer: Codec<Answer>;
   /**
@@ -77,11 +115,10 @@ export interface CallRules<Request, Answer, Input> {
 }
 
 /** A method as the gRPC adapters see it. Decoding never throws. */
-export interface MethodRow<Request, Answer> {
+export interface MethodRow<Request, Answer> extends Access<Request, Answer> {
   /** `/cadastre.v1.Directory/Lookup` */
   readonly path: string;
   readonly kind: "unary" | "serverStream";
-  readonly role: Role;
   readonly admission: "keepsRanges" | "other";
   /** Without an answer its outcome is unknown; a read is simply asked again. */
   readonly mutates: boolean;
@@ -163,7 +200,8 @@ export function methodRow<Request, Answer>(
   declaration: MethodDeclaration<Request, Answer>,
   protos: PackageDefinition = PUBLIC_PROTOS,
 ): MethodRow<Request, Answer> {
-  const { role, retry = "read", admission = "other", masks } = declaration;
+  const { role, scope, ownerMay, limitTo, isRoutine } = declaration;
+  const { retry = "read", admission = "other", masks } = declaration;
   const loaded = defined(serviceIn(protos, service)[method], `${service} has a method ${method}`);
   const requestType = ProtoType.find(protos, loaded.requestType.type.name, service);
   const answerType = ProtoType.find(protos, loaded.responseType.type.name, service);
@@ -173,6 +211,10 @@ export function methodRow<Request, Answer>(
     path: loaded.path,
     kind: loaded.responseStream ? "serverStream" : "unary",
     role,
+    scope,
+    ownerMay,
+    limitTo,
+    isRoutine,
     admission,
     mutates: retry !== "read",
     encodeRequest: request.encode,

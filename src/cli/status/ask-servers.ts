@@ -8,14 +8,19 @@ import { type ServerAnswer, unaskedAddresses } from "./cluster-health.ts";
 
 const SERVER_TIMEOUT_MS = 2_000;
 
+/** Throws a CliError if no server answers and one has denied the caller's credential. */
 export async function askServers(
   connection: Connection,
   options: { readonly timeoutMs: number; readonly nowMs: () => number },
 ): Promise<readonly ServerAnswer[]> {
   const addresses = [...new Set(connection.endpoints)];
-  const first = await askAll(connection, addresses, options);
-  const others = await askAll(connection, unaskedAddresses(first), options);
-  return [...first, ...others];
+  const { answers, denials } = await askAll(connection, addresses, options);
+  const [message] = denials;
+  if (message !== undefined && answers.every(({ status }) => status === undefined)) {
+    throw new CliError({ message, exit: EXIT.denied });
+  }
+  const others = await askAll(connection, unaskedAddresses(answers), options);
+  return [...answers, ...others.answers];
 }
 
 /** What a verb that needs one answer says without any. */
@@ -27,17 +32,22 @@ export function nobodyAnswers(answers: readonly ServerAnswer[]): CliError {
   });
 }
 
-function askAll(
+async function askAll(
   connection: Connection,
   addresses: readonly string[],
   options: { readonly timeoutMs: number; readonly nowMs: () => number },
-): Promise<ServerAnswer[]> {
-  return Promise.all(addresses.map((address) => ask(connection.channels(address), options)));
+): Promise<{ answers: ServerAnswer[]; denials: string[] }> {
+  const denials: string[] = [];
+  const answers = await Promise.all(
+    addresses.map((address) => ask(connection.channels(address), options, denials)),
+  );
+  return { answers, denials };
 }
 
 async function ask(
   channel: ServerChannel,
   options: { readonly timeoutMs: number; readonly nowMs: () => number },
+  denials: string[],
 ): Promise<ServerAnswer> {
   const { address, services } = channel;
   const sentMs = options.nowMs();
@@ -45,6 +55,10 @@ async function ask(
   try {
     const result = await services.cluster.getStatus({}, { timeoutMs });
     const elapsedMs = Math.round(options.nowMs() - sentMs);
+    // A router denies this call to everybody, and gives no cause.
+    if (!result.ok && result.error.reason === "DENIED" && "cause" in result.error.metadata) {
+      denials.push(result.error.message);
+    }
     return result.ok
       ? { address, elapsedMs, status: result.value, error: undefined }
       : { address, elapsedMs, status: undefined, error: result.error.message };

@@ -277,7 +277,10 @@ class GrpcChannel implements ServerChannel {
   /** grpc-js knows the security of a call's connection if, and only if, it was put on one. */
   #toRefusal(error: unknown, row: Pick<Row, "mutates">, call: OpenCall): Refusal {
     const wasSent = call.getAuthContext() !== null;
-    return fromGrpcError(error, { address: this.address, mutates: row.mutates, wasSent });
+    const found = fromGrpcError(error, { address: this.address, mutates: row.mutates, wasSent });
+    // The files are read again for a retry, so a late rotation does not end a storage node.
+    const hasExpired = found.reason === "DENIED" && found.metadata["cause"] === "expired";
+    return hasExpired ? { ...found, reason: "TRANSIENT" } : found;
   }
 
   #notDialled(): Refusal {

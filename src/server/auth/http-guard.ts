@@ -11,7 +11,7 @@ import type { HttpGuard } from "../../admin/server.ts";
 import { defined } from "../../base/assert.ts";
 import { identityText } from "../../tls/identity.ts";
 import type { Presented } from "../../tls/presented.ts";
-import { roleDenial, UNSCOPED_ONLY } from "./policy.ts";
+import { methodDenial, UNSCOPED_ONLY } from "./policy.ts";
 import type { Security, SecurityMetrics } from "./security.ts";
 
 export function httpGuard(security: Security): HttpGuard {
@@ -23,7 +23,7 @@ export function httpGuard(security: Security): HttpGuard {
       const caller = await security.authenticate(connection, headers.authorization);
       const identity = "cause" in caller ? undefined : caller.identity;
       const isScoped = role !== "anyone" && identity?.keyspaces !== undefined;
-      const denial = roleDenial(caller, role) ?? (isScoped ? UNSCOPED_ONLY : undefined);
+      const denial = methodDenial(caller, { role }) ?? (isScoped ? UNSCOPED_ONLY : undefined);
       if (denial === undefined) return undefined;
       const remote = `${socket.remoteAddress}:${socket.remotePort}`;
       const who = identity && identityText(identity);

@@ -99,10 +99,9 @@ export class Security {
     return tokens.verify(token, Date.now()).then((presented) => this.#stillValid(presented));
   }
 
-  /** Calls `check` after every reload, until the returned function is called. */
-  onRefresh(check: () => void): () => void {
+  /** Calls `check` after every reload. */
+  onRefresh(check: () => void): void {
     this.#onRefresh.add(check);
-    return () => void this.#onRefresh.delete(check);
   }
 
   /** Counts every denial, and logs one per caller, method and cause in ten seconds. */

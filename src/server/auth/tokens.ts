@@ -10,7 +10,10 @@ import type { Credential, Presented, Unproved } from "../../tls/presented.ts";
 import { TlsError } from "../../tls/read-text.ts";
 
 export const TOKEN_CHARS_MAX = 8_192;
-const CACHED_MAX = 4_096;
+const CACHED_MAX = 16_384;
+/** Signatures are checked in the thread pool that the disk needs too, and anybody can send one. */
+export const VERIFYING_MAX = 64;
+const BUSY: Unproved = { cause: "busy", message: "too many tokens are being verified; try again" };
 /** For `nbf`, when the issuer's clock is ahead. Expiry has no tolerance. */
 const CLOCK_SKEW_SECONDS = 60;
 /** Public-key algorithms only, so that a server's files are not enough to forge a token. */
@@ -38,6 +41,7 @@ export interface TokenRules {
 export class TokenVerifier {
   readonly #keys: ReturnType<typeof createLocalJWKSet>;
   readonly #rules: TokenRules;
+  readonly #verifying = new Map<string, Promise<Presented>>();
   readonly #verified = new Map<string, Credential>();
 
   /** Throws a TlsError unless the text is a set of public keys. */
@@ -61,7 +65,17 @@ export class TokenVerifier {
   }
 
   /** Never rejects. No message quotes the token. */
-  async verify(token: string, nowMs: number): Promise<Presented> {
+  verify(token: string, nowMs: number): Promise<Presented> {
+    let verifying = this.#verifying.get(token);
+    if (verifying === undefined) {
+      if (this.#verifying.size >= VERIFYING_MAX) return Promise.resolve(BUSY);
+      verifying = this.#verify(token, nowMs).finally(() => this.#verifying.delete(token));
+      this.#verifying.set(token, verifying);
+    }
+    return verifying;
+  }
+
+  async #verify(token: string, nowMs: number): Promise<Presented> {
     if (token.length > TOKEN_CHARS_MAX) return untrusted(`it exceeds ${TOKEN_CHARS_MAX} bytes`);
     let claims: JWTPayload;
     try {

@@ -13,7 +13,7 @@ import type { ConnectionInjector } from "@grpc/grpc-js";
 import { LogLimit } from "../../net/log-limit.ts";
 import type { Logger } from "../../replica/ports.ts";
 import type { Presented } from "../../tls/presented.ts";
-import type { Accept } from "../../tls/trust.ts";
+import type { Gate } from "../auth/gate.ts";
 import { ConnectionLimit } from "../connection-limit.ts";
 import { systemClock } from "../system.ts";
 import { Budget } from "./budget.ts";
@@ -93,25 +93,27 @@ export class ClientConnections {
   /**
    * Hands a new socket to gRPC if there is room for it, after the TLS handshake if there is one.
    */
-  accept(raw: Socket, injector: ConnectionInjector, handshake: Accept | undefined): void {
+  accept(raw: Socket, injector: ConnectionInjector, gate: Gate | undefined): void {
     if (!this.#limit.admit(raw)) return;
     const inject = (socket: Socket, presented?: Presented): void => {
       // Node makes the session before `injectConnection` returns.
-      const onSession = (session: ServerHttp2Session): void => this.#open(raw, session, presented);
+      const onSession = (session: ServerHttp2Session): void => {
+        if (presented !== undefined) gate?.guard(session, presented);
+        this.#open(raw, session);
+      };
       this.#http2.on("session", onSession);
       injector.injectConnection(socket);
       this.#http2.off("session", onSession);
     };
-    if (handshake === undefined) inject(raw);
-    else handshake(raw, inject);
+    if (gate === undefined) inject(raw);
+    else gate.handshake(raw, inject);
   }
 
   close(): void {
     clearInterval(this.#sweeper);
   }
 
-  #open(socket: Socket, session: ServerHttp2Session, presented: Presented | undefined): void {
-    if (presented !== undefined && "cause" in presented) return session.destroy();
+  #open(socket: Socket, session: ServerHttp2Session): void {
     const connection: Connection = {
       socket,
       streams: new Set(),

@@ -68,7 +68,7 @@ export function serveDirectly(
       return fail(stream, status.UNIMPLEMENTED, "a unary call takes one uncompressed message");
     }
     meter.takeRequest(length);
-    const scope = new CallScope(timeLeftMs(endMs, performance.now()));
+    const scope = new CallScope(timeLeftMs(endMs, performance.now()), meter.caller);
     stream.on("close", () => scope.cancel());
     void serveCall(method, body.subarray(PREFIX_BYTES), scope).then((answer) => {
       scope.settle();

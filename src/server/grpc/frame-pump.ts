@@ -75,6 +75,7 @@ export class FramePump<Request, Frame> {
     let iterator: AsyncIterator<Result<Frame, Refusal>> | undefined;
     try {
       iterator = service(request, {
+        caller: this.#sink.meter.caller,
         signal: this.#aborter.signal,
         peer: this.#sink.peer,
       })[Symbol.asyncIterator]();

@@ -19,6 +19,9 @@ import { MUTATION_STREAM } from "../../wire/mutation-stream.ts";
 import { refusal } from "../../wire/refusal.ts";
 import type { HealthApi } from "../../wire/standard/health.ts";
 import { WATCH_MANY } from "../../wire/watch-many.ts";
+import { Gate } from "../auth/gate.ts";
+import { guardedServices } from "../auth/guarded-services.ts";
+import { rulesByPath } from "../auth/rpc-roles.ts";
 import type { Security } from "../auth/security.ts";
 import { connectionCounts } from "../descriptor-limit.ts";
 import { systemClock, systemTimers } from "../system.ts";
@@ -77,7 +80,12 @@ const SERVER_OPTIONS = {
 } as const;
 
 /** Rejects with BindError when the address cannot be had; nothing is left open then. */
-export async function startGrpcServer(options: GrpcServerOptions): Promise<GrpcServer> {
+export async function startGrpcServer(given: GrpcServerOptions): Promise<GrpcServer> {
+  const { security } = given;
+  const rules = rulesByPath();
+  const options = security
+    ? { ...given, services: guardedServices(given.services, security) }
+    : given;
   const connectionsMax = connectionCounts(options.limits?.connectionsMax).grpc;
   const limits = {
     ...DEFAULT_LIMITS,
@@ -119,9 +127,9 @@ export async function startGrpcServer(options: GrpcServerOptions): Promise<GrpcS
     options.logger,
     earlyRefusal(admission),
   );
-  const handshake = options.security?.trust.acceptor("h2");
+  const gate = security && new Gate(security, rules);
   const listener = await listenForClients(options.listen, (socket) =>
-    connections.accept(socket, injector, handshake),
+    connections.accept(socket, injector, gate),
   ).catch((error: unknown) => {
     connections.close();
     throw error;

@@ -130,7 +130,11 @@ class LookupStream {
     const full = admission.enter("other", { timeoutMs });
     if (full !== undefined) return { id, outcome: failed(full) };
     try {
-      const context = { timeoutMs, signal: this.#aborter.signal };
+      const context = {
+        timeoutMs,
+        signal: this.#aborter.signal,
+        caller: this.#stream?.meter.caller,
+      };
       return { id, outcome: await service.lookupBatch(batch.value, context) };
     } catch (error) {
       return { id, outcome: failed(bugToRefusal(error, LOOKUP_STREAM.path, reports)) };

@@ -100,6 +100,7 @@ class MutationStream {
     if (method?.row.mutates !== true) return Promise.resolve(failed(NO_SUCH_MUTATION));
     return serveCall(method, call.request, {
       timeoutMs: Math.min(call.timeoutMs || DEADLINE_MS_DEFAULT, DEADLINE_MS_MAX),
+      caller: this.#stream?.meter.caller,
       signal: this.#aborter.signal,
       isAbandoned: this.#isAbandoned,
     });

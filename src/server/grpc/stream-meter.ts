@@ -9,7 +9,9 @@
 import { constants, type ServerHttp2Stream } from "node:http2";
 import { defined } from "../../base/assert.ts";
 import { failed, type Result } from "../../base/result.ts";
+import type { Caller } from "../../wire/api-services.ts";
 import type { Refusal } from "../../wire/api.ts";
+import { callerOf } from "../auth/gate.ts";
 import { systemClock } from "../system.ts";
 import { overloaded } from "./admission.ts";
 import { refusalToHeaders } from "./early-refusal.ts";
@@ -46,6 +48,8 @@ export function meterOfStream(stream: ServerHttp2Stream): StreamMeter {
 }
 
 export class StreamMeter {
+  /** For the context of every service call that the stream makes. */
+  readonly caller: Caller | undefined;
   readonly connection: MeteredConnection;
   readonly #stream: ServerHttp2Stream;
   readonly #requests = new RequestBytes();
@@ -57,6 +61,7 @@ export class StreamMeter {
   #wasRefused = false;
 
   constructor(stream: ServerHttp2Stream, connection: MeteredConnection) {
+    this.caller = callerOf(stream);
     this.connection = connection;
     this.#stream = stream;
     meters.set(stream, this);

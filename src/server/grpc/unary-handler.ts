@@ -17,7 +17,7 @@ export function unaryHandler(
     const meter = meterOf(call);
     if (meter.wasRefused) return;
     meter.takeRequest(call.request.length);
-    const scope = new CallScope(timeLeftMs(call.getDeadline(), Date.now()));
+    const scope = new CallScope(timeLeftMs(call.getDeadline(), Date.now()), meter.caller);
     call.on("cancelled", () => scope.cancel());
     void serveCall(method, call.request, scope).then((served) => {
       scope.settle();

@@ -74,6 +74,8 @@ export const splitRange: Rpc<
   Loose<SplitRangeRequest, "requestId" | "atOnce">
 > = unary("ownership", "SplitRange", {
   role: "operator",
+  scope: ({ range }) => ({ ranges: [range] }),
+  ownerMay: true,
   retry: "requestId",
   group: (request) => request.group,
   request: message({
@@ -106,6 +108,8 @@ export const mergeRanges: Rpc<
   Loose<MergeRangesRequest, "requestId" | "atOnce">
 > = unary("ownership", "MergeRanges", {
   role: "operator",
+  scope: ({ left, right }) => ({ ranges: [left, right] }),
+  ownerMay: true,
   retry: "requestId",
   group: (request) => request.group,
   request: message({

@@ -10,7 +10,7 @@ import { ADDRESS_CHARS_MAX, HOLDINGS_MAX, ITEMS_MAX, WHY_CHARS_MAX } from "../li
 import { type Codec, Flaw, mapped, optional } from "../protobuf/codec.ts";
 import { list, message } from "../protobuf/messages.ts";
 import { enumOf, text, uint32, uint64, word } from "../protobuf/scalars.ts";
-import { type Loose, type Need, type Rpc, unary } from "../rpc.ts";
+import { type Loose, type Need, onRange, type Rpc, unary } from "../rpc.ts";
 import {
   type Header,
   header,
@@ -85,6 +85,7 @@ export interface CheckInAnswer {
 export const checkIn: Rpc<"moves", CheckInRequest, CheckInAnswer> = unary("moves", "CheckIn", {
   ...IN_GROUP,
   role: "node",
+  isRoutine: true,
   retry: "idempotent",
   request: message({
     owner,
@@ -139,6 +140,7 @@ export const getCopy: Rpc<
 > = unary("moves", "GetCopy", {
   ...IN_GROUP,
   role: "reader",
+  scope: onRange,
   retry: "read",
   admission: "keepsRanges",
   request: message({ rangeId: name, nodeId: name, copyId: uint64({ min: 1 }), group: uint32() }),
@@ -221,6 +223,7 @@ export const reportCopies: Rpc<"moves", ReportCopiesRequest, ReportCopiesAnswer>
   {
     ...IN_GROUP,
     role: "node",
+    isRoutine: true,
     retry: "idempotent",
     admission: "keepsRanges",
     request: message({

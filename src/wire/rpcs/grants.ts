@@ -9,7 +9,7 @@ import { ITEMS_MAX, LINE_CHARS_MAX, WHY_CHARS_MAX } from "../limits.ts";
 import { type Codec, Flaw, optional, refined } from "../protobuf/codec.ts";
 import { list, message } from "../protobuf/messages.ts";
 import { bool, enumOf, flag, text, uint32, uint64 } from "../protobuf/scalars.ts";
-import { type Loose, type Rpc, unary } from "../rpc.ts";
+import { type Loose, onRange, type Rpc, unary } from "../rpc.ts";
 import { type Header, header, name, type RequestId, requestId } from "./common.ts";
 import { type RangeRecord, rangeRecord } from "./records.ts";
 
@@ -98,6 +98,7 @@ export const grant: Rpc<
   Loose<GrantRequest, "requestId" | "handOver" | "nowWhy" | "reOnboard">
 > = unary("ownership", "Grant", {
   role: "operator",
+  scope: ({ items }) => ({ ranges: items }),
   retry: "requestId",
   group: (request) => request.group,
   request: message(
@@ -149,6 +150,7 @@ export const withdrawSuccessor: Rpc<
   WithdrawSuccessorAnswer
 > = unary("ownership", "WithdrawSuccessor", {
   role: "operator",
+  scope: onRange,
   retry: "requestId",
   group: (request) => request.group,
   request: message({
@@ -179,6 +181,7 @@ export const explainRange: Rpc<"ownership", ExplainRangeRequest, ExplainRangeAns
   "ExplainRange",
   {
     role: "reader",
+    scope: onRange,
     retry: "read",
     group: "any",
     needs: () => [PLACEMENT_VERSION, "explaining placement"],

@@ -8,7 +8,7 @@ import { BULK_BYTES_MAX, SPLIT_KEYS_MAX } from "../limits.ts";
 import { type Codec, Flaw, optional, refined } from "../protobuf/codec.ts";
 import { list, message } from "../protobuf/messages.ts";
 import { bool, uint32, uint64 } from "../protobuf/scalars.ts";
-import { type Rpc, unary } from "../rpc.ts";
+import { inKeyspace, type Rpc, unary } from "../rpc.ts";
 import {
   type Header,
   header,
@@ -47,6 +47,7 @@ export const defineRanges: Rpc<"keyspaces", DefineRangesRequest, DefineRangesAns
   "DefineRanges",
   {
     role: "operator",
+    scope: inKeyspace,
     retry: "requestId",
     group: (request) => request.keyspace,
     request: message({ requestId, keyspace: name, splitKeys }),
@@ -56,6 +57,7 @@ export const defineRanges: Rpc<"keyspaces", DefineRangesRequest, DefineRangesAns
 
 const IMPORT_STEP = {
   role: "operator",
+  scope: inKeyspace,
   retry: "idempotent",
   group: (request: { readonly keyspace: string }) => request.keyspace,
 } as const;

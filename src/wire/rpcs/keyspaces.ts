@@ -18,7 +18,7 @@ import {
 import { type Codec, Flaw, optional, refined } from "../protobuf/codec.ts";
 import { type Fields, list, message, partOf } from "../protobuf/messages.ts";
 import { bool, enumOf, flag, outOfBounds, uint32, uint64 } from "../protobuf/scalars.ts";
-import { type Loose, type Rpc, unary } from "../rpc.ts";
+import { inKeyspace, type Loose, type Rpc, unary } from "../rpc.ts";
 import { type Header, header, labels, name, type RequestId, requestId } from "./common.ts";
 import { splitKeys } from "./imports.ts";
 import {
@@ -149,6 +149,7 @@ export const createKeyspace: Rpc<"keyspaces", CreateKeyspaceRequest, CreateKeysp
   "CreateKeyspace",
   {
     role: "operator",
+    scope: (request) => ({ keyspaces: [request.name] }),
     retry: "requestId",
     group: "root",
     needs: (request) => {
@@ -199,6 +200,7 @@ export const updateKeyspace: Rpc<
   Loose<UpdateKeyspaceRequest, "requestId" | "leaseDurationMs" | "renewIntervalMs">
 > = unary("keyspaces", "UpdateKeyspace", {
   role: "operator",
+  scope: inKeyspace,
   retry: "requestId",
   group: "root",
   needs: (request) => request.placement && [PLACEMENT_VERSION, "automatic placement"],
@@ -248,6 +250,7 @@ export const deleteKeyspace: Rpc<"keyspaces", DeleteKeyspaceRequest, DeleteKeysp
   "DeleteKeyspace",
   {
     role: "operator",
+    scope: inKeyspace,
     retry: "idempotent",
     group: "root",
     needs: () => [PLACEMENT_VERSION, "deleting a keyspace"],
@@ -271,6 +274,11 @@ export const listKeyspaces: Rpc<
   Loose<PageRequest>
 > = unary("keyspaces", "ListKeyspaces", {
   role: "reader",
+  scope: () => ({ keyspaces: [] }),
+  limitTo: (answer, names) => ({
+    ...answer,
+    keyspaces: answer.keyspaces.filter((one) => names.includes(one.name)),
+  }),
   retry: "read",
   group: "root",
   request: partOf(pageFields),

@@ -114,6 +114,7 @@ export const accept: Rpc<"ownership", AcceptRequest, RangeEpochsAnswer> = unary(
   "Accept",
   {
     ...KEEPS_RANGES,
+    isRoutine: true,
     request: message({
       owner,
       group: uint32(),
@@ -237,6 +238,7 @@ const holdChange: Codec<HoldChange> = message({
 
 export const renew: Rpc<"ownership", RenewRequest, RenewAnswer> = unary("ownership", "Renew", {
   ...KEEPS_RANGES,
+  isRoutine: true,
   request: message({
     owner,
     group: uint32(),

@@ -11,7 +11,7 @@ import { cached, type Codec, Flaw, optional, present } from "../protobuf/codec.t
 import { list, message, numbers, partOf } from "../protobuf/messages.ts";
 import { bool, flag, uint64 } from "../protobuf/scalars.ts";
 import { refusal } from "../refusal.ts";
-import { type Loose, type Rpc, unary } from "../rpc.ts";
+import { inKeyspace, type Loose, onRange, type Rpc, unary } from "../rpc.ts";
 import { addresses, header, key, name, spanOrWhole } from "./common.ts";
 import {
   LINEARIZABLE,
@@ -46,6 +46,7 @@ export const lookup: Rpc<
   WithKey<Loose<LookupRequest, "read">>
 > = unary("directory", "Lookup", {
   role: "reader",
+  scope: inKeyspace,
   retry: "read",
   group: (request) => request.keyspace,
   request: message({ keyspace: name, key, read: readOptions, hashKey: flag }),
@@ -98,6 +99,7 @@ export const lookupBatch: Rpc<
   Omit<Loose<LookupBatchRequest, "read">, "keys"> & { readonly keys: readonly Key[] }
 > = unary("directory", "LookupBatch", {
   role: "reader",
+  scope: inKeyspace,
   retry: "read",
   group: (request) => request.keyspace,
   request: lookupBatchRequest,
@@ -138,6 +140,7 @@ export const getRange: Rpc<
   Loose<GetRangeRequest, "read">
 > = unary("directory", "GetRange", {
   role: "reader",
+  scope: onRange,
   retry: "read",
   group: "any",
   request: message({ rangeId: name, read: readOptions }),
@@ -170,6 +173,7 @@ export interface ListRangesAnswer extends ReadAnswer {
 export const listRanges: Rpc<"directory", ListRangesRequest, ListRangesAnswer, ListRangesInput> =
   unary("directory", "ListRanges", {
     role: "reader",
+    scope: inKeyspace,
     retry: "read",
     group: (request) => request.keyspace,
     request: partOf({

@@ -9,7 +9,7 @@ import { ITEMS_MAX, LINE_CHARS_MAX, MOVE_SETTLE_MS_MAX, MOVE_TIMEOUT_MS_MAX } fr
 import { type Codec, optional } from "../protobuf/codec.ts";
 import { list, message } from "../protobuf/messages.ts";
 import { bool, flag, text, uint32, uint64 } from "../protobuf/scalars.ts";
-import { type Loose, type Rpc, unary } from "../rpc.ts";
+import { type Loose, onRange, type Rpc, unary } from "../rpc.ts";
 import { type Header, header, name, type RequestId, requestId, span } from "./common.ts";
 import {
   type CopyProgress,
@@ -108,6 +108,7 @@ export const startMove: Rpc<
 > = unary("moves", "StartMove", {
   ...IN_GROUP,
   role: "operator",
+  scope: onRange,
   retry: "requestId",
   request: message({
     requestId,
@@ -137,6 +138,7 @@ function byMoveId(method: string, retry: "read" | "idempotent"): MoveRpc {
   return unary("moves", method, {
     ...IN_GROUP,
     role: retry === "read" ? "reader" : "operator",
+    scope: (move) => ({ move }),
     retry,
     request: message({ moveId: uint64({ min: 1 }), group: uint32() }),
     answer: moveAnswer,
@@ -173,6 +175,7 @@ export const listMoves: Rpc<
 > = unary("moves", "ListMoves", {
   ...IN_GROUP,
   role: "reader",
+  scope: ({ keyspace }) => ({ keyspaces: keyspace === undefined ? "all" : [keyspace] }),
   retry: "read",
   request: message({
     keyspace: optional(name),

@@ -90,6 +90,10 @@ export const register: Rpc<
   Loose<RegisterRequest, "requestId" | "start">
 > = unary("ownership", "Register", {
   role: "node",
+  scope: ({ nodeId, keyspaces }) => ({
+    node: nodeId,
+    keyspaces: keyspaces?.length ? keyspaces : "all",
+  }),
   retry: "requestId",
   group: "root",
   needs: (request) =>
@@ -178,6 +182,11 @@ export const listNodes: Rpc<"directory", PageRequest, ListNodesAnswer, Loose<Pag
   "ListNodes",
   {
     role: "reader",
+    scope: () => ({ keyspaces: [] }),
+    limitTo: (answer, names) => ({
+      ...answer,
+      nodes: answer.nodes.flatMap((node) => serving(node, names)),
+    }),
     retry: "read",
     group: "root",
     request: partOf(pageFields),
@@ -243,6 +252,8 @@ export const drainNode: Rpc<"ownership", DrainNodeRequest, HeaderAnswer> = unary
   "DrainNode",
   {
     role: "operator",
+    scope: ({ nodeId }) => ({ node: nodeId }),
+    ownerMay: true,
     retry: "requestId",
     group: "root",
     needs: () => [PLACEMENT_VERSION, "draining a node"],
@@ -292,6 +303,7 @@ export const describeNode: Rpc<"ownership", DescribeNodeRequest, DescribeNodeAns
   "DescribeNode",
   {
     role: "reader",
+    scope: ({ nodeId }) => ({ node: nodeId }),
     retry: "read",
     group: "any",
     needs: () => [PLACEMENT_VERSION, "draining or removing a node"],
@@ -307,3 +319,10 @@ export const describeNode: Rpc<"ownership", DescribeNodeRequest, DescribeNodeAns
     }),
   },
 );
+
+/** The node as it concerns these keyspaces, or nothing if it serves only others. */
+function serving(node: NodeRecord, names: readonly string[]): NodeRecord[] {
+  if (!node.keyspaces?.length) return [node];
+  const keyspaces = node.keyspaces.filter((one) => names.includes(one));
+  return keyspaces.length === 0 ? [] : [{ ...node, keyspaces }];
+}

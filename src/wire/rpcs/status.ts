@@ -104,6 +104,7 @@ export const getStatus: ServerRpc<"cluster", GetStatusRequest, ClusterStatus> = 
   "GetStatus",
   {
     role: "reader",
+    scope: () => ({ keyspaces: [] }),
     retry: "read",
     group: "chosenByCaller",
     request: message({ linearizableGroup: present(uint32()) }),

@@ -188,5 +188,13 @@ export const watchFrame: Codec<WatchFrame> = mapped(
 export const watch: StreamRpc<"directory", WatchRequest, WatchFrame> = serverStream(
   "directory",
   "Watch",
-  { role: "reader", request: watchRequest, answer: watchFrame },
+  {
+    role: "reader",
+    scope: ({ keyspace, nodeId }) => ({
+      node: nodeId,
+      keyspaces: keyspace === undefined ? undefined : [keyspace],
+    }),
+    request: watchRequest,
+    answer: watchFrame,
+  },
 );

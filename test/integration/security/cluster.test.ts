@@ -1,0 +1,307 @@
+// Three real servers and a router that require TLS, used through the library and the CLI: scopes,
+// tokens, revocation and rotation. The tests share the cluster, and the last ones change its CA.
+import path from "node:path";
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import type { Client } from "../../../src/client/client.ts";
+import type * as library from "../../../src/index.ts";
+import type { TlsOptions } from "../../../src/tls/tls-files.ts";
+import type { Descriptor } from "../../../src/wire/api.ts";
+import { there } from "../../there.ts";
+import { type CertificateFiles, Pki } from "../../tls/pki.ts";
+import { cleanUp, until } from "../cli/processes.ts";
+import { BINARY, freePorts, RealCluster, ROOT } from "../support/real-cluster.ts";
+import { untilSaid, Verbs, WAIT_MS } from "../support/verbs.ts";
+
+// The built library, because a renewal thread cannot load TypeScript.
+const { connect } = (await import(path.join(ROOT, "dist/index.js"))) as typeof library;
+const [pki, next] = [await Pki.create(), await Pki.create()];
+const revoked = pki.write("");
+const [adminFiles, readerFiles] = [await pki.issue("admin/root"), await pki.issue("reader/r")];
+const serverFiles = await Promise.all([1, 2, 3].map((id) => pki.issue(`peer/${id}`)));
+const cluster = await RealCluster.prepare(
+  3,
+  ({ id }) => ({ tls: serverFiles[id - 1], auth: { keySet: pki.keySet, revoked } }),
+  { tls: readerFiles },
+);
+const verbs = new Verbs(BINARY, cluster.endpoints);
+const admin = connect(cluster.endpoints, { tls: adminFiles, timeoutMs: WAIT_MS });
+
+beforeAll(async () => {
+  await Promise.all(cluster.servers.map(({ id }) => cluster.startServer(id)));
+  await cluster.waitReady();
+  for (const name of ["mine", "theirs"])
+    await admin.ensureKeyspace(name, { partitions: 2, data: "none" });
+});
+
+afterAll(async () => {
+  await admin.close();
+  await cleanUp();
+  await cluster.stop();
+  for (const one of [pki, next]) one.remove();
+});
+
+function open(tls: TlsOptions, endpoints = cluster.endpoints) {
+  const cadastre = connect(endpoints, { tls, timeoutMs: WAIT_MS });
+  onTestFinished(() => cadastre.close());
+  return cadastre;
+}
+
+/** Joins with a renewal thread, and waits until the node has both ranges of the keyspace. */
+async function join(id: string, keyspace: string, tls: TlsOptions) {
+  const dataDir = path.join(cluster.dir, id);
+  const options = { id, address: "127.0.0.1:1", keyspaces: [keyspace], dataDir };
+  const cadastre = open(tls);
+  const node = await cadastre.join({
+    ...options,
+    renewalThread: true,
+    leaveOnSignals: false,
+    leaveTimeoutMs: 500,
+  });
+  await until(() => node.ranges().length === 2, `${id} has its ranges`, WAIT_MS);
+  return { node, client: cadastre.client };
+}
+
+async function rangesOf(keyspace: string): Promise<Descriptor[]> {
+  const { ranges } = await admin.client.directory.listRanges({ keyspace });
+  return ranges.map(({ descriptor }) => descriptor);
+}
+
+function expected({ rangeId, epoch, descriptorRevision }: Descriptor) {
+  return { rangeId, expectedEpoch: epoch, expectedDescriptorRevision: descriptorRevision };
+}
+
+/** The cause of a denial, any other reason, or "allowed". */
+function verdict(call: Promise<unknown>): Promise<string> {
+  return call.then(
+    () => "allowed",
+    ({ refusal }: { refusal: { reason: string; metadata: Record<string, string> } }) =>
+      refusal.reason === "DENIED" ? there(refusal.metadata["cause"]) : refusal.reason,
+  );
+}
+
+/** Follows a watch in the background. */
+function follow(client: Client, keyspace?: string) {
+  const seen = { frames: 0, revision: 0, ended: Promise.resolve("") };
+  const run = async (): Promise<void> => {
+    for await (const { header } of client.watch({ keyspace })) {
+      seen.frames++;
+      seen.revision = header.revision;
+    }
+  };
+  seen.ended = verdict(run());
+  return seen;
+}
+
+function flags({ ca, cert, key }: CertificateFiles): string[] {
+  return ["--tls-ca", ca, "--tls-cert", cert, "--tls-key", key];
+}
+
+test("a storage node acts only as itself, and on its own ranges", async () => {
+  const a = await join("a", "mine", await pki.issue("node/a?keyspace=mine"));
+  await join("b", "theirs", await pki.issue("node/b"));
+  const [own, before] = [await rangesOf("mine"), await rangesOf("theirs")];
+  const range = there(before[0]);
+  const [owner, group] = [there(range.owner), range.group];
+  const { ownership } = open(await pki.issue("node/a")).client;
+  const pair = { sequence: 1_000_000, nonce: 1 };
+  const splitKey = new Uint8Array([0, 0, 0, 0, 0, 0, 0, 9]);
+  const attempts = [
+    ownership.renew({ owner, group, asOf: range.descriptorRevision, except: [], pair, known: [] }),
+    ownership.release({ owner, group, ranges: [range] }),
+    ownership.drainNode({ nodeId: "b" }),
+    ownership.splitRange({ group, range: expected(range), splitKey, atOnce: true }),
+    ownership.mergeRanges({ group, left: expected(range), right: expected(there(before[1])) }),
+  ];
+  expect(await Promise.all(attempts.map(verdict))).toEqual(attempts.map(() => "otherNode"));
+  expect(await rangesOf("theirs")).toEqual(before);
+  await until(
+    () => /denied .*node\/a.*Ownership\/Release/.test(cluster.output.join("")),
+    "it is logged",
+  );
+
+  const requestId = await a.client.newRequestId(group);
+  const merge = {
+    requestId,
+    group,
+    left: expected(there(own[0])),
+    right: expected(there(own[1])),
+    atOnce: true,
+  };
+  await a.client.ownership.mergeRanges(merge);
+  // Its ranges no longer exist, and a retry must still get the stored answer.
+  expect(await a.client.ownership.mergeRanges(merge)).toMatchObject({ replayed: true });
+  await admin.client.ownership.splitRange({
+    group,
+    range: expected(there((await rangesOf("mine"))[0])),
+    splitKey,
+    atOnce: true,
+  });
+});
+
+test("an identity that is limited to a keyspace sees and changes no other, also through a router", async () => {
+  const listen = `127.0.0.1:${(await freePorts(1))[0]}`;
+  await untilSaid(
+    verbs.spawn(`router --listen ${listen}`, ...flags(await pki.issue("router/r"))),
+    "relaying",
+  );
+  const [mine, theirs] = [there((await rangesOf("mine"))[0]), there((await rangesOf("theirs"))[0])];
+  const scoped = await pki.issue("operator/o?keyspace=mine");
+  for (const endpoints of [cluster.endpoints, [listen]]) {
+    const { client } = open(scoped, endpoints);
+    const { directory, keyspaces } = client;
+    const reads = ({ keyspace, rangeId, span }: Descriptor) =>
+      Promise.all(
+        [
+          directory.lookup({ keyspace, key: new Uint8Array(8) }),
+          directory.listRanges({ keyspace, span }),
+          directory.getRange({ rangeId }),
+        ].map(verdict),
+      );
+    expect(await reads(mine)).toEqual(["allowed", "allowed", "allowed"]);
+    expect(await reads(theirs)).toEqual(["keyspace", "keyspace", "keyspace"]);
+    expect(await follow(client, "theirs").ended).toBe("keyspace");
+    expect(await follow(client).ended).toBe("keyspace");
+    expect((await keyspaces.listKeyspaces({})).keyspaces.map(({ name }) => name)).toEqual(["mine"]);
+    expect((await directory.listNodes({})).nodes.map(({ nodeId }) => nodeId)).toEqual(["a"]);
+    expect(await verdict(open({ ca: pki.ca }, endpoints).client.directory.listNodes({}))).toBe(
+      "noCredential",
+    );
+  }
+  const items = [mine, theirs].map((range) => ({
+    ...expected(range),
+    nodeId: "a",
+    incarnation: undefined,
+  }));
+  const grant = open(scoped).client.ownership.grant({
+    group: mine.group,
+    items,
+    onlyUnowned: false,
+  });
+  expect(await verdict(grant)).toBe("keyspace");
+});
+
+test("the CLI exits with 6 and says why, for each kind of missing permission", async () => {
+  const cases: [string[], string][] = [
+    [[], "requires TLS"],
+    [["--tls-ca", pki.ca], "no credential"],
+    [flags(readerFiles), "needs the role operator"],
+    [flags(await pki.issue("admin/x", { forMs: -5_000 })), "expired"],
+    [flags(await pki.issue("admin/x", { by: next })), "not trusted"],
+    [["--tls-ca", pki.ca, "--token-file", pki.write(await next.token())], "token is not valid"],
+  ];
+  for (const [words, why] of cases) {
+    const { exit, stderr } = await verbs.run("keyspace create denied", ...words);
+    expect({ exit, stderr }).toEqual({ exit: 6, stderr: expect.stringContaining(why) as string });
+  }
+  expect((await verbs.run("status")).exit).toBe(6);
+  const tokenFile = pki.write(`${await pki.token({ cadastre_role: "operator" })}\n`);
+  await verbs.must("keyspace create allowed", "--tls-ca", pki.ca, "--token-file", tokenFile);
+  await until(
+    () => /audit .*operator\/alice.*CreateKeyspace.*allowed/.test(cluster.output.join("")),
+    "it is logged",
+  );
+});
+
+test("a watch ends when its certificate or its token is revoked", async () => {
+  const tokenFile = pki.write(await pki.token({ jti: "t-1" }));
+  const watches = [await pki.issue("reader/leaver"), { ca: pki.ca, tokenFile }].map((tls) =>
+    follow(open(tls).client),
+  );
+  await until(() => watches.every(({ frames }) => frames > 0), "both watches are open");
+  pki.write("reader/leaver\ntoken t-1\n", revoked);
+  expect(await Promise.all(watches.map(({ ended }) => ended))).toEqual(["revoked", "revoked"]);
+});
+
+test("a watch gets nothing while its token has expired, and resumes with a new one", async () => {
+  const tokenFile = pki.write(await pki.token({ exp: Date.now() / 1_000 + 4 }));
+  const watch = follow(open({ ca: pki.ca, tokenFile }).client);
+  await until(() => watch.frames > 0, "the watch is open");
+  await until(
+    () => /denied .*Watch.*token has expired/.test(cluster.output.join("")),
+    "it is refused",
+  );
+  await admin.ensureKeyspace("later", { partitions: 1 });
+  const revision = there((await rangesOf("later"))[0]).descriptorRevision;
+  expect(watch.revision).toBeLessThan(revision);
+  pki.write(await pki.token(), tokenFile);
+  await until(() => watch.revision >= revision, "the watch has caught up");
+});
+
+test("the cluster and a storage node heal by themselves when expired certificates are replaced", async () => {
+  await admin.ensureKeyspace("healed", { partitions: 2, data: "none" });
+  const files = await pki.issue("node/c");
+  const { node } = await join("c", "healed", files);
+  const holders = [
+    ...serverFiles.map((over, at) => [`peer/${at + 1}`, over] as const),
+    ["node/c", files] as const,
+  ];
+  for (const [who, over] of holders) await pki.issue(who, { over, forMs: -5_000 });
+  await until(
+    () => cluster.output.join("").split("certificate expired").length > 3,
+    "all have loaded them",
+  );
+  // Ends the connections that the valid certificates have made.
+  pki.write(pki.authority.cert + next.authority.cert, pki.ca);
+  await until(() => cluster.output.join("").split("authorities=2").length > 3, "all trust both");
+  pki.write(pki.authority.cert, pki.ca);
+  await until(() => node.ranges().length === 0, "the node has lost its leases", WAIT_MS);
+
+  for (const [who, over] of holders.slice(0, 3)) await pki.issue(who, { over });
+  await cluster.waitReady();
+  await until(
+    () => /denied .*certificate or its CA has expired/.test(cluster.output.join("")),
+    "the node is refused",
+  );
+  await pki.issue("node/c", { over: files });
+  await until(() => node.ranges().length === 2, "the node serves again", WAIT_MS);
+});
+
+test("certificates and their CA are replaced before they expire, and no lease is lost", async () => {
+  await admin.ensureKeyspace("rotated", { partitions: 2, data: "none" });
+  const files = await pki.issue("node/d", { forMs: 20_000 });
+  const { node } = await join("d", "rotated", files);
+  const lost: unknown[] = [];
+  node.on("lost", (range) => lost.push(range));
+  const before = await rangesOf("rotated");
+  const watch = follow(admin.client);
+  const pids = cluster.servers.map(({ id }) => cluster.pid(id));
+  const loaded = async (authorities: number, change: () => unknown): Promise<void> => {
+    const count = (): number => cluster.output.join("").split(`authorities=${authorities}`).length;
+    const wanted = count() + 3;
+    await change();
+    await until(() => count() >= wanted, "the servers have reloaded");
+  };
+
+  await loaded(2, () => pki.write(pki.authority.cert + next.authority.cert, pki.ca));
+  await loaded(2, async () => {
+    for (const [at, over] of serverFiles.entries())
+      await pki.issue(`peer/${at + 1}`, { over, by: next, forMs: 600_000 });
+  });
+  await pki.issue("node/d", { over: files, by: next });
+  await pki.issue("admin/root", { over: adminFiles, by: next });
+  await pki.issue("reader/r", { over: readerFiles, by: next });
+  const stale = follow(open(await pki.issue("reader/stale")).client);
+  await until(() => stale.frames > 0, "the old authority is still trusted");
+  await loaded(1, () => pki.write(next.authority.cert, pki.ca));
+  expect(await stale.ended).toBe("untrusted");
+
+  const renewals = async (): Promise<number> => {
+    const counts = await Promise.all(
+      [1, 2, 3].map((id) => cluster.metric(id, 'cadastre_rpcs_total{method="Renew",result="OK"}')),
+    );
+    return counts.reduce<number>((sum, count) => sum + (count ?? 0), 0);
+  };
+  const wanted = (await renewals()) + 3;
+  await until(async () => (await renewals()) >= wanted, "a whole lease has been renewed", WAIT_MS);
+  expect([lost, await rangesOf("rotated")]).toEqual([[], before]);
+  await admin.ensureKeyspace("last", { partitions: 1 });
+  const revision = there((await rangesOf("last"))[0]).descriptorRevision;
+  await until(() => watch.revision >= revision, "the watch has carried on");
+  expect(cluster.servers.map(({ id }) => cluster.isRunning(id) && cluster.pid(id))).toEqual(pids);
+  const expiry = await cluster.metric(
+    1,
+    'cadastre_certificate_expiry_timestamp_seconds{certificate="own"}',
+  );
+  expect(there(expiry) - Date.now() / 1_000).toBeLessThan(600);
+  expect(cluster.output.join("")).not.toMatch(/eyJ|PRIVATE KEY/);
+});
