@@ -51,7 +51,7 @@ test("today's declarations can stand in for the released ones", { timeout: 120_0
   copyDeclarations(released, path.join(folder, "old"));
   copyDeclarations(TODAY, path.join(folder, "today"));
   for (const [file, name] of Object.entries(OPEN_UNIONS)) widen(folder, file, name);
-  addToClient(folder, "moves");
+  useTodaysClient(folder);
   const lines = entryPoints().map(checksOf);
   const program = [...lines.flat(), ...requestChecks()];
   expect(program.length).toBeGreaterThan(150);
@@ -82,11 +82,10 @@ function widen(folder: string, file: string, name: string): void {
 }
 
 /** Only the library can make a Client, so the one that a program passes on has today's services. */
-function addToClient(folder: string, service: string): void {
-  const old = path.join(folder, "old/client/client.d.ts");
+function useTodaysClient(folder: string): void {
+  const old = path.join(folder, "old/fence/seat-options.d.ts");
   const today = JSON.stringify(path.join(folder, "today/client/client.js"));
-  const field = `readonly ${service}: import(${today}).Client["${service}"];`;
-  writeFileSync(old, readFileSync(old, "utf8").replace("class Client {", `$& ${field}`));
+  writeFileSync(old, readFileSync(old, "utf8").replace(/"\.\.\/client\/client\.[jt]s"/, today));
 }
 
 /** One line of TypeScript for each export, which compiles only if that export is compatible. */
