@@ -74,4 +74,9 @@ export interface WatchInput {
    * Sends progress whenever the revision advances, not only every 2 s. Costly; meant for routers.
    */
   readonly promptProgress?: boolean | undefined;
+  /**
+   * With `nodeId`: only the ranges that this incarnation owns. A grant then has no `before`, and an
+   * Accept is not reported. Older servers ignore it and send more.
+   */
+  readonly ownerIncarnation?: number | undefined;
 }

@@ -233,6 +233,7 @@ function watchRequest(input: WatchInput, resumeToken: Bytes | undefined): WatchR
     everyRevision: input.everyRevision ?? false,
     withAddresses: input.withAddresses ?? false,
     promptProgress: input.promptProgress ?? false,
+    ownerIncarnation: input.ownerIncarnation,
   };
 }
 

@@ -15,7 +15,7 @@ import type { RangeRecord } from "../machine/shard/types.ts";
 export type Watched = Pick<
   RangeRecord,
   "rangeId" | "keyspaceId" | "startKey" | "endKey" | "owner" | "successor" | "intendedNodeId"
->;
+> & { readonly descriptorRevision?: number };
 
 export interface WatchFilter {
   /** undefined: all keyspaces; the span is then the whole one. */
@@ -23,6 +23,11 @@ export interface WatchFilter {
   readonly span: Span;
   /** Ranges whose owner, successor or intended owner is this node. undefined: all. */
   readonly nodeId: string | undefined;
+  /**
+   * Narrows that to what one incarnation owns. Tokens are not bound to it, so that they also work
+   * at servers that do not know it.
+   */
+  readonly ownerIncarnation?: number | undefined;
 }
 
 export function matchesRecord(filter: WatchFilter, record: Watched): boolean {
@@ -32,7 +37,13 @@ export function matchesRecord(filter: WatchFilter, record: Watched): boolean {
   return matchesParties(filter, record);
 }
 
-export function matchesParties({ nodeId }: WatchFilter, record: Parties): boolean {
+export function matchesParties(
+  { nodeId, ownerIncarnation }: WatchFilter,
+  record: Parties,
+): boolean {
+  if (ownerIncarnation !== undefined) {
+    return record.owner?.incarnation === ownerIncarnation && record.owner.nodeId === nodeId;
+  }
   return (
     nodeId === undefined ||
     record.owner?.nodeId === nodeId ||
@@ -80,7 +91,9 @@ export function matchingRecords<R extends Watched>(
 
 type Ranges<R> = Pick<OrderedMap<Bytes, { readonly record: R }>, "floor" | "entriesFrom">;
 
-const filterCodec: Codec<WatchFilter> = struct<WatchFilter>({
+type BoundFilter = Omit<WatchFilter, "ownerIncarnation">;
+
+const filterCodec: Codec<BoundFilter> = struct<BoundFilter>({
   keyspaceId: optional(uint),
   span: struct<Span>({ startKey: byteString, endKey: optional(byteString) }),
   nodeId: optional(text),
@@ -88,7 +101,7 @@ const filterCodec: Codec<WatchFilter> = struct<WatchFilter>({
 
 /** Equal for equal filters, and only for them. */
 export function filterToText(filter: WatchFilter): string {
-  return bytesToHex(encode(filterCodec, filter));
+  return `${bytesToHex(encode(filterCodec, filter))} ${filter.ownerIncarnation ?? ""}`;
 }
 
 /** Equal for equal filters; a resume token is bound to it. */

@@ -8,7 +8,13 @@ import { assert, defined } from "../base/assert.ts";
 import type { Revision } from "../base/brands.ts";
 import type { EventCause, RecordChange, ShardEvent } from "../machine/shard/events.ts";
 import type { RangeRecord } from "../machine/shard/types.ts";
-import { candidates, matchesChange, type Watched, type WatchFilter } from "./filter.ts";
+import {
+  candidates,
+  matchesChange,
+  matchesRecord,
+  type Watched,
+  type WatchFilter,
+} from "./filter.ts";
 import type { EventHistory } from "./history.ts";
 
 export interface CausedChange<R = RangeRecord> extends RecordChange<R> {
@@ -298,9 +304,21 @@ function* matchingChanges<R extends Watched>(
       const isFollowed = followed.size > 0 && followed.has(rangeIdOf(change));
       if (!isFollowed && !matchesChange(filter, change)) continue;
       if (mayGoOn) followed.add(rangeIdOf(change));
-      yield { before: change.before, after: change.after, cause };
+      const { after, before } = change;
+      // An owner is spared three of the four records that taking a range over would send it.
+      const isOwner = filter.ownerIncarnation !== undefined;
+      if (isOwner && cause === "accepted" && isSameDescriptor(change)) continue;
+      const isGained = isOwner && before && after && !matchesRecord(filter, before);
+      yield { before: isGained ? undefined : before, after, cause };
     }
   }
+}
+
+function isSameDescriptor({ after, before }: RecordChange<Watched>): boolean {
+  return (
+    after?.descriptorRevision !== undefined &&
+    after.descriptorRevision === before?.descriptorRevision
+  );
 }
 
 function rangeIdOf({ after, before }: RecordChange<Watched>): string | undefined {

@@ -42,7 +42,11 @@ export class SeatWatch {
       this.#watching = watching;
       const isLarge = groups.some(({ keeper }) => keeper.size > SNAPSHOT_RANGES_MAX);
       // Each end has a cause, and what was held in between may have been lost for good.
-      const input = { nodeId: owner.nodeId, everyRevision: true };
+      const input = {
+        nodeId: owner.nodeId,
+        ownerIncarnation: owner.incarnation,
+        everyRevision: true,
+      };
       try {
         const resumed = isLarge ? { ...input, resumeToken: token } : input;
         for await (const frame of client.watch(resumed, { signal: watching.signal, onPart })) {

@@ -45,6 +45,7 @@ export function watchPair({ nameOrNone, span, header, range, owner, addresses, r
       everyRevision: fc.boolean(),
       withAddresses: fc.boolean(),
       promptProgress: fc.boolean(),
+      ownerIncarnation: orNone(fc.integer({ min: 1 })),
     })
     .map((one) => (one.keyspace === undefined ? { ...one, span: WHOLE_SPAN } : one));
 

@@ -252,7 +252,13 @@ async function startWatch<R extends Watched>(
   const found = await options.findFeed(request.keyspace, startTimeoutMs);
   if (!found.ok) return found;
   const { feed, keyspaceId } = found.value;
-  const filter = { keyspaceId, span: request.span, nodeId: request.nodeId };
+  const { nodeId, ownerIncarnation, span } = request;
+  const filter = {
+    keyspaceId,
+    span,
+    nodeId,
+    ownerIncarnation: nodeId ? ownerIncarnation : undefined,
+  };
   const fingerprint = filterFingerprint(filter);
   const resumed = await resumePoint(feed, fingerprint, request, startTimeoutMs);
   if (!resumed.ok) return resumed;

@@ -22,6 +22,7 @@ export interface WatchRequest {
   readonly everyRevision: boolean;
   readonly withAddresses: boolean;
   readonly promptProgress: boolean;
+  readonly ownerIncarnation?: number | undefined;
 }
 
 export type Cause =
@@ -104,6 +105,7 @@ export const watchRequest: Codec<WatchRequest> = message(
     everyRevision: bool,
     withAddresses: bool,
     promptProgress: bool,
+    ownerIncarnation: optional(uint64()),
   },
   (request) =>
     request.span !== WHOLE_SPAN && request.keyspace === undefined

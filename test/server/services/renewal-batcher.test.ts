@@ -235,7 +235,7 @@ test("changes that weigh too much are cut short: that answer extends nothing (la
     replicas: [],
     descriptorRevision: 1 as Revision,
   };
-  world.changes = [1, 2].map((at) => ({ revision: at as Revision, kind: "granted", range }));
+  world.changes = [1, 2].map((at) => ({ revision: at as Revision, kind: "expired", range }));
   const one = { timeoutMs: 1_000, isForwarded: true };
   const both = world.batcher.renew([renewal("a"), renewal("b")], one);
   await world.clock.settle();
@@ -243,6 +243,18 @@ test("changes that weigh too much are cut short: that answer extends nothing (la
   if (outcome.kind !== "answered") throw new Error("it is answered");
   expect(outcome.answers[0]?.kind).toBe("extended");
   expect(outcome.answers[1]).toEqual({ kind: "viewTooOld", floor: outcome.revision });
+
+  // Grants only tell that the watch lags, so a node that is being given many still gets deadlines.
+  world.changes = [1, 2, 3, 4, 5].map((at) => ({
+    revision: at as Revision,
+    kind: "granted",
+    range,
+  }));
+  const [joining] = await Promise.all([
+    world.batcher.renew([renewal("a")], one),
+    world.clock.advance(100),
+  ]);
+  expect(joining).toMatchObject({ answers: [{ kind: "extended", changes: [{ revision: 5 }] }] });
 });
 
 test("a failure is that of every renewal in the batch, as certain as it was", async () => {

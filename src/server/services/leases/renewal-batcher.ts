@@ -11,6 +11,7 @@
 import type { Revision } from "../../../base/brands.ts";
 import type { Span } from "../../../base/span.ts";
 import type { Renewal, RenewalAnswer } from "../../../machine/shard/sessions/renewals.ts";
+import type { HoldChange } from "../../../machine/shard/types.ts";
 import type { Clock, Timers } from "../../../replica/ports.ts";
 import { isPassing, type SubmitFailure } from "../../../replica/requests/group-access.ts";
 import type { ShardAccess } from "../common/cluster-groups.ts";
@@ -227,8 +228,9 @@ export class RenewalBatcher {
 }
 
 /**
- * An answer whose changes weigh too much is cut short, and extends nothing: the owner refreshes its
- * view to this revision and renews again (law 8). Otherwise it would never get an answer at all.
+ * An answer whose changes weigh too much keeps only the last of its grants, which no renewal
+ * extends. If that is not enough, it extends nothing: the owner refreshes its view to this revision
+ * and renews again (law 8). Otherwise it would never get an answer at all.
  */
 function boundChanges(
   answers: readonly RenewalAnswer[],
@@ -237,11 +239,19 @@ function boundChanges(
   let room = CHANGES_BYTES_MAX;
   return answers.map((answer) => {
     if (answer.kind !== "extended") return answer;
-    const bytes = answer.changes.reduce((sum, { range }) => sum + recordBytes(range), 0);
+    const all = answer.changes;
+    const last = all.findLast(({ kind }) => kind === "granted");
+    const fits = changesBytes(all) <= room;
+    const changes = fits ? all : all.filter((one) => one.kind !== "granted" || one === last);
+    const bytes = changesBytes(changes);
     if (bytes > room) return { kind: "viewTooOld", floor: revision };
     room -= bytes;
-    return answer;
+    return fits ? answer : { ...answer, changes };
   });
+}
+
+function changesBytes(changes: readonly HoldChange[]): number {
+  return changes.reduce((sum, { range }) => sum + recordBytes(range), 0);
 }
 
 function renewalBytes({ nodeId, except, known }: Renewal): number {
