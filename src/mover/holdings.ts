@@ -9,7 +9,7 @@ import { type Bytes, concatBytes, EMPTY_BYTES, utf8ToBytes } from "../base/bytes
 import * as codec from "../base/codec.ts";
 import { bytesMap, type OrderedMap } from "../base/ordered-map.ts";
 import { compareEndKeys, type Span, spansOverlap } from "../base/span.ts";
-import type { EpochMemory } from "../fence/epochs/epochs.ts";
+import type { EpochMemory, RememberedEpoch } from "../fence/epochs/epochs.ts";
 import { common, gapsIn, HOLDING, type Holding, hull, overlap } from "./holding.ts";
 import type { Change, Entry, KeyRange, RangeMover } from "./range-mover.ts";
 
@@ -123,7 +123,20 @@ export class Holdings {
       remember: (used) => epochs.remember(used),
       highWater: (keyspace, span) => epochs.highWater(keyspace, span),
       lowWater,
+      ...(epochs.marks && { marks: () => this.#toldApart(epochs.marks?.() ?? []) }),
     };
+  }
+
+  /** Cuts marks along the holdings, to say where this node was not the owner (law 31). */
+  *#toldApart(marks: Iterable<RememberedEpoch>): Generator<RememberedEpoch & { isCopy?: boolean }> {
+    for (const mark of marks) {
+      // A mark above a complete copy's epoch is that of a grant which it has not begun to serve.
+      const copies = this.within(mark)
+        .filter(({ epoch, role }) => (role === "copy" ? epoch >= mark.epoch : role !== "owner"))
+        .map(({ span }) => span);
+      for (const span of copies) yield { ...mark, span, isCopy: true };
+      for (const span of gapsIn(mark.span, copies)) yield { ...mark, span };
+    }
   }
 
   #set(holding: Holding): void {

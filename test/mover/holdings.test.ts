@@ -77,3 +77,32 @@ test("a late deletion spares what was owned, received or granted since it was or
   await deleteData(parts as CheckInParts, deletion);
   expect([...store.entries("kv")].map(({ key }) => key[0])).toEqual([0, 2, 3, 4, 7]);
 });
+
+test("after a restore a node claims only what it owned, and reports the rest as copies", async () => {
+  const holdings = await Holdings.load(new MemoryStore());
+  const roles = [
+    ["owner", 9],
+    ["copy", 9],
+    ["copy", 5],
+    ["partial", 9],
+    ["dropped", 9],
+  ] as const;
+  for (const [at, [role, epoch]] of roles.entries()) {
+    await holdings.write(holding(spanOf(at, at + 1), role, epoch));
+  }
+  const map = new EpochMap();
+  map.apply(map.changeFor([{ keyspace: "kv", span: spanOf(0, 6), epoch: 9 as Epoch }]));
+  const memory = {
+    remember: async () => {},
+    highWater: () => 0 as Epoch,
+    lowWater: () => 0 as Epoch,
+  };
+  expect(holdings.vouching(memory)).not.toHaveProperty("marks");
+  const marks = [...(holdings.vouching({ ...memory, marks: () => map.marks() }).marks?.() ?? [])];
+  const saidOf = (key: number): string =>
+    marks
+      .filter(({ span }) => spanContains(span, Uint8Array.of(key)))
+      .map(({ isCopy }) => (isCopy === true ? "copy" : "own"))
+      .join();
+  expect(KEYS.map(saidOf)).toEqual(["own", "copy", "own", "copy", "copy", "own", "", ""]);
+});

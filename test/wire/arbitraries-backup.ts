@@ -54,7 +54,14 @@ export function reportSamples(
   owner: fc.Arbitrary<api.Owner>,
   span: fc.Arbitrary<Span>,
 ) {
-  const marks = few(fc.record({ keyspace: name, span, epoch: whole<Epoch>() }));
+  const marks = few(
+    fc.record({
+      keyspace: name,
+      span,
+      epoch: whole<Epoch>(),
+      isCopy: fc.constantFrom(true, undefined),
+    }),
+  );
   return {
     request: fc.record({ owner, group: whole<GroupId>(), marks, isLast: fc.boolean() }),
     answer: fc.record({ header }),

@@ -33,7 +33,8 @@ export interface EpochMemory {
   lowWater(keyspace: string, span: Span): Epoch;
   /**
    * Everything that is stored, for a cluster that was restored from a backup (law 31). Without it,
-   * ranges with local data wait for the operator after a restore.
+   * ranges with local data wait for the operator after a restore. `isCopy` says that the node did
+   * not own the span under that epoch; a mover sets it by itself.
    */
-  marks?(): Iterable<RememberedEpoch>;
+  marks?(): Iterable<RememberedEpoch & { readonly isCopy?: boolean }>;
 }

@@ -11,6 +11,7 @@ import { plan } from "../../balancer/planner.ts";
 import { type Move, TUNING } from "../../balancer/types.ts";
 import { automaticKeyspaces, clusterView, type ViewSource } from "../../balancer/view.ts";
 import type { ShardCommand } from "../../machine/shard/commands.ts";
+import { blockedKeyspaces } from "../../machine/shard/restore/gate.ts";
 import type { Logger } from "../../replica/ports.ts";
 import type { ClusterGroups, ShardGroup } from "../services/common/cluster-groups.ts";
 import { nextRegistrySync } from "./registry-sync.ts";
@@ -89,9 +90,13 @@ export class PlacementController {
     const copies = this.#copies.plan(source);
     const isAutomatic = automaticKeyspaces(source.root, source.shard).length > 0;
     const before = new Map(this.#cursors);
+    // What a restore holds back would be refused, and would use up the plan's limits.
+    const blocked = blockedKeyspaces(source.shard, source.logTimeMs);
+    const view = isAutomatic ? clusterView(source) : undefined;
+    const keyspaces = view?.keyspaces.filter(({ name }) => !blocked.has(name)) ?? [];
     const planned = [
-      ...(isAutomatic ? plan(clusterView(source), this.#round++) : []),
-      ...copies.grants,
+      ...(view ? plan({ ...view, keyspaces }, this.#round++) : []),
+      ...copies.grants.filter(({ keyspace }) => !blocked.has(keyspace)),
     ];
     const moves = paced(source.shard, planned);
     if (moves.length < planned.length) {

@@ -9,7 +9,7 @@ import type { Span } from "../../base/span.ts";
 import { ANSWER_BYTES_MAX, ITEMS_MAX, NAME_CHARS_MAX } from "../limits.ts";
 import { type Codec, optional } from "../protobuf/codec.ts";
 import { list, message, numbers } from "../protobuf/messages.ts";
-import { bool, bytes, string, text, uint32, uint64 } from "../protobuf/scalars.ts";
+import { bool, bytes, flag, string, text, uint32, uint64 } from "../protobuf/scalars.ts";
 import { type Rpc, type ServerRpc, unary } from "../rpc.ts";
 import { type Header, header, type HeaderAnswer, headerAnswer, name } from "./common.ts";
 import { type Owner, owner, spanOrWhole } from "./common.ts";
@@ -133,6 +133,8 @@ export interface EpochMark {
   readonly keyspace: string;
   readonly span: Span;
   readonly epoch: Epoch;
+  /** The node did not own the span under that epoch, or has dropped the data since. */
+  readonly isCopy?: boolean | undefined;
 }
 
 export interface ReportEpochsRequest {
@@ -153,7 +155,7 @@ export const reportEpochs: Rpc<"ownership", ReportEpochsRequest, HeaderAnswer> =
     request: message({
       owner,
       group: uint32(),
-      marks: list(message({ keyspace: name, span: spanOrWhole, epoch: uint64() }), {
+      marks: list(message({ keyspace: name, span: spanOrWhole, epoch: uint64(), isCopy: flag }), {
         max: ITEMS_MAX,
       }),
       isLast: bool,

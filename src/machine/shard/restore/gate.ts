@@ -110,6 +110,13 @@ export function restoreBlock(
   return waits && nodeId !== undefined ? blocked("epochsAwaited", nodeId) : undefined;
 }
 
+/** The names of the keyspaces in which nothing may be granted. */
+export function blockedKeyspaces(state: ShardState, timeMs: number): ReadonlySet<string> {
+  const all = state.generation === 0 ? [] : state.keyspaces.toValues();
+  const waiting = all.filter(({ terms }) => restoreBlock(state, terms, timeMs) !== undefined);
+  return new Set(waiting.map(({ terms }) => terms.name));
+}
+
 export function highestForeign(state: ShardState): { nodeId: string; epoch: Epoch } | undefined {
   const all = [...gateOf(state).foreignEpochs.entries()].map(([nodeId, epoch]) => ({
     nodeId,

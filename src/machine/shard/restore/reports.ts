@@ -30,6 +30,8 @@ declare module "../commands.ts" {
 export interface Mark extends Span {
   readonly keyspaceId: number;
   readonly epoch: Epoch;
+  /** The node did not own the span under that epoch, or has dropped the data since. */
+  readonly isCopy: boolean;
 }
 
 /** A part of a node's marks. Parts can be repeated, and can come in any order but for the last. */
@@ -61,6 +63,7 @@ export const RESTORE: ShardFeature<"restore"> = {
             startKey: byteString,
             endKey: optional(byteString),
             epoch: epochCodec,
+            isCopy: bool,
           }),
         ),
         foreignEpoch: epochCodec,
@@ -117,8 +120,8 @@ class Claims {
       return;
     if (mark.epoch <= keyspace.epochFloor || !this.#isOld(mark.epoch)) return;
     for (let key: Bytes | undefined = mark.startKey; key && isBefore(key, mark.endKey);) {
-      const holder = this.#holderAfter(slotAt(keyspace, key), mark.epoch);
-      if (holder !== undefined) {
+      const holder = this.#holderAfter(slotAt(keyspace, key), mark);
+      if (holder !== "same") {
         this.#splitAt(keyspace, key);
         const { endKey } = slotAt(keyspace, key).record;
         if (mark.endKey && isBefore(mark.endKey, endKey)) this.#splitAt(keyspace, mark.endKey);
@@ -129,19 +132,23 @@ class Claims {
     }
   }
 
-  /** Who holds the range's data, given a mark of this node; undefined: the mark changes nothing. */
-  #holderAfter({ holder, record }: RangeSlot, epoch: Epoch): Holder | undefined {
-    if (!this.#isOld(record.epoch) || epoch < record.acceptedEpoch) return undefined;
-    if (epoch > record.acceptedEpoch) return this.#node;
-    if (sameHolder(holder, this.#node)) return undefined;
-    // Range replicas remember their owner's epoch too, and may have fallen behind under it. The
-    // backup tells who the owner was, unless the epoch is newer. Then only the operator can.
+  /** Who holds the range's data, given a mark of this node; "same": the mark changes nothing. */
+  #holderAfter(
+    { holder, record }: RangeSlot,
+    { epoch, isCopy }: Mark,
+  ): Holder | undefined | "same" {
+    if (!this.#isOld(record.epoch) || epoch < record.acceptedEpoch) return "same";
+    // A copy may have fallen behind its owner. It only shows that older marks are out of date.
+    if (epoch > record.acceptedEpoch) return isCopy ? undefined : this.#node;
+    if (isCopy || sameHolder(holder, this.#node)) return "same";
     const isKnown = knownHolder(holder) !== undefined;
-    if (epoch > this.#point.fromRevision) return isKnown ? UNKNOWN_HOLDER : undefined;
-    return isKnown ? undefined : this.#node;
+    if (epoch <= this.#point.fromRevision) return isKnown ? "same" : this.#node;
+    if (holder === undefined) return this.#node;
+    // Two nodes claim an epoch that the backup does not know, so one has a copy and cannot tell.
+    return isKnown ? UNKNOWN_HOLDER : "same";
   }
 
-  #claim(slot: RangeSlot, holder: Holder, epoch: Epoch): void {
+  #claim(slot: RangeSlot, holder: Holder | undefined, epoch: Epoch): void {
     const before = slot.record;
     const after = {
       ...before,

@@ -53,12 +53,13 @@ export async function reportEpochs(
   const marks: Mark[] = [];
   let foreignEpoch = 0 as Epoch;
   for (const mark of request.marks) {
-    const { epoch, span } = mark;
+    const { epoch, isCopy = false, span } = mark;
     const keyspace = keyspaces.get(mark.keyspace);
     if (epoch > foreignEpoch && isForeign(groups, keyspace, mark)) foreignEpoch = epoch;
     if (keyspace?.terms.dataKind !== "local") continue;
     const { keyspaceId } = keyspace.terms;
-    if (shard.value.state.keyspaces.has(keyspaceId)) marks.push({ keyspaceId, ...span, epoch });
+    if (shard.value.state.keyspaces.has(keyspaceId))
+      marks.push({ keyspaceId, ...span, epoch, isCopy });
   }
   const { dataUuid, nodeId } = node.value;
   const command = { kind: "reportEpochs", nodeId, dataUuid, marks, foreignEpoch, isLast } as const;
