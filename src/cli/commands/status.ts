@@ -6,6 +6,7 @@ import type { CallOptions } from "../../client/call.ts";
 import { CoordinationError } from "../../client/errors.ts";
 import type { ClusterStatus } from "../../wire/api.ts";
 import { EXIT } from "../../wire/errors.ts";
+import { waitLines } from "../backup/waits.ts";
 import type { CliContext, CommandModule } from "../context.ts";
 import { listAllKeyspaces } from "../directory/keyspaces.ts";
 import { listAllNodes } from "../directory/nodes.ts";
@@ -47,7 +48,9 @@ async function showStatus(world: VerbWorld, context: CliContext): Promise<void> 
     const contents = serves
       ? await contentsOf(connection.client, call)
       : "the cluster is unavailable";
-    const isUnserved = typeof contents !== "string" && contents.unserved.length > 0;
+    const isUnserved =
+      typeof contents !== "string" &&
+      contents.unserved.length + (contents.restoreWaits?.length ?? 0) > 0;
     const health = isUnserved ? { ...ofServers, verdict: "degraded" as const } : ofServers;
     const cluster: ClusterStatus | undefined = answers.find((one) => one.status)?.status;
     context.print({
@@ -61,7 +64,7 @@ async function showStatus(world: VerbWorld, context: CliContext): Promise<void> 
 /** The directory's own answers, which need a quorum; or why they are not known. */
 async function contentsOf(client: Client, call: CallOptions): Promise<ContentsView> {
   try {
-    const [{ keyspaces }, { nodes }] = await Promise.all([
+    const [{ header, keyspaces }, { nodes }] = await Promise.all([
       listAllKeyspaces(client, call),
       listAllNodes(client, call),
     ]);
@@ -75,7 +78,11 @@ async function contentsOf(client: Client, call: CallOptions): Promise<ContentsVi
         unserved.length < EXPLAINED_MAX ? await whyUnowned(client, keyspace.name, call) : undefined;
       unserved.push({ keyspace, why });
     }
-    return { keyspaces, nodes, unserved };
+    const isRestored = header.generation > 0;
+    const restoreWaits = isRestored
+      ? waitLines(await client.cluster.getRestoreStatus({}, call))
+      : [];
+    return { keyspaces, nodes, unserved, restoreWaits };
   } catch (error) {
     if (error instanceof CoordinationError) return error.message;
     throw error;

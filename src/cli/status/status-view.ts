@@ -26,6 +26,8 @@ export type ContentsView =
       readonly keyspaces: readonly KeyspaceRecord[];
       readonly nodes: readonly NodeRecord[];
       readonly unserved: readonly Unserved[];
+      /** What grants wait for after a restore, one line each. */
+      readonly restoreWaits?: readonly string[];
     }
   | string;
 
@@ -78,7 +80,9 @@ export function statusText(
   color: boolean,
 ): string {
   const unserved = typeof contents === "string" ? [] : contents.unserved;
-  const blocks = [headLines(health, cluster, unserved, color)];
+  const waits = typeof contents === "string" ? [] : (contents.restoreWaits ?? []);
+  const told = waits.map((line) => `after a restore: ${printableLine(line)}`);
+  const blocks = [headLines(health, cluster, unserved, color).toSpliced(1, 0, ...told)];
   if (health.groups.length > 0) {
     blocks.push(tableLines(GROUP_COLUMNS, health.groups.map(groupRow), { color }));
   }
@@ -132,6 +136,7 @@ export function statusJson(
           message: why?.message ?? null,
         }))
       : null,
+    restoreWaits: isKnown && contents.restoreWaits?.length ? contents.restoreWaits : undefined,
     nodeCount: isKnown ? contents.nodes.length : null,
     nodesWithoutSession: isKnown ? contents.nodes.filter((one) => !one.sessionOpen).length : null,
     rangesUntrusted: isKnown ? String(untrustedCount(contents.nodes)) : null,
