@@ -2,13 +2,14 @@
 import { expect, test } from "vitest";
 import { REVISION_INDEX_LIMIT } from "../../src/base/brands.ts";
 import { bytesToUtf8, utf8ToBytes } from "../../src/base/bytes.ts";
+import { Relay } from "../../src/router/relay.ts";
 import type { RestoreStatus } from "../../src/wire/api.ts";
 import { LEASE_MS_MAX } from "../../src/wire/limits.ts";
 import { Placed } from "../server/placement/placed.ts";
 import { VirtualClients } from "../sim/virtual-clients.ts";
-import { SHARD } from "../sim/virtual-cluster.ts";
+import { SHARD, type VirtualClusterOptions } from "../sim/virtual-cluster.ts";
 import { there } from "../there.ts";
-import { backupOf, ONE, restore, servedEpochs, untilServed } from "./support.ts";
+import { backupOf, imageIn, ONE, restore, servedEpochs, untilServed } from "./support.ts";
 
 const STOPPED = { ownersStopped: true };
 
@@ -44,8 +45,8 @@ async function give(placed: Placed, at: number, nodeId: string): Promise<void> {
 }
 
 /** Keyspace "kv" with local data, placed by hand, and its one range on node a. */
-async function localOnA(): Promise<Placed> {
-  const placed = new Placed();
+async function localOnA(options: VirtualClusterOptions = {}): Promise<Placed> {
+  const placed = new Placed(options);
   for (const id of ["a", "b"]) await placed.join(id);
   await placed.create({ data: "local", partitions: undefined, kind: "range", placement: "manual" });
   await give(placed, 0, "a");
@@ -240,4 +241,45 @@ test("an old watch ends with a clear error, an old request id is not run, and ro
   await placed.cluster.until(
     () => (routes.peek("k")?.descriptor.epoch ?? 0) > REVISION_INDEX_LIMIT,
   );
+});
+
+test("a backup of a cluster that was never upgraded restores, and finds its local data", async () => {
+  let version: number | undefined = 1;
+  const placed = await localOnA({ versionOf: () => version });
+  const backup = await backupOf(placed.cluster);
+  expect((await imageIn(backup)).root.state.version).toBe(1);
+  version = undefined;
+  await restore(placed.cluster, backup, STOPPED);
+  await makeAutomatic(placed);
+  await untilServed(placed, 1, 1);
+  expect(await owners(placed)).toEqual([":a"]);
+});
+
+test("local data that waits for a node holds no other keyspace back, and fills no log", async () => {
+  const placed = new Placed();
+  for (const id of ["a", "b"]) await placed.join(id);
+  await placed.create({ data: "local", partitions: 1_024 }, "large");
+  await placed.create();
+  await untilServed(placed, 1_036, 0);
+  await placed.kill("b");
+  await restore(placed.cluster, await backupOf(placed.cluster), STOPPED);
+  await untilServed(placed, 12, 1);
+  const { access } = there(placed.cluster.core(ONE).groups.shards.get(SHARD));
+  const before = access.replica.appliedIndex;
+  await placed.pass(5_000);
+  // Only the renewals of node a, one a second.
+  expect(access.replica.appliedIndex - before).toBeLessThan(10);
+});
+
+test("a router ends with a clear error, and does not serve the old map on", async () => {
+  const { cluster } = await Placed.with(["a"]);
+  const { clock } = cluster;
+  const stop = new AbortController();
+  const client = new VirtualClients(cluster).client("router");
+  const relay = new Relay({ client, clock, timers: clock, signal: stop.signal });
+  const ended = relay.run().catch(String);
+  await cluster.until(() => relay.isCurrent);
+  await restore(cluster, await backupOf(cluster), STOPPED);
+  expect(await cluster.result(ended)).toContain("another generation");
+  stop.abort();
 });

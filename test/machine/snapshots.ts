@@ -132,7 +132,7 @@ export function expectOrderedRecords<M extends Restorable>(subject: Subject<M>):
 }
 
 /** The prelude and the frames of a snapshot, each with its length. */
-function framesOf(bytes: Bytes): Bytes[] {
+export function framesOf(bytes: Bytes): Bytes[] {
   const frames = [bytes.subarray(0, PRELUDE_BYTES)];
   let at = PRELUDE_BYTES;
   while (at < bytes.length) {
