@@ -3,6 +3,7 @@
 import { BUCKETS_MAX } from "../../../src/keys/composite/buckets.ts";
 import { DEPTH_MAX } from "../../../src/keys/composite/tuple.ts";
 import { PARTITIONS_MAX } from "../../../src/keys/partitions.ts";
+import { BACKUP_IDLE_MS, BACKUP_READERS_MAX } from "../../../src/server/backup/readers.ts";
 import * as api from "../../../src/wire/limits.ts";
 import { bytes, count, duration, table } from "./table.ts";
 import { MOVE_LIMITS } from "../../../src/machine/shard/moves/records.ts";
@@ -61,6 +62,11 @@ export function apiLimits(): string {
     ["records on a page", `${count(api.PAGE_SIZE_MAX)}; default ${count(api.PAGE_SIZE_DEFAULT)}`],
     ["paths of a read mask", count(api.MASK_PATHS_MAX)],
     ["page token", characters(api.PAGE_TOKEN_CHARS_MAX)],
+    [
+      "backups that one server sends at a time",
+      `${BACKUP_READERS_MAX}, each dropped after ${duration(BACKUP_IDLE_MS)} without a request`,
+    ],
+    ["marks of a `ReportEpochs`; `--wait-for-node` of a recovery", count(api.ITEMS_MAX)],
     ["resume token", bytes(api.RESUME_TOKEN_BYTES_MAX)],
     ["watches that `ListWatches` returns", `the ${count(api.OPEN_WATCHES_MAX)} that lag most`],
     [
