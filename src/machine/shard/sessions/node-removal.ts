@@ -12,6 +12,7 @@ import { afterNodeRemoval } from "../moves/hooks.ts";
 import { addRanges, removeRanges } from "../ranges/by-node.ts";
 import { changeAll } from "../ranges/slots.ts";
 import type { RangeSet } from "../ranges/store/range-set.ts";
+import { removeFromGate } from "../restore/gate.ts";
 import type { EntryScope, ShardFeature, ShardState } from "../state.ts";
 import {
   type Holder,
@@ -78,6 +79,8 @@ function fenceNode(state: ShardState, scope: EntryScope, command: FenceNode): Sh
   if (first !== undefined && !command.acceptsDataLoss) {
     return refused("dataWaits", nodeId, { range: first.record });
   }
+  const blocked = removeFromGate(state, nodeId, command.acceptsDataLoss);
+  if (blocked !== undefined) return blocked;
   for (const ranges of waiting) giveUpData(state, scope, ranges);
   afterNodeRemoval(state, scope, nodeId);
   if (newest <= incarnation) {
