@@ -78,7 +78,7 @@ export class LeaseKeeper {
 
   /** The number of ranges in the view. */
   get size(): number {
-    return this.#view.size;
+    return this.#view.ours.size;
   }
 
   /** The leases that the holds share. */
@@ -137,7 +137,12 @@ export class LeaseKeeper {
   ): SentRenewal | undefined {
     const { asOf } = this;
     if (asOf === undefined) return undefined;
-    return { firstSentMs, asOf, except: this.#released.exceptions(unhealthy) };
+    return {
+      firstSentMs,
+      asOf,
+      except: this.#released.exceptions(unhealthy),
+      view: this.#view.ours,
+    };
   }
 
   /** When time alone will next change a hold; undefined: never. */

@@ -37,8 +37,8 @@ export class WatchView {
     this.#listener = listener;
   }
 
-  get size(): number {
-    return this.#ours.size;
+  get ours(): ReadonlyMap<string, RangeRecord> {
+    return this.#ours;
   }
 
   get(rangeId: string): RangeRecord | undefined {

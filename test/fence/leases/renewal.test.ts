@@ -18,7 +18,7 @@ function renew(
   answeredAt = 20,
 ): { bench: Bench; events: readonly LeaseEvent[] } {
   const bench = new Bench();
-  const sent = { firstSentMs: ms(0), asOf: revision(10), except: [], ...fields };
+  const sent = { firstSentMs: ms(0), asOf: revision(10), except: [], view: new Map(), ...fields };
   bench.step({ kind: "frame", frame: snapshotFrame(sent.asOf, view) });
   const events = bench.step({ kind: "renewed", sent, answer: renewAnswer(answeredAt, changes) });
   return { bench, events };

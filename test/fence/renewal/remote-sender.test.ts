@@ -36,7 +36,12 @@ class Bench {
 
   /** One that is not answered; `sentNumber`: what the thread has sent in its place. */
   async fail(asOf: number, sentNumber: number): Promise<number | undefined> {
-    const sent: SentRenewal = { firstSentMs: ms(5_000), asOf: revision(asOf), except: [] };
+    const sent: SentRenewal = {
+      firstSentMs: ms(5_000),
+      asOf: revision(asOf),
+      except: [],
+      view: new Map(),
+    };
     const failed = this.sender.send(sent, LIMITS);
     const refusal = localRefusal("TRANSIENT", "no answer");
     const word = { number: sentNumber, refusal, outcome: "unknown", isCopied: false } as const;
