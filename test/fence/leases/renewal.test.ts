@@ -9,7 +9,7 @@ import { Bench, extendedIds, holdChange, ms, ours, renewAnswer, revision } from 
 const R1 = ours(5, { id: "r1", end: "m" });
 const R2 = ours(6, { id: "r2", start: "m" });
 
-type Sent = Partial<SentRenewal> & { readonly view?: readonly RangeRecord[] };
+type Sent = Partial<Omit<SentRenewal, "view">> & { readonly view?: readonly RangeRecord[] };
 
 /** A renewal of a view as of revision 10, answered at 20. */
 function renew(
