@@ -16,12 +16,14 @@ import { watchFanout } from "./reads/watch-fanout.ts";
 import { millionRanges } from "./scale/million-ranges.ts";
 import { rebalancePlan } from "./scale/rebalance-plan.ts";
 import { OVERLOAD_SCENARIOS } from "./writes/overload.ts";
+import { tlsCost } from "./writes/tls-cost.ts";
 
 export const SCENARIOS: readonly Scenario[] = [
   ...GRANT_SCENARIOS,
   ...LOOKUP_SCENARIOS,
   lookupStream,
   ...OVERLOAD_SCENARIOS,
+  tlsCost,
   millionRanges,
   watchFanout,
   failover,

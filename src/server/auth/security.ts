@@ -14,7 +14,7 @@ import { expiryMsOf, TlsFiles, type TlsMaterial } from "../../tls/tls-files.ts";
 import { Trust } from "../../tls/trust.ts";
 import type { SecuritySettings } from "../config/security.ts";
 import { systemClock } from "../system.ts";
-import { TokenVerifier } from "./tokens.ts";
+import type { TokenVerifier } from "./tokens.ts";
 
 const REFRESH_EVERY_MS = 1_000;
 const NO_TOKENS: Presented = {
@@ -152,8 +152,11 @@ export class Security {
     this.#problems = problems;
   }
 
-  #reloadKeySet(): Promise<void> {
+  async #reloadKeySet(): Promise<void> {
     const { auth } = this.#settings;
+    if (auth.keySet === undefined) return;
+    // The JWT library is loaded only where tokens are accepted.
+    const { TokenVerifier } = await import("./tokens.ts");
     return this.#ifChanged(auth.keySet, (text, path) => {
       this.#tokens = new TokenVerifier(text, path, auth);
     });

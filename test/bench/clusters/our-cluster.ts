@@ -7,6 +7,7 @@ import path from "node:path";
 import { fileURLToPath } from "node:url";
 import { type GroupId, ROOT_GROUP } from "../../../src/base/brands.ts";
 import { Prng } from "../../../src/base/prng.ts";
+import { initFolder, pathsOf } from "../../../src/cli/certs/folder.ts";
 import {
   type ClusterFile,
   type ClusterServerEntry,
@@ -16,6 +17,7 @@ import { requestRestart } from "../../../src/cli/dev/control.ts";
 import { Client } from "../../../src/client/client.ts";
 import { grpcChannel } from "../../../src/client/grpc/grpc-channel.ts";
 import { systemClock, systemTimers } from "../../../src/server/system.ts";
+import type { TlsOptions } from "../../../src/tls/tls-files.ts";
 import type { ClusterStatus, GroupStatus } from "../../../src/wire/api.ts";
 import { there } from "../../there.ts";
 import type { Cleanups } from "../cleanups.ts";
@@ -36,11 +38,19 @@ const DEADLINE_MS = 30_000;
 
 export class OurCluster {
   readonly client: Client;
+  /** An admin's files, if the servers require TLS. */
+  readonly tls: TlsOptions | undefined;
   readonly #folder: string;
   readonly #cleanups: Cleanups;
   readonly #stop: () => Promise<void>;
 
-  private constructor(folder: string, cleanups: Cleanups, stop: () => Promise<void>) {
+  private constructor(
+    folder: string,
+    cleanups: Cleanups,
+    stop: () => Promise<void>,
+    tls?: TlsOptions,
+  ) {
+    this.tls = tls;
     this.#folder = folder;
     this.#cleanups = cleanups;
     this.#stop = stop;
@@ -48,10 +58,21 @@ export class OurCluster {
   }
 
   /** `nodeOptions` are flags for Node in the server processes. */
-  static async start(cleanups: Cleanups, nodeOptions: readonly string[] = []): Promise<OurCluster> {
+  static async start(
+    cleanups: Cleanups,
+    nodeOptions: readonly string[] = [],
+    { withTls = false } = {},
+  ): Promise<OurCluster> {
     const folder = temporaryFolder("cadastre", cleanups);
     const port = await freeBasePort(PORT_OFFSETS);
     const dev = ["dev", "--data-dir", folder, "--base-port", String(port)];
+    let tls: TlsOptions | undefined;
+    if (withTls) {
+      const certificates = temporaryFolder("certificates", cleanups);
+      await initFolder(certificates);
+      dev.push("--tls", certificates);
+      tls = { ca: pathsOf(certificates, "ca").cert, ...pathsOf(certificates, "admin") };
+    }
     const launcher = startProcess({
       file: process.execPath,
       args: [BINARY, ...dev, "--servers", String(SERVERS)],
@@ -63,7 +84,7 @@ export class OurCluster {
       if (!launcher.isRunning()) throw new Error(`cadastre dev ended: ${launcher.lastWords()}`);
       return readClusterFile(folder);
     });
-    const cluster = new OurCluster(folder, cleanups, launcher.stop);
+    const cluster = new OurCluster(folder, cleanups, launcher.stop, tls);
     // Otherwise the servers would spread the two leaderships in the middle of a round.
     const [root, shard] = [await cluster.leader(ROOT_GROUP), await cluster.leader()];
     if (root.id === shard.id) await cluster.moveLeader(shard);
@@ -82,7 +103,7 @@ export class OurCluster {
   newClient(clientId: string): Client {
     const client = new Client({
       endpoints: this.servers.map(({ grpc }) => grpc),
-      channels: grpcChannel,
+      channels: (address) => grpcChannel(address, { tls: this.tls }),
       clock: systemClock,
       timers: systemTimers,
       prng: Prng.fromSeed(Math.floor(Math.random() * 2 ** 48)),
@@ -128,7 +149,7 @@ export class OurCluster {
 
   /** Has another server lead the shard; resolves when that one is ready. */
   async moveLeader(leader: ClusterServerEntry): Promise<void> {
-    const channel = grpcChannel(leader.grpc);
+    const channel = grpcChannel(leader.grpc, { tls: this.tls });
     try {
       const request = { group: SHARD, toServerId: undefined };
       const context = { timeoutMs: READY_TIMEOUT_MS };
@@ -159,7 +180,7 @@ export class OurCluster {
 
   /** Entries that this server has committed so far, of each group. */
   async committedEntries(server: ClusterServerEntry): Promise<ReadonlyMap<GroupId, number>> {
-    const status = await statusOf(server);
+    const status = await statusOf(server, this.tls);
     if (status === undefined) throw new Error(`server ${server.id} does not answer`);
     return new Map(status.groups.map(({ group, commitIndex }) => [group, commitIndex]));
   }
@@ -178,7 +199,7 @@ export class OurCluster {
   async #statuses(id: GroupId): Promise<readonly GroupView[]> {
     const heard = await Promise.all(
       this.servers.map(async (server) => {
-        const status = await statusOf(server);
+        const status = await statusOf(server, this.tls);
         const found = status?.groups.find(({ group }) => group === id);
         return found === undefined ? undefined : { server, status: found };
       }),
@@ -197,8 +218,11 @@ function isLeading({ role }: GroupStatus): boolean {
 }
 
 /** What one server says of itself, now and over a connection of its own. */
-async function statusOf(server: ClusterServerEntry): Promise<ClusterStatus | undefined> {
-  const channel = grpcChannel(server.grpc);
+async function statusOf(
+  server: ClusterServerEntry,
+  tls: TlsOptions | undefined,
+): Promise<ClusterStatus | undefined> {
+  const channel = grpcChannel(server.grpc, { tls });
   try {
     const context = { timeoutMs: STATUS_TIMEOUT_MS };
     const answer = await channel.services.cluster.getStatus({}, context);

@@ -166,7 +166,10 @@ export class GrantRounds {
 
   #byLibrary(loop: RoundOptions): () => Promise<LoadReading> {
     const { ours, cleanups } = this.#bench;
-    const client = (this.#client ??= connect(ours.servers.map(({ grpc }) => grpc)));
+    const client = (this.#client ??= connect(
+      ours.servers.map(({ grpc }) => grpc),
+      { tls: ours.tls },
+    ));
     cleanups.add(() => client.close());
     const items = this.#pool.takeItems(this.#wanted);
     this.requestBytes = this.#pool.encode(items.slice(0, 1)).length;

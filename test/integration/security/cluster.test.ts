@@ -217,7 +217,7 @@ test("a watch gets nothing while its token has expired, and resumes with a new o
   const watch = follow(open({ ca: pki.ca, tokenFile }).client);
   await until(() => watch.frames > 0, "the watch is open");
   await until(
-    () => /denied .*Watch.*token has expired/.test(cluster.output.join("")),
+    () => /denied .*Watch.*cause=expired/.test(cluster.output.join("")),
     "it is refused",
   );
   await admin.ensureKeyspace("later", { partitions: 1 });
