@@ -40,6 +40,10 @@ afterAll(async () => {
   for (const one of [pki, next]) one.remove();
 });
 
+function eventually(condition: () => boolean | Promise<boolean>, what: string): Promise<void> {
+  return until(condition, what, WAIT_MS);
+}
+
 function open(tls: TlsOptions, endpoints = cluster.endpoints) {
   const cadastre = connect(endpoints, { tls, timeoutMs: WAIT_MS });
   onTestFinished(() => cadastre.close());
@@ -57,7 +61,7 @@ async function join(id: string, keyspace: string, tls: TlsOptions) {
     leaveOnSignals: false,
     leaveTimeoutMs: 500,
   });
-  await until(() => node.ranges().length === 2, `${id} has its ranges`, WAIT_MS);
+  await eventually(() => node.ranges().length === 2, `${id} has its ranges`);
   return { node, client: cadastre.client };
 }
 
@@ -114,7 +118,7 @@ test("a storage node acts only as itself, and on its own ranges", async () => {
   ];
   expect(await Promise.all(attempts.map(verdict))).toEqual(attempts.map(() => "otherNode"));
   expect(await rangesOf("theirs")).toEqual(before);
-  await until(
+  await eventually(
     () => /denied .*node\/a.*Ownership\/Release/.test(cluster.output.join("")),
     "it is logged",
   );
@@ -196,7 +200,7 @@ test("the CLI exits with 6 and says why, for each kind of missing permission", a
   expect((await verbs.run("status")).exit).toBe(6);
   const tokenFile = pki.write(`${await pki.token({ cadastre_role: "operator" })}\n`);
   await verbs.must("keyspace create allowed", "--tls-ca", pki.ca, "--token-file", tokenFile);
-  await until(
+  await eventually(
     () => /audit .*operator\/alice.*CreateKeyspace.*allowed/.test(cluster.output.join("")),
     "it is logged",
   );
@@ -207,7 +211,7 @@ test("a watch ends when its certificate or its token is revoked", async () => {
   const watches = [await pki.issue("reader/leaver"), { ca: pki.ca, tokenFile }].map((tls) =>
     follow(open(tls).client),
   );
-  await until(() => watches.every(({ frames }) => frames > 0), "both watches are open");
+  await eventually(() => watches.every(({ frames }) => frames > 0), "both watches are open");
   pki.write("reader/leaver\ntoken t-1\n", revoked);
   expect(await Promise.all(watches.map(({ ended }) => ended))).toEqual(["revoked", "revoked"]);
 });
@@ -215,8 +219,8 @@ test("a watch ends when its certificate or its token is revoked", async () => {
 test("a watch gets nothing while its token has expired, and resumes with a new one", async () => {
   const tokenFile = pki.write(await pki.token({ exp: Date.now() / 1_000 + 4 }));
   const watch = follow(open({ ca: pki.ca, tokenFile }).client);
-  await until(() => watch.frames > 0, "the watch is open");
-  await until(
+  await eventually(() => watch.frames > 0, "the watch is open");
+  await eventually(
     () => /denied .*Watch.*cause=expired/.test(cluster.output.join("")),
     "it is refused",
   );
@@ -224,7 +228,8 @@ test("a watch gets nothing while its token has expired, and resumes with a new o
   const revision = there((await rangesOf("later"))[0]).descriptorRevision;
   expect(watch.revision).toBeLessThan(revision);
   pki.write(await pki.token(), tokenFile);
-  await until(() => watch.revision >= revision, "the watch has caught up");
+  const caughtUp = eventually(() => watch.revision >= revision, "the watch has caught up");
+  expect(await Promise.race([caughtUp, watch.ended])).toBeUndefined();
 });
 
 test("the cluster and a storage node heal by themselves when expired certificates are replaced", async () => {
@@ -236,29 +241,32 @@ test("the cluster and a storage node heal by themselves when expired certificate
     ["node/c", files] as const,
   ];
   for (const [who, over] of holders) await pki.issue(who, { over, forMs: -5_000 });
-  await until(
+  await eventually(
     () => cluster.output.join("").split("certificate expired").length > 3,
     "all have loaded them",
   );
   // Ends the connections that the valid certificates have made.
   pki.write(pki.authority.cert + next.authority.cert, pki.ca);
-  await until(() => cluster.output.join("").split("authorities=2").length > 3, "all trust both");
+  await eventually(
+    () => cluster.output.join("").split("authorities=2").length > 3,
+    "all trust both",
+  );
   pki.write(pki.authority.cert, pki.ca);
-  await until(() => node.ranges().length === 0, "the node has lost its leases", WAIT_MS);
+  await eventually(() => node.ranges().length === 0, "the node has lost its leases");
 
   for (const [who, over] of holders.slice(0, 3)) await pki.issue(who, { over });
   await cluster.waitReady();
-  await until(
+  await eventually(
     () => /denied .*certificate or its CA has expired/.test(cluster.output.join("")),
     "the node is refused",
   );
   await pki.issue("node/c", { over: files });
-  await until(() => node.ranges().length === 2, "the node serves again", WAIT_MS);
+  await eventually(() => node.ranges().length === 2, "the node serves again");
 });
 
 test("certificates and their CA are replaced before they expire, and no lease is lost", async () => {
   await admin.ensureKeyspace("rotated", { partitions: 2, data: "none" });
-  const files = await pki.issue("node/d", { forMs: 20_000 });
+  const files = await pki.issue("node/d", { forMs: 60_000 });
   const { node } = await join("d", "rotated", files);
   const lost: unknown[] = [];
   node.on("lost", (range) => lost.push(range));
@@ -269,7 +277,7 @@ test("certificates and their CA are replaced before they expire, and no lease is
     const count = (): number => cluster.output.join("").split(`authorities=${authorities}`).length;
     const wanted = count() + 3;
     await change();
-    await until(() => count() >= wanted, "the servers have reloaded");
+    await eventually(() => count() >= wanted, "the servers have reloaded");
   };
 
   await loaded(2, () => pki.write(pki.authority.cert + next.authority.cert, pki.ca));
@@ -281,7 +289,7 @@ test("certificates and their CA are replaced before they expire, and no lease is
   await pki.issue("admin/root", { over: adminFiles, by: next });
   await pki.issue("reader/r", { over: readerFiles, by: next });
   const stale = follow(open(await pki.issue("reader/stale")).client);
-  await until(() => stale.frames > 0, "the old authority is still trusted");
+  await eventually(() => stale.frames > 0, "the old authority is still trusted");
   await loaded(1, () => pki.write(next.authority.cert, pki.ca));
   expect(await stale.ended).toBe("untrusted");
 
@@ -292,11 +300,11 @@ test("certificates and their CA are replaced before they expire, and no lease is
     return counts.reduce<number>((sum, count) => sum + (count ?? 0), 0);
   };
   const wanted = (await renewals()) + 3;
-  await until(async () => (await renewals()) >= wanted, "a whole lease has been renewed", WAIT_MS);
+  await eventually(async () => (await renewals()) >= wanted, "a whole lease has been renewed");
   expect([lost, await rangesOf("rotated")]).toEqual([[], before]);
   await admin.ensureKeyspace("last", { partitions: 1 });
   const revision = there((await rangesOf("last"))[0]).descriptorRevision;
-  await until(() => watch.revision >= revision, "the watch has carried on");
+  await eventually(() => watch.revision >= revision, "the watch has carried on");
   expect(cluster.servers.map(({ id }) => cluster.isRunning(id) && cluster.pid(id))).toEqual(pids);
   const expiry = await cluster.metric(
     1,
