@@ -8,6 +8,7 @@ import { GRANT_SCENARIOS } from "./writes/grants.ts";
 import { lookupStream } from "./reads/lookup-streams.ts";
 import { LOOKUP_SCENARIOS } from "./reads/lookups.ts";
 import { massExpiry } from "./leases/mass-expiry.ts";
+import { movePause } from "./outages/move-pause.ts";
 import { nodeDrain, nodeFailover } from "./outages/node-changes.ts";
 import { renewals, renewalsMillion } from "./leases/renewals.ts";
 import { routeCached } from "./routing/route-cached.ts";
@@ -35,6 +36,7 @@ export const SCENARIOS: readonly Scenario[] = [
   stampede,
   nodeFailover,
   nodeDrain,
+  movePause,
   rebalancePlan,
 ];
 
