@@ -25,6 +25,8 @@ export class Holdings {
   readonly #store: RangeMover | undefined;
   readonly #keyspaces = new Map<string, OrderedMap<Bytes, Holding>>();
   readonly #locks = new Set<{ readonly range: KeyRange; readonly done: Promise<unknown> }>();
+  readonly #gathered: Change[] = [];
+  #gathering: Promise<void> = Promise.resolve();
 
   private constructor(store: RangeMover | undefined) {
     this.#store = store;
@@ -93,7 +95,8 @@ export class Holdings {
         value: codec.encode(STORED, { format: FORMAT, holding: one }),
       })),
     ];
-    await this.#store?.apply([...changes, { namespace: NAMESPACE, entries }]);
+    const own = { namespace: NAMESPACE, entries };
+    await (changes.length === 0 ? this.#applyGathered(own) : this.#store?.apply([...changes, own]));
     for (const one of old) this.#keyspaces.get(one.keyspace)?.delete(one.span.startKey);
     for (const one of [...kept, holding]) this.#set(one);
   }
@@ -137,6 +140,19 @@ export class Holdings {
       for (const span of copies) yield { ...mark, span, isCopy: true };
       for (const span of gapsIn(mark.span, copies)) yield { ...mark, span };
     }
+  }
+
+  /** A node that takes over thousands of ranges should not sync once for each. */
+  #applyGathered(change: Change): Promise<void> {
+    if (this.#gathered.length === 0) {
+      const apply = async (): Promise<void> => {
+        const changes = this.#gathered.splice(0);
+        await this.#store?.apply(changes);
+      };
+      this.#gathering = this.#gathering.then(apply, apply);
+    }
+    this.#gathered.push(change);
+    return this.#gathering;
   }
 
   #set(holding: Holding): void {

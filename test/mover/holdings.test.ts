@@ -1,5 +1,5 @@
 import fc from "fast-check";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import type { Epoch, Revision } from "../../src/base/brands.ts";
 import { type Span, spanContains } from "../../src/base/span.ts";
 import { EpochMap } from "../../src/fence/index.ts";
@@ -38,6 +38,15 @@ test("concurrent writes of any spans leave each key its last holding, also on di
     }
   });
   await fc.assert(property);
+});
+
+test("holdings that are written together share a batch", async () => {
+  const store = new MemoryStore();
+  const apply = vi.spyOn(store, "apply");
+  const holdings = await Holdings.load(store);
+  const all = KEYS.map((key) => holding(spanOf(key, key + 1), "owner", 1));
+  await Promise.all(all.map((one) => holdings.locked(one, () => holdings.write(one))));
+  expect([apply.mock.calls.length, (await Holdings.load(store)).all().length]).toEqual([1, 8]);
 });
 
 test("only a whole copy vouches for an epoch, whatever the node owned before", async () => {

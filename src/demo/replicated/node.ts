@@ -15,7 +15,7 @@ import {
   type RequestContext,
   type StorageNode,
 } from "../../index.ts";
-import { NodeStubs } from "../client.ts";
+import { type NodeStub, NodeStubs } from "../client.ts";
 import { FencedTable } from "../fenced-table.ts";
 import type { PutAnswer, Write } from "../store.ts";
 import { type Claim, type KeyValueService, serveKeyValue } from "../wire.ts";
@@ -87,16 +87,18 @@ function serviceOf(
         forward: (to) => peers.at(to.address).get(onward(claim, to), key, to.timeoutMs),
       }),
     put: async (claim, write) => {
+      // A repeat is answered from its receipt, and reaches neither function.
       let isRepeat = true;
-      const first = <T>(answer: T): T => ((isRepeat = false), answer);
-      const result = await node.run(
-        { ...claim, key: write.key, operationId: write.operation },
-        (context) => first(put(context, write)),
-        {
-          isPosition: true,
-          forward: (to) => first(peers.at(to.address).put(onward(claim, to), write, to.timeoutMs)),
-        },
-      );
+      const handler = (context: RequestContext): Promise<PutAnswer> => {
+        isRepeat = false;
+        return put(context, write);
+      };
+      const forward = (to: ForwardTarget): ReturnType<NodeStub["put"]> => {
+        isRepeat = false;
+        return peers.at(to.address).put(onward(claim, to), write, to.timeoutMs);
+      };
+      const request = { ...claim, key: write.key, operationId: write.operation };
+      const result = await node.run(request, handler, { isPosition: true, forward });
       return result.ok && isRepeat ? ok({ ...result.value, replayed: true }) : result;
     },
   };
