@@ -1,4 +1,6 @@
+import { Metadata, type sendUnaryData } from "@grpc/grpc-js";
 import { expect, test } from "vitest";
+import { claimToHeaders } from "../../src/api/claim.ts";
 import { utf8ToBytes } from "../../src/base/bytes.ts";
 import { type Claim, namespaceOf, receiptOf, type SelfReplicatingStore } from "../../src/index.ts";
 import { MemoryStore } from "../../src/testing/index.ts";
@@ -118,6 +120,29 @@ test("HTTP requests are forwarded with their body, and answered from receipts", 
   expect([world.contents("b"), routes.stats().misroutes]).toEqual([{ k: "two" }, 0]);
 });
 
+test("a gRPC method is forwarded by its own stub, with the new claim", async () => {
+  const world = await MoverWorld.start("ab");
+  const call = (id: string, metadata: Metadata, done: sendUnaryData<string>): never => {
+    const method = world.node(id).grpc<string, string>((_, { request }) => `${request} at ${id}`, {
+      forward: (to, _request, answered) =>
+        call(to.address.replace(":80", ""), to.metadata, (_error, value) =>
+          answered(null, value ?? ""),
+        ),
+    });
+    return method(
+      { metadata, request: "put", getPath: () => "/Put", getDeadline: () => Infinity } as never,
+      done,
+    ) as never;
+  };
+  const old = { ...(await world.claim({ nodeId: "a" })), key: utf8ToBytes("k"), operationId: "op" };
+  await world.move("b");
+  const metadata = Metadata.fromHttp2Headers(claimToHeaders(old));
+  const answer = await new Promise((resolve) =>
+    call("a", metadata, (error, value) => resolve(error ?? value)),
+  );
+  expect(answer).toBe("put at b");
+});
+
 test("an operation on keys 300 and 700 is whole across a split at 500 and a move", async () => {
   const world = await MoverWorld.start("ab", { splitAt: ["900"] });
   const unrelated = await world.rangeOf("950");
@@ -187,7 +212,7 @@ test("lost, repeated, late and damaged frames neither corrupt the copy nor resta
     if (turn === 5)
       return deliver({
         ...frame,
-        payload: frame.payload.map((byte, at, all) => (at === all.length >> 1 ? byte ^ 1 : byte)),
+        payload: frame.payload.map((byte, at, all) => (at === all.length >> 2 ? byte ^ 1 : byte)),
       });
     return turn === 9 ? deliver().then(() => Promise.reject(new Error("reset"))) : undefined;
   };

@@ -2,7 +2,7 @@ import { expect, test, vi } from "vitest";
 import { expectedOf } from "../../src/client/expected-range.ts";
 import { fromFrame, REPLY } from "../../src/mover/messages.ts";
 import { there } from "../there.ts";
-import { MoverWorld, SILENCE } from "./world.ts";
+import { MoverWorld, SILENCE, textOf } from "./world.ts";
 
 const THREE = { replicas: 3 };
 
@@ -115,6 +115,39 @@ test("replicated ranges split and merge under load, and then fail over", async (
   expect(world.contents("b")).toEqual(world.contents("c"));
 });
 
+test("after a merge, the half that is ahead is not taken back through old values", async () => {
+  const world = await MoverWorld.start("ab", { replicas: 2, splitAt: ["m"] });
+  for (const mark of "123") await world.append("zebra", mark);
+  await world.mergeFirstTwo();
+  await world.append("apple", "1");
+  const changes = world.sent.flatMap(({ request }) =>
+    "changes" in request ? request.changes : [],
+  );
+  const values = changes.flatMap(({ entries }) => entries.map(({ value }) => textOf(value)));
+  expect(values).toEqual(["1", "12", "123", "1"]);
+});
+
+test("a range check compares the map with what the nodes hold", async () => {
+  const world = await MoverWorld.start("ab", { replicas: 2 });
+  const { moves } = world.cadastre.client;
+  const findings = async (): Promise<string[]> => {
+    await moves.startCheck({});
+    await world.pass(1_100);
+    const { nodes } = await moves.getCheck({});
+    expect(nodes.map(({ state }) => state)).toEqual(["reported", "reported"]);
+    return nodes.flatMap((node) => node.findings.map(({ kind, nodeId }) => `${nodeId} ${kind}`));
+  };
+  expect(await findings()).toEqual([]);
+  await world.kill("a");
+  await world.start("a", { copyTimeoutMs: 60_000 });
+  world.fault = () => SILENCE;
+  await world.kill("b");
+  world.stores.delete("b");
+  await world.start("b");
+  await world.pass(200);
+  expect(await findings()).toEqual(["b rightWithoutData"]);
+});
+
 test("a split that the owner refuses leaves the copies as they were", async () => {
   const world = await MoverWorld.start("ab", { replicas: 2 });
   await world.kill("a");
@@ -154,6 +187,8 @@ test("a replica answers reads while it is recent enough, and the owner otherwise
   await world.pass(1_500);
   expect(await read()).toEqual({ nodeId: "b", value: "1" });
   world.fault = () => SILENCE;
+  await world.pass(310);
+  expect(await read()).toEqual({ nodeId: "a", value: "1" });
   await world.append("apple", "2");
   expect(await read()).toEqual({ nodeId: "a", value: "12" });
   const write = await world.claim({ nodeId: "b", maxStalenessMs: 60_000 });
