@@ -18,6 +18,7 @@ export interface CheckInParts extends MoverContext {
   readonly isGrantedAfter: (range: KeyRange, revision: number) => boolean;
   /** Stops serving, sending and receiving the range. */
   readonly retire: (range: KeyRange, revision: number) => void;
+  readonly onAnswered: (group: GroupId) => void;
 }
 
 /** Runs until the node stops. */
@@ -32,6 +33,7 @@ export async function checkInRegularly(parts: CheckInParts, group: GroupId): Pro
     const request = { owner, group, address: endpoint.address, deleted: reported };
     const answer = await client.moves.checkIn(request, { signal }).catch(ignoreRefusal);
     if (answer !== undefined) {
+      parts.onAnswered(group);
       for (const one of deleted.splice(0, reported.length)) running.delete(nameOf(one));
       for (const deletion of answer.deletions.filter((one) => !running.has(nameOf(one)))) {
         const { deletionId, rangeId } = deletion;

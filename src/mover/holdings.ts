@@ -130,6 +130,20 @@ export class Holdings {
     };
   }
 
+  /**
+   * Call it before the node takes part. The result tells whether a holding's keys were granted here
+   * under an epoch that it does not record. A process without a mover may have written to them
+   * then, and its writes need not be in the store's log. It may err towards yes.
+   */
+  bypassed(epochs: EpochMemory): (holding: Holding) => boolean {
+    const nameOf = ({ epoch, keyspace }: Holding): string => `${keyspace}/${epoch}`;
+    const behind = this.all().filter(({ epoch, keyspace, role, span }) => {
+      return role !== "dropped" && epochs.highWater(keyspace, span) > epoch;
+    });
+    const names = new Set(behind.map(nameOf));
+    return (holding) => names.has(nameOf(holding));
+  }
+
   /** Cuts marks along the holdings, to say where this node was not the owner (law 31). */
   *#toldApart(marks: Iterable<RememberedEpoch>): Generator<RememberedEpoch & { isCopy?: boolean }> {
     for (const mark of marks) {

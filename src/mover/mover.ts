@@ -55,6 +55,8 @@ export class Mover implements RangeCopies {
   readonly #tenures = new Map<string, Tenure>();
   /** The keys of each running handler. */
   readonly #running = new Set<readonly UsedKey[]>();
+  /** The groups that know that this process has a mover. */
+  readonly #announced = new Set<GroupId>();
 
   constructor(parts: MoverParts) {
     const { incarnation, nodeId } = parts.seat;
@@ -81,8 +83,19 @@ export class Mover implements RangeCopies {
         this.#receiver.end(range);
         this.#endBefore(range, revision + 1);
       },
+      onAnswered: (group: GroupId) => void this.#announced.add(group),
     };
     for (const group of groups) checkInRegularly(parts, group).catch(warn);
+  }
+
+  async announce(group: GroupId): Promise<void> {
+    if (this.#announced.has(group)) return;
+    const { client, endpoint, owner, stopped: signal } = this.#context;
+    await client.moves.checkIn(
+      { owner, group, address: endpoint.address, deleted: [] },
+      { signal },
+    );
+    this.#announced.add(group);
   }
 
   /** Serves another node's frame. */

@@ -7,6 +7,7 @@ import type { Client } from "../client/client.ts";
 import type { Clock, Timers } from "../client/ports.ts";
 import type { EpochMemory } from "../fence/epochs/epochs.ts";
 import type { Owner } from "../wire/api.ts";
+import type { Holding } from "./holding.ts";
 import type { Holdings } from "./holdings.ts";
 import type { Frame } from "./messages.ts";
 import type { KeyRange, RangeMover, SelfReplicatingStore } from "./range-mover.ts";
@@ -38,6 +39,8 @@ export interface MoverContext {
   readonly store: RangeMover | SelfReplicatingStore;
   readonly holdings: Holdings;
   readonly epochs: EpochMemory;
+  /** Whether the data may have been changed by a process without a mover. */
+  readonly wasBypassed: (holding: Holding) => boolean;
   readonly owner: Owner;
   readonly endpoint: TransferEndpoint;
   /** How long writes wait for a copy that does not answer, before it is removed. */

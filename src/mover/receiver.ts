@@ -123,8 +123,9 @@ export class Receiver {
 
   /** A former owner has the same data as its successor if it wrote nothing that the other lacks. */
   async #asCopies(holding: Holding, open: Open): Promise<Holding[]> {
-    const { owner, store } = this.#with;
+    const { owner, store, wasBypassed } = this.#with;
     const { namespace, since } = holding;
+    if (since !== undefined && wasBypassed(holding)) return [];
     if (since === undefined || !isRangeMover(store)) return [holding];
     const copies: Holding[] = [];
     for (const { span: theirs, version } of open.holdings) {

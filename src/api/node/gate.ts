@@ -160,7 +160,22 @@ export class Gate {
       admission.finish();
       return refused;
     }
+    if (options.readOnly !== true && this.#canFailOverInPart(contexts)) {
+      admission.finish();
+      const message =
+        "the keys lie in several ranges with replicas, and a failover could keep part of the " +
+        "write; write each range separately, or merge them";
+      return failed(localRefusal("INVALID", message));
+    }
     return ok({ admission, contexts: contexts as unknown as Some<RequestContext> });
+  }
+
+  /** Ranges replicate separately, and a receipt in one would vouch for a half that was lost. */
+  #canFailOverInPart(contexts: readonly RequestContext[]): boolean {
+    return (
+      contexts.some(({ rangeId }) => rangeId !== contexts[0]?.rangeId) &&
+      contexts.some(({ keyspace }) => (this.#parts.keyspaces.get(keyspace)?.replicas ?? 1) > 1)
+    );
   }
 
   /** A copy has no lease to check. It has to be complete and recent, before and after the read. */
@@ -181,7 +196,7 @@ export class Gate {
       const value = await handler(contextOf(claim, { position, rangeId, fenceToken, operationId }));
       return read.isValid() ? ok(value) : stale();
     } catch (error) {
-      if (error instanceof Rejection) return failed(error.refusal);
+      if (error instanceof Rejection) return read.isValid() ? failed(error.refusal) : stale();
       throw error;
     }
   }

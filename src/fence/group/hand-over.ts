@@ -10,7 +10,7 @@
  * served here again.
  */
 
-import type { Epoch, Revision } from "../../base/brands.ts";
+import type { Epoch, GroupId, Revision } from "../../base/brands.ts";
 import { smallest } from "../../base/extremes.ts";
 import { Backoff } from "../../client/backoff.ts";
 import { asCoordinationError } from "../../client/errors.ts";
@@ -29,6 +29,12 @@ type Became = "handedOver" | "kept" | "over";
 
 /** Hooks for a node that copies its ranges' data to other nodes. */
 export interface RangeCopies {
+  /**
+   * Resolves when this process has checked in with the group. It is awaited before a range with
+   * replicas is accepted, because the cluster removes the replicas of an owner that has not. It may
+   * reject with a CoordinationError.
+   */
+  announce(group: GroupId): Promise<void>;
   /** An owned range has a newer descriptor under the same epoch. It must not call the seat. */
   onRecord(record: RangeRecord): void;
   /**

@@ -14,7 +14,8 @@ import { Waker } from "../../client/wait.ts";
 import type { ItemOutcome, RangeEpoch } from "../../wire/api.ts";
 import type { Reason } from "../../wire/errors.ts";
 import { ITEMS_MAX } from "../../wire/limits.ts";
-import type { GroupContext, GroupSteps } from "./group-context.ts";
+import type { GroupSteps } from "./group-context.ts";
+import type { HandOverContext } from "./hand-over.ts";
 import type { Hold } from "../leases/hold.ts";
 import type { LeaseKeeper } from "../leases/lease.ts";
 import type { AcceptedHold } from "../leases/lease-steps.ts";
@@ -23,12 +24,12 @@ import { refusedEvent } from "../seat-events.ts";
 const ACCEPT_DEADLINE_MS = 5_000;
 
 export class TakeOver {
-  readonly #with: GroupContext;
+  readonly #with: HandOverContext;
   readonly #keeper: LeaseKeeper;
   readonly #on: GroupSteps;
   readonly #waker = new Waker();
 
-  constructor(context: GroupContext, keeper: LeaseKeeper, events: GroupSteps) {
+  constructor(context: HandOverContext, keeper: LeaseKeeper, events: GroupSteps) {
     this.#with = context;
     this.#keeper = keeper;
     this.#on = events;
@@ -118,7 +119,7 @@ export class TakeOver {
 
   /** False: try again after a while. */
   async #takeOver(due: readonly Hold[]): Promise<boolean> {
-    const { client, emit, epochs, fail, group, owner, stopped } = this.#with;
+    const { client, copies, emit, epochs, fail, group, owner, stopped } = this.#with;
     try {
       await epochs.remember(
         due.map(({ epoch, record: { descriptor } }) => {
@@ -139,6 +140,8 @@ export class TakeOver {
     });
     if (stopped.aborted || ranges.length === 0) return true;
     try {
+      const hasReplicas = due.some(({ record }) => record.descriptor.replicas.length > 1);
+      if (hasReplicas) await copies?.announce(group);
       const answer = await client.ownership.accept(
         {
           owner,

@@ -146,7 +146,7 @@ export class Tenure {
 
   /** Records the data as this node's own, and where in its log that began. */
   async #claim(): Promise<readonly Holding[]> {
-    const { holdings, store } = this.#with;
+    const { holdings, owner, store, wasBypassed } = this.#with;
     const { range } = this;
     const { epoch } = this.descriptor;
     const known = holdings.within(range);
@@ -155,9 +155,11 @@ export class Tenure {
     const end = isRangeMover(store) && (await store.changes(range, Number.MAX_SAFE_INTEGER, 1));
     const since = { epoch, position: end ? end.position : 0 };
     const fresh = { ...range, role: "owner", epoch, since } as const;
+    // No replica would have stayed in sync if a process without a mover had accepted the range.
+    const isAlone = !this.#replicas.some(({ inSync, nodeId }) => inSync && nodeId !== owner.nodeId);
     for (const holding of known) {
       const { namespace, role, span, version } = holding;
-      const isSame = namespace === range.namespace;
+      const isSame = namespace === range.namespace && !(isAlone && wasBypassed(holding));
       if (isSame && role === "owner") {
         if (holding.epoch < epoch) await holdings.write({ ...holding, epoch });
       } else {

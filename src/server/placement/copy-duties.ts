@@ -7,21 +7,24 @@ import type { CopyMetrics } from "../../admin/port.ts";
 import { planCopies } from "../../balancer/copies/planner.ts";
 import type { CopiesView, Transfer } from "../../balancer/copies/types.ts";
 import { copiesView } from "../../balancer/copies/view.ts";
+import { ruleAgainst } from "../../balancer/rules.ts";
 import type { Move } from "../../balancer/types.ts";
 import type { ViewSource } from "../../balancer/view.ts";
 import type { Bytes } from "../../base/bytes.ts";
-import { replicaCount } from "../../machine/root/state.ts";
+import { keyspaceProfile, nodeProfile, replicaCount } from "../../machine/root/state.ts";
 import type { ShardCommand } from "../../machine/shard/commands.ts";
 import { isCleanUpDue } from "../../machine/shard/moves/cleanup.ts";
-import { DEFAULT_MOVE_OPTIONS, MOVE_STEPS } from "../../machine/shard/moves/records.ts";
+import {
+  DEFAULT_MOVE_OPTIONS,
+  isBeforeCutover,
+  MOVE_STEPS,
+} from "../../machine/shard/moves/records.ts";
 import type { Logger } from "../../replica/ports.ts";
 
 const CLEANUP_EVERY_MS = 200;
 const RANGES_PER_ENTRY = 1_000;
 /** Between searches for a better balance, once one has found nothing. */
 const BALANCE_EVERY_MS = 1_000;
-/** How long after opening its session a node with a mover has certainly checked in. */
-const CHECK_IN_MS = 3_000;
 
 type Submit = (command: ShardCommand) => Promise<boolean>;
 
@@ -51,7 +54,7 @@ export class CopyDuties {
     if (source.nowMs - this.#cleanedAtMs < CLEANUP_EVERY_MS) return { grants, steps };
     this.#cleanedAtMs = source.nowMs;
     this.#logAborts(source);
-    const commands = [...cleanUpDue(source), ...unfedReplicas(source, view), ...hopeless(view)];
+    const commands = [...cleanUpDue(source), ...forbidden(view, source), ...hopeless(view)];
     return { grants, steps: [...steps, ...commands.map(this.#submit)] };
   }
 
@@ -104,20 +107,20 @@ function hopeless({ active, cluster }: CopiesView): ShardCommand[] {
   });
 }
 
-/** A node that was restarted without its mover acknowledges writes that no replica gets. */
-function unfedReplicas({ shard }: ViewSource, { cluster }: CopiesView): ShardCommand[] {
-  const rangeIds: string[] = [];
-  for (const { hasMover, health, nodeId, upMs } of cluster.nodes.values()) {
-    if (health !== "up" || hasMover === true || upMs < CHECK_IN_MS) continue;
-    for (const byNode of shard.moves.copies.values()) {
-      for (const rangeId of byNode.get(nodeId) ?? []) {
-        const record = shard.rangesById.get(rangeId)?.record;
-        if (record?.owner?.nodeId === nodeId && record.replicas.length > 1) rangeIds.push(rangeId);
-      }
-    }
-  }
-  if (rangeIds.length === 0) return [];
-  return [{ kind: "dropReplicas", rangeIds: rangeIds.slice(0, RANGES_PER_ENTRY) }];
+/** The shard does not know the root's rules, and they may change while a move runs (law 26). */
+function forbidden({ active, cluster }: CopiesView, { root, shard }: ViewSource): ShardCommand[] {
+  return active.filter(isBeforeCutover).flatMap(({ keyspaceId, moveId, toNodeId }) => {
+    const node = cluster.nodes.get(toNodeId);
+    const name = shard.keyspaces.get(keyspaceId)?.terms.name;
+    if (node === undefined || name === undefined) return [];
+    // A node that is only shutting down will be back.
+    const isDraining = nodeProfile(root, toNodeId).isDrained;
+    const { policy } = keyspaceProfile(root, keyspaceId);
+    const rule = ruleAgainst({ ...node, isDraining }, { name, policy });
+    if (rule === undefined) return [];
+    const why = rule === "draining" ? "is draining" : `no longer meets the rules of ${name}`;
+    return [{ kind: "abortMove", moveId, why: `${toNodeId} ${why}` } as const];
+  });
 }
 
 export function copyMetrics({ root, shard }: ViewSource): CopyMetrics {

@@ -81,7 +81,14 @@ export class Movers {
         revision: header.revision,
       };
     };
-    const seat = await takeSeat({ ...options, copies: { onRecord: () => {}, handOver } });
+    const announce = async (): Promise<void> => {
+      const owner = { nodeId: seat.nodeId, incarnation: seat.incarnation };
+      await options.client.moves.checkIn({ owner, group, address: "x:1", deleted: [] });
+    };
+    const seat: Seat = await takeSeat({
+      ...options,
+      copies: { announce, onRecord: () => {}, handOver },
+    });
     const process = { seat, options };
     this.#running.set(options.nodeId, process);
     void this.#run(process);

@@ -50,6 +50,7 @@ export async function attachMover(
   if (store === undefined) return undefined;
   const { client, clock, timers } = host;
   const holdings = await Holdings.load(isRangeMover(store) ? store : undefined);
+  const wasBypassed = holdings.bypassed(epochs);
   const ranges = new MovingRanges(host, id);
   let mover: Mover | undefined;
   let groups: readonly GroupId[] = [];
@@ -66,6 +67,7 @@ export async function attachMover(
     seatOptions: {
       epochs: holdings.vouching(epochs),
       copies: {
+        announce: (group) => defined(mover, "no range is granted yet").announce(group),
         onRecord: (record) => mover?.onRecord(record),
         handOver: (record, ask) => defined(mover, "no range is held yet").handOver(record, ask),
       },
@@ -82,7 +84,7 @@ export async function attachMover(
         onReady: () => ranges.wake(),
         onReceiving: () => keyspaces.refresh(),
       };
-      mover = new Mover({ ...world, ...hooks, store, holdings, epochs, seat });
+      mover = new Mover({ ...world, ...hooks, store, holdings, epochs, wasBypassed, seat });
       mover.start(groups);
       return { mover, ranges };
     },

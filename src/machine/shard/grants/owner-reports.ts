@@ -15,6 +15,7 @@ import {
 import type { ShardResult } from "../answers.ts";
 import { sessionOf } from "../leases/leases.ts";
 import { mayOwn } from "../moves/copies.ts";
+import { afterAccept } from "../moves/hooks.ts";
 import { ChangesByKeyspace } from "../ranges/changes-by-keyspace.ts";
 import { StatusChange } from "../ranges/lazy-changes.ts";
 import {
@@ -156,6 +157,7 @@ function acceptRanges(
   command: Accept | TakeOver,
 ): ShardResult {
   const changes = new ChangesByKeyspace();
+  const replicated: RangeSlot[] = [];
   const outcomes = command.ranges.map((named) =>
     judgeHeld(state, command, named, (slot) => {
       if (slot.status.acceptedEpoch === named.epoch) return;
@@ -166,10 +168,12 @@ function acceptRanges(
         holder: sessionOf(state, slot).identity,
       });
       changes.add(new StatusChange(slot, before));
+      if (before.replicas.length > 1) replicated.push(slot);
       return undefined;
     }),
   );
   changes.emit(scope, "accepted");
+  for (const slot of replicated) afterAccept(state, scope, slot);
   return { kind: "rangesJudged", outcomes };
 }
 

@@ -22,7 +22,6 @@ declare module "../commands.ts" {
         | AbortMove
         | ReportCopies
         | CleanUp
-        | DropReplicas
         | CheckIn
         | StartCheck
         | RecordFindings;
@@ -72,12 +71,6 @@ export interface CleanUp {
   readonly kind: "cleanUp";
   /** Each with the number of copies that its keyspace asks for. */
   readonly ranges: readonly { readonly rangeId: string; readonly copyCount: number }[];
-}
-
-/** Removes the other copies of these ranges, if their owner has no mover to keep them in sync. */
-export interface DropReplicas {
-  readonly kind: "dropReplicas";
-  readonly rangeIds: readonly string[];
 }
 
 export interface CheckIn {

@@ -3,11 +3,11 @@
  */
 
 import { sessionOf } from "../leases/leases.ts";
-import { liftSuccessor, noteHold } from "../ranges/ranges.ts";
+import { forgetIntended, liftSuccessor, noteHold } from "../ranges/ranges.ts";
 import { changeSlot } from "../ranges/slots.ts";
 import type { EntryScope, ShardState } from "../state.ts";
 import type { RangeReplica, RangeSlot } from "../types.ts";
-import { heldBy, retire } from "./copies.ts";
+import { heldBy, mayOwn, retire } from "./copies.ts";
 
 /** Publishes the new list to watchers, and to the owner's next renewal. */
 export function setCopies(
@@ -17,7 +17,11 @@ export function setCopies(
   replicas: readonly RangeReplica[],
 ): void {
   const before = slot.record;
-  const record = { ...before, replicas, descriptorRevision: scope.revision };
+  const listed = { ...before, replicas, descriptorRevision: scope.revision };
+  // A pending assignment is granted without further checks, so it ends with its node's copy.
+  const isVoid = listed.intendedNodeId !== undefined && !mayOwn(listed, listed.intendedNodeId);
+  if (isVoid) forgetIntended(state, slot);
+  const record = isVoid ? { ...listed, intendedNodeId: undefined } : listed;
   const heir = replicas.find(({ inSync }) => inSync);
   const hasHolder = replicas.some(({ nodeId }) => nodeId === slot.holder?.nodeId);
   const isOrphan = before.owner === undefined && !hasHolder && heir !== undefined;

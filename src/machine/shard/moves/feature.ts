@@ -19,7 +19,7 @@ import type { ShardFeature, ShardState } from "../state.ts";
 import { epochCodec, EXPECTED_FIELDS, OWNER_FIELDS, revisionCodec } from "../types.ts";
 import { cleanUp } from "./cleanup.ts";
 import { COPY_EVENTS, type CopyReport } from "./commands.ts";
-import { checkIn, dropReplicas, recordFindings, startCheck } from "./movers.ts";
+import { checkIn, recordFindings, startCheck } from "./movers.ts";
 import { abortMove, startMove } from "./moves.ts";
 import {
   deletionCodec,
@@ -90,12 +90,6 @@ export const MOVES: ShardFeature<"moves"> = {
       version,
       fields: struct({ ranges: list(struct({ rangeId: text, copyCount: uint })) }),
       apply: cleanUp,
-    },
-    dropReplicas: {
-      tag: 67,
-      version,
-      fields: struct({ rangeIds: list(text) }),
-      apply: dropReplicas,
     },
     checkIn: {
       tag: 64,

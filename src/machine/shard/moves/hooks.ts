@@ -8,7 +8,7 @@ import type { EntryScope, ShardState } from "../state.ts";
 import { type RangeRecord, type RangeReplica, type RangeSlot, sameHolder } from "../types.ts";
 import { copyOf, hasOtherCopyInSync, unretire } from "./copies.ts";
 import { removeCopy, setCopies } from "./copy-changes.ts";
-import { finish } from "./moves.ts";
+import { finish, moverSession } from "./moves.ts";
 import { setList } from "./tables.ts";
 import { changeSlot } from "../ranges/slots.ts";
 
@@ -54,6 +54,15 @@ export function afterMerge(state: ShardState, merged: RangeRecord, right: RangeR
   const byNode = new Map(latest.map((one) => [one.nodeId, one]));
   moves.retired.delete(right.rangeId);
   setList(moves.retired, merged.rangeId, [...byNode.values()]);
+}
+
+/** An owner without a mover acknowledges writes that no other copy gets, from this entry on. */
+export function afterAccept(state: ShardState, scope: EntryScope, slot: RangeSlot): void {
+  const { owner, replicas } = slot.status;
+  if (owner === undefined || moverSession(state, owner.nodeId) !== undefined) return;
+  for (const { nodeId } of replicas) {
+    if (nodeId !== owner.nodeId) removeCopy(state, scope, slot, nodeId);
+  }
 }
 
 /** A node that lacks the data is no in-sync copy. The last copy stays listed, for the operator. */

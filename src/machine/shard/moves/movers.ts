@@ -5,10 +5,9 @@
 import { refused, type ShardResult } from "../answers.ts";
 import { liveSession } from "../ranges/ranges.ts";
 import type { EntryScope, ShardState } from "../state.ts";
-import type { CheckIn, DropReplicas, RecordFindings } from "./commands.ts";
+import type { CheckIn, RecordFindings } from "./commands.ts";
 import { finish, moverSession } from "./moves.ts";
 import { setList } from "./tables.ts";
-import { removeCopy } from "./copy-changes.ts";
 
 export function checkIn(state: ShardState, _scope: EntryScope, command: CheckIn): ShardResult {
   const { deleted, mover, nodeId } = command;
@@ -24,21 +23,6 @@ export function checkIn(state: ShardState, _scope: EntryScope, command: CheckIn)
     setList(deletions, nodeId, left);
     const move = settling.get(rangeId);
     if (move?.step === "cleanup" && move.fromNodeId === nodeId) finish(state, move, "done", "");
-  }
-  return { kind: "done" };
-}
-
-export function dropReplicas(
-  state: ShardState,
-  scope: EntryScope,
-  command: DropReplicas,
-): ShardResult {
-  for (const rangeId of command.rangeIds) {
-    const slot = state.rangesById.get(rangeId);
-    const ownerId = slot?.record.owner?.nodeId;
-    if (slot === undefined || ownerId === undefined || moverSession(state, ownerId)) continue;
-    const others = slot.record.replicas.filter(({ nodeId }) => nodeId !== ownerId);
-    for (const { nodeId } of others) removeCopy(state, scope, slot, nodeId);
   }
   return { kind: "done" };
 }

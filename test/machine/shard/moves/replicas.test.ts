@@ -1,5 +1,6 @@
 // Replica sets (law 26): who may take a range over, the zone rule, and random runs of all of it.
 import { expect, test } from "vitest";
+import type { Incarnation } from "../../../../src/base/brands.ts";
 import { Prng } from "../../../../src/base/prng.ts";
 import { ShardMachine } from "../../../../src/machine/shard/machine.ts";
 import { COPY_EVENTS } from "../../../../src/machine/shard/moves/commands.ts";
@@ -83,6 +84,34 @@ test("a node can be removed without a loss while another copy is in sync", () =>
   expect([remove(shard, "a"), remove(shard, "b")]).toEqual(["done", "dataWaits"]);
   expect(shard.copies(rangeId)).toBe("b");
   expect([remove(shard, "b", true), shard.copies(rangeId)]).toEqual(["done", ""]);
+});
+
+test("a removed node's id that comes back with an empty disk is not granted its old range", () => {
+  const { rangeId, shard } = ownedRange();
+  shard.replicate(rangeId, "b");
+  const next = (shard.incarnationOf("a") + 1) as Incarnation;
+  shard.apply({
+    kind: "openSession",
+    nodeId: "a",
+    incarnation: next,
+    provenSince: next,
+    addresses: [],
+  });
+  kill(shard, "a");
+  expect(shard.range(rangeId).intendedNodeId).toBe("a");
+  expect(remove(shard, "a")).toBe("done");
+  shard.boot("a");
+  expect([shard.range(rangeId).owner, shard.copies(rangeId)]).toEqual([undefined, "b"]);
+});
+
+test("a node that is removed while its replica is replaced has nothing left to delete", () => {
+  const { rangeId, shard } = ownedRange();
+  shard.replicate(rangeId, "b");
+  kill(shard, "b");
+  shard.start(rangeId, "c", { fromNodeId: "b", cause: "repair" });
+  remove(shard, "b");
+  shard.report(rangeId, "c", "caughtUp");
+  expect([shard.copies(rangeId), shard.moves.retired.size]).toEqual(["a c", 0]);
 });
 
 test("a removed copy is kept until the range has all its copies again", () => {
