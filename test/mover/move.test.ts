@@ -19,7 +19,7 @@ test("a range moves under load with every write, and the source drops it only af
   await world.reached(move, "settle");
   expect(Object.keys(world.contents("a"))).toHaveLength(42);
   await world.reached(move, "done");
-  expect((await load.stop()).slowestMs).toBeLessThan(100);
+  expect((await load.stop()).slowestMs).toBeLessThan(15);
   expect((await world.read("big39")).nodeId).toBe("b");
   expect(Object.keys(world.contents("b"))).toHaveLength(42);
   expect(world.contents("a")).toEqual({});

@@ -54,8 +54,8 @@ export class MovingRanges {
   wake(): void {
     const change = this.#change;
     this.#change = undefined;
-    // After the listeners that are still queued, which make a range ready.
-    if (change !== undefined) this.#host.timers.soon(change.signal);
+    // A microtask would overtake the listeners that make a range ready.
+    if (change !== undefined) this.#host.timers.afterReading(change.signal);
   }
 
   /** Repeats an admission for a short while, as long as it fails with TRANSIENT. */
