@@ -14,7 +14,13 @@ import { placementOfRange } from "../directory/placement.ts";
 import { addExamples } from "../help.ts";
 import { askServers } from "../status/ask-servers.ts";
 import { clusterHealth } from "../status/cluster-health.ts";
-import { type ContentsView, statusJson, statusText, type Unserved } from "../status/status-view.ts";
+import {
+  type ContentsView,
+  lacksCopies,
+  statusJson,
+  statusText,
+  type Unserved,
+} from "../status/status-view.ts";
 import { type VerbWorld, withConnection } from "../verb-world.ts";
 
 /** Keyspaces with unowned ranges for which the reason is looked up. */
@@ -50,7 +56,8 @@ async function showStatus(world: VerbWorld, context: CliContext): Promise<void> 
       : "the cluster is unavailable";
     const isUnserved =
       typeof contents !== "string" &&
-      contents.unserved.length + (contents.restoreWaits?.length ?? 0) > 0;
+      (contents.unserved.length + (contents.restoreWaits?.length ?? 0) > 0 ||
+        contents.keyspaces.some(lacksCopies));
     const health = isUnserved ? { ...ofServers, verdict: "degraded" as const } : ofServers;
     const cluster: ClusterStatus | undefined = answers.find((one) => one.status)?.status;
     context.print({

@@ -82,6 +82,8 @@ export function statusText(
   const unserved = typeof contents === "string" ? [] : contents.unserved;
   const waits = typeof contents === "string" ? [] : (contents.restoreWaits ?? []);
   const told = waits.map((line) => `after a restore: ${printableLine(line)}`);
+  const keyspaces = typeof contents === "string" ? [] : contents.keyspaces;
+  told.push(...keyspaces.filter(lacksCopies).map(missingText));
   const blocks = [headLines(health, cluster, unserved, color).toSpliced(1, 0, ...told)];
   if (health.groups.length > 0) {
     blocks.push(tableLines(GROUP_COLUMNS, health.groups.map(groupRow), { color }));
@@ -137,6 +139,12 @@ export function statusJson(
         }))
       : null,
     restoreWaits: isKnown && contents.restoreWaits?.length ? contents.restoreWaits : undefined,
+    missingCopies: isKnown
+      ? contents.keyspaces.filter(lacksCopies).map(({ missingCopies, name }) => ({
+          keyspace: name,
+          missingCount: String(missingCopies),
+        }))
+      : null,
     nodeCount: isKnown ? contents.nodes.length : null,
     nodesWithoutSession: isKnown ? contents.nodes.filter((one) => !one.sessionOpen).length : null,
     rangesUntrusted: isKnown ? String(untrustedCount(contents.nodes)) : null,
@@ -177,6 +185,20 @@ function unservedText({ keyspace: { name, rangeCount, unownedCount }, why }: Uns
   const counts = `${groupDigits(unownedCount)} of ${countText(rangeCount, "range")}`;
   const cause = why === undefined ? "" : `: ${printableLine(why.message)}`;
   return `keyspace ${name}: no owner for ${counts}${cause}`;
+}
+
+export function lacksCopies({ deleting, missingCopies = 0 }: KeyspaceRecord): boolean {
+  return missingCopies > 0 && deleting !== true;
+}
+
+function missingText({
+  missingCopies = 0,
+  name,
+  rangeCount,
+  replicas = 1,
+}: KeyspaceRecord): string {
+  const counts = `${groupDigits(missingCopies)} of ${groupDigits(rangeCount * replicas)} copies`;
+  return `keyspace ${name}: ${counts} missing; see \`cadastre move list\` or \`explain range\``;
 }
 
 function versionText({ clusterVersion, servers }: ClusterHealth): string {

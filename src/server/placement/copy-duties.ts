@@ -14,6 +14,7 @@ import type { Bytes } from "../../base/bytes.ts";
 import { keyspaceProfile, nodeProfile, replicaCount } from "../../machine/root/state.ts";
 import type { ShardCommand } from "../../machine/shard/commands.ts";
 import { isCleanUpDue } from "../../machine/shard/moves/cleanup.ts";
+import { missingCopies } from "../../machine/shard/moves/copies.ts";
 import {
   DEFAULT_MOVE_OPTIONS,
   isBeforeCutover,
@@ -130,10 +131,7 @@ export function copyMetrics({ root, shard }: ViewSource): CopyMetrics {
   const missing = [...root.keyspaceReplicas.entries()].flatMap(([keyspaceId, copyCount]) => {
     const keyspace = shard.keyspaces.get(keyspaceId);
     if (keyspace === undefined) return [];
-    const present = inSyncCount(shard, keyspaceId);
-    return [
-      [keyspace.terms.name, Math.max(0, copyCount * keyspace.ranges.size - present)] as const,
-    ];
+    return [[keyspace.terms.name, missingCopies(shard, keyspaceId, copyCount)] as const];
   });
   const lists = [...retired.values(), ...deletions.values()];
   return {
@@ -144,22 +142,4 @@ export function copyMetrics({ root, shard }: ViewSource): CopyMetrics {
     missing: Object.fromEntries(missing),
     undeleted: lists.reduce((sum, list) => sum + list.length, 0),
   };
-}
-
-/** Of nodes that have a session. An owner is a copy before its range lists any. */
-function inSyncCount(
-  { moves, rangesById, sessions }: ViewSource["shard"],
-  keyspaceId: number,
-): number {
-  let count = 0;
-  for (const { held, nodeId } of sessions.values()) {
-    const listed = moves.copies.get(keyspaceId)?.get(nodeId)?.size ?? 0;
-    count += Math.max(listed, held.get(keyspaceId)?.size ?? 0);
-  }
-  const built = moves.active.toValues().filter((move) => {
-    const replicas =
-      move.keyspaceId === keyspaceId ? rangesById.get(move.rangeId)?.record.replicas : [];
-    return replicas?.some(({ inSync }) => !inSync);
-  });
-  return count - built.length;
 }

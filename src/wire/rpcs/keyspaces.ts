@@ -74,6 +74,8 @@ export interface KeyspaceRecord extends PlacementSettings {
   readonly deleting?: boolean | undefined;
   /** Copies of each range, the owner's included. Absent: one. */
   readonly replicas?: number | undefined;
+  /** In-sync copies that the ranges lack together. Absent: none. */
+  readonly missingCopies?: number | undefined;
 }
 
 const settings: Fields<Pick<KeyspaceRecord, "kind" | "hashFunction" | "leaseMode" | "dataKind">> = {
@@ -115,6 +117,7 @@ const keyspaceRecord: Codec<KeyspaceRecord> = message({
   unownedCount: uint64(),
   deleting: flag,
   replicas: optional(uint32()),
+  missingCopies: optional(uint64()),
 });
 
 export interface CreateKeyspaceRequest extends PlacementSettings {

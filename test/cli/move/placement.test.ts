@@ -118,6 +118,19 @@ test("a node that shuts down hands over to replicas, and copies nothing", async 
   expect(await operator.run("node can-stop b -o json")).toMatchObject({ exitCode: 4 });
 });
 
+test("status names the copies that are missing, until they are rebuilt", async () => {
+  const movers = await cluster("--placement auto --replicas 2", "a");
+  const { operator } = movers;
+  expect(await operator.json("status")).toMatchObject({
+    verdict: "degraded",
+    missingCopies: [{ keyspace: "kv", missingCount: "1" }],
+  });
+  expect((await operator.run("status")).stdout).toContain("keyspace kv: 1 of 2 copies missing");
+  await movers.start("b");
+  await operator.wait(10_000);
+  expect(await operator.json("status")).toMatchObject({ verdict: "healthy", missingCopies: [] });
+});
+
 test("the replicas of an owner that comes back without its mover stop counting", async () => {
   const movers = await cluster("--placement auto --replicas 2 --reassign-after 1m", "a", "b");
   await movers.kill("a");

@@ -104,3 +104,24 @@ export function zoneMate(
     return inSync && id !== nodeId && id !== exceptId && movers.get(id)?.zone === zone;
   })?.nodeId;
 }
+
+/** How many in-sync copies the keyspace lacks, if each range should have `copyCount`. */
+export function missingCopies(state: ShardState, keyspaceId: number, copyCount: number): number {
+  const rangeCount = state.keyspaces.get(keyspaceId)?.ranges.size ?? 0;
+  return Math.max(0, copyCount * rangeCount - inSyncCount(state, keyspaceId));
+}
+
+/** Of nodes that have a session. An owner is a copy before its range lists any. */
+function inSyncCount({ moves, rangesById, sessions }: ShardState, keyspaceId: number): number {
+  let count = 0;
+  for (const { held, nodeId } of sessions.values()) {
+    const listed = moves.copies.get(keyspaceId)?.get(nodeId)?.size ?? 0;
+    count += Math.max(listed, held.get(keyspaceId)?.size ?? 0);
+  }
+  const built = moves.active.toValues().filter((move) => {
+    const replicas =
+      move.keyspaceId === keyspaceId ? rangesById.get(move.rangeId)?.record.replicas : [];
+    return replicas?.some(({ inSync }) => !inSync);
+  });
+  return count - built.length;
+}

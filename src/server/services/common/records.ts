@@ -9,6 +9,7 @@ import type { Epoch, Revision } from "../../../base/brands.ts";
 import { headerOf, addressesOf, type ClusterGroups, type ShardGroup } from "./cluster-groups.ts";
 import { compareStrings } from "../../../base/ordered-map.ts";
 import { keyspaceProfile } from "../../../machine/root/state.ts";
+import { missingCopies } from "../../../machine/shard/moves/copies.ts";
 import type { KeyspaceRecord as RootKeyspace, Label } from "../../../machine/root/types.ts";
 import { termsOf } from "../../../machine/shard/keyspaces/deletion.ts";
 import { overlapMs } from "../../../machine/shard/grants/overlaps.ts";
@@ -92,7 +93,9 @@ export class Routes {
 export function toKeyspaceRecord(groups: ClusterGroups, keyspace: RootKeyspace): KeyspaceRecord {
   const { keyspaceId, settings, state, spans, createdRevision } = keyspace;
   const { group } = defined(spans[0], "a keyspace's spans tile it");
-  const local = groups.shards.get(group)?.state.keyspaces.get(keyspaceId);
+  const shard = groups.shards.get(group)?.state;
+  const local = shard?.keyspaces.get(keyspaceId);
+  const replicas = groups.rootState.keyspaceReplicas.get(keyspaceId);
   const { isDeleting, policy } = keyspaceProfile(groups.rootState, keyspaceId);
   const { placement, reassignAfterMs, requiredLabels } = policy;
   return {
@@ -101,7 +104,8 @@ export function toKeyspaceRecord(groups: ClusterGroups, keyspace: RootKeyspace):
     reassignAfterMs: reassignAfterMs || undefined,
     requiredLabels: requiredLabels.length === 0 ? undefined : fromLabels(requiredLabels),
     deleting: isDeleting || undefined,
-    replicas: groups.rootState.keyspaceReplicas.get(keyspaceId),
+    replicas,
+    missingCopies: (shard && replicas && missingCopies(shard, keyspaceId, replicas)) || undefined,
     keyspaceId,
     state,
     group,
