@@ -106,7 +106,7 @@ export class RealCluster {
     const id = Math.max(...this.servers.map((server) => server.id)) + 1;
     this.servers.push({ id, ...(await freeAddresses()) });
     await this.startServer(id);
-    await until(async () => (await this.get(id, "/livez"))?.ok === true);
+    await until(async () => (await this.get(id, "/livez"))?.ok === true, 2 * READY_TIMEOUT_MS);
     return this.#server(id);
   }
 

@@ -42,7 +42,11 @@ test("a file comes first and then all that it imports, directly or not, each onc
 
 test("reading follows imports, so that a set is whole", () => {
   const names = readProtoSources(["cadastre/admin/v1/cluster.proto"]).map(({ name }) => name);
-  expect(names).toEqual(["cadastre/v1/common.proto", "cadastre/admin/v1/cluster.proto"]);
+  expect(names).toEqual([
+    "cadastre/v1/common.proto",
+    "cadastre/admin/v1/backup.proto",
+    "cadastre/admin/v1/cluster.proto",
+  ]);
 });
 
 test("a symbol is all that has a full name: messages, fields, oneofs, enums, values, services, methods", () => {
