@@ -212,11 +212,13 @@ test("a node that the backup does not know is waited for if the operator names i
   await give(placed, 0, "c");
   await placed.kill("c");
   await restore(placed.cluster, backup, { ...STOPPED, waitForNodes: ["c"] });
+  // The wait outlasts another restore.
+  await restore(placed.cluster, await backupOf(placed.cluster), { ...STOPPED, generation: 2 });
   await makeAutomatic(placed);
   await placed.pass(8_000);
   expect((await status(placed)).awaitedNodeIds).toEqual(["c"]);
   await placed.join("c");
-  await untilServed(placed, 1, 1);
+  await untilServed(placed, 1, 2);
   expect(await owners(placed)).toEqual([":c"]);
 });
 

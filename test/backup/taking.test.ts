@@ -79,6 +79,15 @@ test("pages come in order, can be repeated, and a reader that goes away frees it
   expect((await read()).ok).toBe(true);
 });
 
+test("a server that stops in the middle of a page does not call it the last", async () => {
+  const { cluster } = await large();
+  const { readBackup } = cluster.core(ONE).services.cluster;
+  const { backupId } = await cluster.answer(readBackup({ backupId: "", page: 0 }, CALL));
+  const second = readBackup({ backupId, page: 1 }, CALL);
+  cluster.drain(ONE);
+  expect(await cluster.result(second)).toMatchObject({ error: { reason: "NOT_FOUND" } });
+});
+
 class Checked {
   readonly diverged = new Set<ServerId>();
   readonly options = {

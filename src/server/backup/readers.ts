@@ -14,6 +14,12 @@ export const BACKUP_READERS_MAX = 4;
 export const BACKUP_IDLE_MS = 30_000;
 const PAGE_BYTES = 256 * 1024;
 
+const GONE: Refusal = refusal(
+  "NOT_FOUND",
+  "this server is not sending that backup any more; start the backup again",
+  { field: "backup_id" },
+);
+
 interface Reader {
   readonly backup: OpenBackup;
   /** What is left of a piece that did not fit the last page. */
@@ -47,10 +53,7 @@ export class BackupReaders {
 
   async read(backupId: string, number: number): Promise<Result<BackupPage, Refusal>> {
     const reader = this.#readers.get(backupId);
-    if (reader === undefined) {
-      const message = "this server is not sending that backup any more; start the backup again";
-      return failed(refusal("NOT_FOUND", message, { field: "backup_id" }));
-    }
+    if (reader === undefined) return failed(GONE);
     const { last } = reader;
     if (number === (last?.number ?? -1) + 1) {
       const page = Promise.resolve(last?.page).then(() => this.#nextPage(backupId, reader));
@@ -62,6 +65,8 @@ export class BackupReaders {
     reader.cancelTimer();
     reader.cancelTimer = this.#timers.after(BACKUP_IDLE_MS, () => this.#drop(backupId));
     const page = await reader.last.page;
+    // A backup that is dropped meanwhile ends early, which must not pass for its last page.
+    if (!this.#readers.has(backupId)) return failed(GONE);
     if (page.isLast) this.#drop(backupId);
     return ok(page);
   }

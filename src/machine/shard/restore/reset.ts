@@ -33,9 +33,11 @@ export function resetShard(state: ShardState, scope: EntryScope, reset: ShardRes
   raiseVersion(state, scope, MOVES_VERSION);
   const { addressChanges, imports, incarnations, overlaps, sessions } = state;
   for (const map of [sessions, incarnations, addressChanges, overlaps, imports]) map.clear();
-  for (const map of [gate.awaited, gate.foreignEpochs]) map.clear();
+  gate.foreignEpochs.clear();
   state.grace = NO_GRACE;
-  let knownUpTo: number = reset.fromRevision;
+  // The saved state may itself be of a restore that still waited for reports.
+  const unfinished = gate.awaited.size > 0 ? gate.point : undefined;
+  let knownUpTo: number = unfinished?.fromRevision ?? reset.fromRevision;
   for (const keyspace of state.keyspaces.toValues()) {
     const { keyspaceId } = keyspace.terms;
     const recorded = reset.recordedTerms(keyspaceId);
@@ -50,6 +52,7 @@ export function resetShard(state: ShardState, scope: EntryScope, reset: ShardRes
   }
   const { grantsAtMs, lastKeyspaceId } = reset;
   gate.point = { fromRevision: knownUpTo as Revision, lastKeyspaceId, grantsAtMs };
+  if (reset.awaitedNodeIds.length === 0) gate.awaited.clear();
   for (const nodeId of reset.awaitedNodeIds) gate.awaited.set(nodeId, nodeId);
 }
 
