@@ -7,6 +7,7 @@ import type { GroupId, LogIndex, Revision, ServerId, Term } from "../../src/base
 import type { Result } from "../../src/base/result.ts";
 import { PEER_SERVICE } from "../../src/net/peer-channel.ts";
 import { decodeFrame, encodeFrame } from "../../src/net/stream/frames.ts";
+import type { Envelope } from "../../src/raft/messages.ts";
 import { LOG_START } from "../../src/raft/types.ts";
 import { FORWARDED_ANSWERS, FORWARDED_COMMANDS } from "../../src/wire/peer/forward-many.ts";
 import * as forward from "../../src/wire/peer/peer-forward.ts";
@@ -81,7 +82,7 @@ function loaded<T, Proto>(
   return { encode, decode };
 }
 
-check(
+check<Envelope>(
   "Raft messages",
   fc.sample(envelopeOf(fc.oneof(...Object.values(MESSAGES))), { numRuns: 200, seed: 1 }),
   {
