@@ -43,8 +43,8 @@ export function encode<T>(codec: Codec<T>, value: T): Bytes {
 }
 
 /** The value, or why the bytes are not exactly one. */
-export function decode<T>(codec: Codec<T>, bytes: Bytes): Result<T, string> {
-  const reader = new ByteReader(bytes);
+export function decode<T>(codec: Codec<T>, bytes: Bytes | ByteReader): Result<T, string> {
+  const reader = bytes instanceof ByteReader ? bytes : new ByteReader(bytes);
   try {
     const value = codec.read(reader);
     if (reader.remaining > 0) return failed(`${reader.remaining} bytes are left over`);
@@ -87,6 +87,17 @@ export class ByteWriter {
     this.#reserve(value.length);
     this.#buffer.set(value, this.#length);
     this.#length += value.length;
+  }
+
+  /** Writes what another writer has, as {@link bytes} does, and clears that one. */
+  bytesFrom(other: ByteWriter): void {
+    const length = other.#length;
+    this.uint(length);
+    this.#reserve(length);
+    const [from, to, start] = [other.#buffer, this.#buffer, this.#length];
+    for (let at = 0; at < length; at++) to[start + at] = from[at] as number;
+    this.#length += length;
+    other.clear();
   }
 
   /** UTF-8, prefixed by its length in bytes. */
@@ -141,31 +152,36 @@ export class ByteWriter {
 
 export class ByteReader {
   readonly #bytes: Bytes;
-  #at = 0;
+  readonly #end: number;
+  #at: number;
 
-  constructor(bytes: Bytes) {
+  /** Reading a part this way is faster than making a view of it. */
+  constructor(bytes: Bytes, start = 0, end: number = bytes.length) {
     this.#bytes = bytes;
+    this.#at = start;
+    this.#end = end;
   }
 
   get remaining(): number {
-    return this.#bytes.length - this.#at;
+    return this.#end - this.#at;
   }
 
   byte(): number {
-    const value = this.#bytes[this.#at++];
-    if (value === undefined) throw new DecodeError("the bytes end too early");
-    return value;
+    if (this.#at >= this.#end) throw new DecodeError("the bytes end too early");
+    return this.#bytes[this.#at++] as number;
   }
 
   uint(): number {
-    let value = 0;
-    let factor = 1;
-    for (let count = 0; count < 8; count++) {
+    const first = this.byte();
+    if (first < 0x80) return first;
+    let value = first & 0x7f;
+    let factor = 0x80;
+    for (let count = 1; count < 8; count++) {
       const byte = this.byte();
       value += (byte & 0x7f) * factor;
       if (byte < 0x80) {
         if (value > Number.MAX_SAFE_INTEGER) throw new DecodeError("a number is above 2^53 - 1");
-        if (byte === 0 && count > 0) throw new DecodeError("a number has a needless zero byte");
+        if (byte === 0) throw new DecodeError("a number has a needless zero byte");
         return value;
       }
       factor *= 0x80;

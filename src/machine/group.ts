@@ -67,8 +67,8 @@ export interface GroupMachine<Request, Answer, Event> {
   /** The request that ends what is due and has no effect of its own, if there is such a one. */
   expireRequest(): Request | undefined;
   /**
-   * Fixes the present state. O(chunks of ranges + sessions): short even for a million ranges. Open
-   * one at a time: each keeps, until it is closed, what has changed since it was opened.
+   * Fixes the present state. It copies about 24 bytes for each range, which takes some tens of ms
+   * for a million, and keeps them until it is closed. Several can be open at a time.
    * `pieceBytes` is 32 KiB unless told, at least 1.
    */
   openCut(pieceBytes?: number): SnapshotCut;

@@ -2,7 +2,6 @@
  * The list of a shard's features. Its dispatch, codecs and snapshots are derived from it.
  */
 
-import { defined } from "../../base/assert.ts";
 import { oneOf, optional, struct, text, uint } from "../../base/codec.ts";
 import { digestMark } from "../common/digest-mark.ts";
 import { Catalog } from "../common/feature.ts";
@@ -65,13 +64,3 @@ export const SHARD: Catalog<ShardState, EntryScope, ShardCommand, ShardResult> =
   Object.values(FEATURES),
   (result) => requestsTable({ client: 10, answer: 11, floor: 12 }, result),
 );
-
-const LISTENERS = Object.values(FEATURES).filter((one) => one.onEvent !== undefined);
-
-/** Tells the features of the entry's events from a position on, including those that they add. */
-export function announceEvents(state: ShardState, scope: EntryScope, from: number): void {
-  for (let at = from; at < scope.events.length; at++) {
-    const event = defined(scope.events[at], "events are only appended");
-    for (const feature of LISTENERS) feature.onEvent?.(state, scope, event);
-  }
-}

@@ -15,15 +15,13 @@ import type { AppliedEntry, EntryMeta, GroupMachine } from "../group.ts";
 import { refused, type ShardAnswer, type ShardResult } from "./answers.ts";
 import type { ShardCommand, ShardRequest } from "./commands.ts";
 import type { ShardEvent } from "./events.ts";
-import { announceEvents, SHARD } from "./features.ts";
-import { endDue } from "./leases/due.ts";
+import { SHARD } from "./features.ts";
+import { endDue, nextDueMs } from "./leases/due.ts";
 import { graceAfter } from "./leases/grace.ts";
+import { nextMoveDueMs, reviewMoves } from "./moves/moves.ts";
 import { resetShard, type ShardReset } from "./restore/reset.ts";
 import { EntryScope, ShardState } from "./state.ts";
 import { raiseVersion } from "./upgrade.ts";
-
-import { nextDueMs } from "./leases/due.ts";
-import { nextMoveDueMs, reviewMoves } from "./moves/moves.ts";
 
 const FORM: SnapshotForm = { machine: "shard", firstNumber: 1 };
 
@@ -41,16 +39,13 @@ export class ShardMachine
     const scope = new EntryScope(state.revision, state.timeMs);
     endDue(state, scope);
     reviewMoves(state, scope);
-    announceEvents(state, scope, 0);
     let answer: ShardAnswer | undefined;
     if (request === undefined) {
       state.grace = graceAfter(state.grace, meta);
     } else {
-      const announced = scope.events.length;
       raiseVersion(state, scope, SHARD.versionOf(request.command));
       answer = this.answer(scope, request);
       reviewMoves(state, scope);
-      announceEvents(state, scope, announced);
     }
     return { revision, answer, events: scope.events, addressedNodeId: scope.addressedNodeId };
   }
@@ -59,7 +54,6 @@ export class ShardMachine
     this.enterGeneration(generation, (state) => {
       const scope = new EntryScope(state.revision, state.timeMs);
       resetShard(state, scope, reset);
-      announceEvents(state, scope, 0);
     });
   }
 

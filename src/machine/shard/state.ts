@@ -204,17 +204,9 @@ export class EntryScope {
   }
 }
 
-export interface ShardFeature<Name extends keyof ShardFeatures> extends Feature<
+export type ShardFeature<Name extends keyof ShardFeatures> = Feature<
   ShardState,
   EntryScope,
   ShardResult,
   ShardFeatures[Name]
-> {
-  /**
-   * Reacts to what happened to ranges: grants, expiries, releases, splits, merges and so on. It is
-   * called for the events of overdue leases before the entry's command runs, and for the command's
-   * events afterwards. An event can have a million changes, so look at the feature's own table
-   * first.
-   */
-  onEvent?(state: ShardState, scope: EntryScope, event: ShardEvent): void;
-}
+>;

@@ -88,8 +88,7 @@ export class RecordCut<State extends TableState> implements SnapshotCut {
 
   #endFrame(): void {
     assert(this.#frame.length <= FRAME_BYTES_MAX, "a snapshot's record can be read again");
-    this.#out.bytes(this.#frame.view());
-    this.#frame.clear();
+    this.#out.bytesFrom(this.#frame);
   }
 }
 

@@ -5,7 +5,7 @@
 
 import { generationOf, type GroupId, type LogTimeMs, type Revision } from "../../../base/brands.ts";
 import type { Bytes } from "../../../base/bytes.ts";
-import { decode } from "../../../base/codec.ts";
+import { ByteReader, decode } from "../../../base/codec.ts";
 import { failed, ok, type Result } from "../../../base/result.ts";
 import type { SnapshotRestore } from "../../group.ts";
 import { Digest } from "../digest.ts";
@@ -37,7 +37,7 @@ export class RecordRestore<State extends RestoredState> implements SnapshotResto
   /** The tables that have not ended yet. The first one is being loaded. */
   readonly #tables: {
     readonly tags: readonly number[];
-    readonly loader: Required<Loader<Bytes>>;
+    readonly loader: Required<Loader<ByteReader>>;
   }[];
   readonly #install: () => void;
   readonly #digest = new Digest();
@@ -105,11 +105,15 @@ export class RecordRestore<State extends RestoredState> implements SnapshotResto
       if (typeof part === "string") return part;
       if (part === undefined) break;
       // The digest of all bytes before the end mark stands in it: it is due when the mark is seen.
-      if (this.#stage === "records" && part.payload[0] === END_TAG) {
+      const tag = part.start < part.end ? this.#buffer[part.start] : undefined;
+      if (this.#stage === "records" && tag === END_TAG) {
         this.#digest.update(this.#buffer.subarray(hashed, at));
         hashed = part.end;
       }
-      failure = this.#take(part.payload);
+      const isRecord = this.#stage === "records" && tag !== END_TAG;
+      failure = isRecord
+        ? this.#record(tag, new ByteReader(this.#buffer, part.start, part.end))
+        : this.#take(this.#buffer.subarray(part.start, part.end));
       at = part.end;
     }
     if (failure === undefined) {
@@ -121,7 +125,7 @@ export class RecordRestore<State extends RestoredState> implements SnapshotResto
   }
 
   /** The prelude or frame at a position; undefined: it is not complete; a text: it is wrong. */
-  #nextPart(at: number): { readonly payload: Bytes; readonly end: number } | string | undefined {
+  #nextPart(at: number): { readonly start: number; readonly end: number } | string | undefined {
     if (this.#stage === "ended" || this.#stage === "finished") {
       return this.#length > at ? "bytes follow the snapshot's end: fetch it again" : undefined;
     }
@@ -139,7 +143,7 @@ export class RecordRestore<State extends RestoredState> implements SnapshotResto
     }
     const end = start + length;
     if (end > this.#length) return undefined;
-    return { payload: this.#buffer.subarray(start, end), end };
+    return { start, end };
   }
 
   #take(payload: Bytes): string | undefined {
@@ -152,7 +156,7 @@ export class RecordRestore<State extends RestoredState> implements SnapshotResto
         this.#stage = "records";
         return this.#begin(payload);
       case "records":
-        return payload[0] === END_TAG ? this.#end(payload.subarray(1)) : this.#record(payload);
+        return this.#end(payload.subarray(1));
       case "ended":
       case "finished":
         return DAMAGED;
@@ -175,14 +179,14 @@ export class RecordRestore<State extends RestoredState> implements SnapshotResto
     return undefined;
   }
 
-  #record(payload: Bytes): string | undefined {
+  #record(tag: number | undefined, payload: ByteReader): string | undefined {
     this.#recordCount++;
-    const wrong = this.#endTablesBefore(payload[0]) ?? this.#load(payload);
+    const wrong = this.#endTablesBefore(tag) ?? this.#load(payload);
     return wrong === undefined ? undefined : `${DAMAGED} (record ${this.#recordCount}: ${wrong})`;
   }
 
-  #load(payload: Bytes): string | undefined {
-    const [present] = this.#tables;
+  #load(payload: ByteReader): string | undefined {
+    const present = this.#tables[0];
     return present === undefined
       ? "its tag is unknown or out of order"
       : present.loader.take(payload);

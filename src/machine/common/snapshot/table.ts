@@ -5,9 +5,9 @@
  */
 
 import { assert, defined } from "../../../base/assert.ts";
-import type { Bytes } from "../../../base/bytes.ts";
 import { FIRST_VERSION } from "../../../base/cluster-version.ts";
 import {
+  type ByteReader,
   type ByteWriter,
   type Codec,
   decode,
@@ -55,7 +55,7 @@ export interface Table<State> {
   readonly tags: readonly number[];
   /** The function writes the next record, or returns false after the last. */
   cut(state: State, keep: KeepView): (writer: ByteWriter) => boolean;
-  load(state: State): Required<Loader<Bytes>>;
+  load(state: State): Required<Loader<ByteReader>>;
 }
 
 export function table<State extends TableState, Stored extends Kinded>(
@@ -83,16 +83,16 @@ export function table<State extends TableState, Stored extends Kinded>(
       const loader = declaration.load(state);
       let last: Stored["kind"] = "start";
       return {
-        take(bytes) {
-          const record = decode(codec, bytes);
+        take(reader) {
+          const record = decode(codec, reader);
           if (!record.ok) return record.error;
           const { kind } = record.value;
-          const isInOrder =
-            records.get(kind)?.after?.includes(last) ?? (last === "start" || last === kind);
+          const declared = records.get(kind);
+          const isInOrder = declared?.after?.includes(last) ?? (last === "start" || last === kind);
           if (!isInOrder) return "a record is out of order";
           last = kind;
           const wrong = loader.take(record.value);
-          const isTooNew = versionOf(record.value) > state.version;
+          const isTooNew = (declared?.version ?? FIRST_VERSION) > state.version;
           return wrong ?? (isTooNew ? "a record is of a later cluster version" : undefined);
         },
         end: () =>

@@ -124,7 +124,7 @@ export const KEYSPACES_TABLE: Table<ShardState> = table<ShardState, StoredKeyspa
   load: (state) => new KeyspaceLoader(state),
 });
 
-/** Copies 24 bytes for each range, in about 20 ms for a million. */
+/** Copies 24 bytes for each range, in some tens of ms for a million. */
 function cutKeyspaces(state: ShardState): Iterable<StoredKeyspace> {
   const keyspaces = state.keyspaces.toValues().map((one) => {
     const { orders, statuses } = one.ranges.rows;
@@ -171,10 +171,11 @@ class HolderRecords {
 
   /** The record that must come before this range, if it has another holder than the last one. */
   before({ holder }: RangeStatus): StoredKeyspace | undefined {
-    const known = this.#seen.get(holder) ?? this.#numbers.get(nameOf(holder));
+    const seen = this.#seen.get(holder);
+    const known = seen ?? this.#numbers.get(nameOf(holder));
     const number = known ?? this.#numbers.size + 1;
     if (known === undefined) this.#numbers.set(nameOf(holder), number);
-    if (this.#seen.size < SEEN_MAX) this.#seen.set(holder, number);
+    if (seen === undefined && this.#seen.size < SEEN_MAX) this.#seen.set(holder, number);
     if (number === this.#present) return undefined;
     this.#present = number;
     return {

@@ -32,7 +32,7 @@ export class RowKeys {
       this.#usedBytes = 0;
     }
     block.set(key, this.#usedBytes);
-    if (this.#prefixes.at(-1) !== prefix) this.#prefixes.push(prefix);
+    if (this.#prefixes[this.#prefixes.length - 1] !== prefix) this.#prefixes.push(prefix);
     const at = row * CELLS;
     const cells = (this.#cells = withRoom(this.#cells, at + CELLS, Int32Array));
     cells[at + BLOCK] = this.#blocks.length - 1;
