@@ -151,7 +151,11 @@ export class StreamMeter {
     this.#wasRefused = true;
     if (stream.closed || stream.destroyed) return;
     // A stream of requests may have calls under way, whose outcome a status would misstate.
-    if (stream.headersSent) return stream.close(constants.NGHTTP2_ENHANCE_YOUR_CALM);
+    if (stream.headersSent) {
+      // Node 20 uses freed memory if a stream is reset from within its own read callback.
+      setImmediate(() => stream.close(constants.NGHTTP2_ENHANCE_YOUR_CALM));
+      return;
+    }
     const full = overloaded("bytes of requests on one connection", this.connection.bytesMax);
     stream.respond(refusalToHeaders(full), { endStream: true });
     // Tells the client to stop sending.
