@@ -12,6 +12,7 @@ import os from "node:os";
 import { fileURLToPath } from "node:url";
 import { addCoverage, type Coverage, missing, newCoverage } from "./coverage.ts";
 import { minimise } from "./minimise.ts";
+import { runMoveSeeds } from "./moves/run-move-seeds.ts";
 import { commandOf, parseOptions, type SimOptions, USAGE, UsageError } from "./options.ts";
 import { runSeed } from "./run-seed.ts";
 import { type Failure, SeedFailure } from "./seed-failure.ts";
@@ -53,7 +54,11 @@ if (process.argv[2] === "--worker") {
 } else {
   endWithParent();
   try {
-    process.exitCode = await main(parseOptions(process.argv.slice(2)));
+    const args = process.argv.slice(2);
+    const options = parseOptions(args.filter((arg) => arg !== "--moves"));
+    process.exitCode = await (args.includes("--moves")
+      ? runMoveSeeds(options, say)
+      : main(options));
   } catch (error) {
     const isUsage = error instanceof UsageError;
     const text = error instanceof Error ? (isUsage ? error.message : error.stack) : String(error);

@@ -25,6 +25,7 @@ import { scheduleOf, type ScheduleOptions } from "../schedule.ts";
 import type { Violation } from "../violation.ts";
 import { Fleet } from "./fleet.ts";
 import { judgeHistory, type StoredWrite } from "./judge.ts";
+import { startMovingData } from "./moving-data.ts";
 import { KEYSPACE, LEASE_MS, Operator } from "./operator.ts";
 import { PinWatch } from "./pin-watch.ts";
 import type { PinsReport } from "./pins.ts";
@@ -129,6 +130,13 @@ class RoutedRun {
     const operator = new Operator(this.#client("operator"), this.#fleet, Prng.fromSeed(seed + 1));
     await operator.prepare();
     await Promise.all([this.#startStore(), this.#fleet.start(), this.#tier.start()]);
+    const { endpoints } = this.#cluster;
+    const moving = await startMovingData({
+      endpoints,
+      folder: this.#folder,
+      prng: Prng.fromSeed(seed + 2),
+      cleanups,
+    });
     const { hasty, patient } = await this.#startClients();
     const clients = [...patient, ...hasty];
     const [operating, loading] = [new AbortController(), new AbortController()];
@@ -144,7 +152,9 @@ class RoutedRun {
     loading.abort();
     await load;
     await this.#readAll(patient);
-    return this.#report(operator.acts);
+    const moved = await moving.finish();
+    this.#violations.push(...moved.violations);
+    return this.#report({ ...operator.acts, ...moved.acts });
   }
 
   /** Storage nodes have a schedule of their own, so that their deaths meet all other faults. */

@@ -18,6 +18,7 @@ test("no write is lost or taken twice, and nobody stays with a dead owner", asyn
   const report = JSON.parse(readFileSync(jsonFile, "utf8")) as RoutedReport;
   expect(report.violations).toEqual([]);
   expect(report.outcomes["put done"]).toBeGreaterThan(20);
+  expect(report.faults["move-started"]).toBeGreaterThan(0);
   expect(report.faults["owner-frozen"]).toBeGreaterThan(0);
   expect(report.pins).toBeGreaterThan(0);
   expect(chaos.output()).toMatch(/misroutes\n +demand +\d+/);

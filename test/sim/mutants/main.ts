@@ -35,9 +35,9 @@ async function main({ rows = mutants, seeds, seed, only, json }: Options): Promi
   for (const mutant of rows) {
     const { id, source, lacks, hunks } = mutant;
     const isOfCore = hunks.some(({ file }) => file.startsWith("src/raft/"));
-    const simulations = SIMULATIONS.filter(
-      (one) => one === (only ?? one) && (isOfCore || one === "whole"),
-    );
+    const general = SIMULATIONS.filter((one) => isOfCore || one === "whole");
+    const fitting = mutant.simulation === undefined ? general : [mutant.simulation];
+    const simulations = fitting.filter((one) => one === (only ?? one));
     if (simulations.length === 0 && lacks === undefined) continue;
     const verdict: Verdict =
       lacks === undefined

@@ -18,6 +18,8 @@ export interface Mutant {
   readonly bug: string;
   readonly lacks: string | undefined;
   readonly hunks: readonly Hunk[];
+  /** Set for the patches in moves/, whose code the other simulations do not run. */
+  readonly simulation?: "moves";
 }
 
 interface Hunk {
@@ -51,7 +53,9 @@ export function parseMutant(name: string, text: string): Mutant {
   if ((lacks === undefined) === (parts.length === 0)) {
     throw new Error(`${name} is no mutant; give either hunks or "lacks:"`);
   }
-  return { id: Number(id), source, bug, lacks, hunks: parts.map((part) => parseHunk(name, part)) };
+  const hunks = parts.map((part) => parseHunk(name, part));
+  const own = name.startsWith("moves/") ? { simulation: "moves" as const } : {};
+  return { id: Number(id), source, bug, lacks, hunks, ...own };
 }
 
 function parseHunk(name: string, text: string): Hunk {

@@ -3,7 +3,7 @@
 import type { Mutant } from "./mutant.ts";
 
 /** The rows that the table is to have. 41 needs groups that merge. */
-const ROWS = Array.from({ length: 55 }, (_, at) => at + 1).filter((id) => id !== 41);
+const ROWS = Array.from({ length: 58 }, (_, at) => at + 1).filter((id) => id !== 41);
 
 export function unwrittenRows(mutants: readonly Mutant[]): readonly number[] {
   return ROWS.filter((row) => !mutants.some(({ id }) => id === row));

@@ -5,10 +5,12 @@ import type { Finding, Trial } from "./trial.ts";
 
 const { mutant, simulation, first, last } = JSON.parse(process.argv[2] ?? "") as Trial;
 if (mutant !== undefined) plant(mutant);
-const run: (seed: number) => unknown =
-  simulation === "cores"
-    ? (await import("../raft-simulation.ts")).runRaftSeed
-    : (await import("../run-seed.ts")).runSeed;
+const loaders = {
+  cores: async () => (await import("../raft-simulation.ts")).runRaftSeed,
+  whole: async () => (await import("../run-seed.ts")).runSeed,
+  moves: async () => (await import("../moves/run-move-seed.ts")).runMoveSeed,
+};
+const run: (seed: number) => unknown = await loaders[simulation]();
 
 for (let seed = first; seed <= last; seed++) {
   const finding = await findingOf(seed);

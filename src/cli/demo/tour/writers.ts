@@ -30,9 +30,9 @@ export class Writers {
   #isStopping = false;
 
   /** Starts writing at once. */
-  constructor(target: Pick<Routes, "fetch"> | KeyValues) {
+  constructor(target: Pick<Routes, "fetch"> | KeyValues, count: number = WRITERS) {
     this.#values = "fetch" in target ? overHttp(target) : target;
-    this.#running = Promise.all(Array.from({ length: WRITERS }, () => this.#write(randomUUID())));
+    this.#running = Promise.all(Array.from({ length: count }, () => this.#write(randomUUID())));
   }
 
   /** The requests that have ended since the last call. */

@@ -1,0 +1,34 @@
+/** `npm run sim -- --moves`: seeds of the move simulation, one after the other. */
+
+import { writeFileSync } from "node:fs";
+import type { SimOptions } from "../options.ts";
+import { SeedFailure } from "../seed-failure.ts";
+import { runMoveSeed } from "./run-move-seed.ts";
+
+/** Returns the exit code. */
+export async function runMoveSeeds(
+  { first, jsonFile, minutes = Infinity, seeds = Infinity }: SimOptions,
+  say: (line: string) => void,
+): Promise<number> {
+  const endMs = performance.now() + minutes * 60_000;
+  const coverage: Record<string, number> = {};
+  const failed: { seed: number; what: string }[] = [];
+  let count = 0;
+  for (; count < seeds && performance.now() < endMs; count++) {
+    const seed = first + count;
+    try {
+      const { ended, struckAt } = await runMoveSeed(seed);
+      for (const what of [ended, `fault at ${struckAt}`])
+        coverage[what] = (coverage[what] ?? 0) + 1;
+    } catch (error) {
+      if (!(error instanceof SeedFailure)) throw error;
+      failed.push({ seed, what: error.what });
+      say(`${error.message}; again: npm run sim -- --moves --seed ${seed}`);
+    }
+  }
+  const report = { seeds: count, passed: count - failed.length, failed, coverage };
+  if (jsonFile !== undefined) writeFileSync(jsonFile, `${JSON.stringify(report, undefined, 2)}\n`);
+  say(`coverage: ${JSON.stringify(coverage)}`);
+  say(`${report.passed} of ${count} seeds passed`);
+  return failed.length === 0 ? 0 : 1;
+}
