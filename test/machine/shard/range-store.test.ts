@@ -13,6 +13,10 @@ import { RangeSet } from "../../../src/machine/shard/ranges/store/range-set.ts";
 import { FIRST_STATUS } from "../../../src/machine/shard/ranges/store/statuses.ts";
 import { there } from "../../there.ts";
 
+import type { Incarnation } from "../../../src/base/brands.ts";
+import type { ShardCommand } from "../../../src/machine/shard/commands.ts";
+import { grantItem, ShardHarness } from "./harness.ts";
+
 interface Row {
   readonly rangeId: string;
   readonly startKey: Bytes;
@@ -99,4 +103,48 @@ test("maps may share a prefix, and only an id's one spelling finds its range", (
   for (const id of ["", "1.5.", "1.5.00", "1.5.02", "1.5.-0", "1.5.2 ", "1.5.length", "01.5.2"]) {
     expect(index.has(id), id).toBe(false);
   }
+});
+
+test("ranges with the same history share a status, after each step of their life", () => {
+  const shard = new ShardHarness();
+  const keyspaceId = shard.keyspace("k", { dataKind: "local" });
+  const rows = Array.from(
+    { length: 60 },
+    (_, at) => [at === 0 ? "" : `k${100 + at}`, "ab"[at % 2] as string] as const,
+  );
+  const expectShared = (step: string): void => {
+    const statuses = [...shard.machine.state.rangesById.values()].map(({ status }) => status);
+    const distinct = new Set(statuses.map((status) => JSON.stringify(status)));
+    expect(new Set(statuses).size, step).toBe(distinct.size);
+  };
+  const apply = (command: ShardCommand): void => {
+    shard.apply(command);
+    expectShared(command.kind);
+  };
+  const of = (nodeId: string) =>
+    shard.ranges(keyspaceId).filter(({ owner }) => owner?.nodeId === nodeId);
+  shard.stage("i", keyspaceId, 0, rows);
+  apply({ kind: "commitImport", importId: "i", keyspaceId, rowCount: rows.length });
+  const incarnation = 1 as Incarnation;
+  for (const nodeId of ["a", "b"]) {
+    const registration = { dataUuid: nodeId, readRevision: shard.revision };
+    apply({
+      kind: "openSession",
+      nodeId,
+      incarnation,
+      provenSince: incarnation,
+      addresses: [],
+      registration,
+    });
+    apply({ kind: "takeOver", nodeId, incarnation, ranges: of(nodeId) });
+  }
+  apply({ kind: "grantNow", items: of("a").map((range) => grantItem(range, "b")), why: "" });
+  apply({
+    kind: "grant",
+    items: of("b").map((range) => grantItem(range, "a")),
+    onlyUnowned: false,
+    handOver: true,
+  });
+  shard.advance(60_000);
+  expectShared("expiry");
 });

@@ -110,6 +110,9 @@ function sameFields(a: RecordFields, b: RecordFields): boolean {
 function hashOf(fields: RecordFields, slot: SlotFields): number {
   let hash = mix(mix(mix(1, fields.epoch), fields.descriptorRevision), fields.acceptedEpoch);
   hash = mix(mix(hash, slot.ownDeadlineMs), fields.successor?.incarnation ?? 0);
+  // An entry often changes each range in two steps, whose statuses must not evict each other.
+  hash = mix(mix(hash, fields.handOverRevision), slot.holder?.dataUuid.length ?? -1);
+  hash = mix(mix(hash, fields.owner?.incarnation ?? 0), fields.replicas.length);
   const name = fields.owner?.nodeId ?? fields.intendedNodeId ?? slot.holder?.nodeId ?? "";
   for (let at = 0; at < name.length; at++) hash = mix(hash, name.charCodeAt(at));
   return hash;
