@@ -14,6 +14,7 @@ import { renewals, renewalsMillion } from "./leases/renewals.ts";
 import { routeCached } from "./routing/route-cached.ts";
 import { stampede } from "./routing/stampede.ts";
 import { watchFanout } from "./reads/watch-fanout.ts";
+import { largeNode } from "./scale/large-node.ts";
 import { millionRanges } from "./scale/million-ranges.ts";
 import { rebalancePlan } from "./scale/rebalance-plan.ts";
 import { OVERLOAD_SCENARIOS } from "./writes/overload.ts";
@@ -26,6 +27,7 @@ export const SCENARIOS: readonly Scenario[] = [
   ...OVERLOAD_SCENARIOS,
   tlsCost,
   millionRanges,
+  largeNode,
   watchFanout,
   failover,
   renewals,
