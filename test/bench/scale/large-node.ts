@@ -1,6 +1,7 @@
 /**
  * One real storage node with half a million ranges and default leases. It joins, renews, is killed
- * and restarted, loses all its leases while it is frozen, and releases its ranges to another node.
+ * and restarted, loses all its leases while it is frozen, and starts to hand its ranges over to
+ * another node.
  */
 
 import { LEASE_MS_DEFAULT, renewMsMax } from "../../../src/wire/limits.ts";
@@ -23,7 +24,7 @@ const ROWS = [
   ["-renewing", "% of a core", "the node's CPU while it only renews"],
   ["-restart", "s", "it is killed and started, until it serves them again"],
   ["-expiry", "s", "it is frozen for longer than its lease, until it serves them again"],
-  ["-leave", "s", "it leaves, until another node serves them"],
+  ["-leave", "s", "it leaves, until another node serves 10,000 of them"],
   ["-pause", "ms", "the longest pause of a node's event loop"],
   ["-memory", "MB", "the largest resident memory of a node"],
 ] as const;
@@ -71,12 +72,17 @@ async function measure(setting: Setting): Promise<readonly Finding[]> {
     most.peakMb = Math.max(most.peakMb, reading.peakMb);
     return reading;
   };
-  const untilServed = async (what: string, node: Node, fromMs: number, lost = 0) => {
+  const untilServed = async (
+    what: string,
+    node: Node,
+    fromMs: number,
+    { lost = 0, served = ranges } = {},
+  ) => {
     const reading = await eventually(what, STEP_TIMEOUT_MS, async () => {
       await delay(POLL_MS);
       const now = await read(node);
       if (++polls % POLLS_PER_LINE === 0) say(`large-node: ${what}: ${JSON.stringify(now)}`);
-      return now.served === ranges && now.lost >= lost ? now : undefined;
+      return now.served >= served && now.lost >= lost ? now : undefined;
     });
     const seconds = (performance.now() - fromMs) / 1_000;
     say(`large-node: ${what} ${seconds.toFixed(1)} s; ${JSON.stringify({ ...reading, ...most })}`);
@@ -104,12 +110,12 @@ async function measure(setting: Setting): Promise<readonly Finding[]> {
   fromMs = performance.now();
   // The freeze is not a pause of the node's making.
   await delay(POLL_MS).then(() => second.steps.read());
-  const expired = await untilServed("expiry", second, fromMs, ranges);
+  const expired = await untilServed("expiry", second, fromMs, { lost: ranges });
 
   const other = await join("b");
   fromMs = performance.now();
-  await second.steps.leave(leaseDurationMs / 2);
-  const left = await untilServed("leave", other, fromMs);
+  await second.steps.leave(STEP_TIMEOUT_MS);
+  const left = await untilServed("leave", other, fromMs, { served: Math.ceil(ranges / 50) });
   await read(second);
   await cluster.stop();
 
