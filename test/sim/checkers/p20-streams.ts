@@ -13,7 +13,7 @@ import { WatchChecker } from "./p20-watch.ts";
 
 export function streamJudge(
   oracle: MapHistory,
-  request: Pick<WatchRequest, "keyspace" | "span" | "nodeId" | "resumeToken">,
+  request: Pick<WatchRequest, "keyspace" | "span" | "nodeId" | "ownerIncarnation" | "resumeToken">,
 ): (frame: WatchFrame) => void {
   const token = request.resumeToken && decodeToken(request.resumeToken);
   must(token?.ok !== false, 20, "a token that was given out cannot be read");

@@ -116,8 +116,21 @@ export class WatchChecker {
       const rangeId = (change.after ?? change.before)?.rangeId;
       if (!followed.has(rangeId) && !this.#isInScope(change)) return [];
       followed.add(rangeId);
-      return [this.#toWire(change)];
+      if (this.#isSpared(change)) return [];
+      const { after, before, keyspaceId } = change;
+      const isGained =
+        this.#scope.ownerIncarnation !== undefined &&
+        after !== undefined &&
+        before !== undefined &&
+        !this.#covers(this.#nameOf(keyspaceId), before);
+      return [this.#toWire(isGained ? { ...change, before: undefined } : change)];
     });
+  }
+
+  /** The watch of one incarnation is not told of an Accept that leaves the descriptor as it was. */
+  #isSpared({ after, before, cause }: RangeChangeSeen): boolean {
+    const isSame = after?.descriptorRevision === before?.descriptorRevision;
+    return this.#scope.ownerIncarnation !== undefined && cause === "accepted" && isSame;
   }
 
   /** Nothing in scope has changed since, up to a revision. */
@@ -127,7 +140,9 @@ export class WatchChecker {
     for (let at = versions.firstAfter(from); ; at++) {
       const seen = versions.revisions[at];
       if (seen === undefined || seen.revision > revision) return;
-      const isMissed = seen.changes.some((change) => this.#isInScope(change));
+      const isMissed = seen.changes.some(
+        (change) => this.#isInScope(change) && !this.#isSpared(change),
+      );
       must(!isMissed, 20, `the watch has missed what changed at ${seen.revision}`);
     }
   }
@@ -149,11 +164,14 @@ export class WatchChecker {
   }
 
   #covers(keyspace: string, record: RangeRecord): boolean {
-    const { keyspace: wanted, span, nodeId } = this.#scope;
+    const { keyspace: wanted, span, nodeId, ownerIncarnation } = this.#scope;
     if (wanted !== undefined && wanted !== keyspace) return false;
     if (span !== undefined && !spansOverlap(span, record)) return false;
     if (nodeId === undefined) return true;
     const { owner, successor, intendedNodeId } = record;
+    if (ownerIncarnation !== undefined) {
+      return owner?.nodeId === nodeId && owner.incarnation === ownerIncarnation;
+    }
     return [owner?.nodeId, successor?.nodeId, intendedNodeId].includes(nodeId);
   }
 }
