@@ -4,7 +4,7 @@ import path from "node:path";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import type { Client } from "../../../src/client/client.ts";
 import type * as library from "../../../src/index.ts";
-import type { TlsOptions } from "../../../src/tls/tls-files.ts";
+import { TlsFiles, type TlsOptions } from "../../../src/tls/tls-files.ts";
 import type { Descriptor } from "../../../src/wire/api.ts";
 import { there } from "../../there.ts";
 import { type CertificateFiles, Pki } from "../../tls/pki.ts";
@@ -28,7 +28,6 @@ const admin = connect(cluster.endpoints, { tls: adminFiles, timeoutMs: WAIT_MS }
 
 beforeAll(async () => {
   await Promise.all(cluster.servers.map(({ id }) => cluster.startServer(id)));
-  await cluster.waitReady();
   for (const name of ["mine", "theirs"])
     await admin.ensureKeyspace(name, { partitions: 2, data: "none" });
 });
@@ -216,20 +215,28 @@ test("a watch ends when its certificate or its token is revoked", async () => {
   expect(await Promise.all(watches.map(({ ended }) => ended))).toEqual(["revoked", "revoked"]);
 });
 
-test("a watch gets nothing while its token has expired, and resumes with a new one", async () => {
-  const tokenFile = pki.write(await pki.token({ exp: Date.now() / 1_000 + 4 }));
-  const watch = follow(open({ ca: pki.ca, tokenFile }).client);
-  await eventually(() => watch.frames > 0, "the watch is open");
+test("a watch gets nothing while its credential has expired, and resumes with a new one", async () => {
+  const files = await pki.issue("reader/brief", { forMs: 6_000 });
+  const tokenFile = pki.write(await pki.token({ exp: Date.now() / 1_000 + 6 }));
+  const watches = [files, { ca: pki.ca, tokenFile }].map((tls) => follow(open(tls).client));
+  await eventually(() => watches.every(({ frames }) => frames > 0), "both watches are open");
+  const signs = [
+    /connection closed .*reader\/brief.*expired/,
+    /denied .*Watch.*(credential|token) has expired/,
+  ];
   await eventually(
-    () => /denied .*Watch.*cause=expired/.test(cluster.output.join("")),
-    "it is refused",
+    () => signs.every((sign) => sign.test(cluster.output.join(""))),
+    "both have ended",
   );
   await admin.ensureKeyspace("later", { partitions: 1 });
   const revision = there((await rangesOf("later"))[0]).descriptorRevision;
-  expect(watch.revision).toBeLessThan(revision);
+  for (const watch of watches) expect(watch.revision).toBeLessThan(revision);
   pki.write(await pki.token(), tokenFile);
-  const caughtUp = eventually(() => watch.revision >= revision, "the watch has caught up");
-  expect(await Promise.race([caughtUp, watch.ended])).toBeUndefined();
+  await pki.issue("reader/brief", { over: files });
+  await eventually(
+    () => watches.every((watch) => watch.revision >= revision),
+    "both have caught up",
+  );
 });
 
 test("the cluster and a storage node heal by themselves when expired certificates are replaced", async () => {
@@ -240,24 +247,22 @@ test("the cluster and a storage node heal by themselves when expired certificate
     ...serverFiles.map((over, at) => [`peer/${at + 1}`, over] as const),
     ["node/c", files] as const,
   ];
+  const serials = holders.map(
+    ([, over]) => `serial ${new TlsFiles(over).current.certificate?.serialNumber}`,
+  );
   for (const [who, over] of holders) await pki.issue(who, { over, forMs: -5_000 });
   await eventually(
     () => cluster.output.join("").split("certificate expired").length > 3,
     "all have loaded them",
   );
-  // Ends the connections that the valid certificates have made.
-  pki.write(pki.authority.cert + next.authority.cert, pki.ca);
-  await eventually(
-    () => cluster.output.join("").split("authorities=2").length > 3,
-    "all trust both",
-  );
-  pki.write(pki.authority.cert, pki.ca);
+  // Ends the connections that the previous certificates have made.
+  pki.write(serials.join("\n"), revoked);
   await eventually(() => node.ranges().length === 0, "the node has lost its leases");
 
   for (const [who, over] of holders.slice(0, 3)) await pki.issue(who, { over });
   await cluster.waitReady();
   await eventually(
-    () => /denied .*certificate or its CA has expired/.test(cluster.output.join("")),
+    () => /denied .*Ownership.*certificate or its CA has expired/.test(cluster.output.join("")),
     "the node is refused",
   );
   await pki.issue("node/c", { over: files });
