@@ -89,11 +89,13 @@ test("the pages use only commands, options, scripts and metrics that exist", () 
   const program = commandTree();
   const { scripts } = JSON.parse(read("package.json")) as { scripts: object };
   const metrics = new Set(read("docs/metrics.md").match(/(?<=^\| `)cadastre_\w+(?=` \| [cgh])/gm));
+  // The claims of a bearer token have the same prefix as metrics.
+  const tokens = read("src/server/auth/tokens.ts");
   const unknown = findings(pages, (text) => [
     ...unknownWords(text, program),
     ...(text.match(/(?<=npm run )[\w:]+/g) ?? []).filter((name) => !Object.hasOwn(scripts, name)),
     ...(text.match(/\bcadastre_\w+/g) ?? []).filter(
-      (name) => !metrics.has(name.replace(/_bucket$/, "")),
+      (name) => !metrics.has(name.replace(/_bucket$/, "")) && !tokens.includes(`claims["${name}"]`),
     ),
   ]);
   expect(unknown).toEqual([]);
