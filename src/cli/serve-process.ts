@@ -6,6 +6,7 @@ import { createServerLog, type ServerLog } from "../server/logging.ts";
 import type { StartServer } from "../server/running-server.ts";
 import { within } from "../server/system.ts";
 import type { CliContext } from "./context.ts";
+import { compileEarly } from "./early-compilation.ts";
 import { CliError, EXIT_BUG, failureLine, failureOf } from "./failure.ts";
 import { signalExitCode, StopSignals } from "./stop-signals.ts";
 
@@ -30,6 +31,7 @@ export async function runServeProcess(args: {
   const parentGone = parentDisconnected();
   for (const warning of warnings) log.warn("configWarning", { warning });
 
+  compileEarly();
   const starting = args.startServer(config, log);
   const early = await Promise.race([starting.catch(() => undefined), signals.first, parentGone]);
   if (typeof early === "string") {
