@@ -40,7 +40,7 @@ const LONG_UNIT = tests(
   // Of great sizes or of many random histories.
   "cli/commands/grant",
   "client/routing/route-map",
-  "fence/leases/lease-property",
+  "fence/leases/{lease,renewal}-property",
   "importers/import-map",
   "machine/shard/{lease-model,many-leases,random-entries,snapshot,snapshot-form}",
   "storage/{crash-points,entry-ring,log-store}",
