@@ -7,11 +7,12 @@
  */
 
 import { defined } from "../base/assert.ts";
-import { GENERATION_LIMIT, type Revision } from "../base/brands.ts";
+import { GENERATION_LIMIT, REVISION_INDEX_LIMIT, type Revision } from "../base/brands.ts";
 import { SUPPORTED_VERSION } from "../base/cluster-version.ts";
 import { keyspaceProfile, type RootState } from "../machine/root/state.ts";
 import type { ServerRecord } from "../machine/root/types.ts";
 import type { ShardMachine } from "../machine/shard/machine.ts";
+import { highestForeign } from "../machine/shard/restore/gate.ts";
 import type { ShardReset } from "../machine/shard/restore/reset.ts";
 import { LEASE_MS_MAX } from "../wire/limits.ts";
 import { BackupError } from "./errors.ts";
@@ -53,10 +54,25 @@ export function nextGeneration(old: number, wanted: number | undefined): number 
   );
 }
 
+/** Throws a BackupError if a node has reported an epoch of this generation or a later one. */
+export function checkUnused(shards: readonly ShardMachine[], generation: number): void {
+  const [highest] = shards
+    .flatMap(({ state }) => highestForeign(state) ?? [])
+    .toSorted((a, b) => b.epoch - a.epoch);
+  const used = Math.floor((highest?.epoch ?? 0) / REVISION_INDEX_LIMIT);
+  if (highest === undefined || used < generation) return;
+  throw new BackupError(
+    `storage node ${highest.nodeId} remembers an epoch of generation ${used}`,
+    `give --generation ${used + 1} or higher`,
+  );
+}
+
 /**
  * Changes the image in place. Returns the names of keyspaces that only a shard knew, now dropped.
+ * Throws what {@link checkUnused} does.
  */
 export function beginGeneration({ root, shards }: ClusterImage, next: NewGeneration): string[] {
+  checkUnused(shards, next.generation);
   const { state } = root;
   const lost = shards
     .flatMap((shard) => shard.state.keyspaces.toValues())

@@ -10,7 +10,7 @@ import { holdsStore, installStagedStore, stageStore } from "./data-dir.ts";
 import { BackupError } from "./errors.ts";
 import { readBackupFile } from "./file.ts";
 import type { BackupHeader } from "./format.ts";
-import { beginGeneration, nextGeneration, type RestoreChoices } from "./generation.ts";
+import { beginGeneration, checkUnused, nextGeneration, type RestoreChoices } from "./generation.ts";
 import { lineageOf } from "./lineage.ts";
 import { type ClusterImage, imageOf, loadBackup } from "./load.ts";
 
@@ -51,7 +51,9 @@ export function checkRestore(
   { image }: VerifiedBackup,
   options: Pick<RestoreOptions, "generation">,
 ): number {
-  return nextGeneration(generationOf(image.root.revision), options.generation);
+  const generation = nextGeneration(generationOf(image.root.revision), options.generation);
+  checkUnused(image.shards, generation);
+  return generation;
 }
 
 /** Uses the backup's state up. Throws a BackupError or a StorageError. */

@@ -130,6 +130,7 @@ export class Recovery {
     }
     const all = accessesOf(groups).map(({ group }) => group);
     const sources = planRecovery(all, survivors);
+    await this.#checkStopped();
     const survivorIds = survivors.map(({ serverId }) => serverId);
     return {
       generation: nextGeneration(generationOf(groups.rootState.revision), request.generation),
@@ -137,6 +138,17 @@ export class Recovery {
       lostIds: others.filter((id) => !survivorIds.includes(id)),
       sources,
     };
+  }
+
+  /** A server of an older release gives no report, but it may still be part of a quorum. */
+  async #checkStopped(): Promise<void> {
+    const accesses = accessesOf(this.#options.groups);
+    if (accesses.some(({ leaderServerId }) => leaderServerId === undefined)) return;
+    const reads = await Promise.all(
+      accesses.map((access) => access.read({ kind: "linearizable" }, REPORT_CALL.timeoutMs)),
+    );
+    if (reads.some(({ kind }) => kind !== "ready")) return;
+    throw new BackupError("every group has a quorum", "there is nothing to recover");
   }
 
   async #apply(plan: RecoveryPlan, request: RecoverRequest): Promise<void> {

@@ -149,6 +149,10 @@ export const reportEpochs: Rpc<"ownership", ReportEpochsRequest, HeaderAnswer> =
   "ReportEpochs",
   {
     role: "node",
+    scope: ({ owner: { nodeId }, marks }) => ({
+      node: nodeId,
+      keyspaces: marks.map(({ keyspace }) => keyspace),
+    }),
     retry: "idempotent",
     admission: "keepsRanges",
     group: ({ group }) => group,

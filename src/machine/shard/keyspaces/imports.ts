@@ -13,6 +13,7 @@ import { grantIntended } from "../grants/pacing.ts";
 import { isClosed, isSuperseded, publishMap } from "../ranges/ranges.ts";
 import type { RangeList } from "../ranges/store/range-list.ts";
 import { splitId } from "../ranges/store/row-keys.ts";
+import { restoreBlock } from "../restore/gate.ts";
 import type { EntryScope, Keyspace, ShardFeature, ShardState, Staging } from "../state.ts";
 import { type ImportRow, MapDraft } from "./map-draft.ts";
 
@@ -152,6 +153,8 @@ function commitImport(state: ShardState, scope: EntryScope, command: CommitImpor
     return { kind: "importCommitted", rangeCount: keyspace.ranges.size, grantedCount };
   }
   if (keyspace.everGranted) return refused("alreadyGranted", String(keyspaceId));
+  const blocked = restoreBlock(state, keyspace.terms);
+  if (blocked !== undefined) return blocked;
   const staging = state.imports.get(importId);
   if (staging?.keyspaceId !== keyspaceId || staging.draft.rowCount !== command.rowCount) {
     return refused("importIncomplete", importId, { item: staging?.draft.rowCount ?? 0 });

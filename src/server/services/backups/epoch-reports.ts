@@ -11,6 +11,7 @@ import type { Mark } from "../../../machine/shard/restore/reports.ts";
 import type { Keyspace } from "../../../machine/shard/state.ts";
 import type { Refusal } from "../../../wire/api.ts";
 import type { CallContext } from "../../../wire/api-services.ts";
+import { refusal } from "../../../wire/refusal.ts";
 import type { EpochMark, ReportEpochsRequest } from "../../../wire/rpcs/backups.ts";
 import type { HeaderAnswer } from "../../../wire/rpcs/common.ts";
 import type { OpenSessionRequest } from "../../../wire/rpcs/leases.ts";
@@ -55,6 +56,10 @@ export async function reportEpochs(
   for (const mark of request.marks) {
     const { epoch, isCopy = false, span } = mark;
     const keyspace = keyspaces.get(mark.keyspace);
+    // A recovered shard may have to create it again. Without this mark it would look empty.
+    if (keyspace === undefined && isBeingCreated(groups, mark.keyspace)) {
+      return failed(refusal("TRANSIENT", `keyspace ${mark.keyspace} is being created; try again`));
+    }
     if (epoch > foreignEpoch && isForeign(groups, keyspace, mark)) foreignEpoch = epoch;
     if (keyspace?.terms.dataKind !== "local") continue;
     const { keyspaceId } = keyspace.terms;
@@ -92,6 +97,11 @@ function isForeign(
     if (epoch > record.epoch) return true;
   }
   return false;
+}
+
+function isBeingCreated({ rootState }: ClusterGroups, name: string): boolean {
+  const keyspaceId = rootState.keyspaceIds.get(name);
+  return keyspaceId !== undefined && rootState.keyspaces.get(keyspaceId)?.state === "creating";
 }
 
 function keyspacesByName({ shards }: ClusterGroups): ReadonlyMap<string, Keyspace> {
