@@ -8,6 +8,7 @@
 
 import { assert, InvariantError } from "./assert.ts";
 import { type Bytes, bytesToUtf8, copyOfBytes, shortAscii, utf8ToBytes } from "./bytes.ts";
+import { compile } from "./compile.ts";
 import { failed, ok, type Result } from "./result.ts";
 
 export interface Codec<T> {
@@ -287,21 +288,15 @@ export function oneOf<const Words extends readonly string[]>(words: Words): Code
 
 export type FieldsOf<T> = { readonly [K in keyof T]-?: Codec<T[K]> };
 
-/**
- * An object with these fields, in the order of the declaration. Its two functions are compiled from
- * the field names: one loop for all structs would see every shape and take three times as long.
- */
+/** An object with these fields, in the order of the declaration. */
 export function struct<T extends object>(fields: FieldsOf<T>): Codec<T> {
   const names = Object.keys(fields).map((name) => JSON.stringify(name));
   const writes = names.map((name, at) => `codec${at}.write(writer, value[${name}]);`);
   const reads = names.map((name, at) => `${name}: codec${at}.read(reader)`);
-  const source = `return {
-    write(writer, value) { ${writes.join(" ")} },
-    read: (reader) => ({ ${reads.join(", ")} }),
-  };`;
-  // oxlint-disable-next-line typescript/no-implied-eval -- The source holds only our field names.
-  const compiled = new Function(...names.map((_, at) => `codec${at}`), source);
-  return (compiled as (...codecs: unknown[]) => Codec<T>)(...Object.values(fields));
+  return compile(
+    Object.fromEntries(Object.values(fields).map((codec, at) => [`codec${at}`, codec])),
+    `{ write(writer, value) { ${writes.join(" ")} }, read: (reader) => ({ ${reads.join()} }) }`,
+  );
 }
 
 /** For a form without any content. */

@@ -99,8 +99,8 @@ function fail(stream: ServerHttp2Stream, code: status, why: string): void {
   if (stream.closed || stream.destroyed) return;
   const failure: OutgoingHttpHeaders = { "grpc-status": code, "grpc-message": encodeURI(why) };
   stream.respond({ ...OK_HEADERS, ...failure }, END_STREAM);
-  // Tells the client to stop sending.
-  stream.close();
+  // Tells the client to stop sending. Not from within a read callback: see stream-meter.ts.
+  setImmediate(() => stream.close());
 }
 
 function ignore(): void {}

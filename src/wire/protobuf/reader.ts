@@ -3,12 +3,15 @@
  * which the decoder of the outermost message turns into a value.
  */
 
-import { shortAscii } from "../../base/short-ascii.ts";
+import { shortAscii } from "../../base/bytes.ts";
 
 export const VARINT = 0;
 export const LENGTH_DELIMITED = 2;
 const FIXED_64 = 1;
 const FIXED_32 = 5;
+
+/** Up to here a loop is faster than a call into the runtime. */
+const SHORT_TEXT_BYTES = 64;
 
 /** Seven bytes hold 49 bits, which a number adds up exactly. */
 const SAFE_VARINT_SCALE = 2 ** 49;
@@ -60,9 +63,10 @@ export class Reader {
 
   string(): string {
     const start = this.#take(this.#length());
-    return (
-      shortAscii(this.#buffer, start, this.#at) ?? this.#buffer.toString("utf8", start, this.#at)
-    );
+    const end = this.#at;
+    const ascii =
+      end - start <= SHORT_TEXT_BYTES ? shortAscii(this.#buffer, start, end) : undefined;
+    return ascii ?? this.#buffer.toString("utf8", start, end);
   }
 
   /** Without a copy. */
