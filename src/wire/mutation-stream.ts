@@ -9,7 +9,7 @@ import { cached, type Codec, Flaw, present } from "./protobuf/codec.ts";
 import { list, message } from "./protobuf/messages.ts";
 import { string, uint32, UINT32_MAX, uint64, view } from "./protobuf/scalars.ts";
 import { type MethodRow, methodRow, SERVICES } from "./rpc.ts";
-import { streamedRefusal } from "./status-details.ts";
+import { streamedRefusalOr } from "./status-details.ts";
 
 export interface StreamedCall {
   readonly id: number;
@@ -37,7 +37,7 @@ const call: Codec<StreamedCall> = message({
 
 const outcome: Codec<StreamedOutcome> = message(
   // Under overload, most outcomes are one and the same error.
-  { id: uint64(), response: present(view), error: present(cached(streamedRefusal)) },
+  { id: uint64(), response: present(view), error: present(cached(streamedRefusalOr("UNCERTAIN"))) },
   ({ response, error }) => ((response ?? error) ? undefined : new Flaw("is missing", "outcome")),
 );
 

@@ -101,14 +101,19 @@ const ownershipDetail = detail(
   inferred({ descriptors: list(tolerant(descriptor)) }),
 );
 
-/** An error inside a stream's message. After a reason of a later release, try another server. */
-export const streamedRefusal: Codec<Refusal> = mapped(
-  rpcStatus,
-  (outer) =>
-    rpcStatusToRefusal(outer) ??
-    refuse("TRANSIENT", `rejected without a known reason: ${outer.message}`),
-  refusalToRpcStatus,
-);
+/** An error inside a stream's message. A reason of a later release is read as `fallback`. */
+export function streamedRefusalOr(fallback: Reason): Codec<Refusal> {
+  return mapped(
+    rpcStatus,
+    (outer) =>
+      rpcStatusToRefusal(outer) ??
+      refuse(fallback, `rejected without a known reason: ${outer.message}`),
+    refusalToRpcStatus,
+  );
+}
+
+/** For reads, which can always try another server. */
+export const streamedRefusal: Codec<Refusal> = streamedRefusalOr("TRANSIENT");
 
 /** The gRPC status that a server sends for an error. */
 export interface FailedStatus {

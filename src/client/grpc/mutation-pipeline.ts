@@ -131,10 +131,26 @@ export class MutationPipeline {
     if (!opened.ok) return opened;
     const stream = opened.value;
     this.#stream = stream;
+    // The server sends its headers before it starts any call.
+    let isAccepted = false;
+    stream.on("metadata", () => (isAccepted = true));
     stream.on("data", (bytes: Buffer) => this.#hear(bytes, stream));
     // Stays for good: the cancellation of a stream that is over arrives as an error, too.
-    stream.on("error", (error) => this.#end(stream, this.#options.toRefusal(error, stream)));
-    stream.on("end", () => this.#end(stream, this.#lost("closed the stream")));
+    stream.on("error", (error) => {
+      const why = this.#options.toRefusal(error, stream);
+      // The server is too old for the stream, has no room for it, or does not permit it.
+      const isRejected = ["INVALID", "OVERLOADED", "DENIED"].includes(why.reason);
+      if (isRejected && this.#stream === stream) {
+        this.#unaryUntilMs = performance.now() + UNARY_ONLY_MS;
+      }
+      // A proxy may have made the status, and grpc-js drops undelivered outcomes when one arrives.
+      if (isAccepted) this.#end(stream, this.#lost(`failed the stream (${why.message})`));
+      else this.#end(stream, isRejected ? "sendAlone" : why);
+    });
+    // Follows the status OK only after every outcome, and any other status after its error.
+    stream.on("end", () =>
+      this.#end(stream, this.#notApplied("not started, the stream was closed")),
+    );
     return opened;
   }
 
@@ -153,7 +169,7 @@ export class MutationPipeline {
       this.#wakeAt(this.#lastCallMs + this.#options.idleMs, performance.now());
   }
 
-  #end(stream: Stream, why: Refusal): void {
+  #end(stream: Stream, why: Refusal | "sendAlone"): void {
     if (this.#stream !== stream) return;
     this.#stream = undefined;
     this.#isWriting = false;
@@ -162,11 +178,7 @@ export class MutationPipeline {
     this.#timerDueMs = Infinity;
     const sent = [...this.#sent.values()];
     this.#sent.clear();
-    // These say that the server has started none of the calls: it is too old for the stream, has
-    // no room for it, or does not permit it.
-    const isRejected = ["INVALID", "OVERLOADED", "DENIED"].includes(why.reason);
-    if (isRejected) this.#unaryUntilMs = performance.now() + UNARY_ONLY_MS;
-    for (const call of sent) call.settle(isRejected ? this.#alone(call) : failed(why));
+    for (const call of sent) call.settle(why === "sendAlone" ? this.#alone(call) : failed(why));
     for (const call of this.#unsent.splice(0)) call.settle(this.#alone(call));
   }
 
@@ -218,9 +230,12 @@ export class MutationPipeline {
   }
 
   #notSent(): Answered {
+    return failed(this.#notApplied("not sent, the deadline had passed"));
+  }
+
+  #notApplied(why: string): Refusal {
     const { address } = this.#options;
-    const text = `${address}: not sent, the deadline had passed`;
-    return failed(refusal("TRANSIENT", text, { metadata: { address } }));
+    return refusal("TRANSIENT", `${address}: ${why}`, { metadata: { address } });
   }
 }
 

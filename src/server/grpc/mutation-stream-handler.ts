@@ -3,8 +3,9 @@
  * outcomes that are ready together leave in one message. A client that does not take its outcomes
  * is not read from.
  *
- * The stream ends with an error of ours only when every call that was started has its outcome.
- * Clients rely on that: they treat the other calls as not applied.
+ * The stream ends with OK only when every call that was started has its outcome. Clients rely on
+ * that: they treat the other calls as not applied. A server that stops ends it with OK too, because
+ * an error status can overtake outcomes in the client's gRPC library.
  */
 
 import { Metadata, type ServerDuplexStream } from "@grpc/grpc-js";
@@ -56,7 +57,7 @@ class MutationStream {
   #ready: StreamedOutcome[] = [];
   #readyBytes = 0;
   #unsentBytes = 0;
-  /** No more calls are started: the client has sent all ("end"), or the stream is to fail. */
+  /** No more calls are started: the stream is to end with OK ("end"), or to fail. */
   #ending: Refusal | "end" | undefined;
 
   constructor(call: Call, options: MutationStreamOptions) {
@@ -69,7 +70,7 @@ class MutationStream {
       ...this.#options,
       admissionClass: "mutationStream",
       onOver: () => this.#aborter.abort(),
-      onClosing: (reason) => this.#endWith(reason),
+      onClosing: () => this.#endWith("end"),
     });
     if (stream === undefined) return;
     this.#stream = stream;

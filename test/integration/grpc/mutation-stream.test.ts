@@ -1,6 +1,14 @@
 // Concurrent mutations share one stream, and each keeps its own outcome, deadline and admission.
 import { connect } from "node:http2";
-import { Client, credentials, Server, ServerCredentials } from "@grpc/grpc-js";
+import {
+  Client,
+  credentials,
+  Metadata,
+  Server,
+  ServerCredentials,
+  type ServerDuplexStream,
+  type UntypedServiceImplementation,
+} from "@grpc/grpc-js";
 import { expect, test } from "vitest";
 import { failed, ok } from "../../../src/base/result.ts";
 import type { ServerChannel } from "../../../src/client/channel.ts";
@@ -9,6 +17,7 @@ import type { CallContext, KeyspacesService } from "../../../src/wire/api-servic
 import { METHODS } from "../../../src/wire/methods.ts";
 import { MUTATION_STREAM } from "../../../src/wire/mutation-stream.ts";
 import { refusal } from "../../../src/wire/refusal.ts";
+import { refusalToStatus } from "../../../src/wire/status-details.ts";
 import { GROUP, OWNER } from "../../fence/support.ts";
 import {
   COMMIT_IMPORT,
@@ -50,6 +59,21 @@ async function start(limits = {}) {
   contexts.length = 0;
   const release = (): void => waiting.splice(0).forEach((resolve) => resolve());
   return { harness, channel, started, contexts, release };
+}
+
+/** To a plain grpc-js server with these handlers. */
+async function channelTo(handlers: UntypedServiceImplementation): Promise<ServerChannel> {
+  const server = new Server();
+  const mutate = bytesMethod(MUTATION_STREAM.path, { requestStream: true, responseStream: true });
+  server.addService(
+    { commit: bytesMethod(ROW.path, {}), ...("mutate" in handlers && { mutate }) },
+    handlers,
+  );
+  const port = await new Promise<number>((resolve) =>
+    server.bindAsync("127.0.0.1:0", ServerCredentials.createInsecure(), (_, at) => resolve(at)),
+  );
+  onCleanup(() => server.forceShutdown());
+  return openChannel(`127.0.0.1:${port}`);
 }
 
 test("calls start in order on one stream, and a slow or failed one holds up no other", async () => {
@@ -138,6 +162,37 @@ test("a server that stops answers the calls it has started, and starts no others
   expect(started).toEqual([100]);
 });
 
+// grpc-js discards the messages that it has not delivered when an error status arrives.
+test.each(["TRANSIENT", "OVERLOADED", "INVALID", "DENIED"] as const)(
+  "a stream that fails with %s after it was accepted leaves its calls uncertain",
+  async (reason) => {
+    let unaryCount = 0;
+    const channel = await channelTo({
+      commit: (_: unknown, reply: (error: null, bytes: Buffer) => void) => {
+        unaryCount++;
+        reply(null, ROW.encodeAnswer({ header: HEADER, rangeCount: 1, grantedCount: 0 }));
+      },
+      mutate: (call: ServerDuplexStream<Buffer, Buffer>) => {
+        call.sendMetadata(new Metadata());
+        call.on("data", () => call.emit("error", refusalToStatus(refusal(reason, "no"))));
+      },
+    });
+    await commit(channel, 1);
+    const answers = await Promise.all([1, 2, 3].map((count) => commit(channel, count)));
+    expect(answers.at(-1)).toMatchObject({ error: { reason: "UNCERTAIN" } });
+    expect(unaryCount).toBeLessThanOrEqual(2);
+  },
+);
+
+test("an outcome with a reason of a later release is uncertain", () => {
+  const outcomes = [{ id: 1, response: undefined, error: refusal("DENIED", "no") }];
+  const bytes = MUTATION_STREAM.encodeAnswer({ outcomes });
+  bytes.write("LATEST", bytes.indexOf("DENIED"));
+  expect(MUTATION_STREAM.decodeAnswer(bytes)).toMatchObject({
+    value: { outcomes: [{ error: { reason: "UNCERTAIN" } }] },
+  });
+});
+
 test("calls on a stream that is cut are uncertain, and the server sees them abandoned", async () => {
   const { channel, contexts, harness } = await start();
   const call = commit(channel, 100);
@@ -158,23 +213,14 @@ test("a server without room for the stream gets unary calls", async () => {
 
 test("a server that does not know the stream gets every call once", async () => {
   const seen: number[] = [];
-  const server = new Server();
-  server.addService(
-    { commit: bytesMethod(ROW.path, {}) },
-    {
-      commit: ({ request }: { request: Buffer }, reply: (error: null, bytes: Buffer) => void) => {
-        const decoded = ROW.decodeRequest(request);
-        const rowCount = decoded.ok ? decoded.value.rowCount : 0;
-        seen.push(rowCount);
-        reply(null, ROW.encodeAnswer({ header: HEADER, rangeCount: rowCount, grantedCount: 0 }));
-      },
+  const channel = await channelTo({
+    commit: ({ request }: { request: Buffer }, reply: (error: null, bytes: Buffer) => void) => {
+      const decoded = ROW.decodeRequest(request);
+      const rowCount = decoded.ok ? decoded.value.rowCount : 0;
+      seen.push(rowCount);
+      reply(null, ROW.encodeAnswer({ header: HEADER, rangeCount: rowCount, grantedCount: 0 }));
     },
-  );
-  const port = await new Promise<number>((resolve) =>
-    server.bindAsync("127.0.0.1:0", ServerCredentials.createInsecure(), (_, at) => resolve(at)),
-  );
-  onCleanup(() => server.forceShutdown());
-  const channel = openChannel(`127.0.0.1:${port}`);
+  });
   await commit(channel, 1);
   const counts = [2, 3, 4, 5];
   expect(await Promise.all(counts.map((one) => commit(channel, one)))).toEqual(
