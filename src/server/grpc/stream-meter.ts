@@ -159,6 +159,6 @@ export class StreamMeter {
     const full = overloaded("bytes of requests on one connection", this.connection.bytesMax);
     stream.respond(refusalToHeaders(full), { endStream: true });
     // Tells the client to stop sending.
-    stream.close();
+    setImmediate(() => stream.close());
   }
 }
