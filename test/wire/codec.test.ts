@@ -3,7 +3,9 @@ import { expect, test } from "vitest";
 import type { Epoch, GroupId, Revision } from "../../src/base/brands.ts";
 import { prefixEnd } from "../../src/base/bytes.ts";
 import type { Refusal } from "../../src/wire/api.ts";
+import { ITEMS_MAX } from "../../src/wire/limits.ts";
 import { METHODS } from "../../src/wire/methods.ts";
+import { MUTATION_STREAM } from "../../src/wire/mutation-stream.ts";
 import { Flaw, toSnakeCase } from "../../src/wire/protobuf/codec.ts";
 import { inferred, serializer } from "../../src/wire/protobuf/messages.ts";
 import { string, uint32, uint64 } from "../../src/wire/protobuf/scalars.ts";
@@ -76,6 +78,13 @@ test("fields of a later release are skipped, whatever their wire type", () => {
   const bytes = Uint8Array.of(...unknown, 0x10, 5);
   expect(ours.decode(bytes)).toEqual({ nodeId: "", incarnation: 5 });
   expect(ours.decode(bytes.subarray(0, 8))).toBeInstanceOf(Flaw);
+});
+
+test("items beyond a list's limit are counted and not decoded", () => {
+  const allowed = Buffer.alloc(2 * ITEMS_MAX, Uint8Array.of(0x0a, 0));
+  const malformed = Uint8Array.of(0x0a, 1, 0xff);
+  const decoded = MUTATION_STREAM.decodeRequest(Buffer.concat([allowed, malformed]));
+  expect(decoded.ok ? "" : decoded.error.message).toContain(`has ${ITEMS_MAX + 1} items`);
 });
 
 test("a list of numbers is read packed or not", () => {

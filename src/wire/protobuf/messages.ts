@@ -128,7 +128,12 @@ export function list<T>(codec: Codec<T>, bounds: Bounds = {}): Codec<readonly T[
           const outerEnd = reader.enter();
           while (reader.hasMore) raws.push(item.read(reader, varintTag, undefined));
           reader.leave(outerEnd);
-        } else raws.push(item.read(reader, tag, undefined));
+        } else if (raws.length < max) raws.push(item.read(reader, tag, undefined));
+        else {
+          // Only counted: a megabyte holds 500,000 empty items, and the list is rejected anyway.
+          reader.skip(tag);
+          raws.push(undefined);
+        }
         return raws;
       },
       finish: (raws = []) => {
