@@ -40,6 +40,7 @@ const VALID: Readonly<Record<string, Plain>> = {
   getCopy: copy,
   reportCopies: { owner, reports: [copyReport] },
   reportHoldings: { owner, checkId: "57" },
+  reportEpochs: { owner, group: 1 },
   watch: {},
   register: {
     requestId,
