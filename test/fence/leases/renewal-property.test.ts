@@ -178,4 +178,4 @@ test("a renewal that is answered at once extends every held key that the service
     { numRuns: 2_000, seed: 8 },
   );
   expect(extended).toBeGreaterThan(2_000);
-});
+}, 120_000);

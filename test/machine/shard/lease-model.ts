@@ -244,6 +244,17 @@ export class LeaseModel {
       case "fenceNode":
       case "forgetNodes":
       case "deleteKeyspace":
+      case "abortMove":
+      case "checkIn":
+      case "cleanUp":
+      case "markDigest":
+      case "paceGrants":
+      case "recordFindings":
+      case "reportCopies":
+      case "reportEpochs":
+      case "resumeGrants":
+      case "startCheck":
+      case "startMove":
         return;
     }
   }

@@ -129,7 +129,7 @@ test("watches that begin at one moment share one snapshot", async () => {
   const owner = await join(cluster, leader, "n1");
   const { state } = defined(cluster.core(leader).groups.shards.get(SHARD), "it has the shard");
   const [keyspace] = state.keyspaces.values();
-  const walks = vi.spyOn(defined(keyspace, "there is one").ranges, "entriesFrom");
+  const walks = vi.spyOn(defined(keyspace, "there is one").ranges, "freeze");
   const watches = Array.from({ length: 50 }, () => pull(cluster, open(cluster, leader)));
   for (const frame of await Promise.all(watches)) expect(frame.kind).toBe("snapshot");
   expect(walks).toHaveBeenCalledTimes(1);

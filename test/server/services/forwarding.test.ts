@@ -317,8 +317,17 @@ test("changes that outgrow an answer are cut short: the owner refreshes its view
   );
   const asOf = revisionAt(cluster, leader, SHARD);
   const owner = await join(cluster, leader, "n1");
+  const view = { owner, group: SHARD, asOf, except: [], ...SENT_AGAIN };
+  // A renewal extends no grant that is newer than its view, so of those the last is enough.
+  const granted = await cluster.answer(services(cluster, follower).ownership.renew(view, WAIT));
+  expect(granted.changes.map(({ kind }) => kind)).toEqual(["granted"]);
+  const shard = cluster.core(leader).groups.shards.get(SHARD);
+  const ranges = [...(shard?.state.rangesById.values() ?? [])].map(({ record }) => {
+    const { epoch, rangeId } = record;
+    return { rangeId, epoch, handOverRevision: undefined, descriptorRevision: undefined };
+  });
+  await cluster.answer(ownership.release({ owner, group: SHARD, ranges, untrusted: false }, WAIT));
   for (const id of [follower, leader]) {
-    const view = { owner, group: SHARD, asOf, except: [], ...SENT_AGAIN };
     const refused = await cluster.result(services(cluster, id).ownership.renew(view, WAIT));
     expect(refused).toMatchObject({ ok: false, error: { reason: "VIEW_TOO_OLD" } });
     if (refused.ok) continue;

@@ -71,6 +71,8 @@ test("a server learns, then votes, and answers as the others do (Ongaro §4.2.1)
   await cluster.until(
     () => cluster.core(FOUR).groups.shards.get(SHARD)?.state.keyspaces.size === 1,
   );
+  // The leader learns what the learner has applied from the reply to its next heartbeat.
+  await cluster.clock.advance(100);
   const answer = await cluster.answer(change(cluster, leader, { promote: [FOUR], asOf: 1 }));
   expect(answer.membership).toMatchObject({
     voterServerIds: [1, 2, 3, FOUR],
