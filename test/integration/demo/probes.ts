@@ -70,7 +70,8 @@ export class Probes {
 
   async #send(what: "get" | "put", epoch: Epoch): Promise<Heard> {
     const { nodeId } = this.#node;
-    const claim: Claim = { keyspace: this.#keyspace, nodeId, epoch, span: WHOLE_SPAN };
+    // With its hops used up a request is not forwarded, so the answer is this node's own.
+    const claim: Claim = { keyspace: this.#keyspace, nodeId, epoch, span: WHOLE_SPAN, hops: 9 };
     const key = utf8ToBytes("k");
     const sentMs = performance.now();
     const sequence = ++this.#sequence;
