@@ -49,6 +49,7 @@ export class Security {
   readonly #denials: Record<string, number> = { noCredential: 0, expired: 0, role: 0 };
   #tokens: TokenVerifier | undefined;
   #problems: readonly string[] = [];
+  #logged: TlsFiles["current"] | undefined;
   #isReloading = false;
   #timer: NodeJS.Timeout | undefined;
 
@@ -137,7 +138,7 @@ export class Security {
 
   async #reload(): Promise<void> {
     const results = await Promise.allSettled([
-      this.trust.files.reload().then((isNew) => isNew && this.#logCertificate()),
+      this.trust.files.reload().then(() => this.#logCertificate()),
       this.#reloadKeySet(),
       this.#reloadRevocations(),
     ]);
@@ -179,8 +180,11 @@ export class Security {
     this.logger.info("authFileLoaded", { file: path });
   }
 
+  /** Logs each version once. A new connection to a peer may have loaded it first. */
   #logCertificate(): void {
-    const { certificate, authorities } = this.trust.files.current;
+    if (this.#logged === this.trust.files.current) return;
+    this.#logged = this.trust.files.current;
+    const { certificate, authorities } = this.#logged;
     const expiresMs = this.metrics().expirySeconds.own * 1_000;
     const fields = {
       serial: certificate?.serialNumber,
