@@ -14,7 +14,7 @@ const SESSION = `
   echo "\${#COMPREPLY[@]}: \${COMPREPLY[*]}"`;
 
 test.each([
-  [["cluster", "re"], "2: remove replace\n"],
+  [["cluster", "re"], "3: remove replace recover\n"],
   [["status", "-o", ""], "2: table json\n"],
   [["zzz"], "0: \n"],
   [["serve", "--config", ""], "compopt -o default\n0: \n"],
