@@ -164,6 +164,14 @@ const OWNERSHIP_SERIES: readonly Series[] = [
   ofShards("owner_changes_total", "Grants of ranges by cause.", (shard) =>
     byLabel("cause", shard.ownerChanges, groupLabel(shard)),
   ),
+  ofShards("load_reports_rejected_total", "Load reports rejected as invalid.", (shard) =>
+    shard.load ? [{ labels: groupLabel(shard), value: shard.load.rejectedReports }] : [],
+  ),
+  ofShards(
+    "capacity_used_ratio",
+    "Share of the storage nodes' request capacity in use, if the largest node or zone were lost.",
+    (shard) => byLabel("lost", shard.load?.capacityUsed ?? {}, groupLabel(shard)),
+  ),
   ofShards("placement_moves_total", "Moves decided by this server's planner, by reason.", (shard) =>
     byLabel("reason", shard.moves, groupLabel(shard)),
   ),

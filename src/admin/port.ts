@@ -94,6 +94,13 @@ export interface PlacementMetrics {
   /** Decided by this server's planner, by reason. */
   readonly moves: Readonly<Record<string, number>>;
   readonly copies?: CopyMetrics;
+  readonly load?: LoadMetrics;
+}
+
+export interface LoadMetrics {
+  readonly rejectedReports: number;
+  /** By what is lost: none, node, zone. Empty if it is not known. */
+  readonly capacityUsed: Readonly<Record<string, number>>;
 }
 
 export interface CopyMetrics {

@@ -46,6 +46,7 @@ export async function startNode(options: NodeOptions): Promise<RunningNode> {
   const data = await openNodeData(dataDir);
   const store = new SharedStore(storeAddress, nodeId);
   const seat = await takeSeat({
+    reportLoad: true,
     client: directory,
     nodeId,
     addresses: [address],

@@ -26,6 +26,10 @@ export interface SeatOptions {
   readonly labels?: Readonly<Record<string, string>> | undefined;
   /** The node's capacity, in units of the operator's choice; 0: not stated. */
   readonly capacity?: number | undefined;
+  /** Reports request counts and sampled keys to the cluster every 5 s. Default: false. */
+  readonly reportLoad?: boolean | undefined;
+  /** What the node can serve, as a whole number. Headroom is measured against it. */
+  readonly maxRequestsPerSecond?: number | undefined;
   /** The keyspaces whose ranges automatic placement may assign to this node. Default: all. */
   readonly keyspaces?: readonly string[] | undefined;
   /**

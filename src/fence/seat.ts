@@ -23,6 +23,8 @@ import type { Admission, JointAdmission } from "./guard/admission.ts";
 import { admit, admitAll, type GuardRequest, type GuardWorld } from "./guard/guard.ts";
 import { holdKindAt, isServable } from "./leases/hold.ts";
 import { handRangesOver } from "./leaving.ts";
+import { LoadMeter, type StoreUsage } from "./load/load-meter.ts";
+import { reportLoads } from "./load/load-reporter.ts";
 import { type SeatHold, toSeatHold } from "./seat-hold.ts";
 import {
   refusedEvent,
@@ -122,7 +124,9 @@ export class Seat {
       stopped,
       onTold: (range, key) => this.#groupSeat(range.group)?.onTold(range, key),
     });
+    const meter = options.reportLoad === true ? new LoadMeter(this.#prng.clone()) : undefined;
     this.#guardWorld = {
+      meter,
       nodeId,
       clock,
       epochs,
@@ -136,6 +140,7 @@ export class Seat {
     const registration = { incarnation, predecessor, proven, groups: shardGroups };
     this.#emit({ kind: "registered", nodeId, ...registration });
     const runs = this.#groups.map((one) => one.run());
+    if (meter) runs.push(reportLoads(options, { meter, groups: this.#groups, owner, stopped }));
     this.#running = Promise.all([watch.run(this.#groups), unknown.run(), ...runs]);
     const { signal } = options;
     if (signal?.aborted === true) this.#stopByProcess();
@@ -179,6 +184,11 @@ export class Seat {
       }
     }
     return holds;
+  }
+
+  /** Adds a store's own measurements to the next load report. Throws a RangeError if absurd. */
+  addLoad(rangeId: string, usage: StoreUsage): void {
+    this.#guardWorld.meter?.add(rangeId, usage);
   }
 
   /** The newest record of a range that this process owns. */

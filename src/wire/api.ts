@@ -11,6 +11,7 @@ export type * from "./rpcs/grants.ts";
 export type * from "./rpcs/imports.ts";
 export type * from "./rpcs/keyspaces.ts";
 export type * from "./rpcs/leases.ts";
+export type * from "./rpcs/load.ts";
 export type * from "./rpcs/lookups.ts";
 export type * from "./rpcs/members.ts";
 export type * from "./rpcs/moves.ts";

@@ -11,6 +11,7 @@ import * as grants from "./rpcs/grants.ts";
 import * as imports from "./rpcs/imports.ts";
 import * as keyspaces from "./rpcs/keyspaces.ts";
 import * as leases from "./rpcs/leases.ts";
+import * as load from "./rpcs/load.ts";
 import * as lookups from "./rpcs/lookups.ts";
 import * as members from "./rpcs/members.ts";
 import * as nodes from "./rpcs/nodes.ts";
@@ -25,6 +26,7 @@ type Exports = typeof backups &
   typeof imports &
   typeof keyspaces &
   typeof leases &
+  typeof load &
   typeof lookups &
   typeof members &
   typeof moves &
@@ -40,6 +42,7 @@ const EXPORTS: Exports = {
   ...imports,
   ...keyspaces,
   ...leases,
+  ...load,
   ...lookups,
   ...members,
   ...moves,

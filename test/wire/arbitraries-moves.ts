@@ -5,7 +5,7 @@ import type { Epoch, GroupId, Incarnation, Revision } from "../../src/base/brand
 import type { Span } from "../../src/base/span.ts";
 import type * as api from "../../src/wire/api.ts";
 
-interface Words {
+export interface Words {
   readonly requestId: fc.Arbitrary<api.RequestId>;
   readonly group: fc.Arbitrary<GroupId>;
   readonly owner: fc.Arbitrary<api.Owner>;

@@ -16,6 +16,7 @@ import { isValidSpan, type Span } from "../../src/base/span.ts";
 import { backupSamples, reportSamples } from "./arbitraries-backup.ts";
 import { anyWish, boundsPairs } from "./arbitraries-bounds.ts";
 import { groupStatus, watchStatus } from "./arbitraries-cluster.ts";
+import { loadSamples } from "./arbitraries-load.ts";
 import { deletionSamples, nodeSamples } from "./arbitraries-placement.ts";
 import { watchPair } from "./arbitraries-watch.ts";
 import { HASH_FUNCTIONS } from "../../src/machine/root/types.ts";
@@ -321,6 +322,7 @@ export const SAMPLES: Samples = {
     }),
   },
   ownership: {
+    ...loadSamples(words),
     ...nodeSamples({ requestId, header, name }),
     reportEpochs: reportSamples({ header, name }, owner, span),
     register: {

@@ -40,6 +40,8 @@ const VALID: Readonly<Record<string, Plain>> = {
   getCopy: copy,
   reportCopies: { owner, reports: [copyReport] },
   reportHoldings: { owner, checkId: "57" },
+  reportLoad: { owner, group: 1 },
+  getLoad: { keyspace: "orders" },
   reportEpochs: { owner, group: 1 },
   watch: {},
   register: {

@@ -49,6 +49,10 @@ export interface JoinOptions extends Pick<SeatOptions, PassedToSeat> {
   readonly leaveOnSignals?: readonly NodeJS.Signals[] | false | undefined;
   /** How long `leave` waits for other nodes to take the ranges. Default: 20,000 ms. */
   readonly leaveTimeoutMs?: number | undefined;
+  /** Reports request counts and sampled keys to the cluster every 5 s. Default: true. */
+  readonly reportLoad?: boolean | undefined;
+  /** What the node can serve, as a whole number. Headroom is measured against it. */
+  readonly maxRequestsPerSecond?: number | undefined;
   /** Requests beyond this many are rejected with OVERLOADED. Default: 1,024. */
   readonly maxInFlight?: number | undefined;
   /** How many results are kept for repeated operations. */
@@ -70,6 +74,7 @@ export function checkJoinOptions(options: JoinOptions): void {
     throw new TypeError('keyspaces is not a list of names; give one such as ["kv"]');
   }
   checkLimits({ leaveTimeoutMs, maxInFlight, ...deduplication });
+  checkLimits({ maxRequestsPerSecond: options.maxRequestsPerSecond });
   checkMover(options);
 }
 

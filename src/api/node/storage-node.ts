@@ -122,6 +122,7 @@ export class StorageNode extends EventEmitter<NodeEvents> {
         dataUuid: data.dataUuid,
         start: data.start,
         nodeId: options.id,
+        reportLoad: options.reportLoad ?? true,
         addresses: [options.address],
         epochs,
         ...attachment?.seatOptions,

@@ -1,13 +1,22 @@
-// `cadastre top`: what keeps the servers busy. So far the watches, with the slow readers first,
-// which cost a server the most.
+// `cadastre top`: what keeps the servers busy. It lists the watches, with the slow readers first,
+// and the busiest ranges, keys and storage nodes.
 import type { Command } from "commander";
 import { parseWholeNumber } from "../arguments.ts";
 import type { CliContext, CommandModule } from "../context.ts";
+import { parseName } from "../directory/options.ts";
 import { addExamples } from "../help.ts";
+import { keysView, type LoadView, nodesView, rangesView, readLoad } from "../top/load.ts";
 import { listWatchers, watchersJson, watchersText } from "../top/watchers.ts";
 import { type VerbWorld, withConnection } from "../verb-world.ts";
 
 const WATCHES_SHOWN = 20;
+const LOADS_SHOWN = 20;
+
+const LOAD_VERBS: readonly (readonly [name: string, shows: string, view: LoadView])[] = [
+  ["ranges", "the busiest ranges", rangesView],
+  ["keys", "the hottest keys", keysView],
+  ["nodes", "the load of storage nodes, and their headroom", nodesView],
+];
 
 export function topCommand(world: VerbWorld): CommandModule {
   return {
@@ -23,12 +32,29 @@ export function topCommand(world: VerbWorld): CommandModule {
         { run: "npx cadastre top watchers", does: "the 20 furthest behind" },
         { run: "npx cadastre top watchers --limit 1000 -o json", does: "more, as JSON" },
       ]);
+      for (const [name, shows, view] of LOAD_VERBS) {
+        const verb = top
+          .command(name)
+          .description(`Show ${shows}, over the last minute.`)
+          .option("--keyspace <name>", "keyspace (required if there are several)", parseName)
+          .option("--limit <n>", `maximum number of ${name} to list`, parseLoadLimit, LOADS_SHOWN)
+          .action((flags: { readonly keyspace?: string; readonly limit: number }) =>
+            withConnection(world, context, async ({ client }, call) => {
+              context.print(view(await readLoad(client, flags, call), context.options.color));
+            }),
+          );
+        addExamples(verb, [{ run: `npx cadastre top ${name} --keyspace demo`, does: shows }]);
+      }
     },
   };
 }
 
 function parseLimit(text: string): number {
   return parseWholeNumber(text, { min: 1, max: 10_000, what: "a number" });
+}
+
+function parseLoadLimit(text: string): number {
+  return parseWholeNumber(text, { min: 1, max: 200, what: "a number" });
 }
 
 async function showWatchers(

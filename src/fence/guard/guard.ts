@@ -23,6 +23,7 @@ import {
 } from "./admission.ts";
 import type { EpochMemory } from "../epochs/epochs.ts";
 import { type Hold, holdKindAt, isBeforeEnd } from "../leases/hold.ts";
+import type { LoadMeter } from "../load/load-meter.ts";
 import type { Question } from "./unknown-epochs.ts";
 
 /** How long a client should wait for an owner that is about to serve. */
@@ -43,6 +44,7 @@ export interface GuardWorld extends HeldWorld {
   readonly nodeId: string;
   readonly epochs: EpochMemory;
   readonly groups: readonly GuardedGroup[];
+  readonly meter?: LoadMeter | undefined;
   /**
    * The key's range, as the directory has it since this epoch was asked about; undefined: it is
    * being asked.
@@ -75,6 +77,7 @@ export function admit(
     const isLost = refusal?.reason === "LOST_AUTHORITY";
     if (isLost && world.catchUp()) return admit(world, request, reuse);
     if (refusal !== undefined) return failed(refusal);
+    world.meter?.count(hold, key);
     const isFree = reuse instanceof GuardAdmission && reuse.isFinished;
     const admission = isFree ? reuse : new GuardAdmission(world, group, hold);
     return admission.begin(group, hold, key).accepted;

@@ -3,6 +3,8 @@
  * hold and not of a range: after a lapse a new count begins.
  */
 export class HoldWork {
+  /** Requests admitted since the last load report. */
+  unreported = 0;
   /** Under holds that a split or a merge has made this one from. */
   readonly #earlier: readonly HoldWork[];
   #count = 0;

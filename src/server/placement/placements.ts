@@ -8,6 +8,7 @@ import { clusterView } from "../../balancer/view.ts";
 import type { Logger } from "../../replica/ports.ts";
 import type { ClusterGroups } from "../services/common/cluster-groups.ts";
 import type { Serving } from "../services/common/serving.ts";
+import { loadMetrics } from "../services/load/shard-loads.ts";
 import { PlacementController } from "./controller.ts";
 import { copyMetrics } from "./copy-duties.ts";
 
@@ -46,6 +47,7 @@ export function placements(groups: ClusterGroups, logger: Logger): Placements {
           ownerChanges: { ...shard.counts.ownerChanges },
           moves: { ...controller.moveCounts },
           copies: copyMetrics(source),
+          load: loadMetrics(groups, shard),
         };
       }),
   };

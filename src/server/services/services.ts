@@ -20,6 +20,7 @@ import * as imports from "./keyspaces/imports.ts";
 import * as keyspaces from "./keyspaces/keyspaces.ts";
 import * as renewal from "./leases/renew.ts";
 import * as sessions from "./leases/sessions.ts";
+import * as load from "./load/load.ts";
 import * as lifecycle from "./nodes/lifecycle.ts";
 import * as registration from "./nodes/registration.ts";
 import * as bounds from "./ranges/bounds.ts";
@@ -53,6 +54,7 @@ const HANDLERS: Omit<Handlers, "watch"> = {
   ...keyspaces,
   ...renewal,
   ...sessions,
+  ...load,
   ...lifecycle,
   ...registration,
   ...bounds,

@@ -220,6 +220,8 @@ export class FakeDirectory {
         withdrawSuccessor: noted("withdrawSuccessor", ({ rangeId }) => this.#withdraw(rangeId)),
         release: noted("release", (request) => this.#release(request)),
         reportEpochs: noted("reportEpochs", () => NOT_HERE),
+        reportLoad: noted("reportLoad", () => NOT_HERE),
+        getLoad: noted("getLoad", () => NOT_HERE),
         splitRange: noted("splitRange", () => NOT_HERE),
         mergeRanges: noted("mergeRanges", () => NOT_HERE),
         setAddresses: noted("setAddresses", () => NOT_HERE),

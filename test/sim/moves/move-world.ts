@@ -97,6 +97,7 @@ export class MoveWorld {
       id,
       address: `${id}:80`,
       dataDir: id,
+      reportLoad: false,
       keyspaces: [KEYSPACE],
       mover: this.#diskOf(store, clock),
       copyTimeoutMs: 500,

@@ -1,0 +1,62 @@
+/**
+ * What a range's sampled keys say: which are hot, where to split, and whether they only grow.
+ * The result is an estimate, so nothing is concluded from only a few samples.
+ */
+
+import { type Bytes, bytesToHex, compareBytes } from "../../base/bytes.ts";
+import type { RangeLoad } from "./loads.ts";
+
+/** A key that stands for `weight` requests. */
+export interface KeySample {
+  readonly key: Bytes;
+  readonly weight: number;
+}
+
+const SAMPLES_MIN = 16;
+const HOT_KEYS_MAX = 10;
+/** A key that was sampled less often may have been sampled by chance. */
+const HOT_HITS_MIN = 3;
+const APPEND_SHARE_MIN = 0.8;
+
+/** `samples` are in the order of their requests. */
+export function analyzeKeys(
+  samples: readonly KeySample[],
+): Pick<RangeLoad, "hotKeys" | "splitKey" | "isAppendOnly"> {
+  const byKey = new Map<string, { key: Bytes; weight: number; hits: number }>();
+  let [total, newHighs] = [0, 0];
+  let highest: Bytes | undefined;
+  for (const { key, weight } of samples) {
+    const hex = bytesToHex(key);
+    const sum = byKey.get(hex) ?? { key, weight: 0, hits: 0 };
+    byKey.set(hex, sum);
+    sum.weight += weight;
+    sum.hits++;
+    total += weight;
+    if (highest !== undefined && compareBytes(key, highest) <= 0) continue;
+    highest = key;
+    newHighs++;
+  }
+  const keys = [...byKey.values()];
+  const isEnough = samples.length >= SAMPLES_MIN;
+  return {
+    hotKeys: keys
+      .filter(({ hits }) => hits >= HOT_HITS_MIN)
+      .toSorted((a, b) => b.weight - a.weight)
+      .slice(0, HOT_KEYS_MAX)
+      .map(({ key, weight }) => ({ key, share: weight / total })),
+    splitKey: isEnough ? medianKey(keys, total) : undefined,
+    isAppendOnly: isEnough && newHighs >= APPEND_SHARE_MIN * samples.length,
+  };
+}
+
+/** Never the lowest key, so that both sides of the split get requests. */
+function medianKey(keys: readonly KeySample[], total: number): Bytes | undefined {
+  let best: Bytes | undefined;
+  let [below, bestGap] = [0, Infinity];
+  for (const { key, weight } of keys.toSorted((a, b) => compareBytes(a.key, b.key))) {
+    const gap = Math.abs(total / 2 - below);
+    if (below > 0 && gap < bestGap) [best, bestGap] = [key, gap];
+    below += weight;
+  }
+  return best;
+}

@@ -1,0 +1,151 @@
+// `top ranges`, `top keys` and `top nodes`: three views of the load that a shard's leader holds.
+// All three come from one GetLoad call.
+import { headroomOf } from "../../base/headroom.ts";
+import type { CallOptions, Client } from "../../client/index.ts";
+import type { GetLoadAnswer, KeyspaceRecord } from "../../wire/api.ts";
+import type { JsonValue } from "../context.ts";
+import { findKeyspace } from "../directory/keyspaces.ts";
+import { CliError } from "../failure.ts";
+import { keyJson, keyText, spanJson, spanText } from "../render/keys.ts";
+import { groupDigits, tableLines } from "../render/table.ts";
+
+/** A follower's answer names the leader, so the second attempt normally reaches it. */
+const ATTEMPTS = 5;
+const NUMBER_COLUMNS = new Set(["REQ/S", "SHARE", "MAX REQ/S"]);
+
+interface KeyspaceLoad extends GetLoadAnswer {
+  readonly keyspace: KeyspaceRecord;
+  readonly limit: number;
+}
+
+export type LoadView = (
+  load: KeyspaceLoad,
+  color: boolean,
+) => { json(): JsonValue; text(): string };
+
+export async function readLoad(
+  client: Client,
+  flags: { readonly keyspace?: string; readonly limit: number },
+  call: CallOptions,
+): Promise<KeyspaceLoad> {
+  const { limit } = flags;
+  const keyspace = await findKeyspace(client, flags.keyspace, call);
+  for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
+    const answer = await client.ownership.getLoad({ keyspace: keyspace.name, limit }, call);
+    if (answer.isLeader) return { ...answer, keyspace, limit };
+  }
+  throw new CliError({
+    message:
+      "only the shard's leader knows the load, and it was not reached; see `cadastre status`",
+  });
+}
+
+export const rangesView: LoadView = (load, color) => {
+  const { kind } = load.keyspace;
+  return {
+    json: () => ({
+      ...summaryJson(load),
+      ranges: load.ranges.map(({ nodeId, rates, span, splitKey, ...facts }) => ({
+        ...facts,
+        nodeId: nodeId || null,
+        span: spanJson(span, kind),
+        rates: { ...rates },
+        splitKey: splitKey === undefined ? null : keyJson(splitKey, kind),
+      })),
+    }),
+    text: () => {
+      const rows = load.ranges.map(({ isAppendOnly, nodeId, rangeId, rates, span, splitKey }) => [
+        rangeId,
+        spanText(span, kind),
+        nodeId || "-",
+        ...rateCells(load, rates.requests),
+        isAppendOnly ? "append-only: add buckets" : splitKey ? keyText(splitKey, kind) : "-",
+      ]);
+      return tableText(load, ["RANGE", "SPAN", "OWNER", "REQ/S", "SHARE", "SPLIT AT"], rows, color);
+    },
+  };
+};
+
+export const keysView: LoadView = (load, color) => {
+  const { kind } = load.keyspace;
+  return {
+    json: () => ({
+      ...summaryJson(load),
+      keys: load.keys.map((one) => ({
+        ...one,
+        key: keyJson(one.key, kind),
+        nodeId: one.nodeId || null,
+      })),
+    }),
+    text: () => {
+      const rows = load.keys.map(({ key, nodeId, rangeId, requestsPerSecond }) => [
+        keyText(key, kind),
+        rangeId,
+        nodeId || "-",
+        ...rateCells(load, requestsPerSecond),
+      ]);
+      return tableText(load, ["KEY", "RANGE", "OWNER", "REQ/S", "SHARE"], rows, color);
+    },
+  };
+};
+
+export const nodesView: LoadView = (load, color) => {
+  const used = headroomOf(load.nodes);
+  const nodes = load.nodes
+    .toSorted((a, b) => b.requestsPerSecond - a.requestsPerSecond)
+    .slice(0, load.limit);
+  const finite = (share: number): number | null => (share === Infinity ? null : share);
+  return {
+    json: () => ({
+      ...summaryJson(load),
+      nodes: nodes.map((node) => ({ ...node })),
+      capacityUsed: used
+        ? { now: used.now, nodeLost: finite(used.nodeLost), zoneLost: finite(used.zoneLost) }
+        : null,
+    }),
+    text: () => {
+      const rows = nodes.map(({ maxRequestsPerSecond, nodeId, requestsPerSecond, zone }) => [
+        nodeId,
+        zone || "-",
+        groupDigits(requestsPerSecond),
+        maxRequestsPerSecond === 0 ? "-" : groupDigits(maxRequestsPerSecond),
+      ]);
+      const headroom = used
+        ? `Capacity in use: ${percent(used.now)} now, ${percent(used.nodeLost)} with one node ` +
+          `lost, ${percent(used.zoneLost)} with one zone lost.`
+        : "Headroom is unknown: every storage node must set maxRequestsPerSecond.";
+      return `${tableText(load, ["NODE", "ZONE", "REQ/S", "MAX REQ/S"], rows, color)}\n${headroom}`;
+    },
+  };
+};
+
+function summaryJson({ isWarm, keyspace, requestsPerSecond }: KeyspaceLoad): {
+  readonly [field: string]: JsonValue;
+} {
+  return { keyspace: keyspace.name, isWarm, requestsPerSecond };
+}
+
+function tableText(
+  { isWarm, keyspace, nodes, requestsPerSecond }: KeyspaceLoad,
+  titles: readonly string[],
+  rows: readonly (readonly string[])[],
+  color: boolean,
+): string {
+  if (nodes.length === 0 && rows.length === 0) {
+    return `${keyspace.name}: no storage node has reported load yet; they report every 5 s.`;
+  }
+  const window = isWarm ? "over the last minute" : "(less than a minute of reports)";
+  const head = `${keyspace.name}: ${groupDigits(requestsPerSecond)} requests/s ${window}`;
+  const columns = titles.map((title) =>
+    NUMBER_COLUMNS.has(title) ? { title, align: "right" as const } : { title },
+  );
+  return [head, ...(rows.length === 0 ? [] : tableLines(columns, rows, { color }))].join("\n");
+}
+
+function rateCells({ requestsPerSecond }: KeyspaceLoad, rate: number): string[] {
+  return [groupDigits(rate), percent(rate / Math.max(1, requestsPerSecond))];
+}
+
+function percent(share: number): string {
+  return share === Infinity ? "no capacity" : `${Math.round(100 * share)}%`;
+}

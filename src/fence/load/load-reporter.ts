@@ -1,0 +1,45 @@
+/**
+ * Sends a node's load to the leader of each shard. Reports are best effort: one that fails is
+ * dropped silently, as all are by a cluster that is too old for them.
+ */
+
+import { REPORT_EVERY_MS } from "../../base/usage.ts";
+import { sleep } from "../../client/wait.ts";
+import type { Owner, ReportLoadRequest } from "../../wire/api.ts";
+import type { GuardedGroup } from "../guard/admission.ts";
+import type { SeatOptions } from "../seat-options.ts";
+import type { LoadMeter } from "./load-meter.ts";
+
+const DEADLINE_MS = 2_000;
+
+export async function reportLoads(
+  { client, clock, maxRequestsPerSecond = 0, timers }: SeatOptions,
+  parts: {
+    readonly meter: LoadMeter;
+    readonly groups: readonly GuardedGroup[];
+    readonly owner: Owner;
+    readonly stopped: AbortSignal;
+  },
+): Promise<void> {
+  const { groups, meter, owner, stopped: signal } = parts;
+  const send = async (report: ReportLoadRequest): Promise<void> => {
+    const options = { deadlineMs: DEADLINE_MS, signal };
+    const { isLeader } = await client.ownership.reportLoad(report, options);
+    // A follower's answer has told the client who leads.
+    if (!isLeader) await client.ownership.reportLoad(report, options);
+  };
+  let sinceMs = clock.nowMs();
+  for (let sequence = 1; ; sequence++) {
+    await sleep(timers, REPORT_EVERY_MS, signal);
+    if (signal.aborted) return;
+    const { byGroup, nodeRequests } = meter.take(groups);
+    const elapsedMs = Math.round(clock.nowMs() - sinceMs);
+    sinceMs = clock.nowMs();
+    const common = { owner, sequence, elapsedMs, nodeRequests, maxRequestsPerSecond };
+    await Promise.allSettled(
+      groups.map(({ keeper: { group } }, at) =>
+        send({ ...common, group, ranges: byGroup[at] ?? [] }),
+      ),
+    );
+  }
+}

@@ -1,0 +1,162 @@
+/**
+ * Load reports, and what operators read of them (proto/cadastre/v1/ownership.proto).
+ * Neither call writes to the log.
+ */
+
+import type { GroupId } from "../../base/brands.ts";
+import type { Bytes } from "../../base/bytes.ts";
+import { MOVES_VERSION } from "../../base/cluster-version.ts";
+import type { Span } from "../../base/span.ts";
+import {
+  REPORT_KEYS_MAX,
+  REPORT_RANGES_MAX,
+  SAMPLED_KEY_BYTES_MAX,
+  type Usage,
+} from "../../base/usage.ts";
+import { type Codec, optional } from "../protobuf/codec.ts";
+import { list, message } from "../protobuf/messages.ts";
+import { bool, bytes, string, uint32, uint64, varint } from "../protobuf/scalars.ts";
+import { inKeyspace, type Need, type Rpc, unary } from "../rpc.ts";
+import { type Header, header, key, name, type Owner, owner, span } from "./common.ts";
+
+export interface RangeUsage {
+  readonly rangeId: string;
+  readonly usage: Usage;
+  readonly keys: readonly Bytes[];
+}
+
+export interface ReportLoadRequest {
+  readonly owner: Owner;
+  readonly group: GroupId;
+  readonly sequence: number;
+  readonly elapsedMs: number;
+  readonly nodeRequests: number;
+  readonly maxRequestsPerSecond: number;
+  readonly ranges: readonly RangeUsage[];
+}
+
+export interface ReportLoadAnswer {
+  readonly header: Header;
+  readonly isLeader: boolean;
+}
+
+export interface GetLoadRequest {
+  readonly keyspace: string;
+  readonly limit: number;
+}
+
+export interface BusyRange {
+  readonly rangeId: string;
+  readonly span: Span;
+  readonly nodeId: string;
+  readonly rates: Usage;
+  readonly isFull: boolean;
+  readonly isAppendOnly: boolean;
+  readonly splitKey: Bytes | undefined;
+}
+
+export interface BusyKey {
+  readonly key: Bytes;
+  readonly rangeId: string;
+  readonly nodeId: string;
+  readonly requestsPerSecond: number;
+}
+
+export interface BusyNode {
+  readonly nodeId: string;
+  readonly zone: string;
+  readonly requestsPerSecond: number;
+  readonly maxRequestsPerSecond: number;
+}
+
+export interface GetLoadAnswer extends ReportLoadAnswer {
+  readonly isWarm: boolean;
+  readonly requestsPerSecond: number;
+  readonly ranges: readonly BusyRange[];
+  readonly keys: readonly BusyKey[];
+  readonly nodes: readonly BusyNode[];
+}
+
+/** Decodes any value, so that the handler can count the reports that it rejects. */
+const amount: Codec<number> = varint<number>(["TYPE_UINT64"], Number, Number);
+
+const usage: Codec<Usage> = message({
+  requests: amount,
+  readCpuMicros: amount,
+  writeCpuMicros: amount,
+  logBytes: amount,
+  networkBytes: amount,
+  storedBytes: amount,
+  compactionDebtBytes: amount,
+});
+
+const needs = (): Need => [MOVES_VERSION, "load reporting"];
+
+export const reportLoad: Rpc<"ownership", ReportLoadRequest, ReportLoadAnswer> = unary(
+  "ownership",
+  "ReportLoad",
+  {
+    role: "node",
+    isRoutine: true,
+    retry: "idempotent",
+    group: (request) => request.group,
+    needs,
+    request: message({
+      owner,
+      group: uint32(),
+      sequence: uint64(),
+      elapsedMs: amount,
+      nodeRequests: amount,
+      maxRequestsPerSecond: amount,
+      ranges: list(
+        message({
+          rangeId: name,
+          usage,
+          keys: list(bytes(SAMPLED_KEY_BYTES_MAX), { max: REPORT_KEYS_MAX }),
+        }),
+        { max: REPORT_RANGES_MAX },
+      ),
+    }),
+    answer: message({ header, isLeader: bool }),
+  },
+);
+
+/** For operators only, because the answer contains users' keys. */
+export const getLoad: Rpc<"ownership", GetLoadRequest, GetLoadAnswer> = unary(
+  "ownership",
+  "GetLoad",
+  {
+    role: "operator",
+    scope: inKeyspace,
+    retry: "read",
+    group: (request) => request.keyspace,
+    needs,
+    request: message({ keyspace: name, limit: uint32({ max: 200 }) }),
+    answer: message({
+      header,
+      isLeader: bool,
+      isWarm: bool,
+      requestsPerSecond: uint64(),
+      ranges: list(
+        message({
+          rangeId: name,
+          span,
+          nodeId: string,
+          rates: usage,
+          isFull: bool,
+          isAppendOnly: bool,
+          splitKey: optional(key),
+        }),
+      ),
+      keys: list(message({ key, rangeId: name, nodeId: string, requestsPerSecond: uint64() })),
+      nodes: list(
+        message({
+          nodeId: name,
+          zone: string,
+          requestsPerSecond: uint64(),
+          maxRequestsPerSecond: uint64(),
+        }),
+      ),
+    }),
+  },
+);

@@ -1,0 +1,49 @@
+// Load reports on real processes: three servers, three demo nodes and the CLI.
+import { execFile } from "node:child_process";
+import { promisify } from "node:util";
+import { afterAll, expect, onTestFinished, test } from "vitest";
+import { LocalFleet } from "../../../src/cli/demo/tour/local-fleet.ts";
+import { keyOfRank } from "../../../src/demo/load.ts";
+import { connect } from "../../../src/index.ts";
+import { there } from "../../there.ts";
+import { cleanUp, freshFolder } from "../cli/processes.ts";
+import { BINARY, freePorts, RealCluster, until } from "../support/real-cluster.ts";
+
+const WAIT_MS = 60_000;
+
+afterAll(cleanUp);
+
+test("after a skewed `demo load`, `top keys` names the hottest key through any server", async () => {
+  const cluster = await RealCluster.start(3);
+  onTestFinished(() => cluster.stop());
+  const { endpoints } = cluster;
+  const cadastre = connect(endpoints);
+  onTestFinished(() => cadastre.close());
+  await cadastre.ensureKeyspace("kv", { kind: "range", splitAt: ["i", "r"] });
+  const fleet = new LocalFleet({ endpoints, keyspace: "kv", folder: freshFolder() });
+  onTestFinished(() => fleet.close());
+  const ports = await freePorts(3);
+  await Promise.all(ports.map((port, at) => fleet.start(`n${at}`, port)));
+  await until(async () => {
+    const { ranges } = await cadastre.client.directory.listRanges({ keyspace: "kv" });
+    return ranges.every(({ descriptor }) => descriptor.owner !== undefined);
+  }, WAIT_MS);
+  const run = async (words: string, endpoint = there(endpoints[0])): Promise<string> => {
+    const args = [BINARY, ...words.split(" "), "--endpoints", endpoint, "--timeout", "60s"];
+    return (await promisify(execFile)(process.execPath, args)).stdout;
+  };
+  const hottest = new RegExp(`^KEY .*\\n${keyOfRank(0)} `, "m");
+
+  // An election empties the windows, so the load is repeated until every server has answered.
+  const unanswered = new Set(endpoints);
+  await until(async () => {
+    expect(await run("demo load --skew 1.2 --duration 6s")).toContain(" 0 failed, 0 uncertain");
+    for (const endpoint of unanswered) {
+      if (hottest.test(await run("top keys", endpoint))) unanswered.delete(endpoint);
+    }
+    return unanswered.size === 0;
+  }, 2 * WAIT_MS);
+  expect(await run("top ranges")).toMatch(/^RANGE +SPAN +OWNER +REQ\/S +SHARE +SPLIT AT$/m);
+  expect(await run("top nodes")).toContain("Headroom is unknown");
+  expect(JSON.parse(await run("top keys --limit 1 -o json"))).toMatchObject({ keyspace: "kv" });
+}, 300_000);

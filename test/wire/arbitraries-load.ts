@@ -1,0 +1,49 @@
+/** Arbitrary requests and answers of ReportLoad and GetLoad. */
+
+import fc from "fast-check";
+import type { Words } from "./arbitraries-moves.ts";
+
+const [count, flag] = [fc.maxSafeNat(), fc.boolean()];
+const key = fc.uint8Array({ minLength: 1, maxLength: 8 });
+const few = <T>(one: fc.Arbitrary<T>) => fc.array(one, { maxLength: 3 });
+const usage = fc.record({
+  requests: count,
+  readCpuMicros: count,
+  writeCpuMicros: count,
+  logBytes: count,
+  networkBytes: count,
+  storedBytes: count,
+  compactionDebtBytes: count,
+});
+
+export function loadSamples({ group, header, name, owner, span }: Words) {
+  const where = { rangeId: name, nodeId: name };
+  const facts = { isFull: flag, isAppendOnly: flag, splitKey: fc.option(key, { nil: undefined }) };
+  const rate = { requestsPerSecond: count };
+  return {
+    reportLoad: {
+      request: fc.record({
+        owner,
+        group,
+        sequence: count,
+        elapsedMs: count,
+        nodeRequests: count,
+        maxRequestsPerSecond: count,
+        ranges: few(fc.record({ rangeId: name, usage, keys: few(key) })),
+      }),
+      answer: fc.record({ header, isLeader: flag }),
+    },
+    getLoad: {
+      request: fc.record({ keyspace: name, limit: fc.nat(200) }),
+      answer: fc.record({
+        header,
+        isLeader: flag,
+        isWarm: flag,
+        ...rate,
+        ranges: few(fc.record({ ...where, ...facts, span, rates: usage })),
+        keys: few(fc.record({ ...where, ...rate, key })),
+        nodes: few(fc.record({ ...rate, nodeId: name, zone: name, maxRequestsPerSecond: count })),
+      }),
+    },
+  };
+}
