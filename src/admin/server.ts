@@ -1,6 +1,6 @@
 // The HTTP surface of a server: liveness, readiness, metrics and status, all about this process
 // alone and answered from memory. Errors are JSON, with the reasons and statuses of wire/errors.
-import type { IncomingMessage, RequestListener, Server } from "node:http";
+import type { IncomingMessage, RequestListener, Server, ServerResponse } from "node:http";
 import fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest } from "fastify";
 import { collectDefaultMetrics, Registry } from "prom-client";
 import { assert, InvariantError } from "../base/assert.ts";
@@ -17,9 +17,14 @@ export interface AdminServerOptions {
   readonly port: AdminPort;
   /** Absent: plain HTTP, open to everybody. */
   readonly guard?: HttpGuard | undefined;
+  /** The JSON API, by path. */
+  readonly api?: ReadonlyMap<string, ApiHandler> | undefined;
   /** Told of what failed inside a request, for the log; the answer says nothing of it. */
   readonly onError: (error: unknown) => void;
 }
+
+/** Checks permissions itself, by the RPC that it serves, and never rejects. */
+export type ApiHandler = (request: IncomingMessage, response: ServerResponse) => Promise<void>;
 
 /** TLS and permissions for the port. */
 export interface HttpGuard {
@@ -91,11 +96,16 @@ export async function serveSurface(
       void sendError(reply, "INVALID", error.message);
     },
   });
-  addRoleCheck(app, guard);
+  addRoleCheck(app, options);
+  for (const [path, serve] of options.api ?? []) {
+    app.get(path, { exposeHeadRoute: false }, (request, reply) => {
+      void serve(request.raw, reply.hijack().raw);
+    });
+  }
   addHealthRoutes(app, surface);
   addMetricsRoute(app, surface, guard);
   app.get("/v1/status", () => surface.statusJson());
-  addErrorHandlers(app, options.onError);
+  addErrorHandlers(app, options);
   const { host, port } = options.listen;
   try {
     await app.listen({ host, port });
@@ -112,14 +122,18 @@ function hostPort(host: string, port: number): string {
   return host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
 }
 
-function addRoleCheck(app: FastifyInstance, guard: HttpGuard | undefined): void {
+function addRoleCheck(app: FastifyInstance, { api, guard }: SurfaceOptions): void {
   app.addHook("onRoute", ({ url }) => {
-    assert(Object.hasOwn(ROUTE_ROLES, url), `the route ${url} has a role`);
+    assert(
+      api?.has(url) === true || Object.hasOwn(ROUTE_ROLES, url),
+      `the route ${url} has a role`,
+    );
   });
   if (guard === undefined) return;
   app.server.requestTimeout = REQUEST_TIMEOUT_MS;
   app.addHook("onRequest", async (request, reply) => {
     const route = request.routeOptions.url ?? "(unknown)";
+    if (api?.has(route) === true) return undefined;
     const denial = await guard.denialOf(request.raw, route, ROUTE_ROLES[route] ?? "reader");
     return denial === undefined ? undefined : sendError(reply, "DENIED", denial);
   });
@@ -186,12 +200,13 @@ function addMetricsRoute(
 
 const PATHS = "/livez, /readyz, /metrics and /v1/status";
 
-function addErrorHandlers(app: FastifyInstance, onError: (error: unknown) => void): void {
+function addErrorHandlers(app: FastifyInstance, { api, onError }: SurfaceOptions): void {
+  const more = api === undefined ? "" : ", and those in /v1/openapi.json";
   app.setNotFoundHandler((request, reply) =>
     sendError(
       reply,
       "NOT_FOUND",
-      `no ${request.method} ${pathOf(request.url)}; there are ${PATHS}`,
+      `no ${request.method} ${pathOf(request.url)}; there are ${PATHS}${more}`,
     ),
   );
   app.setErrorHandler((error, _request, reply) => {

@@ -33,6 +33,7 @@ import { limitHttpConnections } from "./connection-limit.ts";
 import { openDataStore, type OpenedDataStore } from "./data-store.ts";
 import { followServers } from "./followed-servers.ts";
 import { type GrpcServer, startGrpcServer } from "./grpc/grpc-server.ts";
+import { jsonApi } from "./http/json-api.ts";
 import { meteredStore } from "./metered-store.ts";
 import { admissionOf, Participation } from "./participation.ts";
 import type { RunningServer } from "./running-server.ts";
@@ -359,10 +360,14 @@ class ServerProcess implements RunningServer {
   }
 
   async #startAdmin(serving: Serving): Promise<AdminServer> {
+    const security = this.#security;
+    const auth = security && { security, guard: httpGuard(security) };
+    const reports = { logger: this.#logger, onFatal: (error: Error) => this.#fail(error) };
     const admin = await startAdminServer({
       listen: splitAddress(this.#config.listen.http),
       port: serving.admin,
-      guard: this.#security && httpGuard(this.#security),
+      guard: auth?.guard,
+      api: jsonApi({ services: serving.services, auth, ...reports }),
       onError: (error) => this.#logger.error("adminRequestFailed", { error }),
     });
     // Closed last: until the process ends whoever asks /readyz is told that it stops.

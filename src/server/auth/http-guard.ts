@@ -1,34 +1,72 @@
 /**
- * TLS and permissions for the HTTP port, and the metrics of security. The port's routes describe
- * the whole process, so an identity that is limited to keyspaces may not read them.
+ * TLS and permissions for the HTTP port, and the metrics of security. Routes outside the JSON API
+ * describe the whole process, so an identity that is limited to keyspaces may not read them.
  */
 
-import { createServer, type RequestListener, type Server } from "node:http";
+import { createServer, type IncomingMessage, type RequestListener, type Server } from "node:http";
 import type { Socket } from "node:net";
 import { byLabel, seriesText } from "../../admin/metrics.ts";
 import type { Series } from "../../admin/series.ts";
 import type { HttpGuard } from "../../admin/server.ts";
 import { defined } from "../../base/assert.ts";
-import { identityText } from "../../tls/identity.ts";
+import { failed, ok, type Result } from "../../base/result.ts";
+import { type Identity, identityText } from "../../tls/identity.ts";
 import type { Presented } from "../../tls/presented.ts";
-import { methodDenial, UNSCOPED_ONLY } from "./policy.ts";
+import type { Refusal } from "../../wire/api.ts";
+import type { Caller } from "../../wire/api-services.ts";
+import { refusal } from "../../wire/refusal.ts";
+import {
+  type Denied,
+  deniedRefusal,
+  methodDenial,
+  type MethodRule,
+  UNSCOPED_ONLY,
+} from "./policy.ts";
 import type { Security, SecurityMetrics } from "./security.ts";
 
-export function httpGuard(security: Security): HttpGuard {
+export interface CallerGuard extends HttpGuard {
+  /** Checks the role only. The guarded services check what the request names. */
+  callerOf(
+    request: IncomingMessage,
+    route: string,
+    rule: MethodRule,
+  ): Promise<Result<Caller, Refusal>>;
+}
+
+export function httpGuard(security: Security): CallerGuard {
   const connections = new WeakMap<Socket, Presented>();
-  return {
-    createServer: (handler) => tlsServer(security, connections, handler),
-    denialOf: async ({ socket, headers }, route, role) => {
-      const connection = defined(connections.get(socket), "every socket had its handshake");
-      const caller = await security.authenticate(connection, headers.authorization);
-      const identity = "cause" in caller ? undefined : caller.identity;
-      const isScoped = role !== "anyone" && identity?.keyspaces !== undefined;
-      const denial = methodDenial(caller, { role }) ?? (isScoped ? UNSCOPED_ONLY : undefined);
-      if (denial === undefined) return undefined;
-      const remote = `${socket.remoteAddress}:${socket.remotePort}`;
+  const check = async (
+    { socket, headers }: IncomingMessage,
+    route: string,
+    judge: (caller: Presented, identity: Identity | undefined) => Denied | undefined,
+  ): Promise<{ identity: Identity | undefined; remote: string; denial: Denied | undefined }> => {
+    const connection = defined(connections.get(socket), "every socket had its handshake");
+    const caller = await security.authenticate(connection, headers.authorization);
+    const identity = "cause" in caller ? undefined : caller.identity;
+    const denial = judge(caller, identity);
+    const remote = `${socket.remoteAddress}:${socket.remotePort}`;
+    if (denial !== undefined) {
       const who = identity && identityText(identity);
       security.recordDenial({ identity: who, method: route, ...denial, remote });
-      return denial.message;
+    }
+    return { identity, remote, denial };
+  };
+  return {
+    createServer: (handler) => tlsServer(security, connections, handler),
+    denialOf: async (request, route, role) => {
+      const { denial } = await check(request, route, (caller, identity) => {
+        const isScoped = role !== "anyone" && identity?.keyspaces !== undefined;
+        return methodDenial(caller, { role }) ?? (isScoped ? UNSCOPED_ONLY : undefined);
+      });
+      return denial?.message;
+    },
+    callerOf: async (request, route, rule) => {
+      const { identity, remote, denial } = await check(request, route, (caller) =>
+        methodDenial(caller, rule),
+      );
+      if (denial?.cause === "busy") return failed(refusal("OVERLOADED", denial.message));
+      if (denial !== undefined) return failed(deniedRefusal(denial));
+      return ok({ identity: defined(identity, "a caller with a role has an identity"), remote });
     },
     metricsText: () => seriesText(SECURITY_SERIES, security.metrics()),
   };

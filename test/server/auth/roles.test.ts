@@ -7,12 +7,14 @@ import { status } from "@grpc/grpc-js";
 import fc from "fast-check";
 import { afterAll, describe, expect, onTestFinished, test } from "vitest";
 import { ROUTE_ROLES, serveSurface } from "../../../src/admin/server.ts";
-import { failed } from "../../../src/base/result.ts";
+import { failed, ok } from "../../../src/base/result.ts";
 import { grpcChannel } from "../../../src/client/grpc/grpc-channel.ts";
 import { httpGuard } from "../../../src/server/auth/http-guard.ts";
 import { declaredRules, rulesByPath } from "../../../src/server/auth/rpc-roles.ts";
 import { Security } from "../../../src/server/auth/security.ts";
 import { startGrpcServer } from "../../../src/server/grpc/grpc-server.ts";
+import { jsonApi } from "../../../src/server/http/json-api.ts";
+import { apiRoutes } from "../../../src/server/http/routes.ts";
 import { HealthService } from "../../../src/server/services/cluster/health.ts";
 import { Drain } from "../../../src/server/watch/news.ts";
 import type { TlsOptions } from "../../../src/tls/tls-files.ts";
@@ -34,30 +36,39 @@ const tls = await pki.issue("peer/1");
 const security = await Security.open({ tls, auth }, { role: "peer" }, logger);
 const reached = new Set<string>();
 const drain = new AbortController();
+const services = byMethod<ApiServices>(({ row, method }) => {
+  const serve = (): Promise<typeof SERVED> => Promise.resolve(reached.add(method) && SERVED);
+  return row.kind === "unary"
+    ? serve
+    : async function* stream() {
+        yield await serve();
+      };
+});
+const reports = { logger, onFatal: (error: Error) => expect.fail(error.message) };
+const guard = httpGuard(security);
 const grpc = await startGrpcServer({
-  services: byMethod<ApiServices>(({ row, method }) => {
-    const serve = (): Promise<typeof SERVED> => Promise.resolve(reached.add(method) && SERVED);
-    return row.kind === "unary"
-      ? serve
-      : async function* stream() {
-          yield await serve();
-        };
-  }),
+  services,
   health: new HealthService({ services: [], isReady: () => true, drain: new Drain(drain.signal) }),
   listen: "127.0.0.1:0",
   security,
-  logger,
-  onFatal: (error) => expect.fail(error.message),
+  ...reports,
 });
-const http = await serveSurface(
-  { liveness: () => [], readiness: () => [], metricsText: () => "", statusJson: () => ({}) },
-  {
-    listen: { host: "127.0.0.1", port: 0 },
-    setting: "",
-    guard: httpGuard(security),
-    onError: () => {},
-  },
-);
+const SURFACE = {
+  liveness: () => [],
+  readiness: () => [],
+  metricsText: () => "",
+  statusJson: () => ({}),
+};
+const SURFACE_OPTIONS = {
+  listen: { host: "127.0.0.1", port: 0 },
+  setting: "",
+  guard,
+  onError: () => {},
+};
+const http = await serveSurface(SURFACE, {
+  ...SURFACE_OPTIONS,
+  api: jsonApi({ services, auth: { security, guard }, ...reports }),
+});
 
 afterAll(async () => {
   drain.abort();
@@ -136,6 +147,15 @@ describe.each(CALLERS)("%s", (name, files, roles) => {
       ({ path, role }) => !mayUse(role) && !(name === "node" && OWNER_MAY.includes(path)),
     );
     expect(await deniedPaths(files)).toEqual(expected.map(({ path }) => path));
+  });
+
+  test("is denied exactly the JSON routes of other roles", async () => {
+    for (const { path, row } of apiRoutes()) {
+      const url = `://${http.address}${path}?unknown=1`;
+      const answer = await (files ? httpsGet(`https${url}`, files) : fetch(`http${url}`));
+      const isAllowed = mayUse(row.role) || (name === "node" && OWNER_MAY.includes(row.path));
+      expect([path, answer.status]).toEqual([path, isAllowed ? 400 : 403]);
+    }
   });
 
   test("is denied exactly the HTTP routes of other roles", async () => {
@@ -223,6 +243,32 @@ test.each(["reader", "node", "operator"])(
     expect((await httpsGet(`https://${http.address}/metrics`, files)).status).toBe(403);
   },
 );
+
+test("the JSON API keeps a scoped reader within its keyspaces", async () => {
+  const files = await pki.issue("reader/r?keyspace=mine");
+  for (const path of ["lookup", "listRanges", "watch"]) {
+    const url = `https://${http.address}/v1/directory/${path}?keyspace=`;
+    expect(await (await httpsGet(`${url}mine`, files)).text()).toContain("served");
+    expect((await httpsGet(`${url}other`, files)).status).toBe(403);
+  }
+});
+
+test("a watch over HTTP ends when its token expires", async () => {
+  const [frame] = fc.sample(samplesOf("directory", "watch").answer, { seed: 1, numRuns: 1 });
+  const watching = byMethod<ApiServices>(
+    () =>
+      async function* stream(_request: unknown, { signal }: { signal: AbortSignal }) {
+        yield ok(frame);
+        await once(signal, "abort");
+      },
+  );
+  const api = jsonApi({ services: watching, auth: { security, guard }, ...reports });
+  const server = await serveSurface(SURFACE, { ...SURFACE_OPTIONS, api });
+  onTestFinished(() => server.close());
+  const files = await withToken({ exp: Date.now() / 1_000 + 4 });
+  const answer = await httpsGet(`https://${server.address}/v1/directory/watch`, files);
+  expect(await answer.text()).toMatch(/data: .*\n\nevent: failure\ndata: .*"DENIED"/);
+}, 20_000);
 
 test("denials and changes are logged with the identity, and no line holds a secret", () => {
   const text = JSON.stringify(logger.lines);

@@ -1,0 +1,92 @@
+// The JSON API of a real server, as curl and a browser use it.
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { HTTP_WATCHES_MAX } from "../../../src/server/http/json-api.ts";
+import { apiRoutes } from "../../../src/server/http/routes.ts";
+import { there } from "../../there.ts";
+import { BINARY, RealCluster } from "../support/real-cluster.ts";
+import { Verbs } from "../support/verbs.ts";
+
+let cluster: RealCluster;
+let verbs: Verbs;
+
+beforeAll(async () => {
+  cluster = await RealCluster.start(1);
+  verbs = new Verbs(BINARY, cluster.endpoints);
+  await verbs.must("keyspace create users");
+  await verbs.must("split m --keyspace users --at m");
+}, 120_000);
+
+afterAll(() => cluster.stop());
+
+function get(path: string, init?: RequestInit): Promise<Response> {
+  return fetch(`http://${there(cluster.servers[0]).http}/v1/${path}`, init);
+}
+
+/** Reads events until one has an id and contains `wanted`. */
+async function watchUntil(wanted: string, lastId = ""): Promise<{ id: string; text: string }> {
+  const headers = { "last-event-id": lastId };
+  const { body } = await get("directory/watch?keyspace=users", { headers });
+  let text = "";
+  for await (const chunk of there(body ?? undefined).pipeThrough(new TextDecoderStream())) {
+    text += chunk;
+    const id = new RegExp(`id: (\\w+)\\ndata: .*${wanted}.*\\n\\n`).exec(text)?.[1];
+    if (id !== undefined) return { id, text };
+  }
+  throw new Error(`the watch ended: ${text}`);
+}
+
+test.each(["key=zoe", "key.hex=ff00", "key=m&read.consistency=LOCAL"])(
+  "looks up %s",
+  async (key) => {
+    expect(await (await get(`directory/lookup?keyspace=users&${key}`)).json()).toMatchObject({
+      header: { revision: expect.stringMatching(/^\d+$/) as unknown, serverId: 1 },
+      route: {
+        descriptor: { epoch: "0", owner: null, span: { startKey: { utf8: "m", hex: "6d" } } },
+      },
+    });
+  },
+);
+
+test.each([
+  ["keyspace=users&kee=a", 400, 'no parameter \\"kee\\"'],
+  ["keyspace=users&key.hex=f", 400, "key.hex must be pairs of hex digits"],
+  ["keyspace=users&key=%ff", 400, "give bytes as NAME.hex"],
+  ["keyspace=users&key=a&key.hex=61", 400, "is given twice"],
+  ["keyspace=users&hashKey=yes", 400, "must be true or false"],
+  ["keyspace=users&read.consistency=any", 400, "LINEARIZABLE"],
+  ["keyspace=users&read.maxStalenessMs=4294967296", 400, "from 0 to 4294967295"],
+  [`keyspace=users&key=${"k".repeat(5_000)}`, 400, "4096"],
+  ["keyspace=absent", 404, "absent"],
+])("rejects bad query %#", async (query, status, words) => {
+  const answer = await get(`directory/lookup?${query}`);
+  expect([answer.status, await answer.text()]).toEqual([status, expect.stringContaining(words)]);
+});
+
+test("serves and documents every read, and nothing else", async () => {
+  const document = (await (await get("openapi.json")).json()) as { paths: object };
+  expect(new Set(Object.keys(document.paths))).toEqual(
+    new Set(apiRoutes().map(({ path }) => path)),
+  );
+  for (const { path } of apiRoutes().filter(({ row }) => row.kind === "unary")) {
+    expect(await (await get(path.slice(4))).text()).not.toMatch(/INTERNAL|no GET/);
+  }
+  for (const path of ["ownership/grant", "cluster/readBackup"]) {
+    expect((await get(path)).status).toBe(404);
+  }
+});
+
+test("a watch resumes after its last event, without a second snapshot", async () => {
+  const { id } = await watchUntil('"snapshot":{');
+  await verbs.must("split t --keyspace users --at t");
+  expect((await watchUntil("SPLIT", id)).text).not.toContain('"snapshot":{');
+}, 60_000);
+
+test("watches are limited, and a closed one frees its slot", async () => {
+  const open = new AbortController();
+  onTestFinished(() => open.abort());
+  const watch = (): Promise<Response> => get("directory/watch", { signal: open.signal });
+  const answers = await Promise.all(Array.from({ length: HTTP_WATCHES_MAX + 1 }, watch));
+  expect(await answers.find(({ ok }) => !ok)?.text()).toContain("OVERLOADED");
+  await answers.find(({ ok }) => ok)?.body?.cancel();
+  await expect.poll(async () => (await watch()).status, { timeout: 20_000 }).toBe(200);
+}, 60_000);
