@@ -57,3 +57,5 @@ export function revisionToEpoch(revision: Revision): Epoch {
 
 /** The group that holds the cluster's own records. */
 export const ROOT_GROUP = 0 as GroupId;
+/** The metadata shard that every cluster has. */
+export const FIRST_SHARD = 1 as GroupId;

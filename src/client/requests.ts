@@ -3,6 +3,7 @@
  * bounds and errors are in proto/cadastre/v1.
  */
 
+import type { GroupId } from "../base/brands.ts";
 import type { Bytes } from "../base/bytes.ts";
 import type { Span } from "../base/span.ts";
 import type * as api from "../wire/api.ts";
@@ -79,4 +80,9 @@ export interface WatchInput {
    * Accept is not reported. Older servers ignore it and send more.
    */
   readonly ownerIncarnation?: number | undefined;
+  /**
+   * Without a keyspace: only this metadata shard. By default the watch covers all shards, and each
+   * sends its own snapshot, which replaces only the ranges of `header.group`.
+   */
+  readonly group?: GroupId | undefined;
 }

@@ -234,6 +234,8 @@ function watchRequest(input: WatchInput, resumeToken: Bytes | undefined): WatchR
     withAddresses: input.withAddresses ?? false,
     promptProgress: input.promptProgress ?? false,
     ownerIncarnation: input.ownerIncarnation,
+    group: input.group,
+    severalShards: input.keyspace === undefined || undefined,
   };
 }
 

@@ -3,7 +3,7 @@
  * those who want it read while a read is under way share the next one.
  */
 
-import type { Revision } from "../base/brands.ts";
+import { FIRST_SHARD, type GroupId, type Revision } from "../base/brands.ts";
 import { failed, ok, type Result } from "../base/result.ts";
 import {
   badPageToken,
@@ -40,10 +40,22 @@ export class KeyspaceList {
     return this.#copy?.header.revision ?? (0 as Revision);
   }
 
-  /** The name of one that can be read; undefined: none is known. */
-  get anyReady(): string | undefined {
-    return this.#copy?.keyspaces.find(({ deleting, state }) => state === "ready" && !deleting)
-      ?.name;
+  /** The metadata shards in use. */
+  get shards(): readonly GroupId[] {
+    return this.#copy?.shardGroups ?? [FIRST_SHARD];
+  }
+
+  /** The name of a keyspace of this shard that can be read; undefined: none is known. */
+  anyReady(shard: GroupId): string | undefined {
+    return this.#copy?.keyspaces.find(
+      ({ deleting, group, state }) => group === shard && state === "ready" && !deleting,
+    )?.name;
+  }
+
+  /** undefined: the copy does not list it. */
+  groupOf(name: string): GroupId | undefined {
+    const keyspaceId = this.ids.get(name);
+    return keyspaceId === undefined ? undefined : this.byId(keyspaceId)?.group;
   }
 
   /** undefined: the copy does not list it. */
@@ -70,7 +82,7 @@ export class KeyspaceList {
     const keyspaces = rest.slice(0, pageLimit(request));
     const last = keyspaces.length < rest.length ? keyspaces.at(-1) : undefined;
     return ok({
-      header: this.#copy.header,
+      ...this.#copy,
       keyspaces,
       nextPageToken: last === undefined ? "" : nameToken(last.name),
       staleness: stalenessOf(0, this.#upstream.clock.nowMs() - this.#currentAtMs),

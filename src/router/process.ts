@@ -16,9 +16,8 @@ import { HealthService } from "../server/services/cluster/health.ts";
 import { systemClock, systemTimers } from "../server/system.ts";
 import { Drain } from "../server/watch/news.ts";
 import { METHODS, serviceOfPath } from "../wire/methods.ts";
-import { RouterReads } from "./reads.ts";
-import { Relay } from "./relay.ts";
 import { routerServices } from "./services.ts";
+import { RouterShards } from "./shards.ts";
 import { routerSurface } from "./surface.ts";
 
 const HEALTH_EVERY_MS = 100;
@@ -41,14 +40,13 @@ export interface RouterOptions {
   readonly signal: AbortSignal;
 }
 
-/** Serves until the signal. Throws a BindError, a ListenError, and what {@link Relay.run} does. */
+/** Serves until the signal. Throws a BindError, a ListenError, and what a relay does. */
 export async function runRouter(options: RouterOptions): Promise<void> {
   const { client, http, limits = {}, listen, logger, maxStalenessMs, security } = options;
   const stop = linkAborts(options.signal);
   const upstream = { client, clock: systemClock, timers: systemTimers, signal: stop.signal };
-  const relay = new Relay(upstream);
-  const reads = new RouterReads(upstream, relay);
-  const surface = routerSurface({ relay, reads, maxStalenessMs, signal: stop.signal });
+  const shards = new RouterShards(upstream);
+  const surface = routerSurface({ shards, maxStalenessMs, signal: stop.signal });
   const isReady = (): boolean => surface.readiness().every(({ problem }) => problem === undefined);
   const health = new HealthService({
     services: [serviceOfPath(METHODS.directory.watch.path)],
@@ -60,7 +58,7 @@ export async function runRouter(options: RouterOptions): Promise<void> {
     bug ??= error;
     stop.abort();
   };
-  const services = routerServices(reads, relay.watch, systemClock);
+  const services = routerServices(shards.reads, shards.watch, systemClock);
   const port = await startGrpcServer({
     services,
     health,
@@ -92,7 +90,7 @@ export async function runRouter(options: RouterOptions): Promise<void> {
       });
       endHttpLimit = limitHttpConnections(admin.address, logger);
     }
-    await relay.run();
+    await shards.run();
   } finally {
     clearInterval(looking);
     stop.abort();

@@ -47,17 +47,27 @@ interface Ways<Request, Answer> {
   ) => Result<Answer, api.Refusal> | undefined;
 }
 
-/** Contexts must count down (`countdown`): a read may wait several times. */
+/** Keys that were looked up in the copy, and that were asked upstream, answered or not. */
+export type LookupCounts = Record<"cache" | "directory", number>;
+
+export type Reads = Pick<
+  RouterReads,
+  "lookup" | "lookupBatch" | "listRanges" | "getRange" | "listNodes" | "listKeyspaces"
+>;
+
+/**
+ * The reads of one shard. Contexts must count down (`countdown`): a read may wait several times.
+ */
 export class RouterReads {
-  /** Keys that were looked up in the copy, and that were asked upstream, answered or not. */
-  readonly lookups: { cache: number; directory: number } = { cache: 0, directory: 0 };
+  readonly lookups: LookupCounts;
   readonly #upstream: Upstream;
   readonly #relay: Relay;
   readonly #slices: ReadSlices;
   /** The highest revision of an answer that was passed on. */
   #handedOn = 0 as Revision;
 
-  constructor(upstream: Upstream, relay: Relay) {
+  constructor(upstream: Upstream, relay: Relay, lookups: LookupCounts) {
+    this.lookups = lookups;
     this.#upstream = upstream;
     this.#relay = relay;
     this.#slices = new ReadSlices(upstream.timers);
@@ -185,6 +195,7 @@ export class RouterReads {
       case "linearizable":
         return false;
       case "atLeast":
+        if ((read.group ?? this.#relay.group) !== this.#relay.group) return false;
         return this.#relay.reach(read.revision, momentOf(context));
       case "local":
         return this.#relay.stalenessMs <= (read.maxStalenessMs ?? Infinity);
@@ -203,12 +214,14 @@ export class RouterReads {
     this.lookups.directory += keys;
     const answer = await relayedAnswer(ask(request, { deadlineMs, signal: context.signal }));
     if (!answer.ok) return answer;
-    const { revision } = answer.value.header;
-    await this.#relay.reach(revision, momentOf(context));
-    if (revision > this.#handedOn) this.#handedOn = revision;
+    const { group, revision } = answer.value.header;
+    // A keyspace that is not listed here yet may be in any shard.
+    const isOwn = group === this.#relay.group;
+    if (isOwn) await this.#relay.reach(revision, momentOf(context));
+    if (isOwn && revision > this.#handedOn) this.#handedOn = revision;
     const atMs = Math.max(
       sentAtMs - ageWhenAskedMs(request, answer.value),
-      revision >= confirmed.revision ? confirmed.atMs : -Infinity,
+      isOwn && revision >= confirmed.revision ? confirmed.atMs : -Infinity,
     );
     const staleness = stalenessOf(answer.value.staleness?.revisions ?? 0, clock.nowMs() - atMs);
     return ok({ ...answer.value, staleness });

@@ -1,10 +1,10 @@
 /**
- * Many watches for the price of one: the relay follows every revision of the directory, or of
+ * Many watches for the price of one: the relay follows every revision of one shard, or of
  * another relay, and serves watches of any filter from its copy (decision 0025). Laws 21 and 22
  * hold as at a server, and a token from either is good at the other.
  */
 
-import type { MonotonicMs, Revision } from "../base/brands.ts";
+import { FIRST_SHARD, type GroupId, type MonotonicMs, type Revision } from "../base/brands.ts";
 import { EMPTY_BYTES } from "../base/bytes.ts";
 import { failed, ok, type Result } from "../base/result.ts";
 import { sleep, Waker } from "../client/wait.ts";
@@ -47,10 +47,15 @@ export interface Confirmed {
 
 export interface RelayOptions extends Upstream {
   readonly history?: HistoryBounds;
+  /** Absent: it follows the first shard, and keeps its own list of keyspaces current. */
+  readonly shard?: { readonly group: GroupId; readonly keyspaces: KeyspaceList };
+  /** The relays whose copies serve the watches of other shards. */
+  readonly relayOf?: (group: GroupId) => Relay | undefined;
 }
 
 export class Relay {
   readonly watch: DirectoryService["watch"];
+  readonly group: GroupId;
   readonly keyspaces: KeyspaceList;
   readonly #options: RelayOptions;
   readonly #rivals: Rivals;
@@ -68,9 +73,11 @@ export class Relay {
   constructor(options: RelayOptions) {
     const { clock, signal, timers } = options;
     this.#options = options;
-    this.keyspaces = new KeyspaceList(options);
+    this.group = options.shard?.group ?? FIRST_SHARD;
+    this.keyspaces = options.shard?.keyspaces ?? new KeyspaceList(options);
     this.#rivals = new Rivals({
       ...options,
+      group: this.group,
       silenceMs: CUT_OFF_MS,
       prepare: (frame, ended) => this.#learnKeyspaces(frame, ended),
       take: (frame, heardAtMs) => this.#take(frame, heardAtMs),
@@ -78,7 +85,8 @@ export class Relay {
     this.#beats = new Beats(clock, timers);
     this.#progress = new Beats(clock, timers);
     this.watch = watchService({
-      findFeed: (keyspace) => this.#findFeed(keyspace),
+      findFeed: (keyspace, _, group) => this.#findFeed(keyspace, group),
+      shardsInUse: () => this.keyspaces.shards,
       clock,
       timers,
       readSlices: new ReadSlices(timers),
@@ -131,7 +139,7 @@ export class Relay {
   async run(): Promise<void> {
     await Promise.all([
       this.#rivals.run(),
-      this.#repeat(KEYSPACES_MS, () => this.keyspaces.refresh()),
+      this.#options.shard ? undefined : this.#repeat(KEYSPACES_MS, () => this.keyspaces.refresh()),
       this.#repeat(CONFIRM_MS, () => this.#confirm()),
     ]);
   }
@@ -148,14 +156,15 @@ export class Relay {
   async #confirm(): Promise<void> {
     const { client, clock, signal } = this.#options;
     const atMs = clock.nowMs();
-    if (this.keyspaces.anyReady === undefined && (await this.keyspaces.refresh())) return;
-    const keyspace = this.keyspaces.anyReady;
+    const { group, keyspaces } = this;
+    if (keyspaces.anyReady(group) === undefined && (await keyspaces.refresh())) return;
+    const keyspace = keyspaces.anyReady(group);
     // Without a keyspace there is nothing to have missed.
     let revision = 0 as Revision;
     if (keyspace !== undefined) {
       const call = client.directory.listRanges({ keyspace, pageSize: 1 }, { ...OWN_CALL, signal });
       const answer = await relayedAnswer(call);
-      if (!answer.ok) return;
+      if (!answer.ok || answer.value.header.group !== group) return;
       revision = answer.value.header.revision;
     }
     // The next read does not wait for this: the lag of the watch would count twice.
@@ -202,14 +211,16 @@ export class Relay {
     });
   }
 
-  async #findFeed(keyspace: string | undefined): ReturnType<FindFeed<Mirrored>> {
-    const mirror = this.#mirror;
-    if (mirror === undefined || !this.isCurrent) return failed(notHeard());
-    const { ids } = this.keyspaces;
+  async #findFeed(keyspace: string | undefined, named?: GroupId): ReturnType<FindFeed<Mirrored>> {
+    const { ids, shards } = this.keyspaces;
+    if (shards.length === 1 && !this.isCurrent) return failed(notHeard());
     const mayBeNew = keyspace === undefined ? ids.size === 0 : !ids.has(keyspace);
     const refused = mayBeNew ? await this.keyspaces.refresh() : undefined;
     if (refused !== undefined) return failed(refused);
-    const feed = this.#feedOf(mirror, keyspace ?? this.keyspaces.anyReady);
+    const group = (keyspace === undefined ? named : this.keyspaces.groupOf(keyspace)) ?? this.group;
+    const relay = group === this.group ? this : this.#options.relayOf?.(group);
+    if (relay?.mirror === undefined || !relay.isCurrent) return failed(notHeard());
+    const feed = relay.#feedOf(relay.mirror, keyspace ?? this.keyspaces.anyReady(group));
     if (keyspace === undefined) return ok({ feed, keyspaceId: undefined });
     if (ids.has(keyspace)) return ok({ feed, keyspaceId: ids.get(keyspace) });
     const message = `there is no keyspace "${keyspace}"; create it first, or check the name`;
@@ -248,7 +259,10 @@ export class Relay {
     const { client, signal } = this.#options;
     const call = client.directory.lookup({ keyspace, key: EMPTY_BYTES }, { deadlineMs, signal });
     const answer = await relayedAnswer(call);
-    return answer.ok ? ok(answer.value.header.revision) : answer;
+    if (!answer.ok) return answer;
+    // The keyspace may have been deleted, and created again in another shard.
+    const { group, revision } = answer.value.header;
+    return group === this.group ? ok(revision) : failed(notHeard());
   }
 
   async #waitFor({ history }: Mirror, goal: Revision, endMs: number): Promise<Refusal | undefined> {

@@ -4,6 +4,7 @@
  * left at once, and one that is merely slow is not interrupted (decision 0032).
  */
 
+import type { GroupId } from "../base/brands.ts";
 import type { Bytes } from "../base/bytes.ts";
 import { CoordinationError } from "../client/errors.ts";
 import { type LinkedAbort, linkAborts } from "../client/wait.ts";
@@ -11,6 +12,7 @@ import type { WatchFrame } from "../wire/api.ts";
 import type { Upstream } from "./upstream.ts";
 
 export interface RivalsOptions extends Upstream {
+  readonly group: GroupId;
   readonly silenceMs: number;
   /** Resolves when the frame can be taken, or the signal is aborted. */
   readonly prepare: (frame: WatchFrame, signal: AbortSignal) => Promise<void>;
@@ -73,7 +75,7 @@ export class Rivals {
   async #follow(watch: LinkedAbort): Promise<void> {
     const { client, clock, prepare, silenceMs, take } = this.#options;
     const { signal } = watch;
-    const input = { ...INPUT, resumeToken: this.#resumeToken };
+    const input = { ...INPUT, group: this.#options.group, resumeToken: this.#resumeToken };
     for await (const frame of client.watch(input, { signal, silenceMs })) {
       const heardAtMs = clock.nowMs();
       await prepare(frame, signal);

@@ -9,10 +9,10 @@ import { countdown } from "../server/services/common/cluster-groups.ts";
 import type { ApiServices, CallContext, DirectoryService } from "../wire/api-services.ts";
 import { byMethod } from "../wire/methods.ts";
 import { refusal } from "../wire/refusal.ts";
-import type { RouterReads } from "./reads.ts";
+import type { Reads } from "./reads.ts";
 
 export function routerServices(
-  reads: RouterReads,
+  reads: Reads,
   watch: DirectoryService["watch"],
   clock: Clock,
 ): ApiServices {

@@ -7,19 +7,18 @@ import type { HealthCheck } from "../admin/checks.ts";
 import { byLabel, seriesText } from "../admin/metrics.ts";
 import type { Series } from "../admin/series.ts";
 import type { Surface } from "../admin/server.ts";
-import type { RouterReads } from "./reads.ts";
-import type { Relay } from "./relay.ts";
+import type { RouterShards } from "./shards.ts";
 
 export interface RouterFacts {
-  readonly relay: Relay;
-  readonly reads: RouterReads;
+  readonly shards: RouterShards;
   readonly maxStalenessMs: number;
   /** Aborted when the router stops. */
   readonly signal: AbortSignal;
 }
 
 export function routerSurface(facts: RouterFacts): Surface {
-  const { relay } = facts;
+  const { shards } = facts;
+  const relay = shards.first;
   return {
     liveness: () => [{ name: "event-loop", problem: undefined }],
     readiness: () => readiness(facts),
@@ -27,19 +26,19 @@ export function routerSurface(facts: RouterFacts): Surface {
     statusJson: () => ({
       clusterId: relay.mirror?.header.clusterId ?? null,
       revision: String(relay.mirror?.history.revision ?? 0),
-      stalenessMs: relay.stalenessMs === Infinity ? null : Math.ceil(relay.stalenessMs),
+      stalenessMs: shards.stalenessMs === Infinity ? null : Math.ceil(shards.stalenessMs),
     }),
   };
 }
 
-function readiness({ maxStalenessMs, relay, signal }: RouterFacts): readonly HealthCheck[] {
-  const { mirror, stalenessMs } = relay;
+function readiness({ maxStalenessMs, shards, signal }: RouterFacts): readonly HealthCheck[] {
+  const { hasMap, stalenessMs } = shards;
   const when =
     stalenessMs === Infinity
       ? "never confirmed"
       : `last confirmed ${Math.ceil(stalenessMs)} ms ago`;
   return [
-    { name: "has-map", problem: mirror === undefined ? "no map has been received yet" : undefined },
+    { name: "has-map", problem: hasMap ? undefined : "no map has been received yet" },
     {
       name: "staleness",
       problem: stalenessMs > maxStalenessMs ? `the map was ${when}` : undefined,
@@ -53,18 +52,18 @@ const SERIES: readonly Series<RouterFacts>[] = [
     name: "cadastre_router_lookups_total",
     type: "counter",
     help: "Keys looked up in the router's copy (cache) or asked upstream (directory).",
-    samples: ({ reads }) => byLabel("source", reads.lookups, {}),
+    samples: ({ shards }) => byLabel("source", shards.lookups, {}),
   },
   {
     name: "cadastre_router_staleness_seconds",
     type: "gauge",
     help: "Staleness of the router's copy of the map; +Inf until it is first confirmed.",
-    samples: ({ relay }) => [{ labels: {}, value: relay.stalenessMs / 1_000 }],
+    samples: ({ shards }) => [{ labels: {}, value: shards.stalenessMs / 1_000 }],
   },
   {
     name: "cadastre_router_revision",
     type: "gauge",
-    help: "Revision of the copy.",
-    samples: ({ relay }) => [{ labels: {}, value: relay.mirror?.history.revision ?? 0 }],
+    help: "Revision of the copy of the first shard.",
+    samples: ({ shards }) => [{ labels: {}, value: shards.first.mirror?.history.revision ?? 0 }],
   },
 ];

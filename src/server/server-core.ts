@@ -35,7 +35,8 @@ import type { ClusterFacts, Serving } from "./services/common/serving.ts";
 import { ERROR_TEXTS, servicesOf } from "./services/services.ts";
 import { Drain } from "./watch/news.ts";
 import { OpenWatches } from "./watch/open-watches.ts";
-import { shardFeeds } from "./watch/shard-feed.ts";
+import { acrossShards } from "./watch/merged-watch.ts";
+import { shardFeeds, shardsInUse } from "./watch/shard-feed.ts";
 import { watchService } from "./watch/stream.ts";
 
 /** A replica shows that it is current at least this often, also when nobody reads. */
@@ -278,8 +279,10 @@ function watchesOf(
   { clock, drain, timers, watchFrameBytesMax }: ServerCoreOptions,
   openWatches: OpenWatches,
 ): ApiServices["directory"]["watch"] {
-  return watchService({
+  const inUse = (): readonly GroupId[] => shardsInUse(groups);
+  const watchOne = watchService({
     findFeed: shardFeeds(groups),
+    shardsInUse: inUse,
     clock,
     timers,
     readSlices: groups.readSlices,
@@ -289,6 +292,7 @@ function watchesOf(
     openWatches,
     drain: new Drain(drain),
   });
+  return acrossShards(watchOne, inUse);
 }
 
 /** What a first leader records as the cluster's identity. */

@@ -5,9 +5,9 @@ import { Prng } from "../../src/base/prng.ts";
 import { Client } from "../../src/client/client.ts";
 import type { Attempt } from "../../src/client/errors.ts";
 import { takeSeat } from "../../src/fence/index.ts";
-import { RouterReads } from "../../src/router/reads.ts";
-import { CONFIRM_MS, CUT_OFF_MS, MOMENT_MS, Relay } from "../../src/router/relay.ts";
+import { CONFIRM_MS, CUT_OFF_MS, MOMENT_MS } from "../../src/router/relay.ts";
 import { routerServices } from "../../src/router/services.ts";
+import { RouterShards } from "../../src/router/shards.ts";
 import { routerSurface } from "../../src/router/surface.ts";
 import type { ReadOptions } from "../../src/wire/api.ts";
 import { MemoryEpochs } from "../fence/support.ts";
@@ -45,16 +45,15 @@ async function routerOf(cluster: VirtualCluster, client = new VirtualClients(clu
   };
   const { signal } = new AbortController();
   const upstream = { client, clock, timers: clock, signal };
-  const relay = new Relay(upstream);
-  const reads = new RouterReads(upstream, relay);
-  const surface = routerSurface({ relay, reads, maxStalenessMs: MAX_STALENESS_MS, signal });
+  const shards = new RouterShards(upstream);
+  const surface = routerSurface({ shards, maxStalenessMs: MAX_STALENESS_MS, signal });
   const failing = () => surface.readiness().flatMap(({ name, problem }) => (problem ? [name] : []));
   expect(failing()).toEqual(["has-map", "staleness"]);
-  void relay.run();
+  void shards.run();
   await cluster.until(() => failing().length === 0);
   const channel = {
     address: "router:1",
-    services: routerServices(reads, relay.watch, clock),
+    services: routerServices(shards.reads, shards.watch, clock),
     close: () => {},
   };
   const ports = { channels: () => channel, clock, timers: clock, prng: Prng.fromSeed(1) };
@@ -62,7 +61,7 @@ async function routerOf(cluster: VirtualCluster, client = new VirtualClients(clu
     new Client({ endpoints: [channel.address], ...ports, defaultDeadlineMs: 1_000 });
   const lookUp = (read: ReadOptions, by = connect()) =>
     cluster.result(by.directory.lookupBatch({ ...BATCH, read }));
-  return { connect, failing, link, lookUp, lookups: reads.lookups };
+  return { connect, failing, link, lookUp, lookups: shards.lookups };
 }
 
 async function routed() {

@@ -224,7 +224,8 @@ function settleAll({ callers }: Batch, answer: Answered): void {
 }
 
 function isSameLevel(a: ReadOptions, b: ReadOptions): boolean {
-  if (a.kind === "atLeast") return b.kind === a.kind && a.revision === b.revision;
+  if (a.kind === "atLeast")
+    return b.kind === a.kind && a.revision === b.revision && a.group === b.group;
   if (a.kind === "local") return b.kind === a.kind && a.maxStalenessMs === b.maxStalenessMs;
   return b.kind === a.kind;
 }

@@ -3,8 +3,8 @@
  * until it says something else of a key.
  */
 
-import type { Revision } from "../../base/brands.ts";
-import type { Bytes } from "../../base/bytes.ts";
+import type { GroupId, Revision } from "../../base/brands.ts";
+import { type Bytes, EMPTY_BYTES } from "../../base/bytes.ts";
 import type { Prng } from "../../base/prng.ts";
 import { type Span, spanContains, WHOLE_SPAN } from "../../base/span.ts";
 import type { Descriptor, Header, NodeAddresses, WatchFrame } from "../../wire/api.ts";
@@ -50,6 +50,8 @@ export class Knowledge implements SavedMap {
   isSaved = true;
   /** False: it was saved by an earlier process, and may be of another cluster. */
   isChecked = true;
+  /** The shard that the map and its revisions are from; undefined: nothing was learnt yet. */
+  group: GroupId | undefined;
   readonly #listeners = new Set<() => void>();
 
   constructor(world: RoutingWorld, options: RouteCacheOptions, start: SavedMap) {
@@ -61,6 +63,8 @@ export class Knowledge implements SavedMap {
     this.map = start.map;
     this.revision = start.revision;
     this.resumeToken = start.resumeToken;
+    const [key = EMPTY_BYTES] = start.map.startKeys();
+    this.group = start.map.find(key)?.descriptor.group;
   }
 
   /** Whether a change to the key's range would be told unasked. */
@@ -76,7 +80,14 @@ export class Knowledge implements SavedMap {
     return clusterId === this.terms.clusterId;
   }
 
+  /** Then the keyspace was deleted and created again, before or after the map was learnt. */
+  isOfOtherGroup({ group }: Header): boolean {
+    return (this.group ?? group) !== group;
+  }
+
   learnRanges(descriptors: readonly Descriptor[], header: Header, isPresent = false): void {
+    if (this.isOfOtherGroup(header)) this.startOver(this.terms);
+    this.group = header.group;
     this.map.learn(descriptors, isPresent ? "present" : header.revision);
     this.revision = Math.max(this.revision, header.revision) as Revision;
     this.isSaved = false;
@@ -95,6 +106,7 @@ export class Knowledge implements SavedMap {
   startOver(terms: Terms): void {
     Object.assign(this, emptyMap(terms));
     this.heard = undefined;
+    this.group = undefined;
     this.isSaved = false;
     this.tell();
   }

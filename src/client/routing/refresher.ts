@@ -167,13 +167,18 @@ export class Refresher {
       served.add(want);
       floor = Math.max(floor, want.floor) as Revision;
     }
-    const read = this.#levelFor(keys, floor);
+    let read = this.#levelFor(keys, floor);
     const request = { keyspace: this.#known.options.keyspace, keys, read };
     this.lookups += keys.length;
     const wasChecked = this.#known.isChecked;
     let answer: LookupBatchAnswer;
     try {
       answer = await this.#call(request);
+      // Revisions of two shards do not say which is newer, and the replica may be stale.
+      if (read.kind !== "linearizable" && this.#known.isOfOtherGroup(answer.header)) {
+        read = { kind: "linearizable" };
+        answer = await this.#call({ ...request, read });
+      }
     } catch (error) {
       const { refusal } = asCoordinationError(error);
       // An unchecked saved map may have hashed the keys with another keyspace's function.

@@ -34,8 +34,9 @@ export interface Feed<R> {
   toRangeRecord(record: R): RangeRecord;
 }
 
-/** Where a keyspace is watched, or without one all of them. */
+/** Where a keyspace is watched, or without one all of a shard: by default the first. */
 export type FindFeed<R> = (
   keyspace: string | undefined,
   timeoutMs: number,
+  group?: GroupId,
 ) => Promise<Result<{ readonly feed: Feed<R>; readonly keyspaceId: number | undefined }, Refusal>>;

@@ -3,6 +3,7 @@
  * each use: an installed snapshot brings another one.
  */
 
+import { FIRST_SHARD, type GroupId } from "../../base/brands.ts";
 import { failed, ok } from "../../base/result.ts";
 import { matchesParties, type WatchFilter } from "../../fanout/filter.ts";
 import type { RecordList } from "../../fanout/watch-cursor.ts";
@@ -14,14 +15,27 @@ import {
   type ClusterGroups,
   findKeyspace,
   type ShardGroup,
+  shardOf,
 } from "../services/common/cluster-groups.ts";
 import { shardHeader, toRangeRecord } from "../services/common/records.ts";
 import { refuseUnavailable } from "../services/common/refusals.ts";
 import type { Feed, FindFeed } from "./feed.ts";
 import type { ShardState } from "../../machine/shard/state.ts";
 
+/** Only the first, until the operator has enabled the others. */
+export function shardsInUse({ rootState, shards }: ClusterGroups): readonly GroupId[] {
+  const isElsewhere = rootState.keyspaces
+    .toValues()
+    .some(({ spans }) => spans[0]?.group !== FIRST_SHARD);
+  return isElsewhere ? [...shards.keys()] : [FIRST_SHARD];
+}
+
 export function shardFeeds(groups: ClusterGroups): FindFeed<RangeRecord> {
-  return async (name, timeoutMs) => {
+  return async (name, timeoutMs, group) => {
+    if (name === undefined && group !== undefined) {
+      const shard = shardOf(groups, group);
+      return shard.ok ? ok({ feed: feedOf(groups, shard.value), keyspaceId: undefined }) : shard;
+    }
     if (name === undefined) {
       const shard = groups.shards.values().next().value;
       if (shard !== undefined) return ok({ feed: feedOf(groups, shard), keyspaceId: undefined });

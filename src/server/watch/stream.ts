@@ -14,7 +14,16 @@ import type * as api from "../../wire/api.ts";
 import type { DirectoryService, StreamContext } from "../../wire/api-services.ts";
 import { refusal } from "../../wire/refusal.ts";
 import { type ReadSlices, SLICE_COST } from "../services/common/read-slices.ts";
+import {
+  badToken,
+  compacted,
+  cutOff,
+  draining,
+  shardsChanged,
+  tooManySnapshots,
+} from "./endings.ts";
 import type { Feed, FindFeed } from "./feed.ts";
+import { coversAllShards } from "./merged-watch.ts";
 import { type Drain, News } from "./news.ts";
 import type { OpenWatches } from "./open-watches.ts";
 import { SharedFrames } from "./shared-frames.ts";
@@ -27,6 +36,8 @@ const FRAME_BYTES_MAX = 512 * 1024;
 
 export interface WatchOptions<R> {
   readonly findFeed: FindFeed<R>;
+  /** Once there are several, a stream that was meant to cover all of them ends. */
+  readonly shardsInUse?: () => readonly GroupId[];
   readonly clock: Clock;
   readonly timers: Timers;
   readonly readSlices: ReadSlices;
@@ -116,8 +127,12 @@ async function* frames<R extends Watched>(
   news.listen(request.promptProgress ? { onNews: (run) => feed.onProgress(run) } : feed);
   try {
     for await (const frame of changes(options, started.value, news)) {
+      if (coversAllShards(request) && (options.shardsInUse?.().length ?? 1) > 1) {
+        yield failed(shardsChanged());
+        return;
+      }
       if (!options.snapshotBudget.keep(open, cursor.snapshotRecords)) {
-        yield failed(tooManySnapshots());
+        yield failed(tooManySnapshots(PROGRESS_MS));
         return;
       }
       open.frames++;
@@ -249,7 +264,7 @@ async function startWatch<R extends Watched>(
   request: api.WatchRequest,
 ): Promise<Result<StartedWatch<R>, api.Refusal>> {
   const { startTimeoutMs, frameBytesMax = FRAME_BYTES_MAX, sharedSnapshots } = options;
-  const found = await options.findFeed(request.keyspace, startTimeoutMs);
+  const found = await options.findFeed(request.keyspace, startTimeoutMs, request.group);
   if (!found.ok) return found;
   const { feed, keyspaceId } = found.value;
   const { nodeId, ownerIncarnation, span } = request;
@@ -293,9 +308,10 @@ async function startWatch<R extends Watched>(
 async function resumePoint<R>(
   feed: Feed<R>,
   fingerprint: number,
-  { failIfCompacted, resumeToken }: api.WatchRequest,
+  request: api.WatchRequest,
   timeoutMs: number,
 ): Promise<Result<Revision | undefined, api.Refusal>> {
+  const { failIfCompacted, resumeToken } = request;
   if (resumeToken === undefined) {
     // The snapshot must not be older than what the client was told before it asked.
     const refused = await feed.reach("present", timeoutMs);
@@ -311,6 +327,9 @@ async function resumePoint<R>(
       `the token is from cluster ${clusterId}, this is ${own.clusterId}; ` +
       "start again without one";
     return failed(refusal("CLUSTER_MISMATCH", message, { metadata, field: "resume_token" }));
+  }
+  if (positions.length > 1 && coversAllShards(request)) {
+    return failed(refusal("TRANSIENT", "this server knows of only one shard so far; try another"));
   }
   const position = positions[0];
   if (generation !== own.generation && own.revision === 0) {
@@ -368,31 +387,4 @@ function toWatchFrame<R>(
     case "progress":
       return { header, resumeToken: token(), kind: "progress" };
   }
-}
-
-function badToken(problem: string): api.Refusal {
-  const message = `resume_token: ${problem}; start again without one`;
-  return refusal("INVALID", message, { field: "resume_token" });
-}
-
-function compacted(oldest: Revision): api.Refusal {
-  const message = `the changes after the token are no longer kept; oldest kept revision: ${oldest}`;
-  return refusal("COMPACTED", message, { metadata: { oldest: String(oldest) } });
-}
-
-/** Its position would not move, and look like a quiet one (law 21: none missed). */
-function cutOff(group: GroupId): api.Refusal {
-  const message = `this server is cut off from group ${group}'s leader; resume at another`;
-  const metadata = { group: String(group) };
-  return refusal("TRANSIENT", message, { metadata, retryAfterMs: 0 });
-}
-
-function tooManySnapshots(): api.Refusal {
-  const message = "too many large snapshots are being sent here; back off, or try another server";
-  return refusal("OVERLOADED", message, { retryAfterMs: PROGRESS_MS });
-}
-
-function draining(): api.Refusal {
-  const message = "this server is stopping; resume at another with the last token";
-  return refusal("TRANSIENT", message, { retryAfterMs: 0 });
 }

@@ -16,7 +16,7 @@ import {
   REPLICAS_MAX,
 } from "../limits.ts";
 import { type Codec, Flaw, optional, refined } from "../protobuf/codec.ts";
-import { type Fields, list, message, partOf } from "../protobuf/messages.ts";
+import { type Fields, list, message, numbers, partOf } from "../protobuf/messages.ts";
 import { bool, enumOf, flag, outOfBounds, uint32, uint64 } from "../protobuf/scalars.ts";
 import { inKeyspace, type Loose, type Rpc, unary } from "../rpc.ts";
 import { type Header, header, labels, name, type RequestId, requestId } from "./common.ts";
@@ -268,6 +268,8 @@ export interface ListKeyspacesAnswer {
   readonly nextPageToken: string;
   /** Only from a router that could not ask the directory: the list is its last one. */
   readonly staleness?: Staleness | undefined;
+  /** The metadata shards in use. Absent while the cluster uses only the first. */
+  readonly shardGroups?: readonly GroupId[] | undefined;
 }
 
 export const listKeyspaces: Rpc<
@@ -285,7 +287,13 @@ export const listKeyspaces: Rpc<
   retry: "read",
   group: "root",
   request: partOf(pageFields),
-  answer: message({ header, keyspaces: list(keyspaceRecord), nextPageToken: pageToken, staleness }),
+  answer: message({
+    header,
+    keyspaces: list(keyspaceRecord),
+    nextPageToken: pageToken,
+    staleness,
+    shardGroups: optional(numbers({ min: 1 })),
+  }),
   masks: "keyspaces",
   complete: pageRequest,
 });

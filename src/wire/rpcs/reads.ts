@@ -3,7 +3,7 @@
  * and pages.
  */
 
-import type { Revision } from "../../base/brands.ts";
+import type { GroupId, Revision } from "../../base/brands.ts";
 import { PAGE_SIZE_DEFAULT, PAGE_SIZE_MAX, PAGE_TOKEN_CHARS_MAX } from "../limits.ts";
 import { type Codec, Flaw, mapped, optional, refined } from "../protobuf/codec.ts";
 import { type Fields, message } from "../protobuf/messages.ts";
@@ -13,7 +13,8 @@ import type { Header } from "./common.ts";
 
 export type ReadOptions =
   | { readonly kind: "linearizable" }
-  | { readonly kind: "atLeast"; readonly revision: Revision }
+  /** `group`: the revision's. A read of another group is linearizable instead. */
+  | { readonly kind: "atLeast"; readonly revision: Revision; readonly group?: GroupId }
   /** With a bound (at least 1 ms): the response reflects everything acknowledged that long ago. */
   | { readonly kind: "local"; readonly maxStalenessMs?: number };
 
@@ -41,6 +42,7 @@ interface ReadFields {
   readonly consistency: ReadOptions["kind"];
   readonly atLeastRevision: Revision | undefined;
   readonly maxStalenessMs: number | undefined;
+  readonly atLeastGroup: GroupId | undefined;
 }
 
 const readFields: Codec<ReadFields> = message({
@@ -50,6 +52,7 @@ const readFields: Codec<ReadFields> = message({
   ),
   atLeastRevision: optional(uint64()),
   maxStalenessMs: optional(uint32()),
+  atLeastGroup: optional(uint32()),
 });
 
 /** Absent: linearizable. A field that would have no effect is rejected, not ignored. */
@@ -57,7 +60,10 @@ export const readOptions: Codec<ReadOptions> = mapped(
   optional(readFields),
   (fields) => {
     if (fields === undefined) return LINEARIZABLE;
-    const { consistency: kind, atLeastRevision, maxStalenessMs } = fields;
+    const { consistency: kind, atLeastGroup: group, atLeastRevision, maxStalenessMs } = fields;
+    if (group !== undefined && kind !== "atLeast") {
+      return new Flaw("is for AT_LEAST only", "at_least_group");
+    }
     if (atLeastRevision !== undefined && kind !== "atLeast") {
       return new Flaw("is for AT_LEAST only", "at_least_revision");
     }
@@ -65,13 +71,15 @@ export const readOptions: Codec<ReadOptions> = mapped(
       if (kind === "local") return { kind, maxStalenessMs };
       return new Flaw("is for LOCAL only", "max_staleness_ms");
     }
-    return kind === "atLeast" ? { kind, revision: atLeastRevision ?? (0 as Revision) } : { kind };
+    if (kind !== "atLeast") return { kind };
+    return { kind, revision: atLeastRevision ?? (0 as Revision), ...(group && { group }) };
   },
   (read) => {
     const boundMs = read.kind === "local" ? read.maxStalenessMs : undefined;
     return {
       consistency: read.kind,
       atLeastRevision: read.kind === "atLeast" ? read.revision : undefined,
+      atLeastGroup: read.kind === "atLeast" ? read.group : undefined,
       // A bound of 0 must be rejected and not become none. One beyond 49 days is sent as 49 days.
       maxStalenessMs: boundMs === undefined ? undefined : Math.min(boundMs, UINT32_MAX - 1) || -1,
     };

@@ -2,13 +2,13 @@
  * Watches (proto/cadastre/v1/directory.proto). A frame is a oneof in the proto and a union inside.
  */
 
-import type { Revision } from "../../base/brands.ts";
+import type { GroupId, Revision } from "../../base/brands.ts";
 import type { Bytes } from "../../base/bytes.ts";
 import { type Span, WHOLE_SPAN } from "../../base/span.ts";
 import { RESUME_TOKEN_BYTES_MAX } from "../limits.ts";
 import { type Codec, Flaw, mapped, optional, present } from "../protobuf/codec.ts";
 import { list, message } from "../protobuf/messages.ts";
-import { bool, bytes, enumOf, flag, uint64 } from "../protobuf/scalars.ts";
+import { bool, bytes, enumOf, flag, uint32, uint64 } from "../protobuf/scalars.ts";
 import { serverStream, type StreamRpc } from "../rpc.ts";
 import { addresses, type Header, header, name, type Owner, owner, spanOrWhole } from "./common.ts";
 import { type RangeRecord, rangeRecord } from "./records.ts";
@@ -23,6 +23,8 @@ export interface WatchRequest {
   readonly withAddresses: boolean;
   readonly promptProgress: boolean;
   readonly ownerIncarnation?: number | undefined;
+  readonly group?: GroupId | undefined;
+  readonly severalShards?: boolean | undefined;
 }
 
 export type Cause =
@@ -106,6 +108,8 @@ export const watchRequest: Codec<WatchRequest> = message(
     withAddresses: bool,
     promptProgress: bool,
     ownerIncarnation: optional(uint64()),
+    group: optional(uint32()),
+    severalShards: flag,
   },
   (request) =>
     request.span !== WHOLE_SPAN && request.keyspace === undefined

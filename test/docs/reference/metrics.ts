@@ -37,7 +37,7 @@ export function serverMetrics(): string {
 }
 
 export function routerMetrics(): string {
-  const facts = { relay: { stalenessMs: 0 }, reads: { lookups: { cache: 0 } } };
+  const facts = { shards: { first: {}, stalenessMs: 0, lookups: { cache: 0 } } };
   return seriesTable(routerSurface(facts as unknown as RouterFacts).metricsText());
 }
 

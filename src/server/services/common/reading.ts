@@ -54,6 +54,10 @@ export async function reachLevel(
   context: CallContext,
 ): Promise<ReadPermission> {
   if (level.kind !== "atLeast") return access.read(level, context.timeoutMs);
+  // A revision of another group says nothing about this one.
+  if ((level.group ?? access.group) !== access.group) {
+    return access.read({ kind: "linearizable" }, context.timeoutMs);
+  }
   for (;;) {
     const leftMs = context.timeoutMs;
     const permission = await access.read(level, Math.min(leftMs, LOOK_EVERY_MS));

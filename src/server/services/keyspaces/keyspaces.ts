@@ -19,6 +19,7 @@ import {
 } from "../common/cluster-groups.ts";
 import { badPageToken, nameToken, pageLimit, parseNameToken } from "../directory/lists.ts";
 import { costOfRecords } from "../common/read-slices.ts";
+import { shardsInUse } from "../../watch/shard-feed.ts";
 import { awaitTurn } from "../common/reading.ts";
 import { toKeyspaceRecord, toLabels } from "../common/records.ts";
 import { askRoot, unexpected } from "../common/group-calls.ts";
@@ -144,7 +145,9 @@ export async function listKeyspaces(
     }
     keyspaces.push(toKeyspaceRecord(groups, record));
   }
-  return ok({ header: headerOf(groups, groups.root.group), keyspaces, nextPageToken });
+  const shardGroups = shardsInUse(groups);
+  const page = { header: headerOf(groups, groups.root.group), keyspaces, nextPageToken };
+  return ok(shardGroups.length > 1 ? { ...page, shardGroups } : page);
 }
 
 export const SHARD_ERRORS: Phrases<"keyspaceNotFound" | "keyspaceClosed"> = {
