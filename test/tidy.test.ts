@@ -62,7 +62,7 @@ const OTHER_TEXTS = [
 ];
 
 const root = fileURLToPath(new URL("..", import.meta.url));
-const isCode = (file: string): boolean => /\.(ts|mjs|cjs)$/.test(file) && !isGenerated(file);
+const isCode = (file: string): boolean => /\.(tsx?|mjs|cjs)$/.test(file) && !isGenerated(file);
 const isTypeScript = (file: string): boolean => file.endsWith(".ts") && !isGenerated(file);
 const isFixture = (file: string): boolean => file.startsWith("test/fixtures/");
 

@@ -6,6 +6,7 @@ import { collectDefaultMetrics, Registry } from "prom-client";
 import { assert, InvariantError } from "../base/assert.ts";
 import { reasonRow, type Reason } from "../wire/errors.ts";
 import { livenessChecks, readinessChecks, type HealthCheck } from "./checks.ts";
+import { addConsoleRoutes, CONSOLE_ROUTES } from "./console.ts";
 import { listenErrorOf } from "./listen-error.ts";
 import { metricsText } from "./metrics.ts";
 import type { AdminPort } from "./port.ts";
@@ -102,6 +103,7 @@ export async function serveSurface(
       void serve(request.raw, reply.hijack().raw);
     });
   }
+  if (options.api !== undefined) addConsoleRoutes(app);
   addHealthRoutes(app, surface);
   addMetricsRoute(app, surface, guard);
   app.get("/v1/status", () => surface.statusJson());
@@ -122,19 +124,20 @@ function hostPort(host: string, port: number): string {
   return host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
 }
 
+function roleOf(route: string): RouteRole | undefined {
+  return Object.hasOwn(CONSOLE_ROUTES, route) ? "anyone" : ROUTE_ROLES[route];
+}
+
 function addRoleCheck(app: FastifyInstance, { api, guard }: SurfaceOptions): void {
   app.addHook("onRoute", ({ url }) => {
-    assert(
-      api?.has(url) === true || Object.hasOwn(ROUTE_ROLES, url),
-      `the route ${url} has a role`,
-    );
+    assert(api?.has(url) === true || roleOf(url) !== undefined, `the route ${url} has a role`);
   });
   if (guard === undefined) return;
   app.server.requestTimeout = REQUEST_TIMEOUT_MS;
   app.addHook("onRequest", async (request, reply) => {
     const route = request.routeOptions.url ?? "(unknown)";
     if (api?.has(route) === true) return undefined;
-    const denial = await guard.denialOf(request.raw, route, ROUTE_ROLES[route] ?? "reader");
+    const denial = await guard.denialOf(request.raw, route, roleOf(route) ?? "reader");
     return denial === undefined ? undefined : sendError(reply, "DENIED", denial);
   });
 }

@@ -7,7 +7,7 @@ import fs from "node:fs";
 import os from "node:os";
 import path from "node:path";
 import nodeVersion from "./node-version.cjs";
-import { compile, install, readJson, runTool, TOOLS } from "./checkout.mjs";
+import { compile, hasConsole, install, readJson, runTool, TOOLS } from "./checkout.mjs";
 import { ROOT, run, runInBackground, StepFailed, supervise } from "./child-processes.mjs";
 import { elapsedSince, say } from "./progress.mjs";
 
@@ -151,7 +151,13 @@ async function lint(args) {
 /** Type-checks the source alone. `npm run check` includes the tests. */
 async function typecheck() {
   await install();
-  return runTool("tsc", ["-p", "tsconfig.json", "--noEmit"]);
+  const exitCode = await runTool("tsc", ["-p", "tsconfig.json", "--noEmit"]);
+  return Math.max(exitCode, await typecheckConsole());
+}
+
+/** The console runs in a browser, so it has its own compiler options. */
+async function typecheckConsole() {
+  return hasConsole() ? runTool("tsc", ["-p", "src/console"]) : 0;
 }
 
 async function checkFormat() {
@@ -163,7 +169,7 @@ async function checkFormat() {
 async function check() {
   await install();
   const parts = {
-    types: () => runTool("tsc", ["-p", "test/tsconfig.json"]),
+    types: async () => (await runTool("tsc", ["-p", "test/tsconfig.json"])) || typecheckConsole(),
     lint: () => runTool("oxlint", ["src", "test"]),
     format: checkFormat,
     "unit tests": async () => (await runTests(UNIT_PROJECTS)).failed,
@@ -232,7 +238,7 @@ async function explore(args) {
   return supervise("explore", ["--import", TYPESCRIPT, program, ...args]);
 }
 
-const FORMATTED = ["src/**/*.{ts,mjs,cjs}", "test/**/*.ts", "*.json"];
+const FORMATTED = ["src/**/*.{ts,tsx,css,mjs,cjs}", "test/**/*.ts", "*.json"];
 
 // ---- Tests.
 

@@ -72,6 +72,7 @@ export async function compile() {
     try {
       const exitCode = await runTool("tsc", ["-p", "tsconfig.json", "--outDir", fresh]);
       if (exitCode !== 0) throw new StepFailed("cadastre: the build failed; the errors are above");
+      if (hasConsole()) await bundleConsole(path.join(fresh, "console"));
       fs.writeFileSync(path.join(fresh, ".stamp"), stamp);
       replaceFolder(dist, fresh);
     } finally {
@@ -79,6 +80,30 @@ export async function compile() {
     }
   });
   return true;
+}
+
+export function hasConsole() {
+  return fs.existsSync(path.join(ROOT, "src/console"));
+}
+
+/** The file names are fixed, because the server has one route for each (admin/console.ts). */
+async function bundleConsole(outDir) {
+  const { build } = await import("vite");
+  const output = { entryFileNames: "console.js", assetFileNames: "console[extname]" };
+  await build({
+    root: path.join(ROOT, "src/console"),
+    base: "./",
+    configFile: false,
+    logLevel: "warn",
+    build: {
+      outDir,
+      emptyOutDir: false,
+      assetsInlineLimit: 0,
+      modulePreload: false,
+      license: { fileName: "LICENSES.md" },
+      rolldownOptions: { output },
+    },
+  });
 }
 
 /** Two runs may build at once; each swaps in a whole build, and the later one stays. */

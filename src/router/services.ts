@@ -21,6 +21,7 @@ export function routerServices(
   return {
     ...refusing,
     directory: {
+      ...refusing.directory,
       lookup: (request, context) => reads.lookup(request, timed(context)),
       lookupBatch: (request, context) => reads.lookupBatch(request, timed(context)),
       getRange: (request, context) => reads.getRange(request, timed(context)),

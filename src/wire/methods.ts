@@ -16,6 +16,7 @@ import * as lookups from "./rpcs/lookups.ts";
 import * as members from "./rpcs/members.ts";
 import * as nodes from "./rpcs/nodes.ts";
 import * as status from "./rpcs/status.ts";
+import * as summaries from "./rpcs/summaries.ts";
 import * as watch from "./rpcs/watch.ts";
 import * as copies from "./rpcs/copies.ts";
 import * as moves from "./rpcs/moves.ts";
@@ -33,6 +34,7 @@ type Exports = typeof backups &
   typeof copies &
   typeof nodes &
   typeof status &
+  typeof summaries &
   typeof watch;
 
 const EXPORTS: Exports = {
@@ -49,6 +51,7 @@ const EXPORTS: Exports = {
   ...copies,
   ...nodes,
   ...status,
+  ...summaries,
   ...watch,
 };
 

@@ -180,6 +180,7 @@ test("what is printed when ready has addresses, folder, pids and three commands"
     'cluster "dev" is ready: 1 server in 1.2 s',
     "  s1  grpc h:1  peer h:2  http http://h:3  pid 42",
     "  data  /data dir",
+    "  console  http://h:3/",
     "Try in another terminal:",
     "  npx cadastre status --endpoints h:1",
     "  npx cadastre keyspace create demo --endpoints h:1",

@@ -257,6 +257,15 @@ const grantItems = fc.uniqueArray(
 
 const words = { requestId, group, owner, header, range, name, span };
 
+const bucket: fc.Arbitrary<api.RangeBucket> = fc.record({
+  span,
+  rangeCount: whole<number>(),
+  sampledCount: fc.nat(16),
+  unownedCount: fc.nat(16),
+  owners: list(fc.record({ nodeId: name, rangeCount: fc.nat(16) })),
+  firstRangeId: name,
+});
+
 export const SAMPLES: Samples = {
   directory: {
     lookup: {
@@ -289,6 +298,10 @@ export const SAMPLES: Samples = {
         read,
       }),
       answer: fc.record({ header, ranges: list(range), nextPageToken: text, staleness }),
+    },
+    summarizeRanges: {
+      request: fc.record({ keyspace: name, span, buckets: fc.integer({ min: 1, max: 128 }), read }),
+      answer: fc.record({ header, buckets: list(bucket), staleness }),
     },
     listNodes: {
       request: fc.record(page),

@@ -30,6 +30,7 @@ const VALID: Readonly<Record<string, Plain>> = {
   lookupBatch: { keyspace: "orders", keys: [key("k")] },
   getRange: { rangeId: "1.17.0" },
   listRanges: { keyspace: "orders" },
+  summarizeRanges: { keyspace: "orders" },
   listNodes: {},
   startMove: { requestId, ...expectedRange, toNodeId: "node-b" },
   getMove: { moveId: "57" },

@@ -26,6 +26,7 @@ export function readyWords(args: {
         `  s${id}  grpc ${grpc}  peer ${peer}  http ${scheme}://${http}  pid ${pid}`,
     ),
     `  data  ${args.folder}`,
+    ...servers.slice(0, 1).map(({ http }) => `  console  ${scheme}://${http}/`),
     "Try in another terminal:",
     ...(tls === undefined ? [] : adminExports(tls)),
     ...["status", "keyspace create demo", "watch"].map(

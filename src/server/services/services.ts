@@ -15,6 +15,7 @@ import * as status from "./cluster/status.ts";
 import * as transferLeader from "./cluster/transfer-leader.ts";
 import * as directory from "./directory/directory.ts";
 import * as lists from "./directory/lists.ts";
+import * as summaries from "./directory/summaries.ts";
 import * as deletion from "./keyspaces/delete-keyspace.ts";
 import * as imports from "./keyspaces/imports.ts";
 import * as keyspaces from "./keyspaces/keyspaces.ts";
@@ -49,6 +50,7 @@ const HANDLERS: Omit<Handlers, "watch"> = {
   ...transferLeader,
   ...directory,
   ...lists,
+  ...summaries,
   ...deletion,
   ...imports,
   ...keyspaces,

@@ -72,7 +72,9 @@ export async function runTour(
       signal.throwIfAborted();
       return cluster.pid !== undefined && readClusterFile(folder)?.launcher?.pid === cluster.pid;
     });
-    const endpoints = readClusterFile(folder)?.servers.map(({ grpc }) => grpc) ?? [];
+    const servers = readClusterFile(folder)?.servers ?? [];
+    const endpoints = servers.map(({ grpc }) => grpc);
+    for (const { http } of servers.slice(0, 1)) say(`Watch it in the console: http://${http}/`);
     cadastre = connect(endpoints);
     const firstPort = basePort + FLEET_PORT_OFFSET;
     fleet = new Fleet({

@@ -89,6 +89,28 @@ export class RangeSet {
     return count === all.length ? all : all.slice(0, count);
   }
 
+  /**
+   * Access by position to the ranges that overlap the span, valid until the set changes. It reads
+   * the length of each chunk and no row.
+   */
+  indexed(span: Span): { readonly count: number; readonly at: (index: number) => RangeSlot } {
+    const starts = [0];
+    for (const rows of this.#chunks) starts.push((starts.at(-1) as number) + rows.length);
+    const rankOf = ([chunk, at]: Place): number => (starts[chunk] as number) + at;
+    const first = rankOf(this.#firstOverlapping(span.startKey));
+    const end = span.endKey === undefined ? this.#size : rankOf(this.#ceiling(span.endKey));
+    let chunk = 0;
+    const at = (index: number): RangeSlot => {
+      const rank = first + index;
+      assert(index >= 0 && rank < end, "the index is within the span");
+      while ((starts[chunk] as number) > rank) chunk--;
+      while ((starts[chunk + 1] as number) <= rank) chunk++;
+      const rows = this.#chunks[chunk] as number[];
+      return new Slot(this.rows, rows[rank - (starts[chunk] as number)] as number);
+    };
+    return { count: Math.max(0, end - first), at };
+  }
+
   freeze(span?: Span): RangeList {
     return this.rows.freeze(this.toRows(span));
   }

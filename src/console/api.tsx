@@ -1,0 +1,87 @@
+// Reads of the JSON API. Each is polled, because a watch would begin by sending every range.
+// A read that fails keeps its last answer, so a page survives a restart of its server.
+import { useEffect, useState } from "preact/hooks";
+
+const POLL_MS = 1_000;
+const TIMEOUT_MS = 5_000;
+const TOKEN_ITEM = "cadastre.token";
+
+export type Query = Readonly<Record<string, string | undefined>>;
+
+export interface Problem {
+  readonly reason: string;
+  readonly message: string;
+}
+
+/** After a failure, `value` is the last answer that arrived. */
+export interface Polled<T> {
+  readonly value?: T | undefined;
+  readonly problem?: Problem | undefined;
+}
+
+/** The token stays in this tab, and is forgotten when the tab is closed. */
+export function setToken(token: string): void {
+  sessionStorage.setItem(TOKEN_ITEM, token);
+}
+
+export function queryText(query: Query): string {
+  const parameters = new URLSearchParams();
+  for (const [name, value] of Object.entries(query)) {
+    if (value !== undefined) parameters.set(name, value);
+  }
+  return parameters.toString();
+}
+
+async function read<T>(url: string): Promise<Polled<T>> {
+  const token = sessionStorage.getItem(TOKEN_ITEM) ?? "";
+  const headers = token === "" ? {} : { authorization: `Bearer ${token}` };
+  try {
+    const response = await fetch(url, { headers, signal: AbortSignal.timeout(TIMEOUT_MS) });
+    if (!response.ok) return { problem: ((await response.json()) as { error: Problem }).error };
+    const isJson = response.headers.get("content-type")?.includes("json") === true;
+    return { value: (await (isJson ? response.json() : response.text())) as T };
+  } catch {
+    return { problem: { reason: "UNREACHABLE", message: "This server does not answer." } };
+  }
+}
+
+/** `path` is relative to the page, so that the console also works behind a path prefix. */
+export function usePolled<T>(path: string, query: Query = {}, everyMs = POLL_MS): Polled<T> {
+  const { value, problem } = usePolledAll<T>(path, [query], everyMs);
+  return { value: value?.[0], problem };
+}
+
+/** Several reads that count as one: it fails if any of them does. */
+export function usePolledAll<T>(
+  path: string,
+  queries: readonly Query[],
+  everyMs = POLL_MS,
+): Polled<T[]> {
+  const urls = queries.map((query) => `${path}?${queryText(query)}`);
+  const url = urls.join(" ");
+  const [state, setState] = useState<Polled<T[]> & { readonly url?: string }>({});
+  useEffect(() => {
+    let isCurrent = true;
+    let timer: number | undefined;
+    let last: T[] | undefined;
+    const poll = async (): Promise<void> => {
+      if (last === undefined || !document.hidden) {
+        const answers = await Promise.all(urls.map(read<T>));
+        const problem = answers.find((answer) => answer.problem !== undefined)?.problem;
+        const value = problem === undefined ? answers.map((one) => one.value as T) : undefined;
+        if (!isCurrent) return;
+        last = problem?.reason === "NOT_FOUND" ? undefined : (value ?? last);
+        setState({ url, value: last, problem });
+        // The server logs every denial, and only another credential can change the answer.
+        if (problem?.reason === "DENIED") return;
+      }
+      timer = window.setTimeout(() => void poll(), everyMs);
+    };
+    void poll();
+    return () => {
+      isCurrent = false;
+      clearTimeout(timer);
+    };
+  }, [url, everyMs]);
+  return state.url === url ? state : {};
+}

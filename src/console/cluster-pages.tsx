@@ -1,0 +1,79 @@
+// The pages of moves, and of servers and their Raft groups.
+// Reachability is that seen by the server which serves the page.
+import type { VNode } from "preact";
+import { Command, Failure, NodeLink, RangeLink, seconds, Table } from "./parts.tsx";
+import type { Cluster } from "./records.tsx";
+import { spareVoters, useMoves } from "./verdict.tsx";
+
+export function MovesPage({ cluster }: { cluster: Cluster }): VNode {
+  const answer = useMoves(cluster);
+  return (
+    <section>
+      <h2>Moves</h2>
+      <Failure of={answer} />
+      <Table
+        head={["Move", "Range", "From", "To", "Step", "Copied", "Time", "Waiting for, or reason"]}
+        empty="No range has been moved with its data recently."
+        rows={(answer.value?.moves ?? [])
+          .toReversed()
+          .map(({ progress, ...move }) => [
+            move.moveId,
+            <RangeLink rangeId={move.rangeId} />,
+            move.fromNodeId ? <NodeLink cluster={cluster} nodeId={move.fromNodeId} /> : "–",
+            move.toNodeId ? <NodeLink cluster={cluster} nodeId={move.toNodeId} /> : "–",
+            move.step,
+            Number(progress?.totalBytes ?? 0) > 0 ? (
+              <progress max={Number(progress?.totalBytes)} value={Number(progress?.copiedBytes)} />
+            ) : (
+              "–"
+            ),
+            seconds(move.elapsedMs),
+            move.waitingFor || move.reason || "–",
+          ])}
+      />
+      {answer.value?.hasMore === true && <p class="quiet">This command lists the others too.</p>}
+      <Command words={["move", "list"]} />
+    </section>
+  );
+}
+
+export function ServersPage({ cluster: { status, keyspaces } }: { cluster: Cluster }): VNode {
+  if (status === undefined) return <p class="quiet">Waiting for the server.</p>;
+  return (
+    <>
+      <section>
+        <h2>Servers</h2>
+        <Table
+          head={["Server", "State", "gRPC", "HTTP"]}
+          empty="This server knows no servers."
+          rows={status.servers.map(({ serverId, reachable, grpcAddress, httpAddress }) => [
+            `s${serverId}${serverId === status.header.serverId ? " (this one)" : ""}`,
+            reachable ? "reachable" : <span class="failure">unreachable</span>,
+            grpcAddress,
+            httpAddress,
+          ])}
+        />
+        <Command words={["status"]} />
+      </section>
+      <section>
+        <h2>Raft groups</h2>
+        <Table
+          head={["Group", "Leader", "Voters", "Can lose", "Term", "Revision", "Keyspaces"]}
+          empty="This server has no replica."
+          rows={status.groups.map((group) => [
+            group.group === 0 ? "root" : `shard ${group.group}`,
+            group.leaderServerId ? `s${group.leaderServerId}` : "none",
+            group.membership?.voterServerIds.map((id) => `s${id}`).join(", "),
+            spareVoters(status, group) < 0 ? "no quorum" : spareVoters(status, group),
+            group.term,
+            group.revision,
+            keyspaces
+              .filter((one) => one.group === group.group)
+              .map(({ name }) => name)
+              .join(", ") || "–",
+          ])}
+        />
+      </section>
+    </>
+  );
+}

@@ -1,0 +1,94 @@
+// The parts of the JSON API's answers that the console reads. 64-bit numbers arrive as strings.
+// The proto files document each field.
+
+export interface Key {
+  readonly hex: string;
+}
+
+export interface Span {
+  readonly startKey?: Key;
+  readonly endKey?: Key;
+}
+
+export interface Descriptor {
+  readonly rangeId: string;
+  readonly keyspace: string;
+  readonly span?: Span;
+  readonly epoch: string;
+  readonly owner?: { readonly nodeId: string };
+  readonly replicas: readonly { readonly nodeId: string; readonly inSync: boolean }[];
+}
+
+export interface Bucket {
+  readonly span?: Span;
+  readonly rangeCount: string;
+  readonly sampledCount: number;
+  readonly unownedCount: number;
+  readonly owners: readonly { readonly nodeId: string; readonly rangeCount: number }[];
+  readonly firstRangeId: string;
+}
+
+export interface Keyspace {
+  readonly name: string;
+  readonly kind: string;
+  readonly hashFunction: string;
+  readonly placement: string;
+  readonly group: number;
+  readonly leaseDurationMs: number;
+  readonly rangeCount: string;
+  readonly unownedCount: string;
+}
+
+export interface StorageNode {
+  readonly nodeId: string;
+  readonly incarnation: string;
+  readonly addresses: readonly string[];
+  readonly zone: string;
+  readonly labels: Readonly<Record<string, string>>;
+  readonly sessionOpen: boolean;
+  readonly rangesOwned: string;
+  readonly draining?: boolean;
+}
+
+export interface Move {
+  readonly moveId: string;
+  readonly rangeId: string;
+  readonly fromNodeId: string;
+  readonly toNodeId: string;
+  readonly step: string;
+  readonly reason: string;
+  readonly waitingFor: string;
+  readonly elapsedMs: string;
+  readonly progress?: { readonly totalBytes: string; readonly copiedBytes: string };
+}
+
+export interface Group {
+  readonly group: number;
+  readonly term: string;
+  readonly revision: string;
+  readonly leaderServerId?: number;
+  readonly membership?: {
+    readonly voterServerIds: readonly number[];
+    readonly outgoingServerIds: readonly number[];
+  };
+}
+
+export interface Status {
+  readonly header: { readonly serverId: number };
+  readonly clusterName: string;
+  readonly productVersion: string;
+  readonly servers: readonly {
+    readonly serverId: number;
+    readonly grpcAddress: string;
+    readonly httpAddress: string;
+    readonly reachable: boolean;
+  }[];
+  readonly groups: readonly Group[];
+}
+
+/** What every page knows. */
+export interface Cluster {
+  readonly status: Status | undefined;
+  readonly keyspaces: readonly Keyspace[];
+  readonly nodes: readonly StorageNode[];
+}

@@ -1,0 +1,121 @@
+// A span of a keyspace as a strip of buckets, coloured by owner. A bucket of several ranges zooms
+// in, and a bucket of one range opens its page.
+import type { VNode } from "preact";
+import { useState } from "preact/hooks";
+import { printableLine } from "../base/printable.ts";
+import { usePolled } from "./api.tsx";
+import { LoadBars } from "./load.tsx";
+import {
+  boundText,
+  count,
+  Failure,
+  isHashed,
+  linkTo,
+  NodeLink,
+  paintOf,
+  spanText,
+} from "./parts.tsx";
+import type { Bucket, Cluster } from "./records.tsx";
+
+const WIDE_PX = 700;
+const LABELLED_BUCKETS_MAX = 32;
+const ARROWS: Readonly<Record<string, number>> = { ArrowLeft: -1, ArrowRight: 1 };
+
+interface Props {
+  readonly cluster: Cluster;
+  readonly keyspace: string;
+  /** In hex. */
+  readonly start?: string | undefined;
+  readonly end?: string | undefined;
+  /** Other owners are dimmed. */
+  readonly nodeId?: string;
+}
+
+function sharesOf(bucket: Bucket): readonly { nodeId: string | undefined; rangeCount: number }[] {
+  const unowned = { nodeId: undefined, rangeCount: bucket.unownedCount };
+  return [...bucket.owners, unowned].filter(({ rangeCount }) => rangeCount > 0);
+}
+
+function describe(bucket: Bucket, hashed: boolean): string {
+  const isOne = bucket.rangeCount === "1";
+  const owners = sharesOf(bucket).map(({ nodeId = "unowned", rangeCount }) =>
+    isOne ? nodeId : `${nodeId} ${Math.round((100 * rangeCount) / bucket.sampledCount)}%`,
+  );
+  const what = isOne ? `Range ${bucket.firstRangeId}` : count(bucket.rangeCount, "range");
+  return printableLine(`${what} ${spanText(bucket.span, hashed)}: ${owners.join(", ")}`);
+}
+
+function targetOf(keyspace: string, { rangeCount, firstRangeId, span }: Bucket): string {
+  if (rangeCount === "1") return linkTo({ page: "range", id: firstRangeId });
+  const [start, end] = [span?.startKey?.hex || undefined, span?.endKey?.hex || undefined];
+  return linkTo({ page: "map", keyspace, start, end });
+}
+
+export function Strip({ cluster, keyspace, start, end, nodeId }: Props): VNode {
+  const summary = usePolled<{ buckets: Bucket[] }>("v1/directory/summarizeRanges", {
+    keyspace,
+    "span.startKey.hex": start,
+    "span.endKey.hex": end,
+    buckets: innerWidth < WIDE_PX ? "12" : "64",
+  });
+  const [pointed, setPointed] = useState<number | undefined>(undefined);
+  const buckets = summary.value?.buckets ?? [];
+  const hashed = isHashed(cluster, keyspace);
+  const current = buckets[pointed ?? -1];
+  const owners = new Set(buckets.flatMap(sharesOf).map((share) => share.nodeId));
+  const isSampled = buckets.some((bucket) => bucket.sampledCount < Number(bucket.rangeCount));
+  const total = buckets.reduce((sum, bucket) => sum + Number(bucket.rangeCount), 0);
+  const hint = isSampled ? "Colours show a sample; zoom in for all." : "Select a block to open it.";
+  return (
+    <div>
+      <LoadBars keyspace={keyspace} buckets={buckets} />
+      <div class="strip" role="group" aria-label={`Ranges of ${keyspace}`} onKeyDown={moveFocus}>
+        {buckets.map((bucket, index) => (
+          <a
+            href={targetOf(keyspace, bucket)}
+            aria-label={describe(bucket, hashed)}
+            tabIndex={index === (current === undefined ? 0 : pointed) ? 0 : -1}
+            onFocus={() => setPointed(index)}
+            onPointerEnter={() => setPointed(index)}
+          >
+            {sharesOf(bucket).map((share) => (
+              <span
+                class={paintOf(cluster, share.nodeId)}
+                style={{
+                  flexGrow: share.rangeCount,
+                  opacity: (nodeId ?? share.nodeId) === share.nodeId ? 1 : 0.18,
+                }}
+              >
+                {buckets.length <= LABELLED_BUCKETS_MAX &&
+                  bucket.rangeCount === "1" &&
+                  share.nodeId}
+              </span>
+            ))}
+          </a>
+        ))}
+      </div>
+      <div class="axis">
+        <code>{boundText(buckets[0]?.span?.startKey?.hex, "-inf", hashed)}</code>
+        <code>{boundText(buckets[buckets.length >> 1]?.span?.startKey?.hex, "", hashed)}</code>
+        <code>{boundText(buckets.at(-1)?.span?.endKey?.hex, "+inf", hashed)}</code>
+      </div>
+      <p class="legend">
+        {[...owners].map((owner) => (
+          <NodeLink cluster={cluster} nodeId={owner} />
+        ))}
+      </p>
+      <p class="quiet">
+        {current === undefined ? `${count(total, "range")}. ${hint}` : describe(current, hashed)}
+      </p>
+      <Failure of={summary} />
+    </div>
+  );
+}
+
+function moveFocus(event: KeyboardEvent): void {
+  const step = ARROWS[event.key];
+  if (step === undefined || event.altKey || !(event.target instanceof HTMLElement)) return;
+  const next = step < 0 ? event.target.previousElementSibling : event.target.nextElementSibling;
+  if (next instanceof HTMLElement) next.focus();
+  event.preventDefault();
+}

@@ -1,0 +1,130 @@
+// The console in a real browser, against three real servers. The tests share one cluster and one
+// page, and run in order.
+import path from "node:path";
+import type { Browser, Page } from "playwright-core";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { there } from "../../there.ts";
+import { BINARY, RealCluster } from "../support/real-cluster.ts";
+import { Verbs, WAIT_MS } from "../support/verbs.ts";
+import { launchBrowser } from "./browser.ts";
+
+const MARKUP = "<img/src=x/onerror=alert(1)>";
+
+let cluster: RealCluster;
+let browser: Browser;
+let page: Page;
+let verbs: Verbs;
+let origin: string;
+const nodes: Awaited<ReturnType<Verbs["startNode"]>>[] = [];
+const requested: string[] = [];
+const errors: string[] = [];
+
+beforeAll(async () => {
+  cluster = await RealCluster.start();
+  verbs = new Verbs(BINARY, cluster.endpoints);
+  origin = `http://${there(cluster.servers[0]).http}`;
+  const splitKeys = `${MARKUP},g\\x1b\\xff,m`;
+  await verbs.must("keyspace create shop --lease 3s --placement manual --split-at", splitKeys);
+  for (const id of ["n1", "n2"]) {
+    nodes.push(await verbs.startNode(`node run ${id}`, path.join(cluster.dir, id)));
+  }
+  browser = await launchBrowser();
+  page = await browser.newPage();
+  page.setDefaultTimeout(WAIT_MS);
+  page.on("request", (request) => requested.push(request.url()));
+  page.on("pageerror", (error) => errors.push(error.message));
+  page.on("console", (line) => {
+    if (line.text().includes("Content Security Policy")) errors.push(line.text());
+  });
+  await page.goto(origin);
+});
+
+afterAll(async () => {
+  for (const node of nodes) node.child.kill("SIGKILL");
+  try {
+    await browser.close();
+  } finally {
+    await cluster.stop();
+  }
+});
+
+/** Waits until the strip's blocks have these owners, as a screen reader hears them. */
+async function expectOwners(...owners: string[]): Promise<void> {
+  const shown = async (): Promise<string[]> => {
+    const labels = await page.locator(".strip").ariaSnapshot();
+    return [...labels.matchAll(/\): (\w+)/g)].map((match) => there(match[1]));
+  };
+  await expect.poll(shown, { timeout: WAIT_MS }).toEqual(owners);
+}
+
+test("the map follows a grant", async () => {
+  await page.getByText("4 unowned ranges").waitFor();
+  await expectOwners("unowned", "unowned", "unowned", "unowned");
+  await verbs.must("grant --keyspace shop --all --to n1");
+  await expectOwners("n1", "n1", "n1", "n1");
+  await page.getByText("All ranges owned").waitFor();
+  await page.getByText("no data is being moved").waitFor();
+  await page.getByText("1 server can be lost").waitFor();
+});
+
+test("a search finds the owner of a key, and the keyboard opens a range", async () => {
+  await page.getByLabel("Find a key in shop").fill("hex:671bff00");
+  await page.locator("output", { hasText: "n1 in range" }).waitFor();
+  await page.locator(".strip a").first().focus();
+  for (const key of ["ArrowRight", "ArrowRight", "Enter"]) await page.keyboard.press(key);
+  expect(await page.locator("dd code").textContent()).toBe("[g\\x1b\\xff, m)");
+  await page.getByText("Why:").waitFor();
+  await page.goBack();
+});
+
+test("markup and control characters in keys and labels stay text", async () => {
+  await verbs.must("node update n2 --label", `note=${MARKUP}\u202e`);
+  await page.getByRole("cell", { name: `note=${MARKUP}\\u202e` }).waitFor();
+  await page.locator(".strip a").first().click();
+  expect(await page.locator("dd code").textContent()).toBe(`[-inf, ${MARKUP})`);
+  expect(await page.locator("img").count()).toBe(0);
+  await page.goBack();
+});
+
+test("the map follows a node's death", async () => {
+  there(nodes[0]).child.kill("SIGKILL");
+  await expectOwners("unowned", "unowned", "unowned", "unowned");
+  await page.getByRole("row", { name: /^n1 down/ }).waitFor();
+});
+
+test("the page says that its server is away, and reconnects after the restart", async () => {
+  await cluster.kill(1);
+  await page.getByText("This server does not answer.").first().waitFor();
+  await cluster.startServer(1);
+  await cluster.waitReady();
+  await verbs.must("keyspace create later --split-at m");
+  await page.getByRole("heading", { name: /^later/ }).waitFor();
+  await page.getByRole("alert").waitFor({ state: "detached" });
+});
+
+test("a phone's width needs no sideways scrolling, and a block zooms in", async () => {
+  const keys = Array.from({ length: 59 }, (_, index) => `k${10 + index}`);
+  await verbs.must("keyspace create many --split-at", keys.join());
+  await page.setViewportSize({ width: 360, height: 700 });
+  await page.goto(`${origin}/#page=map&keyspace=many`);
+  await page.getByRole("link", { name: /^5 ranges \[k14, k19\)/ }).click();
+  await page.getByRole("link", { name: /^Range \S+ \[k18, k19\)/ }).waitFor();
+  expect(await page.locator(".strip a").count()).toBe(5);
+  expect(await page.evaluate("document.documentElement.scrollWidth")).toBe(360);
+});
+
+test("the verdict follows the loss of another server", async () => {
+  await page.getByRole("link", { name: "Moves", exact: true }).click();
+  await page.getByText("No range has been moved").waitFor();
+  await page.getByRole("link", { name: "Servers", exact: true }).click();
+  await cluster.kill(3);
+  await page.getByRole("row", { name: /^s3 unreachable/ }).waitFor();
+  await page.getByText("no server can be lost").waitFor();
+});
+
+test("the page asked only its own server, under a policy that it never broke", async () => {
+  const policy = (await fetch(origin)).headers.get("content-security-policy");
+  expect(policy).toMatch(/^default-src 'none'; script-src 'self';/);
+  expect(new Set(requested.map((url) => new URL(url).origin))).toEqual(new Set([origin]));
+  expect(errors).toEqual([]);
+});

@@ -1,0 +1,47 @@
+// Makes docs/console.png from a real cluster. Run `npm run build` first, and then:
+// node --import ./test/typescript.mjs test/integration/console/screenshot.ts [FOLDER]
+// With a folder, it writes there, and adds a range in dark colours and the map on a phone.
+import path from "node:path";
+import { there } from "../../there.ts";
+import { BINARY, RealCluster, ROOT } from "../support/real-cluster.ts";
+import { Verbs } from "../support/verbs.ts";
+import { launchBrowser } from "./browser.ts";
+
+const [folder] = process.argv.slice(2);
+const browser = await launchBrowser();
+const cluster = await RealCluster.start();
+const verbs = new Verbs(BINARY, cluster.endpoints);
+const nodes: Awaited<ReturnType<Verbs["startNode"]>>[] = [];
+try {
+  const splitKeys = Array.from({ length: 23 }, (_, index) => `user:${104 + 4 * index}00`);
+  await verbs.must("keyspace create accounts --split-at", splitKeys.join());
+  for (const [index, zone] of ["eu-a", "eu-b", "eu-c", "eu-a"].entries()) {
+    const id = `store-${index + 1}`;
+    nodes.push(await verbs.startNode(`node run ${id} --zone ${zone}`, path.join(cluster.dir, id)));
+  }
+  await verbs.must("grant --keyspace accounts --all --to store-1,store-2,store-3,store-4");
+  const page = await browser.newPage({ viewport: { width: 1_100, height: 720 } });
+  const save = (name: string): Promise<unknown> =>
+    page.screenshot({ path: path.join(folder ?? path.join(ROOT, "docs"), name), fullPage: true });
+  const leader = there(cluster.servers[((await cluster.leaderOf(1)) ?? 1) - 1]);
+  await page.goto(`http://${leader.http}/`);
+  await page.getByRole("searchbox").fill("user:14217");
+  await page.getByText("in range").waitFor();
+  await page.getByText("All ranges owned").waitFor();
+  await page.getByRole("searchbox").blur();
+  await save("console.png");
+  if (folder !== undefined) {
+    await page.emulateMedia({ colorScheme: "dark" });
+    await page.locator(".strip a").nth(3).click();
+    await page.getByText("Why:").waitFor();
+    await save("range.png");
+    await page.setViewportSize({ width: 380, height: 720 });
+    await page.getByRole("link", { name: "Map", exact: true }).click();
+    await page.locator(".strip a").first().waitFor();
+    await save("phone.png");
+  }
+} finally {
+  for (const node of nodes) node.child.kill("SIGKILL");
+  await browser.close();
+  await cluster.stop();
+}
