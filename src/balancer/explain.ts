@@ -158,6 +158,14 @@ function explainBalance(
   range: RangeView,
   owner: NodeView,
 ): Explanation {
+  if (keyspace.heldBy !== undefined) {
+    const why = keyspace.heldBy === "pause" ? "is paused" : "only advises in this keyspace";
+    return say("balancerHeld", `${owner.nodeId} meets every rule, and the balancer ${why}`);
+  }
+  if (keyspace.isByLoad === true) {
+    const see = "`cadastre balancer plan` shows whether its load will move it";
+    return say("byLoad", `${owner.nodeId} meets every rule; ${see}`);
+  }
   const shares = new Shares(cluster);
   const eligible = eligibleNodes(cluster, keyspace).filter(
     ({ hasMover }) => hasMover === true || !keyspace.hasLocalData,

@@ -32,7 +32,9 @@ export function plan(cluster: ClusterView, round = 0): readonly Move[] {
   const movable = turn(cluster.keyspaces.filter(({ hasLocalData }) => !hasLocalData));
   for (const keyspace of movable) draft.vacate(keyspace);
   if (draft.moves.length > 0 || isMassLoss(cluster)) return draft.moves;
-  const whole = movable.filter(({ unownedCount }) => unownedCount === 0);
+  const whole = movable.filter(
+    ({ heldBy, isByLoad, unownedCount }) => unownedCount === 0 && !isByLoad && !heldBy,
+  );
   const areEven = whole.map((keyspace) => draft.balance(keyspace, "keyspace"));
   // Evening out the totals any sooner would move ranges that have to move back.
   if (draft.moves.length === 0 && areEven.every(Boolean)) {

@@ -51,6 +51,10 @@ export interface KeyspaceView {
   readonly name: string;
   readonly policy: PlacementPolicy;
   readonly hasLocalData: boolean;
+  /** The planner in by-load/ balances its owners. */
+  readonly isByLoad?: boolean;
+  /** An operator has stopped its balancing. Failover, repair and drains go on. */
+  readonly heldBy?: "pause" | "adviseOnly" | undefined;
   /** By node: its ranges once the hand-overs that are under way have ended. */
   readonly counts: ReadonlyMap<string, number>;
   readonly unownedCount: number;

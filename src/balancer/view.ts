@@ -5,6 +5,7 @@
  */
 
 import { type Bytes, EMPTY_BYTES } from "../base/bytes.ts";
+import { balancingOf, pausedUntilMs } from "../machine/root/balancing.ts";
 import { keyspaceProfile, nodeProfile, type RootState } from "../machine/root/state.ts";
 import type { NodeRecord } from "../machine/root/types.ts";
 import { isClosed, isSuperseded } from "../machine/shard/ranges/ranges.ts";
@@ -17,6 +18,8 @@ import {
 } from "../machine/shard/state.ts";
 import { knownHolder, type RangeSlot } from "../machine/shard/types.ts";
 import { untrustedNodeId } from "../machine/shard/grants/untrusted-marks.ts";
+import type { Parking } from "./by-load/parking.ts";
+import { LOAD_TUNING, type LoadPlan } from "./by-load/types.ts";
 import type { Observations } from "./observations.ts";
 import type { ClusterView, KeyspaceView, NodeView, RangeView } from "./types.ts";
 
@@ -35,6 +38,18 @@ export interface ViewSource {
   readonly cursors: Map<number, Bytes>;
   /** The same for the search for ranges that lack a copy. */
   readonly copyCursors?: Map<number, Bytes>;
+  /** What this server knows about the keyspaces that are balanced by load. */
+  readonly advisor?: {
+    readonly parking: Parking;
+    plan(
+      source: ViewSource,
+      cluster: ClusterView,
+      keyspace: Keyspace,
+      view: KeyspaceView,
+    ): LoadPlan;
+  };
+  /** For a dry run: plan as if the balancer were neither paused nor advise-only. */
+  readonly ignoresHolds?: boolean;
 }
 
 export function clusterView(
@@ -141,8 +156,13 @@ function keyspaceView(
   counts: ReadonlyMap<string, number>,
 ): KeyspaceView {
   const { keyspaceId, name, dataKind } = keyspace.terms;
+  const { adviseOnly, balanceBy } = balancingOf(source.root, keyspaceId);
+  const own = adviseOnly ? "adviseOnly" : undefined;
+  const heldBy = pausedUntilMs(source.root) === undefined ? own : "pause";
   return {
     name,
+    isByLoad: balanceBy === "load" && keyspace.ranges.size <= LOAD_TUNING.rangesMax,
+    heldBy: source.ignoresHolds === true ? undefined : heldBy,
     policy: keyspaceProfile(source.root, keyspaceId).policy,
     hasLocalData: dataKind === "local",
     counts,

@@ -21,6 +21,7 @@ const LOADERS: Readonly<Record<string, () => Promise<CommandModule>>> = {
   split: async () => (await import("./commands/split.ts")).splitCommand(world),
   merge: async () => (await import("./commands/merge.ts")).mergeCommand(world),
   move: async () => (await import("./commands/move.ts")).moveCommand(world),
+  balancer: async () => (await import("./commands/balancer.ts")).balancerCommand(world),
   watch: async () => (await import("./commands/watch.ts")).watchCommand(world),
   top: async () => (await import("./commands/top.ts")).topCommand(world),
   demo: async () => (await import("./commands/demo.ts")).demoCommand(world),

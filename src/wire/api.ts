@@ -4,6 +4,7 @@
  */
 
 export type * from "./rpcs/backups.ts";
+export type * from "./rpcs/balancer.ts";
 export type * from "./rpcs/bounds.ts";
 export type * from "./rpcs/common.ts";
 export type * from "./rpcs/copies.ts";

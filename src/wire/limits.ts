@@ -90,3 +90,6 @@ assert(
   "a request id outlives the longest wait of a call by far",
 );
 assert(BULK_BYTES_MAX * 4 <= REQUEST_BYTES_MAX, "bulk of many short keys fits a request");
+
+/** A pause of the balancer always ends, so that a forgotten one does no lasting harm. */
+export const PAUSE_MS_MAX: number = 7 * 24 * 3_600_000;

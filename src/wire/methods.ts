@@ -6,6 +6,7 @@
 import { defined } from "../base/assert.ts";
 import { type CallRules, type MethodRow, type ServiceName, SERVICES } from "./rpc.ts";
 import * as backups from "./rpcs/backups.ts";
+import * as balancer from "./rpcs/balancer.ts";
 import * as bounds from "./rpcs/bounds.ts";
 import * as grants from "./rpcs/grants.ts";
 import * as imports from "./rpcs/imports.ts";
@@ -22,6 +23,7 @@ import * as copies from "./rpcs/copies.ts";
 import * as moves from "./rpcs/moves.ts";
 
 type Exports = typeof backups &
+  typeof balancer &
   typeof bounds &
   typeof grants &
   typeof imports &
@@ -39,6 +41,7 @@ type Exports = typeof backups &
 
 const EXPORTS: Exports = {
   ...backups,
+  ...balancer,
   ...bounds,
   ...grants,
   ...imports,

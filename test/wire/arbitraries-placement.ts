@@ -80,3 +80,43 @@ export function deletionSamples({
     answer: fc.record({ header, keyspaceId: count, deleted: fc.boolean(), waitMs: count }),
   };
 }
+
+export function balancerSamples({ header, name, requestId }: Words): {
+  updateBalancing: Pair<api.UpdateBalancingRequest, api.HeaderAnswer>;
+  pauseBalancer: Pair<api.PauseBalancerRequest, api.HeaderAnswer>;
+  getBalancer: Pair<api.GetBalancerRequest, api.GetBalancerAnswer>;
+} {
+  const balanceBy = fc.constantFrom("count" as const, "load" as const);
+  const notes = fc.array(fc.record({ kind: name, rangeId: name, message: fc.string() }));
+  return {
+    updateBalancing: {
+      request: fc.record({
+        requestId,
+        keyspace: name,
+        balanceBy: orNone(balanceBy),
+        adviseOnly: orNone(fc.boolean()),
+        splitBytes: orNone(count),
+      }),
+      answer: fc.record({ header }),
+    },
+    pauseBalancer: {
+      request: fc.record({ requestId, durationMs: fc.nat(600_000_000) }),
+      answer: fc.record({ header }),
+    },
+    getBalancer: {
+      request: fc.record({ keyspace: name }),
+      answer: fc.record({
+        header,
+        balanceBy,
+        adviseOnly: fc.boolean(),
+        splitBytes: count,
+        pausedMs: count,
+        state: name,
+        message: fc.string(),
+        nodes: fc.array(fc.record({ nodeId: name, beforePercent: count, afterPercent: count })),
+        steps: notes,
+        findings: notes,
+      }),
+    },
+  };
+}

@@ -17,7 +17,7 @@ import { backupSamples, reportSamples } from "./arbitraries-backup.ts";
 import { anyWish, boundsPairs } from "./arbitraries-bounds.ts";
 import { groupStatus, watchStatus } from "./arbitraries-cluster.ts";
 import { loadSamples } from "./arbitraries-load.ts";
-import { deletionSamples, nodeSamples } from "./arbitraries-placement.ts";
+import { balancerSamples, deletionSamples, nodeSamples } from "./arbitraries-placement.ts";
 import { watchPair } from "./arbitraries-watch.ts";
 import { HASH_FUNCTIONS } from "../../src/machine/root/types.ts";
 import type * as api from "../../src/wire/api.ts";
@@ -471,6 +471,7 @@ export const SAMPLES: Samples = {
     },
   },
   keyspaces: {
+    ...balancerSamples({ requestId, header, name }),
     deleteKeyspace: deletionSamples({ header, name }),
     createKeyspace: {
       request: both(keyspaceChoice, fc.record({ requestId, name })),

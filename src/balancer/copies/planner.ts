@@ -35,11 +35,16 @@ export function planCopies(copies: CopiesView, mayBalance: boolean): CopyPlan {
   for (const keyspace of copies.keyspaces) draft.vacate(keyspace);
   const isBusy = draft.grants.length + draft.transfers.length > 0;
   if (!mayBalance || isBusy || isMassLoss(copies.cluster)) return draft;
-  const whole = automatic.filter(({ view }) => view.unownedCount === 0);
+  const whole = automatic.filter(({ view }) => view.unownedCount === 0 && !view.heldBy);
   draft.renewBudget();
-  for (const keyspace of whole) draft.balanceCopies(keyspace);
+  // Replicas serve no requests, so they are evened out by count in every keyspace.
+  for (const keyspace of whole) {
+    if (keyspace.copyCount > 1 || !keyspace.view.isByLoad) draft.balanceCopies(keyspace);
+  }
   draft.renewBudget();
-  for (const keyspace of whole) if (keyspace.copyCount > 1) draft.balanceOwners(keyspace);
+  for (const keyspace of whole) {
+    if (keyspace.copyCount > 1 && !keyspace.view.isByLoad) draft.balanceOwners(keyspace);
+  }
   return draft;
 }
 

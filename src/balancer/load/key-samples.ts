@@ -13,6 +13,8 @@ export interface KeySample {
 }
 
 const SAMPLES_MIN = 16;
+const PARTS_MAX = 32;
+const SAMPLES_PER_PART = 4;
 const HOT_KEYS_MAX = 10;
 /** A key that was sampled less often may have been sampled by chance. */
 const HOT_HITS_MIN = 3;
@@ -21,7 +23,7 @@ const APPEND_SHARE_MIN = 0.8;
 /** `samples` are in the order of their requests. */
 export function analyzeKeys(
   samples: readonly KeySample[],
-): Pick<RangeLoad, "hotKeys" | "splitKey" | "isAppendOnly"> {
+): Pick<RangeLoad, "hotKeys" | "splitKey" | "splitKeys" | "isAppendOnly"> {
   const byKey = new Map<string, { key: Bytes; weight: number; hits: number }>();
   let [total, newHighs] = [0, 0];
   let highest: Bytes | undefined;
@@ -45,8 +47,21 @@ export function analyzeKeys(
       .slice(0, HOT_KEYS_MAX)
       .map(({ key, weight }) => ({ key, share: weight / total })),
     splitKey: isEnough ? medianKey(keys, total) : undefined,
+    splitKeys: isEnough ? quantileKeys(keys, total, samples.length) : [],
     isAppendOnly: isEnough && newHighs >= APPEND_SHARE_MIN * samples.length,
   };
+}
+
+function quantileKeys(keys: readonly KeySample[], total: number, sampleCount: number): Bytes[] {
+  const parts = Math.min(PARTS_MAX, Math.floor(sampleCount / SAMPLES_PER_PART));
+  const found: Bytes[] = [];
+  let [below, passed] = [0, 0];
+  for (const { key, weight } of keys.toSorted((a, b) => compareBytes(a.key, b.key))) {
+    const part = Math.floor((below * parts) / total);
+    if (part > passed) found.push(key);
+    [below, passed] = [below + weight, part];
+  }
+  return found;
 }
 
 /** Never the lowest key, so that both sides of the split get requests. */

@@ -19,12 +19,16 @@ export interface HotKey {
 export interface RangeLoad {
   /** Per second, except for `storedBytes` and `compactionDebtBytes`, which are the latest level. */
   readonly rates: Usage;
+  /** As `rates`, in the quietest sixth of the window, so that a spike does not raise them. */
+  readonly floor: Usage;
   /** The range has been measured with its present bounds for a whole window. */
   readonly isFull: boolean;
   /** The hottest first. */
   readonly hotKeys: readonly HotKey[];
   /** Divides the requests most evenly. undefined: too few samples, or all are of one key. */
   readonly splitKey: Bytes | undefined;
+  /** Ascending. They divide the requests into at most 32 about equal parts. */
+  readonly splitKeys: readonly Bytes[];
   /** Nearly every request is for a key above all earlier ones, so a split would not help. */
   readonly isAppendOnly: boolean;
 }

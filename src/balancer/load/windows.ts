@@ -98,7 +98,8 @@ export class LoadWindows implements Loads {
       usage.requests > 0 ? keys.map((key) => ({ key, weight: usage.requests / keys.length })) : [],
     );
     const isFull = this.#world.nowMs() - window.sinceMs >= LOAD_WINDOW_MS;
-    return { rates, isFull, ...analyzeKeys(samples) };
+    const floor = floorOf(window, rates, this.#world.nowMs());
+    return { rates, floor, isFull, ...analyzeKeys(samples) };
   }
 
   ofNode(nodeId: string): NodeLoad | undefined {
@@ -122,6 +123,24 @@ export class LoadWindows implements Loads {
 
 function dropOldSlices(window: Window, nowMs: number): void {
   window.slices = window.slices.filter(({ atMs }) => nowMs - atMs < LOAD_WINDOW_MS);
+}
+
+/** Each part spans two reports, so that one late report does not leave it empty. */
+function floorOf({ slices }: Window, rates: Usage, nowMs: number): Usage {
+  const partMs = 2 * REPORT_EVERY_MS;
+  const untilMs = Math.max(slices.at(-1)?.atMs ?? 0, nowMs - REPORT_EVERY_MS);
+  // Reports arrive near multiples of their interval, so the parts are cut between those.
+  const partOf = ({ atMs }: Slice): number =>
+    Math.floor((untilMs - atMs + REPORT_EVERY_MS / 2) / partMs);
+  const parts = Array.from({ length: LOAD_WINDOW_MS / partMs }, (_, at) =>
+    slices.filter((slice) => partOf(slice) === at),
+  );
+  const floor = { ...rates };
+  for (const flow of FLOWS) {
+    const sums = parts.map((part) => part.reduce((sum, { usage }) => sum + usage[flow], 0));
+    floor[flow] = (1_000 * Math.min(...sums)) / partMs;
+  }
+  return floor;
 }
 
 function average(window: Window, nowMs: number): Usage | undefined {

@@ -1,6 +1,6 @@
 // `cadastre keyspace create | update | list`. Creating a manual keyspace with boundaries is two
 // steps of the directory; repeating the command after a failure between them does the second one.
-import { type Command, InvalidArgumentError, Option } from "commander";
+import { type Command, Option } from "commander";
 import type { Bytes } from "../../base/bytes.ts";
 import type { CallOptions } from "../../client/call.ts";
 import type { Client } from "../../client/client.ts";
@@ -14,19 +14,14 @@ import type {
   KeyspaceRecord,
   LeaseMode,
 } from "../../wire/api.ts";
-import {
-  LEASE_MS_DEFAULT,
-  LEASE_MS_MAX,
-  LEASE_MS_MIN,
-  RENEW_MS_MIN,
-  renewMsMax,
-  REPLICAS_MAX,
-} from "../../wire/limits.ts";
+import { LEASE_MS_DEFAULT, RENEW_MS_MIN, renewMsMax, REPLICAS_MAX } from "../../wire/limits.ts";
 import { parseDurationMs, parseWholeNumber } from "../arguments.ts";
 import type { CliContext, CommandModule } from "../context.ts";
 import { keyspaceAction } from "../directory/keyspace-argument.ts";
 import { findKeyspace, listAllKeyspaces } from "../directory/keyspaces.ts";
 import { usageError } from "../failure.ts";
+import { parseLease } from "../keyspace/lease-options.ts";
+import * as balancing from "../keyspace/balancing-options.ts";
 import { addExamples } from "../help.ts";
 import { readSplitKeys } from "../keyspace/split-keys.ts";
 import { splitTextOf } from "../keyspace/split-text.ts";
@@ -71,7 +66,7 @@ interface CreateOptions extends PlacementOptions {
   readonly replicas?: number;
 }
 
-type UpdateOptions = Pick<CreateOptions, "lease" | "renew"> & PlacementOptions;
+type UpdateOptions = Pick<CreateOptions, "lease" | "renew"> & PlacementOptions & balancing.Options;
 
 type Settings = Omit<CreateKeyspaceRequest, "requestId" | "splitKeys">;
 
@@ -187,6 +182,7 @@ function registerUpdate(keyspace: Command, context: CliContext, world: VerbWorld
   update.addOption(
     new Option("--any-labels", "remove all required labels").conflicts("requireLabel"),
   );
+  balancing.addOptions(update);
   keyspaceAction<UpdateOptions>(update, "keyspace name", (name, options) =>
     updateKeyspace(world, context, name, options),
   );
@@ -210,7 +206,11 @@ async function updateKeyspace(
   options: UpdateOptions,
 ): Promise<void> {
   const changesTerms = (options.lease ?? options.renew) !== undefined;
-  if (!changesTerms && placementOf(options, { placement: "auto" }) === undefined) {
+  if (
+    !changesTerms &&
+    !balancing.settingsOf(options) &&
+    placementOf(options, { placement: "auto" }) === undefined
+  ) {
     throw usageError("nothing to update", "give --lease, --renew or --placement");
   }
   await withConnection(world, context, async ({ client }, call) => {
@@ -218,7 +218,11 @@ async function updateKeyspace(
     const terms = changesTerms ? termsOf(options, before.leaseDurationMs) : undefined;
     const placement = placementOf(options, before);
     const request = { keyspace: name, ...terms, ...placement };
-    const { keyspace } = await client.keyspaces.updateKeyspace(request, call);
+    const balanced = await balancing.update(client, { ...before, ...placement }, options, call);
+    const { keyspace } =
+      (terms ?? placement)
+        ? await client.keyspaces.updateKeyspace(request, call)
+        : { keyspace: before };
     const leases =
       `Keyspace ${name}: leases of ${durationToText(keyspace.leaseDurationMs)} renewed every ` +
       `${durationToText(keyspace.renewIntervalMs)} (previously ` +
@@ -227,16 +231,10 @@ async function updateKeyspace(
     const placed = `Keyspace ${name}: placement ${placementText(keyspace)}.`;
     context.print({
       json: () => ({ keyspace: keyspaceJson(keyspace) }),
-      text: () => [...(terms ? [leases] : []), ...(placement ? [placed] : [])].join("\n"),
+      text: () =>
+        [...(terms ? [leases] : []), ...(placement ? [placed] : []), ...balanced].join("\n"),
     });
   });
-}
-
-function parseLease(text: string): number {
-  const ms = parseDurationMs(text);
-  if (ms >= LEASE_MS_MIN && ms <= LEASE_MS_MAX) return ms;
-  const bounds = `${durationToText(LEASE_MS_MIN)} to ${durationToText(LEASE_MS_MAX)}`;
-  throw new InvalidArgumentError(`A lease lasts ${bounds}.`);
 }
 
 function parsePartitions(text: string): number {

@@ -6,6 +6,7 @@ import { oneOf, struct, text } from "../../base/codec.ts";
 import { digestMark } from "../common/digest-mark.ts";
 import { Catalog } from "../common/feature.ts";
 import { requestsTable } from "../common/requests/requests-table.ts";
+import { BALANCING } from "./balancing.ts";
 import {
   ROOT_REFUSALS,
   type RootCommand,
@@ -33,6 +34,7 @@ const FEATURES: { readonly [Name in keyof RootFeatures]: RootFeature<Name> } = {
   servers: SERVERS,
   keyspaces: KEYSPACES,
   nodes: NODES,
+  balancing: BALANCING,
   digestMark: digestMark(40),
 };
 

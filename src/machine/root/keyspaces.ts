@@ -265,6 +265,7 @@ function deleteKeyspace(
     state.keyspaceUpdates.delete(keyspaceId);
     state.keyspaceProfiles.delete(keyspaceId);
     state.keyspaceReplicas.delete(keyspaceId);
+    state.keyspaceBalancing.delete(keyspaceId);
   }
   return { kind: "done" };
 }

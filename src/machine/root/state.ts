@@ -16,6 +16,7 @@ import type { Feature } from "../common/feature.ts";
 import { RequestMemory } from "../common/requests/request-memory.ts";
 import type { RootEvent, RootFeatures, RootResult } from "./commands.ts";
 import {
+  type Balancing,
   type ClusterRecord,
   DEFAULT_KEYSPACE_PROFILE,
   DEFAULT_NODE_PROFILE,
@@ -43,6 +44,10 @@ export interface RootState {
   readonly keyspaceProfiles: OrderedMap<number, KeyspaceProfile>;
   /** By keyspace id. Read it through {@link replicaCount}. */
   readonly keyspaceReplicas: OrderedMap<number, number>;
+  /** By keyspace id. Read it through `balancingOf`. */
+  readonly keyspaceBalancing: OrderedMap<number, Balancing>;
+  /** Read it through `pausedUntilMs`. */
+  readonly balancerPauses: OrderedMap<number, number>;
   /** Never goes back: ids are not reused. */
   lastKeyspaceId: number;
   readonly nodes: OrderedMap<string, NodeRecord>;
@@ -83,6 +88,8 @@ export function emptyRoot(
     keyspaceUpdates: numberMap(),
     keyspaceProfiles: numberMap(),
     keyspaceReplicas: numberMap(),
+    keyspaceBalancing: numberMap(),
+    balancerPauses: numberMap(),
     lastKeyspaceId: 0,
     nodes: stringMap(),
     addressSequences: stringMap(),

@@ -265,3 +265,11 @@ export const nodeRecordCodec: Codec<NodeRecord> = struct<NodeRecord>({
   labels: list(labelCodec),
   capacity: uint,
 });
+
+export interface Balancing {
+  readonly balanceBy: "count" | "load";
+  /** Balancing plans, and carries nothing out. */
+  readonly adviseOnly: boolean;
+  /** Balancing by load splits a larger range. 0: never by size. */
+  readonly splitBytes: number;
+}

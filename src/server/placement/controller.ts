@@ -6,6 +6,8 @@
 
 import type { Bytes } from "../../base/bytes.ts";
 import type { Revision } from "../../base/brands.ts";
+import { LoadAdvisor } from "../../balancer/by-load/advisor.ts";
+import { loadReader } from "../../balancer/by-load/reader.ts";
 import { Observations } from "../../balancer/observations.ts";
 import { plan } from "../../balancer/planner.ts";
 import { type Move, TUNING } from "../../balancer/types.ts";
@@ -14,6 +16,8 @@ import type { ShardCommand } from "../../machine/shard/commands.ts";
 import { blockedKeyspaces } from "../../machine/shard/restore/gate.ts";
 import type { Logger } from "../../replica/ports.ts";
 import type { ClusterGroups, ShardGroup } from "../services/common/cluster-groups.ts";
+import { loadsOf } from "../services/load/shard-loads.ts";
+import { LoadDuties } from "./load-duties.ts";
 import { nextRegistrySync } from "./registry-sync.ts";
 import { RootContact } from "./root-contact.ts";
 import { CopyDuties } from "./copy-duties.ts";
@@ -32,6 +36,8 @@ export class PlacementController {
   readonly #logger: Logger;
   readonly #contact: RootContact;
   readonly #copies: CopyDuties;
+  readonly #advisor: LoadAdvisor;
+  readonly #byLoad: LoadDuties;
   readonly #observations = new Observations();
   readonly #cursors = new Map<number, Bytes>();
   #isBusy = false;
@@ -46,6 +52,8 @@ export class PlacementController {
     this.#logger = logger;
     this.#contact = new RootContact(groups, shard, logger);
     this.#copies = new CopyDuties(logger, (command) => this.#submit(command));
+    this.#advisor = new LoadAdvisor(loadReader(() => loadsOf(groups, shard)));
+    this.#byLoad = new LoadDuties(this.#advisor, logger, (command) => this.#submit(command));
   }
 
   /** The state as it is now. Reading it does not disturb the plans. */
@@ -56,7 +64,8 @@ export class PlacementController {
     const logTimeMs =
       access.replica.core.leaderTimeMs ?? state.timeMs + observations.ageMs(state.revision, nowMs);
     const root = this.#groups.rootState;
-    return { root, shard: state, observations, nowMs, logTimeMs, cursors: new Map() };
+    const advisor = this.#advisor;
+    return { root, shard: state, observations, nowMs, logTimeMs, cursors: new Map(), advisor };
   }
 
   tick(): void {
@@ -94,8 +103,11 @@ export class PlacementController {
     const blocked = blockedKeyspaces(source.shard, source.logTimeMs);
     const view = isAutomatic ? clusterView(source) : undefined;
     const keyspaces = view?.keyspaces.filter(({ name }) => !blocked.has(name)) ?? [];
+    const byLoad = view ? this.#byLoad.plan(source, { ...view, keyspaces }) : [];
+    const mayGo = ({ range }: Move): boolean =>
+      range.ownerId !== undefined || !this.#advisor.parking.isParked(range.rangeId);
     const planned = [
-      ...(view ? plan({ ...view, keyspaces }, this.#round++) : []),
+      ...(view ? plan({ ...view, keyspaces }, this.#round++).filter(mayGo) : []),
       ...copies.grants.filter(({ keyspace }) => !blocked.has(keyspace)),
     ];
     const moves = paced(source.shard, planned);
@@ -114,7 +126,8 @@ export class PlacementController {
       batch.push(move);
       batches.set(name, batch);
     }
-    return [...[...batches.values()].map((batch) => this.#carryOut(batch)), ...copies.steps];
+    const grants = [...batches.values()].map((batch) => this.#carryOut(batch));
+    return [...grants, ...copies.steps, ...byLoad];
   }
 
   /** Moves of one keyspace with one reason. If any is outdated none is made, and a plan follows. */

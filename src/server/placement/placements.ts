@@ -5,6 +5,7 @@
 
 import type { PlacementMetrics } from "../../admin/port.ts";
 import { clusterView } from "../../balancer/view.ts";
+import { pausedUntilMs } from "../../machine/root/balancing.ts";
 import type { Logger } from "../../replica/ports.ts";
 import type { ClusterGroups } from "../services/common/cluster-groups.ts";
 import type { Serving } from "../services/common/serving.ts";
@@ -18,13 +19,31 @@ export interface Placements {
   metrics(): readonly PlacementMetrics[];
 }
 
+const STEP_TIMEOUT_MS = 2_000;
+
+/** The root's leader ends a pause by an entry, so that all servers agree on whether it is over. */
+function pauseEnder(groups: ClusterGroups): () => void {
+  let isBusy = false;
+  return () => {
+    const nowMs = groups.root.replica.core.leaderTimeMs ?? -Infinity;
+    if (isBusy || nowMs < (pausedUntilMs(groups.rootState) ?? Infinity)) return;
+    isBusy = true;
+    const request = { requestId: undefined, command: { kind: "endBalancerPause" } } as const;
+    void groups.root.submitOnce(request, STEP_TIMEOUT_MS).finally(() => {
+      isBusy = false;
+    });
+  };
+}
+
 export function placements(groups: ClusterGroups, logger: Logger): Placements {
   const shards = [...groups.shards].map(([group, shard]) => {
     return { group, shard, controller: new PlacementController(groups, shard, logger) };
   });
+  const endPause = pauseEnder(groups);
   return {
     views: new Map(shards.map(({ controller, group }) => [group, () => controller.source()])),
     tick: () => {
+      endPause();
       for (const { controller } of shards) controller.tick();
     },
     metrics: () =>

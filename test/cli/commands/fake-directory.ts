@@ -236,6 +236,9 @@ export class FakeDirectory {
       keyspaces: {
         createKeyspace: noted("createKeyspace", (request) => this.#createKeyspace(request)),
         updateKeyspace: noted("updateKeyspace", (request) => this.#updateKeyspace(request)),
+        updateBalancing: noted("updateBalancing", () => NOT_HERE),
+        pauseBalancer: noted("pauseBalancer", () => NOT_HERE),
+        getBalancer: noted("getBalancer", () => NOT_HERE),
         deleteKeyspace: noted("deleteKeyspace", () => NOT_HERE),
         listKeyspaces: noted("listKeyspaces", () => {
           const keyspaces = [...this.keyspaces.values()].map((one) => this.#counted(one));

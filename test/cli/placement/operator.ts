@@ -2,6 +2,7 @@
 // with `node run`, so a test does everything by command lines.
 import { expect } from "vitest";
 import { Prng } from "../../../src/base/prng.ts";
+import { balancerCommand } from "../../../src/cli/commands/balancer.ts";
 import { explainCommand } from "../../../src/cli/commands/explain.ts";
 import { grantCommand } from "../../../src/cli/commands/grant.ts";
 import { keyspaceCommand } from "../../../src/cli/commands/keyspace.ts";
@@ -104,7 +105,14 @@ export class Operator {
 
   #start(argv: readonly string[], signal: AbortSignal): Promise<CliRun> {
     const world = this.#verbWorld(signal);
-    const verbs = [explainCommand, grantCommand, keyspaceCommand, rangeCommand, statusCommand];
+    const verbs = [
+      explainCommand,
+      balancerCommand,
+      grantCommand,
+      keyspaceCommand,
+      rangeCommand,
+      statusCommand,
+    ];
     const node = nodeCommand(world, this.#nodeWorld(world));
     return run(
       argv,

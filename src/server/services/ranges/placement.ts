@@ -4,6 +4,7 @@
  */
 
 import { failed, ok, type Result } from "../../../base/result.ts";
+import { FINDING_TEXTS } from "../../../balancer/by-load/texts.ts";
 import { explain } from "../../../balancer/explain.ts";
 import { clusterView, rangeView } from "../../../balancer/view.ts";
 import { keyspaceProfile, type RootState } from "../../../machine/root/state.ts";
@@ -51,8 +52,10 @@ export async function explainRange(
     const blocked = range.ownerId
       ? undefined
       : restoreBlock(source.shard, keyspace.terms, source.logTimeMs);
+    const isParked = range.ownerId === undefined && source.advisor?.parking.isParked(rangeId);
     const explanation =
       (blocked && explainBlock(blocked)) ??
+      (isParked ? { reason: "parked", message: FINDING_TEXTS.parked } : undefined) ??
       (copied && explainCopies(copies, copied, copies.rangeOf(keyspace, slot))) ??
       (placed === undefined ? other : explain(cluster, placed, range));
     return ok({

@@ -1,0 +1,32 @@
+/**
+ * The load planner's states, steps and findings as lines for operators.
+ */
+
+import type { Finding, LoadState, Step } from "./types.ts";
+
+export const STATE_TEXTS: Readonly<Record<LoadState, string>> = {
+  collecting: "the load windows of some nodes are not full yet",
+  idle: "there is too little load to balance",
+  balanced: "no node stays above its share",
+  balancing: "moves, splits or merges are planned or under way",
+  waiting: "a move would help, but waits for a residence time, another move or a new node",
+  stuck: "a node is above its share, and no move or split would help",
+};
+
+export const FINDING_TEXTS: Readonly<Record<Finding["kind"], string>> = {
+  hotKey:
+    "one key takes most of its requests, so no split helps; cache the key, spread it over " +
+    "several keys, or give it a larger node",
+  appendOnly:
+    "its requests go to its newest keys, so a split only moves the edge; put a bucket number " +
+    "before the keys, or use a hash keyspace",
+  parked:
+    "three nodes in turn died while they owned it, so it stays without an owner for 10 minutes; " +
+    "find the cause in their logs, or end the wait with `cadastre grant`",
+};
+
+export function stepText(step: Step): string {
+  if (step.kind === "move") return `from ${step.range.nodeId} to ${step.toNodeId}`;
+  if (step.kind === "merge") return `with ${step.right.rangeId}`;
+  return `into ${step.keys.length + 1} ranges, for its ${step.cause}`;
+}

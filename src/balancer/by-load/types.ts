@@ -1,0 +1,128 @@
+/**
+ * What the load planner is given for one keyspace, and what it answers. The picture is plain data,
+ * so plans can be made, tested and benchmarked without a cluster.
+ */
+
+import type { Bytes } from "../../base/bytes.ts";
+
+/** One number for each resource, in the same order everywhere. The first is requests per second. */
+export type Vector = readonly number[];
+
+export interface Measured {
+  /** Over the whole window. */
+  readonly mean: Vector;
+  /** In the quietest part of the window. A spike does not raise it. */
+  readonly floor: Vector;
+  /** Ascending. They divide the range's requests into about equal parts. */
+  readonly splitKeys: readonly Bytes[];
+  /** Of the range's requests, from 0 to 1. */
+  readonly hottestKeyShare: number;
+  /** Most requests go to keys above all earlier ones. */
+  readonly isAppendOnly: boolean;
+}
+
+export interface LoadedRange {
+  readonly rangeId: string;
+  /** The owner once a move that is under way has ended, so that no move is planned twice. */
+  readonly nodeId: string;
+  /** undefined: its window is not full. */
+  readonly load: Measured | undefined;
+  readonly bytes: number;
+  /** What a move would copy. 0 for a hand-over. */
+  readonly copyBytes: number;
+  /** Since its owner last changed. */
+  readonly residentMs: number;
+  /** Since its owner or its bounds last changed. */
+  readonly ageMs: number;
+  /** It is being moved, split or merged, or an attempt has just failed. */
+  readonly isBusy: boolean;
+  /** It begins where the range before it in the picture ends. */
+  readonly followsPrevious: boolean;
+  /** The rules that depend on the range: zones, and where its data is. */
+  mayGoTo(nodeId: string): boolean;
+}
+
+export interface LoadedNode {
+  readonly nodeId: string;
+  /** 0: not stated. */
+  readonly capacity: number;
+  /** It has neither just joined nor been flapping. */
+  readonly isSteady: boolean;
+}
+
+export interface LoadPicture {
+  /** Only the eligible ones. */
+  readonly nodes: readonly LoadedNode[];
+  /** Those with an owner, in key order. */
+  readonly ranges: readonly LoadedRange[];
+  /** For each resource: a node that uses less is never overloaded. */
+  readonly noise: Vector;
+  readonly movesUnderWay: number;
+  readonly bytesUnderWay: number;
+  /** 0: no splits by size. */
+  readonly splitBytes: number;
+}
+
+export type Step =
+  | { readonly kind: "move"; readonly range: LoadedRange; readonly toNodeId: string }
+  | {
+      readonly kind: "split";
+      readonly range: LoadedRange;
+      /** Ascending, and at least one. */
+      readonly keys: readonly Bytes[];
+      readonly cause: "load" | "size";
+    }
+  | { readonly kind: "merge"; readonly range: LoadedRange; readonly right: LoadedRange };
+
+/** A problem that balancing cannot solve. */
+export interface Finding {
+  readonly kind: "hotKey" | "appendOnly" | "parked";
+  readonly rangeId: string;
+}
+
+export type LoadState = "collecting" | "idle" | "balanced" | "balancing" | "waiting" | "stuck";
+
+export interface LoadPlan {
+  readonly state: LoadState;
+  readonly steps: readonly Step[];
+  readonly findings: readonly Finding[];
+  /** Each measured node's load over its fair share, before and after the steps. */
+  readonly nodes: readonly {
+    readonly nodeId: string;
+    readonly before: number;
+    readonly after: number;
+  }[];
+}
+
+/** Loads are in fair shares: 1 is what a node would carry if all were equally busy. */
+export const LOAD_TUNING = {
+  /** The hysteresis band: a node sheds load once it is above the first, down to the second. */
+  startAbove: 1.12,
+  stopBelow: 1.05,
+  /** A move must lower the higher of its two nodes by so much. */
+  gainMin: 0.002,
+  residenceMs: 60_000,
+  movesMax: 8,
+  bytesMax: 1_073_741_824,
+  /** Copying so many bytes costs as much as the change of owner itself. */
+  bytesPerHandOver: 67_108_864,
+  /** Of the lightest nodes, for each range that might move. */
+  targetsMax: 8,
+  /** An overloaded node splits a range above this if no move helps. */
+  splitAbove: 0.06,
+  /** Above this, it splits the range without waiting for other moves. */
+  splitAtOnceAbove: 0.3,
+  /** A split makes parts of about this size at once, because each split costs a new window. */
+  partSize: 0.15,
+  splitsMax: 8,
+  /** A split cannot relieve a range in which one key has this share of the requests. */
+  hotKeyShare: 0.8,
+  /** Far below `splitAbove`, so that a merge is not undone. */
+  mergeBelow: 0.01,
+  mergeAfterMs: 3_600_000,
+  mergeBytesMax: 268_435_456,
+  /** Merges leave so many ranges for each node. */
+  rangesPerNodeMin: 16,
+  /** A larger keyspace is balanced by count, because each plan reads all its ranges. */
+  rangesMax: 20_000,
+} as const;

@@ -1,0 +1,129 @@
+/**
+ * The operator's controls of the balancer, and its dry run.
+ */
+
+import { FINDING_TEXTS, STATE_TEXTS, stepText } from "../../../balancer/by-load/texts.ts";
+import { planCopies } from "../../../balancer/copies/planner.ts";
+import { copiesView } from "../../../balancer/copies/view.ts";
+import { plan } from "../../../balancer/planner.ts";
+import { isMassLoss } from "../../../balancer/rules.ts";
+import type { ClusterView, KeyspaceView } from "../../../balancer/types.ts";
+import { clusterView, type ViewSource } from "../../../balancer/view.ts";
+import { defined } from "../../../base/assert.ts";
+import { failed, ok, type Result } from "../../../base/result.ts";
+import { balancingOf, pausedUntilMs } from "../../../machine/root/balancing.ts";
+import type * as api from "../../../wire/api.ts";
+import type { CallContext } from "../../../wire/api-services.ts";
+import { refuseNotLeader } from "../cluster/operated-group.ts";
+import { findKeyspace, headerOf, readAllGroups } from "../common/cluster-groups.ts";
+import { changeRoot } from "../common/group-calls.ts";
+import type { Serving } from "../common/serving.ts";
+
+type DryRun = Pick<api.GetBalancerAnswer, "state" | "message" | "nodes" | "steps" | "findings">;
+
+const NOTHING = { nodes: [], steps: [], findings: [] };
+const MASS_LOSS = { state: "waiting", message: "many nodes were just lost", nodes: [], steps: [] };
+/** Findings in one answer. */
+const FINDINGS_MAX = 100;
+
+export async function updateBalancing(
+  groups: Serving,
+  { requestId, keyspace, balanceBy, adviseOnly, splitBytes }: api.UpdateBalancingRequest,
+  context: CallContext,
+): Promise<Result<api.HeaderAnswer, api.Refusal>> {
+  const place = await findKeyspace(groups, keyspace, context.timeoutMs);
+  if (!place.ok) return place;
+  const settings = { keyspaceId: place.value.keyspaceId, balanceBy, adviseOnly, splitBytes };
+  const command = { kind: "updateBalancing", ...settings } as const;
+  return changeRoot(groups, { requestId, command }, context);
+}
+
+export function pauseBalancer(
+  groups: Serving,
+  { requestId, durationMs }: api.PauseBalancerRequest,
+  context: CallContext,
+): Promise<Result<api.HeaderAnswer, api.Refusal>> {
+  return changeRoot(groups, { requestId, command: { kind: "pauseBalancer", durationMs } }, context);
+}
+
+export async function getBalancer(
+  groups: Serving,
+  request: api.GetBalancerRequest,
+  context: CallContext,
+): Promise<Result<api.GetBalancerAnswer, api.Refusal>> {
+  const unread = await readAllGroups(groups, context);
+  if (unread !== undefined) return failed(unread);
+  const place = await findKeyspace(groups, request.keyspace, context.timeoutMs);
+  if (!place.ok) return place;
+  const { keyspaceId, shard } = place.value;
+  const { group } = shard.access;
+  const source = defined(groups.views.get(group), "every shard has a view")();
+  const cluster = clusterView(source);
+  const view = cluster.keyspaces.find(({ name }) => name === request.keyspace);
+  if (view?.isByLoad === true && !shard.access.isLeader) {
+    return failed(refuseNotLeader(groups, shard.access));
+  }
+  const untilMs = pausedUntilMs(source.root);
+  return ok({
+    header: headerOf(groups, group),
+    ...balancingOf(source.root, keyspaceId),
+    pausedMs: untilMs === undefined ? 0 : Math.max(1, Math.ceil(untilMs - rootTimeMs(groups))),
+    ...dryRun(source, cluster, keyspaceId, view),
+  });
+}
+
+/** A follower knows only the time of the last entry. */
+function rootTimeMs({ root, rootState }: Serving): number {
+  return root.replica.core.leaderTimeMs ?? rootState.timeMs;
+}
+
+function dryRun(
+  source: ViewSource,
+  cluster: ClusterView,
+  keyspaceId: number,
+  view: KeyspaceView | undefined,
+): DryRun {
+  const keyspace = source.shard.keyspaces.get(keyspaceId);
+  if (view === undefined || keyspace === undefined) {
+    return { ...NOTHING, state: "manual", message: "only `--placement auto` is balanced" };
+  }
+  const halted = isMassLoss(cluster) ? MASS_LOSS : undefined;
+  const advisor = view.isByLoad === true ? source.advisor : undefined;
+  if (advisor === undefined) return { ...byCount(source, cluster, view), ...halted };
+  const { findings, nodes, state, steps } = advisor.plan(source, cluster, keyspace, view);
+  return {
+    state,
+    message: STATE_TEXTS[state],
+    nodes: nodes.map(({ after, before, nodeId }) => {
+      return { nodeId, beforePercent: percent(before), afterPercent: percent(after) };
+    }),
+    steps: steps.map((step) => {
+      return { kind: step.kind, rangeId: step.range.rangeId, message: stepText(step) };
+    }),
+    findings: findings
+      .slice(0, FINDINGS_MAX)
+      .map((finding) => ({ ...finding, message: FINDING_TEXTS[finding.kind] })),
+    ...halted,
+  };
+}
+
+/** Plans as if nothing held the balancer back. */
+function byCount(source: ViewSource, cluster: ClusterView, view: KeyspaceView): DryRun {
+  const free = { ...source, ignoresHolds: true };
+  const copies = planCopies(copiesView(free), true);
+  const steps = [...plan(clusterView(free)), ...copies.grants, ...copies.transfers]
+    .filter(({ keyspace, range }) => keyspace === view.name && range.ownerId !== undefined)
+    .map((move) => {
+      const from = "fromNodeId" in move ? move.fromNodeId : move.range.ownerId;
+      const message = `${from === undefined ? "a new copy" : `from ${from}`} to ${move.to.nodeId}`;
+      return { kind: "move", rangeId: move.range.rangeId, message };
+    });
+  const counts = `${view.counts.size} of ${cluster.nodes.size} nodes own its ranges`;
+  return steps.length > 0
+    ? { ...NOTHING, steps, state: "balancing", message: `${counts}, and moves are planned` }
+    : { ...NOTHING, state: "resting", message: `${counts}, and no move is planned now` };
+}
+
+function percent(level: number): number {
+  return Math.max(0, Math.round(100 * level));
+}
