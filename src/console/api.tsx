@@ -39,7 +39,12 @@ async function read<T>(url: string): Promise<Polled<T>> {
     const response = await fetch(url, { headers, signal: AbortSignal.timeout(TIMEOUT_MS) });
     if (!response.ok) return { problem: ((await response.json()) as { error: Problem }).error };
     const isJson = response.headers.get("content-type")?.includes("json") === true;
-    return { value: (await (isJson ? response.json() : response.text())) as T };
+    const text = await response.text();
+    // The API writes an absent message as null.
+    const value: unknown = isJson
+      ? JSON.parse(text, (_name, part: unknown) => part ?? undefined)
+      : text;
+    return { value: value as T };
   } catch {
     return { problem: { reason: "UNREACHABLE", message: "This server does not answer." } };
   }

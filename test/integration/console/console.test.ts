@@ -90,6 +90,13 @@ test("the map follows a node's death", async () => {
   there(nodes[0]).child.kill("SIGKILL");
   await expectOwners("unowned", "unowned", "unowned", "unowned");
   await page.getByRole("row", { name: /^n1 down/ }).waitFor();
+  await page.locator(".strip a").last().click();
+  await page.locator("dd", { hasText: "unowned" }).waitFor();
+  expect(await page.locator("dl").textContent()).toContain("Lease–");
+  await page.goBack();
+  await page.getByRole("link", { name: "n1", exact: true }).click();
+  await page.getByText("cadastre node drain n1").waitFor();
+  await page.goBack();
 });
 
 test("the page says that its server is away, and reconnects after the restart", async () => {
