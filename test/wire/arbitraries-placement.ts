@@ -66,7 +66,17 @@ export function nodeSamples({ header, name, requestId }: Words): {
     },
     explainRange: {
       request: fc.record({ rangeId: name }),
-      answer: fc.record({ header, reason: name, message: fc.string(), holderNodeId: orNone(name) }),
+      answer: fc.record({
+        header,
+        reason: name,
+        message: fc.string(),
+        holderNodeId: orNone(name),
+        rules: orNone(
+          fc.array(fc.record({ rule: name, isMet: fc.boolean(), message: fc.string() }), {
+            minLength: 1,
+          }),
+        ),
+      }),
     },
   };
 }

@@ -177,11 +177,15 @@ function printExplanation(
   const { answer, keyspace } = facts;
   const { sentences, next } = explainHolder(facts);
   const explanation = [place, ...sentences];
+  const rules = facts.placement?.rules ?? [];
+  const verdicts = rules.map((one) => `  ${one.isMet ? "yes" : "no "}  ${one.message}`);
+  const lines = [...explanation, ...(rules.length > 0 ? ["Rules:", ...verdicts] : [])];
   context.print({
     json: () => ({
       ...subject,
       explanation,
       placementReason: facts.placement?.reason ?? "manual",
+      ...(rules.length > 0 ? { rules: rules.map((one) => ({ ...one })) } : {}),
       holderNodeId: facts.placement?.holderNodeId ?? null,
       next: { purpose: next.purpose, command: next.command },
       range: rangeJson(answer.range, keyspace.kind),
@@ -189,6 +193,6 @@ function printExplanation(
       leaseRemainingMaxMs: String(leaseRemainingMaxMs(facts)),
       ...readJson(answer),
     }),
-    text: () => [...explanation, `${next.purpose}: ${next.command}`].map(printableLine).join("\n"),
+    text: () => [...lines, `${next.purpose}: ${next.command}`].map(printableLine).join("\n"),
   });
 }

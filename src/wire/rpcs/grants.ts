@@ -174,6 +174,14 @@ export interface ExplainRangeAnswer {
   readonly message: string;
   /** The node that last accepted the range; undefined: none is recorded. */
   readonly holderNodeId: string | undefined;
+  /** For an owned range of a keyspace with automatic placement. */
+  readonly rules?: readonly RuleVerdict[] | undefined;
+}
+
+export interface RuleVerdict {
+  readonly rule: string;
+  readonly isMet: boolean;
+  readonly message: string;
 }
 
 export const explainRange: Rpc<"ownership", ExplainRangeRequest, ExplainRangeAnswer> = unary(
@@ -191,6 +199,11 @@ export const explainRange: Rpc<"ownership", ExplainRangeRequest, ExplainRangeAns
       reason: name,
       message: text({ max: LINE_CHARS_MAX }),
       holderNodeId: optional(name),
+      rules: optional(
+        list(
+          message<RuleVerdict>({ rule: name, isMet: bool, message: text({ max: LINE_CHARS_MAX }) }),
+        ),
+      ),
     }),
   },
 );

@@ -22,6 +22,8 @@ export class Movers {
   slow: ((turn: number) => Pick<api.CopyReport, "event" | "progress">) | undefined;
   /** Called just before a source confirms H. */
   onCutover: (() => Promise<void>) | undefined;
+  /** For nodes that start afterwards. */
+  reportsLoad = false;
   /** Further nodes that start without a mover. */
   readonly without = new Set<string>();
   readonly #running = new Map<string, Process>();
@@ -52,6 +54,20 @@ export class Movers {
   /** The nodes whose guards admit the key. */
   admitting(key: string): string[] {
     return [...this.#running].filter(([, { seat }]) => seat.isHeld("kv", key)).map(([id]) => id);
+  }
+
+  /** The key's owner admits so many requests for it. */
+  serve(key: string, count: number): void {
+    for (const { seat } of this.#running.values()) {
+      for (const { epoch } of seat.holds()) {
+        for (let left = count; left > 0; left--) {
+          const admitted = seat.guard({ keyspace: "kv", key, epoch });
+          if (!admitted.ok) break;
+          admitted.value.finish();
+          if (left === 1) return;
+        }
+      }
+    }
   }
 
   /** For each range of kv: its owner, a colon, and its in-sync copies in alphabetical order. */
@@ -87,6 +103,7 @@ export class Movers {
     };
     const seat: Seat = await takeSeat({
       ...options,
+      reportLoad: this.reportsLoad,
       copies: { announce, onRecord: () => {}, handOver },
     });
     const process = { seat, options };

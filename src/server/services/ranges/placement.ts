@@ -6,6 +6,7 @@
 import { failed, ok, type Result } from "../../../base/result.ts";
 import { FINDING_TEXTS } from "../../../balancer/by-load/texts.ts";
 import { explain } from "../../../balancer/explain.ts";
+import { verdicts } from "../../../balancer/verdicts.ts";
 import { clusterView, rangeView } from "../../../balancer/view.ts";
 import { keyspaceProfile, type RootState } from "../../../machine/root/state.ts";
 import { keyspaceOf } from "../../../machine/shard/ranges/ranges.ts";
@@ -62,6 +63,7 @@ export async function explainRange(
       header: headerOf(groups, group),
       ...explanation,
       holderNodeId: range.holder?.nodeId,
+      rules: automatic && verdicts(cluster, automatic, range),
     });
   }
   const message = `there is no range ${rangeId}; it may have been merged, list the ranges again`;
