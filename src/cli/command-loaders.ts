@@ -13,6 +13,7 @@ const LOADERS: Readonly<Record<string, () => Promise<CommandModule>>> = {
   cluster: async () => (await import("./commands/cluster.ts")).clusterCommand(world),
   backup: async () => (await import("./commands/backup.ts")).backupCommand(world),
   keyspace: async () => (await import("./commands/keyspace.ts")).keyspaceCommand(world),
+  shard: async () => (await import("./commands/shard.ts")).shardCommand(world),
   node: async () => (await import("./commands/node.ts")).nodeCommand(world),
   range: async () => (await import("./commands/range.ts")).rangeCommand(world),
   route: async () => (await import("./commands/route.ts")).routeCommand(world),

@@ -1,8 +1,10 @@
 /**
- * A seat's one watch, for all groups. It resumes by itself, and is begun again when it can't, or
- * when a group finds it stuck (group/watch-repair.ts).
+ * A seat's watches, one per group, so that a shard without a leader does not hold up the others.
+ * Each resumes by itself, and is begun again when it can't, or when its group finds it stuck
+ * (group/watch-repair.ts).
  */
 
+import type { GroupId } from "../base/brands.ts";
 import type { Bytes } from "../base/bytes.ts";
 import { Backoff } from "../client/backoff.ts";
 import { CoordinationError } from "../client/errors.ts";
@@ -19,33 +21,40 @@ type Context = Pick<GroupContext, "client" | "timers" | "prng" | "owner" | "ende
 
 export class SeatWatch {
   readonly #with: Context;
-  #watching: LinkedAbort | undefined;
+  readonly #watching = new Map<GroupId, LinkedAbort>();
 
   constructor(context: Context) {
     this.#with = context;
   }
 
-  restart(): void {
-    this.#watching?.abort();
+  restart(group: GroupId): void {
+    this.#watching.get(group)?.abort();
   }
 
   /** Runs until the seat has ended. */
   async run(groups: readonly GroupSeat[]): Promise<void> {
+    await Promise.all(groups.map((seat) => this.#follow(seat, groups.length > 1)));
+  }
+
+  async #follow(seat: GroupSeat, namesGroup: boolean): Promise<void> {
+    const { group } = seat.keeper;
     const { client, emit, ended, owner, prng, timers } = this.#with;
     const backoff = new Backoff(prng);
+    // A server of 0.1.0 ignores the group in the request, and sends the first shard.
     const groupOf = ({ header }: WatchFrame): GroupSeat | undefined =>
-      groups.find(({ keeper }) => keeper.group === header.group);
+      header.group === group ? seat : undefined;
     const onPart = (part: WatchFrame): void => groupOf(part)?.repair.onFrame(part);
     let token: Bytes | undefined;
     while (!ended.aborted) {
       const watching = linkAborts(ended);
-      this.#watching = watching;
-      const isLarge = groups.some(({ keeper }) => keeper.size > SNAPSHOT_RANGES_MAX);
+      this.#watching.set(group, watching);
+      const isLarge = seat.keeper.size > SNAPSHOT_RANGES_MAX;
       // Each end has a cause, and what was held in between may have been lost for good.
       const input = {
         nodeId: owner.nodeId,
         ownerIncarnation: owner.incarnation,
         everyRevision: true,
+        ...(namesGroup && { group }),
       };
       try {
         const resumed = isLarge ? { ...input, resumeToken: token } : input;

@@ -53,7 +53,10 @@ export async function takeSeat(options: SeatOptions): Promise<Seat> {
   const request = { nodeId, dataUuid, addresses, zone, labels, capacity, start, keyspaces };
   const endMs = clock.nowMs() + (options.registerDeadlineMs ?? REGISTER_DEADLINE_MS);
   const register = (): Promise<RegisterAnswer> =>
-    client.ownership.register(request, { deadlineMs: endMs - clock.nowMs(), signal });
+    client.ownership.register(
+      { ...request, severalShards: true },
+      { deadlineMs: endMs - clock.nowMs(), signal },
+    );
   const registered = await register().catch((error: unknown) => {
     // A server that has just started tells an old revision, and the request's id is made from it.
     if (error instanceof CoordinationError && error.reason === "EXPIRED_ID") return register();
@@ -113,7 +116,7 @@ export class Seat {
         ...hooks,
         ...seat,
         group,
-        restartWatch: () => watch.restart(),
+        restartWatch: () => watch.restart(group),
       });
     });
     const unknown = new UnknownEpochs({

@@ -19,6 +19,7 @@ export type * from "./rpcs/moves.ts";
 export type * from "./rpcs/nodes.ts";
 export type * from "./rpcs/reads.ts";
 export type * from "./rpcs/records.ts";
+export type * from "./rpcs/shards.ts";
 export type * from "./rpcs/status.ts";
 export type * from "./rpcs/summaries.ts";
 export type * from "./rpcs/watch.ts";

@@ -93,3 +93,6 @@ assert(BULK_BYTES_MAX * 4 <= REQUEST_BYTES_MAX, "bulk of many short keys fits a 
 
 /** A pause of the balancer always ends, so that a forgotten one does no lasting harm. */
 export const PAUSE_MS_MAX: number = 7 * 24 * 3_600_000;
+
+/** More metadata shards than a server can host; a first bound, not a promise. */
+export const SHARDS_MAX = 64;

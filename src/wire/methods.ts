@@ -16,6 +16,7 @@ import * as load from "./rpcs/load.ts";
 import * as lookups from "./rpcs/lookups.ts";
 import * as members from "./rpcs/members.ts";
 import * as nodes from "./rpcs/nodes.ts";
+import * as shards from "./rpcs/shards.ts";
 import * as status from "./rpcs/status.ts";
 import * as summaries from "./rpcs/summaries.ts";
 import * as watch from "./rpcs/watch.ts";
@@ -35,6 +36,7 @@ type Exports = typeof backups &
   typeof moves &
   typeof copies &
   typeof nodes &
+  typeof shards &
   typeof status &
   typeof summaries &
   typeof watch;
@@ -53,6 +55,7 @@ const EXPORTS: Exports = {
   ...moves,
   ...copies,
   ...nodes,
+  ...shards,
   ...status,
   ...summaries,
   ...watch,

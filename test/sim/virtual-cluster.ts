@@ -33,6 +33,8 @@ const SYNC_MS = 1;
 export interface VirtualClusterOptions {
   readonly count?: number;
   readonly history?: HistoryBounds;
+  /** The number of metadata shards. Default: 1. */
+  readonly shards?: number;
   /** Of the elections' jitter. */
   readonly seed?: number;
   /** How long a message between servers is under way. */
@@ -115,14 +117,15 @@ export class VirtualCluster {
     this.ids = Array.from({ length: count }, (_, at) => (at + 1) as ServerId);
     const first = configurationOf(this.ids.map((server) => replicaOf(server)));
     for (const id of this.ids) {
-      const store = new MemoryLogStore({ replicas: replicasOf(id, first) });
+      const store = new MemoryLogStore({ replicas: replicasOf(id, first, options.shards) });
       this.#start(id, { store, snapshots: new MemorySnapshotStore() });
     }
   }
 
   /** A new server that knows of no configuration; who may speak to whom is not judged here. */
   join(id: ServerId): void {
-    const store = new MemoryLogStore({ replicas: replicasOf(id, NO_CONFIGURATION) });
+    const replicas = replicasOf(id, NO_CONFIGURATION, this.#options.shards);
+    const store = new MemoryLogStore({ replicas });
     this.#start(id, { store, snapshots: new MemorySnapshotStore() });
   }
 
@@ -277,6 +280,7 @@ export class VirtualCluster {
     const { backupPortsOf, integrity, nodes, onError, storage = ROOMY, versionOf } = this.#options;
     const config = {
       ...configOf(id, this.ids),
+      shards: this.#options.shards ?? 1,
       storage,
       ...(nodes && { nodes }),
       ...(integrity && { integrity }),
@@ -343,8 +347,10 @@ export class VirtualCluster {
 function replicasOf(
   id: ServerId,
   configuration: Configuration,
+  shards = 1,
 ): Pick<LoadedReplica, "group" | "replicaId" | "configuration">[] {
-  return [ROOT, SHARD].map((group) => ({ group, replicaId: replicaOf(id), configuration }));
+  const groups = Array.from({ length: shards + 1 }, (_, group) => group as GroupId);
+  return groups.map((group) => ({ group, replicaId: replicaOf(id), configuration }));
 }
 
 /** One of several servers, with all sizes as usual. */

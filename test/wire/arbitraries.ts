@@ -18,6 +18,7 @@ import { anyWish, boundsPairs } from "./arbitraries-bounds.ts";
 import { groupStatus, watchStatus } from "./arbitraries-cluster.ts";
 import { loadSamples } from "./arbitraries-load.ts";
 import { balancerSamples, deletionSamples, nodeSamples } from "./arbitraries-placement.ts";
+import { shardSamples } from "./arbitraries-shards.ts";
 import { watchPair } from "./arbitraries-watch.ts";
 import { HASH_FUNCTIONS } from "../../src/machine/root/types.ts";
 import type * as api from "../../src/wire/api.ts";
@@ -472,6 +473,7 @@ export const SAMPLES: Samples = {
   },
   keyspaces: {
     ...balancerSamples({ requestId, header, name }),
+    ...shardSamples({ header, name }, span),
     deleteKeyspace: deletionSamples({ header, name }),
     createKeyspace: {
       request: both(keyspaceChoice, fc.record({ requestId, name })),

@@ -79,6 +79,8 @@ const VALID: Readonly<Record<string, Plain>> = {
   getBalancer: { keyspace: "orders" },
   deleteKeyspace: { keyspace: "orders" },
   listKeyspaces: {},
+  listShards: {},
+  enableShards: {},
   defineRanges: { requestId, keyspace: "orders", splitKeys: [key("a"), key("b")] },
   stageImport: { keyspace: "orders", importId: "i1", rows: [{ startKey: key("") }] },
   commitImport: { keyspace: "orders", importId: "i1", rowCount: "1" },

@@ -4,7 +4,8 @@ import path from "node:path";
 import { Option, type Command } from "commander";
 import { EXIT } from "../../wire/errors.ts";
 import { nearMiss } from "../../server/config/near-miss.ts";
-import { parsePort, parseServerId } from "../arguments.ts";
+import { SHARDS_MAX } from "../../wire/limits.ts";
+import { parsePort, parseServerId, parseWholeNumber } from "../arguments.ts";
 import { addRestoreOptions, type RestoreFlags } from "../backup/restore-options.ts";
 import type { CliContext, CommandModule } from "../context.ts";
 import type { ServerCommand } from "../dev/child-server.ts";
@@ -51,6 +52,9 @@ function registerDev(program: Command, context: CliContext, command: ServerComma
         "5",
       ]),
     )
+    .option("--shards <count>", "number of metadata shards (default: as before, else 1)", (text) =>
+      parseWholeNumber(text, { min: 1, max: SHARDS_MAX, what: "a number of shards" }),
+    )
     .option("--tls <dir>", "require TLS, with the certificates that `certs init` created there")
     .option("--fresh", "delete the existing cluster data first")
     .addOption(
@@ -78,6 +82,7 @@ interface DevFlags extends RestoreFlags {
   readonly dataDir?: string;
   readonly basePort?: number;
   readonly servers?: string;
+  readonly shards?: number;
   readonly fresh?: boolean;
   readonly tls?: string;
   readonly log?: "pretty" | "json";
@@ -99,6 +104,7 @@ async function runDevVerb(
       folder: flags.dataDir ?? DEFAULT_FOLDER,
       basePort: flags.basePort,
       servers: flags.servers === undefined ? undefined : Number(flags.servers),
+      shards: flags.shards,
       fresh: flags.fresh === true,
       restore:
         restore === undefined ? undefined : { ...flags, file: path.resolve(context.cwd, restore) },

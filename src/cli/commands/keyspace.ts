@@ -1,6 +1,7 @@
 // `cadastre keyspace create | update | list`. Creating a manual keyspace with boundaries is two
 // steps of the directory; repeating the command after a failure between them does the second one.
 import { type Command, Option } from "commander";
+import type { GroupId } from "../../base/brands.ts";
 import type { Bytes } from "../../base/bytes.ts";
 import type { CallOptions } from "../../client/call.ts";
 import type { Client } from "../../client/client.ts";
@@ -23,6 +24,7 @@ import { usageError } from "../failure.ts";
 import { parseLease } from "../keyspace/lease-options.ts";
 import * as balancing from "../keyspace/balancing-options.ts";
 import { addExamples } from "../help.ts";
+import { shardOption } from "../keyspace/shard-option.ts";
 import { readSplitKeys } from "../keyspace/split-keys.ts";
 import { splitTextOf } from "../keyspace/split-text.ts";
 import { registerDelete } from "../keyspace/delete.ts";
@@ -64,6 +66,7 @@ interface CreateOptions extends PlacementOptions {
   readonly splitAt?: string;
   readonly splitFile?: string;
   readonly replicas?: number;
+  readonly shard?: GroupId;
 }
 
 type UpdateOptions = Pick<CreateOptions, "lease" | "renew"> & PlacementOptions & balancing.Options;
@@ -147,7 +150,7 @@ function registerCreate(keyspace: Command, context: CliContext, world: VerbWorld
       ).conflicts("splitFile"),
     )
     .option("--split-file <file>", "file of split keys, one per line");
-  addPlacementOptions(create.addOption(replicasOption()));
+  addPlacementOptions(create.addOption(replicasOption()).addOption(shardOption()));
   keyspaceAction<CreateOptions>(
     create,
     "keyspace name: 1 to 64 of A-Z a-z 0-9 _ . -",
@@ -286,6 +289,7 @@ function settingsOf(name: string, options: CreateOptions): Settings {
   }
   return {
     ...(replicas > 1 ? { replicas } : {}),
+    ...(options.shard === undefined ? {} : { shard: options.shard }),
     name,
     kind,
     hashFunction: kind === "hash" ? (hashFunction ?? "xxh64") : undefined,
@@ -345,9 +349,8 @@ async function createOrResume(
 
 function hasSettings(keyspace: KeyspaceRecord, settings: Settings): boolean {
   if (keyspace.placement === "auto" || keyspace.replicas !== settings.replicas) return false;
-  return Object.entries(settings).every(
-    ([field, value]) => keyspace[field as keyof Settings] === value,
-  );
+  const found = { ...keyspace, shard: keyspace.group };
+  return Object.entries(settings).every(([key, value]) => found[key as keyof Settings] === value);
 }
 
 async function listKeyspaces(world: VerbWorld, context: CliContext): Promise<void> {

@@ -25,6 +25,8 @@ export interface Marker {
   readonly name: string;
   readonly basePort: number;
   readonly servers: number;
+  /** Absent: one. */
+  readonly shards?: number;
 }
 
 export type ServerTls = Readonly<Record<"ca" | "cert" | "key", string>>;
@@ -62,6 +64,7 @@ export function settleMarker(
   wishes: {
     readonly basePort: number | undefined;
     readonly servers: number | undefined;
+    readonly shards?: number | undefined;
     readonly clusterId?: string | undefined;
   },
 ): Marker {
@@ -72,12 +75,20 @@ export function settleMarker(
       remedy: "omit --servers, or add --fresh to delete its data and start over",
     });
   }
+  const shards = kept === undefined ? (wishes.shards ?? 1) : (kept.shards ?? 1);
+  if (shards !== (wishes.shards ?? shards)) {
+    throw new CliError({
+      message: `${folder} holds a cluster with --shards ${shards}, not ${wishes.shards}`,
+      remedy: "omit --shards, or add --fresh to delete its data and start over",
+    });
+  }
   const marker = {
     format: FORMAT,
     clusterId: kept?.clusterId ?? wishes.clusterId ?? randomBytes(16).toString("hex"),
     name: kept?.name ?? CLUSTER_NAME,
     basePort: wishes.basePort ?? kept?.basePort ?? DEFAULT_BASE_PORT,
     servers: wishes.servers ?? kept?.servers ?? DEFAULT_SERVERS,
+    ...(shards > 1 && { shards }),
   };
   checkStoredPort(folder, marker.basePort);
   writeFileSync(path.join(folder, MARKER_FILE), `${JSON.stringify(marker, undefined, 2)}\n`);
@@ -109,7 +120,8 @@ function markerOf(value: unknown): Marker | undefined {
   if (numberOf(value, "format") !== FORMAT || name === undefined) return undefined;
   if (clusterId === undefined || !/^[0-9a-f]{32}$/.test(clusterId)) return undefined;
   if (basePort === undefined || servers === undefined) return undefined;
-  return { format: FORMAT, clusterId, name, basePort, servers };
+  const shards = numberOf(value, "shards") ?? 1;
+  return { format: FORMAT, clusterId, name, basePort, servers, ...(shards > 1 && { shards }) };
 }
 
 /** Writes the configuration file of each server; answers their names, in the order of ids. */
@@ -128,6 +140,7 @@ export function writeServerConfigs(
       server: { id, dataDir },
       listen: { grpc, peer, http },
       cluster: { name: marker.name, id: marker.clusterId, servers },
+      shards: marker.shards,
       log: { level: "info", format },
       tls: files && { ca: literal(files.ca), cert: literal(files.cert), key: literal(files.key) },
     });

@@ -30,10 +30,17 @@ export async function restoreFolder(
   const backup = await verifyBackup(restore.file);
   const choices = choicesOf(restore);
   checkRestore(backup, choices);
+  const shards = backup.image.shards.length;
+  if (shards !== (options.shards ?? shards)) {
+    throw new CliError({
+      message: `the backup is of a cluster with --shards ${shards}, not ${options.shards}`,
+      remedy: "omit --shards",
+    });
+  }
   emptyFolder(folder);
   try {
     const clusterId = choices.isOldClusterDead ? backup.header.clusterId : undefined;
-    const marker = settleMarker(folder, { ...options, clusterId });
+    const marker = settleMarker(folder, { ...options, shards, clusterId });
     await checkPortsFree(serverAddresses(marker));
     const servers = serverAddresses(marker).map(({ grpc, http, id, peer }) => {
       return { serverId: id as ServerId, grpcAddress: grpc, peerAddress: peer, httpAddress: http };

@@ -37,6 +37,7 @@ export interface DevOptions {
   /** Undefined: as the folder's cluster has it, else the defaults. */
   readonly basePort: number | undefined;
   readonly servers: number | undefined;
+  readonly shards?: number | undefined;
   readonly fresh: boolean;
   readonly restore?: DevRestore | undefined;
   /** The absolute path of a folder of certificates. */
@@ -144,6 +145,11 @@ async function runCluster(prepared: Prepared): Promise<void> {
     const stopped = signals.first.then((signal) => ({ signal }));
     const early = await Promise.race([launcher.start(), stopped]);
     if (early === undefined) {
+      if (options.shards !== undefined && options.shards > 1) {
+        const { enableShards } = await import("./enable-shards.ts");
+        const endpoints = servers.map(({ grpc }) => grpc);
+        await explained(() => enableShards(endpoints, options.tls));
+      }
       const opened = await startControl((id) => launcher.restart(id));
       control = opened;
       publish = () => writeClusterFile(folder, clusterFile(launcher, marker, opened));

@@ -41,6 +41,8 @@ export const ROOT_REFUSALS = [
   "nodeNotFound",
   "nodeRestarted",
   "registryFull",
+  "shardNotFound",
+  "shardsNotEnabled",
 ] as const;
 
 /** Nothing was changed. */

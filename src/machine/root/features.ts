@@ -17,6 +17,7 @@ import {
 import { KEYSPACES } from "./keyspaces.ts";
 import { NODES } from "./nodes.ts";
 import { SERVERS } from "./servers.ts";
+import { SHARDS } from "./shards.ts";
 import type { RootFeature, RootState } from "./state.ts";
 
 const FEATURES: { readonly [Name in keyof RootFeatures]: RootFeature<Name> } = {
@@ -35,6 +36,7 @@ const FEATURES: { readonly [Name in keyof RootFeatures]: RootFeature<Name> } = {
   keyspaces: KEYSPACES,
   nodes: NODES,
   balancing: BALANCING,
+  shards: SHARDS,
   digestMark: digestMark(40),
 };
 

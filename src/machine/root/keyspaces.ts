@@ -7,9 +7,10 @@
 import type { GroupId, Revision } from "../../base/brands.ts";
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { MOVES_VERSION, PLACEMENT_VERSION } from "../../base/cluster-version.ts";
-import { brandedUint, oneOf, struct, uint } from "../../base/codec.ts";
+import { brandedUint, oneOf, optional, struct, uint } from "../../base/codec.ts";
 import { lastOf, mapTable, table } from "../common/snapshot/table.ts";
 import { RECORD_BYTES, refuse, type RootEvent, type RootResult } from "./commands.ts";
+import { emptiestShard } from "./shards.ts";
 import { keyspaceProfile, type RootFeature, type RootState } from "./state.ts";
 import {
   type KeyspaceProfile,
@@ -35,8 +36,13 @@ declare module "./commands.ts" {
 export interface CreateKeyspace {
   readonly kind: "createKeyspace";
   readonly settings: KeyspaceSettings;
-  /** The shard that will hold its ranges. */
+  /**
+   * The shard that will hold its ranges, unless all shards are in use. Then the machine chooses, so
+   * that a retry is the same command whatever was created in between.
+   */
   readonly group: GroupId;
+  /** The shard that the operator asked for. From cluster version 3. */
+  readonly shard?: GroupId | undefined;
   /** From cluster version 2. */
   readonly profile?: KeyspaceProfile | undefined;
   /** Copies of each range, if more than one. From cluster version 3, and only with a profile. */
@@ -153,6 +159,17 @@ export const KEYSPACES: RootFeature<"keyspaces"> = {
           when: "replicas",
           fields: struct({ ...creation, profile: keyspaceProfileCodec, replicas: uint }),
         },
+        {
+          tag: 101,
+          version: MOVES_VERSION,
+          when: "shard",
+          fields: struct({
+            ...creation,
+            profile: optional(keyspaceProfileCodec),
+            replicas: optional(uint),
+            shard: brandedUint<GroupId>(),
+          }),
+        },
       ],
       apply: createKeyspace,
     },
@@ -190,10 +207,16 @@ export const KEYSPACES: RootFeature<"keyspaces"> = {
 function createKeyspace(
   state: RootState,
   events: RootEvent[],
-  { settings, group, profile, replicas }: CreateKeyspace,
+  { settings, group: first, shard, profile, replicas }: CreateKeyspace,
 ): RootResult {
   if (state.cluster === undefined) return refuse("clusterNotInitialised", settings.name);
-  if (!state.cluster.shardGroups.includes(group)) return refuse("groupNotFound", String(group));
+  const { shardGroups } = state.cluster;
+  if (!shardGroups.includes(first)) return refuse("groupNotFound", String(first));
+  if (shard !== undefined && shard !== first) {
+    if (!shardGroups.includes(shard)) return refuse("shardNotFound", String(shard));
+    if (!state.usesAllShards) return refuse("shardsNotEnabled", String(shard));
+  }
+  const group = shard ?? (state.usesAllShards ? emptiestShard(state, shardGroups) : first);
   if (state.keyspaceIds.has(settings.name)) return refuse("keyspaceExists", settings.name);
   if (state.keyspaces.size >= KEYSPACES_MAX) return refuse("tooManyKeyspaces", settings.name);
   const keyspaceId = ++state.lastKeyspaceId;
@@ -254,7 +277,7 @@ function deleteKeyspace(
 ): RootResult {
   const keyspace = state.keyspaces.get(keyspaceId);
   if (keyspace === undefined) return { kind: "done" };
-  // The shard relies on keyspaces being made in the order of their ids, without gaps.
+  // A shard takes every id up to the highest that it has deleted for one that it has seen.
   if (keyspace.state !== "ready") return refuse("keyspaceNotFound", String(keyspaceId));
   const profile = keyspaceProfile(state, keyspaceId);
   if (step === "deleting") {

@@ -36,6 +36,8 @@ export interface RootState {
   cluster: ClusterRecord | undefined;
   /** The cluster version (law 37). Never goes back. */
   version: number;
+  /** Whether the operator has enabled the shards beyond the first. Never goes back. */
+  usesAllShards: boolean;
   readonly keyspaces: OrderedMap<number, KeyspaceRecord>;
   readonly keyspaceIds: OrderedMap<string, number>;
   /** By keyspace id: the revision that last changed its lease terms, if any has. */
@@ -83,6 +85,7 @@ export function emptyRoot(
     timeMs: 0 as LogTimeMs,
     cluster: undefined,
     version: FIRST_VERSION,
+    usesAllShards: false,
     keyspaces: numberMap(),
     keyspaceIds: stringMap(),
     keyspaceUpdates: numberMap(),

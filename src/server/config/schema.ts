@@ -1,5 +1,6 @@
 // The shape of a server's configuration, its bounds and its defaults. Unknown keys are refused by
 // load.ts, which also merges the sources and names the source in every error.
+import { SHARDS_MAX } from "../../wire/limits.ts";
 import { z } from "zod";
 import {
   authSchema,
@@ -13,8 +14,6 @@ import {
 const ADDRESS = /^(?:\[[0-9a-fA-F:.]+\]|[A-Za-z0-9](?:[A-Za-z0-9._-]*[A-Za-z0-9])?):(\d{1,5})$/;
 const PORT_MAX = 65_535;
 const SERVER_ID_MAX = 2 ** 31 - 1;
-/** More metadata shards than a server can host; a first bound, not a promise. */
-const SHARDS_MAX = 64;
 
 export const LOG_LEVELS = ["debug", "info", "warn", "error"] as const;
 export const LOG_FORMATS = ["pretty", "json"] as const;

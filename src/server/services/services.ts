@@ -20,6 +20,7 @@ import * as balancer from "./keyspaces/balancer.ts";
 import * as deletion from "./keyspaces/delete-keyspace.ts";
 import * as imports from "./keyspaces/imports.ts";
 import * as keyspaces from "./keyspaces/keyspaces.ts";
+import * as shards from "./keyspaces/shards.ts";
 import * as renewal from "./leases/renew.ts";
 import * as sessions from "./leases/sessions.ts";
 import * as load from "./load/load.ts";
@@ -56,6 +57,7 @@ const HANDLERS: Omit<Handlers, "watch"> = {
   ...deletion,
   ...imports,
   ...keyspaces,
+  ...shards,
   ...renewal,
   ...sessions,
   ...load,
@@ -85,6 +87,7 @@ export const ERROR_TEXTS: ErrorTexts = {
     ...REQUEST_ID_ERRORS,
     ...members.ROOT_ERRORS,
     ...keyspaces.ROOT_ERRORS,
+    ...shards.ROOT_ERRORS,
     ...lifecycle.ROOT_ERRORS,
     ...registration.ROOT_ERRORS,
   },

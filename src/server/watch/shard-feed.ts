@@ -24,10 +24,7 @@ import type { ShardState } from "../../machine/shard/state.ts";
 
 /** Only the first, until the operator has enabled the others. */
 export function shardsInUse({ rootState, shards }: ClusterGroups): readonly GroupId[] {
-  const isElsewhere = rootState.keyspaces
-    .toValues()
-    .some(({ spans }) => spans[0]?.group !== FIRST_SHARD);
-  return isElsewhere ? [...shards.keys()] : [FIRST_SHARD];
+  return rootState.usesAllShards ? [...shards.keys()] : [FIRST_SHARD];
 }
 
 export function shardFeeds(groups: ClusterGroups): FindFeed<RangeRecord> {

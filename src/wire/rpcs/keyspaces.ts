@@ -125,6 +125,8 @@ export interface CreateKeyspaceRequest extends PlacementSettings {
   readonly splitKeys?: readonly Bytes[] | undefined;
   /** Copies of each range, the owner's included. Default: 1. */
   readonly replicas?: number | undefined;
+  /** The metadata shard that will hold it. Default: the cluster chooses. */
+  readonly shard?: GroupId | undefined;
   readonly requestId: RequestId;
   readonly name: string;
   readonly kind: KeyspaceKind;
@@ -157,6 +159,7 @@ export const createKeyspace: Rpc<"keyspaces", CreateKeyspaceRequest, CreateKeysp
     group: "root",
     needs: (request) => {
       if ((request.replicas ?? 1) > 1) return [MOVES_VERSION, "a keyspace with replicas"];
+      if (request.shard) return [MOVES_VERSION, "choosing a keyspace's shard"];
       const isPlaced = usesPlacement(request) || Boolean(request.splitKeys?.length);
       return isPlaced ? [PLACEMENT_VERSION, "automatic placement"] : undefined;
     },
@@ -168,6 +171,7 @@ export const createKeyspace: Rpc<"keyspaces", CreateKeyspaceRequest, CreateKeysp
         ...changeableSettings,
         splitKeys: optional(splitKeys),
         replicas: optional(uint32({ max: REPLICAS_MAX })),
+        shard: optional(uint32()),
       }),
       (request) => {
         if ((request.kind === "hash") !== (request.hashFunction !== undefined)) {

@@ -37,6 +37,8 @@ export interface RegisterRequest {
   readonly start: ProcessStart | undefined;
   /** Those that automatic placement may give it ranges of; absent or empty: all. */
   readonly keyspaces?: readonly string[] | undefined;
+  /** The node has a session and a watch in every shard. Required once several are in use. */
+  readonly severalShards?: boolean | undefined;
 }
 
 /** By it the directory tells that the process before this one is dead (law 13). */
@@ -108,6 +110,7 @@ export const register: Rpc<
     capacity: uint64(),
     start: optional(processStart),
     keyspaces: servedKeyspaces,
+    severalShards: flag,
   }),
   answer: message({
     header,

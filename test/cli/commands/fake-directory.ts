@@ -239,6 +239,8 @@ export class FakeDirectory {
         updateBalancing: noted("updateBalancing", () => NOT_HERE),
         pauseBalancer: noted("pauseBalancer", () => NOT_HERE),
         getBalancer: noted("getBalancer", () => NOT_HERE),
+        listShards: noted("listShards", () => NOT_HERE),
+        enableShards: noted("enableShards", () => NOT_HERE),
         deleteKeyspace: noted("deleteKeyspace", () => NOT_HERE),
         listKeyspaces: noted("listKeyspaces", () => {
           const keyspaces = [...this.keyspaces.values()].map((one) => this.#counted(one));

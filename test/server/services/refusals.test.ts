@@ -168,6 +168,8 @@ const BY_ROOT: Record<RootRefused["reason"], readonly [Reason, string | undefine
   nodeNotFound: ["NOT_FOUND", undefined],
   nodeRestarted: ["STALE_INCARNATION", undefined],
   registryFull: ["INVALID", "node_id"],
+  shardNotFound: ["NOT_FOUND", "shard"],
+  shardsNotEnabled: ["INVALID", "shard"],
   requestMemoryFull: ["OVERLOADED", undefined],
 };
 

@@ -81,7 +81,7 @@ export function abstainingStatus(
   };
 }
 
-function groupStatus(access: RootAccess | ShardAccess): api.GroupStatus {
+export function groupStatus(access: RootAccess | ShardAccess): api.GroupStatus {
   const { core, appliedIndex, machine, self } = access.replica;
   const status = core.status();
   const own = { serverId: serverOf(self), replicaId: self, matchIndex: status.persistedIndex };

@@ -56,7 +56,8 @@ export async function createKeyspace(
     return failed(refusal("TRANSIENT", message, { retryAfterMs: 100 }));
   }
   const replicas = request.replicas === 1 ? undefined : request.replicas;
-  const command = { kind: "createKeyspace", settings, group, profile, replicas } as const;
+  const { shard } = request;
+  const command = { kind: "createKeyspace", settings, group, shard, profile, replicas } as const;
   const answered = await askRoot(groups, { requestId, command }, context);
   if (!answered.ok) return answered;
   const { header, replayed, result } = answered.value;

@@ -37,6 +37,12 @@ export async function register(
     keyspaces,
   } as const;
   const { rootState } = groups;
+  if (rootState.usesAllShards && request.severalShards !== true) {
+    const message =
+      `storage node ${nodeId} cannot register: the cluster uses several metadata shards, and the ` +
+      "node's library follows only one; upgrade the library";
+    return failed(refusal("INVALID", message, { field: "several_shards" }));
+  }
   if (rootState.version < PLACEMENT_VERSION && !fitsRegistry(rootState, command)) {
     const full = { kind: "refused", reason: "registryFull", subject: nodeId } as const;
     return failed(refuseByRoot(groups.errors, full, rootState.revision));

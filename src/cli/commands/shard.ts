@@ -1,0 +1,101 @@
+// `cadastre shard list | enable`: the metadata shards with what each holds, and the operator's
+// opt-in to using more than the first.
+import type { Command } from "commander";
+import type { ShardRecord } from "../../wire/api.ts";
+import { EXIT } from "../../wire/errors.ts";
+import type { CliContext, CommandModule, JsonValue } from "../context.ts";
+import { CliError } from "../failure.ts";
+import { addExamples } from "../help.ts";
+import { headerJson } from "../render/json.ts";
+import { spanJson } from "../render/keys.ts";
+import { type Column, groupDigits, tableLines } from "../render/table.ts";
+import { type VerbWorld, withConnection } from "../verb-world.ts";
+
+const COLUMNS: readonly Column[] = [
+  { title: "SHARD", align: "right" },
+  { title: "LEADER", align: "right" },
+  { title: "SERVERS" },
+  { title: "RANGES", align: "right" },
+  { title: "KEYSPACES" },
+];
+
+export function shardCommand(world: VerbWorld): CommandModule {
+  return {
+    register(program: Command, context: CliContext): void {
+      const shard = program.command("shard").description("List and enable metadata shards.");
+      const listing = { run: "npx cadastre shard list", does: "show where each keyspace is" };
+      const enabling = { run: "npx cadastre shard enable --yes", does: "use every shard" };
+      addExamples(shard, [listing, enabling]);
+      const list = shard
+        .command("list")
+        .description("List the metadata shards with their servers, ranges and keyspaces.")
+        .action(() => listShards(world, context));
+      addExamples(list, [listing]);
+      const enable = shard
+        .command("enable")
+        .description(
+          "Spread new keyspaces over all shards. Upgrade storage nodes and routers of 0.1.0 first.",
+        )
+        .option("--yes", "confirm; this cannot be undone")
+        .action(({ yes = false }: { yes?: boolean }) => enableShards(world, context, yes));
+      addExamples(enable, [enabling]);
+    },
+  };
+}
+
+async function listShards(world: VerbWorld, context: CliContext): Promise<void> {
+  await withConnection(world, context, async ({ client }, call) => {
+    const { enabled, header, shards } = await client.keyspaces.listShards({}, call);
+    context.print({
+      json: () => ({ header: headerJson(header), enabled, shards: shards.map(shardJson) }),
+      text: () =>
+        tableLines(COLUMNS, shards.map(shardRow), { color: context.options.color }).join("\n"),
+    });
+    if (!enabled && shards.length > 1) {
+      context.note("new keyspaces go to the first shard until you run `cadastre shard enable`");
+    }
+  });
+}
+
+function shardJson({
+  group,
+  leaderServerId,
+  rangeCount,
+  serverIds,
+  spans,
+}: ShardRecord): JsonValue {
+  return {
+    group,
+    spans: spans.map(({ keyspace, span }) => ({ keyspace, ...spanJson(span, "range") })),
+    ranges: rangeCount,
+    servers: serverIds,
+    leader: leaderServerId ?? null,
+  };
+}
+
+function shardRow({ group, leaderServerId, rangeCount, serverIds, spans }: ShardRecord): string[] {
+  return [
+    String(group),
+    String(leaderServerId ?? "-"),
+    serverIds.join(","),
+    groupDigits(rangeCount),
+    spans.map(({ keyspace }) => keyspace).join(", ") || "-",
+  ];
+}
+
+async function enableShards(world: VerbWorld, context: CliContext, yes: boolean): Promise<void> {
+  if (!yes) {
+    throw new CliError({
+      message: "this cannot be undone, and storage nodes and routers of 0.1.0 are then refused",
+      remedy: "upgrade them and add --yes",
+      exit: EXIT.conflict,
+    });
+  }
+  await withConnection(world, context, async ({ client }, call) => {
+    const { header } = await client.keyspaces.enableShards({}, call);
+    context.print({
+      json: () => ({ header: headerJson(header), enabled: true }),
+      text: () => "New keyspaces now go to the shard with the fewest keyspaces.",
+    });
+  });
+}

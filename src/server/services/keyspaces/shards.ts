@@ -1,0 +1,75 @@
+/**
+ * Listing the metadata shards, and the operator's opt-in to using more than the first.
+ */
+
+import type { MonotonicMs } from "../../../base/brands.ts";
+import { failed, ok, type Result } from "../../../base/result.ts";
+import type * as api from "../../../wire/api.ts";
+import type { CallContext } from "../../../wire/api-services.ts";
+import { refusal } from "../../../wire/refusal.ts";
+import { groupStatus } from "../cluster/status.ts";
+import { headerOf, waitUntil } from "../common/cluster-groups.ts";
+import { askRoot } from "../common/group-calls.ts";
+import { type Phrases, refuseUnavailable } from "../common/refusals.ts";
+import type { Serving } from "../common/serving.ts";
+
+/** Only the root is read through its leader, so that a shard without one is listed too. */
+export async function listShards(
+  groups: Serving,
+  _request: object,
+  { timeoutMs }: CallContext,
+): Promise<Result<api.ListShardsAnswer, api.Refusal>> {
+  const permission = await groups.root.read({ kind: "linearizable" }, timeoutMs);
+  if (permission.kind !== "ready") return failed(refuseUnavailable(groups.root, permission));
+  const { keyspaces, usesAllShards } = groups.rootState;
+  const spans = keyspaces.toValues().flatMap((keyspace) =>
+    keyspace.spans.map(({ group, ...span }) => ({
+      group,
+      keyspace: keyspace.settings.name,
+      span,
+    })),
+  );
+  const shards = [...groups.shards].map(([group, { access, state }]) => {
+    const { leaderServerId, membership } = groupStatus(access);
+    return {
+      group,
+      spans: spans
+        .filter((held) => held.group === group)
+        .map(({ keyspace, span }) => ({ keyspace, span })),
+      rangeCount: state.keyspaces.toValues().reduce((sum, { ranges }) => sum + ranges.size, 0),
+      serverIds: membership.voterServerIds,
+      leaderServerId,
+    };
+  });
+  return ok({ header: headerOf(groups, groups.root.group), shards, enabled: usesAllShards });
+}
+
+export async function enableShards(
+  groups: Serving,
+  _request: object,
+  context: CallContext,
+): Promise<Result<api.HeaderAnswer, api.Refusal>> {
+  if (groups.shards.size === 1) {
+    const message = "the cluster has one metadata shard; `shards` is set when a cluster is created";
+    return failed(refusal("INVALID", message));
+  }
+  const deadlineMs = (groups.clock.nowMs() + context.timeoutMs) as MonotonicMs;
+  await waitUntil(groups, deadlineMs, () => groups.rootState.cluster);
+  const answered = await askRoot(groups, { command: { kind: "enableShards" } }, context);
+  return answered.ok ? ok({ header: answered.value.header }) : answered;
+}
+
+export const ROOT_ERRORS: Phrases<"shardNotFound" | "shardsNotEnabled"> = {
+  shardNotFound: {
+    reason: "NOT_FOUND",
+    text: (group) => `there is no metadata shard ${group}; \`cadastre shard list\` shows them`,
+    field: "shard",
+  },
+  shardsNotEnabled: {
+    reason: "INVALID",
+    text: (group) =>
+      `metadata shard ${group} is not in use yet; upgrade all storage nodes and routers, then ` +
+      "run `cadastre shard enable --yes`",
+    field: "shard",
+  },
+};

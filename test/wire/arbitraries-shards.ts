@@ -1,0 +1,26 @@
+/** Arbitrary calls about metadata shards. */
+
+import fc from "fast-check";
+import type { GroupId, ServerId } from "../../src/base/brands.ts";
+import type { Span } from "../../src/base/span.ts";
+import type { Header } from "../../src/wire/api.ts";
+
+export function shardSamples(
+  { header, name }: { header: fc.Arbitrary<Header>; name: fc.Arbitrary<string> },
+  span: fc.Arbitrary<Span>,
+) {
+  const serverId = fc.integer({ min: 1 }).map((id) => id as ServerId);
+  const shard = fc.record({
+    group: fc.integer({ min: 1 }).map((id) => id as GroupId),
+    spans: fc.array(fc.record({ keyspace: name, span }), { maxLength: 3 }),
+    rangeCount: fc.maxSafeNat(),
+    serverIds: fc.array(serverId, { maxLength: 3 }),
+    leaderServerId: fc.option(serverId, { nil: undefined }),
+  });
+  const shards = fc.array(shard, { maxLength: 3 });
+  const request = fc.constant({});
+  return {
+    listShards: { request, answer: fc.record({ header, shards, enabled: fc.boolean() }) },
+    enableShards: { request, answer: fc.record({ header }) },
+  };
+}
