@@ -172,6 +172,14 @@ const OWNERSHIP_SERIES: readonly Series[] = [
     "Share of the storage nodes' request capacity in use, if the largest node or zone were lost.",
     (shard) => byLabel("lost", shard.load?.capacityUsed ?? {}, groupLabel(shard)),
   ),
+  ofShards(
+    "load_forecast_ratio",
+    "Requests expected in 15 minutes, as a multiple of the present rate.",
+    (shard) =>
+      shard.load?.growth === undefined
+        ? []
+        : [{ labels: groupLabel(shard), value: shard.load.growth }],
+  ),
   ofShards("placement_moves_total", "Moves decided by this server's planner, by reason.", (shard) =>
     byLabel("reason", shard.moves, groupLabel(shard)),
   ),

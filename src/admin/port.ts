@@ -99,6 +99,7 @@ export interface PlacementMetrics {
 
 export interface LoadMetrics {
   readonly rejectedReports: number;
+  readonly growth?: number | undefined;
   /** By what is lost: none, node, zone. Empty if it is not known. */
   readonly capacityUsed: Readonly<Record<string, number>>;
 }

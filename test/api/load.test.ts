@@ -1,5 +1,6 @@
 // Load reports, from the requests that a storage node admits to what the shard's leader tells.
 import { expect, test, vi } from "vitest";
+import { Trend } from "../../src/balancer/load/trend.ts";
 import { bytesToUtf8, utf8ToBytes } from "../../src/base/bytes.ts";
 import { headroomOf } from "../../src/base/headroom.ts";
 import { NO_USAGE } from "../../src/base/usage.ts";
@@ -116,4 +117,22 @@ test("headroom assumes the loss of the largest node and of the largest zone", ()
   expect(headroomOf(nodes)).toEqual({ now: 0.3, nodeLost: 0.5, zoneLost: 0.75 });
   expect(headroomOf([node("a", 400)])).toMatchObject({ nodeLost: Infinity });
   expect(headroomOf([...nodes, node("c", 0)])).toBeUndefined();
+});
+
+test("a tenant's share is estimated from its key prefix", async () => {
+  const { node, world } = await World.withNode();
+  await serve(world, node, 21, (count) => (count % 5 < 2 ? `big/${count}` : `t${count % 50}/x`));
+  const request = { keyspace: "kv", limit: 1, tenantSeparator: utf8ToBytes("/") };
+  const { requestsPerSecond, tenants } = await world.cadastre.client.ownership.getLoad(request);
+  expect(tenants.map(({ prefix }) => bytesToUtf8(prefix))).toEqual(["big"]);
+  expect(there(tenants[0]).requestsPerSecond / requestsPerSecond).toBeCloseTo(0.4, 1);
+});
+
+test("the forecast extends steady growth once it has five samples, a minute apart", () => {
+  const trend = new Trend();
+  for (let seconds = 0; seconds <= 240; seconds += 5) {
+    expect(trend.growth()).toBeUndefined();
+    trend.observe(1_000 * seconds, () => 660 + seconds);
+  }
+  expect(trend.growth()).toBeCloseTo(2);
 });

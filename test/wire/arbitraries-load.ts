@@ -34,7 +34,13 @@ export function loadSamples({ group, header, name, owner, span }: Words) {
       answer: fc.record({ header, isLeader: flag }),
     },
     getLoad: {
-      request: fc.record({ keyspace: name, limit: fc.nat(200) }),
+      request: fc.record({
+        keyspace: name,
+        limit: fc.nat(200),
+        tenantSeparator: fc.option(fc.uint8Array({ minLength: 1, maxLength: 1 }), {
+          nil: undefined,
+        }),
+      }),
       answer: fc.record({
         header,
         isLeader: flag,
@@ -42,6 +48,8 @@ export function loadSamples({ group, header, name, owner, span }: Words) {
         ...rate,
         ranges: few(fc.record({ ...where, ...facts, span, rates: usage })),
         keys: few(fc.record({ ...where, ...rate, key })),
+        tenants: few(fc.record({ ...rate, prefix: key })),
+        forecastPercent: fc.option(count, { nil: undefined }),
         nodes: few(fc.record({ ...rate, nodeId: name, zone: name, maxRequestsPerSecond: count })),
       }),
     },

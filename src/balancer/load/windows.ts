@@ -94,12 +94,17 @@ export class LoadWindows implements Loads {
   ofRange(rangeId: string): RangeLoad | undefined {
     const [window, rates] = [this.#ranges.get(rangeId), this.ratesOf(rangeId)];
     if (window === undefined || rates === undefined) return undefined;
-    const samples = window.slices.flatMap(({ keys, usage }): KeySample[] =>
-      usage.requests > 0 ? keys.map((key) => ({ key, weight: usage.requests / keys.length })) : [],
-    );
+    const samples = this.samplesOf(rangeId);
     const isFull = this.#world.nowMs() - window.sinceMs >= LOAD_WINDOW_MS;
     const floor = floorOf(window, rates, this.#world.nowMs());
     return { rates, floor, isFull, ...analyzeKeys(samples) };
+  }
+
+  /** In the order of their requests. */
+  samplesOf(rangeId: string): KeySample[] {
+    return (this.#ranges.get(rangeId)?.slices ?? []).flatMap(({ keys, usage }): KeySample[] =>
+      usage.requests > 0 ? keys.map((key) => ({ key, weight: usage.requests / keys.length })) : [],
+    );
   }
 
   ofNode(nodeId: string): NodeLoad | undefined {

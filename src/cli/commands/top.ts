@@ -1,11 +1,19 @@
 // `cadastre top`: what keeps the servers busy. It lists the watches, with the slow readers first,
 // and the busiest ranges, keys and storage nodes.
-import type { Command } from "commander";
+import { type Command, InvalidArgumentError } from "commander";
 import { parseWholeNumber } from "../arguments.ts";
 import type { CliContext, CommandModule } from "../context.ts";
 import { parseName } from "../directory/options.ts";
 import { addExamples } from "../help.ts";
-import { keysView, type LoadView, nodesView, rangesView, readLoad } from "../top/load.ts";
+import {
+  keysView,
+  type LoadFlags,
+  type LoadView,
+  nodesView,
+  rangesView,
+  readLoad,
+  tenantsView,
+} from "../top/load.ts";
 import { listWatchers, watchersJson, watchersText } from "../top/watchers.ts";
 import { type VerbWorld, withConnection } from "../verb-world.ts";
 
@@ -15,6 +23,7 @@ const LOADS_SHOWN = 20;
 const LOAD_VERBS: readonly (readonly [name: string, shows: string, view: LoadView])[] = [
   ["ranges", "the busiest ranges", rangesView],
   ["keys", "the hottest keys", keysView],
+  ["tenants", "the busiest key prefixes", tenantsView],
   ["nodes", "the load of storage nodes, and their headroom", nodesView],
 ];
 
@@ -38,11 +47,14 @@ export function topCommand(world: VerbWorld): CommandModule {
           .description(`Show ${shows}, over the last minute.`)
           .option("--keyspace <name>", "keyspace (required if there are several)", parseName)
           .option("--limit <n>", `maximum number of ${name} to list`, parseLoadLimit, LOADS_SHOWN)
-          .action((flags: { readonly keyspace?: string; readonly limit: number }) =>
+          .action((flags: LoadFlags) =>
             withConnection(world, context, async ({ client }, call) => {
               context.print(view(await readLoad(client, flags, call), context.options.color));
             }),
           );
+        if (view === tenantsView) {
+          verb.option("--separator <char>", "ends the tenant in a key", parseSeparator, "/");
+        }
         addExamples(verb, [{ run: `npx cadastre top ${name} --keyspace demo`, does: shows }]);
       }
     },
@@ -51,6 +63,11 @@ export function topCommand(world: VerbWorld): CommandModule {
 
 function parseLimit(text: string): number {
   return parseWholeNumber(text, { min: 1, max: 10_000, what: "a number" });
+}
+
+function parseSeparator(text: string): string {
+  if (Buffer.byteLength(text) === 1) return text;
+  throw new InvalidArgumentError("Give one ASCII character, for example /.");
 }
 
 function parseLoadLimit(text: string): number {

@@ -1,5 +1,5 @@
-// `top ranges`, `top keys` and `top nodes`: three views of the load that a shard's leader holds.
-// All three come from one GetLoad call.
+// `top ranges`, `top keys`, `top tenants` and `top nodes`: views of the load that a shard's leader
+// holds. All come from one GetLoad call.
 import { headroomOf } from "../../base/headroom.ts";
 import type { CallOptions, Client } from "../../client/index.ts";
 import type { GetLoadAnswer, KeyspaceRecord } from "../../wire/api.ts";
@@ -23,15 +23,28 @@ export type LoadView = (
   color: boolean,
 ) => { json(): JsonValue; text(): string };
 
+export interface LoadFlags {
+  readonly keyspace?: string;
+  readonly limit: number;
+  readonly separator?: string;
+}
+
 export async function readLoad(
   client: Client,
-  flags: { readonly keyspace?: string; readonly limit: number },
+  flags: LoadFlags,
   call: CallOptions,
 ): Promise<KeyspaceLoad> {
-  const { limit } = flags;
+  const { limit, separator } = flags;
   const keyspace = await findKeyspace(client, flags.keyspace, call);
+  if (separator !== undefined && keyspace.kind === "hash") {
+    throw new CliError({
+      message: `${keyspace.name} is a hash keyspace, which hides prefixes; use \`top keys\``,
+    });
+  }
+  const tenantSeparator = separator === undefined ? undefined : Buffer.from(separator);
+  const request = { keyspace: keyspace.name, limit, tenantSeparator };
   for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
-    const answer = await client.ownership.getLoad({ keyspace: keyspace.name, limit }, call);
+    const answer = await client.ownership.getLoad(request, call);
     if (answer.isLeader) return { ...answer, keyspace, limit };
   }
   throw new CliError({
@@ -89,6 +102,20 @@ export const keysView: LoadView = (load, color) => {
   };
 };
 
+export const tenantsView: LoadView = (load, color) => ({
+  json: () => ({
+    ...summaryJson(load),
+    tenants: load.tenants.map((one) => ({ ...one, prefix: keyJson(one.prefix, "range") })),
+  }),
+  text: () => {
+    const rows = load.tenants.map(({ prefix, requestsPerSecond }) => [
+      keyText(prefix, "range"),
+      ...rateCells(load, requestsPerSecond),
+    ]);
+    return tableText(load, ["TENANT", "REQ/S", "SHARE"], rows, color);
+  },
+});
+
 export const nodesView: LoadView = (load, color) => {
   const used = headroomOf(load.nodes);
   const nodes = load.nodes
@@ -99,6 +126,7 @@ export const nodesView: LoadView = (load, color) => {
     json: () => ({
       ...summaryJson(load),
       nodes: nodes.map((node) => ({ ...node })),
+      forecastPercent: load.forecastPercent ?? null,
       capacityUsed: used
         ? { now: used.now, nodeLost: finite(used.nodeLost), zoneLost: finite(used.zoneLost) }
         : null,
@@ -114,7 +142,12 @@ export const nodesView: LoadView = (load, color) => {
         ? `Capacity in use: ${percent(used.now)} now, ${percent(used.nodeLost)} with one node ` +
           `lost, ${percent(used.zoneLost)} with one zone lost.`
         : "Headroom is unknown: every storage node must set maxRequestsPerSecond.";
-      return `${tableText(load, ["NODE", "ZONE", "REQ/S", "MAX REQ/S"], rows, color)}\n${headroom}`;
+      const forecast =
+        load.forecastPercent === undefined
+          ? "A forecast needs six minutes of reports."
+          : `In 15 minutes, by the recent trend: ${load.forecastPercent}% of the present load.`;
+      const table = tableText(load, ["NODE", "ZONE", "REQ/S", "MAX REQ/S"], rows, color);
+      return [table, headroom, forecast].join("\n");
     },
   };
 };

@@ -13,7 +13,7 @@ import {
   SAMPLED_KEY_BYTES_MAX,
   type Usage,
 } from "../../base/usage.ts";
-import { type Codec, optional } from "../protobuf/codec.ts";
+import { type Codec, optional, present } from "../protobuf/codec.ts";
 import { list, message } from "../protobuf/messages.ts";
 import { bool, bytes, string, uint32, uint64, varint } from "../protobuf/scalars.ts";
 import { inKeyspace, type Need, type Rpc, unary } from "../rpc.ts";
@@ -43,6 +43,7 @@ export interface ReportLoadAnswer {
 export interface GetLoadRequest {
   readonly keyspace: string;
   readonly limit: number;
+  readonly tenantSeparator?: Bytes | undefined;
 }
 
 export interface BusyRange {
@@ -75,6 +76,8 @@ export interface GetLoadAnswer extends ReportLoadAnswer {
   readonly ranges: readonly BusyRange[];
   readonly keys: readonly BusyKey[];
   readonly nodes: readonly BusyNode[];
+  readonly tenants: readonly { readonly prefix: Bytes; readonly requestsPerSecond: number }[];
+  readonly forecastPercent: number | undefined;
 }
 
 /** Decodes any value, so that the handler can count the reports that it rejects. */
@@ -131,7 +134,11 @@ export const getLoad: Rpc<"ownership", GetLoadRequest, GetLoadAnswer> = unary(
     retry: "read",
     group: (request) => request.keyspace,
     needs,
-    request: message({ keyspace: name, limit: uint32({ max: 200 }) }),
+    request: message({
+      keyspace: name,
+      limit: uint32({ max: 200 }),
+      tenantSeparator: present(bytes(1)),
+    }),
     answer: message({
       header,
       isLeader: bool,
@@ -149,6 +156,8 @@ export const getLoad: Rpc<"ownership", GetLoadRequest, GetLoadAnswer> = unary(
         }),
       ),
       keys: list(message({ key, rangeId: name, nodeId: string, requestsPerSecond: uint64() })),
+      tenants: list(message({ prefix: key, requestsPerSecond: uint64() })),
+      forecastPercent: present(uint64()),
       nodes: list(
         message({
           nodeId: name,

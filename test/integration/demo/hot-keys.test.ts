@@ -44,6 +44,7 @@ test("after a skewed `demo load`, `top keys` names the hottest key through any s
     return unanswered.size === 0;
   }, 2 * WAIT_MS);
   expect(await run("top ranges")).toMatch(/^RANGE +SPAN +OWNER +REQ\/S +SHARE +SPLIT AT$/m);
+  expect(await run("top tenants --separator=-")).toMatch(/^TENANT .*\naa /m);
   expect(await run("top nodes")).toContain("Headroom is unknown");
   expect(JSON.parse(await run("top keys --limit 1 -o json"))).toMatchObject({ keyspace: "kv" });
 }, 300_000);

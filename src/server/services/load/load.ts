@@ -4,6 +4,7 @@
  */
 
 import { LOAD_WINDOW_MS } from "../../../balancer/load/loads.ts";
+import { tenantLoads } from "../../../balancer/load/tenants.ts";
 import { failed, ok, type Result } from "../../../base/result.ts";
 import {
   isAmount,
@@ -21,7 +22,7 @@ import { busyNodes, loadsOf, shardLoads } from "./shard-loads.ts";
 
 const ELAPSED_MS_MIN = 1_000;
 const SHOWN_BY_DEFAULT = 20;
-/** Hot keys are looked for in this many of the busiest ranges. */
+/** Hot keys and tenants are looked for in this many of the busiest ranges. */
 const ANALYZED_RANGES = 200;
 
 export async function reportLoad(
@@ -50,6 +51,9 @@ export async function reportLoad(
       keys: range.keys.map((key) => new Uint8Array(key)),
     }));
     loads.windows.add(owner.nodeId, { ...report, ranges });
+    const demand = (): number =>
+      busyNodes(groups, shard).reduce((sum, node) => sum + node.requestsPerSecond, 0);
+    if (loads.windows.isWarm()) loads.trend.observe(groups.clock.nowMs(), demand);
   }
   return ok({ header: headerOf(groups, group), isLeader });
 }
@@ -76,7 +80,7 @@ function flawOf(report: api.ReportLoadRequest): string | undefined {
 
 export async function getLoad(
   groups: Serving,
-  { keyspace, limit }: api.GetLoadRequest,
+  { keyspace, limit, tenantSeparator }: api.GetLoadRequest,
   context: CallContext,
 ): Promise<Result<api.GetLoadAnswer, api.Refusal>> {
   const place = await findKeyspace(groups, keyspace, context.timeoutMs);
@@ -91,7 +95,8 @@ export async function getLoad(
   measured.sort((a, b) => b.requests - a.requests);
   const ranges: api.BusyRange[] = [];
   const keys: api.BusyKey[] = [];
-  for (const { rangeId, record, requests } of measured.slice(0, ANALYZED_RANGES)) {
+  const busiest = measured.slice(0, ANALYZED_RANGES);
+  for (const { rangeId, record, requests } of busiest) {
     const load = loads.ofRange(rangeId);
     if (load === undefined) continue;
     const { hotKeys, rates, ...facts } = load;
@@ -103,16 +108,24 @@ export async function getLoad(
     }
   }
   const shown = limit === 0 ? SHOWN_BY_DEFAULT : limit;
+  const separator = tenantSeparator?.[0];
+  const tenants =
+    separator === undefined
+      ? []
+      : tenantLoads(
+          busiest.map((one) => ({ ...one, samples: loads.samplesOf(one.rangeId) })),
+          separator,
+        );
+  const growth = shardLoads(groups, shard).trend.growth();
   return ok({
     header: headerOf(groups, shard.access.group),
     isLeader: shard.access.leaderServerId === groups.self,
     isWarm: loads.isWarm(),
     requestsPerSecond: Math.round(measured.reduce((sum, { requests }) => sum + requests, 0)),
     ranges: ranges.slice(0, shown),
-    keys: keys
-      .toSorted((a, b) => b.requestsPerSecond - a.requestsPerSecond)
-      .slice(0, shown)
-      .map((one) => ({ ...one, requestsPerSecond: Math.round(one.requestsPerSecond) })),
+    keys: hottest(keys, shown),
+    tenants: hottest(tenants, shown),
+    forecastPercent: growth === undefined ? undefined : Math.round(100 * growth),
     nodes: busyNodes(groups, shard, keyspace),
   });
 }
@@ -121,4 +134,14 @@ function rounded(rates: Usage): Usage {
   const whole = { ...rates };
   for (const resource of RESOURCES) whole[resource] = Math.round(rates[resource]);
   return whole;
+}
+
+function hottest<T extends { readonly requestsPerSecond: number }>(
+  all: readonly T[],
+  count: number,
+): T[] {
+  return all
+    .toSorted((a, b) => b.requestsPerSecond - a.requestsPerSecond)
+    .slice(0, count)
+    .map((one) => ({ ...one, requestsPerSecond: Math.round(one.requestsPerSecond) }));
 }

@@ -5,6 +5,7 @@
 
 import type { LoadMetrics } from "../../../admin/port.ts";
 import { headroomOf } from "../../../base/headroom.ts";
+import { Trend } from "../../../balancer/load/trend.ts";
 import { LoadWindows } from "../../../balancer/load/windows.ts";
 import { nodeProfile } from "../../../machine/root/state.ts";
 import type { BusyNode, ReportLoadRequest } from "../../../wire/api.ts";
@@ -13,6 +14,7 @@ import type { ClusterGroups, ShardGroup } from "../common/cluster-groups.ts";
 interface ShardLoads {
   readonly term: number;
   readonly windows: LoadWindows;
+  readonly trend: Trend;
   /** By node: its newest report, which tells a repeated one. */
   readonly newest: Map<string, Pick<ReportLoadRequest, "owner" | "sequence">>;
   /** Over all terms. */
@@ -38,7 +40,13 @@ export function shardLoads({ clock }: ClusterGroups, shard: ShardGroup): ShardLo
       );
     },
   });
-  const fresh = { term, windows, newest: new Map(), rejectedCount: known?.rejectedCount ?? 0 };
+  const fresh = {
+    term,
+    windows,
+    trend: new Trend(),
+    newest: new Map(),
+    rejectedCount: known?.rejectedCount ?? 0,
+  };
   BY_SHARD.set(shard, fresh);
   return fresh;
 }
@@ -61,8 +69,10 @@ export function busyNodes(groups: ClusterGroups, shard: ShardGroup, keyspace?: s
 
 export function loadMetrics(groups: ClusterGroups, shard: ShardGroup): LoadMetrics {
   const used = headroomOf(busyNodes(groups, shard));
+  const { rejectedCount, trend } = shardLoads(groups, shard);
   return {
-    rejectedReports: shardLoads(groups, shard).rejectedCount,
+    rejectedReports: rejectedCount,
+    growth: trend.growth(),
     capacityUsed: used ? { none: used.now, node: used.nodeLost, zone: used.zoneLost } : {},
   };
 }
