@@ -136,3 +136,20 @@ test("the forecast extends steady growth once it has five samples, a minute apar
   }
   expect(trend.growth()).toBeCloseTo(2);
 });
+
+test("a node with many ranges reports its busiest 500, and the total of all", async () => {
+  const splitAt = Array.from({ length: 600 }, (_, at) => `k${1_000 + at}`);
+  const { node, world } = await World.withNode({}, { kind: "range", splitAt });
+  const report = vi.spyOn(world.cadastre.client.ownership, "reportLoad");
+  const { directory } = world.cadastre.client;
+  const keys = [...splitAt, "k1599"];
+  const routes = await Promise.all(keys.map((key) => directory.lookup({ keyspace: "kv", key })));
+  await world.until(() => node.ranges().length === 601);
+  for (const [at, key] of keys.entries()) {
+    node.seat.guard({ keyspace: "kv", key, epoch: there(routes[at]).route.descriptor.epoch });
+  }
+  await world.pass(6_000);
+  const [sent] = there(report.mock.calls.find(([one]) => one.nodeRequests > 0));
+  expect([sent.nodeRequests, sent.ranges.length]).toEqual([601, 500]);
+  expect(sent.ranges[0]?.usage.requests).toBe(2);
+});

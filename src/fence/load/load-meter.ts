@@ -67,12 +67,19 @@ export class LoadMeter {
         const span = keeper.hold(descriptor.rangeId)?.record.descriptor.span;
         return span !== undefined && spansEqual(span, descriptor.span);
       });
+    // Only the busiest holds are looked up, because a node may have used very many.
+    let room = REPORT_RANGES_MAX * groups.length;
+    const counts = new Float64Array(this.#used.map(({ work }) => work.unreported)).sort();
+    const threshold = counts.at(-room) ?? 0;
+    room -= counts.filter((count) => count > threshold).length;
     let nodeRequests = 0;
     for (const hold of this.#used) {
       const { record, work } = hold;
       nodeRequests += work.unreported;
+      const isBusy = work.unreported > threshold || (work.unreported === threshold && room-- > 0);
       // Requests from before a split or merge were for other keys than the range has now.
-      if (isCurrent(hold)) this.#tallyOf(record.descriptor.rangeId).requests += work.unreported;
+      if (isBusy && isCurrent(hold))
+        this.#tallyOf(record.descriptor.rangeId).requests += work.unreported;
       work.unreported = 0;
     }
     const samples = new Map<string, Bytes[]>();
