@@ -166,6 +166,8 @@ export interface SnapshotStore {
   read(name: SnapshotName): AsyncIterable<Bytes>;
   /** A published file as raw bytes; undefined when there is none. Open files outlive `retain`. */
   openFile(name: SnapshotName): Promise<SnapshotFile | undefined>;
+  /** Makes the name of a published file durable, in case its publication was interrupted. */
+  republish(name: SnapshotName): Promise<void>;
   /**
    * Goes on receiving a file from another server, from `offset` on: what an earlier attempt
    * received of the same file (same position and size) is kept over restarts.

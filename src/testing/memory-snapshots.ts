@@ -121,6 +121,11 @@ export class MemorySnapshotStore implements SnapshotStore {
     return undefined;
   }
 
+  /** In memory, a name is durable from the start. */
+  republish(): Promise<void> {
+    return Promise.resolve();
+  }
+
   openFile(name: SnapshotName): Promise<SnapshotFile | undefined> {
     return this.#run("openFile", name.group, () => {
       const file = this.#files.get(keyOf(name));

@@ -43,7 +43,10 @@ export async function downloadSnapshot(
   const published = await store.openFile(name);
   if (published !== undefined) {
     // An earlier attempt came so far, and the process ended before the core heard of it.
+    // That may have been between the rename and the sync of the folder. The log is about to name
+    // this file, so a power cut must not undo the rename.
     await published.close();
+    await store.republish(name);
     return published.fileBytes;
   }
   // The size is in every chunk; a receiver needs it before it can say what it has already.

@@ -98,6 +98,11 @@ export class SnapshotFiles implements SnapshotStore {
     return file === undefined ? undefined : this.#counted(path, file);
   }
 
+  republish(name: SnapshotName): Promise<void> {
+    const path = publishedName(name);
+    return this.#inTurn(() => this.#options.files.publish(path, path));
+  }
+
   async receive(name: SnapshotName, fileBytes: number): Promise<SnapshotReceiver> {
     const { files } = this.#options;
     const draftName = `${pathOf(name)}.${fileBytes}.receiving`;

@@ -1,0 +1,55 @@
+import { expect, test } from "vitest";
+import type { ServerId } from "../../src/base/brands.ts";
+import { utf8ToBytes } from "../../src/base/bytes.ts";
+import { Prng } from "../../src/base/prng.ts";
+import type { SnapshotSource } from "../../src/replica/ports.ts";
+import { downloadSnapshot } from "../../src/replica/snapshots/snapshot-download.ts";
+import { SnapshotFiles } from "../../src/storage/snapshots/snapshot-files.ts";
+import { ProcessClock } from "../../src/testing/process-clock.ts";
+import { VirtualClock } from "../../src/testing/virtual-clock.ts";
+import { VirtualFiles } from "../../src/testing/virtual-files.ts";
+import { groupOf, positionOf } from "../conformance/log-steps.ts";
+import { onVirtualTime } from "../testing/virtual-time.ts";
+import { there } from "../there.ts";
+
+const NAME = { group: groupOf(1), position: positionOf(7, 2) };
+
+function newDisk(world: VirtualClock, seed: number) {
+  const disk = new VirtualFiles({ world, prng: Prng.fromSeed(seed), syncMsMax: 1 });
+  const start = () =>
+    new SnapshotFiles({ files: disk.open(new ProcessClock(world)), dir: "d", clusterId: "c1" });
+  return { disk, start };
+}
+
+async function leaderWithSnapshot(leader: SnapshotFiles): Promise<SnapshotSource> {
+  const writer = leader.create(NAME);
+  await writer.append(utf8ToBytes("state"));
+  const fileBytes = await writer.publish();
+  const bytes = await there(await leader.openFile(NAME)).read(0, fileBytes);
+  return {
+    async *fetch(_from, { offset }) {
+      yield await Promise.resolve({ fileBytes, offset, bytes: bytes.subarray(offset) });
+    },
+  };
+}
+
+test("a downloaded snapshot survives a power cut, wherever the first attempt was killed", async () => {
+  const world = new VirtualClock();
+  const source = await onVirtualTime(world, leaderWithSnapshot(newDisk(world, 1).start()));
+  const timers = { after: () => () => {} };
+  const download = (store: SnapshotFiles) => {
+    const options = { store, source, timers, onReceived: () => {} };
+    return downloadSnapshot(options, 2 as ServerId, NAME, new AbortController().signal);
+  };
+  for (let step = 1; step <= 120; step++) {
+    const killedAtMs = step / 50;
+    const { disk, start } = newDisk(world, step);
+    void download(start());
+    await world.advance(killedAtMs);
+    disk.release();
+    await onVirtualTime(world, download(start()));
+    disk.cutPower();
+    const file = await onVirtualTime(world, start().openFile(NAME));
+    expect(file, `killed after ${killedAtMs} ms`).toBeDefined();
+  }
+});
