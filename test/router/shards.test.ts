@@ -72,7 +72,7 @@ test("a watch grows to all shards, and misses and repeats nothing while servers 
   }
   await cluster.until(() => watchers.every((seen) => seen.names.length >= names.length));
   for (const seen of watchers) {
-    expect(seen.names.toSorted()).toEqual(names);
+    expect(seen.names.toSorted((a, b) => a.localeCompare(b))).toEqual(names);
     expect(seen.snapshots.toSorted((a, b) => a - b)).toEqual([1, 2, 3]);
   }
 

@@ -56,5 +56,5 @@ test("a watch through a router tells of every shard once, across a leader's deat
   await until(() => Promise.resolve(told.length >= names.length));
   watcher.close();
   await watching;
-  expect(told.toSorted()).toEqual(names);
+  expect(told.toSorted((a, b) => a.localeCompare(b))).toEqual(names);
 }, 120_000);
