@@ -139,7 +139,8 @@ test("no test is skipped, and no unit test waits", () => {
 
 test("no file names the place where it was written", () => {
   const documents = filesUnder(root, "src").filter((file) => file.endsWith(".md"));
-  const others = OTHER_TEXTS.flatMap((top) => filesUnder(root, top));
+  const isText = (file: string): boolean => !file.endsWith(".png");
+  const others = OTHER_TEXTS.flatMap((top) => filesUnder(root, top)).filter(isText);
   const findings = [
     ...[...source, ...tests].flatMap((one) => checkWords(one.path, one.text, commentsOnly(one))),
     ...[...documents, ...others].flatMap((file) => checkWords(file, read(file), read(file))),
