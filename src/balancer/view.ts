@@ -161,7 +161,7 @@ function keyspaceView(
   const heldBy = pausedUntilMs(source.root) === undefined ? own : "pause";
   return {
     name,
-    isByLoad: balanceBy === "load" && keyspace.ranges.size <= LOAD_TUNING.rangesMax,
+    isByLoad: balanceBy === "load" && rangesByLoad(source) <= LOAD_TUNING.rangesMax,
     heldBy: source.ignoresHolds === true ? undefined : heldBy,
     policy: keyspaceProfile(source.root, keyspaceId).policy,
     hasLocalData: dataKind === "local",
@@ -173,6 +173,15 @@ function keyspaceView(
       for (const slot of held?.values() ?? []) yield rangeView(source, keyspace, slot);
     },
   };
+}
+
+/** All of them are planned in one turn of the event loop, so the limit is on their sum (law 36). */
+function rangesByLoad({ root, shard }: ViewSource): number {
+  let count = 0;
+  for (const { terms, ranges } of shard.keyspaces.toValues()) {
+    if (balancingOf(root, terms.keyspaceId).balanceBy === "load") count += ranges.size;
+  }
+  return count;
 }
 
 function* unownedRanges(source: ViewSource, keyspace: Keyspace): Generator<RangeView> {

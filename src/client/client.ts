@@ -294,8 +294,6 @@ export class Client {
   }
 
   async #groupOfKeyspace(keyspace: string, options: CallOptions): Promise<GroupId> {
-    // It may have been deleted and created again in another shard, which has other revisions.
-    this.#keyspaceGroups.delete(keyspace);
     let pageToken = "";
     for (;;) {
       const known = this.#keyspaceGroups.get(keyspace);

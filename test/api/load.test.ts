@@ -71,7 +71,7 @@ test("ascending keys are an append-only edge, and a split restarts the window", 
   expect((await loadOf(world)).ranges).toEqual([]);
 });
 
-test("bad reports are rejected, and repeated or foreign ones change nothing", async () => {
+test("bad reports are rejected, and repeated, hasty or foreign ones change nothing", async () => {
   const { node, world } = await World.withNode({ reportLoad: false });
   const other = await world.join("b", { reportLoad: false });
   await world.pass(1_000);
@@ -94,6 +94,7 @@ test("bad reports are rejected, and repeated or foreign ones change nothing", as
   }
   await expect(send(node, { nodeRequests: 499 })).rejects.toThrow("node_requests");
   for (const from of [node, node, other]) await send(from, {});
+  for (const sequence of [2, 3]) await send(node, { sequence });
   expect((await loadOf(world)).requestsPerSecond).toBe(100);
 });
 

@@ -34,7 +34,7 @@ async function threeShards() {
   };
   const ports = { channels: () => channel, clock, timers: clock, prng: Prng.fromSeed(1) };
   const routed = new Client({ endpoints: [channel.address], ...ports });
-  const create = (name: string, shard: number) =>
+  const create = (name: string, shard?: number) =>
     cluster.result(client.keyspaces.createKeyspace({ name, ...SETTINGS, shard: shard as GroupId }));
   const enable = () => cluster.result(client.keyspaces.enableShards({}));
   return { cluster, client, routed, shards, create, enable };
@@ -125,14 +125,18 @@ test("a router answers from its copy of each shard, and no foreign revision is a
   expect(shards.lookups).toEqual({ cache: 1, directory: 1 });
 });
 
-test("a route cache follows a keyspace that is created again in another shard", async () => {
+test("a keyspace that is deleted and created again stays in its shard", async () => {
   const { cluster, client, create, enable } = await threeShards();
   await enable();
-  const routes = await cluster.result(client.routes({ keyspace: "demo" }));
-  expect(routes.peek(key)?.descriptor.group).toBe(1);
-  await cluster.result(client.keyspaces.deleteKeyspace({ keyspace: "demo" }));
+  await create("other", 3);
+  for (const keyspace of ["demo", "other"]) {
+    await cluster.result(client.keyspaces.deleteKeyspace({ keyspace }));
+  }
   await cluster.clock.advance(3_000);
-  await create("demo", 2);
-  await cluster.until(() => routes.peek(key)?.descriptor.group === 2, 40_000);
-  expect(routes.peek(key)?.descriptor.span).toEqual(WHOLE_SPAN);
+  for (const name of ["demo", "other"]) {
+    await expect(create(name, 2)).rejects.toThrow("must stay in metadata shard");
+  }
+  await create("other");
+  const { keyspaces } = await cluster.result(client.keyspaces.listKeyspaces({}));
+  expect(keyspaces.find(({ name }) => name === "other")?.group).toBe(3);
 });

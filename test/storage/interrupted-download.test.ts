@@ -36,7 +36,7 @@ async function leaderWithSnapshot(leader: SnapshotFiles): Promise<SnapshotSource
 test("a downloaded snapshot survives a power cut, wherever the first attempt was killed", async () => {
   const world = new VirtualClock();
   const source = await onVirtualTime(world, leaderWithSnapshot(newDisk(world, 1).start()));
-  const timers = { after: () => () => {} };
+  const timers = new ProcessClock(world);
   const download = (store: SnapshotFiles) => {
     const options = { store, source, timers, onReceived: () => {} };
     return downloadSnapshot(options, 2 as ServerId, NAME, new AbortController().signal);

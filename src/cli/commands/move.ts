@@ -3,13 +3,18 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
 import type { Revision } from "../../base/brands.ts";
 import { MOVE_SETTLE_MS_MAX, MOVE_TIMEOUT_MS_MAX } from "../../wire/limits.ts";
-import { parseDurationMs } from "../arguments.ts";
+import { parseDurationMs, parseWholeNumber } from "../arguments.ts";
 import type { CliContext, CommandModule } from "../context.ts";
 import { parseName } from "../directory/options.ts";
 import { tokenOption } from "../directory/positions.ts";
 import { addExamples } from "../help.ts";
 import { estimate, estimateFields } from "../move/estimate.ts";
-import { MoveVerbs, type ListOptions, type StartOptions } from "../move/move-verbs.ts";
+import {
+  MoveVerbs,
+  type ListOptions,
+  type MoveOptions,
+  type StartOptions,
+} from "../move/move-verbs.ts";
 import { parsePositiveRate, parseRate, parseSize } from "../move/sizes.ts";
 import { durationToText } from "../render/duration.ts";
 import { fieldLines } from "../render/table.ts";
@@ -65,25 +70,32 @@ function registerStart(move: Command, verbs: MoveVerbs): void {
     .description("List unfinished moves and the latest finished ones.")
     .option("--keyspace <name>", "only moves in this keyspace", parseName)
     .option("--unfinished", "only moves that have not ended")
+    .addOption(shardOption())
     .action((options: ListOptions) => verbs.list(options));
   addExamples(list, [{ run: "npx cadastre move list --unfinished", does: "what each waits for" }]);
 }
 
+function shardOption(): Option {
+  return new Option("--shard <group>", "the metadata shard, if the cluster uses several").argParser(
+    (text) => parseWholeNumber(text, { min: 1, max: 2 ** 32 - 1, what: "a shard" }),
+  );
+}
+
 function registerById(move: Command, verbs: MoveVerbs): void {
   const verb = (name: string, description: string, does: string): Command => {
-    const command = move.command(name).description(description);
+    const command = move.command(name).description(description).addOption(shardOption());
     addExamples(command, [{ run: `npx cadastre move ${name} 57`, does }]);
     return command.argument("<move-id>", "move id, as printed by `move list`", parseMoveId);
   };
   verb("get", "Show a move's step, what it waits for, and its estimate.", "show move 57")
     .option("--wait", WAIT_HELP)
-    .action((id: Revision, { wait }: { wait?: boolean }) => verbs.get(id, wait === true));
+    .action((id: Revision, options: MoveOptions) => verbs.get(id, options));
   verb("abort", "Stop a move before its cutover. The source keeps the range.", "stop it").action(
-    (id: Revision) => verbs.abort(id),
+    (id: Revision, options: MoveOptions) => verbs.abort(id, options),
   );
   verb("reverse", "Move a range back while its move is settling.", "undo move 57")
     .option("--wait", WAIT_HELP)
-    .action((id: Revision, { wait }: { wait?: boolean }) => verbs.reverse(id, wait === true));
+    .action((id: Revision, options: MoveOptions) => verbs.reverse(id, options));
 }
 
 function registerEstimate(move: Command, context: CliContext): void {

@@ -1,12 +1,12 @@
 // What the verbs of `cadastre move` do.
 // Each calls the Moves service, and `--wait` then polls the move until its destination has
 // accepted.
-import type { Revision } from "../../base/brands.ts";
+import { FIRST_SHARD, type GroupId, type Revision } from "../../base/brands.ts";
 import { printableLine } from "../../base/printable.ts";
 import type { CallOptions } from "../../client/call.ts";
 import type { Client } from "../../client/client.ts";
 import { expectedOf } from "../../client/expected-range.ts";
-import type { Move } from "../../wire/api.ts";
+import type { Header, Move } from "../../wire/api.ts";
 import { EXIT } from "../../wire/errors.ts";
 import { findRange } from "../bounds/find-range.ts";
 import type { CliContext } from "../context.ts";
@@ -31,12 +31,23 @@ export interface StartOptions extends KeyOptions {
   readonly wait?: boolean;
 }
 
+export interface MoveOptions {
+  readonly shard?: GroupId;
+  readonly wait?: boolean;
+}
+
 export interface ListOptions {
+  readonly shard?: GroupId;
   readonly keyspace?: string;
   readonly unfinished?: boolean;
 }
 
-type Ask = (client: Client, call: CallOptions) => Promise<{ readonly move: Move }>;
+interface Answer {
+  readonly header: Header;
+  readonly move: Move;
+}
+
+type Ask = (client: Client, call: CallOptions) => Promise<Answer>;
 
 export class MoveVerbs {
   readonly #world: VerbWorld;
@@ -65,25 +76,32 @@ export class MoveVerbs {
     return this.#show(ask, options.wait === true, summary);
   }
 
-  get(moveId: Revision, waits: boolean): Promise<void> {
-    return this.#show((client, call) => client.moves.getMove({ moveId }, call), waits);
+  get(moveId: Revision, { shard, wait = false }: MoveOptions): Promise<void> {
+    const ask: Ask = async (client, call) =>
+      client.moves.getMove({ moveId, group: shard ?? (await onlyShard(client, call)) }, call);
+    return this.#show(ask, wait);
   }
 
-  abort(moveId: Revision): Promise<void> {
-    return this.#show((client, call) => client.moves.abortMove({ moveId }, call), false, summary);
+  abort(moveId: Revision, { shard }: MoveOptions): Promise<void> {
+    const ask: Ask = async (client, call) =>
+      client.moves.abortMove({ moveId, group: shard ?? (await onlyShard(client, call)) }, call);
+    return this.#show(ask, false, summary);
   }
 
-  reverse(moveId: Revision, waits: boolean): Promise<void> {
-    return this.#show((client, call) => client.moves.reverseMove({ moveId }, call), waits, summary);
+  reverse(moveId: Revision, { shard, wait = false }: MoveOptions): Promise<void> {
+    const ask: Ask = async (client, call) =>
+      client.moves.reverseMove({ moveId, group: shard ?? (await onlyShard(client, call)) }, call);
+    return this.#show(ask, wait, summary);
   }
 
-  async list({ keyspace, unfinished: unfinishedOnly = false }: ListOptions): Promise<void> {
+  async list({ keyspace, unfinished: unfinishedOnly = false, shard }: ListOptions): Promise<void> {
     const context = this.#context;
     await withConnection(this.#world, context, async ({ client }, call) => {
       const moves: Move[] = [];
+      const filter = { keyspace, unfinishedOnly, group: shard ?? (await onlyShard(client, call)) };
       for (let hasMore = true; hasMore;) {
         const afterMoveId = moves.at(-1)?.moveId;
-        const page = await client.moves.listMoves({ keyspace, unfinishedOnly, afterMoveId }, call);
+        const page = await client.moves.listMoves({ ...filter, afterMoveId }, call);
         moves.push(...page.moves);
         hasMore = page.hasMore;
       }
@@ -101,8 +119,8 @@ export class MoveVerbs {
 
   async #show(ask: Ask, waits: boolean, toText?: (move: Move) => string): Promise<void> {
     await withConnection(this.#world, this.#context, async ({ client }, call) => {
-      const { move: first } = await ask(client, call);
-      const move = waits ? await this.#untilTakenOver(client, first, call) : first;
+      const first = await ask(client, call);
+      const move = waits ? await this.#untilTakenOver(client, first, call) : first.move;
       const kinds = new KeyspaceKinds(client, call);
       await kinds.learn([move.keyspace]);
       const kind = kinds.kindOf(move.keyspace);
@@ -113,10 +131,10 @@ export class MoveVerbs {
     });
   }
 
-  async #untilTakenOver(client: Client, first: Move, call: CallOptions): Promise<Move> {
+  async #untilTakenOver(client: Client, first: Answer, call: CallOptions): Promise<Move> {
     const context = this.#context;
-    const { moveId } = first;
-    let move = first;
+    let { move } = first;
+    const { moveId } = move;
     context.note(`Waiting for move ${moveId}. It goes on if you interrupt this command.`);
     try {
       for (let lastStep = ""; RUNNING_STEPS.has(move.step);) {
@@ -124,7 +142,7 @@ export class MoveVerbs {
         else if (move.step !== lastStep) context.note(progressLine(move));
         lastStep = move.step;
         await this.#world.sleep(POLL_MS);
-        ({ move } = await client.moves.getMove({ moveId }, call));
+        ({ move } = await client.moves.getMove({ moveId, group: first.header.group }, call));
       }
     } finally {
       context.showProgress("");
@@ -152,4 +170,15 @@ function summary(move: Move): string {
     `${moved}. \`cadastre move reverse ${moveId}\` takes it back within the next ` +
     `${durationToText(move.deadlineInMs)}.`
   );
+}
+
+/** A move's id is a revision of its shard, so two shards can have moves with the same id. */
+async function onlyShard(client: Client, call: CallOptions): Promise<GroupId> {
+  const { shardGroups = [] } = await client.keyspaces.listKeyspaces({}, call);
+  if (shardGroups.length <= 1) return FIRST_SHARD;
+  throw new CliError({
+    message: "this cluster has several metadata shards, and each numbers its own moves",
+    remedy: "add --shard; `cadastre shard list` shows the shard of each keyspace",
+    exit: EXIT.usage,
+  });
 }

@@ -85,6 +85,8 @@ export const BALANCING: RootFeature<"balancing"> = {
     },
   },
   results: {},
+  // A pause ends at a log time, which a restore sets back to 0.
+  restored: (state) => void state.balancerPauses.delete(WHOLE_CLUSTER),
   tables: [
     mapTable({
       tag: 130,

@@ -43,6 +43,7 @@ export const ROOT_REFUSALS = [
   "registryFull",
   "shardNotFound",
   "shardsNotEnabled",
+  "nameInOtherShard",
 ] as const;
 
 /** Nothing was changed. */

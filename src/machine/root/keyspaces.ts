@@ -10,7 +10,7 @@ import { MOVES_VERSION, PLACEMENT_VERSION } from "../../base/cluster-version.ts"
 import { brandedUint, oneOf, optional, struct, uint } from "../../base/codec.ts";
 import { lastOf, mapTable, table } from "../common/snapshot/table.ts";
 import { RECORD_BYTES, refuse, type RootEvent, type RootResult } from "./commands.ts";
-import { emptiestShard } from "./shards.ts";
+import { emptiestShard, homeShard, rememberShard } from "./shards.ts";
 import { keyspaceProfile, type RootFeature, type RootState } from "./state.ts";
 import {
   type KeyspaceProfile,
@@ -216,9 +216,12 @@ function createKeyspace(
     if (!shardGroups.includes(shard)) return refuse("shardNotFound", String(shard));
     if (!state.usesAllShards) return refuse("shardsNotEnabled", String(shard));
   }
-  const group = shard ?? (state.usesAllShards ? emptiestShard(state, shardGroups) : first);
   if (state.keyspaceIds.has(settings.name)) return refuse("keyspaceExists", settings.name);
   if (state.keyspaces.size >= KEYSPACES_MAX) return refuse("tooManyKeyspaces", settings.name);
+  const home = homeShard(state, settings.name, first);
+  const group = shard ?? home ?? (state.usesAllShards ? emptiestShard(state, shardGroups) : first);
+  if (home !== undefined && group !== home) return refuse("nameInOtherShard", String(home));
+  rememberShard(state, settings.name, group);
   const keyspaceId = ++state.lastKeyspaceId;
   const keyspace: KeyspaceRecord = {
     keyspaceId,
@@ -283,6 +286,7 @@ function deleteKeyspace(
   if (step === "deleting") {
     state.keyspaceProfiles.set(keyspaceId, { ...profile, isDeleting: true });
   } else if (profile.isDeleting) {
+    for (const { group } of keyspace.spans) rememberShard(state, keyspace.settings.name, group);
     state.keyspaces.delete(keyspaceId);
     state.keyspaceIds.delete(keyspace.settings.name);
     state.keyspaceUpdates.delete(keyspaceId);

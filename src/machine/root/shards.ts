@@ -5,8 +5,8 @@
 
 import type { GroupId } from "../../base/brands.ts";
 import { MOVES_VERSION } from "../../base/cluster-version.ts";
-import { struct } from "../../base/codec.ts";
-import { table } from "../common/snapshot/table.ts";
+import { brandedUint, struct, text } from "../../base/codec.ts";
+import { mapTable, table } from "../common/snapshot/table.ts";
 import { refuse, type RootResult } from "./commands.ts";
 import type { RootFeature, RootState } from "./state.ts";
 
@@ -21,6 +21,11 @@ export interface EnableShards {
   readonly kind: "enableShards";
 }
 
+/**
+ * Names whose shard is remembered. Once that many are, every other name goes to the first shard.
+ */
+export const HOME_SHARDS_MAX = 10_000;
+
 const enabledTable = table<RootState, { kind: "enabled" }>({
   position: 100,
   records: { enabled: { tag: 100, version: MOVES_VERSION, after: ["start"], fields: struct({}) } },
@@ -33,12 +38,20 @@ const enabledTable = table<RootState, { kind: "enabled" }>({
   }),
 });
 
+const homesTable = mapTable({
+  tag: 101,
+  version: MOVES_VERSION,
+  map: (state: RootState) => state.homeShards,
+  key: text,
+  value: brandedUint<GroupId>(),
+});
+
 export const SHARDS: RootFeature<"shards"> = {
   commands: {
     enableShards: { tag: 100, version: MOVES_VERSION, fields: struct({}), apply: enableShards },
   },
   results: {},
-  tables: [enabledTable],
+  tables: [enabledTable, homesTable],
 };
 
 function enableShards(state: RootState): RootResult {
@@ -46,6 +59,21 @@ function enableShards(state: RootState): RootResult {
   // With one shard there is nothing to enable, and no reason to turn released libraries away.
   state.usesAllShards = state.cluster.shardGroups.length > 1;
   return { kind: "done" };
+}
+
+/**
+ * The only shard in which a keyspace of this name may be created; undefined: any. Nodes and stores
+ * remember epochs by keyspace name, and another shard's revisions could be lower (laws 2 and 3).
+ */
+export function homeShard(state: RootState, name: string, first: GroupId): GroupId | undefined {
+  const { homeShards } = state;
+  return homeShards.get(name) ?? (homeShards.size < HOME_SHARDS_MAX ? undefined : first);
+}
+
+/** Also call it at a deletion, for keyspaces that were created before cluster version 3. */
+export function rememberShard(state: RootState, name: string, group: GroupId): void {
+  const hasChoice = state.version >= MOVES_VERSION && (state.cluster?.shardGroups.length ?? 0) > 1;
+  if (hasChoice && state.homeShards.size < HOME_SHARDS_MAX) state.homeShards.set(name, group);
 }
 
 /** The shard with the fewest keyspaces; among equals, the first. */

@@ -4,6 +4,7 @@
  */
 
 import {
+  type GroupId,
   type LogIndex,
   type LogTimeMs,
   type Revision,
@@ -50,6 +51,8 @@ export interface RootState {
   readonly keyspaceBalancing: OrderedMap<number, Balancing>;
   /** Read it through `pausedUntilMs`. */
   readonly balancerPauses: OrderedMap<number, number>;
+  /** By keyspace name, also after a deletion. Read it through `homeShard`. */
+  readonly homeShards: OrderedMap<string, GroupId>;
   /** Never goes back: ids are not reused. */
   lastKeyspaceId: number;
   readonly nodes: OrderedMap<string, NodeRecord>;
@@ -93,6 +96,7 @@ export function emptyRoot(
     keyspaceReplicas: numberMap(),
     keyspaceBalancing: numberMap(),
     balancerPauses: numberMap(),
+    homeShards: stringMap(),
     lastKeyspaceId: 0,
     nodes: stringMap(),
     addressSequences: stringMap(),

@@ -17,7 +17,12 @@ export const SETTINGS: readonly Setting[] = [
   setting("server.dataDir", "text", "this server's data directory", "data-dir"),
   setting("listen.grpc", "text", "host:port for clients", "grpc"),
   setting("listen.peer", "text", "host:port for the other servers", "peer"),
-  setting("listen.http", "text", "host:port for health and metrics", "http"),
+  setting(
+    "listen.http",
+    "text",
+    "host:port for health, metrics and, on servers, the console and JSON API",
+    "http",
+  ),
   setting("cluster.name", "text", "name of the cluster", "cluster-name"),
   setting("cluster.id", "text", "id of the cluster, 32 hex digits", "cluster-id"),
   setting("cluster.servers", "yaml", "all servers, as a YAML or JSON list"),

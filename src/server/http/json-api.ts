@@ -150,6 +150,11 @@ class JsonApi {
     const bytes = route.loaded.requestType.serialize({ ...message, ...resumed });
     const decoded = route.row.decodeRequest(bytes);
     if (!decoded.ok) return sendRefusal(response, decoded.error);
+    // A response that waits behind another has no socket yet, and would never report its close.
+    if (response.socket === null || response.destroyed) {
+      const why = "a watch cannot be pipelined; use a connection of its own";
+      return sendRefusal(response, refusal("INVALID", why));
+    }
     const full = this.#admission.enter("watch");
     if (full !== undefined) return sendRefusal(response, full);
     const ended = new AbortController();

@@ -12,6 +12,7 @@ const HEADERS = { "cache-control": "no-store", "x-content-type-options": "nosnif
 const STALLED_MS = 30_000;
 
 export function sendJson(response: ServerResponse, value: unknown, status = 200): void {
+  closeIfUnread(response);
   response
     .writeHead(status, { ...HEADERS, "content-type": "application/json; charset=utf-8" })
     .end(`${JSON.stringify(value)}\n`);
@@ -23,9 +24,7 @@ export function sendRefusal(response: ServerResponse, refused: Refusal): void {
   const { reason, message, retryAfterMs } = refused;
   const body = { error: { reason, message } };
   if (response.headersSent) {
-    // Closing the socket frees what a reader has left unread.
-    const stalled = setTimeout(() => response.destroy(), STALLED_MS).unref();
-    response.once("close", () => clearTimeout(stalled));
+    closeIfUnread(response);
     response.end(`event: failure\ndata: ${JSON.stringify(body)}\n\n`);
     return;
   }
@@ -48,4 +47,10 @@ export async function sendEvent(
   // It rejects only when the stream has ended, which the caller sees by the signal.
   await once(response, "drain", { signal }).catch(() => {});
   clearTimeout(stalled);
+}
+
+/** Closing the socket frees what a reader has left unread. */
+function closeIfUnread(response: ServerResponse): void {
+  const stalled = setTimeout(() => response.destroy(), STALLED_MS).unref();
+  response.once("close", () => clearTimeout(stalled));
 }

@@ -29,10 +29,12 @@ export const IN_GROUP: {
   readonly needs: () => Need;
 } = { group: (request) => request.group, needs: () => [MOVES_VERSION, "moving ranges"] };
 
-export function inFirstShard<Input extends { readonly group?: GroupId | undefined }>(
-  input: Input,
-): Input & { readonly group: GroupId } {
-  return { ...input, group: input.group ?? (1 as GroupId) };
+/** Without a group, a call goes to the shard that created its range, else to the first. */
+export function inDefaultShard<
+  Input extends { readonly group?: GroupId | undefined; readonly rangeId?: string | undefined },
+>(input: Input): Input & { readonly group: GroupId } {
+  const ofRange = Number.parseInt(input.rangeId ?? "", 10);
+  return { ...input, group: input.group ?? ((ofRange > 0 ? ofRange : 1) as GroupId) };
 }
 
 export interface DataPosition {
@@ -151,7 +153,7 @@ export const getCopy: Rpc<
     address: text({ max: ADDRESS_CHARS_MAX }),
     maxBytesPerSecond: uint64(),
   }),
-  complete: inFirstShard,
+  complete: inDefaultShard,
 });
 
 export type CopyEvent = "copying" | "catchingUp" | "caughtUp" | "confirmed" | "failed";

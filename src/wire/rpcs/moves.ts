@@ -17,7 +17,7 @@ import {
   type DataPosition,
   dataPosition,
   IN_GROUP,
-  inFirstShard,
+  inDefaultShard,
 } from "./copies.ts";
 
 const line = text({ max: LINE_CHARS_MAX });
@@ -124,7 +124,7 @@ export const startMove: Rpc<
     group: uint32(),
   }),
   answer: moveAnswer,
-  complete: inFirstShard,
+  complete: inDefaultShard,
 });
 
 export interface MoveRequest {
@@ -142,7 +142,7 @@ function byMoveId(method: string, retry: "read" | "idempotent"): MoveRpc {
     retry,
     request: message({ moveId: uint64({ min: 1 }), group: uint32() }),
     answer: moveAnswer,
-    complete: inFirstShard,
+    complete: inDefaultShard,
   });
 }
 
@@ -184,7 +184,7 @@ export const listMoves: Rpc<
     group: uint32(),
   }),
   answer: message({ header, moves: list(move), hasMore: bool }),
-  complete: inFirstShard,
+  complete: inDefaultShard,
 });
 
 export interface CanStopRequest {
@@ -279,7 +279,7 @@ function check(method: string, retry: "read" | "idempotent"): CheckRpc {
         message({ nodeId: name, state: name, findings: list(finding), findingCount: uint64() }),
       ),
     }),
-    complete: inFirstShard,
+    complete: inDefaultShard,
   });
 }
 

@@ -170,6 +170,7 @@ const BY_ROOT: Record<RootRefused["reason"], readonly [Reason, string | undefine
   registryFull: ["INVALID", "node_id"],
   shardNotFound: ["NOT_FOUND", "shard"],
   shardsNotEnabled: ["INVALID", "shard"],
+  nameInOtherShard: ["INVALID", "shard"],
   requestMemoryFull: ["OVERLOADED", undefined],
 };
 

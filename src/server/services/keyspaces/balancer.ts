@@ -17,6 +17,7 @@ import type { CallContext } from "../../../wire/api-services.ts";
 import { refuseNotLeader } from "../cluster/operated-group.ts";
 import { findKeyspace, headerOf, readAllGroups } from "../common/cluster-groups.ts";
 import { changeRoot } from "../common/group-calls.ts";
+import { SLICE_COST } from "../common/read-slices.ts";
 import type { Serving } from "../common/serving.ts";
 
 type DryRun = Pick<api.GetBalancerAnswer, "state" | "message" | "nodes" | "steps" | "findings">;
@@ -53,6 +54,7 @@ export async function getBalancer(
 ): Promise<Result<api.GetBalancerAnswer, api.Refusal>> {
   const unread = await readAllGroups(groups, context);
   if (unread !== undefined) return failed(unread);
+  await groups.readSlices.turn(SLICE_COST);
   const place = await findKeyspace(groups, request.keyspace, context.timeoutMs);
   if (!place.ok) return place;
   const { keyspaceId, shard } = place.value;

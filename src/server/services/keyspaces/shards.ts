@@ -59,7 +59,14 @@ export async function enableShards(
   return answered.ok ? ok({ header: answered.value.header }) : answered;
 }
 
-export const ROOT_ERRORS: Phrases<"shardNotFound" | "shardsNotEnabled"> = {
+export const ROOT_ERRORS: Phrases<"shardNotFound" | "shardsNotEnabled" | "nameInOtherShard"> = {
+  nameInOtherShard: {
+    reason: "INVALID",
+    text: (group) =>
+      `this name must stay in metadata shard ${group}, so that its epochs keep rising; ` +
+      "leave the shard out, or choose another name",
+    field: "shard",
+  },
   shardNotFound: {
     reason: "NOT_FOUND",
     text: (group) => `there is no metadata shard ${group}; \`cadastre shard list\` shows them`,

@@ -17,6 +17,7 @@ import type * as api from "../../../wire/api.ts";
 import type { CallContext } from "../../../wire/api-services.ts";
 import { refusal } from "../../../wire/refusal.ts";
 import { findKeyspace, headerOf, shardOf } from "../common/cluster-groups.ts";
+import { SLICE_COST } from "../common/read-slices.ts";
 import type { Serving } from "../common/serving.ts";
 import { busyNodes, loadsOf, shardLoads } from "./shard-loads.ts";
 
@@ -43,8 +44,11 @@ export async function reportLoad(
   const newest = loads.newest.get(owner.nodeId);
   const isRepeat = newest?.owner.incarnation === owner.incarnation && sequence <= newest.sequence;
   const hasSession = shard.state.sessions.get(owner.nodeId)?.incarnation === owner.incarnation;
-  if (isLeader && hasSession && !isRepeat) {
-    loads.newest.set(owner.nodeId, { owner, sequence });
+  // Every report is kept for a window, so their rate bounds the memory that a node can take.
+  const atMs = groups.clock.nowMs();
+  const isTooSoon = newest !== undefined && atMs - newest.atMs < ELAPSED_MS_MIN;
+  if (isLeader && hasSession && !isRepeat && !isTooSoon) {
+    loads.newest.set(owner.nodeId, { owner, sequence, atMs });
     // Decoded keys may be views that would keep the whole request in memory.
     const ranges = report.ranges.map((range) => ({
       ...range,
@@ -83,6 +87,7 @@ export async function getLoad(
   { keyspace, limit, tenantSeparator }: api.GetLoadRequest,
   context: CallContext,
 ): Promise<Result<api.GetLoadAnswer, api.Refusal>> {
+  await groups.readSlices.turn(SLICE_COST);
   const place = await findKeyspace(groups, keyspace, context.timeoutMs);
   if (!place.ok) return place;
   const { keyspaceId, shard } = place.value;

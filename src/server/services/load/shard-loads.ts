@@ -16,7 +16,7 @@ interface ShardLoads {
   readonly windows: LoadWindows;
   readonly trend: Trend;
   /** By node: its newest report, which tells a repeated one. */
-  readonly newest: Map<string, Pick<ReportLoadRequest, "owner" | "sequence">>;
+  readonly newest: Map<string, Pick<ReportLoadRequest, "owner" | "sequence"> & { atMs: number }>;
   /** Over all terms. */
   rejectedCount: number;
 }
