@@ -1,4 +1,6 @@
 // The JSON API of a real server, as curl and a browser use it.
+import { once } from "node:events";
+import { connect } from "node:net";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { HTTP_WATCHES_MAX } from "../../../src/server/http/json-api.ts";
 import { apiRoutes } from "../../../src/server/http/routes.ts";
@@ -79,6 +81,20 @@ test("a watch resumes after its last event, without a second snapshot", async ()
   const { id } = await watchUntil('"snapshot":{');
   await verbs.must("split t --keyspace users --at t");
   expect((await watchUntil("SPLIT", id)).text).not.toContain('"snapshot":{');
+}, 60_000);
+
+test("pipelined watches leave no slot taken", async () => {
+  const { hostname, port } = new URL(`http://${there(cluster.servers[0]).http}`);
+  const socket = connect(Number(port), hostname);
+  const request = "GET /v1/directory/watch HTTP/1.1\r\nHost: cadastre\r\n\r\n";
+  socket.write(request.repeat(HTTP_WATCHES_MAX + 1));
+  await once(socket, "data");
+  socket.destroy();
+  const open = new AbortController();
+  onTestFinished(() => open.abort());
+  const watch = (): Promise<Response> => get("directory/watch", { signal: open.signal });
+  const answers = await Promise.all([watch(), watch(), watch()]);
+  expect(answers.map(({ status }) => status)).toEqual([200, 200, 200]);
 }, 60_000);
 
 test("watches are limited, and a closed one frees its slot", async () => {

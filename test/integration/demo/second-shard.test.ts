@@ -1,0 +1,34 @@
+// A move with its data in a keyspace that is not in the first metadata shard.
+import { afterAll, expect, onTestFinished, test } from "vitest";
+import { LocalFleet } from "../../../src/cli/demo/tour/local-fleet.ts";
+import { there } from "../../there.ts";
+import { cleanUp, freshFolder } from "../cli/processes.ts";
+import { BINARY, freePorts, RealCluster } from "../support/real-cluster.ts";
+import { Verbs } from "../support/verbs.ts";
+
+afterAll(cleanUp);
+
+test("a range of the second shard moves with its data, and its move is found there", async () => {
+  const cluster = await RealCluster.start(1, { shards: 2 });
+  onTestFinished(() => cluster.stop());
+  const { endpoints } = cluster;
+  const verbs = new Verbs(BINARY, endpoints);
+  await verbs.must("shard enable --yes");
+  await verbs.must("keyspace create kv --data local --placement manual --shard 2");
+  const fleet = new LocalFleet({ endpoints, keyspace: "kv", folder: freshFolder() });
+  onTestFinished(() => fleet.close());
+  const ports = await freePorts(2);
+  await Promise.all(["a", "b"].map((id, at) => fleet.start(id, there(ports[at]))));
+  await verbs.must("grant --keyspace kv --all --to a");
+  await verbs.must("demo put apple red --keyspace kv");
+
+  const moved = await verbs.must("move start apple --keyspace kv --to b --wait -o json");
+  await fleet.kill("a");
+  expect(await verbs.must("demo get apple --keyspace kv")).toContain("red");
+  const { moveId } = JSON.parse(moved) as { moveId: string };
+  expect((await verbs.run(`move abort ${moveId}`)).stderr).toContain("Add --shard");
+  expect(JSON.parse(await verbs.must(`move get ${moveId} --shard 2 -o json`))).toMatchObject({
+    moveId,
+  });
+  expect(JSON.parse(await verbs.must("move list --shard 1 -o json"))).toEqual({ moves: [] });
+}, 180_000);
