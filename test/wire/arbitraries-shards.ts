@@ -18,9 +18,22 @@ export function shardSamples(
     leaderServerId: fc.option(serverId, { nil: undefined }),
   });
   const shards = fc.array(shard, { maxLength: 3 });
+  const group = fc.integer({ min: 1 }).map((id) => id as GroupId);
+  const phase = fc.constantFrom("copying", "committed", "switched");
+  const split = fc.record({ parent: group, group, keyspace: name, span, phase });
+  const abandoned = fc.record({ group, why: name });
+  const key = span.map(({ startKey }) => startKey);
   const request = fc.constant({});
   return {
-    listShards: { request, answer: fc.record({ header, shards, enabled: fc.boolean() }) },
+    listShards: {
+      request,
+      answer: fc.record({ header, shards, enabled: fc.boolean(), split, abandoned }),
+    },
+    splitShard: {
+      request: fc.record({ keyspace: name, key, enable: fc.constant(true) }),
+      answer: fc.record({ header, group }),
+    },
+    abandonShardSplit: { request: fc.record({ group }), answer: fc.record({ header }) },
     enableShards: { request, answer: fc.record({ header }) },
   };
 }

@@ -81,6 +81,8 @@ const VALID: Readonly<Record<string, Plain>> = {
   listKeyspaces: {},
   listShards: {},
   enableShards: {},
+  splitShard: { keyspace: "k" },
+  abandonShardSplit: { group: 2 },
   defineRanges: { requestId, keyspace: "orders", splitKeys: [key("a"), key("b")] },
   stageImport: { keyspace: "orders", importId: "i1", rows: [{ startKey: key("") }] },
   commitImport: { keyspace: "orders", importId: "i1", rowCount: "1" },

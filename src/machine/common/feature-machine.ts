@@ -144,6 +144,7 @@ export abstract class FeatureMachine<
   protected answer(
     scope: Scope,
     { requestId, command }: MachineRequest<Command>,
+    isPassing?: (result: Result) => boolean,
   ): OnceAnswer<Result> {
     const state = this.#state;
     return answerOnce(state.requests, {
@@ -151,6 +152,7 @@ export abstract class FeatureMachine<
       revision: state.revision,
       effect: () => encode(this.#catalog.commandCodec, command),
       run: () => this.#catalog.apply(state, scope, command),
+      isPassing,
       refuse: (reason, clientId) => this.refuse(reason, clientId),
     });
   }

@@ -44,6 +44,10 @@ export const ROOT_REFUSALS = [
   "shardNotFound",
   "shardsNotEnabled",
   "nameInOtherShard",
+  "splitUnderWay",
+  "splitNotFound",
+  "splitCommitted",
+  "tooManyShards",
 ] as const;
 
 /** Nothing was changed. */

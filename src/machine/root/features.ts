@@ -19,6 +19,7 @@ import { NODES } from "./nodes.ts";
 import { SERVERS } from "./servers.ts";
 import { SHARDS } from "./shards.ts";
 import type { RootFeature, RootState } from "./state.ts";
+import { SPLITS } from "./splits.ts";
 
 const FEATURES: { readonly [Name in keyof RootFeatures]: RootFeature<Name> } = {
   common: {
@@ -37,6 +38,7 @@ const FEATURES: { readonly [Name in keyof RootFeatures]: RootFeature<Name> } = {
   nodes: NODES,
   balancing: BALANCING,
   shards: SHARDS,
+  splits: SPLITS,
   digestMark: digestMark(40),
 };
 

@@ -74,6 +74,8 @@ export interface DeleteKeyspace {
   readonly kind: "deleteKeyspace";
   readonly keyspaceId: number;
   readonly step: (typeof DELETION_STEPS)[number];
+  /** Of a keyspace in several shards: the one that dropped it at the highest revision. */
+  readonly home?: GroupId | undefined;
 }
 
 const DELETION_STEPS = ["deleting", "deleted"] as const;
@@ -90,6 +92,7 @@ export interface KeyspaceRecorded {
 export const KEYSPACES_MAX = 1_000;
 
 const creation = { settings: keyspaceSettingsCodec, group: brandedUint<GroupId>() };
+const deletion = { keyspaceId: uint, step: oneOf(DELETION_STEPS) };
 const update = { keyspaceId: uint, leaseDurationMs: uint, renewIntervalMs: uint };
 
 type StoredKeyspace =
@@ -190,7 +193,15 @@ export const KEYSPACES: RootFeature<"keyspaces"> = {
     deleteKeyspace: {
       tag: 14,
       version: PLACEMENT_VERSION,
-      fields: struct({ keyspaceId: uint, step: oneOf(DELETION_STEPS) }),
+      fields: struct(deletion),
+      later: [
+        {
+          tag: 107,
+          version: MOVES_VERSION,
+          when: "home",
+          fields: struct({ ...deletion, home: brandedUint<GroupId>() }),
+        },
+      ],
       apply: deleteKeyspace,
     },
   },
@@ -276,17 +287,20 @@ function updateKeyspace(
 function deleteKeyspace(
   state: RootState,
   _events: RootEvent[],
-  { keyspaceId, step }: DeleteKeyspace,
+  { keyspaceId, step, home }: DeleteKeyspace,
 ): RootResult {
   const keyspace = state.keyspaces.get(keyspaceId);
   if (keyspace === undefined) return { kind: "done" };
   // A shard takes every id up to the highest that it has deleted for one that it has seen.
   if (keyspace.state !== "ready") return refuse("keyspaceNotFound", String(keyspaceId));
+  if (state.split?.keyspaceId === keyspaceId)
+    return refuse("splitUnderWay", String(state.split.parent));
   const profile = keyspaceProfile(state, keyspaceId);
   if (step === "deleting") {
     state.keyspaceProfiles.set(keyspaceId, { ...profile, isDeleting: true });
   } else if (profile.isDeleting) {
     for (const { group } of keyspace.spans) rememberShard(state, keyspace.settings.name, group);
+    if (home !== undefined) state.homeShards.set(keyspace.settings.name, home);
     state.keyspaces.delete(keyspaceId);
     state.keyspaceIds.delete(keyspace.settings.name);
     state.keyspaceUpdates.delete(keyspaceId);

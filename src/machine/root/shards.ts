@@ -16,7 +16,7 @@ declare module "./commands.ts" {
   }
 }
 
-/** Lets new keyspaces go to any shard. A repeat changes nothing. */
+/** Lets new keyspaces go to any shard, and large shards split by themselves. A repeat changes nothing. */
 export interface EnableShards {
   readonly kind: "enableShards";
 }
@@ -56,8 +56,7 @@ export const SHARDS: RootFeature<"shards"> = {
 
 function enableShards(state: RootState): RootResult {
   if (state.cluster === undefined) return refuse("clusterNotInitialised", "");
-  // With one shard there is nothing to enable, and no reason to turn released libraries away.
-  state.usesAllShards = state.cluster.shardGroups.length > 1;
+  state.usesAllShards = true;
   return { kind: "done" };
 }
 
@@ -72,7 +71,8 @@ export function homeShard(state: RootState, name: string, first: GroupId): Group
 
 /** Also call it at a deletion, for keyspaces that were created before cluster version 3. */
 export function rememberShard(state: RootState, name: string, group: GroupId): void {
-  const hasChoice = state.version >= MOVES_VERSION && (state.cluster?.shardGroups.length ?? 0) > 1;
+  const hasSeveral = state.usesAllShards || (state.cluster?.shardGroups.length ?? 0) > 1;
+  const hasChoice = state.version >= MOVES_VERSION && hasSeveral;
   if (hasChoice && state.homeShards.size < HOME_SHARDS_MAX) state.homeShards.set(name, group);
 }
 

@@ -17,6 +17,7 @@ import type { Feature } from "../common/feature.ts";
 import { RequestMemory } from "../common/requests/request-memory.ts";
 import type { RootEvent, RootFeatures, RootResult } from "./commands.ts";
 import {
+  type AbandonedSplit,
   type Balancing,
   type ClusterRecord,
   DEFAULT_KEYSPACE_PROFILE,
@@ -26,6 +27,7 @@ import {
   type NodeProfile,
   type NodeRecord,
   type ServerEntry,
+  type ShardSplit,
 } from "./types.ts";
 
 /** Only the root machine changes it, inside apply(). */
@@ -39,6 +41,11 @@ export interface RootState {
   version: number;
   /** Whether the operator has enabled the shards beyond the first. Never goes back. */
   usesAllShards: boolean;
+  split: ShardSplit | undefined;
+  /** The latest one. */
+  abandonedSplit: AbandonedSplit | undefined;
+  /** The child of the latest split; 0: there was none. Group ids are not reused. */
+  lastGroup: GroupId;
   readonly keyspaces: OrderedMap<number, KeyspaceRecord>;
   readonly keyspaceIds: OrderedMap<string, number>;
   /** By keyspace id: the revision that last changed its lease terms, if any has. */
@@ -89,6 +96,9 @@ export function emptyRoot(
     cluster: undefined,
     version: FIRST_VERSION,
     usesAllShards: false,
+    split: undefined,
+    abandonedSplit: undefined,
+    lastGroup: 0 as GroupId,
     keyspaces: numberMap(),
     keyspaceIds: stringMap(),
     keyspaceUpdates: numberMap(),

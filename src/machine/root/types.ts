@@ -44,7 +44,7 @@ export interface ServerEntry extends ServerRecord {
   readonly isRemoved: boolean;
 }
 
-/** What a cluster was born with. */
+/** What a cluster was born with, and the shards that splits have added. */
 export interface ClusterRecord {
   readonly clusterId: string;
   readonly name: string;
@@ -272,4 +272,27 @@ export interface Balancing {
   readonly adviseOnly: boolean;
   /** Balancing by load splits a larger range. 0: never by size. */
   readonly splitBytes: number;
+}
+
+/** committed: the parent may stop serving the span, so the split can no longer be abandoned. */
+export const SPLIT_PHASES = ["copying", "committed", "switched"] as const;
+
+/** A split under way: the keys from `startKey` to the end of the parent's span go to a new group. */
+export interface ShardSplit extends Omit<GroupSpan, "group"> {
+  readonly parent: GroupId;
+  readonly child: GroupId;
+  readonly keyspaceId: number;
+  /** The child's first voters. */
+  readonly serverIds: readonly ServerId[];
+  /**
+   * The child starts from a snapshot of `ShardMachine.newborn` at this revision, which is far above
+   * the parent's, so that its epochs are above all of the span's (law 2).
+   */
+  readonly firstRevision: Revision;
+  readonly phase: (typeof SPLIT_PHASES)[number];
+}
+
+export interface AbandonedSplit {
+  readonly child: GroupId;
+  readonly why: string;
 }

@@ -68,6 +68,12 @@ export const REFUSAL_REASONS = [
   "tooManyMoves",
   "notInSync",
   "copiesDiffer",
+  "shardSplitting",
+  "splitOutdated",
+  "keyInsideRange",
+  "spanTooLarge",
+  "spanHasMove",
+  "keyspaceSplit",
 ] as const;
 
 export type RefusalReason = (typeof REFUSAL_REASONS)[number];

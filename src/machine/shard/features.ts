@@ -24,6 +24,7 @@ import { SESSIONS } from "./sessions/sessions.ts";
 import type { EntryScope, ShardFeature, ShardState } from "./state.ts";
 import { rangeRecordCodec, recordBytes } from "./types.ts";
 import { VERSION_TABLE } from "./upgrade.ts";
+import { SPLIT } from "./split/feature.ts";
 
 const FEATURES: { readonly [Name in keyof ShardFeatures]: ShardFeature<Name> } = {
   common: {
@@ -58,6 +59,7 @@ const FEATURES: { readonly [Name in keyof ShardFeatures]: ShardFeature<Name> } =
   restore: RESTORE,
   digestMark: digestMark(80),
   moves: MOVES,
+  split: SPLIT,
 };
 
 export const SHARD: Catalog<ShardState, EntryScope, ShardCommand, ShardResult> = new Catalog(

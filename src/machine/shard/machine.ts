@@ -7,7 +7,8 @@
  * 11).
  */
 
-import type { GroupId, LogTimeMs } from "../../base/brands.ts";
+import { generationOf, type GroupId, type LogTimeMs, type Revision } from "../../base/brands.ts";
+import { MOVES_VERSION } from "../../base/cluster-version.ts";
 import { FeatureMachine } from "../common/feature-machine.ts";
 import type { RequestRefusal } from "../common/requests/request-ids.ts";
 import type { SnapshotForm } from "../common/snapshot/snapshot-form.ts";
@@ -22,6 +23,7 @@ import { nextMoveDueMs, reviewMoves } from "./moves/moves.ts";
 import { resetShard, type ShardReset } from "./restore/reset.ts";
 import { EntryScope, ShardState } from "./state.ts";
 import { raiseVersion } from "./upgrade.ts";
+import { mustWaitForSpan } from "./split/feature.ts";
 
 const FORM: SnapshotForm = { machine: "shard", firstNumber: 1 };
 
@@ -33,6 +35,16 @@ export class ShardMachine
     super(group, SHARD, FORM, () => new ShardState(group, generation, SHARD.resultBytes));
   }
 
+  /** The first state of a group that a split makes. Its replicas start from a snapshot of it. */
+  static newborn(group: GroupId, revision: Revision): ShardMachine {
+    const machine = new ShardMachine(group, generationOf(revision));
+    const { state } = machine;
+    state.revision = revision;
+    state.inbound = { attempt: 0 as Revision, parts: 0, ranges: undefined, items: [] };
+    raiseVersion(state, new EntryScope(revision, state.timeMs), MOVES_VERSION);
+    return machine;
+  }
+
   apply(meta: EntryMeta, request: ShardRequest | undefined): AppliedEntry<ShardAnswer, ShardEvent> {
     const { state } = this;
     const revision = this.advance(meta);
@@ -42,9 +54,12 @@ export class ShardMachine
     let answer: ShardAnswer | undefined;
     if (request === undefined) {
       state.grace = graceAfter(state.grace, meta);
+    } else if (mustWaitForSpan(state, request.command)) {
+      // Not remembered under the request id, so that a retry runs once the group is open.
+      answer = { replayed: false, revision, result: refused("shardSplitting", String(this.group)) };
     } else {
       raiseVersion(state, scope, SHARD.versionOf(request.command));
-      answer = this.answer(scope, request);
+      answer = this.answer(scope, request, waitsForSplit);
       reviewMoves(state, scope);
     }
     return { revision, answer, events: scope.events, addressedNodeId: scope.addressedNodeId };
@@ -69,4 +84,8 @@ export class ShardMachine
   protected refuse(reason: RequestRefusal, clientId: string): ShardResult {
     return refused(reason, clientId);
   }
+}
+
+function waitsForSplit(result: ShardResult): boolean {
+  return result.kind === "refused" && result.reason === "shardSplitting";
 }

@@ -33,6 +33,7 @@ import type { RangeMap } from "./ranges/store/range-map.ts";
 import { RangeIndex } from "./ranges/store/range-map.ts";
 import type { RangeSet } from "./ranges/store/range-set.ts";
 import type { HoldChange, Holder, KeyspaceTerms, RenewalPair, UntrustedMark } from "./types.ts";
+import type { HandedOn, Inbound, Origin, Outbound, SplitSpan } from "./split/records.ts";
 
 /** Keyspace id of the standing that every session has, whatever keyspaces there are. */
 export const BASE_KEYSPACE_ID = 0;
@@ -96,7 +97,7 @@ export interface Keyspace {
   terms: KeyspaceTerms;
   /** The root's revision that recorded the terms; 0: those that it was made with. */
   updatedRevision: Revision;
-  /** By start key. They tile -inf to +inf. */
+  /** By start key. They tile `ranges.span`, which is this shard's part of the keyspace. */
   ranges: RangeMap;
   /** Whether any range of it was ever granted. Never goes back. */
   everGranted: boolean;
@@ -174,6 +175,16 @@ export class ShardState {
   deletedKeyspaces: readonly KeyspaceTerms[] = [];
   /** No keyspace with an id up to this one is created any more. */
   deletedKeyspaceIdMax = 0;
+  /** Set when a group that a split made opens. */
+  origin: Origin | undefined;
+  /** The spans that splits have taken from this shard, oldest first. Kept for good. */
+  handedOn: readonly HandedOn[] = [];
+  /** The span that is being copied to a new group. */
+  seal: SplitSpan | undefined;
+  /** The last of `handedOn`, until its new group is open. */
+  outbound: Outbound | undefined;
+  /** Set while this is a new group that is not open yet. */
+  inbound: Inbound | undefined;
 
   constructor(group: GroupId, generation: number, resultBytes: (result: ShardResult) => number) {
     this.group = group;

@@ -63,6 +63,7 @@ export function completeConfig(merged: MergedConfig): Result<CompletedConfig, re
     raft: merged.raft,
     storage: merged.storage,
     shards: merged.shards,
+    splitAboveRanges: merged.splitAboveRanges,
     limits: merged.limits,
     nodes: merged.nodes,
     backup: merged.backup,

@@ -32,6 +32,7 @@ export interface MergedConfig {
   readonly raft: ServerConfig["raft"];
   readonly storage: ServerConfig["storage"];
   readonly shards: number;
+  readonly splitAboveRanges: number;
   readonly limits: ClientLimits;
   readonly nodes: NodeSettings;
   readonly backup: BackupSettings;
@@ -118,6 +119,8 @@ export interface ServerConfig {
   };
   /** Metadata shards that a first start makes, beside the root. */
   readonly shards: number;
+  /** After the opt-in to several shards, a shard with more ranges splits. 0: never. */
+  readonly splitAboveRanges?: number;
   readonly limits?: ClientLimits;
   readonly nodes?: NodeSettings;
   readonly backup?: BackupSettings;
@@ -153,6 +156,7 @@ export const CONFIG_DEFAULTS = {
     snapshotBytesPerSecond: 33_554_432,
   },
   shards: 1,
+  splitAboveRanges: 1_000_000,
   limits: {},
   nodes: {},
   backup: { everyMs: 3_600_000, keep: 24 },
@@ -232,6 +236,7 @@ const schema = z.strictObject({
       .max(4 * GIB),
   }),
   shards: z.int().min(1).max(SHARDS_MAX),
+  splitAboveRanges: z.int().min(0),
   limits: limitsSchema,
   tls: tlsSchema,
   auth: authSchema,

@@ -45,6 +45,7 @@ export const SETTINGS: readonly Setting[] = [
   setting("storage.logTrailingBytes", "number", "bytes of log kept behind a checkpoint"),
   setting("storage.snapshotBytesPerSecond", "number", "how fast snapshots are sent, in bytes"),
   setting("shards", "number", "number of metadata shards, set at the first start"),
+  setting("splitAboveRanges", "number", "split a larger shard, once shards are enabled; 0: never"),
   setting(
     "nodes.expireAfterMs",
     "number",

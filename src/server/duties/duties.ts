@@ -6,6 +6,7 @@
 import type { ServerConfig } from "../config/schema.ts";
 import { NodeExpiry } from "../placement/node-expiry.ts";
 import type { Serving } from "../services/common/serving.ts";
+import { Splitter } from "../split/splitter.ts";
 import { RootDuties, type RootDutiesOptions } from "./root-duties.ts";
 import { VersionRaiser } from "./version-raiser.ts";
 
@@ -27,6 +28,7 @@ export function dutiesOf(groups: Serving, options: DutyOptions): readonly Duty[]
     new RootDuties(groups, options),
     new VersionRaiser(groups, logger),
     new NodeExpiry(groups, config.nodes?.expireAfterMs ?? 0, logger),
+    new Splitter(groups, config.splitAboveRanges ?? 0, logger),
     placement,
     groups.backups,
   ];

@@ -21,6 +21,7 @@ import * as deletion from "./keyspaces/delete-keyspace.ts";
 import * as imports from "./keyspaces/imports.ts";
 import * as keyspaces from "./keyspaces/keyspaces.ts";
 import * as shards from "./keyspaces/shards.ts";
+import * as splits from "./keyspaces/splits.ts";
 import * as renewal from "./leases/renew.ts";
 import * as sessions from "./leases/sessions.ts";
 import * as load from "./load/load.ts";
@@ -58,6 +59,7 @@ const HANDLERS: Omit<Handlers, "watch"> = {
   ...imports,
   ...keyspaces,
   ...shards,
+  ...splits,
   ...renewal,
   ...sessions,
   ...load,
@@ -82,12 +84,14 @@ export const ERROR_TEXTS: ErrorTexts = {
     ...grants.SHARD_ERRORS,
     ...RESTORE_PHRASES,
     ...MOVE_PHRASES,
+    ...splits.SHARD_ERRORS,
   },
   root: {
     ...REQUEST_ID_ERRORS,
     ...members.ROOT_ERRORS,
     ...keyspaces.ROOT_ERRORS,
     ...shards.ROOT_ERRORS,
+    ...splits.ROOT_ERRORS,
     ...lifecycle.ROOT_ERRORS,
     ...registration.ROOT_ERRORS,
   },

@@ -1,19 +1,19 @@
 /**
- * Listing and enabling the metadata shards (proto/cadastre/v1/shards.proto).
+ * Listing, enabling and splitting the metadata shards (proto/cadastre/v1/shards.proto).
  */
 
 import type { GroupId, ServerId } from "../../base/brands.ts";
+import type { Bytes } from "../../base/bytes.ts";
 import { MOVES_VERSION } from "../../base/cluster-version.ts";
 import type { Span } from "../../base/span.ts";
 import { type Codec, optional } from "../protobuf/codec.ts";
 import { list, message, numbers } from "../protobuf/messages.ts";
-import { bool, uint32, uint64 } from "../protobuf/scalars.ts";
+import { bool, flag, string, uint32, uint64, word } from "../protobuf/scalars.ts";
 import { type Rpc, unary } from "../rpc.ts";
-import { type Header, header, type HeaderAnswer, name, span } from "./common.ts";
+import { type Header, header, type HeaderAnswer, key, name, span } from "./common.ts";
 
 export interface ShardRecord {
   readonly group: GroupId;
-  /** Today a span is always a whole keyspace. */
   readonly spans: readonly { readonly keyspace: string; readonly span: Span }[];
   readonly rangeCount: number;
   /** The voters. */
@@ -26,6 +26,37 @@ export interface ListShardsAnswer {
   readonly shards: readonly ShardRecord[];
   /** Whether new keyspaces go to every shard. If not, they go to the first. */
   readonly enabled: boolean;
+  readonly split?: ShardSplitRecord | undefined;
+  /** The last split that was abandoned. */
+  readonly abandoned?: { readonly group: GroupId; readonly why: string } | undefined;
+}
+
+/** A split under way. */
+export interface ShardSplitRecord {
+  readonly parent: GroupId;
+  /** The new shard. */
+  readonly group: GroupId;
+  readonly keyspace: string;
+  readonly span: Span;
+  readonly phase: "copying" | "committed" | "switched";
+}
+
+export interface SplitShardRequest {
+  readonly keyspace: string;
+  /** The start of a range. The keys from here to the end of their shard's span move. */
+  readonly key: Bytes;
+  /** Confirms the opt-in of `enableShards`, if it has not been made yet. */
+  readonly enable?: boolean | undefined;
+}
+
+export interface SplitShardAnswer extends HeaderAnswer {
+  /** The shard whose span starts, or will start, at the key. */
+  readonly group: GroupId;
+}
+
+export interface AbandonShardSplitRequest {
+  /** The new shard. */
+  readonly group: GroupId;
 }
 
 type NoFields = Readonly<Record<never, never>>;
@@ -38,6 +69,14 @@ const shardRecord: Codec<ShardRecord> = message({
   leaderServerId: optional(uint32()),
 });
 
+const splitRecord: Codec<ShardSplitRecord> = message({
+  parent: uint32(),
+  group: uint32(),
+  keyspace: name,
+  span,
+  phase: word("copying", "committed", "switched"),
+});
+
 export const listShards: Rpc<"keyspaces", NoFields, ListShardsAnswer> = unary(
   "keyspaces",
   "ListShards",
@@ -46,7 +85,13 @@ export const listShards: Rpc<"keyspaces", NoFields, ListShardsAnswer> = unary(
     retry: "read",
     group: "root",
     request: message({}),
-    answer: message({ header, shards: list(shardRecord), enabled: bool }),
+    answer: message({
+      header,
+      shards: list(shardRecord),
+      enabled: bool,
+      split: optional(splitRecord),
+      abandoned: optional(message({ group: uint32<GroupId>(), why: string })),
+    }),
   },
 );
 
@@ -60,6 +105,33 @@ export const enableShards: Rpc<"keyspaces", NoFields, HeaderAnswer> = unary(
     group: "root",
     needs: () => [MOVES_VERSION, "using several metadata shards"],
     request: message({}),
+    answer: message({ header }),
+  },
+);
+
+/** Answers once the split is recorded. `listShards` shows it until it has ended. */
+export const splitShard: Rpc<"keyspaces", SplitShardRequest, SplitShardAnswer> = unary(
+  "keyspaces",
+  "SplitShard",
+  {
+    role: "admin",
+    retry: "idempotent",
+    group: "root",
+    needs: () => [MOVES_VERSION, "splitting a metadata shard"],
+    request: message({ keyspace: name, key, enable: flag }),
+    answer: message({ header, group: uint32() }),
+  },
+);
+
+export const abandonShardSplit: Rpc<"keyspaces", AbandonShardSplitRequest, HeaderAnswer> = unary(
+  "keyspaces",
+  "AbandonShardSplit",
+  {
+    role: "admin",
+    retry: "idempotent",
+    group: "root",
+    needs: () => [MOVES_VERSION, "splitting a metadata shard"],
+    request: message({ group: uint32({ min: 1 }) }),
     answer: message({ header }),
   },
 );

@@ -240,6 +240,8 @@ export class FakeDirectory {
         pauseBalancer: noted("pauseBalancer", () => NOT_HERE),
         getBalancer: noted("getBalancer", () => NOT_HERE),
         listShards: noted("listShards", () => NOT_HERE),
+        splitShard: noted("splitShard", () => NOT_HERE),
+        abandonShardSplit: noted("abandonShardSplit", () => NOT_HERE),
         enableShards: noted("enableShards", () => NOT_HERE),
         deleteKeyspace: noted("deleteKeyspace", () => NOT_HERE),
         listKeyspaces: noted("listKeyspaces", () => {

@@ -468,7 +468,8 @@ test("the words of the stored forms keep their places", () => {
       "registrationOutdated nodeAlive dataWaits keyspaceClosed " +
       "oldLeasesRun epochsAwaited generationUsed " +
       "moveNotFound moveUnderWay moveCutOver rangeUnowned alreadyThere noCopy noMover " +
-      "copyDeleting sameZone tooManyMoves notInSync copiesDiffer",
+      "copyDeleting sameZone tooManyMoves notInSync copiesDiffer " +
+      "shardSplitting splitOutdated keyInsideRange spanTooLarge spanHasMove keyspaceSplit",
   );
 });
 

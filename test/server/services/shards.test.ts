@@ -52,11 +52,11 @@ test("keyspaces stay in the first shard until the opt-in, then fill the emptiest
 });
 
 test.each([
-  [1, true],
-  [2, false],
-])("after an opt-in with %i shards, a released library registers: %s", async (shards, isTaken) => {
-  const { enable, ownership, run } = await start(shards);
-  await enable();
+  [false, true],
+  [true, false],
+])("opt-in: %s; a released library registers: %s", async (optsIn, isTaken) => {
+  const { enable, ownership, run } = await start(2);
+  if (optsIn) await enable();
   const register = async (nodeId: string, severalShards: boolean) => {
     const node = { nodeId, dataUuid: nodeId.repeat(32), addresses: ["n:1"], zone: "", labels: {} };
     const request = { ...node, requestId: requestId(nodeId), capacity: 0, start: undefined };

@@ -24,6 +24,8 @@ export interface OnceRequest<Answer> {
   /** The command, encoded: what it will do. */
   readonly effect: () => Bytes;
   readonly run: () => Answer;
+  /** A refusal that tells the caller to repeat the request. It is not remembered. */
+  readonly isPassing?: ((answer: Answer) => boolean) | undefined;
   readonly refuse: (reason: RequestRefusal, clientId: string) => Answer;
 }
 
@@ -47,7 +49,8 @@ export function answerOnce<Answer>(
     }
     case "new": {
       const result = request.run();
-      memory.remember(requestId, fingerprint, result, revision);
+      if (request.isPassing?.(result) !== true)
+        memory.remember(requestId, fingerprint, result, revision);
       return { replayed: false, revision, result };
     }
   }

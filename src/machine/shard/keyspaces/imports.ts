@@ -16,6 +16,7 @@ import { splitId } from "../ranges/store/row-keys.ts";
 import { restoreBlock } from "../restore/gate.ts";
 import type { EntryScope, Keyspace, ShardFeature, ShardState, Staging } from "../state.ts";
 import { type ImportRow, MapDraft } from "./map-draft.ts";
+import { judgeReplacement } from "../split/seal.ts";
 
 declare module "../commands.ts" {
   interface ShardFeatures {
@@ -115,7 +116,8 @@ function stageImport(state: ShardState, scope: EntryScope, command: StageImport)
   const { importId, keyspaceId, part, rows } = command;
   const keyspace = state.keyspaces.get(keyspaceId);
   if (keyspace === undefined) return refused("keyspaceNotFound", String(keyspaceId));
-  if (keyspace.everGranted) return refused("alreadyGranted", String(keyspaceId));
+  const fixed = judgeReplacement(state, keyspace);
+  if (fixed !== undefined) return fixed;
   const known = state.imports.get(importId);
   if (known !== undefined && known.keyspaceId !== keyspaceId) {
     return refused("importInvalid", importId);
@@ -152,7 +154,8 @@ function commitImport(state: ShardState, scope: EntryScope, command: CommitImpor
     const grantedCount = keyspace.ranges.size - keyspace.unownedCount;
     return { kind: "importCommitted", rangeCount: keyspace.ranges.size, grantedCount };
   }
-  if (keyspace.everGranted) return refused("alreadyGranted", String(keyspaceId));
+  const fixed = judgeReplacement(state, keyspace);
+  if (fixed !== undefined) return fixed;
   const blocked = restoreBlock(state, keyspace.terms);
   if (blocked !== undefined) return blocked;
   const staging = state.imports.get(importId);

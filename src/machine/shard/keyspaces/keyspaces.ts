@@ -16,6 +16,7 @@ import { type KeyspaceTerms, keyspaceTermsCodec, revisionCodec } from "../types.
 import { deleteKeyspace, type DeleteKeyspace } from "./deletion.ts";
 import { type ImportRow, MapDraft } from "./map-draft.ts";
 import { KEYSPACES_TABLE } from "./stored.ts";
+import { judgeReplacement } from "../split/seal.ts";
 
 declare module "../commands.ts" {
   interface ShardFeatures {
@@ -149,7 +150,8 @@ function defineRanges(state: ShardState, scope: EntryScope, command: DefineRange
   const subject = String(command.keyspaceId);
   const keyspace = state.keyspaces.get(command.keyspaceId);
   if (keyspace === undefined) return refused("keyspaceNotFound", subject);
-  if (keyspace.everGranted) return refused("alreadyGranted", subject);
+  const fixed = judgeReplacement(state, keyspace);
+  if (fixed !== undefined) return fixed;
   const rows = [EMPTY_BYTES, ...command.splitKeys].map((startKey) => toRow(startKey));
   const draft = new MapDraft(state.rangesById.newMap(command.keyspaceId));
   const disordered = draft.firstDisordered(rows);

@@ -7,14 +7,21 @@
 import { defined } from "../../../base/assert.ts";
 import type { Epoch, Revision } from "../../../base/brands.ts";
 import type { Bytes } from "../../../base/bytes.ts";
-import { PLACEMENT_VERSION } from "../../../base/cluster-version.ts";
-import { bool, type Codec, list, optional, struct, text, uint } from "../../../base/codec.ts";
+import { MOVES_VERSION, PLACEMENT_VERSION } from "../../../base/cluster-version.ts";
+import {
+  bool,
+  byteString,
+  type Codec,
+  list,
+  optional,
+  struct,
+  text,
+  uint,
+} from "../../../base/codec.ts";
+import { type Span, spansEqual, WHOLE_SPAN } from "../../../base/span.ts";
 import { lastOf, type Loader, type Table, table } from "../../common/snapshot/table.ts";
-import { isOverCap, outlasts } from "../leases/grace.ts";
-import { deadlineMs, latestOf, resumeLease } from "../leases/leases.ts";
-import { addRange } from "../ranges/by-node.ts";
-import { isClosed, liveSession } from "../ranges/ranges.ts";
-import type { RangeSet } from "../ranges/store/range-set.ts";
+import { RangeIndexer } from "../ranges/indexer.ts";
+import { isClosed } from "../ranges/ranges.ts";
 import { splitId } from "../ranges/store/row-keys.ts";
 import { BASE_KEYSPACE_ID, type Keyspace, type ShardState } from "../state.ts";
 import {
@@ -25,7 +32,6 @@ import {
   ownerCodec,
   rangeOwnerCodec,
   rangeReplicaCodec,
-  type RangeSlot,
   type RangeStatus,
   revisionCodec,
   sameOwner,
@@ -85,6 +91,8 @@ type StoredKeyspace =
   | ({ readonly kind: "update" } & Pick<Keyspace, "updatedRevision">)
   /** Follows a keyspace, unless both fields have their defaults. */
   | ({ readonly kind: "lifecycle" } & Pick<Keyspace, "isClosed" | "epochFloor">)
+  /** Follows a keyspace of which the shard has only a part. */
+  | ({ readonly kind: "span" } & Span)
   /**
    * Of the ranges from here to the next such record. Holders are numbered from 1 and spelt out at
    * their first use; 0 is none.
@@ -107,15 +115,21 @@ export const KEYSPACES_TABLE: Table<ShardState> = table<ShardState, StoredKeyspa
       after: ["keyspace", "update"],
       fields: struct({ isClosed: bool, epochFloor: epochCodec }),
     },
+    span: {
+      tag: 100,
+      version: MOVES_VERSION,
+      after: ["keyspace", "update", "lifecycle"],
+      fields: struct({ startKey: byteString, endKey: optional(byteString) }),
+    },
     holder: {
       tag: 43,
       version: PLACEMENT_VERSION,
-      after: ["keyspace", "update", "lifecycle", "range"],
+      after: ["keyspace", "update", "lifecycle", "span", "range"],
       fields: struct({ number: uint, first: optional(holderCodec) }),
     },
     range: {
       tag: 7,
-      after: ["keyspace", "update", "lifecycle", "holder", "range"],
+      after: ["keyspace", "update", "lifecycle", "span", "holder", "range"],
       fields: rangeCodec,
     },
   },
@@ -128,7 +142,12 @@ export const KEYSPACES_TABLE: Table<ShardState> = table<ShardState, StoredKeyspa
 function cutKeyspaces(state: ShardState): Iterable<StoredKeyspace> {
   const keyspaces = state.keyspaces.toValues().map((one) => {
     const { orders, statuses } = one.ranges.rows;
-    return { ...one, ranges: one.ranges.freeze(), orders: orders.slice(0, statuses.length) };
+    return {
+      ...one,
+      span: one.ranges.span,
+      ranges: one.ranges.freeze(),
+      orders: orders.slice(0, statuses.length),
+    };
   });
   function* records(): Generator<StoredKeyspace> {
     const holders = new HolderRecords();
@@ -137,6 +156,7 @@ function cutKeyspaces(state: ShardState): Iterable<StoredKeyspace> {
       yield { kind: "keyspace", terms, everGranted, importedBy };
       if (updatedRevision !== 0) yield { kind: "update", updatedRevision };
       if (isClosed || epochFloor !== 0) yield { kind: "lifecycle", isClosed, epochFloor };
+      if (!spansEqual(keyspace.span, WHOLE_SPAN)) yield { kind: "span", ...keyspace.span };
       const { listed, statuses } = keyspace.ranges;
       for (let at = 0; at < statuses.length; at++) {
         const [row, status] = [listed.rows[at] as number, statuses[at] as RangeStatus];
@@ -190,14 +210,7 @@ class KeyspaceLoader implements Loader<StoredKeyspace> {
   readonly #state: ShardState;
   /** Whose ranges are being loaded. */
   #keyspace: Keyspace | undefined;
-  /**
-   * Owned statuses that were checked and need no reminder, each with the detached orders for which
-   * the same renewals count. Other ranges like that only need to be listed as held.
-   */
-  readonly #checked = new Map<
-    RangeStatus,
-    { readonly held: RangeSet; readonly orderEnd: number; readonly orderMin: number }
-  >();
+  #indexer: RangeIndexer | undefined;
   /** By their numbers, and that of the ranges that come next. */
   readonly #holders: (Holder | undefined)[] = [undefined];
   #holder: Holder | undefined;
@@ -219,6 +232,9 @@ class KeyspaceLoader implements Loader<StoredKeyspace> {
           isClosed: stored.isClosed,
           epochFloor: stored.epochFloor,
         });
+        return undefined;
+      case "span":
+        lastOf(keyspaces).ranges.span = { startKey: stored.startKey, endKey: stored.endKey };
         return undefined;
       case "holder":
         if (stored.first !== undefined) this.#holders.push(stored.first);
@@ -251,9 +267,9 @@ class KeyspaceLoader implements Loader<StoredKeyspace> {
     const ranges = this.#state.rangesById.newMap(keyspaceId);
     const updatedRevision = 0 as Revision;
     const counted = { unownedCount: 0, importedBy, isClosed: false, epochFloor: 0 as Epoch };
-    this.#checked.clear();
     this.#keyspace = { terms, updatedRevision, ranges, everGranted, ...counted };
     keyspaces.set(keyspaceId, this.#keyspace);
+    this.#indexer = new RangeIndexer(this.#state, this.#keyspace);
     return undefined;
   }
 
@@ -261,12 +277,13 @@ class KeyspaceLoader implements Loader<StoredKeyspace> {
     const { rangesById } = this.#state;
     if (this.#keyspace === undefined) return undefined;
     if (rangesById.collides(this.#keyspace.ranges)) return "MS2: range ids are not repeated";
+    this.#keyspace.ranges.closeSpan();
     rangesById.publish(this.#keyspace.ranges);
     return undefined;
   }
 
   #addRange(stored: StoredRange): string | undefined {
-    const { rangesById, intended, succeeding } = this.#state;
+    const { rangesById } = this.#state;
     const keyspace = defined(this.#keyspace, "a range follows its keyspace");
     if (!keyspace.ranges.isNextKey(stored.startKey)) return "MS1: ranges are in order";
     const { ownDeadlineMs, ownCapMs } = stored.status;
@@ -280,10 +297,7 @@ class KeyspaceLoader implements Loader<StoredKeyspace> {
     const id = splitId(stored.rangeId);
     const slot = id && keyspace.ranges.push(id, stored.startKey, status, stored.detachedOrder);
     if (slot === undefined) return "MS2: range ids are not repeated";
-    if (status.intendedNodeId !== undefined) addRange(intended, status.intendedNodeId, slot);
-    if (status.successor !== undefined) addRange(succeeding, status.successor.nodeId, slot);
-    if (status.replicas.length > 0) this.#state.moves.index(undefined, slot.record);
-    return this.#resume(slot, keyspace);
+    return this.#indexer?.add(slot);
   }
 
   #judge(record: RangeStatus, keyspace: Keyspace): string | undefined {
@@ -305,39 +319,5 @@ class KeyspaceLoader implements Loader<StoredKeyspace> {
     const isAbsent = session === undefined || session.supersededUntilMs > 0;
     const isHere = !isAbsent && !isClosed(this.#state, session);
     return isHere ? "MS9: an intended owner is not here" : undefined;
-  }
-
-  /** Puts the range under its owner's session, or counts it as unowned. */
-  #resume(slot: RangeSlot, keyspace: Keyspace): string | undefined {
-    const { keyspaceId } = slot;
-    const { owner } = slot.status;
-    if (owner === undefined) {
-      keyspace.unownedCount++;
-      return undefined;
-    }
-    const { detachedOrder, status } = slot;
-    const checked = this.#checked.get(status);
-    if (checked && detachedOrder >= checked.orderMin && detachedOrder < checked.orderEnd) {
-      checked.held.add(slot);
-      return undefined;
-    }
-    const session = liveSession(this.#state, owner);
-    const standing = session?.standings.get(keyspaceId);
-    if (session === undefined || standing === undefined) return "MS4: an owner's session is open";
-    const lease = latestOf(session, slot);
-    if (isOverCap(lease)) return "MS6: no deadline is beyond its cap";
-    if (deadlineMs(this.#state, slot) <= this.#state.timeMs) return "MS5: no lease is overdue";
-    if (!outlasts(standing, lease)) return "MS6: a standing outlasts leases";
-    const reminderCount = this.#state.due.size;
-    resumeLease(this.#state, session, slot);
-    if (this.#state.due.size > reminderCount) return undefined;
-    const orders = standing.extensions.map(({ order }) => order);
-    if (this.#checked.size === SEEN_MAX) this.#checked.clear();
-    this.#checked.set(status, {
-      held: defined(session.held.get(keyspaceId), "it holds the range"),
-      orderMin: Math.max(0, ...orders.filter((order) => order <= detachedOrder)),
-      orderEnd: Math.min(...orders.filter((order) => order > detachedOrder)),
-    });
-    return undefined;
   }
 }

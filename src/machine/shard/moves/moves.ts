@@ -27,6 +27,7 @@ import {
   movesOwner,
   type MoveStep,
 } from "./records.ts";
+import { judgeSealedMove } from "../split/seal.ts";
 
 export function startMove(state: ShardState, scope: EntryScope, command: StartMove): ShardResult {
   const { cause, options, rangeId, toNodeId } = command;
@@ -88,7 +89,7 @@ function judgeRange(state: ShardState, slot: RangeSlot, command: StartMove): Ref
   if (range.owner === undefined) return refused("rangeUnowned", rangeId, { range });
   if (range.acceptedEpoch !== range.epoch) return refused("notAccepted", rangeId, { range });
   if (range.successor !== undefined) return refused("successorRecorded", rangeId, { range });
-  return undefined;
+  return judgeSealedMove(state, range);
 }
 
 function judgeNodes(state: ShardState, slot: RangeSlot, move: MoveRecord): Refused | undefined {

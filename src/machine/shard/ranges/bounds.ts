@@ -36,6 +36,7 @@ import {
 import { addRange } from "./by-node.ts";
 import { forgetIntended, keyspaceOf, noteHold, unknownHolder } from "./ranges.ts";
 import { changeSlot } from "./slots.ts";
+import { judgeSealedMerge } from "../split/seal.ts";
 
 declare module "../commands.ts" {
   interface ShardFeatures {
@@ -125,7 +126,7 @@ function splitRange(state: ShardState, scope: EntryScope, command: SplitRange): 
     return refused("splitKeyAtBound", rangeId, { range: record });
   }
   if (!spanContains(record, splitKey)) {
-    const [, holder] = defined(keyspaceOf(state, slot).ranges.floor(splitKey), "keys have ranges");
+    const holder = keyspaceOf(state, slot).ranges.containing(splitKey) ?? slot;
     return refused("splitKeyOutside", rangeId, { range: holder.record });
   }
   const isWish = record.owner !== undefined && !command.atOnce;
@@ -179,7 +180,7 @@ function mergeRanges(state: ShardState, scope: EntryScope, command: MergeRanges)
   if ("reason" in left) return { ...left, item: 0 };
   const right = judgeRange(state, command.right);
   if ("reason" in right) return { ...right, item: 1 };
-  const unfit = judgeNeighbours(left.record, right.record);
+  const unfit = judgeNeighbours(left.record, right.record) ?? judgeSealedMerge(state, right.record);
   if (unfit !== undefined) return unfit;
   if (mergedCopies(left, right) === undefined) {
     return refused("copiesDiffer", left.record.rangeId, { range: right.record });

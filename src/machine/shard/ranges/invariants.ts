@@ -4,11 +4,11 @@
 
 import { assert } from "../../../base/assert.ts";
 import { bytesEqual } from "../../../base/bytes.ts";
-import { isValidSpan } from "../../../base/span.ts";
+import { compareEndKeys, isValidSpan } from "../../../base/span.ts";
 import type { Keyspace } from "../state.ts";
 
 export function checkTiling(keyspace: Keyspace): void {
-  let expected: Uint8Array | undefined = new Uint8Array(0);
+  let expected: Uint8Array | undefined = keyspace.ranges.span.startKey;
   for (const [startKey, { record }] of keyspace.ranges.entries()) {
     assert(bytesEqual(startKey, record.startKey), "MS1: a range is found at its start");
     assert(isValidSpan(record), "MS1: no range is empty");
@@ -16,5 +16,8 @@ export function checkTiling(keyspace: Keyspace): void {
     assert(meets, "MS1: a range starts where the one before ends");
     expected = record.endKey;
   }
-  assert(expected === undefined, "MS1: the last range ends at +inf");
+  assert(
+    compareEndKeys(expected, keyspace.ranges.span.endKey) === 0,
+    "MS1: the last range ends where the shard's span does",
+  );
 }

@@ -2,11 +2,12 @@
  * Listing the metadata shards, and the operator's opt-in to using more than the first.
  */
 
+import { defined } from "../../../base/assert.ts";
 import type { MonotonicMs } from "../../../base/brands.ts";
 import { failed, ok, type Result } from "../../../base/result.ts";
+import type { RootState } from "../../../machine/root/state.ts";
 import type * as api from "../../../wire/api.ts";
 import type { CallContext } from "../../../wire/api-services.ts";
-import { refusal } from "../../../wire/refusal.ts";
 import { groupStatus } from "../cluster/status.ts";
 import { headerOf, waitUntil } from "../common/cluster-groups.ts";
 import { askRoot } from "../common/group-calls.ts";
@@ -41,7 +42,24 @@ export async function listShards(
       leaderServerId,
     };
   });
-  return ok({ header: headerOf(groups, groups.root.group), shards, enabled: usesAllShards });
+  return ok({
+    header: headerOf(groups, groups.root.group),
+    shards,
+    enabled: usesAllShards,
+    ...splitsOf(groups.rootState),
+  });
+}
+
+function splitsOf({
+  abandonedSplit,
+  keyspaces,
+  split,
+}: RootState): Pick<api.ListShardsAnswer, "split" | "abandoned"> {
+  const abandoned = abandonedSplit && { group: abandonedSplit.child, why: abandonedSplit.why };
+  if (split === undefined) return { abandoned };
+  const { child: group, endKey, keyspaceId, parent, phase, startKey } = split;
+  const keyspace = defined(keyspaces.get(keyspaceId), "it outlasts its split").settings.name;
+  return { abandoned, split: { parent, group, keyspace, span: { startKey, endKey }, phase } };
 }
 
 export async function enableShards(
@@ -49,10 +67,6 @@ export async function enableShards(
   _request: object,
   context: CallContext,
 ): Promise<Result<api.HeaderAnswer, api.Refusal>> {
-  if (groups.shards.size === 1) {
-    const message = "the cluster has one metadata shard; `shards` is set when a cluster is created";
-    return failed(refusal("INVALID", message));
-  }
   const deadlineMs = (groups.clock.nowMs() + context.timeoutMs) as MonotonicMs;
   await waitUntil(groups, deadlineMs, () => groups.rootState.cluster);
   const answered = await askRoot(groups, { command: { kind: "enableShards" } }, context);

@@ -7,11 +7,21 @@
  */
 
 import { defined } from "../../../../base/assert.ts";
-import type { Bytes } from "../../../../base/bytes.ts";
+import { type Bytes, bytesEqual } from "../../../../base/bytes.ts";
+import {
+  compareEndKeys,
+  isValidSpan,
+  type Span,
+  spanContains,
+  spanCovers,
+  WHOLE_SPAN,
+} from "../../../../base/span.ts";
 import type { RangeSlot, RangeStatus } from "../../types.ts";
 import { opened, RangeCaches, RangeRows, Slot } from "./range-rows.ts";
 import { RangeSet } from "./range-set.ts";
 import { splitId, type SplitId } from "./row-keys.ts";
+import { NO_ROW } from "./range-list.ts";
+import { FIRST_STATUS } from "./statuses.ts";
 
 /** The ranges of one map whose ids have one prefix. */
 interface Run {
@@ -27,11 +37,19 @@ const RETIRED_SLACK = 16;
 
 export class RangeMap extends RangeSet {
   readonly runs: Map<string, Run> = new Map();
+  /** What the ranges tile. It is less than the whole keyspace after a shard split. */
+  span: Span = WHOLE_SPAN;
 
-  /** Whether a range that starts here may be appended: the first key is -inf, the others ascend. */
+  /** undefined: the key is in another shard. */
+  containing(key: Bytes): RangeSlot | undefined {
+    return spanContains(this.span, key) ? this.floorValue(key) : undefined;
+  }
+
+  /** Whether a range that starts here may be appended: keys ascend from the span's start. */
   isNextKey(key: Bytes): boolean {
     const last = this.lastRow;
-    return last === undefined ? key.length === 0 : this.rows.keys.compare(last, key) < 0;
+    if (last === undefined) return bytesEqual(key, this.span.startKey);
+    return this.rows.keys.compare(last, key) < 0 && compareEndKeys(key, this.span.endKey) < 0;
   }
 
   /** Adds a last range to a map that is not published yet. undefined: its id is taken. */
@@ -62,15 +80,87 @@ export class RangeMap extends RangeSet {
     const { rows, row } = opened(right);
     this.delete(right);
     rows.ends[opened(left).row] = rows.ends[row] as number;
-    const { prefix, ordinal } = rows.keys.splitId(row);
+    this.#compactIfSparse(this.#retire(row, index));
+  }
+
+  /** Removes the ranges from a boundary on. No other set may have them any more. */
+  truncate(index: RangeIndex, key: Bytes): void {
+    let retiredCount = 0;
+    const removed = this.toRows({ startKey: key, endKey: undefined });
+    this.deleteFrom(key);
+    for (const row of removed) retiredCount = this.#retire(row, index);
+    this.span = { startKey: this.span.startKey, endKey: key };
+    this.rows.ends[defined(this.lastRow, "a range is left")] = NO_ROW;
+    this.closeSpan();
+    this.#compactIfSparse(retiredCount);
+  }
+
+  /**
+   * Puts a range into a map that is not published yet, in place of those that start within it, and
+   * widens the map's span to cover it. False: it lies apart from the others, or its id is taken.
+   */
+  overwrite(id: SplitId, range: Span, status: RangeStatus, order: number): boolean {
+    const { rows, span } = this;
+    const { startKey, endKey } = range;
+    if (this.size === 0 || compareEndKeys(span.endKey, startKey) === 0) {
+      this.span = { startKey: this.size === 0 ? startKey : span.startKey, endKey };
+      return isValidSpan(range) && this.push(id, startKey, status, order) !== undefined;
+    }
+    const floor = spanCovers(span, range) ? this.floorValue(startKey) : undefined;
+    if (floor === undefined) return false;
+    let { row } = opened(floor);
+    const known = this.runs.get(id.prefix)?.rowByOrdinal[id.ordinal];
+    const isSameStart = rows.keys.compare(row, startKey) === 0;
+    if (known !== undefined && (known !== row || !isSameStart)) return false;
+    let next = rows.ends[row] as number;
+    if (known === undefined) {
+      // A merge and a split at the same key leave a range with the same start and another id.
+      if (isSameStart) this.#remove(row);
+      const before = this.floorValue(startKey);
+      row = rows.add(id, startKey, status, order);
+      if (before !== undefined) rows.ends[opened(before).row] = row;
+      this.add(new Slot(rows, row));
+      this.#enter(id, row);
+    }
+    while (next !== NO_ROW && (endKey === undefined || rows.keys.compare(next, endKey) < 0)) {
+      this.#remove(next);
+      next = rows.ends[next] as number;
+    }
+    rows.ends[row] = next;
+    rows.statuses[row] = status;
+    rows.orders[row] = order;
+    return true;
+  }
+
+  /** Ends the last range where the span ends. That key gets a row which is in no set. */
+  closeSpan(): void {
+    const { lastRow, rows } = this;
+    const { endKey } = this.span;
+    if (lastRow === undefined || endKey === undefined || rows.ends[lastRow] !== NO_ROW) return;
+    const end = rows.add({ prefix: "", ordinal: 0 }, endKey, FIRST_STATUS, 0);
+    rows.ends[lastRow] = end;
+  }
+
+  #remove(row: number): void {
+    this.delete(new Slot(this.rows, row));
+    this.#retire(row, undefined);
+  }
+
+  /** Returns how many rows wait for a compaction. `index` is given if the map is published. */
+  #retire(row: number, index: RangeIndex | undefined): number {
+    const { prefix, ordinal } = this.rows.keys.splitId(row);
     const run = defined(this.runs.get(prefix), "a range is found by its id");
     run.rowByOrdinal[ordinal] = undefined;
     if (--run.count === 0) {
       this.runs.delete(prefix);
-      index.unlink(prefix, run);
+      index?.unlink(prefix, run);
     }
-    index.size--;
-    if (rows.retire(row) > this.size + RETIRED_SLACK) rows.compact(this.toRows());
+    if (index !== undefined) index.size--;
+    return this.rows.retire(row);
+  }
+
+  #compactIfSparse(retiredCount: number): void {
+    if (retiredCount > this.size + RETIRED_SLACK) this.rows.compact(this.toRows());
   }
 
   #enter({ prefix, ordinal }: SplitId, row: number): Run {

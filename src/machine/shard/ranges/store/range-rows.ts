@@ -85,6 +85,8 @@ export class RangeRows {
   compact(liveRows: Int32Array): void {
     const keys = new RowKeys();
     for (const row of liveRows) keys.put(row, this.keys.key(row), this.keys.splitId(row));
+    const end = this.ends[liveRows.at(-1) ?? 0] as number;
+    if (end !== NO_ROW) keys.put(end, this.keys.key(end), this.keys.splitId(end));
     this.keys = keys;
     this.#free = this.#free.concat(this.#retired);
     this.#retired = [];

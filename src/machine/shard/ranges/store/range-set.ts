@@ -168,6 +168,14 @@ export class RangeSet {
     return true;
   }
 
+  /** Removes the ranges that start at or above the key. */
+  deleteFrom(key: Bytes): void {
+    const [chunk, at] = this.#ceiling(key);
+    const removed = this.#chunks.splice(at === 0 ? chunk : chunk + 1);
+    if (at > 0) removed.push((this.#chunks[chunk] as number[]).splice(at));
+    for (const { length } of removed) this.#size -= length;
+  }
+
   protected get lastRow(): number | undefined {
     const rows = this.#chunks[this.#chunks.length - 1];
     return rows?.[rows.length - 1];
