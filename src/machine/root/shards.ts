@@ -16,7 +16,7 @@ declare module "./commands.ts" {
   }
 }
 
-/** Lets new keyspaces go to any shard, and large shards split by themselves. A repeat changes nothing. */
+/** Lets new keyspaces go to any shard, and large shards split by themselves. Idempotent. */
 export interface EnableShards {
   readonly kind: "enableShards";
 }

@@ -277,7 +277,7 @@ export interface Balancing {
 /** committed: the parent may stop serving the span, so the split can no longer be abandoned. */
 export const SPLIT_PHASES = ["copying", "committed", "switched"] as const;
 
-/** A split under way: the keys from `startKey` to the end of the parent's span go to a new group. */
+/** The keys from `startKey` to the end of the parent's span go to a new group. */
 export interface ShardSplit extends Omit<GroupSpan, "group"> {
   readonly parent: GroupId;
   readonly child: GroupId;

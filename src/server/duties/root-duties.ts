@@ -66,10 +66,13 @@ export class RootDuties {
     const { rootState, shards } = this.#groups;
     for (const [keyspaceId, recordedRevision] of rootState.keyspaceUpdates.entries()) {
       const { spans, settings } = defined(rootState.keyspaces.get(keyspaceId), "it was updated");
-      const shard = shards.get(defined(spans[0], "a keyspace's spans tile it").group);
-      const local = shard?.state.keyspaces.get(keyspaceId);
-      if (shard === undefined || local === undefined) continue;
-      if (local.updatedRevision >= recordedRevision) continue;
+      const shard = spans
+        .flatMap(({ group }) => shards.get(group) ?? [])
+        .find(
+          ({ state }) =>
+            (state.keyspaces.get(keyspaceId)?.updatedRevision ?? Infinity) < recordedRevision,
+        );
+      if (shard === undefined) continue;
       const { name, leaseDurationMs, renewIntervalMs } = settings;
       const terms = { leaseDurationMs, renewIntervalMs };
       const command = { kind: "updateKeyspace", keyspaceId, ...terms, recordedRevision } as const;
@@ -89,18 +92,30 @@ export class RootDuties {
     for (const [keyspaceId, { isDeleting }] of rootState.keyspaceProfiles.entries()) {
       if (!isDeleting) continue;
       const { spans, settings } = defined(rootState.keyspaces.get(keyspaceId), "it has a profile");
-      const shard = shards.get(defined(spans[0], "a keyspace's spans tile it").group);
-      if (shard === undefined) continue;
-      const local = shard.state.keyspaces.get(keyspaceId);
-      const isWaiting = local?.isClosed === true && leasesRemainingMs(shard.state, local) > 0;
+      const holders = spans.flatMap(({ group }) => shards.get(group) ?? []);
+      if (holders.length < spans.length) continue;
+      const isWaiting = holders.some(({ state }) => {
+        const local = state.keyspaces.get(keyspaceId);
+        return local?.isClosed === true && leasesRemainingMs(state, local) > 0;
+      });
       // This replica of the shard may be cut off from its leader, so ask now and then anyway.
       if (isWaiting && clock.nowMs() < this.#askAtMs) continue;
       return async () => {
         this.#askAtMs = clock.nowMs() + DELETION_ASK_MS;
         const command = { kind: "deleteKeyspace", keyspaceId } as const;
-        const told = await shard.access.submit({ requestId: undefined, command }, STEP_TIMEOUT_MS);
-        if (told.kind === "failed" || told.answer.result.kind !== "done") return;
-        const last = { ...command, step: "deleted" } as const;
+        const told = await Promise.all(
+          holders.map(({ access }) =>
+            access.submit({ requestId: undefined, command }, STEP_TIMEOUT_MS),
+          ),
+        );
+        const revisions: number[] = told.flatMap((one) =>
+          one.kind === "applied" && one.answer.result.kind === "done" ? one.answer.revision : [],
+        );
+        if (revisions.length < spans.length) return;
+        // Only the shard with the highest revision is sure to be above every epoch of the name.
+        const home =
+          spans.length > 1 ? spans[revisions.indexOf(Math.max(...revisions))]?.group : undefined;
+        const last = { ...command, step: "deleted", home } as const;
         const freed = await root.submit({ requestId: undefined, command: last }, STEP_TIMEOUT_MS);
         if (freed.kind === "failed") return;
         this.#options.logger.info("keyspaceDeleted", { keyspace: settings.name, keyspaceId });
@@ -134,7 +149,8 @@ export class RootDuties {
     const { root, shards } = this.#groups;
     const { keyspaceId, settings, spans } = keyspace;
     const { group } = defined(spans[0], "a keyspace's spans tile it");
-    const shard = defined(shards.get(group), "a keyspace's shard exists");
+    const shard = shards.get(group);
+    if (shard === undefined) return;
     const { name, leaseDurationMs, renewIntervalMs, leaseMode, dataKind } = settings;
     const durations = { leaseDurationMs, renewIntervalMs };
     const terms = { keyspaceId, name, ...durations, leaseMode, dataKind };
@@ -148,6 +164,8 @@ export class RootDuties {
       this.#options.logger.warn("keyspaceCreationWaits", { keyspace: name, reason: made.reason });
       return;
     }
+    // A shard that a split has just made may not be open yet.
+    if (made.answer.result.kind === "refused") return;
     const ready = { kind: "markKeyspaceReady", keyspaceId } as const;
     const marked = await root.submit({ requestId: undefined, command: ready }, STEP_TIMEOUT_MS);
     if (marked.kind === "failed") return;

@@ -75,7 +75,8 @@ export class LoadDuties {
     const keys = this.#splits.flatMap((one) => (one.keyspace === terms.name ? one.keys : []));
     const byRange = new Map<string, ShardCommand[]>();
     for (const splitKey of keys) {
-      const { record } = defined(ranges.floor(splitKey), "every key has a range")[1];
+      const record = ranges.containing(splitKey)?.record;
+      if (record === undefined) continue;
       const { descriptorRevision, epoch, owner, rangeId, startKey } = record;
       if (owner === undefined || owner.wish || bytesEqual(startKey, splitKey)) continue;
       const range = {

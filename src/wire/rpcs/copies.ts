@@ -179,7 +179,8 @@ export type CopyRefusal =
   | "STALE_EPOCH"
   | "NOT_OWNER"
   | "SESSION_CLOSED"
-  | "NO_SUCCESSOR";
+  | "NO_SUCCESSOR"
+  | "WRONG_GROUP";
 
 export interface ReportCopiesAnswer {
   readonly header: Header;
@@ -213,7 +214,15 @@ const copyReport: Codec<CopyReport> = message(
 );
 
 const copyRefusal: Codec<CopyRefusal | undefined> = mapped(
-  word("", "NOT_FOUND", "STALE_EPOCH", "NOT_OWNER", "SESSION_CLOSED", "NO_SUCCESSOR"),
+  word(
+    "",
+    "NOT_FOUND",
+    "STALE_EPOCH",
+    "NOT_OWNER",
+    "SESSION_CLOSED",
+    "NO_SUCCESSOR",
+    "WRONG_GROUP",
+  ),
   (told) => (told === "" ? undefined : told),
   (refused) => refused ?? "",
 );

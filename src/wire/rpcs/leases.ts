@@ -86,6 +86,8 @@ export interface ItemOutcome {
     | ("STALE_EPOCH" | "NOT_OWNER" | "NOT_FOUND" | "SESSION_CLOSED" | "NO_SUCCESSOR")
     | undefined;
   readonly currentEpoch: Epoch;
+  /** With NOT_FOUND: the shard has split, so the range may live on in another one. */
+  readonly mayBeElsewhere?: boolean | undefined;
 }
 
 export interface RangeEpochsAnswer {
@@ -99,6 +101,7 @@ const itemOutcome: Codec<ItemOutcome> = message({
     word("STALE_EPOCH", "NOT_OWNER", "NOT_FOUND", "SESSION_CLOSED", "NO_SUCCESSOR"),
   ),
   currentEpoch: uint64(),
+  mayBeElsewhere: flag,
 });
 
 const outcomes: Codec<RangeEpochsAnswer> = message({ header, outcomes: list(itemOutcome) });

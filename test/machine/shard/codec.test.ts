@@ -457,6 +457,7 @@ test("the words of the stored forms keep their places", () => {
     "notFound",
     "sessionClosed",
     "noSuccessor",
+    "notHere",
   ]);
   expect(GRANT_OUTCOMES).toEqual(["granted", "successorRecorded", "alreadyOwner"]);
   expect(REFUSAL_REASONS.join(" ")).toBe(

@@ -62,6 +62,7 @@ test("a file with the servers is enough; the rest is defaults", () => {
       snapshotBytesPerSecond: 33_554_432,
     },
     shards: 1,
+    splitAboveRanges: 1_000_000,
     limits: {},
     backup: { everyMs: 3_600_000, keep: 24 },
     integrity: { checkEveryMs: 600_000 },

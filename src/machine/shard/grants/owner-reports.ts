@@ -107,6 +107,8 @@ export const RANGE_REFUSALS = [
   "notFound",
   "sessionClosed",
   "noSuccessor",
+  /** In place of notFound once the shard has split: the range may be in another one. */
+  "notHere",
 ] as const;
 
 export interface RangeOutcome {
@@ -228,7 +230,10 @@ export function judgeHeld(
 ): RangeOutcome {
   const { rangeId } = named;
   const slot = state.rangesById.get(rangeId);
-  if (slot === undefined) return { rangeId, refused: "notFound", currentEpoch: named.epoch };
+  if (slot === undefined) {
+    const refused = state.handedOn.length > 0 ? "notHere" : "notFound";
+    return { rangeId, refused, currentEpoch: named.epoch };
+  }
   const currentEpoch = slot.status.epoch;
   if (named.epoch !== currentEpoch) return { rangeId, refused: "staleEpoch", currentEpoch };
   const { owner } = slot.status;

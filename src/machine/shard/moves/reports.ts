@@ -21,9 +21,14 @@ export function reportCopies(
   scope: EntryScope,
   command: ReportCopies,
 ): ShardResult {
-  const outcomes = command.reports.map((report) =>
-    judgeHeld(state, command, report, (slot) => applyReport(state, scope, slot, report)),
-  );
+  const outcomes = command.reports.map((report) => {
+    const outcome = judgeHeld(state, command, report, (slot) =>
+      applyReport(state, scope, slot, report),
+    );
+    // "notFound" tells an owner that only the copy is gone, and that it may serve the range again.
+    const isRetired = outcome.refused === "notFound" && !state.rangesById.has(report.rangeId);
+    return isRetired ? ({ ...outcome, refused: "notOwner" } as const) : outcome;
+  });
   return { kind: "rangesJudged", outcomes };
 }
 

@@ -119,7 +119,11 @@ class Claims {
     if (keyspace?.terms.dataKind !== "local" || mark.keyspaceId > this.#point.lastKeyspaceId)
       return;
     if (mark.epoch <= keyspace.epochFloor || !this.#isOld(mark.epoch)) return;
-    for (let key: Bytes | undefined = mark.startKey; key && isBefore(key, mark.endKey);) {
+    const { span } = keyspace.ranges;
+    let key: Bytes | undefined = isBefore(mark.startKey, span.startKey)
+      ? span.startKey
+      : mark.startKey;
+    while (key && isBefore(key, mark.endKey) && isBefore(key, span.endKey)) {
       const holder = this.#holderAfter(slotAt(keyspace, key), mark);
       if (holder !== "same") {
         this.#splitAt(keyspace, key);

@@ -79,7 +79,7 @@ export function openSpan(state: ShardState): ShardResult {
   return DONE;
 }
 
-/** A log time of the parent that is as far ahead here as it was at the fence; 0 if it had passed. */
+/** A parent's log time, as far ahead here as it was at the fence; 0 if it had passed. */
 function resumedMs(state: ShardState, { timeMs }: Manifest, atMs: number): number {
   return atMs <= timeMs ? 0 : state.timeMs + atMs - timeMs;
 }

@@ -93,6 +93,7 @@ const OUTCOME_REASONS = {
   staleEpoch: "STALE_EPOCH",
   notOwner: "NOT_OWNER",
   notFound: "NOT_FOUND",
+  notHere: "NOT_FOUND",
   sessionClosed: "SESSION_CLOSED",
   noSuccessor: "NO_SUCCESSOR",
 } as const;
@@ -102,6 +103,7 @@ function toItemOutcome({ rangeId, refused, currentEpoch }: RangeOutcome): api.It
     rangeId,
     refused: refused === undefined ? undefined : OUTCOME_REASONS[refused],
     currentEpoch,
+    ...(refused === "notHere" && { mayBeElsewhere: true }),
   };
 }
 

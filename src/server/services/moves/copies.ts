@@ -20,6 +20,7 @@ import { type Answer, readShard, sourceOf } from "./reading.ts";
 
 const REFUSALS = {
   notFound: "NOT_FOUND",
+  notHere: "WRONG_GROUP",
   staleEpoch: "STALE_EPOCH",
   notOwner: "NOT_OWNER",
   sessionClosed: "SESSION_CLOSED",

@@ -14,11 +14,12 @@ import type * as api from "../../../wire/api.ts";
 import type { CallContext } from "../../../wire/api-services.ts";
 import { refusal } from "../../../wire/refusal.ts";
 import { headerOf, readAllGroups } from "../common/cluster-groups.ts";
-import { ask, changeRoot } from "../common/group-calls.ts";
+import { changeRoot } from "../common/group-calls.ts";
 import { type Phrases, refuseByRoot } from "../common/refusals.ts";
 import type { Serving } from "../common/serving.ts";
 import { drainCounts } from "../../../balancer/copies/explain.ts";
 import { copiesView } from "../../../balancer/copies/view.ts";
+import { tellEveryShard } from "../common/every-shard.ts";
 
 type Changed = Promise<Result<api.HeaderAnswer, api.Refusal>>;
 
@@ -147,10 +148,8 @@ export async function removeNode(
   }
   const acceptsDataLoss = request.acceptDataLoss === true;
   const command = { kind: "fenceNode", nodeId, incarnation, dataUuid, acceptsDataLoss } as const;
-  for (const group of groups.shards.keys()) {
-    const fenced = await ask(groups, group, "done", { command }, context);
-    if (!fenced.ok) return fenced;
-  }
+  const unfenced = await tellEveryShard(groups, command, context);
+  if (unfenced !== undefined) return failed(unfenced.error);
   const removal = { kind: "removeNode", nodeId, incarnation } as const;
   return await changeRoot(groups, { requestId: undefined, command: removal }, context);
 }

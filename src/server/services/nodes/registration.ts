@@ -14,9 +14,10 @@ import { refusal } from "../../../wire/refusal.ts";
 import { type ClusterGroups, headerOf } from "../common/cluster-groups.ts";
 import { fromLabels, toLabels } from "../common/records.ts";
 import type * as api from "../../../wire/api.ts";
-import { ask, askRoot, unexpected } from "../common/group-calls.ts";
+import { askRoot, unexpected } from "../common/group-calls.ts";
 import { type Phrases, refuseByRoot, refuseSubmit, refuseUnavailable } from "../common/refusals.ts";
 import type { Serving } from "../common/serving.ts";
+import { tellEveryShard } from "../common/every-shard.ts";
 
 export async function register(
   groups: Serving,
@@ -83,10 +84,8 @@ export async function setAddresses(
   const registered = await readRegistration(groups, owner, context);
   if (!registered.ok) return registered;
   const command = { kind: "setAddresses", ...owner, sequence, addresses } as const;
-  for (const [at, group] of [...groups.shards.keys()].entries()) {
-    const told = await ask(groups, group, "done", { command }, context);
-    if (!told.ok) return at === 0 ? told : failed(halfDone(told.error));
-  }
+  const untold = await tellEveryShard(groups, command, context);
+  if (untold !== undefined) return failed(untold.isPartial ? halfDone(untold.error) : untold.error);
   const outcome = await groups.root.submit({ requestId: undefined, command }, context.timeoutMs);
   if (outcome.kind === "failed") return failed(halfDone(refuseSubmit(groups.root, outcome)));
   return ok({ header: headerOf(groups, groups.root.group, outcome.answer.revision) });
