@@ -235,7 +235,7 @@ function watchRequest(input: WatchInput, resumeToken: Bytes | undefined): WatchR
     promptProgress: input.promptProgress ?? false,
     ownerIncarnation: input.ownerIncarnation,
     group: input.group,
-    severalShards: input.keyspace === undefined || undefined,
+    severalShards: true,
   };
 }
 

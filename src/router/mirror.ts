@@ -14,6 +14,7 @@ import type { RangeSource } from "../server/services/directory/lists.ts";
 import { ROUTES_KEPT } from "../server/services/common/records.ts";
 import { AddressLog } from "../server/watch/address-log.ts";
 import type { Header, RangeChange, RangeRecord, Route, WatchFrame } from "../wire/api.ts";
+import type { HandedSpan } from "../server/watch/feed.ts";
 
 export interface Mirrored extends Watched {
   readonly told: RangeRecord;
@@ -28,6 +29,7 @@ export class Mirror {
   readonly addresses: AddressLog = new AddressLog();
   /** Of the last frame. */
   header: Header;
+  handedOn: readonly HandedSpan[] = [];
   readonly #listedIds: ReadonlyMap<string, number>;
   /** A keyspace keeps its id here until its ranges are gone, even if the list is ahead of that. */
   readonly #keyspaceIds = new Map<string, number>();
@@ -47,6 +49,15 @@ export class Mirror {
   }
 
   apply(frame: WatchFrame): void {
+    this.#applyRanges(frame);
+    if (frame.kind === "snapshot") this.handedOn = [];
+    for (const notice of frame.handedOn ?? []) {
+      const keyspaceId = this.#keyspaceIds.get(notice.keyspace) ?? ++this.#lastSpareId;
+      this.handedOn = [...this.handedOn, { ...notice, keyspaceId }];
+    }
+  }
+
+  #applyRanges(frame: WatchFrame): void {
     const { history } = this;
     const isNewer = frame.header.revision > history.revision;
     this.header = frame.header;

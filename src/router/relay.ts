@@ -248,6 +248,8 @@ export class Relay {
         return notHeard();
       },
       isDeleted: (keyspaceId) => !mirror.has(keyspaceId),
+      handedOn: () => mirror.handedOn,
+      originRevision: () => undefined,
       records: (filter) => mirror.records(filter),
       header: (revision) => ({ ...relayedHeader(mirror.header), revision }),
       toRangeRecord: ({ told }) => told,

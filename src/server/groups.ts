@@ -174,6 +174,7 @@ function startShard(shared: Shared, group: GroupId): ShardGroup {
     const owner = { nodeId, incarnation: session.incarnation };
     addresses.put({ owner, addresses: session.addresses, revision: machine.revision });
   };
+  let isInbound = false;
   const counts = new OwnershipCounts();
   const access = startReplica(shared, machine, {
     isUrgent: keepsLease,
@@ -182,12 +183,19 @@ function startShard(shared: Shared, group: GroupId): ShardGroup {
       history.add(revision, events);
       if (events.length > 0) counts.note(events);
       if (addressedNodeId !== undefined) noteAddresses(addressedNodeId);
+      const { handedOn, inbound, sessions } = machine.state;
+      if (isInbound && inbound === undefined) for (const id of sessions.keys()) noteAddresses(id);
+      isInbound = inbound !== undefined;
+      const isFence = handedOn.at(-1)?.revision === revision;
       // Renewals and other entries without events are no news to anybody.
-      if (events.length > 0 || addressedNodeId !== undefined) news.tell();
+      if (events.length > 0 || addressedNodeId !== undefined || isFence) news.tell();
       progress.tell();
     },
     onReplaced: () => {
-      history.reset(machine.revision);
+      isInbound = machine.state.inbound !== undefined;
+      // A split's new group has no events before it opens, so watches can enter from its parent.
+      if (isInbound) history.add(machine.revision, []);
+      else history.reset(machine.revision);
       for (const nodeId of machine.state.sessions.keys()) noteAddresses(nodeId);
       news.tell();
       progress.tell();

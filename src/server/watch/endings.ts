@@ -13,14 +13,19 @@ export function badToken(problem: string): api.Refusal {
 
 export function oldLibrary(): api.Refusal {
   const message =
-    "this cluster uses several metadata shards, and a watch without a keyspace must set " +
-    "several_shards; upgrade the client library, or watch one keyspace";
+    "the watched ranges lie in several metadata shards, so the watch must set several_shards; " +
+    "upgrade the client library";
   return refusal("DENIED", message, { field: "several_shards" });
 }
 
 export function shardsChanged(): api.Refusal {
   const message = "the cluster has begun to use several shards; resume with the last token";
   return refusal("TRANSIENT", message, { retryAfterMs: 0 });
+}
+
+export function beforeOrigin(group: GroupId): api.Refusal {
+  const message = `the token predates the split that made group ${group}; resume at its parent`;
+  return refusal("WRONG_GROUP", message, { metadata: { group: String(group) } });
 }
 
 export function compacted(oldest: Revision): api.Refusal {

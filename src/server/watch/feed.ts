@@ -7,10 +7,15 @@ import type { GroupId, MonotonicMs, Revision } from "../../base/brands.ts";
 import type { Result } from "../../base/result.ts";
 import type { WatchFilter } from "../../fanout/filter.ts";
 import type { EventHistory } from "../../fanout/history.ts";
-import type { Header, RangeRecord, Refusal } from "../../wire/api.ts";
+import type { HandedOn, Header, RangeRecord, Refusal } from "../../wire/api.ts";
 import type { AddressLog } from "./address-log.ts";
 
 import type { RecordList } from "../../fanout/watch-cursor.ts";
+
+/** With the keyspace's id, because its name may be reused. */
+export interface HandedSpan extends HandedOn {
+  readonly keyspaceId: number;
+}
 
 /** The ranges of one group, as records of the type R, and their recent changes. */
 export interface Feed<R> {
@@ -30,6 +35,10 @@ export interface Feed<R> {
   records(filter: WatchFilter): RecordList<R>;
   /** As of the history's revision. */
   isDeleted(keyspaceId: number): boolean;
+  /** What splits have taken from the group, oldest first, as of the history's revision. */
+  handedOn(): readonly HandedSpan[];
+  /** For a group that a split made, the parent's revision at which the group's history begins. */
+  originRevision(): Revision | undefined;
   header(revision: Revision): Header;
   toRangeRecord(record: R): RangeRecord;
 }

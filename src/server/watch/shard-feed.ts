@@ -4,44 +4,38 @@
  */
 
 import { FIRST_SHARD, type GroupId } from "../../base/brands.ts";
-import { failed, ok } from "../../base/result.ts";
+import { ok } from "../../base/result.ts";
 import { matchesParties, type WatchFilter } from "../../fanout/filter.ts";
 import type { RecordList } from "../../fanout/watch-cursor.ts";
 import { rangesOfNode } from "../../machine/shard/ranges/ranges.ts";
 import type { RangeRecord } from "../../machine/shard/types.ts";
 import type { ReadLevel } from "../../replica/requests/group-access.ts";
-import { refusal } from "../../wire/refusal.ts";
 import {
   type ClusterGroups,
   findKeyspace,
   type ShardGroup,
-  shardOf,
+  countdown,
 } from "../services/common/cluster-groups.ts";
 import { shardHeader, toRangeRecord } from "../services/common/records.ts";
 import { refuseUnavailable } from "../services/common/refusals.ts";
 import type { Feed, FindFeed } from "./feed.ts";
 import type { ShardState } from "../../machine/shard/state.ts";
+import { termsOf } from "../../machine/shard/keyspaces/deletion.ts";
+import { notOpen, openShard } from "../services/spans/open-shard.ts";
 
 /** Only the first, until the operator has enabled the others. */
-export function shardsInUse({ rootState, shards }: ClusterGroups): readonly GroupId[] {
-  return rootState.usesAllShards ? [...shards.keys()] : [FIRST_SHARD];
+export function shardsInUse({ rootState }: ClusterGroups): readonly GroupId[] {
+  return (rootState.usesAllShards ? rootState.cluster?.shardGroups : undefined) ?? [FIRST_SHARD];
 }
 
 export function shardFeeds(groups: ClusterGroups): FindFeed<RangeRecord> {
   return async (name, timeoutMs, group) => {
-    if (name === undefined && group !== undefined) {
-      const shard = shardOf(groups, group);
-      return shard.ok ? ok({ feed: feedOf(groups, shard.value), keyspaceId: undefined }) : shard;
-    }
-    if (name === undefined) {
-      const shard = groups.shards.values().next().value;
-      if (shard !== undefined) return ok({ feed: feedOf(groups, shard), keyspaceId: undefined });
-      return failed(refusal("TRANSIENT", "there is no metadata shard yet"));
-    }
-    const place = await findKeyspace(groups, name, timeoutMs);
-    if (!place.ok) return place;
-    const { keyspaceId, shard } = place.value;
-    return ok({ feed: feedOf(groups, shard), keyspaceId });
+    const place = name === undefined ? undefined : await findKeyspace(groups, name, timeoutMs);
+    if (place?.ok === false) return place;
+    const first = place?.value.shard.access.group ?? FIRST_SHARD;
+    const shard = await openShard(groups, group ?? first, countdown(groups, { timeoutMs }));
+    if (!shard.ok) return shard;
+    return ok({ feed: feedOf(groups, shard.value), keyspaceId: place?.value.keyspaceId });
   };
 }
 
@@ -58,10 +52,18 @@ function feedOf(groups: ClusterGroups, shard: ShardGroup): Feed<RangeRecord> {
       const level: ReadLevel =
         goal === "present" ? { kind: "linearizable" } : { kind: "atLeast", revision: goal };
       const permission = await access.read(level, timeoutMs);
-      return permission.kind === "ready" ? undefined : refuseUnavailable(access, permission);
+      if (permission.kind !== "ready") return refuseUnavailable(access, permission);
+      // A replica that had not loaded its first snapshot looked like an open shard without ranges.
+      return shard.state.inbound === undefined ? undefined : notOpen(access.group);
     },
     records: (filter) => frozenRecords(shard.state, filter),
     isDeleted: (id) => id <= shard.state.deletedKeyspaceIdMax && !shard.state.keyspaces.has(id),
+    handedOn: () =>
+      shard.state.handedOn.map(({ endKey, group, keyspaceId, revision, startKey }) => {
+        const keyspace = termsOf(shard.state, keyspaceId)?.name ?? `deleted-${keyspaceId}`;
+        return { keyspaceId, keyspace, span: { startKey, endKey }, group, revision };
+      }),
+    originRevision: () => shard.state.origin?.revision,
     header: (revision) => shardHeader(groups, shard, revision),
     toRangeRecord: (record) => toRangeRecord(shard.state, record),
   };

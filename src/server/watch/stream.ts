@@ -6,8 +6,13 @@
 import type { Bytes } from "../../base/bytes.ts";
 import type { GroupId, Revision } from "../../base/brands.ts";
 import { failed, ok, type Result } from "../../base/result.ts";
-import { filterFingerprint, filterToText, type Watched } from "../../fanout/filter.ts";
-import { decodeToken, encodeToken } from "../../fanout/tokens.ts";
+import {
+  filterFingerprint,
+  filterToText,
+  type Watched,
+  type WatchFilter,
+} from "../../fanout/filter.ts";
+import { encodeToken } from "../../fanout/tokens.ts";
 import { type CursorFrame, WatchCursor } from "../../fanout/watch-cursor.ts";
 import type { Clock, Timers } from "../../replica/ports.ts";
 import type * as api from "../../wire/api.ts";
@@ -15,12 +20,12 @@ import type { DirectoryService, StreamContext } from "../../wire/api-services.ts
 import { refusal } from "../../wire/refusal.ts";
 import { type ReadSlices, SLICE_COST } from "../services/common/read-slices.ts";
 import {
-  badToken,
   compacted,
   cutOff,
   draining,
   shardsChanged,
   tooManySnapshots,
+  oldLibrary,
 } from "./endings.ts";
 import type { Feed, FindFeed } from "./feed.ts";
 import { coversAllShards } from "./merged-watch.ts";
@@ -29,6 +34,8 @@ import type { OpenWatches } from "./open-watches.ts";
 import { SharedFrames } from "./shared-frames.ts";
 import { SharedSnapshots } from "./shared-snapshots.ts";
 import { SnapshotBudget } from "./snapshot-budget.ts";
+import { resumePoint } from "./resume-point.ts";
+import { noticesAfter, withNotices } from "./split-notices.ts";
 
 /** A quiet watch hears of its position this often. */
 export const PROGRESS_MS = 2_000;
@@ -73,7 +80,7 @@ interface StartedWatch<R extends Watched> {
   /** The sequence of the feed's addresses up to which it was told; Infinity: it wants none. */
   addressesToldTo: number;
   readonly promptProgress: boolean;
-  readonly keyspaceId: number | undefined;
+  readonly filter: WatchFilter;
 }
 
 export function watchService<R extends Watched>(
@@ -127,6 +134,11 @@ async function* frames<R extends Watched>(
   news.listen(request.promptProgress ? { onNews: (run) => feed.onProgress(run) } : feed);
   try {
     for await (const frame of changes(options, started.value, news)) {
+      // An owner that passed a split unaware would extend leases that this shard no longer renews.
+      if (!request.severalShards && noticesAfter(started.value).length > 0) {
+        yield failed(oldLibrary());
+        return;
+      }
       if (coversAllShards(request) && (options.shardsInUse?.().length ?? 1) > 1) {
         yield failed(shardsChanged());
         return;
@@ -150,7 +162,7 @@ async function* changes<R extends Watched>(
   started: StartedWatch<R>,
   news: News,
 ): AsyncGenerator<Frame, undefined, undefined> {
-  const { feed, fingerprint, cursor } = started;
+  const { feed, filter, fingerprint, cursor } = started;
   const { clock } = options;
   const openedAtMs = clock.nowMs();
   let toldAtMs = openedAtMs;
@@ -160,7 +172,8 @@ async function* changes<R extends Watched>(
     if (options.drain.hasBegun) {
       // Another server tells what is left; what this one has looked through in vain it can skip.
       const isLevel = cursor.next() === undefined;
-      if (isLevel) yield* addressed(started, toWatchFrame(feed, fingerprint, cursor.progress()));
+      const last = isLevel && toWatchFrame(feed, fingerprint, cursor.progress());
+      if (last) yield* addressed(started, withNotices(started, last, tokenAt));
       yield failed(draining());
       return;
     }
@@ -172,7 +185,8 @@ async function* changes<R extends Watched>(
       return;
     }
     if (frame === undefined) {
-      if (started.keyspaceId !== undefined && feed.isDeleted(started.keyspaceId)) {
+      const lacksNotice = noticesAfter(started, tokenAt).length > 0;
+      if (filter.keyspaceId !== undefined && feed.isDeleted(filter.keyspaceId) && !lacksNotice) {
         yield failed(
           refusal("NOT_FOUND", "the keyspace was deleted; start a new watch once it exists"),
         );
@@ -187,16 +201,17 @@ async function* changes<R extends Watched>(
       }
       const quietMs = toldAtMs + PROGRESS_MS - nowMs;
       const isFading = tokenAt !== undefined && feed.history.isFading(tokenAt);
-      const isDue = started.promptProgress && cursor.toldTo !== tokenAt;
+      const isDue = lacksNotice || (started.promptProgress && cursor.toldTo !== tokenAt);
       if (quietMs > 0 && !isFading && !isDue && !lacksAddresses(started)) {
         await news.wait(Math.min(quietMs, trustedMs));
         continue;
       }
     }
     toldAtMs = clock.nowMs();
-    tokenAt = cursor.toldTo;
     const next = frame?.value ?? toWatchFrame(feed, fingerprint, cursor.progress());
-    for (const one of addressed(started, next)) yield one;
+    const told = addressed(started, withNotices(started, next, tokenAt));
+    if (next.resumeToken !== undefined) tokenAt = cursor.toldTo;
+    for (const one of told) yield one;
     // Many watches may begin at once, and a frame holds thousands of ranges. Changes are small, and
     // are not held up.
     if (frame?.value.kind === "snapshot") await options.readSlices.turn(SLICE_COST);
@@ -298,56 +313,7 @@ async function startWatch<R extends Watched>(
   });
   const addressesToldTo = request.withAddresses ? 0 : Infinity;
   const { promptProgress } = request;
-  return ok({ feed, fingerprint, cursor, watcher, addressesToldTo, promptProgress, keyspaceId });
-}
-
-/**
- * Where the watch goes on; undefined: with a snapshot. A token of the future waits for the feed
- * to get there, up to the timeout (law 21).
- */
-async function resumePoint<R>(
-  feed: Feed<R>,
-  fingerprint: number,
-  request: api.WatchRequest,
-  timeoutMs: number,
-): Promise<Result<Revision | undefined, api.Refusal>> {
-  const { failIfCompacted, resumeToken } = request;
-  if (resumeToken === undefined) {
-    // The snapshot must not be older than what the client was told before it asked.
-    const refused = await feed.reach("present", timeoutMs);
-    return refused === undefined ? ok(undefined) : failed(refused);
-  }
-  const token = decodeToken(resumeToken);
-  if (!token.ok) return failed(badToken(token.error));
-  const { clusterId, generation, positions } = token.value;
-  const own = feed.header(feed.history.revision);
-  if (clusterId !== own.clusterId) {
-    const metadata = { cluster_id: own.clusterId, token_cluster_id: clusterId };
-    const message =
-      `the token is from cluster ${clusterId}, this is ${own.clusterId}; ` +
-      "start again without one";
-    return failed(refusal("CLUSTER_MISMATCH", message, { metadata, field: "resume_token" }));
-  }
-  if (positions.length > 1 && coversAllShards(request)) {
-    return failed(refusal("TRANSIENT", "this server knows of only one shard so far; try another"));
-  }
-  const position = positions[0];
-  if (generation !== own.generation && own.revision === 0) {
-    return failed(refusal("TRANSIENT", "this server has not loaded its state yet; try another"));
-  }
-  if (generation !== own.generation || position === undefined) {
-    return failed(
-      badToken("it is from another generation of the cluster, before or after a restore"),
-    );
-  }
-  if (token.value.filterFingerprint !== fingerprint || positions.length !== 1) {
-    return failed(badToken("it was issued for another filter"));
-  }
-  if (position.group !== feed.group) return failed(badToken("it is from another group"));
-  // A marked snapshot, too, is refused by a client that has seen a later revision (law 19).
-  const startsOver = position.revision < feed.history.floor && !failIfCompacted;
-  const refused = await feed.reach(startsOver ? "present" : position.revision, timeoutMs);
-  return refused === undefined ? ok(position.revision) : failed(refused);
+  return ok({ feed, fingerprint, cursor, watcher, addressesToldTo, promptProgress, filter });
 }
 
 function toWatchFrame<R>(

@@ -65,6 +65,16 @@ export interface NodeAddresses {
   readonly revision: Revision;
 }
 
+/** A span that a shard split took from the frame's shard. Its ranges themselves are unchanged. */
+export interface HandedOn {
+  readonly keyspace: string;
+  readonly span: Span;
+  /** The new shard. */
+  readonly group: GroupId;
+  /** The former shard no longer holds the span from this revision on. */
+  readonly revision: Revision;
+}
+
 interface Snapshot {
   readonly ranges: readonly RangeRecord[];
   readonly first: boolean;
@@ -89,6 +99,8 @@ export type WatchFrame = {
    * More addresses follow in the next frame. `client.watch()` reassembles them and never sets it.
    */
   readonly moreAddresses?: true;
+  /** Since the last token. A snapshot in a watch that names a group lists all so far. */
+  readonly handedOn?: readonly HandedOn[];
 } & (
   | ({ readonly kind: "snapshot" } & Snapshot)
   | ({ readonly kind: "changes" } & Changes)
@@ -153,7 +165,15 @@ interface FrameFields {
   readonly progress: object | undefined;
   readonly addresses: readonly NodeAddresses[] | undefined;
   readonly moreAddresses: boolean | undefined;
+  readonly handedOn: readonly HandedOn[] | undefined;
 }
+
+const handedOn: Codec<HandedOn> = message({
+  keyspace: name,
+  span: spanOrWhole,
+  group: uint32({ min: 1 }),
+  revision: uint64({ min: 1 }),
+});
 
 const frameFields: Codec<FrameFields> = message({
   header,
@@ -165,6 +185,7 @@ const frameFields: Codec<FrameFields> = message({
   progress: present(message({})),
   addresses: optional(list(message({ owner, addresses, revision: uint64({ min: 1 }) }))),
   moreAddresses: flag,
+  handedOn: optional(list(handedOn)),
 });
 
 export const watchFrame: Codec<WatchFrame> = mapped(
@@ -175,6 +196,7 @@ export const watchFrame: Codec<WatchFrame> = mapped(
       resumeToken: fields.resumeToken,
       ...(fields.addresses && { addresses: fields.addresses }),
       ...(fields.moreAddresses && { moreAddresses: fields.moreAddresses }),
+      ...(fields.handedOn && { handedOn: fields.handedOn }),
     };
     if (fields.snapshot) return { ...common, kind: "snapshot", ...fields.snapshot };
     if (fields.changes) return { ...common, kind: "changes", ...fields.changes };
@@ -188,6 +210,7 @@ export const watchFrame: Codec<WatchFrame> = mapped(
     progress: frame.kind === "progress" ? frame : undefined,
     addresses: frame.addresses,
     moreAddresses: frame.moreAddresses,
+    handedOn: frame.handedOn,
   }),
 );
 
