@@ -50,6 +50,8 @@ export interface CallOptions {
    * 500, or twice what the last answer took if that is more. With `attemptMs`: never.
    */
   readonly hedgeMs?: number | undefined;
+  /** Throw WRONG_GROUP, rather than follow a range that a split has moved to another shard. */
+  readonly stayInGroup?: boolean | undefined;
   /** Cancels the wait. A mutation in flight may still be applied. */
   readonly signal?: AbortSignal | undefined;
 }
@@ -109,7 +111,7 @@ interface Sent<Answer> {
   readonly context: CallScope;
 }
 
-type Headed = { readonly header: Header };
+type Headed = { readonly header: Header; readonly otherHeaders?: readonly Header[] | undefined };
 
 export class Caller {
   readonly #with: CallDependencies;
@@ -257,9 +259,11 @@ export class Caller {
     const result = ended.kind === "answered" ? ended.value : failed(noAnswer(sent, ended.kind));
     let refusal: Refusal;
     if (result.ok) {
-      const { header } = result.value;
       const isCurrent = (presentState && !mayLag) || effect === "mutation";
-      const verdict = seen.judge(header, sent.floors, { presentState, isCurrent });
+      const claim = { presentState, isCurrent };
+      const isBad = (one: Header): boolean => seen.judge(one, sent.floors, claim) !== "accepted";
+      const header = result.value.otherHeaders?.find(isBad) ?? result.value.header;
+      const verdict = seen.judge(header, sent.floors, claim);
       if (verdict === "accepted") {
         servers.noteAnswer(address, header);
         this.#lastAnswerMs = clock.nowMs() - sent.sentMs;

@@ -32,6 +32,8 @@ import { SeenRevisions } from "./seen-revisions.ts";
 import { Servers } from "./servers.ts";
 import { VersionGate } from "./version-gate.ts";
 import { watchFrames, type WatchOptions } from "./watch.ts";
+import { type Destination, Redirects } from "./redirects.ts";
+import { movedTo } from "../wire/spans.ts";
 
 const DEFAULT_DEADLINE_MS = 5_000;
 const BACKGROUND_STATUS_MS = 2_000;
@@ -71,6 +73,7 @@ export class Client {
   readonly #servers: Servers;
   readonly #seen: SeenRevisions;
   readonly #ids: RequestIds;
+  readonly #redirects: Redirects;
   readonly #keyspaceGroups = new Map<string, GroupId>();
   readonly #closing = new AbortController();
   #lastStatusMs = Number.NEGATIVE_INFINITY;
@@ -80,6 +83,7 @@ export class Client {
     this.#servers = new Servers({ ...options, onLost: () => this.#searchServers() });
     this.#seen = new SeenRevisions(options.clock);
     this.#ids = new RequestIds(options.clientId ?? randomClientId(options.prng));
+    this.#redirects = new Redirects(this.clientId);
     this.#methods = this.#core();
     const { cluster, directory, keyspaces, moves, ownership } = stubs(this.#methods);
     this.directory = directory;
@@ -168,7 +172,7 @@ export class Client {
   }
 
   /**
-   * Yields every range of a span in key order, all at one revision. `options` apply to each page.
+   * Yields every range of a span in key order, at one revision per shard. `options` are per page.
    * If the scan ends without an error, the ranges were checked to leave no gap. Throws COMPACTED if
    * the scan took so long that its revision is no longer kept; start it again.
    */
@@ -245,11 +249,11 @@ export class Client {
     };
   }
 
-  async #withRequestId<Answer>(
+  #withRequestId<Answer>(
     given: api.RequestId | undefined,
     group: GroupId,
     options: CallOptions,
-    run: (requestId: api.RequestId, options: CallOptions) => Promise<Answer>,
+    run: (requestId: api.RequestId, options: CallOptions, group: GroupId) => Promise<Answer>,
   ): Promise<Answer> {
     const { clock, defaultDeadlineMs = DEFAULT_DEADLINE_MS } = this.#options;
     const endMs = clock.nowMs() + (options.deadlineMs ?? defaultDeadlineMs);
@@ -257,6 +261,20 @@ export class Client {
       ...options,
       deadlineMs: Math.max(0, endMs - clock.nowMs()),
     });
+    const send = (to: Destination, onId?: (id: api.RequestId) => void): Promise<Answer> =>
+      this.#inGroup(to, left, (id) => {
+        onId?.(id);
+        return run(id, left(), to.group);
+      });
+    const first = { group, id: given };
+    return options.stayInGroup ? send(first) : this.#redirects.follow(first, send);
+  }
+
+  async #inGroup<Answer>(
+    { group, id: given }: Destination,
+    left: () => CallOptions,
+    run: (requestId: api.RequestId) => Promise<Answer>,
+  ): Promise<Answer> {
     for (;;) {
       if (given === undefined && !this.#knowsRevision(group))
         await this.#readRevision(group, left());
@@ -265,7 +283,7 @@ export class Client {
       this.#ids.begin(group, id);
       let isResolved = false;
       try {
-        const answer = await run(id, left());
+        const answer = await run(id);
         isResolved = true;
         return answer;
       } catch (error) {
@@ -357,7 +375,7 @@ export class Client {
  * or it was never applied and the caller does not know it.
  */
 function isDecided(error: CoordinationError, wasMadeHere: boolean): boolean {
-  if (error.reason === "EXPIRED_ID") return true;
+  if (error.reason === "EXPIRED_ID" || movedTo(error.refusal) !== undefined) return true;
   if (error.outcome === "unknown") return false;
   return wasMadeHere || error.retry === "never" || error.retry === "refresh";
 }

@@ -18,12 +18,12 @@ export interface MethodCore {
     spec: CallSpec<Answer>,
     options: CallOptions,
   ): Promise<Answer>;
-  /** Runs a mutation under the given or a new request id of the group. */
+  /** Runs a mutation under the given or a new request id, in the group that has its range. */
   withRequestId<Answer>(
     given: api.RequestId | undefined,
     group: GroupId,
     options: CallOptions,
-    run: (requestId: api.RequestId, options: CallOptions) => Promise<Answer>,
+    run: (requestId: api.RequestId, options: CallOptions, group: GroupId) => Promise<Answer>,
   ): Promise<Answer>;
   /** Throws DENIED unless the cluster has the version. */
   requireVersion(need: Need, options: CallOptions): Promise<void>;
@@ -76,8 +76,8 @@ function stub(core: MethodCore, named: NamedRow, rules: Rules): Call<AnyRequest,
     }
     // A request id belongs to one group, so here the group is more than a hint.
     const identified = (group: GroupId): Promise<api.HeaderAnswer> =>
-      core.withRequestId(input.requestId, group, options, (requestId, left) =>
-        call({ ...request, requestId }, group, left),
+      core.withRequestId(input.requestId, group, options, (requestId, left, to) =>
+        call({ ...request, requestId, ...(to !== group && { group: to }) }, to, left),
       );
     if (typeof target !== "string") return identified(target);
     return core.groupOfKeyspace(target, options).then(identified);

@@ -5,7 +5,7 @@
 
 import { bytesEqual, bytesToHex, compareBytes } from "../base/bytes.ts";
 import { compareEndKeys, type Span, spanContains, spansOverlap, WHOLE_SPAN } from "../base/span.ts";
-import type { RangeRecord, WatchFrame } from "../wire/api.ts";
+import type { HandedOn, RangeRecord, WatchFrame } from "../wire/api.ts";
 import type { WatchInput } from "./requests.ts";
 
 /** A local copy of the ranges that match a watch's filter, as of the last applied frame. */
@@ -48,11 +48,25 @@ export class RangeTable {
 
   /** Applies a whole frame, as yielded by {@link Client.watch}. */
   apply(frame: WatchFrame): void {
+    this.#applyRanges(frame);
+    for (const notice of frame.handedOn ?? []) this.#handOn(notice);
+  }
+
+  #handOn({ group, keyspace, revision, span }: HandedOn): void {
+    for (const [rangeId, record] of this.#ranges) {
+      const { descriptor } = record;
+      if (descriptor.keyspace !== keyspace || !spansOverlap(span, descriptor.span)) continue;
+      // It is of a later keyspace with the same name.
+      if (descriptor.descriptorRevision > revision) continue;
+      if (this.#filter.group !== undefined) this.#ranges.delete(rangeId);
+      else this.#put({ ...record, descriptor: { ...descriptor, group } });
+    }
+  }
+
+  #applyRanges(frame: WatchFrame): void {
     switch (frame.kind) {
       case "snapshot":
-        for (const [rangeId, { descriptor }] of this.#ranges) {
-          if (descriptor.group === frame.header.group) this.#ranges.delete(rangeId);
-        }
+        this.#ranges.clear();
         for (const record of frame.ranges) this.#put(record);
         this.#isComplete = true;
         return;
@@ -71,10 +85,11 @@ export class RangeTable {
 
   /**
    * Lists gaps and overlaps, one line each. Empty if every key of the filter's span is in exactly
-   * one range, and also if the table cannot be checked: it has no snapshot, or is filtered by node.
+   * one range, and also if the table cannot be checked: it has no snapshot, or is filtered by node
+   * or shard.
    */
   tilingFindings(): readonly string[] {
-    if (!this.#isComplete || this.#filter.nodeId !== undefined) return [];
+    if (!this.#isComplete || (this.#filter.nodeId ?? this.#filter.group) !== undefined) return [];
     const byKeyspace = new Map<string, RangeRecord[]>();
     if (this.#filter.keyspace !== undefined) byKeyspace.set(this.#filter.keyspace, []);
     for (const record of this.ranges()) {

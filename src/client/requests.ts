@@ -68,7 +68,7 @@ export interface WatchInput {
    * Adds `addresses` to frames: those of all storage nodes with a session whenever a stream starts,
    * and then those that changed. An owner's addresses arrive no later than the frame that first
    * names it, unless its session has ended by then. Keep the entry with the highest revision,
-   * because a new stream may report older ones.
+   * because a new stream may report older ones. Compare only the revisions of one shard.
    */
   readonly withAddresses?: boolean | undefined;
   /**
@@ -81,8 +81,8 @@ export interface WatchInput {
    */
   readonly ownerIncarnation?: number | undefined;
   /**
-   * Without a keyspace: only this metadata shard. By default the watch covers all shards, and each
-   * sends its own snapshot, which replaces only the ranges of `header.group`.
+   * Only this metadata shard; `handedOn` then tells of spans that leave it. By default the watch
+   * covers every shard that the filter touches, and revisions rise per `header.group`.
    */
   readonly group?: GroupId | undefined;
 }

@@ -1,12 +1,13 @@
 /**
- * The ranges of a span, page after page, as of one revision; and the proof that they are all of
- * them: each begins where the one before it ends, from the span's first key to its last (law 24).
+ * The ranges of a span, page after page, at one revision of each shard; and the proof that they are
+ * all: each begins where the one before it ends, from the span's first key to its last (law 24).
  */
 
 import { bytesToHex, type Bytes, compareBytes } from "../base/bytes.ts";
 import { compareEndKeys, type Span, WHOLE_SPAN } from "../base/span.ts";
 import { isHashed } from "../keys/position.ts";
 import type {
+  Header,
   KeyspaceRecord,
   ListRangesAnswer,
   RangeRecord,
@@ -32,7 +33,7 @@ export interface ScanInput {
    * ranges, and the caller filters and merges the owners' results. "refuse" (the default): INVALID.
    */
   readonly ifHashed?: "fanOut" | "refuse" | undefined;
-  /** Consistency of the first page. The other pages have the same revision. */
+  /** Consistency of the first page in each shard. Its other pages have the same revision. */
   readonly read?: ReadOptions | undefined;
   /** Ranges in a page, 1 to 10,000; default 1,000. */
   readonly pageSize?: number | undefined;
@@ -98,7 +99,7 @@ async function findKeyspace(
 
 class TilingProof {
   readonly #span: Span;
-  #revision: number | undefined;
+  #first: Header | undefined;
   /** Where the next range must begin; undefined: after the last one. */
   #next: Bytes | undefined;
   #hasBegun = false;
@@ -108,9 +109,11 @@ class TilingProof {
   }
 
   add({ header, ranges }: ListRangesAnswer): void {
-    this.#revision ??= header.revision;
-    if (header.revision !== this.#revision) {
-      throw broken(`a page is of revision ${header.revision}, the first of ${this.#revision}`);
+    if (this.#first?.group !== header.group) this.#first = header;
+    if (header.revision !== this.#first.revision) {
+      throw broken(
+        `a page is of revision ${header.revision}, the first of ${this.#first.revision}`,
+      );
     }
     for (const { descriptor } of ranges) {
       const { endKey, startKey } = descriptor.span;

@@ -38,6 +38,8 @@ export class FrameAssembler {
   readonly #positions: Positions;
   #awaitsSnapshot: boolean;
   #snapshotParts: RangeRecord[] | undefined;
+  /** Of the shards in the snapshot that is being put together. */
+  readonly #snapshotAt: Positions = new Map();
   #snapshotIsMarked = false;
   #revisionParts: RevisionParts[] | undefined;
   #partsGroup: GroupId | undefined;
@@ -77,7 +79,7 @@ export class FrameAssembler {
     if (revision < this.#position(group)) {
       return violation(`a snapshot at ${revision}, older than ${this.#position(group)}`);
     }
-    this.#partsGroup = group;
+    this.#snapshotAt.set(group, revision);
     this.#snapshotIsMarked ||= frame.afterCompaction;
     const ranges = this.#snapshotParts ?? [];
     for (const range of frame.ranges) ranges.push(range);
@@ -117,16 +119,20 @@ export class FrameAssembler {
     if (next.kind !== "progress") return violation(`addresses broken off by ${next.kind}`);
     this.#held = undefined;
     const { moreAddresses: _, ...whole } = frame;
-    const addresses = [...(frame.addresses ?? []), ...(next.addresses ?? [])];
+    const { group } = next.header;
+    const isOwn = group === frame.header.group;
+    const more = (next.addresses ?? []).map((told) => (isOwn ? told : { ...told, group }));
+    const addresses = [...(frame.addresses ?? []), ...more];
     return this.#deliver({ ...(next.moreAddresses ? frame : whole), addresses }, position);
   }
 
-  /** What was cut must be finished by frames of its own kind and group. */
+  /** What was cut must be finished by frames of its own kind, and a revision by its group. */
   #brokenOff(frame: WatchFrame): string | undefined {
     const isCut = this.#snapshotParts !== undefined || this.#revisionParts !== undefined;
     if (!isCut) return undefined;
     const kind = this.#snapshotParts === undefined ? "changes" : "snapshot";
-    if (frame.kind === kind && frame.header.group === this.#partsGroup) return undefined;
+    const isOfGroup = kind === "snapshot" || frame.header.group === this.#partsGroup;
+    if (frame.kind === kind && isOfGroup) return undefined;
     return `cut ${kind} broken off by ${frame.kind} of group ${frame.header.group}`;
   }
 
@@ -136,6 +142,8 @@ export class FrameAssembler {
       this.#held = { frame, position };
       return { kind: "more" };
     }
+    for (const [group, revision] of this.#snapshotAt) this.#positions.set(group, revision);
+    this.#snapshotAt.clear();
     this.#positions.set(frame.header.group, position);
     return { kind: "frame", frame };
   }

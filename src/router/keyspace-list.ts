@@ -5,15 +5,20 @@
 
 import { FIRST_SHARD, type GroupId, type Revision } from "../base/brands.ts";
 import { failed, ok, type Result } from "../base/result.ts";
-import {
-  badPageToken,
-  nameToken,
-  pageLimit,
-  parseNameToken,
-} from "../server/services/directory/lists.ts";
+import { nameToken, parseNameToken } from "../server/services/directory/lists.ts";
 import type { KeyspaceRecord, ListKeyspacesAnswer, PageRequest, Refusal } from "../wire/api.ts";
 import { PAGE_SIZE_MAX } from "../wire/limits.ts";
 import { notHeard, OWN_CALL, relayedAnswer, stalenessOf, type Upstream } from "./upstream.ts";
+import { badPageToken, pageLimit } from "../server/services/directory/range-pages.ts";
+import type { Span } from "../base/span.ts";
+import { refusal } from "../wire/refusal.ts";
+import { spansOf } from "../wire/spans.ts";
+
+/** Where a read learns a shard's revision: the start of a span never leaves its shard. */
+export interface Probe {
+  readonly keyspace: string;
+  readonly span: Span;
+}
 
 export class KeyspaceList {
   /** By name, as of the last list. */
@@ -45,17 +50,37 @@ export class KeyspaceList {
     return this.#copy?.shardGroups ?? [FIRST_SHARD];
   }
 
-  /** The name of a keyspace of this shard that can be read; undefined: none is known. */
-  anyReady(shard: GroupId): string | undefined {
-    return this.#copy?.keyspaces.find(
-      ({ deleting, group, state }) => group === shard && state === "ready" && !deleting,
-    )?.name;
+  /** A span of this shard that can be read, of the named keyspace if given; undefined: none. */
+  anyReady(shard: GroupId, named?: string): Probe | undefined {
+    for (const keyspace of this.#copy?.keyspaces ?? []) {
+      const { deleting, name, state } = keyspace;
+      if (named === undefined ? state !== "ready" || deleting : name !== named) continue;
+      const span = spansOf(keyspace).find(({ group }) => group === shard)?.span;
+      if (span !== undefined) return { keyspace: name, span };
+    }
+    return undefined;
+  }
+
+  /** Whether a split has given the shard a span of a listed keyspace. */
+  isChild(shard: GroupId): boolean {
+    const keyspaces = this.#copy?.keyspaces ?? [];
+    return keyspaces.some(({ spans }) => spans?.slice(1).some(({ group }) => group === shard));
   }
 
   /** undefined: the copy does not list it. */
-  groupOf(name: string): GroupId | undefined {
-    const keyspaceId = this.ids.get(name);
-    return keyspaceId === undefined ? undefined : this.byId(keyspaceId)?.group;
+  byName(name: string): KeyspaceRecord | undefined {
+    return this.byId(this.ids.get(name) ?? 0);
+  }
+
+  /** Reads the list again if it lacks the name. */
+  async find(keyspace: string): Promise<Result<KeyspaceRecord, Refusal>> {
+    const refused = this.ids.has(keyspace) ? undefined : await this.refresh();
+    const found = this.byName(keyspace);
+    if (found !== undefined) return ok(found);
+    const message = `there is no keyspace "${keyspace}"; create it first, or check the name`;
+    return failed(
+      refused ?? refusal("NOT_FOUND", message, { metadata: { keyspace }, field: "keyspace" }),
+    );
   }
 
   /** undefined: the copy does not list it. */

@@ -10,10 +10,10 @@ import { Recent } from "../base/recent.ts";
 import { matchingRecords, type Watched, type WatchFilter } from "../fanout/filter.ts";
 import { EventHistory, type HistoryBounds } from "../fanout/history.ts";
 import type { RecordChange, ShardEvent } from "../machine/shard/events.ts";
-import type { RangeSource } from "../server/services/directory/lists.ts";
+import type { RangeSource } from "../server/services/directory/range-pages.ts";
 import { ROUTES_KEPT } from "../server/services/common/records.ts";
 import { AddressLog } from "../server/watch/address-log.ts";
-import type { Header, RangeChange, RangeRecord, Route, WatchFrame } from "../wire/api.ts";
+import type { Header, RangeChange, RangeRecord, Route, WatchFrame, HandedOn } from "../wire/api.ts";
 import type { HandedSpan } from "../server/watch/feed.ts";
 
 export interface Mirrored extends Watched {
@@ -30,6 +30,9 @@ export class Mirror {
   /** Of the last frame. */
   header: Header;
   handedOn: readonly HandedSpan[] = [];
+  /** Set if it was made from its parent's mirror. */
+  origin: HandedSpan | undefined;
+  readonly #bounds: HistoryBounds;
   readonly #listedIds: ReadonlyMap<string, number>;
   /** A keyspace keeps its id here until its ranges are gone, even if the list is ahead of that. */
   readonly #keyspaceIds = new Map<string, number>();
@@ -45,19 +48,18 @@ export class Mirror {
   constructor(header: Header, keyspaceIds: ReadonlyMap<string, number>, bounds: HistoryBounds) {
     this.history = new EventHistory({ start: header.revision, ...bounds });
     this.header = header;
+    this.#bounds = bounds;
     this.#listedIds = keyspaceIds;
   }
 
-  apply(frame: WatchFrame): void {
-    this.#applyRanges(frame);
-    if (frame.kind === "snapshot") this.handedOn = [];
-    for (const notice of frame.handedOn ?? []) {
-      const keyspaceId = this.#keyspaceIds.get(notice.keyspace) ?? ++this.#lastSpareId;
-      this.handedOn = [...this.handedOn, { ...notice, keyspaceId }];
-    }
-  }
-
-  #applyRanges(frame: WatchFrame): void {
+  /** Returns the mirrors of the new shards that have taken spans since the last frame. */
+  apply(frame: WatchFrame): readonly Mirror[] {
+    const notices = [...(frame.handedOn ?? [])];
+    const children: Mirror[] = [];
+    const handOnBefore = (revision: number): void => {
+      const due = notices.splice(0, notices.filter((one) => one.revision < revision).length);
+      for (const notice of due) children.push(this.#handOn(notice));
+    };
     const { history } = this;
     const isNewer = frame.header.revision > history.revision;
     this.header = frame.header;
@@ -68,16 +70,41 @@ export class Mirror {
         this.#keyspaceIds.clear();
         for (const range of frame.ranges) this.#put(range);
         if (isNewer) history.reset(frame.header.revision);
-        return;
+        this.handedOn = notices.map((notice) => this.#withId(notice));
+        return [];
       case "changes":
         for (const { changes, revision } of frame.revisions) {
+          handOnBefore(revision);
           history.add(revision, this.#carryOut(changes));
           this.#dropEmptied(changes);
         }
-        return;
+        break;
       case "progress":
         if (isNewer) history.add(frame.header.revision, []);
     }
+    handOnBefore(Infinity);
+    return children;
+  }
+
+  /** The new shard's mirror starts where the span left, so that watches lose no change. */
+  #handOn(notice: HandedOn): Mirror {
+    const { group, revision } = notice;
+    const handed = this.#withId(notice);
+    this.handedOn = [...this.handedOn, handed];
+    const child = new Mirror({ ...this.header, group, revision }, this.#listedIds, this.#bounds);
+    child.origin = handed;
+    child.#keyspaceIds.set(notice.keyspace, handed.keyspaceId);
+    for (const { told } of this.records({ ...handed, nodeId: undefined })) {
+      this.#remove(told);
+      child.#put({ ...told, descriptor: { ...told.descriptor, group } });
+      const node = this.addresses.get(told.descriptor.owner?.nodeId ?? "");
+      if (node !== undefined) child.addresses.put({ ...node, revision });
+    }
+    return child;
+  }
+
+  #withId(notice: HandedOn): HandedSpan {
+    return { ...notice, keyspaceId: this.#keyspaceIds.get(notice.keyspace) ?? ++this.#lastSpareId };
   }
 
   records(filter: WatchFilter): readonly Mirrored[] {
@@ -93,7 +120,11 @@ export class Mirror {
     const keyspaceId = this.#keyspaceIds.get(name);
     if (keyspaceId === undefined) return undefined;
     const ranges = this.#keyspaces.get(keyspaceId)?.ranges;
-    return ranges && { keyspaceId, ranges, history: this.history };
+    const startKey = ranges?.first()?.[0];
+    if (ranges === undefined || startKey === undefined) return undefined;
+    const span = { startKey, endKey: ranges.last()?.[1].record.endKey };
+    const handedOn = this.handedOn.filter((one) => one.keyspaceId === keyspaceId);
+    return { keyspaceId, ranges, held: { span, handedOn }, history: this.history };
   }
 
   /** The same object while nothing of it changes, so that its bytes are made once. */
@@ -130,10 +161,10 @@ export class Mirror {
   /** Ranges tile a keyspace, so one without any was deleted. */
   #dropEmptied(changes: readonly RangeChange[]): void {
     const name = changes.findLast(({ after }) => after === undefined)?.before?.descriptor.keyspace;
-    const source = name === undefined ? undefined : this.keyspace(name);
-    if (name === undefined || source === undefined) return;
-    if (this.#keyspaces.get(source.keyspaceId)?.ranges.size !== 0) return;
-    this.#keyspaces.delete(source.keyspaceId);
+    const keyspaceId = name === undefined ? undefined : this.#keyspaceIds.get(name);
+    if (name === undefined || keyspaceId === undefined) return;
+    if (this.#keyspaces.get(keyspaceId)?.ranges.size !== 0) return;
+    this.#keyspaces.delete(keyspaceId);
     this.#keyspaceIds.delete(name);
   }
 

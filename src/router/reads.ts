@@ -11,9 +11,10 @@ import { limited } from "../client/wait.ts";
 import {
   costOfPage,
   pageOfRanges,
+  pageRevision,
   type RangeSource,
   rangeTokenOf,
-} from "../server/services/directory/lists.ts";
+} from "../server/services/directory/range-pages.ts";
 import {
   answerBatch,
   answerLookup,
@@ -28,7 +29,7 @@ import { relayedAnswer, relayedHeader, stalenessOf, type Upstream } from "./upst
 
 type Answered<Answer> = Promise<Result<Answer, api.Refusal>>;
 
-interface ReadRequest {
+interface ReadRequest extends api.ShardChoice {
   readonly read: api.ReadOptions;
   readonly pageToken?: string;
 }
@@ -77,7 +78,9 @@ export class RouterReads {
     return this.#read(request, context, {
       keys: 1,
       cost: 1,
-      ask: this.#upstream.client.directory.lookup,
+      // Without the group it is batched with others, and the server finds the shard again.
+      ask: (one, options) =>
+        this.#upstream.client.directory.lookup({ ...one, group: undefined }, options),
       fromCopy: (mirror, keyspace) => {
         const source = this.#sourceOf(mirror, keyspace);
         return source && answerLookup(source, request);
@@ -109,9 +112,11 @@ export class RouterReads {
         const token = rangeTokenOf(request, keyspace.keyspaceId);
         if (!token.ok) return token;
         const { history } = mirror;
-        const { revision } = token.value ?? history;
+        const revision = pageRevision(token.value) ?? history.revision;
         if (revision < history.floor || revision > history.revision) return undefined;
-        const { nextPageToken, records } = pageOfRanges(keyspace, request, token.value);
+        const page = pageOfRanges(keyspace, request, revision);
+        if (!page.ok) return page;
+        const { nextPageToken, records } = page.value;
         const ranges = records.map(({ told }) => told);
         return ok({ ...this.#stamp(mirror, revision), ranges, nextPageToken });
       },
@@ -146,12 +151,18 @@ export class RouterReads {
 
   #sourceOf(
     mirror: Mirror,
-    { keyspaceId, ranges }: RangeSource<Mirrored>,
+    { held, keyspaceId, ranges }: RangeSource<Mirrored>,
   ): LookupSource<Mirrored> | undefined {
     const listed = this.#relay.keyspaces.byId(keyspaceId);
     if (listed === undefined) return undefined;
     const { hashFunction } = listed;
-    return { stamp: this.#stamp(mirror), hashFunction, ranges, toRoute: (r) => mirror.routeTo(r) };
+    return {
+      stamp: this.#stamp(mirror),
+      hashFunction,
+      held,
+      ranges,
+      toRoute: (r) => mirror.routeTo(r),
+    };
   }
 
   /** All that has changed since a list's first page is undone for each later one. */
@@ -159,7 +170,7 @@ export class RouterReads {
     const { mirror } = this.#relay;
     const keyspace = mirror?.keyspace(request.keyspace);
     const token = keyspace && rangeTokenOf(request, keyspace.keyspaceId);
-    if (mirror === undefined || token?.ok !== true || token.value === undefined) return 0;
+    if (mirror === undefined || token?.ok !== true || !token.value?.revision) return 0;
     return costOfRecords(mirror.history.looksAfter(token.value.revision));
   }
 
@@ -174,7 +185,9 @@ export class RouterReads {
     Answer extends api.ReadAnswer,
   >(request: Request, context: CallContext, ways: Ways<Request, Answer>): Answered<Answer> {
     const relay = this.#relay;
-    if (!(await this.#suffices(request.read, context))) return this.#passOn(request, context, ways);
+    const isOwn = (request.group ?? relay.group) === relay.group;
+    if (!isOwn || !(await this.#suffices(request.read, context)))
+      return this.#passOn(request, context, ways);
     // The watch lags, and this caller may be one that has seen more. If upstream does not answer
     // either, the copy is still good for all the others.
     if (!relay.has(this.#handedOn) && relay.keyspaces.isReachable) {

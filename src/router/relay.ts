@@ -5,7 +5,7 @@
  */
 
 import { FIRST_SHARD, type GroupId, type MonotonicMs, type Revision } from "../base/brands.ts";
-import { EMPTY_BYTES } from "../base/bytes.ts";
+import type { Bytes } from "../base/bytes.ts";
 import { failed, ok, type Result } from "../base/result.ts";
 import { sleep, Waker } from "../client/wait.ts";
 import { HISTORY, type HistoryBounds } from "../fanout/history.ts";
@@ -14,10 +14,10 @@ import { Beats } from "../server/watch/beats.ts";
 import type { Feed, FindFeed } from "../server/watch/feed.ts";
 import { Drain } from "../server/watch/news.ts";
 import { PROGRESS_MS, watchService } from "../server/watch/stream.ts";
-import type { Refusal, WatchFrame } from "../wire/api.ts";
+import type { Refusal, WatchFrame, Header } from "../wire/api.ts";
 import type { DirectoryService } from "../wire/api-services.ts";
 import { refusal } from "../wire/refusal.ts";
-import { KeyspaceList } from "./keyspace-list.ts";
+import { KeyspaceList, type Probe } from "./keyspace-list.ts";
 import { Mirror, type Mirrored } from "./mirror.ts";
 import { Rivals } from "./rivals.ts";
 import {
@@ -28,6 +28,9 @@ import {
   RETRY_MS,
   type Upstream,
 } from "./upstream.ts";
+import { WHOLE_SPAN } from "../base/span.ts";
+import { filterFingerprint } from "../fanout/filter.ts";
+import { encodeToken } from "../fanout/tokens.ts";
 
 /** Two marks of progress have failed to come. */
 export const CUT_OFF_MS: number = 3 * PROGRESS_MS;
@@ -49,6 +52,9 @@ export interface RelayOptions extends Upstream {
   readonly history?: HistoryBounds;
   /** Absent: it follows the first shard, and keeps its own list of keyspaces current. */
   readonly shard?: { readonly group: GroupId; readonly keyspaces: KeyspaceList };
+  /** For a split's new shard: what its parent's relay had of it. The watch resumes from there. */
+  readonly inherited?: Mirror | undefined;
+  readonly onSplit?: (inherited: Mirror) => void;
   /** The relays whose copies serve the watches of other shards. */
   readonly relayOf?: (group: GroupId) => Relay | undefined;
 }
@@ -75,8 +81,11 @@ export class Relay {
     this.#options = options;
     this.group = options.shard?.group ?? FIRST_SHARD;
     this.keyspaces = options.shard?.keyspaces ?? new KeyspaceList(options);
+    this.#mirror = options.inherited;
+    if (options.inherited) this.#heardAtMs = clock.nowMs();
     this.#rivals = new Rivals({
       ...options,
+      resumeToken: options.inherited && tokenAt(options.inherited.header),
       group: this.group,
       silenceMs: CUT_OFF_MS,
       prepare: (frame, ended) => this.#learnKeyspaces(frame, ended),
@@ -158,11 +167,11 @@ export class Relay {
     const atMs = clock.nowMs();
     const { group, keyspaces } = this;
     if (keyspaces.anyReady(group) === undefined && (await keyspaces.refresh())) return;
-    const keyspace = keyspaces.anyReady(group);
+    const probe = keyspaces.anyReady(group);
     // Without a keyspace there is nothing to have missed.
     let revision = 0 as Revision;
-    if (keyspace !== undefined) {
-      const call = client.directory.listRanges({ keyspace, pageSize: 1 }, { ...OWN_CALL, signal });
+    if (probe !== undefined) {
+      const call = client.directory.listRanges({ ...probe, pageSize: 1 }, { ...OWN_CALL, signal });
       const answer = await relayedAnswer(call);
       if (!answer.ok || answer.value.header.group !== group) return;
       revision = answer.value.header.revision;
@@ -190,10 +199,10 @@ export class Relay {
   #take(frame: WatchFrame, heardAtMs: number): boolean {
     this.#mirror ??= new Mirror(frame.header, this.keyspaces.ids, this.#options.history ?? HISTORY);
     const before = this.#mirror.history.revision;
-    this.#mirror.apply(frame);
+    for (const child of this.#mirror.apply(frame)) this.#options.onSplit?.(child);
     this.#heardAtMs = heardAtMs;
     for (const [waker, revision] of this.#waiting) if (this.has(revision)) waker.wake();
-    if (frame.kind !== "progress" || frame.addresses !== undefined) this.#beats.tell();
+    if (frame.kind !== "progress" || (frame.addresses ?? frame.handedOn)) this.#beats.tell();
     this.#progress.tell();
     return this.#mirror.history.revision > before;
   }
@@ -206,7 +215,8 @@ export class Relay {
     }
     // Another epoch floor under the same name shows that it is another keyspace.
     return frame.ranges.every(({ descriptor: { keyspace }, epochFloor }) => {
-      const known = this.#mirror?.keyspace(keyspace)?.ranges.floor(EMPTY_BYTES)?.[1].record;
+      const source = this.#mirror?.keyspace(keyspace);
+      const known = source?.ranges.floorValue(source.held.span.startKey)?.record;
       return this.keyspaces.ids.has(keyspace) && known?.told.epochFloor === epochFloor;
     });
   }
@@ -214,21 +224,20 @@ export class Relay {
   async #findFeed(keyspace: string | undefined, named?: GroupId): ReturnType<FindFeed<Mirrored>> {
     const { ids, shards } = this.keyspaces;
     if (shards.length === 1 && !this.isCurrent) return failed(notHeard());
-    const mayBeNew = keyspace === undefined ? ids.size === 0 : !ids.has(keyspace);
-    const refused = mayBeNew ? await this.keyspaces.refresh() : undefined;
+    const listed = keyspace === undefined ? undefined : await this.keyspaces.find(keyspace);
+    if (listed?.ok === false) return listed;
+    const refused = ids.size === 0 ? await this.keyspaces.refresh() : undefined;
     if (refused !== undefined) return failed(refused);
-    const group = (keyspace === undefined ? named : this.keyspaces.groupOf(keyspace)) ?? this.group;
+    const group = named ?? listed?.value.group ?? this.group;
     const relay = group === this.group ? this : this.#options.relayOf?.(group);
     if (relay?.mirror === undefined || !relay.isCurrent) return failed(notHeard());
-    const feed = relay.#feedOf(relay.mirror, keyspace ?? this.keyspaces.anyReady(group));
-    if (keyspace === undefined) return ok({ feed, keyspaceId: undefined });
-    if (ids.has(keyspace)) return ok({ feed, keyspaceId: ids.get(keyspace) });
-    const message = `there is no keyspace "${keyspace}"; create it first, or check the name`;
-    return failed(refusal("NOT_FOUND", message, { metadata: { keyspace }, field: "keyspace" }));
+    const unlisted = shards.includes(group) ? undefined : relay.mirror.origin;
+    const feed = relay.#feedOf(relay.mirror, this.keyspaces.anyReady(group, keyspace) ?? unlisted);
+    return ok({ feed, keyspaceId: listed?.value.keyspaceId });
   }
 
-  /** `keyspace` is one of the group's; undefined: there is none, and nothing to have missed. */
-  #feedOf(mirror: Mirror, keyspace: string | undefined): Feed<Mirrored> {
+  /** Without a probe the group has no keyspace, and there is nothing to have missed. */
+  #feedOf(mirror: Mirror, probe: Probe | undefined): Feed<Mirrored> {
     return {
       group: mirror.header.group,
       history: mirror.history,
@@ -239,8 +248,8 @@ export class Relay {
       reach: async (goal, timeoutMs) => {
         const endMs = this.#options.clock.nowMs() + timeoutMs;
         if (goal !== "present") return this.#waitFor(mirror, goal, endMs);
-        if (keyspace === undefined) return undefined;
-        const present = await this.#presentRevision(keyspace, timeoutMs);
+        if (probe === undefined) return undefined;
+        const present = await this.#presentRevision(probe, timeoutMs);
         if (present.ok) return this.#waitFor(mirror, present.value, endMs);
         if (present.error.reason !== "NOT_FOUND") return present.error;
         // It was deleted a moment ago. The next attempt goes by a list that says so.
@@ -249,7 +258,7 @@ export class Relay {
       },
       isDeleted: (keyspaceId) => !mirror.has(keyspaceId),
       handedOn: () => mirror.handedOn,
-      originRevision: () => undefined,
+      originRevision: () => mirror.origin?.revision,
       records: (filter) => mirror.records(filter),
       header: (revision) => ({ ...relayedHeader(mirror.header), revision }),
       toRangeRecord: ({ told }) => told,
@@ -257,9 +266,12 @@ export class Relay {
   }
 
   /** By a linearizable look-up: those of watches that begin together go as one (decision 0021). */
-  async #presentRevision(keyspace: string, deadlineMs: number): Promise<Result<Revision, Refusal>> {
+  async #presentRevision(
+    { keyspace, span }: Probe,
+    deadlineMs: number,
+  ): Promise<Result<Revision, Refusal>> {
     const { client, signal } = this.#options;
-    const call = client.directory.lookup({ keyspace, key: EMPTY_BYTES }, { deadlineMs, signal });
+    const call = client.directory.lookup({ keyspace, key: span.startKey }, { deadlineMs, signal });
     const answer = await relayedAnswer(call);
     if (!answer.ok) return answer;
     // The keyspace may have been deleted, and created again in another shard.
@@ -273,4 +285,16 @@ export class Relay {
     const message = `this router is at revision ${revision}, not the one requested; try another`;
     return refusal("TRANSIENT", message, { metadata: { revision }, retryAfterMs: RETRY_MS });
   }
+}
+
+/** Of a watch of the whole shard. */
+function tokenAt({ clusterId, generation, group, revision }: Header): Bytes {
+  const filter = { keyspaceId: undefined, span: WHOLE_SPAN, nodeId: undefined };
+  const positions = [{ group, revision }];
+  return encodeToken({
+    clusterId,
+    generation,
+    filterFingerprint: filterFingerprint(filter),
+    positions,
+  });
 }

@@ -13,6 +13,8 @@ import type { Upstream } from "./upstream.ts";
 
 export interface RivalsOptions extends Upstream {
   readonly group: GroupId;
+  /** undefined: it begins with a snapshot. */
+  readonly resumeToken?: Bytes | undefined;
   readonly silenceMs: number;
   /** Resolves when the frame can be taken, or the signal is aborted. */
   readonly prepare: (frame: WatchFrame, signal: AbortSignal) => Promise<void>;
@@ -33,6 +35,7 @@ export class Rivals {
 
   constructor(options: RivalsOptions) {
     this.#options = options;
+    this.#resumeToken = options.resumeToken;
   }
 
   /** Until the signal; throws what the last watch does. */

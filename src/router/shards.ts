@@ -8,7 +8,12 @@ import { sleep } from "../client/wait.ts";
 import { acrossShards } from "../server/watch/merged-watch.ts";
 import type { DirectoryService } from "../wire/api-services.ts";
 import { type LookupCounts, type Reads, RouterReads } from "./reads.ts";
-import { MOMENT_MS, Relay, type RelayOptions } from "./relay.ts";
+import { MOMENT_MS, Relay, type RelayOptions, CUT_OFF_MS } from "./relay.ts";
+import { ok } from "../base/result.ts";
+import type { Mirror } from "./mirror.ts";
+import { spansOf } from "../wire/spans.ts";
+import type { ShardChoice } from "../wire/api.ts";
+import { batchAcross, listAcross, lookupAcross } from "../server/services/spans/spanning-reads.ts";
 
 interface Shard {
   readonly relay: Relay;
@@ -23,17 +28,44 @@ export class RouterShards {
   /** Its relay keeps the list of keyspaces current for all. */
   readonly #first: Shard;
   readonly #shards = new Map<GroupId, Shard>();
+  #fail: (error: unknown) => void = () => {};
 
   constructor(options: RelayOptions) {
-    this.#options = options;
-    const relay = new Relay({ ...options, relayOf: (group) => this.#shards.get(group)?.relay });
+    this.#options = { ...options, onSplit: (mirror) => this.#start(mirror.header.group, mirror) };
+    const relay = new Relay({
+      ...this.#options,
+      relayOf: (group) => this.#shards.get(group)?.relay,
+    });
     this.#first = this.#add(relay);
-    this.watch = acrossShards(relay.watch, () => relay.keyspaces.shards);
+    const { keyspaces } = relay;
+    this.watch = acrossShards({
+      watchOne: relay.watch,
+      shardsInUse: () => keyspaces.shards,
+      spansOf: async (name) => {
+        const found = await keyspaces.find(name);
+        return found.ok ? ok(spansOf(found.value)) : found;
+      },
+    });
     const first = this.#first.reads;
     this.reads = {
-      lookup: (request, context) => this.#readsOf(request).lookup(request, context),
-      lookupBatch: (request, context) => this.#readsOf(request).lookupBatch(request, context),
-      listRanges: (request, context) => this.#readsOf(request).listRanges(request, context),
+      lookup: (request, context) =>
+        lookupAcross(
+          () => keyspaces.byName(request.keyspace),
+          request,
+          (part) => this.#readsOf(part).lookup(part, context),
+        ),
+      lookupBatch: (request, context) =>
+        batchAcross(
+          () => keyspaces.byName(request.keyspace),
+          request,
+          (part) => this.#readsOf(part).lookupBatch(part, context),
+        ),
+      listRanges: (request, context) =>
+        listAcross(
+          () => keyspaces.byName(request.keyspace),
+          request,
+          (part) => this.#readsOf(part).listRanges(part, context),
+        ),
       getRange: (request, context) => {
         const shard = this.#shards.get(Number.parseInt(request.rangeId, 10) as GroupId);
         return (shard?.reads ?? first).getRange(request, context);
@@ -61,7 +93,8 @@ export class RouterShards {
   /** Until the signal. Throws what any {@link Relay.run} does. */
   run(): Promise<void> {
     return new Promise((resolve, reject) => {
-      Promise.all([this.first.run(), this.#followNewShards(reject)]).then(() => resolve(), reject);
+      this.#fail = reject;
+      Promise.all([this.first.run(), this.#followNewShards()]).then(() => resolve(), reject);
     });
   }
 
@@ -69,18 +102,31 @@ export class RouterShards {
     return this.first.keyspaces.shards.map((group) => this.#shards.get(group)?.relay);
   }
 
-  async #followNewShards(fail: (error: unknown) => void): Promise<void> {
-    const { signal, timers } = this.#options;
+  /** A split's new shard is left to its parent's relay, until that has had time to tell of it. */
+  async #followNewShards(): Promise<void> {
+    const { clock, signal, timers } = this.#options;
     const { keyspaces } = this.first;
+    const listedAtMs = new Map<GroupId, number>();
     while (!signal.aborted) {
-      for (const group of keyspaces.shards) {
-        if (this.#shards.has(group)) continue;
-        this.#add(new Relay({ ...this.#options, shard: { group, keyspaces } }))
-          .relay.run()
-          .catch(fail);
+      for (const group of keyspaces.shards.filter((one) => !this.#shards.has(one))) {
+        const atMs = listedAtMs.get(group) ?? clock.nowMs();
+        listedAtMs.set(group, atMs);
+        const relays = [...this.#shards.values()].map(({ relay }) => relay);
+        const isTold = relays.some(({ mirror }) =>
+          mirror?.handedOn.some((one) => one.group === group),
+        );
+        if (isTold || !keyspaces.isChild(group) || clock.nowMs() - atMs > CUT_OFF_MS)
+          this.#start(group);
       }
       await sleep(timers, MOMENT_MS, signal);
     }
+  }
+
+  #start(group: GroupId, inherited?: Mirror): void {
+    if (this.#shards.has(group)) return;
+    const shard = { group, keyspaces: this.first.keyspaces };
+    const { relay } = this.#add(new Relay({ ...this.#options, shard, inherited }));
+    relay.run().catch(this.#fail);
   }
 
   #add(relay: Relay): Shard {
@@ -90,8 +136,9 @@ export class RouterShards {
   }
 
   /** The first shard passes on what it has no copy of. */
-  #readsOf({ keyspace }: { readonly keyspace: string }): RouterReads {
-    const group = this.first.keyspaces.groupOf(keyspace) ?? FIRST_SHARD;
+  #readsOf(request: { readonly keyspace: string } & ShardChoice): RouterReads {
+    const group =
+      request.group ?? this.first.keyspaces.byName(request.keyspace)?.group ?? FIRST_SHARD;
     return (this.#shards.get(group) ?? this.#first).reads;
   }
 }

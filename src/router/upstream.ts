@@ -9,7 +9,7 @@ import type { CallOptions } from "../client/call.ts";
 import type { Client } from "../client/client.ts";
 import { CoordinationError } from "../client/errors.ts";
 import type { Clock, Timers } from "../client/ports.ts";
-import type { Header, Refusal, Staleness } from "../wire/api.ts";
+import type { Header, LookupBatchAnswer, Refusal, Staleness } from "../wire/api.ts";
 import { refusal } from "../wire/refusal.ts";
 
 export const RETRY_MS = 200;
@@ -31,12 +31,13 @@ export function relayedHeader(header: Header): Header {
   return { ...header, serverId: 0 as ServerId, leaderServerId: undefined };
 }
 
-export async function relayedAnswer<Answer extends { readonly header: Header }>(
-  call: Promise<Answer>,
-): Promise<Result<Answer, Refusal>> {
+export async function relayedAnswer<
+  Answer extends Pick<LookupBatchAnswer, "header" | "otherHeaders">,
+>(call: Promise<Answer>): Promise<Result<Answer, Refusal>> {
   try {
     const answer = await call;
-    return ok({ ...answer, header: relayedHeader(answer.header) });
+    const others = answer.otherHeaders && { otherHeaders: answer.otherHeaders.map(relayedHeader) };
+    return ok({ ...answer, header: relayedHeader(answer.header), ...others });
   } catch (error) {
     if (!(error instanceof CoordinationError)) throw error;
     return failed(error.refusal);

@@ -36,7 +36,7 @@ import { ERROR_TEXTS, servicesOf } from "./services/services.ts";
 import { Drain } from "./watch/news.ts";
 import { OpenWatches } from "./watch/open-watches.ts";
 import { acrossShards } from "./watch/merged-watch.ts";
-import { shardFeeds, shardsInUse } from "./watch/shard-feed.ts";
+import { shardFeeds, shardsInUse, watchedSpans } from "./watch/shard-feed.ts";
 import { watchService } from "./watch/stream.ts";
 
 /** A replica shows that it is current at least this often, also when nobody reads. */
@@ -114,8 +114,9 @@ export function createServerCore(options: ServerCoreOptions): ServerCore {
     openWatches,
     facts: clusterFacts,
     logger,
+    services: () => services,
   });
-  const services = servicesOf(serving, watchesOf(groups, options, openWatches));
+  const services: ApiServices = servicesOf(serving, watchesOf(groups, options, openWatches));
   duties = dutiesOf(serving, {
     config,
     logger,
@@ -292,7 +293,11 @@ function watchesOf(
     openWatches,
     drain: new Drain(drain),
   });
-  return acrossShards(watchOne, inUse);
+  return acrossShards({
+    watchOne,
+    shardsInUse: inUse,
+    spansOf: (name) => watchedSpans(groups, name, WATCH_START_TIMEOUT_MS),
+  });
 }
 
 /** What a first leader records as the cluster's identity. */

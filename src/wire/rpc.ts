@@ -105,7 +105,7 @@ export interface CallRules<Request, Answer, Input> {
     | "root"
     | "any"
     | "chosenByCaller"
-    | ((request: Draft<Request>) => GroupId | string);
+    | ((request: Draft<Request>) => GroupId | string | undefined);
   /** Client and server both reject the request until the cluster has this version. */
   readonly needs?: (request: Draft<Request>) => Need | undefined;
   /** Fills in what callers of the client library may leave out. */

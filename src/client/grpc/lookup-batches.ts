@@ -12,6 +12,7 @@ import type { CallContext, Unary } from "../../wire/api-services.ts";
 import { ITEMS_MAX, KEY_BYTES_MAX, NAME_CHARS_MAX, REQUEST_BYTES_MAX } from "../../wire/limits.ts";
 import { LOOKUP_STREAM, type StreamedRoutes } from "../../wire/lookup-stream.ts";
 import { refusal } from "../../wire/refusal.ts";
+import { headerOfRoute } from "../../wire/spans.ts";
 
 /** Of the keys of one batch; what is around them has room beside. */
 const BATCH_BYTES_MAX = REQUEST_BYTES_MAX / 4;
@@ -73,7 +74,7 @@ export class LookupBatches {
     // The server would refuse it, and with it all that is asked for in the same turn.
     const { key, keyspace } = request;
     const isTooLong = key.length > KEY_BYTES_MAX || keyspace.length > NAME_CHARS_MAX;
-    if (isTooLong) return this.#options.alone(request, context);
+    if (isTooLong || request.group !== undefined) return this.#options.alone(request, context);
     return new Promise((settle) => {
       if (this.#gathering.length === 0) setImmediate(() => this.#sendAll());
       const batch = this.#batchFor(request);
@@ -172,11 +173,19 @@ export class LookupBatches {
       const isOfAll = outcome.error.reason !== "INVALID" || batch.callers.length === 1;
       return isOfAll ? settleAll(batch, outcome) : this.#askAlone(batch);
     }
-    const { header, positions, routeOfKey, routes, staleness } = outcome.value;
+    const { positions, routeOfKey, routes, staleness } = outcome.value;
     for (const [at, caller] of batch.callers.entries()) {
       const route = routes[routeOfKey[at] ?? -1];
       if (route === undefined) caller?.settle(failed(this.#incomplete()));
-      else caller?.settle(ok({ header, route, staleness, position: positions?.[at] }));
+      else
+        caller?.settle(
+          ok({
+            header: headerOfRoute(outcome.value, route),
+            route,
+            staleness,
+            position: positions?.[at],
+          }),
+        );
     }
   }
 

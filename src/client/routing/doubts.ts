@@ -75,8 +75,9 @@ export class Doubts {
 
   /** Whether the watch should tell the answer, or has told it; not if it is behind the route. */
   isLeftToWatch({ floor, position, route }: Question): boolean {
-    const revision = Math.max(floor, route.descriptor.descriptorRevision);
-    return this.#known.isWatched(position) && revision <= (this.#known.heard?.revision ?? 0);
+    const { descriptorRevision, group } = route.descriptor;
+    const revision = Math.max(floor, descriptorRevision);
+    return this.#known.isWatched(position) && revision <= (this.#known.watchedTo.get(group) ?? 0);
   }
 
   /** Until the question may be asked, in ms. Infinity: never, as long as the watch is heard. */

@@ -9,6 +9,7 @@ import type { Header, RangeRecord, WatchFrame } from "../../wire/api.ts";
 import { asCoordinationError } from "../errors.ts";
 import { sleep } from "../wait.ts";
 import type { Knowledge } from "./knowledge.ts";
+import type { GroupId, Revision } from "../../base/brands.ts";
 
 /** Three frames have failed to come. */
 const SILENCE_MS = 6_000;
@@ -49,22 +50,33 @@ function unlessMissing(error: unknown): void {
 
 async function follow(known: Knowledge, span: Span): Promise<void> {
   const { options, resumeToken, world } = known;
+  /** Counts once its frame is whole. */
+  const reached = new Map<GroupId, Revision>();
   const frames = world.client.watch(
     { keyspace: options.keyspace, span, resumeToken, withAddresses: true },
     {
       signal: world.closed,
       silenceMs: SILENCE_MS,
-      onInterrupted: () => noteInterrupted(known),
-      takeSnapshotPart: (part) => learn(known, part.ranges, part.header, SNAPSHOT_SLICE),
+      onInterrupted: () => {
+        reached.clear();
+        noteInterrupted(known);
+      },
+      takeSnapshotPart: ({ header, ranges }) => {
+        reached.set(header.group, header.revision);
+        return learn(known, ranges, header, SNAPSHOT_SLICE);
+      },
     },
   );
   for await (const frame of frames) {
     const { addresses = [], header } = frame;
     const atMs = world.clock.nowMs();
-    for (const told of addresses) known.learnAddresses(told);
+    for (const told of addresses) known.learnAddresses(told, told.group ?? header.group);
     await learn(known, changedRanges(frame), header, CHANGES_SLICE);
     known.resumeToken = frame.resumeToken;
-    known.heard = { atMs, revision: header.revision, isOpen: true };
+    reached.set(header.group, header.revision);
+    for (const [group, revision] of reached) known.watchedTo.set(group, revision);
+    reached.clear();
+    known.heard = { atMs, isOpen: true };
     known.tell();
   }
 }

@@ -4,7 +4,7 @@
  */
 
 import type { GroupId, Revision } from "../../base/brands.ts";
-import { type Bytes, EMPTY_BYTES } from "../../base/bytes.ts";
+import type { Bytes } from "../../base/bytes.ts";
 import type { Prng } from "../../base/prng.ts";
 import { type Span, spanContains, WHOLE_SPAN } from "../../base/span.ts";
 import type { Descriptor, Header, NodeAddresses, WatchFrame } from "../../wire/api.ts";
@@ -46,12 +46,12 @@ export class Knowledge implements SavedMap {
   /** Everything up to it is in the map. */
   resumeToken: Bytes | undefined;
   /** Of the watch's last frame; `isOpen`: its stream has not ended since. */
-  heard: { readonly atMs: number; readonly revision: Revision; isOpen: boolean } | undefined;
+  heard: { readonly atMs: number; isOpen: boolean } | undefined;
+  /** How far the watch has come in each shard. */
+  readonly watchedTo: Map<GroupId, Revision> = new Map();
   isSaved = true;
   /** False: it was saved by an earlier process, and may be of another cluster. */
   isChecked = true;
-  /** The shard that the map and its revisions are from; undefined: nothing was learnt yet. */
-  group: GroupId | undefined;
   readonly #listeners = new Set<() => void>();
 
   constructor(world: RoutingWorld, options: RouteCacheOptions, start: SavedMap) {
@@ -63,8 +63,6 @@ export class Knowledge implements SavedMap {
     this.map = start.map;
     this.revision = start.revision;
     this.resumeToken = start.resumeToken;
-    const [key = EMPTY_BYTES] = start.map.startKeys();
-    this.group = start.map.find(key)?.descriptor.group;
   }
 
   /** Whether a change to the key's range would be told unasked. */
@@ -80,23 +78,17 @@ export class Knowledge implements SavedMap {
     return clusterId === this.terms.clusterId;
   }
 
-  /** Then the keyspace was deleted and created again, before or after the map was learnt. */
-  isOfOtherGroup({ group }: Header): boolean {
-    return (this.group ?? group) !== group;
-  }
-
+  /** `header` is that of the descriptors' shard. A key's revisions rise across shards too. */
   learnRanges(descriptors: readonly Descriptor[], header: Header, isPresent = false): void {
-    if (this.isOfOtherGroup(header)) this.startOver(this.terms);
-    this.group = header.group;
     this.map.learn(descriptors, isPresent ? "present" : header.revision);
     this.revision = Math.max(this.revision, header.revision) as Revision;
     this.isSaved = false;
   }
 
-  learnAddresses(told: NodeAddresses): void {
+  learnAddresses(told: NodeAddresses, group?: GroupId): void {
     const target = this.map.targets.of(told.owner.nodeId);
     const { addresses: before, nodeId } = target;
-    if (!target.learn(told)) return;
+    if (!target.learn(told, group)) return;
     this.isSaved = false;
     if (before.length === 0) return;
     this.options.onEvent?.({ kind: "addressChanged", nodeId, before, addresses: told.addresses });
@@ -106,7 +98,7 @@ export class Knowledge implements SavedMap {
   startOver(terms: Terms): void {
     Object.assign(this, emptyMap(terms));
     this.heard = undefined;
-    this.group = undefined;
+    this.watchedTo.clear();
     this.isSaved = false;
     this.tell();
   }

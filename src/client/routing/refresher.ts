@@ -22,6 +22,7 @@ import { reasonRow } from "../../wire/errors.ts";
 import { asCoordinationError, localRefusal } from "../errors.ts";
 import { sleep } from "../wait.ts";
 import type { Knowledge } from "./knowledge.ts";
+import { headerOfRoute } from "../../wire/spans.ts";
 
 /** The longest keys fit into a request, and their routes into an answer. */
 export const BATCH_KEYS_MAX = 100;
@@ -167,18 +168,13 @@ export class Refresher {
       served.add(want);
       floor = Math.max(floor, want.floor) as Revision;
     }
-    let read = this.#levelFor(keys, floor);
+    const read = this.#levelFor(keys, floor);
     const request = { keyspace: this.#known.options.keyspace, keys, read };
     this.lookups += keys.length;
     const wasChecked = this.#known.isChecked;
     let answer: LookupBatchAnswer;
     try {
       answer = await this.#call(request);
-      // Revisions of two shards do not say which is newer, and the replica may be stale.
-      if (read.kind !== "linearizable" && this.#known.isOfOtherGroup(answer.header)) {
-        read = { kind: "linearizable" };
-        answer = await this.#call({ ...request, read });
-      }
     } catch (error) {
       const { refusal } = asCoordinationError(error);
       // An unchecked saved map may have hashed the keys with another keyspace's function.
@@ -193,10 +189,11 @@ export class Refresher {
     }
     this.#learn(answer, read);
     for (const want of this.#wants.values()) {
-      if (!served.has(want) && want.floor > answer.header.revision) continue;
-      const { position } = want;
-      if (answer.routes.some(({ descriptor }) => spanContains(descriptor.span, position)))
-        want.end();
+      const route = answer.routes.find(({ descriptor }) =>
+        spanContains(descriptor.span, want.position),
+      );
+      const meetsFloor = route && want.floor <= headerOfRoute(answer, route).revision;
+      if (route && (served.has(want) || meetsFloor)) want.end();
       else if (served.has(want)) want.misses++;
     }
     this.#known.tell();
@@ -237,13 +234,16 @@ export class Refresher {
     return { kind: "local", maxStalenessMs: REPAIR_STALENESS_MS };
   }
 
-  #learn({ header, routes }: LookupBatchAnswer, read: ReadOptions): void {
-    const descriptors = routes.map(({ descriptor }) => descriptor);
-    this.#known.learnRanges(descriptors, header, read.kind === "linearizable");
-    for (const { addresses, descriptor } of routes) {
-      const { owner } = descriptor;
-      if (owner === undefined || addresses.length === 0) continue;
-      this.#known.learnAddresses({ owner, addresses, revision: header.revision });
+  #learn(answer: LookupBatchAnswer, read: ReadOptions): void {
+    for (const header of [answer.header, ...(answer.otherHeaders ?? [])]) {
+      const routes = answer.routes.filter((route) => headerOfRoute(answer, route) === header);
+      const descriptors = routes.map(({ descriptor }) => descriptor);
+      this.#known.learnRanges(descriptors, header, read.kind === "linearizable");
+      for (const { addresses, descriptor } of routes) {
+        const { owner } = descriptor;
+        if (owner === undefined || addresses.length === 0) continue;
+        this.#known.learnAddresses({ owner, addresses, revision: header.revision }, header.group);
+      }
     }
   }
 }

@@ -4,7 +4,7 @@
  */
 
 import { generationOf, type Revision } from "../../base/brands.ts";
-import { type Bytes, EMPTY_BYTES } from "../../base/bytes.ts";
+import type { Bytes } from "../../base/bytes.ts";
 import { Backoff } from "../backoff.ts";
 import type { CallOptions } from "../call.ts";
 import { asCoordinationError, noSuchKeyspace } from "../errors.ts";
@@ -14,6 +14,8 @@ import type { Knowledge, RoutingWorld } from "./knowledge.ts";
 import { bytesToSavedMap, type SavedMap, savedMapToParts, type Terms } from "./map/saved-map.ts";
 import { BATCH_KEYS_MAX, type Refresher } from "./refresher.ts";
 import type { RouteCacheOptions } from "./types.ts";
+import { spansOf } from "../../wire/spans.ts";
+import type { KeyspaceRecord } from "../../wire/api.ts";
 
 /** Lease durations and servers change rarely, and nothing but time is lost by old ones. */
 const SURVEY_EVERY_MS = 60_000;
@@ -86,11 +88,13 @@ export class Upkeep {
       throw error;
     });
     const isReached = async (kind: "local" | "linearizable"): Promise<boolean> => {
-      const request = { keyspace, key: EMPTY_BYTES, read: { kind } };
-      const { header } = await world.client.directory.lookup(request, limits);
-      return (
-        header.revision >= revision && generationOf(header.revision) === generationOf(revision)
-      );
+      // The saved revision is that of one of the keyspace's shards.
+      for (const { span } of spansOf(terms)) {
+        const request = { keyspace, key: span.startKey, read: { kind } };
+        const { revision: at } = (await world.client.directory.lookup(request, limits)).header;
+        if (at >= revision && generationOf(at) === generationOf(revision)) return true;
+      }
+      return false;
     };
     const marks = ["clusterId", "createdRevision", "hashFunction"] as const;
     const isSame = marks.every((mark) => terms[mark] === saved[mark]);
@@ -173,7 +177,7 @@ export async function readTerms(
   { client }: RoutingWorld,
   keyspace: string,
   limits: CallOptions,
-): Promise<Terms> {
+): Promise<Terms & KeyspaceRecord> {
   let pageToken = "";
   do {
     const page = await client.keyspaces.listKeyspaces({ pageToken }, limits);

@@ -160,7 +160,7 @@ export class Wishes {
     const { client, group, stopped } = this.#with;
     await client.ownership.splitRange(
       { group, range: expectedOf(record.descriptor), splitKey, atOnce: true },
-      { deadlineMs: ANSWER_DEADLINE_MS, signal: stopped },
+      { deadlineMs: ANSWER_DEADLINE_MS, signal: stopped, stayInGroup: true },
     );
   }
 
@@ -178,7 +178,7 @@ export class Wishes {
     };
     await client.ownership.mergeRanges(
       { group, ...ranges, atOnce: true },
-      { deadlineMs: ANSWER_DEADLINE_MS, signal: stopped },
+      { deadlineMs: ANSWER_DEADLINE_MS, signal: stopped, stayInGroup: true },
     );
   }
 }

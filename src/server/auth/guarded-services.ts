@@ -21,6 +21,7 @@ import { systemClock } from "../system.ts";
 import { auditFields } from "./audit.ts";
 import { type Denied, deniedRefusal, needsRanges, requestDenial, scopeOf } from "./policy.ts";
 import type { Security } from "./security.ts";
+import { refusal } from "../../wire/refusal.ts";
 
 type Row = MethodRow<unknown, unknown>;
 
@@ -114,6 +115,11 @@ class Guard {
     let found = await getRange({ rangeId, read }, context);
     if (!found.ok && revision === undefined) {
       found = await getRange({ rangeId, read: { kind: "linearizable" } }, context);
+    }
+    // A split shard does not wait for a revision that it has not reached.
+    if (found.ok && found.value.header.revision < (revision ?? 0)) {
+      const message = `range ${rangeId} has not reached revision ${revision}; read it again`;
+      return failed(refusal("TRANSIENT", message));
     }
     if (found.ok) return ok(found.value.range.descriptor);
     return revision !== undefined && found.error.reason === "NOT_FOUND" ? ok(undefined) : found;

@@ -38,6 +38,7 @@ import { MOVE_PHRASES } from "./moves/errors.ts";
 import * as copies from "./moves/copies.ts";
 import * as moves from "./moves/moves.ts";
 import * as checks from "./moves/checks.ts";
+import { acrossSplits } from "./spans/moved-ranges.ts";
 
 type Handler<Method> = Method extends (request: infer Request, context: infer Context) => infer Out
   ? (groups: Serving, request: Request, context: Context) => Out
@@ -100,9 +101,10 @@ export const ERROR_TEXTS: ErrorTexts = {
 /** A unary handler runs once the cluster has the version that its request needs (law 37). */
 export function servicesOf(groups: Serving, watch: ApiServices["directory"]["watch"]): ApiServices {
   const handlers: Readonly<Record<string, unknown>> = HANDLERS;
-  return byMethod(({ method, row }) => {
+  return byMethod((named) => {
+    const { method, row } = named;
     if (method === "watch") return watch;
-    const handle = handlers[method] as Handler<Unary<unknown, unknown>>;
+    const handle = acrossSplits(named, handlers[method]) as Handler<Unary<unknown, unknown>>;
     if (row.kind !== "unary") return handle.bind(undefined, groups);
     return (request: object, context: CallContext) => {
       const timed = countdown(groups, context);

@@ -1,56 +1,82 @@
 /**
- * A watch without a keyspace in a cluster of several shards: one ordinary stream per shard, merged.
- * Each frame belongs to one shard, and its token holds the position in every shard.
+ * A watch over all shards that its filter touches: one ordinary stream per shard, merged (law 21).
+ * Each frame belongs to one shard, and its token holds the position in every shard. A split's new
+ * shard enters with its parent's notice, so the changes of each key stay in order.
+ *
+ * The shards' snapshots are sent in a row as one snapshot, which replaces all that the watcher has.
+ * So if one shard has to start over, all do.
  */
 
-import { generationOf, type GroupId, type Revision } from "../../base/brands.ts";
-import type { Bytes } from "../../base/bytes.ts";
-import { failed, ok, type Result } from "../../base/result.ts";
 import { defined } from "../../base/assert.ts";
+import type { GroupId, Revision } from "../../base/brands.ts";
+import { type Bytes, bytesEqual } from "../../base/bytes.ts";
+import { ok, failed, type Result } from "../../base/result.ts";
+import { spansOverlap } from "../../base/span.ts";
 import { decodeToken, encodeToken, type WatchToken } from "../../fanout/tokens.ts";
 import type * as api from "../../wire/api.ts";
 import type { DirectoryService, StreamContext } from "../../wire/api-services.ts";
+import { SHARDS_MAX } from "../../wire/limits.ts";
 import { badToken, oldLibrary } from "./endings.ts";
+import { type Frame, ShardStreams } from "./shard-streams.ts";
 
-type Frame = Result<api.WatchFrame, api.Refusal>;
 type Watch = DirectoryService["watch"];
-type Stream = AsyncIterator<Frame>;
+type SnapshotFrame = Extract<api.WatchFrame, { kind: "snapshot" }>;
 
-/** In a token: the watcher has no snapshot of this shard yet. */
-const NOT_STARTED = 0 as Revision;
+export interface Shards {
+  /** Serves the shard that the request names; without one, the first. */
+  readonly watchOne: Watch;
+  readonly shardsInUse: () => readonly GroupId[];
+  /** By the root's map, which may be behind a split. */
+  readonly spansOf: (keyspace: string) => Promise<Result<readonly api.SpanInShard[], api.Refusal>>;
+}
+
+/** A snapshot that is being sent. */
+interface Round {
+  /** The shards that are still to send theirs; the first is doing so. */
+  waiting: readonly GroupId[];
+  isFirst: boolean;
+  readonly afterCompaction: boolean;
+  /** They may only go with a token, so they wait for the snapshot's end. */
+  readonly addresses: api.WatchFrame[];
+}
+
+/** Watches that stand at the same places go on sharing a frame, and so its bytes (law 22). */
+const WITH_WHOLE_TOKEN = new WeakMap<api.WatchFrame, api.WatchFrame & { resumeToken: Bytes }>();
 
 export function coversAllShards({ group, keyspace }: api.WatchRequest): boolean {
   return keyspace === undefined && group === undefined;
 }
 
-/** `watchOne` serves one shard. `shardsInUse` may grow from one shard to several. */
-export function acrossShards(watchOne: Watch, shardsInUse: () => readonly GroupId[]): Watch {
+export function acrossShards(shards: Shards): Watch {
   return (request, context) => {
-    const shards = shardsInUse();
-    if (!coversAllShards(request) || shards.length <= 1) return watchOne(request, context);
-    return new MergedWatch(watchOne, shards, request, context);
+    // A shard's own stream refuses a released library once the shard has split.
+    const isDenied = coversAllShards(request) && shards.shardsInUse().length > 1;
+    const isMerged = request.group === undefined && (request.severalShards === true || isDenied);
+    return isMerged ? new MergedWatch(shards, request, context) : shards.watchOne(request, context);
   };
 }
 
 /** Returning the iterator ends all streams at once, also while it waits. */
 class MergedWatch implements AsyncIterableIterator<Frame> {
+  readonly #shards: Shards;
+  readonly #request: api.WatchRequest;
+  readonly #context: StreamContext;
+  readonly #streams = new ShardStreams();
   readonly #positions = new Map<GroupId, Revision>();
-  readonly #streams = new Map<GroupId, Stream>();
-  /** At most one frame per shard is read ahead. In order of arrival, so that no shard starves. */
-  readonly #arrived = new Map<GroupId, Promise<IteratorResult<Frame>>>();
-  readonly #frames: AsyncGenerator<Frame, undefined>;
-  #wake: () => void = () => {};
+  /** Shards that the token lacked, and that were asked for all of their history. */
+  readonly #probed = new Set<GroupId>();
+  readonly #frames = this.#run();
+  /** Any token of this watch, for its cluster and filter. */
+  #token: WatchToken | undefined;
+  #round: Round | undefined;
+  /** The parts of a revision or of a list of addresses must follow each other directly. */
+  #unfinished: GroupId | undefined;
   #isClosed = false;
 
-  constructor(
-    watchOne: Watch,
-    shards: readonly GroupId[],
-    request: api.WatchRequest,
-    context: StreamContext,
-  ) {
-    this.#frames = this.#run(shards, request, (one) =>
-      watchOne(one, context)[Symbol.asyncIterator](),
-    );
+  constructor(shards: Shards, request: api.WatchRequest, context: StreamContext) {
+    this.#shards = shards;
+    this.#request = request;
+    this.#context = context;
   }
 
   next(): Promise<IteratorResult<Frame>> {
@@ -58,7 +84,8 @@ class MergedWatch implements AsyncIterableIterator<Frame> {
   }
 
   return(): Promise<IteratorResult<Frame>> {
-    this.#close();
+    this.#isClosed = true;
+    this.#streams.endAll();
     return this.#frames.return(undefined);
   }
 
@@ -66,98 +93,180 @@ class MergedWatch implements AsyncIterableIterator<Frame> {
     return this;
   }
 
-  async *#run(
-    shards: readonly GroupId[],
-    request: api.WatchRequest,
-    open: (request: api.WatchRequest) => Stream,
-  ): AsyncGenerator<Frame, undefined> {
-    const token = request.severalShards ? tokenOf(request, shards) : failed(oldLibrary());
-    if (!token.ok) {
-      yield token;
-      return;
-    }
+  async *#run(): AsyncGenerator<Frame, undefined> {
     try {
-      for (const group of shards) {
-        const known = token.value?.positions.find((position) => position.group === group);
-        const revision = known?.revision ?? NOT_STARTED;
-        const resumeToken = token.value && shardToken(token.value, group, revision);
-        this.#positions.set(group, revision);
-        this.#streams.set(group, open({ ...request, group, resumeToken }));
-        this.#readAhead(group);
+      let end = await this.#begin();
+      while (end === undefined) {
+        const group = this.#unfinished ?? this.#round?.waiting[0] ?? (await this.#nextShard());
+        if (group === undefined || this.#isClosed) return;
+        const next = await this.#streams.read(group);
+        if (next.done === true) return;
+        if (!next.value.ok) {
+          end = this.#endOf(group, next.value.error);
+          continue;
+        }
+        const frame = next.value.value;
+        if (frame.kind === "snapshot" && this.#round === undefined) {
+          end = await this.#startSnapshot(true, this.#streams.size === 1 ? group : undefined);
+          if (end !== undefined || this.#unfinished === undefined) continue;
+        }
+        for (const one of this.#take(frame)) yield ok(one);
       }
-      yield* this.#merge();
+      yield failed(end);
     } finally {
-      this.#close();
+      this.#streams.endAll();
     }
   }
 
-  async *#merge(): AsyncGenerator<Frame, undefined> {
-    // The parts of a snapshot, a revision or a list of addresses must follow each other directly.
-    let unfinished: GroupId | undefined;
-    while (!this.#isClosed) {
-      const group = unfinished ?? this.#arrived.keys().next().value;
-      const arrived = group === undefined ? undefined : this.#arrived.get(group);
-      if (group === undefined || arrived === undefined) {
-        await new Promise<void>((resolve) => {
-          this.#wake = resolve;
-        });
-        continue;
-      }
-      this.#arrived.delete(group);
-      const next = await arrived;
-      if (next.done === true) return;
-      if (!next.value.ok) {
-        yield next.value;
-        return;
-      }
-      const frame = next.value.value;
-      unfinished = frame.resumeToken === undefined || frame.moreAddresses ? group : undefined;
-      yield ok(this.#withWholeToken(frame));
-      this.#readAhead(group);
-    }
+  /** The stream of each shard checks the token's cluster, generation and filter. */
+  async #begin(): Promise<api.Refusal | undefined> {
+    const { resumeToken, severalShards } = this.#request;
+    if (!severalShards) return oldLibrary();
+    if (resumeToken === undefined) return this.#startSnapshot(false);
+    const token = decodeToken(resumeToken);
+    if (!token.ok) return badToken(token.error);
+    const { length } = token.value.positions;
+    if (length === 0 || length > SHARDS_MAX) return badToken(`it names ${length} shards`);
+    this.#token = token.value;
+    for (const { group, revision } of token.value.positions) this.#enter(group, revision);
+    return undefined;
   }
 
-  #readAhead(group: GroupId): void {
-    const next = defined(this.#streams.get(group), "every shard has a stream").next();
-    // A rejection is thrown where the frame is awaited.
-    const arrive = (): void => {
-      this.#arrived.set(group, next);
-      this.#wake();
-    };
-    next.then(arrive, arrive);
+  /** `begun`: the watch's only shard, whose snapshot has started already. */
+  async #startSnapshot(
+    afterCompaction: boolean,
+    begun?: GroupId,
+  ): Promise<api.Refusal | undefined> {
+    const { keyspace, span } = this.#request;
+    let waiting = begun === undefined ? this.#shards.shardsInUse() : [begun];
+    if (begun === undefined) {
+      this.#streams.endAll();
+      const spans = keyspace === undefined ? undefined : await this.#shards.spansOf(keyspace);
+      if (spans?.ok === false) return spans.error;
+      const touched = spans?.value.filter((one) => spansOverlap(one.span, span));
+      waiting = touched?.map(({ group }) => group) ?? waiting;
+      this.#open(defined(waiting[0], "some shard holds the watched span"), undefined);
+    }
+    this.#positions.clear();
+    this.#probed.clear();
+    this.#unfinished = begun;
+    this.#round = { waiting, isFirst: true, afterCompaction, addresses: [] };
+    return undefined;
+  }
+
+  /** A shard that came into use by the operator's opt-in has no parent to tell of it. */
+  #nextShard(): Promise<GroupId | undefined> {
+    for (const group of coversAllShards(this.#request) ? this.#shards.shardsInUse() : []) {
+      if (this.#streams.has(group) || this.#probed.has(group)) continue;
+      this.#probed.add(group);
+      this.#open(group, 0 as Revision);
+    }
+    return this.#streams.ready();
+  }
+
+  /** undefined: the watch goes on without this stream. */
+  #endOf(group: GroupId, error: api.Refusal): api.Refusal | undefined {
+    const { reason } = error;
+    if (this.#round !== undefined) return error;
+    if (reason === "WRONG_GROUP" && this.#positions.has(group)) return badToken(error.message);
+    // A probed shard has a parent after all. Or the keyspace is deleted, and other shards have yet
+    // to retire their ranges.
+    const goesOn = reason === "WRONG_GROUP" || (reason === "NOT_FOUND" && this.#streams.size > 1);
+    this.#streams.end(group);
+    return goesOn ? undefined : error;
+  }
+
+  #take(frame: api.WatchFrame): readonly api.WatchFrame[] {
+    const { header, moreAddresses, resumeToken } = frame;
+    this.#unfinished = resumeToken === undefined || moreAddresses ? header.group : undefined;
+    if (resumeToken !== undefined) {
+      this.#positions.set(header.group, header.revision);
+      if (this.#round !== undefined) this.#token = ownToken(resumeToken);
+    }
+    if (this.#round !== undefined) return this.#takeInRound(this.#round, frame);
+    for (const { group, revision } of frame.handedOn ?? []) {
+      if (!this.#positions.has(group)) this.#enter(group, revision);
+    }
+    return [resumeToken === undefined ? frame : this.#withWholeToken(frame)];
+  }
+
+  #takeInRound(round: Round, frame: api.WatchFrame): readonly api.WatchFrame[] {
+    const { addresses, handedOn = [], header, resumeToken } = frame;
+    // The newest child has the lowest keys.
+    const children = handedOn.map(({ group }) => group).toReversed();
+    const others = [...children, ...round.waiting].filter((group) => !this.#positions.has(group));
+    round.waiting = [...new Set(others)];
+    const isAlone = round.waiting.length === 0 && this.#positions.size === 1;
+    if (isAlone && frame.kind === "snapshot") {
+      this.#round = undefined;
+      return [asPart(round, frame)];
+    }
+    const told = frame.kind === "snapshot" ? [asPart(round, withoutEnd(frame))] : [];
+    if (addresses) round.addresses.push({ kind: "progress", header, resumeToken, addresses });
+    if (this.#unfinished !== undefined) return told;
+    if (round.waiting[0] !== undefined) {
+      this.#open(round.waiting[0], undefined);
+      return told;
+    }
+    this.#round = undefined;
+    const end = {
+      kind: "snapshot",
+      header,
+      resumeToken,
+      ranges: [],
+      first: false,
+      last: true,
+    } as const;
+    const closing = [{ ...end, afterCompaction: round.afterCompaction }, ...round.addresses].map(
+      (one, at) =>
+        this.#withWholeToken(at < round.addresses.length ? { ...one, moreAddresses: true } : one),
+    );
+    return [...told, ...closing];
+  }
+
+  #enter(group: GroupId, revision: Revision): void {
+    this.#positions.set(group, revision);
+    this.#open(group, revision);
+  }
+
+  #open(group: GroupId, revision: Revision | undefined): void {
+    const resumeToken = revision === undefined ? undefined : this.#tokenOf([[group, revision]]);
+    const request = { ...this.#request, group, resumeToken };
+    this.#streams.add(group, this.#shards.watchOne(request, this.#context));
   }
 
   #withWholeToken(frame: api.WatchFrame): api.WatchFrame {
-    if (frame.resumeToken === undefined) return frame;
-    const own = decodeToken(frame.resumeToken);
-    const token = defined(own.ok ? own.value : undefined, "a shard's stream makes valid tokens");
-    for (const { group, revision } of token.positions) this.#positions.set(group, revision);
-    const positions = [...this.#positions].map(([group, revision]) => ({ group, revision }));
-    return { ...frame, resumeToken: encodeToken({ ...token, positions }) };
+    if (this.#positions.size === 1) return frame;
+    const resumeToken = this.#tokenOf([...this.#positions]);
+    const known = WITH_WHOLE_TOKEN.get(frame);
+    if (known !== undefined && bytesEqual(known.resumeToken, resumeToken)) return known;
+    const whole = { ...frame, resumeToken };
+    WITH_WHOLE_TOKEN.set(frame, whole);
+    return whole;
   }
 
-  #close(): void {
-    this.#isClosed = true;
-    for (const stream of this.#streams.values()) void stream.return?.();
-    this.#wake();
+  #tokenOf(places: readonly (readonly [GroupId, Revision])[]): Bytes {
+    const token = defined(this.#token, "a position comes with a token");
+    const positions = places.map(([group, revision]) => ({ group, revision }));
+    return encodeToken({ ...token, positions });
   }
 }
 
-/** The stream of each shard checks the token's cluster, generation and filter. */
-function tokenOf(
-  { resumeToken }: api.WatchRequest,
-  shards: readonly GroupId[],
-): Result<WatchToken | undefined, api.Refusal> {
-  if (resumeToken === undefined) return ok(undefined);
-  const token = decodeToken(resumeToken);
-  if (!token.ok) return failed(badToken(token.error));
-  const unknown = token.value.positions.find(({ group }) => !shards.includes(group));
-  if (unknown === undefined) return token;
-  return failed(badToken(`it names group ${unknown.group}, which is not a shard of this cluster`));
+function ownToken(bytes: Bytes): WatchToken {
+  const token = decodeToken(bytes);
+  return defined(token.ok ? token.value : undefined, "a shard's stream makes valid tokens");
 }
 
-function shardToken(token: WatchToken, group: GroupId, revision: Revision): Bytes | undefined {
-  if (revision === NOT_STARTED) return undefined;
-  const generation = generationOf(revision);
-  return encodeToken({ ...token, generation, positions: [{ group, revision }] });
+function withoutEnd(frame: SnapshotFrame): SnapshotFrame {
+  if (!frame.last) return frame;
+  const { afterCompaction, first, header, kind, ranges } = frame;
+  return { kind, header, ranges, first, afterCompaction, last: false, resumeToken: undefined };
+}
+
+/** The same object if it fits as it is, so that its bytes stay shared. */
+function asPart(round: Round, frame: SnapshotFrame): SnapshotFrame {
+  const { afterCompaction, isFirst: first } = round;
+  round.isFirst = false;
+  const fits = frame.first === first && frame.afterCompaction === afterCompaction;
+  return fits ? frame : { ...frame, first, afterCompaction };
 }

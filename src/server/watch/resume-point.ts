@@ -9,7 +9,6 @@ import type * as api from "../../wire/api.ts";
 import { refusal } from "../../wire/refusal.ts";
 import { badToken, beforeOrigin } from "./endings.ts";
 import type { Feed } from "./feed.ts";
-import { coversAllShards } from "./merged-watch.ts";
 
 /**
  * Where the watch goes on; undefined: with a snapshot. A token of the future waits for the feed
@@ -37,9 +36,6 @@ export async function resumePoint<R>(
       `the token is from cluster ${clusterId}, this is ${own.clusterId}; ` +
       "start again without one";
     return failed(refusal("CLUSTER_MISMATCH", message, { metadata, field: "resume_token" }));
-  }
-  if (positions.length > 1 && coversAllShards(request)) {
-    return failed(refusal("TRANSIENT", "this server knows of only one shard so far; try another"));
   }
   const position = positions[0];
   if (generation !== own.generation && own.revision === 0) {

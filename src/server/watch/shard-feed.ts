@@ -21,21 +21,38 @@ import { refuseUnavailable } from "../services/common/refusals.ts";
 import type { Feed, FindFeed } from "./feed.ts";
 import type { ShardState } from "../../machine/shard/state.ts";
 import { termsOf } from "../../machine/shard/keyspaces/deletion.ts";
-import { notOpen, openShard } from "../services/spans/open-shard.ts";
+import { openShard, findPart } from "../services/spans/open-shard.ts";
+import { topLevelOf } from "../services/spans/top-level.ts";
+import { WHOLE_SPAN } from "../../base/span.ts";
+import type { Shards } from "./merged-watch.ts";
 
 /** Only the first, until the operator has enabled the others. */
 export function shardsInUse({ rootState }: ClusterGroups): readonly GroupId[] {
   return (rootState.usesAllShards ? rootState.cluster?.shardGroups : undefined) ?? [FIRST_SHARD];
 }
 
+export async function watchedSpans(
+  groups: ClusterGroups,
+  name: string,
+  timeoutMs: number,
+): ReturnType<Shards["spansOf"]> {
+  const place = await findKeyspace(groups, name, timeoutMs);
+  if (!place.ok) return place;
+  const { group } = place.value.shard.access;
+  return ok(topLevelOf(groups, name)()?.spans ?? [{ span: WHOLE_SPAN, group }]);
+}
+
 export function shardFeeds(groups: ClusterGroups): FindFeed<RangeRecord> {
   return async (name, timeoutMs, group) => {
-    const place = name === undefined ? undefined : await findKeyspace(groups, name, timeoutMs);
-    if (place?.ok === false) return place;
-    const first = place?.value.shard.access.group ?? FIRST_SHARD;
-    const shard = await openShard(groups, group ?? first, countdown(groups, { timeoutMs }));
-    if (!shard.ok) return shard;
-    return ok({ feed: feedOf(groups, shard.value), keyspaceId: place?.value.keyspaceId });
+    const context = countdown(groups, { timeoutMs });
+    if (name === undefined) {
+      const shard = await openShard(groups, group ?? FIRST_SHARD, context);
+      return shard.ok ? ok({ feed: feedOf(groups, shard.value), keyspaceId: undefined }) : shard;
+    }
+    const place = await findPart(groups, { keyspace: name, group }, context);
+    if (!place.ok) return place;
+    const { keyspaceId, shard } = place.value;
+    return ok({ feed: feedOf(groups, shard), keyspaceId });
   };
 }
 
@@ -52,9 +69,7 @@ function feedOf(groups: ClusterGroups, shard: ShardGroup): Feed<RangeRecord> {
       const level: ReadLevel =
         goal === "present" ? { kind: "linearizable" } : { kind: "atLeast", revision: goal };
       const permission = await access.read(level, timeoutMs);
-      if (permission.kind !== "ready") return refuseUnavailable(access, permission);
-      // A replica that had not loaded its first snapshot looked like an open shard without ranges.
-      return shard.state.inbound === undefined ? undefined : notOpen(access.group);
+      return permission.kind === "ready" ? undefined : refuseUnavailable(access, permission);
     },
     records: (filter) => frozenRecords(shard.state, filter),
     isDeleted: (id) => id <= shard.state.deletedKeyspaceIdMax && !shard.state.keyspaces.has(id),

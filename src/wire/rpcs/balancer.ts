@@ -16,6 +16,7 @@ import {
   type RequestId,
   requestId,
 } from "./common.ts";
+import type { GroupId } from "../../base/brands.ts";
 
 export type BalanceBy = "count" | "load";
 
@@ -73,6 +74,8 @@ export const pauseBalancer: Rpc<"keyspaces", PauseBalancerRequest, HeaderAnswer>
 
 export interface GetBalancerRequest {
   readonly keyspace: string;
+  /** Each span of a split keyspace has its own answer. Default: that of the first. */
+  readonly group?: GroupId | undefined;
 }
 
 export interface GetBalancerAnswer {
@@ -110,9 +113,9 @@ export const getBalancer: Rpc<"keyspaces", GetBalancerRequest, GetBalancerAnswer
     role: "reader",
     scope: inKeyspace,
     retry: "read",
-    group: ({ keyspace }) => keyspace,
+    group: (request) => request.group ?? request.keyspace,
     needs,
-    request: message({ keyspace: name }),
+    request: message({ keyspace: name, group: optional(uint32()) }),
     answer: message({
       header,
       balanceBy,

@@ -12,6 +12,7 @@ import { bool, enumOf, flag, text, uint32, uint64 } from "../protobuf/scalars.ts
 import { type Loose, onRange, type Rpc, unary } from "../rpc.ts";
 import { type Header, header, name, type RequestId, requestId } from "./common.ts";
 import { type RangeRecord, rangeRecord } from "./records.ts";
+import type { ShardChoice } from "./reads.ts";
 
 export interface GrantItem {
   readonly rangeId: string;
@@ -163,7 +164,7 @@ export const withdrawSuccessor: Rpc<
   answer: message({ header, range: rangeRecord, replayed: bool }),
 });
 
-export interface ExplainRangeRequest {
+export interface ExplainRangeRequest extends ShardChoice {
   readonly rangeId: string;
 }
 
@@ -191,9 +192,9 @@ export const explainRange: Rpc<"ownership", ExplainRangeRequest, ExplainRangeAns
     role: "reader",
     scope: onRange,
     retry: "read",
-    group: "any",
+    group: (request) => request.group,
     needs: () => [PLACEMENT_VERSION, "explaining placement"],
-    request: message({ rangeId: name }),
+    request: message({ rangeId: name, group: optional(uint32()) }),
     answer: message({
       header,
       reason: name,

@@ -19,7 +19,15 @@ import { type Codec, Flaw, optional, refined } from "../protobuf/codec.ts";
 import { type Fields, list, message, numbers, partOf } from "../protobuf/messages.ts";
 import { bool, enumOf, flag, outOfBounds, uint32, uint64 } from "../protobuf/scalars.ts";
 import { inKeyspace, type Loose, type Rpc, unary } from "../rpc.ts";
-import { type Header, header, labels, name, type RequestId, requestId } from "./common.ts";
+import {
+  type Header,
+  header,
+  labels,
+  name,
+  type RequestId,
+  requestId,
+  spanOrWhole,
+} from "./common.ts";
 import { splitKeys } from "./imports.ts";
 import {
   pageFields,
@@ -29,6 +37,7 @@ import {
   type Staleness,
   staleness,
 } from "./reads.ts";
+import type { Span } from "../../base/span.ts";
 
 export type KeyspaceKind = "range" | "hash";
 
@@ -76,6 +85,14 @@ export interface KeyspaceRecord extends PlacementSettings {
   readonly replicas?: number | undefined;
   /** In-sync copies that the ranges lack together. Absent: none. */
   readonly missingCopies?: number | undefined;
+  /** Only if shard splits have divided it: in key order. `group` is then that of the first. */
+  readonly spans?: readonly SpanInShard[] | undefined;
+}
+
+/** The part of a keyspace that one metadata shard holds. */
+export interface SpanInShard {
+  readonly span: Span;
+  readonly group: GroupId;
 }
 
 const settings: Fields<Pick<KeyspaceRecord, "kind" | "hashFunction" | "leaseMode" | "dataKind">> = {
@@ -118,6 +135,7 @@ const keyspaceRecord: Codec<KeyspaceRecord> = message({
   deleting: flag,
   replicas: optional(uint32()),
   missingCopies: optional(uint64()),
+  spans: optional(list(message<SpanInShard>({ span: spanOrWhole, group: uint32() }))),
 });
 
 export interface CreateKeyspaceRequest extends PlacementSettings {

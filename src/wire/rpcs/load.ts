@@ -42,6 +42,8 @@ export interface ReportLoadAnswer {
 
 export interface GetLoadRequest {
   readonly keyspace: string;
+  /** Each span of a split keyspace has its own answer. Default: that of the first. */
+  readonly group?: GroupId | undefined;
   readonly limit: number;
   readonly tenantSeparator?: Bytes | undefined;
 }
@@ -132,12 +134,13 @@ export const getLoad: Rpc<"ownership", GetLoadRequest, GetLoadAnswer> = unary(
     role: "operator",
     scope: inKeyspace,
     retry: "read",
-    group: (request) => request.keyspace,
+    group: (request) => request.group ?? request.keyspace,
     needs,
     request: message({
       keyspace: name,
       limit: uint32({ max: 200 }),
       tenantSeparator: present(bytes(1)),
+      group: optional(uint32()),
     }),
     answer: message({
       header,

@@ -12,7 +12,7 @@ import { list, message, numbers, partOf } from "../protobuf/messages.ts";
 import { bool, flag, uint64 } from "../protobuf/scalars.ts";
 import { refusal } from "../refusal.ts";
 import { inKeyspace, type Loose, onRange, type Rpc, unary } from "../rpc.ts";
-import { addresses, header, key, name, spanOrWhole } from "./common.ts";
+import { addresses, header, key, name, spanOrWhole, type Header } from "./common.ts";
 import {
   LINEARIZABLE,
   pageFields,
@@ -22,10 +22,12 @@ import {
   type ReadOptions,
   readOptions,
   staleness,
+  type ShardChoice,
+  group,
 } from "./reads.ts";
 import { type RangeRecord, rangeRecord, type Refusal, type Route, route } from "./records.ts";
 
-export interface LookupRequest {
+export interface LookupRequest extends ShardChoice {
   readonly keyspace: string;
   readonly key: Bytes;
   readonly read: ReadOptions;
@@ -48,14 +50,14 @@ export const lookup: Rpc<
   role: "reader",
   scope: inKeyspace,
   retry: "read",
-  group: (request) => request.keyspace,
-  request: message({ keyspace: name, key, read: readOptions, hashKey: flag }),
+  group: (request) => request.group ?? request.keyspace,
+  request: message({ keyspace: name, key, read: readOptions, hashKey: flag, group }),
   answer: message({ header, route, staleness, position: present(key) }),
   complete: (input) => ({ ...input, key: keyToBytes(input.key), read: input.read ?? LINEARIZABLE }),
   verify: (request, answer) => unhashed(request.hashKey, answer.position),
 });
 
-export interface LookupBatchRequest {
+export interface LookupBatchRequest extends ShardChoice {
   readonly keyspace: string;
   readonly keys: readonly Bytes[];
   readonly read: ReadOptions;
@@ -68,6 +70,8 @@ export interface LookupBatchAnswer extends ReadAnswer {
   readonly routeOfKey: readonly number[];
   /** Where each key lies; only with `hashKeys`. */
   readonly positions?: readonly Bytes[] | undefined;
+  /** If the keys lie in several shards. A route is as of the header of its descriptor's group. */
+  readonly otherHeaders?: readonly Header[] | undefined;
 }
 
 export const lookupBatchRequest: Codec<LookupBatchRequest> = message({
@@ -75,6 +79,7 @@ export const lookupBatchRequest: Codec<LookupBatchRequest> = message({
   keys: list(key, { min: 1, max: ITEMS_MAX }),
   read: readOptions,
   hashKeys: flag,
+  group,
 });
 
 export const lookupBatchAnswer: Codec<LookupBatchAnswer> = message(
@@ -85,6 +90,7 @@ export const lookupBatchAnswer: Codec<LookupBatchAnswer> = message(
     routeOfKey: numbers({}),
     staleness,
     positions: optional(list(key, { max: ITEMS_MAX })),
+    otherHeaders: optional(list(header)),
   },
   ({ routes, routeOfKey }) => {
     const strayAt = routeOfKey.findIndex((index) => index >= routes.length);
@@ -101,7 +107,7 @@ export const lookupBatch: Rpc<
   role: "reader",
   scope: inKeyspace,
   retry: "read",
-  group: (request) => request.keyspace,
+  group: (request) => request.group ?? request.keyspace,
   request: lookupBatchRequest,
   answer: lookupBatchAnswer,
   complete: (input) => ({
@@ -122,7 +128,7 @@ function unhashed(mustHash: boolean | undefined, positions: unknown): Refusal | 
   return refusal("TRANSIENT", why);
 }
 
-export interface GetRangeRequest {
+export interface GetRangeRequest extends ShardChoice {
   readonly rangeId: string;
   readonly read: ReadOptions;
 }
@@ -142,13 +148,13 @@ export const getRange: Rpc<
   role: "reader",
   scope: onRange,
   retry: "read",
-  group: "any",
-  request: message({ rangeId: name, read: readOptions }),
+  group: (request) => request.group,
+  request: message({ rangeId: name, read: readOptions, group }),
   answer: message({ header, range: rangeRecord, leaseRemainingMs: uint64(), addresses, staleness }),
   complete: (input) => ({ ...input, read: input.read ?? LINEARIZABLE }),
 });
 
-export interface ListRangesRequest {
+export interface ListRangesRequest extends ShardChoice {
   readonly keyspace: string;
   readonly span: Span;
   readonly nodeId: string | undefined;
@@ -167,6 +173,8 @@ export interface ListRangesAnswer extends ReadAnswer {
   readonly ranges: readonly RangeRecord[];
   /** Empty: the last page. */
   readonly nextPageToken: string;
+  /** If the page reaches into further shards. */
+  readonly otherHeaders?: readonly Header[] | undefined;
 }
 
 /** One page. Defaults: the whole keyspace, any node, owned or not, from the first page. */
@@ -175,19 +183,34 @@ export const listRanges: Rpc<"directory", ListRangesRequest, ListRangesAnswer, L
     role: "reader",
     scope: inKeyspace,
     retry: "read",
-    group: (request) => request.keyspace,
+    group: (request) => request.group ?? request.keyspace,
     request: partOf({
       keyspace: name,
       span: spanOrWhole,
       nodeId: optional(name),
       unownedOnly: bool,
       ...pageFields,
+      group,
       read: readOptions,
     }),
-    answer: message({ header, ranges: list(rangeRecord), nextPageToken: pageToken, staleness }),
+    answer: message({
+      header,
+      ranges: list(rangeRecord),
+      nextPageToken: pageToken,
+      staleness,
+      otherHeaders: optional(list(header)),
+    }),
     masks: "ranges",
     complete: ({ keyspace, span = WHOLE_SPAN, nodeId, unownedOnly = false, ...input }) => {
       const read = input.read ?? LINEARIZABLE;
-      return { keyspace, span, nodeId, unownedOnly, ...pageRequest(input), read };
+      return {
+        keyspace,
+        span,
+        nodeId,
+        unownedOnly,
+        ...pageRequest(input),
+        read,
+        group: input.group,
+      };
     },
   });

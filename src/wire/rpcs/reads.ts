@@ -31,6 +31,11 @@ export interface ReadAnswer {
   readonly staleness: Staleness | undefined;
 }
 
+export interface ShardChoice {
+  /** Ask only this metadata shard. Default: the server finds it. */
+  readonly group?: GroupId | undefined;
+}
+
 export interface PageRequest {
   readonly pageSize: number;
   readonly pageToken: string;
@@ -107,3 +112,5 @@ export const pageFields: Fields<PageRequest> = {
 export function pageRequest({ pageSize = 0, pageToken = "" }: Loose<PageRequest>): PageRequest {
   return { pageSize, pageToken };
 }
+
+export const group: Codec<GroupId | undefined> = optional(uint32());

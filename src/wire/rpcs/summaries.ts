@@ -15,12 +15,14 @@ import {
   type ReadOptions,
   readOptions,
   staleness,
+  type ShardChoice,
+  group,
 } from "./reads.ts";
 
 const BUCKETS_DEFAULT = 64;
 const BUCKETS_MAX = 128;
 
-export interface SummarizeRangesRequest {
+export interface SummarizeRangesRequest extends ShardChoice {
   readonly keyspace: string;
   readonly span: Span;
   readonly buckets: number;
@@ -50,12 +52,13 @@ export const summarizeRanges: Rpc<
   role: "reader",
   scope: inKeyspace,
   retry: "read",
-  group: (request) => request.keyspace,
+  group: (request) => request.group ?? request.keyspace,
   request: message({
     keyspace: name,
     span: spanOrWhole,
     buckets: refined(uint32({ max: BUCKETS_MAX }), (count) => count || BUCKETS_DEFAULT),
     read: readOptions,
+    group,
   }),
   answer: message({
     header,
@@ -71,8 +74,8 @@ export const summarizeRanges: Rpc<
     ),
     staleness,
   }),
-  complete: ({ keyspace, span = WHOLE_SPAN, buckets = BUCKETS_DEFAULT, read = LINEARIZABLE }) => ({
-    keyspace,
+  complete: ({ span = WHOLE_SPAN, buckets = BUCKETS_DEFAULT, read = LINEARIZABLE, ...rest }) => ({
+    ...rest,
     span,
     buckets,
     read,

@@ -65,6 +65,11 @@ export interface NodeAddresses {
   readonly revision: Revision;
 }
 
+export interface ToldAddresses extends NodeAddresses {
+  /** Whose revision it is. `client.watch()` sets it if that is not the frame's own shard. */
+  readonly group?: GroupId;
+}
+
 /** A span that a shard split took from the frame's shard. Its ranges themselves are unchanged. */
 export interface HandedOn {
   readonly keyspace: string;
@@ -94,7 +99,7 @@ export type WatchFrame = {
   /**
    * Only with `withAddresses`, on frames with a token: first all nodes, then those that changed.
    */
-  readonly addresses?: readonly NodeAddresses[];
+  readonly addresses?: readonly ToldAddresses[];
   /**
    * More addresses follow in the next frame. `client.watch()` reassembles them and never sets it.
    */

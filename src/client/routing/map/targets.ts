@@ -5,6 +5,7 @@
 
 import { defined } from "../../../base/assert.ts";
 import type { NodeAddresses } from "../../../wire/api.ts";
+import type { GroupId } from "../../../base/brands.ts";
 
 /** A storage node has answered nobody in this cache. */
 export interface Silence {
@@ -28,6 +29,8 @@ export class Target {
   /** undefined: its last word is newer than any request that it has left unanswered. */
   silence: Silence | undefined;
   readonly #book: Targets;
+  /** Of the last word of each shard. */
+  readonly #toldAt = new Map<GroupId, number>();
   #answeredAtMs = Number.NEGATIVE_INFINITY;
   #turn = 0;
 
@@ -47,11 +50,16 @@ export class Target {
     return this.#book.preferred[this.number];
   }
 
-  /** Answers whether the addresses have changed. An older word changes nothing. */
-  learn(told: NodeAddresses): boolean {
+  /**
+   * Answers whether the addresses have changed. An older word changes nothing. The words of two
+   * shards have no order, but every change reaches every shard, so the last one heard is right.
+   */
+  learn(told: NodeAddresses, group?: GroupId): boolean {
     const known = this.told;
     const later = told.owner.incarnation - (known?.owner.incarnation ?? -1);
-    if ((later || told.revision - (known?.revision ?? 0)) < 0) return false;
+    const toldAt = group === undefined ? known?.revision : this.#toldAt.get(group);
+    if ((later || told.revision - (toldAt ?? 0)) < 0) return false;
+    if (group !== undefined) this.#toldAt.set(group, told.revision);
     this.told = told;
     if (later > 0) this.silence = undefined;
     if (told.addresses.join(" ") === this.addresses.join(" ")) return false;

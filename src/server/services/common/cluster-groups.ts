@@ -171,13 +171,15 @@ export async function findKeyspace(
   groups: ClusterGroups,
   name: string,
   timeoutMs: number,
+  group?: GroupId,
 ): Promise<Result<KeyspacePlace, Refusal>> {
   const isRootAway = groups.root.leaderServerId === undefined;
-  const known = readyKeyspace(groups, name) ?? (isRootAway ? inShards(groups, name) : undefined);
+  const known =
+    readyKeyspace(groups, name, group) ?? (isRootAway ? inShards(groups, name, group) : undefined);
   if (known !== undefined) return ok(known);
   const permission = await groups.root.read({ kind: "linearizable" }, timeoutMs);
   if (permission.kind !== "ready") return failed(refuseUnavailable(groups.root, permission));
-  const found = readyKeyspace(groups, name);
+  const found = readyKeyspace(groups, name, group);
   if (found !== undefined) return ok(found);
   const metadata = { keyspace: name };
   if (groups.rootState.keyspaceIds.has(name)) {
@@ -188,13 +190,16 @@ export async function findKeyspace(
   return failed(refusal("NOT_FOUND", message, { metadata }));
 }
 
-function readyKeyspace(groups: ClusterGroups, name: string): KeyspacePlace | undefined {
+function readyKeyspace(
+  groups: ClusterGroups,
+  name: string,
+  named?: GroupId,
+): KeyspacePlace | undefined {
   const { keyspaceIds, keyspaces } = groups.rootState;
   const keyspaceId = keyspaceIds.get(name);
   const keyspace = keyspaceId === undefined ? undefined : keyspaces.get(keyspaceId);
   if (keyspace?.state !== "ready") return undefined;
-  // One shard per keyspace until spans change groups.
-  const group = keyspace.spans[0]?.group;
+  const group = named ?? keyspace.spans[0]?.group;
   const shard = group === undefined ? undefined : groups.shards.get(group);
   const { keyspaceId: id } = keyspace;
   // The shard is ahead of this replica of the root, where the name may be free or reused by now.
@@ -204,10 +209,15 @@ function readyKeyspace(groups: ClusterGroups, name: string): KeyspacePlace | und
 }
 
 /** A shard makes only what the root has recorded, and has one keyspace of a name at a time. */
-function inShards({ shards }: ClusterGroups, name: string): KeyspacePlace | undefined {
+function inShards(
+  { shards }: ClusterGroups,
+  name: string,
+  named?: GroupId,
+): KeyspacePlace | undefined {
   for (const shard of shards.values()) {
-    for (const [keyspaceId, { terms }] of shard.state.keyspaces.entries()) {
-      if (terms.name === name) return { keyspaceId, shard };
+    for (const [keyspaceId, { ranges, terms }] of shard.state.keyspaces.entries()) {
+      const isMeant = named ? named === shard.access.group : ranges.span.startKey.length === 0;
+      if (terms.name === name && isMeant) return { keyspaceId, shard };
     }
   }
   return undefined;

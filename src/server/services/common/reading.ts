@@ -9,14 +9,10 @@ import type { ReadPermission } from "../../../replica/requests/group-access.ts";
 import type * as api from "../../../wire/api.ts";
 import type { CallContext } from "../../../wire/api-services.ts";
 import { refusal } from "../../../wire/refusal.ts";
-import {
-  type ClusterGroups,
-  findKeyspace,
-  type KeyspacePlace,
-  type ShardGroup,
-} from "./cluster-groups.ts";
+import type { ClusterGroups, KeyspacePlace, ShardGroup } from "./cluster-groups.ts";
 import { shardHeader } from "./records.ts";
 import { refuseUnavailable } from "./refusals.ts";
+import { findPart } from "../spans/open-shard.ts";
 
 const OVERLOAD_RETRY_MS = 200;
 const LOOK_EVERY_MS = 500;
@@ -27,11 +23,11 @@ const LOOK_EVERY_MS = 500;
  */
 export async function readableKeyspace(
   groups: ClusterGroups,
-  request: { readonly keyspace: string; readonly read: api.ReadOptions },
+  request: { readonly keyspace: string; readonly read: api.ReadOptions } & api.ShardChoice,
   context: CallContext,
   cost: number,
 ): Promise<Result<KeyspacePlace, api.Refusal>> {
-  const place = await findKeyspace(groups, request.keyspace, context.timeoutMs);
+  const place = await findPart(groups, request, context);
   if (!place.ok) return place;
   const { keyspaceId, shard } = place.value;
   const permission = await reachLevel(shard, request.read, context);
@@ -49,16 +45,22 @@ export async function readableKeyspace(
  * looked now and then whether the caller still waits: until then its call has a slot.
  */
 export async function reachLevel(
-  { access }: ShardGroup,
+  shard: ShardGroup,
   level: api.ReadOptions,
   context: CallContext,
 ): Promise<ReadPermission> {
+  const { access } = shard;
   if (level.kind !== "atLeast") return access.read(level, context.timeoutMs);
   // A revision of another group says nothing about this one.
   if ((level.group ?? access.group) !== access.group) {
     return access.read({ kind: "linearizable" }, context.timeoutMs);
   }
   for (;;) {
+    // After a split, a revision without its group may be one that this shard never reaches.
+    const { handedOn, origin, revision } = shard.state;
+    if (level.group === undefined && revision < level.revision && (origin ?? handedOn[0])) {
+      return access.read({ kind: "linearizable" }, context.timeoutMs);
+    }
     const leftMs = context.timeoutMs;
     const permission = await access.read(level, Math.min(leftMs, LOOK_EVERY_MS));
     const isBehind = permission.kind === "unavailable" && permission.reason === "behind";

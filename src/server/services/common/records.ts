@@ -18,6 +18,7 @@ import type { ShardState } from "../../../machine/shard/state.ts";
 import { untrustedNodeId } from "../../../machine/shard/grants/untrusted-marks.ts";
 import type { Descriptor, Header, KeyspaceRecord, RangeRecord, Route } from "../../../wire/api.ts";
 import type { RangeReplica } from "../../../wire/rpcs/records.ts";
+import { splitSpans } from "../spans/top-level.ts";
 
 /** What a range's record takes beside its keys, about. */
 const RECORD_OVERHEAD_BYTES = 200;
@@ -109,6 +110,7 @@ export function toKeyspaceRecord(groups: ClusterGroups, keyspace: RootKeyspace):
     keyspaceId,
     state,
     group,
+    spans: splitSpans(keyspace),
     createdRevision,
     rangeCount: local?.ranges.size ?? 0,
     unownedCount: local?.unownedCount ?? 0,

@@ -13,12 +13,15 @@ import type { RenewalBatcher } from "../leases/renewal-batcher.ts";
 import type { ClusterGroups } from "./cluster-groups.ts";
 import type { Routes } from "./records.ts";
 import type { ErrorTexts } from "./refusals.ts";
+import type { ApiServices } from "../../../wire/api-services.ts";
 
 export interface Serving extends ClusterGroups {
   /** By shard: reads the present state as its placement controller sees it. */
   readonly views: ReadonlyMap<GroupId, () => ViewSource>;
   readonly renewals: ReadonlyMap<GroupId, RenewalBatcher>;
   readonly backups: BackupDuties;
+  /** This server's own. Answers over several shards are made of calls that each name one. */
+  readonly services: () => ApiServices;
   readonly routes: Routes;
   readonly openWatches: OpenWatches;
   readonly facts: ClusterFacts;

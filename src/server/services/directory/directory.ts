@@ -9,13 +9,7 @@ import { remainingMs } from "../../../machine/shard/leases/leases.ts";
 import type * as api from "../../../wire/api.ts";
 import type { CallContext } from "../../../wire/api-services.ts";
 import { refusal } from "../../../wire/refusal.ts";
-import {
-  addressesOf,
-  type ClusterGroups,
-  type KeyspacePlace,
-  type ShardGroup,
-  shardOf,
-} from "../common/cluster-groups.ts";
+import { addressesOf, type KeyspacePlace } from "../common/cluster-groups.ts";
 import { answerBatch, answerLookup, type LookupSource } from "./lookups.ts";
 import { costOfRecords } from "../common/read-slices.ts";
 import {
@@ -28,8 +22,25 @@ import {
 import { toRangeRecord } from "../common/records.ts";
 import { refuseUnavailable } from "../common/refusals.ts";
 import type { Serving } from "../common/serving.ts";
+import { lookupAcross, batchAcross } from "../spans/spanning-reads.ts";
+import { topLevelOf } from "../spans/top-level.ts";
+import { heldSpan } from "../spans/held-span.ts";
+import { openShard } from "../spans/open-shard.ts";
+import { birthOf, noSuchRange, searchRange } from "../spans/range-search.ts";
 
-export async function lookup(
+export function lookup(
+  groups: Serving,
+  request: api.LookupRequest,
+  context: CallContext,
+): Promise<Result<api.LookupAnswer, api.Refusal>> {
+  return lookupAcross(topLevelOf(groups, request.keyspace), request, (part) =>
+    part.group === request.group
+      ? lookupInShard(groups, part, context)
+      : groups.services().directory.lookup(part, context),
+  );
+}
+
+async function lookupInShard(
   groups: Serving,
   request: api.LookupRequest,
   context: CallContext,
@@ -40,7 +51,19 @@ export async function lookup(
   return source.ok ? answerLookup(source.value, request) : source;
 }
 
-export async function lookupBatch(
+export function lookupBatch(
+  groups: Serving,
+  request: api.LookupBatchRequest,
+  context: CallContext,
+): Promise<Result<api.LookupBatchAnswer, api.Refusal>> {
+  return batchAcross(topLevelOf(groups, request.keyspace), request, (part) =>
+    part.group === request.group
+      ? batchInShard(groups, part, context)
+      : groups.services().directory.lookupBatch(part, context),
+  );
+}
+
+async function batchInShard(
   groups: Serving,
   request: api.LookupBatchRequest,
   context: CallContext,
@@ -72,16 +95,29 @@ function sourceOf(
     stamp: readAnswer(groups, shard, read),
     hashFunction: settings?.hashFunction,
     ranges: present.value.ranges,
+    held: heldSpan(shard.state, present.value),
     toRoute: (record) => groups.routes.to(shard.state, record),
   });
 }
 
 export async function getRange(
-  groups: ClusterGroups,
+  groups: Serving,
   request: api.GetRangeRequest,
   context: CallContext,
 ): Promise<Result<api.GetRangeAnswer, api.Refusal>> {
-  const shard = shardOfRange(groups, request.rangeId);
+  const { rangeId } = request;
+  if (!/^\d{1,9}\.\d+\.\d+$/.test(rangeId)) {
+    const message = `"${rangeId}" is not a range id; an id looks like 1.42.0`;
+    const metadata = { range_id: rangeId };
+    return failed(refusal("INVALID", message, { metadata, field: "range_id" }));
+  }
+  if (request.group === undefined) {
+    const { directory } = groups.services();
+    return searchRange(groups, rangeId, (group) =>
+      directory.getRange({ ...request, group }, context),
+    );
+  }
+  const shard = await openShard(groups, request.group, context);
   if (!shard.ok) return shard;
   const permission = await reachLevel(shard.value, request.read, context);
   if (permission.kind !== "ready") {
@@ -93,9 +129,9 @@ export async function getRange(
   const slot = state.rangesById.get(request.rangeId);
   if (slot === undefined) {
     // An id names the revision that made it. Who has not come that far knows nothing of it.
-    const isAhead = Number(request.rangeId.split(".")[1]) > state.revision;
+    const isAhead = birthOf(rangeId) > state.revision;
     const isBehind = isAhead && request.read.kind !== "linearizable";
-    if (!isBehind) return failed(noSuchRange(request.rangeId));
+    if (!isBehind) return failed(noSuchRange(rangeId, state));
     return failed(refuseUnavailable(shard.value.access, { kind: "unavailable", reason: "behind" }));
   }
   return ok({
@@ -104,21 +140,4 @@ export async function getRange(
     leaseRemainingMs: remainingMs(state, slot),
     addresses: addressesOf(state, slot.record.owner),
   });
-}
-
-/** A range id begins with the group that made it. */
-function shardOfRange(groups: ClusterGroups, rangeId: string): Result<ShardGroup, api.Refusal> {
-  const match = /^(\d{1,9})\.\d+\.\d+$/.exec(rangeId);
-  if (match === null) {
-    const message = `"${rangeId}" is not a range id; an id looks like 1.42.0`;
-    const metadata = { range_id: rangeId };
-    return failed(refusal("INVALID", message, { metadata, field: "range_id" }));
-  }
-  const shard = shardOf(groups, Number(match[1]) as ShardGroup["access"]["group"]);
-  return shard.ok ? shard : failed(noSuchRange(rangeId));
-}
-
-function noSuchRange(rangeId: string): api.Refusal {
-  const message = `there is no range ${rangeId}; it may have been merged, list the ranges again`;
-  return refusal("NOT_FOUND", message, { metadata: { range_id: rangeId }, field: "range_id" });
 }

@@ -1,77 +1,56 @@
 /**
- * Lists in pages. All pages of a list of ranges reflect the revision of the first one: what changed
+ * Lists in pages. All pages of a shard's ranges reflect the revision of the first one: what changed
  * since is undone from the recent changes, and COMPACTED says that they no longer reach back.
  */
 
-import { type Bytes, EMPTY_BYTES } from "../../../base/bytes.ts";
 import { base64ToBytes, bytesToBase64 } from "../../../base/base64.ts";
 import type { Revision } from "../../../base/brands.ts";
-import {
-  brandedUint,
-  byteString,
-  type Codec,
-  decode,
-  encode,
-  struct,
-  text,
-  uint,
-} from "../../../base/codec.ts";
-import type { OrderedMap } from "../../../base/ordered-map.ts";
+import { decode, encode, text } from "../../../base/codec.ts";
 import { failed, ok, type Result } from "../../../base/result.ts";
-import { filterFingerprint, type Watched } from "../../../fanout/filter.ts";
-import type { EventHistory } from "../../../fanout/history.ts";
-import { recordsAt } from "../../../fanout/records-at.ts";
 import { nodeProfile } from "../../../machine/root/state.ts";
 import type { NodeRecord } from "../../../machine/root/types.ts";
 import { sessionRemainingMs } from "../../../machine/shard/sessions/renewals.ts";
 import type { ShardState } from "../../../machine/shard/state.ts";
 import { countUntrusted } from "../../../machine/shard/grants/untrusted-marks.ts";
 import type { CallContext } from "../../../wire/api-services.ts";
-import { PAGE_SIZE_DEFAULT } from "../../../wire/limits.ts";
 import { refusal } from "../../../wire/refusal.ts";
 import { type ClusterGroups, headerOf, readAllGroups } from "../common/cluster-groups.ts";
 import { costOfRecords } from "../common/read-slices.ts";
 import { awaitTurn, presentKeyspace, readableKeyspace, readAnswer } from "../common/reading.ts";
-import { fromLabels, recordBytes, shardHeader, toRangeRecord } from "../common/records.ts";
+import { fromLabels, shardHeader, toRangeRecord } from "../common/records.ts";
 import type * as api from "../../../wire/api.ts";
 import { refuseUnavailable } from "../common/refusals.ts";
 import type { Serving } from "../common/serving.ts";
+import {
+  badPageToken,
+  costOfPage,
+  PAGE_BYTES_MAX,
+  pageLimit,
+  pageOfRanges,
+  pageRevision,
+  rangeTokenOf,
+  pageStart,
+} from "./range-pages.ts";
+import { listAcross } from "../spans/spanning-reads.ts";
+import { topLevelOf } from "../spans/top-level.ts";
+import { heldSpan, refuseForeign } from "../spans/held-span.ts";
 
-/** A page ends when its records weigh more: clients receive at most 4 MiB. */
-const PAGE_BYTES_MAX = 1024 * 1024;
-/**
- * A page ends after so many ranges, whether they match or not: a filter that few match would walk
- * through a million in one piece. Some ms.
- */
-const PAGE_LOOKS_MAX = 10_000;
 /** What a storage node takes beside its addresses and labels, about. */
 const NODE_OVERHEAD_BYTES = 200;
 
-/** A keyspace's ranges by start key, as of the history's end: a replica's, or a router's. */
-export interface RangeSource<R> {
-  readonly keyspaceId: number;
-  readonly ranges: Pick<
-    OrderedMap<Bytes, { readonly record: R }>,
-    "floor" | "floorValue" | "entriesFrom"
-  >;
-  readonly history: EventHistory<R>;
+export function listRanges(
+  groups: Serving,
+  request: api.ListRangesRequest,
+  context: CallContext,
+): Promise<Result<api.ListRangesAnswer, api.Refusal>> {
+  return listAcross(topLevelOf(groups, request.keyspace), request, (part) =>
+    part.group === request.group
+      ? listShard(groups, part, context)
+      : groups.services().directory.listRanges(part, context),
+  );
 }
 
-interface RangePageToken {
-  readonly revision: Revision;
-  /** Of keyspace, span, node and unownedOnly: they must be the same on every page. */
-  readonly query: number;
-  /** The page starts with the first range at or after it. */
-  readonly startKey: Bytes;
-}
-
-const rangePageToken: Codec<RangePageToken> = struct<RangePageToken>({
-  revision: brandedUint<Revision>(),
-  query: uint,
-  startKey: byteString,
-});
-
-export async function listRanges(
+async function listShard(
   groups: ClusterGroups,
   request: api.ListRangesRequest,
   context: CallContext,
@@ -81,64 +60,34 @@ export async function listRanges(
   const { keyspaceId, shard } = place.value;
   const parsed = rangeTokenOf(request, keyspaceId);
   if (!parsed.ok) return parsed;
-  const token = parsed.value;
-  if (token !== undefined) {
+  const pinned = pageRevision(parsed.value, shard.state.origin?.revision);
+  if (pinned !== undefined) {
     // All that has changed since the first page is undone for this one.
-    const undone = costOfRecords(shard.history.looksAfter(token.revision));
+    const undone = costOfRecords(shard.history.looksAfter(pinned));
     const late = await awaitTurn(groups, undone, context);
     if (late !== undefined) return failed(late);
   }
-  const revision = token?.revision ?? shard.state.revision;
+  const present = presentKeyspace(place.value);
+  if (!present.ok) return present;
+  const held = heldSpan(shard.state, present.value);
+  // Before the revision is judged: it may be that of the shard that has the page.
+  const foreign = refuseForeign(held, [pageStart(request)]);
+  if (foreign !== undefined) return failed(foreign);
+  const revision = pinned ?? shard.state.revision;
   if (revision > shard.state.revision) {
     return failed(refuseUnavailable(shard.access, { kind: "unavailable", reason: "behind" }));
   }
   if (revision < shard.history.floor) return failed(compacted(revision, shard.history.floor));
-  const present = presentKeyspace(place.value);
-  if (!present.ok) return present;
-  const source = { keyspaceId, ranges: present.value.ranges, history: shard.history };
-  const { records, nextPageToken } = pageOfRanges(source, request, token);
+  const source = { keyspaceId, held, ranges: present.value.ranges, history: shard.history };
+  const page = pageOfRanges(source, request, revision);
+  if (!page.ok) return page;
+  const { records, nextPageToken } = page.value;
   return ok({
     ...readAnswer(groups, shard, request.read),
     header: shardHeader(groups, shard, revision),
     ranges: records.map((record) => toRangeRecord(shard.state, record)),
     nextPageToken,
   });
-}
-
-export function costOfPage(request: api.ListRangesRequest): number {
-  const isFiltered = request.unownedOnly || request.nodeId !== undefined;
-  return costOfRecords(isFiltered ? PAGE_LOOKS_MAX : pageLimit(request));
-}
-
-/** undefined: the first page is asked for. */
-export function rangeTokenOf(
-  request: api.ListRangesRequest,
-  keyspaceId: number,
-): Result<RangePageToken | undefined, api.Refusal> {
-  if (request.pageToken === "") return ok(undefined);
-  const token = parseRangeToken(request.pageToken);
-  if (token.ok && token.value.query === queryOf(request, keyspaceId)) return token;
-  return failed(badPageToken(token.ok ? "it belongs to another list" : token.error));
-}
-
-/** As of the token's revision, which the history must hold; without a token, as of its end. */
-export function pageOfRanges<R extends Watched>(
-  { history, keyspaceId, ranges }: RangeSource<R>,
-  request: api.ListRangesRequest,
-  token: RangePageToken | undefined,
-): { readonly records: readonly R[]; readonly nextPageToken: string } {
-  const { revision } = token ?? history;
-  const present = { from: (key: Bytes): Iterable<R> => presentFrom(ranges, key) };
-  const span = { ...request.span, startKey: (token ?? request.span).startKey };
-  const past = recordsAt(present, history, { keyspaceId, span, revision });
-  const { records, next } = takePage(past, request);
-  if (next === undefined) return { records, nextPageToken: "" };
-  const following = { revision, query: queryOf(request, keyspaceId), startKey: next };
-  return { records, nextPageToken: bytesToBase64(encode(rangePageToken, following)) };
-}
-
-function queryOf({ nodeId, span, unownedOnly }: api.ListRangesRequest, keyspaceId: number): number {
-  return filterFingerprint({ keyspaceId, span, nodeId }) * 2 + (unownedOnly ? 1 : 0);
 }
 
 /** Storage nodes in the order of their ids, with what the shards know of their sessions. */
@@ -187,10 +136,6 @@ export async function listNodes(
   return ok({ header: headerOf(groups, groups.root.group), nodes, nextPageToken });
 }
 
-export function pageLimit({ pageSize }: Pick<api.PageRequest, "pageSize">): number {
-  return pageSize === 0 ? PAGE_SIZE_DEFAULT : pageSize;
-}
-
 /** What a storage node takes in a page, about. */
 function nodeBytes({ addresses, labels }: NodeRecord): number {
   let bytes = NODE_OVERHEAD_BYTES;
@@ -235,48 +180,10 @@ export function parseNameToken(token: string): Result<string, string> {
   return bytes === undefined ? failed("it is not base64") : decode(text, bytes);
 }
 
-export function badPageToken(problem: string): api.Refusal {
-  const message = `page_token: ${problem}; start again from the first page`;
-  return refusal("INVALID", message, { field: "page_token" });
-}
-
 function compacted(revision: Revision, oldest: Revision): api.Refusal {
   const message =
     `revision ${revision} is no longer kept, the oldest is ${oldest};` +
     " start again from the first page";
   const metadata = { revision: String(revision), oldest: String(oldest) };
   return refusal("COMPACTED", message, { metadata });
-}
-
-function parseRangeToken(token: string): Result<RangePageToken, string> {
-  const bytes = base64ToBytes(token);
-  return bytes === undefined ? failed("it is not base64") : decode(rangePageToken, bytes);
-}
-
-/** Records that match, until the page ends; `next` is where the following one starts. */
-function takePage<R extends Watched>(
-  records: Iterable<R>,
-  request: api.ListRangesRequest,
-): { readonly records: readonly R[]; readonly next: Bytes | undefined } {
-  const limit = pageLimit(request);
-  const page: R[] = [];
-  let bytes = 0;
-  let looks = 0;
-  for (const record of records) {
-    if (looks++ === PAGE_LOOKS_MAX) return { records: page, next: record.startKey };
-    if (request.unownedOnly && record.owner !== undefined) continue;
-    if (request.nodeId !== undefined && record.owner?.nodeId !== request.nodeId) continue;
-    bytes += recordBytes(record);
-    if (page.length === limit || (page.length > 0 && bytes > PAGE_BYTES_MAX)) {
-      return { records: page, next: record.startKey };
-    }
-    page.push(record);
-  }
-  return { records: page, next: undefined };
-}
-
-function* presentFrom<R>(ranges: RangeSource<R>["ranges"], startKey: Bytes): Generator<R> {
-  const first = ranges.floor(startKey);
-  const from = first?.[0] ?? EMPTY_BYTES;
-  for (const [, slot] of ranges.entriesFrom(from)) yield slot.record;
 }

@@ -13,6 +13,7 @@ import type * as api from "../../../wire/api.ts";
 import { ANSWER_BYTES_MAX } from "../../../wire/limits.ts";
 import { refusal } from "../../../wire/refusal.ts";
 import { recordBytes } from "../common/records.ts";
+import { type HeldSpan, refuseForeign } from "../spans/held-span.ts";
 
 /** Routes of one batch, about: long boundaries and addresses must not outgrow an answer. */
 const ROUTES_BYTES_MAX: number = ANSWER_BYTES_MAX / 2;
@@ -27,6 +28,7 @@ export interface LookupSource<R extends Started> {
   readonly stamp: api.ReadAnswer;
   readonly hashFunction: api.HashFunction | undefined;
   readonly ranges: Pick<OrderedMap<Bytes, { readonly record: R }>, "floorValue">;
+  readonly held: HeldSpan;
   readonly toRoute: (record: R) => api.Route;
 }
 
@@ -37,6 +39,8 @@ export function answerLookup<R extends Started>(
   const { hashFunction, stamp } = source;
   if (hashKey && hashFunction === "given") return failed(cannotHash(keyspace, "hash_key"));
   const position = hashKey ? positionOf(hashFunction, key) : key;
+  const foreign = refuseForeign(source.held, [position]);
+  if (foreign !== undefined) return failed(foreign);
   const record = recordAt(source, position);
   if (typeof record === "string") {
     return failed(noPosition(source, { keyspace, field: "key", flag: "hash_key" }, record));
@@ -52,6 +56,8 @@ export function answerBatch<R extends Started>(
   const { hashFunction, stamp } = source;
   if (hashKeys && hashFunction === "given") return failed(cannotHash(keyspace, "hash_keys"));
   const positions = hashKeys ? keys.map((key) => positionOf(hashFunction, key)) : keys;
+  const foreign = refuseForeign(source.held, positions);
+  if (foreign !== undefined) return failed(foreign);
   const ofKey: R[] = [];
   for (const position of positions) {
     const record = recordAt(source, position);
@@ -66,12 +72,8 @@ export function answerBatch<R extends Started>(
   );
   const indexes = new Map(distinct.map((record, at) => [record.rangeId, at]));
   const routes = distinct.map(source.toRoute);
-  const bytes = routes.reduce((sum, route) => sum + routeBytes(route), 0);
-  if (bytes > ROUTES_BYTES_MAX) {
-    const message = `the routes of these keys have ${bytes} bytes; ask for fewer keys at once`;
-    const metadata = { bytes: String(bytes) };
-    return failed(refusal("INVALID", message, { metadata, field: "keys" }));
-  }
+  const heavy = refuseHeavyRoutes(routes);
+  if (heavy !== undefined) return failed(heavy);
   return ok({
     ...stamp,
     routes,
@@ -108,6 +110,13 @@ function cannotHash(keyspace: string, field: string): api.Refusal {
 }
 
 const SEND_POSITION = "send the key's token + 2^63 as 8 bytes, big endian";
+
+export function refuseHeavyRoutes(routes: readonly api.Route[]): api.Refusal | undefined {
+  const bytes = routes.reduce((sum, route) => sum + routeBytes(route), 0);
+  if (bytes <= ROUTES_BYTES_MAX) return undefined;
+  const message = `the routes of these keys have ${bytes} bytes; ask for fewer keys at once`;
+  return refusal("INVALID", message, { metadata: { bytes: String(bytes) }, field: "keys" });
+}
 
 function routeBytes({ descriptor, addresses }: api.Route): number {
   return addresses.reduce((sum, address) => sum + address.length, recordBytes(descriptor.span));

@@ -5,18 +5,34 @@
 
 import { defined } from "../../../base/assert.ts";
 import { compareStrings } from "../../../base/ordered-map.ts";
-import { ok, type Result } from "../../../base/result.ts";
+import { ok, type Result, failed } from "../../../base/result.ts";
 import type { RangeSlot } from "../../../machine/shard/types.ts";
 import type { CallContext } from "../../../wire/api-services.ts";
 import type * as api from "../../../wire/api.ts";
 import type { ClusterGroups } from "../common/cluster-groups.ts";
 import { costOfRecords } from "../common/read-slices.ts";
 import { presentKeyspace, readableKeyspace, readAnswer } from "../common/reading.ts";
+import { summarizeAcross } from "../spans/spanning-reads.ts";
+import { topLevelOf } from "../spans/top-level.ts";
+import type { Serving } from "../common/serving.ts";
+import { heldSpan, refuseForeign } from "../spans/held-span.ts";
 
 const SAMPLES_PER_BUCKET = 16;
 const GOLDEN_RATIO = 0.618_033_988_75;
 
-export async function summarizeRanges(
+export function summarizeRanges(
+  groups: Serving,
+  request: api.SummarizeRangesRequest,
+  context: CallContext,
+): Promise<Result<api.SummarizeRangesAnswer, api.Refusal>> {
+  return summarizeAcross(topLevelOf(groups, request.keyspace), request, (part) =>
+    part.group === request.group
+      ? summarizeShard(groups, part, context)
+      : groups.services().directory.summarizeRanges(part, context),
+  );
+}
+
+async function summarizeShard(
   groups: ClusterGroups,
   request: api.SummarizeRangesRequest,
   context: CallContext,
@@ -26,6 +42,9 @@ export async function summarizeRanges(
   if (!place.ok) return place;
   const present = presentKeyspace(place.value);
   if (!present.ok) return present;
+  const held = heldSpan(place.value.shard.state, present.value);
+  const foreign = refuseForeign(held, [request.span.startKey]);
+  if (foreign !== undefined) return failed(foreign);
   const { count, at } = present.value.ranges.indexed(request.span);
   const bucketCount = Math.min(request.buckets, count);
   const boundary = (bucket: number): number => Math.floor((bucket * count) / bucketCount);

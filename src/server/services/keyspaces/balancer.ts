@@ -19,6 +19,7 @@ import { findKeyspace, headerOf, readAllGroups } from "../common/cluster-groups.
 import { changeRoot } from "../common/group-calls.ts";
 import { SLICE_COST } from "../common/read-slices.ts";
 import type { Serving } from "../common/serving.ts";
+import { findPart } from "../spans/open-shard.ts";
 
 type DryRun = Pick<api.GetBalancerAnswer, "state" | "message" | "nodes" | "steps" | "findings">;
 
@@ -55,7 +56,7 @@ export async function getBalancer(
   const unread = await readAllGroups(groups, context);
   if (unread !== undefined) return failed(unread);
   await groups.readSlices.turn(SLICE_COST);
-  const place = await findKeyspace(groups, request.keyspace, context.timeoutMs);
+  const place = await findPart(groups, request, context);
   if (!place.ok) return place;
   const { keyspaceId, shard } = place.value;
   const { group } = shard.access;

@@ -17,7 +17,7 @@ import {
   readAllGroups,
   waitUntil,
 } from "../common/cluster-groups.ts";
-import { badPageToken, nameToken, pageLimit, parseNameToken } from "../directory/lists.ts";
+import { nameToken, parseNameToken } from "../directory/lists.ts";
 import { costOfRecords } from "../common/read-slices.ts";
 import { shardsInUse } from "../../watch/shard-feed.ts";
 import { awaitTurn } from "../common/reading.ts";
@@ -25,6 +25,7 @@ import { toKeyspaceRecord, toLabels } from "../common/records.ts";
 import { askRoot, unexpected } from "../common/group-calls.ts";
 import type { Phrases } from "../common/refusals.ts";
 import type { Serving } from "../common/serving.ts";
+import { badPageToken, pageLimit } from "../directory/range-pages.ts";
 
 /**
  * Records the keyspace at the root, then waits until it is ready: the root's leader has the shard

@@ -16,10 +16,11 @@ import {
 import type * as api from "../../../wire/api.ts";
 import type { CallContext } from "../../../wire/api-services.ts";
 import { refusal } from "../../../wire/refusal.ts";
-import { findKeyspace, headerOf, shardOf } from "../common/cluster-groups.ts";
+import { headerOf, shardOf } from "../common/cluster-groups.ts";
 import { SLICE_COST } from "../common/read-slices.ts";
 import type { Serving } from "../common/serving.ts";
 import { busyNodes, loadsOf, shardLoads } from "./shard-loads.ts";
+import { findPart } from "../spans/open-shard.ts";
 
 const ELAPSED_MS_MIN = 1_000;
 const SHOWN_BY_DEFAULT = 20;
@@ -84,11 +85,11 @@ function flawOf(report: api.ReportLoadRequest): string | undefined {
 
 export async function getLoad(
   groups: Serving,
-  { keyspace, limit, tenantSeparator }: api.GetLoadRequest,
+  { group, keyspace, limit, tenantSeparator }: api.GetLoadRequest,
   context: CallContext,
 ): Promise<Result<api.GetLoadAnswer, api.Refusal>> {
   await groups.readSlices.turn(SLICE_COST);
-  const place = await findKeyspace(groups, keyspace, context.timeoutMs);
+  const place = await findPart(groups, { keyspace, group }, context);
   if (!place.ok) return place;
   const { keyspaceId, shard } = place.value;
   const loads = loadsOf(groups, shard);

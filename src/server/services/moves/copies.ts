@@ -81,6 +81,12 @@ export async function getCopy(
   if (!read.ok) return read;
   const { shard } = read.value;
   const record = shard.rangesById.get(rangeId)?.record;
+  if (record === undefined && shard.handedOn.length > 0) {
+    const { directory, moves } = groups.services();
+    const found = await directory.getRange({ rangeId, read: { kind: "linearizable" } }, context);
+    if (!found.ok) return found;
+    return moves.getCopy({ copyId, nodeId, rangeId, group: found.value.header.group }, context);
+  }
   if (record === undefined || copyOf(record, nodeId)?.copyId !== copyId) {
     const message = `range ${rangeId} has no copy ${copyId} on ${nodeId}; read the range again`;
     const metadata = { range_id: rangeId, copy_id: String(copyId), node_id: nodeId };

@@ -8,9 +8,9 @@ import type { GroupId } from "../../../base/brands.ts";
 import { failed, ok, type Result } from "../../../base/result.ts";
 import type * as api from "../../../wire/api.ts";
 import type { CallContext } from "../../../wire/api-services.ts";
-import { shardOf } from "../common/cluster-groups.ts";
 import { refuseUnavailable } from "../common/refusals.ts";
 import type { Serving } from "../common/serving.ts";
+import { openShard } from "../spans/open-shard.ts";
 
 export type Answer<T> = Promise<Result<T, api.Refusal>>;
 
@@ -20,7 +20,7 @@ export async function readShard(
   group: GroupId,
   context: CallContext,
 ): Answer<ViewSource> {
-  const found = shardOf(groups, group);
+  const found = await openShard(groups, group, context);
   if (!found.ok) return found;
   const { access } = found.value;
   const permission = await access.read({ kind: "linearizable" }, context.timeoutMs);

@@ -21,6 +21,9 @@ import { headerOf, readAllGroups } from "../common/cluster-groups.ts";
 import type { Serving } from "../common/serving.ts";
 import { explainCopies } from "../../../balancer/copies/explain.ts";
 import { copiesView } from "../../../balancer/copies/view.ts";
+import { openShard } from "../spans/open-shard.ts";
+import { noSuchRange, searchRange } from "../spans/range-search.ts";
+import { sourceOf } from "../moves/reading.ts";
 
 const MANUAL = {
   reason: "manual",
@@ -30,45 +33,48 @@ const DELETING = { reason: "deleting", message: "its keyspace is being deleted" 
 
 export async function explainRange(
   groups: Serving,
-  { rangeId }: api.ExplainRangeRequest,
+  { group, rangeId }: api.ExplainRangeRequest,
   context: CallContext,
 ): Promise<Result<api.ExplainRangeAnswer, api.Refusal>> {
+  if (group === undefined) {
+    const { ownership } = groups.services();
+    return searchRange(groups, rangeId, (one) =>
+      ownership.explainRange({ rangeId, group: one }, context),
+    );
+  }
+  const open = await openShard(groups, group, context);
+  if (!open.ok) return open;
   const unread = await readAllGroups(groups, context);
   if (unread !== undefined) return failed(unread);
-  for (const [group, read] of groups.views) {
-    const source = read();
-    const slot = source.shard.rangesById.get(rangeId);
-    if (slot === undefined) continue;
-    const keyspace = keyspaceOf(source.shard, slot);
-    const { keyspaceId, name } = keyspace.terms;
-    const cluster = clusterView(source);
-    const automatic = cluster.keyspaces.find((one) => one.name === name);
-    const range = rangeView(source, keyspace, slot);
-    const other = keyspaceProfile(source.root, keyspaceId).isDeleting ? DELETING : MANUAL;
-    const copies = copiesView(source);
-    const copied = copies.keyspaces.find(({ view }) => view.name === name);
-    // Replicas take over in a manual keyspace too.
-    const failsOver = copied !== undefined && copied.copyCount > 1 && range.ownerId === undefined;
-    const placed = automatic ?? (failsOver && range.isPinned ? copied.view : undefined);
-    const blocked = range.ownerId
-      ? undefined
-      : restoreBlock(source.shard, keyspace.terms, source.logTimeMs);
-    const isParked = range.ownerId === undefined && source.advisor?.parking.isParked(rangeId);
-    const explanation =
-      (blocked && explainBlock(blocked)) ??
-      (isParked ? { reason: "parked", message: FINDING_TEXTS.parked } : undefined) ??
-      (copied && explainCopies(copies, copied, copies.rangeOf(keyspace, slot))) ??
-      (placed === undefined ? other : explain(cluster, placed, range));
-    return ok({
-      header: headerOf(groups, group),
-      ...explanation,
-      holderNodeId: range.holder?.nodeId,
-      rules: automatic && verdicts(cluster, automatic, range),
-    });
-  }
-  const message = `there is no range ${rangeId}; it may have been merged, list the ranges again`;
-  const more = { metadata: { range_id: rangeId }, field: "range_id" };
-  return failed(refusal("NOT_FOUND", message, more));
+  const source = sourceOf(groups, group);
+  const slot = source.shard.rangesById.get(rangeId);
+  if (slot === undefined) return failed(noSuchRange(rangeId, source.shard));
+  const keyspace = keyspaceOf(source.shard, slot);
+  const { keyspaceId, name } = keyspace.terms;
+  const cluster = clusterView(source);
+  const automatic = cluster.keyspaces.find((one) => one.name === name);
+  const range = rangeView(source, keyspace, slot);
+  const other = keyspaceProfile(source.root, keyspaceId).isDeleting ? DELETING : MANUAL;
+  const copies = copiesView(source);
+  const copied = copies.keyspaces.find(({ view }) => view.name === name);
+  // Replicas take over in a manual keyspace too.
+  const failsOver = copied !== undefined && copied.copyCount > 1 && range.ownerId === undefined;
+  const placed = automatic ?? (failsOver && range.isPinned ? copied.view : undefined);
+  const blocked = range.ownerId
+    ? undefined
+    : restoreBlock(source.shard, keyspace.terms, source.logTimeMs);
+  const isParked = range.ownerId === undefined && source.advisor?.parking.isParked(rangeId);
+  const explanation =
+    (blocked && explainBlock(blocked)) ??
+    (isParked ? { reason: "parked", message: FINDING_TEXTS.parked } : undefined) ??
+    (copied && explainCopies(copies, copied, copies.rangeOf(keyspace, slot))) ??
+    (placed === undefined ? other : explain(cluster, placed, range));
+  return ok({
+    header: headerOf(groups, group),
+    ...explanation,
+    holderNodeId: range.holder?.nodeId,
+    rules: automatic && verdicts(cluster, automatic, range),
+  });
 }
 
 /**

@@ -3,8 +3,8 @@
  * before this server has started it, and is always before it opens.
  */
 
-import type { GroupId, MonotonicMs } from "../../../base/brands.ts";
-import { failed, ok, type Result } from "../../../base/result.ts";
+import { type GroupId, type MonotonicMs, FIRST_SHARD } from "../../../base/brands.ts";
+import { failed, type Result } from "../../../base/result.ts";
 import type { Refusal } from "../../../wire/api.ts";
 import type { CallContext } from "../../../wire/api-services.ts";
 import { refusal } from "../../../wire/refusal.ts";
@@ -13,6 +13,8 @@ import {
   type ShardGroup,
   shardOf,
   waitUntil,
+  findKeyspace,
+  type KeyspacePlace,
 } from "../common/cluster-groups.ts";
 import { refuseUnavailable } from "../common/refusals.ts";
 
@@ -25,21 +27,42 @@ export async function openShard(
   group: GroupId,
   context: CallContext,
 ): Promise<Result<ShardGroup, Refusal>> {
+  if (isOpen(groups, group)) return shardOf(groups, group);
   if (!groups.shards.has(group)) {
     const permission = await groups.root.read({ kind: "linearizable" }, context.timeoutMs);
     if (permission.kind !== "ready") return failed(refuseUnavailable(groups.root, permission));
-    if (groups.rootState.split?.child !== group && !groups.shards.has(group))
-      return shardOf(groups, group);
+    const { cluster, split } = groups.rootState;
+    const exists = split?.child === group || cluster?.shardGroups.includes(group);
+    if (!exists) return shardOf(groups, group);
   }
   const endMs = groups.clock.nowMs() + Math.min(OPENING_MS, context.timeoutMs / 2);
-  const open = await waitUntil(groups, endMs as MonotonicMs, () => {
-    const shard = groups.shards.get(group);
-    return shard?.state.inbound === undefined ? shard : undefined;
-  });
-  return open === undefined ? failed(notOpen(group)) : ok(open);
+  const open = await waitUntil(
+    groups,
+    endMs as MonotonicMs,
+    () => isOpen(groups, group) || undefined,
+  );
+  return open ? shardOf(groups, group) : failed(notOpen(group));
 }
 
-export function notOpen(group: GroupId): Refusal {
+/** A replica that has applied nothing yet may turn out to be that of a new group. */
+export function isOpen({ shards }: ClusterGroups, group: GroupId): boolean {
+  const state = shards.get(group)?.state;
+  return state !== undefined && !state.inbound && (state.revision > 0 || group === FIRST_SHARD);
+}
+
+/** A keyspace in the named shard; by default in the shard of its first span. */
+export function findPart(
+  groups: ClusterGroups,
+  { group, keyspace }: { readonly keyspace: string; readonly group?: GroupId | undefined },
+  context: CallContext,
+): Promise<Result<KeyspacePlace, Refusal>> {
+  const find = (): ReturnType<typeof findKeyspace> =>
+    findKeyspace(groups, keyspace, context.timeoutMs, group);
+  if (group === undefined || isOpen(groups, group)) return find();
+  return openShard(groups, group, context).then((open) => (open.ok ? find() : open));
+}
+
+function notOpen(group: GroupId): Refusal {
   const message = `shard ${group} is taking its ranges over in a split; try again`;
   return refusal("TRANSIENT", message, { metadata: { group: String(group) }, retryAfterMs: 20 });
 }
