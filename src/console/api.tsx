@@ -56,11 +56,18 @@ export function usePolled<T>(path: string, query: Query = {}, everyMs = POLL_MS)
   return { value: value?.[0], problem };
 }
 
+/** A costly read. It is repeated only after a failure, and when `version` changes. */
+export function useRead<T>(path: string, query: Query, version: string): Polled<T> {
+  const { value, problem } = usePolledAll<T>(path, [query], POLL_MS, version);
+  return { value: value?.[0], problem };
+}
+
 /** Several reads that count as one: it fails if any of them does. */
 export function usePolledAll<T>(
   path: string,
   queries: readonly Query[],
   everyMs = POLL_MS,
+  version?: string,
 ): Polled<T[]> {
   const urls = queries.map((query) => `${path}?${queryText(query)}`);
   const url = urls.join(" ");
@@ -79,6 +86,8 @@ export function usePolledAll<T>(
         setState({ url, value: last, problem });
         // The server logs every denial, and only another credential can change the answer.
         if (problem?.reason === "DENIED") return;
+        const isSettled = problem === undefined || problem.reason === "NOT_FOUND";
+        if (version !== undefined && isSettled) return;
       }
       timer = window.setTimeout(() => void poll(), everyMs);
     };
@@ -87,6 +96,6 @@ export function usePolledAll<T>(
       isCurrent = false;
       clearTimeout(timer);
     };
-  }, [url, everyMs]);
+  }, [url, everyMs, version]);
   return state.url === url ? state : {};
 }

@@ -1,8 +1,9 @@
-// The page of one range: its owner and why, its lease, replicas and load.
+// The page of one range: its owner and why, its lease, replicas, load and history.
 // The command that it offers for a grant is a dry run.
 import type { VNode } from "preact";
 import { printableLine } from "../base/printable.ts";
 import { usePolled } from "./api.tsx";
+import { History } from "./history.tsx";
 import { RangeLoad } from "./load.tsx";
 import {
   Command,
@@ -23,9 +24,29 @@ interface RangeAnswer {
 
 export function RangePage({ cluster, rangeId }: { cluster: Cluster; rangeId: string }): VNode {
   const answer = usePolled<RangeAnswer>("v1/directory/getRange", { rangeId });
+  const { value, problem } = answer;
+  if (value === undefined && problem?.reason !== "NOT_FOUND") return <Failure of={answer} />;
+  const version = value?.range.descriptor.descriptorRevision ?? "retired";
+  return (
+    <>
+      {value === undefined ? (
+        <section>
+          <h2>
+            Range {printableLine(rangeId)} <small>does not exist now</small>
+          </h2>
+        </section>
+      ) : (
+        <Present cluster={cluster} rangeId={rangeId} answer={value} />
+      )}
+      <History key={rangeId} cluster={cluster} rangeId={rangeId} version={version} />
+    </>
+  );
+}
+
+function Present(props: { cluster: Cluster; rangeId: string; answer: RangeAnswer }): VNode {
+  const { cluster, rangeId, answer } = props;
   const why = usePolled<{ message: string }>("v1/ownership/explainRange", { rangeId });
-  if (answer.value === undefined) return <Failure of={answer} />;
-  const { descriptor, successor } = answer.value.range;
+  const { descriptor, successor } = answer.range;
   const { keyspace, owner, replicas } = descriptor;
   const other = cluster.nodes.find((node) => node.sessionOpen && node.nodeId !== owner?.nodeId);
   const copies = replicas.map(({ nodeId, inSync }) => `${nodeId}${inSync ? "" : " (behind)"}`);
@@ -40,7 +61,7 @@ export function RangePage({ cluster, rangeId }: { cluster: Cluster; rangeId: str
           Keys: <code>{spanText(descriptor.span, isHashed(cluster, keyspace))}</code>,
           Owner: <NodeLink cluster={cluster} nodeId={owner?.nodeId} />,
           Epoch: descriptor.epoch,
-          Lease: owner === undefined ? "–" : `${seconds(answer.value.leaseRemainingMs)} left`,
+          Lease: owner === undefined ? "–" : `${seconds(answer.leaseRemainingMs)} left`,
           Successor: successor?.nodeId ?? "–",
           Replicas: copies.join(", ") || "–",
           Load: <RangeLoad keyspace={keyspace} rangeId={rangeId} />,

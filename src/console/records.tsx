@@ -15,6 +15,7 @@ export interface Descriptor {
   readonly keyspace: string;
   readonly span?: Span;
   readonly epoch: string;
+  readonly descriptorRevision: string;
   readonly owner?: { readonly nodeId: string };
   readonly replicas: readonly { readonly nodeId: string; readonly inSync: boolean }[];
 }

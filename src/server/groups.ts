@@ -9,7 +9,6 @@ import { SUPPORTED_VERSION } from "../base/cluster-version.ts";
 import { EventHistory, HISTORY, type HistoryBounds } from "../fanout/history.ts";
 import type { GroupMachine } from "../machine/group.ts";
 import { RootMachine } from "../machine/root/machine.ts";
-import { ShardMachine } from "../machine/shard/machine.ts";
 import type { Transition } from "../raft/output.ts";
 import type { RaftConfig } from "../raft/types.ts";
 import { GroupAccess, type GroupAccessOptions } from "../replica/requests/group-access.ts";
@@ -39,6 +38,7 @@ import { AddressLog } from "./watch/address-log.ts";
 import { Beats } from "./watch/beats.ts";
 import type { ClusterGroups, ShardGroup } from "./services/common/cluster-groups.ts";
 import { ReadSlices } from "./services/common/read-slices.ts";
+import { StampingMachine } from "./stamping-machine.ts";
 
 /** What bounds raft's use of memory and network; each is explained in raft/types.ts. */
 export type RaftBounds = Pick<
@@ -76,6 +76,8 @@ export interface GroupsOptions {
   readonly forwarder: Forwarder;
   readonly clock: Clock;
   readonly timers: Timers;
+  /** Dates the ownership history, and decides nothing. Default: `clock`. */
+  readonly wallNowMs?: () => number;
   readonly logger: Logger;
   /** Makes the seed of each group's election jitter. */
   readonly seed: number;
@@ -107,6 +109,7 @@ export interface ServerGroups {
 
 /** What the groups of a server have in common. */
 interface Shared extends GroupsOptions {
+  readonly rootMachine: RootMachine;
   readonly snapshots: SnapshotPorts;
   readonly slices: ApplySlices;
   readonly leaderChanges: Map<GroupId, number>;
@@ -124,8 +127,8 @@ export function startGroups(options: GroupsOptions): ServerGroups {
     serverOf,
   };
   const slices = options.slices ?? new ApplySlices({ clock, timers });
-  const shared: Shared = { ...options, snapshots, slices, leaderChanges };
   const rootMachine = new RootMachine();
+  const shared: Shared = { ...options, rootMachine, snapshots, slices, leaderChanges };
   const onRootChanged = (): void => {
     const { revision, servers } = rootMachine.state;
     if (servers.size > 0) options.servers.learn({ revision, servers: [...servers.values()] });
@@ -164,7 +167,11 @@ export function startGroups(options: GroupsOptions): ServerGroups {
 }
 
 function startShard(shared: Shared, group: GroupId): ShardGroup {
-  const machine = new ShardMachine(group);
+  const machine = new StampingMachine(
+    group,
+    shared.rootMachine,
+    shared.wallNowMs ?? (() => shared.clock.nowMs()),
+  );
   const history = new EventHistory({ start: machine.revision, ...(shared.history ?? HISTORY) });
   const news = new Beats(shared.clock, shared.timers);
   const progress = new Beats(shared.clock, shared.timers);

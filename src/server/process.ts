@@ -259,6 +259,7 @@ class ServerProcess implements RunningServer {
       seed: Math.floor(Math.random() * 2 ** 32),
       onHalt: (reason) => this.#fail(new Error(reason)),
       drain: this.#drain.signal,
+      wallNowMs: Date.now,
       backupPorts: backupPorts(this.#config, participation, this.#restart),
     });
     this.#schedule = backupSchedule(this.#config, core, this.#logger);

@@ -21,6 +21,8 @@ export const REFUSAL_CHARS_MAX = 256;
 export const LINE_CHARS_MAX: number = 4 * 1024;
 /** Of an operator's reason for an act. */
 export const WHY_CHARS_MAX = 256;
+/** Events in a page of history. Each may carry two keys of 4 KiB. */
+export const HISTORY_PAGE_MAX = 100;
 export const LABELS_MAX = 32;
 export const LABEL_VALUE_CHARS_MAX = 256;
 /** Keyspaces that one storage node names as those that it serves. */

@@ -9,6 +9,7 @@ import * as backups from "./rpcs/backups.ts";
 import * as balancer from "./rpcs/balancer.ts";
 import * as bounds from "./rpcs/bounds.ts";
 import * as grants from "./rpcs/grants.ts";
+import * as history from "./rpcs/history.ts";
 import * as imports from "./rpcs/imports.ts";
 import * as keyspaces from "./rpcs/keyspaces.ts";
 import * as leases from "./rpcs/leases.ts";
@@ -39,6 +40,7 @@ type Exports = typeof backups &
   typeof shards &
   typeof status &
   typeof summaries &
+  typeof history &
   typeof watch;
 
 const EXPORTS: Exports = {
@@ -58,6 +60,7 @@ const EXPORTS: Exports = {
   ...shards,
   ...status,
   ...summaries,
+  ...history,
   ...watch,
 };
 

@@ -18,6 +18,7 @@ import { anyWish, boundsPairs } from "./arbitraries-bounds.ts";
 import { groupStatus, watchStatus } from "./arbitraries-cluster.ts";
 import { loadSamples } from "./arbitraries-load.ts";
 import { balancerSamples, deletionSamples, nodeSamples } from "./arbitraries-placement.ts";
+import { historySamples } from "./arbitraries-history.ts";
 import { shardSamples } from "./arbitraries-shards.ts";
 import { watchPair } from "./arbitraries-watch.ts";
 import { HASH_FUNCTIONS } from "../../src/machine/root/types.ts";
@@ -300,6 +301,7 @@ export const SAMPLES: Samples = {
       }),
       answer: fc.record({ header, ranges: list(range), nextPageToken: text, staleness }),
     },
+    ...historySamples(header, name, span, owner),
     summarizeRanges: {
       request: fc.record({ keyspace: name, span, buckets: fc.integer({ min: 1, max: 128 }), read }),
       answer: fc.record({ header, buckets: list(bucket), staleness }),

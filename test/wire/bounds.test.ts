@@ -30,6 +30,8 @@ const VALID: Readonly<Record<string, Plain>> = {
   lookupBatch: { keyspace: "orders", keys: [key("k")] },
   getRange: { rangeId: "1.17.0" },
   listRanges: { keyspace: "orders" },
+  getHistory: { keyspace: "orders" },
+  lookupAt: { keyspace: "orders", revision: "7" },
   summarizeRanges: { keyspace: "orders" },
   listNodes: {},
   startMove: { requestId, ...expectedRange, toNodeId: "node-b" },

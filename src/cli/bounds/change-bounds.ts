@@ -11,12 +11,14 @@ import type { CliContext } from "../context.ts";
 import { CliError } from "../failure.ts";
 import { durationToText } from "../render/duration.ts";
 import type { VerbWorld } from "../verb-world.ts";
+import { reasonOption } from "../history/options.ts";
 
 const LOOK_EVERY_MS = 100;
 const WAIT_MS_DEFAULT = 10_000;
 
 export interface BoundsOptions {
   /** Don't ask the owner. */
+  readonly reason?: string;
   readonly now?: boolean;
   /** How long its answer is waited for. */
   readonly wait: number;
@@ -31,7 +33,8 @@ export function addBoundsOptions(command: Command): Command {
       parseDurationMs,
       WAIT_MS_DEFAULT,
     )
-    .option("--now", "do not ask the owner");
+    .option("--now", "do not ask the owner")
+    .addOption(reasonOption());
 }
 
 /** What became of it, and what the owner had to do with it. */

@@ -31,6 +31,7 @@ import { addExamples } from "../help.ts";
 import type { EitherKind } from "../render/keys.ts";
 import { countText, groupDigits } from "../render/table.ts";
 import { type Connection, type VerbWorld, withConnection } from "../verb-world.ts";
+import { reasonOption } from "../history/options.ts";
 
 interface GrantVerbOptions {
   readonly keyspace?: string;
@@ -40,6 +41,7 @@ interface GrantVerbOptions {
   readonly to?: readonly string[];
   readonly onlyUnowned?: boolean;
   readonly handOver?: boolean;
+  readonly reason?: string;
   readonly now?: string;
   readonly hasData?: boolean;
   readonly dryRun?: boolean;
@@ -96,6 +98,7 @@ export function grantCommand(world: VerbWorld): CommandModule {
             "ask the owners to drain and release the ranges before their leases end",
           ).conflicts("onlyUnowned"),
         )
+        .addOption(reasonOption().conflicts(["now", "withdraw"]))
         .addOption(
           new Option("--now <why>", "take owned ranges at once, and record this reason")
             .argParser(parseWhy)
@@ -192,6 +195,7 @@ async function grantAndReport(
       onlyUnowned: what.options.onlyUnowned === true,
       handOver: what.options.handOver === true,
       nowWhy: what.options.now,
+      reason: what.options.reason,
       requireData: needsData(keyspace, what.options),
       call: { deadlineMs: context.options.timeoutMs },
       signal: interrupt.signal,

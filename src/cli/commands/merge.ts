@@ -64,7 +64,7 @@ async function mergeRange(
         send: async (range, atOnce) => {
           const { route } = await client.directory.lookup({ keyspace, key: endKey }, call);
           const [first, second] = [expectedOf(range), expectedOf(route.descriptor)];
-          const request = { group, left: first, right: second, atOnce };
+          const request = { group, left: first, right: second, atOnce, reason: options.reason };
           return client.ownership.mergeRanges(request, call);
         },
       },

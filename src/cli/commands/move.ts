@@ -19,6 +19,7 @@ import { parsePositiveRate, parseRate, parseSize } from "../move/sizes.ts";
 import { durationToText } from "../render/duration.ts";
 import { fieldLines } from "../render/table.ts";
 import type { VerbWorld } from "../verb-world.ts";
+import { reasonOption } from "../history/options.ts";
 
 const WAIT_HELP = "wait until the destination has taken over; exit 4 if the move is aborted";
 
@@ -59,6 +60,7 @@ function registerStart(move: Command, verbs: MoveVerbs): void {
       durationUpTo(MOVE_TIMEOUT_MS_MAX),
     )
     .option("--allow-same-zone", "let two copies share a zone; recorded with the move")
+    .addOption(reasonOption())
     .option("--wait", WAIT_HELP)
     .action((range: string, options: StartOptions) => verbs.start(range, options));
   addExamples(start, [

@@ -35,6 +35,7 @@ import { holderText, incarnationText, ownerText } from "../render/owner.ts";
 import { type Column, countText, fieldLines, Table } from "../render/table.ts";
 import { type VerbWorld, withConnection } from "../verb-world.ts";
 import { registerCheck } from "../move/range-check.ts";
+import { registerHistory } from "../history/range-history.ts";
 
 const LIMIT_DEFAULT = 100;
 
@@ -65,6 +66,7 @@ export function rangeCommand(world: VerbWorld): CommandModule {
       ]);
       registerList(range, context, world);
       registerGet(range, context, world);
+      registerHistory(range, context, world);
       registerCheck(range, context, world);
     },
   };

@@ -11,6 +11,8 @@ import { parseKey, parseName, parseRevision } from "../directory/options.ts";
 import { type KeyOptions, placeKey, tokenOption } from "../directory/positions.ts";
 import { resolveTidbForm } from "../directory/tidb-keys.ts";
 import { addExamples } from "../help.ts";
+import { parsePastTime } from "../history/options.ts";
+import { printPastRoute } from "../history/past-route.ts";
 import { durationToText } from "../render/duration.ts";
 import { descriptorJson, readJson } from "../render/json.ts";
 import { type EitherKind, keyJson, keyText, spanText } from "../render/keys.ts";
@@ -21,6 +23,8 @@ import { type VerbWorld, withConnection } from "../verb-world.ts";
 interface RouteOptions extends KeyOptions {
   readonly consistency?: "linearizable" | "local";
   readonly atLeast?: Revision;
+  readonly atRevision?: Revision;
+  readonly at?: number;
 }
 
 export function routeCommand(world: VerbWorld): CommandModule {
@@ -48,11 +52,22 @@ export function routeCommand(world: VerbWorld): CommandModule {
           "read from any server that has reached this revision",
           parseRevision,
         )
+        .addOption(
+          new Option("--at-revision <revision>", "who owned the key at this revision")
+            .argParser(parseRevision)
+            .conflicts(["at", "atLeast", "consistency"]),
+        )
+        .addOption(
+          new Option("--at <time>", "who owned the key then: 2026-03-01T14:30:00Z, or 10m (ago)")
+            .argParser((text) => parsePastTime(text, Date.now()))
+            .conflicts(["atLeast", "consistency"]),
+        )
         .action((key: EitherKind<Bytes>, options: RouteOptions) =>
           showRoute(world, context, key, options),
         );
       addExamples(route, [
         { run: "npx cadastre route user:42 --keyspace demo", does: "who owns this key" },
+        { run: "npx cadastre route user:42 --keyspace demo --at 10m", does: "and ten minutes ago" },
         { run: "npx cadastre route --keyspace ring --token -- -42", does: "who owns this token" },
       ]);
     },
@@ -71,6 +86,11 @@ async function showRoute(
     const read = readOptionsOf(options);
     const key = await resolveTidbForm(keyGiven, keyspace, client, call, read);
     const { position, hashedKey } = placeKey(key, keyspace, options, "KEY");
+    const { atRevision: revision, at: timeMs } = options;
+    if ((revision ?? timeMs) !== undefined) {
+      const request = { keyspace: name, key: position, revision, timeMs };
+      return printPastRoute(context, keyspace, await client.directory.lookupAt(request, call));
+    }
     const answer = await client.directory.lookup({ keyspace: name, key: position, read }, call);
     const { descriptor, addresses, intendedNodeId } = answer.route;
     context.print({

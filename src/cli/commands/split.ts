@@ -61,7 +61,13 @@ async function splitRange(
       {
         left: found.descriptor,
         send: (range, atOnce) => {
-          const request = { group, range: expectedOf(range), splitKey, atOnce };
+          const request = {
+            group,
+            range: expectedOf(range),
+            splitKey,
+            atOnce,
+            reason: options.reason,
+          };
           return client.ownership.splitRange(request, call);
         },
       },

@@ -44,6 +44,7 @@ export interface GrantOptions {
   readonly handOver: boolean;
   /** Why owned ranges change hands at once; undefined: they don't. */
   readonly nowWhy: string | undefined;
+  readonly reason?: string | undefined;
   /** The nodes begin with what they have. */
   readonly reOnboard?: boolean | undefined;
   /** Nodes that are known to lack a range's local data are refused. */
@@ -129,6 +130,7 @@ async function sendOnce(
       onlyUnowned: options.onlyUnowned,
       handOver: options.handOver,
       nowWhy: options.nowWhy,
+      reason: options.reason,
       reOnboard: options.reOnboard,
       requireData: options.requireData || undefined,
       items: items.map(({ item, nodeId }) => ({

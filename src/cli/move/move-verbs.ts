@@ -28,6 +28,7 @@ export interface StartOptions extends KeyOptions {
   readonly settle?: number;
   readonly abortAfter?: number;
   readonly allowSameZone?: boolean;
+  readonly reason?: string;
   readonly wait?: boolean;
 }
 
@@ -69,6 +70,7 @@ export class MoveVerbs {
         maxBytesPerSecond: options.maxRate,
         settleMs: options.settle,
         timeoutMs: options.abortAfter,
+        reason: options.reason,
         allowSameZone: options.allowSameZone,
       };
       return client.moves.startMove(request, call);

@@ -17,13 +17,15 @@ import {
   formOf,
   type Kinded,
   type LaterForm,
-  optional,
+  nothing,
+  oneForm,
   struct,
   unionOf,
 } from "../../base/codec.ts";
 import type { OnceAnswer } from "./requests/answer-once.ts";
 import { type RequestId, requestIdCodec } from "./requests/request-ids.ts";
 import type { Table, TableState } from "./snapshot/table.ts";
+import { type Stamp, STAMP_FIELDS } from "./stamp.ts";
 
 export interface CommandDeclaration<State, Scope, Command, Result> extends Form<Command> {
   readonly later?: readonly LaterForm<Command>[];
@@ -63,7 +65,7 @@ export interface AnyFeature<State> {
   restored?(state: State): void;
 }
 
-export interface MachineRequest<Command> {
+export interface MachineRequest<Command> extends Stamp {
   /** Set for mutations that must not run twice (law 5). The others are safe to repeat. */
   readonly requestId: RequestId | undefined;
   readonly command: Command;
@@ -100,7 +102,7 @@ export class Catalog<
     this.#results = byKind(features.map(({ results }) => results ?? {}));
     const result = unionOf<Result>(this.#results);
     this.commandCodec = unionOf<Command>(this.#commands);
-    this.requestCodec = struct({ requestId: optional(requestIdCodec), command: this.commandCodec });
+    this.requestCodec = requestCodecOf(this.commandCodec);
     this.answerCodec = struct({ replayed: bool, revision: brandedUint<Revision>(), result });
     const tables = [...features.flatMap((one) => one.tables ?? []), requestsTable(result)];
     this.tables = tables.toSorted((a, b) => a.position - b.position);
@@ -134,4 +136,19 @@ function byKind<T>(groups: readonly Readonly<Record<string, unknown>>[]): Readon
   const declarations = new Map(entries);
   assert(declarations.size === entries.length, "a kind is declared once");
   return declarations as ReadonlyMap<string, T>;
+}
+
+/** The two stamped forms need cluster version 3. */
+function requestCodecOf<Command>(command: Codec<Command>): Codec<MachineRequest<Command>> {
+  type Plain = Omit<MachineRequest<Command>, keyof Stamp>;
+  const ids: Codec<RequestId | undefined>[] = [nothing, requestIdCodec];
+  return oneForm<MachineRequest<Command>>(
+    ({ requestId, wallMs }) => (requestId === undefined ? 0 : 1) + (wallMs === undefined ? 0 : 2),
+    [
+      ...ids.map((requestId) => struct<Plain>({ requestId, command })),
+      ...ids.map((requestId) =>
+        struct<MachineRequest<Command>>({ requestId, command, ...STAMP_FIELDS }),
+      ),
+    ],
+  );
 }

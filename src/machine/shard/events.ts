@@ -7,6 +7,7 @@
  */
 
 import type { Span } from "../../base/span.ts";
+import type { SplitId } from "./ranges/store/row-keys.ts";
 import type { RangeRecord, RangeStatus } from "./types.ts";
 
 export type EventCause =
@@ -45,7 +46,11 @@ export interface RecordChanges<R = RangeRecord> extends Iterable<RecordChange<R>
   readonly statusesBefore?: readonly RangeStatus[] | undefined;
   /** If given: the changes in a span with a wanted record, found without making the others. */
   select?(span: Span, isWanted: (parties: Parties) => boolean): Iterable<RecordChange<R>>;
+  /** If given: visits the ranges as they were before, without making their records. */
+  eachBefore?(visit: VisitBefore): void;
 }
+
+export type VisitBefore = (id: SplitId, before: Pick<RangeRecord, "owner" | "epoch">) => void;
 
 /** The nodes that a record names. */
 export type Parties = Pick<RangeRecord, "owner" | "successor" | "intendedNodeId">;

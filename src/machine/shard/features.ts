@@ -15,6 +15,7 @@ import { UNTRUSTED } from "./grants/untrusted.ts";
 import { IMPORTS } from "./keyspaces/imports.ts";
 import { KEYSPACES } from "./keyspaces/keyspaces.ts";
 import { LEASES } from "./leases/due.ts";
+import { LEDGER_TABLE } from "./ledger/ledger.ts";
 import { MOVES } from "./moves/feature.ts";
 import { BOUNDS } from "./ranges/bounds.ts";
 import { RESTORE } from "./restore/reports.ts";
@@ -43,7 +44,7 @@ const FEATURES: { readonly [Name in keyof ShardFeatures]: ShardFeature<Name> } =
         bytes: ({ subject, range }) => subject.length + (range ? recordBytes(range) : 0),
       },
     },
-    tables: [VERSION_TABLE],
+    tables: [VERSION_TABLE, LEDGER_TABLE],
   },
   keyspaces: KEYSPACES,
   imports: IMPORTS,

@@ -19,6 +19,8 @@ import type { ShardEvent } from "./events.ts";
 import { SHARD } from "./features.ts";
 import { endDue, nextDueMs } from "./leases/due.ts";
 import { graceAfter } from "./leases/grace.ts";
+import { Ledger } from "./ledger/ledger.ts";
+import { noteStamp, recordEntry, recordRestore } from "./ledger/recording.ts";
 import { nextMoveDueMs, reviewMoves } from "./moves/moves.ts";
 import { resetShard, type ShardReset } from "./restore/reset.ts";
 import { EntryScope, ShardState } from "./state.ts";
@@ -42,6 +44,7 @@ export class ShardMachine
     state.revision = revision;
     state.inbound = { attempt: 0 as Revision, parts: 0, ranges: undefined, items: [] };
     raiseVersion(state, new EntryScope(revision, state.timeMs), MOVES_VERSION);
+    state.ledger = new Ledger({ revision: 0 as Revision, wallMs: 0 });
     return machine;
   }
 
@@ -51,6 +54,8 @@ export class ShardMachine
     const scope = new EntryScope(state.revision, state.timeMs);
     endDue(state, scope);
     reviewMoves(state, scope);
+    const dueCount = scope.events.length;
+    if (request?.wallMs !== undefined) noteStamp(state, scope, request.wallMs);
     let answer: ShardAnswer | undefined;
     if (request === undefined) {
       state.grace = graceAfter(state.grace, meta);
@@ -62,12 +67,14 @@ export class ShardMachine
       answer = this.answer(scope, request, waitsForSplit);
       reviewMoves(state, scope);
     }
+    recordEntry(state, scope, dueCount, request);
     return { revision, answer, events: scope.events, addressedNodeId: scope.addressedNodeId };
   }
 
   beginGeneration(generation: number, reset: ShardReset): void {
     this.enterGeneration(generation, (state) => {
       const scope = new EntryScope(state.revision, state.timeMs);
+      recordRestore(state, reset.fromRevision);
       resetShard(state, scope, reset);
     });
   }

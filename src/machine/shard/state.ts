@@ -26,6 +26,7 @@ import type { RecordChange, ShardEvent } from "./events.ts";
 import type { MapDraft } from "./keyspaces/map-draft.ts";
 import { DueQueue, type GrantReminder, type StandingReminder } from "./leases/due-queue.ts";
 import { type Deadline, type Grace, NO_GRACE } from "./leases/grace.ts";
+import type { Ledger } from "./ledger/ledger.ts";
 import { MoveTables } from "./moves/tables.ts";
 import type { RangesByNode } from "./ranges/by-node.ts";
 import { packChanges } from "./ranges/lazy-changes.ts";
@@ -185,6 +186,8 @@ export class ShardState {
   outbound: Outbound | undefined;
   /** Set while this is a new group that is not open yet. */
   inbound: Inbound | undefined;
+  /** The ownership history; undefined until the first stamped entry. */
+  ledger: Ledger | undefined;
 
   constructor(group: GroupId, generation: number, resultBytes: (result: ShardResult) => number) {
     this.group = group;

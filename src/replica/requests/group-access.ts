@@ -138,12 +138,14 @@ export class GroupAccess<Request, Answer, Event> {
     timeoutMs: number,
     manner?: Manner,
   ): Promise<SubmitOutcome<Answer>> {
-    const command = this.#prepare(request, timeoutMs, manner);
+    let command = this.#prepare(request, timeoutMs, manner);
     for (;;) {
       const outcome = await this.#attempt(command);
       const isFinal =
         outcome.kind === "applied" || outcome.outcome === "unknown" || !isPassing(outcome.reason);
       if (isFinal || !(await this.#pause(command.deadlineMs))) return this.#count(outcome);
+      // An encoding carries its time, and an election may have taken seconds.
+      command = { ...command, payload: this.replica.machine.encodeRequest(request) };
     }
   }
 

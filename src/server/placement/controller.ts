@@ -53,7 +53,9 @@ export class PlacementController {
     this.#contact = new RootContact(groups, shard, logger);
     this.#copies = new CopyDuties(logger, (command) => this.#submit(command));
     this.#advisor = new LoadAdvisor(loadReader(() => loadsOf(groups, shard)));
-    this.#byLoad = new LoadDuties(this.#advisor, logger, (command) => this.#submit(command));
+    this.#byLoad = new LoadDuties(this.#advisor, logger, (command) =>
+      this.#submit(command, "load"),
+    );
   }
 
   /** The state as it is now. Reading it does not disturb the plans. */
@@ -141,7 +143,8 @@ export class PlacementController {
       incarnation: to.incarnation,
     }));
     const handOver = range.ownerId !== undefined;
-    if (!(await this.#submit({ kind: "grant", items, onlyUnowned: !handOver, handOver }))) return;
+    if (!(await this.#submit({ kind: "grant", items, onlyUnowned: !handOver, handOver }, reason)))
+      return;
     this.moveCounts[reason] = (this.moveCounts[reason] ?? 0) + moves.length;
     const from = listed(moves.map((move) => move.range.ownerId ?? move.range.holder?.nodeId));
     const to = listed(moves.map((move) => move.to.nodeId));
@@ -149,8 +152,8 @@ export class PlacementController {
   }
 
   /** Whether it was carried out. */
-  async #submit(command: ShardCommand): Promise<boolean> {
-    const request = { requestId: undefined, command };
+  async #submit(command: ShardCommand, reason?: string): Promise<boolean> {
+    const request = { requestId: undefined, command, actor: "planner", reason };
     const outcome = await this.#shard.access.submitOnce(request, STEP_TIMEOUT_MS);
     return outcome.kind === "applied" && outcome.answer.result.kind !== "refused";
   }

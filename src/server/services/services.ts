@@ -16,6 +16,7 @@ import * as transferLeader from "./cluster/transfer-leader.ts";
 import * as directory from "./directory/directory.ts";
 import * as lists from "./directory/lists.ts";
 import * as summaries from "./directory/summaries.ts";
+import * as history from "./history/history.ts";
 import * as balancer from "./keyspaces/balancer.ts";
 import * as deletion from "./keyspaces/delete-keyspace.ts";
 import * as imports from "./keyspaces/imports.ts";
@@ -55,6 +56,7 @@ const HANDLERS: Omit<Handlers, "watch"> = {
   ...directory,
   ...lists,
   ...summaries,
+  ...history,
   ...balancer,
   ...deletion,
   ...imports,

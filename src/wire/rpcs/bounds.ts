@@ -18,6 +18,7 @@ import {
   name,
   type Owner,
   owner,
+  reason,
   type RequestId,
   requestId,
 } from "./common.ts";
@@ -61,6 +62,8 @@ export interface SplitRangeRequest {
   readonly splitKey: Bytes;
   /** Don't ask the owner first. */
   readonly atOnce: boolean;
+  /** Kept in the ownership history. */
+  readonly reason?: string | undefined;
 }
 
 /**
@@ -86,6 +89,7 @@ export const splitRange: Rpc<
       value.length === 0 ? new Flaw("is empty; no range can end there") : value,
     ),
     atOnce: bool,
+    reason,
   }),
   answer: boundsAnswer,
   complete: (input) => ({ ...input, atOnce: input.atOnce ?? false }),
@@ -98,6 +102,8 @@ export interface MergeRangesRequest {
   readonly right: ExpectedRange;
   /** Don't ask the owner first. */
   readonly atOnce: boolean;
+  /** Kept in the ownership history. */
+  readonly reason?: string | undefined;
 }
 
 /** Merges two adjacent ranges. Asks the owner as `splitRange` does. */
@@ -118,6 +124,7 @@ export const mergeRanges: Rpc<
     left: expectedRange,
     right: expectedRange,
     atOnce: bool,
+    reason,
   }),
   answer: boundsAnswer,
   complete: (input) => ({ ...input, atOnce: input.atOnce ?? false }),

@@ -20,6 +20,7 @@ import {
   LABEL_VALUE_CHARS_MAX,
   LABELS_MAX,
   NAME_CHARS_MAX,
+  WHY_CHARS_MAX,
 } from "../limits.ts";
 import { type Codec, Flaw, mapped, optional, refined } from "../protobuf/codec.ts";
 import { list, mapOf, message } from "../protobuf/messages.ts";
@@ -65,6 +66,9 @@ const NAME_RULES = {
 
 /** Keyspaces, node ids, range ids, client ids, import ids. */
 export const name: Codec<string> = text(NAME_RULES);
+
+/** Why a caller asks for a change. */
+export const reason: Codec<string | undefined> = optional(text({ max: WHY_CHARS_MAX }));
 
 export const key: Codec<Bytes> = bytes(KEY_BYTES_MAX);
 

@@ -5,12 +5,12 @@
 
 import type { Epoch, GroupId, Incarnation, Revision } from "../../base/brands.ts";
 import { PLACEMENT_VERSION } from "../../base/cluster-version.ts";
-import { ITEMS_MAX, LINE_CHARS_MAX, WHY_CHARS_MAX } from "../limits.ts";
+import { ITEMS_MAX, LINE_CHARS_MAX } from "../limits.ts";
 import { type Codec, Flaw, optional, refined } from "../protobuf/codec.ts";
 import { list, message } from "../protobuf/messages.ts";
 import { bool, enumOf, flag, text, uint32, uint64 } from "../protobuf/scalars.ts";
 import { type Loose, onRange, type Rpc, unary } from "../rpc.ts";
-import { type Header, header, name, type RequestId, requestId } from "./common.ts";
+import { type Header, header, name, reason, type RequestId, requestId } from "./common.ts";
 import { type RangeRecord, rangeRecord } from "./records.ts";
 import type { ShardChoice } from "./reads.ts";
 
@@ -36,6 +36,8 @@ export interface GrantRequest {
   readonly reOnboard: boolean;
   /** Refuse a node that is known not to have a range's local data. */
   readonly requireData?: boolean | undefined;
+  /** Kept in the ownership history. */
+  readonly reason?: string | undefined;
 }
 
 /** As a server takes it: callers without a library may leave the request id out. */
@@ -109,16 +111,26 @@ export const grant: Rpc<
       items: grantItems,
       onlyUnowned: bool,
       handOver: bool,
-      nowWhy: optional(text({ max: WHY_CHARS_MAX })),
+      nowWhy: reason,
       reOnboard: bool,
       requireData: flag,
+      reason,
     },
     conflictingModes,
   ),
   answer: message({ header, outcomes: list(grantOutcome), replayed: bool }),
   complete: ({ group, items, onlyUnowned, nowWhy, requireData, ...input }) => {
     const { handOver = false, reOnboard = false } = input;
-    return { group, items, onlyUnowned, handOver, nowWhy, reOnboard, requireData };
+    return {
+      group,
+      items,
+      onlyUnowned,
+      handOver,
+      nowWhy,
+      reOnboard,
+      requireData,
+      reason: input.reason,
+    };
   },
 });
 

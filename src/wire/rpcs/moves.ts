@@ -10,7 +10,7 @@ import { type Codec, optional } from "../protobuf/codec.ts";
 import { list, message } from "../protobuf/messages.ts";
 import { bool, flag, text, uint32, uint64 } from "../protobuf/scalars.ts";
 import { type Loose, onRange, type Rpc, unary } from "../rpc.ts";
-import { type Header, header, name, type RequestId, requestId, span } from "./common.ts";
+import { type Header, header, name, reason, type RequestId, requestId, span } from "./common.ts";
 import {
   type CopyProgress,
   copyProgress,
@@ -96,6 +96,8 @@ export interface StartMoveRequest {
   readonly settleMs?: number | undefined;
   readonly timeoutMs?: number | undefined;
   readonly allowSameZone?: boolean | undefined;
+  /** Kept in the ownership history. */
+  readonly reason?: string | undefined;
   readonly group: GroupId;
 }
 
@@ -121,6 +123,7 @@ export const startMove: Rpc<
     settleMs: optional(uint32({ max: MOVE_SETTLE_MS_MAX })),
     timeoutMs: optional(uint32({ max: MOVE_TIMEOUT_MS_MAX })),
     allowSameZone: flag,
+    reason,
     group: uint32(),
   }),
   answer: moveAnswer,

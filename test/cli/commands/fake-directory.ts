@@ -205,6 +205,8 @@ export class FakeDirectory {
         lookupBatch: noted("lookupBatch", () => failed(refusal("INTERNAL", "not in this fake"))),
         getRange: noted("getRange", ({ rangeId }) => this.#getRange(rangeId)),
         listRanges: noted("listRanges", (request) => this.#listRanges(request)),
+        getHistory: () => Promise.resolve(failed(refusal("INTERNAL", "not in this fake"))),
+        lookupAt: () => Promise.resolve(failed(refusal("INTERNAL", "not in this fake"))),
         summarizeRanges: () => Promise.resolve(failed(refusal("INTERNAL", "not in this fake"))),
         listNodes: noted("listNodes", () => {
           const nodes = [...this.nodes.values()];

@@ -7,11 +7,11 @@
 import { defined } from "../../../base/assert.ts";
 import type { Revision } from "../../../base/brands.ts";
 import type { Span } from "../../../base/span.ts";
-import type { Parties, RecordChange, RecordChanges } from "../events.ts";
+import type { Parties, RecordChange, RecordChanges, VisitBefore } from "../events.ts";
 import type { HoldChange, RangeRecord, RangeSlot, RangeStatus } from "../types.ts";
 import { identityOf, ListChanges, rowOverlaps } from "./store/range-list.ts";
 import { opened } from "./store/range-rows.ts";
-import type { RowKeys } from "./store/row-keys.ts";
+import type { RowKeys, SplitId } from "./store/row-keys.ts";
 import { type RangeIdentity, recordOf } from "./store/statuses.ts";
 
 /** A change of a range's status. It must be emitted before the range's bounds change. */
@@ -72,6 +72,10 @@ class FrozenRange {
     return identityOf(this.#keys, this.#keyspaceId, this.#row, this.#end);
   }
 
+  protected id(): SplitId {
+    return this.#keys.splitId(this.#row);
+  }
+
   protected overlaps(span: Span): boolean {
     return rowOverlaps(this.#keys, this.#row, this.#end, span);
   }
@@ -98,6 +102,10 @@ class OneChange extends FrozenRange implements RecordChanges {
   *[Symbol.iterator](): Generator<RecordChange> {
     const range = this.identity();
     yield { before: recordOf(range, this.#from), after: recordOf(range, this.#to) };
+  }
+
+  eachBefore(visit: VisitBefore): void {
+    visit(this.id(), this.#from);
   }
 
   select(span: Span, isWanted: (parties: Parties) => boolean): Iterable<RecordChange> {

@@ -101,6 +101,10 @@ class Countdown implements CallContext {
     return this.#context.signal;
   }
 
+  get caller(): CallContext["caller"] {
+    return this.#context.caller;
+  }
+
   get isAbandoned(): CallContext["isAbandoned"] {
     return this.#context.isAbandoned;
   }

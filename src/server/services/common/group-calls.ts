@@ -9,6 +9,7 @@ import type { RootAnswer, RootRequest } from "../../../machine/root/commands.ts"
 import type { ShardResult } from "../../../machine/shard/answers.ts";
 import type { ShardCommand, ShardRequest } from "../../../machine/shard/commands.ts";
 import type { RangeRecord } from "../../../machine/shard/types.ts";
+import { identityText } from "../../../tls/identity.ts";
 import type * as api from "../../../wire/api.ts";
 import type { CallContext } from "../../../wire/api-services.ts";
 import { refusal } from "../../../wire/refusal.ts";
@@ -30,13 +31,19 @@ export async function ask<K extends ShardResult["kind"]>(
   groups: Serving,
   group: GroupId,
   kind: K,
-  call: { readonly requestId?: api.RequestId | undefined; readonly command: ShardCommand },
+  call: {
+    readonly requestId?: api.RequestId | undefined;
+    readonly command: ShardCommand;
+    readonly reason?: string | undefined;
+  },
   context: CallContext,
 ): Promise<Result<Answered<K>, api.Refusal>> {
   const found = shardOf(groups, group);
   if (!found.ok) return found;
   const shard = found.value;
-  const request: ShardRequest = { requestId: call.requestId, command: call.command };
+  const { requestId, command, reason } = call;
+  const actor = context.caller && identityText(context.caller.identity);
+  const request: ShardRequest = { requestId, command, actor, reason };
   const outcome = await shard.access.submit(request, context.timeoutMs, context);
   if (outcome.kind === "failed") return failed(refuseSubmit(shard.access, outcome));
   const { replayed, revision, result } = outcome.answer;

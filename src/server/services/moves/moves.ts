@@ -131,6 +131,7 @@ interface Call<Command> {
   readonly group: GroupId;
   readonly requestId?: api.RequestId;
   readonly command: Command;
+  readonly reason?: string | undefined;
 }
 
 async function start(

@@ -4,7 +4,7 @@
 
 import type { GroupId } from "../../../base/brands.ts";
 import { ok, type Result } from "../../../base/result.ts";
-import type { ShardCommand } from "../../../machine/shard/commands.ts";
+import type { ShardRequest } from "../../../machine/shard/commands.ts";
 import type * as api from "../../../wire/api.ts";
 import type { CallContext } from "../../../wire/api-services.ts";
 import { toRangeRecord } from "../common/records.ts";
@@ -14,20 +14,20 @@ import type { Serving } from "../common/serving.ts";
 
 export function splitRange(
   groups: Serving,
-  { requestId, group, range, splitKey, atOnce }: api.SplitRangeRequest,
+  { requestId, group, range, splitKey, atOnce, reason }: api.SplitRangeRequest,
   context: CallContext,
 ): Promise<Result<api.BoundsAnswer, api.Refusal>> {
   const command = { kind: "splitRange", ...range, splitKey, atOnce } as const;
-  return changeBounds(groups, group, { requestId, command }, context);
+  return changeBounds(groups, group, { requestId, command, reason }, context);
 }
 
 export function mergeRanges(
   groups: Serving,
-  { requestId, group, left, right, atOnce }: api.MergeRangesRequest,
+  { requestId, group, left, right, atOnce, reason }: api.MergeRangesRequest,
   context: CallContext,
 ): Promise<Result<api.BoundsAnswer, api.Refusal>> {
   const command = { kind: "mergeRanges", left, right, atOnce } as const;
-  return changeBounds(groups, group, { requestId, command }, context);
+  return changeBounds(groups, group, { requestId, command, reason }, context);
 }
 
 export async function refuseBounds(
@@ -43,7 +43,7 @@ export async function refuseBounds(
 async function changeBounds(
   groups: Serving,
   group: GroupId,
-  call: { readonly requestId: api.RequestId; readonly command: ShardCommand },
+  call: ShardRequest,
   context: CallContext,
 ): Promise<Result<api.BoundsAnswer, api.Refusal>> {
   const answered = await ask(groups, group, "boundsAnswered", call, context);

@@ -30,7 +30,7 @@ export async function grant(
   request: api.ReceivedGrant,
   context: CallContext,
 ): Promise<Result<api.GrantAnswer, api.Refusal>> {
-  const { requestId, items } = request;
+  const { requestId, items, reason } = request;
   const group = request.group === ROOT_GROUP ? groupOfRange(groups, items[0]) : request.group;
   const found = shardOf(groups, group);
   if (!found.ok) return found;
@@ -49,7 +49,7 @@ export async function grant(
     if (lacking !== undefined) return failed(lacking);
   }
   const command = grantCommand(request);
-  const answered = await ask(groups, group, "grantsDone", { requestId, command }, context);
+  const answered = await ask(groups, group, "grantsDone", { requestId, command, reason }, context);
   if (!answered.ok) return answered;
   const { shard, header, replayed, result } = answered.value;
   const outcomes = result.outcomes.map(({ kind, range, leaseDurationMs, waitMs }) => {

@@ -5,7 +5,7 @@
 
 import { EMPTY_BYTES } from "../../../../base/bytes.ts";
 import type { Span } from "../../../../base/span.ts";
-import type { Parties, RecordChange, RecordChanges } from "../../events.ts";
+import type { Parties, RecordChange, RecordChanges, VisitBefore } from "../../events.ts";
 import type { RangeRecord, RangeStatus } from "../../types.ts";
 import type { RowKeys } from "./row-keys.ts";
 import { type RangeIdentity, recordOf } from "./statuses.ts";
@@ -78,6 +78,11 @@ export class ListChanges implements RecordChanges {
       const [before, after] = [this.statusesBefore?.[at], this.#after?.[at]];
       yield { before: before && recordOf(range, before), after: after && recordOf(range, after) };
     }
+  }
+
+  eachBefore(visit: VisitBefore): void {
+    const { keys, rows } = this.#listed;
+    this.statusesBefore?.forEach((status, at) => visit(keys.splitId(rows[at] as number), status));
   }
 
   #next(from: number, span: Span, isWanted: (parties: Parties) => boolean): number {

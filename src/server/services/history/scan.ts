@@ -1,0 +1,71 @@
+/**
+ * Feeds ledger records to a query, newest first and a block at a time, so that a long scan holds
+ * up no renewal (law 36). A shard split copies no history: the scan continues in the parent.
+ */
+
+import type { Revision } from "../../../base/brands.ts";
+import { failed, ok, type Result } from "../../../base/result.ts";
+import type { Query } from "../../../machine/shard/ledger/queries.ts";
+import { type Position, recordsIn } from "../../../machine/shard/ledger/records.ts";
+import type { Origin } from "../../../machine/shard/split/records.ts";
+import type { CallContext } from "../../../wire/api-services.ts";
+import type { Refusal } from "../../../wire/api.ts";
+import { refusal } from "../../../wire/refusal.ts";
+import type { ClusterGroups } from "../common/cluster-groups.ts";
+import { SLICE_COST } from "../common/read-slices.ts";
+import { awaitTurn } from "../common/reading.ts";
+import { refuseUnavailable } from "../common/refusals.ts";
+
+const BLOCK_COST = SLICE_COST / 8;
+
+interface ScanEnd {
+  /** The records ended here. Revision 0: the query missed none. */
+  readonly floor: Position;
+  /** Where earlier records are. */
+  readonly origin?: Origin | undefined;
+}
+
+/** Scans a shard from a revision backwards, and then its ancestors. Returns the last floor. */
+export async function scanLineage(
+  groups: ClusterGroups,
+  from: Origin,
+  query: Query,
+  context: CallContext,
+): Promise<Result<Position, Refusal>> {
+  const end = await scanShard(groups, from, query, context);
+  if (!end.ok) return end;
+  const { floor, origin } = end.value;
+  return origin === undefined ? ok(floor) : await scanLineage(groups, origin, query, context);
+}
+
+export async function scanShard(
+  groups: ClusterGroups,
+  { group, revision }: Origin,
+  query: Query,
+  context: CallContext,
+): Promise<Result<ScanEnd, Refusal>> {
+  const shard = groups.shards.get(group);
+  if (shard === undefined) {
+    return failed(refusal("TRANSIENT", `this server does not have shard ${group}; try another`));
+  }
+  if (shard.state.revision < revision) {
+    const permission = await shard.access.read({ kind: "linearizable" }, context.timeoutMs);
+    if (permission.kind !== "ready") return failed(refuseUnavailable(shard.access, permission));
+  }
+  const { ledger, origin } = shard.state;
+  if (ledger === undefined) return ok({ floor: { revision, wallMs: 0 } });
+  const floor = {
+    ...ledger.floor,
+    revision: Math.min(ledger.floor.revision, revision) as Revision,
+  };
+  for (const block of ledger.blocks()) {
+    const late = await awaitTurn(groups, BLOCK_COST, context);
+    if (late !== undefined) return failed(late);
+    for (const record of recordsIn(block).toReversed()) {
+      // The entry at the floor may have lost some of its records.
+      if (record.at.revision > revision || record.at.revision <= floor.revision) continue;
+      if (!query.take(record)) return ok({ floor: { revision: 0 as Revision, wallMs: 0 } });
+    }
+  }
+  return ok({ floor, origin: floor.revision === 0 ? origin : undefined });
+}
