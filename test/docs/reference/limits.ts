@@ -7,6 +7,7 @@ import { BACKUP_IDLE_MS, BACKUP_READERS_MAX } from "../../../src/server/backup/r
 import * as api from "../../../src/wire/limits.ts";
 import { bytes, count, duration, table } from "./table.ts";
 import { MOVE_LIMITS } from "../../../src/machine/shard/moves/records.ts";
+import { LEDGER_BYTES_MAX } from "../../../src/machine/shard/ledger/ledger.ts";
 
 const characters = (value: number): string => `${count(value)} characters`;
 
@@ -26,7 +27,9 @@ export function apiLimits(): string {
       `${api.LABELS_MAX}, with values of ${characters(api.LABEL_VALUE_CHARS_MAX)}`,
     ],
     ["keyspaces that a storage node names as those it serves", count(api.SERVED_KEYSPACES_MAX)],
-    ["reason for `grant --now`", characters(api.WHY_CHARS_MAX)],
+    ["`--reason`, and reason for `grant --now`", characters(api.WHY_CHARS_MAX)],
+    ["[history](history.md) kept by a shard", `${LEDGER_BYTES_MAX / 2 ** 20} MiB`],
+    ["events in a page of history", count(api.HISTORY_PAGE_MAX)],
     ["reason for rejecting a split or merge", characters(api.REFUSAL_CHARS_MAX)],
     [
       "lease duration",

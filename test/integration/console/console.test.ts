@@ -60,7 +60,7 @@ async function expectOwners(...owners: string[]): Promise<void> {
 test("the map follows a grant", async () => {
   await page.getByText("4 unowned ranges").waitFor();
   await expectOwners("unowned", "unowned", "unowned", "unowned");
-  await verbs.must("grant --keyspace shop --all --to n1");
+  await verbs.must("grant --keyspace shop --all --to n1 --reason", `${MARKUP}\u001b`);
   await expectOwners("n1", "n1", "n1", "n1");
   await page.getByText("All ranges owned").waitFor();
   await page.getByText("no data is being moved").waitFor();
@@ -97,6 +97,33 @@ test("the map follows a node's death", async () => {
   await page.getByRole("link", { name: "n1", exact: true }).click();
   await page.getByText("cadastre node drain n1").waitFor();
   await page.goBack();
+});
+
+test("a range's page follows its history and lineage, and the CLI agrees", async () => {
+  await page.locator(".strip a").last().click();
+  await page.getByText("lease of n1 expired").waitFor();
+  expect(await page.locator(".timeline q").textContent()).toBe(`${MARKUP}\\u001b`);
+  await verbs.must("split x --keyspace shop --at t --reason hot");
+  await verbs.must("merge m --keyspace shop --reason cold");
+  await page
+    .getByRole("row", { name: /merged/ })
+    .getByRole("link")
+    .nth(1)
+    .click();
+  await page.getByText("does not exist now").waitFor();
+  await expect
+    .poll(() => page.locator(".timeline q").allTextContents(), { timeout: WAIT_MS })
+    .toEqual(["cold", "hot", `${MARKUP}\\u001b`]);
+  await page.getByRole("link", { name: "Map", exact: true }).click();
+
+  const { events } = JSON.parse(await verbs.must("range history x --keyspace shop -o json")) as {
+    events: { cause: string; revision: string; time: string }[];
+  };
+  const granted = there(events.find(({ cause }) => cause === "granted"));
+  expect(granted).toMatchObject({ epoch: granted.revision, owner: { nodeId: "n1" } });
+  for (const moment of [`--at ${granted.time}`, `--at-revision ${granted.revision}`]) {
+    expect(await verbs.must(`route x ${moment}`)).toMatch(/owner +n1 .*\n.*\\u001b\n.*n1 expired/);
+  }
 });
 
 test("the page says that its server is away, and reconnects after the restart", async () => {

@@ -14,7 +14,7 @@ const verbs = new Verbs(BINARY, cluster.endpoints);
 const nodes: Awaited<ReturnType<Verbs["startNode"]>>[] = [];
 try {
   const splitKeys = Array.from({ length: 23 }, (_, index) => `user:${104 + 4 * index}00`);
-  await verbs.must("keyspace create accounts --split-at", splitKeys.join());
+  await verbs.must("keyspace create accounts --data shared --split-at", splitKeys.join());
   for (const [index, zone] of ["eu-a", "eu-b", "eu-c", "eu-a"].entries()) {
     const id = `store-${index + 1}`;
     nodes.push(await verbs.startNode(`node run ${id} --zone ${zone}`, path.join(cluster.dir, id)));
@@ -31,11 +31,15 @@ try {
   await page.getByRole("searchbox").blur();
   await save("console.png");
   if (folder !== undefined) {
+    const range = "user:11200 --keyspace accounts";
+    await verbs.must(`split ${range} --at user:11400 --reason`, "one tenant is hot");
+    await verbs.must(`move start ${range} --to store-2 --wait --reason`, "replacing a disk");
     await page.emulateMedia({ colorScheme: "dark" });
     await page.locator(".strip a").nth(3).click();
-    await page.getByText("Why:").waitFor();
+    await page.getByText("Lineage").waitFor();
     await save("range.png");
     await page.setViewportSize({ width: 380, height: 720 });
+    await save("phone-range.png");
     await page.getByRole("link", { name: "Map", exact: true }).click();
     await page.locator(".strip a").first().waitFor();
     await save("phone.png");

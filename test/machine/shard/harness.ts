@@ -12,6 +12,7 @@ import type {
   Term,
 } from "../../../src/base/brands.ts";
 import { bytesToUtf8, utf8ToBytes } from "../../../src/base/bytes.ts";
+import type { Stamp } from "../../../src/machine/common/stamp.ts";
 import type { EntryMeta } from "../../../src/machine/group.ts";
 import type { ExceptedSpan, RenewalAnswer } from "../../../src/machine/shard/sessions/renewals.ts";
 import type { ShardAnswer, ShardResult } from "../../../src/machine/shard/answers.ts";
@@ -54,6 +55,8 @@ export function listed(event: ShardEvent): ListedEvent {
 export class ShardHarness {
   readonly machine = new ShardMachine(GROUP);
   timeMs = 0;
+  /** Of the commands from now on. */
+  stamp: Stamp = {};
   #index = 0;
 
   get revision(): Revision {
@@ -63,7 +66,7 @@ export class ShardHarness {
   /** Applies a command at the present log time. */
   apply(command: ShardCommand, requestId?: ShardRequest["requestId"]): Step {
     const before = pictureOfShard(this.machine.state);
-    const applied = this.machine.apply(this.#nextMeta(), { requestId, command });
+    const applied = this.machine.apply(this.#nextMeta(), { requestId, command, ...this.stamp });
     checkShard(this.machine.state);
     const { answer, events, revision } = applied;
     if (answer === undefined) throw new Error("a command has an answer");

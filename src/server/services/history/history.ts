@@ -61,7 +61,7 @@ export async function lookupAt(
   if (!subject.ok) return subject;
   const header = headerOf(groups, subject.value.group, subject.value.revision);
   if (revision !== undefined && revision > header.revision) {
-    const message = `revision ${revision} is in the future; the key's shard is at ${header.revision}`;
+    const message = `revision ${revision} is in the future; the shard is at ${header.revision}`;
     return failed(refusal("INVALID", message, { field: "revision" }));
   }
   const query = new MomentQuery(
