@@ -5,13 +5,14 @@ import { printableLine } from "../../base/printable.ts";
 import type { GetBalancerAnswer } from "../../wire/api.ts";
 import { PAUSE_MS_MAX } from "../../wire/limits.ts";
 import { parseDurationMs } from "../arguments.ts";
-import type { CliContext, CommandModule } from "../context.ts";
+import type { CliContext, CommandModule, JsonValue } from "../context.ts";
 import { findKeyspace } from "../directory/keyspaces.ts";
 import { parseName } from "../directory/options.ts";
 import { addExamples } from "../help.ts";
 import { durationToText } from "../render/duration.ts";
 import { tableLines } from "../render/table.ts";
 import { type VerbWorld, withConnection } from "../verb-world.ts";
+import { spansOf } from "../../wire/spans.ts";
 
 const REPORTS = {
   status: "Show how a keyspace is balanced, and what balancing cannot solve.",
@@ -89,25 +90,45 @@ async function report(
   showsPlan: boolean,
 ): Promise<void> {
   await withConnection(world, context, async ({ client }, call) => {
-    const { name: keyspace } = await findKeyspace(client, named, call);
-    const answer = await client.keyspaces.getBalancer({ keyspace }, call);
-    const { adviseOnly, balanceBy, message, pausedMs, state } = answer;
+    const found = await findKeyspace(client, named, call);
+    const keyspace = found.name;
+    const answers = await Promise.all(
+      spansOf(found).map(({ group }) => client.keyspaces.getBalancer({ keyspace, group }, call)),
+    );
+    // Each shard balances its own span.
+    const only = answers.length === 1 ? answers[0] : undefined;
+    const titleOf = ({ header }: GetBalancerAnswer): string =>
+      only ? keyspace : `${keyspace} in shard ${header.group}`;
     context.print({
-      json: () => ({
-        keyspace,
-        balanceBy,
-        adviseOnly,
-        splitBytes: String(answer.splitBytes),
-        pausedMs,
-        state,
-        message,
-        nodes: answer.nodes.map((node) => ({ ...node })),
-        steps: answer.steps.map((step) => ({ ...step })),
-        findings: answer.findings.map((finding) => ({ ...finding })),
-      }),
-      text: () => reportLines(keyspace, answer, showsPlan).map(printableLine).join("\n"),
+      json: () =>
+        only
+          ? { keyspace, ...reportJson(only) }
+          : {
+              keyspace,
+              shards: answers.map((one) => ({ group: one.header.group, ...reportJson(one) })),
+            },
+      text: () =>
+        answers
+          .flatMap((one) => reportLines(titleOf(one), one, showsPlan))
+          .map(printableLine)
+          .join("\n"),
     });
   });
+}
+
+function reportJson(answer: GetBalancerAnswer): Record<string, JsonValue> {
+  const { adviseOnly, balanceBy, message, pausedMs, state } = answer;
+  return {
+    balanceBy,
+    adviseOnly,
+    splitBytes: String(answer.splitBytes),
+    pausedMs,
+    state,
+    message,
+    nodes: answer.nodes.map((node) => ({ ...node })),
+    steps: answer.steps.map((step) => ({ ...step })),
+    findings: answer.findings.map((finding) => ({ ...finding })),
+  };
 }
 
 function reportLines(keyspace: string, answer: GetBalancerAnswer, showsPlan: boolean): string[] {

@@ -78,8 +78,8 @@ function registerStart(move: Command, verbs: MoveVerbs): void {
 }
 
 function shardOption(): Option {
-  return new Option("--shard <group>", "the metadata shard, if the cluster uses several").argParser(
-    (text) => parseWholeNumber(text, { min: 1, max: 2 ** 32 - 1, what: "a shard" }),
+  return new Option("--shard <group>", "look only in this metadata shard").argParser((text) =>
+    parseWholeNumber(text, { min: 1, max: 2 ** 32 - 1, what: "a shard" }),
   );
 }
 

@@ -184,7 +184,27 @@ async function sendRelease(
     },
     call,
   );
-  return answer.outcomes;
+  const outcomes: ItemOutcome[] = [];
+  for (const [at, outcome] of answer.outcomes.entries()) {
+    const range = outcome.mayBeElsewhere ? request[at] : undefined;
+    const moved = range && (await inNewShard(client, range, call));
+    outcomes.push(...(moved ? await sendRelease(client, [moved], call) : [outcome]));
+  }
+  return outcomes;
+}
+
+/** The range as it was read, in the shard that a split has given it to; undefined: none has. */
+async function inNewShard(
+  client: Client,
+  range: RangeRecord,
+  call: CallOptions,
+): Promise<RangeRecord | undefined> {
+  const { descriptor } = range;
+  const start = { keyspace: descriptor.keyspace, span: descriptor.span, pageSize: 1 };
+  const { group } = (await client.directory.listRanges(start, call)).header;
+  return group === descriptor.group
+    ? undefined
+    : { ...range, descriptor: { ...descriptor, group } };
 }
 
 function outcomeLines(outcomes: readonly ItemOutcome[], refused: readonly ItemOutcome[]): string[] {

@@ -6,6 +6,8 @@ import { nearMiss } from "../../server/config/near-miss.ts";
 import type { Header, KeyspaceRecord } from "../../wire/api.ts";
 import { EXIT } from "../../wire/errors.ts";
 import { CliError, usageError } from "../failure.ts";
+import { FIRST_SHARD, type GroupId } from "../../base/brands.ts";
+import { spansOf } from "../../wire/spans.ts";
 
 const NAMES_SHOWN_MAX = 10;
 
@@ -74,4 +76,18 @@ function namesText(keyspaces: readonly KeyspaceRecord[]): string {
   const names = keyspaces.slice(0, NAMES_SHOWN_MAX).map((keyspace) => keyspace.name);
   const more = keyspaces.length - names.length;
   return more > 0 ? `${names.join(", ")} and ${more} more` : names.join(", ");
+}
+
+/** The metadata shards in use; with a keyspace, only those that hold it. */
+export async function listShardGroups(
+  client: Client,
+  call: CallOptions,
+  keyspace?: string,
+): Promise<readonly GroupId[]> {
+  if (keyspace === undefined) {
+    return (
+      (await client.keyspaces.listKeyspaces({ pageSize: 1 }, call)).shardGroups ?? [FIRST_SHARD]
+    );
+  }
+  return spansOf(await findKeyspace(client, keyspace, call)).map(({ group }) => group);
 }

@@ -103,15 +103,18 @@ async function sendRequest(
 ): Promise<void> {
   let rest = request;
   for (let round = 1; rest.length > 0; round++) {
+    // A shard split may have divided the ranges since they were first read.
+    const [part = []] = requestsOf(rest);
     try {
-      const answer = await sendOnce(client, rest, options);
+      const answer = await sendOnce(client, part, options);
       for (const [at, outcome] of answer.entries()) {
         report.done.push({ nodeId: rest[at]?.nodeId ?? "", outcome });
       }
-      return;
+      rest = rest.slice(part.length);
     } catch (error) {
-      const isStale = error instanceof CoordinationError && error.reason === "STALE_EPOCH";
-      if (!isStale || round === ROUNDS_MAX) throw error;
+      const isStale =
+        error instanceof CoordinationError && ["STALE_EPOCH", "WRONG_GROUP"].includes(error.reason);
+      if (!isStale || round >= ROUNDS_MAX) throw error;
       rest = await readAgain(client, rest, options, report);
     }
   }
@@ -202,6 +205,7 @@ function stillOpen(
   request: readonly RangeAssignment[],
   report: GrantReport,
 ): readonly RangeAssignment[] {
-  const skipped = new Set(report.skipped.map(({ rangeId }) => rangeId));
-  return request.filter(({ item }) => !skipped.has(item.descriptor.rangeId));
+  const done = report.done.map(({ outcome }) => outcome);
+  const closed = new Set([...done, ...report.skipped].map(({ rangeId }) => rangeId));
+  return request.filter(({ item }) => !closed.has(item.descriptor.rangeId));
 }

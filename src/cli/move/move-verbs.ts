@@ -17,6 +17,8 @@ import { durationToText } from "../render/duration.ts";
 import { tableLines } from "../render/table.ts";
 import { type VerbWorld, withConnection } from "../verb-world.ts";
 import { MOVE_COLUMNS, moveJson, moveLines, moveRow, progressLine } from "./move-view.ts";
+import { listShardGroups } from "../directory/keyspaces.ts";
+import { asCoordinationError } from "../../client/errors.ts";
 
 const POLL_MS = 100;
 const RUNNING_STEPS = new Set(["prepare", "copy", "catchUp", "handOver", "cutover"]);
@@ -80,19 +82,28 @@ export class MoveVerbs {
 
   get(moveId: Revision, { shard, wait = false }: MoveOptions): Promise<void> {
     const ask: Ask = async (client, call) =>
-      client.moves.getMove({ moveId, group: shard ?? (await onlyShard(client, call)) }, call);
+      client.moves.getMove(
+        { moveId, group: shard ?? (await shardOfMove(client, moveId, call)) },
+        call,
+      );
     return this.#show(ask, wait);
   }
 
   abort(moveId: Revision, { shard }: MoveOptions): Promise<void> {
     const ask: Ask = async (client, call) =>
-      client.moves.abortMove({ moveId, group: shard ?? (await onlyShard(client, call)) }, call);
+      client.moves.abortMove(
+        { moveId, group: shard ?? (await shardOfMove(client, moveId, call)) },
+        call,
+      );
     return this.#show(ask, false, summary);
   }
 
   reverse(moveId: Revision, { shard, wait = false }: MoveOptions): Promise<void> {
     const ask: Ask = async (client, call) =>
-      client.moves.reverseMove({ moveId, group: shard ?? (await onlyShard(client, call)) }, call);
+      client.moves.reverseMove(
+        { moveId, group: shard ?? (await shardOfMove(client, moveId, call)) },
+        call,
+      );
     return this.#show(ask, wait, summary);
   }
 
@@ -100,12 +111,14 @@ export class MoveVerbs {
     const context = this.#context;
     await withConnection(this.#world, context, async ({ client }, call) => {
       const moves: Move[] = [];
-      const filter = { keyspace, unfinishedOnly, group: shard ?? (await onlyShard(client, call)) };
-      for (let hasMore = true; hasMore;) {
-        const afterMoveId = moves.at(-1)?.moveId;
-        const page = await client.moves.listMoves({ ...filter, afterMoveId }, call);
-        moves.push(...page.moves);
-        hasMore = page.hasMore;
+      for (const group of shard ? [shard] : await listShardGroups(client, call, keyspace)) {
+        const filter = { keyspace, unfinishedOnly, group };
+        let afterMoveId: Revision | undefined;
+        do {
+          const page = await client.moves.listMoves({ ...filter, afterMoveId }, call);
+          moves.push(...page.moves);
+          afterMoveId = page.hasMore ? page.moves.at(-1)?.moveId : undefined;
+        } while (afterMoveId !== undefined);
       }
       const kinds = new KeyspaceKinds(client, call);
       await kinds.learn(moves.map((move) => move.keyspace));
@@ -175,12 +188,20 @@ function summary(move: Move): string {
 }
 
 /** A move's id is a revision of its shard, so two shards can have moves with the same id. */
-async function onlyShard(client: Client, call: CallOptions): Promise<GroupId> {
-  const { shardGroups = [] } = await client.keyspaces.listKeyspaces({}, call);
-  if (shardGroups.length <= 1) return FIRST_SHARD;
+async function shardOfMove(client: Client, moveId: Revision, call: CallOptions): Promise<GroupId> {
+  const groups = await listShardGroups(client, call);
+  const found: GroupId[] = [];
+  for (const group of groups.length > 1 ? groups : []) {
+    try {
+      found.push((await client.moves.getMove({ moveId, group }, call)).header.group);
+    } catch (error) {
+      if (asCoordinationError(error).reason !== "NOT_FOUND") throw error;
+    }
+  }
+  if (found.length <= 1) return found[0] ?? FIRST_SHARD;
   throw new CliError({
-    message: "this cluster has several metadata shards, and each numbers its own moves",
-    remedy: "add --shard; `cadastre shard list` shows the shard of each keyspace",
+    message: `metadata shards ${found.join(" and ")} each have a move ${moveId}`,
+    remedy: "add --shard; `cadastre shard list` shows what each shard holds",
     exit: EXIT.usage,
   });
 }

@@ -11,6 +11,7 @@ import { addExamples } from "../help.ts";
 import { spanJson, spanText } from "../render/keys.ts";
 import { countText, tableLines } from "../render/table.ts";
 import { type VerbWorld, withConnection } from "../verb-world.ts";
+import { listShardGroups } from "../directory/keyspaces.ts";
 
 const POLL_MS = 200;
 
@@ -65,12 +66,30 @@ async function collect(
   call: CallOptions,
   timeoutMs: number,
 ): Promise<readonly NodeCheck[]> {
-  await client.moves.startCheck({}, call);
+  const groups = await listShardGroups(client, call);
+  await Promise.all(groups.map((group) => client.moves.startCheck({ group }, call)));
   for (let waitedMs = 0; ; waitedMs += POLL_MS) {
-    const { nodes } = await client.moves.getCheck({}, call);
+    const checks = await Promise.all(groups.map((group) => client.moves.getCheck({ group }, call)));
+    const nodes = byNode(checks.flatMap((check) => check.nodes));
     if (waitedMs >= timeoutMs || nodes.every(({ state }) => state !== "awaited")) return nodes;
     await world.sleep(POLL_MS);
   }
+}
+
+/** A node has reported once it has to every shard. */
+function byNode(checks: readonly NodeCheck[]): NodeCheck[] {
+  const nodes = new Map<string, NodeCheck>();
+  for (const check of checks) {
+    const { findingCount = 0, findings = [], state } = nodes.get(check.nodeId) ?? {};
+    nodes.set(check.nodeId, {
+      nodeId: check.nodeId,
+      state:
+        Object.keys(UNCHECKED).find((one) => one === state || one === check.state) ?? check.state,
+      findings: [...findings, ...check.findings],
+      findingCount: findingCount + check.findingCount,
+    });
+  }
+  return [...nodes.values()];
 }
 
 function reportLines(context: CliContext, nodes: readonly NodeCheck[], kindOf: KindOf): string[] {

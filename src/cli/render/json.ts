@@ -100,6 +100,9 @@ export function keyspaceJson(keyspace: KeyspaceRecord): JsonObject {
     renewIntervalMs: keyspace.renewIntervalMs,
     state: keyspace.state,
     group: keyspace.group,
+    ...(keyspace.spans && {
+      spans: keyspace.spans.map(({ group, span }) => ({ group, ...spanJson(span, keyspace.kind) })),
+    }),
     createdRevision: String(keyspace.createdRevision),
     rangeCount: String(keyspace.rangeCount),
     unownedCount: String(keyspace.unownedCount),

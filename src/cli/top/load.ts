@@ -1,13 +1,15 @@
 // `top ranges`, `top keys`, `top tenants` and `top nodes`: views of the load that a shard's leader
-// holds. All come from one GetLoad call.
+// holds. All come from one GetLoad call per shard of the keyspace.
 import { headroomOf } from "../../base/headroom.ts";
 import type { CallOptions, Client } from "../../client/index.ts";
-import type { GetLoadAnswer, KeyspaceRecord } from "../../wire/api.ts";
+import type { GetLoadAnswer, KeyspaceRecord, GetLoadRequest } from "../../wire/api.ts";
 import type { JsonValue } from "../context.ts";
 import { findKeyspace } from "../directory/keyspaces.ts";
 import { CliError } from "../failure.ts";
 import { keyJson, keyText, spanJson, spanText } from "../render/keys.ts";
 import { groupDigits, tableLines } from "../render/table.ts";
+import { spansOf } from "../../wire/spans.ts";
+import { joinLoads } from "./join-loads.ts";
 
 /** A follower's answer names the leader, so the second attempt normally reaches it. */
 const ATTEMPTS = 5;
@@ -43,9 +45,20 @@ export async function readLoad(
   }
   const tenantSeparator = separator === undefined ? undefined : Buffer.from(separator);
   const request = { keyspace: keyspace.name, limit, tenantSeparator };
+  const parts = await Promise.all(
+    spansOf(keyspace).map(({ group }) => askLeader(client, { ...request, group }, call)),
+  );
+  return { ...joinLoads(parts, limit), keyspace, limit };
+}
+
+async function askLeader(
+  client: Client,
+  request: GetLoadRequest,
+  call: CallOptions,
+): Promise<GetLoadAnswer> {
   for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
     const answer = await client.ownership.getLoad(request, call);
-    if (answer.isLeader) return { ...answer, keyspace, limit };
+    if (answer.isLeader) return answer;
   }
   throw new CliError({
     message:

@@ -153,6 +153,7 @@ test("the filter and the token are sent as they are given", async () => {
   expect(run).toMatchObject({ exit: 0, out: "", err: "resume with --from dDI\n" });
   expect(fake.watchRequests[0]).toEqual({
     keyspace: "demo",
+    severalShards: true,
     span: { startKey: new Uint8Array(), endKey: utf8ToBytes("m") },
     nodeId: "n3",
     resumeToken: utf8ToBytes("t2"),

@@ -23,11 +23,12 @@ test("a range of the second shard moves with its data, and its move is found the
   await verbs.must("demo put apple red --keyspace kv");
 
   const moved = await verbs.must("move start apple --keyspace kv --to b --wait -o json");
+  expect(await verbs.must("range check")).toContain("no differences");
   await fleet.kill("a");
   expect(await verbs.must("demo get apple --keyspace kv")).toContain("red");
   const { moveId } = JSON.parse(moved) as { moveId: string };
-  expect((await verbs.run(`move abort ${moveId}`)).stderr).toContain("Add --shard");
-  expect(JSON.parse(await verbs.must(`move get ${moveId} --shard 2 -o json`))).toMatchObject({
+  expect(JSON.parse(await verbs.must("move list -o json"))).toMatchObject({ moves: [{ moveId }] });
+  expect(JSON.parse(await verbs.must(`move get ${moveId} -o json`))).toMatchObject({
     moveId,
   });
   expect(JSON.parse(await verbs.must("move list --shard 1 -o json"))).toEqual({ moves: [] });

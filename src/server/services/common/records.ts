@@ -19,6 +19,7 @@ import { untrustedNodeId } from "../../../machine/shard/grants/untrusted-marks.t
 import type { Descriptor, Header, KeyspaceRecord, RangeRecord, Route } from "../../../wire/api.ts";
 import type { RangeReplica } from "../../../wire/rpcs/records.ts";
 import { splitSpans } from "../spans/top-level.ts";
+import { type KeyspacePart, partsOf } from "../spans/keyspace-parts.ts";
 
 /** What a range's record takes beside its keys, about. */
 const RECORD_OVERHEAD_BYTES = 200;
@@ -94,8 +95,9 @@ export class Routes {
 export function toKeyspaceRecord(groups: ClusterGroups, keyspace: RootKeyspace): KeyspaceRecord {
   const { keyspaceId, settings, state, spans, createdRevision } = keyspace;
   const { group } = defined(spans[0], "a keyspace's spans tile it");
-  const shard = groups.shards.get(group)?.state;
-  const local = shard?.keyspaces.get(keyspaceId);
+  const parts = partsOf(groups, keyspaceId);
+  const sum = (of: (part: KeyspacePart) => number): number =>
+    parts.reduce((total, part) => total + of(part), 0);
   const replicas = groups.rootState.keyspaceReplicas.get(keyspaceId);
   const { isDeleting, policy } = keyspaceProfile(groups.rootState, keyspaceId);
   const { placement, reassignAfterMs, requiredLabels } = policy;
@@ -106,14 +108,15 @@ export function toKeyspaceRecord(groups: ClusterGroups, keyspace: RootKeyspace):
     requiredLabels: requiredLabels.length === 0 ? undefined : fromLabels(requiredLabels),
     deleting: isDeleting || undefined,
     replicas,
-    missingCopies: (shard && replicas && missingCopies(shard, keyspaceId, replicas)) || undefined,
+    missingCopies:
+      (replicas && sum((part) => missingCopies(part.state, keyspaceId, replicas))) || undefined,
     keyspaceId,
     state,
     group,
     spans: splitSpans(keyspace),
     createdRevision,
-    rangeCount: local?.ranges.size ?? 0,
-    unownedCount: local?.unownedCount ?? 0,
+    rangeCount: sum((part) => part.keyspace.ranges.size),
+    unownedCount: sum((part) => part.keyspace.unownedCount),
   };
 }
 

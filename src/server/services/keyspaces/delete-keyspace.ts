@@ -7,13 +7,13 @@ import type { MonotonicMs } from "../../../base/brands.ts";
 import { failed, ok, type Result } from "../../../base/result.ts";
 import { keyspaceProfile } from "../../../machine/root/state.ts";
 import { leasesRemainingMs } from "../../../machine/shard/keyspaces/deletion.ts";
-import type { Keyspace, ShardState } from "../../../machine/shard/state.ts";
 import type * as api from "../../../wire/api.ts";
 import type { CallContext } from "../../../wire/api-services.ts";
 import { refusal } from "../../../wire/refusal.ts";
-import { findKeyspace, headerOf, readAllGroups, waitUntil } from "../common/cluster-groups.ts";
+import { findKeyspace, headerOf, waitUntil } from "../common/cluster-groups.ts";
 import { askRoot } from "../common/group-calls.ts";
 import type { Serving } from "../common/serving.ts";
+import { type KeyspacePart, partsOf, readAllParts } from "../spans/keyspace-parts.ts";
 
 /** How long one call waits for the end. */
 const WAIT_MS = 500;
@@ -24,7 +24,7 @@ export async function deleteKeyspace(
   request: api.DeleteKeyspaceRequest,
   context: CallContext,
 ): Promise<Result<api.DeleteKeyspaceAnswer, api.Refusal>> {
-  const unfit = await readAllGroups(groups, context);
+  const unfit = await readAllParts(groups, context);
   if (unfit !== undefined) return failed(unfit);
   const answer = (
     keyspaceId: number,
@@ -38,14 +38,16 @@ export async function deleteKeyspace(
     return answer(meantId, true);
   const place = await findKeyspace(groups, request.keyspace, context.timeoutMs);
   if (!place.ok) return place;
-  const { keyspaceId, shard } = place.value;
+  const { keyspaceId } = place.value;
   if (keyspaceId !== (meantId ?? namedId)) {
     const message = `keyspace "${request.keyspace}" has id ${keyspaceId}; list the keyspaces again`;
     return failed(refusal("INVALID", message, { field: "keyspace_id" }));
   }
   if (!keyspaceProfile(groups.rootState, keyspaceId).isDeleting) {
-    const local = shard.state.keyspaces.get(keyspaceId);
-    const inUse = request.force === true ? undefined : local && refuseInUse(shard.state, local);
+    const inUse =
+      request.force === true
+        ? undefined
+        : refuseInUse(request.keyspace, partsOf(groups, keyspaceId));
     if (inUse !== undefined) return failed(inUse);
     const command = { kind: "deleteKeyspace", keyspaceId, step: "deleting" } as const;
     const recorded = await askRoot(groups, { command }, context);
@@ -54,17 +56,24 @@ export async function deleteKeyspace(
   const endMs = (groups.clock.nowMs() + Math.min(WAIT_MS, context.timeoutMs / 2)) as MonotonicMs;
   const isGone = (): true | undefined => !groups.rootState.keyspaces.has(keyspaceId) || undefined;
   if (await waitUntil(groups, endMs, isGone)) return answer(keyspaceId, true);
-  const local = shard.state.keyspaces.get(keyspaceId);
-  return answer(keyspaceId, false, local && leasesRemainingMs(shard.state, local));
+  const waitsMs = partsOf(groups, keyspaceId).map((one) =>
+    leasesRemainingMs(one.state, one.keyspace),
+  );
+  return answer(keyspaceId, false, Math.max(0, ...waitsMs));
 }
 
-function refuseInUse(state: ShardState, keyspace: Keyspace): api.Refusal | undefined {
-  const { keyspaceId, name } = keyspace.terms;
-  const owned = keyspace.ranges.size - keyspace.unownedCount;
+function refuseInUse(name: string, parts: readonly KeyspacePart[]): api.Refusal | undefined {
+  let owned = 0;
+  const owners = new Set<string>();
+  for (const { keyspace, state } of parts) {
+    owned += keyspace.ranges.size - keyspace.unownedCount;
+    for (const { held, nodeId } of state.sessions.values()) {
+      if (held.get(keyspace.terms.keyspaceId)?.size) owners.add(nodeId);
+    }
+  }
   if (owned === 0) return undefined;
-  const owners = state.sessions.toValues().filter(({ held }) => held.get(keyspaceId)?.size);
-  const named = owners.slice(0, OWNERS_NAMED_MAX).map(({ nodeId }) => nodeId);
-  const more = owners.length > named.length ? " and others" : "";
+  const named = [...owners].slice(0, OWNERS_NAMED_MAX);
+  const more = owners.size > named.length ? " and others" : "";
   const message =
     `keyspace ${name} is in use: ${owned} of its ranges are owned by ${named.join(", ")}${more}; ` +
     "stop those nodes first, or end their leases with --force";

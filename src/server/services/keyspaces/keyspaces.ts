@@ -10,13 +10,7 @@ import type * as api from "../../../wire/api.ts";
 import type { CallContext } from "../../../wire/api-services.ts";
 import { usesPlacement } from "../../../wire/rpcs/keyspaces.ts";
 import { refusal } from "../../../wire/refusal.ts";
-import {
-  type ClusterGroups,
-  findKeyspace,
-  headerOf,
-  readAllGroups,
-  waitUntil,
-} from "../common/cluster-groups.ts";
+import { type ClusterGroups, findKeyspace, headerOf, waitUntil } from "../common/cluster-groups.ts";
 import { nameToken, parseNameToken } from "../directory/lists.ts";
 import { costOfRecords } from "../common/read-slices.ts";
 import { shardsInUse } from "../../watch/shard-feed.ts";
@@ -26,6 +20,8 @@ import { askRoot, unexpected } from "../common/group-calls.ts";
 import type { Phrases } from "../common/refusals.ts";
 import type { Serving } from "../common/serving.ts";
 import { badPageToken, pageLimit } from "../directory/range-pages.ts";
+import { partsOf, readAllParts } from "../spans/keyspace-parts.ts";
+import { joinSpans, spansEqual, WHOLE_SPAN } from "../../../base/span.ts";
 
 /**
  * Records the keyspace at the root, then waits until it is ready: the root's leader has the shard
@@ -78,7 +74,7 @@ export async function createKeyspace(
   return ok({ header, keyspace: toKeyspaceRecord(groups, ready), replayed });
 }
 
-/** As a creation: recorded at the root, and waited for until it is in force in the shard. */
+/** As a creation: recorded at the root, and waited for until it is in force in every span. */
 export async function updateKeyspace(
   groups: Serving,
   request: api.UpdateKeyspaceRequest,
@@ -97,9 +93,12 @@ export async function updateKeyspace(
   const deadlineMs = (groups.clock.nowMs() + context.timeoutMs) as MonotonicMs;
   const updated = await waitUntil(groups, deadlineMs, () => {
     const { keyspaces, keyspaceUpdates, revision: known } = groups.rootState;
-    const local = place.value.shard.state.keyspaces.get(keyspaceId);
     const wanted = keyspaceUpdates.get(keyspaceId) ?? 0;
-    const isInForce = known >= header.revision && (local?.updatedRevision ?? -1) >= wanted;
+    const current = partsOf(groups, keyspaceId).filter(
+      ({ keyspace }) => keyspace.updatedRevision >= wanted,
+    );
+    const [covered] = joinSpans(current.map(({ keyspace }) => keyspace.ranges.span));
+    const isInForce = known >= header.revision && covered && spansEqual(covered, WHOLE_SPAN);
     return isInForce ? keyspaces.get(keyspaceId) : undefined;
   });
   if (updated === undefined) {
@@ -127,7 +126,7 @@ export async function listKeyspaces(
   request: api.PageRequest,
   context: CallContext,
 ): Promise<Result<api.ListKeyspacesAnswer, api.Refusal>> {
-  const unread = await readAllGroups(groups, context);
+  const unread = await readAllParts(groups, context);
   if (unread !== undefined) return failed(unread);
   const after = parseNameToken(request.pageToken);
   if (!after.ok) return failed(badPageToken(after.error));

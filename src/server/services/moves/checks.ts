@@ -21,6 +21,7 @@ import { ask } from "../common/group-calls.ts";
 import { refuseByRoot } from "../common/refusals.ts";
 import type { Serving } from "../common/serving.ts";
 import { type Answer, readShard } from "./reading.ts";
+import { FIRST_SHARD } from "../../../base/brands.ts";
 
 const FINDINGS_PER_NODE = 20;
 const FINDINGS_PER_ANSWER = 200;
@@ -92,10 +93,16 @@ export async function reportHoldings(
   }
   const read = await readShard(groups, group, context);
   if (!read.ok) return read;
-  const { shard } = read.value;
+  const { root, shard } = read.value;
+  // A node reports everything to every shard. The first shard answers for unknown keyspaces.
+  const names = new Set(shard.keyspaces.toValues().map(({ terms }) => terms.name));
+  const own = holdings.filter(
+    ({ keyspace }) =>
+      names.has(keyspace) || (group === FIRST_SHARD && !root.keyspaceIds.has(keyspace)),
+  );
   const findings: Finding[] = [];
   let findingCount = 0;
-  for (const finding of compareHoldings(shard, owner.nodeId, holdings)) {
+  for (const finding of compareHoldings(shard, owner.nodeId, own)) {
     // The node may have looked before the range changed.
     const record = shard.rangesById.get(finding.rangeId ?? "")?.record;
     if (record !== undefined && record.descriptorRevision > checkId) continue;
