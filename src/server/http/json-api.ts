@@ -147,7 +147,11 @@ class JsonApi {
       return sendRefusal(response, refusal("INVALID", why));
     }
     const resumed = lastId === "" ? {} : { resumeToken: Buffer.from(lastId, "hex") };
-    const bytes = route.loaded.requestType.serialize({ ...message, ...resumed });
+    const bytes = route.loaded.requestType.serialize({
+      ...message,
+      ...resumed,
+      severalShards: true,
+    });
     const decoded = route.row.decodeRequest(bytes);
     if (!decoded.ok) return sendRefusal(response, decoded.error);
     // A response that waits behind another has no socket yet, and would never report its close.
