@@ -1,8 +1,17 @@
 // The pages of moves, and of servers and their Raft groups.
 // Reachability is that seen by the server which serves the page.
 import type { VNode } from "preact";
-import { Command, Failure, NodeLink, RangeLink, seconds, Table } from "./parts.tsx";
-import type { Cluster } from "./records.tsx";
+import {
+  Command,
+  Failure,
+  NodeLink,
+  RangeLink,
+  seconds,
+  spansOf,
+  spanText,
+  Table,
+} from "./parts.tsx";
+import type { Cluster, Keyspace } from "./records.tsx";
 import { spareVoters, useMoves } from "./verdict.tsx";
 
 export function MovesPage({ cluster }: { cluster: Cluster }): VNode {
@@ -67,13 +76,17 @@ export function ServersPage({ cluster: { status, keyspaces } }: { cluster: Clust
             spareVoters(status, group) < 0 ? "no quorum" : spareVoters(status, group),
             group.term,
             group.revision,
-            keyspaces
-              .filter((one) => one.group === group.group)
-              .map(({ name }) => name)
-              .join(", ") || "–",
+            keyspaces.flatMap((keyspace) => heldBy(group.group, keyspace)).join(", ") || "–",
           ])}
         />
       </section>
     </>
   );
+}
+
+function heldBy(shard: number, keyspace: Keyspace): string[] {
+  const { name, kind, spans } = keyspace;
+  return spansOf(keyspace)
+    .filter(({ group }) => group === shard)
+    .map(({ span }) => (spans.length === 0 ? name : `${name} ${spanText(span, kind === "HASH")}`));
 }

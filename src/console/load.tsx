@@ -1,13 +1,13 @@
 // Request rates, as bars over a strip and as a figure for one range. Only the leader of a shard
 // collects them, and it reports the busiest ranges only.
 import type { VNode } from "preact";
-import { usePolled } from "./api.tsx";
-import type { Bucket, Span } from "./records.tsx";
+import { usePolledAll } from "./api.tsx";
+import { spansOf } from "./parts.tsx";
+import type { Bucket, Cluster, Span } from "./records.tsx";
 
 const LOAD_EVERY_MS = 3_000;
 
 interface Load {
-  readonly header: { readonly leaderServerId: number };
   readonly isLeader: boolean;
   readonly ranges: readonly {
     readonly rangeId: string;
@@ -16,25 +16,35 @@ interface Load {
   }[];
 }
 
-function useLoad(keyspace: string): Load | undefined {
-  return usePolled<Load>("v1/ownership/getLoad", { keyspace, limit: "200" }, LOAD_EVERY_MS).value;
+function useLoad({ keyspaces }: Cluster, keyspace: string): Load | undefined {
+  const queries = keyspaces
+    .filter(({ name }) => name === keyspace)
+    .flatMap(spansOf)
+    .map(({ group }) => ({ keyspace, group: String(group), limit: "200", askLeader: "true" }));
+  const parts = usePolledAll<Load>("v1/ownership/getLoad", queries, LOAD_EVERY_MS).value;
+  return (
+    parts && {
+      isLeader: parts.every(({ isLeader }) => isLeader),
+      ranges: parts.flatMap(({ ranges }) => ranges),
+    }
+  );
 }
 
-function elsewhere(load: Load): string {
-  return `shown by the console of s${load.header.leaderServerId}, the shard's leader`;
-}
-
-export function RangeLoad({ keyspace, rangeId }: { keyspace: string; rangeId: string }): VNode {
-  const load = useLoad(keyspace);
-  if (load?.isLeader === false) return <>{elsewhere(load)}</>;
+export function RangeLoad(props: { cluster: Cluster; keyspace: string; rangeId: string }): VNode {
+  const { cluster, keyspace, rangeId } = props;
+  const load = useLoad(cluster, keyspace);
   const rates = load?.ranges.find((range) => range.rangeId === rangeId)?.rates;
   return <>{rates === undefined ? "–" : `${rates.requests} requests/s`}</>;
 }
 
-export function LoadBars(props: { keyspace: string; buckets: readonly Bucket[] }): VNode | null {
-  const load = useLoad(props.keyspace);
+export function LoadBars(props: {
+  cluster: Cluster;
+  keyspace: string;
+  buckets: readonly Bucket[];
+}): VNode | null {
+  const load = useLoad(props.cluster, props.keyspace);
   if (load === undefined) return null;
-  if (!load.isLeader) return <small>Load is {elsewhere(load)}.</small>;
+  if (!load.isLeader) return <small>Load is unknown: a shard's leader does not answer.</small>;
   // Keys in hex sort like their bytes.
   const rates = props.buckets.map(({ span }) => {
     const [start, end] = [span?.startKey?.hex ?? "", span?.endKey?.hex ?? ""];

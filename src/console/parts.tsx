@@ -6,7 +6,7 @@ import { hexToBytes } from "../base/bytes.ts";
 import { printableLine } from "../base/printable.ts";
 import { keyToText } from "../keys/text.ts";
 import { type Polled, type Query, queryText } from "./api.tsx";
-import type { Cluster, Span } from "./records.tsx";
+import type { Cluster, Keyspace, Span } from "./records.tsx";
 
 const COLOURS = 7;
 const PATTERNS = 3;
@@ -35,6 +35,10 @@ export function spanText(span: Span | undefined, isHashed = false): string {
 
 export function isHashed({ keyspaces }: Cluster, name: string): boolean {
   return keyspaces.some((keyspace) => keyspace.name === name && keyspace.kind === "HASH");
+}
+
+export function spansOf({ group, spans }: Keyspace): Keyspace["spans"] {
+  return spans.length > 0 ? spans : [{ group }];
 }
 
 /** Seven colours that colour-blind readers can tell apart, then the same with patterns. */

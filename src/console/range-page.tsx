@@ -64,7 +64,7 @@ function Present(props: { cluster: Cluster; rangeId: string; answer: RangeAnswer
           Lease: owner === undefined ? "–" : `${seconds(answer.leaseRemainingMs)} left`,
           Successor: successor?.nodeId ?? "–",
           Replicas: copies.join(", ") || "–",
-          Load: <RangeLoad keyspace={keyspace} rangeId={rangeId} />,
+          Load: <RangeLoad cluster={cluster} keyspace={keyspace} rangeId={rangeId} />,
         }}
       />
       {why.value !== undefined && (

@@ -35,6 +35,8 @@ export interface Keyspace {
   readonly hashFunction: string;
   readonly placement: string;
   readonly group: number;
+  /** Empty unless shard splits have divided it. */
+  readonly spans: readonly { readonly group: number; readonly span?: Span }[];
   readonly leaseDurationMs: number;
   readonly rangeCount: string;
   readonly unownedCount: string;

@@ -68,7 +68,7 @@ export function Strip({ cluster, keyspace, start, end, nodeId }: Props): VNode {
   const hint = isSampled ? "Colours show a sample; zoom in for all." : "Select a block to open it.";
   return (
     <div>
-      <LoadBars keyspace={keyspace} buckets={buckets} />
+      <LoadBars cluster={cluster} keyspace={keyspace} buckets={buckets} />
       <div class="strip" role="group" aria-label={`Ranges of ${keyspace}`} onKeyDown={moveFocus}>
         {buckets.map((bucket, index) => (
           <a

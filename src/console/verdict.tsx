@@ -2,7 +2,7 @@
 // Each finding has a mark as well as a colour, and links to the page with the details.
 import type { VNode } from "preact";
 import { type Polled, type Query, usePolled, usePolledAll } from "./api.tsx";
-import { count, linkTo } from "./parts.tsx";
+import { count, linkTo, spansOf } from "./parts.tsx";
 import type { Cluster, Group, Move, Status } from "./records.tsx";
 
 const METRICS_EVERY_MS = 15_000;
@@ -52,7 +52,7 @@ interface Moves {
 
 /** The first page of moves of every shard that has a keyspace. */
 export function useMoves({ keyspaces }: Cluster, query: Query = {}): Polled<Moves> {
-  const groups = new Set(keyspaces.map(({ group }) => String(group)));
+  const groups = new Set(keyspaces.flatMap(spansOf).map(({ group }) => String(group)));
   const queries = [...groups].map((group) => ({ ...query, group }));
   const { value: pages, problem } = usePolledAll<Moves>("v1/moves/listMoves", queries);
   const value = pages && {

@@ -15,7 +15,7 @@ import {
 } from "../../base/usage.ts";
 import { type Codec, optional, present } from "../protobuf/codec.ts";
 import { list, message } from "../protobuf/messages.ts";
-import { bool, bytes, string, uint32, uint64, varint } from "../protobuf/scalars.ts";
+import { bool, bytes, flag, string, uint32, uint64, varint } from "../protobuf/scalars.ts";
 import { inKeyspace, type Need, type Rpc, unary } from "../rpc.ts";
 import { type Header, header, key, name, type Owner, owner, span } from "./common.ts";
 
@@ -46,6 +46,8 @@ export interface GetLoadRequest {
   readonly group?: GroupId | undefined;
   readonly limit: number;
   readonly tenantSeparator?: Bytes | undefined;
+  /** A server that does not lead the shard fetches the answer from the one that does. */
+  readonly askLeader?: boolean | undefined;
 }
 
 export interface BusyRange {
@@ -141,6 +143,7 @@ export const getLoad: Rpc<"ownership", GetLoadRequest, GetLoadAnswer> = unary(
       limit: uint32({ max: 200 }),
       tenantSeparator: present(bytes(1)),
       group: optional(uint32()),
+      askLeader: flag,
     }),
     answer: message({
       header,

@@ -21,6 +21,7 @@ import { SLICE_COST } from "../common/read-slices.ts";
 import type { Serving } from "../common/serving.ts";
 import { busyNodes, loadsOf, shardLoads } from "./shard-loads.ts";
 import { findPart } from "../spans/open-shard.ts";
+import { loadAtLeader } from "./ask-leader.ts";
 
 const ELAPSED_MS_MIN = 1_000;
 const SHOWN_BY_DEFAULT = 20;
@@ -85,13 +86,16 @@ function flawOf(report: api.ReportLoadRequest): string | undefined {
 
 export async function getLoad(
   groups: Serving,
-  { group, keyspace, limit, tenantSeparator }: api.GetLoadRequest,
+  request: api.GetLoadRequest,
   context: CallContext,
 ): Promise<Result<api.GetLoadAnswer, api.Refusal>> {
+  const { askLeader, group, keyspace, limit, tenantSeparator } = request;
   await groups.readSlices.turn(SLICE_COST);
   const place = await findPart(groups, { keyspace, group }, context);
   if (!place.ok) return place;
   const { keyspaceId, shard } = place.value;
+  const fetched = askLeader && (await loadAtLeader(groups, shard, request, context));
+  if (fetched) return ok(fetched);
   const loads = loadsOf(groups, shard);
   const measured = [...loads.rangeIds()].flatMap((rangeId) => {
     const record = shard.state.rangesById.get(rangeId)?.record;
