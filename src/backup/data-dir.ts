@@ -107,19 +107,27 @@ export function writeLineage(dataDir: string, lineage: string): Promise<void> {
 /** Writes the snapshot of every group, at {@link FIRST_POSITION}. */
 export async function writeSnapshots(store: SnapshotStore, image: ClusterImage): Promise<void> {
   for (const machine of [image.root, ...image.shards]) {
-    const writer = store.create({ group: machine.group, position: FIRST_POSITION });
-    const cut = machine.openCut();
-    try {
-      for (let piece = cut.next(); piece !== undefined; piece = cut.next()) {
-        await writer.append(piece);
-      }
-      await writer.publish();
-    } catch (error) {
-      await writer.abort();
-      throw error;
-    } finally {
-      cut.close();
+    await writeSnapshot(store, machine, FIRST_POSITION);
+  }
+}
+
+export async function writeSnapshot(
+  store: SnapshotStore,
+  machine: ClusterImage["root"] | ClusterImage["shards"][number],
+  position: LogPosition,
+): Promise<void> {
+  const writer = store.create({ group: machine.group, position });
+  const cut = machine.openCut();
+  try {
+    for (let piece = cut.next(); piece !== undefined; piece = cut.next()) {
+      await writer.append(piece);
     }
+    await writer.publish();
+  } catch (error) {
+    await writer.abort();
+    throw error;
+  } finally {
+    cut.close();
   }
 }
 

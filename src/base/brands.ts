@@ -59,3 +59,9 @@ export function revisionToEpoch(revision: Revision): Epoch {
 export const ROOT_GROUP = 0 as GroupId;
 /** The metadata shard that every cluster has. */
 export const FIRST_SHARD = 1 as GroupId;
+
+/**
+ * A replica's id is its server's id plus a multiple of this. Ids in a group only rise, so a shard
+ * that moves to a server with a lower id, or back to one, starts the next round.
+ */
+export const REPLICA_ID_ROUND: number = 2 ** 32;

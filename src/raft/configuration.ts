@@ -58,6 +58,15 @@ export function configurationOf(voters: readonly ReplicaId[]): Configuration {
   return configuration;
 }
 
+/** Stored in place of a deleted replica's configuration, so that its id is never used again. */
+export function tombstoneOf(replica: ReplicaId): Configuration {
+  return { ...NO_CONFIGURATION, lastReplicaId: replica };
+}
+
+export function isTombstone({ lastReplicaId, voters }: Configuration): boolean {
+  return voters.length === 0 && lastReplicaId > 0;
+}
+
 const NONE = 0 as ReplicaId;
 
 export function isJoint({ outgoing }: Configuration): boolean {

@@ -4,7 +4,7 @@
  */
 
 import { assert } from "../base/assert.ts";
-import type { GroupId, ReplicaId, ServerId } from "../base/brands.ts";
+import { type GroupId, REPLICA_ID_ROUND, type ReplicaId, type ServerId } from "../base/brands.ts";
 import type { Envelope, Message } from "../raft/messages.ts";
 import type { Logger } from "./ports.ts";
 
@@ -25,8 +25,11 @@ export interface HostedReplica {
 export class ReplicaHost {
   readonly #replicas = new Map<GroupId, HostedReplica>();
   #handedOver = new Set<GroupId>();
+  #isStopped = false;
   readonly #logger: Logger;
   readonly #takesPart: () => boolean;
+  /** Gets messages for a replica that this server could have, and does not run. */
+  onUnhosted: ((envelope: Envelope) => void) | undefined;
 
   /**
    * While this server takes no part, messages and ticks are dropped: no replica does anything, and
@@ -42,11 +45,20 @@ export class ReplicaHost {
     this.#replicas.set(replica.group, replica);
   }
 
+  get isStopped(): boolean {
+    return this.#isStopped;
+  }
+
+  remove(group: GroupId): void {
+    this.#replicas.delete(group);
+  }
+
   onEnvelope(from: ServerId, envelope: Envelope): void {
     if (!this.#takesPart()) return;
     const replica = this.#replicas.get(envelope.group);
-    const isForUs = replica?.self === envelope.to && replicaOf(from) === envelope.from;
-    if (replica === undefined || !isForUs) {
+    const isFromSender = serverOf(envelope.from) === from;
+    if (replica?.self !== envelope.to || !isFromSender) {
+      if (isFromSender && this.onUnhosted !== undefined) return this.onUnhosted(envelope);
       const { group, from: fromReplica, to } = envelope;
       this.#logger.warn("misdirectedMessage", { fromServer: from, group, fromReplica, to });
       return;
@@ -81,6 +93,7 @@ export class ReplicaHost {
   }
 
   stop(): void {
+    this.#isStopped = true;
     for (const replica of this.#replicas.values()) replica.stop();
   }
 
@@ -95,7 +108,7 @@ export function replicaOf(server: ServerId): ReplicaId {
   return server as number as ReplicaId;
 }
 
-/** The inverse of {@link replicaOf}. */
+/** The server that holds a replica. */
 export function serverOf(replica: ReplicaId): ServerId {
-  return replica as number as ServerId;
+  return (replica % REPLICA_ID_ROUND) as ServerId;
 }

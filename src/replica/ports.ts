@@ -38,6 +38,8 @@ export interface Logger {
 /** One atomic, synced step of one group's log (law 29). */
 export interface DurableStep {
   readonly group: GroupId;
+  /** The step begins a new, empty log: the store lacks the group, or has only its tombstone. */
+  readonly birth?: Pick<LoadedReplica, "replicaId" | "configuration">;
   readonly hardState: HardState | undefined;
   /** Entries from here on are deleted in the same batch. */
   readonly truncateFrom: LogIndex | undefined;

@@ -18,7 +18,12 @@ import type { Clock } from "../replica/ports.ts";
 import type { Abstention, ClusterStatus } from "../wire/api.ts";
 import { isReplayed } from "./groups.ts";
 import type { ServerCore } from "./server-core.ts";
-import type { ClusterGroups, RootAccess, ShardAccess } from "./services/common/cluster-groups.ts";
+import {
+  isBeingFilled,
+  type RootAccess,
+  type ShardAccess,
+} from "./services/common/cluster-groups.ts";
+import { heldAccesses } from "./services/cluster/operated-group.ts";
 
 /** Facts that the composition collects while the server runs. */
 export interface AdminFacts {
@@ -40,7 +45,7 @@ export interface AdminPortOptions {
 
 export function adminPort(options: AdminPortOptions): AdminPort {
   const { core, facts, drain, syncHistogram } = options;
-  const accesses = accessesOf(core.groups);
+  const { groups } = core;
   return {
     health: () => ({
       fatalError: facts.fatalError,
@@ -48,10 +53,12 @@ export function adminPort(options: AdminPortOptions): AdminPort {
       storageError: undefined,
       abstention: abstentionText(core.clusterFacts.abstention()),
       isDraining: drain.aborted,
-      groups: accesses.map((access) => groupHealth(options, access)),
+      groups: heldAccesses(groups)
+        .filter(({ group }) => !isBeingFilled(groups, group))
+        .map((access) => groupHealth(options, access)),
     }),
     metrics: () => ({
-      groups: accesses.map((access) => groupMetrics(access, core.leaderChanges)),
+      groups: heldAccesses(groups).map((access) => groupMetrics(access, core.leaderChanges)),
       watches: core.watches(),
       refusedCalls: options.refusedCalls?.(),
       renewals: core.renewalCounts(),
@@ -64,10 +71,6 @@ export function adminPort(options: AdminPortOptions): AdminPort {
     }),
     status: () => toAdminStatus(options.status()),
   };
-}
-
-function accessesOf(groups: ClusterGroups): readonly (RootAccess | ShardAccess)[] {
-  return [groups.root, ...[...groups.shards.values()].map(({ access }) => access)];
 }
 
 function groupHealth({ clock }: AdminPortOptions, access: RootAccess | ShardAccess): GroupHealth {

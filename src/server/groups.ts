@@ -12,7 +12,7 @@ import { RootMachine } from "../machine/root/machine.ts";
 import type { Transition } from "../raft/output.ts";
 import type { RaftConfig } from "../raft/types.ts";
 import { GroupAccess, type GroupAccessOptions } from "../replica/requests/group-access.ts";
-import { replicaOf, ReplicaHost, serverOf } from "../replica/host.ts";
+import { ReplicaHost, serverOf } from "../replica/host.ts";
 import type {
   Clock,
   Forwarder,
@@ -39,6 +39,8 @@ import { Beats } from "./watch/beats.ts";
 import type { ClusterGroups, ShardGroup } from "./services/common/cluster-groups.ts";
 import { ReadSlices } from "./services/common/read-slices.ts";
 import { StampingMachine } from "./stamping-machine.ts";
+import { ReplicaLifecycle } from "./shards/replica-lifecycle.ts";
+import { ShardSet } from "./shards/shard-set.ts";
 
 /** What bounds raft's use of memory and network; each is explained in raft/types.ts. */
 export type RaftBounds = Pick<
@@ -103,6 +105,7 @@ export interface GroupsOptions {
 export interface ServerGroups {
   readonly host: ReplicaHost;
   readonly groups: ClusterGroups;
+  readonly lifecycle: ReplicaLifecycle;
   /** Leader changes seen since the start, by group. */
   readonly leaderChanges: ReadonlyMap<GroupId, number>;
 }
@@ -132,9 +135,11 @@ export function startGroups(options: GroupsOptions): ServerGroups {
   const onRootChanged = (): void => {
     const { revision, servers } = rootMachine.state;
     if (servers.size > 0) options.servers.learn({ revision, servers: [...servers.values()] });
+    lifecycle.reconcile();
     options.onRootApplied();
   };
-  const root = startReplica(shared, rootMachine, {
+  const [ofRoot, ...ofShards] = loaded;
+  const root = startReplica(shared, defined(ofRoot, "a store holds the root"), rootMachine, {
     onApplied: ({ answer }) => {
       if (answer?.result.kind === "digestMarked") options.onDigestMark(ROOT_GROUP);
       onRootChanged();
@@ -142,13 +147,7 @@ export function startGroups(options: GroupsOptions): ServerGroups {
     onReplaced: onRootChanged,
   });
   host.add(root.replica);
-  const shards = new Map<GroupId, ShardGroup>();
-  for (const { group } of loaded) {
-    if (group === ROOT_GROUP) continue;
-    const shard = startShard(shared, group);
-    host.add(shard.access.replica);
-    shards.set(group, shard);
-  }
+  const shards = new ShardSet();
   const groups: ClusterGroups = {
     clusterId: config.cluster.id,
     self: config.server.id as ServerId,
@@ -156,17 +155,24 @@ export function startGroups(options: GroupsOptions): ServerGroups {
     get rootState() {
       return rootMachine.state;
     },
-    shards,
+    shards: shards.all,
+    perShard: shards.perShard,
     supportedVersion: options.supportedVersion ?? SUPPORTED_VERSION,
     forwarder: options.forwarder,
     clock,
     timers,
     readSlices: new ReadSlices(timers),
   };
-  return { host, groups, leaderChanges };
+  const lifecycle = new ReplicaLifecycle(
+    { ...options, groups, shards, host, startShard: (one) => startShard(shared, one) },
+    ofShards,
+  );
+  host.onUnhosted = (envelope) => lifecycle.onUnhosted(envelope);
+  return { host, groups, leaderChanges, lifecycle };
 }
 
-function startShard(shared: Shared, group: GroupId): ShardGroup {
+function startShard(shared: Shared, loaded: LoadedReplica): ShardGroup {
+  const { group } = loaded;
   const machine = new StampingMachine(
     group,
     shared.rootMachine,
@@ -183,7 +189,7 @@ function startShard(shared: Shared, group: GroupId): ShardGroup {
   };
   let isInbound = false;
   const counts = new OwnershipCounts();
-  const access = startReplica(shared, machine, {
+  const access = startReplica(shared, loaded, machine, {
     isUrgent: keepsLease,
     onApplied: ({ revision, events, addressedNodeId, answer }) => {
       if (answer?.result.kind === "digestMarked") shared.onDigestMark(group);
@@ -223,19 +229,16 @@ function startShard(shared: Shared, group: GroupId): ShardGroup {
 
 function startReplica<Request, Answer, Event>(
   shared: Shared,
+  loaded: LoadedReplica,
   machine: GroupMachine<Request, Answer, Event>,
   changes: Pick<ReplicaOptions<Request, Answer, Event>, "onApplied" | "onReplaced"> &
     Pick<GroupAccessOptions<Request, Answer, Event>, "isUrgent">,
 ): GroupAccess<Request, Answer, Event> {
-  const { config, loaded, transport, forwarder, clock, timers, logger } = shared;
+  const { config, transport, forwarder, clock, timers, logger } = shared;
   const { group } = machine;
   const self = config.server.id as ServerId;
-  const restored = defined(
-    loaded.find((candidate) => candidate.group === group),
-    "the store holds every group that is started",
-  );
   const replica = new Replica({
-    loaded: restored,
+    loaded,
     raft: raftConfig(shared, group),
     machine,
     store: shared.store,
@@ -245,7 +248,7 @@ function startReplica<Request, Answer, Event>(
     slices: shared.slices,
     logger,
     send: (to, message) => {
-      transport.send(serverOf(to), { group, from: replicaOf(self), to, message });
+      transport.send(serverOf(to), { group, from: loaded.replicaId, to, message });
     },
     ...changes,
     onTransition: (transition) => {

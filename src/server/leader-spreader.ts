@@ -91,6 +91,9 @@ export class LeaderSpreader {
   #look(nowMs: MonotonicMs): void {
     const { host, groups, others, isReachable } = this.#options;
     for (const group of host.takeHandedOver()) this.#handedOverMs.set(group, nowMs);
+    for (const group of this.#seen.keys()) {
+      if (!groups.some((one) => one.group === group)) this.#seen.delete(group);
+    }
     for (const { group, leaderServerId: leader, replica } of groups) {
       const { term } = replica.core;
       const seen = this.#seen.get(group);

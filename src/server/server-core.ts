@@ -143,6 +143,7 @@ export function createServerCore(options: ServerCoreOptions): ServerCore {
       // Also of a server that was removed: calls under way wait for their answer.
       host.tick();
       if (!takesPart()) return;
+      started.lifecycle.reconcile();
       for (const duty of duties) duty.tick();
       ownAddress.tick();
       probe();
@@ -186,15 +187,13 @@ function backupDuties(
   return new BackupDuties({ ...options, ...ports, groups, views, checkEveryMs });
 }
 
-function renewalBatchers({ clock, shards, timers }: ClusterGroups): Map<GroupId, RenewalBatcher> {
-  const renewals = new Map<GroupId, RenewalBatcher>();
-  for (const [group, shard] of shards) {
+function renewalBatchers({ clock, perShard, timers }: ClusterGroups): Serving["renewals"] {
+  return perShard((shard) => {
     const { access } = shard;
     const intervalMs = RENEWAL_INTERVAL_MS;
     const termsBytes = (): number => shard.state.keyspaces.size * LEASE_TERM_BYTES;
-    renewals.set(group, new RenewalBatcher({ access, clock, timers, intervalMs, termsBytes }));
-  }
-  return renewals;
+    return new RenewalBatcher({ access, clock, timers, intervalMs, termsBytes });
+  });
 }
 
 /** It has a part in no group. Where it was never told of any members, nobody tells it so either. */
@@ -230,7 +229,9 @@ function leaderSpreader(
   return new LeaderSpreader({
     ...options,
     self: groups.self,
-    groups: [groups.root, ...[...groups.shards.values()].map(({ access }) => access)],
+    get groups() {
+      return accessesOf(groups);
+    },
     host,
     others: () => servers.others,
     settleMs: SETTLE_ELECTIONS * raft.electionTimeoutTicksMax * raft.tickMs,

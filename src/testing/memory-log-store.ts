@@ -28,7 +28,7 @@ export interface MemoryReplica {
 }
 
 export class MemoryLogStore implements LogStore {
-  readonly #replicas: readonly MemoryReplica[];
+  #replicas: readonly MemoryReplica[];
   readonly #durable: Map<GroupId, MemoryLog>;
   /** As it is once all that was submitted is durable. */
   readonly #submitted: Map<GroupId, MemoryLog>;
@@ -51,6 +51,7 @@ export class MemoryLogStore implements LogStore {
 
   submit(step: DurableStep): void {
     if (this.#state !== "open") return;
+    if (step.birth !== undefined) this.#submitted.set(step.group, new MemoryLog());
     const log = logOf(this.#submitted, step.group);
     assertStepFits(log, step);
     log.take(step);
@@ -131,7 +132,15 @@ export class MemoryLogStore implements LogStore {
   }
 
   #keep(write: readonly DurableStep[]): void {
-    for (const step of write) logOf(this.#durable, step.group).take(step);
+    for (const step of write) {
+      const { birth, group } = step;
+      if (birth !== undefined) {
+        const others = this.#replicas.filter((replica) => replica.group !== group);
+        this.#replicas = [...others, { group, ...birth }].toSorted((a, b) => a.group - b.group);
+        this.#durable.set(group, new MemoryLog());
+      }
+      logOf(this.#durable, group).take(step);
+    }
   }
 }
 

@@ -35,6 +35,7 @@ export class DurableLog {
   /** Answers what was cut off the end, what a snapshot stands for aside. */
   take(step: Omit<DurableStep, "onDurable">): readonly Entry[] {
     const { truncateFrom, base, snapshot, entries, hardState } = step;
+    if (step.birth !== undefined) Object.assign(this, new DurableLog());
     const cut =
       truncateFrom === undefined ? [] : this.entries.splice(truncateFrom - this.base.index - 1);
     if (base !== undefined) {

@@ -9,7 +9,6 @@ import type { GroupId } from "../../base/brands.ts";
 import { MOVES_VERSION } from "../../base/cluster-version.ts";
 import type { Result } from "../../base/result.ts";
 import type { BackupPage, ReadBackupRequest, Refusal } from "../../wire/api.ts";
-import { accessesOf } from "../services/cluster/operated-group.ts";
 import { DIGEST_CALL, IntegrityCheck, type IntegrityOptions } from "./integrity.ts";
 import { type PeerHandler, peerHandler } from "./peer-calls.ts";
 import { BackupReaders } from "./readers.ts";
@@ -28,14 +27,17 @@ export class BackupDuties {
   readonly recovery: Recovery;
   readonly #options: BackupDutiesOptions;
   readonly #readers: BackupReaders;
-  readonly #checks: ReadonlyMap<GroupId, IntegrityCheck>;
+  readonly #rootCheck: IntegrityCheck;
+  readonly #shardChecks: ReadonlyMap<GroupId, IntegrityCheck>;
   readonly #peerHandlers: readonly PeerHandler[];
 
   constructor(options: BackupDutiesOptions) {
     const { drain, groups } = options;
     this.#options = options;
-    this.#checks = new Map(
-      accessesOf(groups).map((access) => [access.group, new IntegrityCheck(access, options)]),
+    this.#rootCheck = new IntegrityCheck(groups.root, options);
+    this.#shardChecks = groups.perShard(
+      ({ access }) => new IntegrityCheck(access, options),
+      (check) => check.stop(),
     );
     this.#readers = new BackupReaders(groups.timers, randomUUID);
     this.recovery = new Recovery({ ...options, readers: this.#readers });
@@ -50,6 +52,10 @@ export class BackupDuties {
       for (const check of this.#checks.values()) check.stop();
     };
     drain.addEventListener("abort", stop, { once: true });
+  }
+
+  get #checks(): ReadonlyMap<GroupId, IntegrityCheck> {
+    return new Map([[this.#options.groups.root.group, this.#rootCheck], ...this.#shardChecks]);
   }
 
   async read(request: ReadBackupRequest, timeoutMs: number): Promise<Result<BackupPage, Refusal>> {

@@ -66,6 +66,7 @@ export function openSurvivingGroup(source: BackupSource, group: GroupId): OpenBa
  */
 function openStep({ rootState: root, shards }: ClusterGroups): string | undefined {
   if (root.cluster === undefined) return "the cluster is still starting";
+  if (root.split !== undefined) return `shard ${root.split.parent} is being split`;
   const states = [...shards.values()].map(({ state }) => state);
   for (const { keyspaceId, settings, state } of root.keyspaces.values()) {
     if (root.keyspaceProfiles.get(keyspaceId)?.isDeleting === true) continue;

@@ -12,6 +12,7 @@ import type { Serving } from "../services/common/serving.ts";
 import { loadMetrics } from "../services/load/shard-loads.ts";
 import { PlacementController } from "./controller.ts";
 import { copyMetrics } from "./copy-duties.ts";
+import { defined } from "../../base/assert.ts";
 
 export interface Placements {
   readonly views: Serving["views"];
@@ -36,38 +37,44 @@ function pauseEnder(groups: ClusterGroups): () => void {
 }
 
 export function placements(groups: ClusterGroups, logger: Logger): Placements {
-  const shards = [...groups.shards].map(([group, shard]) => {
+  const shards = groups.perShard((shard) => {
+    const { group } = shard.access;
     return { group, shard, controller: new PlacementController(groups, shard, logger) };
   });
   const endPause = pauseEnder(groups);
   return {
-    views: new Map(shards.map(({ controller, group }) => [group, () => controller.source()])),
+    views: groups.perShard(({ access }) => {
+      const { controller } = defined(shards.get(access.group), "the controller was made first");
+      return () => controller.source();
+    }),
     tick: () => {
       endPause();
-      for (const { controller } of shards) controller.tick();
+      for (const { controller } of shards.values()) controller.tick();
     },
     metrics: () =>
-      shards.map(({ controller, group, shard }) => {
-        const source = controller.source();
-        const cluster = clusterView(source);
-        const automatic = new Set(cluster.keyspaces.map(({ name }) => name));
-        const nodes = { up: 0, silent: 0, down: 0 };
-        for (const { health } of cluster.nodes.values()) nodes[health]++;
-        return {
-          group,
-          keyspaces: source.shard.keyspaces.toValues().map(({ ranges, terms, unownedCount }) => ({
-            name: terms.name,
-            placement: automatic.has(terms.name) ? "auto" : "manual",
-            rangeCount: ranges.size,
-            unownedCount,
-          })),
-          nodes,
-          leaseExpiries: shard.counts.leaseExpiries,
-          ownerChanges: { ...shard.counts.ownerChanges },
-          moves: { ...controller.moveCounts },
-          copies: copyMetrics(source),
-          load: loadMetrics(groups, shard),
-        };
-      }),
+      [...shards.values()]
+        .filter(({ shard }) => !shard.isPlaceholder)
+        .map(({ controller, group, shard }) => {
+          const source = controller.source();
+          const cluster = clusterView(source);
+          const automatic = new Set(cluster.keyspaces.map(({ name }) => name));
+          const nodes = { up: 0, silent: 0, down: 0 };
+          for (const { health } of cluster.nodes.values()) nodes[health]++;
+          return {
+            group,
+            keyspaces: source.shard.keyspaces.toValues().map(({ ranges, terms, unownedCount }) => ({
+              name: terms.name,
+              placement: automatic.has(terms.name) ? "auto" : "manual",
+              rangeCount: ranges.size,
+              unownedCount,
+            })),
+            nodes,
+            leaseExpiries: shard.counts.leaseExpiries,
+            ownerChanges: { ...shard.counts.ownerChanges },
+            moves: { ...controller.moveCounts },
+            copies: copyMetrics(source),
+            load: loadMetrics(groups, shard),
+          };
+        }),
   };
 }

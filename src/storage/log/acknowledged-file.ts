@@ -9,7 +9,6 @@
  * both were written, which takes seconds, either may rot. Both unreadable is damage.
  */
 
-import { assert } from "../../base/assert.ts";
 import type { GroupId, LogIndex, ReplicaId, Term } from "../../base/brands.ts";
 import { type Bytes, utf8ToBytes } from "../../base/bytes.ts";
 import { ok, type Result } from "../../base/result.ts";
@@ -62,12 +61,18 @@ export async function createAcknowledged(
   files: FileStore,
   slot: Omit<AcknowledgedSlot, "number">,
 ): Promise<void> {
-  const [first, second] = [encodeSlot({ ...slot, number: 1 }), encodeSlot({ ...slot, number: 2 })];
-  const slotBytes = Math.ceil(first.length / SLOT_ALIGNMENT_BYTES) * SLOT_ALIGNMENT_BYTES;
+  await publishSlots(files, { ...slot, number: 2 });
+}
+
+async function publishSlots(files: FileStore, slot: AcknowledgedSlot): Promise<number> {
+  const slotBytes =
+    Math.ceil(encodeSlot(slot).length / SLOT_ALIGNMENT_BYTES) * SLOT_ALIGNMENT_BYTES;
   const content = new Uint8Array(2 * slotBytes);
-  content.set(second, slotOffset(2, slotBytes));
-  content.set(first, slotOffset(1, slotBytes));
+  for (const number of [slot.number - 1, slot.number]) {
+    content.set(encodeSlot({ ...slot, number }), slotOffset(number, slotBytes));
+  }
   await publishWhole(files, FILE, content);
+  return slotBytes;
 }
 
 /** Of a creation that was not completed. Durable with the next sync of the data directory. */
@@ -75,15 +80,16 @@ export function removeAcknowledged(files: FileStore): Promise<void> {
   return files.remove(FILE);
 }
 
-/** Overwrites one slot, durably. */
-export function writeSlot(
+/** Overwrites one slot durably, or the file if it has become too small. Returns the slot size. */
+export async function writeSlot(
   files: FileStore,
   slot: AcknowledgedSlot,
   slotBytes: number,
-): Promise<void> {
+): Promise<number> {
   const bytes = encodeSlot(slot);
-  assert(bytes.length <= slotBytes, "a slot ends where the other begins");
-  return files.writeSynced(FILE, slotOffset(slot.number, slotBytes), bytes);
+  if (bytes.length > slotBytes) return await publishSlots(files, slot);
+  await files.writeSynced(FILE, slotOffset(slot.number, slotBytes), bytes);
+  return slotBytes;
 }
 
 /** undefined when there is no such file. Rejects with `damaged` or `formatUnknown`. */

@@ -18,6 +18,7 @@ import {
 import { StorageError } from "../errors.ts";
 import type { FileStore } from "../files.ts";
 import type { GroupLog } from "./group-log.ts";
+import { CREATION_SEQUENCE } from "../data-dir.ts";
 
 /** How late an index may be (law 30). */
 const LATE_MS_MAX = 1_000;
@@ -49,7 +50,10 @@ export function judgeLogs(
     const what = `${dir} holds the log store ${storeUuid} and the record of ${slot.storeUuid}`;
     throw new StorageError("foreign", { dir, what });
   }
-  for (const { group } of logs.values()) {
+  for (const { group, hardState, writeSequence } of logs.values()) {
+    // A crash came between a replica's creation and its record. It has promised nothing yet.
+    const isLater = writeSequence > CREATION_SEQUENCE;
+    if (isLater && hardState.term <= 1 && hardState.votedFor === undefined) continue;
     if (slot.groups.some((one) => one.group === group)) continue;
     const what = `the record of what was acknowledged in ${dir} knows no group ${group}`;
     throw new StorageError("foreign", { dir, what, place: { group, index: undefined } });
@@ -93,6 +97,7 @@ export class Acknowledgements {
   readonly #options: AcknowledgementsOptions;
   readonly #groups = new Map<GroupId, Acknowledged>();
   #number: number;
+  #slotBytes: number;
   /** Counts changes; what each of the last two slots holds is told by the count at its write. */
   #changes = 1;
   #lastWrittenChanges = 0;
@@ -103,10 +108,13 @@ export class Acknowledgements {
 
   constructor(options: AcknowledgementsOptions) {
     this.#options = options;
+    this.#slotBytes = options.content.slotBytes;
     this.#number = options.content.slot.number;
     for (const one of options.groups) this.#groups.set(one.group, one);
     const { slot, isTwofold } = options.content;
-    const isKnown = slot.groups.every((told) => isSame(this.#groups.get(told.group), told));
+    const isKnown =
+      slot.groups.length === this.#groups.size &&
+      slot.groups.every((told) => isSame(this.#groups.get(told.group), told));
     if (!isKnown) return;
     this.#lastWrittenChanges = this.#changes;
     if (isTwofold) this.#otherWrittenChanges = this.#changes;
@@ -159,7 +167,7 @@ export class Acknowledgements {
     const groups = [...this.#groups.values()].toSorted((a, b) => a.group - b.group);
     const number = ++this.#number;
     const slot = { number, storeUuid: content.slot.storeUuid, groups };
-    await writeSlot(files, slot, content.slotBytes);
+    this.#slotBytes = await writeSlot(files, slot, this.#slotBytes);
     this.#otherWrittenChanges = this.#lastWrittenChanges;
     this.#lastWrittenChanges = changes;
     this.#planWrite();

@@ -18,9 +18,10 @@ import { Acknowledgements, acknowledgedOf, type AcknowledgementsOptions } from "
 import type { Acknowledged } from "./acknowledged-file.ts";
 import { encodeEntry } from "./entry-record.ts";
 import { fromLevelError, type StorageError } from "../errors.ts";
-import type { GroupLog } from "./group-log.ts";
+import { emptyHardStateRecord, GroupLog } from "./group-log.ts";
 import {
   ADMISSION_KEY,
+  configurationKey,
   ENTRY_KEY_BYTES,
   entryKey,
   hardStateKey,
@@ -30,7 +31,9 @@ import {
 } from "./keys.ts";
 import type { KeyValueStore, SyncedBatch } from "../level/level-db.ts";
 import {
+  type ConfigurationRecord,
   encodeAdmission,
+  encodeConfiguration,
   encodeHardState,
   encodePeer,
   encodeSnapshotPointer,
@@ -51,6 +54,8 @@ interface OpenBatch {
   readonly dead: DeadEntries[];
   /** Records with a write sequence that it adds to the store. */
   addedRecords: number;
+  /** It is not written before this has resolved. */
+  after?: Promise<void>;
 }
 
 /** What a store remembers beside the logs. */
@@ -92,7 +97,7 @@ export interface LevelLogStoreOptions {
 export class LevelLogStore implements LogStore, StoreMemory {
   readonly #db: KeyValueStore;
   readonly #dir: string;
-  readonly #logs: ReadonlyMap<GroupId, GroupLog>;
+  readonly #logs: Map<GroupId, GroupLog>;
   readonly #onFatal: (error: StorageError) => void;
   readonly #trimmer: Trimmer;
   readonly #acknowledgements: Acknowledgements;
@@ -145,6 +150,7 @@ export class LevelLogStore implements LogStore, StoreMemory {
 
   submit(step: DurableStep): void {
     if (this.#failure !== undefined || this.#closed !== undefined) return;
+    if (step.birth !== undefined) this.#beginLog({ group: step.group, ...step.birth });
     const log = defined(this.#logs.get(step.group), "a step belongs to a group of this store");
     assertStepFits(log, step);
     const batch = this.#waiting ?? this.#openBatch();
@@ -178,6 +184,21 @@ export class LevelLogStore implements LogStore, StoreMemory {
     return this.#closed;
   }
 
+  /** A tombstone's term is carried over: what peers saw acknowledged must stay in the past. */
+  #beginLog(record: ConfigurationRecord): void {
+    const { group } = record;
+    const batch = this.#waiting ?? this.#openBatch();
+    const before = this.#logs.get(group);
+    const log = new GroupLog(emptyHardStateRecord(group, before?.writeSequence ?? 0));
+    this.#logs.set(group, log);
+    batch.changes.put(configurationKey(group), encodeConfiguration(record));
+    if (before === undefined) return;
+    assert(!batch.touched.has(before), "a tombstone is durable before it is replaced");
+    log.hardState = { ...log.hardState, term: before.hardState.term };
+    batch.changes.delete(snapshotPointerKey(group));
+    batch.after = this.#trimmer.forget(group);
+  }
+
   #addRecord(key: Bytes, encode: (writeSequence: number) => Bytes): Promise<void> {
     return new Promise((resolve) => {
       if (this.#failure !== undefined || this.#closed !== undefined) return;
@@ -209,7 +230,7 @@ export class LevelLogStore implements LogStore, StoreMemory {
     this.#waiting = undefined;
     this.#isWriting = true;
     const acknowledged = this.#seal(batch);
-    void this.#write(batch.changes, acknowledged).then(
+    void this.#write(batch, acknowledged).then(
       () => this.#onWritten(batch),
       (error: unknown) => {
         this.#isWriting = false;
@@ -218,7 +239,11 @@ export class LevelLogStore implements LogStore, StoreMemory {
     );
   }
 
-  async #write(changes: SyncedBatch, acknowledged: readonly Acknowledged[]): Promise<void> {
+  async #write(
+    { after, changes }: OpenBatch,
+    acknowledged: readonly Acknowledged[],
+  ): Promise<void> {
+    if (after !== undefined) await after;
     await changes.write();
     if (this.#acknowledgements.note(acknowledged)) await this.#acknowledgements.write();
   }
@@ -235,7 +260,7 @@ export class LevelLogStore implements LogStore, StoreMemory {
       log.writeSequence = writeSequence;
       batch.changes.put(hardStateKey(log.group), encodeHardState(log.toRecord()));
     }
-    this.#head = { ...this.#head, writeSequence, sequenceSum };
+    this.#head = { writeSequence, sequenceSum, groupCount: this.#logs.size };
     batch.changes.put(STORE_HEAD_KEY, encodeStoreHead(this.#head));
     return [...batch.touched].map(acknowledgedOf);
   }

@@ -187,9 +187,7 @@ export async function attachLogStore(
     const snapshot = { index, term, timeMs };
     return { ...record, configuration: fromSnapshot, hardState, snapshot, base, entries };
   });
-  const isJoined = groups.every(
-    ({ configuration }) => configuration.configuration.voters.length === 0,
-  );
+  const isJoined = groups[0]?.configuration.configuration.voters.length === 0;
   return { dir, store, memory: store, identity, isAdmitted, isJoined, replicas };
 }
 

@@ -7,10 +7,10 @@
  * without a gap, their chain, non-decreasing terms, log times and write sequences, an end and a
  * snapshot as the hard state says; over all groups, the store head. Keys at or below a log's base
  * are not looked into: they are remains, whose deletion was not finished or was undone by a crash.
- * Keys above its last are damage.
+ * Keys above its last are damage, unless an earlier replica of the group has left them.
  */
 
-import type { GroupId, LogIndex, ServerId } from "../../base/brands.ts";
+import { type GroupId, type LogIndex, REPLICA_ID_ROUND, type ServerId } from "../../base/brands.ts";
 import type { Bytes } from "../../base/bytes.ts";
 import type { Result } from "../../base/result.ts";
 import type { Configuration } from "../../raft/configuration.ts";
@@ -203,6 +203,9 @@ export class Recovery {
     }
     const place = at(groupId, index);
     if (index > bounds.lastIndex) {
+      const mayHaveForerunner = group.configuration.replicaId >= REPLICA_ID_ROUND;
+      const stray = mayHaveForerunner ? this.#unwrap(decodeEntry(value), place) : undefined;
+      if (stray !== undefined && stray.writeSequence < bounds.writeSequence) return;
       throw this.#damaged(`an entry behind the log's last index ${bounds.lastIndex}`, place);
     }
     const next = (log.lastIndex + 1) as LogIndex;

@@ -47,10 +47,11 @@ interface Deleted {
 export class Trimmer {
   readonly #options: TrimmerOptions;
   readonly #compactedBytesMin: number;
-  readonly #dead: DeadEntries[] = [];
+  #dead: DeadEntries[] = [];
   /** Deleted since the last compaction of the group. */
   readonly #deleted = new Map<GroupId, Deleted>();
   #isDeleting = false;
+  #deletion: Promise<void> = Promise.resolve();
   #isCompacting = false;
   #isStopped = false;
   #onQuiet: (() => void) | undefined;
@@ -63,6 +64,12 @@ export class Trimmer {
   add(dead: DeadEntries): void {
     this.#dead.push(dead);
     this.#deleteNext();
+  }
+
+  /** A new log will reuse the group's keys. Resolves when none of them is being deleted. */
+  forget(group: GroupId): Promise<void> {
+    this.#dead = this.#dead.filter((dead) => dead.group !== group);
+    return this.#deletion;
   }
 
   /** No write is under way, for now. */
@@ -93,7 +100,7 @@ export class Trimmer {
     if (endIndex > lastIndex) this.#dead.shift();
     else this.#dead[0] = { ...rest, storedBytes: dead.storedBytes - storedBytes };
     this.#isDeleting = true;
-    void this.#options.db.deleteUnsynced(keys).then(
+    this.#deletion = this.#options.db.deleteUnsynced(keys).then(
       () => {
         this.#noteDeleted({ ...dead, lastIndex: (endIndex - 1) as LogIndex, storedBytes });
         this.#deleteNext();

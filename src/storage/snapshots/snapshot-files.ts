@@ -26,6 +26,7 @@ import { StorageError } from "../errors.ts";
 import type { FileStore, ReadFile } from "../files.ts";
 import { positionText, SnapshotDecoder, SnapshotEncoder } from "./snapshot-format.ts";
 import { FileDraft, FileReceiver } from "./snapshot-drafts.ts";
+import { isTombstone } from "../../raft/configuration.ts";
 
 const FOLDER = "snapshots";
 const PUBLISHED = ".snapshot";
@@ -227,8 +228,8 @@ export async function checkSnapshots(
   snapshots: SnapshotStore,
   replicas: readonly LoadedReplica[],
 ): Promise<void> {
-  for (const { group, snapshot: position } of replicas) {
-    if (position.index === 0) continue;
+  for (const { configuration, group, snapshot: position } of replicas) {
+    if (position.index === 0 || isTombstone(configuration)) continue;
     const pieces = snapshots.read({ group, position })[Symbol.asyncIterator]();
     while ((await pieces.next()).done !== true);
   }

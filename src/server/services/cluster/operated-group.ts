@@ -21,6 +21,11 @@ export function accessesOf({ root, shards }: ClusterGroups): readonly Access[] {
   return [root, ...[...shards.values()].map(({ access }) => access)];
 }
 
+/** Without the shards that this server has no replica of. */
+export function heldAccesses(groups: ClusterGroups): readonly Access[] {
+  return accessesOf(groups).filter(({ group }) => !groups.shards.get(group)?.isPlaceholder);
+}
+
 export function refuseGroup({ root, shards }: ClusterGroups, group: number): Refusal {
   const known = [root.group, ...shards.keys()].join(", ");
   return refusal("WRONG_GROUP", `there is no group ${group} here; there are: ${known}`, {

@@ -36,6 +36,8 @@ export type ShardAccess = GroupAccess<ShardRequest, ShardAnswer, ShardEvent>;
 /** One metadata shard on this server. */
 export interface ShardGroup {
   readonly access: ShardAccess;
+  /** The server has no replica: the state is empty, and commands are forwarded. */
+  readonly isPlaceholder?: boolean;
   /** The present one, another after a snapshot was installed: not to be kept over an await. */
   readonly state: ShardState;
   readonly history: EventHistory;
@@ -56,8 +58,13 @@ export interface ClusterGroups {
   readonly root: RootAccess;
   /** The present one, another after a snapshot was installed: not to be kept over an await. */
   readonly rootState: RootState;
-  /** By group, ascending. */
+  /** By group, ascending, with the child of an open split. Entries come, go and are replaced. */
   readonly shards: ReadonlyMap<GroupId, ShardGroup>;
+  /** A map that follows `shards`, with one part for each. */
+  readonly perShard: <T>(
+    make: (shard: ShardGroup) => T,
+    end?: (part: T) => void,
+  ) => ReadonlyMap<GroupId, T>;
   /** The highest cluster version that this server supports. */
   readonly supportedVersion: number;
   readonly forwarder: Forwarder;
@@ -128,12 +135,18 @@ export async function waitUntil<T>(
   }
 }
 
+/** The child of a split that the root has not switched to. It serves nothing yet. */
+export function isBeingFilled({ rootState: { split } }: ClusterGroups, group: GroupId): boolean {
+  return split?.child === group && split.phase !== "switched";
+}
+
 /** A linearizable read of the root and then of each shard. Answers the error if one fails. */
 export async function readAllGroups(
   groups: ClusterGroups,
   context: CallContext,
 ): Promise<Refusal | undefined> {
   for (const access of [groups.root, ...[...groups.shards.values()].map((s) => s.access)]) {
+    if (isBeingFilled(groups, access.group)) continue;
     const permission = await access.read({ kind: "linearizable" }, context.timeoutMs);
     if (permission.kind !== "ready") return refuseUnavailable(access, permission);
   }
