@@ -18,12 +18,15 @@ import { refusedEvent } from "./seat-events.ts";
 const SNAPSHOT_RANGES_MAX = 10_000;
 
 type Context = Pick<GroupContext, "client" | "timers" | "prng" | "owner" | "ended" | "emit">;
+type OnFrame = (seat: GroupSeat, frame: WatchFrame) => Promise<void>;
 
 export class SeatWatch {
   readonly #with: Context;
+  readonly #onFrame: OnFrame;
   readonly #watching = new Map<GroupId, LinkedAbort>();
 
-  constructor(context: Context) {
+  constructor(context: Context, onFrame: OnFrame) {
+    this.#onFrame = onFrame;
     this.#with = context;
   }
 
@@ -32,11 +35,7 @@ export class SeatWatch {
   }
 
   /** Runs until the seat has ended. */
-  async run(groups: readonly GroupSeat[]): Promise<void> {
-    await Promise.all(groups.map((seat) => this.#follow(seat, groups.length > 1)));
-  }
-
-  async #follow(seat: GroupSeat, namesGroup: boolean): Promise<void> {
+  async follow(seat: GroupSeat): Promise<void> {
     const { group } = seat.keeper;
     const { client, emit, ended, owner, prng, timers } = this.#with;
     const backoff = new Backoff(prng);
@@ -54,14 +53,14 @@ export class SeatWatch {
         nodeId: owner.nodeId,
         ownerIncarnation: owner.incarnation,
         everyRevision: true,
-        ...(namesGroup && { group }),
+        group,
       };
       try {
         const resumed = isLarge ? { ...input, resumeToken: token } : input;
         for await (const frame of client.watch(resumed, { signal: watching.signal, onPart })) {
           if (ended.aborted) return;
           backoff.reset();
-          await groupOf(frame)?.onFrame(frame);
+          if (groupOf(frame) !== undefined) await this.#onFrame(seat, frame);
           token = frame.resumeToken;
         }
         // Begun anew, or the client was closed under us: renewals say what that means.

@@ -5,7 +5,7 @@
  */
 
 import { crc32c } from "../base/crc32c.ts";
-import type { GroupId, Incarnation } from "../base/brands.ts";
+import type { Incarnation } from "../base/brands.ts";
 import { GUARD_MS } from "../base/lease-timing.ts";
 import { utf8ToBytes } from "../base/bytes.ts";
 import { type Key, keyToBytes, type WithKey, withKeyBytes } from "../base/key.ts";
@@ -17,8 +17,8 @@ import type { Owner, RangeRecord, Refusal, RegisterAnswer } from "../wire/api.ts
 import type { Reason } from "../wire/errors.ts";
 import { type DrainLeft, tellAll, untilDrained } from "./group/giving-up.ts";
 import { refusedHere } from "./group/group-context.ts";
-import { GroupSeat } from "./group/group-seat.ts";
-import { SeatWatch } from "./seat-watch.ts";
+import type { GroupSeat } from "./group/group-seat.ts";
+import { SeatGroups } from "./seat-groups.ts";
 import type { Admission, JointAdmission } from "./guard/admission.ts";
 import { admit, admitAll, type GuardRequest, type GuardWorld } from "./guard/guard.ts";
 import { holdKindAt, isServable } from "./leases/hold.ts";
@@ -95,37 +95,21 @@ export class Seat {
     const ended = this.#stopping.signal;
     const stopped = this.#acting.signal;
     const emit = (event: TimelessSeatEvent): void => this.#emit(event);
-    const watch = new SeatWatch({ client, timers, prng: this.#prng.clone(), owner, ended, emit });
     const fail = (reason: Reason, message: string): void => this.#stop(reason, message);
     const onCopied = (message: string): Promise<void> => this.#runOut(message);
-    this.#groups = registered.shardGroups.map((group) => {
-      const { copies, decideBounds, isHealthy, openSender } = options;
-      const world = {
-        client,
-        clock,
-        timers,
-        prng: this.#prng.clone(),
-        epochs,
-        freshNonce,
-        drainMs,
-      };
-      const hooks = { copies, decideBounds, isHealthy, openSender };
-      const seat = { owner, stopped, ended, emit, fail, onCopied };
-      return new GroupSeat({
-        ...world,
-        ...hooks,
-        ...seat,
-        group,
-        restartWatch: () => watch.restart(group),
-      });
-    });
+    const { copies, decideBounds, isHealthy, openSender } = options;
+    const world = { client, clock, timers, prng: this.#prng, epochs, freshNonce, drainMs };
+    const hooks = { copies, decideBounds, isHealthy, openSender };
+    const seat = { owner, stopped, ended, emit, fail, onCopied };
+    const groups = new SeatGroups({ ...world, ...hooks, ...seat }, registered.shardGroups);
+    this.#groups = groups.all;
     const unknown = new UnknownEpochs({
       client,
       clock,
       timers,
       prng: this.#prng.clone(),
       stopped,
-      onTold: (range, key) => this.#groupSeat(range.group)?.onTold(range, key),
+      onTold: (range, key) => groups.get(range.group)?.onTold(range, key),
     });
     const meter = options.reportLoad === true ? new LoadMeter(this.#prng.clone()) : undefined;
     this.#guardWorld = {
@@ -142,9 +126,9 @@ export class Seat {
     const { incarnation, predecessor, proven, shardGroups } = registered;
     const registration = { incarnation, predecessor, proven, groups: shardGroups };
     this.#emit({ kind: "registered", nodeId, ...registration });
-    const runs = this.#groups.map((one) => one.run());
+    const runs = [groups.run()];
     if (meter) runs.push(reportLoads(options, { meter, groups: this.#groups, owner, stopped }));
-    this.#running = Promise.all([watch.run(this.#groups), unknown.run(), ...runs]);
+    this.#running = Promise.all([unknown.run(), ...runs]);
     const { signal } = options;
     if (signal?.aborted === true) this.#stopByProcess();
     else signal?.addEventListener("abort", () => this.#stopByProcess(), { once: true });
@@ -246,6 +230,7 @@ export class Seat {
       const known = group.keeper.hold(rangeId);
       if (known === undefined) continue;
       const hold = await group.renew(known.record.descriptor);
+      if (hold === "handedOn") continue;
       const nowMs = this.#options.clock.nowMs();
       return toSeatHold(group.keeper.group, hold, holdKindAt(hold, nowMs), nowMs);
     }
@@ -349,10 +334,6 @@ export class Seat {
     }
     for (const group of this.#groups) group.onTime();
     this.#stop("SESSION_CLOSED", message + whyNot);
-  }
-
-  #groupSeat(group: GroupId): GroupSeat | undefined {
-    return this.#groups.find(({ keeper }) => keeper.group === group);
   }
 
   #emit(event: TimelessSeatEvent): void {

@@ -57,6 +57,8 @@ export class Mover implements RangeCopies {
   readonly #running = new Set<readonly UsedKey[]>();
   /** The groups that know that this process has a mover. */
   readonly #announced = new Set<GroupId>();
+  /** The groups that it checks in with. A shard split adds one. */
+  readonly #started = new Set<GroupId>();
 
   constructor(parts: MoverParts) {
     const { incarnation, nodeId } = parts.seat;
@@ -85,7 +87,10 @@ export class Mover implements RangeCopies {
       },
       onAnswered: (group: GroupId) => void this.#announced.add(group),
     };
-    for (const group of groups) checkInRegularly(parts, group).catch(warn);
+    for (const group of groups) {
+      this.#started.add(group);
+      checkInRegularly(parts, group).catch(warn);
+    }
   }
 
   async announce(group: GroupId): Promise<void> {
@@ -110,6 +115,7 @@ export class Mover implements RangeCopies {
 
   onEvent(event: SeatEvent): void {
     if (event.kind === "accepted" || event.kind === "held") this.#begin(event);
+    else if (event.kind === "renewed" && !this.#started.has(event.group)) this.start([event.group]);
     else if (event.kind === "ended") this.#end(event.rangeId);
     else if (event.kind === "stopped") for (const id of this.#tenures.keys()) this.#end(id);
     else if (event.kind === "reshaped") {
@@ -125,7 +131,9 @@ export class Mover implements RangeCopies {
 
   onRecord({ descriptor }: RangeRecord): void {
     const tenure = this.#tenures.get(descriptor.rangeId);
-    if (tenure !== undefined && isOf(tenure, descriptor)) tenure.update(descriptor.replicas);
+    if (tenure === undefined || !isOf(tenure, descriptor)) return;
+    tenure.group = descriptor.group;
+    tenure.update(descriptor.replicas);
   }
 
   async handOver(record: RangeRecord, ask: HandOverAsk): Promise<HandOverEnd> {

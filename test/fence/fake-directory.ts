@@ -190,19 +190,21 @@ export class FakeDirectory {
 
   async *#watch(
     address: string,
-    { resumeToken }: api.WatchRequest,
+    { group, resumeToken }: api.WatchRequest,
   ): AsyncGenerator<Result<api.WatchFrame, api.Refusal>> {
-    if (resumeToken === undefined) this.model.restartWatch();
+    const isModelled = (group ?? 1) === 1;
+    if (resumeToken === undefined && isModelled) this.model.restartWatch();
     let sentMs = this.clock.nowMs();
     for (;;) {
       if (!this.#isCut.has(address)) {
-        const frame = this.model.frames.shift();
+        const at = this.model.frames.findIndex((one) => one.header.group === (group ?? 1));
+        const [frame] = at < 0 ? [] : this.model.frames.splice(at, 1);
         if (frame !== undefined) {
           sentMs = this.clock.nowMs();
           yield ok(frame);
           continue;
         }
-        if (this.clock.nowMs() - sentMs >= 2_000) {
+        if (isModelled && this.clock.nowMs() - sentMs >= 2_000) {
           this.model.progress();
           continue;
         }

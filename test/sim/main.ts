@@ -12,7 +12,7 @@ import os from "node:os";
 import { fileURLToPath } from "node:url";
 import { addCoverage, type Coverage, missing, newCoverage } from "./coverage.ts";
 import { minimise } from "./minimise.ts";
-import { runMoveSeeds } from "./moves/run-move-seeds.ts";
+import { isScenario, runScenarioSeeds } from "./scenario-seeds.ts";
 import { commandOf, parseOptions, type SimOptions, USAGE, UsageError } from "./options.ts";
 import { runSeed } from "./run-seed.ts";
 import { type Failure, SeedFailure } from "./seed-failure.ts";
@@ -55,9 +55,10 @@ if (process.argv[2] === "--worker") {
   endWithParent();
   try {
     const args = process.argv.slice(2);
-    const options = parseOptions(args.filter((arg) => arg !== "--moves"));
-    process.exitCode = await (args.includes("--moves")
-      ? runMoveSeeds(options, say)
+    const scenario = args.find(isScenario);
+    const options = parseOptions(args.filter((arg) => arg !== scenario));
+    process.exitCode = await (scenario !== undefined
+      ? runScenarioSeeds(scenario, options, say)
       : main(options));
   } catch (error) {
     const isUsage = error instanceof UsageError;

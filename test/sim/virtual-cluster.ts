@@ -41,6 +41,7 @@ export interface VirtualClusterOptions {
   readonly peerDelayMs?: number;
   /** When checkpoints are taken, and how much of the log is kept; by default none are. */
   readonly storage?: ServerConfig["storage"];
+  readonly splitAboveRanges?: number;
   readonly nodes?: ServerConfig["nodes"];
   readonly integrity?: ServerConfig["integrity"];
   readonly backupPortsOf?: (id: ServerId) => BackupPorts;
@@ -282,6 +283,7 @@ export class VirtualCluster {
       ...configOf(id, this.ids),
       shards: this.#options.shards ?? 1,
       storage,
+      splitAboveRanges: this.#options.splitAboveRanges ?? 0,
       ...(nodes && { nodes }),
       ...(integrity && { integrity }),
     };

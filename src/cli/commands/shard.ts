@@ -1,15 +1,19 @@
 // `cadastre shard list | enable`: the metadata shards with what each holds, and the operator's
 // opt-in to using more than the first.
 import type { Command } from "commander";
-import type { ShardRecord } from "../../wire/api.ts";
+import { spansEqual, WHOLE_SPAN } from "../../base/span.ts";
+import type { KeyspaceKind, ShardRecord } from "../../wire/api.ts";
 import { EXIT } from "../../wire/errors.ts";
 import type { CliContext, CommandModule, JsonValue } from "../context.ts";
 import { CliError } from "../failure.ts";
 import { addExamples } from "../help.ts";
 import { headerJson } from "../render/json.ts";
-import { spanJson } from "../render/keys.ts";
+import { spanJson, spanText } from "../render/keys.ts";
 import { type Column, groupDigits, tableLines } from "../render/table.ts";
 import { type VerbWorld, withConnection } from "../verb-world.ts";
+import { addSplitVerbs, splitText } from "../shard/split.ts";
+
+type KindOf = (keyspace: string) => KeyspaceKind;
 
 const COLUMNS: readonly Column[] = [
   { title: "SHARD", align: "right" },
@@ -22,7 +26,7 @@ const COLUMNS: readonly Column[] = [
 export function shardCommand(world: VerbWorld): CommandModule {
   return {
     register(program: Command, context: CliContext): void {
-      const shard = program.command("shard").description("List and enable metadata shards.");
+      const shard = program.command("shard").description("List, split and move metadata shards.");
       const listing = { run: "npx cadastre shard list", does: "show where each keyspace is" };
       const enabling = { run: "npx cadastre shard enable --yes", does: "use every shard" };
       addExamples(shard, [listing, enabling]);
@@ -34,52 +38,69 @@ export function shardCommand(world: VerbWorld): CommandModule {
       const enable = shard
         .command("enable")
         .description(
-          "Spread new keyspaces over all shards. Upgrade storage nodes and routers of 0.1.0 first.",
+          "Use all shards, and split large ones. Upgrade storage nodes and routers of 0.1.0 first.",
         )
         .option("--yes", "confirm; this cannot be undone")
         .action(({ yes = false }: { yes?: boolean }) => enableShards(world, context, yes));
       addExamples(enable, [enabling]);
+      addSplitVerbs(shard, world, context);
     },
   };
 }
 
 async function listShards(world: VerbWorld, context: CliContext): Promise<void> {
   await withConnection(world, context, async ({ client }, call) => {
-    const { enabled, header, shards } = await client.keyspaces.listShards({}, call);
+    const { enabled, header, shards, split } = await client.keyspaces.listShards({}, call);
+    const { keyspaces } = await client.keyspaces.listKeyspaces({ pageSize: 1_000 }, call);
+    const kindOf: KindOf = (name) => keyspaces.find((one) => one.name === name)?.kind ?? "range";
     context.print({
-      json: () => ({ header: headerJson(header), enabled, shards: shards.map(shardJson) }),
+      json: () => ({
+        header: headerJson(header),
+        enabled,
+        shards: shards.map((shard) => shardJson(shard, kindOf)),
+        split: split ? { ...split, span: spanJson(split.span, kindOf(split.keyspace)) } : null,
+      }),
       text: () =>
-        tableLines(COLUMNS, shards.map(shardRow), { color: context.options.color }).join("\n"),
+        tableLines(
+          COLUMNS,
+          shards.map((shard) => shardRow(shard, kindOf)),
+          { color: context.options.color },
+        ).join("\n"),
     });
+    if (split !== undefined) context.note(splitText(split));
     if (!enabled && shards.length > 1) {
       context.note("new keyspaces go to the first shard until you run `cadastre shard enable`");
     }
   });
 }
 
-function shardJson({
-  group,
-  leaderServerId,
-  rangeCount,
-  serverIds,
-  spans,
-}: ShardRecord): JsonValue {
+function shardJson(
+  { group, leaderServerId, rangeCount, serverIds, spans }: ShardRecord,
+  kindOf: KindOf,
+): JsonValue {
   return {
     group,
-    spans: spans.map(({ keyspace, span }) => ({ keyspace, ...spanJson(span, "range") })),
+    spans: spans.map(({ keyspace, span }) => ({ keyspace, ...spanJson(span, kindOf(keyspace)) })),
     ranges: rangeCount,
     servers: serverIds,
     leader: leaderServerId ?? null,
   };
 }
 
-function shardRow({ group, leaderServerId, rangeCount, serverIds, spans }: ShardRecord): string[] {
+function shardRow(
+  { group, leaderServerId, rangeCount, serverIds, spans }: ShardRecord,
+  kindOf: KindOf,
+): string[] {
   return [
     String(group),
     String(leaderServerId ?? "-"),
     serverIds.join(","),
     groupDigits(rangeCount),
-    spans.map(({ keyspace }) => keyspace).join(", ") || "-",
+    spans
+      .map(({ keyspace, span }) =>
+        spansEqual(span, WHOLE_SPAN) ? keyspace : `${keyspace} ${spanText(span, kindOf(keyspace))}`,
+      )
+      .join(", ") || "-",
   ];
 }
 
@@ -95,7 +116,7 @@ async function enableShards(world: VerbWorld, context: CliContext, yes: boolean)
     const { header } = await client.keyspaces.enableShards({}, call);
     context.print({
       json: () => ({ header: headerJson(header), enabled: true }),
-      text: () => "New keyspaces now go to the shard with the fewest keyspaces.",
+      text: () => "New keyspaces now go to the shard with the fewest, and large shards split.",
     });
   });
 }

@@ -12,6 +12,7 @@ import type { LeaseKeeper } from "../leases/lease.ts";
 import { HoldWork } from "../leases/work.ts";
 import { type GroupContext, type GroupSteps, nextTurn, refusedHere } from "./group-context.ts";
 import { overtaken } from "./overtaken.ts";
+import { releaseAnywhere } from "./release-anywhere.ts";
 
 /** How often somebody who drains is told how much is left. */
 const PROGRESS_MS = 500;
@@ -51,11 +52,13 @@ export class GivingUp {
     this.#keeper = keeper;
     this.#on = steps;
     const all = (): string[] => keeper.holds().map(({ record }) => record.descriptor.rangeId);
-    const rangeIds = wanted === "all" ? all() : [...new Set(wanted)];
+    const rangeIds =
+      wanted === "all" ? all() : [...new Set(wanted)].filter((id) => keeper.hold(id) !== undefined);
+    const { family } = keeper;
     const stopping = this.#inSlices(rangeIds, (some) => {
       // Whoever gives it up already tells the directory, and not before its own drain is over.
-      const meant = some.filter((rangeId) => keeper.hold(rangeId)?.isGivenUp === false);
-      for (const { record, work } of meant.flatMap((rangeId) => keeper.hold(rangeId) ?? [])) {
+      const meant = some.filter((rangeId) => family.hold(rangeId)?.isGivenUp === false);
+      for (const { record, work } of meant.flatMap((rangeId) => family.hold(rangeId) ?? [])) {
         const asOf = Math.max(keeper.asOf ?? 0, record.descriptor.descriptorRevision);
         const range = { ...record.descriptor, asOf };
         this.#given.push(range);
@@ -85,7 +88,7 @@ export class GivingUp {
    * told runs out, because renewals except it.
    */
   async tell(): Promise<void> {
-    const { client, ended, owner, group, stopped } = this.#with;
+    const { ended, group, stopped } = this.#with;
     const { kept, told } = await this.#endDrained();
     const reshaped = new Set(kept.map(({ rangeId }) => rangeId));
     for (let from = 0; from < told.length; from += ITEMS_MAX) {
@@ -94,13 +97,7 @@ export class GivingUp {
       }
       if (!this.#on.mayGiveUp()) throw refusedHere("TRANSIENT", "this process has not renewed yet");
       const some = told.slice(from, from + ITEMS_MAX);
-      const ranges = some.map(({ descriptorRevision, epoch, rangeId }) => {
-        return { rangeId, epoch, descriptorRevision };
-      });
-      const { outcomes } = await client.ownership.release(
-        { owner, group, ranges },
-        { signal: stopped },
-      );
+      const outcomes = await releaseAnywhere(this.#with, group, some);
       if (outcomes.some(({ refused }) => refused === "SESSION_CLOSED")) {
         throw refusedHere("SESSION_CLOSED", "another process is using this incarnation");
       }
@@ -116,7 +113,7 @@ export class GivingUp {
 
   /** Its own hold, or those that splits and merges have made of it. */
   #heirsOf({ asOf, keyspace, span }: KnownRange): readonly Hold[] {
-    return this.#keeper.within(keyspace, span).filter(({ epoch }) => epoch <= asOf);
+    return this.#keeper.family.within(keyspace, span).filter(({ epoch }) => epoch <= asOf);
   }
 
   /** Ends the holds that consist of these ranges alone. `kept`: merged with one that stays. */

@@ -11,7 +11,7 @@
 import type { MonotonicMs } from "../../base/brands.ts";
 import type { Bytes } from "../../base/bytes.ts";
 import { onAbort } from "../../client/wait.ts";
-import type { Descriptor, WatchFrame } from "../../wire/api.ts";
+import type { Descriptor, HandedOn, WatchFrame } from "../../wire/api.ts";
 import type { Hold, Reshaping } from "../leases/hold.ts";
 import { LeaseKeeper } from "../leases/lease.ts";
 import type { LeaseEvent, TimelessLeaseInput } from "../leases/lease-steps.ts";
@@ -24,7 +24,7 @@ import { TakeOver } from "./take-over.ts";
 import { WatchRepair } from "./watch-repair.ts";
 import { Wishes, type WishesContext } from "./wishes.ts";
 
-type GroupSeatContext = SessionContext & HandOverContext & WishesContext;
+export type GroupSeatContext = SessionContext & HandOverContext & WishesContext;
 
 export class GroupSeat {
   readonly keeper: LeaseKeeper;
@@ -39,14 +39,19 @@ export class GroupSeat {
   readonly #takeOver: TakeOver;
   readonly #handOvers: HandOvers;
   readonly #wishes: Wishes;
+  readonly #isInherited: boolean;
+  /** The groups that this one has handed spans on to. */
+  readonly #children: GroupSeat[] = [];
   #cancelClock: (() => void) | undefined;
   /** When time alone changes a hold next. */
   #nextChangeMs = Number.POSITIVE_INFINITY;
   #steppedMs = Number.NEGATIVE_INFINITY;
 
-  constructor(context: GroupSeatContext) {
+  /** `parent`: a split has made this group from that one, with this process's session. */
+  constructor(context: GroupSeatContext, parent?: GroupSeat) {
+    this.#isInherited = parent !== undefined;
     this.#with = context;
-    this.keeper = new LeaseKeeper(context.owner, context.group);
+    this.keeper = new LeaseKeeper(context.owner, context.group, parent?.keeper);
     this.repair = new WatchRepair(context, this.keeper);
     this.session = new GroupSession(context, this.keeper, this.#steps, this.repair);
     this.#takeOver = new TakeOver(context, this.keeper, this.#steps);
@@ -60,14 +65,15 @@ export class GroupSeat {
 
   /** Runs until nothing is asked of the directory any more. Rejects only for a bug. */
   async run(): Promise<void> {
-    const parts = [this.session, this.#takeOver, this.#handOvers, this.#wishes];
-    await Promise.all(parts.map((part) => part.run()));
+    const parts = [this.#takeOver, this.#handOvers, this.#wishes];
+    await Promise.all([this.session.run(this.#isInherited), ...parts.map((part) => part.run())]);
   }
 
   /** Renews now, and answers the range's hold if it was extended. */
-  async renew({ keyspace, rangeId }: Descriptor): Promise<Hold> {
+  async renew({ keyspace, rangeId }: Descriptor): Promise<Hold | "handedOn"> {
     const extended = await this.session.renewNow(keyspace, rangeId);
     const hold = this.keeper.hold(rangeId);
+    if (hold === undefined && this.keeper.family.hold(rangeId) !== undefined) return "handedOn";
     const isOurs = hold !== undefined && !this.#with.stopped.aborted;
     if (isOurs && extended === true) return hold;
     throw isOurs && extended === undefined
@@ -93,6 +99,24 @@ export class GroupSeat {
     // A range whose successor was taken back has missed some renewals, so that the next one could
     // come after its deadline.
     if (mayLiftSuccessor(frame)) this.session.wake();
+  }
+
+  /** Passes the holds of a span to the group that a split has given it to. */
+  async handOn(child: GroupSeat, handedOn: HandedOn): Promise<void> {
+    const { copies, ended, group, timers } = this.#with;
+    this.#children.push(child);
+    this.session.catchUp();
+    while (!ended.aborted) {
+      this.onTime();
+      // Holds whose session has ended here must end here: it may live on in the child.
+      if (![...this.keeper.leases].some(({ isOver }) => isOver)) {
+        const moved = this.keeper.family.handOn(group, handedOn);
+        if (moved.length === 0) return;
+        child.onTime();
+        for (const { record } of moved) copies?.onRecord(record);
+      }
+      await nextTurn(timers);
+    }
   }
 
   /** The directory has said this of the range of a key that requests are for. */
@@ -125,6 +149,10 @@ export class GroupSeat {
     if (input.kind === "renewed") this.#handOvers.wake();
     if (input.kind === "renewed" || input.kind === "sessionOpened") this.#takeOver.wake();
     this.#armClock(nowMs);
+    // A release that began here may name ranges that have been handed on since.
+    if (input.kind === "givingUp" || input.kind === "released") {
+      for (const child of this.#children) child.#step(input);
+    }
     return events;
   }
 

@@ -208,7 +208,7 @@ export class HandOvers {
 
 /** What the answer to a release makes of a range; undefined: it says nothing for good. */
 function becameOf(outcome: ItemOutcome | undefined, { epoch }: AskedRange): Became | undefined {
-  if (outcome === undefined) return undefined;
+  if (outcome === undefined || outcome.mayBeElsewhere === true) return undefined;
   const { refused } = outcome;
   if (refused === undefined) return "handedOver";
   // What was split or merged has no successor.

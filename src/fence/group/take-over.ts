@@ -176,7 +176,8 @@ export class TakeOver {
       const outcome = outcomeOf.get(rangeId);
       // It is still ours, and has grown by a merge: it is accepted again when that is known here.
       const hasGrown = outcome?.refused === "STALE_EPOCH" && outcome.currentEpoch === epoch;
-      if (hasGrown) outcomeOf.delete(rangeId);
+      // The same if a shard split has taken it.
+      if (hasGrown || outcome?.mayBeElsewhere === true) outcomeOf.delete(rangeId);
     }
     const accepted = ranges.filter(({ rangeId }) => {
       const outcome = outcomeOf.get(rangeId);

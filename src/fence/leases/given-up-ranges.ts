@@ -4,7 +4,7 @@
  */
 
 import type { Epoch, Revision } from "../../base/brands.ts";
-import { joinSpans, spanCovers, spansOverlap } from "../../base/span.ts";
+import { joinSpans, type Span, spanCovers, spansOverlap } from "../../base/span.ts";
 import type { Descriptor, KeyspaceSpan, RangeRecord } from "../../wire/api.ts";
 import { EndedEpochs } from "./ended-epochs.ts";
 import { exceptionsFor } from "./exceptions.ts";
@@ -39,6 +39,12 @@ export class GivenUpRanges extends EndedEpochs<GivenUp> {
     return (
       parts.some((part) => part.epoch === epoch) &&
       joinSpans(parts.map((part) => part.span)).some((joined) => spanCovers(joined, span))
+    );
+  }
+
+  within(keyspace: string, span: Span): readonly GivenUp[] {
+    return [...this.byRange.values()].filter(
+      ({ descriptor }) => descriptor.keyspace === keyspace && spansOverlap(descriptor.span, span),
     );
   }
 

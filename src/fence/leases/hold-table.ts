@@ -93,7 +93,7 @@ export class HoldTable {
   }
 
   /** Those that overlap a span, in key order. */
-  within(keyspace: string, span: Span): readonly Hold[] {
+  within(keyspace: string, span: Span, limit: number = Infinity): readonly Hold[] {
     const ofKeyspace = this.#byKey.get(keyspace);
     if (ofKeyspace === undefined) return [];
     const before = ofKeyspace.floorValue(span.startKey)?.hold;
@@ -101,7 +101,7 @@ export class HoldTable {
     if (before !== undefined && spanCovers(spanOf(before), span)) return found;
     for (const [startKey, { hold }] of ofKeyspace.entriesFrom(span.startKey)) {
       if (span.endKey !== undefined && compareBytes(startKey, span.endKey) >= 0) break;
-      if (hold !== before) found.push(hold);
+      if (hold !== before && found.push(hold) >= limit) break;
     }
     return found;
   }

@@ -12,19 +12,12 @@
  */
 
 import type { GroupId, MonotonicMs, Revision } from "../../base/brands.ts";
-import { type Span, spanCovers } from "../../base/span.ts";
+import { spanCovers } from "../../base/span.ts";
 import type * as api from "../../wire/api.ts";
 import { EndedEpochs } from "./ended-epochs.ts";
+import { KeeperFamily } from "./family.ts";
 import { GivenUpRanges, shownFrom } from "./given-up-ranges.ts";
-import {
-  type EndCause,
-  grantedHold,
-  type Hold,
-  holdKindAt,
-  type HoldRun,
-  isHolding,
-  withAsked,
-} from "./hold.ts";
+import { type EndCause, grantedHold, type Hold, holdKindAt, isHolding, withAsked } from "./hold.ts";
 import { type HoldQueue, HoldTable } from "./hold-table.ts";
 import type { AcceptedHold, LeaseEvent, LeaseInput, SentRenewal } from "./lease-steps.ts";
 import { fitsRenewal, renewedLeases, sortChanges } from "./renewal.ts";
@@ -37,7 +30,6 @@ import {
   type SharedLease,
 } from "./shared-lease.ts";
 import { WatchView } from "./watch-view.ts";
-import { HoldWork } from "./work.ts";
 
 /** The ranges that one step looks at: some milliseconds of work. */
 const SLICE = 2_000;
@@ -45,20 +37,24 @@ const SLICE = 2_000;
 export class LeaseKeeper {
   readonly owner: api.Owner;
   readonly group: GroupId;
+  readonly family: KeeperFamily;
   readonly #view: WatchView;
   readonly #holds = new HoldTable();
   readonly #endedEpochs = new EndedEpochs();
   readonly #released = new GivenUpRanges();
   readonly #durations = new Map<string, api.LeaseDuration>();
-  #lastNumber = 0;
   /** Of the present step. */
   #events: LeaseEvent[] = [];
   /** The rest of a large frame. */
   #reading: Generator<void> | undefined;
 
-  constructor(owner: api.Owner, group: GroupId) {
+  constructor(owner: api.Owner, group: GroupId, parent?: LeaseKeeper) {
     this.owner = owner;
     this.group = group;
+    this.family = parent?.family ?? new KeeperFamily();
+    const member = { holds: this.#holds, ended: this.#endedEpochs, released: this.#released };
+    this.family.members.set(group, member);
+    this.#noteDurations([...(parent?.durations.values() ?? [])]);
     this.#view = new WatchView(owner, {
       onReshaped: (records) => this.#reshape(records),
       onOurs: (record, asOf) => this.#onOurs(record, asOf),
@@ -104,15 +100,10 @@ export class LeaseKeeper {
     return this.#holds.find(keyspace, key);
   }
 
-  /** Those that overlap a span, in key order. */
-  within(keyspace: string, span: Span): readonly Hold[] {
-    return this.#holds.within(keyspace, span);
-  }
-
   /** The same for a key that was in this hold: sooner while nothing has changed about its range. */
   findAgain({ record }: Hold, key: Uint8Array): Hold | undefined {
     const hold = this.#holds.get(record.descriptor.rangeId);
-    return hold?.record === record ? hold : this.#holds.find(record.descriptor.keyspace, key);
+    return hold?.record === record ? hold : this.family.find(record.descriptor.keyspace, key);
   }
 
   /** Where a range went that was here, as far as the watch has shown it. */
@@ -122,7 +113,7 @@ export class LeaseKeeper {
 
   /** Of the newest hold. What is unbroken since this number, or a lower one, is held now, too. */
   get lastNumber(): number {
-    return this.#lastNumber;
+    return this.family.lastNumber;
   }
 
   /** The lease terms last stated for each keyspace, whether anything is held in it or not. */
@@ -227,7 +218,7 @@ export class LeaseKeeper {
       // It was not held in between, and what was admitted before must not count as held all along.
       const wasLost = hold.kind === "expired" || hold.kind === "closed";
       const changed: Hold = { ...hold, kind };
-      if (wasLost && isHolding(hold, nowMs)) Object.assign(changed, this.#newRun());
+      if (wasLost && isHolding(hold, nowMs)) Object.assign(changed, this.family.newRun());
       this.#holds.put(changed);
       const again = hold.kind !== "granted";
       if (isServed && !wasServed) this.#events.push({ kind: "held", hold: changed, again });
@@ -262,7 +253,7 @@ export class LeaseKeeper {
       return known === undefined || shownFrom(record) > shownFrom(known);
     });
     const ours = records.filter((record) => !this.#endedEpochs.has(record));
-    const reshaping = reshape(this.#holds, ours, () => ++this.#lastNumber);
+    const reshaping = reshape(this.#holds, ours, () => ++this.family.lastNumber);
     if (reshaping !== undefined) this.#events.push({ kind: "reshaped", ...reshaping });
     for (const heir of this.#released.follow(news)) {
       const { epoch, rangeId, span } = heir.descriptor;
@@ -298,7 +289,7 @@ export class LeaseKeeper {
     this.#released.delete(rangeId);
     this.#endedEpochs.delete(rangeId);
     const lease = this.#holds.leaseWith(freshTerms(record, shownAt));
-    const granted = grantedHold(record, this.#newRun(), lease);
+    const granted = grantedHold(record, this.family.newRun(), lease);
     this.#events.push({ kind: "granted", hold: granted });
     this.#noteAsked(granted, record, asOf);
   }
@@ -369,11 +360,6 @@ export class LeaseKeeper {
     if (seenAt !== undefined) this.#endedEpochs.note(rangeId, { epoch: hold.epoch, seenAt });
     const cause = hold.isUntrusted ? "untrusted" : why;
     this.#events.push({ kind: "ended", hold: { ...hold, kind: "ended" }, why: cause });
-  }
-
-  #newRun(): HoldRun {
-    const number = ++this.#lastNumber;
-    return { number, unbrokenSince: number, work: new HoldWork() };
   }
 
   #noteDirectory(nowMs: MonotonicMs, isAway: boolean): void {

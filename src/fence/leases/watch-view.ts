@@ -4,10 +4,17 @@
  * that yields after each one. `asOf` advances only when the whole frame has been read.
  */
 
-import type { Revision } from "../../base/brands.ts";
+import type { GroupId, Revision } from "../../base/brands.ts";
 import { bytesEqual } from "../../base/bytes.ts";
-import { spanContains, spansEqual } from "../../base/span.ts";
-import type { Descriptor, Owner, RangeChange, RangeRecord, WatchFrame } from "../../wire/api.ts";
+import { spanContains, spansEqual, spansOverlap } from "../../base/span.ts";
+import type {
+  Descriptor,
+  HandedOn,
+  Owner,
+  RangeChange,
+  RangeRecord,
+  WatchFrame,
+} from "../../wire/api.ts";
 
 /** Enough to send clients on; the directory knows all of them. */
 const DEPARTED_MAX = 1_024;
@@ -26,6 +33,8 @@ export class WatchView {
   readonly #listener: ViewListener;
   #ours: Map<string, RangeRecord> = new Map();
   readonly #departed = new Map<string, RangeRecord>();
+  /** The spans that shard splits have taken, by their new group. The view leaves them out. */
+  readonly #handedOn = new Map<GroupId, HandedOn>();
   #lastShown: Descriptor | undefined;
   /** The view is complete up to here; undefined: no snapshot yet. */
   asOf: Revision | undefined;
@@ -53,12 +62,21 @@ export class WatchView {
     return undefined;
   }
 
-  #isOurs({ descriptor: { owner } }: RangeRecord): boolean {
+  #isOurs({ descriptor: { descriptorRevision, keyspace, owner, span } }: RangeRecord): boolean {
+    for (const gone of this.#handedOn.values()) {
+      if (
+        gone.keyspace === keyspace &&
+        spansOverlap(gone.span, span) &&
+        descriptorRevision <= gone.revision
+      )
+        return false;
+    }
     return owner?.nodeId === this.#owner.nodeId && owner.incarnation === this.#owner.incarnation;
   }
 
   /** A frame that is older than the view changes nothing. */
   *read(frame: WatchFrame): Generator<void> {
+    yield* this.#forgetHandedOn(frame.handedOn ?? []);
     const { asOf } = this;
     const last = frame.kind === "changes" ? frame.revisions.at(-1) : frame.header;
     if (last === undefined) return;
@@ -69,6 +87,16 @@ export class WatchView {
       if (revision > (asOf ?? 0)) yield* this.#readRevision(changes, revision);
     }
     this.asOf = last.revision;
+  }
+
+  *#forgetHandedOn(spans: readonly HandedOn[]): Generator<void> {
+    if (spans.every(({ group }) => this.#handedOn.has(group))) return;
+    for (const span of spans) this.#handedOn.set(span.group, span);
+    for (const [rangeId, record] of this.#ours) {
+      if (!this.#isOurs(record) && this.#ours.delete(rangeId))
+        this.#listener.onGone(rangeId, "expired");
+      yield;
+    }
   }
 
   *#readSnapshot(ranges: readonly RangeRecord[], revision: Revision): Generator<void> {

@@ -144,10 +144,10 @@ export class GroupSession {
   }
 
   /** Runs until stopped; and if this group was the first to tell of a copy, until all runs out. */
-  async run(): Promise<void> {
+  async run(isOpen = false): Promise<void> {
     const { clock, emit, group, onCopied, stopped, timers } = this.#with;
     /** undefined: there is no open session. */
-    let nextMs: number | undefined;
+    let nextMs: number | undefined = isOpen ? clock.nowMs() : undefined;
     while (!stopped.aborted && this.#copied === undefined) {
       const waitMs = (nextMs ?? 0) - clock.nowMs();
       if (nextMs !== undefined && waitMs > 0) await this.#waker.pause(timers, waitMs, stopped);

@@ -6,7 +6,7 @@
  * up. And they go on waiting, even after it has failed, until the range's record no longer has it.
  */
 
-import type { Incarnation, Revision } from "../../base/brands.ts";
+import type { GroupId, Incarnation, Revision } from "../../base/brands.ts";
 import { TokenBucket } from "../../base/token-bucket.ts";
 import { CoordinationError } from "../../client/errors.ts";
 import { linkAborts, type LinkedAbort, sleep, Waker } from "../../client/wait.ts";
@@ -30,6 +30,7 @@ const WHY_CHARS_MAX = 200;
 
 export interface FollowedRange {
   readonly descriptor: Descriptor;
+  readonly group: () => GroupId;
   readonly range: DataRange & KeyRange;
   readonly holdings: readonly Holding[];
   readonly isLeaseHeld: () => boolean;
@@ -114,7 +115,8 @@ export class Follower {
   /** undefined: the directory did not answer. */
   async report(report: Report, signal: AbortSignal): Promise<ReportCopiesAnswer | undefined> {
     const { client, owner } = this.#with;
-    const { epoch, group, rangeId } = this.#of.descriptor;
+    const { epoch, rangeId } = this.#of.descriptor;
+    const group = this.#of.group();
     const reports = [{ ...report, rangeId, epoch, nodeId: this.nodeId, copyId: this.#copyId }];
     return client.moves.reportCopies({ owner, group, reports }, { signal }).catch(ignoreRefusal);
   }
@@ -233,7 +235,8 @@ export class Follower {
   async #reportUntilAnswered(report: Report): Promise<void> {
     const { signal } = this.#ending;
     while (!signal.aborted && (report.event === "failed" || !this.#hasFailed)) {
-      if ((await this.report(report, signal)) !== undefined) return;
+      const answer = await this.report(report, signal);
+      if (answer !== undefined && answer.refused[0] !== "WRONG_GROUP") return;
       await sleep(this.#with.timers, RETRY_MS, signal);
     }
   }

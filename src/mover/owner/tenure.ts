@@ -3,7 +3,7 @@
  * the node's own, keeps a follower for each copy in the range's record, and hands the range over.
  */
 
-import type { Revision } from "../../base/brands.ts";
+import type { GroupId, Revision } from "../../base/brands.ts";
 import { limited, linkAborts, type LinkedAbort, sleep } from "../../client/wait.ts";
 import type { RangeCopies } from "../../fence/group/hand-over.ts";
 import type { Descriptor, RangeRecord } from "../../wire/api.ts";
@@ -22,6 +22,8 @@ const KEPT: HandOverEnd = { became: "kept", revision: 0 as Revision };
 export class Tenure {
   readonly descriptor: Descriptor;
   readonly range: DataRange & KeyRange;
+  /** Changes when a shard split takes the range. */
+  group: GroupId;
   readonly #with: MoverContext;
   readonly #isLeaseHeld: () => boolean;
   readonly #ending: LinkedAbort;
@@ -36,6 +38,7 @@ export class Tenure {
     const { descriptor, epochFloor } = record;
     const { keyspace, span } = descriptor;
     this.descriptor = descriptor;
+    this.group = descriptor.group;
     this.range = { keyspace, span, namespace: namespaceOf({ keyspace, epochFloor }) };
     this.#with = context;
     this.#isLeaseHeld = isLeaseHeld;
@@ -72,7 +75,7 @@ export class Tenure {
     }
     const { descriptor, range } = this;
     const [isLeaseHeld, ended] = [this.#isLeaseHeld, this.#ending.signal];
-    const followed = { descriptor, range, holdings, isLeaseHeld, ended };
+    const followed = { descriptor, range, holdings, isLeaseHeld, ended, group: () => this.group };
     for (const [name, copy] of copies) {
       const known = this.#followers.get(name);
       const follower = known ?? new Follower(this.#with, followed, copy);
@@ -96,6 +99,8 @@ export class Tenure {
    */
   async handOver({ isIdle, revision, successorId }: HandOverAsk): Promise<HandOverEnd> {
     const { isBusy, stopped, timers } = this.#with;
+    // After a shard split the seat starts over in the new group, and ignores this attempt.
+    const { group } = this;
     await this.#started;
     const followers = [...this.#followers.values()];
     const successor = followers.find(({ nodeId }) => nodeId === successorId);
@@ -112,10 +117,11 @@ export class Tenure {
     ]);
     if (confirmed === undefined) return KEPT;
     const report = { event: "confirmed", handOverRevision: revision, ...confirmed } as const;
-    while (!stopped.aborted) {
+    while (!stopped.aborted && group === this.group) {
       const answer = await successor.report(report, stopped);
       const refused = answer?.refused[0];
-      if (answer !== undefined && refused !== "SESSION_CLOSED") {
+      if (refused === "WRONG_GROUP" && this.hasEnded) break;
+      if (answer !== undefined && refused !== "SESSION_CLOSED" && refused !== "WRONG_GROUP") {
         if (refused === "NO_SUCCESSOR" || refused === "NOT_FOUND") return KEPT;
         return { became: refused ? "over" : "handedOver", revision: answer.header.revision };
       }

@@ -1,7 +1,8 @@
 /**
  * The moves of routed chaos: a second keyspace whose nodes keep two copies of each range on their
  * own disks. Its ranges are moved all the time, under writes and beside every other fault, and
- * now and then one of its nodes is killed. At the end every acknowledged write is read back.
+ * now and then one of its nodes is killed, or its metadata shard is split.
+ * At the end every acknowledged write is read back.
  */
 
 import type { Prng } from "../../../src/base/prng.ts";
@@ -17,6 +18,7 @@ import { LEASE_MS } from "./operator.ts";
 const KEYSPACE = "moving";
 const NODE_IDS = ["m1", "m2", "m3"];
 const ACT_EVERY_MS = 2_000;
+const SPLIT_EVERY_ACTS = 3;
 const KILL_EVERY_ACTS = 8;
 
 export interface MovingDataOptions {
@@ -34,33 +36,53 @@ export interface MovingData {
 export async function startMovingData(options: MovingDataOptions): Promise<MovingData> {
   const { cleanups, endpoints, folder, prng } = options;
   const cadastre = connect(endpoints);
-  const { directory, moves } = cadastre.client;
+  const { directory, keyspaces, moves } = cadastre.client;
   const fleet = new LocalFleet({ endpoints, folder, keyspace: KEYSPACE });
   let isOver = false;
   cleanups.add(() => {
     isOver = true;
     return cadastre.close().then(() => fleet.close());
   });
-  const settings = { partitions: 3, data: "local", replicas: 2, leaseMs: LEASE_MS } as const;
+  const settings = { partitions: 4, data: "local", replicas: 2, leaseMs: LEASE_MS } as const;
   await cadastre.ensureKeyspace(KEYSPACE, settings);
   const ports = await freePorts(NODE_IDS.length);
   const start = (id: string) => fleet.start(id, ports[NODE_IDS.indexOf(id)] ?? 0);
   await Promise.all(NODE_IDS.map(start));
   const routes = await cadastre.client.routes({ keyspace: KEYSPACE });
   const writers = new Writers(fleet.keyValues(routes), 2);
-  const acts = { "move-started": 0, "mover-killed": 0 };
+  const acts = { "move-started": 0, "mover-killed": 0, "shard-split": 0 };
 
   const startMove = async (): Promise<void> => {
     const { descriptor } = prng.pick((await directory.listRanges({ keyspace: KEYSPACE })).ranges);
     const toNodeId = prng.pick(NODE_IDS.filter((id) => id !== descriptor.owner?.nodeId));
-    await moves.startMove({ ...expectedOf(descriptor), toNodeId, settleMs: 500 });
+    await moves.startMove({
+      ...expectedOf(descriptor),
+      group: descriptor.group,
+      toNodeId,
+      settleMs: 500,
+    });
     acts["move-started"]++;
+  };
+  const splitShard = async (): Promise<void> => {
+    const { ranges } = await directory.listRanges({ keyspace: KEYSPACE });
+    const inner = ranges.findLast(
+      ({ descriptor }, at) => descriptor.group === ranges[at - 1]?.descriptor.group,
+    );
+    if (inner === undefined) return startMove();
+    await keyspaces.splitShard({
+      keyspace: KEYSPACE,
+      key: inner.descriptor.span.startKey,
+      enable: true,
+    });
+    acts["shard-split"]++;
   };
   const acting = (async () => {
     for (let count = 1; !isOver; count++) {
-      await startMove().catch((error: unknown) => {
-        if (!(error instanceof CoordinationError)) throw error;
-      });
+      await (count % SPLIT_EVERY_ACTS === 0 ? splitShard() : startMove()).catch(
+        (error: unknown) => {
+          if (!(error instanceof CoordinationError)) throw error;
+        },
+      );
       if (count % KILL_EVERY_ACTS === 0) {
         const id = prng.pick(NODE_IDS);
         await fleet.kill(id);

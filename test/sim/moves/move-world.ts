@@ -22,7 +22,7 @@ import { type AnyStream, type CallContext, methodOf } from "../../../src/wire/ap
 import { byMethod } from "../../../src/wire/methods.ts";
 import { there } from "../../there.ts";
 import { VirtualClients } from "../virtual-clients.ts";
-import { SHARD, VirtualCluster } from "../virtual-cluster.ts";
+import { SHARD, VirtualCluster, type VirtualClusterOptions } from "../virtual-cluster.ts";
 
 export const KEYSPACE = "kv";
 
@@ -48,11 +48,17 @@ export class MoveWorld {
   readonly #clients: VirtualClients;
   readonly #transfers: MemoryTransfers;
   readonly #directories = new MemoryNodeData();
+  readonly #keyspaces: string[];
   #processCount = 0;
 
-  constructor(seed: number) {
+  constructor(
+    seed: number,
+    { keyspaces = [KEYSPACE], ...options }: VirtualClusterOptions & { keyspaces?: string[] } = {},
+  ) {
+    this.#keyspaces = keyspaces;
     this.prng = Prng.fromSeed(seed);
     this.cluster = new VirtualCluster({
+      ...options,
       seed,
       peerDelayMs: 1,
       clockOf: (id, clock) => {
@@ -98,7 +104,7 @@ export class MoveWorld {
       address: `${id}:80`,
       dataDir: id,
       reportLoad: false,
-      keyspaces: [KEYSPACE],
+      keyspaces: this.#keyspaces,
       mover: this.#diskOf(store, clock),
       copyTimeoutMs: 500,
     });

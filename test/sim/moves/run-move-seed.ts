@@ -12,6 +12,7 @@ import { SeedFailure } from "../seed-failure.ts";
 import { SHARD } from "../virtual-cluster.ts";
 import { Appenders, MOVED_DATA } from "./appenders.ts";
 import { KEYSPACE, MoveWorld } from "./move-world.ts";
+import { Pacer } from "./pacer.ts";
 
 const STEPS = ["prepare", "copy", "catchUp", "handOver", "cutover", "settle", "cleanup"] as const;
 const PARTIES = ["source", "destination", "replica", "leader"] as const;
@@ -28,7 +29,6 @@ const LEASE_MS = 3_000;
 const NODE_IDS = ["a", "b", "c", "d", "e"];
 const HOT_KEYS = ["apple", "mango", "zebra"];
 const COLD_KEYS = Array.from({ length: 20 }, (_, at) => `cold-${at}`);
-const HEAL_WITHIN_MS = 120_000;
 
 export interface MoveRun {
   /** The step that the move was at when the fault came. */
@@ -56,13 +56,18 @@ class MoveSimulation {
   readonly #case: (typeof CASES)[number];
   readonly #world: MoveWorld;
   readonly #copies: number;
-  /** What an actor has thrown. */
-  #failure: { readonly error: unknown } | undefined;
+  readonly #pacer: Pacer;
   #isWriting = true;
 
   constructor(seed: number) {
     this.#case = caseOf(seed);
     this.#world = new MoveWorld(seed);
+    this.#pacer = new Pacer(this.#world.cluster.clock, {
+      onLate: (what) => {
+        const state = JSON.stringify({ step: this.#move?.step, copies: this.#range.replicas });
+        must(false, MOVE_ENDS, `${what}; ${state}`);
+      },
+    });
     this.#copies = this.#world.between(this.#case.party === "replica" ? 2 : 1, 3);
   }
 
@@ -70,7 +75,7 @@ class MoveSimulation {
     const world = this.#world;
     const load = await this.#setUp();
     const writers = Promise.all(HOT_KEYS.map((key) => this.#keepAppending(load, key)));
-    this.#inBackground(writers);
+    this.#pacer.inBackground(writers);
     const { owner, replicas } = this.#range;
     const source = there(owner).nodeId;
     const holders = [source, ...replicas.map(({ nodeId }) => nodeId)];
@@ -86,19 +91,19 @@ class MoveSimulation {
     const range = { rangeId, expectedEpoch, expectedDescriptorRevision };
     const settleMs = world.between(300, 1_500);
     const { moves } = world.cadastre.client;
-    this.#inBackground(moves.startMove({ ...range, toNodeId: destination, settleMs }));
+    this.#pacer.inBackground(moves.startMove({ ...range, toNodeId: destination, settleMs }));
 
     const wanted = STEPS.indexOf(this.#case.step);
     const reached = (): number => STEPS.findIndex((step) => step === this.#move?.step);
     if (this.#case.step === "catchUp") {
       // The owner reports this step only if it lasts, so the snapshot needs a backlog behind it.
       const copied = there(world.stores.get(destination));
-      await this.#until("the copy begins", 5, () => [...copied.entries(KEYSPACE)].length > 0);
+      await this.#pacer.until("the copy begins", 5, () => [...copied.entries(KEYSPACE)].length > 0);
       for (const padding of [2_000, 0]) {
-        await this.#wait(Promise.all(COLD_KEYS.map((key) => load.append(key, padding))));
+        await this.#pacer.wait(Promise.all(COLD_KEYS.map((key) => load.append(key, padding))));
       }
     }
-    await this.#until("the move reaches its step", 1, () => reached() >= wanted);
+    await this.#pacer.until("the move reaches its step", 1, () => reached() >= wanted);
     world.slowMs.set(destination, slowMs);
     const { moveId, step: struckAt } = there(this.#move);
     const undo = await this.#strike({
@@ -111,22 +116,22 @@ class MoveSimulation {
       this.#checkSource(load, moveId, source);
       return isOver();
     };
-    await this.#until(
+    await this.#pacer.until(
       "time passes",
       10,
       watching(() => this.#nowMs >= healAtMs),
     );
-    this.#inBackground(undo());
-    await this.#until(
+    this.#pacer.inBackground(undo());
+    await this.#pacer.until(
       "the move ends, and the range has all its copies",
       10,
       watching(() => this.#isAtRest),
     );
 
     this.#isWriting = false;
-    await this.#wait(writers);
+    await this.#pacer.wait(writers);
     await this.#checkData(load);
-    const { step: ended } = (await this.#wait(moves.getMove({ moveId }))).move;
+    const { step: ended } = (await this.#pacer.wait(moves.getMove({ moveId }))).move;
     return { struckAt, ended, acknowledged: load.acknowledgedCount, virtualMs: this.#nowMs };
   }
 
@@ -155,13 +160,15 @@ class MoveSimulation {
     const world = this.#world;
     const replicas = this.#copies > 1 ? { replicas: this.#copies } : {};
     const options = { kind: "range", data: "local", placement: "auto", ...replicas } as const;
-    await this.#wait(world.cadastre.ensureKeyspace(KEYSPACE, { ...options, leaseMs: LEASE_MS }));
-    await this.#wait(Promise.all(NODE_IDS.map((id) => world.start(id))));
-    const load = new Appenders(world, await this.#wait(world.cadastre.routes(KEYSPACE)));
-    await this.#until("the range has its copies", 10, () => this.#isAtRest);
-    await this.#wait(Promise.all(COLD_KEYS.map((key) => load.append(key, 1_000))));
+    await this.#pacer.wait(
+      world.cadastre.ensureKeyspace(KEYSPACE, { ...options, leaseMs: LEASE_MS }),
+    );
+    await this.#pacer.wait(Promise.all(NODE_IDS.map((id) => world.start(id))));
+    const load = new Appenders(world, await this.#pacer.wait(world.cadastre.routes(KEYSPACE)));
+    await this.#pacer.until("the range has its copies", 10, () => this.#isAtRest);
+    await this.#pacer.wait(Promise.all(COLD_KEYS.map((key) => load.append(key, 1_000))));
     // Every node has checked in by now, so each can be a destination.
-    await this.#wait(world.pass(1_100));
+    await this.#pacer.wait(world.pass(1_100));
     return load;
   }
 
@@ -191,36 +198,12 @@ class MoveSimulation {
 
   /** Every key takes one more write, which shows its whole value. Then every copy has all. */
   async #checkData(load: Appenders): Promise<void> {
-    const served = await this.#wait(Promise.all(load.keys.map((key) => load.append(key))));
+    const served = await this.#pacer.wait(Promise.all(load.keys.map((key) => load.append(key))));
     must(served.every(Boolean), MOVE_ENDS, "the range is not served after the move");
     for (const { inSync, nodeId } of this.#range.replicas) {
       const hasAll = load.isAllIn(there(this.#world.stores.get(nodeId)));
       must(hasAll || !inSync, MOVED_DATA, `${nodeId} is in sync, and lacks an acknowledged write`);
     }
     load.checkOneWriter();
-  }
-
-  #inBackground(work: Promise<unknown>): void {
-    work.catch((error: unknown) => (this.#failure ??= { error }));
-  }
-
-  async #wait<T>(work: Promise<T>): Promise<T> {
-    let done: { readonly value: T } | undefined;
-    this.#inBackground(work.then((value) => (done = { value })));
-    await this.#until("a call is answered", 5, () => done !== undefined);
-    return there(done).value;
-  }
-
-  async #until(what: string, stepMs: number, condition: () => boolean): Promise<void> {
-    const endMs = this.#nowMs + HEAL_WITHIN_MS;
-    for (;;) {
-      if (this.#failure !== undefined) throw this.#failure.error;
-      if (condition()) return;
-      if (this.#nowMs >= endMs) {
-        const state = JSON.stringify({ step: this.#move?.step, copies: this.#range.replicas });
-        must(false, MOVE_ENDS, `not within ${HEAL_WITHIN_MS} ms: ${what}; ${state}`);
-      }
-      await this.#world.cluster.clock.advance(stepMs);
-    }
   }
 }

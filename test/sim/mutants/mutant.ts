@@ -18,8 +18,8 @@ export interface Mutant {
   readonly bug: string;
   readonly lacks: string | undefined;
   readonly hunks: readonly Hunk[];
-  /** Set for the patches in moves/, whose code the other simulations do not run. */
-  readonly simulation?: "moves";
+  /** Set for the patches in these folders, whose code the other simulations do not run. */
+  readonly simulation?: "moves" | "splits";
 }
 
 interface Hunk {
@@ -54,8 +54,8 @@ export function parseMutant(name: string, text: string): Mutant {
     throw new Error(`${name} is no mutant; give either hunks or "lacks:"`);
   }
   const hunks = parts.map((part) => parseHunk(name, part));
-  const own = name.startsWith("moves/") ? { simulation: "moves" as const } : {};
-  return { id: Number(id), source, bug, lacks, hunks, ...own };
+  const simulation = (["moves", "splits"] as const).find((one) => name.startsWith(`${one}/`));
+  return { id: Number(id), source, bug, lacks, hunks, ...(simulation && { simulation }) };
 }
 
 function parseHunk(name: string, text: string): Hunk {

@@ -8,6 +8,7 @@ if (mutant !== undefined) plant(mutant);
 const loaders = {
   cores: async () => (await import("../raft-simulation.ts")).runRaftSeed,
   whole: async () => (await import("../run-seed.ts")).runSeed,
+  splits: async () => (await import("../splits/run-split-seed.ts")).runSplitSeed,
   moves: async () => (await import("../moves/run-move-seed.ts")).runMoveSeed,
 };
 const run: (seed: number) => unknown = await loaders[simulation]();

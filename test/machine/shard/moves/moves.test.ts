@@ -239,10 +239,10 @@ test("a late report about a merged range never applies to a new one with its bou
   const retired = there(shard.ranges(1)[1]);
   const late = shard.prepare(retired.rangeId, "b", "failed");
   shard.merge(rangeId, retired.rangeId);
-  expect(rejected(shard, late)).toBe("notFound");
+  expect(rejected(shard, late)).toBe("notOwner");
   shard.noop();
   shard.splitAt(rangeId, "m");
-  expect(rejected(shard, late)).toBe("notFound");
+  expect(rejected(shard, late)).toBe("notOwner");
   const start = (): unknown => reasonOf(shard.start(rangeId, "c", expectedOf(retired)));
   expect(rejected(shard, start)).toBe("rangeNotFound");
   expect(shard.ranges(1).map((range) => shard.copies(range.rangeId))).toEqual(["a b", "a b"]);
@@ -260,4 +260,15 @@ test("a split that was given up leaves a whole range, and its late command is st
     reasonOf(shard.apply({ kind: "splitRange", ...original, atOnce: true }));
   expect(rejected(shard, again)).toBe("staleDescriptor");
   expect(shard.moveTo(rangeId, "b").step).toBe("settle");
+});
+
+test("a late confirmation of a range that was merged away tells its sender to stop", () => {
+  const { rangeId, shard } = ownedRange();
+  shard.splitAt(rangeId, "t");
+  const rightId = there(shard.ranges(1)[1]).rangeId;
+  const { moveId } = shard.moveTo(rightId, "b", "handOver");
+  const late = shard.prepare(rightId, "b", "confirmed");
+  shard.apply({ kind: "abortMove", moveId });
+  expect(shard.merge(rangeId, rightId).result.kind).toBe("boundsAnswered");
+  expect(rejected(shard, late)).toBe("notOwner");
 });

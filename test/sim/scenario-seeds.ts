@@ -1,12 +1,27 @@
-/** `npm run sim -- --moves`: seeds of the move simulation, one after the other. */
+/** `npm run sim -- --moves` and `--splits`: their seeds, one after the other. */
 
 import { writeFileSync } from "node:fs";
-import type { SimOptions } from "../options.ts";
-import { SeedFailure } from "../seed-failure.ts";
-import { runMoveSeed } from "./run-move-seed.ts";
+import type { SimOptions } from "./options.ts";
+import { SeedFailure } from "./seed-failure.ts";
+import { runMoveSeed } from "./moves/run-move-seed.ts";
+import { runSplitSeed } from "./splits/run-split-seed.ts";
+
+/** Each returns what happened, for the coverage. */
+const SCENARIOS = {
+  "--moves": async (seed: number) => {
+    const { ended, struckAt } = await runMoveSeed(seed);
+    return [ended, `fault at ${struckAt}`];
+  },
+  "--splits": runSplitSeed,
+};
+
+export function isScenario(flag: string): flag is keyof typeof SCENARIOS {
+  return Object.hasOwn(SCENARIOS, flag);
+}
 
 /** Returns the exit code. */
-export async function runMoveSeeds(
+export async function runScenarioSeeds(
+  flag: keyof typeof SCENARIOS,
   { first, jsonFile, minutes = Infinity, seeds = Infinity }: SimOptions,
   say: (line: string) => void,
 ): Promise<number> {
@@ -17,13 +32,11 @@ export async function runMoveSeeds(
   for (; count < seeds && performance.now() < endMs; count++) {
     const seed = first + count;
     try {
-      const { ended, struckAt } = await runMoveSeed(seed);
-      for (const what of [ended, `fault at ${struckAt}`])
-        coverage[what] = (coverage[what] ?? 0) + 1;
+      for (const what of await SCENARIOS[flag](seed)) coverage[what] = (coverage[what] ?? 0) + 1;
     } catch (error) {
       if (!(error instanceof SeedFailure)) throw error;
       failed.push({ seed, what: error.what });
-      say(`${error.message}; again: npm run sim -- --moves --seed ${seed}`);
+      say(`${error.message}; again: npm run sim -- ${flag} --seed ${seed}`);
     }
   }
   const report = { seeds: count, passed: count - failed.length, failed, coverage };

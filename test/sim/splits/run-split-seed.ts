@@ -1,0 +1,209 @@
+/**
+ * One seed of the split simulation: one shard becomes four under writes, hand-overs, moves and
+ * range splits. At a drawn step of each split, a leader or a storage node is killed or frozen, or
+ * the split is abandoned. Every fourth seed has no fault, and then nothing may fail or expire.
+ */
+
+import { type GroupId, ROOT_GROUP, type ServerId } from "../../../src/base/brands.ts";
+import { utf8ToBytes } from "../../../src/base/bytes.ts";
+import { CoordinationError } from "../../../src/client/errors.ts";
+import type { ShardState } from "../../../src/machine/shard/state.ts";
+import { Appenders } from "../moves/appenders.ts";
+import { KEYSPACE, MoveWorld } from "../moves/move-world.ts";
+import { Pacer } from "../moves/pacer.ts";
+import { must } from "../must.ts";
+import { SeedFailure } from "../seed-failure.ts";
+import { BOUNDS, handOver, KEYS, lookUp, move, NODE_IDS, PLAIN, reshape } from "./actors.ts";
+import { SplitChecks } from "./checks.ts";
+
+const UNNOTICED = 36;
+const SPLIT_ENDS = 37;
+const LEASE_MS = 3_000;
+const SPLITS = 3;
+const SMALL_LOG = {
+  checkpointBytesMin: 1_024,
+  logTrailingBytes: 2_048,
+  snapshotBytesPerSecond: 1e9,
+};
+
+/** What operations that race each other are told, with or without a split. */
+const CONFLICTS = ["STALE_EPOCH", "SUCCESSOR_RECORDED", "NO_SUCCESSOR", "BOUNDS_STAY", "NOT_FOUND"];
+
+type Reached = (parent: ShardState | undefined, child: ShardState | undefined) => unknown;
+const STEPS: Record<string, Reached> = {
+  plan: () => true,
+  seal: (parent) => parent?.seal,
+  copy: (_parent, child) => child?.inbound?.ranges,
+  fence: (parent) => parent?.outbound,
+  switch: (_parent, child) => child?.inbound?.items[0],
+  open: (_parent, child) => child?.origin,
+};
+
+/** Returns what happened, for the coverage. */
+export async function runSplitSeed(seed: number): Promise<readonly string[]> {
+  const simulation = new SplitSimulation(seed);
+  try {
+    await simulation.run();
+    return simulation.happened;
+  } catch (error) {
+    const steps = simulation.happened.join(", ");
+    const what = `${error instanceof Error ? error.message : "?"} (${steps})`;
+    throw new SeedFailure({ seed, what, troubles: [] }, `seed ${seed}: ${what}`, error);
+  }
+}
+
+class SplitSimulation {
+  readonly happened: string[] = [];
+  readonly #isCalm: boolean;
+  readonly #world: MoveWorld;
+  readonly #checks: SplitChecks;
+  readonly #pacer: Pacer;
+  #isActive = true;
+
+  constructor(seed: number) {
+    this.#isCalm = seed % 4 === 0;
+    const storage = seed % 2 === 1 ? { storage: SMALL_LOG } : {};
+    this.#world = new MoveWorld(seed, { keyspaces: [KEYSPACE, PLAIN], ...storage });
+    this.#checks = new SplitChecks(this.#world);
+    this.#pacer = new Pacer(this.#world.cluster.clock, {
+      onStep: () => [KEYSPACE, PLAIN].forEach((keyspace) => this.#checks.check(keyspace, KEYS)),
+      onLate: (what) => must(false, SPLIT_ENDS, what),
+    });
+  }
+
+  async run(): Promise<void> {
+    const [world, pacer, checks] = [this.#world, this.#pacer, this.#checks];
+    const load = await pacer.wait(this.#setUp());
+    await this.#untilServed();
+    const append = async (key: string): Promise<void> => {
+      must((await load.append(key)) || !this.#isCalm, UNNOTICED, `a write to ${key} failed`);
+    };
+    const actors = Promise.all([
+      ...KEYS.map((key) => this.#repeat(400, () => append(key))),
+      this.#repeat(100, () => handOver(world)),
+      this.#repeat(400, () => reshape(world)),
+      this.#repeat(4_000, () => move(world)),
+    ]);
+    pacer.inBackground(actors);
+    const opened = (): number => [...checks.shards.values()].filter(({ origin }) => origin).length;
+    for (let tries = 0; opened() < SPLITS; tries++) {
+      must(tries < 300, SPLIT_ENDS, "no split is accepted");
+      await pacer.wait(world.pass(world.between(0, 800)));
+      await this.#split();
+    }
+    await pacer.wait(world.pass(LEASE_MS + 500));
+    this.#isActive = false;
+    await pacer.wait(actors);
+    await this.#untilServed();
+    const served = await pacer.wait(Promise.all(KEYS.map((key) => load.append(key))));
+    must(served.every(Boolean), SPLIT_ENDS, "a range is not served after the splits");
+    await pacer.until("the watch shows the map", 10, () => checks.isWatchCurrent);
+    await pacer.until("nothing is left sealed", 10, () =>
+      [...checks.shards.values()].every(({ outbound, seal }) => !outbound && !seal),
+    );
+    if (!this.#isCalm) return;
+    must(checks.expiries === 0, UNNOTICED, `${checks.expiries} leases expired`);
+    must(checks.laterSnapshots === 0, UNNOTICED, "a watch started over");
+  }
+
+  async #setUp(): Promise<Appenders> {
+    const world = this.#world;
+    const { cadastre } = world;
+    const common = { kind: "range", leaseMs: LEASE_MS } as const;
+    const replicas = world.prng.chance(0.5) ? { replicas: 2 } : {};
+    await cadastre.ensureKeyspace(KEYSPACE, {
+      ...common,
+      data: "local",
+      placement: "auto",
+      ...replicas,
+    });
+    await cadastre.ensureKeyspace(PLAIN, { ...common, data: "none", placement: "manual" });
+    for (const keyspace of [KEYSPACE, PLAIN]) {
+      await cadastre.client.keyspaces.defineRanges({
+        keyspace,
+        splitKeys: BOUNDS.map(utf8ToBytes),
+      });
+      this.#pacer.inBackground(this.#checks.watch(keyspace));
+    }
+    await Promise.all(NODE_IDS.map((id) => world.start(id)));
+    return new Appenders(world, await cadastre.routes(KEYSPACE));
+  }
+
+  /** Every range that has an owner is served by it, and all with data have one. */
+  #untilServed(): Promise<void> {
+    const isServed = (keyspace: string, key: string): boolean => {
+      const nodeId = this.#checks.rangeOf(keyspace, key)?.owner?.nodeId;
+      if (nodeId === undefined) return keyspace === PLAIN;
+      return this.#world.processes.get(nodeId)?.node?.seat.isHeld(keyspace, key) === true;
+    };
+    return this.#pacer.until("all ranges are served", 10, () =>
+      KEYS.every((key) => isServed(KEYSPACE, key) && isServed(PLAIN, key)),
+    );
+  }
+
+  async #split(): Promise<void> {
+    const [world, pacer, { shards }] = [this.#world, this.#pacer, this.#checks];
+    const { keyspaces } = world.cadastre.client;
+    const [keyspace, key] = [world.prng.pick([KEYSPACE, PLAIN]), world.prng.pick(BOUNDS)];
+    const parent = (await pacer.wait(this.#attempt(lookUp(world, keyspace, key))))?.group;
+    const request = { keyspace, key: utf8ToBytes(key), enable: true };
+    const child = (await pacer.wait(this.#attempt(keyspaces.splitShard(request))))?.group;
+    if (parent === undefined || child === undefined || child === parent) return;
+    const isOver = (): boolean =>
+      world.cluster.runningIds.some((id) => {
+        const { lastGroup, split } = world.cluster.core(id).groups.rootState;
+        return lastGroup >= child && split?.child !== child;
+      });
+    if (!this.#isCalm) {
+      const [step, reached] = world.prng.pick(Object.entries(STEPS));
+      await pacer.until(
+        `step ${step}`,
+        1,
+        () => isOver() || Boolean(reached(shards.get(parent), shards.get(child))),
+      );
+      this.happened.push(`fault at ${step}`);
+      await this.#strike(parent, child);
+    }
+    await pacer.until("the split ends", 5, isOver);
+    this.happened.push(shards.get(child)?.origin ? "split" : "abandoned");
+  }
+
+  async #strike(parent: GroupId, child: GroupId): Promise<void> {
+    const world = this.#world;
+    const { cluster, prng } = world;
+    const party = prng.pick(["parent", "child", "root", "servers", "node", "operator"] as const);
+    const fault = prng.pick(["killed", "frozen"] as const);
+    if (party === "operator") {
+      await this.#pacer.wait(
+        this.#attempt(world.cadastre.client.keyspaces.abandonShardSplit({ group: child })),
+      );
+      return;
+    }
+    this.happened.push(`${party} ${fault}`);
+    const strike = (id: ServerId) => world.strikeServer(id, fault);
+    let undos;
+    if (party === "node") undos = [world.strikeNode(prng.pick(NODE_IDS), fault)];
+    else if (party === "servers") undos = cluster.ids.map(strike);
+    else undos = [strike(await cluster.leader({ parent, child, root: ROOT_GROUP }[party]))];
+    await this.#pacer.wait(world.pass(prng.pick([200, 1_500, 2 * LEASE_MS])));
+    await this.#pacer.wait(Promise.all(undos.map((undo) => undo())));
+  }
+
+  async #repeat(pauseMsMax: number, operate: () => Promise<void>): Promise<void> {
+    while (this.#isActive) {
+      await this.#attempt(operate());
+      await this.#world.pass(this.#world.between(0, pauseMsMax));
+    }
+  }
+
+  async #attempt<T>(call: Promise<T>): Promise<T | undefined> {
+    try {
+      return await call;
+    } catch (error) {
+      if (!(error instanceof CoordinationError) || error.reason === "INTERNAL") throw error;
+      const isExpected = !this.#isCalm || CONFLICTS.includes(error.reason);
+      must(isExpected, UNNOTICED, `a call failed: ${error.reason}: ${error.message}`);
+      return undefined;
+    }
+  }
+}

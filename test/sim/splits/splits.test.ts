@@ -1,0 +1,22 @@
+// Shard splits that race writes, grants, moves and faults.
+import { expect, test } from "vitest";
+import { readMutants } from "../mutants/mutant.ts";
+import { runTrial } from "../mutants/trial.ts";
+import { runSplitSeed } from "./run-split-seed.ts";
+
+test.each(Array.from({ length: 16 }, (_, seed) => seed))(
+  "one shard becomes four, and each key keeps one group and one owner: seed %i",
+  async (seed) => {
+    expect(await runSplitSeed(seed)).toContain("split");
+  },
+  120_000,
+);
+
+test.each(readMutants().filter(({ simulation }) => simulation === "splits"))(
+  "the simulation notices when $bug",
+  async (mutant) => {
+    const found = await runTrial({ mutant, simulation: "splits", first: 0, last: 15 });
+    expect(found.kind, found.what).toBe("accused");
+  },
+  300_000,
+);
