@@ -19,12 +19,12 @@ const PART_BYTES: number = 128 * 1024;
 
 export class SpanCopy {
   readonly #attempt: Revision;
-  readonly #stage: (command: StageSpan) => Promise<void>;
+  readonly #stage: (command: StageSpan) => Promise<unknown>;
   #sent: FrozenSpan | undefined;
   #parts = 0;
 
   /** `stage` resolves when the part is applied. If it rejects, the attempt is over. */
-  constructor(attempt: Revision, stage: (command: StageSpan) => Promise<void>) {
+  constructor(attempt: Revision, stage: (command: StageSpan) => Promise<unknown>) {
     this.#attempt = attempt;
     this.#stage = stage;
   }
@@ -35,7 +35,7 @@ export class SpanCopy {
     const ranges: CarriedRange[] = [];
     const items: CarriedItem[] = [];
     let bytes = 0;
-    const flush = (): Promise<void> => {
+    const flush = (): Promise<unknown> => {
       bytes = 0;
       const part = { attempt: this.#attempt, part: this.#parts++ };
       return this.#stage({

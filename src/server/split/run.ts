@@ -8,6 +8,7 @@ import { ROOT_GROUP, type Revision } from "../../base/brands.ts";
 import type { MachineRequest } from "../../machine/common/feature.ts";
 import type { RootCommand } from "../../machine/root/commands.ts";
 import type { ShardSplit } from "../../machine/root/types.ts";
+import type { ShardResult } from "../../machine/shard/answers.ts";
 import type { ShardCommand } from "../../machine/shard/commands.ts";
 import { hasWholeSpan } from "../../machine/shard/split/child.ts";
 import { freezeSpan } from "../../machine/shard/split/frozen-span.ts";
@@ -18,6 +19,8 @@ import { SpanCopy } from "./copy.ts";
 import { HEAD_START } from "./plan.ts";
 
 const STEP_TIMEOUT_MS = 1_000;
+/** Some tens of milliseconds of work. */
+const OPEN_SLICE = 10_000;
 const STEP_TRIES = 5;
 /** A span that keeps changing is fenced after this many rounds, and pauses a little longer. */
 const ROUNDS_MAX = 5;
@@ -47,7 +50,10 @@ export class SplitRun {
       return why;
     }
     const rootRevision = await this.#tellRoot({ kind: "switchSplit", child });
-    await this.#tell(this.#child, { kind: "openSpan", rootRevision });
+    const open = { kind: "openSpan", rootRevision, rangeCount: OPEN_SLICE } as const;
+    let answered;
+    do answered = await this.#tell(this.#child, open);
+    while (answered === "spanOpening");
     await this.#tell(this.#parent, { kind: "endSplit", group: child });
     await this.#tellRoot({ kind: "finishSplit", child });
     return undefined;
@@ -87,10 +93,11 @@ export class SplitRun {
     return revision;
   }
 
-  async #tell({ access }: ShardGroup, command: ShardCommand): Promise<void> {
+  async #tell({ access }: ShardGroup, command: ShardCommand): Promise<ShardResult["kind"]> {
     const { result } = await this.#submit(access, command);
     if (result.kind === "refused")
       throw new SplitInterrupted(`group ${access.group}: ${result.reason}`);
+    return result.kind;
   }
 
   async #submit<Command, Answer, Event>(

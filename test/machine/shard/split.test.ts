@@ -18,7 +18,7 @@ import { RandomRun } from "./random-run.ts";
 
 const CHILD = 2 as GroupId;
 const FIRST = 5_000_000_000 as Revision;
-const OPEN = { kind: "openSpan", rootRevision: 1 as Revision } as const;
+const OPEN = { kind: "openSpan", rootRevision: 1 as Revision, rangeCount: 2 } as const;
 const FENCE = { kind: "fenceSpan", group: CHILD } as const;
 
 /** Through the codec, as from a log. */
@@ -86,7 +86,9 @@ test("parent and child together are the unsplit shard, and their leases end when
     const parent = prng.chance(0.5) ? reloaded(shard.machine) : shard.machine;
     const { ranges, items } = there(parent.state.outbound);
     await copy.send(ranges, items);
-    apply(child, OPEN, 9_000);
+    for (let afterMs = 9_000; apply(child, OPEN, afterMs).kind === "spanOpening"; afterMs = 0) {
+      if (prng.chance(0.5)) child = reloaded(child);
+    }
     apply(parent, { kind: "endSplit", group: CHILD });
     expect([...rangesOf(reloaded(parent)), ...rangesOf(reloaded(child))]).toEqual(
       rangesOf(unsplit),
@@ -160,4 +162,18 @@ test.each([
   expect([apply(child, OPEN).kind, request()]).toEqual(["refused", "refused"]);
   await copy.send(ranges, items);
   expect([apply(child, OPEN).kind, request()]).toEqual([kind, kind]);
+});
+
+test("a lease that runs out while the child opens has ended when it is open", async () => {
+  const { shard, right } = sealed();
+  shard.splitAt(right, "t");
+  shard.open("a");
+  shard.grant(right, "a");
+  apply(shard.machine, FENCE);
+  const child = ShardMachine.newborn(CHILD, FIRST);
+  const { ranges, items } = there(shard.machine.state.outbound);
+  await new SpanCopy(shard.revision, async (part) => apply(child, part)).send(ranges, items);
+  expect(apply(child, { ...OPEN, rangeCount: 1 }).kind).toBe("spanOpening");
+  apply(child, OPEN, 3_000);
+  expect(rangesOf(reloaded(child))).toMatchObject([{ record: { owner: undefined } }, {}]);
 });

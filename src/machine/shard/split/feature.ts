@@ -8,7 +8,7 @@ import { type Loader, table } from "../../common/snapshot/table.ts";
 import type { ShardCommand } from "../commands.ts";
 import type { ShardFeature, ShardState } from "../state.ts";
 import { revisionCodec } from "../types.ts";
-import { openSpan, type OpenSpan, stageSpan, type StageSpan } from "./child.ts";
+import { openSpan, type OpenSpan, type SpanOpening, stageSpan, type StageSpan } from "./child.ts";
 import { changedRanges, freezeSpan, putRange } from "./frozen-span.ts";
 import {
   endSplit,
@@ -33,14 +33,14 @@ import {
 
 declare module "../commands.ts" {
   interface ShardFeatures {
-    split: { command: SealSpan | FenceSpan | EndSplit | StageSpan | OpenSpan; result: never };
+    split: { command: SealSpan | FenceSpan | EndSplit | StageSpan | OpenSpan; result: SpanOpening };
   }
 }
 
 /** Ranges and items are inbound if that record precedes them, and otherwise outbound. */
 type Stored =
   | ({ readonly kind: "lineage" } & Pick<ShardState, "origin" | "handedOn" | "seal">)
-  | ({ readonly kind: "inbound" } & Pick<Inbound, "attempt" | "parts">)
+  | ({ readonly kind: "inbound" } & Pick<Inbound, "attempt" | "parts" | "resumed">)
   | { readonly kind: "range"; readonly range: CarriedRange }
   | { readonly kind: "item"; readonly item: CarriedItem };
 
@@ -63,7 +63,11 @@ const splitTable = table<ShardState, Stored>({
       tag: 102,
       version,
       after: ["start"],
-      fields: struct({ attempt: revisionCodec, parts: uint }),
+      fields: struct({
+        attempt: revisionCodec,
+        parts: uint,
+        resumed: optional(struct({ atMs: uint, count: uint })),
+      }),
     },
     range: {
       tag: 103,
@@ -101,10 +105,11 @@ export const SPLIT: ShardFeature<"split"> = {
     openSpan: {
       tag: 104,
       version,
-      fields: struct({ rootRevision: revisionCodec }),
+      fields: struct({ rootRevision: revisionCodec, rangeCount: uint }),
       apply: openSpan,
     },
   },
+  results: { spanOpening: { tag: 100, fields: struct({}) } },
   tables: [splitTable],
 };
 
@@ -116,7 +121,7 @@ export function mustWaitForSpan({ inbound }: ShardState, { kind }: ShardCommand)
 function cutSplit({ origin, handedOn, seal, inbound, outbound }: ShardState): Iterable<Stored> {
   if ((inbound ?? origin ?? seal ?? handedOn[0]) === undefined) return [];
   const first: Stored = inbound
-    ? { kind: "inbound", attempt: inbound.attempt, parts: inbound.parts }
+    ? { kind: "inbound", attempt: inbound.attempt, parts: inbound.parts, resumed: inbound.resumed }
     : { kind: "lineage", origin, handedOn, seal };
   inbound?.ranges?.closeSpan();
   const ranges = inbound?.ranges ? freezeSpan(inbound.ranges) : outbound?.ranges;
@@ -139,7 +144,8 @@ function loadSplit(state: ShardState): Loader<Stored> {
       }
       if (stored.kind === "item") carried.items.push(stored.item);
       else if (stored.kind === "inbound") {
-        state.inbound = Object.assign(carried, { attempt: stored.attempt, parts: stored.parts });
+        const { attempt, parts, resumed } = stored;
+        state.inbound = Object.assign(carried, { attempt, parts, resumed });
       } else
         Object.assign(state, {
           origin: stored.origin,

@@ -137,6 +137,8 @@ export interface Inbound {
   /** Not published. */
   ranges: RangeMap | undefined;
   readonly items: CarriedItem[];
+  /** The first `count` ranges have deadlines in this group's log time, counted from `atMs`. */
+  resumed?: { readonly atMs: number; readonly count: number } | undefined;
 }
 
 export const groupCodec: Codec<GroupId> = brandedUint<GroupId>();

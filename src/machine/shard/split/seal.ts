@@ -12,7 +12,7 @@ import type { Keyspace, ShardState } from "../state.ts";
 import type { RangeRecord } from "../types.ts";
 import type { SplitSpan } from "./records.ts";
 
-/** The new group indexes all its ranges in the entry that opens it (law 36). */
+/** The fence walks them in one entry (law 36), and the span pauses while they are indexed. */
 export const SPLIT_RANGES_MAX = 250_000;
 
 /** Why the keys from `startKey` on cannot go to a new group now. */
