@@ -8,6 +8,7 @@ import * as api from "../../../src/wire/limits.ts";
 import { bytes, count, duration, table } from "./table.ts";
 import { MOVE_LIMITS } from "../../../src/machine/shard/moves/records.ts";
 import { LEDGER_BYTES_MAX } from "../../../src/machine/shard/ledger/ledger.ts";
+import { SPLIT_RANGES_MAX } from "../../../src/machine/shard/split/seal.ts";
 
 const characters = (value: number): string => `${count(value)} characters`;
 
@@ -41,6 +42,7 @@ export function apiLimits(): string {
       `${duration(api.RENEW_MS_MIN)} to 1/${api.RENEWALS_PER_LEASE} of the lease`,
     ],
     ["delay before a range is reassigned", duration(api.REASSIGN_MS_MAX)],
+    ["ranges that one shard split takes", count(SPLIT_RANGES_MAX)],
     ["copies of a range", count(api.REPLICAS_MAX)],
     ["moves at a time", `${MOVE_LIMITS.cluster}, and ${MOVE_LIMITS.node} per storage node`],
     ["settling time of a move", duration(api.MOVE_SETTLE_MS_MAX)],
