@@ -60,7 +60,7 @@ export function clusterView(
   const flapping = observations.flappingNodeIds();
   const nodes = new Map<string, NodeView>();
   let lostNodeCount = 0;
-  for (const record of root.nodes.values()) {
+  for (const record of rotated(root.nodes.toValues(), shard.group)) {
     const node = nodeView(source, record, flapping.has(record.nodeId));
     nodes.set(node.nodeId, node);
     const isLost = node.health === "silent" || observations.wasJustLost(node.nodeId);
@@ -73,6 +73,15 @@ export function clusterView(
     return keyspaceView(source, keyspace, ofKeyspace);
   });
   return { nodes, keyspaces, movesUnderWay: countRanges(shard, counts), lostNodeCount };
+}
+
+/**
+ * Among equal nodes the first wins, and a shard counts only its own ranges. So each shard starts at
+ * another node; steps of the golden ratio keep any number of starts well apart.
+ */
+function rotated<T>(nodes: readonly T[], group: number): readonly T[] {
+  const start = Math.floor((((group - 1) * 0.618) % 1) * nodes.length);
+  return [...nodes.slice(start), ...nodes.slice(0, start)];
 }
 
 export function automaticKeyspaces(root: RootState, shard: ShardState): Keyspace[] {
@@ -142,7 +151,11 @@ function isSilent({ logTimeMs, shard }: ViewSource, session: Session): boolean {
   // Without it the last renewal is over ten seconds old, which is fine for long leases alone.
   if (base === undefined) return 2 * intervalMs <= BASE_DURATION_MS || !isExtended(session);
   const renewedAtMs = base.deadlineMs - BASE_DURATION_MS;
-  const hasMissedChanges = base.extensions.every(({ asOf }) => asOf < session.changesFloor);
+  // A shard split raises the floor of every session.
+  const splitAt = (shard.handedOn.at(-1) ?? shard.origin)?.revision;
+  const hasMissedChanges =
+    session.changesFloor !== splitAt &&
+    base.extensions.every(({ asOf }) => asOf < session.changesFloor);
   return hasMissedChanges || logTimeMs - renewedAtMs > 2 * intervalMs;
 }
 

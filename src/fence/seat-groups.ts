@@ -64,6 +64,10 @@ export class SeatGroups {
     for (const handedOn of frame.handedOn ?? []) {
       // If the registration named the new shard, this process held nothing before the split.
       if (this.get(handedOn.group) !== undefined) continue;
+      if (frame.kind === "changes") {
+        const revisions = frame.revisions.filter(({ revision }) => revision < handedOn.revision);
+        await seat.onFrame({ ...frame, revisions, handedOn: [] });
+      }
       const child = this.#add(handedOn.group, seat);
       await seat.handOn(child, handedOn);
       this.#start(child);

@@ -1,7 +1,9 @@
 // A storage node's leases, requests and releases across a shard split, on a whole test cluster.
 import { expect, test } from "vitest";
 import { utf8ToBytes } from "../../src/base/bytes.ts";
+import { expectedOf } from "../../src/client/expected-range.ts";
 import { latch, LEASE_MS, World } from "../api/world.ts";
+import { MoverWorld } from "../mover/world.ts";
 import { there } from "../there.ts";
 
 const KEY = utf8ToBytes("m");
@@ -78,4 +80,78 @@ test("the name of a deleted keyspace continues above the epochs of all its shard
   await world.until(() => other.ranges().length === 0);
   await world.grant(other);
   expect((await right()).descriptor.epoch).toBeGreaterThan(epoch);
+});
+
+/** While a group has a gate, node a's watch of it delivers nothing, and then starts over. */
+function gateWatches({ cadastre: { client } }: World) {
+  const gates = new Map<number | undefined, ReturnType<typeof latch>>();
+  const watch = client.watch.bind(client);
+  client.watch = async function* (input, options) {
+    const gate = () => (input?.nodeId === "a" ? gates.get(input.group) : undefined);
+    await gate()?.opened;
+    for await (const frame of watch(input, options)) {
+      if (gate() !== undefined) return void (await gate()?.opened);
+      yield frame;
+    }
+  };
+  return (group: number) => {
+    gates.set(group, latch());
+    return () => {
+      gates.get(group)?.open();
+      gates.delete(group);
+    };
+  };
+}
+
+test.each(["c", "x"])(
+  "a node that misses a range's split at the shard's key gives up %s when it moves",
+  async (key) => {
+    const world = new MoverWorld();
+    const { keyspaces, ownership } = world.cadastre.client;
+    const close = gateWatches(world);
+    await world.keyspace({ kind: "range", data: "local", leaseMs: 30_000 });
+    const node = await world.start("a");
+    await world.start("b");
+    await world.grant(node);
+    await world.append(key, "1");
+    const range = await world.rangeOf();
+    const [openParent, openChild] = [close(1), close(2)];
+    await ownership.splitRange({
+      group: range.group,
+      range: expectedOf(range),
+      splitKey: KEY,
+      atOnce: true,
+    });
+    await keyspaces.splitShard({ keyspace: "kv", key: KEY, enable: true });
+    await world.until(async () => (await keyspaces.listShards({})).split === undefined);
+    openParent();
+    await world.pass(500);
+    expect(node.seat.holds().map(({ group, span }) => [group, span.endKey])).toEqual([[1, KEY]]);
+    openChild();
+    expect(await world.append(key, "2")).toBe("12");
+    await world.startMove("b", { key });
+    await world.until(() => world.node("b").seat.isHeld("kv", key));
+    expect(node.seat.isHeld("kv", key)).toBe(false);
+  },
+);
+
+test("a node renews in the new shard only once the old one has told it from a copy", async () => {
+  const { admission, split, world } = await start();
+  admission.finish();
+  const { ownership } = world.cadastre.client;
+  const renew = ownership.renew;
+  const parent = latch();
+  const groups = new Set<number>();
+  const delayed: typeof renew = async (request, options) => {
+    groups.add(request.group);
+    await parent.opened;
+    return renew(request, options);
+  };
+  Object.assign(ownership, { renew: delayed });
+  await split();
+  await world.pass(200);
+  const before = [...groups];
+  parent.open();
+  expect(before).toEqual([1]);
+  await world.until(() => groups.has(2));
 });

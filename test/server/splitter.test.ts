@@ -56,3 +56,15 @@ test("a span with an unsettled move is not split", async () => {
     `move ${moveId} in the span has not settled`,
   );
 });
+
+test("at no moment of a split does a healthy node look silent", async () => {
+  const world = await MoverWorld.start("abc", { replicas: 3 });
+  const { keyspaces, moves } = world.cadastre.client;
+  await world.split("m");
+  await keyspaces.splitShard({ keyspace: "kv", key: utf8ToBytes("m"), enable: true });
+  const endMs = world.clock.nowMs() + 2_000;
+  while (world.clock.nowMs() < endMs) {
+    expect((await moves.canStop({ nodeIds: ["b"] })).obstacles).toEqual([]);
+    await world.pass(10);
+  }
+});

@@ -10,6 +10,7 @@
 
 import type { MonotonicMs } from "../../base/brands.ts";
 import type { Bytes } from "../../base/bytes.ts";
+import { spanCovers } from "../../base/span.ts";
 import { onAbort } from "../../client/wait.ts";
 import type { Descriptor, HandedOn, WatchFrame } from "../../wire/api.ts";
 import type { Hold, Reshaping } from "../leases/hold.ts";
@@ -39,7 +40,7 @@ export class GroupSeat {
   readonly #takeOver: TakeOver;
   readonly #handOvers: HandOvers;
   readonly #wishes: Wishes;
-  readonly #isInherited: boolean;
+  readonly #parent: GroupSeat | undefined;
   /** The groups that this one has handed spans on to. */
   readonly #children: GroupSeat[] = [];
   #cancelClock: (() => void) | undefined;
@@ -49,7 +50,7 @@ export class GroupSeat {
 
   /** `parent`: a split has made this group from that one, with this process's session. */
   constructor(context: GroupSeatContext, parent?: GroupSeat) {
-    this.#isInherited = parent !== undefined;
+    this.#parent = parent;
     this.#with = context;
     this.keeper = new LeaseKeeper(context.owner, context.group, parent?.keeper);
     this.repair = new WatchRepair(context, this.keeper);
@@ -66,7 +67,10 @@ export class GroupSeat {
   /** Runs until nothing is asked of the directory any more. Rejects only for a bug. */
   async run(): Promise<void> {
     const parts = [this.#takeOver, this.#handOvers, this.#wishes];
-    await Promise.all([this.session.run(this.#isInherited), ...parts.map((part) => part.run())]);
+    await Promise.all([
+      this.session.run(this.#parent?.session),
+      ...parts.map((part) => part.run()),
+    ]);
   }
 
   /** Renews now, and answers the range's hold if it was extended. */
@@ -110,6 +114,7 @@ export class GroupSeat {
       this.onTime();
       // Holds whose session has ended here must end here: it may live on in the child.
       if (![...this.keeper.leases].some(({ isOver }) => isOver)) {
+        this.#endAcross(handedOn);
         const moved = this.keeper.family.handOn(group, handedOn);
         if (moved.length === 0) return;
         child.onTime();
@@ -117,6 +122,16 @@ export class GroupSeat {
       }
       await nextTurn(timers);
     }
+  }
+
+  /**
+   * A hold across the split key is of a range whose own split was missed. Neither group would keep
+   * track of all its keys, so it ends, and its parts are taken over anew.
+   */
+  #endAcross({ keyspace, span }: HandedOn): void {
+    const range = this.keeper.find(keyspace, span.startKey)?.record.descriptor;
+    if (range !== undefined && !spanCovers(span, range.span))
+      this.#step({ kind: "refused", range });
   }
 
   /** The directory has said this of the range of a key that requests are for. */

@@ -45,8 +45,8 @@ export type LeaseInput = { readonly nowMs: MonotonicMs } &
     | { readonly kind: "accepted"; readonly ranges: readonly AcceptedHold[] }
     /** This node does not remember what it must hold of them (law 17). */
     | { readonly kind: "distrusted"; readonly ranges: readonly RangeEpoch[] }
-    /** The group says that it is not ours under this epoch. */
-    | { readonly kind: "refused"; readonly range: RangeEpoch; readonly revision: Revision }
+    /** It is not ours under this epoch. Without a revision, the view may bring it back. */
+    | { readonly kind: "refused"; readonly range: RangeEpoch; readonly revision?: Revision }
     | { readonly kind: "renewed"; readonly sent: SentRenewal; readonly answer: RenewAnswer }
     /** A renewal has failed: nobody has answered it, or somebody has, with a refusal. */
     | { readonly kind: "notRenewed"; readonly isAway: boolean }

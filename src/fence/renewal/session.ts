@@ -144,10 +144,17 @@ export class GroupSession {
   }
 
   /** Runs until stopped; and if this group was the first to tell of a copy, until all runs out. */
-  async run(isOpen = false): Promise<void> {
+  async run(parent?: GroupSession): Promise<void> {
     const { clock, emit, group, onCopied, stopped, timers } = this.#with;
     /** undefined: there is no open session. */
-    let nextMs: number | undefined = isOpen ? clock.nowMs() : undefined;
+    let nextMs: number | undefined;
+    // A session that a shard split has brought here is open. Only the parent knows the renewals
+    // so far, and so can tell this process from a copy of it (law 13).
+    if (parent !== undefined) {
+      let answer: boolean | undefined;
+      while (answer === undefined && !stopped.aborted) answer = await parent.renewNow("", "");
+      nextMs = clock.nowMs();
+    }
     while (!stopped.aborted && this.#copied === undefined) {
       const waitMs = (nextMs ?? 0) - clock.nowMs();
       if (nextMs !== undefined && waitMs > 0) await this.#waker.pause(timers, waitMs, stopped);
