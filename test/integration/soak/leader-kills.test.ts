@@ -10,7 +10,7 @@ import { CoordinationError } from "../../../src/client/errors.ts";
 import type { RangeChange, RangeRecord } from "../../../src/wire/api.ts";
 import { realClient } from "../support/clients.ts";
 import { delay, RealCluster, until } from "../support/real-cluster.ts";
-import { believesMs, keyOf, killOwner, makeRanges, type SoakOwner, startOwner } from "./owners.ts";
+import { believesMs, killOwner, makeRanges, type SoakOwner, startOwner } from "./owners.ts";
 
 const SECONDS = Number(process.env["SOAK_SECONDS"] ?? 24);
 const KEYSPACE = "soak";
@@ -19,6 +19,8 @@ const RANGES = 2_000;
 const OWNERS = 4;
 const LEASE_MS = 4_000;
 const KILL_EVERY_MS = 2_000;
+/** A machine that restarts servers slowly runs on until it has had these. */
+const KILLS_MIN = Math.floor(SECONDS / 6) + 1;
 const OWNER_DIES_EVERY_MS = 8_000;
 /** What the way from an expiry's commit to our watch may take on a busy machine. */
 const SLACK_MS = 2_000;
@@ -34,7 +36,7 @@ test(
       process.stdout.write(`${report.text}\n`);
       expect(report.faults).toEqual([]);
       expect(report.deaths).toBeGreaterThan(0);
-      expect(report.kills).toBeGreaterThan(SECONDS / 6);
+      expect(report.kills).toBeGreaterThanOrEqual(KILLS_MIN);
     } finally {
       await soak.stop();
       await cluster.stop();
@@ -60,7 +62,7 @@ class Soak {
   readonly #owners = new Map<string, SoakOwner>();
   readonly #ranges = new Map<string, RangeRecord>();
   readonly #epochs = new Map<string, Epoch>();
-  /** When the cluster answered a linearizable read, for the time without a leader. */
+  /** When the shard committed a probe, for the time without a leader. */
   readonly #answeredAtMs: number[] = [];
   /** From each owner's death until its last range was taken from it. */
   readonly #deaths: { readonly tookMs: number; readonly boundMs: number }[] = [];
@@ -127,7 +129,7 @@ class Soak {
   }
 
   async #killLeaders(endMs: number): Promise<void> {
-    while (performance.now() < endMs) {
+    while (performance.now() < endMs || this.#kills < KILLS_MIN) {
       await delay(KILL_EVERY_MS - 300);
       const leader = await this.#cluster.leaderOf(SHARD);
       if (leader === undefined) continue;
@@ -180,10 +182,15 @@ class Soak {
     return silentMs;
   }
 
+  /**
+   * Commits entries that change nothing. An answered read would not show that log time has passed:
+   * the next leader continues from the last entry (law 7), so each kill would take back up to a
+   * renewal interval.
+   */
   async #probe(): Promise<void> {
     while (!this.#isOver) {
-      const call = this.#prober.directory.lookup(
-        { keyspace: KEYSPACE, key: keyOf(0) },
+      const call = this.#prober.keyspaces.abortImport(
+        { keyspace: KEYSPACE, importId: "probe" },
         { deadlineMs: 500, signal: this.#stop.signal },
       );
       await call.then(() => this.#answeredAtMs.push(performance.now()), ignoreFailure);
