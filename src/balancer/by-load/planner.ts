@@ -115,6 +115,10 @@ class Draft {
     const owners = new Map(this.#scales.nodes.map((node) => [node.nodeId, node]));
     const bytesMax = splitBytes === 0 ? TUNING.mergeBytesMax : splitBytes / 4;
     const spare = ranges.length - nodes.length * TUNING.rangesPerNodeMin;
+    // Where sizes are reported, a range without one may be of any size: reports are limited.
+    const hasSizes = splitBytes > 0 || ranges.some(({ bytes }) => bytes > 0);
+    const bytesOf = ({ bytes }: LoadedRange): number =>
+      hasSizes && bytes === 0 ? Infinity : bytes;
     for (const [at, right] of ranges.entries()) {
       if (this.#reshapeCount >= Math.min(spare, TUNING.splitsMax)) return;
       const [range, node] = [ranges[at - 1], owners.get(right.nodeId)];
@@ -122,7 +126,7 @@ class Draft {
       const isOld = Math.min(range.ageMs, right.ageMs) >= TUNING.mergeAfterMs;
       if (!isOld || !this.#isFree(range) || !this.#isFree(right)) continue;
       const size = this.#scales.size(node, range) + this.#scales.size(node, right);
-      if (size >= TUNING.mergeBelow || range.bytes + right.bytes > bytesMax) continue;
+      if (size >= TUNING.mergeBelow || bytesOf(range) + bytesOf(right) > bytesMax) continue;
       this.steps.push({ kind: "merge", range, right });
       this.#planned.add(range).add(right);
       this.#reshapeCount++;

@@ -27,6 +27,7 @@ export interface LoadedRange {
   readonly nodeId: string;
   /** undefined: its window is not full. */
   readonly load: Measured | undefined;
+  /** 0: not reported. */
   readonly bytes: number;
   /** What a move would copy. 0 for a hand-over. */
   readonly copyBytes: number;

@@ -174,11 +174,20 @@ describe("one plan", () => {
 
   test("a large range splits, and old cold neighbours merge", () => {
     const ranges = Array.from({ length: 17 }, (_, at) =>
-      range(`${at}`, "a", [at < 2 ? 0 : 100], { bytes: at === 5 ? 2 * GIB : 0 }),
+      range(`${at}`, "a", [at < 2 ? 0 : 100], { bytes: at === 5 ? 2 * GIB : 1 }),
     );
     expect(stepsOf(picture("a", ranges, { splitBytes: GIB }))).toEqual(["5 split"]);
     expect(stepsOf(picture("a", ranges))).toEqual(["0 merge"]);
-    expect(stepsOf(picture("a", ranges.with(1, range("1", "a", [0], { ageMs: 0 }))))).toEqual([]);
+    expect(
+      stepsOf(picture("a", ranges.with(1, range("1", "a", [0], { ageMs: 0, bytes: 1 })))),
+    ).toEqual([]);
+  });
+
+  test("a range of unknown size is merged only where sizes play no part", () => {
+    const ranges = Array.from({ length: 17 }, (_, at) => range(`${at}`, "a", [at < 2 ? 0 : 100]));
+    expect(stepsOf(picture("a", ranges))).toEqual(["0 merge"]);
+    expect(stepsOf(picture("a", ranges, { splitBytes: GIB }))).toEqual([]);
+    expect(stepsOf(picture("a", ranges.with(0, range("0", "a", [0], { bytes: 1 }))))).toEqual([]);
   });
 
   test("keeps every rule and budget, and never raises the peak", () => {
