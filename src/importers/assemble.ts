@@ -41,7 +41,7 @@ export function assembleMap(parsed: ParsedMap, options: AssembleOptions): Import
   const ranges = kind === "range" ? closeOuterBounds(sorted, findings, options) : sorted;
   if (ranges.length === 0) findings.error("noRanges", [], "the text holds no range");
   else checkTiling(ranges, unitOf(KEYSPACE_OF[format]), findings);
-  if (kind === "range") noteBinaryBoundaries(ranges, findings);
+  if (kind === "range" && format !== "cockroach-ranges") noteBinaryBoundaries(ranges, findings);
   const owners = ownersOf(ranges, parsed.addressOf ?? (() => undefined));
   findings.add(ownerCountFinding(owners));
   return {

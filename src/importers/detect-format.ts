@@ -13,6 +13,7 @@ const SNIFFED_CHARS = 64 * 1024;
 const SIGNATURES: readonly (readonly [MapFormat, RegExp])[] = [
   ["jsonl", /(?<!\\)"(?:start|end|owner)"\s*:|^\s*\{\}\s*$/],
   ["tikv-regions", /"(?:regions|start_key)"\s*:|\bREGION[ _]ID\b/i],
+  ["cockroach-ranges", /\b(?:start[ _](?:key|pretty)|range[ _]id)\b/i],
   ["cassandra-ring", /\bTokenRange\(|^ *Address\s.*\bToken *$|(?:Up|Down) +Normal\b/m],
   ["redis-cluster", /\b[0-9a-f]{40}\b/],
 ];

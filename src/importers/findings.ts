@@ -30,6 +30,8 @@ export type FindingKind =
   | "emptyBoundary"
   | "rawHexBoundary"
   | "tidbKeys"
+  | "cockroachKeys"
+  | "replicas"
   | "encodedKeys"
   | "skippedText"
   | "missingOwner"

@@ -6,6 +6,7 @@
 
 import { assembleMap, type ParsedMap } from "./assemble.ts";
 import { parseCassandraRing } from "./cassandra-ring.ts";
+import { parseCockroachRanges } from "./cockroach/ranges.ts";
 import { FindingList, MapRejected } from "./findings.ts";
 import { type ImportedMap, KEYSPACE_OF, type MapFormat } from "./imported-map.ts";
 import { parseJsonl } from "./jsonl.ts";
@@ -58,6 +59,8 @@ function parse(
       return parseCassandraRing(text, findings, options);
     case "redis-cluster":
       return parseRedisCluster(text, findings);
+    case "cockroach-ranges":
+      return parseCockroachRanges(text, findings);
     case "tikv-regions":
       return parseTikvRegions(text, findings);
   }

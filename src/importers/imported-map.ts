@@ -9,13 +9,19 @@ import type { Span } from "../base/span.ts";
 import type { HashFunction } from "../keys/position.ts";
 import type { Finding, FindingKind } from "./findings.ts";
 
-export type MapFormat = "jsonl" | "cassandra-ring" | "redis-cluster" | "tikv-regions";
+export type MapFormat =
+  | "jsonl"
+  | "cassandra-ring"
+  | "redis-cluster"
+  | "tikv-regions"
+  | "cockroach-ranges";
 
 export const MAP_FORMATS: readonly MapFormat[] = [
   "jsonl",
   "cassandra-ring",
   "redis-cluster",
   "tikv-regions",
+  "cockroach-ranges",
 ];
 
 /** The kind of keyspace that each format describes. */
@@ -25,6 +31,7 @@ export const KEYSPACE_OF: Readonly<Record<MapFormat, Pick<ImportedMap, "kind" | 
     "cassandra-ring": { kind: "hash", hashFunction: "murmur3-cassandra" },
     "redis-cluster": { kind: "hash", hashFunction: "crc16-redis" },
     "tikv-regions": { kind: "range" },
+    "cockroach-ranges": { kind: "range" },
   };
 
 export interface ImportedRange {

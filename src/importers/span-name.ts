@@ -5,6 +5,7 @@
 
 import { type Bytes, bytesEqual } from "../base/bytes.ts";
 import type { Span } from "../base/span.ts";
+import { cockroachKeyToText } from "../keys/cockroach.ts";
 import { SLOT_COUNT } from "../keys/hash/redis-slot.ts";
 import { spanToText } from "../keys/span-text.ts";
 import { keyToText } from "../keys/text.ts";
@@ -24,9 +25,9 @@ export function spanName(span: Span, unit: Unit): string {
   return unit === "key" ? spanToText(span, keyName) : tokensName(span, unit);
 }
 
-/** TiDB's keys are shown as TiDB shows them, so that they can be found in the listing. */
+/** A database's keys are shown as it shows them, so that they can be found in the listing. */
 export function keyName(key: Bytes): string {
-  return tidbKeyToText(key) ?? keyToText(key);
+  return tidbKeyToText(key) ?? cockroachKeyToText(key) ?? keyToText(key);
 }
 
 /** What is wrong with a span that holds no key. */

@@ -6,6 +6,7 @@
 export type { Bytes } from "../base/bytes.ts";
 export type { Result } from "../base/result.ts";
 export type { Span } from "../base/span.ts";
+export { cockroachKey } from "./cockroach.ts";
 export {
   type BucketScan,
   type KeyedRow,

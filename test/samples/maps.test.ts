@@ -40,6 +40,14 @@ test.each([
   ["tikv/split-region-two-partitions-10.txt", 10, 5],
   ["tikv/split-region-three-tables-5.txt", 5, 3],
   ["tikv/pd-region-2.json", 1, 1],
+  ["cockroachdb/show-ranges-users-after-partition-27.txt", 27, 5],
+  ["cockroachdb/show-ranges-users-before-partition-9.txt", 9, 4],
+  ["cockroachdb/show-ranges-users-split-at-7.txt", 7, 1],
+  ["cockroachdb/ranges-internal-pretty-7.txt", 7, 0],
+  ["cockroachdb/ranges-internal-table-and-index-13.txt", 13, 0],
+  ["cockroachdb/show-ranges-partition-boxed-13.txt", 13, 2],
+  ["cockroachdb/show-ranges-index-null-null-1.txt", 1, 1],
+  ["cockroachdb/show-ranges-binary-and-cjk-keys-3.txt", 3, 2],
 ])("%s has %i ranges of %i owners", (name, ranges, owners) => {
   const map = sample(name);
   expect(kindsOf(map, "error")).toEqual([]);
@@ -55,6 +63,11 @@ test.each([
   ["redis/nodes-edge-lines.txt", "duplicate"],
   ["redis/redis7-shard-id/nodes-unassigned-singleton.conf", "noRanges"],
   ["tikv/pd-regions-rawkv-count13-cut.json", "truncated"],
+  ["cockroachdb/show-ranges-partition-gaps-6.txt", "gap"],
+  ["cockroachdb/show-ranges-partition-gaps-cities-6.txt", "gap"],
+  ["cockroachdb/show-range-for-row-two-answers.txt", "gap"],
+  ["cockroachdb/relocate-outcome-lease-9.txt", "otherFormat"],
+  ["cockroachdb/rides-truncated/1-initial-8.txt", "malformedLine"],
 ] as const)("%s is refused: %s", (name, kind) => {
   expect(kindsOf(sample(name), "error")).toContain(kind);
 });

@@ -148,8 +148,8 @@ function readMap(file: string, chunks: Iterable<string>, options: ImportVerbOpti
   if (format === undefined) {
     throw usageError(
       `${file} does not look like a partition map`,
-      "give the output of nodetool ring, CLUSTER NODES, SHOW TABLE ... REGIONS or pd-ctl region, " +
-        "or name its --format",
+      "give the output of nodetool ring, CLUSTER NODES, SHOW RANGES, SHOW TABLE ... REGIONS or " +
+        "pd-ctl region, or name its --format",
     );
   }
   const { datacenter } = options;

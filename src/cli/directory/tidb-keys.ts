@@ -1,37 +1,41 @@
 // Lets key arguments use TiDB's display form (t_52_r_7) in a keyspace that was imported from TiDB,
-// whose boundaries are raw keys. In every other keyspace the same text stays a plain text key.
+// and likewise CockroachDB's (/"oslo"/7). In every other keyspace the same text stays a text key.
 import type { Bytes } from "../../base/bytes.ts";
 import { ok } from "../../base/result.ts";
 import { isValidSpan, type Span } from "../../base/span.ts";
 import type { CallOptions } from "../../client/call.ts";
 import type { Client } from "../../client/client.ts";
+import { cockroachKey, isCockroachKey } from "../../keys/cockroach.ts";
 import { isTidbKey, tidbKey } from "../../keys/tidb.ts";
 import type { KeyspaceRecord, ReadOptions } from "../../wire/api.ts";
 import type { EitherKind } from "../render/keys.ts";
 
-/** A key or span argument. `tidb` is its meaning in TiDB's display form, if it has one. */
+/** A key or span argument. `tidb` is its meaning in a display form, if it has one. */
 export interface KeyArgument<T> extends EitherKind<T> {
   readonly tidb?: { readonly value: T; readonly key: Bytes };
 }
 
+const displayedKey = (text: string): Bytes | undefined => tidbKey(text) ?? cockroachKey(text);
+
 export function withTidbKey(given: EitherKind<Bytes>, text: string): KeyArgument<Bytes> {
-  const key = tidbKey(text);
+  const key = displayedKey(text);
   return key === undefined ? given : { ...given, tidb: { value: key, key } };
 }
 
 /** Each side of `A..B` must be open or in display form. */
 export function withTidbSpan(given: EitherKind<Span>, text: string): KeyArgument<Span> {
-  const [, start, end] = /^(?:-inf|(t_[\w-]+))?\.\.(?:\+inf|(t_[\w-]+))?$/.exec(text) ?? [];
-  const startKey = start === undefined ? new Uint8Array(0) : tidbKey(start);
-  const endKey = tidbKey(end ?? "");
-  const key = end === undefined ? tidbKey(start ?? "") : endKey;
+  const [, start, end] =
+    /^(?:-inf|(t_[\w-]+|\/.+?))?\.\.(?:\+inf|(t_[\w-]+|\/.+))?$/.exec(text) ?? [];
+  const startKey = start === undefined ? new Uint8Array(0) : displayedKey(start);
+  const endKey = displayedKey(end ?? "");
+  const key = end === undefined ? displayedKey(start ?? "") : endKey;
   if (startKey === undefined || key === undefined) return given;
   const value = { startKey, endKey };
   return isValidSpan(value) ? { ...given, tidb: { value, key } } : given;
 }
 
 /**
- * The argument as this keyspace understands it. TiDB's keys are adjacent in key order, so if the
+ * The argument as this keyspace understands it. A form's keys are adjacent in key order, so if the
  * keyspace has any such boundary, the range that holds the raw key starts or ends with one.
  */
 export async function resolveTidbForm<T>(
@@ -47,6 +51,7 @@ export async function resolveTidbForm<T>(
     call,
   );
   const { startKey, endKey } = route.descriptor.span;
-  const isTidb = isTidbKey(startKey) || (endKey !== undefined && isTidbKey(endKey));
-  return isTidb ? { range: ok(given.tidb.value), hash: given.hash } : given;
+  const hasForm = isCockroachKey(given.tidb.key) ? isCockroachKey : isTidbKey;
+  const isImported = hasForm(startKey) || (endKey !== undefined && hasForm(endKey));
+  return isImported ? { range: ok(given.tidb.value), hash: given.hash } : given;
 }

@@ -1,6 +1,7 @@
 // Keys on the command line, against a whole server on virtual time: TiDB's display form, and bytes
 // that were not UTF-8.
 import { expect, test } from "vitest";
+import { fixture } from "../../importers/maps.ts";
 import { clusterWith, services } from "../../server/services/harness.ts";
 import { SHARD } from "../../sim/virtual-cluster.ts";
 import { FakeDirectory } from "../commands/fake-directory.ts";
@@ -16,7 +17,7 @@ const REGIONS = [
 async function verbs(): Promise<(line: string) => Promise<VerbRun>> {
   const cluster = await clusterWith([], { count: 1 });
   const servers = { "server-1:1": services(cluster, await cluster.leader(SHARD)) };
-  const files = { regions: REGIONS };
+  const files = { regions: REGIONS, ranges: fixture("invented-cockroach-3.txt") };
   let runs = 0;
   return (line) =>
     cluster.result(runVerb(new FakeDirectory(), line.split(" "), { servers, files, seed: ++runs }));
@@ -39,6 +40,17 @@ test("in a keyspace imported from TiDB, keys and spans may be in TiDB's display 
   expect((await run("split t_8_r_300 --keyspace db --at t_8_r_500 -o json")).json()).toMatchObject({
     right: { start: { hex: "7480000000000000085f7280000000000001f4" } },
   });
+});
+
+test("in a keyspace imported from CockroachDB, and only there, keys are as it prints them", async () => {
+  const run = await verbs();
+  expect((await run("import ranges --keyspace db --apply")).exit).toBe(0);
+  expect((await run('route /"oslo"/9 --keyspace db')).out).toContain("intended for node-1");
+  expect((await run('route /"oslo"/100 --keyspace db')).out).toContain("intended for node-2");
+  const listed = await run('range list db --span /"oslo"/30../"riga"');
+  expect(listed.out.match(/node-\d/g)).toEqual(["node-2", "node-4"]);
+  await run("keyspace create paths --split-at /a,/c");
+  expect((await run("route /b --keyspace paths")).out).toContain("[/a, /c)");
 });
 
 test("in any other keyspace the same text is a plain key", async () => {

@@ -1,0 +1,121 @@
+/**
+ * CockroachDB's ranges, from `SHOW RANGES` or `crdb_internal.ranges`. The leaseholder becomes the
+ * owner. Replicas are checked against it and counted.
+ */
+
+import { type Bytes, EMPTY_BYTES } from "../../base/bytes.ts";
+import { failed, ok, type Result } from "../../base/result.ts";
+import { isValidSpan } from "../../base/span.ts";
+import { cockroachKey } from "../../keys/cockroach.ts";
+import type { ParsedMap } from "../assemble.ts";
+import { type FindingList, linesToText } from "../findings.ts";
+import { type ImportedRange, sharingStart } from "../imported-map.ts";
+import { MapSize } from "../limits.ts";
+import { linesOf, type TextInput } from "../lines.ts";
+import { invertedText } from "../span-name.ts";
+import { readRows, type Row } from "./table.ts";
+
+const NODES_SHOWN_MAX = 100;
+
+/** Bounds at or beyond the ends of what was listed. */
+const OPEN = {
+  start: /^(?:NULL|\/Min|<before:.*>|\/<?(?:Table|Index)Min>?)$/,
+  end: /^(?:NULL|\/Max|<after:.*>|\/<?(?:Table|Index)Max>?)$/,
+} as const;
+const NODE_ID = /^[1-9]\d{0,9}$/;
+
+interface ListedRange {
+  readonly range: ImportedRange;
+  readonly replicas: readonly string[];
+}
+
+export function parseCockroachRanges(text: TextInput, findings: FindingList): ParsedMap {
+  const ranges: ImportedRange[] = [];
+  const replicaCounts = new Map<string, number>();
+  const size = new MapSize();
+  for (const row of readRows(linesOf(text), findings)) {
+    const read = readRange(row, ranges.at(-1)?.span.endKey);
+    if (!read.ok) {
+      findings.unreadable(row.line, read.error);
+      continue;
+    }
+    const { range, replicas } = read.value;
+    const { line } = range.source;
+    size.add(line, range.span);
+    if (!isValidSpan(range.span)) {
+      const message = `${invertedText(range.span)}; descending columns cannot be imported`;
+      findings.error("inverted", [line], `line ${line}: ${message}`);
+      continue;
+    }
+    if (range.owner !== undefined && replicas.length > 0 && !replicas.includes(range.owner)) {
+      const message = `line ${line}: the leaseholder ${range.owner} is not among the replicas`;
+      findings.warning("contradiction", [line], message);
+    }
+    for (const node of replicas) {
+      if (!replicaCounts.has(node)) size.add(line);
+      replicaCounts.set(node, (replicaCounts.get(node) ?? 0) + 1);
+    }
+    ranges.push(range);
+  }
+  if (ranges.length > 0) summarize(ranges, replicaCounts, findings);
+  return { format: "cockroach-ranges", ranges, sourceRanges: ranges.length, findings };
+}
+
+function readRange(row: Row, previousEnd: Bytes | undefined): Result<ListedRange, string> {
+  const [start, end] = [readBound(row, "start"), readBound(row, "end")];
+  if (!start.ok) return start;
+  if (!end.ok) return end;
+  const holder = valueOf(row, "lease_holder");
+  if (holder !== undefined && !NODE_ID.test(holder)) return failed("lease_holder is not a node id");
+  const list = /^\{(.*)\}$/.exec(valueOf(row, "replicas") ?? "{}")?.[1];
+  const ids = list === "" ? [] : list?.split(",").map((id) => id.trim());
+  if (ids?.every((id) => NODE_ID.test(id)) !== true) {
+    return failed("replicas is not a list of node ids, such as {1,2,3}");
+  }
+  const range = {
+    span: sharingStart({ startKey: start.value ?? EMPTY_BYTES, endKey: end.value }, previousEnd),
+    owner: holder === undefined ? undefined : `node-${holder}`,
+    source: { line: row.line.number },
+  };
+  return ok({ range, replicas: ids.map((id) => `node-${id}`) });
+}
+
+function valueOf({ cells }: Row, column: string): string | undefined {
+  const cell = cells.get(column);
+  return cell === "" || cell === "NULL" ? undefined : cell;
+}
+
+/** undefined: the bound is open. In `crdb_internal.ranges`, the `_key` columns are raw bytes. */
+function readBound({ cells }: Row, side: "start" | "end"): Result<Bytes | undefined, string> {
+  const cell = cells.get(`${side}_pretty`) ?? cells.get(`${side}_key`);
+  if (cell === undefined) return failed(`no column ${side}_key or ${side}_pretty: select one`);
+  const text = cell.replace(/^(?:…|\.{3})/, "");
+  if (OPEN[side].test(text)) return ok(undefined);
+  const key = cockroachKey(text);
+  if (key !== undefined) return ok(key);
+  return failed(
+    `the ${side} key is not like /1/"oslo": list whole keys, as CockroachDB prints them`,
+  );
+}
+
+function summarize(
+  ranges: readonly ImportedRange[],
+  replicaCounts: ReadonlyMap<string, number>,
+  findings: FindingList,
+): void {
+  const lines = ranges.flatMap(({ owner, source }) => (owner === undefined ? [source.line] : []));
+  if (lines.length > 0) {
+    const remedy = "SHOW RANGES ... WITH DETAILS lists it";
+    findings.warning("missingOwner", lines, `no lease_holder in ${linesToText(lines)}; ${remedy}`);
+  }
+  const counts = [...replicaCounts]
+    .toSorted(([a], [b]) => a.length - b.length || Number(a > b) - Number(a < b))
+    .map(([node, count]) => `${node} has ${count}`);
+  if (counts.length > 0) {
+    const more = counts.length > NODES_SHOWN_MAX ? ", ..." : "";
+    const shown = counts.slice(0, NODES_SHOWN_MAX).join(", ");
+    findings.info("replicas", [], `${shown}${more}; only leaseholders are granted ranges`);
+  }
+  const how = "the CLI takes keys as listed, and a program converts them with cockroachKey";
+  findings.info("cockroachKeys", [], `boundaries keep CockroachDB's order: ${how}`);
+}

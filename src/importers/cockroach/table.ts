@@ -1,0 +1,143 @@
+/**
+ * The rows of a result as `cockroach sql` prints it: a table with or without a box, tab-separated
+ * values, CSV, or records. Several results may follow each other. Keys can hold any character, so
+ * cells are split at delimiters outside quotes, and no typographic character is replaced.
+ */
+
+import { type FindingList, MapRejected } from "../findings.ts";
+import { limitExceeded } from "../limits.ts";
+import { type Line, wholeLine } from "../lines.ts";
+import { isNoise, withoutEscapeSequences, withoutMargins } from "../text/terminal.ts";
+
+/** Titles and the statement may take so many lines before the first header. */
+const PREAMBLE_LINES_MAX = 200;
+const FIELDS_MAX = 1_000;
+
+const HEADER = /(?:^|[|│\t,;]) *"?(?:start[ _](?:key|pretty)|range[ _]id)"? *(?:$|[|│\t,;])/i;
+const STATEMENT = /^(?:show|select|from|where|order by|cockroach)\s|^(?:Time: |sep=.$)/i;
+const RULE = /^[-+|:,;\s\u2500-\u257f]*$/;
+const COUNT = /^\((\d+) rows?\)$/;
+const RECORD = /^-\[ RECORD \d+ \]/;
+
+export interface Row {
+  readonly line: Line;
+  /** By column name, in lower case. */
+  readonly cells: Map<string, string>;
+}
+
+export function* readRows(lines: Iterable<Line>, findings: FindingList): Generator<Row> {
+  const reader = new TableReader(findings);
+  for (const line of lines) {
+    const row = reader.read(line);
+    if (row !== undefined) yield row;
+  }
+  if (reader.record !== undefined) yield reader.record;
+}
+
+class TableReader {
+  /** The record whose fields are being read. */
+  record: Row | undefined;
+  readonly #findings: FindingList;
+  #header: { readonly delimiter: string; readonly names: readonly string[] } | undefined;
+  #rowCount = 0;
+
+  constructor(findings: FindingList) {
+    this.#findings = findings;
+  }
+
+  /** The row that this line completes, if any. */
+  read(line: Line): Row | undefined {
+    const text = withoutMargins(withoutEscapeSequences(wholeLine(line)));
+    const trimmed = text.trim();
+    // A row that starts with <before:...> or …/<TableMin> would pass for a prompt.
+    const isPrompt = !/^\S{0,4}</.test(trimmed) && isNoise(trimmed);
+    if (isPrompt || RULE.test(trimmed) || STATEMENT.test(trimmed)) return undefined;
+    const { record } = this;
+    if (RECORD.test(trimmed)) {
+      this.record = { line, cells: new Map() };
+      this.#rowCount++;
+      return record;
+    }
+    const count = COUNT.exec(trimmed)?.[1];
+    if (count !== undefined) this.#checkCount(Number(count), line.number);
+    else if (record !== undefined) this.#readField(text, line, record);
+    else if (HEADER.test(text) && !text.includes("/")) this.#readHeader(text, line.number);
+    else return this.#readRow(text, line);
+    return undefined;
+  }
+
+  #checkCount(stated: number, line: number): void {
+    if (stated !== this.#rowCount) {
+      const message = `line ${line}: ${stated} rows are stated, but there are ${this.#rowCount}`;
+      this.#findings.error("countMismatch", [line], message);
+    }
+    this.#rowCount = 0;
+  }
+
+  #readField(text: string, line: Line, { cells }: Row): void {
+    const [name = "", value, ...more] = splitCells(text, "|");
+    if (value === undefined || more.length > 0 || cells.has(name)) {
+      this.#findings.unreadable(line, "not a further NAME | VALUE line of its record");
+    } else if (cells.set(name, value).size > FIELDS_MAX) {
+      throw limitExceeded(line.number, "too many fields", FIELDS_MAX, "select fewer columns");
+    }
+  }
+
+  #readHeader(text: string, line: number): void {
+    const delimiter = /[|│\t,;]/.exec(text.trim())?.[0] ?? "|";
+    const names = splitCells(text, delimiter).map((one) => one.toLowerCase().replaceAll(" ", "_"));
+    if (names.includes("pretty") && names.includes("result")) {
+      const what = "this is the result of RELOCATE, which has no end keys or owners";
+      throw new MapRejected("otherFormat", line, `line ${line}: ${what}; run SHOW RANGES`);
+    }
+    this.#header = { delimiter, names };
+    this.#rowCount = 0;
+  }
+
+  #readRow(text: string, line: Line): Row | undefined {
+    const { number } = line;
+    if (this.#header === undefined) {
+      if (number > PREAMBLE_LINES_MAX || /\/"|\bNULL\b|\|.*\|/.test(text)) {
+        this.#findings.unreadable(line, "no header with start_key and end_key comes before it");
+      } else {
+        this.#findings.warning(
+          "skippedText",
+          [number],
+          `skipped before the listing: line ${number}`,
+        );
+      }
+      return undefined;
+    }
+    const { delimiter, names } = this.#header;
+    const cells = splitCells(text, delimiter);
+    this.#rowCount++;
+    if (cells.length >= names.length && cells.slice(names.length).every((cell) => cell === "")) {
+      return { line, cells: new Map(names.map((name, at) => [name, cells[at] ?? ""])) };
+    }
+    const what = `${cells.length} cells in a table of ${names.length} columns`;
+    this.#findings.unreadable(line, `${what}; list whole keys, with one row on each line`);
+    return undefined;
+  }
+}
+
+/** A cell that starts with a quote follows CSV's rules. In any other, quotes are a key's own. */
+function splitCells(text: string, delimiter: string): string[] {
+  const cells: string[] = [];
+  let [from, isQuoted] = [0, false];
+  let isCsv: boolean | undefined;
+  const endCell = (until: number): void => {
+    const cell = text.slice(from, until).trim();
+    const isWrapped = isCsv === true && cell.endsWith('"');
+    cells.push(isWrapped ? cell.slice(1, -1).replaceAll('""', '"').trim() : cell);
+    [from, isCsv] = [until + 1, undefined];
+  };
+  for (let at = 0; at < text.length; at++) {
+    const character = text[at];
+    if (character !== " ") isCsv ??= character === '"';
+    if (character === '"') isQuoted = !isQuoted;
+    else if (character === "\\" && isQuoted && isCsv === false) at++;
+    else if (character === delimiter && !isQuoted) endCell(at);
+  }
+  endCell(text.length);
+  return cells;
+}

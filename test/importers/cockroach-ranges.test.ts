@@ -1,0 +1,69 @@
+// One invented listing of CockroachDB's ranges in each of the shell's formats, and damaged.
+import { expect, test } from "vitest";
+import { findingsOf, importDetected, kindsOf, rangeTexts } from "./maps.ts";
+
+const ODD = String.raw`/10/"a|\",–"`;
+const NAMES = ["start_key", "end_key", "range_id", "replicas", "lease_holder"];
+const ROWS = [
+  ["NULL", "/9", "41", "{1,2,10}", "1"],
+  [ODD, "NULL", "43", "{2,3,10}", "10"],
+  ["/9", ODD, "42", "{1,2,3}", "2"],
+];
+
+const lines = (print: (cells: string[]) => string): string =>
+  [NAMES, ...ROWS].map((cells) => `${print(cells)}\n`).join("");
+const csv = (cell: string): string =>
+  /[",]/.test(cell) ? `"${cell.replaceAll('"', '""')}"` : cell;
+const PLAIN = lines((cells) => `  ${cells.join(" | ")}`);
+const TABLE = `${PLAIN.replace("\n", "\n---+---\n")}(3 rows)\n`;
+
+test.each([
+  ["a table", TABLE],
+  ["a session", `Our ranges\nroot@db:26257/shop> SHOW RANGES FROM TABLE t;\n${TABLE}\nTime: 3ms\n`],
+  ["a box", `+---+\n${lines((cells) => `| ${cells.join(" | ")} |`)}+---+\n`],
+  ["CSV", lines((cells) => cells.map(csv).join(","))],
+  ["tab-separated values", lines((cells) => cells.map(csv).join("\t"))],
+  [
+    "records",
+    ROWS.flatMap((cells, row) => [
+      `-[ RECORD ${row + 1} ]`,
+      ...cells.map((cell, at) => `${NAMES[at]} | ${cell}`),
+    ]).join("\n"),
+  ],
+  [
+    "keys relative to a table",
+    TABLE.replaceAll(" /", " …/").replace("NULL", "…/<TableMin>").replace("NULL", "<after:/Max>"),
+  ],
+  [
+    "the internal table",
+    TABLE.replaceAll("_key", "_pretty").replace("NULL", "/Min").replace("NULL", "/Max"),
+  ],
+])("%s gives the ranges in key order, with leaseholders and replicas", (_, text) => {
+  const map = importDetected(text);
+  const odd = String.raw`/10/"a|\",\xe2\x80\x93"`;
+  expect([map.format, kindsOf(map, "error")]).toEqual(["cockroach-ranges", []]);
+  expect(rangeTexts(map).map((range) => range.replace(/ @\d+$/, ""))).toEqual([
+    "[-inf, /9) node-1",
+    `[/9, ${odd}) node-2`,
+    `[${odd}, +inf) node-10`,
+  ]);
+  expect(findingsOf(map, "replicas")[0]?.message).toContain(
+    "node-1 has 2, node-2 has 3, node-3 has 2, node-10 has 2",
+  );
+});
+
+test.each([
+  ["(3 rows)", "(4 rows)", "countMismatch", "4 rows are stated"],
+  ["| /9", "| /8", "gap", "[/8, /9)"],
+  ["  /9", "  /11", "inverted", "descending"],
+  ["| /9", '| "osl"', "malformedLine", "whole keys"],
+  ["| /9", '| /"osl', "malformedLine", "whole keys"],
+  ["{1,2,3}", "{1,2", "malformedLine", "replicas"],
+  ["} | 2", "} | x", "malformedLine", "lease_holder"],
+  ["end_key", "other", "malformedLine", "no column end_key"],
+  ["{1,2,3}", "{1,3}", "contradiction", "node-2 is not among"],
+  ["} | 2", "} | NULL", "missingOwner", "line 5"],
+  ["start_key | end_key", "pretty | result", "otherFormat", "RELOCATE"],
+] as const)("%s changed to %s is reported as %s", (from, to, kind, words) => {
+  expect(findingsOf(importDetected(TABLE.replace(from, to)), kind)[0]?.message).toContain(words);
+});
