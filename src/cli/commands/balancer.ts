@@ -1,11 +1,12 @@
-// `cadastre balancer status | plan | pause | resume`: what the balancer does and would do, and
-// the operator's brake.
+// `cadastre balancer status | plan | pause | resume | spread`: what the balancer does and would do,
+// and the operator's controls.
 import { type Command, InvalidArgumentError } from "commander";
 import { printableLine } from "../../base/printable.ts";
 import type { GetBalancerAnswer } from "../../wire/api.ts";
 import { PAUSE_MS_MAX } from "../../wire/limits.ts";
 import { parseDurationMs } from "../arguments.ts";
 import type { CliContext, CommandModule, JsonValue } from "../context.ts";
+import { addSpreadVerb } from "../bounds/spread-span.ts";
 import { findKeyspace } from "../directory/keyspaces.ts";
 import { parseName } from "../directory/options.ts";
 import { addExamples } from "../help.ts";
@@ -60,6 +61,7 @@ export function balancerCommand(world: VerbWorld): CommandModule {
         { run: "npx cadastre balancer resume", does: "balance again" },
         { run: "npx cadastre balancer resume -o json", does: "the same, for a script" },
       ]);
+      addSpreadVerb(balancer, world, context);
     },
   };
 }

@@ -7,11 +7,10 @@ import { type Span, WHOLE_SPAN } from "../../base/span.ts";
 import type { CallOptions } from "../../client/call.ts";
 import type { Client } from "../../client/client.ts";
 import type { KeyspaceRecord, RangeRecord } from "../../wire/api.ts";
-import { EXIT } from "../../wire/errors.ts";
 import { WHY_CHARS_MAX } from "../../wire/limits.ts";
 import type { CliContext, CommandModule } from "../context.ts";
 import { findKeyspace } from "../directory/keyspaces.ts";
-import { listAllNodes, nodeNamed } from "../directory/nodes.ts";
+import { requireSessions } from "../directory/nodes.ts";
 import {
   parseName,
   parseNames,
@@ -21,7 +20,7 @@ import {
 } from "../directory/options.ts";
 import { type Selection, selectRanges } from "../directory/ranges.ts";
 import { resolveTidbForm } from "../directory/tidb-keys.ts";
-import { CliError, usageError } from "../failure.ts";
+import { usageError } from "../failure.ts";
 import { dryRun, refuseWithoutData } from "../grant/dry-run.ts";
 import { exitOfReport, grantAnswer, incompleteError } from "../grant/grant-report.ts";
 import { sendGrants } from "../grant/send-grants.ts";
@@ -30,8 +29,8 @@ import { withdrawSuccessor } from "../grant/withdraw.ts";
 import { addExamples } from "../help.ts";
 import type { EitherKind } from "../render/keys.ts";
 import { countText, groupDigits } from "../render/table.ts";
-import { type Connection, type VerbWorld, withConnection } from "../verb-world.ts";
 import { reasonOption } from "../history/options.ts";
+import { type VerbWorld, withConnection } from "../verb-world.ts";
 
 interface GrantVerbOptions {
   readonly keyspace?: string;
@@ -69,7 +68,6 @@ export function grantCommand(world: VerbWorld): CommandModule {
     register(program: Command, context: CliContext): void {
       const grant = program
         .command("grant")
-        .summary("Grant ranges to storage nodes, or move them to other nodes.")
         .summary("Grant ranges to storage nodes, or move them to other nodes.")
         .description(
           "Grant ranges to storage nodes. Several nodes get contiguous blocks whose sizes " +
@@ -157,7 +155,7 @@ async function grantRanges(
     const span =
       options.span && (await resolveTidbForm(options.span, keyspace, connection.client, call));
     const selection = selectionOf(span === undefined ? options : { ...options, span }, keyspace);
-    await requireSessions(connection, nodeIds, call);
+    await requireSessions(connection.client, nodeIds, call);
     const ranges = await rangesToGrant(connection.client, keyspace, selection, options, call);
     if (ranges.length === 0) context.note("There are no ranges to grant.");
     if (options.dryRun === true) {
@@ -250,24 +248,6 @@ function selectionOf(options: GrantVerbOptions, keyspace: KeyspaceRecord): Selec
   if (range !== undefined) return { kind: "ids", ids: range };
   if (span === undefined) return { kind: "span", span: WHOLE_SPAN };
   return { kind: "span", span: valueOfKind(span, keyspace.kind, "--span") };
-}
-
-/** Found out before the first of many requests, so that none of them is refused half-way. */
-async function requireSessions(
-  { client }: Connection,
-  nodeIds: readonly string[],
-  call: CallOptions,
-): Promise<void> {
-  const { nodes } = await listAllNodes(client, call);
-  for (const nodeId of nodeIds) {
-    if (nodeNamed(nodes, nodeId).sessionOpen) continue;
-    throw new CliError({
-      message: `storage node ${nodeId} has no open session, so it cannot hold a lease`,
-      remedy: "start it first; `cadastre node list` shows its session",
-      exit: EXIT.conflict,
-      reason: "NO_SESSION",
-    });
-  }
 }
 
 async function withdraw(

@@ -73,3 +73,21 @@ export function servedKeyspacesOption(): Option {
     },
   );
 }
+
+/** Found out before the first of many requests, so that none of them is refused half-way. */
+export async function requireSessions(
+  client: Client,
+  nodeIds: readonly string[],
+  call: CallOptions,
+): Promise<void> {
+  const { nodes } = await listAllNodes(client, call);
+  for (const nodeId of nodeIds) {
+    if (nodeNamed(nodes, nodeId).sessionOpen) continue;
+    throw new CliError({
+      message: `storage node ${nodeId} has no open session, so it cannot hold a lease`,
+      remedy: "start it first; `cadastre node list` shows its session",
+      exit: EXIT.conflict,
+      reason: "NO_SESSION",
+    });
+  }
+}

@@ -135,7 +135,7 @@ export class MoveVerbs {
   async #show(ask: Ask, waits: boolean, toText?: (move: Move) => string): Promise<void> {
     await withConnection(this.#world, this.#context, async ({ client }, call) => {
       const first = await ask(client, call);
-      const move = waits ? await this.#untilTakenOver(client, first, call) : first.move;
+      const move = waits ? await this.untilTakenOver(client, first, call) : first.move;
       const kinds = new KeyspaceKinds(client, call);
       await kinds.learn([move.keyspace]);
       const kind = kinds.kindOf(move.keyspace);
@@ -146,7 +146,7 @@ export class MoveVerbs {
     });
   }
 
-  async #untilTakenOver(client: Client, first: Answer, call: CallOptions): Promise<Move> {
+  async untilTakenOver(client: Client, first: Answer, call: CallOptions): Promise<Move> {
     const context = this.#context;
     let { move } = first;
     const { moveId } = move;
