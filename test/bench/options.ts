@@ -1,6 +1,7 @@
 /** The command line of the benchmark, and the sizes of its three forms. */
 
 import { parseArgs } from "node:util";
+import { balance } from "./balance/scenario.ts";
 import type { Scenario, Sizes } from "./bench.ts";
 import { failover } from "./outages/failover.ts";
 import { guardCheck } from "./leases/guard-check.ts";
@@ -17,6 +18,7 @@ import { watchFanout } from "./reads/watch-fanout.ts";
 import { largeNode } from "./scale/large-node.ts";
 import { millionRanges } from "./scale/million-ranges.ts";
 import { rebalancePlan } from "./scale/rebalance-plan.ts";
+import { shards } from "./scale/shards.ts";
 import { OVERLOAD_SCENARIOS } from "./writes/overload.ts";
 import { tlsCost } from "./writes/tls-cost.ts";
 
@@ -27,6 +29,7 @@ export const SCENARIOS: readonly Scenario[] = [
   ...OVERLOAD_SCENARIOS,
   tlsCost,
   millionRanges,
+  shards,
   largeNode,
   watchFanout,
   failover,
@@ -40,6 +43,7 @@ export const SCENARIOS: readonly Scenario[] = [
   nodeDrain,
   movePause,
   rebalancePlan,
+  balance,
 ];
 
 const FULL: Sizes = {

@@ -132,3 +132,9 @@ export async function eventually<T>(
     await delay(POLL_MS);
   }
 }
+
+export async function secondsOf(work: () => Promise<unknown>): Promise<number> {
+  const startedAtMs = performance.now();
+  await work();
+  return (performance.now() - startedAtMs) / 1_000;
+}

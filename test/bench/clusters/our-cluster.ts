@@ -61,11 +61,12 @@ export class OurCluster {
   static async start(
     cleanups: Cleanups,
     nodeOptions: readonly string[] = [],
-    { withTls = false } = {},
+    { withTls = false, shards = 1 } = {},
   ): Promise<OurCluster> {
     const folder = temporaryFolder("cadastre", cleanups);
     const port = await freeBasePort(PORT_OFFSETS);
     const dev = ["dev", "--data-dir", folder, "--base-port", String(port)];
+    if (shards > 1) dev.push("--shards", String(shards));
     let tls: TlsOptions | undefined;
     if (withTls) {
       const certificates = temporaryFolder("certificates", cleanups);
@@ -87,7 +88,7 @@ export class OurCluster {
     const cluster = new OurCluster(folder, cleanups, launcher.stop, tls);
     // Otherwise the servers would spread the two leaderships in the middle of a round.
     const [root, shard] = [await cluster.leader(ROOT_GROUP), await cluster.leader()];
-    if (root.id === shard.id) await cluster.moveLeader(shard);
+    if (shards === 1 && root.id === shard.id) await cluster.moveLeader(shard);
     return cluster;
   }
 
@@ -167,12 +168,12 @@ export class OurCluster {
   }
 
   /** Every server answers, and has applied what the leader had committed when asked first. */
-  async waitCaughtUp(): Promise<void> {
-    const leader = await this.leader();
-    const all = await this.#statuses(SHARD);
+  async waitCaughtUp(group: GroupId = SHARD): Promise<void> {
+    const leader = await this.leader(group);
+    const all = await this.#statuses(group);
     const goal = all.find(({ server }) => server.id === leader.id)?.status.commitIndex ?? 0;
     await eventually("all servers have caught up", READY_TIMEOUT_MS, async () => {
-      const statuses = await this.#statuses(SHARD);
+      const statuses = await this.#statuses(group);
       const caughtUp = statuses.filter(({ status }) => status.appliedIndex >= goal);
       return caughtUp.length === SERVERS ? true : undefined;
     });

@@ -10,7 +10,7 @@ import { callEtcd, KV, TXN_OPERATIONS } from "../clusters/etcd-api.ts";
 import { EtcdCluster } from "../clusters/etcd-cluster.ts";
 import { OurCluster, SHARD } from "../clusters/our-cluster.ts";
 import { RenewalLoad } from "../leases/renewal-load.ts";
-import { delay, eventually, memoryMbOf } from "../processes.ts";
+import { delay, eventually, memoryMbOf, secondsOf } from "../processes.ts";
 import { atMost, overRounds, type RowHead } from "../report/results.ts";
 import { inParallel, makeKeyspace } from "../writes/grant-pool.ts";
 import { keyOf } from "../writes/names.ts";
@@ -221,10 +221,4 @@ async function etcdFootprint({ cleanups, sizes, say }: Setting, keys: number): P
   say(`million-ranges: etcd: restart ${restartS.toFixed(2)} s; ${residentMb.toFixed(0)} MB`);
   await etcd.stop();
   return { residentMb, restartS };
-}
-
-async function secondsOf(work: () => Promise<unknown>): Promise<number> {
-  const startedAtMs = performance.now();
-  await work();
-  return (performance.now() - startedAtMs) / 1_000;
 }

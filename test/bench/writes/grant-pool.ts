@@ -17,7 +17,7 @@ import { SHARD } from "../clusters/our-cluster.ts";
 import { keyOf, uuidOf } from "./names.ts";
 import { SENT_AGAIN } from "../../sent-again.ts";
 
-const NODE_ID = "bench-node";
+export const NODE_ID = "bench-node";
 const KEYSPACE_PREFIX = "bench-grants-";
 /** More than are ever in flight: below it a client holds all answers (law 5). */
 const ACKNOWLEDGED_BEHIND = 1_024;
@@ -120,7 +120,7 @@ export class GrantPool {
   }
 }
 
-function grantItem({ rangeId, epoch, descriptorRevision }: Descriptor): GrantItem {
+export function grantItem({ rangeId, epoch, descriptorRevision }: Descriptor): GrantItem {
   return {
     rangeId,
     expectedEpoch: epoch,
