@@ -12,6 +12,7 @@ import type { ShardRequest } from "../machine/shard/commands.ts";
 import type { ClusterGroups, ShardAccess } from "./services/common/cluster-groups.ts";
 import type { ProxiedReads } from "./services/proxied-reads.ts";
 import type { RenewalBatcher } from "./services/leases/renewal-batcher.ts";
+import { answerLedgerPage } from "./services/history/ledger-pages.ts";
 
 /** Of a read, which has no place in the log. */
 const READ_INDEX = 1 as LogIndex;
@@ -23,6 +24,8 @@ export function forwardedHandler(
 ): (call: ForwardCall) => Promise<ForwardAnswer> {
   return async (call) => {
     if (call.method !== undefined) {
+      const page = answerLedgerPage(groups, call);
+      if (page !== undefined) return page;
       const result = await reads.answer(call);
       return result === undefined ? notLeader() : { kind: "applied", index: READ_INDEX, result };
     }

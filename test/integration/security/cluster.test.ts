@@ -139,6 +139,8 @@ test("a storage node acts only as itself, and on its own ranges", async () => {
     splitKey,
     atOnce: true,
   });
+  const { events } = await admin.client.directory.getHistory({ keyspace: "mine" });
+  expect(events.find(({ cause }) => cause === "merged")?.actor).toBe("node/a");
 });
 
 test("an identity that is limited to a keyspace sees and changes no other, also through a router", async () => {
@@ -181,6 +183,13 @@ test("an identity that is limited to a keyspace sees and changes no other, also 
     onlyUnowned: false,
   });
   expect(await verdict(grant)).toBe("keyspace");
+  const { directory } = open(scoped).client;
+  const histories = [
+    directory.getHistory({ rangeId: mine.rangeId }),
+    directory.getHistory({ rangeId: theirs.rangeId }),
+    directory.lookupAt({ keyspace: "theirs", key: new Uint8Array(8), timeMs: 1 }),
+  ];
+  expect(await Promise.all(histories.map(verdict))).toEqual(["allowed", "keyspace", "keyspace"]);
 });
 
 test("the CLI exits with 6 and says why, for each kind of missing permission", async () => {

@@ -33,8 +33,8 @@ function rewindOf(machine: ShardMachine, key: Bytes, keyspaceId = 1): Rewind {
 
 function feed<Q extends Query>({ state }: ShardMachine, query: Q): Q {
   there(state.ledger)
-    .blocks()
-    .every((block) =>
+    .page(Infinity)
+    .blocks.every((block) =>
       recordsIn(block)
         .toReversed()
         .every((record) => query.take(record)),
@@ -59,8 +59,8 @@ function facts({ rangeId, startKey, endKey, epoch, owner }: PastRange): string {
 
 function storedBytes({ state }: ShardMachine): number {
   return there(state.ledger)
-    .blocks()
-    .reduce((sum, { length }) => sum + length, 0);
+    .page(Infinity)
+    .blocks.reduce((sum, { length }) => sum + length, 0);
 }
 
 /** Without the harness's checks, which walk every range. */
@@ -185,11 +185,15 @@ test("a full ledger drops its oldest changes and says so, alike on a restored re
   };
   swap(machine, 2_002);
   const cut = machine.openCut(2 * LEDGER_BYTES_MAX);
+  const { next } = there(machine.state.ledger).page(16);
+  const nextPage = ({ state }: ShardMachine) => there(state.ledger).page(1, next);
+  const promised = nextPage(machine);
   swap(machine, 10);
   const follower = new ShardMachine(GROUP);
   expect(restore(follower, there(drain(cut)[0])).ok).toBe(true);
   swap(follower, 10);
   expect(follower.digest()).toBe(machine.digest());
+  expect(nextPage(follower)).toEqual(promised);
   expect(storedBytes(follower)).toBeLessThanOrEqual(LEDGER_BYTES_MAX);
   const { revision, wallMs } = there(follower.state.ledger).floor;
   for (const moment of [{ revision }, { wallMs }]) {

@@ -9,6 +9,7 @@ import { SHARD, type VirtualClusterOptions } from "../../sim/virtual-cluster.ts"
 import { there } from "../../there.ts";
 import { Placed } from "../placement/placed.ts";
 import { grantOf, services, WAIT } from "./harness.ts";
+import { pageReader } from "../../../src/server/services/history/ledger-pages.ts";
 
 const X = { keyspace: "kv", key: utf8ToBytes("x") };
 
@@ -72,6 +73,14 @@ class Scene extends Placed {
       }),
     );
     await this.pass(1_000);
+  }
+
+  async splitShard(key: string): Promise<void> {
+    const { group } = await this.run(
+      this.client.keyspaces.splitShard({ ...X, key: utf8ToBytes(key), enable: true }),
+    );
+    await this.pass(10_000);
+    expect((await this.range(key)).group).toBe(group);
   }
 
   history(request: Partial<GetHistoryRequest> = X) {
@@ -225,4 +234,61 @@ test("bad questions are rejected by name, and a range is not shown under another
   }
   expect(await scene.ownerAt({ revision: 1e9 })).toBe("INVALID");
   expect(await scene.ownerAt({ revision: 1 })).toBe("NOT_FOUND");
+});
+
+test("a history of several ledger pages has every change once", async () => {
+  const scene = await Scene.start();
+  const { access } = there(
+    scene.cluster.core(await scene.cluster.leader(SHARD)).groups.shards.get(SHARD),
+  );
+  const epochs: number[] = [];
+  for (let count = 0; count < 90; count++) {
+    const nodeId = count % 2 === 0 ? "b" : "a";
+    const items = [{ ...expectedOf(await scene.range("x")), nodeId, incarnation: undefined }];
+    const command = { kind: "grantNow", items, why: "w".repeat(4_000) } as const;
+    await scene.run(access.submit({ requestId: undefined, command }, 1_000));
+    epochs.push((await scene.range("x")).epoch);
+  }
+  expect((await scene.history()).events.slice(2).map(({ epoch }) => epoch)).toEqual(epochs);
+});
+
+test("history continues through two shard splits, also where the parent is out of reach", async () => {
+  const scene = await Scene.start();
+  const { cluster } = scene;
+  for (const key of ["g", "m", "w"]) await scene.split(key);
+  const { rangeId } = await scene.range("x");
+  const moments: { timeMs: number; revision: number; owner: string }[] = [];
+  for (const [key, owner, next] of [
+    ["g", "a", "b"],
+    ["m", "b", "a"],
+  ] as const) {
+    moments.push({ timeMs: scene.nowMs, revision: (await scene.range("x")).epoch, owner });
+    await scene.splitShard(key);
+    await scene.give("c", next, "stayed in the parent");
+    await scene.give("x", next);
+  }
+  await scene.merge("m", "x");
+  const splits = ["split a hot", "split a hot", "split a hot"];
+  const story = [
+    ...START,
+    ...splits,
+    "released",
+    "granted b",
+    "released",
+    "granted a",
+    "merged a cold",
+  ];
+  expect(await scene.story()).toEqual(story);
+  expect(await scene.story({ rangeId })).toEqual(story);
+  for (const { timeMs, revision, owner } of moments) {
+    expect([await scene.ownerAt({ timeMs }), await scene.ownerAt({ revision })]).toEqual([
+      owner,
+      owner,
+    ]);
+  }
+  const { groups } = cluster.core(there(cluster.ids[0]));
+  const request = { group: SHARD };
+  const local = await scene.run(pageReader(groups, WAIT)(request));
+  const remote = await scene.run(pageReader({ ...groups, shards: new Map() }, WAIT)(request));
+  expect(remote).toEqual(there(local));
 });

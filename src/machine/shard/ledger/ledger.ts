@@ -32,7 +32,7 @@ interface Block {
 type Stored =
   | ({ readonly kind: "ledger"; readonly open: Bytes } & Pick<
       Ledger,
-      "floor" | "wallMs" | "stampedAtMs"
+      "floor" | "wallMs" | "stampedAtMs" | "droppedCount"
     >)
   | ({ readonly kind: "block" } & Block);
 
@@ -42,6 +42,8 @@ export class Ledger {
   /** The latest stamp, and the log time of its entry. 0: there is none in this generation. */
   wallMs = 0;
   stampedAtMs = 0;
+  /** The number of the oldest block that is kept. */
+  droppedCount = 0;
   readonly #blocks: Block[] = [];
   #blockBytes = 0;
   readonly #open = new ByteWriter();
@@ -51,9 +53,14 @@ export class Ledger {
     this.floor = floor;
   }
 
-  /** Newest first. Later changes do not affect the result. */
-  blocks(): readonly Bytes[] {
-    return [this.#open.finish(), ...this.#blocks.map(({ bytes }) => bytes).toReversed()];
+  /** Blocks from a number downwards, by default from the newest, and the number after them. */
+  page(count: number, from: number = Infinity): { blocks: Bytes[]; next: number | undefined } {
+    const blocks: Bytes[] = [];
+    let at = Math.min(from - this.droppedCount, this.#blocks.length);
+    for (; at >= 0 && blocks.length < count; at--) {
+      blocks.push(this.#blocks[at]?.bytes ?? this.#open.finish());
+    }
+    return { blocks, next: at < 0 ? undefined : this.droppedCount + at };
   }
 
   add(record: LedgerRecord): void {
@@ -75,15 +82,16 @@ export class Ledger {
   }
 
   cut(): readonly Stored[] {
-    const { floor, wallMs, stampedAtMs } = this;
+    const { floor, wallMs, stampedAtMs, droppedCount } = this;
     return [
-      { kind: "ledger", floor, wallMs, stampedAtMs, open: this.#open.finish() },
+      { kind: "ledger", floor, wallMs, stampedAtMs, droppedCount, open: this.#open.finish() },
       ...this.#blocks.map(({ bytes, last }): Stored => ({ kind: "block", bytes, last })),
     ];
   }
 
   load(stored: Stored): void {
     if (stored.kind === "block") return this.#keep(stored);
+    this.droppedCount = stored.droppedCount;
     this.wallMs = stored.wallMs;
     this.stampedAtMs = stored.stampedAtMs;
     for (const byte of stored.open) this.#open.byte(byte);
@@ -96,6 +104,7 @@ export class Ledger {
       const oldest = defined(this.#blocks.shift(), "the bytes are those of blocks");
       this.#blockBytes -= oldest.bytes.length;
       this.floor = oldest.last;
+      this.droppedCount++;
     }
   }
 }
@@ -112,7 +121,13 @@ export const LEDGER_TABLE: Table<State> = table<State, Stored>({
       tag: 115,
       version,
       after: ["start"],
-      fields: struct({ floor: positionCodec, wallMs: uint, stampedAtMs: uint, open: byteString }),
+      fields: struct({
+        floor: positionCodec,
+        wallMs: uint,
+        stampedAtMs: uint,
+        droppedCount: uint,
+        open: byteString,
+      }),
     },
     block: {
       tag: 116,

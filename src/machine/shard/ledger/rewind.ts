@@ -44,10 +44,10 @@ export class Rewind {
   /** Returns what the record changed in the span. */
   undo(record: Exclude<LedgerRecord, { kind: "gap" | "clock" }>): readonly Change[] {
     const { at } = record;
-    if (at.keyspaceId !== this.#keyspaceId) return [];
     if (record.kind === "bounds") return this.#undoBounds(record);
     const changes: Change[] = [];
     if (record.kind === "map") {
+      if (at.keyspaceId !== this.#keyspaceId) return changes;
       for (const range of this.ranges) changes.push(changeOf(at, range, undefined));
       this.#ranges.clear();
       return changes;

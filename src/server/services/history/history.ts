@@ -15,7 +15,6 @@ import type { CallContext } from "../../../wire/api-services.ts";
 import type * as api from "../../../wire/api.ts";
 import { HISTORY_PAGE_MAX } from "../../../wire/limits.ts";
 import { refusal } from "../../../wire/refusal.ts";
-import { headerOf } from "../common/cluster-groups.ts";
 import type { Serving } from "../common/serving.ts";
 import { scanLineage } from "./scan.ts";
 import { findKey, findRange } from "./subjects.ts";
@@ -35,8 +34,7 @@ export async function getHistory(
     ? findKey(groups, request, context)
     : findRange(groups, rangeId, request.keyspace, context));
   if (!subject.ok) return subject;
-  const { group, keyspace, rewind } = subject.value;
-  const header = headerOf(groups, group);
+  const { header, keyspace, rewind } = subject.value;
   const start = token && { revision: Number(token[1]), skipCount: Number(token[2]) };
   const query = new PageQuery(rewind, pageSize || HISTORY_PAGE_MAX, start);
   const floor = await scanLineage(groups, subject.value, query, context);
@@ -59,7 +57,7 @@ export async function lookupAt(
   const { revision, timeMs = 0 } = request;
   const subject = await findKey(groups, request, context);
   if (!subject.ok) return subject;
-  const header = headerOf(groups, subject.value.group, subject.value.revision);
+  const { header } = subject.value;
   if (revision !== undefined && revision > header.revision) {
     const message = `revision ${revision} is in the future; the shard is at ${header.revision}`;
     return failed(refusal("INVALID", message, { field: "revision" }));

@@ -14,7 +14,7 @@ import { refusal } from "../../../wire/refusal.ts";
 import type { ClusterGroups } from "../common/cluster-groups.ts";
 import { SLICE_COST } from "../common/read-slices.ts";
 import { awaitTurn } from "../common/reading.ts";
-import { refuseUnavailable } from "../common/refusals.ts";
+import { pageReader, type PageRequest } from "./ledger-pages.ts";
 
 const BLOCK_COST = SLICE_COST / 8;
 
@@ -40,32 +40,30 @@ export async function scanLineage(
 
 export async function scanShard(
   groups: ClusterGroups,
-  { group, revision }: Origin,
+  { group, revision }: PageRequest,
   query: Query,
   context: CallContext,
 ): Promise<Result<ScanEnd, Refusal>> {
-  const shard = groups.shards.get(group);
-  if (shard === undefined) {
-    return failed(refusal("TRANSIENT", `this server does not have shard ${group}; try another`));
-  }
-  if (shard.state.revision < revision) {
-    const permission = await shard.access.read({ kind: "linearizable" }, context.timeoutMs);
-    if (permission.kind !== "ready") return failed(refuseUnavailable(shard.access, permission));
-  }
-  const { ledger, origin } = shard.state;
-  if (ledger === undefined) return ok({ floor: { revision, wallMs: 0 } });
-  const floor = {
-    ...ledger.floor,
-    revision: Math.min(ledger.floor.revision, revision) as Revision,
-  };
-  for (const block of ledger.blocks()) {
-    const late = await awaitTurn(groups, BLOCK_COST, context);
-    if (late !== undefined) return failed(late);
-    for (const record of recordsIn(block).toReversed()) {
-      // The entry at the floor may have lost some of its records.
-      if (record.at.revision > revision || record.at.revision <= floor.revision) continue;
-      if (!query.take(record)) return ok({ floor: { revision: 0 as Revision, wallMs: 0 } });
+  const readPage = pageReader(groups, context);
+  const newest = revision ?? Infinity;
+  for (let from: number | undefined; ;) {
+    const page = await readPage({ group, revision, from });
+    if (page === undefined) {
+      return failed(
+        refusal("TRANSIENT", `no server gave the history of shard ${group}; try again`),
+      );
     }
+    const floor = { ...page.floor, revision: Math.min(page.floor.revision, newest) as Revision };
+    for (const block of page.blocks) {
+      const late = await awaitTurn(groups, BLOCK_COST, context);
+      if (late !== undefined) return failed(late);
+      for (const record of recordsIn(block).toReversed()) {
+        // The entry at the floor may have lost some of its records.
+        if (record.at.revision > newest || record.at.revision <= floor.revision) continue;
+        if (!query.take(record)) return ok({ floor: { revision: 0 as Revision, wallMs: 0 } });
+      }
+    }
+    from = page.next;
+    if (from === undefined) return ok({ floor, origin: floor.revision ? undefined : page.origin });
   }
-  return ok({ floor, origin: floor.revision === 0 ? origin : undefined });
 }

@@ -4,7 +4,7 @@
  */
 
 import { defined } from "../../../base/assert.ts";
-import type { Revision } from "../../../base/brands.ts";
+import { ROOT_GROUP } from "../../../base/brands.ts";
 import { failed, ok, type Result } from "../../../base/result.ts";
 import type { Span } from "../../../base/span.ts";
 import type { LedgerRecord } from "../../../machine/shard/ledger/records.ts";
@@ -14,12 +14,15 @@ import type { CallContext } from "../../../wire/api-services.ts";
 import type * as api from "../../../wire/api.ts";
 import { refusal } from "../../../wire/refusal.ts";
 import { LINEARIZABLE } from "../../../wire/rpcs/reads.ts";
+import { headerOf } from "../common/cluster-groups.ts";
+import { refuseUnavailable } from "../common/refusals.ts";
 import type { Serving } from "../common/serving.ts";
 import { getRange, lookup } from "../directory/directory.ts";
 import { scanShard } from "./scan.ts";
 
 /** `rewind` holds the state of that group at that revision. */
 export interface Subject extends Origin {
+  readonly header: api.Header;
   readonly keyspace: string;
   readonly rewind: Rewind;
 }
@@ -63,17 +66,20 @@ export async function findRange(
 }
 
 function liveSubject(
-  { shards }: Serving,
-  { group, revision }: api.Header,
+  { rootState, shards }: Serving,
+  header: api.Header,
   { keyspace, rangeId, span, epoch, owner }: api.Descriptor,
   asked: Span = span,
 ): Found {
-  const slot = shards.get(group)?.state.rangesById.get(rangeId);
-  if (slot === undefined) {
-    return failed(refusal("TRANSIENT", `range ${rangeId} changed during the read; try again`));
+  const { group, revision } = header;
+  const keyspaceId =
+    shards.get(group)?.state.rangesById.get(rangeId)?.keyspaceId ??
+    rootState.keyspaceIds.get(keyspace);
+  if (keyspaceId === undefined) {
+    return failed(refusal("TRANSIENT", `this server does not know "${keyspace}" yet; try another`));
   }
-  const rewind = new Rewind(slot.keyspaceId, asked, { rangeId, ...span, epoch, owner });
-  return ok({ group, revision, keyspace, rewind });
+  const rewind = new Rewind(keyspaceId, asked, { rangeId, ...span, epoch, owner });
+  return ok({ header, group, revision, keyspace, rewind });
 }
 
 async function findRetired(
@@ -82,7 +88,10 @@ async function findRetired(
   context: CallContext,
 ): Promise<Found | undefined> {
   const [madeIn = 0, madeAt = 0] = rangeId.split(".").map(Number);
-  for (const [group, shard] of groups.shards) {
+  const permission = await groups.root.read(LINEARIZABLE, context.timeoutMs);
+  if (permission.kind !== "ready") return failed(refuseUnavailable(groups.root, permission));
+  const header = headerOf(groups, ROOT_GROUP);
+  for (const group of groups.rootState.cluster?.shardGroups ?? []) {
     if (group < madeIn) continue;
     let subject: Subject | undefined;
     const take = (record: LedgerRecord): boolean => {
@@ -90,21 +99,16 @@ async function findRetired(
         return record.at.revision > madeAt;
       }
       const { keyspaceId, revision } = record.at;
-      const keyspace = shard.state.keyspaces.get(keyspaceId)?.terms.name;
+      const keyspace = groups.rootState.keyspaces.get(keyspaceId)?.settings.name;
       const rewind = new Rewind(
         keyspaceId,
         record.before[1],
         defined(record.after[0], "a merge leaves a range"),
       );
-      if (keyspace !== undefined) subject = { group, revision, keyspace, rewind };
+      if (keyspace !== undefined) subject = { header, group, revision, keyspace, rewind };
       return false;
     };
-    const end = await scanShard(
-      groups,
-      { group, revision: Infinity as Revision },
-      { take },
-      context,
-    );
+    const end = await scanShard(groups, { group }, { take }, context);
     if (!end.ok) return end;
     if (subject !== undefined) return ok(subject);
   }
