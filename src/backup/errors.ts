@@ -16,3 +16,7 @@ export class BackupError extends Error {
 export function damagedBackup(found: string): BackupError {
   return new BackupError(`the backup is damaged: ${found}`, "use another copy or an older backup");
 }
+
+export function noSurvivingCopy(group: number): BackupError {
+  return new BackupError(`no surviving server has a copy of group ${group}`, "restore a backup");
+}

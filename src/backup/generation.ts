@@ -7,7 +7,12 @@
  */
 
 import { defined } from "../base/assert.ts";
-import { GENERATION_LIMIT, REVISION_INDEX_LIMIT, type Revision } from "../base/brands.ts";
+import {
+  GENERATION_LIMIT,
+  type GroupId,
+  REVISION_INDEX_LIMIT,
+  type Revision,
+} from "../base/brands.ts";
 import { SUPPORTED_VERSION } from "../base/cluster-version.ts";
 import { keyspaceProfile, type RootState } from "../machine/root/state.ts";
 import type { ServerRecord } from "../machine/root/types.ts";
@@ -17,6 +22,13 @@ import type { ShardReset } from "../machine/shard/restore/reset.ts";
 import { LEASE_MS_MAX } from "../wire/limits.ts";
 import { BackupError } from "./errors.ts";
 import type { ClusterImage } from "./load.ts";
+import { isBeingDeleted } from "./splits.ts";
+
+/**
+ * Each generation numbers its new shards from a multiple of this. A running storage node may know a
+ * shard that the saved state does not, and would ignore a split that used the id again.
+ */
+const GROUPS_PER_GENERATION = 1_000;
 
 /** What the operator states. */
 export interface RestoreChoices {
@@ -81,28 +93,29 @@ export function beginGeneration({ root, shards }: ClusterImage, next: NewGenerat
     state.lastKeyspaceId = Math.max(state.lastKeyspaceId, terms.keyspaceId);
   for (const shard of shards) {
     state.lastKeyspaceId = Math.max(state.lastKeyspaceId, shard.state.deletedKeyspaceIdMax);
-    followShard(state, shard);
   }
-  for (const shard of shards) shard.beginGeneration(next.generation, resetOf(state, shard, next));
+  followShards(state, shards);
+  // In a recovery, a shard may know of nodes that the root's copy does not.
+  const inSession = shards.flatMap((shard) => [...shard.state.sessions.keys()]);
+  const choices = { ...next, waitForNodes: [...new Set([...inSession, ...next.waitForNodes])] };
+  for (const shard of shards)
+    shard.beginGeneration(next.generation, resetOf(state, shard, choices));
   root.beginGeneration(next.generation);
+  state.lastGroup = Math.max(state.lastGroup, next.generation * GROUPS_PER_GENERATION) as GroupId;
   state.version = SUPPORTED_VERSION;
   replaceServers(state, next);
   return lost.map(({ terms }) => terms.name);
 }
 
-/**
- * A keyspace that the shard has closed or deleted is deleted. One that it lacks is created again.
- */
-function followShard(root: RootState, { group, state }: ShardMachine): void {
+/** A keyspace that any shard has closed is deleted. One that none has is created again. */
+function followShards(root: RootState, shards: readonly ShardMachine[]): void {
   for (const keyspace of root.keyspaces.toValues()) {
-    const { keyspaceId, spans } = keyspace;
-    if (spans[0]?.group !== group) continue;
+    const { keyspaceId } = keyspace;
     const profile = keyspaceProfile(root, keyspaceId);
-    const local = state.keyspaces.get(keyspaceId);
-    if (profile.isDeleting || (local?.isClosed ?? keyspaceId <= state.deletedKeyspaceIdMax)) {
+    if (isBeingDeleted(root, shards, keyspace)) {
       root.keyspaces.set(keyspaceId, { ...keyspace, state: "ready" });
       root.keyspaceProfiles.set(keyspaceId, { ...profile, isDeleting: true });
-    } else if (local === undefined) {
+    } else if (!shards.some(({ state }) => state.keyspaces.has(keyspaceId))) {
       root.keyspaces.set(keyspaceId, { ...keyspace, state: "creating" });
     }
   }
@@ -112,10 +125,10 @@ function resetOf(root: RootState, shard: ShardMachine, next: NewGeneration): Sha
   const hasLocalData = root.keyspaces
     .toValues()
     .some(
-      ({ settings, spans }) => settings.dataKind === "local" && spans[0]?.group === shard.group,
+      ({ settings, spans }) =>
+        settings.dataKind === "local" && spans.some(({ group }) => group === shard.group),
     );
-  // In a recovery the shard may know of nodes that the root's copy does not.
-  const nodeIds = [...root.nodes.keys(), ...shard.state.sessions.keys(), ...next.waitForNodes];
+  const nodeIds = [...root.nodes.keys(), ...next.waitForNodes];
   return {
     fromRevision: shard.revision,
     lastKeyspaceId: root.lastKeyspaceId,

@@ -10,6 +10,7 @@ import { ShardMachine } from "../machine/shard/machine.ts";
 import type { Entry } from "../raft/types.ts";
 import { BackupError, damagedBackup } from "./errors.ts";
 import { type BackupHeader, decodeBackup, type Pieces } from "./format.ts";
+import { endSplits } from "./splits.ts";
 
 type Machine = RootMachine | ShardMachine;
 
@@ -65,6 +66,13 @@ export function imageOf(machines: readonly Machine[]): ClusterImage {
     throw damagedBackup("its groups are of different generations");
   }
   return { root, shards: shards.filter((shard) => shard instanceof ShardMachine) };
+}
+
+/** As {@link imageOf}, for groups that may be at different steps of shard splits. */
+export function survivingImageOf(machines: readonly Machine[]): ClusterImage {
+  const root = machines.find((machine) => machine instanceof RootMachine);
+  const shards = machines.filter((machine) => machine instanceof ShardMachine);
+  return imageOf(root?.state.cluster ? [root, ...endSplits(root.state, shards)] : machines);
 }
 
 class GroupLoader {

@@ -2,9 +2,10 @@
  * Planning the recovery from a lost quorum: whose copy of each group the new cluster starts from.
  */
 
-import type { GroupId, ServerId } from "../base/brands.ts";
+import { type GroupId, ROOT_GROUP, type ServerId } from "../base/brands.ts";
+import type { RootState } from "../machine/root/state.ts";
 import type { GroupSource } from "../wire/api.ts";
-import { BackupError } from "./errors.ts";
+import { BackupError, noSurvivingCopy } from "./errors.ts";
 
 /** One replica's log, as its server reports it. */
 export interface SurvivingReplica {
@@ -24,10 +25,10 @@ export interface Survivor {
 /**
  * Takes for each group the log that would win an election, because it holds every committed entry
  * that any survivor has. Ties go to the survivor that is listed first. Throws a BackupError while
- * every group has a quorum.
+ * every group has a quorum. `root` is the caller's copy, which may have missed splits.
  */
 export function planRecovery(
-  groups: readonly GroupId[],
+  root: RootState,
   survivors: readonly Survivor[],
 ): readonly GroupSource[] {
   const ids = survivors.map(({ serverId }) => serverId);
@@ -35,19 +36,25 @@ export function planRecovery(
     2 * voters.filter((id) => ids.includes(id)).length > voters.length;
   const sources: GroupSource[] = [];
   let isLost = false;
-  for (const group of groups) {
-    const [best] = survivors
-      .flatMap(({ serverId, replicas }) => replicas.map((replica) => ({ ...replica, serverId })))
-      .filter((replica) => replica.group === group && replica.lastIndex > 0)
-      .toSorted((a, b) => b.lastTerm - a.lastTerm || b.lastIndex - a.lastIndex);
-    if (best === undefined) {
-      throw new BackupError(`no surviving server has a copy of group ${group}`, "restore a backup");
-    }
-    const { lastIndex, outgoing, serverId, voters } = best;
+  const copies = survivors
+    .flatMap(({ serverId, replicas }) => replicas.map((replica) => ({ ...replica, serverId })))
+    .filter(({ lastIndex }) => lastIndex > 0)
+    .toSorted((a, b) => a.group - b.group || b.lastTerm - a.lastTerm || b.lastIndex - a.lastIndex);
+  for (const { group, lastIndex, outgoing, serverId, voters } of copies) {
+    if (sources.at(-1)?.group === group) continue;
     const hasQuorum = isMajority(voters) && (outgoing.length === 0 || isMajority(outgoing));
     sources.push({ group, serverId, lastIndex });
     isLost ||= !hasQuorum;
   }
+  // The parent's copy may still have the span of a shard that a split made.
+  const mayBeRebuilt = isLost
+    ? root.keyspaces.toValues().flatMap(({ spans }) => spans.slice(1))
+    : [];
+  const found = new Set([...sources, ...mayBeRebuilt].map(({ group }) => group));
+  const missing = [ROOT_GROUP, ...(root.cluster?.shardGroups ?? [])].find(
+    (group) => !found.has(group),
+  );
+  if (missing !== undefined) throw noSurvivingCopy(missing);
   if (isLost) return sources;
   throw new BackupError(
     `a majority of the servers answers (${ids.toSorted((a, b) => a - b).join(", ")})`,

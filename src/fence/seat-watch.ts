@@ -35,9 +35,9 @@ export class SeatWatch {
   }
 
   /** Runs until the seat has ended. */
-  async follow(seat: GroupSeat): Promise<void> {
+  async follow(seat: GroupSeat, ended: AbortSignal = this.#with.ended): Promise<void> {
     const { group } = seat.keeper;
-    const { client, emit, ended, owner, prng, timers } = this.#with;
+    const { client, emit, owner, prng, timers } = this.#with;
     const backoff = new Backoff(prng);
     // A server of 0.1.0 ignores the group in the request, and sends the first shard.
     const groupOf = ({ header }: WatchFrame): GroupSeat | undefined =>

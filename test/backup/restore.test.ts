@@ -1,67 +1,25 @@
 // Law 31 on virtual time: three servers, real storage nodes, and a restore under the same id.
 import { expect, test } from "vitest";
 import { REVISION_INDEX_LIMIT } from "../../src/base/brands.ts";
-import { bytesToUtf8, utf8ToBytes } from "../../src/base/bytes.ts";
+import { utf8ToBytes } from "../../src/base/bytes.ts";
 import { Relay } from "../../src/router/relay.ts";
-import type { RestoreStatus } from "../../src/wire/api.ts";
 import { LEASE_MS_MAX } from "../../src/wire/limits.ts";
 import { Placed } from "../server/placement/placed.ts";
 import { VirtualClients } from "../sim/virtual-clients.ts";
-import { SHARD, type VirtualClusterOptions } from "../sim/virtual-cluster.ts";
+import { SHARD } from "../sim/virtual-cluster.ts";
 import { there } from "../there.ts";
+import {
+  expected,
+  give,
+  grantRequest,
+  localOnA,
+  makeAutomatic,
+  owners,
+  status,
+  STOPPED,
+  whyNotGranted,
+} from "./operator.ts";
 import { backupOf, imageIn, ONE, restore, servedEpochs, untilServed } from "./support.ts";
-
-const STOPPED = { ownersStopped: true };
-
-function status(placed: Placed): Promise<RestoreStatus> {
-  return placed.run(placed.client.cluster.getRestoreStatus({}));
-}
-
-async function expected(placed: Placed, at = 0) {
-  const { descriptorRevision, epoch, rangeId } = there((await placed.ranges())[at]).descriptor;
-  return { rangeId, expectedEpoch: epoch, expectedDescriptorRevision: descriptorRevision };
-}
-
-async function grantRequest(placed: Placed, nodeId: string, at = 0) {
-  return {
-    group: SHARD,
-    onlyUnowned: false,
-    items: [{ ...(await expected(placed, at)), nodeId, incarnation: undefined }],
-  };
-}
-
-async function whyNotGranted(placed: Placed, nodeId: string): Promise<string> {
-  const request = await grantRequest(placed, nodeId);
-  return (await placed.error(placed.client.ownership.grant(request))).message;
-}
-
-/** The node comes to hold the range's data, as after a move. */
-async function give(placed: Placed, at: number, nodeId: string): Promise<void> {
-  const { owner, rangeId } = there((await placed.ranges())[at]).descriptor;
-  if (owner) await placed.run(there(placed.nodes.get(owner.nodeId)).seat.release([rangeId]));
-  const request = await grantRequest(placed, nodeId, at);
-  await placed.run(placed.client.ownership.grant({ ...request, reOnboard: true }));
-  await placed.pass(500);
-}
-
-/** Keyspace "kv" with local data, placed by hand, and its one range on node a. */
-async function localOnA(options: VirtualClusterOptions = {}): Promise<Placed> {
-  const placed = new Placed(options);
-  for (const id of ["a", "b"]) await placed.join(id);
-  await placed.create({ data: "local", partitions: undefined, kind: "range", placement: "manual" });
-  await give(placed, 0, "a");
-  return placed;
-}
-
-async function makeAutomatic(placed: Placed): Promise<void> {
-  await placed.run(placed.client.keyspaces.updateKeyspace({ keyspace: "kv", placement: "auto" }));
-}
-
-async function owners(placed: Placed): Promise<string[]> {
-  return (await placed.ranges()).map(({ descriptor: { owner, span } }) => {
-    return `${bytesToUtf8(span.startKey)}:${owner?.nodeId ?? "-"}`;
-  });
-}
 
 test("nothing is granted for the longest permitted lease, and then the nodes serve again", async () => {
   const placed = await Placed.with(["a", "b"]);

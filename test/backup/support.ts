@@ -9,7 +9,7 @@ import { replicaOf } from "../../src/replica/host.ts";
 import { MemoryLogStore } from "../../src/testing/memory-log-store.ts";
 import { MemorySnapshotStore } from "../../src/testing/memory-snapshots.ts";
 import type { Placed } from "../server/placement/placed.ts";
-import { type Disk, ROOT, SHARD, type VirtualCluster } from "../sim/virtual-cluster.ts";
+import type { Disk, VirtualCluster } from "../sim/virtual-cluster.ts";
 import { there } from "../there.ts";
 
 export const CALL = { timeoutMs: 5_000 };
@@ -59,7 +59,7 @@ export async function diskOf(
   voters: readonly ServerId[],
 ): Promise<Disk> {
   const configuration = configurationOf(voters.map(replicaOf));
-  const replicas = [ROOT, SHARD].map((group) => ({
+  const replicas = [image.root, ...image.shards].map(({ group }) => ({
     group,
     replicaId: replicaOf(id),
     configuration,

@@ -142,6 +142,14 @@ export class GroupSeat {
     if (isOurs || wasOurs) this.repair.expect(descriptorRevision);
   }
 
+  /** The group no longer exists. Many holds take several turns to end. */
+  async endHolds(): Promise<void> {
+    while (this.keeper.holds().length > 0 && !this.#with.ended.aborted) {
+      this.#step({ kind: "sessionEnded" });
+      await nextTurn(this.#with.timers);
+    }
+  }
+
   stopServing(rangeIds: readonly string[] | "all"): GivingUp {
     return new GivingUp(this.#with, this.keeper, this.#steps, rangeIds);
   }

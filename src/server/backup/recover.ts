@@ -8,7 +8,7 @@ import type { NewStore } from "../../backup/data-dir.ts";
 import { BackupError } from "../../backup/errors.ts";
 import { beginGeneration, nextGeneration } from "../../backup/generation.ts";
 import { lineageOf } from "../../backup/lineage.ts";
-import { imageOf, type LoadedBackup, loadBackup } from "../../backup/load.ts";
+import { type LoadedBackup, loadBackup, survivingImageOf } from "../../backup/load.ts";
 import { planRecovery, type Survivor } from "../../backup/recovery-plan.ts";
 import type { SurvivingReplica } from "../../backup/recovery-plan.ts";
 import { defined } from "../../base/assert.ts";
@@ -128,8 +128,7 @@ export class Recovery {
       }
       if (report !== undefined) survivors.push({ serverId, replicas: report.replicas });
     }
-    const all = accessesOf(groups).map(({ group }) => group);
-    const sources = planRecovery(all, survivors);
+    const sources = planRecovery(groups.rootState, survivors);
     await this.#checkStopped();
     const survivorIds = survivors.map(({ serverId }) => serverId);
     return {
@@ -161,7 +160,7 @@ export class Recovery {
       }
       machines.push(machine);
     }
-    const image = imageOf(machines);
+    const image = survivingImageOf(machines);
     const own = defined(servers.ownConfigured, "a configuration lists its own server");
     const lostKeyspaces = beginGeneration(image, {
       ...request,

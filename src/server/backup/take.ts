@@ -4,6 +4,7 @@
  */
 
 import { type BackupFrame, type BackupHeader, encodeBackup } from "../../backup/format.ts";
+import { differsFromMap } from "../../backup/splits.ts";
 import type { GroupId, LogIndex, MonotonicMs } from "../../base/brands.ts";
 import type { Bytes } from "../../base/bytes.ts";
 import { failed, ok, type Result } from "../../base/result.ts";
@@ -74,6 +75,10 @@ function openStep({ rootState: root, shards }: ClusterGroups): string | undefine
     const isSettled = local?.updatedRevision === (root.keyspaceUpdates.get(keyspaceId) ?? 0);
     if (state !== "ready" || !isSettled) return `keyspace ${settings.name} is being changed`;
   }
+  const unsettled = [...shards.values()].find(({ isPlaceholder, state }) =>
+    isPlaceholder ? !root.cluster?.shardGroups.includes(state.group) : differsFromMap(root, state),
+  );
+  if (unsettled) return `shard ${unsettled.state.group} is still following a split`;
   const isAhead = states.some(
     ({ keyspaces }) => (keyspaces.last()?.[0] ?? 0) > root.lastKeyspaceId,
   );

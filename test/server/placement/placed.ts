@@ -113,8 +113,15 @@ export class Placed {
   }
 
   async ranges(): Promise<readonly RangeRecord[]> {
-    return (await this.run(this.client.directory.listRanges(listRequest({ keyspace: "kv" }))))
-      .ranges;
+    const all: RangeRecord[] = [];
+    let pageToken = "";
+    do {
+      const request = listRequest({ keyspace: "kv", pageToken });
+      const page = await this.run(this.client.directory.listRanges(request));
+      all.push(...page.ranges);
+      pageToken = page.nextPageToken;
+    } while (pageToken !== "");
+    return all;
   }
 
   /** The explanations of all ranges, without repeats. */

@@ -35,6 +35,8 @@ export function resetShard(state: ShardState, scope: EntryScope, reset: ShardRes
   for (const map of [sessions, incarnations, addressChanges, overlaps, imports]) map.clear();
   gate.foreignEpochs.clear();
   state.grace = NO_GRACE;
+  // `origin` and `handedOn` stay: they lead to a range by its id, and to a key's history.
+  state.seal = state.outbound = undefined;
   // The saved state may itself be of a restore that still waited for reports.
   const unfinished = gate.awaited.size > 0 ? gate.point : undefined;
   let knownUpTo: number = unfinished?.fromRevision ?? reset.fromRevision;

@@ -125,6 +125,9 @@ function adoptItem(state: ShardState, manifest: Manifest, item: CarriedItem): vo
     case "restorePoint":
       gateOf(state).point = { ...item, grantsAtMs: 0 };
       break;
+    case "foreignEpoch":
+      gateOf(state).foreignEpochs.set(item.nodeId, item.epoch);
+      break;
     case "session":
     case "manifest":
       break;

@@ -96,7 +96,9 @@ function* nodeItems(state: ShardState, span: SplitSpan): Generator<CarriedItem> 
       if (isInSpan) yield { kind: "deletion", nodeId, deletion };
     }
   }
-  const { point } = gateOf(state);
+  const { foreignEpochs, point } = gateOf(state);
+  for (const [nodeId, epoch] of foreignEpochs.entries())
+    yield { kind: "foreignEpoch", nodeId, epoch };
   if (point !== undefined) yield { kind: "restorePoint", ...point };
 }
 

@@ -120,6 +120,7 @@ export type CarriedItem = Readonly<
   | { kind: "retired"; rangeId: string; copies: readonly RetiredCopy[] }
   | { kind: "deletion"; nodeId: string; deletion: Deletion }
   | { kind: "restorePoint"; fromRevision: Revision; lastKeyspaceId: number }
+  | { kind: "foreignEpoch"; nodeId: string; epoch: Epoch }
 >;
 
 /** What the parent keeps from the fence until the new group is open. */
@@ -204,4 +205,5 @@ export const carriedItemCodec: Codec<CarriedItem> = union<CarriedItem>({
   retired: [8, struct({ rangeId: text, copies: list(retiredCopyCodec) })],
   deletion: [9, struct({ nodeId: text, deletion: deletionCodec })],
   restorePoint: [10, struct({ fromRevision: revisionCodec, lastKeyspaceId: uint })],
+  foreignEpoch: [20, struct({ nodeId: text, epoch: epochCodec })],
 });

@@ -6,6 +6,7 @@
 import { type Epoch, generationOf, type Revision } from "../../../base/brands.ts";
 import { compareBytes } from "../../../base/bytes.ts";
 import { failed, ok, type Result } from "../../../base/result.ts";
+import { spansOverlap } from "../../../base/span.ts";
 import { gateOf } from "../../../machine/shard/restore/gate.ts";
 import type { Mark } from "../../../machine/shard/restore/reports.ts";
 import type { Keyspace } from "../../../machine/shard/state.ts";
@@ -55,12 +56,13 @@ export async function reportEpochs(
   let foreignEpoch = 0 as Epoch;
   for (const mark of request.marks) {
     const { epoch, isCopy = false, span } = mark;
-    const keyspace = keyspaces.get(mark.keyspace);
+    const parts = keyspaces.get(mark.keyspace) ?? [];
+    const [keyspace] = parts;
     // A recovered shard may have to create it again. Without this mark it would look empty.
     if (keyspace === undefined && isBeingCreated(groups, mark.keyspace)) {
       return failed(refusal("TRANSIENT", `keyspace ${mark.keyspace} is being created; try again`));
     }
-    if (epoch > foreignEpoch && isForeign(groups, keyspace, mark)) foreignEpoch = epoch;
+    if (epoch > foreignEpoch && isForeign(groups, parts, mark)) foreignEpoch = epoch;
     if (keyspace?.terms.dataKind !== "local") continue;
     const { keyspaceId } = keyspace.terms;
     if (shard.value.state.keyspaces.has(keyspaceId))
@@ -76,21 +78,22 @@ export async function reportEpochs(
  * Whether the mark is of this generation or a later one, and this cluster did not issue it. The
  * epochs of a key only rise (law 3), so a mark that it issued is never above the key's epoch.
  */
-function isForeign(
-  groups: ClusterGroups,
-  keyspace: Keyspace | undefined,
-  mark: EpochMark,
-): boolean {
-  const { epoch, span } = mark;
+function isForeign(groups: ClusterGroups, parts: readonly Keyspace[], mark: EpochMark): boolean {
+  const { epoch } = mark;
   if (generationOf(epoch as number as Revision) < groups.rootState.generation) return false;
-  if (keyspace === undefined) {
+  if (parts.length === 0) {
     return ![...groups.shards.values()].some(
       ({ state }) =>
         epoch <= state.revision &&
         state.deletedKeyspaces.some(({ name }) => name === mark.keyspace),
     );
   }
-  if (epoch <= keyspace.epochFloor) return false;
+  return parts.some((part) => isAboveRanges(part, mark));
+}
+
+/** A shard judges only the keys that it holds: other shards have other revisions. */
+function isAboveRanges(keyspace: Keyspace, { epoch, span }: EpochMark): boolean {
+  if (epoch <= keyspace.epochFloor || !spansOverlap(span, keyspace.ranges.span)) return false;
   const [firstKey = span.startKey] = keyspace.ranges.floor(span.startKey) ?? [];
   for (const [startKey, { record }] of keyspace.ranges.entriesFrom(firstKey)) {
     if (span.endKey !== undefined && compareBytes(startKey, span.endKey) >= 0) break;
@@ -104,7 +107,9 @@ function isBeingCreated({ rootState }: ClusterGroups, name: string): boolean {
   return keyspaceId !== undefined && rootState.keyspaces.get(keyspaceId)?.state === "creating";
 }
 
-function keyspacesByName({ shards }: ClusterGroups): ReadonlyMap<string, Keyspace> {
+function keyspacesByName({ shards }: ClusterGroups): ReadonlyMap<string, Keyspace[]> {
   const all = [...shards.values()].flatMap(({ state }) => state.keyspaces.toValues());
-  return new Map(all.map((keyspace) => [keyspace.terms.name, keyspace]));
+  const byName = new Map(all.map(({ terms }) => [terms.name, [] as Keyspace[]]));
+  for (const part of all) byName.get(part.terms.name)?.push(part);
+  return byName;
 }

@@ -1,0 +1,69 @@
+// What an operator does and sees around a restore of a virtual cluster.
+import { bytesToUtf8 } from "../../src/base/bytes.ts";
+import type { GroupId } from "../../src/base/brands.ts";
+import type { RestoreStatus } from "../../src/wire/api.ts";
+import { Placed } from "../server/placement/placed.ts";
+import type { VirtualClusterOptions } from "../sim/virtual-cluster.ts";
+import { there } from "../there.ts";
+
+export const STOPPED = { ownersStopped: true };
+
+export function status(placed: Placed): Promise<RestoreStatus> {
+  return placed.run(placed.client.cluster.getRestoreStatus({}));
+}
+
+export async function expected(placed: Placed, at = 0) {
+  const { descriptorRevision, epoch, rangeId } = there((await placed.ranges())[at]).descriptor;
+  return { rangeId, expectedEpoch: epoch, expectedDescriptorRevision: descriptorRevision };
+}
+
+export async function grantRequest(placed: Placed, nodeId: string, at = 0) {
+  return {
+    group: there((await placed.ranges())[at]).descriptor.group,
+    onlyUnowned: false,
+    items: [{ ...(await expected(placed, at)), nodeId, incarnation: undefined }],
+  };
+}
+
+export async function whyNotGranted(placed: Placed, nodeId: string): Promise<string> {
+  const request = await grantRequest(placed, nodeId);
+  return (await placed.error(placed.client.ownership.grant(request))).message;
+}
+
+/** The node comes to hold the range's data, as after a move. */
+export async function give(placed: Placed, at: number, nodeId: string): Promise<void> {
+  const { owner, rangeId } = there((await placed.ranges())[at]).descriptor;
+  if (owner) await placed.run(there(placed.nodes.get(owner.nodeId)).seat.release([rangeId]));
+  const request = await grantRequest(placed, nodeId, at);
+  await placed.run(placed.client.ownership.grant({ ...request, reOnboard: true }));
+  await placed.pass(500);
+}
+
+/** Keyspace "kv" with local data, placed by hand, and its one range on node a. */
+export async function localOnA(options: VirtualClusterOptions = {}): Promise<Placed> {
+  const placed = new Placed(options);
+  for (const id of ["a", "b"]) await placed.join(id);
+  await placed.create({ data: "local", partitions: undefined, kind: "range", placement: "manual" });
+  await give(placed, 0, "a");
+  return placed;
+}
+
+export async function makeAutomatic(placed: Placed): Promise<void> {
+  await placed.run(placed.client.keyspaces.updateKeyspace({ keyspace: "kv", placement: "auto" }));
+}
+
+export async function owners(placed: Placed): Promise<string[]> {
+  return (await placed.ranges()).map(({ descriptor: { owner, span } }) => {
+    return `${bytesToUtf8(span.startKey)}:${owner?.nodeId ?? "-"}`;
+  });
+}
+
+/** Hands the ranges of "kv" from this position on to a new shard, and waits for the end. */
+export async function splitShard(placed: Placed, at: number): Promise<GroupId> {
+  const { keyspaces } = placed.client;
+  const key = there((await placed.ranges())[at]).descriptor.span.startKey;
+  const { group } = await placed.run(keyspaces.splitShard({ keyspace: "kv", key, enable: true }));
+  do await placed.pass(500);
+  while ((await placed.run(keyspaces.listShards({}))).split !== undefined);
+  return group;
+}
