@@ -115,6 +115,12 @@ const BY_SHARD: Record<RefusalReason, readonly [Reason, string | undefined, item
   sameZone: ["BOUNDS_STAY", undefined],
   tooManyMoves: ["BOUNDS_STAY", undefined],
   copiesDiffer: ["BOUNDS_STAY", undefined],
+  shardSplitting: ["TRANSIENT", undefined],
+  splitOutdated: ["BOUNDS_STAY", undefined],
+  keyInsideRange: ["INVALID", "key"],
+  spanTooLarge: ["INVALID", "key"],
+  spanHasMove: ["BOUNDS_STAY", undefined],
+  keyspaceSplit: ["INVALID", "keyspace"],
 };
 
 describe("a shard's refusal", () => {
@@ -171,6 +177,10 @@ const BY_ROOT: Record<RootRefused["reason"], readonly [Reason, string | undefine
   shardNotFound: ["NOT_FOUND", "shard"],
   shardsNotEnabled: ["INVALID", "shard"],
   nameInOtherShard: ["INVALID", "shard"],
+  splitUnderWay: ["BOUNDS_STAY", undefined],
+  splitNotFound: ["NOT_FOUND", undefined],
+  splitCommitted: ["BOUNDS_STAY", undefined],
+  tooManyShards: ["BOUNDS_STAY", undefined],
   requestMemoryFull: ["OVERLOADED", undefined],
 };
 

@@ -31,7 +31,7 @@ export function judgeSplit(
   const span = { startKey, endKey: undefined };
   const { count } = ranges.indexed(span);
   if (count === ranges.size) return refused("splitKeyAtBound", range.rangeId, { range });
-  if (count > SPLIT_RANGES_MAX) return refused("spanTooLarge", String(count));
+  if (count > SPLIT_RANGES_MAX) return refused("spanTooLarge", String(SPLIT_RANGES_MAX));
   const move = state.moves
     .unfinished()
     .find((one) => one.keyspaceId === keyspaceId && spansOverlap(one, span));

@@ -6,7 +6,7 @@
 import { bytesEqual } from "../../../base/bytes.ts";
 import { failed, ok, type Result } from "../../../base/result.ts";
 import { spanContains } from "../../../base/span.ts";
-import { judgeSplit, SPLIT_RANGES_MAX } from "../../../machine/shard/split/seal.ts";
+import { judgeSplit } from "../../../machine/shard/split/seal.ts";
 import type * as api from "../../../wire/api.ts";
 import type { CallContext } from "../../../wire/api-services.ts";
 import { refusal } from "../../../wire/refusal.ts";
@@ -95,9 +95,7 @@ export const SHARD_ERRORS: Phrases<
   },
   spanTooLarge: {
     reason: "INVALID",
-    text: (count) =>
-      `the new shard would get ${count} ranges, and one split takes at most ` +
-      `${SPLIT_RANGES_MAX}; split at a higher key first`,
+    text: (limit) => `one split takes at most ${limit} ranges; split at a higher key first`,
     field: "key",
   },
   spanHasMove: {
@@ -107,6 +105,7 @@ export const SHARD_ERRORS: Phrases<
   keyspaceSplit: {
     reason: "INVALID",
     text: (name) => `keyspace ${name} is split over shards, so its map is fixed; use a new one`,
+    field: "keyspace",
   },
 };
 
@@ -126,7 +125,7 @@ export const ROOT_ERRORS: Phrases<
     text: (group) => `the switch to shard ${group} has begun and cannot be undone; let it finish`,
   },
   tooManyShards: {
-    reason: "INVALID",
+    reason: "BOUNDS_STAY",
     text: (limit) => `a cluster has at most ${limit} metadata shards; use another cluster`,
   },
 };
