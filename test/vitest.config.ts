@@ -43,6 +43,7 @@ const LONG_UNIT = tests(
   "client/routing/route-map",
   "fence/leases/{lease,renewal}-property",
   "importers/import-map",
+  "server/shards/{any-server,moves}",
   "machine/shard/{lease-model,many-leases,random-entries,snapshot,snapshot-form}",
   "storage/{crash-points,entry-ring,log-store}",
   "testing/virtual-disk",

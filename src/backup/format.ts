@@ -77,18 +77,20 @@ const frameCodec: Codec<BackupFrame> = union<BackupFrame>({
   end: [4, struct({ sha256: text })],
 });
 
-/** The bytes of a backup with these frames. The end frame is added here. */
-export function* encodeBackup(frames: Iterable<BackupFrame>): Generator<Bytes, void> {
-  const hash = createHash("sha256");
-  const prelude = Uint8Array.of(...MAGIC, FORMAT_VERSION);
-  hash.update(prelude);
-  yield prelude;
-  for (const frame of frames) {
+/** A backup's bytes are the prelude, then its frames, and then the end. */
+export class BackupEncoder {
+  readonly prelude: Bytes = Uint8Array.of(...MAGIC, FORMAT_VERSION);
+  readonly #hash = createHash("sha256").update(this.prelude);
+
+  frame(frame: BackupFrame): Bytes {
     const bytes = encodeFrame(frame);
-    hash.update(bytes);
-    yield bytes;
+    this.#hash.update(bytes);
+    return bytes;
   }
-  yield encodeFrame({ kind: "end", sha256: hash.digest("hex") });
+
+  end(): Bytes {
+    return encodeFrame({ kind: "end", sha256: this.#hash.digest("hex") });
+  }
 }
 
 function encodeFrame(frame: BackupFrame): Bytes {

@@ -155,6 +155,7 @@ function replaceServers(root: RootState, next: NewGeneration): void {
   root.cluster = { ...old, clusterId, name: next.name ?? old.name, servers };
   const retired = removed.length === 0 ? [] : [...root.servers.toValues(), ...removed];
   root.servers.clear();
+  root.shardPlacements.clear();
   for (const server of [...retired, ...servers]) {
     const isRemoved = !servers.includes(server);
     const standing = { storeUuid: "", isBorn: true, isLeaving: isRemoved, isRemoved };

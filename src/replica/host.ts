@@ -7,6 +7,8 @@ import { assert } from "../base/assert.ts";
 import { type GroupId, REPLICA_ID_ROUND, type ReplicaId, type ServerId } from "../base/brands.ts";
 import type { Envelope, Message } from "../raft/messages.ts";
 import type { Logger } from "./ports.ts";
+import { type Configuration, membersOf } from "../raft/configuration.ts";
+import type { RaftCore } from "../raft/core.ts";
 
 /** What the host needs of a replica, whatever its machine. */
 export interface HostedReplica {
@@ -14,6 +16,8 @@ export interface HostedReplica {
   readonly self: ReplicaId;
   receive(from: ReplicaId, message: Message): void;
   peerUnreachable(peer: ReplicaId): void;
+  /** Without it, every server is taken to hold its first replica. */
+  readonly core?: Pick<RaftCore, "configuration">;
   tick(): void;
   /** Answers those whose deadline has passed; a tick does so, too. */
   expire(): void;
@@ -76,7 +80,10 @@ export class ReplicaHost {
 
   onPeerUnreachable(peer: ServerId): void {
     if (!this.#takesPart()) return;
-    for (const replica of this.#replicas.values()) replica.peerUnreachable(replicaOf(peer));
+    for (const replica of this.#replicas.values()) {
+      const members = replica.core?.configuration.configuration;
+      replica.peerUnreachable(members ? memberOn(members, peer) : replicaOf(peer));
+    }
   }
 
   tick(): void {
@@ -111,4 +118,20 @@ export function replicaOf(server: ServerId): ReplicaId {
 /** The server that holds a replica. */
 export function serverOf(replica: ReplicaId): ServerId {
   return (replica % REPLICA_ID_ROUND) as ServerId;
+}
+
+/** The server's replica among a group's members. If it has none, the id of its first. */
+export function memberOn(configuration: Configuration, server: ServerId): ReplicaId {
+  return membersOf(configuration).find((id) => serverOf(id) === server) ?? replicaOf(server);
+}
+
+/** The lowest id that a group can give to a new replica on this server. */
+export function nextReplicaOn({ lastReplicaId }: Configuration, server: ServerId): ReplicaId {
+  const id = lastReplicaId - serverOf(lastReplicaId) + server;
+  return (id > lastReplicaId ? id : id + REPLICA_ID_ROUND) as ReplicaId;
+}
+
+/** Ascending. */
+export function serversOf(replicas: readonly ReplicaId[]): ServerId[] {
+  return replicas.map(serverOf).toSorted((a, b) => a - b);
 }

@@ -36,11 +36,17 @@ import { keepsLease } from "./forwarded.ts";
 import { OwnershipCounts } from "./placement/ownership-counts.ts";
 import { AddressLog } from "./watch/address-log.ts";
 import { Beats } from "./watch/beats.ts";
-import type { ClusterGroups, ShardGroup } from "./services/common/cluster-groups.ts";
+import {
+  type ClusterGroups,
+  describeShard,
+  isElsewhere,
+  type ShardGroup,
+} from "./services/common/cluster-groups.ts";
 import { ReadSlices } from "./services/common/read-slices.ts";
 import { StampingMachine } from "./stamping-machine.ts";
 import { ReplicaLifecycle } from "./shards/replica-lifecycle.ts";
 import { ShardSet } from "./shards/shard-set.ts";
+import { ShardHolders } from "./shards/holders.ts";
 
 /** What bounds raft's use of memory and network; each is explained in raft/types.ts. */
 export type RaftBounds = Pick<
@@ -156,6 +162,7 @@ export function startGroups(options: GroupsOptions): ServerGroups {
       return rootMachine.state;
     },
     shards: shards.all,
+    holders: shardHolders(options, () => groups),
     perShard: shards.perShard,
     supportedVersion: options.supportedVersion ?? SUPPORTED_VERSION,
     forwarder: options.forwarder,
@@ -164,14 +171,32 @@ export function startGroups(options: GroupsOptions): ServerGroups {
     readSlices: new ReadSlices(timers),
   };
   const lifecycle = new ReplicaLifecycle(
-    { ...options, groups, shards, host, startShard: (one) => startShard(shared, one) },
+    { ...options, groups, shards, host, startShard: (one) => startShard(shared, groups, one) },
     ofShards,
   );
   host.onUnhosted = (envelope) => lifecycle.onUnhosted(envelope);
   return { host, groups, leaderChanges, lifecycle };
 }
 
-function startShard(shared: Shared, loaded: LoadedReplica): ShardGroup {
+function shardHolders(
+  { clock, forwarder, servers }: GroupsOptions,
+  groups: () => ClusterGroups,
+): ShardHolders {
+  return new ShardHolders({
+    self: servers.self,
+    others: () => servers.others,
+    rootState: () => groups().rootState,
+    held: () =>
+      [...groups().shards]
+        .filter(([group]) => !isElsewhere(groups(), group))
+        .flatMap(([, shard]) => describeShard(groups(), shard) ?? []),
+    remote: () => [...groups().shards.keys()].filter((group) => isElsewhere(groups(), group)),
+    forwarder,
+    clock,
+  });
+}
+
+function startShard(shared: Shared, groups: ClusterGroups, loaded: LoadedReplica): ShardGroup {
   const { group } = loaded;
   const machine = new StampingMachine(
     group,
@@ -191,6 +216,8 @@ function startShard(shared: Shared, loaded: LoadedReplica): ShardGroup {
   const counts = new OwnershipCounts();
   const access = startReplica(shared, loaded, machine, {
     isUrgent: keepsLease,
+    elsewhere: () =>
+      isElsewhere(groups, group) ? { leader: groups.holders.leaderOf(group) } : undefined,
     onApplied: ({ revision, events, addressedNodeId, answer }) => {
       if (answer?.result.kind === "digestMarked") shared.onDigestMark(group);
       history.add(revision, events);
@@ -224,6 +251,10 @@ function startShard(shared: Shared, loaded: LoadedReplica): ShardGroup {
     counts,
     onNews: (run) => news.listen(run),
     onProgress: (run) => progress.listen(run),
+    wake: () => {
+      news.tell();
+      progress.tell();
+    },
   };
 }
 
@@ -232,7 +263,7 @@ function startReplica<Request, Answer, Event>(
   loaded: LoadedReplica,
   machine: GroupMachine<Request, Answer, Event>,
   changes: Pick<ReplicaOptions<Request, Answer, Event>, "onApplied" | "onReplaced"> &
-    Pick<GroupAccessOptions<Request, Answer, Event>, "isUrgent">,
+    Pick<GroupAccessOptions<Request, Answer, Event>, "isUrgent" | "elsewhere">,
 ): GroupAccess<Request, Answer, Event> {
   const { config, transport, forwarder, clock, timers, logger } = shared;
   const { group } = machine;
@@ -265,6 +296,7 @@ function startReplica<Request, Answer, Event>(
     self,
     serverOf: (id) => serverOf(id as never),
     isUrgent: changes.isUrgent,
+    elsewhere: changes.elsewhere,
     others: () => shared.servers.others,
     forwarder,
     clock,

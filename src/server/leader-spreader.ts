@@ -8,7 +8,7 @@ import type { GroupId, MonotonicMs, ReplicaId, ServerId, Term } from "../base/br
 import { isJoint } from "../raft/configuration.ts";
 import type { RaftCore } from "../raft/core.ts";
 import type { RaftStatus } from "../raft/inspect/status.ts";
-import { replicaOf, type ReplicaHost, serverOf } from "../replica/host.ts";
+import { memberOn, type ReplicaHost, serverOf } from "../replica/host.ts";
 import {
   HANDED_OVER_HOLD_MS,
   type PlannedTransfer,
@@ -132,7 +132,9 @@ export class LeaderSpreader {
     const moved = groups.find((one) => one.group === group);
     this.#isMoving = true;
     logger.info("spreadsLeaders", { group, to });
-    const outcome = await moved?.replica.transferLeadership(replicaOf(to));
+    const outcome = await moved?.replica.transferLeadership(
+      memberOn(moved.replica.core.status().configuration, to),
+    );
     this.#isMoving = false;
     if (outcome !== "moved") this.#nextPlanMs = clock.nowMs() + RETRY_MS;
   }

@@ -38,6 +38,12 @@ import { OpenWatches } from "./watch/open-watches.ts";
 import { acrossShards } from "./watch/merged-watch.ts";
 import { shardFeeds, shardsInUse, watchedSpans } from "./watch/shard-feed.ts";
 import { watchService } from "./watch/stream.ts";
+import { HolderMethods } from "./shards/holder-calls.ts";
+import { serveQueries } from "./shards/served-queries.ts";
+import { routedServices } from "./shards/routed-services.ts";
+import { hostWatches, relayWatches } from "./shards/relayed-watches.ts";
+import type { PeerHandler } from "./backup/peer-calls.ts";
+import { serveCuts } from "./backup/remote-cuts.ts";
 
 /** A replica shows that it is current at least this often, also when nobody reads. */
 const READ_INDEX_EVERY_MS = 1_000;
@@ -107,7 +113,7 @@ export function createServerCore(options: ServerCoreOptions): ServerCore {
   const abstention = (): Abstention | undefined =>
     options.abstention?.() ?? (isRemoved(groups) ? REMOVED : undefined);
   const takesPart = (): boolean => abstention() === undefined;
-  const serving = servingOf(groups, {
+  const serving: Serving = servingOf(groups, {
     views: placement.views,
     renewals,
     backups,
@@ -116,7 +122,7 @@ export function createServerCore(options: ServerCoreOptions): ServerCore {
     logger,
     services: () => services,
   });
-  const services: ApiServices = servicesOf(serving, watchesOf(groups, options, openWatches));
+  const { services, answerPeer } = servicesWithPeers(serving, options);
   duties = dutiesOf(serving, {
     config,
     logger,
@@ -138,7 +144,7 @@ export function createServerCore(options: ServerCoreOptions): ServerCore {
     clusterFacts,
     onForward: async (call) =>
       answerVersion(groups, call) ??
-      (takesPart() ? (backups.answerPeer(call) ?? onForward(call)) : ABSTAINING),
+      (takesPart() ? (answerPeer(call) ?? onForward(call)) : ABSTAINING),
     tick: () => {
       // Also of a server that was removed: calls under way wait for their answer.
       host.tick();
@@ -154,6 +160,24 @@ export function createServerCore(options: ServerCoreOptions): ServerCore {
     safetyMetrics: () => backups.metrics(),
     rpcMetrics: () => metered.metrics(),
     renewalCounts: () => sumCounts([...renewals.values()]),
+  };
+}
+
+/** The public services, and the calls by which servers lend each other their shards. */
+function servicesWithPeers(
+  serving: Serving,
+  options: ServerCoreOptions,
+): { services: ApiServices; answerPeer: PeerHandler } {
+  const methods = new HolderMethods(serving);
+  serveQueries(serving, methods);
+  serveCuts(serving, methods, options.drain);
+  const local = servicesOf(serving, watchesOf(serving, options, methods));
+  return {
+    services: routedServices(serving, local, methods),
+    answerPeer: (call) =>
+      methods.answerPeer(call) ??
+      serving.holders.answerPeer(call) ??
+      serving.backups.answerPeer(call),
   };
 }
 
@@ -277,9 +301,9 @@ export function clusterFactsOf(
 }
 
 function watchesOf(
-  groups: ServerGroups["groups"],
-  { clock, drain, timers, watchFrameBytesMax }: ServerCoreOptions,
-  openWatches: OpenWatches,
+  groups: Serving,
+  { clock, drain, seed, timers, watchFrameBytesMax }: ServerCoreOptions,
+  methods: HolderMethods,
 ): ApiServices["directory"]["watch"] {
   const inUse = (): readonly GroupId[] => shardsInUse(groups);
   const watchOne = watchService({
@@ -291,11 +315,12 @@ function watchesOf(
     startTimeoutMs: WATCH_START_TIMEOUT_MS,
     frameBytesMax: watchFrameBytesMax,
     cutOffMs: READ_INDEX_AGE_MS_MAX,
-    openWatches,
+    openWatches: groups.openWatches,
     drain: new Drain(drain),
   });
+  hostWatches(groups, watchOne, methods, seed);
   return acrossShards({
-    watchOne,
+    watchOne: relayWatches(groups, watchOne, drain),
     shardsInUse: inUse,
     spansOf: (name) => watchedSpans(groups, name, WATCH_START_TIMEOUT_MS),
   });

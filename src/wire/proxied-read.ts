@@ -12,15 +12,21 @@ import { detailsToRefusal, refusalToDetailBytes } from "./status-details.ts";
 const ANSWER = 0;
 const REFUSAL = 1;
 
-type Row = Pick<MethodRow<unknown, unknown>, "encodeAnswer" | "decodeAnswer">;
+type Row<Answer> = Pick<MethodRow<unknown, Answer>, "encodeAnswer" | "decodeAnswer">;
 
-export function outcomeToBytes(outcome: Result<unknown, Refusal>, row: Row): Uint8Array {
+export function outcomeToBytes<Answer>(
+  outcome: Result<Answer, Refusal>,
+  row: Row<Answer>,
+): Uint8Array {
   const bytes = outcome.ok ? row.encodeAnswer(outcome.value) : refusalToDetailBytes(outcome.error);
   return Buffer.concat([Buffer.of(outcome.ok ? ANSWER : REFUSAL), bytes]);
 }
 
 /** undefined: it is neither. */
-export function bytesToOutcome(bytes: Uint8Array, row: Row): Result<unknown, Refusal> | undefined {
+export function bytesToOutcome<Answer>(
+  bytes: Uint8Array,
+  row: Row<Answer>,
+): Result<Answer, Refusal> | undefined {
   const rest = bytes.subarray(1);
   if (bytes[0] === ANSWER) return row.decodeAnswer(rest);
   const refusal = bytes[0] === REFUSAL ? detailsToRefusal(rest) : undefined;

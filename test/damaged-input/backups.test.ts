@@ -2,7 +2,7 @@
 // BackupError of one line, or a state that can be restored.
 import { beforeAll, expect, test } from "vitest";
 import { BackupError } from "../../src/backup/errors.ts";
-import { type BackupFrame, decodeBackup, encodeBackup } from "../../src/backup/format.ts";
+import { type BackupFrame, BackupEncoder, decodeBackup } from "../../src/backup/format.ts";
 import { beginGeneration } from "../../src/backup/generation.ts";
 import { type ClusterImage, imageOf, loadBackup } from "../../src/backup/load.ts";
 import { type Bytes, bytesEqual } from "../../src/base/bytes.ts";
@@ -84,4 +84,9 @@ function resealed(snapshot: Bytes, prng: Prng): Bytes {
   const parts = framesOf(snapshot);
   const body = snapshot.subarray(0, snapshot.length - (parts.at(-1)?.length ?? 0));
   return sealed(damaged(body, prng), parts.length - 3);
+}
+
+function encodeBackup(frames: readonly BackupFrame[]): Uint8Array[] {
+  const encoder = new BackupEncoder();
+  return [encoder.prelude, ...frames.map((frame) => encoder.frame(frame)), encoder.end()];
 }

@@ -35,6 +35,7 @@ export interface VirtualClusterOptions {
   readonly history?: HistoryBounds;
   /** The number of metadata shards. Default: 1. */
   readonly shards?: number;
+  readonly shardReplicas?: number;
   /** Of the elections' jitter. */
   readonly seed?: number;
   /** How long a message between servers is under way. */
@@ -282,6 +283,7 @@ export class VirtualCluster {
     const config = {
       ...configOf(id, this.ids),
       shards: this.#options.shards ?? 1,
+      shardReplicas: this.#options.shardReplicas ?? 0,
       storage,
       splitAboveRanges: this.#options.splitAboveRanges ?? 0,
       ...(nodes && { nodes }),

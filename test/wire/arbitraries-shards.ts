@@ -13,6 +13,8 @@ export function shardSamples(
   const shard = fc.record({
     group: fc.integer({ min: 1 }).map((id) => id as GroupId),
     spans: fc.array(fc.record({ keyspace: name, span }), { maxLength: 3 }),
+    movingToServerIds: fc.array(serverId, { minLength: 1, maxLength: 3 }),
+    pinned: fc.constant(true),
     rangeCount: fc.maxSafeNat(),
     serverIds: fc.array(serverId, { maxLength: 3 }),
     leaderServerId: fc.option(serverId, { nil: undefined }),
@@ -32,6 +34,10 @@ export function shardSamples(
     splitShard: {
       request: fc.record({ keyspace: name, key, enable: fc.constant(true) }),
       answer: fc.record({ header, group }),
+    },
+    moveShard: {
+      request: fc.record({ group, serverIds: fc.array(serverId, { maxLength: 5 }) }),
+      answer: fc.record({ header }),
     },
     abandonShardSplit: { request: fc.record({ group }), answer: fc.record({ header }) },
     enableShards: { request, answer: fc.record({ header }) },

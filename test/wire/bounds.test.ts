@@ -84,6 +84,7 @@ const VALID: Readonly<Record<string, Plain>> = {
   listShards: {},
   enableShards: {},
   splitShard: { keyspace: "k" },
+  moveShard: { group: 2, serverIds: [1, 2, 3] },
   abandonShardSplit: { group: 2 },
   defineRanges: { requestId, keyspace: "orders", splitKeys: [key("a"), key("b")] },
   stageImport: { keyspace: "orders", importId: "i1", rows: [{ startKey: key("") }] },

@@ -6,7 +6,7 @@ image:
   pullPolicy: IfNotPresent
   pullSecrets: []
 
-# The size of the cluster at its first start: 1, 3 or 5. Never change it afterwards.
+# The size of the cluster at its first start: 1, 3, 5, 7 or 9. Never change it afterwards.
 initialServers: 3
 # The number of pods. Default: initialServers. Further pods wait for `cadastre cluster add`.
 replicas: null

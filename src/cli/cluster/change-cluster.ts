@@ -232,8 +232,14 @@ async function inEveryGroup(
   const views = await cluster.groups();
   const chosen = views.filter(({ group }) => onlyGroup === undefined || group === onlyGroup);
   if (onlyGroup !== undefined && chosen.length === 0) throw noSuchGroup(onlyGroup, views);
+  if (onlyGroup !== undefined && chosen[0]?.isPlaced) {
+    const message = `shard ${onlyGroup} is placed on chosen servers`;
+    throw new CliError({ message, remedy: "use `cadastre shard move`", exit: EXIT.conflict });
+  }
   const changes: GroupChange[] = [];
-  for (const { group, membership } of chosen) {
+  for (const { group, isPlaced, membership } of chosen) {
+    // A placed shard follows the root's voters by itself. Only a removal waits for that.
+    if (isPlaced && wish.remove === undefined) continue;
     const changed = await cluster.change(group, wish, dryRun);
     changes.push({
       group,

@@ -13,6 +13,8 @@ export interface GroupView {
   readonly membership: Membership;
   /** False: another leader may take it back. */
   readonly isCommitted: boolean;
+  /** The cluster changes this shard's members by itself, to follow the root's voters. */
+  readonly isPlaced?: boolean | undefined;
 }
 
 export interface ClusterView {
@@ -50,6 +52,7 @@ export function clusterView(answers: readonly ServerAnswer[]): ClusterView | str
       leaderAddress: address,
       membership,
       isCommitted: membershipIndex <= commitIndex,
+      isPlaced: leading.own.placed,
     });
     if (group === ROOT_GROUP) serverIds = status.servers.map(({ serverId }) => serverId);
   }
@@ -106,7 +109,8 @@ export function isInRoot({ groups }: ClusterView, leaderServerId: ServerId): boo
 export function rootAddresses({ groups, addresses }: ClusterView): readonly string[] {
   const root = groups.find(({ group }) => group === ROOT_GROUP);
   if (root === undefined) return [];
-  const isEverywhere = (server: ServerId): boolean => groups.every((one) => isIn(one, server));
+  const isEverywhere = (server: ServerId): boolean =>
+    groups.every((one) => one.isPlaced === true || isIn(one, server));
   const fit = [...addresses].filter(([server]) => isEverywhere(server)).map(([, one]) => one);
   const leader = root.leaderAddress;
   const others = fit.filter((one) => one !== leader);

@@ -109,8 +109,9 @@ export class OperatedCluster {
       if (membership.outgoingServerIds.length > 0 || !view.isCommitted) {
         return new Later(`another membership change of group ${groupText(group)} is in progress`);
       }
-      const asked = openWish(membership, wish);
+      const asked = openWish(membership, view.isPlaced ? { remove: wish.remove ?? [] } : wish);
       if (asked === undefined) return undefined;
+      if (view.isPlaced && !dryRun) return new Later(`shard ${group} is moving to other servers`);
       const takesIn = asked.addServerIds.length + asked.promoteServerIds.length > 0;
       const isToGo = asked.removeServerIds.includes(leaderServerId);
       const isBlind = takesIn && !isInRoot(cluster, leaderServerId);
@@ -254,6 +255,7 @@ const PASSING_CAUSES: readonly string[] = [
   "changedSince",
   "overtaken",
   "lagging",
+  "placed",
 ];
 
 /** What of a wish is not so yet; undefined: nothing. */

@@ -50,6 +50,8 @@ function registerDev(program: Command, context: CliContext, command: ServerComma
         "1",
         "3",
         "5",
+        "7",
+        "9",
       ]),
     )
     .option("--shards <count>", "number of metadata shards (default: as before, else 1)", (text) =>

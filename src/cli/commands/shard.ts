@@ -12,6 +12,7 @@ import { spanJson, spanText } from "../render/keys.ts";
 import { type Column, groupDigits, tableLines } from "../render/table.ts";
 import { type VerbWorld, withConnection } from "../verb-world.ts";
 import { addSplitVerbs, splitText } from "../shard/split.ts";
+import { addMoveVerb, serversText } from "../shard/move.ts";
 
 type KindOf = (keyspace: string) => KeyspaceKind;
 
@@ -44,6 +45,7 @@ export function shardCommand(world: VerbWorld): CommandModule {
         .action(({ yes = false }: { yes?: boolean }) => enableShards(world, context, yes));
       addExamples(enable, [enabling]);
       addSplitVerbs(shard, world, context);
+      addMoveVerb(shard, world, context);
     },
   };
 }
@@ -75,7 +77,7 @@ async function listShards(world: VerbWorld, context: CliContext): Promise<void> 
 }
 
 function shardJson(
-  { group, leaderServerId, rangeCount, serverIds, spans }: ShardRecord,
+  { group, leaderServerId, movingToServerIds, pinned, rangeCount, serverIds, spans }: ShardRecord,
   kindOf: KindOf,
 ): JsonValue {
   return {
@@ -83,18 +85,18 @@ function shardJson(
     spans: spans.map(({ keyspace, span }) => ({ keyspace, ...spanJson(span, kindOf(keyspace)) })),
     ranges: rangeCount,
     servers: serverIds,
+    movingTo: movingToServerIds ?? null,
+    pinned: pinned === true,
     leader: leaderServerId ?? null,
   };
 }
 
-function shardRow(
-  { group, leaderServerId, rangeCount, serverIds, spans }: ShardRecord,
-  kindOf: KindOf,
-): string[] {
+function shardRow(shard: ShardRecord, kindOf: KindOf): string[] {
+  const { group, leaderServerId, rangeCount, spans } = shard;
   return [
     String(group),
     String(leaderServerId ?? "-"),
-    serverIds.join(","),
+    serversText(shard),
     groupDigits(rangeCount),
     spans
       .map(({ keyspace, span }) =>

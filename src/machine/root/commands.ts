@@ -48,6 +48,7 @@ export const ROOT_REFUSALS = [
   "splitNotFound",
   "splitCommitted",
   "tooManyShards",
+  "shardMoving",
 ] as const;
 
 /** Nothing was changed. */

@@ -20,6 +20,7 @@ import { SERVERS } from "./servers.ts";
 import { SHARDS } from "./shards.ts";
 import type { RootFeature, RootState } from "./state.ts";
 import { SPLITS } from "./splits.ts";
+import { SHARD_PLACEMENT } from "./shard-placement.ts";
 
 const FEATURES: { readonly [Name in keyof RootFeatures]: RootFeature<Name> } = {
   common: {
@@ -39,6 +40,7 @@ const FEATURES: { readonly [Name in keyof RootFeatures]: RootFeature<Name> } = {
   balancing: BALANCING,
   shards: SHARDS,
   splits: SPLITS,
+  shardPlacement: SHARD_PLACEMENT,
   digestMark: digestMark(40),
 };
 

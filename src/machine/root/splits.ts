@@ -22,6 +22,7 @@ import { table } from "../common/snapshot/table.ts";
 import { refuse, type RootEvent, type RootResult } from "./commands.ts";
 import { keyspaceProfile, type RootFeature, type RootState } from "./state.ts";
 import { type AbandonedSplit, type ShardSplit, SPLIT_PHASES } from "./types.ts";
+import { inheritPlacement } from "./shard-placement.ts";
 
 declare module "./commands.ts" {
   interface RootFeatures {
@@ -134,8 +135,18 @@ function planSplit(state: RootState, _events: RootEvent[], command: PlanSplit): 
     return refuse("splitUnderWay", String(split?.parent ?? planned.parent));
   }
   if (cluster.shardGroups.length >= SHARDS_MAX) return refuse("tooManyShards", String(SHARDS_MAX));
+  const placement = state.shardPlacements.get(planned.parent);
+  if (placement?.isMoving) return refuse("shardMoving", String(planned.parent));
+  // A move may have ended since the plan was made.
+  const { serverIds } = placement ?? planned;
   state.lastGroup = (Math.max(state.lastGroup, ...cluster.shardGroups) + 1) as GroupId;
-  state.split = { ...planned, child: state.lastGroup, endKey: span.endKey, phase: "copying" };
+  state.split = {
+    ...planned,
+    serverIds,
+    child: state.lastGroup,
+    endKey: span.endKey,
+    phase: "copying",
+  };
   state.usesAllShards = true;
   return { kind: "splitPlanned", child: state.lastGroup };
 }
@@ -173,6 +184,7 @@ function switchSplit(state: RootState, events: RootEvent[], step: Step<"switchSp
   const keyspace = { ...before, spans };
   state.keyspaces.set(keyspaceId, keyspace);
   state.cluster = { ...cluster, shardGroups: [...cluster.shardGroups, split.child] };
+  inheritPlacement(state, split.parent, split.child);
   state.split = { ...split, phase: "switched" };
   events.push({ kind: "keyspaceChanged", keyspace });
   return DONE;

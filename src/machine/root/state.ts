@@ -27,6 +27,7 @@ import {
   type NodeProfile,
   type NodeRecord,
   type ServerEntry,
+  type ShardPlacement,
   type ShardSplit,
 } from "./types.ts";
 
@@ -46,6 +47,7 @@ export interface RootState {
   abandonedSplit: AbandonedSplit | undefined;
   /** The child of the latest split; 0: there was none. Group ids are not reused. */
   lastGroup: GroupId;
+  readonly shardPlacements: OrderedMap<GroupId, ShardPlacement>;
   readonly keyspaces: OrderedMap<number, KeyspaceRecord>;
   readonly keyspaceIds: OrderedMap<string, number>;
   /** By keyspace id: the revision that last changed its lease terms, if any has. */
@@ -99,6 +101,7 @@ export function emptyRoot(
     split: undefined,
     abandonedSplit: undefined,
     lastGroup: 0 as GroupId,
+    shardPlacements: numberMap<GroupId, ShardPlacement>(),
     keyspaces: numberMap(),
     keyspaceIds: stringMap(),
     keyspaceUpdates: numberMap(),

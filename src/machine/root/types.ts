@@ -4,7 +4,7 @@
  */
 
 import type { Bytes } from "../../base/bytes.ts";
-import type { GroupId, Incarnation, Revision, ServerId } from "../../base/brands.ts";
+import type { GroupId, Incarnation, ReplicaId, Revision, ServerId } from "../../base/brands.ts";
 import {
   bool,
   brandedUint,
@@ -295,4 +295,25 @@ export interface ShardSplit extends Omit<GroupSpan, "group"> {
 export interface AbandonedSplit {
   readonly child: GroupId;
   readonly why: string;
+}
+
+/** Where a metadata shard is, or is moving to. */
+export interface ShardPlacement {
+  /** Ascending. */
+  readonly serverIds: readonly ServerId[];
+  /** An operator chose the servers, so the shard is not moved for balance. */
+  readonly isPinned: boolean;
+  readonly isMoving: boolean;
+  /** Of the entry that chose the servers. */
+  readonly revision: Revision;
+  /** At the end of the last move. */
+  readonly members: SettledMembers | undefined;
+}
+
+/** A committed configuration. Any other replica up to `lastReplicaId` is removed for good. */
+export interface SettledMembers {
+  readonly replicaIds: readonly ReplicaId[];
+  readonly lastReplicaId: ReplicaId;
+  /** Of the leader that reported it. */
+  readonly term: number;
 }

@@ -72,6 +72,8 @@ export interface GroupAccessOptions<Request, Answer, Event> {
   readonly serverOf: (replicaId: number) => ServerId;
   /** All other servers of the cluster, as far as they are known. */
   readonly others: () => readonly ServerId[];
+  /** Where the group is served, if not by this replica; undefined: here. */
+  readonly elsewhere?: (() => { readonly leader: ServerId | undefined } | undefined) | undefined;
   /** Requests that never wait behind others, unless the caller says otherwise. Default: none. */
   readonly isUrgent?: ((request: Request) => boolean) | undefined;
   readonly forwarder: Forwarder;
@@ -102,6 +104,8 @@ export class GroupAccess<Request, Answer, Event> {
   }
 
   get leaderServerId(): ServerId | undefined {
+    const elsewhere = this.#options.elsewhere?.();
+    if (elsewhere !== undefined && this.replica.core.role !== "leader") return elsewhere.leader;
     const { leaderId } = this.replica.core;
     return leaderId === undefined ? undefined : this.#options.serverOf(leaderId);
   }
@@ -284,6 +288,8 @@ export class GroupAccess<Request, Answer, Event> {
     for (;;) {
       const outcome = await this.replica.readIndex(deadlineMs);
       if (outcome === "ready") return { kind: "ready" };
+      if (this.replica.core.isPast || this.#options.elsewhere?.())
+        return { kind: "unavailable", reason: "noReplica" };
       if (outcome === "overloaded") return { kind: "unavailable", reason: "overloaded" };
       if (!(await this.#pause(deadlineMs))) return { kind: "unavailable", reason: "noLeader" };
     }

@@ -10,7 +10,6 @@
 
 import type { DigestCounts } from "../../admin/port.ts";
 import type { GroupId, Revision, ServerId } from "../../base/brands.ts";
-import type { Bytes } from "../../base/bytes.ts";
 import { brandedUint, struct, text } from "../../base/codec.ts";
 import { Digest } from "../../machine/common/digest.ts";
 import type { SnapshotCut } from "../../machine/group.ts";
@@ -18,7 +17,7 @@ import { serverOf } from "../../replica/host.ts";
 import type { Logger } from "../../replica/ports.ts";
 import type { ClusterGroups, RootAccess, ShardAccess } from "../services/common/cluster-groups.ts";
 import { askPeer, type PeerCall } from "./peer-calls.ts";
-import { inSlices } from "./take.ts";
+import { inSlices, piecesOf } from "./slices.ts";
 
 const ASK_EVERY_MS = 500;
 /** Other replicas may lag, or take longer over a large state. */
@@ -146,10 +145,6 @@ export class IntegrityCheck {
   #voters(): readonly ServerId[] {
     return this.#access.replica.core.configuration.configuration.voters.map(serverOf);
   }
-}
-
-function* piecesOf(cut: SnapshotCut): Generator<Bytes> {
-  for (let piece = cut.next(); piece !== undefined; piece = cut.next()) yield piece;
 }
 
 function majorityOf(

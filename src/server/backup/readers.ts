@@ -8,7 +8,7 @@ import { failed, ok, type Result } from "../../base/result.ts";
 import type { Timers } from "../../replica/ports.ts";
 import type { BackupPage, Refusal } from "../../wire/api.ts";
 import { refusal } from "../../wire/refusal.ts";
-import type { OpenBackup } from "./take.ts";
+import { BackupError } from "../../backup/errors.ts";
 
 export const BACKUP_READERS_MAX = 4;
 export const BACKUP_IDLE_MS = 30_000;
@@ -19,6 +19,14 @@ const GONE: Refusal = refusal(
   "this server is not sending that backup any more; start the backup again",
   { field: "backup_id" },
 );
+
+/** The snapshots keep old values in memory until it is closed. */
+export interface OpenBackup {
+  readonly pieces: AsyncGenerator<Bytes, void>;
+  close(): void;
+}
+
+type Limits = Readonly<Record<"readersMax" | "idleMs", number>>;
 
 interface Reader {
   readonly backup: OpenBackup;
@@ -31,19 +39,26 @@ interface Reader {
 
 export class BackupReaders {
   readonly #timers: Timers;
+  readonly #limits: Limits;
   readonly #freshId: () => string;
   readonly #readers = new Map<string, Reader>();
 
-  constructor(timers: Timers, freshId: () => string) {
+  constructor(
+    timers: Timers,
+    freshId: () => string,
+    limits: Limits = { readersMax: BACKUP_READERS_MAX, idleMs: BACKUP_IDLE_MS },
+  ) {
+    this.#limits = limits;
     this.#timers = timers;
     this.#freshId = freshId;
   }
 
   /** Takes the backup over, and answers its page 0. */
   async begin(backup: OpenBackup): Promise<Result<BackupPage, Refusal>> {
-    if (this.#readers.size >= BACKUP_READERS_MAX) {
+    const { readersMax } = this.#limits;
+    if (this.#readers.size >= readersMax) {
       backup.close();
-      const message = `this server is sending ${BACKUP_READERS_MAX} backups; try again later`;
+      const message = `this server is sending ${readersMax} backups; try again later`;
       return failed(refusal("OVERLOADED", message, { retryAfterMs: 1_000 }));
     }
     const backupId = this.#freshId();
@@ -63,16 +78,23 @@ export class BackupReaders {
       return failed(refusal("INVALID", "page: pages must be read in order", { field: "page" }));
     }
     reader.cancelTimer();
-    reader.cancelTimer = this.#timers.after(BACKUP_IDLE_MS, () => this.#drop(backupId));
-    const page = await reader.last.page;
+    reader.cancelTimer = this.#timers.after(this.#limits.idleMs, () => this.drop(backupId));
+    const page = await reader.last.page.catch((error: unknown) => {
+      if (error instanceof BackupError) return error;
+      throw error;
+    });
+    if (page instanceof BackupError) {
+      this.drop(backupId);
+      return failed({ ...GONE, message: `${page.message}; ${page.remedy}` });
+    }
     // A backup that is dropped meanwhile ends early, which must not pass for its last page.
     if (!this.#readers.has(backupId)) return failed(GONE);
-    if (page.isLast) this.#drop(backupId);
+    if (page.isLast) this.drop(backupId);
     return ok(page);
   }
 
   close(): void {
-    for (const backupId of this.#readers.keys()) this.#drop(backupId);
+    for (const backupId of this.#readers.keys()) this.drop(backupId);
   }
 
   async #nextPage(backupId: string, reader: Reader): Promise<BackupPage> {
@@ -89,7 +111,7 @@ export class BackupReaders {
     return { backupId, bytes: all.subarray(0, PAGE_BYTES), isLast: length <= PAGE_BYTES };
   }
 
-  #drop(backupId: string): void {
+  drop(backupId: string): void {
     const reader = this.#readers.get(backupId);
     this.#readers.delete(backupId);
     reader?.cancelTimer();

@@ -14,7 +14,7 @@ import type { Result } from "../../base/result.ts";
 import type { Clock, Logger } from "../../replica/ports.ts";
 import type { Refusal } from "../../wire/api.ts";
 import type { BackupSettings } from "../config/schema.ts";
-import type { OpenBackup } from "./take.ts";
+import type { OpenBackup } from "./readers.ts";
 
 /** The wait after a failure doubles from here, up to the interval. */
 const RETRY_MS = 2_000;

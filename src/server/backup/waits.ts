@@ -4,8 +4,10 @@
  */
 
 import type { ViewSource } from "../../balancer/view.ts";
-import type { GroupId } from "../../base/brands.ts";
+import type { Epoch, GroupId } from "../../base/brands.ts";
 import { gateOf, highestForeign } from "../../machine/shard/restore/gate.ts";
+import { shardQuery, type ShardQuery } from "../shards/shard-queries.ts";
+import { brandedUint, list, optional, struct, text, uint } from "../../base/codec.ts";
 
 export interface ShardWaits {
   readonly group: GroupId;
@@ -15,10 +17,28 @@ export interface ShardWaits {
 }
 
 export function waitsOf(views: ReadonlyMap<GroupId, () => ViewSource>): readonly ShardWaits[] {
-  return [...views].map(([group, view]) => {
-    const { logTimeMs, shard } = view();
-    const { awaited, point } = gateOf(shard);
-    const waitMs = Math.max(0, Math.ceil((point?.grantsAtMs ?? 0) - logTimeMs));
-    return { group, waitMs, awaited: awaited.toValues(), foreign: highestForeign(shard) };
-  });
+  return [...views.values()].map((view) => waitsIn(view()));
+}
+
+export const RESTORE_WAITS: ShardQuery<object, ShardWaits> = shardQuery(
+  "RestoreWaits",
+  struct({}),
+  struct<ShardWaits>({
+    group: brandedUint<GroupId>(),
+    waitMs: uint,
+    awaited: list(text),
+    foreign: optional(struct({ nodeId: text, epoch: brandedUint<Epoch>() })),
+  }),
+  waitsIn,
+);
+
+function waitsIn({ logTimeMs, shard }: ViewSource): ShardWaits {
+  const { awaited, point } = gateOf(shard);
+  const waitMs = Math.max(0, Math.ceil((point?.grantsAtMs ?? 0) - logTimeMs));
+  return {
+    group: shard.group,
+    waitMs,
+    awaited: awaited.toValues(),
+    foreign: highestForeign(shard),
+  };
 }

@@ -17,7 +17,7 @@ import { securityOf } from "./security.ts";
 const HEARTBEATS_PER_ELECTION_TIMEOUT_MIN = 10;
 /** Below this, a busy disk or a garbage collection looks like a dead leader. */
 const ELECTION_TIMEOUT_MS_MIN = 100;
-const CLUSTER_SIZES: readonly number[] = [1, 3, 5];
+const CLUSTER_SIZES: readonly number[] = [1, 3, 5, 7, 9];
 const KINDS = ["grpc", "peer", "http"] as const;
 
 export interface CompletedConfig {
@@ -63,6 +63,7 @@ export function completeConfig(merged: MergedConfig): Result<CompletedConfig, re
     raft: merged.raft,
     storage: merged.storage,
     shards: merged.shards,
+    shardReplicas: merged.shardReplicas,
     splitAboveRanges: merged.splitAboveRanges,
     limits: merged.limits,
     nodes: merged.nodes,
@@ -107,7 +108,7 @@ function serverProblems(
 ): readonly string[] {
   const problems: string[] = [];
   if (!join && !CLUSTER_SIZES.includes(servers.length)) {
-    problems.push(`cluster.servers: must list one, three or five servers, not ${servers.length}`);
+    problems.push(`cluster.servers: must list 1, 3, 5, 7 or 9 servers, not ${servers.length}`);
   }
   if (!servers.some(({ id }) => id === self)) {
     const ids = servers.map(({ id }) => id).join(", ");

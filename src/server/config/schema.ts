@@ -33,6 +33,7 @@ export interface MergedConfig {
   readonly storage: ServerConfig["storage"];
   readonly shards: number;
   readonly splitAboveRanges: number;
+  readonly shardReplicas: number;
   readonly limits: ClientLimits;
   readonly nodes: NodeSettings;
   readonly backup: BackupSettings;
@@ -90,7 +91,7 @@ export interface ServerConfig {
     /** False: derived from name and servers, because the configuration gave none. */
     readonly isIdGiven: boolean;
     /**
-     * What the cluster is born with: one, three or five, this one among them, ascending by id. For
+     * What the cluster is born with: 1, 3, 5, 7 or 9, this one among them, ascending by id. For
      * a server that joins later: this one, and others of the cluster.
      */
     readonly servers: readonly ClusterServer[];
@@ -121,6 +122,8 @@ export interface ServerConfig {
   readonly shards: number;
   /** After the opt-in to several shards, a shard with more ranges splits. 0: never. */
   readonly splitAboveRanges?: number;
+  /** Servers for each shard. 0: by the size of the cluster at its first start. */
+  readonly shardReplicas?: number;
   readonly limits?: ClientLimits;
   readonly nodes?: NodeSettings;
   readonly backup?: BackupSettings;
@@ -156,6 +159,7 @@ export const CONFIG_DEFAULTS = {
     snapshotBytesPerSecond: 33_554_432,
   },
   shards: 1,
+  shardReplicas: 0,
   splitAboveRanges: 1_000_000,
   limits: {},
   nodes: {},
@@ -236,6 +240,11 @@ const schema = z.strictObject({
       .max(4 * GIB),
   }),
   shards: z.int().min(1).max(SHARDS_MAX),
+  shardReplicas: z
+    .int()
+    .min(0)
+    .max(5)
+    .refine((count) => [0, 3, 5].includes(count), "must be 0, 3 or 5"),
   splitAboveRanges: z.int().min(0),
   limits: limitsSchema,
   tls: tlsSchema,

@@ -45,6 +45,7 @@ export const SETTINGS: readonly Setting[] = [
   setting("storage.logTrailingBytes", "number", "bytes of log kept behind a checkpoint"),
   setting("storage.snapshotBytesPerSecond", "number", "how fast snapshots are sent, in bytes"),
   setting("shards", "number", "number of metadata shards, set at the first start"),
+  setting("shardReplicas", "number", "servers for each shard; 0: all, or 3 if 7 or 9 started"),
   setting("splitAboveRanges", "number", "split a larger shard, once shards are enabled; 0: never"),
   setting(
     "nodes.expireAfterMs",

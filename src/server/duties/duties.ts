@@ -9,6 +9,8 @@ import type { Serving } from "../services/common/serving.ts";
 import { Splitter } from "../split/splitter.ts";
 import { RootDuties, type RootDutiesOptions } from "./root-duties.ts";
 import { VersionRaiser } from "./version-raiser.ts";
+import { ShardMover } from "../shards/shard-mover.ts";
+import { ShardPlacer } from "../shards/shard-placer.ts";
 
 export interface Duty {
   /** Called once per tick interval. It must not block; it may start work and return. */
@@ -24,11 +26,15 @@ export interface DutyOptions extends RootDutiesOptions {
 
 export function dutiesOf(groups: Serving, options: DutyOptions): readonly Duty[] {
   const { config, logger, placement } = options;
+  const movers = groups.perShard((shard) => new ShardMover(groups, shard));
   return [
     new RootDuties(groups, options),
     new VersionRaiser(groups, logger),
     new NodeExpiry(groups, config.nodes?.expireAfterMs ?? 0, logger),
     new Splitter(groups, config.splitAboveRanges ?? 0, logger),
+    new ShardPlacer(groups, config.shardReplicas ?? 0),
+    { tick: () => movers.forEach((mover) => mover.tick()) },
+    groups.holders,
     placement,
     groups.backups,
   ];

@@ -11,7 +11,7 @@ import type { ServerId } from "../../base/brands.ts";
 import type { ClusterRecord, KeyspaceRecord } from "../../machine/root/types.ts";
 import { leasesRemainingMs } from "../../machine/shard/keyspaces/deletion.ts";
 import type { Logger } from "../../replica/ports.ts";
-import type { ClusterGroups } from "../services/common/cluster-groups.ts";
+import { type ClusterGroups, isElsewhere } from "../services/common/cluster-groups.ts";
 
 /** One step's share of time; what fails is tried again on a later tick. */
 const STEP_TIMEOUT_MS = 2_000;
@@ -30,6 +30,8 @@ export class RootDuties {
   readonly #options: RootDutiesOptions;
   #isBusy = false;
   #askAtMs = 0;
+  /** The terms that shards on other servers have confirmed, by "group/keyspace id". */
+  readonly #toldRevisions = new Map<string, number>();
 
   constructor(groups: ClusterGroups, options: RootDutiesOptions) {
     this.#groups = groups;
@@ -68,10 +70,12 @@ export class RootDuties {
       const { spans, settings } = defined(rootState.keyspaces.get(keyspaceId), "it was updated");
       const shard = spans
         .flatMap(({ group }) => shards.get(group) ?? [])
-        .find(
-          ({ state }) =>
-            (state.keyspaces.get(keyspaceId)?.updatedRevision ?? Infinity) < recordedRevision,
-        );
+        .find(({ access: { group }, state }) => {
+          const known = isElsewhere(this.#groups, group)
+            ? (this.#toldRevisions.get(`${group}/${keyspaceId}`) ?? 0)
+            : state.keyspaces.get(keyspaceId)?.updatedRevision;
+          return (known ?? Infinity) < recordedRevision;
+        });
       if (shard === undefined) continue;
       const { name, leaseDurationMs, renewIntervalMs } = settings;
       const terms = { leaseDurationMs, renewIntervalMs };
@@ -80,6 +84,9 @@ export class RootDuties {
         const request = { requestId: undefined, command };
         const told = await shard.access.submit(request, STEP_TIMEOUT_MS);
         if (told.kind === "failed") return;
+        const { result } = told.answer;
+        if (result.kind === "refused" && result.reason === "shardSplitting") return;
+        this.#toldRevisions.set(`${shard.access.group}/${keyspaceId}`, recordedRevision);
         this.#options.logger.info("leaseTermsChanged", { keyspace: name, ...terms });
       };
     }
@@ -94,7 +101,8 @@ export class RootDuties {
       const { spans, settings } = defined(rootState.keyspaces.get(keyspaceId), "it has a profile");
       const holders = spans.flatMap(({ group }) => shards.get(group) ?? []);
       if (holders.length < spans.length) continue;
-      const isWaiting = holders.some(({ state }) => {
+      const isWaiting = holders.some(({ access, state }) => {
+        if (isElsewhere(this.#groups, access.group)) return true;
         const local = state.keyspaces.get(keyspaceId);
         return local?.isClosed === true && leasesRemainingMs(state, local) > 0;
       });
@@ -118,6 +126,7 @@ export class RootDuties {
         const last = { ...command, step: "deleted", home } as const;
         const freed = await root.submit({ requestId: undefined, command: last }, STEP_TIMEOUT_MS);
         if (freed.kind === "failed") return;
+        for (const { group } of spans) this.#toldRevisions.delete(`${group}/${keyspaceId}`);
         this.#options.logger.info("keyspaceDeleted", { keyspace: settings.name, keyspaceId });
       };
     }

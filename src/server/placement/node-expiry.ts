@@ -9,6 +9,8 @@ import { PLACEMENT_VERSION } from "../../base/cluster-version.ts";
 import type { Logger } from "../../replica/ports.ts";
 import type { Serving } from "../services/common/serving.ts";
 import { removeNode } from "../services/nodes/lifecycle.ts";
+import { queryShards } from "../shards/shard-queries.ts";
+import { NODES_PRESENT } from "../services/nodes/node-sessions.ts";
 
 const LOOK_EVERY_MS = 1_000;
 const STEP_TIMEOUT_MS = 2_000;
@@ -30,24 +32,43 @@ export class NodeExpiry {
   }
 
   tick(): void {
-    const { clock, root, rootState, shards } = this.#groups;
-    if (this.#afterMs === 0 || this.#isBusy || clock.nowMs() < this.#dueAtMs) return;
-    const nowMs = clock.nowMs();
+    const nowMs = this.#groups.clock.nowMs();
+    if (this.#afterMs === 0 || this.#isBusy || nowMs < this.#dueAtMs) return;
     this.#dueAtMs = nowMs + LOOK_EVERY_MS;
-    const states = [...shards.values()].map(({ state }) => state);
+    this.#isBusy = true;
+    void this.#look(nowMs).finally(() => {
+      this.#isBusy = false;
+    });
+  }
+
+  /** The nodes with a session in any shard; undefined: that is not known here. */
+  async #present(): Promise<ReadonlySet<string> | undefined> {
+    const { holders, root, shards } = this.#groups;
+    if (holders.remote.length === 0)
+      return new Set([...shards.values()].flatMap(({ state }) => [...state.sessions.keys()]));
+    if (!root.isLeader) return undefined;
+    const parts = await queryShards(
+      this.#groups,
+      NODES_PRESENT,
+      {},
+      { timeoutMs: STEP_TIMEOUT_MS },
+    );
+    return parts.ok ? new Set(parts.value.flat()) : undefined;
+  }
+
+  async #look(nowMs: number): Promise<void> {
+    const present = await this.#present();
+    const { root, rootState } = this.#groups;
     // Time without a quorum does not count: no node can open a session then.
     const isCurrent = nowMs - (root.replica.currentAtMs ?? -Infinity) < 3 * LOOK_EVERY_MS;
     const absent = rootState.nodes
       .toValues()
-      .filter(({ nodeId }) => isCurrent && !states.some(({ sessions }) => sessions.has(nodeId)));
+      .filter(({ nodeId }) => isCurrent && present?.has(nodeId) === false);
     const since = (id: Incarnation): number => this.#absentSinceMs.get(id) ?? nowMs;
     this.#absentSinceMs = new Map(absent.map(({ incarnation: id }) => [id, since(id)]));
     if (!root.isLeader || rootState.version < PLACEMENT_VERSION) return;
-    this.#isBusy = true;
     const due = absent.filter(({ incarnation }) => nowMs - since(incarnation) >= this.#afterMs);
-    void this.#remove(due).finally(() => {
-      this.#isBusy = false;
-    });
+    await this.#remove(due);
   }
 
   async #remove(due: readonly { nodeId: string; incarnation: Incarnation }[]): Promise<void> {

@@ -5,7 +5,7 @@
  */
 
 import { automaticKeyspaces } from "../../balancer/view.ts";
-import { replicaOf } from "../../replica/host.ts";
+import { memberOn } from "../../replica/host.ts";
 import type { Logger } from "../../replica/ports.ts";
 import { successors } from "../leader-spreader.ts";
 import type { ClusterGroups, ShardGroup } from "../services/common/cluster-groups.ts";
@@ -69,6 +69,6 @@ export class RootContact {
     if (to === undefined) return;
     this.#waitMs *= 2;
     this.#logger.warn("placementLacksRoot", { group, to });
-    void replica.transferLeadership(replicaOf(to));
+    void replica.transferLeadership(memberOn(replica.core.configuration.configuration, to));
   }
 }

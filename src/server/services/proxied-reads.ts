@@ -8,7 +8,7 @@
 import { ROOT_GROUP, type ServerId } from "../../base/brands.ts";
 import { ok, type Result } from "../../base/result.ts";
 import type { Clock, ForwardCall, Forwarder } from "../../replica/ports.ts";
-import type { Header, Refusal } from "../../wire/api.ts";
+import type { Refusal } from "../../wire/api.ts";
 import {
   type ApiServices,
   type CallContext,
@@ -22,6 +22,7 @@ import { bytesToOutcome, outcomeToBytes } from "../../wire/proxied-read.ts";
 import type { MethodRow } from "../../wire/rpc.ts";
 import { countdown } from "./common/cluster-groups.ts";
 import { lacksReplica } from "./common/refusals.ts";
+import { asOwn } from "../shards/holder-calls.ts";
 
 /** One that does not answer must leave the caller time for others. */
 const ATTEMPT_MS = 500;
@@ -94,17 +95,11 @@ export class ProxiedReads {
       const outcome = answer.kind === "applied" ? bytesToOutcome(answer.result, row) : undefined;
       const isFinal = outcome !== undefined && (outcome.ok || !mayAskOther(outcome.error));
       this.#note(server, isFinal);
-      if (outcome?.ok === true) return ok(this.#asOwn(outcome.value));
+      if (outcome?.ok === true) return ok(asOwn(this.#options.self, outcome.value));
       if (isFinal) return outcome;
       if (outcome !== undefined && !lacksReplica(outcome.error)) answered = outcome;
     }
     return answered;
-  }
-
-  /** Clients learn from an answer at which address a server is. */
-  #asOwn(answer: unknown): unknown {
-    const { header } = answer as { readonly header: Header };
-    return { ...(answer as object), header: { ...header, serverId: this.#options.self } };
   }
 
   #candidates(): readonly ServerId[] {

@@ -21,6 +21,7 @@ import * as balancer from "./keyspaces/balancer.ts";
 import * as deletion from "./keyspaces/delete-keyspace.ts";
 import * as imports from "./keyspaces/imports.ts";
 import * as keyspaces from "./keyspaces/keyspaces.ts";
+import * as shardMoves from "./keyspaces/move-shard.ts";
 import * as shards from "./keyspaces/shards.ts";
 import * as splits from "./keyspaces/splits.ts";
 import * as renewal from "./leases/renew.ts";
@@ -63,6 +64,7 @@ const HANDLERS: Omit<Handlers, "watch"> = {
   ...keyspaces,
   ...shards,
   ...splits,
+  ...shardMoves,
   ...renewal,
   ...sessions,
   ...load,
@@ -95,6 +97,7 @@ export const ERROR_TEXTS: ErrorTexts = {
     ...keyspaces.ROOT_ERRORS,
     ...shards.ROOT_ERRORS,
     ...splits.ROOT_ERRORS,
+    ...shardMoves.ROOT_ERRORS,
     ...lifecycle.ROOT_ERRORS,
     ...registration.ROOT_ERRORS,
   },

@@ -69,7 +69,7 @@ export class ReplicaLifecycle {
     }
     for (const group of shards.all.keys()) {
       const isAbandoned = group <= lastGroup && !live.includes(group);
-      if (!isAbandoned) continue;
+      if (!isAbandoned && !this.#hasMovedAway(group)) continue;
       if (this.#held.has(group)) this.#begin(group, () => this.#delete(group));
       else shards.put(group, undefined);
     }
@@ -90,6 +90,17 @@ export class ReplicaLifecycle {
         hardState: { ...INITIAL_HARD_STATE, term },
       });
     });
+  }
+
+  /** The root tells it, because a server that was down may find none of its former peers. */
+  #hasMovedAway(group: GroupId): boolean {
+    const id = this.#held.get(group)?.access.replica.self ?? Infinity;
+    const members = this.#options.groups.rootState.shardPlacements.get(group)?.members;
+    return (
+      members !== undefined &&
+      id <= members.lastReplicaId &&
+      !members.replicaIds.includes(id as ReplicaId)
+    );
   }
 
   #lastId(group: GroupId): number {

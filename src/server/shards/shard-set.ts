@@ -15,6 +15,7 @@ export class ShardSet {
 
   /** Adds, replaces or removes a shard. */
   put(group: GroupId, shard: ShardGroup | undefined): void {
+    this.#shards.get(group)?.wake();
     putInOrder(this.#shards, group, shard);
     for (const listener of this.#listeners) listener(group, shard);
   }

@@ -3,7 +3,7 @@
  * each use: an installed snapshot brings another one.
  */
 
-import { FIRST_SHARD, type GroupId } from "../../base/brands.ts";
+import { FIRST_SHARD, type GroupId, type MonotonicMs } from "../../base/brands.ts";
 import { ok } from "../../base/result.ts";
 import { matchesParties, type WatchFilter } from "../../fanout/filter.ts";
 import type { RecordList } from "../../fanout/watch-cursor.ts";
@@ -62,7 +62,11 @@ function feedOf(groups: ClusterGroups, shard: ShardGroup): Feed<RangeRecord> {
     group: access.group,
     history: shard.history,
     addresses: shard.addresses,
-    currentAtMs: () => access.replica.currentAtMs,
+    // A replica that was deleted ends its watches at once.
+    currentAtMs: () =>
+      groups.shards.get(access.group) === shard
+        ? access.replica.currentAtMs
+        : (-Infinity as MonotonicMs),
     onNews: (run) => shard.onNews(run),
     onProgress: (run) => shard.onProgress(run),
     reach: async (goal, timeoutMs) => {

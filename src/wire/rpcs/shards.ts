@@ -19,6 +19,10 @@ export interface ShardRecord {
   /** The voters. */
   readonly serverIds: readonly ServerId[];
   readonly leaderServerId: ServerId | undefined;
+  /** The goal of the move under way. */
+  readonly movingToServerIds?: readonly ServerId[] | undefined;
+  /** An operator chose its servers. */
+  readonly pinned?: boolean | undefined;
 }
 
 export interface ListShardsAnswer {
@@ -67,6 +71,8 @@ const shardRecord: Codec<ShardRecord> = message({
   rangeCount: uint64(),
   serverIds: numbers({ min: 1 }),
   leaderServerId: optional(uint32()),
+  movingToServerIds: optional(numbers({ min: 1 })),
+  pinned: flag,
 });
 
 const splitRecord: Codec<ShardSplitRecord> = message({
@@ -132,6 +138,26 @@ export const abandonShardSplit: Rpc<"keyspaces", AbandonShardSplitRequest, Heade
     group: "root",
     needs: () => [MOVES_VERSION, "splitting a metadata shard"],
     request: message({ group: uint32({ min: 1 }) }),
+    answer: message({ header }),
+  },
+);
+
+export interface MoveShardRequest {
+  readonly group: GroupId;
+  /** Three or five. None: the cluster may choose again. */
+  readonly serverIds: readonly ServerId[];
+}
+
+/** Answers once the move is recorded. `listShards` shows it until it has ended. */
+export const moveShard: Rpc<"keyspaces", MoveShardRequest, HeaderAnswer> = unary(
+  "keyspaces",
+  "MoveShard",
+  {
+    role: "admin",
+    retry: "idempotent",
+    group: "root",
+    needs: () => [MOVES_VERSION, "moving a metadata shard"],
+    request: message({ group: uint32({ min: 1 }), serverIds: numbers({ min: 1 }, { max: 5 }) }),
     answer: message({ header }),
   },
 );

@@ -7,7 +7,7 @@ import type { Span } from "../../base/span.ts";
 import { ADDRESS_CHARS_MAX, LINE_CHARS_MAX, NAME_CHARS_MAX, OPEN_WATCHES_MAX } from "../limits.ts";
 import { type Codec, optional, present } from "../protobuf/codec.ts";
 import { list, message } from "../protobuf/messages.ts";
-import { bool, text, uint32, uint64, word } from "../protobuf/scalars.ts";
+import { bool, flag, text, uint32, uint64, word } from "../protobuf/scalars.ts";
 import { type ServerRpc, unary } from "../rpc.ts";
 import { type Header, header, name, spanOrWhole } from "./common.ts";
 import { membership, type Membership, serverFields } from "./members.ts";
@@ -64,6 +64,8 @@ export interface GroupStatus {
   readonly removed: boolean;
   /** Of the membership's entry: above the commit index it may still be taken back. */
   readonly membershipIndex: number;
+  /** The cluster changes this shard's members by itself. */
+  readonly placed?: boolean | undefined;
 }
 
 /** Why a server neither votes, acknowledges, leads nor answers reads. */
@@ -92,6 +94,7 @@ const groupStatus: Codec<GroupStatus> = message({
   membership,
   removed: bool,
   membershipIndex: uint64(),
+  placed: flag,
 });
 
 const abstention: Codec<Abstention> = message({

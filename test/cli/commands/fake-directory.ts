@@ -243,6 +243,7 @@ export class FakeDirectory {
         getBalancer: noted("getBalancer", () => NOT_HERE),
         listShards: noted("listShards", () => NOT_HERE),
         splitShard: noted("splitShard", () => NOT_HERE),
+        moveShard: noted("moveShard", () => NOT_HERE),
         abandonShardSplit: noted("abandonShardSplit", () => NOT_HERE),
         enableShards: noted("enableShards", () => NOT_HERE),
         deleteKeyspace: noted("deleteKeyspace", () => NOT_HERE),

@@ -62,6 +62,7 @@ test("a file with the servers is enough; the rest is defaults", () => {
       snapshotBytesPerSecond: 33_554_432,
     },
     shards: 1,
+    shardReplicas: 0,
     splitAboveRanges: 1_000_000,
     limits: {},
     backup: { everyMs: 3_600_000, keep: 24 },
@@ -196,7 +197,7 @@ cluster:
     - {id: 1, grpc: "b:1", peer: "a:2", http: "b:3"}
 `;
   expect(problemsOf({ text })).toEqual([
-    "cluster.servers: must list one, three or five servers, not 2",
+    "cluster.servers: must list 1, 3, 5, 7 or 9 servers, not 2",
     "cluster.servers: must list this server, 9; it lists 1, 1",
     "cluster.servers[1].id: id 1 is already cluster.servers[0].id",
     "cluster.servers[1].peer: a:2 is already cluster.servers[0].peer",

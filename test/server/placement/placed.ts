@@ -28,8 +28,10 @@ export class Placed {
   readonly #directories: MemoryNodeData;
 
   /** With `earlier`: its cluster and its nodes' disks, and a client that has seen nothing yet. */
-  constructor(options: VirtualClusterOptions = {}, earlier?: Placed) {
-    this.cluster = earlier?.cluster ?? new VirtualCluster(options);
+  constructor(options: VirtualClusterOptions | VirtualCluster = {}, earlier?: Placed) {
+    this.cluster =
+      earlier?.cluster ??
+      (options instanceof VirtualCluster ? options : new VirtualCluster(options));
     const { clock } = this.cluster;
     const directories = (this.#directories = earlier ? earlier.#directories : new MemoryNodeData());
     this.client = new VirtualClients(this.cluster).client(earlier ? "again" : "test");
@@ -50,7 +52,7 @@ export class Placed {
   static async with(
     nodeIds: readonly string[],
     keyspace: KeyspaceOptions = {},
-    options: VirtualClusterOptions = {},
+    options: VirtualClusterOptions | VirtualCluster = {},
   ): Promise<Placed> {
     const placed = new Placed(options);
     for (const id of nodeIds) await placed.join(id);

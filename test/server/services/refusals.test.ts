@@ -175,6 +175,7 @@ const BY_ROOT: Record<RootRefused["reason"], readonly [Reason, string | undefine
   nodeRestarted: ["STALE_INCARNATION", undefined],
   registryFull: ["INVALID", "node_id"],
   shardNotFound: ["NOT_FOUND", "shard"],
+  shardMoving: ["MEMBERS_STAY", undefined],
   shardsNotEnabled: ["INVALID", "shard"],
   nameInOtherShard: ["INVALID", "shard"],
   splitUnderWay: ["BOUNDS_STAY", undefined],

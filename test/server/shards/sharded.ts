@@ -66,6 +66,25 @@ export class Sharded extends VirtualCluster {
     return group;
   }
 
+  move(
+    group: number,
+    serverIds: readonly number[],
+  ): ReturnType<ApiServices["keyspaces"]["moveShard"]> {
+    const request = { group: group as GroupId, serverIds: serverIds as ServerId[] };
+    return this.result(this.at().keyspaces.moveShard(request, WAIT));
+  }
+
+  /** Until no shard has moved for a second. */
+  async settled(): Promise<void> {
+    let busyAtMs = this.clock.nowMs();
+    await this.until(() => {
+      const placements = this.root.shardPlacements.toValues();
+      if (placements.length === 0 || placements.some((one) => one.isMoving))
+        busyAtMs = this.clock.nowMs();
+      return this.clock.nowMs() - busyAtMs > 1_000;
+    }, 60_000);
+  }
+
   rangeCount(id: ServerId, group: GroupId): number | undefined {
     return this.core(id).groups.shards.get(group)?.state.rangesById.size;
   }

@@ -5,14 +5,15 @@
 
 import { ROOT_GROUP } from "../../../base/brands.ts";
 import { compareStrings } from "../../../base/ordered-map.ts";
-import { failed, ok, type Result } from "../../../base/result.ts";
+import { ok, type Result } from "../../../base/result.ts";
 import type * as api from "../../../wire/api.ts";
 import type { CallContext } from "../../../wire/api-services.ts";
 import { generationUsedText } from "../../backup/phrases.ts";
-import { waitsOf } from "../../backup/waits.ts";
-import { headerOf, readAllGroups } from "../common/cluster-groups.ts";
+import { RESTORE_WAITS } from "../../backup/waits.ts";
+import { headerOf } from "../common/cluster-groups.ts";
 import { ask } from "../common/group-calls.ts";
 import type { Serving } from "../common/serving.ts";
+import { queryShards } from "../../shards/shard-queries.ts";
 
 type Answer<T> = Result<T & api.HeaderAnswer, api.Refusal>;
 
@@ -36,9 +37,9 @@ export async function getRestoreStatus(
   _request: object,
   context: CallContext,
 ): Promise<Answer<api.RestoreStatus>> {
-  const unavailable = await readAllGroups(groups, context);
-  if (unavailable !== undefined) return failed(unavailable);
-  const waits = waitsOf(groups.views);
+  const read = await queryShards(groups, RESTORE_WAITS, {}, context);
+  if (!read.ok) return read;
+  const waits = read.value;
   const [worst] = waits
     .flatMap(({ foreign }) => foreign ?? [])
     .toSorted((a, b) => b.epoch - a.epoch);

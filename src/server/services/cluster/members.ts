@@ -2,13 +2,14 @@
  * Operators change who takes part: servers of the cluster (an entry of the root), and members of
  * each group (its own configurations, raft/membership.ts). A server's replica of a group is named
  * by the server's number, so that whoever left a group does not come back to it under this id.
+ * Placed shards differ: their leaders change their members (shards/shard-mover.ts).
  */
 
-import type { MonotonicMs, ServerId } from "../../../base/brands.ts";
+import type { MonotonicMs, ReplicaId, ServerId } from "../../../base/brands.ts";
 import { FIRST_VERSION } from "../../../base/cluster-version.ts";
 import { failed, ok, type Result } from "../../../base/result.ts";
-import { type Configuration, isMember } from "../../../raft/configuration.ts";
-import { replicaOf, serverOf } from "../../../replica/host.ts";
+import { type Configuration, membersOf } from "../../../raft/configuration.ts";
+import { memberOn, replicaOf, serversOf } from "../../../replica/host.ts";
 import type { MembershipOutcome } from "../../../replica/requests/memberships.ts";
 import type {
   ChangeMembersAnswer,
@@ -21,7 +22,7 @@ import type {
 } from "../../../wire/api.ts";
 import type { CallContext } from "../../../wire/api-services.ts";
 import { refusal } from "../../../wire/refusal.ts";
-import { type ClusterGroups, headerOf } from "../common/cluster-groups.ts";
+import { type ClusterGroups, headerOf, isElsewhere } from "../common/cluster-groups.ts";
 import {
   type Access,
   accessesOf,
@@ -33,6 +34,8 @@ import { askVersion } from "../common/versions.ts";
 import { changeRoot } from "../common/group-calls.ts";
 import type { Phrases } from "../common/refusals.ts";
 import type { Serving } from "../common/serving.ts";
+import { queryShard, shardQuery, type ShardQuery } from "../../shards/shard-queries.ts";
+import { brandedUint, list, optional, struct } from "../../../base/codec.ts";
 
 export async function changeMembers(
   groups: Serving,
@@ -57,6 +60,12 @@ async function change(
   const access = accessOf(groups, group);
   if (access === undefined) return failed(refuseGroup(groups, group));
   if (!access.isLeader) return failed(refuseNotLeader(groups, access));
+  if (!dryRun && groups.rootState.shardPlacements.has(group)) {
+    const message = `shard ${group} is placed on chosen servers; use \`cadastre shard move\``;
+    return failed(
+      refusal("MEMBERS_STAY", message, { metadata: { group: String(group), cause: "placed" } }),
+    );
+  }
   // A trial asks before the root is told of anything.
   const taken = dryRun ? [] : [...addServerIds, ...promoteServerIds];
   if (taken.length > 0) {
@@ -67,10 +76,12 @@ async function change(
   if (stranger !== undefined) return failed(refuseStranger(stranger));
   const outdated = await refuseOutdated(groups, taken);
   if (outdated !== undefined) return failed(outdated);
+  const member = (id: ServerId): ReplicaId =>
+    memberOn(access.replica.core.configuration.configuration, id);
   const change = {
     add: addServerIds.map(replicaOf),
-    promote: promoteServerIds.map(replicaOf),
-    remove: removeServerIds.map(replicaOf),
+    promote: promoteServerIds.map(member),
+    remove: removeServerIds.map(member),
   };
   const deadlineMs = (groups.clock.nowMs() + context.timeoutMs) as MonotonicMs;
   const wanted = { change, asOf, deadlineMs, isTrial: dryRun };
@@ -121,29 +132,50 @@ export async function removeServer(
 
 /** Why the server cannot leave the cluster yet; undefined: no group has it. */
 async function findInGroups(
-  groups: ClusterGroups,
+  groups: Serving,
   serverId: ServerId,
   context: Pick<CallContext, "timeoutMs">,
 ): Promise<Refusal | undefined> {
   for (const access of accessesOf(groups)) {
-    // What this replica knows is as new as the group itself, once a read is confirmed.
-    const permission = await access.read({ kind: "linearizable" }, context.timeoutMs);
-    if (permission.kind !== "ready") return refuseUnseen(access);
-    const { core } = access.replica;
-    const { index, configuration } = core.configuration;
-    // One that drops the server may still be taken back.
-    if (index > core.commitIndex) return refuseUnseen(access);
-    if (isMember(configuration, replicaOf(serverId))) return refuseInGroup(access, serverId);
+    const members = await membersNow(groups, access, context);
+    if (members === undefined) return refuseUnseen(access);
+    if (members.includes(serverId)) return refuseInGroup(access, serverId);
   }
   return undefined;
+}
+
+type Members = readonly ServerId[] | undefined;
+
+export const SHARD_MEMBERS: ShardQuery<object, Members> = shardQuery(
+  "ShardMembers",
+  struct({}),
+  optional(list(brandedUint<ServerId>())),
+  (_source, _question, { access }) => committedMembers(access),
+);
+
+async function membersNow(groups: Serving, access: Access, context: CallContext): Promise<Members> {
+  const { group } = access;
+  if (isElsewhere(groups, group)) {
+    const told = await queryShard(groups, { group, query: SHARD_MEMBERS, question: {} }, context);
+    return told.ok ? told.value : undefined;
+  }
+  // What this replica knows is as new as the group itself, once a read is confirmed.
+  const permission = await access.read({ kind: "linearizable" }, context.timeoutMs);
+  return permission.kind === "ready" ? committedMembers(access) : undefined;
+}
+
+/** undefined: the newest configuration may still be taken back. */
+function committedMembers({ replica: { core } }: Access): Members {
+  const { index, configuration } = core.configuration;
+  return index > core.commitIndex ? undefined : serversOf(membersOf(configuration));
 }
 
 export function membershipOf(configuration: Configuration): Membership {
   const { voters, outgoing, learners, changeCount } = configuration;
   return {
-    voterServerIds: voters.map(serverOf),
-    outgoingServerIds: outgoing.map(serverOf),
-    learnerServerIds: learners.map(serverOf),
+    voterServerIds: serversOf(voters),
+    outgoingServerIds: serversOf(outgoing),
+    learnerServerIds: serversOf(learners),
     changeCount,
   };
 }

@@ -6,7 +6,12 @@
 import { type GroupId, ROOT_GROUP } from "../../../base/brands.ts";
 import type { Refusal } from "../../../wire/api.ts";
 import { refusal } from "../../../wire/refusal.ts";
-import type { ClusterGroups, RootAccess, ShardAccess } from "../common/cluster-groups.ts";
+import {
+  type ClusterGroups,
+  isElsewhere,
+  type RootAccess,
+  type ShardAccess,
+} from "../common/cluster-groups.ts";
 
 export type Access = RootAccess | ShardAccess;
 
@@ -21,9 +26,9 @@ export function accessesOf({ root, shards }: ClusterGroups): readonly Access[] {
   return [root, ...[...shards.values()].map(({ access }) => access)];
 }
 
-/** Without the shards that this server has no replica of. */
+/** Without the shards that other servers answer for. */
 export function heldAccesses(groups: ClusterGroups): readonly Access[] {
-  return accessesOf(groups).filter(({ group }) => !groups.shards.get(group)?.isPlaceholder);
+  return accessesOf(groups).filter(({ group }) => !isElsewhere(groups, group));
 }
 
 export function refuseGroup({ root, shards }: ClusterGroups, group: number): Refusal {

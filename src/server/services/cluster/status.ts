@@ -12,19 +12,37 @@ import type { CallContext } from "../../../wire/api-services.ts";
 import {
   type ClusterGroups,
   headerOf,
+  isElsewhere,
   type RootAccess,
   type ShardAccess,
 } from "../common/cluster-groups.ts";
 import { membershipOf } from "./members.ts";
-import { accessOf } from "./operated-group.ts";
+import { accessOf, heldAccesses } from "./operated-group.ts";
 import { refuseUnavailable } from "../common/refusals.ts";
 import type { ClusterFacts, Serving } from "../common/serving.ts";
+import { callHolder } from "../../shards/holder-calls.ts";
+import { METHODS } from "../../../wire/methods.ts";
 
 export async function getStatus(
   groups: Serving,
   { linearizableGroup: group }: api.GetStatusRequest,
   { timeoutMs }: CallContext,
 ): Promise<Result<api.ClusterStatus, api.Refusal>> {
+  if (group !== undefined && isElsewhere(groups, group)) {
+    // The client needs a recent revision of that group for its request ids.
+    const told = await callHolder(
+      groups,
+      { group, method: METHODS.cluster.getStatus, request: { linearizableGroup: group } },
+      { timeoutMs },
+    );
+    if (!told.ok) return told;
+    const own = clusterStatus(groups, groups.facts);
+    const all = [
+      ...own.groups.filter((one) => one.group !== group),
+      ...told.value.groups.filter((one) => one.group === group),
+    ];
+    return ok({ ...own, groups: all.toSorted((a, b) => a.group - b.group) });
+  }
   const access = group === undefined ? undefined : accessOf(groups, group);
   if (access !== undefined) {
     const permission = await access.read({ kind: "linearizable" }, timeoutMs);
@@ -44,9 +62,10 @@ export function clusterStatus(groups: ClusterGroups, facts: ClusterFacts): api.C
     productVersion: facts.productVersion,
     uptimeMs: facts.uptimeMs(),
     servers: facts.servers(),
-    groups: [groups.root, ...[...groups.shards.values()].map(({ access }) => access)].map(
-      (access) => groupStatus(access),
-    ),
+    groups: heldAccesses(groups).map((access) => ({
+      ...groupStatus(access),
+      ...(groups.rootState.shardPlacements.has(access.group) && { placed: true }),
+    })),
     abstention: facts.abstention(),
     storeUuid: facts.storeUuid,
     clusterVersion: groups.rootState.version,
@@ -81,7 +100,7 @@ export function abstainingStatus(
   };
 }
 
-export function groupStatus(access: RootAccess | ShardAccess): api.GroupStatus {
+function groupStatus(access: RootAccess | ShardAccess): api.GroupStatus {
   const { core, appliedIndex, machine, self } = access.replica;
   const status = core.status();
   const own = { serverId: serverOf(self), replicaId: self, matchIndex: status.persistedIndex };

@@ -6,7 +6,7 @@
 
 import type { ServerId } from "../../../base/brands.ts";
 import { failed, ok, type Result } from "../../../base/result.ts";
-import { replicaOf, serverOf } from "../../../replica/host.ts";
+import { memberOn, serverOf } from "../../../replica/host.ts";
 import type { Timers } from "../../../replica/ports.ts";
 import type { Refusal, TransferLeaderAnswer, TransferLeaderRequest } from "../../../wire/api.ts";
 import type { CallContext } from "../../../wire/api-services.ts";
@@ -25,7 +25,8 @@ export async function transferLeader(
   if (unfit !== undefined) return failed(unfit);
   const startMs = groups.clock.nowMs();
   const left = countdown(groups, context);
-  const target = toServerId === undefined ? undefined : replicaOf(toServerId);
+  const target =
+    toServerId && memberOn(access.replica.core.configuration.configuration, toServerId);
   const moving = access.replica.transferLeadership(target);
   switch (await inTime(groups.timers, left.timeoutMs, moving)) {
     case "refused":
@@ -67,8 +68,9 @@ function refuseRequest(
   if (toServerId === groups.self) {
     return refuseStay(groups, access, "leadsAlready", toServerId);
   }
-  const { voters, learners } = access.replica.core.status().configuration;
-  const target = replicaOf(toServerId);
+  const { configuration } = access.replica.core.status();
+  const { voters, learners } = configuration;
+  const target = memberOn(configuration, toServerId);
   if (voters.includes(target)) return undefined;
   if (learners.includes(target)) return refuseStay(groups, access, "onlyLearns", toServerId);
   const { group } = access;

@@ -29,6 +29,8 @@ import type { OwnershipCounts } from "../../placement/ownership-counts.ts";
 import type { AddressLog } from "../../watch/address-log.ts";
 import type { ReadSlices } from "./read-slices.ts";
 import { refuseUnavailable } from "./refusals.ts";
+import type { HeldShard, ShardHolders } from "../../shards/holders.ts";
+import { serversOf } from "../../../replica/host.ts";
 
 export type RootAccess = GroupAccess<RootRequest, RootAnswer, RootEvent>;
 export type ShardAccess = GroupAccess<ShardRequest, ShardAnswer, ShardEvent>;
@@ -50,6 +52,8 @@ export interface ShardGroup {
   readonly onNews: (run: () => void) => () => void;
   /** The same after any entry. */
   readonly onProgress: (run: () => void) => () => void;
+  /** Calls back all of those listeners, whether or not there is news. */
+  readonly wake: () => void;
 }
 
 export interface ClusterGroups {
@@ -65,6 +69,7 @@ export interface ClusterGroups {
     make: (shard: ShardGroup) => T,
     end?: (part: T) => void,
   ) => ReadonlyMap<GroupId, T>;
+  readonly holders: ShardHolders;
   /** The highest cluster version that this server supports. */
   readonly supportedVersion: number;
   readonly forwarder: Forwarder;
@@ -118,7 +123,7 @@ class Countdown implements CallContext {
 }
 
 /** How often a state is looked at while a call waits for it. */
-const POLL_MS = 5;
+export const POLL_MS = 5;
 
 /** Looks until there is something, or the deadline has passed. */
 export async function waitUntil<T>(
@@ -129,10 +134,43 @@ export async function waitUntil<T>(
   for (;;) {
     const found = look();
     if (found !== undefined || groups.clock.nowMs() >= deadlineMs) return found;
-    await new Promise<void>((resolve) => {
-      groups.timers.after(POLL_MS, resolve);
-    });
+    await pause(groups, POLL_MS);
   }
+}
+
+/** Other servers answer for the shard: this one has no replica, or one that is coming or going. */
+export function isElsewhere({ rootState, shards }: ClusterGroups, group: GroupId): boolean {
+  const shard = shards.get(group);
+  if (shard === undefined) return false;
+  if (shard.isPlaceholder === true) return true;
+  if (!rootState.shardPlacements.has(group)) return false;
+  const { core, self } = shard.access.replica;
+  return core.isPast || !core.configuration.configuration.voters.includes(self);
+}
+
+/** By this server's replica, or by the last poll. undefined: no holder has answered. */
+export function describeShard(
+  groups: ClusterGroups,
+  { access, state }: ShardGroup,
+): HeldShard | undefined {
+  if (isElsewhere(groups, access.group)) return groups.holders.reportsOf(access.group)[0];
+  const { configuration, term } = access.replica.core;
+  return {
+    group: access.group,
+    term,
+    isLeader: access.isLeader,
+    serverIds: serversOf(configuration.configuration.voters),
+    rangeCount: state.keyspaces.toValues().reduce((sum, { ranges }) => sum + ranges.size, 0),
+  };
+}
+
+/** False in a cluster in which every server holds every shard. */
+export function mayBeElsewhere({ rootState }: ClusterGroups): boolean {
+  return rootState.shardPlacements.size > 0 || rootState.lastGroup > 0;
+}
+
+export function pause({ timers }: ClusterGroups, ms: number): Promise<void> {
+  return new Promise((resolve) => void timers.after(ms, resolve));
 }
 
 /** The child of a split that the root has not switched to. It serves nothing yet. */
@@ -140,13 +178,13 @@ export function isBeingFilled({ rootState: { split } }: ClusterGroups, group: Gr
   return split?.child === group && split.phase !== "switched";
 }
 
-/** A linearizable read of the root and then of each shard. Answers the error if one fails. */
+/** A linearizable read of the root and then of each shard here. Answers the first error. */
 export async function readAllGroups(
   groups: ClusterGroups,
   context: CallContext,
 ): Promise<Refusal | undefined> {
   for (const access of [groups.root, ...[...groups.shards.values()].map((s) => s.access)]) {
-    if (isBeingFilled(groups, access.group)) continue;
+    if (isBeingFilled(groups, access.group) || isElsewhere(groups, access.group)) continue;
     const permission = await access.read({ kind: "linearizable" }, context.timeoutMs);
     if (permission.kind !== "ready") return refuseUnavailable(access, permission);
   }

@@ -9,7 +9,6 @@ import type { Epoch, Revision } from "../../../base/brands.ts";
 import { headerOf, addressesOf, type ClusterGroups, type ShardGroup } from "./cluster-groups.ts";
 import { compareStrings } from "../../../base/ordered-map.ts";
 import { keyspaceProfile } from "../../../machine/root/state.ts";
-import { missingCopies } from "../../../machine/shard/moves/copies.ts";
 import type { KeyspaceRecord as RootKeyspace, Label } from "../../../machine/root/types.ts";
 import { termsOf } from "../../../machine/shard/keyspaces/deletion.ts";
 import { overlapMs } from "../../../machine/shard/grants/overlaps.ts";
@@ -19,7 +18,7 @@ import { untrustedNodeId } from "../../../machine/shard/grants/untrusted-marks.t
 import type { Descriptor, Header, KeyspaceRecord, RangeRecord, Route } from "../../../wire/api.ts";
 import type { RangeReplica } from "../../../wire/rpcs/records.ts";
 import { splitSpans } from "../spans/top-level.ts";
-import { type KeyspacePart, partsOf } from "../spans/keyspace-parts.ts";
+import type { KeyspacePart } from "../spans/keyspace-parts.ts";
 
 /** What a range's record takes beside its keys, about. */
 const RECORD_OVERHEAD_BYTES = 200;
@@ -92,10 +91,14 @@ export class Routes {
   }
 }
 
-export function toKeyspaceRecord(groups: ClusterGroups, keyspace: RootKeyspace): KeyspaceRecord {
+export function toKeyspaceRecord(
+  groups: ClusterGroups,
+  keyspace: RootKeyspace,
+  allParts: readonly KeyspacePart[],
+): KeyspaceRecord {
   const { keyspaceId, settings, state, spans, createdRevision } = keyspace;
   const { group } = defined(spans[0], "a keyspace's spans tile it");
-  const parts = partsOf(groups, keyspaceId);
+  const parts = allParts.filter((part) => part.keyspaceId === keyspaceId);
   const sum = (of: (part: KeyspacePart) => number): number =>
     parts.reduce((total, part) => total + of(part), 0);
   const replicas = groups.rootState.keyspaceReplicas.get(keyspaceId);
@@ -108,15 +111,14 @@ export function toKeyspaceRecord(groups: ClusterGroups, keyspace: RootKeyspace):
     requiredLabels: requiredLabels.length === 0 ? undefined : fromLabels(requiredLabels),
     deleting: isDeleting || undefined,
     replicas,
-    missingCopies:
-      (replicas && sum((part) => missingCopies(part.state, keyspaceId, replicas))) || undefined,
+    missingCopies: sum((part) => part.missingCount) || undefined,
     keyspaceId,
     state,
     group,
     spans: splitSpans(keyspace),
     createdRevision,
-    rangeCount: sum((part) => part.keyspace.ranges.size),
-    unownedCount: sum((part) => part.keyspace.unownedCount),
+    rangeCount: sum((part) => part.rangeCount),
+    unownedCount: sum((part) => part.unownedCount),
   };
 }
 

@@ -9,9 +9,6 @@ import { decode, encode, text } from "../../../base/codec.ts";
 import { failed, ok, type Result } from "../../../base/result.ts";
 import { nodeProfile } from "../../../machine/root/state.ts";
 import type { NodeRecord } from "../../../machine/root/types.ts";
-import { sessionRemainingMs } from "../../../machine/shard/sessions/renewals.ts";
-import type { ShardState } from "../../../machine/shard/state.ts";
-import { countUntrusted } from "../../../machine/shard/grants/untrusted-marks.ts";
 import type { CallContext } from "../../../wire/api-services.ts";
 import { refusal } from "../../../wire/refusal.ts";
 import { type ClusterGroups, headerOf, readAllGroups } from "../common/cluster-groups.ts";
@@ -34,6 +31,7 @@ import {
 import { listAcross } from "../spans/spanning-reads.ts";
 import { topLevelOf } from "../spans/top-level.ts";
 import { heldSpan, refuseForeign } from "../spans/held-span.ts";
+import { type SessionFacts, withSessions } from "../nodes/node-sessions.ts";
 
 /** What a storage node takes beside its addresses and labels, about. */
 const NODE_OVERHEAD_BYTES = 200;
@@ -105,15 +103,7 @@ export async function listNodes(
   if (late !== undefined) return failed(late);
   const after = parseNameToken(request.pageToken);
   if (!after.ok) return failed(badPageToken(after.error));
-  const shards = [...groups.views.values()].map((read) => {
-    const { logTimeMs, shard: state } = read();
-    return {
-      state,
-      idleMs: Math.floor(logTimeMs - state.timeMs),
-      untrusted: countUntrusted(state),
-    };
-  });
-  const nodes: api.NodeRecord[] = [];
+  const nodes: Omit<api.NodeRecord, keyof SessionFacts>[] = [];
   let nextPageToken = "";
   let bytes = 0;
   for (const [nodeId, node] of groups.rootState.nodes.entriesFrom(after.value, "exclusive")) {
@@ -131,9 +121,11 @@ export async function listNodes(
       keyspaces: keyspaces.length === 0 ? undefined : keyspaces,
       draining: isDrained || isLeaving || undefined,
     };
-    nodes.push({ ...facts, ...profile, ...sessionFacts(shards, nodeId, incarnation) });
+    nodes.push({ ...facts, ...profile });
   }
-  return ok({ header: headerOf(groups, groups.root.group), nodes, nextPageToken });
+  const header = headerOf(groups, groups.root.group);
+  const whole = await withSessions(groups, nodes, context);
+  return whole.ok ? ok({ header, nodes: whole.value, nextPageToken }) : whole;
 }
 
 /** What a storage node takes in a page, about. */
@@ -142,30 +134,6 @@ function nodeBytes({ addresses, labels }: NodeRecord): number {
   for (const address of addresses) bytes += address.length + 4;
   for (const { name, value } of labels) bytes += name.length + value.length + 8;
   return bytes;
-}
-
-function sessionFacts(
-  shards: readonly {
-    readonly state: ShardState;
-    readonly idleMs: number;
-    readonly untrusted: Map<string, number>;
-  }[],
-  nodeId: string,
-  incarnation: number,
-): Omit<api.NodeRecord, keyof NodeRecord> {
-  let sessionOpen = false;
-  let rangesOwned = 0;
-  let remaining = 0;
-  let rangesUntrusted = 0;
-  for (const { idleMs, state, untrusted } of shards) {
-    rangesUntrusted += untrusted.get(nodeId) ?? 0;
-    const session = state.sessions.get(nodeId);
-    if (session === undefined) continue;
-    for (const held of session.held.values()) rangesOwned += held.size;
-    if (session.incarnation === incarnation) sessionOpen = true;
-    remaining = Math.max(remaining, sessionRemainingMs(state, session) - idleMs);
-  }
-  return { sessionOpen, rangesOwned, sessionRemainingMs: remaining, rangesUntrusted };
 }
 
 /** The token of the page that starts after this name. */

@@ -6,25 +6,24 @@
 import type { MonotonicMs } from "../../../base/brands.ts";
 import { failed, ok, type Result } from "../../../base/result.ts";
 import { keyspaceProfile } from "../../../machine/root/state.ts";
-import { leasesRemainingMs } from "../../../machine/shard/keyspaces/deletion.ts";
 import type * as api from "../../../wire/api.ts";
 import type { CallContext } from "../../../wire/api-services.ts";
 import { refusal } from "../../../wire/refusal.ts";
-import { findKeyspace, headerOf, waitUntil } from "../common/cluster-groups.ts";
+import { findKeyspace, headerOf, readAllGroups, waitUntil } from "../common/cluster-groups.ts";
 import { askRoot } from "../common/group-calls.ts";
 import type { Serving } from "../common/serving.ts";
-import { type KeyspacePart, partsOf, readAllParts } from "../spans/keyspace-parts.ts";
+import { KEYSPACE_USE, type KeyspaceUse, OWNERS_NAMED_MAX } from "../spans/keyspace-parts.ts";
+import { queryShards } from "../../shards/shard-queries.ts";
 
 /** How long one call waits for the end. */
 const WAIT_MS = 500;
-const OWNERS_NAMED_MAX = 5;
 
 export async function deleteKeyspace(
   groups: Serving,
   request: api.DeleteKeyspaceRequest,
   context: CallContext,
 ): Promise<Result<api.DeleteKeyspaceAnswer, api.Refusal>> {
-  const unfit = await readAllParts(groups, context);
+  const unfit = await readAllGroups(groups, context);
   if (unfit !== undefined) return failed(unfit);
   const answer = (
     keyspaceId: number,
@@ -44,10 +43,9 @@ export async function deleteKeyspace(
     return failed(refusal("INVALID", message, { field: "keyspace_id" }));
   }
   if (!keyspaceProfile(groups.rootState, keyspaceId).isDeleting) {
-    const inUse =
-      request.force === true
-        ? undefined
-        : refuseInUse(request.keyspace, partsOf(groups, keyspaceId));
+    const uses = await queryShards(groups, KEYSPACE_USE, keyspaceId, context);
+    if (!uses.ok) return uses;
+    const inUse = request.force === true ? undefined : refuseInUse(request.keyspace, uses.value);
     if (inUse !== undefined) return failed(inUse);
     const command = { kind: "deleteKeyspace", keyspaceId, step: "deleting" } as const;
     const recorded = await askRoot(groups, { command }, context);
@@ -56,21 +54,14 @@ export async function deleteKeyspace(
   const endMs = (groups.clock.nowMs() + Math.min(WAIT_MS, context.timeoutMs / 2)) as MonotonicMs;
   const isGone = (): true | undefined => !groups.rootState.keyspaces.has(keyspaceId) || undefined;
   if (await waitUntil(groups, endMs, isGone)) return answer(keyspaceId, true);
-  const waitsMs = partsOf(groups, keyspaceId).map((one) =>
-    leasesRemainingMs(one.state, one.keyspace),
-  );
+  const left = await queryShards(groups, KEYSPACE_USE, keyspaceId, context);
+  const waitsMs = left.ok ? left.value.map(({ leasesMs }) => leasesMs) : [];
   return answer(keyspaceId, false, Math.max(0, ...waitsMs));
 }
 
-function refuseInUse(name: string, parts: readonly KeyspacePart[]): api.Refusal | undefined {
-  let owned = 0;
-  const owners = new Set<string>();
-  for (const { keyspace, state } of parts) {
-    owned += keyspace.ranges.size - keyspace.unownedCount;
-    for (const { held, nodeId } of state.sessions.values()) {
-      if (held.get(keyspace.terms.keyspaceId)?.size) owners.add(nodeId);
-    }
-  }
+function refuseInUse(name: string, uses: readonly KeyspaceUse[]): api.Refusal | undefined {
+  const owned = uses.reduce((sum, { ownedCount }) => sum + ownedCount, 0);
+  const owners = new Set(uses.flatMap(({ ownerIds }) => ownerIds));
   if (owned === 0) return undefined;
   const named = [...owners].slice(0, OWNERS_NAMED_MAX);
   const more = owners.size > named.length ? " and others" : "";

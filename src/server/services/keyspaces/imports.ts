@@ -7,10 +7,10 @@ import type { ShardResult } from "../../../machine/shard/answers.ts";
 import type { ShardCommand } from "../../../machine/shard/commands.ts";
 import type * as api from "../../../wire/api.ts";
 import type { CallContext } from "../../../wire/api-services.ts";
-import { findKeyspace } from "../common/cluster-groups.ts";
 import { type Answered, ask } from "../common/group-calls.ts";
 import type { Phrases } from "../common/refusals.ts";
 import type { Serving } from "../common/serving.ts";
+import { findPart } from "../spans/open-shard.ts";
 
 export async function defineRanges(
   groups: Serving,
@@ -88,7 +88,7 @@ async function askKeyspace<K extends ShardResult["kind"]>(
   context: CallContext,
   commandFor: (keyspaceId: number) => ShardCommand,
 ): Promise<Result<Answered<K>, api.Refusal>> {
-  const place = await findKeyspace(groups, call.keyspace, context.timeoutMs);
+  const place = await findPart(groups, call, context);
   if (!place.ok) return place;
   const { keyspaceId, shard } = place.value;
   const command = commandFor(keyspaceId);

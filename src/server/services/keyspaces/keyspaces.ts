@@ -10,7 +10,7 @@ import type * as api from "../../../wire/api.ts";
 import type { CallContext } from "../../../wire/api-services.ts";
 import { usesPlacement } from "../../../wire/rpcs/keyspaces.ts";
 import { refusal } from "../../../wire/refusal.ts";
-import { type ClusterGroups, findKeyspace, headerOf, waitUntil } from "../common/cluster-groups.ts";
+import { findKeyspace, headerOf, pause, POLL_MS, waitUntil } from "../common/cluster-groups.ts";
 import { nameToken, parseNameToken } from "../directory/lists.ts";
 import { costOfRecords } from "../common/read-slices.ts";
 import { shardsInUse } from "../../watch/shard-feed.ts";
@@ -20,8 +20,8 @@ import { askRoot, unexpected } from "../common/group-calls.ts";
 import type { Phrases } from "../common/refusals.ts";
 import type { Serving } from "../common/serving.ts";
 import { badPageToken, pageLimit } from "../directory/range-pages.ts";
-import { partsOf, readAllParts } from "../spans/keyspace-parts.ts";
-import { joinSpans, spansEqual, WHOLE_SPAN } from "../../../base/span.ts";
+import { KEYSPACE_PARTS, partsOf } from "../spans/keyspace-parts.ts";
+import { queryShards } from "../../shards/shard-queries.ts";
 
 /**
  * Records the keyspace at the root, then waits until it is ready: the root's leader has the shard
@@ -66,12 +66,13 @@ export async function createKeyspace(
     if (isDeleted) return { ...result.keyspace, state: "ready" } as const;
     return keyspace?.state === "ready" ? keyspace : undefined;
   });
-  if (ready === undefined) {
+  const parts = ready && (await partsOf(groups, keyspaceId, context));
+  if (ready === undefined || parts?.ok !== true) {
     const message = `keyspace "${request.name}" is recorded but not ready yet; repeat the request`;
     const more = { metadata: { keyspace: request.name }, retryAfterMs: 100 };
     return failed(refusal("UNCERTAIN", message, more));
   }
-  return ok({ header, keyspace: toKeyspaceRecord(groups, ready), replayed });
+  return ok({ header, keyspace: toKeyspaceRecord(groups, ready, parts.value), replayed });
 }
 
 /** As a creation: recorded at the root, and waited for until it is in force in every span. */
@@ -90,23 +91,31 @@ export async function updateKeyspace(
   const answered = await askRoot(groups, { requestId, command }, context);
   if (!answered.ok) return answered;
   const { header, replayed } = answered.value;
-  const deadlineMs = (groups.clock.nowMs() + context.timeoutMs) as MonotonicMs;
-  const updated = await waitUntil(groups, deadlineMs, () => {
-    const { keyspaces, keyspaceUpdates, revision: known } = groups.rootState;
-    const wanted = keyspaceUpdates.get(keyspaceId) ?? 0;
-    const current = partsOf(groups, keyspaceId).filter(
-      ({ keyspace }) => keyspace.updatedRevision >= wanted,
-    );
-    const [covered] = joinSpans(current.map(({ keyspace }) => keyspace.ranges.span));
-    const isInForce = known >= header.revision && covered && spansEqual(covered, WHOLE_SPAN);
-    return isInForce ? keyspaces.get(keyspaceId) : undefined;
-  });
+  const updated = await whenInForce(groups, keyspaceId, header.revision, context);
   if (updated === undefined) {
     const message = `the terms of "${name}" are recorded but not in force yet; repeat the request`;
     const more = { metadata: { keyspace: name }, retryAfterMs: 100 };
     return failed(refusal("UNCERTAIN", message, more));
   }
-  return ok({ header, keyspace: toKeyspaceRecord(groups, updated), replayed });
+  return ok({ header, keyspace: updated, replayed });
+}
+
+async function whenInForce(
+  groups: Serving,
+  keyspaceId: number,
+  revision: number,
+  context: CallContext,
+): Promise<api.KeyspaceRecord | undefined> {
+  for (; context.timeoutMs > 0; await pause(groups, POLL_MS)) {
+    if (groups.rootState.revision < revision) continue;
+    const parts = await partsOf(groups, keyspaceId, context);
+    const keyspace = groups.rootState.keyspaces.get(keyspaceId);
+    const wanted = groups.rootState.keyspaceUpdates.get(keyspaceId) ?? 0;
+    const current = parts.ok ? parts.value.filter((part) => part.updatedRevision >= wanted) : [];
+    if (current.length === keyspace?.spans.length)
+      return toKeyspaceRecord(groups, keyspace, current);
+  }
+  return undefined;
 }
 
 function policyOf(request: api.PlacementSettings): PlacementPolicy {
@@ -122,12 +131,13 @@ function profileOf(request: api.CreateKeyspaceRequest): KeyspaceProfile | undefi
 }
 
 export async function listKeyspaces(
-  groups: ClusterGroups,
+  groups: Serving,
   request: api.PageRequest,
   context: CallContext,
 ): Promise<Result<api.ListKeyspacesAnswer, api.Refusal>> {
-  const unread = await readAllParts(groups, context);
-  if (unread !== undefined) return failed(unread);
+  const read = await queryShards(groups, KEYSPACE_PARTS, 0, context);
+  if (!read.ok) return read;
+  const parts = read.value.flat();
   const after = parseNameToken(request.pageToken);
   if (!after.ok) return failed(badPageToken(after.error));
   const limit = pageLimit(request);
@@ -144,7 +154,7 @@ export async function listKeyspaces(
       nextPageToken = nameToken(previous.name);
       break;
     }
-    keyspaces.push(toKeyspaceRecord(groups, record));
+    keyspaces.push(toKeyspaceRecord(groups, record, parts));
   }
   const shardGroups = shardsInUse(groups);
   const page = { header: headerOf(groups, groups.root.group), keyspaces, nextPageToken };

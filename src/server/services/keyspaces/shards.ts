@@ -8,8 +8,7 @@ import { failed, ok, type Result } from "../../../base/result.ts";
 import type { RootState } from "../../../machine/root/state.ts";
 import type * as api from "../../../wire/api.ts";
 import type { CallContext } from "../../../wire/api-services.ts";
-import { groupStatus } from "../cluster/status.ts";
-import { headerOf, waitUntil } from "../common/cluster-groups.ts";
+import { describeShard, headerOf, pause, waitUntil } from "../common/cluster-groups.ts";
 import { askRoot } from "../common/group-calls.ts";
 import { type Phrases, refuseUnavailable } from "../common/refusals.ts";
 import type { Serving } from "../common/serving.ts";
@@ -22,7 +21,9 @@ export async function listShards(
 ): Promise<Result<api.ListShardsAnswer, api.Refusal>> {
   const permission = await groups.root.read({ kind: "linearizable" }, timeoutMs);
   if (permission.kind !== "ready") return failed(refuseUnavailable(groups.root, permission));
-  const { keyspaces, usesAllShards } = groups.rootState;
+  if (groups.holders.remote.length > 0)
+    await Promise.race([groups.holders.poll(), pause(groups, timeoutMs / 4)]);
+  const { keyspaces, shardPlacements, usesAllShards } = groups.rootState;
   const spans = keyspaces.toValues().flatMap((keyspace) =>
     keyspace.spans.map(({ group, ...span }) => ({
       group,
@@ -30,16 +31,19 @@ export async function listShards(
       span,
     })),
   );
-  const shards = [...groups.shards].map(([group, { access, state }]) => {
-    const { leaderServerId, membership } = groupStatus(access);
+  const shards = [...groups.shards].map(([group, shard]) => {
+    const held = describeShard(groups, shard);
+    const placement = shardPlacements.get(group);
     return {
       group,
       spans: spans
-        .filter((held) => held.group === group)
+        .filter((one) => one.group === group)
         .map(({ keyspace, span }) => ({ keyspace, span })),
-      rangeCount: state.keyspaces.toValues().reduce((sum, { ranges }) => sum + ranges.size, 0),
-      serverIds: membership.voterServerIds,
-      leaderServerId,
+      rangeCount: held?.rangeCount ?? 0,
+      serverIds: (placement?.isMoving === false ? placement : (held ?? placement))?.serverIds ?? [],
+      leaderServerId: shard.access.leaderServerId,
+      movingToServerIds: placement?.isMoving ? placement.serverIds : undefined,
+      pinned: placement?.isPinned || undefined,
     };
   });
   return ok({

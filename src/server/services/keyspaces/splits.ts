@@ -11,11 +11,12 @@ import type * as api from "../../../wire/api.ts";
 import type { CallContext } from "../../../wire/api-services.ts";
 import { refusal } from "../../../wire/refusal.ts";
 import { planOf } from "../../split/plan.ts";
-import { headerOf, shardOf } from "../common/cluster-groups.ts";
+import { headerOf } from "../common/cluster-groups.ts";
 import { askRoot, changeRoot, unexpected } from "../common/group-calls.ts";
 import { toDescriptor } from "../common/records.ts";
 import { type Phrases, refuseByShard, refuseUnavailable } from "../common/refusals.ts";
 import type { Serving } from "../common/serving.ts";
+import { openShard } from "../spans/open-shard.ts";
 
 export async function splitShard(
   groups: Serving,
@@ -36,7 +37,7 @@ export async function splitShard(
     return ok({ header, group: span.group });
   if (split?.keyspaceId === keyspaceId && bytesEqual(split.startKey, startKey))
     return ok({ header, group: split.child });
-  const parent = shardOf(groups, span.group);
+  const parent = await openShard(groups, span.group, context);
   if (!parent.ok) return parent;
   const { access } = parent.value;
   const ofShard = await access.read({ kind: "linearizable" }, context.timeoutMs);

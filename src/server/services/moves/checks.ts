@@ -22,9 +22,28 @@ import { refuseByRoot } from "../common/refusals.ts";
 import type { Serving } from "../common/serving.ts";
 import { type Answer, readShard } from "./reading.ts";
 import { FIRST_SHARD } from "../../../base/brands.ts";
+import { queryShards, shardQuery, type ShardQuery } from "../../shards/shard-queries.ts";
+import { list, struct, text, uint } from "../../../base/codec.ts";
 
 const FINDINGS_PER_NODE = 20;
 const FINDINGS_PER_ANSWER = 200;
+
+export const STOP_OBSTACLES: ShardQuery<readonly string[], readonly api.StopObstacle[]> =
+  shardQuery(
+    "StopObstacles",
+    list(text),
+    list(
+      struct<api.StopObstacle>({
+        nodeId: text,
+        keyspace: text,
+        reason: text,
+        rangeCount: uint,
+        firstRangeId: text,
+        message: text,
+      }),
+    ),
+    (source, nodeIds) => stopObstacles(source, nodeIds).slice(0, ITEMS_MAX),
+  );
 
 export async function canStop(
   groups: Serving,
@@ -39,7 +58,9 @@ export async function canStop(
     const missing = { kind: "refused", reason: "nodeNotFound", subject } as const;
     return failed(refuseByRoot(groups.errors, missing, groups.rootState.revision));
   }
-  const all = [...groups.views.values()].flatMap((read) => stopObstacles(read(), nodeIds));
+  const parts = await queryShards(groups, STOP_OBSTACLES, nodeIds, context);
+  if (!parts.ok) return parts;
+  const all = parts.value.flat();
   return ok({ header: headerOf(groups, groups.root.group), obstacles: all.slice(0, ITEMS_MAX) });
 }
 

@@ -20,6 +20,8 @@ import type { Serving } from "../common/serving.ts";
 import { drainCounts } from "../../../balancer/copies/explain.ts";
 import { copiesView } from "../../../balancer/copies/view.ts";
 import { tellEveryShard } from "../common/every-shard.ts";
+import { queryShards, shardQuery, type ShardQuery } from "../../shards/shard-queries.ts";
+import { optional, struct, text, uint } from "../../../base/codec.ts";
 
 type Changed = Promise<Result<api.HeaderAnswer, api.Refusal>>;
 
@@ -34,26 +36,41 @@ export async function drainNode(
     const unread = await readAllGroups(groups, context);
     if (unread !== undefined) return failed(unread);
     const isRepeat = nodeProfile(groups.rootState, nodeId).isDrained;
-    const stranded = isRepeat ? undefined : refuseLastNode(groups, nodeId);
+    const stranded = isRepeat ? undefined : await refuseLastNode(groups, nodeId, context);
     if (stranded !== undefined) return failed(stranded);
   }
   const command = { kind: "drainNode", nodeId, incarnation, isDraining } as const;
   return await changeRoot(groups, { requestId, command }, context);
 }
 
-function refuseLastNode(groups: Serving, nodeId: string): api.Refusal | undefined {
-  for (const source of groups.views.values()) {
-    const cluster = clusterView(source());
-    const last = cluster.keyspaces.find(
-      (one) => !one.hasLocalData && one.counts.get(nodeId) && !hasOtherNode(cluster, one, nodeId),
-    );
-    if (last === undefined) continue;
-    const message =
-      `draining ${nodeId} would leave keyspace ${last.name} without a node: apart from it, ` +
-      `${noEligibleNodeText(cluster, last, nodeId)}, then drain again`;
-    return refusal("NO_SUCCESSOR", message, { metadata: { node_id: nodeId, keyspace: last.name } });
-  }
-  return undefined;
+/** A keyspace for which the node is the last eligible one, and why the others are not. */
+export const LAST_NODE: ShardQuery<string, Record<"keyspace" | "why", string> | undefined> =
+  shardQuery(
+    "LastNode",
+    text,
+    optional(struct({ keyspace: text, why: text })),
+    (source, nodeId) => {
+      const cluster = clusterView(source);
+      const last = cluster.keyspaces.find(
+        (one) => !one.hasLocalData && one.counts.get(nodeId) && !hasOtherNode(cluster, one, nodeId),
+      );
+      return last && { keyspace: last.name, why: noEligibleNodeText(cluster, last, nodeId) };
+    },
+  );
+
+async function refuseLastNode(
+  groups: Serving,
+  nodeId: string,
+  context: CallContext,
+): Promise<api.Refusal | undefined> {
+  const parts = await queryShards(groups, LAST_NODE, nodeId, context);
+  if (!parts.ok) return parts.error;
+  const { keyspace, why } = parts.value.find((part) => part !== undefined) ?? {};
+  if (keyspace === undefined) return undefined;
+  const message =
+    `draining ${nodeId} would leave keyspace ${keyspace} without a node: apart from it, ` +
+    `${why}, then drain again`;
+  return refusal("NO_SUCCESSOR", message, { metadata: { node_id: nodeId, keyspace } });
 }
 
 /** A silent node counts: it may only have missed a renewal, and its session ends if it is dead. */
@@ -63,18 +80,16 @@ function hasOtherNode({ nodes }: ClusterView, keyspace: KeyspaceView, nodeId: st
   );
 }
 
-export async function describeNode(
-  groups: Serving,
-  { nodeId }: api.DescribeNodeRequest,
-  context: CallContext,
-): Promise<Result<api.DescribeNodeAnswer, api.Refusal>> {
-  const unread = await readAllGroups(groups, context);
-  if (unread !== undefined) return failed(unread);
-  const node = groups.rootState.nodes.get(nodeId);
-  if (node === undefined) return failed(noSuchNode(groups, nodeId));
-  const counts = { rangesMovable: 0, rangesWithoutTarget: 0, rangesLocal: 0, rangesManual: 0 };
-  for (const read of groups.views.values()) {
-    const source = read();
+type DrainCounts = Record<`ranges${"Movable" | "WithoutTarget" | "Local" | "Manual"}`, number>;
+
+const NO_RANGES = { rangesMovable: 0, rangesWithoutTarget: 0, rangesLocal: 0, rangesManual: 0 };
+
+export const DRAIN_COUNTS: ShardQuery<string, DrainCounts> = shardQuery(
+  "DrainCounts",
+  text,
+  struct({ rangesMovable: uint, rangesWithoutTarget: uint, rangesLocal: uint, rangesManual: uint }),
+  (source, nodeId) => {
+    const counts = { ...NO_RANGES };
     const cluster = clusterView(source);
     const hasMover = cluster.nodes.get(nodeId)?.hasMover === true;
     if (hasMover) countCopies(source, nodeId, counts);
@@ -85,6 +100,22 @@ export async function describeNode(
       else if (hasOtherNode(cluster, keyspace, nodeId)) counts.rangesMovable += count;
       else counts.rangesWithoutTarget += count;
     }
+    return counts;
+  },
+);
+
+export async function describeNode(
+  groups: Serving,
+  { nodeId }: api.DescribeNodeRequest,
+  context: CallContext,
+): Promise<Result<api.DescribeNodeAnswer, api.Refusal>> {
+  const parts = await queryShards(groups, DRAIN_COUNTS, nodeId, context);
+  if (!parts.ok) return parts;
+  const node = groups.rootState.nodes.get(nodeId);
+  if (node === undefined) return failed(noSuchNode(groups, nodeId));
+  const counts = { ...NO_RANGES };
+  for (const part of parts.value) {
+    for (const name of Object.keys(counts) as (keyof DrainCounts)[]) counts[name] += part[name];
   }
   const { isDrained, isLeaving } = nodeProfile(groups.rootState, nodeId);
   const header = headerOf(groups, groups.root.group);

@@ -1,33 +1,108 @@
 /**
- * A keyspace's parts in this server's replicas, for totals and checks over all of its spans.
+ * A keyspace's parts in the shards, for totals and checks over all of its spans.
  */
 
-import type { Keyspace, ShardState } from "../../../machine/shard/state.ts";
-import type { Refusal } from "../../../wire/api.ts";
+import { list, struct, text, uint } from "../../../base/codec.ts";
+import { ok } from "../../../base/result.ts";
+import type { RootState } from "../../../machine/root/state.ts";
+import { leasesRemainingMs } from "../../../machine/shard/keyspaces/deletion.ts";
+import { missingCopies } from "../../../machine/shard/moves/copies.ts";
+import type { ShardState } from "../../../machine/shard/state.ts";
+import { isElsewhere } from "../common/cluster-groups.ts";
+import type { Answered } from "../../shards/holder-calls.ts";
+import {
+  type Queried,
+  queryShard,
+  queryShards,
+  type ShardQuery,
+  shardQuery,
+} from "../../shards/shard-queries.ts";
 import type { CallContext } from "../../../wire/api-services.ts";
-import { type ClusterGroups, readAllGroups } from "../common/cluster-groups.ts";
-import { openShard } from "./open-shard.ts";
+
+/** In an error message. */
+export const OWNERS_NAMED_MAX = 5;
 
 export interface KeyspacePart {
-  readonly state: ShardState;
-  readonly keyspace: Keyspace;
+  readonly keyspaceId: number;
+  readonly rangeCount: number;
+  readonly unownedCount: number;
+  readonly missingCount: number;
+  /** The root revision of the lease terms in force. */
+  readonly updatedRevision: number;
 }
 
-export function partsOf({ shards }: ClusterGroups, keyspaceId: number): readonly KeyspacePart[] {
-  return [...shards.values()].flatMap(({ state }) => {
-    const keyspace = state.keyspaces.get(keyspaceId);
-    return keyspace === undefined ? [] : [{ state, keyspace }];
-  });
+export interface KeyspaceUse {
+  readonly ownedCount: number;
+  /** One more than are named, if there are so many. */
+  readonly ownerIds: readonly string[];
+  readonly leasesMs: number;
 }
 
-/** Reads all groups, and waits for a span that has left one shard and not opened in the next. */
-export async function readAllParts(
-  groups: ClusterGroups,
+/** Of the keyspace with this id; 0: of all. */
+export const KEYSPACE_PARTS: ShardQuery<number, readonly KeyspacePart[]> = shardQuery(
+  "KeyspaceParts",
+  uint,
+  list(
+    struct<KeyspacePart>({
+      keyspaceId: uint,
+      rangeCount: uint,
+      unownedCount: uint,
+      missingCount: uint,
+      updatedRevision: uint,
+    }),
+  ),
+  ({ root, shard }, id) =>
+    (id === 0 ? [...shard.keyspaces.keys()] : [id]).flatMap(
+      (one) => partIn(root, shard, one) ?? [],
+    ),
+);
+
+export const KEYSPACE_USE: ShardQuery<number, KeyspaceUse> = shardQuery(
+  "KeyspaceUse",
+  uint,
+  struct<KeyspaceUse>({ ownedCount: uint, ownerIds: list(text), leasesMs: uint }),
+  ({ shard }, keyspaceId) => {
+    const keyspace = shard.keyspaces.get(keyspaceId);
+    if (keyspace === undefined) return { ownedCount: 0, ownerIds: [], leasesMs: 0 };
+    const owners = shard.sessions.toValues().filter(({ held }) => held.get(keyspaceId)?.size);
+    return {
+      ownedCount: keyspace.ranges.size - keyspace.unownedCount,
+      ownerIds: owners.slice(0, OWNERS_NAMED_MAX + 1).map(({ nodeId }) => nodeId),
+      leasesMs: Math.max(0, Math.ceil(leasesRemainingMs(shard, keyspace))),
+    };
+  },
+);
+
+/** A keyspace that lies in one shard on this server is read as it is here, without a leader. */
+export async function partsOf(
+  groups: Queried,
+  keyspaceId: number,
   context: CallContext,
-): Promise<Refusal | undefined> {
-  const unread = await readAllGroups(groups, context);
-  const { split } = groups.rootState;
-  if (unread !== undefined || split === undefined || split.phase === "copying") return unread;
-  const open = await openShard(groups, split.child, context);
-  return open.ok ? readAllGroups(groups, context) : open.error;
+): Answered<readonly KeyspacePart[]> {
+  const { keyspaces, split } = groups.rootState;
+  const spans = keyspaces.get(keyspaceId)?.spans ?? [];
+  const group = spans[0]?.group;
+  if (group === undefined) return ok([]);
+  if (spans.length > 1 || split?.keyspaceId === keyspaceId) {
+    const parts = await queryShards(groups, KEYSPACE_PARTS, keyspaceId, context);
+    return parts.ok ? ok(parts.value.flat()) : parts;
+  }
+  const shard = isElsewhere(groups, group) ? undefined : groups.shards.get(group);
+  if (shard === undefined)
+    return await queryShard(
+      groups,
+      { group, query: KEYSPACE_PARTS, question: keyspaceId },
+      context,
+    );
+  const part = partIn(groups.rootState, shard.state, keyspaceId);
+  return ok(part === undefined ? [] : [part]);
+}
+
+function partIn(root: RootState, shard: ShardState, keyspaceId: number): KeyspacePart | undefined {
+  const keyspace = shard.keyspaces.get(keyspaceId);
+  if (keyspace === undefined) return undefined;
+  const { ranges, unownedCount, updatedRevision } = keyspace;
+  const replicas = root.keyspaceReplicas.get(keyspaceId);
+  const missingCount = replicas === undefined ? 0 : missingCopies(shard, keyspaceId, replicas);
+  return { keyspaceId, rangeCount: ranges.size, unownedCount, missingCount, updatedRevision };
 }

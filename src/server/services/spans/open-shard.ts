@@ -10,11 +10,13 @@ import type { CallContext } from "../../../wire/api-services.ts";
 import { refusal } from "../../../wire/refusal.ts";
 import {
   type ClusterGroups,
+  findKeyspace,
+  isElsewhere,
+  type KeyspacePlace,
+  mayBeElsewhere,
   type ShardGroup,
   shardOf,
   waitUntil,
-  findKeyspace,
-  type KeyspacePlace,
 } from "../common/cluster-groups.ts";
 import { refuseUnavailable } from "../common/refusals.ts";
 
@@ -27,6 +29,7 @@ export async function openShard(
   group: GroupId,
   context: CallContext,
 ): Promise<Result<ShardGroup, Refusal>> {
+  if (isElsewhere(groups, group)) return failed(refuseElsewhere(groups, group));
   if (isOpen(groups, group)) return shardOf(groups, group);
   if (!groups.shards.has(group)) {
     const permission = await groups.root.read({ kind: "linearizable" }, context.timeoutMs);
@@ -39,9 +42,9 @@ export async function openShard(
   const open = await waitUntil(
     groups,
     endMs as MonotonicMs,
-    () => isOpen(groups, group) || undefined,
+    () => isOpen(groups, group) || isElsewhere(groups, group) || undefined,
   );
-  return open ? shardOf(groups, group) : failed(notOpen(group));
+  return open ? openShard(groups, group, context) : failed(notOpen(group));
 }
 
 /** A replica that has applied nothing yet may turn out to be that of a new group. */
@@ -56,10 +59,22 @@ export function findPart(
   { group, keyspace }: { readonly keyspace: string; readonly group?: GroupId | undefined },
   context: CallContext,
 ): Promise<Result<KeyspacePlace, Refusal>> {
-  const find = (): ReturnType<typeof findKeyspace> =>
-    findKeyspace(groups, keyspace, context.timeoutMs, group);
+  const find = (): ReturnType<typeof findKeyspace> => {
+    const finding = findKeyspace(groups, keyspace, context.timeoutMs, group);
+    if (!mayBeElsewhere(groups)) return finding;
+    return finding.then((place) => {
+      const found = place.ok ? place.value.shard.access.group : undefined;
+      return found && isElsewhere(groups, found) ? failed(refuseElsewhere(groups, found)) : place;
+    });
+  };
   if (group === undefined || isOpen(groups, group)) return find();
   return openShard(groups, group, context).then((open) => (open.ok ? find() : open));
+}
+
+/** With this error, a handler has its call sent to a server that holds the shard. */
+export function refuseElsewhere({ root, shards }: ClusterGroups, group: GroupId): Refusal {
+  const access = shards.get(group)?.access ?? root;
+  return refuseUnavailable(access, { kind: "unavailable", reason: "noReplica" });
 }
 
 function notOpen(group: GroupId): Refusal {

@@ -1,0 +1,35 @@
+/**
+ * What a server answers about its shards for the servers that do not hold them.
+ */
+
+import { failed } from "../../base/result.ts";
+import { RESTORE_WAITS } from "../backup/waits.ts";
+import { SHARD_MEMBERS } from "../services/cluster/members.ts";
+import { getStatus } from "../services/cluster/status.ts";
+import { isElsewhere } from "../services/common/cluster-groups.ts";
+import type { Serving } from "../services/common/serving.ts";
+import { STOP_OBSTACLES } from "../services/moves/checks.ts";
+import { DRAIN_COUNTS, LAST_NODE } from "../services/nodes/lifecycle.ts";
+import { NODE_SESSIONS, NODES_PRESENT } from "../services/nodes/node-sessions.ts";
+import { KEYSPACE_PARTS, KEYSPACE_USE } from "../services/spans/keyspace-parts.ts";
+import { refuseElsewhere } from "../services/spans/open-shard.ts";
+import type { HolderMethods } from "./holder-calls.ts";
+import { serveQuery } from "./shard-queries.ts";
+import { METHODS } from "../../wire/methods.ts";
+
+export function serveQueries(groups: Serving, methods: HolderMethods): void {
+  serveQuery(groups, methods, KEYSPACE_PARTS);
+  serveQuery(groups, methods, KEYSPACE_USE);
+  serveQuery(groups, methods, NODE_SESSIONS);
+  serveQuery(groups, methods, NODES_PRESENT);
+  serveQuery(groups, methods, LAST_NODE);
+  serveQuery(groups, methods, DRAIN_COUNTS);
+  serveQuery(groups, methods, STOP_OBSTACLES);
+  serveQuery(groups, methods, RESTORE_WAITS);
+  serveQuery(groups, methods, SHARD_MEMBERS);
+  methods.serve(METHODS.cluster.getStatus, async (request, context, group) =>
+    isElsewhere(groups, group)
+      ? failed(refuseElsewhere(groups, group))
+      : await getStatus(groups, request, context),
+  );
+}

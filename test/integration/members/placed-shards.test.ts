@@ -1,0 +1,39 @@
+// Shards on some of the servers, with real stores, handshakes and verbs.
+import { afterAll, expect, onTestFinished, test } from "vitest";
+import { cleanUp } from "../cli/processes.ts";
+import { BINARY, RealCluster } from "../support/real-cluster.ts";
+import { untilSaid, Verbs } from "../support/verbs.ts";
+
+afterAll(cleanUp);
+
+test("a shard leaves a server, splits, comes back, and follows a replacement", async () => {
+  const cluster = await RealCluster.start(5, { shardReplicas: 3 });
+  onTestFinished(() => cluster.stop());
+  const verbs = new Verbs(BINARY, cluster.endpoints.slice(0, 1));
+  const restartFirst = async (): Promise<void> => {
+    await cluster.kill(1);
+    await cluster.startServer(1);
+    await cluster.waitReady([1]);
+  };
+  await verbs.must("keyspace create kv --placement manual --split-at m");
+  await verbs.must("shard move --group 1 --to 3,4,5 --wait");
+  // Its peers remember what it acknowledged in the log that it has deleted.
+  await restartFirst();
+  const watch = verbs.spawn("watch --keyspace kv -o json");
+  await untilSaid(watch, "rangeId");
+  await verbs.must("shard split --keyspace kv --at m --yes --wait");
+  await verbs.must("shard move --group 1 --to 1,2,5 --wait");
+  await restartFirst();
+
+  const { grpc } = await cluster.join();
+  await verbs.must(`cluster replace 5 ${grpc}`);
+  await cluster.waitReady([1, 2, 3, 4, 6]);
+  const { shards } = JSON.parse(await verbs.must("shard list -o json")) as {
+    shards: { servers: number[] }[];
+  };
+  expect(shards).toMatchObject([
+    { ranges: 1, pinned: true },
+    { ranges: 1, pinned: false },
+  ]);
+  expect(shards.flatMap(({ servers }) => servers)).not.toContain(5);
+}, 240_000);
