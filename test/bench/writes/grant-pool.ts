@@ -174,6 +174,7 @@ export async function addNode(client: Client, nodeId: string): Promise<Owner> {
     zone: "bench",
     labels: {},
     capacity: 0,
+    severalShards: true,
   });
   const owner = { nodeId, incarnation: incarnation satisfies Incarnation };
   await client.ownership.openSession({ owner, group: SHARD });
