@@ -6,6 +6,10 @@ import { expectMeasured } from "./measured.ts";
 
 afterAll(cleanUp);
 
+const SLOW = SCENARIOS.filter(({ name }) => name === "shards" || name === "balance");
+
 test("every scenario is measured without a failed call, and nothing is left behind", async () => {
-  await expectMeasured(SCENARIOS);
+  await expectMeasured(SCENARIOS.filter((scenario) => !SLOW.includes(scenario)));
 });
+
+test.each(SLOW)("so is $name, in a run of its own", (scenario) => expectMeasured([scenario]));
