@@ -62,6 +62,7 @@ async function measure(setting: Setting): Promise<readonly Finding[]> {
   const four = await OurCluster.start(cleanups, profiles.nodeOptions, { shards: GROUPS.length });
   const one = await OurCluster.start(cleanups, profiles.nodeOptions);
   const idle = await idleCost(setting, four, one);
+  for (const { note, ours } of idle) say(`shards: idle ${note}, +${ours.value.toFixed(2)} each`);
   const [ofFour, ofOne] = [await prepareGrants(setting, four), await prepareGrants(setting, one)];
   const turns = { ours: [] as number[], peer: [] as number[] };
   for (let round = 1 - sizes.warmUpRounds; round <= sizes.rounds; round++) {
