@@ -9,7 +9,7 @@ import { SHARD, type VirtualClusterOptions } from "../../sim/virtual-cluster.ts"
 import { there } from "../../there.ts";
 import { Placed } from "../placement/placed.ts";
 import { grantOf, services, WAIT } from "./harness.ts";
-import { pageReader } from "../../../src/server/services/history/ledger-pages.ts";
+import { Sharded } from "../shards/sharded.ts";
 
 const X = { keyspace: "kv", key: utf8ToBytes("x") };
 
@@ -252,9 +252,8 @@ test("a history of several ledger pages has every change once", async () => {
   expect((await scene.history()).events.slice(2).map(({ epoch }) => epoch)).toEqual(epochs);
 });
 
-test("history continues through two shard splits, also where the parent is out of reach", async () => {
+test("history continues through two shard splits", async () => {
   const scene = await Scene.start();
-  const { cluster } = scene;
   for (const key of ["g", "m", "w"]) await scene.split(key);
   const { rangeId } = await scene.range("x");
   const moments: { timeMs: number; revision: number; owner: string }[] = [];
@@ -286,9 +285,27 @@ test("history continues through two shard splits, also where the parent is out o
       owner,
     ]);
   }
-  const { groups } = cluster.core(there(cluster.ids[0]));
-  const request = { group: SHARD };
-  const local = await scene.run(pageReader(groups, WAIT)(request));
-  const remote = await scene.run(pageReader({ ...groups, shards: new Map() }, WAIT)(request));
-  expect(remote).toEqual(there(local));
+});
+
+test("every server answers when none holds both the key's shard and its parent", async () => {
+  const cluster = new Sharded({ count: 7 });
+  await cluster.create("kv");
+  const child = await cluster.split("kv", "m");
+  for (const [group, serverIds] of [
+    [SHARD, [1, 2, 3]],
+    [child, [4, 5, 6]],
+  ] as const) {
+    expect(await cluster.move(group, serverIds)).toMatchObject({ ok: true });
+    await cluster.settled();
+    await cluster.until(() => cluster.holders(group).join() === serverIds.join());
+  }
+  for (const id of cluster.ids) {
+    const { directory, ownership } = cluster.at(id);
+    expect(await cluster.answer(directory.getHistory(X, WAIT))).toMatchObject({
+      header: { serverId: id },
+      events: [{ cause: "keyspaceCreated" }],
+    });
+    const request = { keyspace: "kv", group: child, limit: 0, askLeader: true };
+    expect((await cluster.answer(ownership.getLoad(request, WAIT))).isLeader).toBe(true);
+  }
 });
