@@ -76,3 +76,14 @@ test.each([
     expect(await disaster.keyspaces()).toEqual(wanted);
   },
 );
+
+test("a survivor without a replica of a placed shard takes it from another, or says so", async () => {
+  const disaster = new Disaster(7);
+  await disaster.begin();
+  await disaster.placed.pass(2_000);
+  const [holder, empty] = [3, 7] as [ServerId, ServerId];
+  disaster.loseAllBut(empty);
+  await expect(disaster.ask(empty)).rejects.toThrow("no surviving server has a copy of group 1");
+  disaster.placed.cluster.restart(holder);
+  expect((await disaster.recover(empty)).sources[1]).toMatchObject({ serverId: holder });
+});

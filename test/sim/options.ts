@@ -8,7 +8,7 @@ import { isTrouble } from "./troubles.ts";
 export const USAGE =
   "usage: npm run sim -- [--seeds N | --minutes M | --seed S] [--first S]" +
   " [--mode safety|liveness] [--clocks within|beyond] [--keep TROUBLE,...|none]" +
-  " [--workers W] [--moves | --splits] [--json FILE]";
+  " [--workers W] [--moves | --splits | --shard-moves] [--json FILE]";
 
 const SEEDS_DEFAULT = 100;
 const WORKERS_MAX = 64;

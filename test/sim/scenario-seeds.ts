@@ -13,6 +13,7 @@ const SCENARIOS = {
     return [ended, `fault at ${struckAt}`];
   },
   "--splits": runSplitSeed,
+  "--shard-moves": (seed: number) => runSplitSeed(seed, 7),
 };
 
 export function isScenario(flag: string): flag is keyof typeof SCENARIOS {

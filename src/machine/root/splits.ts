@@ -59,6 +59,9 @@ export interface SplitPlanned {
 
 export const SHARDS_MAX = 64;
 
+/** Abandoned splits use ids too, and a handshake between servers names at most 10,000 groups. */
+const GROUP_ID_MAX = 9_999;
+
 const DONE: RootResult = { kind: "done" };
 const child = brandedUint<GroupId>();
 const plan = {
@@ -135,6 +138,7 @@ function planSplit(state: RootState, _events: RootEvent[], command: PlanSplit): 
     return refuse("splitUnderWay", String(split?.parent ?? planned.parent));
   }
   if (cluster.shardGroups.length >= SHARDS_MAX) return refuse("tooManyShards", String(SHARDS_MAX));
+  if (state.lastGroup >= GROUP_ID_MAX) return refuse("tooManyShards", String(GROUP_ID_MAX));
   const placement = state.shardPlacements.get(planned.parent);
   if (placement?.isMoving) return refuse("shardMoving", String(planned.parent));
   // A move may have ended since the plan was made.

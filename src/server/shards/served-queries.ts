@@ -16,6 +16,7 @@ import { refuseElsewhere } from "../services/spans/open-shard.ts";
 import type { HolderMethods } from "./holder-calls.ts";
 import { serveQuery } from "./shard-queries.ts";
 import { METHODS } from "../../wire/methods.ts";
+import { MARK_VERDICTS } from "../services/backups/foreign-epochs.ts";
 
 export function serveQueries(groups: Serving, methods: HolderMethods): void {
   serveQuery(groups, methods, KEYSPACE_PARTS);
@@ -27,6 +28,7 @@ export function serveQueries(groups: Serving, methods: HolderMethods): void {
   serveQuery(groups, methods, STOP_OBSTACLES);
   serveQuery(groups, methods, RESTORE_WAITS);
   serveQuery(groups, methods, SHARD_MEMBERS);
+  serveQuery(groups, methods, MARK_VERDICTS);
   methods.serve(METHODS.cluster.getStatus, async (request, context, group) =>
     isElsewhere(groups, group)
       ? failed(refuseElsewhere(groups, group))

@@ -7,7 +7,7 @@ import { untilSaid, Verbs } from "../support/verbs.ts";
 afterAll(cleanUp);
 
 test("a shard leaves a server, splits, comes back, and follows a replacement", async () => {
-  const cluster = await RealCluster.start(5, { shardReplicas: 3 });
+  const cluster = await RealCluster.start(3, { shardReplicas: 3 });
   onTestFinished(() => cluster.stop());
   const verbs = new Verbs(BINARY, cluster.endpoints.slice(0, 1));
   const restartFirst = async (): Promise<void> => {
@@ -16,18 +16,19 @@ test("a shard leaves a server, splits, comes back, and follows a replacement", a
     await cluster.waitReady([1]);
   };
   await verbs.must("keyspace create kv --placement manual --split-at m");
-  await verbs.must("shard move --group 1 --to 3,4,5 --wait");
+  await verbs.must(`cluster add ${(await cluster.join()).grpc} --voter`);
+  await verbs.must("shard move --group 1 --to 2,3,4 --wait");
   // Its peers remember what it acknowledged in the log that it has deleted.
   await restartFirst();
-  const watch = verbs.spawn("watch --keyspace kv -o json");
+  const watch = verbs.spawn("watch --keyspace kv --full -o json");
   await untilSaid(watch, "rangeId");
   await verbs.must("shard split --keyspace kv --at m --yes --wait");
-  await verbs.must("shard move --group 1 --to 1,2,5 --wait");
+  await verbs.must("shard move --group 1 --to 1,2,4 --wait");
   await restartFirst();
 
   const { grpc } = await cluster.join();
-  await verbs.must(`cluster replace 5 ${grpc}`);
-  await cluster.waitReady([1, 2, 3, 4, 6]);
+  await verbs.must(`cluster replace 4 ${grpc}`);
+  await cluster.waitReady([1, 2, 3, 5]);
   const { shards } = JSON.parse(await verbs.must("shard list -o json")) as {
     shards: { servers: number[] }[];
   };
@@ -35,5 +36,5 @@ test("a shard leaves a server, splits, comes back, and follows a replacement", a
     { ranges: 1, pinned: true },
     { ranges: 1, pinned: false },
   ]);
-  expect(shards.flatMap(({ servers }) => servers)).not.toContain(5);
+  expect(shards.flatMap(({ servers }) => servers)).not.toContain(4);
 }, 240_000);

@@ -1,13 +1,13 @@
 /** A server that holds no shard answers every call. */
 
 import { expect, test } from "vitest";
-import type { ServerId } from "../../../src/base/brands.ts";
+import type { Epoch, ServerId } from "../../../src/base/brands.ts";
 import { utf8ToBytes } from "../../../src/base/bytes.ts";
 import { backupOf, imageIn, restore, untilServed } from "../../backup/support.ts";
 import { ROOT, SHARD } from "../../sim/virtual-cluster.ts";
 import { there } from "../../there.ts";
 import { Placed } from "../placement/placed.ts";
-import { listRequest } from "../services/harness.ts";
+import { grantItem, listRequest } from "../services/harness.ts";
 import { LINEARIZABLE, requestId, Sharded, WAIT } from "./sharded.ts";
 import { WHOLE_SPAN } from "../../../src/base/span.ts";
 
@@ -163,6 +163,28 @@ test("a backup has the shards of other servers, and the restored cluster places 
   for (const id of ["a", "b"]) await again.join(id);
   await untilServed(again, 12, 1);
   expect(new Set([...cluster.holders(1), ...cluster.holders(2)]).size).toBe(6);
+  // An epoch of the new generation is no conflict in a shard that lacks its keyspace.
+  await cluster.create("users", 2);
+  const at = { keyspace: "users", key: utf8ToBytes("x"), read: LINEARIZABLE };
+  const { directory, ownership, cluster: admin } = cluster.at(EMPTY);
+  const { descriptor } = (await cluster.answer(directory.lookup(at, WAIT))).route;
+  const granted = await again.run(
+    again.client.ownership.grant({
+      group: descriptor.group,
+      items: [grantItem(descriptor, { nodeId: "a" })],
+      onlyUnowned: false,
+    }),
+  );
+  const { epoch, owner, span } = there(granted.outcomes[0]).range.descriptor;
+  const conflictAt = async (reported: number): Promise<string> => {
+    const marks = [{ keyspace: "users", span, epoch: reported as Epoch }];
+    await cluster.answer(
+      ownership.reportEpochs({ group: SHARD, owner: there(owner), marks, isLast: true }, WAIT),
+    );
+    return (await cluster.answer(admin.getRestoreStatus({}, WAIT))).conflict;
+  };
+  expect(await conflictAt(epoch)).toBe("");
+  expect(await conflictAt(epoch + 1)).toContain("storage node a");
 });
 
 test("a backup of many pages is whole, or fails by name if its holder is lost", async () => {

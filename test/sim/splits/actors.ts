@@ -43,3 +43,11 @@ export async function reshape(world: MoveWorld): Promise<void> {
     ? ownership.splitRange({ group, range: expectedOf(left), splitKey: utf8ToBytes(key) })
     : ownership.mergeRanges({ group, left: expectedOf(left), right: expectedOf(right) }));
 }
+
+export async function moveShard({ cadastre, cluster, prng }: MoveWorld): Promise<void> {
+  const { keyspaces } = cadastre.client;
+  const { group } = prng.pick((await keyspaces.listShards({})).shards);
+  const servers = new Set([prng.pick(cluster.ids)]);
+  while (servers.size < 3) servers.add(prng.pick(cluster.ids));
+  await keyspaces.moveShard({ group, serverIds: [...servers] });
+}

@@ -13,7 +13,17 @@ import { KEYSPACE, MoveWorld } from "../moves/move-world.ts";
 import { Pacer } from "../moves/pacer.ts";
 import { must } from "../must.ts";
 import { SeedFailure } from "../seed-failure.ts";
-import { BOUNDS, handOver, KEYS, lookUp, move, NODE_IDS, PLAIN, reshape } from "./actors.ts";
+import {
+  BOUNDS,
+  handOver,
+  KEYS,
+  lookUp,
+  move,
+  moveShard,
+  NODE_IDS,
+  PLAIN,
+  reshape,
+} from "./actors.ts";
 import { SplitChecks } from "./checks.ts";
 
 const UNNOTICED = 36;
@@ -27,7 +37,14 @@ const SMALL_LOG = {
 };
 
 /** What operations that race each other are told, with or without a split. */
-const CONFLICTS = ["STALE_EPOCH", "SUCCESSOR_RECORDED", "NO_SUCCESSOR", "BOUNDS_STAY", "NOT_FOUND"];
+const CONFLICTS = [
+  "STALE_EPOCH",
+  "SUCCESSOR_RECORDED",
+  "NO_SUCCESSOR",
+  "BOUNDS_STAY",
+  "NOT_FOUND",
+  "MEMBERS_STAY",
+];
 
 type Reached = (parent: ShardState | undefined, child: ShardState | undefined) => unknown;
 const STEPS: Record<string, Reached> = {
@@ -39,9 +56,9 @@ const STEPS: Record<string, Reached> = {
   open: (_parent, child) => child?.origin,
 };
 
-/** Returns what happened, for the coverage. */
-export async function runSplitSeed(seed: number): Promise<readonly string[]> {
-  const simulation = new SplitSimulation(seed);
+/** Returns what happened, for the coverage. With seven servers, the shards also move. */
+export async function runSplitSeed(seed: number, count = 3): Promise<readonly string[]> {
+  const simulation = new SplitSimulation(seed, count);
   try {
     await simulation.run();
     return simulation.happened;
@@ -60,10 +77,10 @@ class SplitSimulation {
   readonly #pacer: Pacer;
   #isActive = true;
 
-  constructor(seed: number) {
+  constructor(seed: number, count: number) {
     this.#isCalm = seed % 4 === 0;
     const storage = seed % 2 === 1 ? { storage: SMALL_LOG } : {};
-    this.#world = new MoveWorld(seed, { keyspaces: [KEYSPACE, PLAIN], ...storage });
+    this.#world = new MoveWorld(seed, { keyspaces: [KEYSPACE, PLAIN], count, ...storage });
     this.#checks = new SplitChecks(this.#world);
     this.#pacer = new Pacer(this.#world.cluster.clock, {
       onStep: () => [KEYSPACE, PLAIN].forEach((keyspace) => this.#checks.check(keyspace, KEYS)),
@@ -83,6 +100,7 @@ class SplitSimulation {
       this.#repeat(100, () => handOver(world)),
       this.#repeat(400, () => reshape(world)),
       this.#repeat(4_000, () => move(world)),
+      ...(world.cluster.ids.length > 3 ? [this.#repeat(2_500, () => moveShard(world))] : []),
     ]);
     pacer.inBackground(actors);
     const opened = (): number => [...checks.shards.values()].filter(({ origin }) => origin).length;

@@ -12,6 +12,14 @@ test.each(Array.from({ length: 16 }, (_, seed) => seed))(
   120_000,
 );
 
+test.each([0, 1, 2, 3])(
+  "the same while shards move among seven servers: seed %i",
+  async (seed) => {
+    expect(await runSplitSeed(seed, 7)).toContain("split");
+  },
+  120_000,
+);
+
 test.each(readMutants().filter(({ simulation }) => simulation === "splits"))(
   "the simulation notices when $bug",
   async (mutant) => {
