@@ -13,6 +13,7 @@ import { spanContains, spansEqual } from "../base/span.ts";
 import { keyspaceProfile, type RootState } from "../machine/root/state.ts";
 import type { KeyspaceRecord } from "../machine/root/types.ts";
 import { termsOf } from "../machine/shard/keyspaces/deletion.ts";
+import { recordEntry } from "../machine/shard/ledger/recording.ts";
 import { ShardMachine } from "../machine/shard/machine.ts";
 import { carryOutSplit } from "../machine/shard/ranges/bounds.ts";
 import { hasWholeSpan, openSpan, stageSpan } from "../machine/shard/split/child.ts";
@@ -123,6 +124,7 @@ function fenceIfHeld(state: ShardState, keyspaceId: number, { group, startKey }:
   const scope = new EntryScope(revision, state.timeMs);
   const slot = defined(ranges.containing(startKey), "every key has a range");
   if (!bytesEqual(slot.record.startKey, startKey)) carryOutSplit(state, scope, slot, startKey, 0);
+  recordEntry(state, scope, 0, undefined);
   state.seal = { keyspaceId, startKey, endKey: ranges.span.endKey, group };
   fenceSpan(state, scope, { kind: "fenceSpan", group });
 }

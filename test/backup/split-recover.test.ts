@@ -3,7 +3,7 @@ import { expect, test, vi } from "vitest";
 import { BackupError } from "../../src/backup/errors.ts";
 import { beginGeneration } from "../../src/backup/generation.ts";
 import { survivingImageOf } from "../../src/backup/load.ts";
-import { generationOf, type GroupId } from "../../src/base/brands.ts";
+import { generationOf, type GroupId, type Revision } from "../../src/base/brands.ts";
 import { bytesToUtf8, utf8ToBytes } from "../../src/base/bytes.ts";
 import { checkRoot } from "../../src/machine/root/invariants.ts";
 import { RootMachine } from "../../src/machine/root/machine.ts";
@@ -13,8 +13,8 @@ import { hasWholeSpan } from "../../src/machine/shard/split/child.ts";
 import { ROOT, SHARD } from "../sim/virtual-cluster.ts";
 import { there } from "../there.ts";
 import { Disaster } from "./disaster.ts";
-import { expected, localOnA, splitShard } from "./operator.ts";
-import { nextOf, ONE } from "./support.ts";
+import { expected, give, localOnA, splitShard } from "./operator.ts";
+import { diskOf, nextOf, ONE } from "./support.ts";
 
 type Machine = RootMachine | ShardMachine;
 
@@ -149,4 +149,43 @@ test("a survivor that has given a span away, and lacks the new shard, changes no
   const { disaster, survivor } = await afterMissedSplit([2]);
   await expect(disaster.ask(survivor)).rejects.toThrow("keyspace kv in shard 2; start another");
   expect(disaster.stores).toEqual([]);
+});
+
+/** The survivor misses a split of the range, a change of its owner, and the split of the shard. */
+async function ownerBeforeMissedSplit(groups: readonly number[]) {
+  const placed = await localOnA({ count: 5 });
+  const { client, cluster } = placed;
+  const leaders = [await cluster.leader(ROOT), await cluster.leader(SHARD)];
+  const survivor = there(cluster.ids.findLast((id) => !leaders.includes(id)));
+  const granted = there((await placed.ranges())[0]).descriptor.epoch as number;
+  for (const group of groups) cluster.stall(survivor, group as GroupId);
+  const key = utf8ToBytes("g");
+  const split = { group: SHARD, range: await expected(placed), atOnce: true, splitKey: key };
+  await placed.run(client.ownership.splitRange(split));
+  await placed.pass(500);
+  await give(placed, 1, "b");
+  await splitShard(placed, 1);
+  const { root, shards } = cluster.core(survivor).groups;
+  const all = [root, ...[...shards.values()].map(({ access }) => access)];
+  const image = survivingImageOf(all.map(({ replica }) => copyOf(replica.machine as Machine)));
+  beginGeneration(image, nextOf(image));
+  for (const id of cluster.ids) cluster.crash(id);
+  for (const group of groups) cluster.unstall(survivor, group as GroupId);
+  for (const id of cluster.ids) cluster.startFrom(id, await diskOf(image, id, cluster.ids));
+  await placed.pass(5_000);
+  const ownerAt = async (revision: number) => {
+    const request = { keyspace: "kv", key, revision: revision as Revision };
+    return (await placed.run(client.directory.lookupAt(request))).range.owner?.nodeId;
+  };
+  return { granted, ownerAt };
+}
+
+test("history does not continue in a parent that lost its last entries", async () => {
+  const { granted, ownerAt } = await ownerBeforeMissedSplit([1]);
+  await expect(ownerAt(granted)).rejects.toMatchObject({ reason: "COMPACTED" });
+});
+
+test("history follows a range that the recovery itself had to split", async () => {
+  const { granted, ownerAt } = await ownerBeforeMissedSplit([1, 2]);
+  expect([await ownerAt(granted - 1), await ownerAt(granted)]).toEqual([undefined, "a"]);
 });

@@ -58,6 +58,14 @@ export async function scanShard(
       const late = await awaitTurn(groups, BLOCK_COST, context);
       if (late !== undefined) return failed(late);
       for (const record of recordsIn(block).toReversed()) {
+        // A recovery kept a copy of this parent from before the split, so changes are missing.
+        if (
+          record.kind === "gap" &&
+          record.lastKnown.revision < newest &&
+          newest < record.at.revision
+        ) {
+          return ok({ floor: { revision: newest as Revision, wallMs: 0 } });
+        }
         // The entry at the floor may have lost some of its records.
         if (record.at.revision > newest || record.at.revision <= floor.revision) continue;
         if (!query.take(record)) return ok({ floor: { revision: 0 as Revision, wallMs: 0 } });
