@@ -1,0 +1,55 @@
+/** An identity that is limited to keyspaces keeps its rights, and gains none, after splits. */
+
+import { expect, test } from "vitest";
+import { utf8ToBytes } from "../../src/base/bytes.ts";
+import { Prng } from "../../src/base/prng.ts";
+import { Client } from "../../src/client/client.ts";
+import { expectedOf } from "../../src/client/expected-range.ts";
+import { guardedServices } from "../../src/server/auth/guarded-services.ts";
+import type { Security } from "../../src/server/auth/security.ts";
+import { type CallContext, methodOf, type Unary } from "../../src/wire/api-services.ts";
+import { byMethod } from "../../src/wire/methods.ts";
+import { SHARD, type VirtualCluster } from "../sim/virtual-cluster.ts";
+import { there } from "../there.ts";
+import { grantOf, keyspace, splittable } from "./world.ts";
+
+const SILENT = { logger: { info() {} }, recordDenial() {} } as unknown as Security;
+
+function operatorOf(cluster: VirtualCluster, name: string): Client {
+  const guarded = guardedServices(cluster.core(there(cluster.ids[0])).services, SILENT);
+  const caller = { identity: { role: "operator", name, keyspaces: [name] }, remote: "" } as const;
+  const services: typeof guarded = byMethod((named) => {
+    const method: Unary<unknown, unknown> = methodOf(guarded, named);
+    return (request: unknown, context: CallContext) => method(request, { ...context, caller });
+  });
+  const { clock } = cluster;
+  const channels = (address: string) => ({ address, services, close: () => {} });
+  const ports = { channels, clock, timers: clock, prng: Prng.fromSeed(1) };
+  return new Client({ endpoints: ["server-1:1"], clientId: name, ...ports });
+}
+
+test("calls on moved ranges pass for their keyspace's operator, and for no other", async () => {
+  const { at, cluster, run, split } = await splittable();
+  const stale = await run(at("g"));
+  await run(split("e", "g"));
+  const moved = await run(at("h"));
+  const { rangeId } = moved;
+  const cut = { group: SHARD, range: expectedOf(moved), splitKey: utf8ToBytes("x") };
+  const calls: ((client: Client) => Promise<unknown>)[] = [
+    ({ ownership }) => ownership.grant(grantOf([stale])),
+    ({ ownership }) => ownership.splitRange({ ...cut, atOnce: true }),
+    async ({ ownership }) => ownership.grant(grantOf([await at("x")], "n2")),
+    ({ ownership }) => ownership.explainRange({ rangeId }),
+    ({ directory }) => directory.getRange({ rangeId }),
+    ({ directory }) => directory.getHistory({ rangeId }),
+    ({ directory }) => directory.listRanges({ keyspace }),
+    (client) => client.watch({ keyspace })[Symbol.asyncIterator]().next(),
+  ];
+  const [own, other] = [operatorOf(cluster, keyspace), operatorOf(cluster, "other")];
+  for (const call of calls) {
+    await expect(run(call(other))).rejects.toMatchObject({ reason: "DENIED" });
+    await run(call(own));
+  }
+  const { events } = await run(own.directory.getHistory({ rangeId: stale.rangeId }));
+  expect(events.at(-1)).toMatchObject({ cause: "granted", actor: "operator/demo" });
+});
