@@ -1,13 +1,13 @@
 // Servers come and go: the steps of add, promote, remove and replace, in the order in which each
 // leaves a cluster that works. A server is known to the root before a group learns of it, and
 // leaves every group before it leaves the root.
-import type { GroupId, ServerId } from "../../base/brands.ts";
+import { FIRST_SHARD, type GroupId, type ServerId } from "../../base/brands.ts";
 import type { Abstention, ClusterStatus, Membership } from "../../wire/api.ts";
 import { EXIT } from "../../wire/errors.ts";
 import type { JsonValue } from "../context.ts";
 import { CliError } from "../failure.ts";
 import { groupText } from "../status/cluster-health.ts";
-import { membershipText } from "./cluster-view.ts";
+import { type GroupView, isIn, membershipText } from "./cluster-view.ts";
 import { noSuchGroup } from "./move-leader.ts";
 import type { GroupWish, OperatedCluster } from "./operated-cluster.ts";
 
@@ -47,7 +47,7 @@ export async function addServer(
   return changeOf("added", serverId, groups, options);
 }
 
-/** A learner becomes a voter wherever it learns; refused while it lags. */
+/** A learner becomes a voter of every group; refused while it lags. */
 export async function promoteServer(
   cluster: OperatedCluster,
   serverId: ServerId,
@@ -237,10 +237,13 @@ async function inEveryGroup(
     throw new CliError({ message, remedy: "use `cadastre shard move`", exit: EXIT.conflict });
   }
   const changes: GroupChange[] = [];
-  for (const { group, isPlaced, membership } of chosen) {
+  for await (const view of onlyGroup === undefined ? everyGroup(cluster) : chosen) {
+    const { group, isPlaced, membership } = view;
     // A placed shard follows the root's voters by itself. Only a removal waits for that.
     if (isPlaced && wish.remove === undefined) continue;
-    const changed = await cluster.change(group, wish, dryRun);
+    const changed = await (onlyGroup === undefined
+      ? changeGroup(cluster, view, wish, dryRun)
+      : cluster.change(group, wish, dryRun));
     changes.push({
       group,
       membership: changed ?? membership,
@@ -249,6 +252,32 @@ async function inEveryGroup(
     if (changed !== undefined && !dryRun) onStep(membershipText(group, changed));
   }
   return changes;
+}
+
+/** Ascending, with the shards that splits create meanwhile. */
+async function* everyGroup(cluster: OperatedCluster): AsyncIterable<GroupView> {
+  let views = await cluster.groups();
+  while (views.length > 0) {
+    yield* views;
+    const last = Math.max(...views.map(({ group }) => group));
+    views = (await cluster.groups()).filter(({ group }) => group > last);
+  }
+}
+
+/** A split's new shard starts without its parent's learners, so a promotion adds them first. */
+async function changeGroup(
+  cluster: OperatedCluster,
+  view: GroupView,
+  wish: GroupWish,
+  dryRun: boolean,
+): Promise<Membership | undefined> {
+  const { group } = view;
+  const { promote = [] } = wish;
+  const add = group > FIRST_SHARD ? promote.filter((id) => !isIn(view, id)) : [];
+  const added = add.length > 0 ? await cluster.change(group, { add }, dryRun) : undefined;
+  if (added === undefined) return await cluster.change(group, wish, dryRun);
+  if (dryRun) return foreseen(added, { ...wish, promote }).membership;
+  return await cluster.change(group, { ...wish, isPatient: true }, false);
 }
 
 /** The last step of a newcomer, which is waited for. Nobody can try it before it learns. */

@@ -117,7 +117,7 @@ export function rootAddresses({ groups, addresses }: ClusterView): readonly stri
   return isEverywhere(root.leaderServerId) ? [leader, ...others] : [...others, leader];
 }
 
-function isIn({ membership }: GroupView, server: ServerId): boolean {
+export function isIn({ membership }: GroupView, server: ServerId): boolean {
   const { voterServerIds, outgoingServerIds, learnerServerIds } = membership;
   return [voterServerIds, outgoingServerIds, learnerServerIds].some((ids) => ids.includes(server));
 }

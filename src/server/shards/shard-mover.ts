@@ -39,7 +39,7 @@ export class ShardMover {
     const isBlind = root.replica.core.isPast;
     if (isThere && !placement.isMoving && !isBlind) return;
     this.#isBusy = true;
-    void (isBlind ? this.#passOn(placement.serverIds) : this.#step()).finally(() => {
+    void (isBlind ? this.#passOn(eligibleServers(this.#groups)) : this.#step()).finally(() => {
       this.#isBusy = false;
     });
   }

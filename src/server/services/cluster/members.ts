@@ -5,11 +5,16 @@
  * Placed shards differ: their leaders change their members (shards/shard-mover.ts).
  */
 
-import type { MonotonicMs, ReplicaId, ServerId } from "../../../base/brands.ts";
+import {
+  FIRST_SHARD,
+  type MonotonicMs,
+  type ReplicaId,
+  type ServerId,
+} from "../../../base/brands.ts";
 import { FIRST_VERSION } from "../../../base/cluster-version.ts";
 import { failed, ok, type Result } from "../../../base/result.ts";
 import { type Configuration, membersOf } from "../../../raft/configuration.ts";
-import { memberOn, replicaOf, serversOf } from "../../../replica/host.ts";
+import { memberOn, nextReplicaOn, replicaOf, serversOf } from "../../../replica/host.ts";
 import type { MembershipOutcome } from "../../../replica/requests/memberships.ts";
 import type {
   ChangeMembersAnswer,
@@ -22,7 +27,12 @@ import type {
 } from "../../../wire/api.ts";
 import type { CallContext } from "../../../wire/api-services.ts";
 import { refusal } from "../../../wire/refusal.ts";
-import { type ClusterGroups, headerOf, isElsewhere } from "../common/cluster-groups.ts";
+import {
+  type ClusterGroups,
+  describeShard,
+  headerOf,
+  isElsewhere,
+} from "../common/cluster-groups.ts";
 import {
   type Access,
   accessesOf,
@@ -76,10 +86,12 @@ async function change(
   if (stranger !== undefined) return failed(refuseStranger(stranger));
   const outdated = await refuseOutdated(groups, taken);
   if (outdated !== undefined) return failed(outdated);
+  const stranded = access === groups.root ? refuseStranding(groups, removeServerIds) : undefined;
+  if (stranded !== undefined) return failed(stranded);
   const member = (id: ServerId): ReplicaId =>
     memberOn(access.replica.core.configuration.configuration, id);
   const change = {
-    add: addServerIds.map(replicaOf),
+    add: addServerIds.map((id) => replicaToAdd(groups, access, id)),
     promote: promoteServerIds.map(member),
     remove: removeServerIds.map(member),
   };
@@ -89,6 +101,36 @@ async function change(
   if (outcome.kind !== "changed") return failed(refuseChange(groups, access, outcome));
   const membership = membershipOf(outcome.configuration);
   return ok({ header: headerOf(groups, group), membership });
+}
+
+/** Only a holder that is in the root hears where its shard is to go, and none can return there. */
+function refuseStranding(groups: ClusterGroups, leaving: readonly ServerId[]): Refusal | undefined {
+  const inRoot = serversOf(groups.root.replica.core.configuration.configuration.voters);
+  for (const [group, shard] of groups.shards) {
+    const placement = groups.rootState.shardPlacements.get(group);
+    if (placement === undefined) continue;
+    const holders = (describeShard(groups, shard) ?? placement).serverIds.filter((id) =>
+      inRoot.includes(id),
+    );
+    if (holders.length === 0 || holders.some((id) => !leaving.includes(id))) continue;
+    const message = `no voter of the root would hold shard ${group}; move it first`;
+    return refusal("MEMBERS_STAY", message, {
+      metadata: { group: String(group), cause: "placed" },
+    });
+  }
+  return undefined;
+}
+
+/** Ids in a group only rise, but learners from before a split join its new shard in any order. */
+function replicaToAdd(
+  { rootState }: ClusterGroups,
+  { group, replica }: Access,
+  server: ServerId,
+): ReplicaId {
+  if (rootState.lastGroup === 0 || group <= FIRST_SHARD) return replicaOf(server);
+  const { configuration } = replica.core.configuration;
+  const isMember = serversOf(membersOf(configuration)).includes(server);
+  return (isMember ? memberOn : nextReplicaOn)(configuration, server);
 }
 
 /** A server of an older release would halt at the first entry that it cannot read (law 37). */
