@@ -39,12 +39,13 @@ const LONG_UNIT = tests(
   "chaos/host/instruments",
   "fence/stores/node-data",
   // Of great sizes or of many random histories.
+  "backup/split-recover",
   "cli/commands/grant",
   "client/routing/route-map",
   "fence/leases/{lease,renewal}-property",
   "importers/import-map",
   "server/shards/{any-server,moves}",
-  "machine/shard/{lease-model,many-leases,random-entries,snapshot,snapshot-form}",
+  "machine/shard/{lease-model,ledger,many-leases,random-entries,snapshot,snapshot-form}",
   "storage/{crash-points,entry-ring,log-store}",
   "testing/virtual-disk",
 );

@@ -53,3 +53,17 @@ test("calls on moved ranges pass for their keyspace's operator, and for no other
   const { events } = await run(own.directory.getHistory({ rangeId: stale.rangeId }));
   expect(events.at(-1)).toMatchObject({ cause: "granted", actor: "operator/demo" });
 });
+
+test("a range id that a split shard has yet to make does not pass as one that is gone", async () => {
+  const { at, cluster, run, split } = await splittable();
+  await run(split("g"));
+  const guessed = {
+    ...(await run(at("a"))),
+    rangeId: "1.9999.0",
+    descriptorRevision: 9_999 as never,
+  };
+  const granting = operatorOf(cluster, "other").ownership.grant(grantOf([guessed]), {
+    deadlineMs: 1_000,
+  });
+  await expect(run(granting)).rejects.not.toMatchObject({ reason: "NOT_FOUND" });
+});

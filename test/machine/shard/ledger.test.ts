@@ -102,7 +102,7 @@ test("after random entries and snapshots, every past state of a key is answered 
   }
   const common = ["granted", "grantedNow", "expired", "released", "restarted", "split", "merged"];
   expect([...causes]).toEqual(expect.arrayContaining(common));
-});
+}, 120_000);
 
 test("a retry with another stamp is a replay, and adds nothing", () => {
   const { shard, rangeId } = shardWithOwner();
