@@ -4,7 +4,6 @@
  * and an identity that is limited to keyspaces stays within them. Changes are logged.
  */
 
-import type { GroupId, Revision } from "../../base/brands.ts";
 import { failed, ok, type Result } from "../../base/result.ts";
 import { identityText } from "../../tls/identity.ts";
 import type { Descriptor, Refusal } from "../../wire/api.ts";
@@ -116,19 +115,6 @@ class Guard {
     let found = await getRange({ rangeId, read }, context);
     if (!found.ok && revision === undefined) {
       found = await getRange({ rangeId, read: { kind: "linearizable" } }, context);
-    }
-    // A range that does not exist may be one that its shard has yet to make.
-    const [group = 0, birth = 0] = rangeId.split(".").map(Number);
-    const isId = [group, birth].every((part) => Number.isSafeInteger(part) && part > 0);
-    if (!found.ok && found.error.reason === "NOT_FOUND" && revision !== undefined && isId) {
-      const made = {
-        kind: "atLeast",
-        group: group as GroupId,
-        revision: birth as Revision,
-      } as const;
-      const again = await getRange({ rangeId, read: made }, context);
-      // INVALID: it was made in an earlier generation.
-      if (again.ok || again.error.reason !== "INVALID") found = again;
     }
     // A split shard does not wait for a revision that it has not reached.
     if (found.ok && found.value.header.revision < (revision ?? 0)) {
