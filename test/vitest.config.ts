@@ -21,7 +21,7 @@ const BUSY = tests(
 const VERIFY_UNIT = tests("sim/explore/*", "sim/mutants/verdicts");
 /** The short forms of `npm run bench`, `npm run chaos` and `npm run disks`, and deployments. */
 const VERIFY_PROCESSES = tests(
-  "integration/demo/balance",
+  "integration/demo/{balance,large-move}",
   "integration/bench/{every-scenario,harness,short}",
   "integration/chaos/{harness,short}",
   "integration/deploy/*",

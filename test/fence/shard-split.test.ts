@@ -90,7 +90,7 @@ function gateWatches({ cadastre: { client } }: World) {
     const gate = () => (input?.nodeId === "a" ? gates.get(input.group) : undefined);
     await gate()?.opened;
     for await (const frame of watch(input, options)) {
-      if (gate() !== undefined) return void (await gate()?.opened);
+      if (gate() !== undefined) return await gate()?.opened;
       yield frame;
     }
   };

@@ -254,6 +254,11 @@ export class LeaseModel {
       case "reportEpochs":
       case "resumeGrants":
       case "startCheck":
+      case "sealSpan":
+      case "fenceSpan":
+      case "endSplit":
+      case "stageSpan":
+      case "openSpan":
       case "startMove":
         return;
     }
