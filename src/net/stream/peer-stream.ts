@@ -180,19 +180,23 @@ export class PeerStream {
   }
 
   /** Looks twice per keep-alive interval, so that neither bound is missed by much. */
-  #watch(): void {
+  #watch(wasSilent = false): void {
     const { clock, timers, tuning } = this.#options;
+    const armedAtMs = clock.nowMs();
     this.#cancelTimer = timers.after(tuning.keepAliveMs / 2, () => {
       if (!this.#isOpen) return;
       const idleMs = clock.nowMs() - this.#lastWrittenMs;
       if (!this.#isWriting && idleMs >= tuning.keepAliveMs / 2) this.#write([]);
       // After a stall of this process the silence is ours: the answers lie in the socket, unread.
-      if (this.#isSilent()) {
+      // The peer may also have shared the stall, as on one host, so it gets until the next look.
+      const hasStalled = clock.nowMs() - armedAtMs > 2 * tuning.keepAliveMs;
+      const isSilent = this.#isSilent();
+      if (isSilent && (wasSilent || !hasStalled)) {
         timers.afterReading(() => {
           if (this.#isOpen && this.#isSilent()) this.#fail("silent");
         });
       }
-      this.#watch();
+      this.#watch(isSilent);
     });
   }
 

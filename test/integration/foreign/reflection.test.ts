@@ -66,6 +66,7 @@ interface Seen {
 const DIRECTORY = [
   "cadastre/v1/directory.proto",
   "cadastre/v1/common.proto",
+  "cadastre/v1/history.proto",
   "google/protobuf/field_mask.proto",
   "google/rpc/status.proto",
   "google/protobuf/any.proto",
