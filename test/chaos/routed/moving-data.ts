@@ -19,6 +19,7 @@ const KEYSPACE = "moving";
 const NODE_IDS = ["m1", "m2", "m3"];
 const ACT_EVERY_MS = 2_000;
 const SPLIT_EVERY_ACTS = 3;
+const START_TRIES = 6;
 const KILL_EVERY_ACTS = 8;
 
 export interface MovingDataOptions {
@@ -88,7 +89,15 @@ export async function startMovingData(options: MovingDataOptions): Promise<Movin
         await fleet.kill(id);
         acts["mover-killed"]++;
         await delay(prng.nextFraction() * 2 * LEASE_MS);
-        await start(id);
+        // A node gives up if the cluster has no quorum when it starts, so act as its supervisor.
+        for (let tries = 1; ; tries++) {
+          try {
+            await start(id);
+            break;
+          } catch (error) {
+            if (tries === START_TRIES) throw error;
+          }
+        }
       }
       await delay(ACT_EVERY_MS);
     }
