@@ -5,6 +5,8 @@ import { NodeProcess } from "../../integration/demo/node-process.ts";
 import type { Injected, OwnersField } from "../disturbance.ts";
 import type { Passage } from "../tcp-proxy.ts";
 
+export const KEYSPACE = "routed";
+
 const NODE_IDS = ["n1", "n2", "n3", "n4"];
 
 type Place = Omit<Parameters<typeof NodeProcess.start>[0], "nodeId">;
@@ -80,7 +82,7 @@ export class Fleet implements OwnersField {
 
   async #start(nodeId: string): Promise<void> {
     if (this.#isClosed) return;
-    const starting = NodeProcess.start({ ...this.#place, nodeId });
+    const starting = NodeProcess.start({ ...this.#place, nodeId, keyspace: KEYSPACE });
     this.#nodes.set(nodeId, starting);
     const node = await starting;
     this.deadSinceMs.delete(node.address);

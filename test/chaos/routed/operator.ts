@@ -6,9 +6,8 @@ import { expectedOf } from "../../../src/client/expected-range.ts";
 import type { Client, Descriptor } from "../../../src/client/index.ts";
 import { keyOfRank } from "../../../src/demo/load.ts";
 import { delay } from "../../integration/support/real-cluster.ts";
-import type { Fleet } from "./fleet.ts";
+import { type Fleet, KEYSPACE } from "./fleet.ts";
 
-export const KEYSPACE = "routed";
 export const LEASE_MS = 3_000;
 const LOOK_EVERY_MS = 200;
 const ACT_CHANCE = 0.3;

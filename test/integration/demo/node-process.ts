@@ -53,6 +53,8 @@ export class NodeProcess {
     readonly endpoints: readonly string[];
     readonly folder: string;
     readonly store?: string;
+    /** The only one that it serves. Default: all. */
+    readonly keyspace?: string;
   }): Promise<NodeProcess> {
     const { endpoints, folder, nodeId } = options;
     const [port] = await freePorts(1);
@@ -63,6 +65,7 @@ export class NodeProcess {
     const words = ["demo", "node", nodeId, "--listen", address];
     words.push("--data-dir", path.join(folder, nodeId), "--endpoints", endpoints.join(","));
     if (options.store !== undefined) words.push("--store", options.store);
+    if (options.keyspace !== undefined) words.push("--keyspace", options.keyspace);
     const child = spawn(process.execPath, [BINARY, ...words, "--timeout", "60s"], {
       stdio: ["ignore", "pipe", "pipe"],
       env: {
