@@ -144,7 +144,7 @@ export class GroupSeat {
 
   /** The group no longer exists. Many holds take several turns to end. */
   async endHolds(): Promise<void> {
-    while (this.keeper.holds().length > 0 && !this.#with.ended.aborted) {
+    while (this.keeper.leases.size > 0 && !this.#with.ended.aborted) {
       this.#step({ kind: "sessionEnded" });
       await nextTurn(this.#with.timers);
     }

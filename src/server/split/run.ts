@@ -67,6 +67,8 @@ export class SplitRun {
     const { result, revision } = await this.#submit(parent.access, { kind: "sealSpan", ...span });
     if (result.kind === "refused")
       return this.#groups.errors.shard[result.reason].text(result.subject);
+    // A deposed leader may be behind. It would copy nothing, and leave the whole span to the pause.
+    if (parent.state.revision < revision) throw new SplitInterrupted("this replica lacks the seal");
     const copy = new SpanCopy(revision, (part) => this.#tell(this.#child, part));
     for (let round = 0; round < ROUNDS_MAX; round++) {
       const { keyspaces, seal } = parent.state;
