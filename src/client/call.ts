@@ -60,7 +60,7 @@ export interface CallOptions {
 export interface CallSpec<Answer> {
   readonly name: string;
   readonly effect: "read" | "mutation";
-  /** Whose leader saves a hop; a hint. */
+  /** Whose leader, or with `mayLag` any of whose replicas, saves a hop; a hint. */
   readonly group: GroupId | undefined;
   /** Whether the answer claims to be the present state (law 19). */
   readonly presentState: boolean;
@@ -198,10 +198,11 @@ export class Caller {
     return { address, sentMs, limitMs, floors, answer, context };
   }
 
-  #nextServer({ spec: { group }, triedInRound }: Progress): string {
+  #nextServer({ spec: { group, mayLag }, triedInRound }: Progress): string {
     const { servers } = this.#with;
     const next =
-      servers.pick({ group, exclude: triedInRound }) ?? servers.pick({ group, exclude: new Set() });
+      servers.pick({ group, mayLag, exclude: triedInRound }) ??
+      servers.pick({ group, mayLag, exclude: new Set() });
     const address = defined(next, "a client has at least one server");
     triedInRound.add(address);
     return address;

@@ -31,8 +31,10 @@ import { type ScanInput, scanRanges } from "./scan.ts";
 import { SeenRevisions } from "./seen-revisions.ts";
 import { Servers } from "./servers.ts";
 import { VersionGate } from "./version-gate.ts";
-import { watchFrames, type WatchOptions } from "./watch.ts";
-import { type Destination, Redirects } from "./redirects.ts";
+import { type WatchContext, watchFrames, type WatchOptions } from "./watch.ts";
+import { ShardMapCache } from "./shards/map-cache.ts";
+import { type WatchedShardMap, watchShardMap } from "./shards/map-watch.ts";
+import { type Destination, Redirects } from "./shards/redirects.ts";
 import { movedTo } from "../wire/spans.ts";
 
 const DEFAULT_DEADLINE_MS = 5_000;
@@ -74,7 +76,8 @@ export class Client {
   readonly #seen: SeenRevisions;
   readonly #ids: RequestIds;
   readonly #redirects: Redirects;
-  readonly #keyspaceGroups = new Map<string, GroupId>();
+  readonly #context: WatchContext;
+  readonly #shardMap: ShardMapCache;
   readonly #closing = new AbortController();
   #lastStatusMs = Number.NEGATIVE_INFINITY;
 
@@ -84,6 +87,10 @@ export class Client {
     this.#seen = new SeenRevisions(options.clock);
     this.#ids = new RequestIds(options.clientId ?? randomClientId(options.prng));
     this.#redirects = new Redirects(this.clientId);
+    const { clock, timers, prng } = options;
+    const { signal: closed } = this.#closing;
+    this.#context = { servers: this.#servers, seen: this.#seen, clock, timers, prng, closed };
+    this.#shardMap = new ShardMapCache(this.#context);
     this.#methods = this.#core();
     const { cluster, directory, keyspaces, moves, ownership } = stubs(this.#methods);
     this.directory = directory;
@@ -165,10 +172,16 @@ export class Client {
    * `failIfCompacted`), INVALID, DENIED, NOT_FOUND, CLUSTER_MISMATCH.
    */
   watch(request: WatchInput = {}, options: WatchOptions = {}): AsyncIterable<api.WatchFrame> {
-    const { clock, timers, prng } = this.#options;
-    const { signal: closed } = this.#closing;
-    const context = { servers: this.#servers, seen: this.#seen, clock, timers, prng, closed };
-    return watchFrames(context, request, options);
+    return watchFrames(this.#context, request, options);
+  }
+
+  /**
+   * Yields which shard has which keys and which servers have which shard, at once and after each
+   * change. A map may repeat, and is never older than the last. Resumes and ends as {@link watch}
+   * does; a router answers DENIED. Calls do not need this: the client keeps a copy of its own.
+   */
+  watchShardMap({ signal }: Pick<WatchOptions, "signal"> = {}): AsyncIterable<WatchedShardMap> {
+    return watchShardMap(this.#context, signal);
   }
 
   /**
@@ -199,17 +212,9 @@ export class Client {
   }
 
   #core(): MethodCore {
-    const { clock, timers, prng } = this.#options;
+    const { clock, timers } = this.#options;
     const defaultDeadlineMs = this.#options.defaultDeadlineMs ?? DEFAULT_DEADLINE_MS;
-    const caller = new Caller({
-      servers: this.#servers,
-      seen: this.#seen,
-      clock,
-      timers,
-      prng,
-      defaultDeadlineMs,
-      closed: this.#closing.signal,
-    });
+    const caller = new Caller({ ...this.#context, defaultDeadlineMs });
     const gate = new VersionGate({
       clock,
       timers,
@@ -228,7 +233,7 @@ export class Client {
       withRequestId: (given, group, options, run) =>
         this.#withRequestId(given, group, options, run),
       groupOfKeyspace: (keyspace, options) => this.#groupOfKeyspace(keyspace, options),
-      knownGroupOfKeyspace: (keyspace) => this.#keyspaceGroups.get(keyspace),
+      shardMap: this.#shardMap,
     };
   }
 
@@ -238,12 +243,12 @@ export class Client {
       ...keyspaces,
       createKeyspace: async (input, options) => {
         const answer = await keyspaces.createKeyspace(input, options);
-        this.#keyspaceGroups.set(answer.keyspace.name, answer.keyspace.group);
+        this.#shardMap.noteKeyspaces(answer.header, [answer.keyspace]);
         return answer;
       },
       listKeyspaces: async (input, options) => {
         const answer = await keyspaces.listKeyspaces(input, options);
-        for (const { name, group } of answer.keyspaces) this.#keyspaceGroups.set(name, group);
+        this.#shardMap.noteKeyspaces(answer.header, answer.keyspaces);
         return answer;
       },
     };
@@ -314,11 +319,11 @@ export class Client {
   async #groupOfKeyspace(keyspace: string, options: CallOptions): Promise<GroupId> {
     let pageToken = "";
     for (;;) {
-      const known = this.#keyspaceGroups.get(keyspace);
+      const known = this.#shardMap.groupOf(keyspace);
       if (known !== undefined) return known;
       const page = await this.keyspaces.listKeyspaces({ pageToken }, options);
       pageToken = page.nextPageToken;
-      if (pageToken === "" && !this.#keyspaceGroups.has(keyspace)) break;
+      if (pageToken === "" && this.#shardMap.groupOf(keyspace) === undefined) break;
     }
     throw noSuchKeyspace(keyspace);
   }

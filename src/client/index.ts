@@ -40,5 +40,6 @@ export type {
   Send,
 } from "./routing/types.ts";
 export type { ScanInput } from "./scan.ts";
+export type { WatchedShardMap } from "./shards/map-watch.ts";
 export { isNewer, type NextStep, nextStep, type Signal, type UsedMapping } from "./signals.ts";
 export type { WatchOptions } from "./watch.ts";

@@ -11,6 +11,7 @@ import { byMethod, type NamedRow } from "../wire/methods.ts";
 import type { CallRules, Need } from "../wire/rpc.ts";
 import type { CallOptions, CallSpec } from "./call.ts";
 import type { Call, Stubs } from "./requests.ts";
+import type { ShardMapCache } from "./shards/map-cache.ts";
 
 /** What the methods need from the client. */
 export interface MethodCore {
@@ -29,8 +30,7 @@ export interface MethodCore {
   requireVersion(need: Need, options: CallOptions): Promise<void>;
   /** Throws NOT_FOUND. */
   groupOfKeyspace(keyspace: string, options: CallOptions): Promise<GroupId>;
-  /** undefined: not heard of yet. */
-  knownGroupOfKeyspace(keyspace: string): GroupId | undefined;
+  readonly shardMap: ShardMapCache;
 }
 
 /** The fields that mean the same in every request that has them. */
@@ -71,8 +71,14 @@ function stub(core: MethodCore, named: NamedRow, rules: Rules): Call<AnyRequest,
     const request = complete(input);
     const target = targetOf(request);
     if (retry !== "requestId" || target === undefined) {
-      const group = typeof target === "string" ? core.knownGroupOfKeyspace(target) : target;
-      return call(request, group, options);
+      if (typeof target !== "string") return call(request, target, options);
+      const key = rules.routingKey?.(request);
+      const group = core.shardMap.groupOf(target, key);
+      if (key === undefined) return call(request, group, options);
+      return call(request, group, options).then((answer) => {
+        core.shardMap.noteRead(group, answer.header.group);
+        return answer;
+      });
     }
     // A request id belongs to one group, so here the group is more than a hint.
     const identified = (group: GroupId): Promise<api.HeaderAnswer> =>
@@ -95,8 +101,7 @@ function specOf(
   return {
     name: named.method,
     effect: isRead ? "read" : "mutation",
-    // Any replica answers a read that may lag.
-    group: mayLag ? undefined : group,
+    group,
     // A later page is at the revision of the first.
     presentState: isRead && !request.pageToken,
     mayLag,

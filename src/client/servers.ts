@@ -3,14 +3,14 @@
  * the user always stay; addresses learnt from the cluster's status come after them.
  *
  * All of it is hints: any server answers any call. The group's leader comes first when its address
- * is known, then the server that answered last, then the others in turn, and those that failed
- * within FAILURE_MEMORY_MS last.
+ * is known. Then come the servers that hold the group, then the others, and those that failed
+ * within FAILURE_MEMORY_MS last. Among equals, the one that answered last comes first.
  */
 
 import { assert } from "../base/assert.ts";
 import type { GroupId, MonotonicMs, ServerId } from "../base/brands.ts";
 import type { Prng } from "../base/prng.ts";
-import type { Header, Refusal, ServerStatus } from "../wire/api.ts";
+import type { Header, Refusal, ServerStatus, ShardServers } from "../wire/api.ts";
 import type { ChannelFactory, ServerChannel } from "./channel.ts";
 import type { Clock } from "./ports.ts";
 
@@ -38,8 +38,11 @@ export class Servers {
   /** Where a server answered from; better than what it says of itself, which we may not reach. */
   readonly #answeredFrom = new Map<ServerId, string>();
   #stated: ReadonlyMap<ServerId, string> = new Map();
+  #holders: ReadonlyMap<GroupId | undefined, readonly ServerId[]> = new Map();
   #addresses: readonly string[];
   #lastGood: string | undefined;
+  /** Reads stay at one replica, because another may lag behind what the first has shown. */
+  readonly #lastGoodFor = new Map<GroupId | undefined, string>();
   /** Where the turn starts: a random endpoint at first, so that clients spread. */
   #turn: number;
 
@@ -82,17 +85,19 @@ export class Servers {
     readonly group: GroupId | undefined;
     readonly exclude: ReadonlySet<string>;
     readonly watch?: WatchPlace;
+    /** Any replica will do, so the leader is no better than the others. */
+    readonly mayLag?: boolean | undefined;
   }): string | undefined {
     const addresses = this.addresses.filter((address) => !options.exclude.has(address));
     const troubles =
       options.watch === undefined ? [this.#failedAt] : [this.#failedAt, this.#silentAt];
     const healthy = addresses.filter((one) => !troubles.some((at) => this.#isRecent(at.get(one))));
-    if (options.watch !== "spread") {
-      for (const preferred of [this.#leaderAddress(options.group), this.#lastGood]) {
-        if (preferred !== undefined && healthy.includes(preferred)) return preferred;
-      }
-    }
-    const candidates = healthy.length > 0 ? healthy : addresses;
+    const leader = options.mayLag ? undefined : this.#leaderAddress(options.group);
+    if (leader !== undefined && healthy.includes(leader)) return leader;
+    const best = this.#holdersAmong(healthy, options.group);
+    const last = best === healthy ? this.#lastGood : this.#lastGoodFor.get(options.group);
+    if (options.watch !== "spread" && last !== undefined && best.includes(last)) return last;
+    const candidates = best.length > 0 ? best : addresses;
     const all = this.addresses;
     for (let step = 0; step < all.length; step++) {
       const address = all[(this.#turn + step) % all.length];
@@ -123,6 +128,7 @@ export class Servers {
     this.noteHeard(address);
     this.#failedAt.delete(address);
     this.#lastGood = address;
+    this.#lastGoodFor.set(header.group, address);
     if (this.#answeredFrom.get(header.serverId) !== address) {
       this.#answeredFrom.set(header.serverId, address);
       this.#listAddresses();
@@ -141,6 +147,10 @@ export class Servers {
   /** Who begins a watch anew for its silence must not be led to the same few servers for ever. */
   noteSilentWatch(address: string): void {
     this.#silentAt.set(address, this.#clock.nowMs());
+  }
+
+  noteHolders(shards: readonly ShardServers[]): void {
+    this.#holders = new Map(shards.map(({ group, serverIds }) => [group, serverIds]));
   }
 
   noteNoneAnswers(): void {
@@ -182,6 +192,13 @@ export class Servers {
       return answered === undefined || !this.#endpoints.includes(answered);
     });
     this.#addresses = [...new Set([...this.#endpoints, ...others.map(([, address]) => address)])];
+  }
+
+  /** All of them, if none is known to hold the group. */
+  #holdersAmong(addresses: readonly string[], group: GroupId | undefined): readonly string[] {
+    const holders = this.#holders.get(group)?.map((server) => this.#addressOf(server));
+    const among = holders && addresses.filter((address) => holders.includes(address));
+    return among?.length ? among : addresses;
   }
 
   #leaderAddress(group: GroupId | undefined): string | undefined {

@@ -22,7 +22,7 @@ import { limited, linkAborts, returnable, sleep } from "./wait.ts";
 import { FrameAssembler, type Positions, type SnapshotFrame } from "./watch-assembler.ts";
 
 /** Servers send progress every few seconds; a stream that is silent for so long is dead. */
-const SILENCE_MS = 10_000;
+export const SILENCE_MS = 10_000;
 /** Two marks of progress have failed to come: who leaves the stream then shuns its server. */
 const QUIET_MS = 4_000;
 /** Enough to say what went on before an error, however long the watch lasted. */
@@ -96,7 +96,7 @@ async function* streams(
   };
   let place: WatchPlace = "spread";
   while (!signal.aborted) {
-    const address = nextServer(context.servers, state, place);
+    const address = nextServer(context.servers, state.tried, place);
     const startMs = context.clock.nowMs();
     const ended = yield* oneStream(context, { input, options, state, address, signal });
     if (signal.aborted) {
@@ -211,15 +211,15 @@ function decide(ended: Refusal, input: WatchInput, state: WatchState): void {
   });
 }
 
-function nextServer(servers: Servers, state: WatchState, watch: WatchPlace): string {
-  const wish = { group: undefined, watch, exclude: state.tried };
+export function nextServer(servers: Servers, tried: Set<string>, watch: WatchPlace): string {
+  const wish = { group: undefined, watch, exclude: tried };
   let address = servers.pick(wish);
   if (address === undefined) {
-    state.tried.clear();
+    tried.clear();
     servers.noteNoneAnswers();
     address = defined(servers.pick(wish), "a client has at least one server");
   }
-  state.tried.add(address);
+  tried.add(address);
   return address;
 }
 
@@ -243,7 +243,7 @@ function interruption(message: string): Refusal {
   return localRefusal("TRANSIENT", message);
 }
 
-function otherCluster(address: string, clusterId: string): Refusal {
+export function otherCluster(address: string, clusterId: string): Refusal {
   return localRefusal(
     "CLUSTER_MISMATCH",
     `${address} answers for another cluster, ${clusterId}; check the endpoints`,

@@ -38,5 +38,9 @@ export function routerServices(
 
 function refusingServices(): ApiServices {
   const denied = refusal("DENIED", "this is a router, which serves only the map; ask a server");
-  return byMethod(() => () => Promise.resolve(failed(denied)));
+  const unary = (): Promise<unknown> => Promise.resolve(failed(denied));
+  async function* stream(): AsyncGenerator {
+    yield failed(denied);
+  }
+  return byMethod(({ row }) => (row.kind === "unary" ? unary : stream));
 }

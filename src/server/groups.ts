@@ -45,6 +45,7 @@ import {
 import { ReadSlices } from "./services/common/read-slices.ts";
 import { StampingMachine } from "./stamping-machine.ts";
 import { ReplicaLifecycle } from "./shards/replica-lifecycle.ts";
+import { ShardMapSource } from "./shards/shard-map.ts";
 import { ShardSet } from "./shards/shard-set.ts";
 import { ShardHolders } from "./shards/holders.ts";
 
@@ -141,6 +142,7 @@ export function startGroups(options: GroupsOptions): ServerGroups {
   const onRootChanged = (): void => {
     const { revision, servers } = rootMachine.state;
     if (servers.size > 0) options.servers.learn({ revision, servers: [...servers.values()] });
+    groups.shardMap.noteRootChanged();
     lifecycle.reconcile();
     options.onRootApplied();
   };
@@ -163,6 +165,7 @@ export function startGroups(options: GroupsOptions): ServerGroups {
     },
     shards: shards.all,
     holders: shardHolders(options, () => groups),
+    shardMap: new ShardMapSource(() => rootMachine.state, new Beats(clock, timers)),
     perShard: shards.perShard,
     supportedVersion: options.supportedVersion ?? SUPPORTED_VERSION,
     forwarder: options.forwarder,

@@ -32,11 +32,13 @@ import { RenewalBatcher } from "./services/leases/renewal-batcher.ts";
 import { answerVersion } from "./services/common/versions.ts";
 import { Routes } from "./services/common/records.ts";
 import type { ClusterFacts, Serving } from "./services/common/serving.ts";
-import { ERROR_TEXTS, servicesOf } from "./services/services.ts";
+import { ERROR_TEXTS, servicesOf, type Watches } from "./services/services.ts";
 import { Drain } from "./watch/news.ts";
 import { OpenWatches } from "./watch/open-watches.ts";
 import { acrossShards } from "./watch/merged-watch.ts";
-import { shardFeeds, shardsInUse, watchedSpans } from "./watch/shard-feed.ts";
+import { shardFeeds, watchedSpans } from "./watch/shard-feed.ts";
+import { shardMapService } from "./watch/shard-map-stream.ts";
+import { shardsInUse } from "./shards/shard-map.ts";
 import { watchService } from "./watch/stream.ts";
 import { HolderMethods } from "./shards/holder-calls.ts";
 import { serveQueries } from "./shards/served-queries.ts";
@@ -304,26 +306,30 @@ function watchesOf(
   groups: Serving,
   { clock, drain, seed, timers, watchFrameBytesMax }: ServerCoreOptions,
   methods: HolderMethods,
-): ApiServices["directory"]["watch"] {
-  const inUse = (): readonly GroupId[] => shardsInUse(groups);
+): Watches {
+  const inUse = (): readonly GroupId[] => shardsInUse(groups.rootState);
+  const limits = {
+    startTimeoutMs: WATCH_START_TIMEOUT_MS,
+    cutOffMs: READ_INDEX_AGE_MS_MAX,
+    drain: new Drain(drain),
+  };
   const watchOne = watchService({
     findFeed: shardFeeds(groups),
     shardsInUse: inUse,
     clock,
     timers,
     readSlices: groups.readSlices,
-    startTimeoutMs: WATCH_START_TIMEOUT_MS,
     frameBytesMax: watchFrameBytesMax,
-    cutOffMs: READ_INDEX_AGE_MS_MAX,
     openWatches: groups.openWatches,
-    drain: new Drain(drain),
+    ...limits,
   });
   hostWatches(groups, watchOne, methods, seed);
-  return acrossShards({
+  const watch = acrossShards({
     watchOne: relayWatches(groups, watchOne, drain),
     shardsInUse: inUse,
     spansOf: (name) => watchedSpans(groups, name, WATCH_START_TIMEOUT_MS),
   });
+  return { watch, watchShardMap: shardMapService(groups, limits) };
 }
 
 /** What a first leader records as the cluster's identity. */

@@ -11,7 +11,7 @@ import type { Prng } from "../base/prng.ts";
 import { failed, type Result } from "../base/result.ts";
 import type { ChannelFactory, ServerChannel } from "../client/channel.ts";
 import { localRefusal } from "../client/errors.ts";
-import type { Header, Refusal, WatchFrame, WatchRequest } from "../wire/api.ts";
+import type { Header, Refusal, ShardMapFrame, WatchFrame, WatchRequest } from "../wire/api.ts";
 import type { ApiServices, CallContext } from "../wire/api-services.ts";
 import { calledServices } from "./called-services.ts";
 import type { CutKind } from "./faulty-network.ts";
@@ -50,7 +50,8 @@ export interface ServingProcess {
 export type ChannelHarm = "callsLost" | "answersLost" | "callsRepeated" | "watchesBroken";
 
 export type ServedAnswer = Result<{ readonly header: Header }, Refusal>;
-type Frame = Result<WatchFrame, Refusal>;
+type Watched = WatchRequest | "shardMap";
+type Frame = Result<WatchFrame | ShardMapFrame, Refusal>;
 type Method = (request: unknown, context: CallContext) => Promise<ServedAnswer>;
 
 export interface ServedCall {
@@ -153,9 +154,9 @@ export class FaultyChannels {
 
   #channel(party: ChannelParty, address: string): ServerChannel {
     const services = calledServices((service, method) =>
-      method === "watch"
+      method === "watch" || method === "watchShardMap"
         ? (request: WatchRequest, options: { signal?: AbortSignal }) =>
-            this.#watch(party, address, request, options.signal)
+            this.#watch(party, address, method === "watch" ? request : "shardMap", options.signal)
         : (request: unknown, context: CallContext) =>
             this.#call(party, address, { service, method, request, context }),
     );
@@ -226,7 +227,7 @@ export class FaultyChannels {
   #watch(
     party: ChannelParty,
     address: string,
-    request: WatchRequest,
+    request: Watched,
     signal: AbortSignal | undefined,
   ): AsyncIterable<Frame> {
     const { world, serverAt, onHarm, onBug } = this.#options;
@@ -276,15 +277,19 @@ export class FaultyChannels {
   async #pump(
     stream: OpenStream,
     process: ServingProcess,
-    at: { request: WatchRequest; inbox: FrameInbox<Frame>; closing: AbortController },
+    at: { request: Watched; inbox: FrameInbox<Frame>; closing: AbortController },
   ): Promise<void> {
     const { world } = this.#options;
     const { signal } = at.closing;
-    const onFrame = this.#options.onWatch?.(at.request);
+    const { directory, keyspaces } = process.services;
+    const [frames, onFrame] =
+      at.request === "shardMap"
+        ? [keyspaces.watchShardMap({}, { signal }), undefined]
+        : [directory.watch(at.request, { signal }), this.#options.onWatch?.(at.request)];
     let lastMs = 0;
-    for await (const frame of process.services.directory.watch(at.request, { signal })) {
+    for await (const frame of frames) {
       if (process.clock.isKilled) return;
-      if (frame.ok) onFrame?.(frame.value);
+      if (frame.ok && "kind" in frame.value) onFrame?.(frame.value);
       await at.inbox.room();
       lastMs = Math.max(lastMs, world.nowMs() + this.#delayMs());
       world.after(lastMs - world.nowMs(), () => {

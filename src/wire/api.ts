@@ -20,6 +20,7 @@ export type * from "./rpcs/moves.ts";
 export type * from "./rpcs/nodes.ts";
 export type * from "./rpcs/reads.ts";
 export type * from "./rpcs/records.ts";
+export type * from "./rpcs/shard-map.ts";
 export type * from "./rpcs/shards.ts";
 export type * from "./rpcs/status.ts";
 export type * from "./rpcs/summaries.ts";

@@ -17,6 +17,7 @@ import * as load from "./rpcs/load.ts";
 import * as lookups from "./rpcs/lookups.ts";
 import * as members from "./rpcs/members.ts";
 import * as nodes from "./rpcs/nodes.ts";
+import * as shardMap from "./rpcs/shard-map.ts";
 import * as shards from "./rpcs/shards.ts";
 import * as status from "./rpcs/status.ts";
 import * as summaries from "./rpcs/summaries.ts";
@@ -37,6 +38,7 @@ type Exports = typeof backups &
   typeof moves &
   typeof copies &
   typeof nodes &
+  typeof shardMap &
   typeof shards &
   typeof status &
   typeof summaries &
@@ -57,6 +59,7 @@ const EXPORTS: Exports = {
   ...moves,
   ...copies,
   ...nodes,
+  ...shardMap,
   ...shards,
   ...status,
   ...summaries,

@@ -6,6 +6,7 @@
 import type { PackageDefinition } from "@grpc/proto-loader";
 import { defined } from "../base/assert.ts";
 import type { GroupId, Revision } from "../base/brands.ts";
+import type { Bytes } from "../base/bytes.ts";
 import { failed, ok, type Result } from "../base/result.ts";
 import { type Codec, Flaw } from "./protobuf/codec.ts";
 import { serializer } from "./protobuf/messages.ts";
@@ -94,6 +95,12 @@ export type Draft<Request> = Omit<Request, "requestId">;
 /** A cluster version, and the feature that needs it in words for the operator (law 37). */
 export type Need = readonly [version: number, feature: string];
 
+/** The key that decides which of a keyspace's shards answers. */
+export interface RoutingKey {
+  readonly key: Bytes;
+  readonly mustHash?: boolean | undefined;
+}
+
 /** How a unary RPC is called. */
 export interface CallRules<Request, Answer, Input> {
   readonly retry: "read" | "idempotent" | "requestId";
@@ -106,6 +113,8 @@ export interface CallRules<Request, Answer, Input> {
     | "any"
     | "chosenByCaller"
     | ((request: Draft<Request>) => GroupId | string | undefined);
+  /** Narrows the keyspace that `group` names to one shard. Default: its first. */
+  readonly routingKey?: (request: Draft<Request>) => RoutingKey | undefined;
   /** Client and server both reject the request until the cluster has this version. */
   readonly needs?: (request: Draft<Request>) => Need | undefined;
   /** Fills in what callers of the client library may leave out. */

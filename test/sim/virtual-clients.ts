@@ -9,7 +9,7 @@ import { Client } from "../../src/client/client.ts";
 import { localRefusal } from "../../src/client/errors.ts";
 import { calledServices } from "../../src/testing/called-services.ts";
 import type { Refusal } from "../../src/wire/api.ts";
-import type { ApiServices, CallContext } from "../../src/wire/api-services.ts";
+import type { AnyStream, ApiServices, CallContext } from "../../src/wire/api-services.ts";
 import type { VirtualCluster } from "./virtual-cluster.ts";
 
 const ONE_WAY_MS = 1;
@@ -28,6 +28,8 @@ export type Tamper = (call: AnsweredCall, answer: Answer) => Answer | undefined;
 export class VirtualClients {
   /** Every call that a server has answered, in order. */
   readonly answered: AnsweredCall[] = [];
+  /** Every stream that a client has opened. */
+  readonly opened: AnsweredCall[] = [];
   tamper: Tamper = (_call, answer) => answer;
   readonly #cluster: VirtualCluster;
   #made = 0;
@@ -56,10 +58,11 @@ export class VirtualClients {
   channel(address: string): ServerChannel {
     const server = Number(/^server-(\d+):/.exec(address)?.[1]) as ServerId;
     const services = calledServices((service, method) => {
-      if (method === "watch") {
-        const watch: ApiServices["directory"]["watch"] = (...args) =>
-          this.#watchAt(server)(...args);
-        return watch;
+      if (method === "watch" || method === "watchShardMap") {
+        return (...args: Parameters<AnyStream>) => {
+          this.opened.push({ server, method, request: args[0] });
+          return this.#watchAt(server, method)(...args);
+        };
       }
       return (request: unknown, context: CallContext) =>
         this.#call({ server, method, request }, service, context);
@@ -67,9 +70,10 @@ export class VirtualClients {
     return { address, services, close: () => {} };
   }
 
-  #watchAt(server: ServerId): ApiServices["directory"]["watch"] {
+  #watchAt(server: ServerId, method: string): AnyStream {
     if (this.#cluster.runningIds.includes(server)) {
-      return this.#cluster.core(server).services.directory.watch;
+      const { directory, keyspaces } = this.#cluster.core(server).services;
+      return (method === "watch" ? directory.watch : keyspaces.watchShardMap) as AnyStream;
     }
     return async function* () {
       yield failed(localRefusal("TRANSIENT", "nothing was sent"));

@@ -67,3 +67,12 @@ test("a range id that a split shard has yet to make does not pass as one that is
   });
   await expect(run(granting)).rejects.not.toMatchObject({ reason: "NOT_FOUND" });
 });
+
+test("the shard map shows an identity only the split keys of its own keyspaces", async () => {
+  const { cluster, run, split } = await splittable();
+  await run(split("g"));
+  const mapFor = (name: string) =>
+    run(operatorOf(cluster, name).watchShardMap()[Symbol.asyncIterator]().next());
+  expect((await mapFor(keyspace)).value.keyspaces).toMatchObject([{ name: keyspace }]);
+  expect((await mapFor("other")).value.keyspaces).toEqual([]);
+});

@@ -43,7 +43,7 @@ export async function splittable(options: VirtualClusterOptions = {}) {
     const services = routerServices(router.reads, router.watch, clock);
     const channels = () => ({ address: "router:1", services, close: () => {} });
     const ports = { channels, clock, timers: clock, prng: Prng.fromSeed(1) };
-    return { router, routed: new Client({ endpoints: ["router:1"], ...ports }) };
+    return { router, services, routed: new Client({ endpoints: ["router:1"], ...ports }) };
   };
   const at = async (key: string) =>
     (await client.directory.lookup({ keyspace, key }, PATIENT)).route.descriptor;

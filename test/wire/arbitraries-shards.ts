@@ -26,7 +26,17 @@ export function shardSamples(
   const abandoned = fc.record({ group, why: name });
   const key = span.map(({ startKey }) => startKey);
   const request = fc.constant({});
+  const spans = fc.array(fc.record({ span, group }), { maxLength: 3 });
+  const hashFunction = fc.constantFrom(undefined, "xxh64");
+  const map = fc.record({
+    keyspaces: fc.array(fc.record({ name, hashFunction, spans }), { maxLength: 3 }),
+    shards: fc.array(fc.record({ group, serverIds: fc.array(serverId) }), { maxLength: 3 }),
+  });
   return {
+    watchShardMap: {
+      request,
+      answer: fc.record({ header, map: fc.option(map, { nil: undefined }) }),
+    },
     listShards: {
       request,
       answer: fc.record({ header, shards, enabled: fc.boolean(), split, abandoned }),

@@ -82,6 +82,7 @@ const VALID: Readonly<Record<string, Plain>> = {
   deleteKeyspace: { keyspace: "orders" },
   listKeyspaces: {},
   listShards: {},
+  watchShardMap: {},
   enableShards: {},
   splitShard: { keyspace: "k" },
   moveShard: { group: 2, serverIds: [1, 2, 3] },

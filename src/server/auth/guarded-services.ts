@@ -69,7 +69,9 @@ class Guard {
       const open = (): ReturnType<AnyStream> => {
         if (row.role === "admin")
           this.#security.logger.info("audit", auditFields(row, context, request));
-        return method(request, context);
+        const [frames, keyspaces] = [method(request, context), caller?.identity.keyspaces];
+        const { limitTo } = row;
+        return keyspaces && limitTo ? mapped(frames, (one) => limitTo(one, keyspaces)) : frames;
       };
       return checked === undefined ? open() : unlessRefused(checked, open);
     };
@@ -137,6 +139,13 @@ async function* unlessRefused(
   const refused = await checked;
   if (refused === undefined) yield* open();
   else yield failed(refused);
+}
+
+async function* mapped(
+  frames: ReturnType<AnyStream>,
+  change: (frame: unknown) => unknown,
+): ReturnType<AnyStream> {
+  for await (const frame of frames) yield frame.ok ? ok(change(frame.value)) : frame;
 }
 
 /** The context with the time that is left now. */

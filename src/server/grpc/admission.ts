@@ -61,6 +61,7 @@ const TOO_SLOW = refusal("OVERLOADED", "this server's queue is too long; back of
 const STREAM_LIMITS = {
   watch: { what: "watches", limit: "watchesMax" },
   sharedWatches: { what: "streams of several watches", limit: "watchesMax" },
+  shardMapWatch: { what: "watches of the shard map", limit: "watchesMax" },
   lookupStream: { what: "streams of look-ups", limit: "lookupStreamsMax" },
   mutationStream: { what: "streams of mutations", limit: "mutationStreamsMax" },
   healthWatch: { what: "health watches", limit: "healthWatchesMax" },
@@ -95,6 +96,7 @@ export class Admission {
   readonly #streams: Record<StreamClass, number> = {
     watch: 0,
     sharedWatches: 0,
+    shardMapWatch: 0,
     lookupStream: 0,
     mutationStream: 0,
     healthWatch: 0,

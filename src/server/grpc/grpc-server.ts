@@ -41,7 +41,7 @@ import { mutationStreamHandler } from "./mutation-stream-handler.ts";
 import type { UnaryMethod } from "./serve-call.ts";
 import { unaryHandler } from "./unary-handler.ts";
 import { addStandardServices } from "./standard-services.ts";
-import { type OpenStream, WATCH_RULES, watchHandler } from "./watch-handler.ts";
+import { type OpenStream, SHARD_MAP_RULES, WATCH_RULES, watchHandler } from "./watch-handler.ts";
 import { watchManyHandler } from "./watch-many-handler.ts";
 
 export interface GrpcServerOptions extends BugReports {
@@ -185,7 +185,10 @@ function addMethods(
       const method = { ...common, admissionClass: callClassOf(row) };
       methods.set(row.path, method);
       handlers[row.path] = unaryHandler(method);
-    } else handlers[row.path] = watchHandler({ ...common, rules: WATCH_RULES, streams });
+    } else {
+      const rules = named.method === "watchShardMap" ? SHARD_MAP_RULES : WATCH_RULES;
+      handlers[row.path] = watchHandler({ ...common, rules, streams });
+    }
   }
   server.addService(definitions, handlers);
   return methods;

@@ -18,6 +18,13 @@ export const WATCH_RULES: StreamRules = {
   atEnd: refusal("TRANSIENT", "the stream ended; resume it at another server"),
 };
 
+/** Clients open these by themselves, so they must not use up the slots of ordinary watches. */
+export const SHARD_MAP_RULES: StreamRules = {
+  ...WATCH_RULES,
+  admissionClass: "shardMapWatch",
+  unsentBytesMax: 0,
+};
+
 /** The next state is asked for when the last one is sent: a slow reader gets the latest then. */
 export const HEALTH_WATCH_RULES: StreamRules = {
   admissionClass: "healthWatch",

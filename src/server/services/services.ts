@@ -48,7 +48,10 @@ type Handler<Method> = Method extends (request: infer Request, context: infer Co
 
 type Handlers = { readonly [Name in keyof Rpcs]: Handler<Served<Rpcs[Name]>> };
 
-const HANDLERS: Omit<Handlers, "watch"> = {
+/** The streams keep state between calls, so the server makes them. */
+export type Watches = { readonly [Name in "watch" | "watchShardMap"]: Served<Rpcs[Name]> };
+
+const HANDLERS: Omit<Handlers, keyof Watches> = {
   ...backups,
   reportEpochs,
   ...members,
@@ -104,13 +107,12 @@ export const ERROR_TEXTS: ErrorTexts = {
 };
 
 /** A unary handler runs once the cluster has the version that its request needs (law 37). */
-export function servicesOf(groups: Serving, watch: ApiServices["directory"]["watch"]): ApiServices {
+export function servicesOf(groups: Serving, watches: Watches): ApiServices {
   const handlers: Readonly<Record<string, unknown>> = HANDLERS;
   return byMethod((named) => {
     const { method, row } = named;
-    if (method === "watch") return watch;
+    if (row.kind !== "unary") return watches[method as keyof Watches];
     const handle = acrossSplits(named, handlers[method]) as Handler<Unary<unknown, unknown>>;
-    if (row.kind !== "unary") return handle.bind(undefined, groups);
     return (request: object, context: CallContext) => {
       const timed = countdown(groups, context);
       const need = row.needs?.(request);

@@ -75,3 +75,24 @@ export class News {
     this.#onNews();
   }
 }
+
+/** Closes the news with the stream: a generator that waits would not hear of it otherwise. */
+export function closingNews<Frame>(
+  news: News,
+  stream: AsyncGenerator<Frame, undefined, undefined>,
+): AsyncGenerator<Frame, undefined, undefined> {
+  return {
+    next: () => stream.next(),
+    return: () => {
+      news.close();
+      return stream.return(undefined);
+    },
+    throw: (error) => {
+      news.close();
+      return stream.throw(error);
+    },
+    [Symbol.asyncIterator]() {
+      return this;
+    },
+  };
+}

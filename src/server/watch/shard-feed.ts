@@ -3,7 +3,7 @@
  * each use: an installed snapshot brings another one.
  */
 
-import { FIRST_SHARD, type GroupId, type MonotonicMs } from "../../base/brands.ts";
+import { FIRST_SHARD, type MonotonicMs } from "../../base/brands.ts";
 import { ok } from "../../base/result.ts";
 import { matchesParties, type WatchFilter } from "../../fanout/filter.ts";
 import type { RecordList } from "../../fanout/watch-cursor.ts";
@@ -25,11 +25,6 @@ import { openShard, findPart } from "../services/spans/open-shard.ts";
 import { topLevelOf } from "../services/spans/top-level.ts";
 import { WHOLE_SPAN } from "../../base/span.ts";
 import type { Shards } from "./merged-watch.ts";
-
-/** Only the first, until the operator has enabled the others. */
-export function shardsInUse({ rootState }: ClusterGroups): readonly GroupId[] {
-  return (rootState.usesAllShards ? rootState.cluster?.shardGroups : undefined) ?? [FIRST_SHARD];
-}
 
 export async function watchedSpans(
   groups: ClusterGroups,

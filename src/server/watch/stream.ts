@@ -29,7 +29,7 @@ import {
 } from "./endings.ts";
 import type { Feed, FindFeed } from "./feed.ts";
 import { coversAllShards } from "./merged-watch.ts";
-import { type Drain, News } from "./news.ts";
+import { closingNews, type Drain, News } from "./news.ts";
 import type { OpenWatches } from "./open-watches.ts";
 import { SharedFrames } from "./shared-frames.ts";
 import { SharedSnapshots } from "./shared-snapshots.ts";
@@ -99,22 +99,7 @@ function watch<R extends Watched>(
   { peer = "", signal }: StreamContext,
 ): AsyncGenerator<Frame, undefined, undefined> {
   const news = new News(options.timers, options.drain, signal);
-  const stream = frames(options, { request, peer }, news);
-  return {
-    next: () => stream.next(),
-    return: () => {
-      // A generator that waits would not hear of it before its next frame.
-      news.close();
-      return stream.return(undefined);
-    },
-    throw: (error) => {
-      news.close();
-      return stream.throw(error);
-    },
-    [Symbol.asyncIterator]() {
-      return this;
-    },
-  };
+  return closingNews(news, frames(options, { request, peer }, news));
 }
 
 async function* frames<R extends Watched>(

@@ -95,16 +95,20 @@ export interface SpanInShard {
   readonly group: GroupId;
 }
 
+export const hashFunction: Codec<HashFunction | undefined> = optional(
+  enumOf({
+    given: "GIVEN",
+    xxh64: "XXH64",
+    "murmur3-cassandra": "MURMUR3_CASSANDRA",
+    "crc16-redis": "CRC16_REDIS",
+  }),
+);
+
+export const spanInShard: Codec<SpanInShard> = message({ span: spanOrWhole, group: uint32() });
+
 const settings: Fields<Pick<KeyspaceRecord, "kind" | "hashFunction" | "leaseMode" | "dataKind">> = {
   kind: enumOf({ range: "RANGE", hash: "HASH" }),
-  hashFunction: optional(
-    enumOf({
-      given: "GIVEN",
-      xxh64: "XXH64",
-      "murmur3-cassandra": "MURMUR3_CASSANDRA",
-      "crc16-redis": "CRC16_REDIS",
-    }),
-  ),
+  hashFunction,
   leaseMode: enumOf({ exclusive: "EXCLUSIVE", affinity: "AFFINITY" }, "exclusive"),
   dataKind: enumOf({ none: "NO_DATA", shared: "SHARED_DATA", local: "LOCAL_DATA" }, "local"),
 };
@@ -135,7 +139,7 @@ const keyspaceRecord: Codec<KeyspaceRecord> = message({
   deleting: flag,
   replicas: optional(uint32()),
   missingCopies: optional(uint64()),
-  spans: optional(list(message<SpanInShard>({ span: spanOrWhole, group: uint32() }))),
+  spans: optional(list(spanInShard)),
 });
 
 export interface CreateKeyspaceRequest extends PlacementSettings {

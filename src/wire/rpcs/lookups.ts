@@ -51,6 +51,7 @@ export const lookup: Rpc<
   scope: inKeyspace,
   retry: "read",
   group: (request) => request.group ?? request.keyspace,
+  routingKey: (request) => ({ key: request.key, mustHash: request.hashKey }),
   request: message({ keyspace: name, key, read: readOptions, hashKey: flag, group }),
   answer: message({ header, route, staleness, position: present(key) }),
   complete: (input) => ({ ...input, key: keyToBytes(input.key), read: input.read ?? LINEARIZABLE }),
@@ -108,6 +109,7 @@ export const lookupBatch: Rpc<
   scope: inKeyspace,
   retry: "read",
   group: (request) => request.group ?? request.keyspace,
+  routingKey: ({ keys: [first], hashKeys }) => first && { key: first, mustHash: hashKeys },
   request: lookupBatchRequest,
   answer: lookupBatchAnswer,
   complete: (input) => ({
@@ -184,6 +186,7 @@ export const listRanges: Rpc<"directory", ListRangesRequest, ListRangesAnswer, L
     scope: inKeyspace,
     retry: "read",
     group: (request) => request.group ?? request.keyspace,
+    routingKey: (request) => ({ key: request.span.startKey }),
     request: partOf({
       keyspace: name,
       span: spanOrWhole,

@@ -236,7 +236,14 @@ test.each(["reader", "node", "operator"])(
       await refusalsFor(`${role}/somebody-else?keyspace=another`, shares);
       // The check itself calls getRange and getMove; the lists are filtered.
       expect(reached).toEqual(
-        new Set(["getRange", "getMove", "getStatus", "listKeyspaces", "listNodes"]),
+        new Set([
+          "getRange",
+          "getMove",
+          "getStatus",
+          "listKeyspaces",
+          "listNodes",
+          "watchShardMap",
+        ]),
       );
     }
     const files = await pki.issue(`${role}/somebody-else?keyspace=another`);

@@ -30,6 +30,7 @@ import type { AddressLog } from "../../watch/address-log.ts";
 import type { ReadSlices } from "./read-slices.ts";
 import { refuseUnavailable } from "./refusals.ts";
 import type { HeldShard, ShardHolders } from "../../shards/holders.ts";
+import type { ShardMapSource } from "../../shards/shard-map.ts";
 import { serversOf } from "../../../replica/host.ts";
 
 export type RootAccess = GroupAccess<RootRequest, RootAnswer, RootEvent>;
@@ -70,6 +71,7 @@ export interface ClusterGroups {
     end?: (part: T) => void,
   ) => ReadonlyMap<GroupId, T>;
   readonly holders: ShardHolders;
+  readonly shardMap: ShardMapSource;
   /** The highest cluster version that this server supports. */
   readonly supportedVersion: number;
   readonly forwarder: Forwarder;

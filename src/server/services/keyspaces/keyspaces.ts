@@ -13,7 +13,7 @@ import { refusal } from "../../../wire/refusal.ts";
 import { findKeyspace, headerOf, pause, POLL_MS, waitUntil } from "../common/cluster-groups.ts";
 import { nameToken, parseNameToken } from "../directory/lists.ts";
 import { costOfRecords } from "../common/read-slices.ts";
-import { shardsInUse } from "../../watch/shard-feed.ts";
+import { shardsInUse } from "../../shards/shard-map.ts";
 import { awaitTurn } from "../common/reading.ts";
 import { toKeyspaceRecord, toLabels } from "../common/records.ts";
 import { askRoot, unexpected } from "../common/group-calls.ts";
@@ -156,7 +156,7 @@ export async function listKeyspaces(
     }
     keyspaces.push(toKeyspaceRecord(groups, record, parts));
   }
-  const shardGroups = shardsInUse(groups);
+  const shardGroups = shardsInUse(groups.rootState);
   const page = { header: headerOf(groups, groups.root.group), keyspaces, nextPageToken };
   return ok(shardGroups.length > 1 ? { ...page, shardGroups } : page);
 }

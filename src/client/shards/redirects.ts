@@ -4,12 +4,12 @@
  * old id would not do: its revision and its mark mean something else there (law 5).
  */
 
-import type { GroupId } from "../base/brands.ts";
-import { Recent } from "../base/recent.ts";
-import type { RequestId } from "../wire/api.ts";
-import { SHARDS_MAX } from "../wire/limits.ts";
-import { movedTo } from "../wire/spans.ts";
-import { CoordinationError } from "./errors.ts";
+import type { GroupId } from "../../base/brands.ts";
+import { Recent } from "../../base/recent.ts";
+import type { RequestId } from "../../wire/api.ts";
+import { SHARDS_MAX } from "../../wire/limits.ts";
+import { movedTo } from "../../wire/spans.ts";
+import { CoordinationError } from "../errors.ts";
 
 /** More than the ids that a client keeps outstanding (request-ids.ts). */
 const REDIRECTS_KEPT = 2_048;
