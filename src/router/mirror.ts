@@ -129,14 +129,14 @@ export class Mirror {
 
   /** The same object while nothing of it changes, so that its bytes are made once. */
   routeTo(record: Mirrored): Route {
-    const { descriptor, intendedNodeId } = record.told;
+    const { descriptor, intendedNodeId, intendedReplicas } = record.told;
     const { owner } = descriptor;
     const node = owner && this.addresses.get(owner.nodeId);
     const isOwners = node !== undefined && node.owner.incarnation === owner?.incarnation;
     const addresses = isOwners ? node.addresses : NO_ADDRESSES;
     const kept = this.#routes.get(record);
     if (kept?.addresses === addresses) return kept;
-    const route = { descriptor, addresses, intendedNodeId };
+    const route = { descriptor, addresses, intendedNodeId, intendedReplicas };
     this.#routes.set(record, route);
     return route;
   }

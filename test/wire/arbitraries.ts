@@ -11,7 +11,7 @@ import {
   type ServerId,
   type Term,
 } from "../../src/base/brands.ts";
-import { type Bytes, compareBytes, EMPTY_BYTES } from "../../src/base/bytes.ts";
+import { compareBytes, EMPTY_BYTES } from "../../src/base/bytes.ts";
 import { isValidSpan, type Span } from "../../src/base/span.ts";
 import { backupSamples, reportSamples } from "./arbitraries-backup.ts";
 import { anyWish, boundsPairs } from "./arbitraries-bounds.ts";
@@ -26,6 +26,7 @@ import type * as api from "../../src/wire/api.ts";
 import type { ApiServices, ServerStream, Unary } from "../../src/wire/api-services.ts";
 import { LEASE_MS_MAX, LEASE_MS_MIN, RENEW_MS_MIN } from "../../src/wire/limits.ts";
 import { checkSamples, copySamples, operatorSamples } from "./arbitraries-moves.ts";
+import { importPart } from "./arbitraries-imports.ts";
 
 export type Samples = {
   readonly [S in keyof ApiServices]: {
@@ -110,16 +111,21 @@ export const descriptor: fc.Arbitrary<api.Descriptor> = fc.record({
 
 const address = fc.stringMatching(/^[\x21-\x7e]{1,256}$/);
 const addresses = list(address);
+const intendedReplicas = fc.option(fc.uniqueArray(name, { minLength: 1, maxLength: 7 }), {
+  nil: undefined,
+});
 const route: fc.Arbitrary<api.Route> = fc.record({
   descriptor,
   addresses,
   intendedNodeId: nameOrNone,
+  intendedReplicas,
 });
 
 const range: fc.Arbitrary<api.RangeRecord> = fc.record({
   descriptor,
   successor: ownerOrNone,
   intendedNodeId: nameOrNone,
+  intendedReplicas,
   acceptedEpoch: epoch,
   handOverRevision: revision,
   overlapMs: whole<number>(),
@@ -223,19 +229,10 @@ const keyspaceRecord: fc.Arbitrary<api.KeyspaceRecord> = both(
   }),
 );
 
-const stageImportRequest: fc.Arbitrary<api.StageImportRequest> = fc
-  .record({ keyspace: name, importId: name, part: uint32<number>(), keys: ascendingKeys })
-  .chain(({ keyspace, importId, part, keys }) => {
-    const inner = keys.filter((one) => one.length > 0);
-    const starts: Bytes[] = part === 0 ? [EMPTY_BYTES, ...inner] : [new Uint8Array(1), ...inner];
-    const distinct = starts.filter(
-      (one, at) => starts.findIndex((other) => compareBytes(one, other) === 0) === at,
-    );
-    const rows = distinct
-      .toSorted(compareBytes)
-      .map((startKey) => nameOrNone.map((intendedNodeId) => ({ startKey, intendedNodeId })));
-    return fc.tuple(...rows).map((all) => ({ keyspace, importId, part, rows: all }));
-  });
+const stageImportRequest = importPart(
+  fc.record({ keyspace: name, importId: name, part: uint32<number>(), keys: ascendingKeys }),
+  fc.record({ intendedNodeId: nameOrNone, intendedReplicas }),
+);
 
 const serverIds = fc.array(uint32<ServerId>(1), { maxLength: 5 });
 

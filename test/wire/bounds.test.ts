@@ -339,6 +339,13 @@ const KEYSPACES: readonly Case[] = [
     "rows[2].start_key",
   ],
   ["stageImport", { rows: [{ intendedNodeId: "a b" }] }, "rows[0].intended_node_id"],
+  ["stageImport", { rows: [{ intendedReplicas: ["a b"] }] }, "rows[0].intended_replicas[0]"],
+  ["stageImport", { rows: [{ intendedReplicas: ["a", "a"] }] }, "rows[0].intended_replicas"],
+  [
+    "stageImport",
+    { rows: [{ intendedReplicas: "abcdefgh".split("") }] },
+    "rows[0].intended_replicas",
+  ],
   ["stageImport", { rows: [{}, { startKey: tooLongKey }] }, "rows[1].start_key"],
   [
     "stageImport",

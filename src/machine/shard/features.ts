@@ -23,7 +23,8 @@ import { NODE_REMOVAL } from "./sessions/node-removal.ts";
 import { RENEWALS } from "./sessions/renewals.ts";
 import { SESSIONS } from "./sessions/sessions.ts";
 import type { EntryScope, ShardFeature, ShardState } from "./state.ts";
-import { rangeRecordCodec, recordBytes } from "./types.ts";
+import { rangeRecordCodec } from "./ranges/record-codec.ts";
+import { recordBytes } from "./types.ts";
 import { VERSION_TABLE } from "./upgrade.ts";
 import { SPLIT } from "./split/feature.ts";
 

@@ -6,16 +6,10 @@
 import type { Epoch, Incarnation, Revision } from "../../base/brands.ts";
 import type { Bytes } from "../../base/bytes.ts";
 import {
-  bool,
   brandedUint,
-  byteString,
   type Codec,
   type FieldsOf,
-  list,
-  nothing,
-  oneForm,
   oneOf,
-  optional,
   struct,
   text,
   uint,
@@ -85,6 +79,11 @@ export interface RangeRecord {
    * waiting (law 13). Granted when that node opens a session; gone after any grant.
    */
   readonly intendedNodeId: string | undefined;
+  /**
+   * The nodes on which an import wants the range's copies, until all have one in sync. Never
+   * empty. It only guides the planner, and says nothing about who has data. From cluster version 3.
+   */
+  readonly intendedReplicas?: readonly string[] | undefined;
   /** The last epoch whose owner reported its high-water durable (law 17); 0: none. */
   readonly acceptedEpoch: Epoch;
   readonly replicas: readonly RangeReplica[];
@@ -155,44 +154,6 @@ export const ownerCodec: Codec<Owner> = struct<Owner>({
 });
 
 export const holderCodec: Codec<Holder> = struct<Holder>({ nodeId: text, dataUuid: text });
-
-const boundsWishCodec: Codec<BoundsWish> = struct<BoundsWish>({
-  revision: brandedUint<Revision>(),
-  splitKey: optional(byteString),
-  refusal: optional(text),
-});
-
-/** 0: nobody; 1: an owner; 2: an owner, and what is wished of it. */
-export const rangeOwnerCodec: Codec<RangeOwner | undefined> = oneForm<RangeOwner | undefined>(
-  (owner) => (owner === undefined ? 0 : owner.wish === undefined ? 1 : 2),
-  [
-    nothing,
-    ownerCodec,
-    struct({ nodeId: text, incarnation: brandedUint<Incarnation>(), wish: boundsWishCodec }),
-  ],
-);
-
-export const rangeReplicaCodec: Codec<RangeReplica> = struct<RangeReplica>({
-  nodeId: text,
-  inSync: bool,
-  copyId: brandedUint<Revision>(),
-  syncedEpoch: brandedUint<Epoch>(),
-});
-
-export const rangeRecordCodec: Codec<RangeRecord> = struct<RangeRecord>({
-  rangeId: text,
-  keyspaceId: uint,
-  startKey: byteString,
-  endKey: optional(byteString),
-  epoch: brandedUint<Epoch>(),
-  owner: rangeOwnerCodec,
-  successor: optional(ownerCodec),
-  handOverRevision: brandedUint<Revision>(),
-  intendedNodeId: optional(text),
-  acceptedEpoch: brandedUint<Epoch>(),
-  replicas: list(rangeReplicaCodec),
-  descriptorRevision: brandedUint<Revision>(),
-});
 
 export const keyspaceTermsCodec: Codec<KeyspaceTerms> = struct<KeyspaceTerms>({
   keyspaceId: uint,
@@ -287,12 +248,6 @@ export const EXPECTED_FIELDS: FieldsOf<ExpectedRange> = {
 };
 
 /** The approximate encoded size of a record. */
-export function recordBytes({ startKey, endKey }: RangeRecord): number {
-  return 96 + startKey.length + (endKey?.length ?? 0);
+export function recordBytes({ startKey, endKey, intendedReplicas }: RangeRecord): number {
+  return 96 + startKey.length + (endKey?.length ?? 0) + (intendedReplicas?.join().length ?? 0);
 }
-
-export const holdChangeCodec: Codec<HoldChange> = struct<HoldChange>({
-  revision: revisionCodec,
-  kind: oneOf(HOLD_CHANGES),
-  range: rangeRecordCodec,
-});

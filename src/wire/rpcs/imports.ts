@@ -4,7 +4,8 @@
  */
 
 import { type Bytes, compareBytes } from "../../base/bytes.ts";
-import { BULK_BYTES_MAX, SPLIT_KEYS_MAX } from "../limits.ts";
+import { MOVES_VERSION } from "../../base/cluster-version.ts";
+import { BULK_BYTES_MAX, REPLICAS_MAX, SPLIT_KEYS_MAX } from "../limits.ts";
 import { type Codec, Flaw, optional, refined } from "../protobuf/codec.ts";
 import { list, message } from "../protobuf/messages.ts";
 import { bool, uint32, uint64 } from "../protobuf/scalars.ts";
@@ -65,6 +66,8 @@ const IMPORT_STEP = {
 export interface ImportRow {
   readonly startKey: Bytes;
   readonly intendedNodeId: string | undefined;
+  /** The nodes that are to have the range's copies, the owner included. */
+  readonly intendedReplicas?: readonly string[] | undefined;
 }
 
 export interface StageImportRequest {
@@ -80,13 +83,22 @@ export interface StageImportAnswer {
   readonly expiresInMs: number;
 }
 
-const importRow: Codec<ImportRow> = message({ startKey: key, intendedNodeId: optional(name) });
+const replicaIds: Codec<readonly string[]> = refined(list(name, { max: REPLICAS_MAX }), (ids) =>
+  new Set(ids).size === ids.length ? ids : new Flaw("names a node twice"),
+);
+
+const importRow: Codec<ImportRow> = message({
+  startKey: key,
+  intendedNodeId: optional(name),
+  intendedReplicas: optional(replicaIds),
+});
 
 export const stageImport: Rpc<"keyspaces", StageImportRequest, StageImportAnswer> = unary(
   "keyspaces",
   "StageImport",
   {
     ...IMPORT_STEP,
+    needs: ({ rows }) => (hasReplicas(rows) ? [MOVES_VERSION, "importing replicas"] : undefined),
     request: message(
       { keyspace: name, importId: name, part: uint32(), rows: list(importRow, { min: 1 }) },
       ({ part, rows }) => rowsFlaw(part, rows)?.within("rows"),
@@ -128,6 +140,10 @@ export const abortImport: Rpc<"keyspaces", AbortImportRequest, HeaderAnswer> = u
   { ...IMPORT_STEP, request: message({ keyspace: name, importId: name }), answer: headerAnswer },
 );
 
+export function hasReplicas(rows: readonly ImportRow[]): boolean {
+  return rows.some(({ intendedReplicas }) => Boolean(intendedReplicas?.length));
+}
+
 function rowsFlaw(part: number, rows: readonly ImportRow[]): Flaw | undefined {
   const startsAtMinusInfinity = rows[0]?.startKey.length === 0;
   if (part === 0 && !startsAtMinusInfinity) {
@@ -143,7 +159,8 @@ function rowsFlaw(part: number, rows: readonly ImportRow[]): Flaw | undefined {
 
 /** What counts towards {@link BULK_BYTES_MAX} in an import part. */
 export function importRowBytes(row: ImportRow): number {
-  return row.startKey.length + (row.intendedNodeId?.length ?? 0);
+  const replicaBytes = row.intendedReplicas?.join("").length ?? 0;
+  return row.startKey.length + (row.intendedNodeId?.length ?? 0) + replicaBytes;
 }
 
 /** Position of the first key that does not lie above its predecessor; -1: none. */

@@ -36,6 +36,7 @@ export interface Route {
   readonly descriptor: Descriptor;
   readonly addresses: readonly string[];
   readonly intendedNodeId: string | undefined;
+  readonly intendedReplicas?: readonly string[] | undefined;
 }
 
 export interface RangeRecord {
@@ -44,6 +45,8 @@ export interface RangeRecord {
   /** 0: the owner was not asked to hand over. */
   readonly handOverRevision: Revision;
   readonly intendedNodeId: string | undefined;
+  /** Where an import wants the copies, until all are in sync. These nodes may have no data. */
+  readonly intendedReplicas?: readonly string[] | undefined;
   /** 0: none yet. */
   readonly acceptedEpoch: Epoch;
   /** So long an earlier owner may still serve it, after an immediate grant. */
@@ -96,6 +99,7 @@ export const route: Codec<Route> = message({
   descriptor,
   addresses,
   intendedNodeId: optional(name),
+  intendedReplicas: optional(list(name)),
 });
 
 const boundsWish: Codec<BoundsWish> = message({
@@ -108,6 +112,7 @@ export const rangeRecord: Codec<RangeRecord> = message({
   descriptor,
   successor: optional(owner),
   intendedNodeId: optional(name),
+  intendedReplicas: optional(list(name)),
   acceptedEpoch: uint64(),
   handOverRevision: uint64(),
   overlapMs: uint64(),

@@ -157,6 +157,17 @@ const COMMANDS: readonly Golden<ShardCommand>[] = [
     bytes: "0a  01 69  01  00  02 [00  01 01 61] [01 63  00]",
   },
   {
+    value: {
+      kind: "stageImport",
+      importId: "i",
+      keyspaceId: 1,
+      part: 0,
+      rows: [{ startKey: utf8ToBytes(""), intendedNodeId: "a" }],
+      replicas: [["a", "b"]],
+    },
+    bytes: "43  01 69  01  00  01 [00  01 01 61]  01 [02 [01 61] [01 62]]",
+  },
+  {
     value: { kind: "commitImport", importId: "i", keyspaceId: 1, rowCount: 300 },
     bytes: "0b  01 69  01  ac02",
   },

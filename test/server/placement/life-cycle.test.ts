@@ -155,6 +155,18 @@ test("a route cache follows a name that is used again with another hash function
   }
 });
 
+test("replicas are not imported below cluster version 3", async () => {
+  const placed = new Placed({ versionOf: () => 2 });
+  const { keyspaces } = placed.client;
+  await placed.run(keyspaces.createKeyspace({ name: "kv", ...SETTINGS }));
+  const stage = (intendedReplicas: string[]) => {
+    const rows = [{ startKey: new Uint8Array(), intendedNodeId: "a", intendedReplicas }];
+    return placed.run(keyspaces.stageImport({ keyspace: "kv", importId: "i", part: 0, rows }));
+  };
+  await expect(stage(["a", "b"])).rejects.toThrow("importing replicas needs cluster version 3");
+  expect((await stage([])).stagedRows).toBe(1);
+});
+
 test("new features are rejected by name until every server supports them", async () => {
   const older = new Set([3]);
   const placed = new Placed({ versionOf: (id) => (older.has(id) ? 1 : undefined) });

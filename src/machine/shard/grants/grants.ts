@@ -28,12 +28,12 @@ import {
 } from "../ranges/ranges.ts";
 import { restoreBlock } from "../restore/gate.ts";
 import type { EntryScope, Session, ShardFeature, ShardState } from "../state.ts";
+import { rangeRecordCodec } from "../ranges/record-codec.ts";
 import {
   EXPECTED_FIELDS,
   type ExpectedRange,
   OWNER_FIELDS,
   type RangeRecord,
-  rangeRecordCodec,
   type RangeSlot,
   recordBytes,
   sameOwner,

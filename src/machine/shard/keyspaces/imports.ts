@@ -4,6 +4,7 @@
  */
 
 import { defined } from "../../../base/assert.ts";
+import type { Bytes } from "../../../base/bytes.ts";
 import { MOVES_VERSION } from "../../../base/cluster-version.ts";
 import { byteString, list, optional, struct, text, uint } from "../../../base/codec.ts";
 import { IMPORT_BYTES_MAX, importedBytes } from "../../../base/import-size.ts";
@@ -11,11 +12,12 @@ import { isAboveAll, lastOf, table } from "../../common/snapshot/table.ts";
 import { refused, type ShardResult } from "../answers.ts";
 import { grantIntended } from "../grants/pacing.ts";
 import { isClosed, isSuperseded, publishMap } from "../ranges/ranges.ts";
+import { type Assignment, assignmentCodec } from "../ranges/record-codec.ts";
 import type { RangeList } from "../ranges/store/range-list.ts";
 import { splitId } from "../ranges/store/row-keys.ts";
 import { restoreBlock } from "../restore/gate.ts";
 import type { EntryScope, Keyspace, ShardFeature, ShardState, Staging } from "../state.ts";
-import { type ImportRow, MapDraft } from "./map-draft.ts";
+import { type DraftRow, type ImportRow, MapDraft } from "./map-draft.ts";
 import { judgeReplacement } from "../split/seal.ts";
 
 declare module "../commands.ts" {
@@ -35,6 +37,8 @@ export interface StageImport {
   /** Counts from 0. */
   readonly part: number;
   readonly rows: readonly ImportRow[];
+  /** The intended replicas of each row. From cluster version 3. */
+  readonly replicas?: readonly (readonly string[])[] | undefined;
 }
 
 /** Switches a completely staged map in. Idempotent after success. */
@@ -74,10 +78,16 @@ const STAGED_ROWS_MAX = 1_000_000;
 
 type StoredImport =
   | ({ readonly kind: "import" } & Readonly<Omit<Staging, "draft">>)
-  | ({ readonly kind: "row"; readonly rangeId: string } & ImportRow);
+  | {
+      readonly kind: "row";
+      readonly rangeId: string;
+      readonly startKey: Bytes;
+      readonly assignment: Assignment;
+    };
 
 const ids = { importId: text, keyspaceId: uint };
-const row = { startKey: byteString, intendedNodeId: optional(text) };
+const rowCodec = struct<ImportRow>({ startKey: byteString, intendedNodeId: optional(text) });
+const partFields = { ...ids, part: uint, rows: list(rowCodec) };
 
 const importsTable = table<ShardState, StoredImport>({
   position: 9,
@@ -87,7 +97,11 @@ const importsTable = table<ShardState, StoredImport>({
       after: ["start", "row"],
       fields: struct({ ...ids, parts: uint, deadlineMs: uint }),
     },
-    row: { tag: 9, after: ["import", "row"], fields: struct({ rangeId: text, ...row }) },
+    row: {
+      tag: 9,
+      after: ["import", "row"],
+      fields: struct({ rangeId: text, startKey: byteString, assignment: assignmentCodec }),
+    },
   },
   last: ["start", "row"],
   cut: (state) =>
@@ -99,7 +113,15 @@ export const IMPORTS: ShardFeature<"imports"> = {
   commands: {
     stageImport: {
       tag: 10,
-      fields: struct({ ...ids, part: uint, rows: list(struct<ImportRow>(row)) }),
+      fields: struct(partFields),
+      later: [
+        {
+          tag: 67,
+          version: MOVES_VERSION,
+          when: "replicas",
+          fields: struct({ ...partFields, replicas: list(list(text)) }),
+        },
+      ],
       apply: stageImport,
     },
     commitImport: { tag: 11, fields: struct({ ...ids, rowCount: uint }), apply: commitImport },
@@ -113,7 +135,8 @@ export const IMPORTS: ShardFeature<"imports"> = {
 };
 
 function stageImport(state: ShardState, scope: EntryScope, command: StageImport): ShardResult {
-  const { importId, keyspaceId, part, rows } = command;
+  const { importId, keyspaceId, part } = command;
+  const rows = draftRows(command);
   const keyspace = state.keyspaces.get(keyspaceId);
   if (keyspace === undefined) return refused("keyspaceNotFound", String(keyspaceId));
   const fixed = judgeReplacement(state, keyspace);
@@ -144,6 +167,14 @@ function stageImport(state: ShardState, scope: EntryScope, command: StageImport)
   }
   keepStaging(state, scope, staging);
   return { kind: "importStaged", stagedRows: draft.rowCount, expiresInMs: STAGING_MS };
+}
+
+function draftRows({ replicas, rows }: StageImport): readonly DraftRow[] {
+  if (replicas === undefined) return rows;
+  return rows.map(({ startKey, intendedNodeId }, at) => {
+    const intendedReplicas = replicas[at]?.length ? replicas[at] : undefined;
+    return { startKey, intendedNodeId, intendedReplicas };
+  });
 }
 
 function commitImport(state: ShardState, scope: EntryScope, command: CommitImport): ShardResult {
@@ -195,12 +226,15 @@ function keepStaging(state: ShardState, scope: EntryScope, staging: Staging): vo
   state.due.add({ kind: "import", deadlineMs, importId }, deadlineMs);
 }
 
-function hasRoom({ imports, version }: ShardState, rows: readonly ImportRow[]): boolean {
+function hasRoom({ imports, version }: ShardState, rows: readonly DraftRow[]): boolean {
   const drafts = imports.toValues().map(({ draft }) => draft);
   if (version < MOVES_VERSION) {
     return drafts.reduce((sum, { rowCount }) => sum + rowCount, rows.length) <= STAGED_ROWS_MAX;
   }
-  const added = rows.reduce((sum, { startKey }) => sum + importedBytes(startKey), 0);
+  const added = rows.reduce(
+    (sum, row) => sum + importedBytes(row.startKey, row.intendedReplicas),
+    0,
+  );
   return drafts.reduce((sum, { bytes }) => sum + bytes, added) <= IMPORT_BYTES_MAX;
 }
 
@@ -210,8 +244,8 @@ function* storedImports(
   for (const [{ draft: _, ...fields }, rows] of imports) {
     yield { kind: "import", ...fields };
     for (let at = 0; at < rows.length; at++) {
-      const { rangeId, startKey, intendedNodeId } = defined(rows.at(at), "it is in the list");
-      yield { kind: "row", rangeId, startKey, intendedNodeId };
+      const range = defined(rows.at(at), "it is in the list");
+      yield { kind: "row", rangeId: range.rangeId, startKey: range.startKey, assignment: range };
     }
   }
 }
@@ -222,7 +256,8 @@ function loadImport(state: ShardState, stored: StoredImport): string | undefined
     const { draft } = lastOf(imports);
     if (!draft.ranges.isNextKey(stored.startKey)) return "staged rows are in order";
     const id = splitId(stored.rangeId);
-    return id && draft.append(id, stored) ? undefined : "MS2: a staged row has an id of its own";
+    const row = { startKey: stored.startKey, ...stored.assignment };
+    return id && draft.append(id, row) ? undefined : "MS2: a staged row has an id of its own";
   }
   const { importId, keyspaceId, parts, deadlineMs } = stored;
   if (!isAboveAll(imports, importId)) return "imports: order";

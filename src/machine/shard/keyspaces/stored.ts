@@ -8,82 +8,41 @@ import { defined } from "../../../base/assert.ts";
 import type { Epoch, Revision } from "../../../base/brands.ts";
 import type { Bytes } from "../../../base/bytes.ts";
 import { MOVES_VERSION, PLACEMENT_VERSION } from "../../../base/cluster-version.ts";
-import {
-  bool,
-  byteString,
-  type Codec,
-  list,
-  optional,
-  struct,
-  text,
-  uint,
-} from "../../../base/codec.ts";
+import { bool, byteString, type Codec, optional, struct, text, uint } from "../../../base/codec.ts";
 import { type Span, spansEqual, WHOLE_SPAN } from "../../../base/span.ts";
 import { lastOf, type Loader, type Table, table } from "../../common/snapshot/table.ts";
 import { RangeIndexer } from "../ranges/indexer.ts";
 import { isClosed } from "../ranges/ranges.ts";
+import { recordFieldsCodec } from "../ranges/record-codec.ts";
 import { splitId } from "../ranges/store/row-keys.ts";
+import type { RecordFields } from "../ranges/store/statuses.ts";
 import { BASE_KEYSPACE_ID, type Keyspace, type ShardState } from "../state.ts";
 import {
   epochCodec,
   type Holder,
   holderCodec,
   keyspaceTermsCodec,
-  ownerCodec,
-  rangeOwnerCodec,
-  rangeReplicaCodec,
   type RangeStatus,
   revisionCodec,
   sameOwner,
 } from "../types.ts";
 
-interface StoredRange {
+/** Without its holder, which has records of its own. */
+interface StoredRange extends Pick<RangeStatus, "ownDeadlineMs" | "ownCapMs"> {
   readonly rangeId: string;
   readonly startKey: Bytes;
-  /** Without its holder, which has records of its own. */
-  readonly status: Omit<RangeStatus, "holder">;
+  readonly status: RecordFields;
   readonly detachedOrder: number;
 }
 
-const optionalOwner = optional(ownerCodec);
-const optionalText = optional(text);
-const replicasCodec = list(rangeReplicaCodec);
-
-/** Written out by hand, because nearly all records of a large snapshot are of this kind. */
-const rangeCodec: Codec<StoredRange> = {
-  write(writer, { rangeId, startKey, status, detachedOrder }) {
-    writer.text(rangeId);
-    writer.bytes(startKey);
-    writer.uint(status.epoch);
-    rangeOwnerCodec.write(writer, status.owner);
-    optionalOwner.write(writer, status.successor);
-    writer.uint(status.handOverRevision);
-    optionalText.write(writer, status.intendedNodeId);
-    writer.uint(status.acceptedEpoch);
-    replicasCodec.write(writer, status.replicas);
-    writer.uint(status.descriptorRevision);
-    writer.uint(status.ownDeadlineMs);
-    writer.uint(status.ownCapMs);
-    writer.uint(detachedOrder);
-  },
-  read: (reader) => ({
-    rangeId: reader.text(),
-    startKey: reader.bytes(),
-    status: {
-      epoch: epochCodec.read(reader),
-      owner: rangeOwnerCodec.read(reader),
-      successor: optionalOwner.read(reader),
-      handOverRevision: revisionCodec.read(reader),
-      intendedNodeId: optionalText.read(reader),
-      acceptedEpoch: epochCodec.read(reader),
-      replicas: replicasCodec.read(reader),
-      descriptorRevision: revisionCodec.read(reader),
-      ownDeadlineMs: reader.uint(),
-      ownCapMs: reader.uint(),
-    },
-    detachedOrder: reader.uint(),
-  }),
-};
+const rangeCodec: Codec<StoredRange> = struct<StoredRange>({
+  rangeId: text,
+  startKey: byteString,
+  status: recordFieldsCodec,
+  ownDeadlineMs: uint,
+  ownCapMs: uint,
+  detachedOrder: uint,
+});
 
 type StoredKeyspace =
   | ({ readonly kind: "keyspace" } & Pick<Keyspace, "terms" | "everGranted" | "importedBy">)
@@ -168,6 +127,8 @@ function cutKeyspaces(state: ShardState): Iterable<StoredKeyspace> {
           rangeId,
           startKey,
           status,
+          ownDeadlineMs: status.ownDeadlineMs,
+          ownCapMs: status.ownCapMs,
           detachedOrder: keyspace.orders[row] as number,
         };
       }
@@ -286,7 +247,7 @@ class KeyspaceLoader implements Loader<StoredKeyspace> {
     const { rangesById } = this.#state;
     const keyspace = defined(this.#keyspace, "a range follows its keyspace");
     if (!keyspace.ranges.isNextKey(stored.startKey)) return "MS1: ranges are in order";
-    const { ownDeadlineMs, ownCapMs } = stored.status;
+    const { ownDeadlineMs, ownCapMs } = stored;
     const status = rangesById.caches.statuses.of(stored.status, {
       ownDeadlineMs,
       ownCapMs,

@@ -9,15 +9,25 @@ import type { EntryScope, ShardState } from "../state.ts";
 import type { RangeReplica, RangeSlot } from "../types.ts";
 import { heldBy, mayOwn, retire } from "./copies.ts";
 
-/** Publishes the new list to watchers, and to the owner's next renewal. */
+/**
+ * Publishes the new list to watchers, and to the owner's next renewal. `movedFromId` is the
+ * node whose copy a move has replaced.
+ */
 export function setCopies(
   state: ShardState,
   scope: EntryScope,
   slot: RangeSlot,
   replicas: readonly RangeReplica[],
+  movedFromId?: string,
 ): void {
   const before = slot.record;
-  const listed = { ...before, replicas, descriptorRevision: scope.revision };
+  // The planner would undo a move whose source stayed an intended replica.
+  const wanted = before.intendedReplicas?.filter((nodeId) => nodeId !== movedFromId);
+  const isMet = wanted?.every((id) =>
+    replicas.some(({ inSync, nodeId }) => inSync && nodeId === id),
+  );
+  const intendedReplicas = isMet === true ? undefined : wanted;
+  const listed = { ...before, replicas, intendedReplicas, descriptorRevision: scope.revision };
   // A pending assignment is granted without further checks, so it ends with its node's copy.
   const isVoid = listed.intendedNodeId !== undefined && !mayOwn(listed, listed.intendedNodeId);
   if (isVoid) forgetIntended(state, slot);

@@ -151,6 +151,6 @@ function swapCopies(state: ShardState, scope: EntryScope, slot: RangeSlot, move:
   const replicas = slot.record.replicas
     .filter(({ nodeId }) => nodeId !== fromNodeId)
     .map((copy) => (copy.nodeId === toNodeId ? { ...copy, inSync: true } : copy));
-  setCopies(state, scope, slot, replicas);
+  setCopies(state, scope, slot, replicas, fromNodeId);
   if (isListed) retire(state, slot.record, fromNodeId, options.settleMs);
 }

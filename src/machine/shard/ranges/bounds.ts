@@ -18,6 +18,7 @@ import { addOverlap } from "../grants/overlaps.ts";
 import { joinLeases, resumeLease, sessionOf } from "../leases/leases.ts";
 import { afterMerge, afterSplit, judgeUnsettled, mergedCopies } from "../moves/hooks.ts";
 import type { EntryScope, ShardFeature, ShardState } from "../state.ts";
+import { rangeRecordCodec } from "./record-codec.ts";
 import {
   type BoundsWish,
   epochCodec,
@@ -25,7 +26,6 @@ import {
   type ExpectedRange,
   OWNER_FIELDS,
   type RangeRecord,
-  rangeRecordCodec,
   type RangeSlot,
   recordBytes,
   revisionCodec,

@@ -49,6 +49,7 @@ export function grantRange(
   const after: RecordFields = {
     acceptedEpoch: before.acceptedEpoch,
     replicas: before.replicas,
+    intendedReplicas: before.intendedReplicas,
     epoch: revisionToEpoch(scope.revision),
     owner: ownerOf(session),
     successor: undefined,
@@ -222,8 +223,7 @@ export function publishMap(
   assert(!keyspace.everGranted, "only a map without grants is replaced");
   const retired = withdrawMap(state, keyspace);
   const { ranges } = draft;
-  const listed = ranges.rows.listed(ranges.toRows());
-  const after = ranges.rows.rewrite(listed.rows, () => ({ descriptorRevision: scope.revision }));
+  const { listed, statuses: after } = draft.finish(scope.revision);
   state.rangesById.publish(ranges);
   for (const [nodeId, { sets }] of draft.intended) {
     for (const set of sets.values()) addRanges(state.intended, nodeId, set);

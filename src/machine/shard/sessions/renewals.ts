@@ -29,9 +29,9 @@ import {
   type ShardFeature,
   type ShardState,
 } from "../state.ts";
+import { holdChangeCodec } from "../ranges/record-codec.ts";
 import {
   type HoldChange,
-  holdChangeCodec,
   type KeyspaceTerms,
   OWNER_FIELDS,
   type RenewalPair,

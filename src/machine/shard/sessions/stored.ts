@@ -10,13 +10,8 @@ import { isAboveAll, lastOf, mapTable, type Table, table } from "../../common/sn
 import { effectiveMs, isOverCap } from "../leases/grace.ts";
 import { remindOfStanding } from "../leases/leases.ts";
 import type { Extension, NewestIncarnation, Session, ShardState, Standing } from "../state.ts";
-import {
-  type HoldChange,
-  holdChangeCodec,
-  OWNER_FIELDS,
-  renewalPairCodec,
-  revisionCodec,
-} from "../types.ts";
+import { holdChangeCodec } from "../ranges/record-codec.ts";
+import { type HoldChange, OWNER_FIELDS, renewalPairCodec, revisionCodec } from "../types.ts";
 
 type SessionFields = Readonly<Omit<Session, "standings" | "held" | "changes" | "identity">>;
 type StoredStanding = Readonly<Omit<Standing, "reminder">>;

@@ -30,6 +30,7 @@ import {
 } from "../moves/records.ts";
 import type { RangeList } from "../ranges/store/range-list.ts";
 import type { RangeMap } from "../ranges/store/range-map.ts";
+import { rangeRecordCodec } from "../ranges/record-codec.ts";
 import {
   epochCodec,
   type Holder,
@@ -39,7 +40,6 @@ import {
   type Owner,
   OWNER_FIELDS,
   type RangeRecord,
-  rangeRecordCodec,
   revisionCodec,
 } from "../types.ts";
 

@@ -54,6 +54,7 @@ export function toRangeRecord(state: ShardState, range: MachineRange): RangeReco
     descriptor: toDescriptor(state, range),
     successor: range.successor,
     intendedNodeId: range.intendedNodeId,
+    intendedReplicas: range.intendedReplicas,
     acceptedEpoch: range.acceptedEpoch,
     handOverRevision: range.handOverRevision,
     overlapMs: overlapMs(state, range),
@@ -84,8 +85,13 @@ export class Routes {
     const addresses = addressesOf(state, range.owner);
     const kept = this.#kept.get(range);
     if (kept?.addresses === addresses) return kept;
-    const { intendedNodeId } = range;
-    const route = { descriptor: toDescriptor(state, range), addresses, intendedNodeId };
+    const { intendedNodeId, intendedReplicas } = range;
+    const route = {
+      descriptor: toDescriptor(state, range),
+      addresses,
+      intendedNodeId,
+      intendedReplicas,
+    };
     this.#kept.set(range, route);
     return route;
   }

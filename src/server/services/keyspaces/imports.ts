@@ -7,6 +7,7 @@ import type { ShardResult } from "../../../machine/shard/answers.ts";
 import type { ShardCommand } from "../../../machine/shard/commands.ts";
 import type * as api from "../../../wire/api.ts";
 import type { CallContext } from "../../../wire/api-services.ts";
+import { hasReplicas } from "../../../wire/rpcs/imports.ts";
 import { type Answered, ask } from "../common/group-calls.ts";
 import type { Phrases } from "../common/refusals.ts";
 import type { Serving } from "../common/serving.ts";
@@ -42,6 +43,7 @@ export async function stageImport(
     keyspaceId,
     part,
     rows,
+    replicas: hasReplicas(rows) ? rows.map((row) => row.intendedReplicas ?? []) : undefined,
   }));
   if (!answered.ok) return answered;
   const { stagedRows, expiresInMs } = answered.value.result;

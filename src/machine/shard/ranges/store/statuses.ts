@@ -20,6 +20,7 @@ export const FIRST_STATUS: RangeStatus = {
   successor: undefined,
   handOverRevision: 0 as Revision,
   intendedNodeId: undefined,
+  intendedReplicas: undefined,
   acceptedEpoch: 0 as Epoch,
   replicas: NO_REPLICAS,
   descriptorRevision: 0 as Revision,
@@ -46,6 +47,7 @@ export class StatusPool {
       successor: fields.successor,
       handOverRevision: fields.handOverRevision,
       intendedNodeId: fields.intendedNodeId,
+      intendedReplicas: fields.intendedReplicas,
       acceptedEpoch: fields.acceptedEpoch,
       replicas: fields.replicas.length === 0 ? NO_REPLICAS : fields.replicas,
       descriptorRevision: fields.descriptorRevision,
@@ -70,6 +72,7 @@ export function recordOf(range: RangeIdentity, status: RecordFields): RangeRecor
     successor: status.successor,
     handOverRevision: status.handOverRevision,
     intendedNodeId: status.intendedNodeId,
+    intendedReplicas: status.intendedReplicas,
     acceptedEpoch: status.acceptedEpoch,
     replicas: status.replicas,
     descriptorRevision: status.descriptorRevision,
@@ -100,11 +103,17 @@ function sameFields(a: RecordFields, b: RecordFields): boolean {
     a.acceptedEpoch === b.acceptedEpoch &&
     a.handOverRevision === b.handOverRevision &&
     a.intendedNodeId === b.intendedNodeId &&
+    sameNames(a.intendedReplicas, b.intendedReplicas) &&
     sameOwner(a.owner, b.owner) &&
     a.owner?.wish === b.owner?.wish &&
     sameOwner(a.successor, b.successor) &&
     (a.replicas === b.replicas || a.replicas.length + b.replicas.length === 0)
   );
+}
+
+function sameNames(a: readonly string[] | undefined, b: readonly string[] | undefined): boolean {
+  if (a === b || a === undefined || b === undefined) return a === b;
+  return a.length === b.length && a.every((name, at) => name === b[at]);
 }
 
 function hashOf(fields: RecordFields, slot: SlotFields): number {
@@ -114,6 +123,11 @@ function hashOf(fields: RecordFields, slot: SlotFields): number {
   hash = mix(mix(hash, fields.handOverRevision), slot.holder?.dataUuid.length ?? -1);
   hash = mix(mix(hash, fields.owner?.incarnation ?? 0), fields.replicas.length);
   const name = fields.owner?.nodeId ?? fields.intendedNodeId ?? slot.holder?.nodeId ?? "";
+  return mixName(fields.intendedReplicas?.reduce(mixName, hash) ?? hash, name);
+}
+
+function mixName(start: number, name: string): number {
+  let hash = start;
   for (let at = 0; at < name.length; at++) hash = mix(hash, name.charCodeAt(at));
   return hash;
 }
