@@ -38,6 +38,8 @@ export interface ViewSource {
   readonly cursors: Map<number, Bytes>;
   /** The same for the search for ranges that lack a copy. */
   readonly copyCursors?: Map<number, Bytes>;
+  /** And for ranges whose copies are not where their import wants them. */
+  readonly standInCursors?: Map<number, Bytes>;
   /** What this server knows about the keyspaces that are balanced by load. */
   readonly advisor?: {
     readonly parking: Parking;

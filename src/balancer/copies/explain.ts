@@ -5,8 +5,8 @@
 import type { Explanation } from "../explain.ts";
 import { waitingFor } from "../../machine/shard/moves/records.ts";
 import { ruleAgainst } from "../rules.ts";
-import { hasSender, heirsOf, mayReceive, receivers } from "./rules.ts";
-import type { CopiedKeyspace, CopiedRange, CopiesView } from "./types.ts";
+import { awaitedIds, hasSender, heirsOf, mayReceive, receivers } from "./rules.ts";
+import { type CopiedKeyspace, type CopiedRange, type CopiesView, COPY_TUNING } from "./types.ts";
 import type { NodeView } from "../types.ts";
 
 /** undefined: copies do not explain it, and the general explanation holds. */
@@ -28,7 +28,12 @@ export function explainCopies(
       ? { reason, message: `${why}, so a copy is about to be made${last}` }
       : { reason: "noLegalTarget", message: `${why}; ${blockedText(copies, range, fromNodeId)}` };
   if (copyIds.length < copyCount) {
-    return judge(`it has ${copyIds.length} of its ${copyCount} copies`, "rebuilding");
+    const why = `it has ${copyIds.length} of its ${copyCount} copies`;
+    const awaited = awaitedIds(copies, view, range).join(", ");
+    if (awaited === "") return judge(why, "rebuilding");
+    const seconds = Math.ceil((COPY_TUNING.intendedWaitMs - range.ageMs) / 1_000);
+    const wait = `waits up to ${seconds}s for ${awaited} (intended) to start with a mover`;
+    return { reason: "rebuilding", message: `${why}, and ${wait}` };
   }
   for (const nodeId of copyIds) {
     const node = copies.cluster.nodes.get(nodeId);

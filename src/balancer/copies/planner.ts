@@ -10,7 +10,7 @@ import { preferSteady } from "../planner.ts";
 import { isMassLoss, judgeUnowned, ruleAgainst } from "../rules.ts";
 import { Shares } from "../shares.ts";
 import { type Move, type NodeView, TUNING } from "../types.ts";
-import { hasSender, heirsOf, mayReceive, receivers } from "./rules.ts";
+import { awaitedIds, hasSender, heirsOf, mayReceive, receivers } from "./rules.ts";
 import {
   type CopiedKeyspace,
   type CopiedRange,
@@ -35,6 +35,8 @@ export function planCopies(copies: CopiesView, mayBalance: boolean): CopyPlan {
   for (const keyspace of copies.keyspaces) draft.vacate(keyspace);
   const isBusy = draft.grants.length + draft.transfers.length > 0;
   if (!mayBalance || isBusy || isMassLoss(copies.cluster)) return draft;
+  draft.renewBudget();
+  for (const keyspace of copies.keyspaces) draft.replaceStandIns(keyspace);
   const whole = automatic.filter(({ view }) => view.unownedCount === 0 && !view.heldBy);
   draft.renewBudget();
   // Replicas serve no requests, so they are evened out by count in every keyspace.
@@ -106,6 +108,22 @@ class Draft implements CopyPlan {
     for (const nodeId of copyCounts.keys()) {
       if (this.#view.cluster.nodes.get(nodeId)?.health !== "down") continue;
       for (const range of some(keyspace.replicatedOn(nodeId))) rebuild(range, nodeId);
+    }
+  }
+
+  /** Moves replicas that an import did not list to the intended nodes that have started since. */
+  replaceStandIns(keyspace: CopiedKeyspace): void {
+    const targets = receivers(this.#view, keyspace.view).filter(({ isFlapping }) => !isFlapping);
+    for (const range of keyspace.withStandIns) {
+      if (this.#slots.full("rules") !== undefined || !this.#spend(targets.length)) return;
+      // The range has all its copies, so a retry is no more urgent than balancing.
+      if (hasJustFailed(range, "balance")) continue;
+      const { copyIds, intendedIds, ownerId } = range;
+      const intended = targets.filter(({ nodeId }) => intendedIds.includes(nodeId));
+      for (const fromNodeId of copyIds) {
+        if (fromNodeId === ownerId || intendedIds.includes(fromNodeId)) continue;
+        this.#moveToBest(keyspace, { cause: "rules", range, fromNodeId }, intended);
+      }
     }
   }
 
@@ -221,7 +239,7 @@ class Draft implements CopyPlan {
     return isAccepted && successorId === undefined && !isCopying && !this.#planned.has(rangeId);
   }
 
-  /** Prefers a node that still has old data of the range, and avoids one that has just failed. */
+  /** Prefers an intended replica, then a node with old data. Avoids one that has just failed. */
   #moveToBest(keyspace: CopiedKeyspace, intent: Intent, nodes: readonly NodeView[]): void {
     const { cause, fromNodeId, range } = intent;
     const isFull = this.#slots.full(cause, range.ownerId ?? "") !== undefined;
@@ -229,7 +247,10 @@ class Draft implements CopyPlan {
     const legal = nodes.filter((node) => mayReceive(this.#view, range, node, fromNodeId));
     const untried = legal.filter(({ nodeId }) => nodeId !== range.aborted?.move.toNodeId);
     const former = untried.filter(({ nodeId }) => range.retiredIds.includes(nodeId));
-    const best = [former, untried, legal].find((choice) => choice.length > 0) ?? [];
+    const intended = untried.filter(({ nodeId }) => range.intendedIds.includes(nodeId));
+    const mayWait = intended.length === 0 && fromNodeId === undefined;
+    if (mayWait && awaitedIds(this.#view, keyspace.view, range).length > 0) return;
+    const best = [intended, former, untried, legal].find((choice) => choice.length > 0) ?? [];
     const to = this.#copies.lightest(keyspace.view, best);
     if (to !== undefined && !hasJustFailed(range, cause)) this.#move(keyspace, intent, to);
   }

@@ -2,9 +2,9 @@
  * Where a copy may go, and when a range may move. The planner and the explanations share them.
  */
 
-import { obstacleOf } from "../rules.ts";
+import { obstacleOf, ruleAgainst } from "../rules.ts";
 import type { KeyspaceView, NodeView } from "../types.ts";
-import type { CopiedRange, CopiesView } from "./types.ts";
+import { type CopiedRange, type CopiesView, COPY_TUNING } from "./types.ts";
 
 /** Eligible nodes that can send and receive copies. */
 export function receivers({ cluster }: CopiesView, keyspace: KeyspaceView): NodeView[] {
@@ -23,6 +23,21 @@ export function mayReceive(
   if (range.copyIds.includes(nodeId)) return false;
   const zone = zones.get(nodeId) ?? "";
   return zone === "" || range.copyIds.every((id) => id === fromNodeId || zones.get(id) !== zone);
+}
+
+/** The intended replicas whose nodes may yet start. A range that has lost a copy waits for none. */
+export function awaitedIds(
+  { cluster }: CopiesView,
+  keyspace: KeyspaceView,
+  { ageMs, copyIds, intendedIds, retiredIds }: CopiedRange,
+): string[] {
+  if (ageMs >= COPY_TUNING.intendedWaitMs || retiredIds.length > 0) return [];
+  return intendedIds.filter((nodeId) => {
+    const node = cluster.nodes.get(nodeId);
+    const isRunning = node?.health === "up" && node.hasMover === true;
+    const isBarred = node !== undefined && ruleAgainst(node, keyspace) !== undefined;
+    return !isRunning && !isBarred && !copyIds.includes(nodeId);
+  });
 }
 
 /** The eligible in-sync replicas: they can become the owner without a copy being made. */

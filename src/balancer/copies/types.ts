@@ -8,6 +8,8 @@ import type { ClusterView, KeyspaceView, NodeView, RangeView } from "../types.ts
 export interface CopiedRange extends RangeView {
   /** The nodes that have an in-sync copy, the owner included. */
   readonly copyIds: readonly string[];
+  /** The nodes on which an import wants its copies. */
+  readonly intendedIds: readonly string[];
   /** Its unfinished move. */
   readonly move: MoveRecord | undefined;
   /** Nodes that still have the data of a copy that was removed. */
@@ -28,6 +30,8 @@ export interface CopiedKeyspace {
   readonly unowned: Iterable<CopiedRange>;
   /** Owned ranges that list too few copies, as far as this round looks. */
   readonly lacking: Iterable<CopiedRange>;
+  /** The same for those that have enough copies, but not on all their intended replicas. */
+  readonly withStandIns: Iterable<CopiedRange>;
   ownedBy(nodeId: string): Iterable<CopiedRange>;
   /** The ranges of which the node has a copy without owning them. */
   replicatedOn(nodeId: string): Iterable<CopiedRange>;
@@ -56,6 +60,8 @@ export const COPY_TUNING = {
   /** How long a range is left alone after its move was aborted. */
   retryMs: 2_000,
   balanceRetryMs: 600_000,
+  /** How long a range waits for an intended replica to start, before another node stands in. */
+  intendedWaitMs: 300_000,
   /** Ranges of one node, or of one keyspace, that a search looks at. */
   looksMax: 2_000,
   /** After so many copies that may go nowhere, balancing turns to the next node. */

@@ -2,12 +2,12 @@
  * The copy planner's picture. Like the main one, it reads ranges only when they are asked for.
  */
 
-import { EMPTY_BYTES } from "../../base/bytes.ts";
+import { type Bytes, EMPTY_BYTES } from "../../base/bytes.ts";
 import { keyspaceProfile, replicaCount } from "../../machine/root/state.ts";
 import { isDeleting } from "../../machine/shard/moves/copies.ts";
 import { isBeforeCutover, type MoveRecord, movesOwner } from "../../machine/shard/moves/records.ts";
 import type { Keyspace } from "../../machine/shard/state.ts";
-import type { RangeSlot } from "../../machine/shard/types.ts";
+import type { RangeSlot, RangeStatus } from "../../machine/shard/types.ts";
 import type { KeyspaceView, RangeView } from "../types.ts";
 import { clusterView, rangeView, type ViewSource } from "../view.ts";
 import { type CopiedKeyspace, type CopiedRange, type CopiesView, COPY_TUNING } from "./types.ts";
@@ -53,7 +53,7 @@ class Ranges {
   }
 
   keyspaceOf(keyspace: Keyspace, view: KeyspaceView, moves: readonly MoveRecord[]): CopiedKeyspace {
-    const { root, shard } = this.#source;
+    const { copyCursors, root, shard, standInCursors } = this.#source;
     const { keyspaceId } = keyspace.terms;
     const copyCount = replicaCount(root, keyspaceId);
     const listed = shard.moves.copies.get(keyspaceId) ?? new Map<string, Set<string>>();
@@ -71,12 +71,17 @@ class Ranges {
     }
     const total = [...copyCounts.values()].reduce((sum, count) => sum + count, 0);
     const isWhole = copyCount === 1 || total >= copyCount * keyspace.ranges.size;
+    const isLacking = ({ replicas }: RangeStatus): boolean => replicas.length < copyCount;
+    const hasStandIn = (one: RangeStatus): boolean =>
+      one.intendedReplicas !== undefined && !isLacking(one);
+    const mayHaveStandIns = copyCount > 1 && keyspace.importedBy !== undefined;
     return {
       view,
       copyCount,
       copyCounts,
       unowned: this.#all(view.unowned),
-      lacking: isWhole ? [] : this.#lacking(keyspace, copyCount),
+      lacking: isWhole ? [] : this.#search(keyspace, copyCursors, isLacking),
+      withStandIns: mayHaveStandIns ? this.#search(keyspace, standInCursors, hasStandIn) : [],
       ownedBy: (nodeId) => this.#all(view.rangesOf(nodeId)),
       replicatedOn: (nodeId) => this.#replicas(keyspace, listed.get(nodeId) ?? [], nodeId),
     };
@@ -89,6 +94,7 @@ class Ranges {
     return {
       ...range,
       copyIds: inSyncIds.length > 0 || ownerId === undefined ? inSyncIds : [ownerId],
+      intendedIds: shard.rangesById.get(rangeId)?.status.intendedReplicas ?? [],
       move: shard.moves.of(rangeId),
       retiredIds: shard.moves.retired.get(rangeId)?.map(({ nodeId }) => nodeId) ?? [],
       aborted:
@@ -113,17 +119,19 @@ class Ranges {
     }
   }
 
-  /** Each round goes on where the last one stopped. */
-  *#lacking(keyspace: Keyspace, copyCount: number): Generator<CopiedRange> {
-    const cursors = this.#source.copyCursors;
+  /** The owned ranges that match. Each round goes on where the last one stopped. */
+  *#search(
+    keyspace: Keyspace,
+    cursors: Map<number, Bytes> | undefined,
+    matches: (status: RangeStatus) => boolean,
+  ): Generator<CopiedRange> {
     const { keyspaceId } = keyspace.terms;
     let looks = 0;
     const from = cursors?.get(keyspaceId) ?? EMPTY_BYTES;
     for (const [startKey, slot] of keyspace.ranges.entriesFrom(from)) {
       cursors?.set(keyspaceId, startKey);
       if (looks++ === COPY_TUNING.looksMax) return;
-      const { owner, replicas } = slot.record;
-      if (owner === undefined || replicas.length >= copyCount) continue;
+      if (slot.status.owner === undefined || !matches(slot.status)) continue;
       yield this.of(rangeView(this.#source, keyspace, slot));
     }
     cursors?.delete(keyspaceId);

@@ -33,6 +33,7 @@ export class CopyDuties {
   readonly #logger: Logger;
   readonly #submit: Submit;
   readonly #copyCursors = new Map<number, Bytes>();
+  readonly #standInCursors = new Map<number, Bytes>();
   #cleanedAtMs = -Infinity;
   #balanceAtMs = 0;
   /** In log time. */
@@ -46,7 +47,11 @@ export class CopyDuties {
   /** Submits its own commands, and leaves the grants to the caller. */
   plan(source: ViewSource): { grants: readonly Move[]; steps: readonly Promise<unknown>[] } {
     if (source.shard.moves.movers.size === 0) return { grants: [], steps: [] };
-    const view = copiesView({ ...source, copyCursors: this.#copyCursors });
+    const view = copiesView({
+      ...source,
+      copyCursors: this.#copyCursors,
+      standInCursors: this.#standInCursors,
+    });
     const mayBalance = source.nowMs >= this.#balanceAtMs;
     const { grants, transfers } = planCopies(view, mayBalance);
     const isIdle = grants.length + transfers.length + view.active.length === 0;
