@@ -38,6 +38,8 @@ export interface ImportedRange {
   readonly span: Span;
   /** The other system's name for the owner; undefined when nobody owns the range. */
   readonly owner: string | undefined;
+  /** The nodes that have a copy, each once and normally with the owner. Never empty. */
+  readonly replicas?: readonly string[] | undefined;
   readonly source: { readonly line: number };
   /** The other system's id of the range, where it has one. */
   readonly sourceId?: string;
@@ -111,6 +113,26 @@ export function ownersOf(
     return address === undefined ? { name, ranges: count } : { name, address, ranges: count };
   });
   return owners.toSorted((a, b) => compareStrings(a.name, b.name));
+}
+
+/** The nodes that have replicas, each with its number of ranges, sorted by name. */
+export function replicaNodesOf({ ranges }: Pick<ImportedMap, "ranges">): ImportedOwner[] {
+  const counts = new Map<string, number>();
+  for (const { replicas = [] } of ranges) {
+    for (const name of replicas) counts.set(name, (counts.get(name) ?? 0) + 1);
+  }
+  const nodes = [...counts].map(([name, count]) => ({ name, ranges: count }));
+  return nodes.toSorted((a, b) => compareStrings(a.name, b.name));
+}
+
+/** The names of all owners and replicas. */
+export function nodeNamesOf(map: ImportedMap): Set<string> {
+  return new Set([...map.owners, ...replicaNodesOf(map)].map(({ name }) => name));
+}
+
+/** The most replicas that one range lists; 0: the map lists none. */
+export function replicasPerRange({ ranges }: Pick<ImportedMap, "ranges">): number {
+  return ranges.reduce((most, { replicas }) => Math.max(most, replicas?.length ?? 0), 0);
 }
 
 /** The finding that says how many owners there are and how evenly they share the ranges. */

@@ -1,6 +1,6 @@
 /**
  * Cadastre's own exchange form of a map: one JSON object a line,
- * `{"start": KEY, "end": KEY, "owner": "node-1"}`.
+ * `{"start": KEY, "end": KEY, "owner": "node-1"}`, optionally with `"replicas": ["node-1", ...]`.
  *
  * KEY is a string in text form (keys/text.ts), or `{"utf8": ...}`, `{"hex": ...}`, or both. An
  * open end is absent, null, or the empty key; an absent or null owner is nobody. Lines that are
@@ -42,16 +42,16 @@ export function parseJsonl(input: TextInput, findings: FindingList): ParsedMap {
       findings.unreadable({ ...line, isEnded }, row.error);
       continue;
     }
-    const { owner, hasEmptyBoundary } = row.value;
+    const { owner, replicas, hasEmptyBoundary } = row.value;
     const span = sharingStart(row.value.span, ranges.at(-1)?.span.endKey);
-    size.add(line.number, span);
+    size.add(line.number, span, replicas);
     if (hasEmptyBoundary) emptyBoundaryLines.push(line.number);
     if (!isValidSpan(span)) {
       findings.error("inverted", [line.number], `line ${line.number}: ${invertedText(span)}`);
       continue;
     }
     if (owner === undefined) ownerlessLines.push(line.number);
-    ranges.push({ span, owner, source: { line: line.number } });
+    ranges.push({ span, owner, ...(replicas && { replicas }), source: { line: line.number } });
   }
   if (emptyBoundaryLines.length > 0) {
     const where = linesToText(emptyBoundaryLines);
@@ -66,11 +66,12 @@ export function parseJsonl(input: TextInput, findings: FindingList): ParsedMap {
 
 /** The map's ranges in this form, one line each, line ends included. Reading it gives them back. */
 export function* mapToJsonl(map: Pick<ImportedMap, "ranges">): Generator<string> {
-  for (const { span, owner } of map.ranges) {
+  for (const { span, owner, replicas } of map.ranges) {
     const row = {
       start: span.startKey.length === 0 ? null : keyToText(span.startKey),
       end: span.endKey === undefined ? null : keyToText(span.endKey),
       ...(owner === undefined ? {} : { owner }),
+      replicas,
     };
     yield `${JSON.stringify(row)}\n`;
   }
@@ -109,13 +110,14 @@ function withoutMarks(text: string): string {
 interface Row {
   readonly span: Span;
   readonly owner: string | undefined;
+  readonly replicas: ImportedRange["replicas"];
   readonly hasEmptyBoundary: boolean;
 }
 
 function readRow(line: Line): Result<Row, string> {
   const fields = parseFields(line.text);
   if (fields === undefined) return failed("not a JSON object");
-  const { start, end, owner, ...others } = fields;
+  const { start, end, owner, replicas, ...others } = fields;
   const other = Object.keys(others)[0];
   if (other !== undefined) return failed(`unknown field ${JSON.stringify(other.slice(0, 100))}`);
   if (fieldNames(line.text) > countFields(fields)) return failed("a field occurs twice");
@@ -125,10 +127,13 @@ function readRow(line: Line): Result<Row, string> {
   if (!endKey.ok) return failed(`"end": ${endKey.error}`);
   const ownerName = readOwner(owner);
   if (!ownerName.ok) return failed(`"owner": ${ownerName.error}`);
+  const replicaNames = readReplicas(replicas ?? []);
+  if (!replicaNames.ok) return failed(`"replicas": ${replicaNames.error}`);
   const isOpenEnd = endKey.value === undefined || endKey.value.length === 0;
   return ok({
     span: { startKey: startKey.value ?? EMPTY_BYTES, endKey: isOpenEnd ? undefined : endKey.value },
     owner: ownerName.value,
+    replicas: replicaNames.value,
     hasEmptyBoundary: startKey.value?.length === 0 || endKey.value?.length === 0,
   });
 }
@@ -144,6 +149,7 @@ function countFields(row: Record<string, unknown>): number {
   let count = 0;
   for (const value of Object.values(row)) {
     count++;
+    if (Array.isArray(value)) continue;
     if (typeof value === "object" && value !== null) count += Object.keys(value).length;
   }
   return count;
@@ -151,6 +157,14 @@ function countFields(row: Record<string, unknown>): number {
 
 function readBound(value: unknown): Result<Bytes | undefined, string> {
   return value === undefined || value === null ? ok(undefined) : jsonToKey(value);
+}
+
+function readReplicas(value: unknown): Result<ImportedRange["replicas"], string> {
+  if (!Array.isArray(value) || !value.every((name) => typeof name === "string")) {
+    return failed("must be a list of strings");
+  }
+  const unfit = value.map(checkOwnerName).find((name) => !name.ok);
+  return unfit ?? ok(value.length === 0 ? undefined : [...new Set(value)]);
 }
 
 function readOwner(value: unknown): Result<string | undefined, string> {

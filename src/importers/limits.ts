@@ -3,7 +3,12 @@
  * stop at the first one that is exceeded, so a map's size in memory is bounded whatever the input.
  */
 
-import { IMPORT_BYTES_MAX, IMPORTED_RANGE_BYTES, importedBytes } from "../base/import-size.ts";
+import {
+  IMPORT_BYTES_MAX,
+  IMPORTED_RANGE_BYTES,
+  IMPORTED_REPLICA_BYTES,
+  importedBytes,
+} from "../base/import-size.ts";
 import type { Span } from "../base/span.ts";
 import { MapRejected } from "./findings.ts";
 
@@ -29,12 +34,13 @@ export class MapSize {
   #keyBytes = 0;
 
   /** Counts a range, or another entry that the reader keeps, such as a node or a datacenter. */
-  add(line: number, span?: Span): void {
+  add(line: number, span?: Span, replicas?: readonly string[]): void {
     const remedy = "divide the map between several keyspaces";
-    this.#bytes += importedBytes(span?.startKey ?? POSITION);
+    this.#bytes += importedBytes(span?.startKey ?? POSITION, replicas);
     if (this.#bytes > IMPORT_BYTES_MAX) {
       const what = `too many ranges, at ${IMPORTED_RANGE_BYTES} bytes plus the start key for each`;
-      throw limitExceeded(line, what, IMPORT_BYTES_MAX, remedy);
+      const more = replicas === undefined ? "" : `, and ${IMPORTED_REPLICA_BYTES} for each replica`;
+      throw limitExceeded(line, what + more, IMPORT_BYTES_MAX, remedy);
     }
     const lengths = [span?.startKey.length ?? 0, span?.endKey?.length ?? 0] as const;
     const longest = Math.max(...lengths);

@@ -1,15 +1,15 @@
 /**
- * Other names for the owners of an imported map, `--as OLD=NEW`: the storage nodes that shall own
- * what the other system's nodes owned. All renames take place at once, so two names can be swapped.
+ * Other names for the owners and replicas of an imported map, `--as OLD=NEW`: the storage nodes
+ * that replace them. All renames take place at once, so two names can be swapped.
  */
 
 import { failed, ok, type Result } from "../base/result.ts";
-import { type ImportedMap, ownerCountFinding, ownersOf } from "./imported-map.ts";
+import { type ImportedMap, nodeNamesOf, ownerCountFinding, ownersOf } from "./imported-map.ts";
 import { type Finding, sortFindings } from "./findings.ts";
 import { checkOwnerName } from "./owner-name.ts";
 
 /**
- * `renames` is from OLD to NEW. Refuses an OLD that owns nothing, naming the owners that there are,
+ * `renames` is from OLD to NEW. Refuses an OLD that is not in the map, naming those that there are,
  * and a NEW that is no name.
  */
 export function renameOwners(
@@ -17,7 +17,7 @@ export function renameOwners(
   renames: Readonly<Record<string, string>>,
 ): Result<ImportedMap, string> {
   const newNames = new Map(Object.entries(renames));
-  const oldNames = new Set(map.owners.map((owner) => owner.name));
+  const oldNames = nodeNamesOf(map);
   for (const [oldName, newName] of newNames) {
     if (!oldNames.has(oldName)) {
       return failed(`no owner is called ${oldName}; there are ${listNames([...oldNames])}`);
@@ -26,15 +26,22 @@ export function renameOwners(
     if (!checked.ok) return failed(`${oldName}=${newName}: ${checked.error}`);
   }
   const rename = (name: string): string => newNames.get(name) ?? name;
-  const ranges = map.ranges.map((range) =>
-    range.owner === undefined || !newNames.has(range.owner)
-      ? range
-      : { ...range, owner: rename(range.owner) },
-  );
+  const isRenamed = (name: string | undefined): boolean => name !== undefined && newNames.has(name);
+  const ranges = map.ranges.map((range) => {
+    const { owner, replicas } = range;
+    if (!isRenamed(owner) && replicas?.some(isRenamed) !== true) return range;
+    return {
+      ...range,
+      owner: owner && rename(owner),
+      ...(replicas && { replicas: [...new Set(replicas.map(rename))] }),
+    };
+  });
   const oldNamesOf = new Map<string, string[]>();
   const addresses = new Map<string, string>();
-  for (const { name, address } of map.owners) {
+  for (const name of oldNames) {
     oldNamesOf.set(rename(name), [...(oldNamesOf.get(rename(name)) ?? []), name]);
+  }
+  for (const { name, address } of map.owners) {
     if (address !== undefined) addresses.set(rename(name), address);
   }
   const merged = [...oldNamesOf].filter(([, names]) => names.length > 1);

@@ -4,7 +4,13 @@
  */
 
 import type { Finding, FindingKind } from "./findings.ts";
-import { type ImportedMap, type ImportedRange, isImportable } from "./imported-map.ts";
+import {
+  type ImportedMap,
+  type ImportedRange,
+  isImportable,
+  replicaNodesOf,
+  replicasPerRange,
+} from "./imported-map.ts";
 import { spanName, unitOf } from "./span-name.ts";
 
 export interface SummaryOptions {
@@ -19,6 +25,7 @@ export function summaryLines(map: ImportedMap, options: SummaryOptions = {}): st
     sizeLine(map),
     ...endLines(map),
     ...ownerLines(map, ownersMax),
+    ...replicaLines(map, ownersMax),
     ...findingLines(map, findingsPerKind),
     isImportable(map) ? "can be imported" : "cannot be imported",
   ];
@@ -49,6 +56,14 @@ function ownerLines(map: ImportedMap, ownersMax: number): string[] {
   });
   const more = map.owners.length - lines.length;
   return more > 0 ? [...lines, `and ${more} more owners`] : lines;
+}
+
+function replicaLines(map: ImportedMap, nodesMax: number): string[] {
+  const counts = replicaNodesOf(map).map(({ name, ranges }) => `${name} has ${ranges}`);
+  if (counts.length === 0) return [];
+  const more = counts.length > nodesMax ? `, and ${counts.length - nodesMax} more nodes` : "";
+  const shown = counts.slice(0, nodesMax).join(", ");
+  return [`replicas, up to ${replicasPerRange(map)} a range: ${shown}${more}`];
 }
 
 function findingLines(map: ImportedMap, perKind: number): string[] {

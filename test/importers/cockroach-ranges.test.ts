@@ -1,5 +1,6 @@
 // One invented listing of CockroachDB's ranges in each of the shell's formats, and damaged.
 import { expect, test } from "vitest";
+import { summaryLines } from "../../src/importers/summary.ts";
 import { findingsOf, importDetected, kindsOf, rangeTexts } from "./maps.ts";
 
 const ODD = String.raw`/10/"a|\",–"`;
@@ -47,9 +48,20 @@ test.each([
     `[/9, ${odd}) node-2`,
     `[${odd}, +inf) node-10`,
   ]);
-  expect(findingsOf(map, "replicas")[0]?.message).toContain(
-    "node-1 has 2, node-2 has 3, node-3 has 2, node-10 has 2",
+  expect(summaryLines(map)).toContain(
+    "replicas, up to 3 a range: node-1 has 2, node-10 has 2, node-2 has 3, node-3 has 2",
   );
+});
+
+test.each([
+  ["voting_replicas", "{2,1}"],
+  ["non_voting_replicas", "{3}"],
+  ["learner_replicas", "{3,4}"],
+])("with the column %s, only voters become replicas", (column, cell) => {
+  const map = importDetected(
+    `${NAMES.join("\t")}\t${column}\nNULL\tNULL\t1\t{1,2,2,3}\t1\t${cell}\n`,
+  );
+  expect(map.ranges[0]?.replicas).toEqual(["node-1", "node-2"]);
 });
 
 test.each([
@@ -62,6 +74,7 @@ test.each([
   ["} | 2", "} | x", "malformedLine", "lease_holder"],
   ["end_key", "other", "malformedLine", "no column end_key"],
   ["{1,2,3}", "{1,3}", "contradiction", "node-2 is not among"],
+  ["{1,2,3}", "{1,2}", "replicas", "fewer than 3 replicas in line 5"],
   ["} | 2", "} | NULL", "missingOwner", "line 5"],
   ["start_key | end_key", "pretty | result", "otherFormat", "RELOCATE"],
 ] as const)("%s changed to %s is reported as %s", (from, to, kind, words) => {

@@ -7,6 +7,8 @@ import {
   type ImportedMap,
   isImportable,
   MAP_FORMATS,
+  replicaNodesOf,
+  replicasPerRange,
   withError,
 } from "../../importers/imported-map.ts";
 import type { MapFormat } from "../../importers/imported-map.ts";
@@ -20,7 +22,7 @@ import type { CliContext, CommandModule, JsonValue } from "../context.ts";
 import { gatherPairs, parseName } from "../directory/options.ts";
 import { CliError, usageError } from "../failure.ts";
 import { addExamples } from "../help.ts";
-import { ownerIdError, withOwnerIdFinding } from "../import/owner-ids.ts";
+import { ownerIdError, withOwnerIdFinding, withReplicaLimitFinding } from "../import/owner-ids.ts";
 import { readText } from "../import/read-input.ts";
 import { sendImport } from "../import/send-import.ts";
 import { headerJson } from "../render/json.ts";
@@ -33,6 +35,7 @@ interface ImportVerbOptions {
   readonly apply?: boolean;
   readonly as?: Readonly<Record<string, string>>;
   readonly data?: KeyspaceRecord["dataKind"];
+  readonly replicas: boolean;
   readonly extend?: boolean;
   readonly datacenter?: string;
 }
@@ -60,7 +63,7 @@ export function importCommand(world: VerbWorld): CommandModule {
         )
         .option(
           "--as <old=new>",
-          "map an owner in the file to a storage node id; repeatable",
+          "map an owner or replica in the file to a storage node id; repeatable",
           gatherPairs,
         )
         .addOption(
@@ -68,6 +71,10 @@ export function importCommand(world: VerbWorld): CommandModule {
             "--data <kind>",
             "where a new keyspace's data is stored; none: owners are stateless (default: local)",
           ).choices(["none", "shared", "local"]),
+        )
+        .option(
+          "--no-replicas",
+          "import only the owners, and ignore the replicas that the file lists",
         )
         .option("--extend", "extend the first and last range to the ends of the keyspace")
         .option("--datacenter <name>", "cassandra-ring: only this datacenter's tokens")
@@ -166,9 +173,18 @@ function readMap(file: string, chunks: Iterable<string>, options: ImportVerbOpti
       `the text looks like ${detected.format}: leave --format out`,
     );
   }
-  const renamed = renameOwners(map, options.as ?? {});
+  const renamed = renameOwners(options.replicas ? map : withoutReplicas(map), options.as ?? {});
   if (!renamed.ok) throw usageError(`--as: ${renamed.error}`);
-  return renamed.value;
+  return withReplicaLimitFinding(renamed.value);
+}
+
+function withoutReplicas(map: ImportedMap): ImportedMap {
+  return {
+    ...map,
+    ranges: map.ranges.map((range) => ({ ...range, replicas: undefined })),
+    findings: map.findings.filter(({ kind }) => kind !== "replicas"),
+    findingCounts: new Map([...map.findingCounts].filter(([kind]) => kind !== "replicas")),
+  };
 }
 
 function mapJson(map: ImportedMap): JsonValue {
@@ -184,6 +200,8 @@ function mapJson(map: ImportedMap): JsonValue {
       address: address ?? null,
       rangeCount: String(ranges),
     })),
+    replicasPerRange: replicasPerRange(map),
+    replicas: replicaNodesOf(map).map(({ name, ranges }) => ({ name, rangeCount: String(ranges) })),
     findings: map.findings.map(({ kind, severity, message, lines }) => ({
       kind,
       severity,

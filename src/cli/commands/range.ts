@@ -31,7 +31,7 @@ import { addExamples } from "../help.ts";
 import { durationToText } from "../render/duration.ts";
 import { headerJson, rangeJson, readJson } from "../render/json.ts";
 import { type EitherKind, spanText } from "../render/keys.ts";
-import { holderText, incarnationText, ownerText } from "../render/owner.ts";
+import { copiesText, holderText, incarnationText, ownerText } from "../render/owner.ts";
 import { type Column, countText, fieldLines, Table } from "../render/table.ts";
 import { type VerbWorld, withConnection } from "../verb-world.ts";
 import { registerCheck } from "../move/range-check.ts";
@@ -170,7 +170,10 @@ async function printTables(
   pages: AsyncGenerator<ListRangesAnswer>,
   kind: KeyspaceKind,
 ): Promise<Printed> {
-  const table = new Table(COLUMNS, { color: context.options.color });
+  const { color } = context.options;
+  const plain = new Table(COLUMNS, { color });
+  const withCopies = new Table([...COLUMNS, { title: "COPIES" }], { color });
+  let table = plain;
   let count = 0;
   let startOfRest: Bytes | undefined;
   for await (const { ranges, nextPageToken } of pages) {
@@ -179,6 +182,7 @@ async function printTables(
     if (last === undefined) continue;
     count += ranges.length;
     startOfRest = nextPageToken === "" ? undefined : last.descriptor.span.endKey;
+    if (ranges.some((record) => copiesText(record) !== "")) table = withCopies;
     const lines = table.lines(ranges.map((record) => rowOf(record, kind)));
     context.stdout.write(`${lines.join("\n")}\n`);
   }
@@ -218,7 +222,14 @@ async function printJson(
 function rowOf(record: RangeRecord, kind: KeyspaceKind): string[] {
   const { rangeId, span, epoch } = record.descriptor;
   const accepted = record.acceptedEpoch === 0 ? "-" : String(record.acceptedEpoch);
-  return [rangeId, spanText(span, kind), String(epoch), accepted, holderText(record)];
+  return [
+    rangeId,
+    spanText(span, kind),
+    String(epoch),
+    accepted,
+    holderText(record),
+    copiesText(record),
+  ];
 }
 
 async function showRange(world: VerbWorld, context: CliContext, rangeId: string): Promise<void> {
@@ -260,12 +271,8 @@ function rangeText(answer: GetRangeAnswer, kind: KeyspaceKind): string {
       ["lease left", durationToText(leaseRemainingMs)],
     );
   }
-  if (descriptor.replicas.length > 0) {
-    const copies = descriptor.replicas.map(
-      (one) => `${one.nodeId} (${one.inSync ? "in sync" : "being built"})`,
-    );
-    fields.push(["copies", copies.join(", ")]);
-  }
+  const copies = copiesText(range);
+  if (copies !== "") fields.push(["copies", copies]);
   if (range.overlapMs > 0) {
     const most = durationToText(range.overlapMs);
     fields.push(["granted at once", `an earlier owner may serve it for ${most} more`]);

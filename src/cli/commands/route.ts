@@ -16,7 +16,7 @@ import { printPastRoute } from "../history/past-route.ts";
 import { durationToText } from "../render/duration.ts";
 import { descriptorJson, readJson } from "../render/json.ts";
 import { type EitherKind, keyJson, keyText, spanText } from "../render/keys.ts";
-import { incarnationText, ownerText } from "../render/owner.ts";
+import { copiesText, incarnationText, ownerText } from "../render/owner.ts";
 import { countText, fieldLines } from "../render/table.ts";
 import { type VerbWorld, withConnection } from "../verb-world.ts";
 
@@ -92,13 +92,14 @@ async function showRoute(
       return printPastRoute(context, keyspace, await client.directory.lookupAt(request, call));
     }
     const answer = await client.directory.lookup({ keyspace: name, key: position, read }, call);
-    const { descriptor, addresses, intendedNodeId } = answer.route;
+    const { descriptor, addresses, intendedNodeId, intendedReplicas } = answer.route;
     context.print({
       json: () => ({
         ...(kind === "hash" ? { position: keyJson(position, kind) } : {}),
         range: descriptorJson(descriptor, kind),
         addresses,
         intendedNodeId: intendedNodeId ?? null,
+        ...(intendedReplicas && { intendedReplicas }),
         ...readJson(answer),
       }),
       text: () => routeText(answer, kind, hashedKey === undefined ? undefined : position),
@@ -122,6 +123,7 @@ function routeText(answer: LookupAnswer, kind: KeyspaceKind, hash: Bytes | undef
           ["owner", incarnationText(owner)],
           ["addresses", addresses.join(", ")],
         ];
+  const copies = copiesText(answer.route);
   const { staleness } = answer;
   const age =
     staleness === undefined
@@ -134,6 +136,7 @@ function routeText(answer: LookupAnswer, kind: KeyspaceKind, hash: Bytes | undef
     ["span", spanText(span, kind)],
     ["epoch", String(epoch)],
     ...owned,
+    ...(copies === "" ? [] : [["copies", copies] as const]),
     ["revision", String(answer.header.revision)],
     ...age,
   ]).join("\n");

@@ -14,8 +14,8 @@ export function importParts(ranges: readonly ImportedRange[]): ImportRow[][] {
   const parts: ImportRow[][] = [];
   let part: ImportRow[] = [];
   let bytes = 0;
-  for (const { span, owner } of ranges) {
-    const row = { startKey: span.startKey, intendedNodeId: owner };
+  for (const { span, owner, replicas } of ranges) {
+    const row = { startKey: span.startKey, intendedNodeId: owner, intendedReplicas: replicas };
     const rowBytes = rowBytesOf(row);
     if (part.length > 0 && (part.length === PART_ROWS_MAX || bytes + rowBytes > BULK_BYTES_MAX)) {
       parts.push(part);
@@ -31,5 +31,6 @@ export function importParts(ranges: readonly ImportedRange[]): ImportRow[][] {
 
 export function rowBytesOf(row: ImportRow): number {
   const nodeIdBytes = row.intendedNodeId === undefined ? 0 : utf8ToBytes(row.intendedNodeId).length;
-  return row.startKey.length + nodeIdBytes + ROW_OVERHEAD_BYTES;
+  const replicaBytes = row.intendedReplicas?.reduce((sum, id) => sum + id.length + 2, 0) ?? 0;
+  return row.startKey.length + nodeIdBytes + replicaBytes + ROW_OVERHEAD_BYTES;
 }

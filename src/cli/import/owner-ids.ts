@@ -1,8 +1,8 @@
-// Checks that a map's owners are valid storage node ids. The dry run and --apply share this check,
-// so that a map which passes the one does not fail the other.
-import { type ImportedMap, withError } from "../../importers/imported-map.ts";
+// Checks that a map's owners and replicas are valid storage node ids, and not too many. The dry run
+// and --apply share these checks, so that a map which passes the one does not fail the other.
+import { type ImportedMap, nodeNamesOf, withError } from "../../importers/imported-map.ts";
 import { EXIT } from "../../wire/errors.ts";
-import { NAME_CHARS_MAX } from "../../wire/limits.ts";
+import { NAME_CHARS_MAX, REPLICAS_MAX } from "../../wire/limits.ts";
 import { isName } from "../directory/options.ts";
 import { CliError } from "../failure.ts";
 import { countText } from "../render/table.ts";
@@ -15,9 +15,20 @@ export function withOwnerIdFinding(map: ImportedMap): ImportedMap {
   return withError(map, "invalidNodeId", `${error.message}; ${error.remedy}`);
 }
 
+export function withReplicaLimitFinding(map: ImportedMap): ImportedMap {
+  const over = map.ranges.find(({ replicas }) => (replicas?.length ?? 0) > REPLICAS_MAX);
+  if (over === undefined) return map;
+  const what = `line ${over.source.line}: a range has ${over.replicas?.length} replicas`;
+  return withError(
+    map,
+    "limitExceeded",
+    `${what}; the limit is ${REPLICAS_MAX}: list fewer, or add --no-replicas`,
+  );
+}
+
 /** Node ids are narrower than the names that other systems give to their nodes. */
 export function ownerIdError(map: ImportedMap): CliError | undefined {
-  const unfit = map.owners.filter(({ name }) => !isName(name)).map(({ name }) => name);
+  const unfit = [...nodeNamesOf(map)].filter((name) => !isName(name));
   const first = unfit[0];
   if (first === undefined) return undefined;
   const shown = unfit.slice(0, NAMES_SHOWN_MAX).join(", ");

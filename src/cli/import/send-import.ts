@@ -3,7 +3,7 @@
 import type { CallOptions } from "../../client/call.ts";
 import type { Client } from "../../client/client.ts";
 import { CoordinationError } from "../../client/errors.ts";
-import type { ImportedMap } from "../../importers/imported-map.ts";
+import { type ImportedMap, replicasPerRange } from "../../importers/imported-map.ts";
 import type { CommitImportAnswer, KeyspaceRecord } from "../../wire/api.ts";
 import { EXIT } from "../../wire/errors.ts";
 import { LEASE_MS_DEFAULT, RENEWALS_PER_LEASE } from "../../wire/limits.ts";
@@ -56,6 +56,7 @@ async function ensureKeyspace(
   map: ImportedMap,
   options: SendImportOptions,
 ): Promise<boolean> {
+  const replicas = replicasPerRange(map);
   const { keyspaces } = await listAllKeyspaces(client, options.call);
   const found = keyspaces.find((keyspace) => keyspace.name === options.keyspace);
   if (found !== undefined) {
@@ -67,7 +68,10 @@ async function ensureKeyspace(
       });
     }
     const misfit = misfitOf(found, map);
-    if (misfit === undefined) return false;
+    if (misfit === undefined) {
+      noteCopyCount(found, replicas, options);
+      return false;
+    }
     throw new CliError({
       message: `keyspace ${found.name} ${misfit}`,
       remedy: "import it into another keyspace",
@@ -75,20 +79,36 @@ async function ensureKeyspace(
     });
   }
   if (options.signal.aborted) throw interrupted();
+  const { dataKind = "local" } = options;
   const { keyspace } = await client.keyspaces.createKeyspace(
     {
       name: options.keyspace,
       kind: map.kind,
       hashFunction: map.hashFunction,
       leaseMode: "exclusive",
-      dataKind: options.dataKind ?? "local",
+      dataKind,
+      replicas: dataKind === "local" && replicas > 1 ? replicas : undefined,
       leaseDurationMs: LEASE_MS_DEFAULT,
       renewIntervalMs: Math.floor(LEASE_MS_DEFAULT / RENEWALS_PER_LEASE),
     },
     options.call,
   );
   options.note(`created keyspace ${keyspace.name}, kind ${keyspace.kind}`);
+  noteCopyCount(keyspace, replicas, options);
   return true;
+}
+
+function noteCopyCount(
+  { dataKind, name, replicas = 1 }: KeyspaceRecord,
+  listed: number,
+  { note }: SendImportOptions,
+): void {
+  if (listed === 0) return;
+  const keeps = `keyspace ${name} keeps ${countText(replicas, "copy", "copies")} of each range`;
+  if (dataKind !== "local")
+    note(`warning: with --data ${dataKind}, no data is copied to the replicas`);
+  else if (replicas === listed) note(keeps);
+  else note(`warning: ${keeps}, but the map lists up to ${listed}`);
 }
 
 /** Under another function every key would go astray. With `given`, callers bring the tokens. */

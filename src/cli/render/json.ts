@@ -69,6 +69,7 @@ export function rangeJson(record: RangeRecord, kind: KeyspaceKind): JsonObject {
     ...descriptorJson(record.descriptor, kind),
     successor: ownerJson(record.successor),
     intendedNodeId: record.intendedNodeId ?? null,
+    ...(record.intendedReplicas && { intendedReplicas: record.intendedReplicas }),
     acceptedEpoch: String(record.acceptedEpoch),
     handOverRevision: String(record.handOverRevision),
     overlapMs: String(record.overlapMs),

@@ -1,5 +1,5 @@
 // How an owner, or the lack of one, is named: UNOWNED stands out, and says for whom a range waits,
-// or who comes next.
+// or who comes next. Also how its copies are listed.
 import type { Owner, RangeRecord } from "../../wire/api.ts";
 
 /** The owner of a range in one cell. */
@@ -12,6 +12,18 @@ export function ownerText(owner: Owner | undefined, intendedNodeId: string | und
 export function holderText(record: RangeRecord): string {
   const text = ownerText(record.descriptor.owner, record.intendedNodeId);
   return record.successor === undefined ? text : `${text}, then ${record.successor.nodeId}`;
+}
+
+/** The range's copies, then the intended replicas that have none yet. May be empty. */
+export function copiesText({
+  descriptor: { owner, replicas },
+  intendedReplicas = [],
+}: Pick<RangeRecord, "descriptor" | "intendedReplicas">): string {
+  const copies = replicas.map((one) => `${one.nodeId} (${one.inSync ? "in sync" : "being built"})`);
+  const intended = intendedReplicas
+    .filter((id) => !replicas.some(({ nodeId }) => nodeId === id))
+    .map((id) => `${id} (${id === owner?.nodeId ? "owner" : "intended"})`);
+  return [...copies, ...intended].join(", ");
 }
 
 /** An owner and which of its processes. */

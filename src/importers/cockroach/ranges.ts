@@ -1,6 +1,6 @@
 /**
  * CockroachDB's ranges, from `SHOW RANGES` or `crdb_internal.ranges`. The leaseholder becomes the
- * owner. Replicas are checked against it and counted.
+ * owner, and the voting replicas become the intended replicas.
  */
 
 import { type Bytes, EMPTY_BYTES } from "../../base/bytes.ts";
@@ -9,13 +9,11 @@ import { isValidSpan } from "../../base/span.ts";
 import { cockroachKey } from "../../keys/cockroach.ts";
 import type { ParsedMap } from "../assemble.ts";
 import { type FindingList, linesToText } from "../findings.ts";
-import { type ImportedRange, sharingStart } from "../imported-map.ts";
+import { type ImportedRange, replicasPerRange, sharingStart } from "../imported-map.ts";
 import { MapSize } from "../limits.ts";
 import { linesOf, type TextInput } from "../lines.ts";
 import { invertedText } from "../span-name.ts";
 import { readRows, type Row } from "./table.ts";
-
-const NODES_SHOWN_MAX = 100;
 
 /** Bounds at or beyond the ends of what was listed. */
 const OPEN = {
@@ -24,14 +22,11 @@ const OPEN = {
 } as const;
 const NODE_ID = /^[1-9]\d{0,9}$/;
 
-interface ListedRange {
-  readonly range: ImportedRange;
-  readonly replicas: readonly string[];
-}
+/** An owner waits for every in-sync copy on each write, which CockroachDB never does for these. */
+const NOT_VOTING = ["non_voting_replicas", "learner_replicas"];
 
 export function parseCockroachRanges(text: TextInput, findings: FindingList): ParsedMap {
   const ranges: ImportedRange[] = [];
-  const replicaCounts = new Map<string, number>();
   const size = new MapSize();
   for (const row of readRows(linesOf(text), findings)) {
     const read = readRange(row, ranges.at(-1)?.span.endKey);
@@ -39,45 +34,56 @@ export function parseCockroachRanges(text: TextInput, findings: FindingList): Pa
       findings.unreadable(row.line, read.error);
       continue;
     }
-    const { range, replicas } = read.value;
+    const range = read.value;
     const { line } = range.source;
-    size.add(line, range.span);
+    size.add(line, range.span, range.replicas);
     if (!isValidSpan(range.span)) {
       const message = `${invertedText(range.span)}; descending columns cannot be imported`;
       findings.error("inverted", [line], `line ${line}: ${message}`);
       continue;
     }
-    if (range.owner !== undefined && replicas.length > 0 && !replicas.includes(range.owner)) {
+    if (range.owner !== undefined && range.replicas?.includes(range.owner) === false) {
       const message = `line ${line}: the leaseholder ${range.owner} is not among the replicas`;
       findings.warning("contradiction", [line], message);
     }
-    for (const node of replicas) {
-      if (!replicaCounts.has(node)) size.add(line);
-      replicaCounts.set(node, (replicaCounts.get(node) ?? 0) + 1);
-    }
     ranges.push(range);
   }
-  if (ranges.length > 0) summarize(ranges, replicaCounts, findings);
+  if (ranges.length > 0) summarize(ranges, findings);
   return { format: "cockroach-ranges", ranges, sourceRanges: ranges.length, findings };
 }
 
-function readRange(row: Row, previousEnd: Bytes | undefined): Result<ListedRange, string> {
+function readRange(row: Row, previousEnd: Bytes | undefined): Result<ImportedRange, string> {
   const [start, end] = [readBound(row, "start"), readBound(row, "end")];
   if (!start.ok) return start;
   if (!end.ok) return end;
   const holder = valueOf(row, "lease_holder");
   if (holder !== undefined && !NODE_ID.test(holder)) return failed("lease_holder is not a node id");
-  const list = /^\{(.*)\}$/.exec(valueOf(row, "replicas") ?? "{}")?.[1];
-  const ids = list === "" ? [] : list?.split(",").map((id) => id.trim());
-  if (ids?.every((id) => NODE_ID.test(id)) !== true) {
-    return failed("replicas is not a list of node ids, such as {1,2,3}");
-  }
+  const voters = readVoters(row);
+  if (!voters.ok) return voters;
   const range = {
     span: sharingStart({ startKey: start.value ?? EMPTY_BYTES, endKey: end.value }, previousEnd),
     owner: holder === undefined ? undefined : `node-${holder}`,
+    replicas: voters.value.length === 0 ? undefined : voters.value.map((id) => `node-${id}`),
     source: { line: row.line.number },
   };
-  return ok({ range, replicas: ids.map((id) => `node-${id}`) });
+  return ok(range);
+}
+
+function readVoters(row: Row): Result<string[], string> {
+  const voters = new Set<string>();
+  const listed = valueOf(row, "voting_replicas") === undefined ? "replicas" : "voting_replicas";
+  for (const column of [listed, ...NOT_VOTING]) {
+    const list = /^\{(.*)\}$/.exec(valueOf(row, column) ?? "{}")?.[1];
+    const ids = list === "" ? [] : list?.split(",").map((id) => id.trim());
+    if (ids?.every((id) => NODE_ID.test(id)) !== true) {
+      return failed(`${column} is not a list of node ids, such as {1,2,3}`);
+    }
+    for (const id of ids) {
+      if (column === listed) voters.add(id);
+      else voters.delete(id);
+    }
+  }
+  return ok([...voters].toSorted((a, b) => Number(a) - Number(b)));
 }
 
 function valueOf({ cells }: Row, column: string): string | undefined {
@@ -98,23 +104,23 @@ function readBound({ cells }: Row, side: "start" | "end"): Result<Bytes | undefi
   );
 }
 
-function summarize(
-  ranges: readonly ImportedRange[],
-  replicaCounts: ReadonlyMap<string, number>,
-  findings: FindingList,
-): void {
+function summarize(ranges: readonly ImportedRange[], findings: FindingList): void {
   const lines = ranges.flatMap(({ owner, source }) => (owner === undefined ? [source.line] : []));
   if (lines.length > 0) {
     const remedy = "SHOW RANGES ... WITH DETAILS lists it";
     findings.warning("missingOwner", lines, `no lease_holder in ${linesToText(lines)}; ${remedy}`);
   }
-  const counts = [...replicaCounts]
-    .toSorted(([a], [b]) => a.length - b.length || Number(a > b) - Number(a < b))
-    .map(([node, count]) => `${node} has ${count}`);
-  if (counts.length > 0) {
-    const more = counts.length > NODES_SHOWN_MAX ? ", ..." : "";
-    const shown = counts.slice(0, NODES_SHOWN_MAX).join(", ");
-    findings.info("replicas", [], `${shown}${more}; only leaseholders are granted ranges`);
+  const most = replicasPerRange({ ranges });
+  const short = ranges.flatMap(({ replicas = [], source }) =>
+    replicas.length < most ? [source.line] : [],
+  );
+  if (short.length > 0) {
+    const effect = `a new keyspace keeps ${most} copies of every range`;
+    findings.warning(
+      "replicas",
+      short,
+      `fewer than ${most} replicas in ${linesToText(short)}; ${effect}`,
+    );
   }
   const how = "the CLI takes keys as listed, and a program converts them with cockroachKey";
   findings.info("cockroachKeys", [], `boundaries keep CockroachDB's order: ${how}`);

@@ -69,6 +69,26 @@ test.each([
   expect(fake.keyspaces.get("demo")?.dataKind).toBe(dataKind);
 });
 
+test.each([
+  ['"a"', "must be a list of strings"],
+  ["[1]", "must be a list of strings"],
+  ['["a:1"]', "--as 'a:1=NODE'"],
+  [JSON.stringify("abcdefgh".split("")), "line 1: a range has 8 replicas"],
+])("the dry run rejects the replicas %s", async (replicas, words) => {
+  const run = await importFile(new FakeDirectory(), `{"owner":"a","replicas":${replicas}}`);
+  expect([run.exit, run.out]).toEqual([1, expect.stringContaining(words)]);
+});
+
+test("the dry run reports replicas under their new names, each once in a range", async () => {
+  const map = '{"owner":"a","replicas":["a","b","c"]}';
+  const run = await importFile(new FakeDirectory(), map, ["--as=b=x", "--as=c=x", "-o", "json"]);
+  expect(run.json()).toMatchObject({
+    replicasPerRange: 2,
+    replicas: [{ name: "a" }, { name: "x", rangeCount: "1" }],
+    findingCounts: { mergedOwners: "1" },
+  });
+});
+
 test("--data that contradicts an existing keyspace is a conflict", async () => {
   const fake = new FakeDirectory();
   await importFile(fake, GOOD, ["--apply", "--data", "shared"]);

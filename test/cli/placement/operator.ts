@@ -5,10 +5,12 @@ import { Prng } from "../../../src/base/prng.ts";
 import { balancerCommand } from "../../../src/cli/commands/balancer.ts";
 import { explainCommand } from "../../../src/cli/commands/explain.ts";
 import { grantCommand } from "../../../src/cli/commands/grant.ts";
+import { importCommand } from "../../../src/cli/commands/import.ts";
 import { keyspaceCommand } from "../../../src/cli/commands/keyspace.ts";
 import { moveCommand } from "../../../src/cli/commands/move.ts";
 import { nodeCommand } from "../../../src/cli/commands/node.ts";
 import { rangeCommand } from "../../../src/cli/commands/range.ts";
+import { routeCommand } from "../../../src/cli/commands/route.ts";
 import { statusCommand } from "../../../src/cli/commands/status.ts";
 import type { NodeWorld } from "../../../src/cli/node/run-node.ts";
 import type { VerbWorld } from "../../../src/cli/verb-world.ts";
@@ -26,6 +28,7 @@ const COMMAND_MS_MAX = 120_000;
 export interface RangeJson {
   readonly rangeId: string;
   readonly epoch: string;
+  readonly intendedReplicas?: readonly string[];
   readonly owner: { readonly nodeId: string } | null;
 }
 
@@ -38,6 +41,8 @@ export class Operator {
   #seed = 0;
   /** Set: the commands write to a terminal of this width. */
   columns: number | undefined;
+  /** What the commands read from any file. */
+  input = "";
 
   constructor(take = takeSeat) {
     this.#takeSeat = take;
@@ -109,8 +114,10 @@ export class Operator {
       explainCommand,
       balancerCommand,
       grantCommand,
+      importCommand,
       keyspaceCommand,
       rangeCommand,
+      routeCommand,
       statusCommand,
     ];
     const node = nodeCommand(world, this.#nodeWorld(world));
@@ -132,7 +139,7 @@ export class Operator {
         return Promise.resolve({ client, endpoints, channels });
       },
       catchInterrupt: () => ({ signal, dispose: () => undefined }),
-      readInput: () => [],
+      readInput: () => [Buffer.from(this.input)],
       wallNow: () => new Date(clock.nowMs()),
       sleep: (ms) => new Promise((resolve) => void clock.after(ms, resolve)),
     };
