@@ -2,8 +2,12 @@
  * Sends one server's mutations in batches on one stream (Ownership.Mutate), which saves both sides
  * an HTTP/2 stream per call. A caller cannot tell: each call has its own deadline and outcome.
  *
- * A batch holds the calls that were made while the previous one was being written, so no call waits
- * for company. A call that is alone, with no stream open, goes as an ordinary unary call.
+ * A batch holds the calls that were made while the previous one was being written. While the server
+ * has many calls, a small batch also waits briefly for the previous one's answer, as in Nagle's
+ * algorithm. Otherwise each answer from one shard's leader would start a smaller batch at every
+ * leader, and each batch costs a disk sync on every replica.
+ *
+ * A call that is alone, with no stream open, goes as an ordinary unary call.
  */
 
 import type { ClientDuplexStream } from "@grpc/grpc-js";
@@ -15,17 +19,25 @@ import { BATCH_BYTES, MUTATION_STREAM, type StreamedCall } from "../../wire/muta
 import { refusal } from "../../wire/refusal.ts";
 import type { MethodRow } from "../../wire/rpc.ts";
 
-/** When a stream is opened and closed. */
+/** When a stream is opened, written and closed. */
 export interface StreamTiming {
   /** A stream is opened for a call that follows another this closely. */
   readonly busyMs: number;
   /** An open stream takes a slot at the server, and keeps this process alive. */
   readonly idleMs: number;
+  /** The longest that a small batch is held back. */
+  readonly holdMs: number;
 }
 
-export const BURSTS: StreamTiming = { busyMs: 100, idleMs: 1_000 };
+export const BURSTS: StreamTiming = { busyMs: 100, idleMs: 1_000, holdMs: 20 };
 /** Outlasts the default renewal interval, so that a storage node keeps its stream. */
-export const RENEWALS: StreamTiming = { busyMs: 5_000, idleMs: 5_000 };
+export const RENEWALS: StreamTiming = { busyMs: 5_000, idleMs: 5_000, holdMs: 0 };
+/** With fewer unanswered calls no batch is held back, so a light load keeps its latency. */
+const CROWDED_CALLS = 16;
+/** Worth a disk sync of its own. Holding larger batches would leave the server waiting for them. */
+const FULL_BATCH = 64;
+/** A call is held back for at most a tenth of its time. */
+const HOLDS_PER_TIMEOUT = 10;
 /** After a server has rejected the stream. It may be upgraded, or have room again. */
 const UNARY_ONLY_MS = 30_000;
 /** Deadlines are checked at most this often, because each check looks at every call. */
@@ -59,6 +71,10 @@ export class MutationPipeline {
   readonly #sent = new Map<number, Call>();
   #stream: Stream | undefined;
   #isWriting = false;
+  #isFlushPlanned = false;
+  /** An unsent call has too little time to be held back. */
+  #isHurried = false;
+  #hold: NodeJS.Timeout | undefined;
   #lastId = 0;
   #lastCallMs = -Infinity;
   #unaryUntilMs = -Infinity;
@@ -86,15 +102,43 @@ export class MutationPipeline {
     if (!mayStream || request.length > BATCH_BYTES) return undefined;
     return new Promise((settle) => {
       const endMs = nowMs + timeoutMs;
-      if (this.#unsent.push({ row, request, context, endMs, settle }) === 1 && !this.#isWriting) {
-        process.nextTick(() => this.#flush());
-      }
+      this.#unsent.push({ row, request, context, endMs, settle });
+      this.#isHurried ||= timeoutMs < HOLDS_PER_TIMEOUT * this.#options.holdMs;
+      this.#planFlush();
       this.#wakeAt(endMs, nowMs);
     });
   }
 
+  #planFlush(): void {
+    if (this.#isFlushPlanned || this.#isWriting || this.#unsent.length === 0) return;
+    this.#isFlushPlanned = true;
+    const flush = (): void => {
+      this.#isFlushPlanned = false;
+      this.#flush();
+    };
+    // A batch that has waited also takes the calls that this turn's answers bring about.
+    if (this.#hold === undefined) process.nextTick(flush);
+    else setImmediate(flush);
+  }
+
   #flush(): void {
     if (this.#isWriting || this.#unsent.length === 0) return;
+    const { holdMs } = this.#options;
+    // Older calls may be stuck, in a shard without a quorum, and must not hold up the others.
+    const isAnswerDue = this.#sent.size >= CROWDED_CALLS && this.#sent.has(this.#lastId);
+    const mayHold = holdMs > 0 && !this.#isHurried && this.#unsent.length < FULL_BATCH;
+    if (!mayHold || !isAnswerDue) return this.#write();
+    this.#hold ??= setTimeout(() => this.#write(), holdMs);
+  }
+
+  #endHold(): void {
+    clearTimeout(this.#hold);
+    this.#hold = undefined;
+  }
+
+  #write(): void {
+    this.#endHold();
+    if (this.#unsent.length === 0) return;
     const opened = this.#open();
     if (!opened.ok) return this.#unsent.splice(0).forEach((call) => call.settle(opened));
     const nowMs = performance.now();
@@ -115,6 +159,7 @@ export class MutationPipeline {
       bytes += request.length;
     }
     this.#unsent.splice(0, taken);
+    this.#isHurried &&= this.#unsent.length > 0;
     if (calls.length === 0) return;
     const stream = opened.value;
     this.#isWriting = true;
@@ -165,6 +210,7 @@ export class MutationPipeline {
       this.#sent.delete(id);
       call?.settle(error === undefined ? call.row.decodeAnswer(response) : failed(error));
     }
+    this.#planFlush();
     if (this.#sent.size === 0)
       this.#wakeAt(this.#lastCallMs + this.#options.idleMs, performance.now());
   }
@@ -173,6 +219,7 @@ export class MutationPipeline {
     if (this.#stream !== stream) return;
     this.#stream = undefined;
     this.#isWriting = false;
+    this.#endHold();
     this.#options.onClosed(stream);
     clearTimeout(this.#timer);
     this.#timerDueMs = Infinity;
