@@ -4,7 +4,7 @@ import { EventEmitter } from "node:events";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { ok } from "../../src/base/result.ts";
 import { BURSTS, MutationPipeline, RENEWALS } from "../../src/client/grpc/mutation-pipeline.ts";
-import { MUTATION_STREAM } from "../../src/wire/mutation-stream.ts";
+import { MUTATION_STREAM, type StreamedCall } from "../../src/wire/mutation-stream.ts";
 
 beforeEach(() => void vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout", "performance"] }));
 afterEach(() => void vi.useRealTimers());
@@ -13,10 +13,11 @@ const ROW = { path: "/test", decodeAnswer: () => ok("streamed") };
 const turn = () => new Promise((resolve) => setImmediate(() => setImmediate(resolve)));
 
 /** A pipeline whose first batch is unanswered. */
-async function withUnanswered(count, timing = BURSTS) {
-  const batches = [];
-  const write = (bytes, done) => {
-    batches.push(MUTATION_STREAM.decodeRequest(bytes).value.calls);
+async function withUnanswered(count: number, timing = BURSTS) {
+  const batches: (readonly StreamedCall[])[] = [];
+  const write = (bytes: Buffer, done: () => void) => {
+    const batch = MUTATION_STREAM.decodeRequest(bytes);
+    if (batch.ok) batches.push(batch.value.calls);
     process.nextTick(done);
   };
   const stream = Object.assign(new EventEmitter(), { write });
@@ -28,10 +29,10 @@ async function withUnanswered(count, timing = BURSTS) {
     onClosed: () => {},
     alone: async () => ok("alone"),
   });
-  const send = async (length, timeoutMs = 2_000) => {
+  const send = async (length: number, timeoutMs = 2_000) => {
     const calls = Array.from({ length }, () => pipeline.call(ROW, Buffer.of(1), timeoutMs, {}));
     await turn();
-    return calls;
+    return { answers: Promise.all(calls.flatMap((call) => call ?? [])) };
   };
   const answerLast = () => {
     const outcomes = batches.at(-1).map(({ id }) => ({ id, response: Buffer.of(1) }));
@@ -78,7 +79,7 @@ test("held calls go alone, once, when the stream ends", async () => {
   const { send, sizes, stream } = await withUnanswered(16);
   const held = await send(2);
   stream.emit("end");
-  expect(await Promise.all(held)).toEqual([ok("alone"), ok("alone")]);
+  expect(await held.answers).toEqual([ok("alone"), ok("alone")]);
   expect(vi.getTimerCount()).toBe(0);
   expect(sizes()).toEqual([16]);
 });

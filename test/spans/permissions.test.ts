@@ -73,6 +73,6 @@ test("the shard map shows an identity only the split keys of its own keyspaces",
   await run(split("g"));
   const mapFor = (name: string) =>
     run(operatorOf(cluster, name).watchShardMap()[Symbol.asyncIterator]().next());
-  expect((await mapFor(keyspace)).value.keyspaces).toMatchObject([{ name: keyspace }]);
-  expect((await mapFor("other")).value.keyspaces).toEqual([]);
+  expect((await mapFor(keyspace)).value).toMatchObject({ keyspaces: [{ name: keyspace }] });
+  expect((await mapFor("other")).value).toMatchObject({ keyspaces: [] });
 });

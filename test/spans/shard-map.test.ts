@@ -2,17 +2,20 @@
 
 import { expect, test, vi } from "vitest";
 import { utf8ToBytes } from "../../src/base/bytes.ts";
+import type { WatchedShardMap } from "../../src/client/index.ts";
 import { join } from "../server/services/harness.ts";
 import { Sharded } from "../server/shards/sharded.ts";
 import { VirtualClients } from "../sim/virtual-clients.ts";
 import { ROOT, SHARD } from "../sim/virtual-cluster.ts";
+import { there } from "../there.ts";
 import { keyspace, PATIENT, splittable } from "./world.ts";
 
-const mapWatches = ({ opened }) => opened.filter(({ method }) => method === "watchShardMap");
-const groupsOf = (map) => map.keyspaces[0].spans.map(({ group }) => group);
+const mapWatches = ({ opened }: VirtualClients) =>
+  opened.filter(({ method }) => method === "watchShardMap");
+const groupsOf = (map: WatchedShardMap) => map.keyspaces[0].spans.map(({ group }) => group);
 
-function collect(stream) {
-  const items = [];
+function collect(stream: AsyncIterable<WatchedShardMap>) {
+  const items: WatchedShardMap[] = [];
   void (async () => {
     for await (const item of stream) items.push(item);
   })();
@@ -26,9 +29,11 @@ async function sevenServers() {
   await cluster.create(keyspace);
   const clients = new VirtualClients(cluster);
   const client = clients.client("reader");
-  const pass = (ms) => new Promise((resolve) => void cluster.clock.after(ms, resolve));
-  const lookup = (key, more = {}) => client.directory.lookup({ keyspace, key, ...more }, PATIENT);
-  const headerOf = async (key, more) => (await cluster.result(lookup(key, more))).header;
+  const pass = (ms: number) => new Promise((resolve) => void cluster.clock.after(ms, resolve));
+  const lookup = (key: string, more = {}) =>
+    client.directory.lookup({ keyspace, key, ...more }, PATIENT);
+  const headerOf = async (key: string, more = {}) =>
+    (await cluster.result(lookup(key, more))).header;
   const keepReading = async () => {
     for (;;) await lookup("a").then(() => pass(200));
   };
@@ -38,7 +43,7 @@ async function sevenServers() {
     client,
     headerOf,
     keepReading,
-    wait: (ms) => cluster.result(pass(ms)),
+    wait: (ms: number) => cluster.result(pass(ms)),
   };
 }
 
@@ -69,9 +74,9 @@ test("reads by key go to their shard's leader, and local ones stay at one replic
   expect(local.size).toBe(2);
   const { directory } = client;
   for (const read of [
-    (key) => directory.lookup({ keyspace, key }),
-    (key) => directory.lookupBatch({ keyspace, keys: [key] }),
-    (key) => directory.listRanges({ keyspace, span: { startKey: utf8ToBytes(key) } }),
+    (key: string) => directory.lookup({ keyspace, key }),
+    (key: string) => directory.lookupBatch({ keyspace, keys: [key] }),
+    (key: string) => directory.listRanges({ keyspace, span: { startKey: utf8ToBytes(key) } }),
   ]) {
     expect((await cluster.result(read("a"))).header.serverId).toBe(await cluster.leader(1));
     expect((await cluster.result(read("x"))).header.serverId).toBe(await cluster.leader(2));
@@ -142,18 +147,21 @@ test("a watch gets a map after each change, and none for other entries of the ro
   expect(maps.at(-1)).toMatchObject({ keyspaces: [], shards: [{ group: 1 }, { group: 2 }] });
 });
 
-test.each(["cutOff", "drain", "crash"])("a watch leaves a server after its %s", async (fault) => {
-  const { after, cluster, run, split } = await splittable();
-  const clients = new VirtualClients(cluster);
-  const maps = collect(clients.client("watcher").watchShardMap());
-  await run(after(100));
-  const [{ server }] = mapWatches(clients);
-  cluster[fault](server);
-  await run(after(12_000));
-  await run(split("e"));
-  expect(groupsOf(maps.at(-1))).toEqual([1, 2]);
-  expect(maps.at(-1).header.serverId).not.toBe(server);
-});
+test.each(["cutOff", "drain", "crash"] as const)(
+  "a watch leaves a server after its %s",
+  async (fault) => {
+    const { after, cluster, run, split } = await splittable();
+    const clients = new VirtualClients(cluster);
+    const maps = collect(clients.client("watcher").watchShardMap());
+    await run(after(100));
+    const { server } = there(mapWatches(clients)[0]);
+    cluster[fault](server);
+    await run(after(12_000));
+    await run(split("e"));
+    expect(groupsOf(maps.at(-1))).toEqual([1, 2]);
+    expect(maps.at(-1).header.serverId).not.toBe(server);
+  },
+);
 
 test("without a quorum of the root, reads still go to their shard's leader", async () => {
   const { cluster, headerOf, keepReading, wait } = await sevenServers();
