@@ -91,7 +91,10 @@ export class Admission {
   /** Made once, so that callers can cache their encodings. */
   readonly #noSlot: Readonly<Record<"reserved" | "ordinary", Refusal>>;
   #refusedCalls = 0;
-  readonly #watchesOf = new WeakMap<object, number>();
+  readonly #perConnection: Partial<Record<AdmissionClass, WeakMap<object, number>>> = {
+    watch: new WeakMap(),
+    shardMapWatch: new WeakMap(),
+  };
   #calls = 0;
   readonly #streams: Record<StreamClass, number> = {
     watch: 0,
@@ -143,12 +146,10 @@ export class Admission {
     if (isStream(kind)) {
       const { what, limit } = STREAM_LIMITS[kind];
       if (this.#streams[kind] >= this.#limits[limit]) return overloaded(what, this.#limits[limit]);
-      if (kind === "watch" && connection !== undefined) {
-        const { watchesPerConnectionMax: most } = this.#limits;
-        if (this.#countWatches(connection, 0) >= most)
-          return overloaded("watches on one connection", most);
-        this.#countWatches(connection, 1);
-      }
+      const { watchesPerConnectionMax: most } = this.#limits;
+      if (this.#countWatches(kind, connection, 0) >= most)
+        return overloaded(`${what} on one connection`, most);
+      this.#countWatches(kind, connection, 1);
       this.#streams[kind]++;
       return undefined;
     }
@@ -166,7 +167,7 @@ export class Admission {
 
   leave(kind: AdmissionClass, connection?: object): void {
     if (kind === "probe") return;
-    if (kind === "watch" && connection !== undefined) this.#countWatches(connection, -1);
+    this.#countWatches(kind, connection, -1);
     const left = isStream(kind) ? --this.#streams[kind] : --this.#calls;
     assert(left >= 0, "a slot is given back once");
   }
@@ -182,9 +183,11 @@ export class Admission {
     return Math.max(turnMs, logMs) * DELAYS_PER_TIMEOUT > timeoutMs ? TOO_SLOW : undefined;
   }
 
-  #countWatches(connection: object, change: number): number {
-    const watches = (this.#watchesOf.get(connection) ?? 0) + change;
-    this.#watchesOf.set(connection, watches);
+  #countWatches(kind: AdmissionClass, connection: object | undefined, change: number): number {
+    const counts = this.#perConnection[kind];
+    if (counts === undefined || connection === undefined) return 0;
+    const watches = (counts.get(connection) ?? 0) + change;
+    counts.set(connection, watches);
     return watches;
   }
 }

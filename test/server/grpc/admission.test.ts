@@ -103,3 +103,14 @@ test("a full server takes probes all the same, and streams of health and reflect
   }
   expect([admission.calls, admission.watches]).toEqual([5, 1]);
 });
+
+test("one connection cannot take every watch of the shard map, and keeps its other watches", () => {
+  const admission = new Admission({ ...LIMITS, watchesMax: 3 }, IDLE);
+  const connection = {};
+  expect(admission.enter("shardMapWatch", { connection })).toBeUndefined();
+  expect(admission.enter("shardMapWatch", { connection })?.reason).toBe("OVERLOADED");
+  expect(admission.enter("shardMapWatch", { connection: {} })).toBeUndefined();
+  expect(admission.enter("watch", { connection })).toBeUndefined();
+  admission.leave("shardMapWatch", connection);
+  expect(admission.enter("shardMapWatch", { connection })).toBeUndefined();
+});
