@@ -68,6 +68,11 @@ export class Servers {
     return this.#addresses;
   }
 
+  /** How many servers are known. One may have two addresses: an endpoint, and the one it states. */
+  get count(): number {
+    return this.#stated.size || this.#endpoints.length;
+  }
+
   channel(address: string): ServerChannel {
     let channel = this.#channels.get(address);
     if (channel === undefined) {

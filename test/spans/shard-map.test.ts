@@ -3,6 +3,7 @@
 import { expect, test, vi } from "vitest";
 import { utf8ToBytes } from "../../src/base/bytes.ts";
 import type { WatchedShardMap } from "../../src/client/index.ts";
+import { ok } from "../../src/base/result.ts";
 import { join } from "../server/services/harness.ts";
 import { Sharded } from "../server/shards/sharded.ts";
 import { VirtualClients } from "../sim/virtual-clients.ts";
@@ -188,4 +189,17 @@ test("a router refuses the watch by name, and its clients read on without asking
   expect(asked).toHaveBeenCalledTimes(1);
   const first = routed.watchShardMap()[Symbol.asyncIterator]().next();
   await expect(run(first)).rejects.toThrow("this is a router");
+});
+
+test("five servers with one shard are not watched, though each has two addresses", async () => {
+  const { after, client, clients, run } = await splittable({ count: 5 });
+  const aliased = (server) => ({ ...server, grpcAddress: `server-${server.serverId}:2` });
+  clients.tamper = ({ method }, answer) =>
+    method === "getStatus"
+      ? ok({ ...answer.value, servers: answer.value.servers.map(aliased) })
+      : answer;
+  expect((await run(client.cluster.getStatus({}))).servers).toHaveLength(5);
+  await run(client.directory.lookup({ keyspace, key: "a" }));
+  await run(after(100));
+  expect(mapWatches(clients)).toEqual([]);
 });

@@ -60,7 +60,7 @@ export class ShardMapCache {
   /** A read by key was sent to a server of the `expected` shard, and `answering` had the key. */
   noteRead(expected: GroupId | undefined, answering: GroupId): void {
     const { clock, servers } = this.#context;
-    const isPlain = answering === FIRST_SHARD && servers.addresses.length <= REPLICAS_MAX;
+    const isPlain = answering === FIRST_SHARD && servers.count <= REPLICAS_MAX;
     if (isPlain && this.#state === "unused") return;
     this.#usedAtMs = clock.nowMs();
     if (this.#state === "watching") return;
