@@ -262,6 +262,10 @@ class GrpcChannel implements ServerChannel {
     if (!bytes.ok) return bytes;
     const client = this.#connection.client();
     if (client === undefined) return failed(this.#notDialled());
+    // It has no shared stream to fall back on, so it waits until its reset can be paid.
+    if (row.path === METHODS.keyspaces.watchShardMap.path && !this.#resets.spend()) {
+      return failed(refusal("OVERLOADED", `${this.address}: too many new streams; back off`));
+    }
     const call = client.makeServerStreamRequest<Buffer, Buffer>(
       row.path,
       asIs,
