@@ -4,6 +4,7 @@ import { expect, test, vi } from "vitest";
 import { utf8ToBytes } from "../../src/base/bytes.ts";
 import type { WatchedShardMap } from "../../src/client/index.ts";
 import { ok } from "../../src/base/result.ts";
+import type { ClusterStatus, ServerStatus } from "../../src/wire/api.ts";
 import { join } from "../server/services/harness.ts";
 import { Sharded } from "../server/shards/sharded.ts";
 import { VirtualClients } from "../sim/virtual-clients.ts";
@@ -193,10 +194,13 @@ test("a router refuses the watch by name, and its clients read on without asking
 
 test("five servers with one shard are not watched, though each has two addresses", async () => {
   const { after, client, clients, run } = await splittable({ count: 5 });
-  const aliased = (server) => ({ ...server, grpcAddress: `server-${server.serverId}:2` });
+  const aliased = (server: ServerStatus) => ({
+    ...server,
+    grpcAddress: `server-${server.serverId}:2`,
+  });
   clients.tamper = ({ method }, answer) =>
     method === "getStatus"
-      ? ok({ ...answer.value, servers: answer.value.servers.map(aliased) })
+      ? ok({ ...answer.value, servers: (answer.value as ClusterStatus).servers.map(aliased) })
       : answer;
   expect((await run(client.cluster.getStatus({}))).servers).toHaveLength(5);
   await run(client.directory.lookup({ keyspace, key: "a" }));
