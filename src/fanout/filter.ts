@@ -10,12 +10,14 @@ import type { OrderedMap } from "../base/ordered-map.ts";
 import { type Span, spansOverlap } from "../base/span.ts";
 import type { Parties, RecordChange, ShardEvent } from "../machine/shard/events.ts";
 import type { RangeRecord } from "../machine/shard/types.ts";
+import type { CopyLists } from "./copy-bytes.ts";
 
 /** What watches look at in a record: a shard's own, or what a relay was told of it. */
 export type Watched = Pick<
   RangeRecord,
   "rangeId" | "keyspaceId" | "startKey" | "endKey" | "owner" | "successor" | "intendedNodeId"
-> & { readonly descriptorRevision?: number };
+> &
+  CopyLists & { readonly descriptorRevision?: number };
 
 export interface WatchFilter {
   /** undefined: all keyspaces; the span is then the whole one. */

@@ -8,6 +8,7 @@ import { assert, defined } from "../base/assert.ts";
 import type { Revision } from "../base/brands.ts";
 import type { EventCause, RecordChange, ShardEvent } from "../machine/shard/events.ts";
 import type { RangeRecord } from "../machine/shard/types.ts";
+import { copyBytes } from "./copy-bytes.ts";
 import {
   candidates,
   matchesChange,
@@ -328,8 +329,9 @@ function rangeIdOf({ after, before }: RecordChange<Watched>): string | undefined
 /** What a record takes on the wire beside its keys, about. */
 const RECORD_OVERHEAD_BYTES = 160;
 
-function recordBytes({ startKey, endKey }: Watched): number {
-  return RECORD_OVERHEAD_BYTES + startKey.length + (endKey?.length ?? 0);
+function recordBytes(record: Watched): number {
+  const { startKey, endKey } = record;
+  return RECORD_OVERHEAD_BYTES + startKey.length + (endKey?.length ?? 0) + copyBytes(record);
 }
 
 function changeBytes({ before, after }: RecordChange<Watched>): number {

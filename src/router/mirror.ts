@@ -192,11 +192,21 @@ export class Mirror {
   }
 
   #toMirrored(told: RangeRecord): Mirrored {
-    const { descriptor, intendedNodeId, successor } = told;
-    const { keyspace, owner, rangeId, span } = descriptor;
+    const { descriptor, intendedNodeId, intendedReplicas, successor } = told;
+    const { keyspace, owner, rangeId, replicas, span } = descriptor;
     const keyspaceId =
       this.#keyspaceIds.get(keyspace) ?? this.#listedIds.get(keyspace) ?? ++this.#lastSpareId;
     this.#keyspaceIds.set(keyspace, keyspaceId);
-    return { rangeId, keyspaceId, ...span, owner, successor, intendedNodeId, told };
+    return {
+      rangeId,
+      keyspaceId,
+      ...span,
+      owner,
+      successor,
+      intendedNodeId,
+      replicas,
+      intendedReplicas,
+      told,
+    };
   }
 }

@@ -17,6 +17,7 @@ import type { ShardState } from "../../../machine/shard/state.ts";
 import { untrustedNodeId } from "../../../machine/shard/grants/untrusted-marks.ts";
 import type { Descriptor, Header, KeyspaceRecord, RangeRecord, Route } from "../../../wire/api.ts";
 import type { RangeReplica } from "../../../wire/rpcs/records.ts";
+import { copyBytes, type CopyLists } from "../../../fanout/copy-bytes.ts";
 import { splitSpans } from "../spans/top-level.ts";
 import type { KeyspacePart } from "../spans/keyspace-parts.ts";
 
@@ -24,11 +25,9 @@ import type { KeyspacePart } from "../spans/keyspace-parts.ts";
 const RECORD_OVERHEAD_BYTES = 200;
 
 /** What a range's record takes in an answer, about. */
-export function recordBytes({
-  startKey,
-  endKey,
-}: Pick<MachineRange, "startKey" | "endKey">): number {
-  return RECORD_OVERHEAD_BYTES + startKey.length + (endKey?.length ?? 0);
+export function recordBytes(record: Pick<MachineRange, "startKey" | "endKey"> & CopyLists): number {
+  const { startKey, endKey } = record;
+  return RECORD_OVERHEAD_BYTES + startKey.length + (endKey?.length ?? 0) + copyBytes(record);
 }
 
 export function toDescriptor(state: ShardState, range: MachineRange): Descriptor {

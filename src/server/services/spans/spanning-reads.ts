@@ -58,7 +58,11 @@ export async function listAcross(
     const endsShard = beginsShard(nextPageToken);
     if (pages.push(page.value) === 1 && !endsShard) return page;
     const ranges = pages.flatMap((one) => one.ranges);
-    const bytes = ranges.reduce((sum, { descriptor }) => sum + recordBytes(descriptor.span), 0);
+    const bytes = ranges.reduce(
+      (sum, { descriptor: { replicas, span }, intendedReplicas }) =>
+        sum + recordBytes({ ...span, replicas, intendedReplicas }),
+      0,
+    );
     const pageSize = pageLimit(request) - ranges.length;
     if (!endsShard || pageSize === 0 || bytes > PAGE_BYTES_MAX / 2) {
       return ok({ ...joinStamps(pages), ranges, nextPageToken, otherHeaders: laterHeaders(pages) });

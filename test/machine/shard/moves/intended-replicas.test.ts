@@ -38,7 +38,7 @@ test("a snapshot keeps them, staged or committed, and equal lists share a status
   const loaded = new ShardMachine(GROUP);
   restore(loaded, snapshotOf(shard.machine));
   const { draft } = there(loaded.state.imports.get("i"));
-  expect(draft.bytes).toBe(4 * 100 + 3 + 9 * 40);
+  expect(draft.bytes).toBe(4 * 100 + 3 + 9 * 100);
   shard.commit("i", keyspaceId, LISTS.length);
   restore(loaded, snapshotOf(shard.machine));
   for (const { ranges } of [draft, there(loaded.state.keyspaces.get(keyspaceId))]) {
