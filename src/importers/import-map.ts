@@ -19,6 +19,8 @@ export interface ImportOptions {
   readonly extendOuterBounds?: boolean;
   /** cassandra-ring: reads this datacenter's table only. */
   readonly datacenter?: string;
+  /** Drops the replicas while reading, so that they count towards no limit. */
+  readonly ownersOnly?: boolean;
 }
 
 /** Chunks may be cut anywhere; they are read in order, line by line where the format allows. */
@@ -54,13 +56,13 @@ function parse(
 ): ParsedMap {
   switch (format) {
     case "jsonl":
-      return parseJsonl(text, findings);
+      return parseJsonl(text, findings, options);
     case "cassandra-ring":
       return parseCassandraRing(text, findings, options);
     case "redis-cluster":
       return parseRedisCluster(text, findings);
     case "cockroach-ranges":
-      return parseCockroachRanges(text, findings);
+      return parseCockroachRanges(text, findings, options);
     case "tikv-regions":
       return parseTikvRegions(text, findings);
   }

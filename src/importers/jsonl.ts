@@ -29,7 +29,11 @@ const JSON_STRINGS = /"(?:[^"\\]|\\.)*"(\s*:)?/g;
 /** A string, which is kept as it is, or an odd space or invisible character outside one. */
 const STRING_OR_MARK = /("(?:[^"\\]|\\.)*"?)|[\p{Z}\p{Cf}\p{Cc}]/gu;
 
-export function parseJsonl(input: TextInput, findings: FindingList): ParsedMap {
+export function parseJsonl(
+  input: TextInput,
+  findings: FindingList,
+  { ownersOnly }: { readonly ownersOnly?: boolean },
+): ParsedMap {
   const size = new MapSize();
   const ranges: ImportedRange[] = [];
   const emptyBoundaryLines: number[] = [];
@@ -42,7 +46,8 @@ export function parseJsonl(input: TextInput, findings: FindingList): ParsedMap {
       findings.unreadable({ ...line, isEnded }, row.error);
       continue;
     }
-    const { owner, replicas, hasEmptyBoundary } = row.value;
+    const { owner, hasEmptyBoundary } = row.value;
+    const replicas = ownersOnly ? undefined : row.value.replicas;
     const span = sharingStart(row.value.span, ranges.at(-1)?.span.endKey);
     size.add(line.number, span, replicas);
     if (hasEmptyBoundary) emptyBoundaryLines.push(line.number);

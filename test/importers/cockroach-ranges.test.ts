@@ -1,5 +1,6 @@
 // One invented listing of CockroachDB's ranges in each of the shell's formats, and damaged.
 import { expect, test } from "vitest";
+import { importMap } from "../../src/importers/import-map.ts";
 import { summaryLines } from "../../src/importers/summary.ts";
 import { findingsOf, importDetected, kindsOf, rangeTexts } from "./maps.ts";
 
@@ -79,4 +80,9 @@ test.each([
   ["start_key | end_key", "pretty | result", "otherFormat", "RELOCATE"],
 ] as const)("%s changed to %s is reported as %s", (from, to, kind, words) => {
   expect(findingsOf(importDetected(TABLE.replace(from, to)), kind)[0]?.message).toContain(words);
+});
+
+test("the reader itself drops the replicas if only owners are wanted", () => {
+  const { ranges } = importMap("cockroach-ranges", TABLE, { ownersOnly: true });
+  expect(ranges.map(({ replicas }) => replicas)).toEqual([undefined, undefined, undefined]);
 });

@@ -113,11 +113,14 @@ class Draft implements CopyPlan {
 
   /** Moves replicas that an import did not list to the intended nodes that have started since. */
   replaceStandIns(keyspace: CopiedKeyspace): void {
-    const targets = receivers(this.#view, keyspace.view).filter(({ isFlapping }) => !isFlapping);
+    // A failure pauses the whole node, because the shard remembers only the last few moves.
+    const targets = receivers(this.#view, keyspace.view).filter(
+      ({ isFlapping, nodeId, upMs }) =>
+        !isFlapping && upMs >= TUNING.settleMs && !this.#view.failedTargetIds.has(nodeId),
+    );
     for (const range of keyspace.withStandIns) {
       if (this.#slots.full("rules") !== undefined || !this.#spend(targets.length)) return;
-      // The range has all its copies, so a retry is no more urgent than balancing.
-      if (hasJustFailed(range, "balance")) continue;
+      if (range.ageMs < TUNING.residenceMs) continue;
       const { copyIds, intendedIds, ownerId } = range;
       const intended = targets.filter(({ nodeId }) => intendedIds.includes(nodeId));
       for (const fromNodeId of copyIds) {

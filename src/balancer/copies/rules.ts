@@ -29,9 +29,11 @@ export function mayReceive(
 export function awaitedIds(
   { cluster }: CopiesView,
   keyspace: KeyspaceView,
-  { ageMs, copyIds, intendedIds, retiredIds }: CopiedRange,
+  { ageMs, copyIds, intendedIds, ownerId, retiredIds }: CopiedRange,
 ): string[] {
   if (ageMs >= COPY_TUNING.intendedWaitMs || retiredIds.length > 0) return [];
+  // A stand-in shows that the range has waited already.
+  if (copyIds.some((id) => id !== ownerId && !intendedIds.includes(id))) return [];
   return intendedIds.filter((nodeId) => {
     const node = cluster.nodes.get(nodeId);
     const isRunning = node?.health === "up" && node.hasMover === true;

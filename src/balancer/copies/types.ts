@@ -44,6 +44,8 @@ export interface CopiesView {
   /** By node id. */
   readonly zones: ReadonlyMap<string, string>;
   readonly active: readonly MoveRecord[];
+  /** Nodes to which a move was aborted within `balanceRetryMs`. */
+  readonly failedTargetIds: ReadonlySet<string>;
 }
 
 /** A move to start. */

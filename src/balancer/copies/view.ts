@@ -29,10 +29,15 @@ export function copiesView(source: ViewSource): LiveCopiesView {
   const cluster = clusterView(source, local);
   const ranges = new Ranges(source);
   const zones = new Map([...shard.moves.movers.entries()].map(([id, { zone }]) => [id, zone]));
+  const sinceMs = source.logTimeMs - COPY_TUNING.balanceRetryMs;
+  const failed = shard.moves.finished
+    .toValues()
+    .filter(({ step, untilMs }) => step === "aborted" && untilMs > sinceMs);
   return {
     cluster,
     zones,
     active,
+    failedTargetIds: new Set(failed.map(({ toNodeId }) => toNodeId)),
     keyspaces: local.map((keyspace, at) => {
       const moves = active.filter((move) => move.keyspaceId === keyspace.terms.keyspaceId);
       return ranges.keyspaceOf(keyspace, cluster.keyspaces[at] as KeyspaceView, moves);

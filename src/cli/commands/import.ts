@@ -162,6 +162,7 @@ function readMap(file: string, chunks: Iterable<string>, options: ImportVerbOpti
   const { datacenter } = options;
   const map = importMap(format, detected.text, {
     extendOuterBounds: options.extend === true,
+    ownersOnly: !options.replicas,
     ...(datacenter === undefined ? {} : { datacenter }),
   });
   if (map.ranges.length === 0) {
@@ -173,18 +174,9 @@ function readMap(file: string, chunks: Iterable<string>, options: ImportVerbOpti
       `the text looks like ${detected.format}: leave --format out`,
     );
   }
-  const renamed = renameOwners(options.replicas ? map : withoutReplicas(map), options.as ?? {});
+  const renamed = renameOwners(map, options.as ?? {});
   if (!renamed.ok) throw usageError(`--as: ${renamed.error}`);
   return withReplicaLimitFinding(renamed.value);
-}
-
-function withoutReplicas(map: ImportedMap): ImportedMap {
-  return {
-    ...map,
-    ranges: map.ranges.map((range) => ({ ...range, replicas: undefined })),
-    findings: map.findings.filter(({ kind }) => kind !== "replicas"),
-    findingCounts: new Map([...map.findingCounts].filter(([kind]) => kind !== "replicas")),
-  };
 }
 
 function mapJson(map: ImportedMap): JsonValue {

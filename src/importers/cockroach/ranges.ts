@@ -25,7 +25,11 @@ const NODE_ID = /^[1-9]\d{0,9}$/;
 /** An owner waits for every in-sync copy on each write, which CockroachDB never does for these. */
 const NOT_VOTING = ["non_voting_replicas", "learner_replicas"];
 
-export function parseCockroachRanges(text: TextInput, findings: FindingList): ParsedMap {
+export function parseCockroachRanges(
+  text: TextInput,
+  findings: FindingList,
+  { ownersOnly }: { readonly ownersOnly?: boolean },
+): ParsedMap {
   const ranges: ImportedRange[] = [];
   const size = new MapSize();
   for (const row of readRows(linesOf(text), findings)) {
@@ -34,7 +38,7 @@ export function parseCockroachRanges(text: TextInput, findings: FindingList): Pa
       findings.unreadable(row.line, read.error);
       continue;
     }
-    const range = read.value;
+    const range = ownersOnly ? { ...read.value, replicas: undefined } : read.value;
     const { line } = range.source;
     size.add(line, range.span, range.replicas);
     if (!isValidSpan(range.span)) {

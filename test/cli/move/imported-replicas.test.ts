@@ -1,6 +1,7 @@
 // Replicas from a CockroachDB listing, from `cadastre import` to a failover.
 import { expect, test } from "vitest";
 import { COPY_TUNING } from "../../../src/balancer/copies/types.ts";
+import { TUNING } from "../../../src/balancer/types.ts";
 import { Movers } from "./movers.ts";
 
 const LISTING = "start_key\tend_key\treplicas\tlease_holder\nNULL\tNULL\t{1,2,3}\t1\n";
@@ -61,9 +62,40 @@ test("another node stands in for one that is late, until it starts", async () =>
   );
   await operator.wait(COPY_TUNING.intendedWaitMs + 5_000);
   expect(await movers.layout()).toEqual(["a:aby"]);
+  await operator.wait(TUNING.residenceMs);
   await movers.start("z");
-  await operator.wait(2_000);
+  expect(await movers.layout()).toEqual(["a:aby"]);
+  await operator.wait(TUNING.settleMs + 2_000);
   expect(await movers.layout()).toEqual(["a:ayz"]);
+});
+
+test("a range waits once, however many of its listed nodes are late", async () => {
+  const movers = await imported("a");
+  await movers.operator.wait(COPY_TUNING.intendedWaitMs + 10_000);
+  expect(await movers.layout()).toEqual(["a:abc"]);
+});
+
+test("a listed node that fails a copy is not tried again for each of its other ranges", async () => {
+  const movers = new Movers();
+  const { operator } = movers;
+  const bounds = [undefined, ...Array.from({ length: 19 }, (_, at) => `k${10 + at}`)];
+  operator.input = bounds
+    .map((start, at) =>
+      JSON.stringify({ start, end: bounds[at + 1], owner: "a", replicas: ["a", "z"] }),
+    )
+    .join("\n");
+  await operator.must("import map --keyspace kv --apply");
+  await movers.start("a", "b");
+  await operator.wait(COPY_TUNING.intendedWaitMs + 20_000);
+  let failures = 0;
+  movers.slow = () => {
+    failures++;
+    return { event: "failed" };
+  };
+  await movers.start("z");
+  await operator.wait(30_000);
+  expect(failures).toBeGreaterThan(0);
+  expect(failures).toBeLessThan(bounds.length);
 });
 
 test("the zone rule outranks the listing", async () => {

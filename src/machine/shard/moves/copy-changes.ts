@@ -9,20 +9,20 @@ import type { EntryScope, ShardState } from "../state.ts";
 import type { RangeReplica, RangeSlot } from "../types.ts";
 import { heldBy, mayOwn, retire } from "./copies.ts";
 
-/**
- * Publishes the new list to watchers, and to the owner's next renewal. `movedFromId` is the
- * node whose copy a move has replaced.
- */
+/** Publishes the new list to watchers, and to the owner's next renewal. */
 export function setCopies(
   state: ShardState,
   scope: EntryScope,
   slot: RangeSlot,
   replicas: readonly RangeReplica[],
-  movedFromId?: string,
+  move?: { readonly fromNodeId: string | undefined; readonly toNodeId: string },
 ): void {
   const before = slot.record;
-  // The planner would undo a move whose source stayed an intended replica.
-  const wanted = before.intendedReplicas?.filter((nodeId) => nodeId !== movedFromId);
+  // The planner would undo a move, unless the intended replicas followed it.
+  const moved = before.intendedReplicas?.map((id) =>
+    id === move?.fromNodeId ? move.toNodeId : id,
+  );
+  const wanted = moved && [...new Set(moved)];
   const isMet = wanted?.every((id) =>
     replicas.some(({ inSync, nodeId }) => inSync && nodeId === id),
   );

@@ -119,7 +119,9 @@ export function afterRestore(state: ShardState): void {
     for (const slot of ranges.values()) {
       const { record } = slot;
       if (record.replicas.length > 0)
-        changeSlot(state, slot, { record: { ...record, replicas: [] } });
+        changeSlot(state, slot, {
+          record: { ...record, replicas: [], intendedReplicas: undefined },
+        });
     }
   }
 }

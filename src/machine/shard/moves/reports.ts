@@ -151,6 +151,6 @@ function swapCopies(state: ShardState, scope: EntryScope, slot: RangeSlot, move:
   const replicas = slot.record.replicas
     .filter(({ nodeId }) => nodeId !== fromNodeId)
     .map((copy) => (copy.nodeId === toNodeId ? { ...copy, inSync: true } : copy));
-  setCopies(state, scope, slot, replicas, fromNodeId);
+  setCopies(state, scope, slot, replicas, move);
   if (isListed) retire(state, slot.record, fromNodeId, options.settleMs);
 }

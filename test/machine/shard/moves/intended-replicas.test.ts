@@ -3,6 +3,7 @@ import { expect, test } from "vitest";
 import { utf8ToBytes } from "../../../../src/base/bytes.ts";
 import { decode, encode } from "../../../../src/base/codec.ts";
 import { ShardMachine } from "../../../../src/machine/shard/machine.ts";
+import { afterRestore } from "../../../../src/machine/shard/moves/hooks.ts";
 import { rangeRecordCodec } from "../../../../src/machine/shard/ranges/record-codec.ts";
 import { there } from "../../../there.ts";
 import { restore, snapshotOf } from "../../snapshots.ts";
@@ -73,8 +74,15 @@ test("only a move makes one a copy, and the list ends when all are in sync (law 
   expect(shard.range(rangeId).intendedReplicas).toBeUndefined();
 });
 
-test("a node whose copy is moved away is no longer intended", () => {
+test("a move puts its destination in the place of its source", () => {
   const { rangeId, shard } = owned();
   shard.moveTo(rangeId, "d");
-  expect(shard.range(rangeId).intendedReplicas).toEqual(["b", "c"]);
+  expect(shard.range(rangeId).intendedReplicas).toEqual(["d", "b", "c"]);
+});
+
+test("a range that loses its copies in a restore waits for no listed node", () => {
+  const { rangeId, shard } = owned();
+  shard.replicate(rangeId, "d");
+  afterRestore(shard.machine.state);
+  expect(shard.range(rangeId)).toMatchObject({ replicas: [], intendedReplicas: undefined });
 });
