@@ -48,7 +48,8 @@ test("in a keyspace imported from CockroachDB, and only there, keys are as it pr
   expect((await run('route /"oslo"/9 --keyspace db')).out).toContain("intended for node-1");
   expect((await run('route /"oslo"/100 --keyspace db')).out).toContain("intended for node-2");
   const listed = await run('range list db --span /"oslo"/30../"riga"');
-  expect(listed.out.match(/node-\d/g)).toEqual(["node-2", "node-4"]);
+  const owners = listed.out.split("\n").flatMap((line) => /node-\d/.exec(line)?.[0] ?? []);
+  expect(owners).toEqual(["node-2", "node-4"]);
   await run("keyspace create paths --split-at /a,/c");
   expect((await run("route /b --keyspace paths")).out).toContain("[/a, /c)");
 });
