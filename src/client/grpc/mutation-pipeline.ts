@@ -72,8 +72,6 @@ export class MutationPipeline {
   #stream: Stream | undefined;
   #isWriting = false;
   #isFlushPlanned = false;
-  /** An unsent call has too little time to be held back. */
-  #isHurried = false;
   #hold: NodeJS.Timeout | undefined;
   #lastId = 0;
   #lastCallMs = -Infinity;
@@ -103,7 +101,6 @@ export class MutationPipeline {
     return new Promise((settle) => {
       const endMs = nowMs + timeoutMs;
       this.#unsent.push({ row, request, context, endMs, settle });
-      this.#isHurried ||= timeoutMs < HOLDS_PER_TIMEOUT * this.#options.holdMs;
       this.#planFlush();
       this.#wakeAt(endMs, nowMs);
     });
@@ -126,8 +123,10 @@ export class MutationPipeline {
     const { holdMs } = this.#options;
     // Older calls may be stuck, in a shard without a quorum, and must not hold up the others.
     const isAnswerDue = this.#sent.size >= CROWDED_CALLS && this.#sent.has(this.#lastId);
-    const mayHold = holdMs > 0 && !this.#isHurried && this.#unsent.length < FULL_BATCH;
+    const mayHold = holdMs > 0 && this.#unsent.length < FULL_BATCH;
     if (!mayHold || !isAnswerDue) return this.#write();
+    const soonMs = performance.now() + HOLDS_PER_TIMEOUT * holdMs;
+    if (this.#unsent.some(({ endMs }) => endMs < soonMs)) return this.#write();
     this.#hold ??= setTimeout(() => this.#write(), holdMs);
   }
 
@@ -159,7 +158,6 @@ export class MutationPipeline {
       bytes += request.length;
     }
     this.#unsent.splice(0, taken);
-    this.#isHurried &&= this.#unsent.length > 0;
     if (calls.length === 0) return;
     const stream = opened.value;
     this.#isWriting = true;

@@ -21,7 +21,7 @@ const IDLE_MS = 1_000;
 /** An ended watch is not started again for this long, unless an answer contradicts the copy. */
 const REST_MS = 30_000;
 /** No shard has more replicas, so in a larger cluster some servers lack even the first shard. */
-const REPLICAS_MAX = 5;
+const SHARD_SERVERS_MAX = 5;
 
 interface Cached extends KeyspaceShards {
   /** Of the root. */
@@ -60,7 +60,7 @@ export class ShardMapCache {
   /** A read by key was sent to a server of the `expected` shard, and `answering` had the key. */
   noteRead(expected: GroupId | undefined, answering: GroupId): void {
     const { clock, servers } = this.#context;
-    const isPlain = answering === FIRST_SHARD && servers.count <= REPLICAS_MAX;
+    const isPlain = answering === FIRST_SHARD && servers.count <= SHARD_SERVERS_MAX;
     if (isPlain && this.#state === "unused") return;
     this.#usedAtMs = clock.nowMs();
     if (this.#state === "watching") return;
