@@ -103,3 +103,26 @@ test("a move is aborted when its destination is drained meanwhile", async () => 
   await world.cadastre.client.ownership.drainNode({ nodeId: "b" });
   expect((await world.reached(move, "aborted")).reason).toBe("b is draining");
 });
+
+test.each([1, 2, 3, 4, 5, 6])(
+  "a copy that resumes after batch %i was lost has nothing from the sender's earlier tenure",
+  async (lost) => {
+    const world = await MoverWorld.start("ab", TWO);
+    const keys = Array.from({ length: 20 }, (_, at) => `key${(at * 7) % 20}`);
+    for (const key of keys) await world.append(key, "x".repeat(500));
+    await world.move("b");
+    for (const key of keys) await world.append(key, "new");
+    await world.move("a");
+    const expected = world.contents("a");
+    await world.start("c");
+    await world.pass(200);
+    let batches = 0;
+    world.fault = ({ request, to }) =>
+      to === "c" && request.kind === "batch" && ++batches === lost
+        ? Promise.reject(new Error("connection reset"))
+        : undefined;
+    await world.reached(await world.startMove("c", { maxBytesPerSecond: 20_000 }), "settle");
+    expect(batches).toBeGreaterThan(lost);
+    expect(world.contents("c")).toEqual(expected);
+  },
+);

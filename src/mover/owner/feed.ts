@@ -210,6 +210,9 @@ function cursorFor(copy: Holding, own: Holding, nodeId: string): Cursor[] {
   if (!version || !since || !spansOverlap(copy.span, own.span)) return [];
   const span = common(copy.span, own.span);
   if (version.nodeId === nodeId && version.epoch >= since.epoch) {
+    // A copy that broke off while it was sent the receipts stands before this tenure. The log there
+    // has values that other owners have overwritten since, so the copy must start afresh.
+    if (version.to < since.position) return [];
     return [{ span, from: version.from, to: version.to }];
   }
   const isSameLog = base?.nodeId === version.nodeId && base.epoch === version.epoch;
