@@ -5,13 +5,15 @@
  *   1  the first release
  *   2  automatic placement, draining and removing storage nodes, deleting keyspaces
  *   3  moves and range replicas, updating storage nodes, roles, backup and restore
+ *   4  a minimum of in-sync copies, owners that step down, data checks, purges, restore by position
  */
 
 export const FIRST_VERSION = 1;
 export const PLACEMENT_VERSION = 2;
 export const MOVES_VERSION = 3;
+export const COPIES_VERSION = 4;
 /** The highest that this program supports. */
-export const SUPPORTED_VERSION: number = MOVES_VERSION;
+export const SUPPORTED_VERSION: number = COPIES_VERSION;
 
 /** How long a request for a new feature waits for a cluster that is about to raise its version. */
 export const VERSION_WAIT_MS = 3_000;
