@@ -29,3 +29,6 @@ export function upgradeNeededText(
     "upgrade and start every server (`cadastre status` shows their versions)"
   );
 }
+
+/** The replication protocol of storage nodes that keep law 38. Earlier nodes state none. */
+export const COPIES_PROTOCOL = 2;

@@ -98,3 +98,8 @@ export const PAUSE_MS_MAX: number = 7 * 24 * 3_600_000;
 
 /** More metadata shards than a server can host; a first bound, not a promise. */
 export const SHARDS_MAX = 64;
+
+/** The longest that a keyspace's repair may wait for a node that is down. */
+export const REPAIR_AFTER_MS_MAX = 86_400_000;
+/** The nodes in each list of a check-in and of its answer. */
+export const PROBES_MAX = 64;

@@ -4,12 +4,18 @@
  */
 
 import type { Epoch, GroupId, Incarnation, Revision } from "../../base/brands.ts";
-import { MOVES_VERSION } from "../../base/cluster-version.ts";
+import { COPIES_VERSION, MOVES_VERSION } from "../../base/cluster-version.ts";
 import type { Span } from "../../base/span.ts";
-import { ADDRESS_CHARS_MAX, HOLDINGS_MAX, ITEMS_MAX, WHY_CHARS_MAX } from "../limits.ts";
+import {
+  ADDRESS_CHARS_MAX,
+  HOLDINGS_MAX,
+  ITEMS_MAX,
+  PROBES_MAX,
+  WHY_CHARS_MAX,
+} from "../limits.ts";
 import { type Codec, Flaw, mapped, optional } from "../protobuf/codec.ts";
 import { list, message } from "../protobuf/messages.ts";
-import { enumOf, text, uint32, uint64, word } from "../protobuf/scalars.ts";
+import { enumOf, flag, text, uint32, uint64, word } from "../protobuf/scalars.ts";
 import { type Loose, type Need, onRange, type Rpc, unary } from "../rpc.ts";
 import {
   type Header,
@@ -63,10 +69,26 @@ export interface DeletionRef {
   readonly deletionId: Revision;
 }
 
+export interface MoverAddress {
+  readonly nodeId: string;
+  readonly address: string;
+}
+
+const moverAddress: Codec<MoverAddress> = message({
+  nodeId: name,
+  address: text({ max: ADDRESS_CHARS_MAX }),
+});
+
 export interface Deletion extends DeletionRef {
   readonly keyspace: string;
   readonly span: Span;
   readonly retiredEpoch: Epoch;
+  /** Where the node stores the keyspace: its name, or name@epochFloor. */
+  readonly namespace?: string | undefined;
+  /** The keyspace was deleted with `purgeData`. */
+  readonly isPurge?: boolean | undefined;
+  /** The owner of the span's first key, to compare with before deleting. */
+  readonly keeper?: MoverAddress | undefined;
 }
 
 export interface CheckInRequest {
@@ -74,6 +96,14 @@ export interface CheckInRequest {
   readonly group: GroupId;
   readonly address: string;
   readonly deleted: readonly DeletionRef[];
+  /** The node's replication protocol. Absent: a node before 0.3.0. */
+  readonly protocol?: number | undefined;
+  /** Why the node's store fails. */
+  readonly storeError?: string | undefined;
+  /** The nodes that its links do not reach. */
+  readonly unreachable?: readonly string[] | undefined;
+  /** Those of its `probes` that it reaches. */
+  readonly reached?: readonly string[] | undefined;
 }
 
 export interface CheckInAnswer {
@@ -81,6 +111,14 @@ export interface CheckInAnswer {
   readonly deletions: readonly Deletion[];
   /** 0: no report is wanted. */
   readonly checkId: Revision;
+  /** The protocol that the shard has recorded for this process. */
+  readonly protocol?: number | undefined;
+  /** Changes whenever a keyspace's `minInSync` does. */
+  readonly keyspacesRevision?: Revision | undefined;
+  /** Nodes to try, because a third node reaches neither them nor the caller. */
+  readonly probes?: readonly MoverAddress[] | undefined;
+  /** With `checkId`: the data of in-sync copies is to be compared too. */
+  readonly checksData?: boolean | undefined;
 }
 
 /** Offers a node for moves, and fetches its orders to delete. Call it about once a second. */
@@ -99,6 +137,10 @@ export const checkIn: Rpc<"moves", CheckInRequest, CheckInAnswer> = unary("moves
       form: "printable ASCII without spaces",
     }),
     deleted: list(message({ rangeId: name, deletionId: uint64({ min: 1 }) }), { max: ITEMS_MAX }),
+    protocol: optional(uint32()),
+    storeError: optional(text({ max: WHY_CHARS_MAX })),
+    unreachable: optional(list(name, { max: PROBES_MAX })),
+    reached: optional(list(name, { max: PROBES_MAX })),
   }),
   answer: message({
     header,
@@ -109,9 +151,16 @@ export const checkIn: Rpc<"moves", CheckInRequest, CheckInAnswer> = unary("moves
         keyspace: name,
         span,
         retiredEpoch: uint64(),
+        namespace: optional(text({ max: WHY_CHARS_MAX })),
+        isPurge: flag,
+        keeper: optional(moverAddress),
       }),
     ),
     checkId: uint64(),
+    protocol: optional(uint32()),
+    keyspacesRevision: optional(uint64()),
+    probes: optional(list(moverAddress)),
+    checksData: flag,
   }),
 });
 
@@ -156,7 +205,17 @@ export const getCopy: Rpc<
   complete: inDefaultShard,
 });
 
-export type CopyEvent = "copying" | "catchingUp" | "caughtUp" | "confirmed" | "failed";
+export type CopyEvent =
+  | "copying"
+  | "catchingUp"
+  | "caughtUp"
+  | "confirmed"
+  | "failed"
+  | "withdrawn"
+  | "stepDown"
+  | "isolated";
+
+const EVENTS_OF_VERSION_4: ReadonlySet<CopyEvent> = new Set(["withdrawn", "stepDown", "isolated"]);
 
 export interface CopyReport extends CopyRef {
   readonly epoch: Epoch;
@@ -200,6 +259,9 @@ const copyReport: Codec<CopyReport> = message(
       caughtUp: "CAUGHT_UP",
       confirmed: "CONFIRMED",
       failed: "COPY_FAILED",
+      withdrawn: "COPY_WITHDRAWN",
+      stepDown: "STEP_DOWN",
+      isolated: "ISOLATED",
     }),
     position: optional(dataPosition),
     progress: optional(copyProgress),
@@ -233,6 +295,10 @@ export const reportCopies: Rpc<"moves", ReportCopiesRequest, ReportCopiesAnswer>
   "ReportCopies",
   {
     ...IN_GROUP,
+    needs: ({ reports }) =>
+      reports.some(({ event }) => EVENTS_OF_VERSION_4.has(event))
+        ? [COPIES_VERSION, "stepping down or withdrawing a hand-over"]
+        : IN_GROUP.needs(),
     role: "node",
     isRoutine: true,
     retry: "idempotent",
@@ -252,11 +318,28 @@ export interface Holding {
   readonly epoch: Epoch;
 }
 
+/** What a node has found out about the data of the copy on `nodeId`. */
+export interface DataFinding extends Holding {
+  readonly kind: "dataDiffers" | "dataUnchecked" | "keptCopy";
+  readonly nodeId: string;
+  readonly rangeId?: string | undefined;
+}
+
+const dataFinding: Codec<DataFinding> = message({
+  kind: word("dataDiffers", "dataUnchecked", "keptCopy"),
+  nodeId: name,
+  keyspace: name,
+  span,
+  rangeId: optional(name),
+  epoch: uint64(),
+});
+
 export interface ReportHoldingsRequest {
   readonly owner: Owner;
   readonly group: GroupId;
   readonly checkId: Revision;
   readonly holdings: readonly Holding[];
+  readonly findings?: readonly DataFinding[] | undefined;
 }
 
 /** Answers the `checkId` of a check-in. */
@@ -272,6 +355,7 @@ export const reportHoldings: Rpc<"moves", ReportHoldingsRequest, HeaderAnswer> =
       group: uint32(),
       checkId: uint64({ min: 1 }),
       holdings: list(message({ keyspace: name, span, epoch: uint64() }), { max: HOLDINGS_MAX }),
+      findings: optional(list(dataFinding, { max: ITEMS_MAX })),
     }),
     answer: headerAnswer,
   },

@@ -5,7 +5,7 @@
 
 import type { GroupId, Revision } from "../../base/brands.ts";
 import type { Bytes } from "../../base/bytes.ts";
-import { MOVES_VERSION, PLACEMENT_VERSION } from "../../base/cluster-version.ts";
+import { COPIES_VERSION, MOVES_VERSION, PLACEMENT_VERSION } from "../../base/cluster-version.ts";
 import {
   LEASE_MS_DEFAULT,
   LEASE_MS_MAX,
@@ -13,6 +13,7 @@ import {
   REASSIGN_MS_MAX,
   RENEW_MS_MIN,
   renewMsMax,
+  REPAIR_AFTER_MS_MAX,
   REPLICAS_MAX,
 } from "../limits.ts";
 import { type Codec, Flaw, optional, refined } from "../protobuf/codec.ts";
@@ -65,7 +66,15 @@ export function usesPlacement(settings: PlacementSettings): boolean {
   return placement === "auto" || reassignAfterMs > 0 || Object.keys(requiredLabels).length > 0;
 }
 
-export interface KeyspaceRecord extends PlacementSettings {
+/** How a keyspace's copies are kept (law 38). An update leaves an omitted field unchanged. */
+export interface CopySettings {
+  /** No write is acknowledged with fewer in-sync copies, the owner's included. Default 1. */
+  readonly minInSync?: number | undefined;
+  /** How long repair waits for a node. Default (0): the larger of `reassignAfterMs` and 20 s. */
+  readonly repairAfterMs?: number | undefined;
+}
+
+export interface KeyspaceRecord extends PlacementSettings, CopySettings {
   readonly name: string;
   readonly keyspaceId: number;
   readonly kind: KeyspaceKind;
@@ -118,12 +127,14 @@ interface LeaseTerms {
   readonly renewIntervalMs: number;
 }
 
-const changeableSettings: Fields<LeaseTerms & PlacementSettings> = {
+const changeableSettings: Fields<LeaseTerms & PlacementSettings & CopySettings> = {
   leaseDurationMs: uint32(),
   renewIntervalMs: uint32(),
   placement: optional(enumOf({ manual: "MANUAL", auto: "AUTO" })),
   reassignAfterMs: optional(uint32({ max: REASSIGN_MS_MAX })),
   requiredLabels: optional(labels),
+  minInSync: optional(uint32({ max: REPLICAS_MAX })),
+  repairAfterMs: optional(uint32({ max: REPAIR_AFTER_MS_MAX })),
 };
 
 const keyspaceRecord: Codec<KeyspaceRecord> = message({
@@ -142,7 +153,7 @@ const keyspaceRecord: Codec<KeyspaceRecord> = message({
   spans: optional(list(spanInShard)),
 });
 
-export interface CreateKeyspaceRequest extends PlacementSettings {
+export interface CreateKeyspaceRequest extends PlacementSettings, CopySettings {
   /** The first boundaries. An auto keyspace needs them here: its ranges are granted at once. */
   readonly splitKeys?: readonly Bytes[] | undefined;
   /** Copies of each range, the owner's included. Default: 1. */
@@ -180,6 +191,8 @@ export const createKeyspace: Rpc<"keyspaces", CreateKeyspaceRequest, CreateKeysp
     retry: "requestId",
     group: "root",
     needs: (request) => {
+      if ((request.minInSync ?? 1) > 1) return [COPIES_VERSION, "a minimum of in-sync copies"];
+      if (request.repairAfterMs) return [COPIES_VERSION, "a repair delay"];
       if ((request.replicas ?? 1) > 1) return [MOVES_VERSION, "a keyspace with replicas"];
       if (request.shard) return [MOVES_VERSION, "choosing a keyspace's shard"];
       const isPlaced = usesPlacement(request) || Boolean(request.splitKeys?.length);
@@ -203,6 +216,10 @@ export const createKeyspace: Rpc<"keyspaces", CreateKeyspaceRequest, CreateKeysp
         if ((request.replicas ?? 1) > 1 && !mayReplicate) {
           return new Flaw("above 1 needs local data and exclusive leases", "replicas");
         }
+        if ((request.minInSync ?? 1) > (request.replicas ?? 1)) {
+          const problem = `is above replicas (${request.replicas ?? 1}); lower it, or add replicas`;
+          return new Flaw(problem, "min_in_sync");
+        }
         const leaseDurationMs = request.leaseDurationMs || LEASE_MS_DEFAULT;
         return withLeaseTerms({ ...request, leaseDurationMs });
       },
@@ -212,7 +229,7 @@ export const createKeyspace: Rpc<"keyspaces", CreateKeyspaceRequest, CreateKeysp
 );
 
 /** With `placement` all three settings are replaced, and a lease duration of 0 keeps the terms. */
-export interface UpdateKeyspaceRequest extends PlacementSettings {
+export interface UpdateKeyspaceRequest extends PlacementSettings, CopySettings {
   readonly requestId: RequestId;
   readonly keyspace: string;
   readonly leaseDurationMs: number;
@@ -221,7 +238,7 @@ export interface UpdateKeyspaceRequest extends PlacementSettings {
 
 export type UpdateKeyspaceAnswer = CreateKeyspaceAnswer;
 
-/** Changes the lease terms or the placement; see the proto. */
+/** Changes the lease terms, the placement or the copy settings; see the proto. */
 export const updateKeyspace: Rpc<
   "keyspaces",
   UpdateKeyspaceRequest,
@@ -232,13 +249,18 @@ export const updateKeyspace: Rpc<
   scope: inKeyspace,
   retry: "requestId",
   group: "root",
-  needs: (request) => request.placement && [PLACEMENT_VERSION, "automatic placement"],
+  needs: (request) => {
+    if (request.minInSync) return [COPIES_VERSION, "a minimum of in-sync copies"];
+    if (request.repairAfterMs) return [COPIES_VERSION, "a repair delay"];
+    return request.placement && [PLACEMENT_VERSION, "automatic placement"];
+  },
   request: refined(message({ requestId, keyspace: name, ...changeableSettings }), (request) => {
     const { leaseDurationMs, placement, renewIntervalMs } = request;
     if (placement === undefined && (request.reassignAfterMs ?? request.requiredLabels)) {
       return new Flaw("must be given with reassign_after_ms or required_labels", "placement");
     }
-    const keepsTerms = placement !== undefined && leaseDurationMs === 0 && renewIntervalMs === 0;
+    const other = placement ?? request.minInSync ?? request.repairAfterMs;
+    const keepsTerms = other !== undefined && leaseDurationMs === 0 && renewIntervalMs === 0;
     return keepsTerms ? request : withLeaseTerms(request);
   }),
   answer: keyspaceAnswer,
@@ -264,6 +286,8 @@ export interface DeleteKeyspaceRequest {
   readonly keyspaceId?: number | undefined;
   /** Ends the leases of owned ranges instead of refusing. */
   readonly force?: boolean | undefined;
+  /** Storage nodes with movers also delete the keyspace's data. */
+  readonly purgeData?: boolean | undefined;
 }
 
 export interface DeleteKeyspaceAnswer {
@@ -282,8 +306,16 @@ export const deleteKeyspace: Rpc<"keyspaces", DeleteKeyspaceRequest, DeleteKeysp
     scope: inKeyspace,
     retry: "idempotent",
     group: "root",
-    needs: () => [PLACEMENT_VERSION, "deleting a keyspace"],
-    request: message({ keyspace: name, keyspaceId: optional(uint64()), force: flag }),
+    needs: ({ purgeData }) =>
+      purgeData
+        ? [COPIES_VERSION, "purging a keyspace's data"]
+        : [PLACEMENT_VERSION, "deleting a keyspace"],
+    request: message({
+      keyspace: name,
+      keyspaceId: optional(uint64()),
+      force: flag,
+      purgeData: flag,
+    }),
     answer: message({ header, keyspaceId: uint64(), deleted: bool, waitMs: uint64() }),
   },
 );

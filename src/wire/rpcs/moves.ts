@@ -4,6 +4,7 @@
  */
 
 import type { Epoch, GroupId, Revision } from "../../base/brands.ts";
+import { COPIES_VERSION } from "../../base/cluster-version.ts";
 import type { Span } from "../../base/span.ts";
 import { ITEMS_MAX, LINE_CHARS_MAX, MOVE_SETTLE_MS_MAX, MOVE_TIMEOUT_MS_MAX } from "../limits.ts";
 import { type Codec, optional } from "../protobuf/codec.ts";
@@ -231,7 +232,7 @@ export const canStop: Rpc<"moves", CanStopRequest, CanStopAnswer> = unary("moves
 });
 
 export interface CheckFinding {
-  /** dataWithoutRight, rightWithoutData or epochDiffers. */
+  /** dataWithoutRight, rightWithoutData, epochDiffers, dataDiffers, dataUnchecked or keptCopy. */
   readonly kind: string;
   readonly nodeId: string;
   readonly keyspace: string;
@@ -253,6 +254,11 @@ export interface CheckRequest {
   readonly group: GroupId;
 }
 
+export interface StartCheckRequest extends CheckRequest {
+  /** Owners also compare the data of their in-sync copies. */
+  readonly data?: boolean | undefined;
+}
+
 export interface CheckAnswer {
   readonly header: Header;
   readonly nodes: readonly NodeCheck[];
@@ -268,25 +274,38 @@ const finding: Codec<CheckFinding> = message({
   nodeEpoch: uint64(),
 });
 
-type CheckRpc = Rpc<"moves", CheckRequest, CheckAnswer, Loose<CheckRequest>>;
-
-function check(method: string, retry: "read" | "idempotent"): CheckRpc {
-  return unary("moves", method, {
-    ...IN_GROUP,
-    role: retry === "read" ? "reader" : "operator",
-    retry,
-    request: message({ group: uint32() }),
-    answer: message({
-      header,
-      nodes: list(
-        message({ nodeId: name, state: name, findings: list(finding), findingCount: uint64() }),
-      ),
-    }),
-    complete: inDefaultShard,
-  });
-}
+const checkAnswer: Codec<CheckAnswer> = message({
+  header,
+  nodes: list(
+    message({ nodeId: name, state: name, findings: list(finding), findingCount: uint64() }),
+  ),
+});
 
 /** Asks the storage nodes what they hold. `getCheck` shows their answers as they arrive. */
-export const startCheck: CheckRpc = check("StartCheck", "idempotent");
+export const startCheck: Rpc<
+  "moves",
+  StartCheckRequest,
+  CheckAnswer,
+  Loose<StartCheckRequest>
+> = unary("moves", "StartCheck", {
+  ...IN_GROUP,
+  needs: ({ data }) => (data ? [COPIES_VERSION, "comparing the data of copies"] : IN_GROUP.needs()),
+  role: "operator",
+  retry: "idempotent",
+  request: message({ group: uint32(), data: flag }),
+  answer: checkAnswer,
+  complete: inDefaultShard,
+});
 
-export const getCheck: CheckRpc = check("GetCheck", "read");
+export const getCheck: Rpc<"moves", CheckRequest, CheckAnswer, Loose<CheckRequest>> = unary(
+  "moves",
+  "GetCheck",
+  {
+    ...IN_GROUP,
+    role: "reader",
+    retry: "read",
+    request: message({ group: uint32() }),
+    answer: checkAnswer,
+    complete: inDefaultShard,
+  },
+);

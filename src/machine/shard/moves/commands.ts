@@ -48,7 +48,16 @@ export interface AbortMove {
   readonly why?: string | undefined;
 }
 
-export const COPY_EVENTS = ["copying", "catchingUp", "caughtUp", "confirmed", "failed"] as const;
+export const COPY_EVENTS = [
+  "copying",
+  "catchingUp",
+  "caughtUp",
+  "confirmed",
+  "failed",
+  "withdrawn",
+  "stepDown",
+  "isolated",
+] as const;
 
 export interface CopyReport extends RangeEpoch {
   readonly nodeId: string;
