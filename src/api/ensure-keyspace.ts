@@ -52,6 +52,16 @@ export interface KeyspaceOptions extends PlacementSettings {
   readonly leaseMs?: number | undefined;
   /** Copies of each range, the owner's included, 1 to 7. The nodes need a mover. Default: 1. */
   readonly replicas?: number | undefined;
+  /**
+   * Writes are refused while a range has fewer in-sync copies than this. At most `replicas`; use 2
+   * with three replicas. Default: 1.
+   */
+  readonly minInSync?: number | undefined;
+  /**
+   * How long a lost copy waits for its node before it is rebuilt on another, up to an hour.
+   * Default: the larger of `reassignAfterMs` and 20,000.
+   */
+  readonly repairAfterMs?: number | undefined;
 }
 
 export async function ensureKeyspace(
@@ -62,7 +72,7 @@ export async function ensureKeyspace(
   const { leaseMs = LEASE_MS_DEFAULT, reassignAfterMs, requiredLabels, splitAt } = options;
   const { kind = splitAt === undefined ? "hash" : "range" } = options;
   const hashFunction = kind === "hash" ? (options.hashFunction ?? "xxh64") : undefined;
-  checkLimits({ leaseMs });
+  checkLimits({ leaseMs, minInSync: options.minInSync });
   checkChoices(options);
   const request = {
     name,
@@ -76,6 +86,8 @@ export async function ensureKeyspace(
     reassignAfterMs,
     requiredLabels,
     replicas: options.replicas,
+    minInSync: options.minInSync,
+    repairAfterMs: options.repairAfterMs,
     splitKeys: splitKeysOf(hashFunction, options),
   };
   for (let polls = 0; polls < READY_POLLS_MAX; polls++) {
