@@ -104,7 +104,7 @@ describe("a rolling upgrade", { timeout: STEP_MS }, () => {
     await restart(1, "current");
     const status = await newCli.must("status");
     expect(status).toContain("cluster version 1 (the next waits for server 3)");
-    expect(status.match(/^\d .* \(\d\) /gm)?.map((row) => row.at(-3))).toEqual(["3", "3", "1"]);
+    expect(status.match(/^\d .* \(\d\) /gm)?.map((row) => row.at(-3))).toEqual(["4", "4", "1"]);
     const features = [
       ["keyspace update kv --placement auto", "automatic placement"],
       ["keyspace create other --placement auto", "automatic placement"],
@@ -131,8 +131,8 @@ describe("a rolling upgrade", { timeout: STEP_MS }, () => {
 
   test("after the last server, the version rises and an old node's ranges fail over", async () => {
     await restart(3, "current");
-    await until(async () => (await cluster.metric(3, "cadastre_cluster_version")) === 3, WAIT_MS);
-    expect(await newCli.must("status")).toMatch(/, cluster version 3$/m);
+    await until(async () => (await cluster.metric(3, "cadastre_cluster_version")) === 4, WAIT_MS);
+    expect(await newCli.must("status")).toMatch(/, cluster version 4$/m);
     await newCli.must("keyspace update kv --placement auto");
     await newCli.must("keyspace delete padding --yes");
     const owners = async (): Promise<string> => {
