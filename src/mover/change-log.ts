@@ -32,8 +32,15 @@ export interface LogEdit {
 export class ChangeLog {
   readonly #maxBytes: number;
   /** Positions have no gaps, and the newest record always stays, so it marks the end on disk. */
-  readonly #records = new Map<number, LoggedChange>();
-  readonly #receipts = new Map<string, Receipt>();
+  readonly #records: (LoggedChange | undefined)[] = [];
+  /** The lowest and highest rank of each record's keys, to skip other ranges' records quickly. */
+  readonly #lows: number[] = [];
+  readonly #highs: number[] = [];
+  /** The latest record with each receipt id. */
+  readonly #receipts = new Map<string, LoggedChange>();
+  /** The position at index 0 of the arrays. Those from there up to `#first` are forgotten. */
+  #base = 1;
+  #first = 1;
   #last = 0;
   #bytes = 0;
 
@@ -44,18 +51,20 @@ export class ChangeLog {
 
   /** Takes the stored records in the order of their positions. Throws if one is damaged. */
   load(record: Bytes): void {
-    const read = decode(RECORD, new Uint8Array(record));
+    const read = decode(RECORD, record);
     if (!read.ok) throw new Error(`a record of the change log is damaged: ${read.error}`);
     this.#set(read.value);
   }
 
   /** The edit that logs the store's own writes. */
   append(changes: readonly Change[]): LogEdit {
-    const put = changes.map((change, at) => ({ ...change, position: this.#last + 1 + at }));
+    const put = changes.map(({ entries, namespace, receipt }, at) => {
+      return { position: this.#last + 1 + at, namespace, entries, receipt };
+    });
     let bytes = put.reduce((sum, change) => sum + heapBytes(change), this.#bytes);
     const remove: number[] = [];
     for (let at = this.#first; bytes > this.#maxBytes && at < this.#last; at++) {
-      bytes -= heapBytes(this.#records.get(at));
+      bytes -= heapBytes(this.#records[at - this.#base]);
       remove.push(at);
     }
     return this.#edit(put, remove);
@@ -69,39 +78,58 @@ export class ChangeLog {
 
   /** The edit that forgets a dropped range. */
   drop(range: DataRange): LogEdit {
-    const touched = [...this.#records.values()].filter((change) => partIn(range, change));
-    const isOutside = (key: Bytes): boolean => !spanContains(range.span, key);
-    return this.#edit(
-      touched.map((change) => keepOnly(change, isOutside)),
-      [],
-    );
+    return this.dropAll([range]);
+  }
+
+  /** One edit that forgets several dropped ranges. */
+  dropAll(ranges: readonly DataRange[]): LogEdit {
+    const kept = new Map<number, LoggedChange>();
+    for (const range of ranges) {
+      const isOutside = (key: Bytes): boolean => !spanContains(range.span, key);
+      this.#each(range, 0, (change) => {
+        kept.set(change.position, keepOnly(kept.get(change.position) ?? change, isOutside));
+      });
+    }
+    return this.#edit([...kept.values()], []);
   }
 
   changes(range: DataRange, after: number, maxBytes: number): ChangePage {
     const changes: LoggedChange[] = [];
+    const isInside = (key: Bytes): boolean => spanContains(range.span, key);
     let position = this.#last;
     let bytes = 0;
     let backlogBytes = 0;
-    for (let at = Math.max(after + 1, this.#first); at <= this.#last; at++) {
-      const change = partIn(range, this.#records.get(at));
-      if (change === undefined) continue;
+    this.#each(range, after, (whole) => {
+      const change = keepOnly(whole, isInside);
       if (bytes < maxBytes) {
         changes.push(change);
         bytes += changeBytes(change);
-        continue;
+        return;
       }
-      if (backlogBytes === 0) position = at - 1;
+      if (backlogBytes === 0) position = change.position - 1;
       backlogBytes += changeBytes(change);
-    }
+    });
     return { changes, position, backlogBytes, isTruncated: after + 1 < this.#first };
   }
 
   receipt(id: string): Receipt | undefined {
-    return this.#receipts.get(id);
+    return this.#receipts.get(id)?.receipt;
   }
 
-  get #first(): number {
-    return this.#last - this.#records.size + 1;
+  /** Visits the records after a position that touch the range. */
+  #each(range: DataRange, after: number, visit: (change: LoggedChange) => void): void {
+    const { namespace, span } = range;
+    const low = rankOf(span.startKey);
+    const high = span.endKey === undefined ? Infinity : rankOf(span.endKey);
+    const isInside = ({ key }: { readonly key: Bytes }): boolean => spanContains(span, key);
+    const [lows, highs] = [this.#lows, this.#highs];
+    for (let at = Math.max(after + 1, this.#first) - this.#base; at < lows.length; at++) {
+      if ((lows[at] as number) > high || (highs[at] as number) < low) continue;
+      const change = this.#records[at];
+      if (change?.namespace !== namespace) continue;
+      const { entries, receipt } = change;
+      if (entries.some(isInside) || (receipt !== undefined && isInside(receipt))) visit(change);
+    }
   }
 
   #edit(changes: readonly LoggedChange[], remove: readonly number[]): LogEdit {
@@ -112,25 +140,49 @@ export class ChangeLog {
       commit: () => {
         // Decoding makes a copy, so the log does not keep the buffers of requests alive.
         for (const [, record] of put) this.load(record);
-        for (const position of remove) this.#delete(position);
+        for (const position of remove) this.#forget(position);
       },
     };
   }
 
   #set(change: LoggedChange): void {
-    this.#delete(change.position);
-    this.#records.set(change.position, change);
-    if (change.receipt !== undefined) this.#receipts.set(change.receipt.id, change.receipt);
+    const { entries, position, receipt } = change;
+    if (this.#last === 0) this.#base = this.#first = position;
+    if (position <= this.#last) this.#clear(position);
+    let [low, high] = [Infinity, -Infinity];
+    for (const { key } of receipt === undefined ? entries : [...entries, receipt]) {
+      const rank = rankOf(key);
+      low = Math.min(low, rank);
+      high = Math.max(high, rank);
+    }
+    const at = position - this.#base;
+    this.#records[at] = change;
+    this.#lows[at] = low;
+    this.#highs[at] = high;
+    // A drop rewrites old records, which must not revive a receipt that a later one has replaced.
+    if (receipt !== undefined && position > (this.#receipts.get(receipt.id)?.position ?? 0)) {
+      this.#receipts.set(receipt.id, change);
+    }
     this.#bytes += heapBytes(change);
-    this.#last = Math.max(this.#last, change.position);
+    this.#last = Math.max(this.#last, position);
   }
 
-  #delete(position: number): void {
-    const change = this.#records.get(position);
-    const receipt = change?.receipt;
-    if (receipt && this.#receipts.get(receipt.id) === receipt) this.#receipts.delete(receipt.id);
+  #clear(position: number): void {
+    const change = this.#records[position - this.#base];
+    const id = change?.receipt?.id;
+    if (id !== undefined && this.#receipts.get(id) === change) this.#receipts.delete(id);
     this.#bytes -= heapBytes(change);
-    this.#records.delete(position);
+    this.#records[position - this.#base] = undefined;
+  }
+
+  /** Removes the oldest record, and shortens the arrays once half of them is unused. */
+  #forget(position: number): void {
+    this.#clear(position);
+    this.#first = position + 1;
+    const unused = this.#first - this.#base;
+    if (2 * unused < this.#records.length) return;
+    for (const array of [this.#records, this.#lows, this.#highs]) array.splice(0, unused);
+    this.#base = this.#first;
   }
 }
 
@@ -138,17 +190,16 @@ function heapBytes(change: Change | undefined): number {
   return change === undefined ? 0 : RECORD_BYTES + changeBytes(change);
 }
 
-/** undefined: the change does not touch the range. */
-function partIn(range: DataRange, change: LoggedChange | undefined): LoggedChange | undefined {
-  if (change?.namespace !== range.namespace) return undefined;
-  const isInside = (key: Bytes): boolean => spanContains(range.span, key);
-  const { entries, receipt } = change;
-  const isTouched = entries.some(({ key }) => isInside(key)) || (receipt && isInside(receipt.key));
-  return isTouched === true ? keepOnly(change, isInside) : undefined;
+/** A key's first six bytes as a number. A greater key never has a lower rank. */
+function rankOf(key: Bytes): number {
+  let rank = 0;
+  for (let at = 0; at < 6; at++) rank = 256 * rank + (at < key.length ? (key[at] as number) : 0);
+  return rank;
 }
 
 function keepOnly(change: LoggedChange, isKept: (key: Bytes) => boolean): LoggedChange {
   const { entries, receipt } = change;
+  if (entries.every(({ key }) => isKept(key)) && (!receipt || isKept(receipt.key))) return change;
   return {
     ...change,
     entries: entries.filter(({ key }) => isKept(key)),

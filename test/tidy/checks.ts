@@ -18,6 +18,7 @@ const PUBLIC_ENTRY_POINTS = [
   "src/fence/index.ts",
   "src/fence/grpc/index.ts",
   "src/keys/index.ts",
+  "src/level/index.ts",
   "src/testing/index.ts",
 ];
 

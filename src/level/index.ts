@@ -1,0 +1,12 @@
+/**
+ * The public entry point `cadastre/level`: a store on LevelDB that `join` moves and replicates.
+ */
+
+export type { ScanOptions, ScanPage } from "./requests.ts";
+export {
+  type LevelStore,
+  type LevelStoreOptions,
+  openLevelStore,
+  type Value,
+  type WriteOptions,
+} from "./store.ts";

@@ -1,0 +1,118 @@
+/**
+ * The RangeMover half of a LevelStore: what the library calls to move and replicate its data.
+ */
+
+import {
+  type Change,
+  changeBytes,
+  type ChangePage,
+  type DataRange,
+  entryBytes,
+  type RangeMover,
+  type Receipt,
+  type SnapshotPage,
+} from "../mover/range-mover.ts";
+import type { Database } from "./database.ts";
+import type { GroupCommit } from "./group-commit.ts";
+import { boundsOf, fromStored, nameToKey, toStored, valueName } from "./layout.ts";
+
+const BULK_BYTES = 256 * 1024;
+const DROP_KEYS = 2_000;
+
+export class LevelMover implements RangeMover {
+  readonly #database: Database;
+  readonly #commits: GroupCommit;
+
+  constructor(database: Database, commits: GroupCommit) {
+    this.#database = database;
+    this.#commits = commits;
+  }
+
+  snapshot(range: DataRange, maxBytes: number): Promise<SnapshotPage> {
+    return readPage(this.#database, range, maxBytes, Infinity);
+  }
+
+  async changes(range: DataRange, after: number, maxBytes: number): Promise<ChangePage> {
+    return this.#database.log.changes(range, after, maxBytes);
+  }
+
+  async apply(changes: readonly Change[]): Promise<void> {
+    const names: string[] = [];
+    const values: (Buffer | undefined)[] = [];
+    let bytes = 0;
+    for (const change of changes) {
+      bytes += changeBytes(change);
+      for (const { key, value } of change.entries) {
+        names.push(valueName(change.namespace, key));
+        values.push(value && toStored(value));
+      }
+    }
+    await this.#commits.submit({
+      names,
+      isBulk: bytes > BULK_BYTES,
+      addTo: (batch) => {
+        names.forEach((name, at) => batch.set(name, values[at]));
+        for (const { namespace, receipt } of changes) {
+          if (receipt !== undefined) batch.log({ namespace, entries: [], receipt });
+        }
+      },
+    });
+  }
+
+  /** LevelDB's own `clear` would write beside the batches, and could tear the log under them. */
+  async drop(range: DataRange): Promise<void> {
+    await this.#commits.flush();
+    const { gte: first, lt } = boundsOf(range);
+    for (let from: string | undefined = first; from !== undefined;) {
+      const page = { gte: from, lt, limit: DROP_KEYS + 1 };
+      const names: string[] = await this.#database.read((db) => db.keys(page).all());
+      from = names.length > DROP_KEYS ? names.pop() : undefined;
+      await this.#commits.submit({
+        names,
+        ...(from === undefined ? { drop: range } : { isBulk: true }),
+        addTo: (batch) => names.forEach((name) => batch.set(name, undefined)),
+      });
+    }
+  }
+
+  async receipt(id: string): Promise<Receipt | undefined> {
+    // Only reopening shows whether a failed batch, with its receipts, has reached the disk.
+    await this.#database.recover();
+    return this.#database.log.receipt(id);
+  }
+
+  sizeBytes(range: DataRange): Promise<number> {
+    const { gte, lt } = boundsOf(range);
+    return this.#database.read(async (db) => (await db.approximateSize?.(gte, lt)) ?? 0);
+  }
+}
+
+interface Page {
+  readonly entries: { readonly key: Buffer; readonly value: Buffer }[];
+  nextKey: Buffer | undefined;
+}
+
+export async function readPage(
+  database: Database,
+  range: DataRange,
+  maxBytes: number,
+  limit: number,
+): Promise<Page> {
+  const page: Page = { entries: [], nextKey: undefined };
+  let bytes = 0;
+  const visit = (name: string, stored: Buffer): boolean => {
+    const entry = { key: nameToKey(name), value: fromStored(stored) };
+    const isFull = bytes > 0 && (bytes >= maxBytes || page.entries.length >= limit);
+    if (isFull) page.nextKey = entry.key;
+    else page.entries.push(entry);
+    bytes += entryBytes(entry);
+    return !isFull;
+  };
+  const bounds = boundsOf(range);
+  if (bounds.lt === `${bounds.gte}00`) {
+    // The span holds one key, and a point read costs a fraction of an iterator.
+    const stored = await database.get(bounds.gte);
+    if (stored !== undefined) visit(bounds.gte, stored);
+  } else await database.each(bounds, visit);
+  return page;
+}

@@ -1,0 +1,114 @@
+/**
+ * From a handler's context and arguments to stored keys, spans and changes, with their limits.
+ */
+
+import { serialize } from "node:v8";
+import { Rejection, type RequestContext } from "../api/node/request.ts";
+import { type Bytes, bytesEqual, compareBytes, concatBytes, prefixEnd } from "../base/bytes.ts";
+import type { Key } from "../base/key.ts";
+import { compareEndKeys, type Span, spanContains } from "../base/span.ts";
+import { type Change, changeBytes, namespaceOf } from "../mover/range-mover.ts";
+
+const WRITE_BYTES_MAX = 8 * 1024 * 1024;
+const SCAN_LIMIT_MAX = 100_000;
+
+/** Status 200 to `node.http`, and an empty message to `node.grpc`, which cannot send undefined. */
+export const DEFAULT_RESULT: object = Object.freeze({});
+const DEFAULT_RESULT_BYTES = serialize(DEFAULT_RESULT);
+
+/** `startKey`, `endKey` and `prefix` need ordered keys, so hash keyspaces refuse them. */
+export interface ScanOptions {
+  readonly startKey?: Key | undefined;
+  /** Exclusive. */
+  readonly endKey?: Key | undefined;
+  readonly prefix?: Key | undefined;
+  /** The most entries, up to 100,000. A page also ends after about 4 MiB. Default: 1,000. */
+  readonly limit?: number | undefined;
+  /** The `cursor` of the previous page. */
+  readonly cursor?: Bytes | undefined;
+}
+
+export interface ScanPage {
+  /** In key order, or in a hash keyspace in hash order. Keys have the form of `keyBytes`. */
+  readonly entries: readonly { readonly key: Buffer; readonly value: Buffer }[];
+  /** Continues the scan in this range. undefined: the range has no more. */
+  readonly cursor: Buffer | undefined;
+  /** The position at which the next range begins, if the scan's bounds reach into it. */
+  readonly nextRangeKey: Buffer | undefined;
+}
+
+/** In a range keyspace, and with `isPosition`, the key is its own position and needs no prefix. */
+export function prefixLength(context: RequestContext): number {
+  if (!(context?.keyBytes instanceof Uint8Array)) {
+    throw new TypeError("the store was not given a request context; pass the one of your handler");
+  }
+  const { keyBytes, position } = context;
+  return position === keyBytes || bytesEqual(position, keyBytes) ? 0 : position.length;
+}
+
+export function storedKey(context: RequestContext): Bytes {
+  if (prefixLength(context) === 0) return context.keyBytes;
+  return concatBytes(context.position, context.keyBytes);
+}
+
+export function toBytes(what: string, given: Key): Bytes {
+  if (typeof given === "string") return Buffer.from(given);
+  if (given instanceof Uint8Array) return given;
+  throw new TypeError(`the ${what} is not a string or a Uint8Array; serialize it first`);
+}
+
+export function changeOf(
+  writes: readonly (readonly [RequestContext, Key | undefined])[],
+  result: unknown,
+): Change {
+  const first = writes[0]?.[0];
+  if (first === undefined) throw new RangeError("the write has no context; pass at least one");
+  const entries = writes.map(([context, value]) => {
+    const key = storedKey(context);
+    if ("readOnly" in context && context.readOnly === true) {
+      throw new Error("a read-only request cannot write; do not use GET, HEAD or readOnly for it");
+    }
+    if (context.keyspace !== first.keyspace || context.receiptId !== first.receiptId) {
+      throw new Error("the write spans several operations or keyspaces; write each separately");
+    }
+    return { key, value: value === undefined ? undefined : toBytes("value", value) };
+  });
+  const { position: key, receiptId: id } = first;
+  const encoded = result === DEFAULT_RESULT ? DEFAULT_RESULT_BYTES : serialize(result);
+  const receipt = id === undefined ? undefined : { id, key, result: encoded };
+  const change = { namespace: namespaceOf(first), entries, receipt };
+  if (changeBytes(change) > WRITE_BYTES_MAX) {
+    throw new Rejection("INVALID", "the write exceeds 8 MiB with its keys and result; write less");
+  }
+  return change;
+}
+
+/** What a scan reads of the admitted range. Its options often come from a client, hence INVALID. */
+export function planScan(
+  context: RequestContext,
+  { cursor, endKey, limit = 1_000, prefix, startKey }: ScanOptions,
+): Pick<ScanPage, "nextRangeKey"> & { readonly span: Span; readonly limit: number } {
+  if (prefixLength(context) > 0 && (startKey ?? endKey ?? prefix) !== undefined) {
+    const message = "hashed keys have no order; scan without bounds, or use a range keyspace";
+    throw new Rejection("INVALID", message);
+  }
+  if (!Number.isInteger(limit) || limit < 1 || limit > SCAN_LIMIT_MAX) {
+    throw new Rejection("INVALID", `limit is ${limit}; give a whole number from 1 to 100,000`);
+  }
+  const admitted = context.fenceToken.span;
+  // Copied, because `prefixEnd` would modify a Buffer in place.
+  const [from, to, common, resume] = [startKey, endKey, prefix, cursor].map((key) =>
+    key === undefined ? undefined : new Uint8Array(toBytes("bound of the scan", key)),
+  );
+  if (resume !== undefined && !spanContains(admitted, resume)) {
+    const message = "the cursor lies outside the range, which may have been split; scan again";
+    throw new Rejection("INVALID", message);
+  }
+  let start = admitted.startKey;
+  for (const key of [from, common, resume]) if (key && compareBytes(key, start) > 0) start = key;
+  const afterPrefix = common && prefixEnd(common);
+  const end = compareEndKeys(to, afterPrefix) < 0 ? to : afterPrefix;
+  const cut = compareEndKeys(admitted.endKey, end) < 0 ? admitted.endKey : undefined;
+  const span = { startKey: start, endKey: cut ?? end };
+  return { span, limit, nextRangeKey: cut && Buffer.from(cut) };
+}

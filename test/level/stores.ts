@@ -1,0 +1,34 @@
+// Stores in temporary folders, and contexts as a node would make them.
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import path from "node:path";
+import { onTestFinished } from "vitest";
+import type { Epoch } from "../../src/base/brands.ts";
+import { type Key, keyToBytes } from "../../src/base/key.ts";
+import { WHOLE_SPAN } from "../../src/base/span.ts";
+import type { DataRange, RequestContext } from "../../src/index.ts";
+import { type LevelStore, type LevelStoreOptions, openLevelStore } from "../../src/level/index.ts";
+
+export const ALL: DataRange = { namespace: "kv", span: WHOLE_SPAN };
+
+export function freshFolder(): string {
+  const folder = mkdtempSync(path.join(tmpdir(), "cadastre-level-"));
+  onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
+  return folder;
+}
+
+export async function open(
+  folder: string = freshFolder(),
+  options: LevelStoreOptions = {},
+): Promise<LevelStore> {
+  const store = await openLevelStore(folder, options);
+  onTestFinished(() => store.close());
+  return store;
+}
+
+export function at(key: Key, more: Partial<RequestContext> = {}): RequestContext {
+  const keyBytes = keyToBytes(key);
+  const fenceToken = { keyspace: "kv", span: WHOLE_SPAN, epoch: 1 as Epoch };
+  const ids = { keyspace: "kv", epochFloor: 0, rangeId: "1.1.0", operationId: "op" };
+  return { ...ids, key: String(key), keyBytes, position: keyBytes, fenceToken, ...more };
+}
