@@ -13,6 +13,18 @@ export interface RememberedEpoch {
   readonly epoch: Epoch;
 }
 
+/** A high-water mark as a restored cluster gets it. A mover adds the optional fields by itself. */
+export interface ReportedEpoch extends RememberedEpoch {
+  /** The node did not own the span under that epoch, or has dropped the data since. */
+  readonly isCopy?: boolean;
+  /** What the store has of the span. "unrecorded": the store has no record of this epoch. */
+  readonly holds?: "complete" | "partial" | "nothing" | "unrecorded";
+  /** Tells keyspaces of the same name apart. */
+  readonly epochFloor?: Epoch;
+  /** The last write that a complete copy has. */
+  readonly position?: { readonly epoch: Epoch; readonly offset: number } | undefined;
+}
+
 /**
  * A storage node's fencing high-water marks: the highest epoch it has used for each key. {@link
  * openNodeData} and {@link openEpochFile} implement it. Only one process may use it at a time.
@@ -33,8 +45,7 @@ export interface EpochMemory {
   lowWater(keyspace: string, span: Span): Epoch;
   /**
    * Everything that is stored, for a cluster that was restored from a backup (law 31). Without it,
-   * ranges with local data wait for the operator after a restore. `isCopy` says that the node did
-   * not own the span under that epoch; a mover sets it by itself.
+   * ranges with local data wait for the operator after a restore.
    */
-  marks?(): Iterable<RememberedEpoch & { readonly isCopy?: boolean }>;
+  marks?(): Iterable<ReportedEpoch>;
 }

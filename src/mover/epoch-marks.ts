@@ -1,0 +1,91 @@
+/**
+ * What a node with a mover reports to a restored cluster (laws 31 and 38): each copy in its store,
+ * and the high-water marks that those copies do not account for. Servers of release 0.2.0 read only
+ * `epoch` and `isCopy`, so these two must be true without the other fields.
+ */
+
+import type { Epoch } from "../base/brands.ts";
+import type { Bytes } from "../base/bytes.ts";
+import { bytesMap, type OrderedMap } from "../base/ordered-map.ts";
+import { compareEndKeys, type Span, spansOverlap } from "../base/span.ts";
+import type { RememberedEpoch, ReportedEpoch } from "../fence/epochs/epochs.ts";
+import { common, gapsIn } from "./holding.ts";
+
+/** Copies of one namespace do not overlap. */
+export interface StoredCopy {
+  readonly keyspace: string;
+  readonly namespace: string;
+  readonly span: Span;
+  readonly role: "owner" | "copy" | "partial" | "dropping" | "dropped";
+  /** The highest epoch under which the span was owned or received here. */
+  readonly epoch: number;
+  /** The last write of a complete copy. A store that replicates by itself has none. */
+  readonly position?: { readonly epoch: number; readonly offset: number } | undefined;
+}
+
+/** The copies of one keyspace name, by epoch floor and start key. */
+type Namespaces = Map<number, OrderedMap<Bytes, StoredCopy>>;
+
+const HOLDS = {
+  owner: "complete",
+  copy: "complete",
+  partial: "partial",
+  dropping: "partial",
+  dropped: "nothing",
+} as const;
+
+export function epochMarks(
+  marks: Iterable<RememberedEpoch>,
+  copies: readonly StoredCopy[],
+): ReportedEpoch[] {
+  const reported: ReportedEpoch[] = [];
+  const keyspaces = new Map<string, Namespaces>();
+  for (const copy of copies) {
+    const { keyspace, namespace, role, span } = copy;
+    const epochFloor = Number(namespace.slice(keyspace.length + 1)) as Epoch;
+    if (!namespace.startsWith(keyspace) || !Number.isSafeInteger(epochFloor)) continue;
+    const namespaces: Namespaces = keyspaces.get(keyspace) ?? new Map();
+    const spans = namespaces.get(epochFloor) ?? bytesMap<StoredCopy>();
+    keyspaces.set(keyspace, namespaces.set(epochFloor, spans));
+    spans.set(span.startKey, copy);
+    const position = (isComplete(copy) ? copy.position : undefined) as ReportedEpoch["position"];
+    const mark = { keyspace, span, epoch: copy.epoch as Epoch, isCopy: role !== "owner" };
+    reported.push({ ...mark, holds: HOLDS[role], epochFloor, position });
+  }
+  for (const mark of marks) {
+    const namespaces = keyspaces.get(mark.keyspace);
+    const add = (span: Span, isCopy: boolean): void =>
+      void reported.push({ ...mark, span, isCopy, holds: "unrecorded" });
+    for (const above of without(mark.span, namespaces, ({ epoch }) => epoch >= mark.epoch)) {
+      const granted = without(above, namespaces, (copy) => !isComplete(copy));
+      for (const span of granted) add(span, false);
+      for (const span of gapsIn(above, granted)) add(span, true);
+    }
+  }
+  return reported;
+}
+
+function isComplete({ role }: StoredCopy): boolean {
+  return HOLDS[role] === "complete";
+}
+
+/** The parts of a span that no matching copy covers, in key order. */
+function without(
+  whole: Span,
+  namespaces: Namespaces | undefined,
+  matches: (copy: StoredCopy) => boolean,
+): Span[] {
+  let rest = [whole];
+  for (const copies of namespaces?.values() ?? []) {
+    rest = rest.flatMap((span) => {
+      const covered: Span[] = [];
+      const from = copies.floor(span.startKey)?.[0] ?? span.startKey;
+      for (const [startKey, copy] of copies.entriesFrom(from)) {
+        if (compareEndKeys(startKey, span.endKey) >= 0) break;
+        if (spansOverlap(copy.span, span) && matches(copy)) covered.push(common(copy.span, span));
+      }
+      return gapsIn(span, covered);
+    });
+  }
+  return rest;
+}
