@@ -140,7 +140,8 @@ function resetOf(root: RootState, shard: ShardMachine, next: NewGeneration): Sha
       if (settings === undefined) return undefined;
       const { leaseDurationMs, renewIntervalMs } = settings;
       const updatedRevision = root.keyspaceUpdates.get(keyspaceId) ?? (0 as Revision);
-      return { leaseDurationMs, renewIntervalMs, updatedRevision };
+      const { minInSync, purgesData } = root.keyspaceCopies.get(keyspaceId) ?? {};
+      return { leaseDurationMs, renewIntervalMs, updatedRevision, minInSync, purgesData };
     },
     nodeOf(nodeId) {
       const node = root.nodes.get(nodeId);

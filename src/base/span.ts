@@ -45,6 +45,13 @@ export function spanCovers(outer: Span, inner: Span): boolean {
   );
 }
 
+/** undefined: they have no key in common. */
+export function spanIntersection(a: Span, b: Span): Span | undefined {
+  if (!spansOverlap(a, b)) return undefined;
+  const { startKey } = compareBytes(a.startKey, b.startKey) < 0 ? b : a;
+  return { startKey, endKey: compareEndKeys(a.endKey, b.endKey) < 0 ? a.endKey : b.endKey };
+}
+
 export function spansEqual(a: Span, b: Span): boolean {
   return bytesEqual(a.startKey, b.startKey) && compareEndKeys(a.endKey, b.endKey) === 0;
 }

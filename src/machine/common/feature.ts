@@ -20,6 +20,7 @@ import {
   nothing,
   oneForm,
   struct,
+  uint,
   unionOf,
 } from "../../base/codec.ts";
 import type { OnceAnswer } from "./requests/answer-once.ts";
@@ -69,6 +70,8 @@ export interface MachineRequest<Command> extends Stamp {
   /** Set for mutations that must not run twice (law 5). The others are safe to repeat. */
   readonly requestId: RequestId | undefined;
   readonly command: Command;
+  /** With a stamp, from cluster version 4: the root's version, which the shard then takes on. */
+  readonly version?: number | undefined;
 }
 
 export interface Done {
@@ -138,16 +141,22 @@ function byKind<T>(groups: readonly Readonly<Record<string, unknown>>[]): Readon
   return declarations as ReadonlyMap<string, T>;
 }
 
-/** The two stamped forms need cluster version 3. */
+/** The stamped forms need cluster version 3, and the two that state a version need 4. */
 function requestCodecOf<Command>(command: Codec<Command>): Codec<MachineRequest<Command>> {
-  type Plain = Omit<MachineRequest<Command>, keyof Stamp>;
+  type Plain = Omit<MachineRequest<Command>, keyof Stamp | "version">;
   const ids: Codec<RequestId | undefined>[] = [nothing, requestIdCodec];
   return oneForm<MachineRequest<Command>>(
-    ({ requestId, wallMs }) => (requestId === undefined ? 0 : 1) + (wallMs === undefined ? 0 : 2),
+    ({ requestId, version, wallMs }) => {
+      const stamped = version === undefined ? 2 : 4;
+      return (requestId === undefined ? 0 : 1) + (wallMs === undefined ? 0 : stamped);
+    },
     [
       ...ids.map((requestId) => struct<Plain>({ requestId, command })),
       ...ids.map((requestId) =>
-        struct<MachineRequest<Command>>({ requestId, command, ...STAMP_FIELDS }),
+        struct<Omit<MachineRequest<Command>, "version">>({ requestId, command, ...STAMP_FIELDS }),
+      ),
+      ...ids.map((requestId) =>
+        struct<MachineRequest<Command>>({ requestId, command, ...STAMP_FIELDS, version: uint }),
       ),
     ],
   );

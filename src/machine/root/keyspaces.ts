@@ -6,13 +6,16 @@
 
 import type { GroupId, Revision } from "../../base/brands.ts";
 import { EMPTY_BYTES } from "../../base/bytes.ts";
-import { MOVES_VERSION, PLACEMENT_VERSION } from "../../base/cluster-version.ts";
-import { brandedUint, oneOf, optional, struct, uint } from "../../base/codec.ts";
+import { COPIES_VERSION, MOVES_VERSION, PLACEMENT_VERSION } from "../../base/cluster-version.ts";
+import { bool, brandedUint, oneOf, optional, struct, uint } from "../../base/codec.ts";
 import { lastOf, mapTable, table } from "../common/snapshot/table.ts";
 import { RECORD_BYTES, refuse, type RootEvent, type RootResult } from "./commands.ts";
+import { changeCopySettings, COPY_SETTINGS_TABLE } from "./copy-settings.ts";
 import { emptiestShard, homeShard, rememberShard } from "./shards.ts";
 import { keyspaceProfile, type RootFeature, type RootState } from "./state.ts";
 import {
+  type CopySettings,
+  copySettingsCodec,
   type KeyspaceProfile,
   keyspaceProfileCodec,
   type KeyspaceRecord,
@@ -47,6 +50,8 @@ export interface CreateKeyspace {
   readonly profile?: KeyspaceProfile | undefined;
   /** Copies of each range, if more than one. From cluster version 3, and only with a profile. */
   readonly replicas?: number | undefined;
+  /** From cluster version 4. */
+  readonly copies?: CopySettings | undefined;
 }
 
 /** The shard has made the first range. A repeat changes nothing. */
@@ -59,11 +64,13 @@ export interface MarkKeyspaceReady {
 export interface UpdateKeyspace {
   readonly kind: "updateKeyspace";
   readonly keyspaceId: number;
-  /** 0, with a policy: the lease terms stay as they are. */
+  /** 0, with a policy or copy settings: the lease terms stay as they are. */
   readonly leaseDurationMs: number;
   readonly renewIntervalMs: number;
   /** From cluster version 2. */
   readonly policy?: PlacementPolicy | undefined;
+  /** From cluster version 4. */
+  readonly copies?: CopySettings | undefined;
 }
 
 /**
@@ -76,6 +83,8 @@ export interface DeleteKeyspace {
   readonly step: (typeof DELETION_STEPS)[number];
   /** Of a keyspace in several shards: the one that dropped it at the highest revision. */
   readonly home?: GroupId | undefined;
+  /** With "deleting". From cluster version 4. */
+  readonly purgesData?: boolean | undefined;
 }
 
 const DELETION_STEPS = ["deleting", "deleted"] as const;
@@ -173,6 +182,18 @@ export const KEYSPACES: RootFeature<"keyspaces"> = {
             shard: brandedUint<GroupId>(),
           }),
         },
+        {
+          tag: 140,
+          version: COPIES_VERSION,
+          when: "copies",
+          fields: struct({
+            ...creation,
+            profile: optional(keyspaceProfileCodec),
+            replicas: optional(uint),
+            shard: optional(brandedUint<GroupId>()),
+            copies: copySettingsCodec,
+          }),
+        },
       ],
       apply: createKeyspace,
     },
@@ -186,6 +207,16 @@ export const KEYSPACES: RootFeature<"keyspaces"> = {
           version: PLACEMENT_VERSION,
           when: "policy",
           fields: struct({ ...update, policy: placementPolicyCodec }),
+        },
+        {
+          tag: 141,
+          version: COPIES_VERSION,
+          when: "copies",
+          fields: struct({
+            ...update,
+            policy: optional(placementPolicyCodec),
+            copies: copySettingsCodec,
+          }),
         },
       ],
       apply: updateKeyspace,
@@ -201,6 +232,12 @@ export const KEYSPACES: RootFeature<"keyspaces"> = {
           when: "home",
           fields: struct({ ...deletion, home: brandedUint<GroupId>() }),
         },
+        {
+          tag: 142,
+          version: COPIES_VERSION,
+          when: "purgesData",
+          fields: struct({ ...deletion, purgesData: bool }),
+        },
       ],
       apply: deleteKeyspace,
     },
@@ -212,13 +249,13 @@ export const KEYSPACES: RootFeature<"keyspaces"> = {
       bytes: () => RECORD_BYTES,
     },
   },
-  tables: [keyspacesTable, profilesTable, replicasTable],
+  tables: [keyspacesTable, profilesTable, replicasTable, COPY_SETTINGS_TABLE],
 };
 
 function createKeyspace(
   state: RootState,
   events: RootEvent[],
-  { settings, group: first, shard, profile, replicas }: CreateKeyspace,
+  { settings, group: first, shard, profile, replicas, copies }: CreateKeyspace,
 ): RootResult {
   if (state.cluster === undefined) return refuse("clusterNotInitialised", settings.name);
   const { shardGroups } = state.cluster;
@@ -244,6 +281,7 @@ function createKeyspace(
   state.keyspaceIds.set(settings.name, keyspaceId);
   if (profile !== undefined) state.keyspaceProfiles.set(keyspaceId, profile);
   if (replicas !== undefined) state.keyspaceReplicas.set(keyspaceId, replicas);
+  if (copies !== undefined) state.keyspaceCopies.set(keyspaceId, copies);
   putKeyspace(state, events, keyspace);
   return { kind: "keyspaceRecorded", keyspace };
 }
@@ -266,18 +304,19 @@ function updateKeyspace(
   events: RootEvent[],
   command: UpdateKeyspace,
 ): RootResult {
-  const { keyspaceId, leaseDurationMs, renewIntervalMs, policy } = command;
+  const { keyspaceId, leaseDurationMs, renewIntervalMs, policy, copies } = command;
   const known = state.keyspaces.get(keyspaceId);
   if (known === undefined) return refuse("keyspaceNotFound", String(keyspaceId));
   if (policy !== undefined) {
     const profile = { ...keyspaceProfile(state, keyspaceId), policy };
     state.keyspaceProfiles.set(keyspaceId, profile);
-    if (leaseDurationMs === 0) return { kind: "keyspaceRecorded", keyspace: known };
   }
+  if (copies !== undefined) changeCopySettings(state, keyspaceId, copies);
+  const keepsTerms = (policy ?? copies) !== undefined && leaseDurationMs === 0;
   const { settings } = known;
   const isSame =
     settings.leaseDurationMs === leaseDurationMs && settings.renewIntervalMs === renewIntervalMs;
-  if (isSame) return { kind: "keyspaceRecorded", keyspace: known };
+  if (keepsTerms || isSame) return { kind: "keyspaceRecorded", keyspace: known };
   const keyspace = { ...known, settings: { ...settings, leaseDurationMs, renewIntervalMs } };
   state.keyspaceUpdates.set(keyspaceId, state.revision);
   putKeyspace(state, events, keyspace);
@@ -287,7 +326,7 @@ function updateKeyspace(
 function deleteKeyspace(
   state: RootState,
   _events: RootEvent[],
-  { keyspaceId, step, home }: DeleteKeyspace,
+  { keyspaceId, step, home, purgesData }: DeleteKeyspace,
 ): RootResult {
   const keyspace = state.keyspaces.get(keyspaceId);
   if (keyspace === undefined) return { kind: "done" };
@@ -298,6 +337,7 @@ function deleteKeyspace(
   const profile = keyspaceProfile(state, keyspaceId);
   if (step === "deleting") {
     state.keyspaceProfiles.set(keyspaceId, { ...profile, isDeleting: true });
+    if (purgesData === true) changeCopySettings(state, keyspaceId, { purgesData });
   } else if (profile.isDeleting) {
     for (const { group } of keyspace.spans) rememberShard(state, keyspace.settings.name, group);
     if (home !== undefined) state.homeShards.set(keyspace.settings.name, home);
@@ -306,6 +346,7 @@ function deleteKeyspace(
     state.keyspaceUpdates.delete(keyspaceId);
     state.keyspaceProfiles.delete(keyspaceId);
     state.keyspaceReplicas.delete(keyspaceId);
+    state.keyspaceCopies.delete(keyspaceId);
     state.keyspaceBalancing.delete(keyspaceId);
   }
   return { kind: "done" };

@@ -20,6 +20,7 @@ import {
   type AbandonedSplit,
   type Balancing,
   type ClusterRecord,
+  type CopySettings,
   DEFAULT_KEYSPACE_PROFILE,
   DEFAULT_NODE_PROFILE,
   type KeyspaceProfile,
@@ -50,12 +51,14 @@ export interface RootState {
   readonly shardPlacements: OrderedMap<GroupId, ShardPlacement>;
   readonly keyspaces: OrderedMap<number, KeyspaceRecord>;
   readonly keyspaceIds: OrderedMap<string, number>;
-  /** By keyspace id: the revision that last changed its lease terms, if any has. */
+  /** By keyspace id: the revision that last changed its lease terms or `minInSync`, if any has. */
   readonly keyspaceUpdates: OrderedMap<number, Revision>;
   /** By keyspace id. Read it through {@link keyspaceProfile}. */
   readonly keyspaceProfiles: OrderedMap<number, KeyspaceProfile>;
   /** By keyspace id. Read it through {@link replicaCount}. */
   readonly keyspaceReplicas: OrderedMap<number, number>;
+  /** By keyspace id. */
+  readonly keyspaceCopies: OrderedMap<number, CopySettings>;
   /** By keyspace id. Read it through `balancingOf`. */
   readonly keyspaceBalancing: OrderedMap<number, Balancing>;
   /** Read it through `pausedUntilMs`. */
@@ -107,6 +110,7 @@ export function emptyRoot(
     keyspaceUpdates: numberMap(),
     keyspaceProfiles: numberMap(),
     keyspaceReplicas: numberMap(),
+    keyspaceCopies: numberMap(),
     keyspaceBalancing: numberMap(),
     balancerPauses: numberMap(),
     homeShards: stringMap(),
@@ -128,6 +132,16 @@ export function keyspaceProfile(state: RootState, keyspaceId: number): KeyspaceP
 /** How many copies each range of the keyspace should have, the owner's included. */
 export function replicaCount(state: RootState, keyspaceId: number): number {
   return state.keyspaceReplicas.get(keyspaceId) ?? 1;
+}
+
+/** Long enough for a node to restart, so that it only has to catch up. */
+const REPAIR_AFTER_MS_DEFAULT = 20_000;
+
+/** How long the copies of a node that is down wait for it before they are replaced. */
+export function repairAfterMs(state: RootState, keyspaceId: number): number {
+  const { reassignAfterMs } = keyspaceProfile(state, keyspaceId).policy;
+  const chosenMs = state.keyspaceCopies.get(keyspaceId)?.repairAfterMs;
+  return chosenMs ?? Math.max(reassignAfterMs, REPAIR_AFTER_MS_DEFAULT);
 }
 
 export function nodeProfile(state: RootState, nodeId: string): NodeProfile {

@@ -317,3 +317,17 @@ export interface SettledMembers {
   /** Of the leader that reported it. */
   readonly term: number;
 }
+
+/** How a keyspace's copies are kept (law 38). undefined: the default, or in an update no change. */
+export interface CopySettings {
+  readonly minInSync?: number | undefined;
+  readonly repairAfterMs?: number | undefined;
+  /** The keyspace is being deleted together with its data. */
+  readonly purgesData?: boolean | undefined;
+}
+
+export const copySettingsCodec: Codec<CopySettings> = struct<CopySettings>({
+  minInSync: optional(uint),
+  repairAfterMs: optional(uint),
+  purgesData: optional(bool),
+});

@@ -74,6 +74,7 @@ export const REFUSAL_REASONS = [
   "spanTooLarge",
   "spanHasMove",
   "keyspaceSplit",
+  "oldNode",
 ] as const;
 
 export type RefusalReason = (typeof REFUSAL_REASONS)[number];

@@ -56,6 +56,7 @@ export class ShardMachine
     reviewMoves(state, scope);
     const dueCount = scope.events.length;
     if (request?.wallMs !== undefined) noteStamp(state, scope, request.wallMs);
+    if (request?.version !== undefined) raiseVersion(state, scope, request.version);
     let answer: ShardAnswer | undefined;
     if (request === undefined) {
       state.grace = graceAfter(state.grace, meta);

@@ -1,6 +1,6 @@
 /**
  * The cluster version in a shard (law 37). Raising it needs no entry of its own: the first command
- * of a version shows that every server supports it.
+ * or stamp of a version shows that every server supports it.
  */
 
 import { FIRST_VERSION, MOVES_VERSION, PLACEMENT_VERSION } from "../../base/cluster-version.ts";

@@ -79,7 +79,14 @@ export class RootDuties {
       if (shard === undefined) continue;
       const { name, leaseDurationMs, renewIntervalMs } = settings;
       const terms = { leaseDurationMs, renewIntervalMs };
-      const command = { kind: "updateKeyspace", keyspaceId, ...terms, recordedRevision } as const;
+      const { minInSync } = rootState.keyspaceCopies.get(keyspaceId) ?? {};
+      const command = {
+        kind: "updateKeyspace",
+        keyspaceId,
+        ...terms,
+        minInSync,
+        recordedRevision,
+      } as const;
       return async () => {
         const request = { requestId: undefined, command };
         const told = await shard.access.submit(request, STEP_TIMEOUT_MS);
@@ -111,9 +118,13 @@ export class RootDuties {
       return async () => {
         this.#askAtMs = clock.nowMs() + DELETION_ASK_MS;
         const command = { kind: "deleteKeyspace", keyspaceId } as const;
+        const { purgesData } = rootState.keyspaceCopies.get(keyspaceId) ?? {};
         const told = await Promise.all(
           holders.map(({ access }) =>
-            access.submit({ requestId: undefined, command }, STEP_TIMEOUT_MS),
+            access.submit(
+              { requestId: undefined, command: { ...command, purgesData } },
+              STEP_TIMEOUT_MS,
+            ),
           ),
         );
         const revisions: number[] = told.flatMap((one) =>
@@ -164,7 +175,8 @@ export class RootDuties {
     const durations = { leaseDurationMs, renewIntervalMs };
     const terms = { keyspaceId, name, ...durations, leaseMode, dataKind };
     const splitKeys = this.#groups.rootState.keyspaceProfiles.get(keyspaceId)?.splitKeys;
-    const create = { kind: "createKeyspace", terms, splitKeys } as const;
+    const { minInSync } = this.#groups.rootState.keyspaceCopies.get(keyspaceId) ?? {};
+    const create = { kind: "createKeyspace", terms, splitKeys, minInSync } as const;
     const made = await shard.access.submit(
       { requestId: undefined, command: create },
       STEP_TIMEOUT_MS,

@@ -37,6 +37,7 @@ import { type ErrorTexts, REQUEST_ID_ERRORS } from "./common/refusals.ts";
 import type { Serving } from "./common/serving.ts";
 import { requireVersion } from "./common/versions.ts";
 import { MOVE_PHRASES } from "./moves/errors.ts";
+import { checkIn } from "./moves/check-in.ts";
 import * as copies from "./moves/copies.ts";
 import * as moves from "./moves/moves.ts";
 import * as checks from "./moves/checks.ts";
@@ -77,6 +78,7 @@ const HANDLERS: Omit<Handlers, keyof Watches> = {
   ...grants,
   ...placement,
   ...moves,
+  checkIn,
   ...copies,
   ...checks,
 };

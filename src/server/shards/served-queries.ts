@@ -8,6 +8,7 @@ import { SHARD_MEMBERS } from "../services/cluster/members.ts";
 import { getStatus } from "../services/cluster/status.ts";
 import { isElsewhere } from "../services/common/cluster-groups.ts";
 import type { Serving } from "../services/common/serving.ts";
+import { OLD_NODES } from "../services/keyspaces/min-in-sync.ts";
 import { STOP_OBSTACLES } from "../services/moves/checks.ts";
 import { DRAIN_COUNTS, LAST_NODE } from "../services/nodes/lifecycle.ts";
 import { NODE_SESSIONS, NODES_PRESENT } from "../services/nodes/node-sessions.ts";
@@ -21,6 +22,7 @@ import { MARK_VERDICTS } from "../services/backups/foreign-epochs.ts";
 export function serveQueries(groups: Serving, methods: HolderMethods): void {
   serveQuery(groups, methods, KEYSPACE_PARTS);
   serveQuery(groups, methods, KEYSPACE_USE);
+  serveQuery(groups, methods, OLD_NODES);
   serveQuery(groups, methods, NODE_SESSIONS);
   serveQuery(groups, methods, NODES_PRESENT);
   serveQuery(groups, methods, LAST_NODE);

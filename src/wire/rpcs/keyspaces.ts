@@ -16,7 +16,7 @@ import {
   REPAIR_AFTER_MS_MAX,
   REPLICAS_MAX,
 } from "../limits.ts";
-import { type Codec, Flaw, optional, refined } from "../protobuf/codec.ts";
+import { type Codec, Flaw, optional, present, refined } from "../protobuf/codec.ts";
 import { type Fields, list, message, numbers, partOf } from "../protobuf/messages.ts";
 import { bool, enumOf, flag, outOfBounds, uint32, uint64 } from "../protobuf/scalars.ts";
 import { inKeyspace, type Loose, type Rpc, unary } from "../rpc.ts";
@@ -70,7 +70,7 @@ export function usesPlacement(settings: PlacementSettings): boolean {
 export interface CopySettings {
   /** No write is acknowledged with fewer in-sync copies, the owner's included. Default 1. */
   readonly minInSync?: number | undefined;
-  /** How long repair waits for a node. Default (0): the larger of `reassignAfterMs` and 20 s. */
+  /** How long repair waits for a node. Default: the larger of `reassignAfterMs` and 20 s. */
   readonly repairAfterMs?: number | undefined;
 }
 
@@ -134,7 +134,7 @@ const changeableSettings: Fields<LeaseTerms & PlacementSettings & CopySettings> 
   reassignAfterMs: optional(uint32({ max: REASSIGN_MS_MAX })),
   requiredLabels: optional(labels),
   minInSync: optional(uint32({ max: REPLICAS_MAX })),
-  repairAfterMs: optional(uint32({ max: REPAIR_AFTER_MS_MAX })),
+  repairAfterMs: present(uint32({ max: REPAIR_AFTER_MS_MAX })),
 };
 
 const keyspaceRecord: Codec<KeyspaceRecord> = message({
@@ -192,7 +192,7 @@ export const createKeyspace: Rpc<"keyspaces", CreateKeyspaceRequest, CreateKeysp
     group: "root",
     needs: (request) => {
       if ((request.minInSync ?? 1) > 1) return [COPIES_VERSION, "a minimum of in-sync copies"];
-      if (request.repairAfterMs) return [COPIES_VERSION, "a repair delay"];
+      if (request.repairAfterMs !== undefined) return [COPIES_VERSION, "a repair delay"];
       if ((request.replicas ?? 1) > 1) return [MOVES_VERSION, "a keyspace with replicas"];
       if (request.shard) return [MOVES_VERSION, "choosing a keyspace's shard"];
       const isPlaced = usesPlacement(request) || Boolean(request.splitKeys?.length);
@@ -251,7 +251,7 @@ export const updateKeyspace: Rpc<
   group: "root",
   needs: (request) => {
     if (request.minInSync) return [COPIES_VERSION, "a minimum of in-sync copies"];
-    if (request.repairAfterMs) return [COPIES_VERSION, "a repair delay"];
+    if (request.repairAfterMs !== undefined) return [COPIES_VERSION, "a repair delay"];
     return request.placement && [PLACEMENT_VERSION, "automatic placement"];
   },
   request: refined(message({ requestId, keyspace: name, ...changeableSettings }), (request) => {

@@ -41,6 +41,7 @@ import {
 import { addOverlap, overlapMs, OVERLAPS_TABLE } from "./overlaps.ts";
 import { untrustedNodeId } from "./untrusted-marks.ts";
 import { isDeleting as isDeletingCopy, mayOwn } from "../moves/copies.ts";
+import { isTooOld } from "../moves/in-sync.ts";
 
 declare module "../commands.ts" {
   interface ShardFeatures {
@@ -242,6 +243,8 @@ function judgeItem(
   if (untrustedNodeId(state, slot.record) === item.nodeId) {
     return refused("untrusted", item.rangeId, { range: slot.record });
   }
+  if (isTooOld(state, slot.keyspaceId, item.nodeId))
+    return refused("oldNode", item.nodeId, { range: slot.record });
   const isLagging = acceptsLoss !== true && !mayOwn(slot.record, item.nodeId);
   if (isLagging || isDeletingCopy(state, slot.record, item.nodeId)) {
     return refused(isLagging ? "notInSync" : "copyDeleting", item.nodeId, { range: slot.record });

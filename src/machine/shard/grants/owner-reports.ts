@@ -16,6 +16,7 @@ import type { ShardResult } from "../answers.ts";
 import { sessionOf } from "../leases/leases.ts";
 import { mayOwn } from "../moves/copies.ts";
 import { afterAccept } from "../moves/hooks.ts";
+import { keepsMinimum } from "../moves/in-sync.ts";
 import { ChangesByKeyspace } from "../ranges/changes-by-keyspace.ts";
 import { StatusChange } from "../ranges/lazy-changes.ts";
 import {
@@ -152,7 +153,10 @@ export const OWNER_REPORTS: ShardFeature<"ownerReports"> = {
   results: { rangesJudged: { tag: 7, fields: struct({ outcomes: list(rangeOutcome) }) } },
 };
 
-/** A repeat is answered alike, unless a merge has added keys that it does not speak of. */
+/**
+ * A repeat is answered alike, unless a merge has added keys that it does not speak of. A process
+ * that would ignore the keyspace's minimum of copies loses the range here, before it has served it.
+ */
 function acceptRanges(
   state: ShardState,
   scope: EntryScope,
@@ -160,10 +164,16 @@ function acceptRanges(
 ): ShardResult {
   const changes = new ChangesByKeyspace();
   const replicated: RangeSlot[] = [];
+  const barred: ReleasedRange[] = [];
   const outcomes = command.ranges.map((named) =>
     judgeHeld(state, command, named, (slot) => {
       if (slot.status.acceptedEpoch === named.epoch) return;
       if (isReshaped(slot.status, named)) return "staleEpoch";
+      if (!keepsMinimum(state, slot.keyspaceId, command.nodeId)) {
+        barred.push({ ...named, handOverRevision: 0 as Revision });
+        return "notOwner";
+      }
+      state.moves.lost.delete(named.rangeId);
       const before = slot.status;
       changeSlot(state, slot, {
         record: { ...before, acceptedEpoch: named.epoch },
@@ -176,6 +186,8 @@ function acceptRanges(
   );
   changes.emit(scope, "accepted");
   for (const slot of replicated) afterAccept(state, scope, slot);
+  if (barred.length > 0)
+    releaseRanges(state, scope, { ...command, kind: "release", ranges: barred });
   return { kind: "rangesJudged", outcomes };
 }
 

@@ -73,7 +73,7 @@ function reportUntrusted(
   for (const [at, { epoch, rangeId }] of ranges.entries()) {
     if (result.outcomes[at]?.refused !== undefined) continue;
     state.untrusted.set(rangeId, { epoch, nodeId });
-    afterUntrusted(state, scope, rangeId, nodeId);
+    afterUntrusted(state, scope, rangeId, { nodeId, incarnation });
   }
   return result;
 }

@@ -6,6 +6,7 @@
 
 import { refused, type ShardResult } from "../answers.ts";
 import { effectiveMs } from "../leases/grace.ts";
+import { orderPurge } from "../moves/cleanup.ts";
 import { afterKeyspaceDeletion } from "../moves/hooks.ts";
 import { withdrawMap } from "../ranges/ranges.ts";
 import type { EntryScope, Keyspace, ShardState } from "../state.ts";
@@ -18,6 +19,8 @@ import type { KeyspaceTerms } from "../types.ts";
 export interface DeleteKeyspace {
   readonly kind: "deleteKeyspace";
   readonly keyspaceId: number;
+  /** The storage nodes are ordered to delete its data. From cluster version 4. */
+  readonly purgesData?: boolean | undefined;
 }
 
 /** Deleted keyspaces whose names are kept. */
@@ -26,7 +29,7 @@ const DELETED_KEPT = 1_000;
 export function deleteKeyspace(
   state: ShardState,
   scope: EntryScope,
-  { keyspaceId }: DeleteKeyspace,
+  { keyspaceId, purgesData }: DeleteKeyspace,
 ): ShardResult {
   const keyspace = state.keyspaces.get(keyspaceId);
   if (keyspace === undefined) return { kind: "done" };
@@ -36,6 +39,7 @@ export function deleteKeyspace(
   for (const rangeId of Array.from(state.untrusted.keys())) {
     if (state.rangesById.get(rangeId)?.keyspaceId === keyspaceId) state.untrusted.delete(rangeId);
   }
+  if (purgesData === true) orderPurge(state, keyspace);
   const changes = withdrawMap(state, keyspace);
   for (const session of state.sessions.toValues()) {
     session.held.delete(keyspaceId);

@@ -7,9 +7,10 @@
 
 import type { Revision } from "../../../base/brands.ts";
 import { type Bytes, EMPTY_BYTES } from "../../../base/bytes.ts";
-import { PLACEMENT_VERSION } from "../../../base/cluster-version.ts";
-import { bool, byteString, list, struct, uint } from "../../../base/codec.ts";
+import { COPIES_VERSION, PLACEMENT_VERSION } from "../../../base/cluster-version.ts";
+import { bool, byteString, list, optional, struct, uint } from "../../../base/codec.ts";
 import { refused, type ShardResult } from "../answers.ts";
+import { setMinInSync } from "../moves/in-sync.ts";
 import { newKeyspace, publishMap } from "../ranges/ranges.ts";
 import type { EntryScope, ShardFeature, ShardState } from "../state.ts";
 import { type KeyspaceTerms, keyspaceTermsCodec, revisionCodec } from "../types.ts";
@@ -33,6 +34,8 @@ export interface CreateKeyspace {
   readonly terms: KeyspaceTerms;
   /** Strictly ascending: the first ranges are split there. From cluster version 2. */
   readonly splitKeys?: readonly Bytes[] | undefined;
+  /** From cluster version 4. */
+  readonly minInSync?: number | undefined;
 }
 
 /**
@@ -46,6 +49,8 @@ export interface UpdateKeyspace {
   readonly renewIntervalMs: number;
   /** The root's. */
   readonly recordedRevision: Revision;
+  /** From cluster version 4. */
+  readonly minInSync?: number | undefined;
 }
 
 /** Sets the boundaries of a keyspace in which nothing was ever granted. */
@@ -68,6 +73,12 @@ export interface RangesDefined {
 
 const terms = keyspaceTermsCodec;
 const splitKeys = list(byteString);
+const update = {
+  keyspaceId: uint,
+  leaseDurationMs: uint,
+  renewIntervalMs: uint,
+  recordedRevision: revisionCodec,
+};
 
 export const KEYSPACES: ShardFeature<"keyspaces"> = {
   commands: {
@@ -81,24 +92,41 @@ export const KEYSPACES: ShardFeature<"keyspaces"> = {
           when: "splitKeys",
           fields: struct({ terms, splitKeys }),
         },
+        {
+          tag: 143,
+          version: COPIES_VERSION,
+          when: "minInSync",
+          fields: struct({ terms, splitKeys: optional(splitKeys), minInSync: uint }),
+        },
       ],
       apply: createKeyspace,
     },
     defineRanges: { tag: 2, fields: struct({ keyspaceId: uint, splitKeys }), apply: defineRanges },
     updateKeyspace: {
       tag: 17,
-      fields: struct({
-        keyspaceId: uint,
-        leaseDurationMs: uint,
-        renewIntervalMs: uint,
-        recordedRevision: revisionCodec,
-      }),
+      fields: struct(update),
+      later: [
+        {
+          tag: 144,
+          version: COPIES_VERSION,
+          when: "minInSync",
+          fields: struct({ ...update, minInSync: uint }),
+        },
+      ],
       apply: updateKeyspace,
     },
     deleteKeyspace: {
       tag: 45,
       version: PLACEMENT_VERSION,
       fields: struct({ keyspaceId: uint }),
+      later: [
+        {
+          tag: 145,
+          version: COPIES_VERSION,
+          when: "purgesData",
+          fields: struct({ keyspaceId: uint, purgesData: bool }),
+        },
+      ],
       apply: deleteKeyspace,
     },
   },
@@ -119,6 +147,7 @@ function createKeyspace(
   const existed = state.keyspaces.has(keyspaceId) || keyspaceId <= state.deletedKeyspaceIdMax;
   if (existed) return { kind: "keyspaceCreated", existed };
   const keyspace = newKeyspace(state, command.terms);
+  setMinInSync(state, keyspaceId, command.minInSync);
   const rows = [EMPTY_BYTES, ...(command.splitKeys ?? [])].map((startKey) => toRow(startKey));
   const draft = new MapDraft(state.rangesById.newMap(keyspaceId));
   draft.add(state.group, scope.revision, rows);
@@ -142,6 +171,7 @@ function updateKeyspace(
   if (recordedRevision > keyspace.updatedRevision) {
     keyspace.updatedRevision = recordedRevision;
     keyspace.terms = { ...keyspace.terms, leaseDurationMs, renewIntervalMs };
+    setMinInSync(state, keyspaceId, command.minInSync);
   }
   return { kind: "done" };
 }

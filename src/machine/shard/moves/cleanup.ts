@@ -3,8 +3,9 @@
  * range loses another, so it is deleted only while the range is served and has all its copies.
  */
 
+import { revisionToEpoch } from "../../../base/brands.ts";
 import type { ShardResult } from "../answers.ts";
-import type { EntryScope, ShardState } from "../state.ts";
+import type { EntryScope, Keyspace, ShardState } from "../state.ts";
 import type { RangeRecord } from "../types.ts";
 import type { CleanUp } from "./commands.ts";
 import { copyOf } from "./copies.ts";
@@ -34,6 +35,24 @@ export function cleanUp(state: ShardState, scope: EntryScope, command: CleanUp):
     }
   }
   return { kind: "done" };
+}
+
+/** Every mover gets the order, because one may have data that no range lists any more. */
+export function orderPurge({ moves, revision }: ShardState, keyspace: Keyspace): void {
+  const { epochFloor, ranges, terms } = keyspace;
+  const purge = {
+    ...ranges.span,
+    deletionId: revision,
+    rangeId: `purge.${terms.keyspaceId}`,
+    keyspaceId: terms.keyspaceId,
+    retiredEpoch: revisionToEpoch(revision),
+    keyspace: terms.name,
+    epochFloor,
+  };
+  for (const nodeId of moves.movers.keys()) {
+    const all = [...(moves.purges.get(nodeId) ?? []), purge];
+    moves.purges.set(nodeId, all.slice(-MOVE_LIMITS.purgesPerNode));
+  }
 }
 
 function leftOver({ fromNodeId }: MoveRecord): string {

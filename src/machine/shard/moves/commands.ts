@@ -6,11 +6,13 @@ import type { Incarnation, Revision } from "../../../base/brands.ts";
 import type { ExpectedRange, Owner, RangeEpoch } from "../types.ts";
 import type {
   CopyProgress,
+  DataFindings,
   DataPosition,
   MoveCause,
   MoveOptions,
   Mover,
   MoveRecord,
+  MoverStatus,
   NodeCheck,
 } from "./records.ts";
 
@@ -48,6 +50,7 @@ export interface AbortMove {
   readonly why?: string | undefined;
 }
 
+/** The last three need cluster version 4. */
 export const COPY_EVENTS = [
   "copying",
   "catchingUp",
@@ -86,16 +89,22 @@ export interface CheckIn {
   readonly kind: "checkIn";
   readonly nodeId: string;
   readonly mover: Mover;
+  /** From cluster version 4. */
+  readonly status?: MoverStatus | undefined;
   readonly deleted: readonly { readonly rangeId: string; readonly deletionId: Revision }[];
 }
 
 export interface StartCheck {
   readonly kind: "startCheck";
+  /** From cluster version 4. */
+  readonly checksData?: boolean | undefined;
 }
 
 export interface RecordFindings extends Owner {
   readonly kind: "recordFindings";
   readonly check: NodeCheck;
+  /** From cluster version 4. */
+  readonly found?: readonly DataFindings[] | undefined;
 }
 
 export interface MoveAnswered {

@@ -9,7 +9,8 @@ import { spansOverlap } from "../../../base/span.ts";
 import { changeSlot } from "../ranges/slots.ts";
 import type { ShardState } from "../state.ts";
 import type { RangeRecord, RangeReplica, RangeSlot } from "../types.ts";
-import { setList } from "./tables.ts";
+import { isLost, isStalled, liveMover } from "./in-sync.ts";
+import { filterList, setList } from "./tables.ts";
 
 export function copyOf(record: RangeRecord, nodeId: string): RangeReplica | undefined {
   return record.replicas.find((copy) => copy.nodeId === nodeId);
@@ -34,6 +35,7 @@ export function retire(
   keepMs = 0,
 ): void {
   const others = state.moves.retired.get(rangeId)?.filter((one) => one.nodeId !== nodeId) ?? [];
+  for (const marks of state.moves.marks) filterList(marks, rangeId, (one) => one.nodeId !== nodeId);
   const keepUntilMs = state.timeMs + keepMs;
   state.moves.retired.set(rangeId, [...others, { nodeId, epoch, keepUntilMs }]);
 }
@@ -108,20 +110,43 @@ export function zoneMate(
 /** How many in-sync copies the keyspace lacks, if each range should have `copyCount`. */
 export function missingCopies(state: ShardState, keyspaceId: number, copyCount: number): number {
   const rangeCount = state.keyspaces.get(keyspaceId)?.ranges.size ?? 0;
-  return Math.max(0, copyCount * rangeCount - inSyncCount(state, keyspaceId));
+  return Math.max(
+    0,
+    copyCount * rangeCount - inSyncCount(state, keyspaceId) + markedCount(state, keyspaceId),
+  );
 }
 
-/** Of nodes that have a session. An owner is a copy before its range lists any. */
-function inSyncCount({ moves, rangesById, sessions }: ShardState, keyspaceId: number): number {
+function isWorking(state: ShardState, nodeId: string): boolean {
+  return state.sessions.has(nodeId) && liveMover(state, nodeId)?.storeError === undefined;
+}
+
+/** The copies on working nodes that are listed only because of the keyspace's minimum. */
+function markedCount(state: ShardState, keyspaceId: number): number {
+  let count = 0;
+  for (const rangeId of new Set(state.moves.marks.flatMap((marks) => [...marks.keys()]))) {
+    const slot = state.rangesById.get(rangeId);
+    for (const { nodeId } of slot?.keyspaceId === keyspaceId ? slot.status.replicas : []) {
+      const isMarked =
+        isStalled(state, { rangeId }, nodeId, state.timeMs) || isLost(state, { rangeId }, nodeId);
+      if (isMarked && isWorking(state, nodeId)) count++;
+    }
+  }
+  return count;
+}
+
+/** Of working nodes. An owner is a copy before its range lists any. */
+function inSyncCount(state: ShardState, keyspaceId: number): number {
+  const { moves, rangesById, sessions } = state;
   let count = 0;
   for (const { held, nodeId } of sessions.values()) {
+    if (!isWorking(state, nodeId)) continue;
     const listed = moves.copies.get(keyspaceId)?.get(nodeId)?.size ?? 0;
     count += Math.max(listed, held.get(keyspaceId)?.size ?? 0);
   }
   const built = moves.active.toValues().filter((move) => {
     const replicas =
       move.keyspaceId === keyspaceId ? rangesById.get(move.rangeId)?.record.replicas : [];
-    return replicas?.some(({ inSync }) => !inSync);
+    return replicas?.some(({ inSync, nodeId }) => !inSync && isWorking(state, nodeId));
   });
   return count - built.length;
 }

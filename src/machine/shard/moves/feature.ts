@@ -3,7 +3,7 @@
  */
 
 import type { Incarnation } from "../../../base/brands.ts";
-import { MOVES_VERSION as version } from "../../../base/cluster-version.ts";
+import { COPIES_VERSION, MOVES_VERSION as version } from "../../../base/cluster-version.ts";
 import {
   bool,
   brandedUint,
@@ -14,24 +14,30 @@ import {
   text,
   uint,
 } from "../../../base/codec.ts";
-import { mapTable } from "../../common/snapshot/table.ts";
+import { mapTable, table } from "../../common/snapshot/table.ts";
 import type { ShardFeature, ShardState } from "../state.ts";
-import { epochCodec, EXPECTED_FIELDS, OWNER_FIELDS, revisionCodec } from "../types.ts";
+import { epochCodec, EXPECTED_FIELDS, OWNER_FIELDS, ownerCodec, revisionCodec } from "../types.ts";
 import { cleanUp } from "./cleanup.ts";
 import { COPY_EVENTS, type CopyReport } from "./commands.ts";
 import { checkIn, recordFindings, startCheck } from "./movers.ts";
 import { abortMove, startMove } from "./moves.ts";
 import {
+  dataFindingsCodec,
   deletionCodec,
+  minimumCodec,
   MOVE_CAUSES,
   moveCodec,
   moveOptionsCodec,
   moverCodec,
   type MoveRecord,
+  type MoverStatus,
+  moverStatusCodec,
   nodeCheckCodec,
   positionCodec,
   progressCodec,
+  purgeCodec,
   retiredCopyCodec,
+  stallsCodec,
 } from "./records.ts";
 import { reportCopies } from "./reports.ts";
 import { afterRestore } from "./hooks.ts";
@@ -57,6 +63,43 @@ function hasRange({ rangesById }: ShardState, rangeId: string): string | undefin
 
 const byRange = { version, key: (move: MoveRecord) => move.rangeId, value: moveCodec };
 const byNode = { version, key: text };
+const byId = { version: COPIES_VERSION, key: text };
+
+const checkInFields = {
+  nodeId: text,
+  mover: moverCodec,
+  deleted: list(struct({ rangeId: text, deletionId: revisionCodec })),
+};
+
+/** Completes the movers, whose own stored form is that of cluster version 3. */
+const statusTable = table<ShardState, { kind: "status"; nodeId: string; status: MoverStatus }>({
+  position: 140,
+  records: {
+    status: {
+      tag: 140,
+      version: COPIES_VERSION,
+      fields: struct({ nodeId: text, status: moverStatusCodec }),
+    },
+  },
+  cut: ({ moves }) =>
+    [...moves.movers.entries()]
+      .filter(([, { protocol }]) => protocol !== undefined)
+      .map(([nodeId, status]) => ({ kind: "status", nodeId, status })),
+  load({ moves: { movers } }) {
+    let lastId = "";
+    return {
+      take({ nodeId, status }) {
+        const mover = movers.get(nodeId);
+        if (nodeId <= lastId) return "keys are not in order";
+        if (mover === undefined || status.protocol === undefined)
+          return "a status has no mover or no protocol";
+        lastId = nodeId;
+        movers.set(nodeId, { ...mover, ...status });
+        return undefined;
+      },
+    };
+  },
+});
 
 export const MOVES: ShardFeature<"moves"> = {
   commands: {
@@ -94,18 +137,43 @@ export const MOVES: ShardFeature<"moves"> = {
     checkIn: {
       tag: 64,
       version,
-      fields: struct({
-        nodeId: text,
-        mover: moverCodec,
-        deleted: list(struct({ rangeId: text, deletionId: revisionCodec })),
-      }),
+      fields: struct(checkInFields),
+      later: [
+        {
+          tag: 140,
+          version: COPIES_VERSION,
+          when: "status",
+          fields: struct({ ...checkInFields, status: moverStatusCodec }),
+        },
+      ],
       apply: checkIn,
     },
-    startCheck: { tag: 65, version, fields: struct({}), apply: startCheck },
+    startCheck: {
+      tag: 65,
+      version,
+      fields: struct<object>({}),
+      later: [
+        {
+          tag: 141,
+          version: COPIES_VERSION,
+          when: "checksData",
+          fields: struct({ checksData: bool }),
+        },
+      ],
+      apply: startCheck,
+    },
     recordFindings: {
       tag: 66,
       version,
       fields: struct({ ...OWNER_FIELDS, check: nodeCheckCodec }),
+      later: [
+        {
+          tag: 142,
+          version: COPIES_VERSION,
+          when: "found",
+          fields: struct({ ...OWNER_FIELDS, check: nodeCheckCodec, found: dataFindingsCodec }),
+        },
+      ],
       apply: recordFindings,
     },
   },
@@ -143,5 +211,41 @@ export const MOVES: ShardFeature<"moves"> = {
       value: list(deletionCodec),
     }),
     mapTable({ tag: 66, ...byNode, map: (s: ShardState) => s.moves.checks, value: nodeCheckCodec }),
+    statusTable,
+    mapTable({
+      tag: 141,
+      version: COPIES_VERSION,
+      map: (state: ShardState) => state.moves.minimums,
+      key: uint,
+      value: minimumCodec,
+      loaded: ({ keyspaces }, id) => (keyspaces.has(id) ? undefined : "a minimum has no keyspace"),
+    }),
+    mapTable({
+      tag: 142,
+      ...byId,
+      map: (s: ShardState) => s.moves.stalls,
+      value: stallsCodec,
+      loaded: hasRange,
+    }),
+    mapTable({
+      tag: 143,
+      ...byId,
+      map: (s: ShardState) => s.moves.lost,
+      value: list(ownerCodec),
+      loaded: hasRange,
+    }),
+    mapTable({ tag: 144, ...byId, map: (s: ShardState) => s.moves.stepDowns, value: uint }),
+    mapTable({
+      tag: 145,
+      ...byId,
+      map: (s: ShardState) => s.moves.purges,
+      value: list(purgeCodec),
+    }),
+    mapTable({
+      tag: 146,
+      ...byId,
+      map: (s: ShardState) => s.moves.dataChecks,
+      value: struct({ checksData: bool, found: dataFindingsCodec }),
+    }),
   ],
 };

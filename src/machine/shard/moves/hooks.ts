@@ -2,14 +2,22 @@
  * What splits, merges and removals mean for a range's copies. The other features call these.
  */
 
+import type { Epoch } from "../../../base/brands.ts";
 import { compareStrings } from "../../../base/ordered-map.ts";
 import { type Refused, refused } from "../answers.ts";
 import type { EntryScope, ShardState } from "../state.ts";
-import { type RangeRecord, type RangeReplica, type RangeSlot, sameHolder } from "../types.ts";
-import { copyOf, hasOtherCopyInSync, unretire } from "./copies.ts";
+import {
+  type Owner,
+  type RangeRecord,
+  type RangeReplica,
+  type RangeSlot,
+  sameHolder,
+} from "../types.ts";
+import { copyOf, hasOtherCopyInSync, isDeleting, unretire } from "./copies.ts";
 import { removeCopy, setCopies } from "./copy-changes.ts";
+import { hasCopiesProtocol, isLastWithData, isNeeded } from "./in-sync.ts";
 import { finish, moverSession } from "./moves.ts";
-import { setList } from "./tables.ts";
+import { putByNode, setList } from "./tables.ts";
 import { changeSlot } from "../ranges/slots.ts";
 
 /** A range's bounds stay as they are until its move has settled (law 24). */
@@ -22,6 +30,8 @@ export function judgeUnsettled({ moves }: ShardState, range: RangeRecord): Refus
 export function afterSplit(state: ShardState, left: RangeRecord, right: RangeRecord): void {
   state.moves.index(undefined, right);
   setList(state.moves.retired, right.rangeId, state.moves.retired.get(left.rangeId) ?? []);
+  for (const marks of state.moves.marks)
+    setList(marks, right.rangeId, marks.get(left.rangeId) ?? []);
 }
 
 /** The copies of the merged range; undefined: the two sides are on different nodes. */
@@ -54,6 +64,10 @@ export function afterMerge(state: ShardState, merged: RangeRecord, right: RangeR
   const byNode = new Map(latest.map((one) => [one.nodeId, one]));
   moves.retired.delete(right.rangeId);
   setList(moves.retired, merged.rangeId, [...byNode.values()]);
+  for (const marks of moves.marks) {
+    putByNode(marks, merged.rangeId, marks.get(right.rangeId) ?? []);
+    marks.delete(right.rangeId);
+  }
 }
 
 /** An owner without a mover acknowledges writes that no other copy gets, from this entry on. */
@@ -65,44 +79,76 @@ export function afterAccept(state: ShardState, scope: EntryScope, slot: RangeSlo
   }
 }
 
-/** A node that lacks the data is no in-sync copy. The last copy stays listed, for the operator. */
+/**
+ * A node that lacks the data is no in-sync copy. The last copy stays listed, for the operator. So
+ * does one that the keyspace's minimum needs, for the next owner to rebuild.
+ */
 export function afterUntrusted(
   state: ShardState,
   scope: EntryScope,
   rangeId: string,
-  nodeId: string,
+  reporter: Owner,
 ): void {
+  const { nodeId } = reporter;
   const slot = state.rangesById.get(rangeId);
   const isListed = slot !== undefined && copyOf(slot.record, nodeId) !== undefined;
-  if (isListed && hasOtherCopyInSync(slot.record, nodeId)) removeCopy(state, scope, slot, nodeId);
+  if (!isListed || !hasOtherCopyInSync(slot.record, nodeId)) return;
+  if (isNeeded(state, slot.record, nodeId)) putByNode(state.moves.lost, rangeId, [reporter]);
+  else removeCopy(state, scope, slot, nodeId);
 }
 
 /** Forgets a removed node's copies, because its id may come back with an empty disk. */
 export function afterNodeRemoval(state: ShardState, scope: EntryScope, nodeId: string): void {
-  const { checks, copies, deletions, movers, retired } = state.moves;
+  const { checks, copies, dataChecks, deletions, movers, purges, retired, stepDowns } = state.moves;
   const rangeIds = [...copies.values()].flatMap((byNode) => [...(byNode.get(nodeId) ?? [])]);
   for (const rangeId of rangeIds.toSorted(compareStrings)) {
     const slot = state.rangesById.get(rangeId);
     if (slot === undefined) continue;
-    if (hasOtherCopyInSync(slot.record, nodeId)) removeCopy(state, scope, slot, nodeId);
-    else setCopies(state, scope, slot, []);
+    if (isLastWithData(state, slot.record, nodeId)) salvage(state, scope, slot, nodeId);
+    else removeCopy(state, scope, slot, nodeId);
   }
   for (const rangeId of Array.from(retired.keys())) {
     const record = state.rangesById.get(rangeId)?.record;
     if (record !== undefined) unretire(state, record, nodeId);
   }
-  for (const table of [checks, deletions, movers]) table.delete(nodeId);
+  for (const table of [checks, dataChecks, deletions, movers, purges, stepDowns])
+    table.delete(nodeId);
+}
+
+/**
+ * After an accepted loss, retired copies are the best that is left. They are listed again, latest
+ * first, with no epoch to prove. Their nodes compare positions, and step down to the best (law 38).
+ */
+function salvage(state: ShardState, scope: EntryScope, slot: RangeSlot, removedId: string): void {
+  const { record } = slot;
+  const usable = (state.moves.retired.get(record.rangeId) ?? []).filter(
+    ({ nodeId }) => hasCopiesProtocol(state, nodeId) && !isDeleting(state, record, nodeId),
+  );
+  const lost = record.replicas.filter(({ inSync, nodeId }) => inSync && nodeId !== removedId);
+  const nodeIds = [...new Set([...usable.toReversed(), ...lost].map(({ nodeId }) => nodeId))];
+  const copy = { inSync: true, copyId: scope.revision, syncedEpoch: 0 as Epoch };
+  for (const marks of state.moves.marks) marks.delete(record.rangeId);
+  for (const nodeId of nodeIds) unretire(state, record, nodeId);
+  setCopies(
+    state,
+    scope,
+    slot,
+    nodeIds.map((nodeId) => ({ nodeId, ...copy })),
+  );
 }
 
 /** Called once the keyspace's ranges are gone. Its data on the nodes is left alone. */
 export function afterKeyspaceDeletion(state: ShardState, keyspaceId: number): void {
-  const { copies, deletions, retired, settling } = state.moves;
+  const { copies, deletions, marks, minimums, retired, settling } = state.moves;
   copies.delete(keyspaceId);
+  minimums.delete(keyspaceId);
   for (const move of settling.toValues()) {
     if (move.keyspaceId === keyspaceId) finish(state, move, "done", "its keyspace was deleted");
   }
-  for (const rangeId of Array.from(retired.keys())) {
-    if (!state.rangesById.has(rangeId)) retired.delete(rangeId);
+  for (const table of [retired, ...marks]) {
+    for (const rangeId of Array.from(table.keys())) {
+      if (!state.rangesById.has(rangeId)) table.delete(rangeId);
+    }
   }
   for (const [nodeId, ordered] of Array.from(deletions.entries())) {
     const others = ordered.filter((one) => one.keyspaceId !== keyspaceId);
@@ -115,6 +161,8 @@ export function afterRestore(state: ShardState): void {
   const { active, checks, deletions, finished, movers, retired, settling } = state.moves;
   for (const table of [active, checks, deletions, finished, movers, retired, settling])
     table.clear();
+  const { dataChecks, marks, stepDowns } = state.moves;
+  for (const table of [dataChecks, stepDowns, ...marks]) table.clear();
   for (const { ranges } of state.keyspaces.values()) {
     for (const slot of ranges.values()) {
       const { record } = slot;

@@ -34,6 +34,11 @@ export function checkMoves(state: ShardState): void {
   for (const rangeId of [...retired.keys(), ...settling.keys()]) {
     assert(state.rangesById.has(rangeId), "MS33: what waits for cleanup has a range");
   }
+  for (const [rangeId, marks] of state.moves.marks.flatMap((table) => [...table.entries()])) {
+    const record = state.rangesById.get(rangeId)?.record;
+    const areMembers = marks.every(({ nodeId }) => record && copyOf(record, nodeId)?.inSync);
+    assert(areMembers, "MS34: only an in-sync copy is marked as stalled or lost");
+  }
 }
 
 function checkCopies(state: ShardState, record: RangeRecord): void {

@@ -5,18 +5,21 @@
 import { refused, type ShardResult } from "../answers.ts";
 import { liveSession } from "../ranges/ranges.ts";
 import type { EntryScope, ShardState } from "../state.ts";
-import type { CheckIn, RecordFindings } from "./commands.ts";
+import type { CheckIn, RecordFindings, StartCheck } from "./commands.ts";
+import { liveMover } from "./in-sync.ts";
 import { finish, moverSession } from "./moves.ts";
-import { setList } from "./tables.ts";
+import { filterList, setList } from "./tables.ts";
 
 export function checkIn(state: ShardState, _scope: EntryScope, command: CheckIn): ShardResult {
-  const { deleted, mover, nodeId } = command;
-  const { deletions, movers, settling } = state.moves;
+  const { deleted, mover, nodeId, status } = command;
+  const { deletions, movers, purges, settling } = state.moves;
   const { incarnation } = mover;
   if (liveSession(state, { nodeId, incarnation }) === undefined)
     return refused("noSession", nodeId);
-  movers.set(nodeId, mover);
+  // A late check-in from before cluster version 4 has no status, and must not erase one.
+  movers.set(nodeId, { ...(status ?? liveMover(state, nodeId)), ...mover });
   for (const { deletionId, rangeId } of deleted) {
+    filterList(purges, nodeId, (one) => one.deletionId !== deletionId || one.rangeId !== rangeId);
     const ordered = deletions.get(nodeId) ?? [];
     const left = ordered.filter((one) => one.deletionId !== deletionId || one.rangeId !== rangeId);
     if (left.length === ordered.length) continue;
@@ -28,12 +31,18 @@ export function checkIn(state: ShardState, _scope: EntryScope, command: CheckIn)
 }
 
 /** Asks every node that can answer for its holdings, and forgets the last check. */
-export function startCheck(state: ShardState, scope: EntryScope): ShardResult {
-  const { checks, movers } = state.moves;
+export function startCheck(
+  state: ShardState,
+  scope: EntryScope,
+  { checksData }: StartCheck,
+): ShardResult {
+  const { checks, dataChecks, movers } = state.moves;
   checks.clear();
+  dataChecks.clear();
   for (const nodeId of movers.keys()) {
     if (moverSession(state, nodeId) === undefined) continue;
     checks.set(nodeId, { checkId: scope.revision, findingCount: undefined, findings: [] });
+    if (checksData === true) dataChecks.set(nodeId, { checksData, found: [] });
   }
   return { kind: "done" };
 }
@@ -41,11 +50,14 @@ export function startCheck(state: ShardState, scope: EntryScope): ShardResult {
 export function recordFindings(
   state: ShardState,
   _scope: EntryScope,
-  { check, incarnation, nodeId }: RecordFindings,
+  { check, found, incarnation, nodeId }: RecordFindings,
 ): ShardResult {
   if (liveSession(state, { nodeId, incarnation }) === undefined)
     return refused("noSession", nodeId);
-  const { checks } = state.moves;
-  if (checks.get(nodeId)?.checkId === check.checkId) checks.set(nodeId, check);
+  const { checks, dataChecks } = state.moves;
+  if (checks.get(nodeId)?.checkId !== check.checkId) return { kind: "done" };
+  checks.set(nodeId, check);
+  if (found !== undefined)
+    dataChecks.set(nodeId, { checksData: false, ...dataChecks.get(nodeId), found });
   return { kind: "done" };
 }

@@ -18,6 +18,7 @@ import type { RangeRecord, RangeSlot } from "../types.ts";
 import type { AbortMove, StartMove } from "./commands.ts";
 import { copyOf, isDeleting, unretire, zoneMate } from "./copies.ts";
 import { liftFor, removeCopy, setCopies } from "./copy-changes.ts";
+import { isTooOld } from "./in-sync.ts";
 import {
   backlogOf,
   isBeforeCutover,
@@ -103,6 +104,7 @@ function judgeNodes(state: ShardState, slot: RangeSlot, move: MoveRecord): Refus
   const session = state.sessions.get(toNodeId);
   if (session === undefined || isSuperseded(state, session)) return refused("noSession", toNodeId);
   if (isClosed(state, session)) return refused("sessionClosed", toNodeId);
+  if (isTooOld(state, range.keyspaceId, toNodeId)) return refused("oldNode", toNodeId, { range });
   if (needsCopy(state, slot, move)) {
     const idle = [senderId, toNodeId].find((nodeId) => moverSession(state, nodeId) === undefined);
     if (idle !== undefined) return refused("noMover", idle, { range });
@@ -297,6 +299,7 @@ function reasonToAbort(
     return `${senderId} restarted, or lost its lease on the range`;
   }
   if (!state.sessions.has(toNodeId)) return `${toNodeId} lost its session`;
+  if (isTooOld(state, move.keyspaceId, toNodeId)) return `${toNodeId} runs a release before 0.3.0`;
   if (step === "handOver") {
     if (successor?.nodeId !== toNodeId) return "the hand-over was withdrawn or rejected";
     if (liveSuccessor(state, successor) === undefined) return `${toNodeId} restarted`;

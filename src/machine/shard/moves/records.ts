@@ -51,6 +51,10 @@ export const MOVE_LIMITS = {
   finishedKept: 256,
   /** Deletions that one node has been ordered and has not reported. */
   deletionsPerNode: 100,
+  /** Purges that wait for one node. Beyond that the oldest is forgotten, and its data stays. */
+  purgesPerNode: 1_000,
+  /** How long a copy counts as stalled after a failure that could not remove it. */
+  stalledCopyMs: 5_000,
 } as const;
 
 export interface DataPosition {
@@ -110,8 +114,19 @@ export interface MoveRecord extends Span {
   readonly fencePosition: DataPosition | undefined;
 }
 
+/** What a mover says about itself. From cluster version 4. */
+export interface MoverStatus {
+  /** 1: a node before 0.3.0. undefined: it has not checked in since cluster version 4. */
+  readonly protocol?: number | undefined;
+  readonly storeError?: string | undefined;
+  /** The nodes that its links do not reach. */
+  readonly unreachable?: readonly string[] | undefined;
+  /** The nodes that it was asked to try, and reaches. */
+  readonly reached?: readonly string[] | undefined;
+}
+
 /** A storage node's process that can send and receive copies. */
-export interface Mover {
+export interface Mover extends MoverStatus {
   readonly incarnation: Incarnation;
   readonly dataUuid: string;
   readonly address: string;
@@ -134,7 +149,33 @@ export interface Deletion extends Span {
   readonly retiredEpoch: Epoch;
 }
 
-export const FINDING_KINDS = ["dataWithoutRight", "rightWithoutData", "epochDiffers"] as const;
+/** An order to delete all that a node has of a deleted keyspace, within this shard's span. */
+export interface Purge extends Deletion {
+  readonly keyspace: string;
+  readonly epochFloor: Epoch;
+}
+
+/** A keyspace's minimum of in-sync copies, and the shard's revision that set it. */
+export interface Minimum {
+  readonly count: number;
+  readonly revision: Revision;
+}
+
+/** An in-sync copy that its owner would have given up, but for the keyspace's minimum. */
+export interface Stall {
+  readonly nodeId: string;
+  readonly untilMs: number;
+}
+
+/** The last three need cluster version 4. */
+export const FINDING_KINDS = [
+  "dataWithoutRight",
+  "rightWithoutData",
+  "epochDiffers",
+  "dataDiffers",
+  "dataUnchecked",
+  "keptCopy",
+] as const;
 
 export interface Finding extends Span {
   readonly kind: (typeof FINDING_KINDS)[number];
@@ -150,6 +191,19 @@ export interface NodeCheck {
   /** undefined: the node has not reported yet. */
   readonly findingCount: number | undefined;
   readonly findings: readonly Finding[];
+}
+
+/** What one node has reported about the data on `nodeId`. */
+export interface DataFindings {
+  readonly nodeId: string;
+  readonly findingCount: number;
+  readonly findings: readonly Finding[];
+}
+
+/** What cluster version 4 adds to a {@link NodeCheck}. */
+export interface DataCheck {
+  readonly checksData: boolean;
+  readonly found: readonly DataFindings[];
 }
 
 export function isBeforeCutover({ step }: MoveRecord): boolean {
@@ -242,7 +296,7 @@ export const moveCodec: Codec<MoveRecord> = struct<MoveRecord>({
   fencePosition: optional(positionCodec),
 });
 
-export const moverCodec: Codec<Mover> = struct<Mover>({
+export const moverCodec: Codec<Mover> = struct<Omit<Mover, keyof MoverStatus>>({
   incarnation: brandedUint<Incarnation>(),
   dataUuid: text,
   address: text,
@@ -255,12 +309,20 @@ export const retiredCopyCodec: Codec<RetiredCopy> = struct<RetiredCopy>({
   keepUntilMs: uint,
 });
 
-export const deletionCodec: Codec<Deletion> = struct<Deletion>({
+const deletion = {
   deletionId: revision,
   rangeId: text,
   keyspaceId: uint,
   ...span,
   retiredEpoch: epoch,
+};
+
+export const deletionCodec: Codec<Deletion> = struct<Deletion>(deletion);
+
+export const purgeCodec: Codec<Purge> = struct<Purge>({
+  ...deletion,
+  keyspace: text,
+  epochFloor: epoch,
 });
 
 export const findingCodec: Codec<Finding> = struct<Finding>({
@@ -277,3 +339,20 @@ export const nodeCheckCodec: Codec<NodeCheck> = struct<NodeCheck>({
   findingCount: optional(uint),
   findings: list(findingCodec),
 });
+
+export const dataFindingsCodec: Codec<readonly DataFindings[]> = list(
+  struct<DataFindings>({ nodeId: text, findingCount: uint, findings: list(findingCodec) }),
+);
+
+export const moverStatusCodec: Codec<MoverStatus> = struct<MoverStatus>({
+  protocol: optional(uint),
+  storeError: optional(text),
+  unreachable: optional(list(text)),
+  reached: optional(list(text)),
+});
+
+export const minimumCodec: Codec<Minimum> = struct<Minimum>({ count: uint, revision });
+
+export const stallsCodec: Codec<readonly Stall[]> = list(
+  struct<Stall>({ nodeId: text, untilMs: uint }),
+);

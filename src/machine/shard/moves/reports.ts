@@ -10,7 +10,8 @@ import type { EntryScope, ShardState } from "../state.ts";
 import type { RangeSlot } from "../types.ts";
 import type { CopyReport, ReportCopies } from "./commands.ts";
 import { copyOf, retire } from "./copies.ts";
-import { liftFor, removeCopy, setCopies } from "./copy-changes.ts";
+import { liftFor, setCopies } from "./copy-changes.ts";
+import { failCopy, forgetExpiredStalls, type Reported, stepDown, withdraw } from "./faults.ts";
 import { abort, advance, askToHandOver, settle, zoneConflict } from "./moves.ts";
 import { backlogOf, type MoveRecord, movesOwner } from "./records.ts";
 
@@ -21,6 +22,7 @@ export function reportCopies(
   scope: EntryScope,
   command: ReportCopies,
 ): ShardResult {
+  forgetExpiredStalls(state);
   const outcomes = command.reports.map((report) => {
     const outcome = judgeHeld(state, command, report, (slot) =>
       applyReport(state, scope, slot, report),
@@ -44,11 +46,9 @@ function applyReport(
   const active = state.moves.active.get(rangeId);
   const move = active?.toNodeId === nodeId && active.step !== "cutover" ? active : undefined;
   if (event === "confirmed") return cutOver(state, scope, slot, { report, move });
-  if (event === "failed") {
-    removeCopy(state, scope, slot, nodeId);
-    if (move !== undefined) abort(state, scope, move, `the copy failed: ${report.why}`);
-    return undefined;
-  }
+  if (event === "failed") return failCopy(state, scope, slot, { report, move });
+  if (event === "withdrawn") return withdraw(state, scope, slot, { report, move });
+  if (event === "stepDown" || event === "isolated") return stepDown(state, scope, slot, report);
   if (move === undefined || move.step === "handOver") return undefined;
   if (event === "caughtUp") return caughtUp(state, scope, slot, measured(state, move, report));
   noteProgress(state, move, report);
@@ -111,7 +111,7 @@ function cutOver(
   state: ShardState,
   scope: EntryScope,
   slot: RangeSlot,
-  { move, report }: { readonly report: CopyReport; readonly move: MoveRecord | undefined },
+  { move, report }: Reported,
 ): Refusal {
   const { handOverRevision, keyspaceId, successor } = slot.record;
   const isAsked = handOverRevision !== 0 && handOverRevision === report.handOverRevision;

@@ -4,8 +4,18 @@
 
 import type { Revision } from "../../../base/brands.ts";
 import { numberMap, type OrderedMap, stringMap } from "../../../base/ordered-map.ts";
-import type { RangeRecord } from "../types.ts";
-import type { Deletion, Mover, MoveRecord, NodeCheck, RetiredCopy } from "./records.ts";
+import type { Owner, RangeRecord } from "../types.ts";
+import type {
+  DataCheck,
+  Deletion,
+  Minimum,
+  Mover,
+  MoveRecord,
+  NodeCheck,
+  Purge,
+  RetiredCopy,
+  Stall,
+} from "./records.ts";
 
 export class MoveTables {
   /** By range id: moves up to their cutover. Every entry reviews them, so they are limited. */
@@ -22,6 +32,23 @@ export class MoveTables {
   readonly deletions: OrderedMap<string, readonly Deletion[]> = stringMap();
   /** By node id. */
   readonly checks: OrderedMap<string, NodeCheck> = stringMap();
+  /** By the id of the node that reports. */
+  readonly dataChecks: OrderedMap<string, DataCheck> = stringMap();
+  /** By node id. */
+  readonly purges: OrderedMap<string, readonly Purge[]> = stringMap();
+  /** By keyspace id. Read it through `minInSyncOf`. */
+  readonly minimums: OrderedMap<number, Minimum> = numberMap();
+  /** By range id. Some may have expired, so read it through `isStalled`. */
+  readonly stalls: OrderedMap<string, readonly Stall[]> = stringMap();
+  /** By range id: members that reported it as untrusted since an owner last accepted it. */
+  readonly lost: OrderedMap<string, readonly Owner[]> = stringMap();
+  /** The tables whose rows mark listed copies, and end with them. */
+  readonly marks: readonly OrderedMap<string, readonly { readonly nodeId: string }[]>[] = [
+    this.stalls,
+    this.lost,
+  ];
+  /** By node id: the log time at which it last stepped down. */
+  readonly stepDowns: OrderedMap<string, number> = stringMap();
   /** Derived, and unordered: the ids of the ranges that list a copy, by keyspace id and node id. */
   readonly copies: Map<number, Map<string, Set<string>>> = new Map();
   /** For metrics, and not replicated: the moves that ended since this state was loaded. */
@@ -65,4 +92,24 @@ export function setList<T>(
 ): void {
   if (values.length === 0) table.delete(key);
   else table.set(key, values);
+}
+
+/** Keeps only these values of a row's list. */
+export function filterList<T>(
+  table: OrderedMap<string, readonly T[]>,
+  key: string,
+  keeps: (value: T) => boolean,
+): void {
+  const values = table.get(key);
+  if (values?.every(keeps) === false) setList(table, key, values.filter(keeps));
+}
+
+/** Adds values to a row's list, each in place of an earlier one of the same node. */
+export function putByNode<T extends { readonly nodeId: string }>(
+  table: OrderedMap<string, readonly T[]>,
+  key: string,
+  values: readonly T[],
+): void {
+  const all = [...(table.get(key) ?? []), ...values];
+  setList(table, key, [...new Map(all.map((one) => [one.nodeId, one])).values()]);
 }

@@ -7,9 +7,11 @@
  */
 
 import type { Revision } from "../../../base/brands.ts";
-import { MOVES_VERSION } from "../../../base/cluster-version.ts";
+import { COPIES_VERSION } from "../../../base/cluster-version.ts";
 import { deleteKeyspace } from "../keyspaces/deletion.ts";
 import { NO_GRACE } from "../leases/grace.ts";
+import { orderPurge } from "../moves/cleanup.ts";
+import { setMinInSync } from "../moves/in-sync.ts";
 import { changeSlot } from "../ranges/slots.ts";
 import type { EntryScope, Keyspace, ShardState } from "../state.ts";
 import { type Holder, type KeyspaceTerms, knownHolder, UNKNOWN_HOLDER } from "../types.ts";
@@ -26,11 +28,13 @@ export interface ShardReset extends RestorePoint {
 
 export interface RecordedTerms extends Pick<KeyspaceTerms, "leaseDurationMs" | "renewIntervalMs"> {
   readonly updatedRevision: Revision;
+  readonly minInSync?: number | undefined;
+  readonly purgesData?: boolean | undefined;
 }
 
 export function resetShard(state: ShardState, scope: EntryScope, reset: ShardReset): void {
   const gate = gateOf(state);
-  raiseVersion(state, scope, MOVES_VERSION);
+  raiseVersion(state, scope, COPIES_VERSION);
   const { addressChanges, imports, incarnations, overlaps, sessions } = state;
   for (const map of [sessions, incarnations, addressChanges, overlaps, imports]) map.clear();
   gate.foreignEpochs.clear();
@@ -47,9 +51,12 @@ export function resetShard(state: ShardState, scope: EntryScope, reset: ShardRes
       deleteKeyspace(state, scope, { kind: "deleteKeyspace", keyspaceId });
       continue;
     }
-    const { updatedRevision, ...durations } = recorded;
+    const { minInSync = 1, purgesData, updatedRevision, ...durations } = recorded;
     keyspace.terms = { ...keyspace.terms, ...durations };
     keyspace.updatedRevision = updatedRevision;
+    setMinInSync(state, keyspaceId, minInSync);
+    // By the time the deletion is resumed, the shard has forgotten which nodes have movers.
+    if (purgesData === true) orderPurge(state, keyspace);
     knownUpTo = Math.min(knownUpTo, vacate(state, scope, keyspace, reset));
   }
   const { grantsAtMs, lastKeyspaceId } = reset;

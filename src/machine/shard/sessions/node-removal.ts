@@ -9,6 +9,7 @@ import { bool, list, struct, text } from "../../../base/codec.ts";
 import { refused, type ShardResult } from "../answers.ts";
 import { hasOtherCopyInSync } from "../moves/copies.ts";
 import { afterNodeRemoval } from "../moves/hooks.ts";
+import { isLastWithData } from "../moves/in-sync.ts";
 import { addRanges, removeRanges } from "../ranges/by-node.ts";
 import { changeAll } from "../ranges/slots.ts";
 import type { RangeSet } from "../ranges/store/range-set.ts";
@@ -115,7 +116,10 @@ function giveUpData(state: ShardState, scope: EntryScope, ranges: RangeSet): voi
  * One that another node has been granted counts until that node accepts it. No set is empty.
  */
 function rangesWaitingFor(state: ShardState, node: Holder): readonly RangeSet[] {
-  const isWaiting = ({ status }: RangeSlot): boolean => {
+  const isWaiting = (slot: RangeSlot): boolean => {
+    const { status } = slot;
+    const mayHaveLost = state.moves.lost.size > 0 && hasOtherCopyInSync(status, node.nodeId);
+    if (mayHaveLost) return isLastWithData(state, slot.record, node.nodeId);
     const isIntended =
       knownHolder(status.holder) === undefined && status.intendedNodeId === node.nodeId;
     return (

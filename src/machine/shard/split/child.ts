@@ -4,13 +4,14 @@
 
 import { assert, defined } from "../../../base/assert.ts";
 import type { Revision } from "../../../base/brands.ts";
+import { COPIES_VERSION } from "../../../base/cluster-version.ts";
 import { refused, type ShardResult } from "../answers.ts";
 import { addOverlap } from "../grants/overlaps.ts";
 import { endDue } from "../leases/due.ts";
 import { gateOf } from "../restore/gate.ts";
 import type { EntryScope, ShardState } from "../state.ts";
 import { putRange } from "./frozen-span.ts";
-import type { CarriedItem, CarriedRange, Manifest } from "./records.ts";
+import type { CarriedCopyItem, CarriedItem, CarriedRange, Manifest } from "./records.ts";
 import { resumedMs, resumeLeases } from "./resume.ts";
 
 /** One part of a copy. The first part of a later attempt discards an incomplete earlier one. */
@@ -128,8 +129,42 @@ function adoptItem(state: ShardState, manifest: Manifest, item: CarriedItem): vo
     case "foreignEpoch":
       gateOf(state).foreignEpochs.set(item.nodeId, item.epoch);
       break;
+    case "minimum":
+    case "moverStatus":
+    case "stepDown":
+    case "stalls":
+    case "lost":
+      adoptCopyItem(state, manifest, item);
+      break;
     case "session":
     case "manifest":
+      break;
+  }
+}
+
+function adoptCopyItem(state: ShardState, manifest: Manifest, item: CarriedCopyItem): void {
+  const { lost, minimums, movers, stalls, stepDowns } = state.moves;
+  state.version = Math.max(state.version, COPIES_VERSION);
+  switch (item.kind) {
+    case "minimum":
+      minimums.set(manifest.terms.keyspaceId, item.minimum);
+      break;
+    case "moverStatus": {
+      const mover = defined(movers.get(item.nodeId), "a status follows its mover");
+      movers.set(item.nodeId, { ...mover, ...item.status });
+      break;
+    }
+    case "stepDown":
+      stepDowns.set(item.nodeId, Math.max(0, state.timeMs + item.atMs - manifest.timeMs));
+      break;
+    case "stalls":
+      stalls.set(
+        item.rangeId,
+        item.stalls.map((one) => ({ ...one, untilMs: resumedMs(state, manifest, one.untilMs) })),
+      );
+      break;
+    case "lost":
+      lost.set(item.rangeId, item.members);
       break;
   }
 }

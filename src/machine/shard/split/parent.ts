@@ -88,8 +88,14 @@ function* nodeItems(state: ShardState, span: SplitSpan): Generator<CarriedItem> 
     const { held: _held, changes: _changes, changesFloor: _floor, ...fields } = session;
     if (standings.length > 0) yield { kind: "session", ...fields, standings };
   }
-  for (const [nodeId, mover] of state.moves.movers.entries())
+  for (const [nodeId, mover] of state.moves.movers.entries()) {
     yield { kind: "mover", nodeId, mover };
+    if (mover.protocol !== undefined) yield { kind: "moverStatus", nodeId, status: mover };
+  }
+  for (const [nodeId, atMs] of state.moves.stepDowns.entries())
+    yield { kind: "stepDown", nodeId, atMs };
+  const minimum = state.moves.minimums.get(span.keyspaceId);
+  if (minimum !== undefined) yield { kind: "minimum", minimum };
   for (const [nodeId, deletions] of state.moves.deletions.entries()) {
     for (const deletion of deletions) {
       const isInSpan = deletion.keyspaceId === span.keyspaceId && spansOverlap(deletion, span);
@@ -115,6 +121,9 @@ function* takeRangeItems(state: ShardState, span: SplitSpan): Generator<CarriedI
   for (const [rangeId, one] of take(state.untrusted)) yield { kind: "untrusted", rangeId, ...one };
   for (const [rangeId, copies] of take(state.moves.retired))
     yield { kind: "retired", rangeId, copies };
+  for (const [rangeId, stalls] of take(state.moves.stalls))
+    yield { kind: "stalls", rangeId, stalls };
+  for (const [rangeId, members] of take(state.moves.lost)) yield { kind: "lost", rangeId, members };
 }
 
 function manifestOf(state: ShardState, keyspace: Keyspace, { list }: FrozenSpan): Manifest {

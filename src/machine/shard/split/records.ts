@@ -23,10 +23,16 @@ import type { Deadline, Grace } from "../leases/grace.ts";
 import {
   type Deletion,
   deletionCodec,
+  type Minimum,
+  minimumCodec,
   type Mover,
   moverCodec,
+  type MoverStatus,
+  moverStatusCodec,
   type RetiredCopy,
   retiredCopyCodec,
+  type Stall,
+  stallsCodec,
 } from "../moves/records.ts";
 import type { RangeList } from "../ranges/store/range-list.ts";
 import type { RangeMap } from "../ranges/store/range-map.ts";
@@ -39,6 +45,7 @@ import {
   keyspaceTermsCodec,
   type Owner,
   OWNER_FIELDS,
+  ownerCodec,
   type RangeRecord,
   revisionCodec,
 } from "../types.ts";
@@ -108,10 +115,20 @@ export interface CarriedSession extends Owner {
   })[];
 }
 
+/** The items of cluster version 4. */
+export type CarriedCopyItem = Readonly<
+  | { kind: "minimum"; minimum: Minimum }
+  | { kind: "moverStatus"; nodeId: string; status: MoverStatus }
+  | { kind: "stepDown"; nodeId: string; atMs: number }
+  | { kind: "stalls"; rangeId: string; stalls: readonly Stall[] }
+  | { kind: "lost"; rangeId: string; members: readonly Owner[] }
+>;
+
 /** Everything but the ranges, as of the fence. */
 export type CarriedItem = Readonly<
   | Manifest
   | CarriedSession
+  | CarriedCopyItem
   | ({ kind: "incarnation"; isClosed: boolean } & Owner)
   | { kind: "addresses"; change: AddressChange }
   | { kind: "overlap"; rangeId: string; epoch: Epoch; untilMs: number }
@@ -206,4 +223,9 @@ export const carriedItemCodec: Codec<CarriedItem> = union<CarriedItem>({
   deletion: [9, struct({ nodeId: text, deletion: deletionCodec })],
   restorePoint: [10, struct({ fromRevision: revisionCodec, lastKeyspaceId: uint })],
   foreignEpoch: [20, struct({ nodeId: text, epoch: epochCodec })],
+  minimum: [40, struct({ minimum: minimumCodec })],
+  moverStatus: [41, struct({ nodeId: text, status: moverStatusCodec })],
+  stepDown: [42, struct({ nodeId: text, atMs: uint })],
+  stalls: [43, struct({ rangeId: text, stalls: stallsCodec })],
+  lost: [44, struct({ rangeId: text, members: list(ownerCodec) })],
 });

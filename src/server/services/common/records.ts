@@ -107,6 +107,7 @@ export function toKeyspaceRecord(
   const sum = (of: (part: KeyspacePart) => number): number =>
     parts.reduce((total, part) => total + of(part), 0);
   const replicas = groups.rootState.keyspaceReplicas.get(keyspaceId);
+  const { minInSync, repairAfterMs } = groups.rootState.keyspaceCopies.get(keyspaceId) ?? {};
   const { isDeleting, policy } = keyspaceProfile(groups.rootState, keyspaceId);
   const { placement, reassignAfterMs, requiredLabels } = policy;
   return {
@@ -116,6 +117,8 @@ export function toKeyspaceRecord(
     requiredLabels: requiredLabels.length === 0 ? undefined : fromLabels(requiredLabels),
     deleting: isDeleting || undefined,
     replicas,
+    minInSync: minInSync === 1 ? undefined : minInSync,
+    repairAfterMs,
     missingCopies: sum((part) => part.missingCount) || undefined,
     keyspaceId,
     state,

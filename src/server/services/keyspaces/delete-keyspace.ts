@@ -42,14 +42,21 @@ export async function deleteKeyspace(
     const message = `keyspace "${request.keyspace}" has id ${keyspaceId}; list the keyspaces again`;
     return failed(refusal("INVALID", message, { field: "keyspace_id" }));
   }
+  const purgesData = request.purgeData === true || undefined;
   if (!keyspaceProfile(groups.rootState, keyspaceId).isDeleting) {
     const uses = await queryShards(groups, KEYSPACE_USE, keyspaceId, context);
     if (!uses.ok) return uses;
     const inUse = request.force === true ? undefined : refuseInUse(request.keyspace, uses.value);
     if (inUse !== undefined) return failed(inUse);
-    const command = { kind: "deleteKeyspace", keyspaceId, step: "deleting" } as const;
+    const command = { kind: "deleteKeyspace", keyspaceId, step: "deleting", purgesData } as const;
     const recorded = await askRoot(groups, { command }, context);
     if (!recorded.ok) return recorded;
+  } else if (purgesData && groups.rootState.keyspaceCopies.get(keyspaceId)?.purgesData !== true) {
+    // A shard may have dropped the keyspace already, and could no longer order the purge.
+    const message =
+      `keyspace ${request.keyspace} is already being deleted without --purge-data; ` +
+      "delete its data on the storage nodes yourself";
+    return failed(refusal("INVALID", message, { field: "purge_data" }));
   }
   const endMs = (groups.clock.nowMs() + Math.min(WAIT_MS, context.timeoutMs / 2)) as MonotonicMs;
   const isGone = (): true | undefined => !groups.rootState.keyspaces.has(keyspaceId) || undefined;

@@ -5,7 +5,11 @@
 
 import { failed, ok, type Result } from "../../../base/result.ts";
 import type { MonotonicMs } from "../../../base/brands.ts";
-import type { KeyspaceProfile, PlacementPolicy } from "../../../machine/root/types.ts";
+import type {
+  CopySettings,
+  KeyspaceProfile,
+  PlacementPolicy,
+} from "../../../machine/root/types.ts";
 import type * as api from "../../../wire/api.ts";
 import type { CallContext } from "../../../wire/api-services.ts";
 import { usesPlacement } from "../../../wire/rpcs/keyspaces.ts";
@@ -22,6 +26,7 @@ import type { Serving } from "../common/serving.ts";
 import { badPageToken, pageLimit } from "../directory/range-pages.ts";
 import { KEYSPACE_PARTS, partsOf } from "../spans/keyspace-parts.ts";
 import { queryShards } from "../../shards/shard-queries.ts";
+import { refuseMinInSync } from "./min-in-sync.ts";
 
 /**
  * Records the keyspace at the root, then waits until it is ready: the root's leader has the shard
@@ -53,8 +58,18 @@ export async function createKeyspace(
     return failed(refusal("TRANSIENT", message, { retryAfterMs: 100 }));
   }
   const replicas = request.replicas === 1 ? undefined : request.replicas;
-  const { shard } = request;
-  const command = { kind: "createKeyspace", settings, group, shard, profile, replicas } as const;
+  const minInSync = request.minInSync === 1 ? undefined : request.minInSync;
+  if (minInSync !== undefined && !groups.rootState.keyspaceIds.has(name)) {
+    const unfit = await refuseMinInSync(groups, { keyspace: name, minInSync }, context);
+    if (unfit !== undefined) return failed(unfit);
+  }
+  const options = {
+    shard: request.shard,
+    profile,
+    replicas,
+    copies: copySettingsOf({ ...request, minInSync }),
+  };
+  const command = { kind: "createKeyspace", settings, group, ...options } as const;
   const answered = await askRoot(groups, { requestId, command }, context);
   if (!answered.ok) return answered;
   const { header, replayed, result } = answered.value;
@@ -86,8 +101,11 @@ export async function updateKeyspace(
   const place = await findKeyspace(groups, name, context.timeoutMs);
   if (!place.ok) return place;
   const { keyspaceId } = place.value;
+  const unfit = await refuseMinInSync(groups, request, context);
+  if (unfit !== undefined) return failed(unfit);
+  const copies = copySettingsOf(request);
   const terms = { leaseDurationMs, renewIntervalMs };
-  const command = { kind: "updateKeyspace", keyspaceId, ...terms, policy } as const;
+  const command = { kind: "updateKeyspace", keyspaceId, ...terms, policy, copies } as const;
   const answered = await askRoot(groups, { requestId, command }, context);
   if (!answered.ok) return answered;
   const { header, replayed } = answered.value;
@@ -116,6 +134,11 @@ async function whenInForce(
       return toKeyspaceRecord(groups, keyspace, current);
   }
   return undefined;
+}
+
+/** undefined: nothing is asked for that servers of version 3 would not understand. */
+function copySettingsOf({ minInSync, repairAfterMs }: api.CopySettings): CopySettings | undefined {
+  return (minInSync ?? repairAfterMs) === undefined ? undefined : { minInSync, repairAfterMs };
 }
 
 function policyOf(request: api.PlacementSettings): PlacementPolicy {

@@ -20,12 +20,12 @@ import { headerOf, readAllGroups } from "../common/cluster-groups.ts";
 import { ask } from "../common/group-calls.ts";
 import { refuseByRoot } from "../common/refusals.ts";
 import type { Serving } from "../common/serving.ts";
+import { dataFindings, FINDINGS_PER_NODE } from "./data-findings.ts";
 import { type Answer, readShard } from "./reading.ts";
 import { FIRST_SHARD } from "../../../base/brands.ts";
 import { queryShards, shardQuery, type ShardQuery } from "../../shards/shard-queries.ts";
 import { list, struct, text, uint } from "../../../base/codec.ts";
 
-const FINDINGS_PER_NODE = 20;
 const FINDINGS_PER_ANSWER = 200;
 
 export const STOP_OBSTACLES: ShardQuery<readonly string[], readonly api.StopObstacle[]> =
@@ -66,10 +66,10 @@ export async function canStop(
 
 export async function startCheck(
   groups: Serving,
-  request: api.CheckRequest,
+  request: api.StartCheckRequest,
   context: CallContext,
 ): Answer<api.CheckAnswer> {
-  const command = { kind: "startCheck" } as const;
+  const command = { kind: "startCheck", checksData: request.data === true || undefined } as const;
   const answered = await ask(groups, request.group, "done", { command }, context);
   return answered.ok ? await getCheck(groups, request, context) : answered;
 }
@@ -83,14 +83,20 @@ export async function getCheck(
   if (!read.ok) return read;
   const { root, shard } = read.value;
   let room = FINDINGS_PER_ANSWER;
+  const ofData = shard.moves.dataChecks.toValues().flatMap(({ found }) => found);
   const nodes = [...root.nodes.keys()].map((nodeId) => {
-    const check = shard.moves.checks.get(nodeId);
-    const shown = check?.findings.slice(0, room) ?? [];
+    const parts = [
+      ...ofData.filter((one) => one.nodeId === nodeId),
+      shard.moves.checks.get(nodeId),
+    ];
+    const shown = parts
+      .flatMap((part) => part?.findings ?? [])
+      .slice(0, Math.min(room, FINDINGS_PER_NODE));
     room -= shown.length;
     const findings = shown.map(({ endKey, startKey, ...finding }) => {
       return { ...finding, nodeId, span: { startKey, endKey } };
     });
-    const findingCount = check?.findingCount ?? 0;
+    const findingCount = parts.reduce((sum, part) => sum + (part?.findingCount ?? 0), 0);
     return { nodeId, state: stateOf(shard, nodeId), findings, findingCount };
   });
   return ok({ header: headerOf(groups, group), nodes });
@@ -105,9 +111,10 @@ function stateOf({ moves, sessions }: ShardState, nodeId: string): string {
 
 export async function reportHoldings(
   groups: Serving,
-  { checkId, group, holdings, owner }: api.ReportHoldingsRequest,
+  request: api.ReportHoldingsRequest,
   context: CallContext,
 ): Answer<api.HeaderAnswer> {
+  const { checkId, group, holdings, owner } = request;
   if (overlap(holdings)) {
     const message = "two holdings overlap; report each key once";
     return failed(refusal("INVALID", message, { field: "holdings" }));
@@ -130,7 +137,8 @@ export async function reportHoldings(
     if (findingCount++ < FINDINGS_PER_NODE) findings.push(finding);
   }
   const check = { checkId, findingCount, findings };
-  const command = { kind: "recordFindings", ...owner, check } as const;
+  const found = dataFindings(read.value, request);
+  const command = { kind: "recordFindings", ...owner, check, found } as const;
   const answered = await ask(groups, group, "done", { command }, context);
   return answered.ok ? ok({ header: answered.value.header }) : answered;
 }

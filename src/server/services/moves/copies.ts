@@ -4,19 +4,18 @@
 
 import type { Incarnation, Revision } from "../../../base/brands.ts";
 import { failed, ok } from "../../../base/result.ts";
-import { termsOf } from "../../../machine/shard/keyspaces/deletion.ts";
 import { copyOf } from "../../../machine/shard/moves/copies.ts";
+import { keepsMinimum } from "../../../machine/shard/moves/in-sync.ts";
 import { moverSession } from "../../../machine/shard/moves/moves.ts";
 import { ownerOf } from "../../../machine/shard/ranges/ranges.ts";
-import type { ShardState } from "../../../machine/shard/state.ts";
 import type * as api from "../../../wire/api.ts";
 import type { CallContext } from "../../../wire/api-services.ts";
 import { refusal } from "../../../wire/refusal.ts";
-import { headerOf, readAllGroups } from "../common/cluster-groups.ts";
+import { headerOf } from "../common/cluster-groups.ts";
 import { ask } from "../common/group-calls.ts";
 import { toRangeRecord } from "../common/records.ts";
 import type { Serving } from "../common/serving.ts";
-import { type Answer, readShard, sourceOf } from "./reading.ts";
+import { type Answer, readShard } from "./reading.ts";
 
 const REFUSALS = {
   notFound: "NOT_FOUND",
@@ -26,51 +25,6 @@ const REFUSALS = {
   sessionClosed: "SESSION_CLOSED",
   noSuccessor: "NO_SUCCESSOR",
 } as const;
-
-/** Only a read, unless the node is new, has changed, or has deleted something. */
-export async function checkIn(
-  groups: Serving,
-  request: api.CheckInRequest,
-  context: CallContext,
-): Answer<api.CheckInAnswer> {
-  const { address, deleted, group, owner } = request;
-  const { incarnation, nodeId } = owner;
-  const read = await readShard(groups, group, context);
-  if (!read.ok) return read;
-  const known = read.value.shard.moves.movers.get(nodeId);
-  const isKnown =
-    moverSession(read.value.shard, nodeId)?.incarnation === incarnation &&
-    known?.address === address &&
-    known.zone === groups.rootState.nodes.get(nodeId)?.zone;
-  if (isKnown && deleted.length === 0) {
-    return ok({ header: headerOf(groups, group), ...ordersOf(read.value.shard, request) });
-  }
-  const unread = isKnown ? undefined : await readAllGroups(groups, context);
-  if (unread !== undefined) return failed(unread);
-  const { dataUuid = "", zone = "" } = groups.rootState.nodes.get(nodeId) ?? {};
-  const mover = { incarnation, dataUuid, address, zone };
-  const command = { kind: "checkIn", nodeId, mover, deleted } as const;
-  const answered = await ask(groups, group, "done", { command }, context);
-  if (!answered.ok) return answered;
-  return ok({ header: answered.value.header, ...ordersOf(sourceOf(groups, group).shard, request) });
-}
-
-/** This server may not have applied the node's own report yet. */
-function ordersOf(
-  shard: ShardState,
-  { deleted, owner: { nodeId } }: api.CheckInRequest,
-): Omit<api.CheckInAnswer, "header"> {
-  const done = new Set(deleted.map(({ deletionId, rangeId }) => `${deletionId} ${rangeId}`));
-  const deletions = (shard.moves.deletions.get(nodeId) ?? []).flatMap((order) => {
-    const { deletionId, endKey, keyspaceId, rangeId, retiredEpoch, startKey } = order;
-    const keyspace = termsOf(shard, keyspaceId)?.name;
-    if (keyspace === undefined || done.has(`${deletionId} ${rangeId}`)) return [];
-    return [{ rangeId, deletionId, keyspace, span: { startKey, endKey }, retiredEpoch }];
-  });
-  const check = shard.moves.checks.get(nodeId);
-  const isAwaited = check !== undefined && check.findingCount === undefined;
-  return { deletions, checkId: isAwaited ? check.checkId : (0 as Revision) };
-}
 
 export async function getCopy(
   groups: Serving,
@@ -92,7 +46,9 @@ export async function getCopy(
     const metadata = { range_id: rangeId, copy_id: String(copyId), node_id: nodeId };
     return failed(refusal("NOT_FOUND", message, { metadata }));
   }
-  const session = moverSession(shard, nodeId);
+  const session = keepsMinimum(shard, record.keyspaceId, nodeId)
+    ? moverSession(shard, nodeId)
+    : undefined;
   const move = shard.moves.active.get(rangeId);
   return ok({
     header: headerOf(groups, group),

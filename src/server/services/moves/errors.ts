@@ -15,6 +15,7 @@ type MoveRefusal =
   | "alreadyThere"
   | "noCopy"
   | "noMover"
+  | "oldNode"
   | "copyDeleting"
   | "sameZone"
   | "tooManyMoves"
@@ -37,6 +38,9 @@ export const MOVE_PHRASES: Phrases<MoveRefusal> = {
   noCopy: conflict((id) => `${id} has no copy of the range; \`cadastre range get\` lists them`),
   noMover: conflict(
     (id) => `storage node ${id} cannot send or receive data; start it with a mover`,
+  ),
+  oldNode: conflict(
+    (id) => `storage node ${id} cannot keep a --min-in-sync above 1; upgrade it to 0.3.0 or later`,
   ),
   copyDeleting: conflict((id) => `${id} is deleting its old copy of the range; try again shortly`),
   sameZone: conflict(

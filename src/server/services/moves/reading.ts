@@ -5,7 +5,10 @@
 import type { ViewSource } from "../../../balancer/view.ts";
 import { defined } from "../../../base/assert.ts";
 import type { GroupId } from "../../../base/brands.ts";
+import { COPIES_VERSION } from "../../../base/cluster-version.ts";
 import { failed, ok, type Result } from "../../../base/result.ts";
+import { liveMover } from "../../../machine/shard/moves/in-sync.ts";
+import type { ShardState } from "../../../machine/shard/state.ts";
 import type * as api from "../../../wire/api.ts";
 import type { CallContext } from "../../../wire/api-services.ts";
 import { refuseUnavailable } from "../common/refusals.ts";
@@ -30,4 +33,15 @@ export async function readShard(
 
 export function sourceOf(groups: Serving, group: GroupId): ViewSource {
   return defined(groups.views.get(group), "every shard has a view")();
+}
+
+/** Either group may be the first to show it on this server. */
+export function hasCopiesVersion({ root, shard }: ViewSource): boolean {
+  return Math.max(root.version, shard.version) >= COPIES_VERSION;
+}
+
+/** undefined: the node is down, or has no mover. */
+export function addressOf(shard: ShardState, nodeId: string): api.MoverAddress | undefined {
+  const mover = liveMover(shard, nodeId);
+  return mover && { nodeId, address: mover.address };
 }
