@@ -1,100 +1,173 @@
 /**
- * A node's regular call to one metadata shard. It announces the node's transfer address, and brings
- * back two kinds of work: data to delete, and requests to list what the node holds.
+ * A node's regular call to one metadata shard. It announces the node's transfer address, the health
+ * of its store and the nodes that it cannot reach. It brings back data to delete, nodes to probe,
+ * and requests to list what the node holds.
  */
 
 import type { Epoch, GroupId } from "../base/brands.ts";
-import { sleep } from "../client/wait.ts";
-import type { CheckInAnswer, Deletion, DeletionRef } from "../wire/api.ts";
-import { gapsIn } from "./holding.ts";
-import { ignoreRefusal, RETRY_MS } from "./owner/follower.ts";
-import type { MoverContext } from "./ports.ts";
-import { isRangeMover, type KeyRange, namespaceOf } from "./range-mover.ts";
+import { Waker } from "../client/wait.ts";
+import type { CheckInAnswer, Deletion, DeletionRef, ReportHoldingsRequest } from "../wire/api.ts";
+import { deleteData, type DeletionParts } from "./deletion.ts";
+import { type Holding, isComplete } from "./holding.ts";
+import { PROTOCOL } from "./messages.ts";
+import type { OwnerContext } from "./owner/context.ts";
+import { checkCopy } from "./owner/data-check.ts";
+import { WHY_CHARS_MAX } from "./owner/reports.ts";
+import type { Tenure } from "./owner/tenure.ts";
+import { ignoreRefusal, type Peer, RETRY_MS } from "./ports.ts";
+import { keptCopies } from "./store/kept-copies.ts";
+import { StoreError } from "./store/watched-store.ts";
 
 const CHECK_IN_MS = 1_000;
+const FINDINGS_MAX = 100;
 
-export interface CheckInParts extends MoverContext {
-  /** Whether the node was granted any key of the range under an epoch above this revision. */
-  readonly isGrantedAfter: (range: KeyRange, revision: number) => boolean;
-  /** Stops serving, sending and receiving the range. */
-  readonly retire: (range: KeyRange, revision: number) => void;
-  readonly onAnswered: (group: GroupId) => void;
+type Finding = NonNullable<ReportHoldingsRequest["findings"]>[number];
+
+export interface CheckInParts extends DeletionParts, OwnerContext {
+  readonly tenures: () => Iterable<Tenure>;
+  readonly refreshKeyspaces: () => void;
 }
 
-/** Runs until the node stops. */
-export async function checkInRegularly(parts: CheckInParts, group: GroupId): Promise<void> {
-  const { client, endpoint, owner, stopped: signal, timers, warn } = parts;
-  /** Deletions run in the background, so that a long one does not look like a dead node. */
-  const running = new Set<string>();
-  const deleted: DeletionRef[] = [];
-  let retryMs = RETRY_MS / 4;
-  while (!signal.aborted) {
-    const reported = [...deleted];
-    const request = { owner, group, address: endpoint.address, deleted: reported };
-    const answer = await client.moves.checkIn(request, { signal }).catch(ignoreRefusal);
-    if (answer !== undefined) {
-      parts.onAnswered(group);
-      for (const one of deleted.splice(0, reported.length)) running.delete(nameOf(one));
-      for (const deletion of answer.deletions.filter((one) => !running.has(nameOf(one)))) {
-        const { deletionId, rangeId } = deletion;
-        running.add(nameOf(deletion));
-        void deleteData(parts, deletion).then(
-          () => deleted.push({ rangeId, deletionId }),
-          (error: unknown) => {
-            running.delete(nameOf(deletion));
-            warn(error);
-          },
-        );
+export class CheckIns {
+  readonly #with: CheckInParts;
+  readonly #group: GroupId;
+  readonly #waker = new Waker();
+  /** Deletions and checks run in the background, so that a long one does not look like a dead node. */
+  readonly #deleting = new Set<string>();
+  readonly #deleted: DeletionRef[] = [];
+  #isChecking = false;
+  #last: CheckInAnswer | undefined;
+  #probes: readonly Peer[] = [];
+
+  constructor(parts: CheckInParts, group: GroupId) {
+    this.#with = parts;
+    this.#group = group;
+  }
+
+  get isAnnounced(): boolean {
+    return this.#last !== undefined;
+  }
+
+  /** There is news for the shard. */
+  wake(): void {
+    this.#waker.wake();
+  }
+
+  /** Resolves when the shard knows that this process has a mover. Throws a CoordinationError. */
+  async announce(): Promise<void> {
+    if (!this.isAnnounced) await this.#call([]);
+  }
+
+  /** Runs until the node stops. */
+  async run(): Promise<void> {
+    const { stopped, timers } = this.#with;
+    let retryMs = RETRY_MS / 4;
+    while (!stopped.aborted) {
+      const reported = [...this.#deleted];
+      const answer = await this.#call(reported).catch(ignoreRefusal);
+      if (answer !== undefined) {
+        for (const one of this.#deleted.splice(0, reported.length))
+          this.#deleting.delete(nameOf(one));
+        for (const deletion of answer.deletions) void this.#delete(deletion);
+        if (answer.checkId !== 0 && !this.#isChecking) void this.#check(answer);
       }
-      await reportHoldings(parts, group, answer);
+      retryMs = answer === undefined ? Math.min(2 * retryMs, CHECK_IN_MS) : CHECK_IN_MS;
+      await this.#waker.pause(timers, retryMs, stopped);
     }
-    retryMs = answer === undefined ? Math.min(2 * retryMs, CHECK_IN_MS) : CHECK_IN_MS;
-    await sleep(timers, retryMs, signal);
+  }
+
+  async #call(deleted: readonly DeletionRef[]): Promise<CheckInAnswer> {
+    const {
+      client,
+      endpoint,
+      links,
+      owner,
+      refreshKeyspaces,
+      reports,
+      stopped: signal,
+    } = this.#with;
+    const group = this.#group;
+    const reached = links.probe(this.#probes);
+    const storeError = this.#with.storeError()?.slice(0, WHY_CHARS_MAX);
+    const health = { protocol: PROTOCOL, storeError, unreachable: links.unreachable(), reached };
+    const request = { owner, group, address: endpoint.address, deleted, ...health };
+    const answer = await client.moves.checkIn(request, { signal });
+    if (answer.protocol === PROTOCOL) reports.upgraded.add(group);
+    if (answer.keyspacesRevision !== this.#last?.keyspacesRevision) refreshKeyspaces();
+    this.#last = answer;
+    this.#probes = answer.probes ?? [];
+    if (links.probe(this.#probes).join() !== reached.join()) this.wake();
+    return answer;
+  }
+
+  async #delete(deletion: Deletion): Promise<void> {
+    const { deletionId, rangeId } = deletion;
+    if (this.#deleting.has(nameOf(deletion))) return;
+    this.#deleting.add(nameOf(deletion));
+    const isDone = await deleteData(this.#with, deletion).catch((error: unknown) =>
+      this.#warn(error),
+    );
+    if (isDone === true) this.#deleted.push({ rangeId, deletionId });
+    else this.#deleting.delete(nameOf(deletion));
+  }
+
+  async #check({ checkId, checksData }: CheckInAnswer): Promise<void> {
+    const { client, owner, stopped: signal } = this.#with;
+    this.#isChecking = true;
+    try {
+      const kept = (await keptCopies(this.#with)).map((one): Finding => {
+        return { kind: "keptCopy", nodeId: owner.nodeId, ...toReported(one) };
+      });
+      const findings = [
+        ...(checksData === true ? await this.#checkData(checkId) : []),
+        ...kept,
+      ].slice(0, FINDINGS_MAX);
+      const holdings = latest(this.#with.holdings.all()).filter(isComplete).map(toReported);
+      const report = { owner, group: this.#group, checkId, holdings, findings };
+      await client.moves.reportHoldings(report, { signal }).catch(ignoreRefusal);
+    } catch (error) {
+      this.#warn(error);
+    }
+    this.#isChecking = false;
+  }
+
+  async #checkData(checkId: number): Promise<Finding[]> {
+    const findings: Finding[] = [];
+    for (const tenure of Array.from(this.#with.tenures())) {
+      if (this.#last?.checkId !== checkId) break;
+      if (tenure.members.group !== this.#group) continue;
+      const { epoch, keyspace, rangeId, span } = tenure.descriptor;
+      const checks = tenure.members.fellows.map(async (follower) => {
+        const kind = await checkCopy(this.#with, tenure, follower);
+        if (kind)
+          findings.push({ kind, nodeId: follower.name.nodeId, keyspace, span, rangeId, epoch });
+      });
+      await Promise.all(checks);
+    }
+    return findings.toSorted(
+      (a, b) => Number(b.kind === "dataDiffers") - Number(a.kind === "dataDiffers"),
+    );
+  }
+
+  /** The probe of the store warns of the store's errors. */
+  #warn(error: unknown): void {
+    if (!(error instanceof StoreError)) this.#with.warn(error);
   }
 }
 
-/**
- * Drops what the node has in the span, except what it has owned or received since the deletion was
- * ordered (law 25): the order may be old. The holding goes first, so that half-deleted data is
- * never taken for a copy.
- */
-export function deleteData(parts: CheckInParts, deletion: Deletion): Promise<void> {
-  const { holdings, isBusy, isGrantedAfter, retire, store } = parts;
-  const { deletionId, keyspace, retiredEpoch } = deletion;
-  return holdings.locked(deletion, async () => {
-    const known = holdings.within(deletion);
-    const spans = known.map(({ span }) => span);
-    // A store that replicates by itself has no holdings from before a restart.
-    const unknown = (isRangeMover(store) ? [] : gapsIn(deletion.span, spans)).map((span) => {
-      const epoch = parts.epochs.highWater(keyspace, span) || retiredEpoch;
-      return { keyspace, span, namespace: namespaceOf(deletion), epoch, copyId: 0 };
-    });
-    for (const holding of [...known.filter(({ role }) => role !== "dropped"), ...unknown]) {
-      const { copyId = 0, epoch, namespace, span } = holding;
-      if (Math.max(epoch, copyId) > deletionId || isGrantedAfter(holding, deletionId)) continue;
-      retire(holding, deletionId);
-      if (isBusy(holding)) throw new Error(`range ${deletion.rangeId} still has a running request`);
-      const range = { keyspace, namespace, span };
-      await holdings.write({ ...range, role: "dropping", epoch });
-      await store.drop(range);
-      await holdings.write({ ...range, role: "dropped", epoch });
-    }
-  });
+/** Of keyspaces that have had the same name, only the one that was used last is reported. */
+function latest(holdings: readonly Holding[]): Holding[] {
+  const newest = new Map<string, Holding>();
+  for (const one of holdings.filter(isComplete)) {
+    if (one.epoch >= (newest.get(one.keyspace)?.epoch ?? 0)) newest.set(one.keyspace, one);
+  }
+  return holdings.filter(
+    ({ keyspace, namespace }) => newest.get(keyspace)?.namespace === namespace,
+  );
 }
 
-async function reportHoldings(
-  { client, holdings, owner, stopped: signal }: CheckInParts,
-  group: GroupId,
-  { checkId }: CheckInAnswer,
-): Promise<void> {
-  if (checkId === 0) return;
-  const held = holdings
-    .all()
-    .filter(({ role }) => role === "owner" || role === "copy")
-    .map(({ epoch, keyspace, span }) => ({ keyspace, span, epoch: epoch as Epoch }));
-  await client.moves
-    .reportHoldings({ owner, group, checkId, holdings: held }, { signal })
-    .catch(ignoreRefusal);
+function toReported({ epoch, keyspace, span }: Holding): ReportHoldingsRequest["holdings"][number] {
+  return { keyspace, span, epoch: epoch as Epoch };
 }
 
 function nameOf({ deletionId, rangeId }: DeletionRef): string {

@@ -1,38 +1,47 @@
 /**
- * A holding: what a node's store has for one span of keys. Holdings are stored on disk and sent to
- * other nodes in the same binary form, so a changed form needs a new format number in holdings.ts.
+ * A holding: what a node's store has for one span of keys. SPEC.md explains versions and forks.
  */
 
 import { type Bytes, compareBytes } from "../base/bytes.ts";
 import { byteString, type Codec, oneOf, optional, struct, text, uint } from "../base/codec.ts";
 import { compareEndKeys, type Span, spansOverlap } from "../base/span.ts";
-import type { KeyRange } from "./range-mover.ts";
+import type { DataRange, KeyRange } from "./range-mover.ts";
+import type { Trail } from "./store/trail.ts";
+import { type Fork, type Version, VERSION } from "./version.ts";
 
-/**
- * A state of a span's data, named by the log of the owner that wrote it. That log has no change to
- * the span after `from` and up to `to`, so two states whose intervals meet are the same.
- */
-export interface Version {
-  readonly nodeId: string;
-  readonly epoch: number;
-  readonly from: number;
-  readonly to: number;
-}
+export type HeldRange = KeyRange & DataRange;
 
-export interface Holding extends KeyRange {
-  readonly namespace: string;
-  /** "dropping": the deletion may be unfinished. */
-  readonly role: "owner" | "copy" | "partial" | "dropping" | "dropped";
+/** The part of a holding that other nodes are told. It is also stored format 1. */
+export interface SharedHolding extends HeldRange {
+  /** "dropping": the deletion may be unfinished. "kept": a copy that was set aside. */
+  readonly role: "owner" | "copy" | "partial" | "dropping" | "dropped" | "kept";
   /** The highest epoch under which the span was owned or received here. */
   readonly epoch: number;
-  /** Of a copy: what it has. Of an owner: what it had when it took over, if that was a copy. */
+  /** The state of the data. With `since`, its state when this node took over. */
   readonly version?: Version | undefined;
   /** Of a copy: its id in the range's descriptor. */
   readonly copyId?: number | undefined;
   /** Of a partial copy: the snapshot has yet to be sent from this key on. */
   readonly nextKey?: Bytes | undefined;
-  /** Of an owner: its first epoch, and its log's position then. Nobody else has written since. */
+  /** Of an owner: its epoch, and its log's position at the takeover. A restart clears it. */
   readonly since?: { readonly epoch: number; readonly position: number } | undefined;
+}
+
+export interface Holding extends SharedHolding {
+  /** With `since`: the log has no change to the span after this position. The tail advances it. */
+  wroteAt?: number | undefined;
+  readonly forks?: readonly Fork[] | undefined;
+  /** This field and the ones below are not stored, so they speak only for this process. */
+  readonly trail?: Trail | undefined;
+  /** The descriptor revision at which the data was last known to have every acknowledged write. */
+  verifiedAt?: number | undefined;
+  /** Another in-sync copy was seen to be ahead of this one. */
+  isBehind?: boolean | undefined;
+  /**
+   * The keys were granted here under an epoch that the holding does not record. A process without a
+   * mover may have written to them then, and its writes need not be in the store's log.
+   */
+  mayBeBypassed?: boolean | undefined;
 }
 
 export const SPAN: Codec<Span> = struct<Span>({
@@ -40,17 +49,35 @@ export const SPAN: Codec<Span> = struct<Span>({
   endKey: optional(byteString),
 });
 
-export const HOLDING: Codec<Holding> = struct<Holding>({
+export const FORK: Codec<Fork> = struct<Fork>({ span: SPAN, base: VERSION, epoch: uint });
+
+export const HOLDING: Codec<SharedHolding> = struct<SharedHolding>({
   keyspace: text,
   namespace: text,
   span: SPAN,
-  role: oneOf(["owner", "copy", "partial", "dropping", "dropped"]),
+  role: oneOf(["owner", "copy", "partial", "dropping", "dropped", "kept"]),
   epoch: uint,
-  version: optional(struct<Version>({ nodeId: text, epoch: uint, from: uint, to: uint })),
+  version: optional(VERSION),
   copyId: optional(uint),
   nextKey: optional(byteString),
   since: optional(struct({ epoch: uint, position: uint })),
 });
+
+export function isComplete({ role }: SharedHolding): boolean {
+  return role === "owner" || role === "copy";
+}
+
+/** Whether the holdings, which lie within the span, are a complete copy of all of it. */
+export function isWhole(span: Span, holdings: readonly SharedHolding[]): boolean {
+  const spans = holdings.filter(isComplete).map((one) => one.span);
+  return gapsIn(span, spans).length === 0;
+}
+
+/** Keeps the rank of the data, but makes it equal to no other copy, so that it is compared. */
+export function asBypassed(holding: Holding): Holding {
+  const version = holding.version && { ...holding.version, nodeId: "?" };
+  return { ...holding, version, trail: undefined };
+}
 
 export function overlap(a: KeyRange, b: KeyRange): boolean {
   return a.keyspace === b.keyspace && spansOverlap(a.span, b.span);

@@ -1,7 +1,6 @@
 /**
- * The messages between storage nodes, and their binary form. The owner of a range opens a session
- * with each node that has a copy, and pushes batches to it, one at a time. Every frame has a
- * checksum, and a frame that fails it changes nothing.
+ * The messages between storage nodes, and their binary form (SPEC.md). Every frame has a checksum,
+ * and a frame that fails it changes nothing. Release 0.2.0 knows the tags 1 to 4 only.
  */
 
 import type { Bytes } from "../base/bytes.ts";
@@ -17,11 +16,20 @@ import {
   text,
   uint,
   union,
+  unionOf,
+  type Variant,
 } from "../base/codec.ts";
 import { crc32c } from "../base/crc32c.ts";
 import type { Span } from "../base/span.ts";
-import { HOLDING, type Holding, SPAN as span } from "./holding.ts";
-import type { Change, Entry, Receipt } from "./range-mover.ts";
+import { FORK, HOLDING, type SharedHolding, SPAN as span } from "./holding.ts";
+import type { Change, DataRange, Entry, Receipt, ReceiptName } from "./range-mover.ts";
+import type { Touched } from "./store/trail.ts";
+import { type Fork, type Version, VERSION } from "./version.ts";
+
+/** Release 0.2.0 speaks protocol 1, and names none. */
+export const PROTOCOL = 2;
+/** How a node begins its answer to a request of a later protocol. */
+export const UNKNOWN_REQUEST = "a frame cannot be read: tag";
 
 export interface Frame {
   readonly payload: Bytes;
@@ -36,8 +44,9 @@ export interface Open {
   readonly ownerId: string;
   readonly epoch: number;
   readonly span: Span;
-  /** What the owner has. A former owner needs it to tell whether it has the same. */
-  readonly holdings: readonly Holding[];
+  /** What the owner has. A former owner of 0.2.0 needs it to tell whether it has the same. */
+  readonly holdings: readonly SharedHolding[];
+  readonly protocol?: number | undefined;
 }
 
 interface InSession {
@@ -51,10 +60,10 @@ export interface Reset extends InSession {
   readonly kind: "reset";
 }
 
-/** Applied atomically. Without changes it is a heartbeat. */
+/** Applied atomically. */
 export interface Batch extends InSession {
   readonly kind: "batch";
-  /** The range, or after a merge a part of it that lags. */
+  /** The range. After a merge, an owner of 0.2.0 also sends parts of it. */
   readonly span: Span;
   readonly changes: readonly Change[];
   /** The receiver's version afterwards. */
@@ -65,6 +74,17 @@ export interface Batch extends InSession {
   readonly isComplete: boolean;
   /** The owner had nothing more, and held its lease, after it received the previous reply. */
   readonly isCurrent: boolean;
+  readonly catchUp?: CatchUp | undefined;
+}
+
+/** What a batch says in addition while the copy is being brought level with its owner. */
+export interface CatchUp {
+  /** The receiver's version afterwards, if that is still the one that the owner took over. */
+  readonly base: Version | undefined;
+  readonly forks: readonly Fork[];
+  /** The changes are the owner's log from the receiver's version on, and nothing else. */
+  readonly isLog: boolean;
+  readonly isLevel: boolean;
 }
 
 /** Asks a store that replicates by itself whether it has everything up to a position. */
@@ -73,53 +93,167 @@ export interface Confirm extends InSession {
   readonly position: number;
 }
 
-export type Request = Open | Reset | Batch | Confirm;
+/** The live writes of several ranges, which the receiver stores with one sync. */
+export interface Bundle {
+  readonly kind: "bundle";
+  readonly batches: readonly Omit<Batch, "kind" | "catchUp">[];
+}
+
+/** The one heartbeat of a link, whatever the number of its ranges. */
+export interface Heartbeat {
+  readonly kind: "heartbeat";
+  readonly ownerId: string;
+  readonly address: string;
+  readonly toNodeId: string;
+  readonly linkId: string;
+  readonly sequence: number;
+  /** The sequence of the last heartbeat whose reply the owner has received. */
+  readonly answered: number;
+  /** The sessions whose copies have begun, or ceased, to have every acknowledged write. */
+  readonly changed: readonly { readonly session: string; readonly isCurrent: boolean }[];
+}
+
+/** The questions by which an owner finds out how a copy differs. They change nothing. */
+export type Question = { readonly session: string } & (
+  | { readonly kind: "touched"; readonly span: Span; readonly since: Version }
+  | { readonly kind: "compare"; readonly span: Span; readonly digest: Bytes }
+  | { readonly kind: "receipts"; readonly after: number }
+);
+
+export type Request =
+  | Open
+  | Reset
+  | Batch
+  | Confirm
+  | Bundle
+  | Heartbeat
+  | Question
+  | { readonly kind: "leaving"; readonly nodeId: string; readonly incarnation: number }
+  /** Asked of a range's owner, before a retired copy is deleted. */
+  | ({ readonly kind: "forks" } & DataRange);
+
+export interface KeyDigest {
+  readonly key: Bytes;
+  readonly digest: Bytes;
+}
 
 export type Reply =
   | {
       readonly kind: "opened";
       readonly session: string;
       readonly incarnation: number;
-      readonly holdings: readonly Holding[];
+      readonly holdings: readonly SharedHolding[];
     }
-  /** `hasReaders`: clients read from this copy, so it wants frequent heartbeats. */
+  /** `hasReaders`: clients read from this node's copies, so it wants frequent heartbeats. */
   | { readonly kind: "done"; readonly hasReaders: boolean }
   | { readonly kind: "notYet" }
-  | { readonly kind: "refused"; readonly why: string };
+  | { readonly kind: "refused"; readonly why: string }
+  /** For each batch, why it was refused. */
+  | { readonly kind: "bundled"; readonly refusals: readonly (string | undefined)[] }
+  | {
+      readonly kind: "alive";
+      readonly incarnation: number;
+      readonly hasReaders: boolean;
+      readonly isStoreFailing: boolean;
+    }
+  /** undefined: the node does not remember that far back. */
+  | { readonly kind: "touched"; readonly touched: Touched | undefined }
+  /** Without `keys`, the digests match. With `nextKey`, the list stops short of the span's end. */
+  | {
+      readonly kind: "compared";
+      readonly keys: readonly KeyDigest[] | undefined;
+      readonly nextKey: Bytes | undefined;
+    }
+  | {
+      readonly kind: "receipts";
+      readonly receipts: readonly Receipt[];
+      readonly next: number | undefined;
+    }
+  | { readonly kind: "forks"; readonly forks: readonly Fork[] };
+
+export type ReplyOf<Kind> = Extract<Reply, { kind: Kind }>;
+
+const receipt = struct<Receipt>({ id: text, key: byteString, result: byteString });
 
 export const changeFields: { readonly [Name in keyof Change]-?: Codec<Change[Name]> } = {
   namespace: text,
   entries: list(struct<Entry>({ key: byteString, value: optional(byteString) })),
-  receipt: optional(struct<Receipt>({ id: text, key: byteString, result: byteString })),
+  receipt: optional(receipt),
 };
 
 const inSession = { session: text, sequence: uint };
 const holdings = list(HOLDING);
+const forks = list(FORK);
+const nextKey = optional(byteString);
+const open = { rangeId: text, copyId: uint, ownerId: text, epoch: uint, span, holdings };
+const batch = {
+  ...inSession,
+  span,
+  changes: list(struct<Change>(changeFields)),
+  from: uint,
+  to: uint,
+  nextKey,
+  isComplete: bool,
+  isCurrent: bool,
+};
+const catchUp = optional(
+  struct<CatchUp>({ base: optional(VERSION), forks, isLog: bool, isLevel: bool }),
+);
 
-export const REQUEST: Codec<Request> = union<Request>({
-  open: [1, struct({ rangeId: text, copyId: uint, ownerId: text, epoch: uint, span, holdings })],
-  reset: [2, struct(inSession)],
-  batch: [
-    3,
-    struct({
-      ...inSession,
-      span,
-      changes: list(struct<Change>(changeFields)),
-      from: uint,
-      to: uint,
-      nextKey: optional(byteString),
-      isComplete: bool,
-      isCurrent: bool,
+const REQUESTS: { readonly [One in Request as One["kind"]]: Variant<One> } = {
+  open: {
+    tag: 1,
+    fields: struct<Omit<Open, "kind" | "protocol">>(open),
+    later: [{ tag: 5, when: "protocol", fields: struct({ ...open, protocol: optional(uint) }) }],
+  },
+  reset: { tag: 2, fields: struct(inSession) },
+  batch: {
+    tag: 3,
+    fields: struct<Bundle["batches"][number]>(batch),
+    later: [{ tag: 6, when: "catchUp", fields: struct({ ...batch, catchUp }) }],
+  },
+  confirm: { tag: 4, fields: struct({ ...inSession, position: uint }) },
+  bundle: { tag: 7, fields: struct({ batches: list(struct(batch)) }) },
+  heartbeat: {
+    tag: 8,
+    fields: struct({
+      ownerId: text,
+      address: text,
+      toNodeId: text,
+      linkId: text,
+      sequence: uint,
+      answered: uint,
+      changed: list(struct({ session: text, isCurrent: bool })),
     }),
-  ],
-  confirm: [4, struct({ ...inSession, position: uint })],
+  },
+  touched: { tag: 9, fields: struct({ session: text, span, since: VERSION }) },
+  compare: { tag: 10, fields: struct({ session: text, span, digest: byteString }) },
+  receipts: { tag: 11, fields: struct({ session: text, after: uint }) },
+  leaving: { tag: 12, fields: struct({ nodeId: text, incarnation: uint }) },
+  forks: { tag: 13, fields: struct({ namespace: text, span }) },
+};
+
+export const REQUEST: Codec<Request> = unionOf(
+  new Map(Object.entries(REQUESTS) as [string, Variant<Request>][]),
+);
+
+const touched = struct<Touched>({
+  keys: list(byteString),
+  receipts: list(struct<ReceiptName>({ id: text, key: byteString })),
 });
+const keyDigests = list(struct<KeyDigest>({ key: byteString, digest: byteString }));
 
 export const REPLY: Codec<Reply> = union<Reply>({
   opened: [1, struct({ session: text, incarnation: uint, holdings })],
   done: [2, struct({ hasReaders: bool })],
   notYet: [3, struct({})],
   refused: [4, struct({ why: text })],
+  bundled: [5, struct({ refusals: list(optional(text)) })],
+  alive: [6, struct({ incarnation: uint, hasReaders: bool, isStoreFailing: bool })],
+  touched: [7, struct({ touched: optional(touched) })],
+  compared: [8, struct({ keys: optional(keyDigests), nextKey })],
+  receipts: [9, struct({ receipts: list(receipt), next: optional(uint) })],
+  forks: [10, struct({ forks })],
 });
 
 export function toFrame<T>(codec: Codec<T>, message: T): Frame {

@@ -1,43 +1,56 @@
 /**
- * The mover: a storage node's part in moves and replication. It follows the seat's events, keeps a
- * tenure for each owned range and a session for each received one, and tells the request path when
- * a handler may run and when its result may leave.
+ * The mover: a storage node's part in moves and replication (SPEC.md). It follows the seat's events,
+ * keeps a tenure for each owned range and a session for each received one, and tells the request
+ * path when a handler may run and when its result may leave.
  */
 
-import type { GroupId, Revision } from "../base/brands.ts";
+import type { GroupId, Incarnation } from "../base/brands.ts";
 import type { Bytes } from "../base/bytes.ts";
 import { spanContains, spansEqual } from "../base/span.ts";
 import type { FenceToken } from "../fence/guard/admission.ts";
 import type { RangeCopies } from "../fence/group/hand-over.ts";
 import type { Seat } from "../fence/seat.ts";
 import type { EventRange, SeatEvent } from "../fence/seat-events.ts";
-import type { RangeRecord } from "../wire/api.ts";
-import { checkInRegularly } from "./check-in.ts";
-import { overlap } from "./holding.ts";
-import { type Frame, fromFrame, REPLY, REQUEST, toFrame } from "./messages.ts";
-import { type HandOverAsk, type HandOverEnd, Tenure } from "./owner/tenure.ts";
+import type { KeyspaceRecord, RangeRecord } from "../wire/api.ts";
+import { type CheckInParts, CheckIns } from "./check-in.ts";
+import { isComplete, overlap } from "./holding.ts";
+import {
+  type Frame,
+  fromFrame,
+  REPLY,
+  type Reply,
+  REQUEST,
+  type Request,
+  toFrame,
+} from "./messages.ts";
+import { Links } from "./owner/links.ts";
+import { Reports } from "./owner/reports.ts";
+import { type HandOverAsk, type HandOverEnd, KEPT, Tenure } from "./owner/tenure.ts";
 import { messageOf, type MoverContext } from "./ports.ts";
-import { isRangeMover, type KeyRange, type Receipt } from "./range-mover.ts";
-import { Receiver } from "./receiver.ts";
+import { type DataRange, isVoid, type KeyRange, type Receipt } from "./range-mover.ts";
+import { currentAtMs, Owners } from "./replica/owners.ts";
+import { Receiver } from "./replica/receiver.ts";
+import { SpanIndex } from "./span-index.ts";
+import { probeRegularly } from "./store/health.ts";
+import type { OpenStore } from "./store/open-store.ts";
+import { StrayWrites } from "./store/stray-writes.ts";
+import { Trails } from "./store/trail.ts";
 
-export interface MoverParts extends Omit<MoverContext, "owner" | "isBusy"> {
+export interface MoverParts extends Omit<MoverContext, "owner" | "isBusy" | "trails">, OpenStore {
   readonly seat: Seat;
-  /** Whether the keyspace's data lives on its owners' disks. */
-  readonly isLocal: (keyspace: string) => Promise<boolean>;
+  readonly keyspaces: {
+    get(name: string): KeyspaceRecord | undefined;
+    refresh(): void;
+    whenFresh(): Promise<void>;
+  };
   /** A range has become ready for requests. */
   readonly onReady: () => void;
-  /** A session for a copy is starting, possibly of a keyspace that is new to the node. */
-  readonly onReceiving: () => void;
 }
 
 /** A key that a request uses, as spans see it. */
 export interface UsedKey {
   readonly keyspace: string;
   readonly position: Bytes;
-}
-
-interface AdmittedKey extends UsedKey {
-  readonly rangeId: string;
 }
 
 /** A read that may be served from this node's copy of a range. */
@@ -50,75 +63,114 @@ export interface ReplicaRead {
 
 export class Mover implements RangeCopies {
   readonly #parts: MoverParts;
-  readonly #context: MoverContext;
+  readonly #context: CheckInParts;
   readonly #receiver: Receiver;
+  readonly #owners: Owners;
+  readonly #strays: StrayWrites | undefined;
   readonly #tenures = new Map<string, Tenure>();
+  readonly #byKey = new SpanIndex<Tenure>();
+  /** The ranges that are being accepted under a grant that asks for no data. */
+  readonly #needNoData = new Set<string>();
   /** The keys of each running handler. */
   readonly #running = new Set<readonly UsedKey[]>();
-  /** The groups that know that this process has a mover. */
-  readonly #announced = new Set<GroupId>();
-  /** The groups that it checks in with. A shard split adds one. */
-  readonly #started = new Set<GroupId>();
+  /** By group. A shard split adds one. */
+  readonly #checkIns = new Map<GroupId, CheckIns>();
+  #storeError: string | undefined;
+  #isSteppingDown = false;
 
   constructor(parts: MoverParts) {
-    const { incarnation, nodeId } = parts.seat;
+    const { keyspaces, seat, tail } = parts;
+    const { incarnation, nodeId } = seat;
     const isBusy = ({ keyspace, span }: KeyRange): boolean =>
       [...this.#running]
         .flat()
         .some((key) => key.keyspace === keyspace && spanContains(span, key.position));
+    const context = { ...parts, owner: { nodeId, incarnation }, isBusy, trails: new Trails() };
     this.#parts = parts;
-    this.#context = { ...parts, owner: { nodeId, incarnation }, isBusy };
-    this.#receiver = new Receiver(this.#context, (range, epoch) => {
+    this.#context = {
+      ...context,
+      links: new Links(context),
+      reports: new Reports(context),
+      minInSync: (keyspace) => keyspaces.get(keyspace)?.minInSync ?? 1,
+      storeError: () => this.#storeError,
+      tenures: () => this.#tenures.values(),
+      refreshKeyspaces: () => keyspaces.refresh(),
+      isGrantedAfter: (range, revision) =>
+        seat.holds().some((hold) => hold.epoch > revision && overlap(hold, range)),
+      retire: (range, revision) => {
+        this.#receiver.end(range, range.namespace);
+        this.#endBefore(range, revision + 1, range.namespace);
+      },
+    };
+    this.#owners = new Owners(context);
+    this.#strays = tail && new StrayWrites(tail);
+    /** The keyspaces of received copies, whose records a read from such a copy needs. */
+    const received = new Set<string>();
+    this.#receiver = new Receiver(context, (range, epoch) => {
       this.#endBefore(range, epoch);
-      parts.onReceiving();
+      if (!received.has(range.namespace)) keyspaces.refresh();
+      received.add(range.namespace);
     });
   }
 
   /** Runs until the node stops. */
   start(groups: readonly GroupId[]): void {
-    const { seat, warn } = this.#parts;
-    const parts = {
-      ...this.#context,
-      isGrantedAfter: (range: KeyRange, revision: number) =>
-        seat.holds().some((hold) => hold.epoch > revision && overlap(hold, range)),
-      retire: (range: KeyRange, revision: number) => {
-        this.#receiver.end(range);
-        this.#endBefore(range, revision + 1);
-      },
-      onAnswered: (group: GroupId) => void this.#announced.add(group),
-    };
-    for (const group of groups) {
-      this.#started.add(group);
-      checkInRegularly(parts, group).catch(warn);
-    }
+    const { probes: waker, warn } = this.#parts;
+    for (const group of groups) this.#checkInsOf(group);
+    this.#context.links.run(() => this.#tellShards()).catch(warn);
+    probeRegularly(this.#context, {
+      waker,
+      onVerdict: (error) => this.#onStoreVerdict(error),
+      onApplied: (holding) => this.#receiver.end(holding),
+    }).catch(warn);
   }
 
-  async announce(group: GroupId): Promise<void> {
-    if (this.#announced.has(group)) return;
-    const { client, endpoint, owner, stopped: signal } = this.#context;
-    await client.moves.checkIn(
-      { owner, group, address: endpoint.address, deleted: [] },
-      { signal },
+  announce(group: GroupId): Promise<void> {
+    return this.#checkInsOf(group).announce();
+  }
+
+  async prepare(group: GroupId, records: readonly RangeRecord[]): Promise<void> {
+    for (const { descriptor, mustHoldEpoch } of records) {
+      if (mustHoldEpoch === 0) this.#needNoData.add(descriptor.rangeId);
+    }
+    if (this.#checkInsOf(group).isAnnounced) return;
+    const { keyspaces } = this.#parts;
+    await keyspaces.whenFresh();
+    const hasReplicas = records.some(
+      ({ descriptor }) => (keyspaces.get(descriptor.keyspace)?.replicas ?? 1) > 1,
     );
-    this.#announced.add(group);
+    if (hasReplicas) await this.announce(group);
+  }
+
+  sayLeaving(): Promise<void> {
+    return this.#owners.sayLeaving();
   }
 
   /** Serves another node's frame. */
   async serve(frame: Frame, callerId: string | undefined): Promise<Frame> {
+    const { stopped, tail } = this.#context;
     try {
-      this.#context.stopped.throwIfAborted();
-      return toFrame(REPLY, await this.#receiver.serve(fromFrame(REQUEST, frame), callerId));
+      stopped.throwIfAborted();
+      const reply = await this.#answer(fromFrame(REQUEST, frame), callerId);
+      // Received receipts enter the log, and the tail must not fall behind it.
+      if (reply.kind === "done" || reply.kind === "bundled") tail?.pull().catch(() => {});
+      return toFrame(REPLY, reply);
     } catch (error) {
       return toFrame(REPLY, { kind: "refused", why: messageOf(error) });
     }
   }
 
   onEvent(event: SeatEvent): void {
-    if (event.kind === "accepted" || event.kind === "held") this.#begin(event);
-    else if (event.kind === "renewed" && !this.#started.has(event.group)) this.start([event.group]);
-    else if (event.kind === "ended") this.#end(event.rangeId);
-    else if (event.kind === "stopped") for (const id of this.#tenures.keys()) this.#end(id);
-    else if (event.kind === "reshaped") {
+    const { kind } = event;
+    if (kind === "held" || kind === "expired" || kind === "affine" || kind === "handingOver") {
+      this.#tenures.get(event.rangeId)?.onLease(kind === "held");
+    }
+    if (kind === "accepted" || kind === "held") this.#begin(event);
+    else if (kind === "renewed") this.#checkInsOf(event.group);
+    else if (kind === "sessionOpened") this.#checkInsOf(event.group).wake();
+    else if (kind === "ended") this.#end(event.rangeId);
+    else if (kind === "stopped") for (const id of this.#tenures.keys()) this.#end(id);
+    else if (kind === "reshaped") {
       const unserved = event.before.filter(
         (old) => this.#tenures.get(old.rangeId)?.hasEnded ?? true,
       );
@@ -131,19 +183,18 @@ export class Mover implements RangeCopies {
 
   onRecord({ descriptor }: RangeRecord): void {
     const tenure = this.#tenures.get(descriptor.rangeId);
-    if (tenure === undefined || !isOf(tenure, descriptor)) return;
-    tenure.group = descriptor.group;
-    tenure.update(descriptor.replicas);
+    if (tenure !== undefined && isOf(tenure, descriptor)) tenure.update(descriptor);
   }
 
   async handOver(record: RangeRecord, ask: HandOverAsk): Promise<HandOverEnd> {
     this.onRecord(record);
-    const ended = await this.#tenures.get(record.descriptor.rangeId)?.handOver(ask);
-    return ended ?? { became: "kept", revision: 0 as Revision };
+    return (await this.#tenures.get(record.descriptor.rangeId)?.handOver(record, ask)) ?? KEPT;
   }
 
-  isReady(rangeId: string): boolean {
-    return this.#tenures.get(rangeId)?.isReady === true;
+  /** Completes "range R ...", and says why a handler must not run now. undefined: it may. */
+  obstacle(rangeId: string, isWrite: boolean): string | undefined {
+    const tenure = this.#tenures.get(rangeId);
+    return tenure === undefined ? "is still being prepared here" : tenure.obstacle(isWrite);
   }
 
   /** Runs a handler. Until it ends, its keys are not handed over, overwritten or dropped. */
@@ -157,68 +208,150 @@ export class Mover implements RangeCopies {
     }
   }
 
+  /** Runs a handler that may write this receipt. Throws a StrayWrite if it leaves its ranges. */
+  confined<T>(
+    receiptId: string,
+    tokens: readonly FenceToken[],
+    handler: () => T | Promise<T>,
+  ): T | Promise<T> {
+    return (
+      this.#strays?.guard(
+        receiptId,
+        tokens.map(({ span }) => span),
+        handler,
+      ) ?? handler()
+    );
+  }
+
+  /** A handler has thrown, which may be the first sign of a failing store. */
+  suspectStore(): void {
+    this.#parts.probes.wake();
+  }
+
   async receipt(id: string): Promise<Receipt | undefined> {
-    const { store } = this.#context;
-    return isRangeMover(store) ? store.receipt(id) : undefined;
+    const receipt = await this.#context.tail?.store.receipt(id);
+    return isVoid(receipt) ? undefined : receipt;
   }
 
   /**
-   * Resolves when every in-sync copy has all that the store has for the keys' ranges. Reads need
-   * this too: they may have seen a write that a failover would lose. False: a range was lost.
+   * Whether every in-sync copy has all that the store has for the keys' ranges. Reads need this
+   * too: they may have seen a write that a failover would lose.
    */
-  async replicate(keys: readonly AdmittedKey[]): Promise<boolean> {
-    return (await Promise.all(keys.map((key) => this.#replicate(key)))).every(Boolean);
+  async replicate(keys: readonly UsedKey[], isWrite: boolean): Promise<boolean> {
+    for (const { keyspace, position } of keys) {
+      // A split or merge ends a tenure, and the key's next one takes over the wait.
+      for (let tried: Tenure | undefined; ;) {
+        const tenure = this.#byKey.at(keyspace, position);
+        if (tenure === undefined || tenure === tried) return false;
+        if (await tenure.replicate(isWrite)) break;
+        tried = tenure;
+      }
+    }
+    return true;
   }
 
   /** undefined: there is no complete copy here that is known to be so recent. */
   readReplica({ keyspace, position }: UsedKey, maxStalenessMs: number): ReplicaRead | undefined {
-    const session = this.#receiver.find(keyspace, position);
+    const session = this.#receiver.forRead(keyspace, position);
     if (session === undefined) return undefined;
-    session.readAtMs = this.#context.clock.nowMs();
-    const oldestMs = session.readAtMs - maxStalenessMs;
+    const oldestMs = this.#context.clock.nowMs() - maxStalenessMs;
     const isValid = (): boolean =>
-      this.#receiver.isLive(session) && session.currentAtMs >= oldestMs;
+      this.#receiver.isLive(session) && currentAtMs(session) >= oldestMs;
     const { descriptor, epochFloor, span } = session;
     const fenceToken = { keyspace, span, epoch: descriptor.epoch, epochFloor };
     return isValid() ? { rangeId: descriptor.rangeId, fenceToken, isValid } : undefined;
   }
 
-  /** A split or merge ends a tenure, and the key's next one takes over the wait. */
-  async #replicate({ keyspace, position, rangeId }: AdmittedKey): Promise<boolean> {
-    const hasKey = (tenure: Tenure | undefined): boolean =>
-      tenure?.hasEnded === false &&
-      tenure.range.keyspace === keyspace &&
-      spanContains(tenure.range.span, position);
-    for (;;) {
-      const named = this.#tenures.get(rangeId);
-      const tenure = hasKey(named) ? named : [...this.#tenures.values()].find(hasKey);
-      if (tenure === undefined) return false;
-      if (await tenure.replicate()) return true;
+  #answer(request: Request, callerId: string | undefined): Reply | Promise<Reply> {
+    const { links, owner } = this.#context;
+    const receiver = this.#receiver;
+    const senderId =
+      "ownerId" in request ? request.ownerId : "nodeId" in request ? request.nodeId : callerId;
+    if ((callerId ?? senderId) !== senderId) throw new Error(`the caller is not node ${senderId}`);
+    if (request.kind === "open") return receiver.open(request);
+    if (request.kind === "bundle") return receiver.serveAll(request, callerId);
+    if (request.kind === "forks") return this.#forksOf(request);
+    if (request.kind === "leaving") {
+      links.find(request.nodeId)?.onLeaving(request.incarnation as Incarnation);
+      return { kind: "done", hasReaders: false };
     }
+    if (request.kind !== "heartbeat") return receiver.serve(request, callerId);
+    if (request.toNodeId !== owner.nodeId) throw new Error(`this is node ${owner.nodeId}`);
+    this.#owners.onHeartbeat(request, (id) => receiver.session(id, request.ownerId));
+    const state = {
+      hasReaders: receiver.hasReaders,
+      isStoreFailing: this.#storeError !== undefined,
+    };
+    return { kind: "alive", incarnation: owner.incarnation, ...state };
+  }
+
+  /** An owner knows its forks only once it has claimed the range. */
+  #forksOf(range: DataRange): Reply {
+    const held = this.#context.holdings.overlapping(range).filter(isComplete);
+    const tenure = held[0] && this.#byKey.at(held[0].keyspace, range.span.startKey);
+    if (tenure?.isReady !== true) throw new Error("this node does not serve the range");
+    return { kind: "forks", forks: held.flatMap(({ forks }) => forks ?? []) };
+  }
+
+  #checkInsOf(group: GroupId): CheckIns {
+    const known = this.#checkIns.get(group);
+    if (known !== undefined) return known;
+    const checkIns = new CheckIns(this.#context, group);
+    this.#checkIns.set(group, checkIns);
+    checkIns.run().catch(this.#parts.warn);
+    return checkIns;
+  }
+
+  #tellShards(): void {
+    for (const checkIns of this.#checkIns.values()) checkIns.wake();
+  }
+
+  #onStoreVerdict(error: string | undefined): void {
+    const { warn } = this.#parts;
+    if ((error === undefined) !== (this.#storeError === undefined)) {
+      this.#storeError = error;
+      this.#tellShards();
+      if (error !== undefined)
+        warn(new Error(`${error}; its ranges go to their in-sync replicas until it works again`));
+    }
+    if (error === undefined || this.#isSteppingDown) return;
+    this.#isSteppingDown = true;
+    Promise.all([...this.#tenures.values()].map((tenure) => tenure.stepDown(error)))
+      .finally(() => (this.#isSteppingDown = false))
+      .catch(warn);
   }
 
   #begin(range: EventRange): void {
-    const { isLocal, onReady, seat } = this.#parts;
+    const { keyspaces, onReady, seat, warn } = this.#parts;
     const { keyspace, rangeId, span } = range;
     const known = this.#tenures.get(rangeId);
     const record = seat.recordOf(rangeId);
     if (record === undefined || (known !== undefined && isOf(known, range))) return;
+    const needsNoData = this.#needNoData.has(rangeId);
     this.#end(rangeId);
+    for (const old of this.#byKey.overlapping(keyspace, span)) this.#end(old.descriptor.rangeId);
     this.#receiver.end(range);
     const tenure = new Tenure(this.#context, record, () => seat.isHeld(keyspace, span.startKey));
     this.#tenures.set(rangeId, tenure);
-    void tenure.start(isLocal(keyspace)).then(onReady);
+    this.#byKey.add(keyspace, tenure);
+    const isLocal = keyspaces.whenFresh().then(() => keyspaces.get(keyspace)?.dataKind === "local");
+    tenure.start(isLocal, needsNoData).then(onReady, warn);
   }
 
   #end(rangeId: string): void {
-    this.#tenures.get(rangeId)?.end();
+    const tenure = this.#tenures.get(rangeId);
+    this.#needNoData.delete(rangeId);
+    if (tenure === undefined) return;
+    tenure.end();
     this.#tenures.delete(rangeId);
+    this.#byKey.delete(tenure.range.keyspace, tenure);
   }
 
   /** The seat may not know yet. The tenure stays listed, so that it is not begun again. */
-  #endBefore(range: KeyRange, epoch: number): void {
-    for (const tenure of this.#tenures.values()) {
-      if (tenure.descriptor.epoch < epoch && overlap(tenure.range, range)) tenure.end();
+  #endBefore({ keyspace, span }: KeyRange, epoch: number, namespace?: string): void {
+    for (const tenure of this.#byKey.overlapping(keyspace, span)) {
+      const isMeant = namespace === undefined || namespace === tenure.range.namespace;
+      if (isMeant && tenure.descriptor.epoch < epoch) tenure.end();
     }
   }
 }

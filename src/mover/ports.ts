@@ -4,17 +4,23 @@
  */
 
 import type { Client } from "../client/client.ts";
+import { CoordinationError } from "../client/errors.ts";
 import type { Clock, Timers } from "../client/ports.ts";
 import type { EpochMemory } from "../fence/epochs/epochs.ts";
 import type { Owner } from "../wire/api.ts";
-import type { Holding } from "./holding.ts";
 import type { Holdings } from "./holdings.ts";
 import type { Frame } from "./messages.ts";
 import type { KeyRange, RangeMover, SelfReplicatingStore } from "./range-mover.ts";
+import type { Tail } from "./store/tail.ts";
+import type { Trails } from "./store/trail.ts";
+
+export const RETRY_MS = 100;
 
 export interface Peer {
   readonly nodeId: string;
   readonly address: string;
+  /** The frame belongs to a bulk copy, which must not hold up the frames of live writes. */
+  readonly isBulk?: boolean | undefined;
 }
 
 /** One node's endpoint for transfers. Frames may be lost, delayed, repeated or damaged. */
@@ -39,8 +45,9 @@ export interface MoverContext {
   readonly store: RangeMover | SelfReplicatingStore;
   readonly holdings: Holdings;
   readonly epochs: EpochMemory;
-  /** Whether the data may have been changed by a process without a mover. */
-  readonly wasBypassed: (holding: Holding) => boolean;
+  /** undefined: the store replicates by itself. */
+  readonly tail: Tail | undefined;
+  readonly trails: Trails;
   readonly owner: Owner;
   readonly endpoint: TransferEndpoint;
   /** How long writes wait for a copy that does not answer, before it is removed. */
@@ -53,4 +60,10 @@ export interface MoverContext {
 
 export function messageOf(thrown: unknown): string {
   return thrown instanceof Error ? thrown.message : String(thrown);
+}
+
+/** For calls to the directory that are simply made again. Anything else is a bug. */
+export function ignoreRefusal(error: unknown): undefined {
+  if (error instanceof CoordinationError) return undefined;
+  throw error;
 }

@@ -3,14 +3,14 @@
  * keys, values and a log of its own writes. It knows nothing of nodes, epochs or the network.
  */
 
-import type { Bytes } from "../base/bytes.ts";
+import { type Bytes, EMPTY_BYTES } from "../base/bytes.ts";
 import type { Span } from "../base/span.ts";
 
 /** Some keys of one namespace. Namespaces share nothing. */
 export interface DataRange {
   /**
    * The keyspace's name, with a suffix if a deleted keyspace had the same name. The library keeps
-   * its own records in a namespace that begins with "#". Never contains "/".
+   * its own records in namespaces that begin with "#". Never contains "/".
    */
   readonly namespace: string;
   readonly span: Span;
@@ -71,7 +71,7 @@ export interface RangeMover {
   snapshot(range: DataRange, maxBytes: number): Promise<SnapshotPage>;
   /**
    * The logged changes after a position, which may lie beyond the end of the log. This is called
-   * for every request to a replicated range, so keep the recent log in memory.
+   * after requests, for all keys of a namespace, so keep the recent log in memory.
    */
   changes(range: DataRange, after: number, maxBytes: number): Promise<ChangePage>;
   /**
@@ -81,7 +81,7 @@ export interface RangeMover {
   apply(changes: readonly Change[]): Promise<void>;
   /** Durably deletes the range's entries and receipts. It is repeated after a crash. */
   drop(range: DataRange): Promise<void>;
-  /** The receipt with this id, for as long as it is in the log. */
+  /** The latest receipt with this id, for as long as it is in the log. */
   receipt(id: string): Promise<Receipt | undefined>;
   /** An estimate of the range's size, for the progress of a move. */
   sizeBytes?(range: DataRange): Promise<number>;
@@ -118,6 +118,17 @@ export function isRangeMover(store: RangeMover | SelfReplicatingStore): store is
   return "snapshot" in store;
 }
 
+export type ReceiptName = Pick<Receipt, "id" | "key">;
+
+/** A store cannot delete one receipt, so a later one without a result takes it back. */
+export function voidReceipt({ id, key }: ReceiptName): Receipt {
+  return { id, key, result: EMPTY_BYTES };
+}
+
+export function isVoid(receipt: Receipt | undefined): boolean {
+  return receipt === undefined || receipt.result.length === 0;
+}
+
 /** What an entry or a receipt costs beside its keys and values, roughly. */
 const ITEM_BYTES = 8;
 
@@ -129,4 +140,8 @@ export function changeBytes({ entries, receipt }: Change): number {
   const ofEntries = entries.reduce((sum, entry) => sum + entryBytes(entry), 0);
   if (receipt === undefined) return ofEntries;
   return ofEntries + receipt.id.length + entryBytes({ key: receipt.key, value: receipt.result });
+}
+
+export function bytesOf(changes: readonly Change[]): number {
+  return changes.reduce((sum, change) => sum + changeBytes(change), 0);
 }

@@ -3,9 +3,11 @@ import { expect, test, vi } from "vitest";
 import type { Epoch, Revision } from "../../src/base/brands.ts";
 import { type Span, spanContains } from "../../src/base/span.ts";
 import { EpochMap } from "../../src/fence/index.ts";
-import { type CheckInParts, deleteData } from "../../src/mover/check-in.ts";
+import { type DeletionParts, deleteData } from "../../src/mover/deletion.ts";
 import type { Holding } from "../../src/mover/holding.ts";
 import { Holdings } from "../../src/mover/holdings.ts";
+import { Tail } from "../../src/mover/store/tail.ts";
+import { provenEpoch } from "../../src/mover/store/vouching.ts";
 import { MemoryStore } from "../../src/testing/index.ts";
 
 const KEYS = [0, 1, 2, 3, 4, 5, 6, 7];
@@ -56,9 +58,13 @@ test("only a whole copy vouches for an epoch, whatever the node owned before", a
   const roles = ["copy", "partial", "dropping", "dropped"] as const;
   for (const [at, role] of roles.entries())
     await holdings.write(holding(spanOf(at, at + 1), role, 9));
-  const epochs = holdings.vouching(Object.assign(owned, { remember: async () => {} }));
-  const marks = [0, 1, 2, 3, 4].map((at) => epochs.lowWater("kv", spanOf(at, at + 1)));
-  expect([...marks, epochs.lowWater("kv", spanOf(0, 8))]).toEqual([9, 0, 0, 0, 5, 0]);
+  const epochs = Object.assign(owned, { remember: async () => {} });
+  const proven = (span: Span) =>
+    provenEpoch({ epochs, holdings, tail: undefined }, {
+      descriptor: { keyspace: "kv", span, replicas: [] },
+    } as never);
+  const marks = [0, 1, 2, 3, 4].map((at) => proven(spanOf(at, at + 1)));
+  expect([...marks, proven(spanOf(0, 8))]).toEqual([9, 0, 0, 0, 5, 0]);
 });
 
 test("a late deletion spares what was owned, received or granted since it was ordered", async () => {
@@ -71,47 +77,19 @@ test("a late deletion spares what was owned, received or granted since it was or
   await holdings.write(holding(spanOf(3, 4), "partial", 10, 30));
   await holdings.write(holding(spanOf(4, 5), "copy", 10, 5));
   let isBusy = true;
-  const parts: Partial<CheckInParts> = {
+  const parts: Partial<DeletionParts> = {
     store,
     holdings,
+    tail: new Tail(store, holdings, "a", () => {}),
     isBusy: () => isBusy,
     isGrantedAfter: ({ span }) => span.startKey[0] === 4,
     retire: () => {},
   };
   const order = { rangeId: "r", deletionId: 20 as Revision, retiredEpoch: 10 as Epoch };
   const deletion = { ...order, keyspace: "kv", span: spanOf(1, 7) };
-  await expect(deleteData(parts as CheckInParts, deletion)).rejects.toThrow("running request");
+  await expect(deleteData(parts as DeletionParts, deletion)).rejects.toThrow("running request");
   expect([...store.entries("kv")]).toHaveLength(8);
   isBusy = false;
-  await deleteData(parts as CheckInParts, deletion);
+  await deleteData(parts as DeletionParts, deletion);
   expect([...store.entries("kv")].map(({ key }) => key[0])).toEqual([0, 2, 3, 4, 7]);
-});
-
-test("after a restore a node claims only what it owned, and reports the rest as copies", async () => {
-  const holdings = await Holdings.load(new MemoryStore());
-  const roles = [
-    ["owner", 9],
-    ["copy", 9],
-    ["copy", 5],
-    ["partial", 9],
-    ["dropped", 9],
-  ] as const;
-  for (const [at, [role, epoch]] of roles.entries()) {
-    await holdings.write(holding(spanOf(at, at + 1), role, epoch));
-  }
-  const map = new EpochMap();
-  map.apply(map.changeFor([{ keyspace: "kv", span: spanOf(0, 6), epoch: 9 as Epoch }]));
-  const memory = {
-    remember: async () => {},
-    highWater: () => 0 as Epoch,
-    lowWater: () => 0 as Epoch,
-  };
-  expect(holdings.vouching(memory)).not.toHaveProperty("marks");
-  const marks = [...(holdings.vouching({ ...memory, marks: () => map.marks() }).marks?.() ?? [])];
-  const saidOf = (key: number): string =>
-    marks
-      .filter(({ span }) => spanContains(span, Uint8Array.of(key)))
-      .map(({ isCopy }) => (isCopy === true ? "copy" : "own"))
-      .join();
-  expect(KEYS.map(saidOf)).toEqual(["own", "copy", "own", "copy", "copy", "own", "", ""]);
 });

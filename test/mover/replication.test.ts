@@ -60,7 +60,7 @@ test.each(["b", "c"])(
     expect(await retried).toBe("12");
     await world.inSync(2);
     expect(world.contents("b")).toEqual(world.contents("c"));
-    expect(world.resetsOf("b") + world.resetsOf("c")).toBe(3);
+    expect(world.resetsOf("b") + world.resetsOf("c")).toBe(2);
   },
 );
 
@@ -138,8 +138,6 @@ test("a range check compares the map with what the nodes hold", async () => {
     return nodes.flatMap((node) => node.findings.map(({ kind, nodeId }) => `${nodeId} ${kind}`));
   };
   expect(await findings()).toEqual([]);
-  await world.kill("a");
-  await world.start("a", { copyTimeoutMs: 60_000 });
   world.fault = () => SILENCE;
   await world.kill("b");
   world.stores.delete("b");
@@ -167,7 +165,7 @@ test("frames from before a split, a merge or a change of owner are all refused",
   const world = await MoverWorld.start("abc", THREE);
   await world.split("m");
   await world.append("zebra", "old");
-  const old = [...world.sent];
+  const old = world.sent.filter(({ request }) => request.kind !== "heartbeat");
   await world.mergeFirstTwo();
   await world.move("b");
   await world.split("m");

@@ -5,7 +5,9 @@ import { bytesToUtf8, utf8ToBytes } from "../../src/base/bytes.ts";
 import { spanContains } from "../../src/base/span.ts";
 import { expectedOf } from "../../src/client/expected-range.ts";
 import {
+  type Change,
   type Claim,
+  type DataRange,
   failed,
   type JoinOptions,
   type KeyspaceOptions,
@@ -24,6 +26,32 @@ import type { Descriptor, Move, StartMoveRequest } from "../../src/wire/api.ts";
 import { World } from "../api/world.ts";
 import { there } from "../there.ts";
 
+/** Remembers what was done to it, so that it can make an image of itself. */
+class RecordedStore extends MemoryStore {
+  readonly #done: ((store: MemoryStore) => unknown)[] = [];
+
+  image(): MemoryStore {
+    const image = new RecordedStore();
+    for (const redo of this.#done) redo(image);
+    return image;
+  }
+
+  override write(change: Change): void {
+    this.#done.push((store) => store.write(change));
+    super.write(change);
+  }
+
+  override apply(changes: readonly Change[]): Promise<void> {
+    this.#done.push((store) => store.apply(changes));
+    return super.apply(changes);
+  }
+
+  override drop(range: DataRange): Promise<void> {
+    this.#done.push((store) => store.drop(range));
+    return super.drop(range);
+  }
+}
+
 export class MoverWorld extends World {
   readonly nodes = new Map<string, StorageNode>();
   readonly stores = new Map<string, MemoryStore>();
@@ -31,11 +59,17 @@ export class MoverWorld extends World {
   readonly sent: Delivery[] = [];
   /** undefined: the request is delivered. */
   fault: (delivery: Delivery) => ReturnType<Delivery["deliver"]> | undefined = () => undefined;
+  logBytes: number | undefined;
   #routes: Promise<Routes> | undefined;
 
   /** Node "a" owns all of keyspace "kv", and the replicas, if there are any, are in sync. */
-  static async start(ids: string, keyspace: KeyspaceOptions = {}): Promise<MoverWorld> {
+  static async start(
+    ids: string,
+    keyspace: KeyspaceOptions = {},
+    logBytes?: number,
+  ): Promise<MoverWorld> {
     const world = new MoverWorld();
+    world.logBytes = logBytes;
     world.cluster.transfers.intercept = (delivery) => {
       world.sent.push(delivery);
       return world.fault(delivery) ?? delivery.deliver();
@@ -50,7 +84,7 @@ export class MoverWorld extends World {
 
   /** Starts a node, or starts it again on its store. */
   async start(id: string, options: Partial<JoinOptions> = {}): Promise<StorageNode> {
-    const mover = this.stores.get(id) ?? new MemoryStore();
+    const mover = this.stores.get(id) ?? new RecordedStore({ logBytes: this.logBytes });
     this.stores.set(id, mover);
     const node = await this.join(id, { dataDir: id, mover, copyTimeoutMs: 500, ...options });
     this.nodes.set(id, node);
@@ -199,6 +233,51 @@ export class MoverWorld extends World {
         return { slowestMs };
       },
     };
+  }
+
+  async members(key = ""): Promise<string> {
+    const { replicas } = await this.rangeOf(key);
+    return "abcde".replaceAll(/./g, (id) =>
+      replicas.some((one) => one.inSync && one.nodeId === id) ? id : "",
+    );
+  }
+
+  /** The keys of the entries that were sent to a node since `sent` was emptied. */
+  keysSentTo(id: string): string[] {
+    return this.sent
+      .flatMap(({ request, to }) =>
+        to !== id
+          ? []
+          : request.kind === "bundle"
+            ? request.batches
+            : request.kind === "batch"
+              ? [request]
+              : [],
+      )
+      .flatMap(({ changes }) =>
+        changes.flatMap(({ entries }) => entries.map(({ key }) => textOf(key))),
+      );
+  }
+
+  /** Each finding of a range check, as "node kind". */
+  async findings(data = false): Promise<string[]> {
+    const { moves } = this.cadastre.client;
+    await moves.startCheck({ data });
+    await this.until(async () =>
+      (await moves.getCheck({})).nodes.every(({ state }) => state !== "awaited"),
+    );
+    const { nodes } = await moves.getCheck({});
+    return nodes.flatMap((node) => node.findings.map(({ kind, nodeId }) => `${nodeId} ${kind}`));
+  }
+
+  /** Starts a stopped node from an image of its store. */
+  async startFrom(id: string, image: MemoryStore): Promise<void> {
+    this.stores.set(id, image);
+    await this.start(id);
+  }
+
+  imageOf(id: string): MemoryStore {
+    return (this.store(id) as RecordedStore).image();
   }
 
   /** How often a node was told to drop its data and start a fresh copy. */

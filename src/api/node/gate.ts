@@ -24,6 +24,8 @@ import type { Patience, RequestQueue } from "../../fence/guard/request-queue.ts"
 import type { Seat } from "../../fence/seat.ts";
 import { positionOf } from "../../keys/position.ts";
 import type { UsedKey } from "../../mover/mover.ts";
+import { StrayWrite } from "../../mover/store/stray-writes.ts";
+import { StoreError } from "../../mover/store/watched-store.ts";
 import type { Refusal } from "../../wire/api.ts";
 import type { CheckedClaim } from "../claim.ts";
 import type { KnownKeyspaces } from "./known-keyspaces.ts";
@@ -116,8 +118,8 @@ export class Gate {
     }
     const { admission, contexts } = admitted.value;
     try {
-      const readOnly = options.readOnly === true || claim.operationId === undefined;
-      return await this.#runOnce(admission, contexts, handler, { ...options, readOnly });
+      const isKept = options.readOnly !== true && claim.operationId !== undefined;
+      return await this.#runOnce(admission, contexts, handler, options, isKept);
     } finally {
       admission.finish();
     }
@@ -146,11 +148,14 @@ export class Gate {
       if (!admitted.ok) return admitted;
       admissions.push(admitted.value);
       const { rangeId } = admitted.value.descriptor;
-      if (!isKnown || !ranges.isReady(rangeId) || moving?.mover.isReady(rangeId) === false) {
-        return notReady(`range ${rangeId} is still being prepared here; try it again`, { rangeId });
-      }
+      const obstacle =
+        isKnown && ranges.isReady(rangeId)
+          ? moving?.mover.obstacle(rangeId, options.readOnly !== true)
+          : "is still being prepared here";
+      if (obstacle) return notReady(`range ${rangeId} ${obstacle}; try it again`, { rangeId });
       const fenceToken = admitted.value.fenceToken();
-      contexts.push(contextOf(claim, { position, rangeId, fenceToken, operationId }));
+      const readOnly = options.readOnly === true || undefined;
+      contexts.push(contextOf(claim, { position, rangeId, fenceToken, operationId, readOnly }));
       return undefined;
     };
     const admission = new JoinedAdmissions(admissions);
@@ -193,7 +198,8 @@ export class Gate {
     const { fenceToken, rangeId } = read;
     const { position } = key;
     try {
-      const value = await handler(contextOf(claim, { position, rangeId, fenceToken, operationId }));
+      const facts = { position, rangeId, fenceToken, operationId, readOnly: true };
+      const value = await handler(contextOf(claim, facts));
       return read.isValid() ? ok(value) : stale();
     } catch (error) {
       if (error instanceof Rejection) return read.isValid() ? failed(error.refusal) : stale();
@@ -206,6 +212,7 @@ export class Gate {
     contexts: Some<RequestContext>,
     handler: (contexts: Some<RequestContext>) => T | Promise<T>,
     { readOnly, replay = (result) => result as T, scope = "" }: GateOptions<T>,
+    isKept: boolean,
   ): Promise<Result<T, Refusal>> {
     const { moving, operations, warn } = this.#parts;
     const epoch = Math.max(...contexts.map(({ fenceToken }) => fenceToken.epoch)) as Epoch;
@@ -214,20 +221,15 @@ export class Gate {
     const id = JSON.stringify([keyspace, epochFloor, operationId, scope, ...keys]);
     const work = (): unknown => {
       if (moving === undefined) return handler(contexts);
-      return runWithReceipt(
-        moving.mover,
-        readOnly === true ? undefined : id,
-        contexts,
-        handler,
-        replay,
-      );
+      return runWithReceipt(moving.mover, isKept ? id : undefined, contexts, handler, replay);
     };
-    const operation = operations.find(id, epoch) ?? operations.start(id, epoch, work, !readOnly);
+    const operation = operations.find(id, epoch) ?? operations.start(id, epoch, work, isKept);
     const outcome = await outcomeOf(operation);
     if (outcome === undefined) {
       return failed(localRefusal("UNCERTAIN", "the operation is still running; repeat it later"));
     }
-    if (moving !== undefined && !(await moving.mover.replicate(contexts))) {
+    if (!outcome.ok && mayBeOfStore(outcome.error.error)) moving?.mover.suspectStore();
+    if (moving !== undefined && !(await moving.mover.replicate(contexts, readOnly !== true))) {
       const message = "the range's replicas have not confirmed the operation; repeat it";
       return failed(localRefusal("UNCERTAIN", message));
     }
@@ -237,7 +239,13 @@ export class Gate {
       if (outcome.ok) return ok(outcome.value as T);
       const { error } = outcome.error;
       if (error instanceof Rejection) return failed(error.refusal);
-      throw error;
+      if (error instanceof StoreError)
+        return failed(
+          localRefusal("UNCERTAIN", "the owner's store has failed; repeat the operation"),
+        );
+      if (!(error instanceof StrayWrite)) throw error;
+      warn(error);
+      return failed(localRefusal("INVALID", error.message));
     }
     if (!outcome.ok && !(outcome.error.error instanceof Rejection)) warn(outcome.error.error);
     if (!held.ok) return held;
@@ -264,9 +272,13 @@ function outcomeOf({
   });
 }
 
+function mayBeOfStore(thrown: unknown): boolean {
+  return !(thrown instanceof Rejection) || thrown.refusal.reason === "UNCERTAIN";
+}
+
 function contextOf(
   { key, keyspace }: CheckedClaim,
-  facts: Pick<RequestContext, "position" | "rangeId" | "fenceToken" | "operationId">,
+  facts: Pick<RequestContext, "position" | "rangeId" | "fenceToken" | "operationId" | "readOnly">,
 ): RequestContext {
   const epochFloor = facts.fenceToken.epochFloor ?? 0;
   return { keyspace, epochFloor, key: keyToText(key), keyBytes: key, ...facts };

@@ -28,6 +28,8 @@ export interface RequestContext {
   readonly fenceToken: FenceToken;
   /** The same in every attempt of this operation, at every owner. */
   readonly operationId: string;
+  /** The request was declared read-only, so no write of it would be replicated in time. */
+  readonly readOnly?: boolean | undefined;
   /** For `receiptOf`. Only a node with a mover sets it. */
   readonly receiptId?: string | undefined;
 }

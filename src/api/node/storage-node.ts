@@ -214,7 +214,9 @@ export class StorageNode extends EventEmitter<NodeEvents> {
   async leave(options: { readonly timeoutMs?: number | undefined } = {}): Promise<void> {
     const { timeoutMs = this.#parts.options.leaveTimeoutMs ?? LEAVE_TIMEOUT_MS } = options;
     checkLimits({ timeoutMs });
-    this.#stopping ??= this.#stop(this.seat.leave({ timeoutMs }));
+    this.#stopping ??= this.#stop(
+      this.seat.leave({ timeoutMs }).then(() => this.#parts.attachment?.sayLeaving()),
+    );
     return this.#stopping;
   }
 

@@ -35,6 +35,10 @@ export interface RangeCopies {
    * reject with a CoordinationError.
    */
   announce(group: GroupId): Promise<void>;
+  /** Is awaited before any ranges are accepted. It may reject with a CoordinationError. */
+  prepare?(group: GroupId, records: readonly RangeRecord[]): Promise<void>;
+  /** Takes the place of the epoch memory's `lowWater` when a grant is judged. */
+  provenEpoch?(record: RangeRecord): Epoch;
   /** An owned range has a newer descriptor under the same epoch. It must not call the seat. */
   onRecord(record: RangeRecord): void;
   /**

@@ -75,7 +75,7 @@ export class TakeOver {
 
   /** What is wrong with this node's memory of a range; undefined: nothing. */
   #flawOf({ epoch, isKept, record }: Hold): string | undefined {
-    const { epochs, owner } = this.#with;
+    const { copies, epochs, owner } = this.#with;
     const { keyspace, rangeId, span } = record.descriptor;
     const highest = epochs.highWater(keyspace, span);
     if (highest > epoch) {
@@ -87,7 +87,7 @@ export class TakeOver {
       );
     }
     if (isKept || record.mustHoldEpoch === 0) return undefined;
-    const lowest = epochs.lowWater(keyspace, span);
+    const lowest = copies?.provenEpoch?.(record) ?? epochs.lowWater(keyspace, span);
     if (lowest >= record.mustHoldEpoch) return undefined;
     const known = lowest === 0 ? "does not know all of it" : `knows it up to epoch ${lowest} only`;
     return (
@@ -142,6 +142,11 @@ export class TakeOver {
     try {
       const hasReplicas = due.some(({ record }) => record.descriptor.replicas.length > 1);
       if (hasReplicas) await copies?.announce(group);
+      if (copies?.prepare)
+        await copies.prepare(
+          group,
+          due.map(({ record }) => record),
+        );
       const answer = await client.ownership.accept(
         {
           owner,

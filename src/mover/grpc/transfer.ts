@@ -1,6 +1,6 @@
 /**
- * The transfer endpoint of a real process: a gRPC server on its own port, and one channel to each
- * other node. With TLS, both sides must present a certificate with the role `node`, and the mover
+ * The transfer endpoint of a real process: a gRPC server on its own port, and channels to the
+ * other nodes. With TLS, both sides must present a certificate with the role `node`, and the mover
  * learns which node is calling.
  */
 
@@ -35,6 +35,8 @@ const SIZES = {
 const CHANNEL_OPTIONS = {
   ...SIZES,
   "grpc.enable_retries": 0,
+  // Otherwise the channels for live writes and for bulk copies would share one connection.
+  "grpc.use_local_subchannel_pool": 1,
   // Otherwise grpc-js sends every call to the proxy in http_proxy or https_proxy.
   "grpc.enable_http_proxy": 0,
   "grpc.initial_reconnect_backoff_ms": 100,
@@ -118,7 +120,7 @@ function nameIn(subjectAltNames: string | undefined): string {
   return (identity.ok && identity.value?.name) || "";
 }
 
-/** One channel for each node, to the address that it announced last. */
+/** For each node, one channel for live writes and one for bulk copies, to its latest address. */
 class Channels {
   readonly #method: Exchange;
   readonly #tls: TlsFiles | undefined;
@@ -145,8 +147,9 @@ class Channels {
     this.#clients.clear();
   }
 
-  #clientOf({ address, nodeId }: Peer): Client {
-    const known = this.#clients.get(nodeId);
+  #clientOf({ address, isBulk, nodeId }: Peer): Client {
+    const name = isBulk === true ? `${nodeId}/bulk` : nodeId;
+    const known = this.#clients.get(name);
     if (known?.address === address) return known.client;
     known?.client.close();
     const expected = {
@@ -156,7 +159,7 @@ class Channels {
     const files = this.#tls;
     const secure = files && channelCredentials({ files, address, expected });
     const client = new Client(address, secure ?? credentials.createInsecure(), CHANNEL_OPTIONS);
-    this.#clients.set(nodeId, { address, client });
+    this.#clients.set(name, { address, client });
     return client;
   }
 }

@@ -1,234 +1,236 @@
 /**
- * What the owner sends to one copy. A fresh copy gets the receipts, then the snapshot page by page,
- * and with each page the changes since the last one, so the store's log need not outlast the copy.
- * Entries hold whole values, so the copy is exact once the last page and the changes after it are
- * in. A copy that the owner's log can continue skips all that.
+ * The catch-up of one copy, until it is level with its owner. Each step sends the changes since the
+ * last one, and then a piece of what else differs: receipts, single keys, or a page of the snapshot.
+ * Entries hold whole values, so the copy is exact once the changes after the last piece are in.
+ *
+ * In between the copy is no state that an owner ever had. So for a complete copy the steps are held
+ * back and sent as one batch, and the copy can take over at any moment.
  */
 
-import { type Bytes, compareBytes } from "../../base/bytes.ts";
-import { compareEndKeys, type Span, spansOverlap } from "../../base/span.ts";
+import { type Bytes, bytesEqual } from "../../base/bytes.ts";
+import { spansEqual } from "../../base/span.ts";
 import type { CopyProgress } from "../../wire/api.ts";
-import { common, gapsIn, type Holding } from "../holding.ts";
+import { type HeldRange, isComplete, isWhole } from "../holding.ts";
 import {
+  bytesOf,
   type Change,
   changeBytes,
-  type DataRange,
-  type KeyRange,
-  type RangeMover,
-  type SelfReplicatingStore,
+  type ReceiptName,
+  voidReceipt,
 } from "../range-mover.ts";
+import { entryOf, PAGE_BYTES, remainingKey } from "../store/reading.ts";
+import type { Tail } from "../store/tail.ts";
+import { isSameLog } from "../version.ts";
+import type { Claim } from "./claim.ts";
+import { differenceByTrail, differingEntries, differingReceipts } from "./differences.ts";
 import type { Session } from "./session.ts";
 
-/** The owner's log cannot continue the copy, and trying again would not help. */
+/** Half of the largest frame. A copy that differs by more is partial while it is brought level. */
+const HELD_BACK_BYTES_MAX = 32 * PAGE_BYTES;
+const RECEIPTS_AT_ONCE = 64;
+
+/** The copy cannot be brought level, and trying again would not help. */
 export class Diverged extends Error {
   override readonly name = "Diverged";
 }
 
-export interface StepOptions {
-  /** Send something even if nothing has changed. */
-  readonly isForced: boolean;
+export type Progress = { -readonly [Name in keyof CopyProgress]: number };
+
+export interface FeedParts {
+  readonly tail: Tail;
+  readonly nodeId: string;
+  readonly range: HeldRange;
+  readonly claim: Claim;
+  readonly session: Session;
+  readonly progress: Progress;
+  /** The last position up to which the range is known to have had no write after this one. */
+  readonly skipQuiet: (position: number) => number;
+  /** Resolves when the whole range may be read. */
+  readonly beforeScan: () => Promise<void>;
   /** Writes wait for this copy, so it may become the owner at any time. */
-  readonly isAwaited: boolean;
-  readonly maxBytes: number;
+  readonly isAwaited: () => boolean;
   readonly isLeaseHeld: () => boolean;
 }
 
 export interface Step {
   /** The copy has everything that the store had when the step began. */
   readonly isLevel: boolean;
-  /** undefined: nothing was sent. */
-  readonly sentBytes: number | undefined;
+  readonly bytes: number;
 }
 
-export interface Feed {
+export class Feed {
   /** How far the copy has the owner's log. */
-  readonly position: number;
-  readonly isCopying: boolean;
-  /** Throws if the session has failed. */
-  step(options: StepOptions): Promise<Step>;
-}
-
-export type Progress = { -readonly [Name in keyof CopyProgress]: number };
-
-export interface FeedParts {
-  readonly session: Session;
-  readonly range: DataRange & KeyRange;
-  readonly progress: Progress;
-}
-
-interface Cursor {
-  readonly span: Span;
-  from: number;
-  to: number;
-}
-
-export class LogFeed implements Feed {
+  position = 0;
+  /** Where the last write up to there may lie. undefined: this owner has written nothing. */
+  wroteAt: number | undefined;
   readonly #with: FeedParts;
-  readonly #store: RangeMover;
-  /** Empty: the copy must start afresh. After a merge, there is one for each former range. */
-  #cursors: Cursor[];
+  #receipts: ReceiptName[] = [];
+  #keys: Bytes[] = [];
   #nextKey: Bytes | undefined;
-  #isComplete = false;
-  /** No entry was sent yet. The snapshot will bring them all, so only receipts are needed. */
-  #isEmpty = false;
-  #wasReset = false;
-  #hasSent = false;
+  #mode: "log" | "keys" | "compare" | "fresh" = "log";
+  #isComplete: boolean;
+  #heldBack: Change[] = [];
+  #heldBackBytes = 0;
+  #hasStartedOver = false;
 
-  /** `mine`: the owner's own holdings for the range. */
-  constructor(parts: FeedParts, store: RangeMover, nodeId: string, mine: readonly Holding[]) {
+  constructor(parts: FeedParts) {
     this.#with = parts;
-    this.#store = store;
-    const { range, session } = parts;
-    const theirs = session.holdings.filter(({ namespace }) => namespace === range.namespace);
-    const cursors = theirs.flatMap((copy) => mine.flatMap((own) => cursorFor(copy, own, nodeId)));
-    const spans = cursors.map(({ span }) => span);
-    this.#isComplete = theirs.every(({ role }) => role === "copy");
-    const isUsable =
-      gapsIn(range.span, spans).length === 0 && (this.#isComplete || theirs.length === 1);
-    this.#cursors = isUsable ? cursors : [];
-    this.#nextKey = remainingKey(theirs[0]?.nextKey, range.span);
-  }
-
-  get position(): number {
-    return Math.max(0, ...this.#cursors.map(({ to }) => to));
+    this.#isComplete = isWhole(parts.range.span, parts.session.holdings);
   }
 
   get isCopying(): boolean {
-    return this.#cursors.length === 0 || this.#nextKey !== undefined;
+    return this.#nextKey !== undefined || this.#receipts.length + this.#keys.length > 0;
   }
 
-  async step(options: StepOptions): Promise<Step> {
-    const { range } = this.#with;
-    if (options.isAwaited && (this.isCopying || !this.#isComplete)) {
-      throw new Diverged("its data differs from the owner's, so it has to be copied afresh");
+  /** Finds the cheapest way to bring the copy level. */
+  async start(): Promise<void> {
+    const { claim, nodeId, range, session, tail } = this.#with;
+    const [copy] = session.holdings;
+    const version = copy && spansEqual(copy.span, range.span) ? copy.version : undefined;
+    const isOurs = isSameLog(version, { nodeId, epoch: claim.holding.epoch });
+    if (version !== undefined && isOurs && version.to >= claim.position) {
+      await tail.pull();
+      this.position = version.to;
+      this.wroteAt = claim.holding.wroteAt === undefined ? undefined : version.from;
+      if (this.#isComplete) return;
+      this.#mode = "compare";
+      this.#nextKey = remainingKey(copy?.nextKey, range.span);
+      const hasBegun =
+        this.#nextKey === undefined || !bytesEqual(this.#nextKey, range.span.startKey);
+      return hasBegun && !session.isOld ? undefined : this.#startOver();
     }
-    if (this.#cursors.length === 0) return this.#reset();
-    const to = this.position;
-    const lagging = this.#cursors.find((cursor) => cursor.to < to);
-    if (lagging !== undefined) return this.#advance(lagging, to, options);
-    const from = Math.max(...this.#cursors.map((cursor) => cursor.from));
-    const cursor = { span: range.span, from, to };
-    this.#cursors = [cursor];
-    return this.#advance(cursor, Infinity, options);
+    const touched = this.#isComplete
+      ? await differenceByTrail(tail.store, session, claim.bases)
+      : undefined;
+    if (touched === undefined) return this.#startOver();
+    this.#readFrom(claim.position);
+    if (touched === "nothing") return;
+    this.#mode = "keys";
+    this.#keys = [...touched.keys];
+    this.#receipts = [...touched.receipts];
   }
 
-  async #reset(): Promise<Step> {
-    const { range, session } = this.#with;
-    await session.send({ kind: "reset" });
-    this.#cursors = [{ span: range.span, from: 0, to: 0 }];
-    this.#nextKey = range.span.startKey;
-    this.#isComplete = false;
-    this.#isEmpty = true;
-    this.#wasReset = true;
-    return { isLevel: false, sentBytes: 0 };
-  }
-
-  /**
-   * A lagging part stops at `limit`, where the others are. Replaying the log over all of them would
-   * briefly take back acknowledged writes on a copy that may become the owner.
-   */
-  async #advance(cursor: Cursor, limit: number, options: StepOptions): Promise<Step> {
-    const { progress, range, session } = this.#with;
-    const { span } = cursor;
-    const page = await this.#store.changes({ ...range, span }, cursor.to, options.maxBytes);
-    if (page.isTruncated && !this.#isEmpty) {
-      if (this.#wasReset && !this.#isComplete) {
+  /** Throws if the session has failed. */
+  async step(logBytes: number, pieceBytes: number): Promise<Step> {
+    const { progress, range, skipQuiet, tail } = this.#with;
+    const page = await tail.store.changes(range, skipQuiet(this.position), logBytes);
+    if (page.isTruncated) {
+      if (this.#hasStartedOver) {
         throw new Diverged("it cannot converge, because writes overrun the store's change log");
       }
-      this.#cursors = [];
-      return { isLevel: false, sentBytes: undefined };
+      await this.#startOver();
+      return { isLevel: false, bytes: 0 };
     }
-    const logged = page.changes.filter(({ position }) => position <= limit);
-    const changes: Change[] = this.#isEmpty ? receiptsOf(logged) : logged;
-    const changedBytes = bytesOf(changes);
-    const isLevel = limit === Infinity && page.backlogBytes === 0 && this.#nextKey === undefined;
-    const to = Math.min(page.position, limit);
-    // While the copy is incomplete, its pages may be newer than its position.
-    const from = this.#isComplete ? (logged.at(-1)?.position ?? cursor.from) : to;
-    const isQuiet = isLevel && this.#isComplete && this.#hasSent && changes.length === 0;
-    const isSent = options.isForced || !isQuiet;
-    const hasReceipts = !this.#isEmpty || page.backlogBytes === 0;
-    if (hasReceipts) changes.push(...(await this.#nextPage(options.maxBytes)));
+    const isLevel = page.backlogBytes === 0 && !this.isCopying;
+    const changes = [...page.changes.map(tail.screen), ...(await this.#nextPiece(pieceBytes))];
+    const bytes = bytesOf(changes);
+    this.position = page.position;
+    this.wroteAt = page.changes.at(-1)?.position ?? this.wroteAt;
+    if (this.#heldBackBytes > 0 && this.#heldBackBytes + bytes > HELD_BACK_BYTES_MAX) {
+      this.#isComplete = false;
+      await this.#send(range.span.startKey, false);
+    }
+    for (const change of changes) this.#heldBack.push(change);
+    this.#heldBackBytes += bytes;
     this.#isComplete ||= isLevel;
-    if (isSent) {
-      const state = { from, to, nextKey: this.#nextKey, isComplete: this.#isComplete };
-      const isCurrent = isLevel && options.isLeaseHeld();
-      await session.send({ kind: "batch", span, changes, ...state, isCurrent });
-      this.#hasSent = limit === Infinity;
+    if (isLevel || this.#mode === "log" || !this.#isComplete) {
+      // A copy that breaks off before its first page starts over, because its lists are gone.
+      const hasLists = this.#receipts.length + this.#keys.length > 0;
+      await this.#send(hasLists ? range.span.startKey : this.#nextKey, isLevel);
     }
-    Object.assign(cursor, { from, to });
-    progress.copiedBytes += bytesOf(changes) - changedBytes;
-    progress.totalBytes = Math.max(progress.totalBytes, progress.copiedBytes);
-    if (this.#nextKey === undefined) progress.totalBytes = progress.copiedBytes;
-    progress.appliedBytes += changedBytes;
+    if (isLevel) this.#mode = "log";
+    progress.totalBytes = Math.max(this.isCopying ? progress.totalBytes : 0, progress.copiedBytes);
+    progress.appliedBytes += bytesOf(page.changes);
     progress.changedBytes = progress.appliedBytes + page.backlogBytes;
-    return { isLevel, sentBytes: isSent ? bytesOf(changes) : undefined };
+    return { isLevel, bytes };
+  }
+
+  async #send(nextKey: Bytes | undefined, isLevel: boolean): Promise<void> {
+    const { claim, isLeaseHeld, range, session } = this.#with;
+    const { forks = [], version } = claim.holding;
+    const changes = this.#heldBack;
+    [this.#heldBack, this.#heldBackBytes] = [[], 0];
+    const base = this.#isComplete && this.wroteAt === undefined ? version : undefined;
+    await session.send({
+      kind: "batch",
+      span: range.span,
+      changes,
+      from: this.wroteAt ?? claim.position,
+      to: this.position,
+      nextKey,
+      isComplete: this.#isComplete,
+      isCurrent: isLevel && isLeaseHeld(),
+      catchUp: session.isOld ? undefined : { base, forks, isLog: this.#mode === "log", isLevel },
+    });
+  }
+
+  /** Goes through the whole range. Data that the copy has already is compared, and never erased. */
+  async #startOver(): Promise<void> {
+    const { isAwaited, range, session, tail } = this.#with;
+    if (session.isOld && isAwaited()) {
+      throw new Diverged("its data differs from the owner's, so it has to be copied afresh");
+    }
+    await this.#with.beforeScan();
+    const hasData = session.holdings.some((one) => isComplete(one) || one.role === "partial");
+    const isFresh = session.isOld || !hasData;
+    if (isFresh) await session.send({ kind: "reset" });
+    this.#mode = isFresh ? "fresh" : "compare";
+    this.#isComplete &&= !isFresh;
+    this.#hasStartedOver = true;
+    [this.#heldBack, this.#heldBackBytes, this.#keys] = [[], 0, []];
+    // The log from before this moment is never sent: it may hold values of an earlier tenure.
+    await tail.pull();
+    this.#readFrom(tail.position(range.namespace));
+    this.#nextKey = range.span.startKey;
+    this.#receipts = await differingReceipts(tail.store, range, isFresh ? undefined : session);
+  }
+
+  #readFrom(position: number): void {
+    const { wroteAt } = this.#with.claim.holding;
+    this.position = position;
+    this.wroteAt = wroteAt === undefined ? undefined : Math.min(wroteAt, position);
+  }
+
+  /** Everything is read now, so that it is at least as new as the changes that were sent before. */
+  async #nextPiece(maxBytes: number): Promise<Change[]> {
+    const { progress, range, tail } = this.#with;
+    const { namespace } = range;
+    if (this.#receipts.length + this.#keys.length === 0) return this.#nextPage(maxBytes);
+    const piece: Change[] = [];
+    let bytes = 0;
+    while (bytes < maxBytes && this.#receipts.length > 0) {
+      const names = this.#receipts.slice(0, RECEIPTS_AT_ONCE);
+      const read = names.map(
+        async (name) => (await tail.store.receipt(name.id)) ?? voidReceipt(name),
+      );
+      const before = piece.length;
+      for (const receipt of await Promise.all(read)) {
+        if (bytes >= maxBytes) break;
+        const change = { namespace, entries: [], receipt };
+        piece.push(change);
+        bytes += changeBytes(change);
+      }
+      this.#receipts.splice(0, piece.length - before);
+    }
+    for (let key; bytes < maxBytes && (key = this.#keys.pop()) !== undefined;) {
+      const change = { namespace, entries: [await entryOf(tail.store, namespace, key)] };
+      piece.push(change);
+      bytes += changeBytes(change);
+    }
+    progress.copiedBytes += bytes;
+    return piece;
   }
 
   async #nextPage(maxBytes: number): Promise<Change[]> {
     if (this.#nextKey === undefined) return [];
-    const { namespace, span } = this.#with.range;
-    const rest = { startKey: this.#nextKey, endKey: span.endKey };
-    const { entries, nextKey } = await this.#store.snapshot({ namespace, span: rest }, maxBytes);
+    const { progress, range, session, tail } = this.#with;
+    const { namespace, span } = range;
+    const rest = { namespace, span: { startKey: this.#nextKey, endKey: span.endKey } };
+    const page = await tail.store.snapshot(rest, maxBytes);
+    const { entries, nextKey } =
+      this.#mode === "fresh" ? page : await differingEntries(session, rest, page);
     this.#nextKey = remainingKey(nextKey, span);
-    this.#isEmpty = false;
-    return [{ namespace, entries }];
+    progress.copiedBytes += changeBytes({ namespace, entries: page.entries });
+    return entries.length === 0 ? [] : [{ namespace, entries }];
   }
-}
-
-/** For a store that replicates by itself: only its position is sent. */
-export class PositionFeed implements Feed {
-  readonly isCopying = false;
-  position = 0;
-  readonly #with: FeedParts;
-  readonly #store: SelfReplicatingStore;
-  #isConfirmed = false;
-
-  constructor(parts: FeedParts, store: SelfReplicatingStore) {
-    this.#with = parts;
-    this.#store = store;
-  }
-
-  async step({ isForced }: StepOptions): Promise<Step> {
-    const { range, session } = this.#with;
-    const position = await this.#store.position({ keyspace: range.keyspace, span: range.span });
-    const isKnown = this.#isConfirmed && position === this.position;
-    if (isKnown && !isForced) return { isLevel: true, sentBytes: undefined };
-    this.position = position;
-    this.#isConfirmed = await session.send({ kind: "confirm", position });
-    return { isLevel: this.#isConfirmed, sentBytes: 0 };
-  }
-}
-
-/**
- * Where the owner's log continues a copy, if it does: the copy was following this node, or it is
- * what this node had when it took over. Any other copy may hold writes that the owner lacks.
- */
-function cursorFor(copy: Holding, own: Holding, nodeId: string): Cursor[] {
-  const { version } = copy;
-  const { since, version: base } = own;
-  if (!version || !since || !spansOverlap(copy.span, own.span)) return [];
-  const span = common(copy.span, own.span);
-  if (version.nodeId === nodeId && version.epoch >= since.epoch) {
-    // A copy that broke off while it was sent the receipts stands before this tenure. The log there
-    // has values that other owners have overwritten since, so the copy must start afresh.
-    if (version.to < since.position) return [];
-    return [{ span, from: version.from, to: version.to }];
-  }
-  const isSameLog = base?.nodeId === version.nodeId && base.epoch === version.epoch;
-  const isSame = isSameLog && version.from <= base.to && base.from <= version.to;
-  return isSame && copy.role === "copy" ? [{ span, from: since.position, to: since.position }] : [];
-}
-
-function remainingKey(key: Bytes | undefined, span: Span): Bytes | undefined {
-  if (key === undefined || compareEndKeys(key, span.endKey) >= 0) return undefined;
-  return compareBytes(key, span.startKey) < 0 ? span.startKey : key;
-}
-
-function receiptsOf(changes: readonly Change[]): Change[] {
-  return changes.flatMap((change) => (change.receipt ? [{ ...change, entries: [] }] : []));
-}
-
-function bytesOf(changes: readonly Change[]): number {
-  return changes.reduce((sum, change) => sum + changeBytes(change), 0);
 }

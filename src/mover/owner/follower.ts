@@ -1,53 +1,79 @@
 /**
  * One copy of an owned range, as its owner drives it: a replica, or the destination of a move. The
- * follower builds the copy, keeps it level, and reports on it to the directory.
+ * follower opens a session and brings the copy level. From then on the copy is live: the tail hands
+ * the follower each write, and the link sends it.
  *
  * Law 26 rests on two rules here. Requests wait for the copy from before it is reported as caught
- * up. And they go on waiting, even after it has failed, until the range's record no longer has it.
+ * up. And none is acknowledged without it, even after it has failed, while the record lists it.
  */
 
-import type { GroupId, Incarnation, Revision } from "../../base/brands.ts";
+import type { Incarnation } from "../../base/brands.ts";
 import { TokenBucket } from "../../base/token-bucket.ts";
 import { CoordinationError } from "../../client/errors.ts";
-import { linkAborts, type LinkedAbort, sleep, Waker } from "../../client/wait.ts";
-import type { CopyReport, Descriptor, GetCopyAnswer, ReportCopiesAnswer } from "../../wire/api.ts";
-import type { Holding } from "../holding.ts";
-import { messageOf, type MoverContext } from "../ports.ts";
-import { type DataRange, isRangeMover, type KeyRange } from "../range-mover.ts";
-import { Diverged, type Feed, LogFeed, PositionFeed, type Progress } from "./feed.ts";
+import { sleep, Waker } from "../../client/wait.ts";
+import type { CopyRef, Descriptor } from "../../wire/api.ts";
+import { expectReply } from "../exchange.ts";
+import type { HeldRange, SharedHolding } from "../holding.ts";
+import { PROTOCOL, type Reply, type Request } from "../messages.ts";
+import { messageOf, RETRY_MS } from "../ports.ts";
+import { isRangeMover, type LoggedChange, type SelfReplicatingStore } from "../range-mover.ts";
+import { PAGE_BYTES } from "../store/reading.ts";
+import type { Tail } from "../store/tail.ts";
+import { StoreError } from "../store/watched-store.ts";
+import type { Claim } from "./claim.ts";
+import type { OwnerContext, Report } from "./context.ts";
+import { Diverged, Feed, type Progress } from "./feed.ts";
+import { type Link, type Parcel, type Rider, TICK_MS } from "./link.ts";
+import { Outbox } from "./outbox.ts";
 import { Session } from "./session.ts";
 
-const BATCH_BYTES_MAX = 1024 * 1024;
-const HEARTBEAT_MS = 1_000;
-/** A copy's staleness is up to two heartbeats. */
-const READERS_HEARTBEAT_MS = 100;
+/** While the link carries live writes, a bulk copy sends pages that take little time to store. */
+const SMALL_PAGE_BYTES = 128 * 1024;
 const REPORT_EVERY_MS = 1_000;
 const POLL_MS = 10;
-export const RETRY_MS = 100;
 /** Nobody waits for a copy that is being built, so its node gets time to restart. */
 const BUILD_PATIENCE_MS = 20_000;
-const WHY_CHARS_MAX = 200;
 
+/** What a follower needs of its tenure. */
 export interface FollowedRange {
   readonly descriptor: Descriptor;
-  readonly group: () => GroupId;
-  readonly range: DataRange & KeyRange;
-  readonly holdings: readonly Holding[];
-  readonly isLeaseHeld: () => boolean;
-  readonly ended: AbortSignal;
+  readonly range: HeldRange;
+  /** What the owner took over. */
+  readonly parts: readonly SharedHolding[];
+  /** A copy that has the owner's log up to here has every write so far. */
+  readonly wroteAt: number;
+  /** As of the seat's last event. */
+  readonly hasLease: boolean;
+  isLeaseHeld(): boolean;
+  skipQuiet(nodeId: string, position: number): number;
+  /** Resolves when the owner may feed the copy, and throws if it may not. */
+  onOpened(follower: Follower, holdings: readonly SharedHolding[]): Promise<Claim>;
+  /** Called on every tick for as long as the copy is waited for in vain. */
+  onOverdue(follower: Follower): void;
+  report(follower: Follower, report: Report, isRepeated?: boolean): Promise<unknown>;
 }
 
-type Copy = Descriptor["replicas"][number];
-type Report = Omit<CopyReport, "rangeId" | "nodeId" | "copyId" | "epoch">;
+interface Live {
+  readonly session: Session;
+  readonly outbox: Outbox;
+  readonly end: (error: Error) => void;
+}
 
-export class Follower {
-  readonly nodeId: string;
-  /** Requests wait for this copy. */
-  isAwaited: boolean;
-  readonly #with: MoverContext;
+export class Follower implements Rider {
+  readonly name: CopyRef;
+  readonly link: Link;
+  /** The range's record lists the copy as in sync. */
+  isMember = false;
+  /** Requests were turned away because of this copy, and it has not recovered since. */
+  isStalled = false;
+  /** How far the copy has acknowledged the owner's log, and which of its processes did. */
+  acknowledged = -1;
+  incarnation = 0 as Incarnation;
+  /** The other node's last error, until the copy makes progress again. */
+  error: unknown;
+  readonly #with: OwnerContext;
   readonly #of: FollowedRange;
-  readonly #copyId: Revision;
-  readonly #ending: LinkedAbort;
+  readonly #ending = new AbortController();
   readonly #waker = new Waker();
   readonly #progress: Progress = {
     totalBytes: 0,
@@ -55,195 +81,302 @@ export class Follower {
     changedBytes: 0,
     appliedBytes: 0,
   };
-  #waiters: (() => void)[] = [];
-  #isForced = false;
-  #hasFailed = false;
-  #onFailed: (() => void) | undefined;
-  /** What the copy last acknowledged, and which of its processes did. */
-  #confirmed = { offset: 0, incarnation: 0 as Incarnation };
-  #failingSinceMs: number | undefined;
-  #triedAtMs = 0;
+  #waiters: { readonly position: number; readonly resolve: (hasIt: boolean) => void }[] = [];
+  #onConfirmed: (() => void) | undefined;
+  #outbox: Outbox | undefined;
+  #live: Live | undefined;
+  /** The copy has every acknowledged write once it has this position. undefined: not level yet. */
+  #caughtUpAt: number | undefined;
+  #isAnnounced = false;
+  #isVouchedFor = false;
+  #isCalling = false;
+  #silentMs = 0;
   #reportedAtMs = -Infinity;
-  /** The directory knows, or is being told, that the copy has caught up. */
-  #isAnnounced: boolean;
 
-  constructor(context: MoverContext, range: FollowedRange, copy: Copy) {
-    this.nodeId = copy.nodeId;
-    this.isAwaited = copy.inSync;
-    this.#isAnnounced = copy.inSync;
+  constructor(context: OwnerContext, range: FollowedRange, name: CopyRef) {
+    this.name = name;
+    this.link = context.links.to(name.nodeId);
     this.#with = context;
     this.#of = range;
-    this.#copyId = (copy.copyId ?? 0) as Revision;
-    this.#ending = linkAborts(range.ended);
+    this.link.add(this);
   }
 
-  /** Resolves when the copy has everything that the store has now, or this follower has ended. */
-  flush(): Promise<void> {
-    if (this.#ending.signal.aborted) return Promise.resolve();
-    return new Promise((resolve) => {
-      this.#waiters.push(resolve);
+  /** Requests wait for this copy. */
+  get isAwaited(): boolean {
+    return this.isMember || this.#caughtUpAt !== undefined;
+  }
+
+  get hasEnded(): boolean {
+    return this.#ending.signal.aborted;
+  }
+
+  get liveSession(): Session | undefined {
+    return this.#live?.session;
+  }
+
+  /** True when the copy has the log up to there, or this follower has ended. False: it is stalled. */
+  reach(position: number): Promise<boolean> {
+    if (this.acknowledged >= position || this.hasEnded) return Promise.resolve(true);
+    if (this.#waiters.length === 0 && this.#live === undefined) {
+      this.link.hurry(this);
       this.#waker.wake();
-    });
+    }
+    this.#with.links.watched.add(this);
+    return new Promise((resolve) => this.#waiters.push({ position, resolve }));
   }
 
-  /** As `flush`, but always asks the other node. undefined: the copy has failed or was removed. */
-  async confirm(): Promise<Pick<CopyReport, "position" | "incarnation"> | undefined> {
-    this.#isForced = true;
-    const failing = new Promise<void>((resolve) => (this.#onFailed = resolve));
-    if (!this.#hasFailed) await Promise.race([this.flush(), failing]);
-    if (this.#hasFailed || this.#ending.signal.aborted) return undefined;
-    const { incarnation, offset } = this.#confirmed;
-    return { position: { epoch: this.#of.descriptor.epoch, offset }, incarnation };
-  }
-
-  /** Asks the directory to remove the copy, which also aborts its move. */
-  fail(why: string): void {
-    if (this.#hasFailed) return;
-    this.#hasFailed = true;
-    this.#onFailed?.();
+  /** Resolves when the other node has said anew that it has every write, which may be never. */
+  confirm(): Promise<void> {
+    this.link.hurry(this);
+    this.link.offer(this);
     this.#waker.wake();
-    void this.#reportUntilAnswered({ event: "failed", why: why.slice(0, WHY_CHARS_MAX) });
+    return new Promise((resolve) => (this.#onConfirmed = resolve));
+  }
+
+  /** Turns the waiting requests away. The copy stays overdue until it has recovered. */
+  stall(): void {
+    this.isStalled = true;
+    this.#with.links.watched.add(this);
+    this.dismiss();
+  }
+
+  dismiss(): void {
+    for (const { resolve } of this.#waiters.splice(0)) resolve(false);
   }
 
   /** The record no longer lists the copy, or the range is no longer owned as it was. */
   end(): void {
     this.#ending.abort();
-    this.#ending.release();
-    for (const resolve of this.#waiters.splice(0)) resolve();
+    this.#detach(new Error("the copy is no longer fed"));
+    this.link.remove(this);
+    this.#with.links.watched.delete(this);
+    for (const { resolve } of this.#waiters.splice(0)) resolve(true);
+    this.#onConfirmed?.();
   }
 
-  /** undefined: the directory did not answer. */
-  async report(report: Report, signal: AbortSignal): Promise<ReportCopiesAnswer | undefined> {
-    const { client, owner } = this.#with;
-    const { epoch, rangeId } = this.#of.descriptor;
-    const group = this.#of.group();
-    const reports = [{ ...report, rangeId, epoch, nodeId: this.nodeId, copyId: this.#copyId }];
-    return client.moves.reportCopies({ owner, group, reports }, { signal }).catch(ignoreRefusal);
+  onChange(change: LoggedChange | undefined): void {
+    if (change !== undefined) this.#outbox?.push(change);
+    if (change === undefined || (!this.isAwaited && this.#outbox?.isFull === true)) {
+      this.#detach(new StoreError("writes have overrun the store's change log"));
+    } else if (this.#live !== undefined) this.link.offer(this);
+  }
+
+  /** Tells the link whether its heartbeats may say that the copy has every acknowledged write. */
+  updateVouch(): void {
+    const isCurrent = this.#isAnnounced && this.#of.hasLease;
+    if (this.#live === undefined || isCurrent === this.#isVouchedFor) return;
+    this.#isVouchedFor = isCurrent;
+    this.link.vouch(this.#live.session.id, isCurrent);
+  }
+
+  onProcess(incarnation: number): void {
+    if (this.#live !== undefined && this.#live.session.incarnation !== incarnation) {
+      this.#detach(new Error("its node has restarted"));
+    } else if (this.#with.tail === undefined && !this.#onConfirmed) void this.confirm();
+  }
+
+  take(maxBytes: number): Parcel | undefined {
+    const live = this.#live;
+    if (live === undefined) return undefined;
+    const { outbox, session } = live;
+    const { namespace, span } = this.#of.range;
+    const taken = outbox.take(maxBytes, this.#with.tail?.position(namespace) ?? 0);
+    const isCurrent = session.isOld && outbox.isEmpty && this.#of.isLeaseHeld();
+    const state = { span, nextKey: undefined, isComplete: true, isCurrent, ...taken };
+    return {
+      batch: { kind: "batch", session: session.id, sequence: session.nextSequence(), ...state },
+      settle: (refusal) => {
+        if (this.#live !== live) return;
+        if (refusal !== undefined) return this.#detach(new Error(refusal));
+        this.#onAcknowledged(taken.to, session);
+        if (!outbox.isEmpty) this.link.offer(this);
+      },
+    };
+  }
+
+  /** Only the time that the other node takes counts, and not that of this node's own store. */
+  tick(): void {
+    const { link } = this;
+    const isLive = this.#live !== undefined || (this.#with.tail === undefined && !this.error);
+    if (isLive && !link.isLost && this.acknowledged >= this.#of.wroteAt) this.isStalled = false;
+    if (this.#waiters.length === 0 && !this.isStalled && (this.isMember || this.#isAnnounced)) {
+      this.#silentMs = 0;
+      this.#with.links.watched.delete(this);
+      return;
+    }
+    // A live copy that only waits its turn on a busy link is not silent.
+    if (this.#live !== undefined) this.#silentMs = Math.min(this.#silentMs + TICK_MS, link.quietMs);
+    else if (this.#isCalling || this.error || link.downMs !== undefined) this.#silentMs += TICK_MS;
+    const isHopeless = this.isStalled || (this.isAwaited && link.isLost);
+    if (isHopeless || this.#silentMs > this.#patienceMs) this.#of.onOverdue(this);
   }
 
   async run(): Promise<void> {
-    const { client, clock, timers } = this.#with;
-    const { signal } = this.#ending;
-    const name = { rangeId: this.#of.descriptor.rangeId, nodeId: this.nodeId };
-    while (this.#isActive) {
-      const copy = await client.moves
-        .getCopy({ ...name, copyId: this.#copyId }, { signal })
-        .catch(ignoreRefusal);
-      this.#triedAtMs = clock.nowMs();
+    const { links, store, tail, timers } = this.#with;
+    if (!this.isMember) links.watched.add(this);
+    for (let delayMs = 0; !this.hasEnded;) {
       try {
-        // Without the directory nothing can be removed either, so this does not count as a failure.
-        if (copy !== undefined) await this.#follow(copy);
+        await this.link.openings.enter(this, this.#waiters.length > 0);
+        const session = await this.#open().finally(() => this.link.openings.leave(this));
+        const claim = await this.#of.onOpened(this, session.holdings);
+        if (!isRangeMover(store)) await this.#poll(store, session);
+        else if (tail !== undefined) await this.#feed(tail, claim, session);
       } catch (error) {
-        this.#failingSinceMs ??= this.#triedAtMs;
-        const isOver = clock.nowMs() - this.#failingSinceMs >= this.#patienceMs;
-        if (this.#isActive && (isOver || error instanceof Diverged)) {
-          this.fail(`the copy on ${this.nodeId} failed: ${messageOf(error)}`);
-        }
+        const isOurs = error instanceof StoreError || error instanceof CoordinationError;
+        const isFirst = !isOurs && this.error === undefined;
+        this.error = isOurs ? undefined : error;
+        this.#outbox = undefined;
+        this.link.scans.leave(this);
+        const maxMs = this.#waiters.length > 0 ? RETRY_MS : 10 * RETRY_MS;
+        delayMs = isFirst ? POLL_MS : Math.min(2 * delayMs + POLL_MS, maxMs);
+        if (error instanceof Diverged) await this.#of.report(this, this.failure());
       }
-      await sleep(timers, RETRY_MS, signal);
+      await this.#waker.pause(timers, delayMs, this.#ending.signal);
     }
   }
 
-  get #isActive(): boolean {
-    return !this.#hasFailed && !this.#ending.signal.aborted;
+  /** The report that asks the directory to remove the copy, which also aborts its move. */
+  failure(): Report {
+    const cause = this.error && !this.link.isLost ? messageOf(this.error) : this.link.why;
+    return { event: "failed", why: `the copy on ${this.name.nodeId} failed: ${cause}` };
   }
 
   get #patienceMs(): number {
     return this.isAwaited ? this.#with.copyTimeoutMs : BUILD_PATIENCE_MS;
   }
 
-  async #follow(copy: GetCopyAnswer): Promise<void> {
-    const { clock, timers } = this.#with;
-    const { signal } = this.#ending;
-    const { feed, session } = await this.#open(copy);
-    const perSecond = copy.maxBytesPerSecond || Number.MAX_SAFE_INTEGER;
-    const buildBytes = Math.min(BATCH_BYTES_MAX, Math.ceil(perSecond / 10));
-    const rate = new TokenBucket({ perSecond, burst: buildBytes, nowMs: clock.nowMs() });
-    const heartbeatMs = (): number => (session.hasReaders ? READERS_HEARTBEAT_MS : HEARTBEAT_MS);
-    let sentAtMs = -Infinity;
-    while (this.#isActive) {
-      const { isAwaited } = this;
-      const served = this.#waiters.length;
-      const startMs = clock.nowMs();
-      this.#triedAtMs = startMs;
-      const isForced = this.#isForced || startMs - sentAtMs >= heartbeatMs();
-      this.#isForced = false;
-      const maxBytes = isAwaited ? BATCH_BYTES_MAX : buildBytes;
-      const { isLeaseHeld } = this.#of;
-      const step = await feed.step({ isForced, isAwaited, maxBytes, isLeaseHeld });
-      if (step.sentBytes !== undefined) sentAtMs = startMs;
-      if (!isAwaited) {
-        if (step.sentBytes) this.#failingSinceMs = undefined;
-        this.isAwaited = step.isLevel;
-        this.#reportProgress(feed);
-        const waitMs = step.sentBytes ? rate.take(step.sentBytes, clock.nowMs()) : POLL_MS;
-        if (waitMs > 0 && !step.isLevel) await sleep(timers, waitMs, signal);
-      } else if (step.isLevel) {
-        this.#onLevel(feed, session, served);
-        const restMs = Math.ceil(sentAtMs + heartbeatMs() - clock.nowMs());
-        await this.#waker.pause(timers, Math.max(0, restMs), signal);
-      } else if (feed instanceof PositionFeed) {
-        this.#failingSinceMs ??= startMs;
-        if (startMs - this.#failingSinceMs > this.#patienceMs) throw new Error("it lags too long");
-        await sleep(timers, POLL_MS, signal);
+  async #call(request: Request): Promise<Reply> {
+    this.#ending.signal.throwIfAborted();
+    this.#isCalling = true;
+    try {
+      const isBulk = request.kind === "batch" && !(this.isAwaited && request.isComplete);
+      return await this.link.call(request, this.#patienceMs, isBulk);
+    } finally {
+      this.#isCalling = false;
+    }
+  }
+
+  async #open(): Promise<Session> {
+    const { descriptor, parts: holdings, range } = this.#of;
+    const { epoch, span } = descriptor;
+    const { isOld } = this.link;
+    const sender = { ownerId: this.#with.owner.nodeId, protocol: isOld ? undefined : PROTOCOL };
+    const open = { kind: "open", ...this.name, ...sender, epoch, span, holdings } as const;
+    const opened = expectReply("opened", await this.#call(open));
+    const theirs = opened.holdings.filter(({ namespace }) => namespace === range.namespace);
+    // The new process may have started from an old image, so reads must wait until it is level.
+    if (opened.incarnation !== this.incarnation) this.acknowledged = -1;
+    return new Session({ ...opened, holdings: theirs }, isOld, (request) => this.#call(request));
+  }
+
+  /** Brings the copy level, and stays until its session has failed. */
+  async #feed(tail: Tail, claim: Claim, session: Session): Promise<void> {
+    const { client, clock, owner, timers } = this.#with;
+    const [{ signal }, { range }, progress] = [this.#ending, this.#of, this.#progress];
+    const copy = this.isAwaited ? undefined : await client.moves.getCopy(this.name, { signal });
+    if (copy) progress.totalBytes ||= Math.ceil((await tail.store.sizeBytes?.(range)) ?? 0);
+    const perSecond = copy?.maxBytesPerSecond || Number.MAX_SAFE_INTEGER;
+    const burst = Math.min(PAGE_BYTES, Math.ceil(perSecond / 10));
+    const rate = new TokenBucket({ perSecond, burst, nowMs: clock.nowMs() });
+    const parts = { tail, nodeId: owner.nodeId, range, claim, session, progress };
+    const feed = new Feed({
+      ...parts,
+      skipQuiet: (position) => this.#of.skipQuiet(this.name.nodeId, position),
+      beforeScan: async () => {
+        if (!this.isMember) return;
+        this.error = new Error("its data has to be compared or copied");
+        await this.link.scans.enter(this, this.#waiters.length > 0);
+        signal.throwIfAborted();
+      },
+      isAwaited: () => this.isAwaited,
+      isLeaseHeld: () => this.#of.isLeaseHeld(),
+    });
+    await feed.start();
+    for (;;) {
+      // What is written while the last step is on its way becomes the first live batch.
+      const outbox = (this.#outbox = new Outbox());
+      const isShared = this.link.quietMs < REPORT_EVERY_MS;
+      const step = await feed.step(burst, isShared ? Math.min(burst, SMALL_PAGE_BYTES) : burst);
+      signal.throwIfAborted();
+      if (step.isLevel && this.#outbox === outbox) {
+        this.link.scans.leave(this);
+        outbox.startAfter(feed.wroteAt ?? claim.position, feed.position);
+        return new Promise((_, end) => {
+          this.#live = { session, outbox, end };
+          this.#onAcknowledged(feed.position, session);
+          if (!outbox.isEmpty) this.link.offer(this);
+        });
       }
+      if (this.isAwaited) continue;
+      [this.#silentMs, this.error] = [0, undefined];
+      this.#reportProgress(feed.isCopying ? "copying" : "catchingUp", feed.position);
+      const waitMs = rate.take(step.bytes, clock.nowMs());
+      if (waitMs > 0) await sleep(timers, waitMs, signal);
     }
   }
 
-  async #open({ address, holder }: GetCopyAnswer): Promise<{ feed: Feed; session: Session }> {
-    const { owner, store } = this.#with;
-    const { descriptor, holdings, range } = this.#of;
-    if (holder === undefined) {
-      // After a failover, requests should not wait for the owner that has just died.
-      const isPredecessor = holdings.some(({ since, version }) => {
-        return since?.epoch === descriptor.epoch && version?.nodeId === this.nodeId;
+  /** For a store that replicates by itself, only its position is sent. */
+  async #poll(store: SelfReplicatingStore, session: Session): Promise<void> {
+    const { signal } = this.#ending;
+    const { keyspace, span } = this.#of.range;
+    let confirmed: number | undefined;
+    while (!signal.aborted) {
+      const { wroteAt } = this.#of;
+      const position = await store.position({ keyspace, span }).catch((cause: unknown) => {
+        throw new StoreError(messageOf(cause));
       });
-      throw new (isPredecessor && this.isAwaited ? Diverged : Error)("the node is down");
+      const isKnown = position === confirmed && this.#onConfirmed === undefined;
+      if (isKnown || (await session.send({ kind: "confirm", position }))) {
+        confirmed = position;
+        this.#onAcknowledged(wroteAt, session);
+        if (wroteAt === this.#of.wroteAt)
+          await this.#waker.pause(this.#with.timers, undefined, signal);
+        continue;
+      }
+      this.error = new Error("it lags too long");
+      if (!this.isAwaited) {
+        this.#silentMs = 0;
+        this.#reportProgress("catchingUp", position);
+      }
+      await sleep(this.#with.timers, POLL_MS, signal);
     }
-    // Half, so that one lost frame does not cost the copy.
-    const timeoutMs = (): number => Math.ceil(this.#patienceMs / 2);
-    const peer = { nodeId: this.nodeId, address, timeoutMs, signal: this.#ending.signal };
-    const { epoch, rangeId, span } = descriptor;
-    const open = { rangeId, copyId: this.#copyId, ownerId: owner.nodeId, epoch, span, holdings };
-    const session = await Session.open(this.#with, peer, { kind: "open", ...open });
-    const parts = { session, range, progress: this.#progress };
-    if (!isRangeMover(store)) return { session, feed: new PositionFeed(parts, store) };
-    if (!this.isAwaited)
-      this.#progress.totalBytes ||= Math.ceil((await store.sizeBytes?.(range)) ?? 0);
-    return { session, feed: new LogFeed(parts, store, owner.nodeId, holdings) };
   }
 
-  /** `served`: how many were waiting when the step began. Later ones may have written since. */
-  #onLevel(feed: Feed, session: Session, served: number): void {
-    this.#failingSinceMs = undefined;
-    this.#confirmed = { offset: feed.position, incarnation: session.incarnation as Incarnation };
-    for (const resolve of this.#waiters.splice(0, served)) resolve();
-    if (this.#isAnnounced) return;
-    this.#isAnnounced = true;
-    void this.#reportUntilAnswered({ event: "caughtUp", progress: { ...this.#progress } });
+  #onAcknowledged(position: number, session: Session): void {
+    const { wroteAt } = this.#of;
+    this.acknowledged = position;
+    this.incarnation = session.incarnation as Incarnation;
+    [this.#silentMs, this.error] = [0, undefined];
+    for (const waiter of this.#waiters) if (waiter.position <= position) waiter.resolve(true);
+    this.#waiters = this.#waiters.filter((waiter) => waiter.position > position);
+    if (position >= wroteAt) {
+      this.#onConfirmed?.();
+      this.#onConfirmed = undefined;
+    }
+    this.#caughtUpAt ??= wroteAt;
+    if (!this.#isAnnounced && position >= this.#caughtUpAt) {
+      this.#isAnnounced = true;
+      const report = { event: "caughtUp", progress: { ...this.#progress } } as const;
+      if (!this.isMember) void this.#of.report(this, report, true);
+    }
+    this.updateVouch();
   }
 
-  #reportProgress({ isCopying, position: offset }: Feed): void {
+  #detach(error: Error): void {
+    const live = this.#live;
+    if (live !== undefined && this.#isVouchedFor) this.link.vouch(live.session.id, false);
+    [this.#live, this.#outbox, this.#isVouchedFor] = [undefined, undefined, false];
+    live?.end(error);
+  }
+
+  #reportProgress(event: "copying" | "catchingUp", offset: number): void {
     const nowMs = this.#with.clock.nowMs();
-    if (nowMs - this.#reportedAtMs < REPORT_EVERY_MS || this.isAwaited) return;
+    // A small range is level after its first page, and needs no entry in the log before that.
+    const isSmall = this.#with.tail && event === "catchingUp" && this.#progress.copiedBytes === 0;
+    if (isSmall === true && this.#reportedAtMs === -Infinity) this.#reportedAtMs = nowMs;
+    if (nowMs - this.#reportedAtMs < REPORT_EVERY_MS) return;
     this.#reportedAtMs = nowMs;
     const position = { epoch: this.#of.descriptor.epoch, offset };
-    const event = isCopying ? "copying" : "catchingUp";
-    void this.report({ event, position, progress: { ...this.#progress } }, this.#ending.signal);
+    void this.#of.report(this, { event, position, progress: { ...this.#progress } });
   }
-
-  async #reportUntilAnswered(report: Report): Promise<void> {
-    const { signal } = this.#ending;
-    while (!signal.aborted && (report.event === "failed" || !this.#hasFailed)) {
-      const answer = await this.report(report, signal);
-      if (answer !== undefined && answer.refused[0] !== "WRONG_GROUP") return;
-      await sleep(this.#with.timers, RETRY_MS, signal);
-    }
-  }
-}
-
-/** For calls to the directory that are simply made again. Anything else is a bug. */
-export function ignoreRefusal(error: unknown): undefined {
-  if (error instanceof CoordinationError) return undefined;
-  throw error;
 }

@@ -3,71 +3,45 @@
  * abandoned, because the owner no longer knows what the copy has. The next one asks.
  */
 
-import { limited } from "../../client/wait.ts";
-import type { Holding } from "../holding.ts";
-import {
-  type Batch,
-  type Confirm,
-  fromFrame,
-  type Open,
-  REPLY,
-  type Reply,
-  REQUEST,
-  type Request,
-  type Reset,
-  toFrame,
-} from "../messages.ts";
-import type { MoverContext, Peer } from "../ports.ts";
+import { expectReply } from "../exchange.ts";
+import type { SharedHolding } from "../holding.ts";
+import type { Batch, Confirm, Question, Reply, ReplyOf, Request, Reset } from "../messages.ts";
 
 type Unnumbered<T> = T extends unknown ? Omit<T, "session" | "sequence"> : never;
-
-interface Link extends Peer {
-  readonly timeoutMs: () => number;
-  readonly signal: AbortSignal;
-}
+type Call = (request: Request) => Promise<Reply>;
 
 export class Session {
+  readonly id: string;
   /** What the other node had when the session began. */
-  readonly holdings: readonly Holding[];
+  readonly holdings: readonly SharedHolding[];
   readonly incarnation: number;
-  hasReaders = false;
-  readonly #id: string;
-  readonly #call: (request: Request) => Promise<Reply>;
+  /** The other node runs release 0.2.0, and answers no questions. */
+  readonly isOld: boolean;
+  readonly #call: Call;
   #sequence = 0;
 
-  private constructor(
-    opened: Extract<Reply, { kind: "opened" }>,
-    call: (request: Request) => Promise<Reply>,
-  ) {
+  constructor(opened: Omit<ReplyOf<"opened">, "kind">, isOld: boolean, call: Call) {
+    this.id = opened.session;
     this.holdings = opened.holdings;
     this.incarnation = opened.incarnation;
-    this.#id = opened.session;
+    this.isOld = isOld;
     this.#call = call;
   }
 
-  static async open(context: MoverContext, peer: Link, open: Open): Promise<Session> {
-    const call = (request: Request): Promise<Reply> => exchange(context, peer, request);
-    const reply = await call(open);
-    if (reply.kind !== "opened") throw new Error(`${peer.address} did not open a session`);
-    return new Session(reply, call);
+  nextSequence(): number {
+    return ++this.#sequence;
   }
 
   /** False: a store that replicates by itself has not reached the position yet. */
   async send(request: Unnumbered<Reset | Batch | Confirm>): Promise<boolean> {
-    const reply = await this.#call({ ...request, session: this.#id, sequence: ++this.#sequence });
-    if (reply.kind === "done") this.hasReaders = reply.hasReaders;
+    const reply = await this.#call({ ...request, session: this.id, sequence: this.nextSequence() });
     return reply.kind === "done";
   }
-}
 
-async function exchange(context: MoverContext, peer: Link, request: Request): Promise<Reply> {
-  const { address, signal } = peer;
-  signal.throwIfAborted();
-  const timeoutMs = peer.timeoutMs();
-  const sent = context.endpoint.send(peer, toFrame(REQUEST, request), timeoutMs);
-  const ended = await limited(sent, context.timers, timeoutMs, signal);
-  if (ended.kind !== "answered") throw new Error(`${address} did not answer in ${timeoutMs} ms`);
-  const reply = fromFrame(REPLY, ended.value);
-  if (reply.kind === "refused") throw new Error(`${address} refused: ${reply.why}`);
-  return reply;
+  async ask<Kind extends Reply["kind"]>(
+    question: Unnumbered<Question>,
+    kind: Kind,
+  ): Promise<ReplyOf<Kind>> {
+    return expectReply(kind, await this.#call({ ...question, session: this.id }));
+  }
 }

@@ -1,129 +1,204 @@
 /**
- * One range while this node owns it with the same bounds and epoch. The tenure records the data as
- * the node's own, keeps a follower for each copy in the range's record, and hands the range over.
+ * One range while this node owns it with the same bounds and epoch. The tenure makes sure that the
+ * node's data is fit to serve, claims it, passes its writes to the followers, and hands it over.
  */
 
-import type { GroupId, Revision } from "../../base/brands.ts";
-import { limited, linkAborts, type LinkedAbort, sleep } from "../../client/wait.ts";
+import type { Revision } from "../../base/brands.ts";
+import type { Span } from "../../base/span.ts";
+import { limited, sleep } from "../../client/wait.ts";
 import type { RangeCopies } from "../../fence/group/hand-over.ts";
 import type { Descriptor, RangeRecord } from "../../wire/api.ts";
-import { gapsIn, type Holding } from "../holding.ts";
-import type { MoverContext } from "../ports.ts";
-import { type DataRange, isRangeMover, type KeyRange, namespaceOf } from "../range-mover.ts";
-import { Follower, RETRY_MS } from "./follower.ts";
+import type { HeldRange, Holding, SharedHolding } from "../holding.ts";
+import { RETRY_MS } from "../ports.ts";
+import { isRangeMover, type LoggedChange, namespaceOf } from "../range-mover.ts";
+import { StoreError } from "../store/watched-store.ts";
+import { type Claim, claimRange, ownParts } from "./claim.ts";
+import { standingOf } from "./comparison.ts";
+import type { OwnerContext, Report } from "./context.ts";
+import { type FollowedRange, Follower } from "./follower.ts";
+import { Members } from "./members.ts";
+import { Verification } from "./verification.ts";
 
 export type HandOverAsk = Parameters<RangeCopies["handOver"]>[1];
 export type HandOverEnd = Awaited<ReturnType<RangeCopies["handOver"]>>;
 
-/** How long a hand-over waits for the other replicas, so that they need no fresh copy after it. */
-const BYSTANDERS_MS = 100;
-const KEPT: HandOverEnd = { became: "kept", revision: 0 as Revision };
+export const KEPT: HandOverEnd = { became: "kept", revision: 0 as Revision };
 
-export class Tenure {
-  readonly descriptor: Descriptor;
-  readonly range: DataRange & KeyRange;
-  /** Changes when a shard split takes the range. */
-  group: GroupId;
-  readonly #with: MoverContext;
-  readonly #isLeaseHeld: () => boolean;
-  readonly #ending: LinkedAbort;
-  readonly #followers = new Map<string, Follower>();
-  #replicas: Descriptor["replicas"];
-  /** undefined: not recorded yet. */
-  #holdings: readonly Holding[] | undefined;
+export class Tenure implements FollowedRange {
+  descriptor: Descriptor;
+  readonly range: HeldRange;
+  readonly span: Span;
+  readonly members: Members;
+  readonly isLeaseHeld: () => boolean;
+  parts: readonly Holding[] = [];
+  hasLease: boolean;
+  /** These see every write to the range. */
+  readonly observers: Set<(change: LoggedChange | undefined) => void> = new Set();
+  readonly #with: OwnerContext;
+  readonly #ending = new AbortController();
+  readonly #verification: Verification;
+  /**
+   * Stretches of the log without a write to the range: by node, the one that followed the last
+   * position at which its copy was level, and under "" the one that followed the claim. They let a
+   * copy of a range that was idle for long go on although the log has been truncated meanwhile.
+   */
+  readonly #quiet = new Map<string, { readonly from: number; readonly to: number }>();
+  #claim: Claim | undefined;
   #started: Promise<void> = Promise.resolve();
   #isStarted = false;
+  /** A store that replicates by itself has no log, so every request counts as a write. */
+  #requestCount = 0;
 
-  constructor(context: MoverContext, record: RangeRecord, isLeaseHeld: () => boolean) {
+  constructor(context: OwnerContext, record: RangeRecord, isLeaseHeld: () => boolean) {
     const { descriptor, epochFloor } = record;
     const { keyspace, span } = descriptor;
     this.descriptor = descriptor;
-    this.group = descriptor.group;
+    this.span = span;
     this.range = { keyspace, span, namespace: namespaceOf({ keyspace, epochFloor }) };
+    this.members = new Members(context, descriptor);
+    this.isLeaseHeld = isLeaseHeld;
+    this.hasLease = isLeaseHeld();
     this.#with = context;
-    this.#isLeaseHeld = isLeaseHeld;
-    this.#ending = linkAborts(context.stopped);
-    this.#replicas = descriptor.replicas;
+    this.#verification = new Verification(context, this);
   }
 
   get hasEnded(): boolean {
     return this.#ending.signal.aborted;
   }
 
-  /** Handlers may run: the store's position at the takeover is recorded. */
   get isReady(): boolean {
     return this.#isStarted && !this.hasEnded;
   }
 
-  /** Only ranges with local data have holdings and copies. */
-  start(isLocal: Promise<boolean>): Promise<void> {
-    this.#started = this.#start(isLocal);
+  get wroteAt(): number {
+    return this.#requestCount + (this.#claim?.holding.wroteAt ?? this.#claim?.position ?? 0);
+  }
+
+  /**
+   * Only ranges with local data have holdings and copies. `needsNoData`: the grant asked for none,
+   * because the range is new or an operator has accepted a loss.
+   */
+  start(isLocal: Promise<boolean>, needsNoData: boolean): Promise<void> {
+    this.#started = isLocal.then(async (hasData) => {
+      if (hasData) await this.#start(needsNoData);
+      this.#isStarted = true;
+    });
     return this.#started;
   }
 
   /** Follows the copies of a newer record. */
-  update(replicas: Descriptor["replicas"]): void {
-    this.#replicas = replicas;
-    const holdings = this.#holdings;
-    if (holdings === undefined || this.hasEnded) return;
-    const others = replicas.filter(({ nodeId }) => nodeId !== this.#with.owner.nodeId);
-    const copies = new Map(others.map((copy) => [`${copy.nodeId}/${copy.copyId}`, copy]));
-    for (const [name, follower] of this.#followers) {
-      if (copies.has(name)) continue;
-      follower.end();
-      this.#followers.delete(name);
-    }
-    const { descriptor, range } = this;
-    const [isLeaseHeld, ended] = [this.#isLeaseHeld, this.#ending.signal];
-    const followed = { descriptor, range, holdings, isLeaseHeld, ended, group: () => this.group };
-    for (const [name, copy] of copies) {
-      const known = this.#followers.get(name);
-      const follower = known ?? new Follower(this.#with, followed, copy);
-      this.#followers.set(name, follower);
-      follower.isAwaited ||= copy.inSync;
-      if (known === undefined) follower.run().catch(this.#with.warn);
-    }
+  update(descriptor: Descriptor): void {
+    this.descriptor = descriptor;
+    this.members.group = descriptor.group;
+    if (this.parts.length === 0 || this.hasEnded) return;
+    if (this.#claim !== undefined) this.#claim.holding.verifiedAt = descriptor.descriptorRevision;
+    this.members.update(descriptor.replicas, (name) => new Follower(this.#with, this, name));
   }
 
-  /** Whether every copy that may become the owner has all writes so far. False: this has ended. */
-  async replicate(): Promise<boolean> {
+  onLease(hasLease: boolean): void {
+    this.hasLease = hasLease;
+    for (const follower of this.members.followers) follower.updateVouch();
+  }
+
+  /** Completes "range R ...", and says why a handler must not run now. undefined: it may. */
+  obstacle(isWrite: boolean): string | undefined {
+    const { fellows } = this.members;
+    if (fellows.length > 0 && this.#with.storeError() !== undefined && isWrite) {
+      return "cannot be written, because its owner's store fails";
+    }
+    if (this.isReady) return isWrite ? this.members.obstacleToWrites() : undefined;
+    for (const follower of fellows) follower.link.hurry(follower);
+    if (this.hasEnded || !fellows.some(({ link }) => link.isLost))
+      return "is still being prepared here";
+    const names = fellows.map(({ name }) => name.nodeId).join(" or ");
+    return `waits to compare its data with ${names}, because its owner has restarted`;
+  }
+
+  /** Whether every copy that may become the owner has all writes so far. */
+  async replicate(isWrite: boolean): Promise<boolean> {
+    const { members } = this;
+    if (!this.#isStarted) await this.#started;
+    if ((isWrite || members.followers.length > 0) && !(await this.#pull())) return false;
+    const { wroteAt } = this;
+    const behind = members.followers.filter((one) => one.isAwaited && one.acknowledged < wroteAt);
+    const reached =
+      behind.length === 0 ? [] : await Promise.all(behind.map((one) => one.reach(wroteAt)));
+    return reached.every(Boolean) && this.isReady && (!isWrite || members.spareCount >= 0);
+  }
+
+  async onOpened(follower: Follower, theirs: readonly SharedHolding[]): Promise<Claim> {
+    const standing = standingOf(this.span, this.parts, theirs);
+    const isLate = this.#isStarted;
+    if (!isLate) this.#verification.note(follower, standing);
     await this.#started;
-    const awaited = [...this.#followers.values()].filter(({ isAwaited }) => isAwaited);
-    await Promise.all(awaited.map((follower) => follower.flush()));
-    return this.isReady;
+    const claim = this.#claim;
+    if (claim === undefined) throw new Error("the range is no longer owned here");
+    // An owner that stopped waiting still gives way to newer data, as long as it has written nothing.
+    const isEarlier = theirs.every(({ epoch }) => epoch < this.descriptor.epoch);
+    const isBetter = isLate && follower.isMember && standing.kind === "ahead" && isEarlier;
+    if (isBetter && claim.holding.wroteAt === undefined) {
+      const hasHeir = await this.#verification.stepDownTo(follower);
+      if (hasHeir !== false) throw new StoreError("the owner's store has older data");
+    }
+    return claim;
+  }
+
+  onOverdue(follower: Follower): void {
+    this.members.onOverdue(follower);
+  }
+
+  report(follower: Follower, report: Report, isRepeated?: boolean): Promise<unknown> {
+    return this.members.report(follower, report, isRepeated);
+  }
+
+  skipQuiet(nodeId: string, position: number): number {
+    const current = {
+      from: this.wroteAt,
+      to: this.#with.tail?.position(this.range.namespace) ?? 0,
+    };
+    return [this.#quiet.get(""), this.#quiet.get(nodeId), current].reduce(
+      (at, quiet) => (quiet !== undefined && quiet.from <= at ? Math.max(at, quiet.to) : at),
+      position,
+    );
+  }
+
+  /** Gives the range to an in-sync copy, preferably to one that is known to work. */
+  async stepDown(why: string): Promise<void> {
+    const heirs = this.members.fellows.toSorted(
+      (a, b) => Number(a.link.isLost) - Number(b.link.isLost),
+    );
+    if (!this.hasEnded) await this.members.stepDown(heirs, { event: "stepDown", why });
   }
 
   /**
    * The guard has closed. The successor confirms that it has everything, and one entry in the log
    * then moves the range. Once that was requested, only its outcome can reopen the range here.
    */
-  async handOver({ isIdle, revision, successorId }: HandOverAsk): Promise<HandOverEnd> {
-    const { isBusy, stopped, timers } = this.#with;
+  async handOver(record: RangeRecord, ask: HandOverAsk): Promise<HandOverEnd> {
+    const { reports, stopped, timers } = this.#with;
+    const { members } = this;
     // After a shard split the seat starts over in the new group, and ignores this attempt.
-    const { group } = this;
-    await this.#started;
-    const followers = [...this.#followers.values()];
-    const successor = followers.find(({ nodeId }) => nodeId === successorId);
-    if (successor === undefined) return KEPT;
-    if (!isIdle || isBusy(this.range)) {
-      successor.fail("requests at the owner did not finish in time, and could still write");
-      return KEPT;
-    }
-    const others = followers.filter((one) => one !== successor && one.isAwaited);
-    const levelled = Promise.all(others.map((one) => one.confirm()));
-    const [confirmed] = await Promise.all([
-      successor.confirm(),
-      limited(levelled, timers, BYSTANDERS_MS),
-    ]);
-    if (confirmed === undefined) return KEPT;
-    const report = { event: "confirmed", handOverRevision: revision, ...confirmed } as const;
-    while (!stopped.aborted && group === this.group) {
-      const answer = await successor.report(report, stopped);
-      const refused = answer?.refused[0];
+    const { group } = members;
+    const { epoch, rangeId, replicas } = record.descriptor;
+    const { revision, successorId: nodeId } = ask;
+    const { copyId, inSync } = replicas.find((copy) => copy.nodeId === nodeId) ?? {};
+    // A member has every acknowledged write, so an owner that cannot serve need not ask it.
+    const isUnfit =
+      !this.isReady || members.heirId === nodeId || this.#with.storeError() !== undefined;
+    const confirmed =
+      inSync === true && isUnfit
+        ? { incarnation: record.successor?.incarnation, position: { epoch, offset: 0 } }
+        : await this.#confirm(ask);
+    members.heirId = undefined;
+    if (confirmed?.incarnation === undefined || copyId === undefined) return KEPT;
+    const names = { rangeId, epoch, nodeId, copyId, handOverRevision: revision };
+    while (!stopped.aborted && group === members.group) {
+      const outcome = await reports.send(group, { event: "confirmed", ...names, ...confirmed });
+      const refused = outcome?.refused;
       if (refused === "WRONG_GROUP" && this.hasEnded) break;
-      if (answer !== undefined && refused !== "SESSION_CLOSED" && refused !== "WRONG_GROUP") {
+      if (outcome !== undefined && refused !== "SESSION_CLOSED" && refused !== "WRONG_GROUP") {
         if (refused === "NO_SUCCESSOR" || refused === "NOT_FOUND") return KEPT;
-        return { became: refused ? "over" : "handedOver", revision: answer.header.revision };
+        return { became: refused ? "over" : "handedOver", revision: outcome.revision };
       }
       await sleep(timers, RETRY_MS, stopped);
     }
@@ -132,49 +207,95 @@ export class Tenure {
 
   end(): void {
     this.#ending.abort();
-    this.#ending.release();
-    for (const follower of this.#followers.values()) follower.end();
+    for (const follower of this.members.followers) follower.end();
   }
 
-  async #start(isLocal: Promise<boolean>): Promise<void> {
-    const { holdings, timers, warn } = this.#with;
-    while ((await isLocal) && this.#holdings === undefined && !this.hasEnded) {
-      try {
-        this.#holdings = await holdings.locked(this.range, () => this.#claim());
-      } catch (error) {
-        warn(error);
-        await sleep(timers, 10 * RETRY_MS, this.#ending.signal);
+  /** undefined: the hand-over is called off. */
+  async #confirm({
+    isIdle,
+    revision,
+    successorId,
+  }: HandOverAsk): Promise<Pick<Report, "position" | "incarnation"> | undefined> {
+    const { copyTimeoutMs, isBusy, store, timers } = this.#with;
+    const successor = this.members.followers.find(({ name }) => name.nodeId === successorId);
+    if (successor === undefined) return undefined;
+    let why = "requests at the owner did not finish in time, and could still write";
+    if (isIdle && !isBusy(this.range)) {
+      const confirming = async (): Promise<number | undefined> => {
+        if (successor.link.isLost || !(await this.#pull())) return undefined;
+        await successor.confirm();
+        const { keyspace, span } = this.range;
+        return isRangeMover(store) ? successor.acknowledged : store.position({ keyspace, span });
+      };
+      const ended = await limited(
+        confirming().catch(() => undefined),
+        timers,
+        copyTimeoutMs,
+      );
+      if (successor.hasEnded) return undefined;
+      if (ended.kind === "answered" && ended.value !== undefined) {
+        const position = { epoch: this.descriptor.epoch, offset: ended.value };
+        return { position, incarnation: successor.incarnation };
       }
+      why = `${successorId} did not confirm that it has every write`;
     }
-    this.#isStarted = true;
-    this.update(this.#replicas);
+    const event = this.members.isUpgraded ? "withdrawn" : "failed";
+    void this.members.report(successor, { event, why, handOverRevision: revision }, true);
+    return undefined;
   }
 
-  /** Records the data as this node's own, and where in its log that began. */
-  async #claim(): Promise<readonly Holding[]> {
-    const { holdings, owner, store, wasBypassed } = this.#with;
+  /** Brings `wroteAt` up to date. False: the store has failed. */
+  async #pull(): Promise<boolean> {
+    const { tail } = this.#with;
+    if (tail === undefined) this.#requestCount++;
+    try {
+      await tail?.pull();
+      return true;
+    } catch {
+      return false;
+    }
+  }
+
+  async #start(needsNoData: boolean): Promise<void> {
+    const { holdings, tail, timers, warn } = this.#with;
+    const { signal: ended } = this.#ending;
     const { range } = this;
-    const { epoch } = this.descriptor;
-    const known = holdings.within(range);
-    if (known.some((one) => one.epoch > epoch)) this.end();
-    if (this.hasEnded) return [];
-    const end = isRangeMover(store) && (await store.changes(range, Number.MAX_SAFE_INTEGER, 1));
-    const since = { epoch, position: end ? end.position : 0 };
-    const fresh = { ...range, role: "owner", epoch, since } as const;
-    // No replica would have stayed in sync if a process without a mover had accepted the range.
-    const isAlone = !this.#replicas.some(({ inSync, nodeId }) => inSync && nodeId !== owner.nodeId);
-    for (const holding of known) {
-      const { namespace, role, span, version } = holding;
-      const isSame = namespace === range.namespace && !(isAlone && wasBypassed(holding));
-      if (isSame && role === "owner") {
-        if (holding.epoch < epoch) await holdings.write({ ...holding, epoch });
-      } else {
-        const base = isSame && role === "copy" ? version : undefined;
-        await holdings.write({ ...fresh, span, version: base });
+    // The lock waits for the last owner's batches, and none is stored after them.
+    this.parts = await holdings.locked(range, async () => ownParts(this.#with, range));
+    this.update(this.descriptor);
+    const isVerified = tail === undefined || this.parts.every((part) => this.#isVerified(part));
+    const isProven = (isVerified || (await this.#verification.run(ended))) && !needsNoData;
+    while (this.#claim === undefined && !ended.aborted) {
+      const isAlone = this.members.fellows.length === 0;
+      try {
+        const terms = { epoch: this.descriptor.epoch, isProven, isAlone, ended };
+        this.#claim = await claimRange(this.#with, range, terms);
+        if (this.#claim === undefined) return this.end();
+        tail?.listen(this.#claim.holding, (change) => this.#onChange(change));
+      } catch (error) {
+        // The probe of the store warns once for all ranges.
+        if (!(error instanceof StoreError)) warn(error);
+        await sleep(timers, 5 * RETRY_MS, ended);
       }
     }
-    const spans = known.map(({ span }) => span);
-    for (const span of gapsIn(range.span, spans)) await holdings.write({ ...fresh, span });
-    return holdings.within(range);
+    this.update(this.descriptor);
+  }
+
+  /** Whether this process has seen the part level, and the copy has stayed in sync ever since. */
+  #isVerified({ epoch, verifiedAt }: Holding): boolean {
+    const own = this.descriptor.replicas.find(({ nodeId }) => nodeId === this.#with.owner.nodeId);
+    if (verifiedAt === undefined) return false;
+    return epoch === this.descriptor.epoch || verifiedAt >= (own?.copyId ?? Infinity);
+  }
+
+  #onChange(change: LoggedChange | undefined): void {
+    const quiet = change && { from: this.wroteAt, to: change.position - 1 };
+    if (quiet && quiet.from === this.#claim?.position) this.#quiet.set("", quiet);
+    for (const follower of this.members.followers) {
+      if (quiet && follower.acknowledged >= quiet.from)
+        this.#quiet.set(follower.name.nodeId, quiet);
+      follower.onChange(change);
+    }
+    for (const observe of this.observers) observe(change);
   }
 }

@@ -9,10 +9,10 @@ import type { SeatEvent } from "../../../fence/seat-events.ts";
 import type { SeatOptions } from "../../../fence/seat-options.ts";
 import type { GroupId } from "../../../base/brands.ts";
 import { defined } from "../../../base/assert.ts";
-import { Holdings } from "../../../mover/holdings.ts";
 import { REPLY, toFrame } from "../../../mover/messages.ts";
 import { Mover } from "../../../mover/mover.ts";
-import { isRangeMover } from "../../../mover/range-mover.ts";
+import { openStore } from "../../../mover/store/open-store.ts";
+import { provenEpoch, withCopies } from "../../../mover/store/vouching.ts";
 import type { Host } from "../../host.ts";
 import type { JoinOptions } from "../join-options.ts";
 import type { KnownKeyspaces } from "../known-keyspaces.ts";
@@ -30,6 +30,8 @@ export interface MoverAttachment {
   readonly seatOptions: Pick<SeatOptions, "epochs" | "copies">;
   onEvent(event: SeatEvent): void;
   start(seat: Seat, warn: (error: unknown) => void): Moving;
+  /** Tells the owners of this node's copies that it has stopped. */
+  sayLeaving(): Promise<void>;
   /** Resolves when the mover no longer writes to the store. */
   close(): Promise<void>;
 }
@@ -49,8 +51,7 @@ export async function attachMover(
   const { address, copyTimeoutMs = COPY_TIMEOUT_MS, id, mover: store } = options;
   if (store === undefined) return undefined;
   const { client, clock, timers } = host;
-  const holdings = await Holdings.load(isRangeMover(store) ? store : undefined);
-  const wasBypassed = holdings.bypassed(epochs);
+  const opened = await openStore(store, epochs, id);
   const ranges = new MovingRanges(host, id);
   let mover: Mover | undefined;
   let groups: readonly GroupId[] = [];
@@ -59,15 +60,13 @@ export async function attachMover(
     async (frame, callerId) =>
       mover?.serve(frame, callerId) ?? toFrame(REPLY, { kind: "refused", why: "it is starting" }),
   );
-  const isLocal = async (keyspace: string): Promise<boolean> => {
-    await keyspaces.whenFresh();
-    return keyspaces.get(keyspace)?.dataKind === "local";
-  };
   return {
     seatOptions: {
-      epochs: holdings.vouching(epochs),
+      epochs: withCopies(opened),
       copies: {
         announce: (group) => defined(mover, "no range is granted yet").announce(group),
+        prepare: async (group, records) => mover?.prepare(group, records),
+        provenEpoch: (record) => provenEpoch(opened, record),
         onRecord: (record) => mover?.onRecord(record),
         handOver: (record, ask) => defined(mover, "no range is held yet").handOver(record, ask),
       },
@@ -79,18 +78,14 @@ export async function attachMover(
     },
     start: (seat, warn) => {
       const world = { client, clock, timers, stopped, warn, endpoint, copyTimeoutMs };
-      const hooks = {
-        isLocal,
-        onReady: () => ranges.wake(),
-        onReceiving: () => keyspaces.refresh(),
-      };
-      mover = new Mover({ ...world, ...hooks, store, holdings, epochs, wasBypassed, seat });
+      mover = new Mover({ ...world, ...opened, seat, keyspaces, onReady: () => ranges.wake() });
       mover.start(groups);
       return { mover, ranges };
     },
+    sayLeaving: async () => mover?.sayLeaving(),
     close: async () => {
       await endpoint.close();
-      await holdings.whenIdle();
+      await opened.holdings.whenIdle();
     },
   };
 }

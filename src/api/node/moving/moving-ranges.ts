@@ -9,7 +9,7 @@ import { failed, type Result } from "../../../base/result.ts";
 import { limited } from "../../../client/wait.ts";
 import type { EventRange, SeatEvent } from "../../../fence/seat-events.ts";
 import type { UsedKey } from "../../../mover/mover.ts";
-import { ignoreRefusal } from "../../../mover/owner/follower.ts";
+import { ignoreRefusal } from "../../../mover/ports.ts";
 import type { Refusal, Route } from "../../../wire/api.ts";
 import { type Reason, reasonRow } from "../../../wire/errors.ts";
 import type { CheckedClaim } from "../../claim.ts";

@@ -34,6 +34,9 @@ export function runWithReceipt<T>(
     const receipt = await mover.receipt(receiptId);
     if (receipt !== undefined) return replay(deserialize(receipt.result));
     const [first, ...others] = contexts;
-    return handler([{ ...first, receiptId }, ...others.map((one) => ({ ...one, receiptId }))]);
+    const tokens = contexts.map(({ fenceToken }) => fenceToken);
+    return mover.confined(receiptId, tokens, () =>
+      handler([{ ...first, receiptId }, ...others.map((one) => ({ ...one, receiptId }))]),
+    );
   });
 }

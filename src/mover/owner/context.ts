@@ -1,0 +1,19 @@
+/**
+ * What the ranges of an owner share.
+ */
+
+import type { CopyReport } from "../../wire/api.ts";
+import type { MoverContext } from "../ports.ts";
+import type { Links } from "./links.ts";
+import type { Reports } from "./reports.ts";
+
+export interface OwnerContext extends MoverContext {
+  readonly links: Links;
+  readonly reports: Reports;
+  readonly minInSync: (keyspace: string) => number;
+  /** undefined: the node's store works. */
+  readonly storeError: () => string | undefined;
+}
+
+/** A report about one copy, without the names that its tenure adds. */
+export type Report = Omit<CopyReport, "rangeId" | "nodeId" | "copyId" | "epoch">;

@@ -1,0 +1,267 @@
+/**
+ * The link from this node to one other. It carries the live writes of all their common ranges, one
+ * bundle at a time, and one heartbeat. A range that nobody writes costs it nothing.
+ */
+
+import type { Incarnation } from "../../base/brands.ts";
+import { Waker } from "../../client/wait.ts";
+import type { CopyRef } from "../../wire/api.ts";
+import { exchange, expectReply, OldPeer } from "../exchange.ts";
+import type { Batch, Reply, Request } from "../messages.ts";
+import { ignoreRefusal, messageOf, type MoverContext, RETRY_MS } from "../ports.ts";
+import { bytesOf } from "../range-mover.ts";
+import { Turns } from "./turns.ts";
+
+export const TICK_MS = 100;
+const HEARTBEAT_MS = 1_000;
+/** A copy's staleness is up to two heartbeats. */
+const READERS_HEARTBEAT_MS = 100;
+/** A link without ranges stays for a while, because a hand-over or a repair may need it next. */
+const LINGER_MS = 30_000;
+const BUNDLE_BYTES = 2 * 1024 * 1024;
+const BUNDLE_RANGES = 1_000;
+/** Sessions that are being opened at once. Each costs the other node a read of the directory. */
+const OPENING_MAX = 32;
+/** Members that are compared or copied whole at once. The shard limits the moves. */
+const SCANS_MAX = 4;
+const SLOWNESS_MAX = 16;
+
+/** A copy that is fed through a link. */
+export interface Rider {
+  readonly name: CopyRef;
+  /** Its next live batch, with at least one change if it has any. undefined: it is not live. */
+  take(maxBytes: number): Parcel | undefined;
+  /** The other node now runs this process, so a session with another one is over. */
+  onProcess(incarnation: number): void;
+}
+
+export interface Parcel {
+  readonly batch: Batch;
+  /** undefined: the batch is durable at the copy. */
+  settle(refusal: string | undefined): void;
+}
+
+export class Link {
+  readonly nodeId: string;
+  address: string | undefined;
+  isUp = false;
+  /** The other node runs release 0.2.0, which needs a frame and a heartbeat for each range. */
+  isOld = false;
+  /** The other node has said that it leaves, or has no session. */
+  isGone = false;
+  /** Why the node cannot take writes. */
+  why = "it does not answer";
+  /** The times here count ticks, so a pause of this process adds nothing. undefined: not down. */
+  downMs: number | undefined;
+  /** How long ago a live bundle was last answered. */
+  quietMs: number = Infinity;
+  unusedMs = 0;
+  readonly openings: Turns = new Turns(() => (this.isUp ? OPENING_MAX : 0));
+  readonly scans: Turns = new Turns(() => SCANS_MAX);
+  readonly #with: MoverContext;
+  readonly #id: string;
+  readonly #waker = new Waker();
+  readonly #riders = new Set<Rider>();
+  readonly #pending = new Set<Rider>();
+  /** By session: what the next heartbeat must say about it. */
+  readonly #vouched = new Map<string, boolean>();
+  #incarnation = 0;
+  #leftIncarnation = 0;
+  #isStoreFailing = false;
+  #hasReaders = false;
+  #isSending = false;
+  #sequence = 0;
+  #answered = 0;
+  /** Multiplies the timeouts, so that a very slow store still gets its answers through. */
+  #slowness = 1;
+
+  constructor(context: MoverContext, nodeId: string, id: string) {
+    this.#with = context;
+    this.nodeId = nodeId;
+    this.#id = id;
+  }
+
+  /** Waiting for the node is known to be in vain. */
+  get isLost(): boolean {
+    return this.isGone || this.#isStoreFailing || (this.downMs ?? 0) >= this.#with.copyTimeoutMs;
+  }
+
+  add(rider: Rider): void {
+    this.#riders.add(rider);
+    this.unusedMs = 0;
+    if (this.downMs !== undefined) this.#waker.wake();
+  }
+
+  remove(rider: Rider): void {
+    this.#riders.delete(rider);
+    this.#pending.delete(rider);
+    this.openings.leave(rider);
+    this.scans.leave(rider);
+  }
+
+  /** A request waits for the rider. */
+  hurry(rider: Rider): void {
+    this.openings.hurry(rider);
+    this.scans.hurry(rider);
+  }
+
+  /** The rider has something to send. */
+  offer(rider: Rider): void {
+    this.#pending.add(rider);
+    if (this.#isSending) return;
+    this.#isSending = true;
+    // The tail hands out a whole page of the log in one go, which should become one bundle.
+    Promise.resolve()
+      .then(() => this.#pump())
+      .catch(this.#with.warn);
+  }
+
+  vouch(session: string, isCurrent: boolean): void {
+    if (!this.isOld) this.#vouched.set(session, isCurrent);
+  }
+
+  onLeaving(incarnation: Incarnation): void {
+    if (incarnation < this.#incarnation) return;
+    this.#leftIncarnation = incarnation;
+    this.isGone = true;
+    this.#onDown("it has left");
+  }
+
+  tick(): void {
+    if (this.downMs !== undefined) this.downMs += TICK_MS;
+    if (this.#riders.size === 0) this.unusedMs += TICK_MS;
+    this.quietMs += TICK_MS;
+  }
+
+  /** `patienceMs` is halved for the timeout, so that one lost frame does not cost the copy. */
+  async call(request: Request, patienceMs: number, isBulk = false): Promise<Reply> {
+    const { clock, copyTimeoutMs } = this.#with;
+    const peer = { nodeId: this.nodeId, address: this.address ?? "", isBulk };
+    const [startMs, slowness] = [clock.nowMs(), this.#slowness];
+    const timeoutMs = Math.max(patienceMs, copyTimeoutMs * slowness) / 2;
+    try {
+      const reply = await exchange(this.#with, peer, request, timeoutMs);
+      const hasWritten =
+        request.kind === "bundle" || ("changes" in request && request.changes.length > 0);
+      if (hasWritten && clock.nowMs() - startMs < copyTimeoutMs / 4) this.#slowness = 1;
+      if (reply.kind === "done") this.#hasReaders = reply.hasReaders;
+      if (this.downMs !== undefined) this.downMs = 0;
+      return reply;
+    } catch (error) {
+      const isLate = clock.nowMs() - startMs > 0.9 * timeoutMs;
+      if (isLate && this.isUp) this.#slowness = Math.min(2 * slowness, SLOWNESS_MAX);
+      if (this.isUp) this.#waker.wake();
+      throw error;
+    }
+  }
+
+  /** Sends heartbeats until the link is no longer needed, and then calls `onEnd` at once. */
+  async run(onEnd: () => void): Promise<void> {
+    const { stopped, timers } = this.#with;
+    // The caller adds a rider or an address first.
+    await Promise.resolve();
+    while (!stopped.aborted && this.unusedMs < LINGER_MS) {
+      if (!this.isUp) await this.#locate();
+      if (this.address !== undefined) await this.#beat(this.address);
+      const retryMs = Math.min(RETRY_MS + (this.downMs ?? 0) / 10, HEARTBEAT_MS);
+      const beatMs = this.#hasReaders ? READERS_HEARTBEAT_MS : HEARTBEAT_MS;
+      await this.#waker.pause(timers, this.isUp ? beatMs : retryMs, stopped);
+    }
+    onEnd();
+  }
+
+  async #locate(): Promise<void> {
+    const { client, copyTimeoutMs, stopped: signal } = this.#with;
+    const [rider] = this.#riders;
+    const options = {
+      signal,
+      deadlineMs: this.address === undefined ? undefined : copyTimeoutMs / 4,
+    };
+    const copy = rider && (await client.moves.getCopy(rider.name, options).catch(ignoreRefusal));
+    if (copy?.holder !== undefined) {
+      this.address = copy.address;
+      if (copy.holder.incarnation > this.#leftIncarnation) this.isGone = false;
+    } else if (copy !== undefined && this.address === undefined) {
+      this.isGone = true;
+      this.#onDown("the node is down");
+    }
+  }
+
+  async #beat(address: string): Promise<void> {
+    const { copyTimeoutMs, endpoint, owner } = this.#with;
+    const changed = [...this.#vouched].map(([session, isCurrent]) => ({ session, isCurrent }));
+    const ends = { ownerId: owner.nodeId, address: endpoint.address, toNodeId: this.nodeId };
+    const order = { linkId: this.#id, sequence: ++this.#sequence, answered: this.#answered };
+    try {
+      const beat = { kind: "heartbeat", ...ends, ...order, changed } as const;
+      const reply = await exchange(
+        this.#with,
+        { nodeId: this.nodeId, address },
+        beat,
+        copyTimeoutMs / 2,
+      );
+      const { hasReaders, incarnation, isStoreFailing } = expectReply("alive", reply);
+      if (incarnation <= this.#leftIncarnation) return;
+      this.#answered = order.sequence;
+      for (const { isCurrent, session } of changed) {
+        if (this.#vouched.get(session) === isCurrent) this.#vouched.delete(session);
+      }
+      if (incarnation !== this.#incarnation)
+        for (const one of this.#riders) one.onProcess(incarnation);
+      this.#incarnation = incarnation;
+      this.#hasReaders = hasReaders;
+      this.#isStoreFailing = isStoreFailing;
+      this.isOld = false;
+    } catch (error) {
+      if (!(error instanceof OldPeer)) return this.#onDown(messageOf(error));
+      this.isOld = true;
+      this.#isStoreFailing = false;
+      for (const rider of this.#riders) this.offer(rider);
+    }
+    this.why = this.#isStoreFailing ? "its store fails" : "it does not answer in time";
+    [this.isUp, this.isGone, this.downMs] = [true, false, undefined];
+    this.openings.admit();
+  }
+
+  #onDown(why: string): void {
+    this.why = why;
+    this.isUp = false;
+    this.downMs ??= 0;
+    this.#slowness = 1;
+  }
+
+  async #pump(): Promise<void> {
+    while (this.#pending.size > 0) {
+      const parcels: Parcel[] = [];
+      let room = BUNDLE_BYTES;
+      for (const rider of this.#pending) {
+        if (room <= 0 || parcels.length === BUNDLE_RANGES) break;
+        this.#pending.delete(rider);
+        const parcel = rider.take(room);
+        if (parcel === undefined) continue;
+        parcels.push(parcel);
+        room -= bytesOf(parcel.batch.changes);
+      }
+      await (this.isOld
+        ? Promise.all(parcels.map((one) => this.#send([one])))
+        : this.#send(parcels));
+    }
+    this.#isSending = false;
+  }
+
+  async #send(parcels: readonly Parcel[]): Promise<void> {
+    const batches = parcels.map(({ batch }) => batch);
+    const request = batches.length > 1 ? ({ kind: "bundle", batches } as const) : batches[0];
+    if (request === undefined) return;
+    let refusals: readonly (string | undefined)[] = [];
+    try {
+      const reply = await this.call(request, this.#with.copyTimeoutMs);
+      if (request.kind === "batch") expectReply("done", reply);
+      else refusals = expectReply("bundled", reply).refusals;
+      this.quietMs = 0;
+    } catch (error) {
+      refusals = parcels.map(() => messageOf(error));
+    }
+    for (const [at, parcel] of parcels.entries()) parcel.settle(refusals[at]);
+  }
+}

@@ -1,0 +1,143 @@
+/**
+ * The copies of one owned range, and what the owner asks the directory to do about them: to remove
+ * one that writes wait for in vain, or to give the range to one that is better off (law 38).
+ */
+
+import type { GroupId, Revision } from "../../base/brands.ts";
+import { sleep } from "../../client/wait.ts";
+import type { CopyRef, Descriptor } from "../../wire/api.ts";
+import { RETRY_MS } from "../ports.ts";
+import type { OwnerContext, Report } from "./context.ts";
+import type { Follower } from "./follower.ts";
+import type { Outcome } from "./reports.ts";
+
+const REPORT_AGAIN_MS = 1_000;
+/** The replicas learn from their next check-in that they should try to reach each other. */
+const ISOLATION_TRIES = 5;
+const ISOLATION_RETRY_MS = 400;
+
+export class Members {
+  /** Changes when a shard split takes the range. */
+  group: GroupId;
+  /** All copies but the owner's. */
+  followers: readonly Follower[] = [];
+  /** Those of them that are in sync. */
+  fellows: readonly Follower[] = [];
+  /** The member to which the owner has asked to step down. */
+  heirId: string | undefined;
+  readonly #with: OwnerContext;
+  readonly #descriptor: Descriptor;
+  /** The overdue copies that are being reported, with how often they have been found overdue. */
+  readonly #reporting = new Map<Follower, number>();
+
+  constructor(context: OwnerContext, descriptor: Descriptor) {
+    this.#with = context;
+    this.#descriptor = descriptor;
+    this.group = descriptor.group;
+  }
+
+  /** The shard knows the report events of cluster version 4. */
+  get isUpgraded(): boolean {
+    return this.#with.reports.upgraded.has(this.group);
+  }
+
+  /** How many members the range could lose and still take writes. */
+  get spareCount(): number {
+    return this.fellows.length + 1 - this.#with.minInSync(this.#descriptor.keyspace);
+  }
+
+  get isIsolated(): boolean {
+    return this.fellows.every(({ link }) => link.downMs !== undefined);
+  }
+
+  update(replicas: Descriptor["replicas"], follow: (name: CopyRef) => Follower): void {
+    const before = this.followers;
+    const { rangeId } = this.#descriptor;
+    const others = replicas.filter(({ nodeId }) => nodeId !== this.#with.owner.nodeId);
+    this.followers = others.map(({ copyId = 0 as Revision, inSync, nodeId }) => {
+      const known = before.find(({ name }) => name.nodeId === nodeId && name.copyId === copyId);
+      const follower = known ?? follow({ rangeId, nodeId, copyId });
+      follower.isMember ||= inSync;
+      if (known === undefined) follower.run().catch(this.#with.warn);
+      return follower;
+    });
+    this.fellows = this.followers.filter(({ isMember }) => isMember);
+    for (const follower of before) if (!this.followers.includes(follower)) follower.end();
+  }
+
+  /** Why a write could not be acknowledged now. undefined: it could. */
+  obstacleToWrites(): string | undefined {
+    const lost = this.fellows.filter(({ isStalled, link }) => isStalled || link.isLost);
+    if (lost.length <= this.spareCount) return undefined;
+    for (const follower of lost) follower.stall();
+    const needed = this.#with.minInSync(this.#descriptor.keyspace);
+    const working = this.fellows.length + 1 - lost.length;
+    return `has ${working} of the ${needed} working in-sync copies that writes need (--min-in-sync)`;
+  }
+
+  onOverdue(follower: Follower): void {
+    if (follower.isMember && this.spareCount <= 0) follower.stall();
+    const count = this.#reporting.get(follower);
+    this.#reporting.set(follower, (count ?? 0) + 1);
+    if (count !== undefined) return;
+    this.#giveUpOn(follower)
+      .finally(() => this.#reporting.delete(follower))
+      .catch(this.#with.warn);
+  }
+
+  /** Whether one of the heirs has become the successor. undefined: the directory did not answer. */
+  async stepDown(heirs: readonly Follower[], report: Report): Promise<boolean | undefined> {
+    for (const heir of this.isUpgraded ? heirs : []) {
+      // The request to hand over may arrive before the answer does.
+      this.heirId = heir.name.nodeId;
+      const outcome = await this.report(heir, report);
+      if (outcome === undefined) return undefined;
+      if (outcome.refused === undefined) {
+        // The hand-over waits for the admitted requests.
+        for (const follower of this.followers) follower.dismiss();
+        return true;
+      }
+      this.heirId = undefined;
+    }
+    return false;
+  }
+
+  stepDownIsolated(): Promise<boolean | undefined> {
+    const why = `${this.#with.owner.nodeId} reaches none of its replicas`;
+    const heirs = this.fellows.filter(({ link }) => !link.isGone);
+    return this.stepDown(heirs, { event: "isolated", why });
+  }
+
+  /** undefined: the directory did not answer. `isRepeated`: try for as long as the copy is fed. */
+  async report(
+    follower: Follower,
+    report: Report,
+    isRepeated = false,
+  ): Promise<Outcome | undefined> {
+    const { reports, stopped, timers } = this.#with;
+    const full = { ...report, ...follower.name, epoch: this.#descriptor.epoch };
+    for (;;) {
+      const outcome = await reports.send(this.group, full);
+      if (!isRepeated || (outcome && outcome.refused !== "WRONG_GROUP")) return outcome;
+      await sleep(timers, RETRY_MS, stopped);
+      if (follower.hasEnded || stopped.aborted) return undefined;
+    }
+  }
+
+  async #giveUpOn(follower: Follower): Promise<void> {
+    const { stopped, storeError, timers } = this.#with;
+    for (let tries = 1; follower.isMember && this.isUpgraded && this.isIsolated; tries++) {
+      if (await this.stepDownIsolated()) return sleep(timers, ISOLATION_RETRY_MS, stopped);
+      const mayReachOthers = this.fellows.filter(({ link }) => !link.isGone).length > 1;
+      if (!mayReachOthers || tries === ISOLATION_TRIES) break;
+      await sleep(timers, ISOLATION_RETRY_MS / 2, stopped);
+      const count = this.#reporting.get(follower);
+      await sleep(timers, ISOLATION_RETRY_MS / 2, stopped);
+      if (this.#reporting.get(follower) === count) return;
+    }
+    // An owner whose own store fails may need this very copy to take over.
+    if (follower.hasEnded || (follower.isMember && storeError() !== undefined)) return;
+    if (await this.report(follower, follower.failure()))
+      await sleep(timers, REPORT_AGAIN_MS, stopped);
+  }
+}

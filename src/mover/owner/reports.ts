@@ -1,0 +1,61 @@
+/**
+ * An owner's reports about its copies. When a node fails, thousands of ranges report at once, so the
+ * reports that come up during one call to a shard share the next.
+ */
+
+import type { GroupId, Revision } from "../../base/brands.ts";
+import type { CopyRefusal, CopyReport } from "../../wire/api.ts";
+import { ignoreRefusal, type MoverContext } from "../ports.ts";
+
+/** Short, so that a report does not arrive long after its cause has passed. */
+const DEADLINE_MS = 2_000;
+const REPORTS_MAX = 500;
+export const WHY_CHARS_MAX = 200;
+
+export interface Outcome {
+  /** undefined: the report was applied. */
+  readonly refused: CopyRefusal | undefined;
+  readonly revision: Revision;
+}
+
+interface Queued {
+  readonly report: CopyReport;
+  readonly resolve: (outcome: Outcome | undefined) => void;
+}
+
+export class Reports {
+  /** The shards that know the events of cluster version 4. */
+  readonly upgraded: Set<GroupId> = new Set();
+  readonly #with: MoverContext;
+  readonly #queues = new Map<GroupId, Queued[]>();
+
+  constructor(context: MoverContext) {
+    this.#with = context;
+  }
+
+  /** undefined: the directory did not answer. */
+  send(group: GroupId, full: CopyReport): Promise<Outcome | undefined> {
+    const report = { ...full, why: full.why?.slice(0, WHY_CHARS_MAX) };
+    return new Promise((resolve) => {
+      const queue = this.#queues.get(group);
+      if (queue === undefined) this.#drain(group, [{ report, resolve }]).catch(this.#with.warn);
+      else queue.push({ report, resolve });
+    });
+  }
+
+  async #drain(group: GroupId, queue: Queued[]): Promise<void> {
+    const { client, owner, stopped: signal } = this.#with;
+    this.#queues.set(group, queue);
+    while (queue.length > 0) {
+      const some = queue.splice(0, REPORTS_MAX);
+      const request = { owner, group, reports: some.map(({ report }) => report) };
+      const answer = await client.moves
+        .reportCopies(request, { signal, deadlineMs: DEADLINE_MS })
+        .catch(ignoreRefusal);
+      for (const [at, { resolve }] of some.entries()) {
+        resolve(answer && { refused: answer.refused[at], revision: answer.header.revision });
+      }
+    }
+    this.#queues.delete(group);
+  }
+}

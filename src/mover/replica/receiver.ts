@@ -1,0 +1,257 @@
+/**
+ * The receiving end of transfers: this node as a replica, or as the destination of a move. It
+ * believes the directory and not the sender about who owns a range (law 16), and it acknowledges
+ * only what is durable.
+ */
+
+import type { Epoch, Revision } from "../../base/brands.ts";
+import { type Span, spanContains, spanCovers, spansEqual } from "../../base/span.ts";
+import type { Descriptor } from "../../wire/api.ts";
+import { asBypassed, type HeldRange, type Holding, isComplete } from "../holding.ts";
+import type { Batch, Bundle, Confirm, Open, Question, Reply, Reset } from "../messages.ts";
+import { messageOf, type MoverContext } from "../ports.ts";
+import {
+  type Change,
+  isRangeMover,
+  isVoid,
+  type KeyRange,
+  namespaceOf,
+  type RangeMover,
+} from "../range-mover.ts";
+import { SpanIndex } from "../span-index.ts";
+import { keepIfPassedOver } from "../store/kept-copies.ts";
+import { touchedBy } from "../store/trail.ts";
+import { type Fork, isSameState } from "../version.ts";
+import { answer } from "./answers.ts";
+import type { Freshness } from "./owners.ts";
+
+const READERS_MS = 10_000;
+
+/** A session with the owner of a range. */
+export interface Inbound extends HeldRange, Freshness {
+  readonly id: string;
+  readonly epochFloor: Epoch | undefined;
+  readonly descriptor: Descriptor;
+  readonly open: Open;
+  sequence: number;
+  repliedAtMs: number;
+  /** The copy has been level with the owner in this session. */
+  wasLevel: boolean;
+  forks: readonly Fork[] | undefined;
+}
+
+export class Receiver {
+  readonly #with: MoverContext;
+  readonly #onSuperseded: (range: HeldRange, epoch: number) => void;
+  readonly #sessions = new Map<string, Inbound>();
+  readonly #byKey = new SpanIndex<Inbound>();
+  #sessionCount = 0;
+  #readAtMs = -Infinity;
+
+  /** `onSuperseded`: the directory says that another node owns the range under this epoch. */
+  constructor(context: MoverContext, onSuperseded: (range: HeldRange, epoch: number) => void) {
+    this.#with = context;
+    this.#onSuperseded = onSuperseded;
+  }
+
+  get hasReaders(): boolean {
+    return this.#with.clock.nowMs() - this.#readAtMs < READERS_MS;
+  }
+
+  /** Throws to refuse the request. */
+  async serve(
+    request: Reset | Batch | Confirm | Question,
+    callerId: string | undefined,
+  ): Promise<Reply> {
+    const session = this.session(request.session, callerId);
+    if (session === undefined) throw new Error("the session has ended");
+    if (!("sequence" in request)) return answer(this.#with, session, request);
+    return this.#with.holdings.locked(session, async () => {
+      if (!this.isLive(session) || request.sequence !== session.sequence + 1) {
+        throw new Error("the session has ended, or the request is out of order");
+      }
+      session.sequence++;
+      if (request.kind === "reset") await this.#reset(session);
+      else if (request.kind === "batch") await this.#apply(session, request);
+      else if (!(await this.#confirm(session, request))) return { kind: "notYet" };
+      session.repliedAtMs = this.#with.clock.nowMs();
+      return { kind: "done", hasReaders: this.hasReaders };
+    });
+  }
+
+  async serveAll({ batches }: Bundle, callerId: string | undefined): Promise<Reply> {
+    const served = batches.map((batch) =>
+      this.serve({ kind: "batch", ...batch }, callerId).then(() => undefined, messageOf),
+    );
+    return { kind: "bundled", refusals: await Promise.all(served) };
+  }
+
+  /** undefined: the session has ended, or belongs to another caller. */
+  session(id: string, callerId: string | undefined): Inbound | undefined {
+    const session = this.#sessions.get(id);
+    return callerId === undefined || session?.open.ownerId === callerId ? session : undefined;
+  }
+
+  /** The session that feeds a key, for a read from this copy. */
+  forRead(keyspace: string, key: Uint8Array): Inbound | undefined {
+    this.#readAtMs = this.#with.clock.nowMs();
+    return this.#byKey.at(keyspace, key);
+  }
+
+  /** After a split, a session for the whole range ends with the first session for a half. */
+  end({ keyspace, span }: KeyRange, namespace?: string): void {
+    for (const session of this.#byKey.overlapping(keyspace, span)) {
+      if (namespace !== undefined && session.namespace !== namespace) continue;
+      this.#sessions.delete(session.id);
+      this.#byKey.delete(keyspace, session);
+    }
+  }
+
+  /** A session also ends when this node stores a later epoch, as it does before it takes over. */
+  isLive({ id, keyspace, open, span }: Inbound): boolean {
+    const { epochs, stopped } = this.#with;
+    const isCurrent = epochs.highWater(keyspace, span) <= open.epoch;
+    return this.#sessions.has(id) && isCurrent && !stopped.aborted;
+  }
+
+  /** Writes nothing, so that a node with a full disk can still tell its data position. */
+  async open(open: Open): Promise<Reply> {
+    const { client, clock, copyTimeoutMs, epochs, holdings, isBusy, owner, stopped, tail } =
+      this.#with;
+    const { range: record } = await client.moves.getCopy(
+      { rangeId: open.rangeId, nodeId: owner.nodeId, copyId: open.copyId as Revision },
+      { deadlineMs: copyTimeoutMs, signal: stopped },
+    );
+    const { descriptor, epochFloor } = record;
+    const { epoch, keyspace, span } = descriptor;
+    const isOwner = descriptor.owner?.nodeId === open.ownerId && open.ownerId !== owner.nodeId;
+    if (!isOwner || epoch !== open.epoch || !spansEqual(span, open.span)) {
+      throw new Error(`the directory has another owner, epoch or span for range ${open.rangeId}`);
+    }
+    const range = { keyspace, span, namespace: namespaceOf({ keyspace, epochFloor }) };
+    this.#onSuperseded(range, epoch);
+    return holdings.locked(range, async () => {
+      if (isBusy(range)) throw new Error("a request from this node's time as owner still runs");
+      if (holdings.overlapping(range).some(({ since }) => since !== undefined)) await tail?.pull();
+      const known = holdings.within(range);
+      if (epochs.highWater(keyspace, span) > epoch || known.some((one) => one.epoch > epoch)) {
+        throw new Error(`epoch ${epoch} of range ${open.rangeId} is stale`);
+      }
+      this.end(range);
+      const { incarnation } = owner;
+      const id = `${incarnation}.${++this.#sessionCount}`;
+      const times = { repliedAtMs: clock.nowMs(), currentAtMs: -Infinity };
+      const state = { sequence: 0, wasLevel: false, forks: undefined, ...times };
+      const session = { id, ...range, epochFloor, descriptor, open, ...state };
+      this.#sessions.set(id, session);
+      this.#byKey.add(keyspace, session);
+      const copies = known.flatMap((one) => this.#asCopy(one, session) ?? []);
+      return { kind: "opened", session: id, incarnation, holdings: copies };
+    });
+  }
+
+  #asCopy(holding: Holding, { descriptor, open }: Inbound): Holding | undefined {
+    const { owner, tail } = this.#with;
+    // An owner of 0.2.0 can revert writes when it resumes a partial copy, so it is shown none.
+    if (!isComplete(holding)) return open.protocol === undefined ? undefined : holding;
+    const copy = { ...(tail?.sealed(holding) ?? holding), role: "copy" } as const;
+    // No other copy would have stayed in sync if a process without a mover had served the range.
+    const isMember = descriptor.replicas.some((one) => one.inSync && one.nodeId === owner.nodeId);
+    return holding.mayBeBypassed === true && !isMember ? asBypassed(copy) : copy;
+  }
+
+  get #store(): RangeMover {
+    const { store } = this.#with;
+    if (!isRangeMover(store)) throw new Error("this node's store replicates by itself");
+    return store;
+  }
+
+  async #reset(session: Inbound): Promise<void> {
+    const [store, { namespace, span }] = [this.#store, session];
+    session.currentAtMs = -Infinity;
+    session.wasLevel = false;
+    await this.#with.holdings.write(holdingOf(session, span, "dropping"));
+    await store.drop({ namespace, span });
+  }
+
+  async #apply(session: Inbound, batch: Batch): Promise<void> {
+    const { holdings, trails } = this.#with;
+    const store = this.#store;
+    const { catchUp, changes, from, nextKey, span, to } = batch;
+    checkInside(session, batch);
+    if (catchUp !== undefined && session.forks === undefined) {
+      await keepIfPassedOver(this.#with, session, catchUp.forks);
+      if (!this.isLive(session)) throw new Error("the session has ended");
+      session.forks = catchUp.forks;
+    }
+    session.wasLevel ||= catchUp?.isLevel ?? batch.isCurrent;
+    const { copyId, epoch, ownerId: nodeId } = session.open;
+    const version = catchUp?.base ?? { nodeId, epoch, from, to };
+    const known =
+      batch.isComplete && catchUp?.isLog !== false ? this.#copyOf(session, span) : undefined;
+    const isSame = changes.length === 0 && isSameState(known?.version, version);
+    const step = known &&
+      !isSame && { before: known.version, after: version, previous: known.trail };
+    const holding: Holding = {
+      ...holdingOf(session, span, batch.isComplete ? "copy" : "partial"),
+      version,
+      nextKey,
+      forks: session.forks,
+      trail: step ? trails.keep({ ...step, touched: touchedBy(changes) }) : known?.trail,
+      verifiedAt: session.wasLevel ? session.descriptor.descriptorRevision : known?.verifiedAt,
+    };
+    const isStored = isSame && known?.copyId === copyId && known.epoch === epoch;
+    if (isStored && spansEqual(known.span, span)) holdings.note(holding);
+    else await holdings.write(holding, changes, !batch.isComplete);
+    if (catchUp?.isLog === false && (await ignoresVoids(store, changes))) {
+      await this.#reset(session);
+      throw new Error("its store cannot replace a receipt, so it has to be copied afresh");
+    }
+    if (batch.isCurrent && batch.isComplete) session.currentAtMs = session.repliedAtMs;
+  }
+
+  /** The one complete holding that covers the span, if there is one. */
+  #copyOf({ namespace }: Inbound, span: Span): Holding | undefined {
+    const known = this.#with.holdings.at(namespace, span.startKey);
+    const isUsable = known !== undefined && isComplete(known) && spanCovers(known.span, span);
+    return isUsable ? this.#with.tail?.sealed(known) : undefined;
+  }
+
+  async #confirm(session: Inbound, { position }: Confirm): Promise<boolean> {
+    const { epochs, holdings, store } = this.#with;
+    if (isRangeMover(store)) throw new Error("this node's store does not replicate by itself");
+    const { descriptor, keyspace, open, span } = session;
+    const hasReached = await store.hasReached({ keyspace, span }, position, open.ownerId);
+    if (session.wasLevel) return hasReached;
+    if (hasReached) {
+      await epochs.remember([{ keyspace, span, epoch: descriptor.epoch }]);
+      session.wasLevel = true;
+    }
+    await holdings.write(holdingOf(session, span, hasReached ? "copy" : "partial"));
+    return hasReached;
+  }
+}
+
+function checkInside(session: Inbound, { changes, span }: Batch): void {
+  const isInside = changes.every(({ entries, namespace, receipt }) => {
+    const keyed = receipt === undefined ? entries : [...entries, receipt];
+    return namespace === session.namespace && keyed.every(({ key }) => spanContains(span, key));
+  });
+  if (!isInside || !spanCovers(session.span, span)) {
+    throw new Error("the owner's store sent a key from outside the range");
+  }
+}
+
+/** A store that was written for 0.2.0 may keep the first receipt of an id, and not the last. */
+async function ignoresVoids(store: RangeMover, changes: readonly Change[]): Promise<boolean> {
+  const latest = new Map(
+    changes.flatMap(({ receipt }) => (receipt ? [[receipt.id, receipt]] : [])),
+  );
+  const voided = [...latest.values()].filter(isVoid);
+  return !(await Promise.all(voided.map(({ id }) => store.receipt(id)))).every(isVoid);
+}
+
+function holdingOf(session: Inbound, span: Span, role: Holding["role"]): Holding {
+  const { keyspace, namespace, open } = session;
+  return { keyspace, namespace, span, role, epoch: open.epoch, copyId: open.copyId };
+}

@@ -1,0 +1,205 @@
+/**
+ * The tail: a node's one reader of its store's change log. It passes each write to the owned range
+ * that it belongs to, so a range that nobody writes costs nothing and never falls behind the log.
+ *
+ * It also knows where each owned range was last written, which is the owner's data position. A
+ * checkpoint stores those positions from time to time, and a restart reads the log from there.
+ */
+
+import { EMPTY_BYTES } from "../../base/bytes.ts";
+import { decode, encode, struct, text, uint } from "../../base/codec.ts";
+import { smallest } from "../../base/extremes.ts";
+import { spanContains, WHOLE_SPAN } from "../../base/span.ts";
+import { type Holding, SPAN } from "../holding.ts";
+import type { Holdings } from "../holdings.ts";
+import {
+  bytesOf,
+  type DataRange,
+  type Entry,
+  type LoggedChange,
+  type RangeMover,
+} from "../range-mover.ts";
+import { entryOf, PAGE_BYTES, pagesOf } from "./reading.ts";
+
+const NAMESPACE = "#positions";
+const RANGE = struct<DataRange>({ namespace: text, span: SPAN });
+/** The record under this name says up to which position the others are complete. */
+const CHECKPOINT: DataRange = { namespace: "", span: WHOLE_SPAN };
+/** A small part of the default log, so that the log still reaches the checkpoint after a crash. */
+const CHECKPOINT_BYTES = 4 * PAGE_BYTES;
+const RECORD_BYTES = 512;
+
+/** Called before `wroteAt` advances. undefined: the log has lost changes that nobody has read. */
+export type Listener = (change: LoggedChange | undefined) => void;
+
+export class Tail {
+  readonly store: RangeMover;
+  /** No mover had used this store when the process started. */
+  wasBlank = false;
+  /** Sees every change first, and returns what is to be replicated of it. */
+  screen: (change: LoggedChange) => LoggedChange = (change) => change;
+  readonly #holdings: Holdings;
+  readonly #nodeId: string;
+  readonly #onCheckpointDue: () => void;
+  /** By namespace: how far the log has been read. */
+  readonly #cursors = new Map<string, number>();
+  readonly #listeners = new WeakMap<Holding, Listener>();
+  #unsaved = new Set<Holding>();
+  #unsavedBytes = 0;
+  #lastPull: Promise<void> = Promise.resolve();
+  #isQueued = false;
+
+  constructor(store: RangeMover, holdings: Holdings, nodeId: string, onCheckpointDue: () => void) {
+    this.store = store;
+    this.#holdings = holdings;
+    this.#nodeId = nodeId;
+    this.#onCheckpointDue = onCheckpointDue;
+  }
+
+  /**
+   * Stores the final version of what the last process owned. This must come before any other write:
+   * a store that was rolled back gives the same log positions to different changes.
+   */
+  async recover(): Promise<void> {
+    const holdings = this.#holdings;
+    const entries: Entry[] = [];
+    let checkpoint = 0;
+    for await (const page of pagesOf(this.store, { namespace: NAMESPACE, span: WHOLE_SPAN })) {
+      for (const { key, value = EMPTY_BYTES } of page) {
+        const [range, at] = [decode(RANGE, key), decode(uint, value)];
+        if (!range.ok || !at.ok) {
+          throw new Error(`the store's namespace ${NAMESPACE} cannot be read; use an empty store`);
+        }
+        entries.push({ key, value: undefined });
+        if (range.value.namespace === CHECKPOINT.namespace) checkpoint = at.value;
+        for (const one of holdings.overlapping(range.value)) this.#wrote(one, at.value, undefined);
+      }
+    }
+    this.wasBlank = entries.length + holdings.all().length === 0;
+    const owned = holdings.all().filter(({ since }) => since !== undefined);
+    for (const { namespace } of owned) this.#cursors.set(namespace, checkpoint);
+    await this.pull();
+    await Promise.all(owned.map((one) => holdings.write(this.sealed(one))));
+    this.#cursors.clear();
+    this.#unsaved.clear();
+    entries.push(toEntry(CHECKPOINT, checkpoint));
+    await this.store.apply([{ namespace: NAMESPACE, entries }]);
+  }
+
+  position(namespace: string): number {
+    return this.#cursors.get(namespace) ?? 0;
+  }
+
+  /** Includes the namespace from now on, and pulls. */
+  async follow(namespace: string): Promise<void> {
+    if (!this.#cursors.has(namespace)) {
+      const end = await this.store.changes(
+        { namespace, span: WHOLE_SPAN },
+        Number.MAX_SAFE_INTEGER,
+        1,
+      );
+      if (!this.#cursors.has(namespace)) this.#cursors.set(namespace, end.position);
+    }
+    await this.pull();
+  }
+
+  listen(holding: Holding, listener: Listener): void {
+    this.#listeners.set(holding, listener);
+  }
+
+  /** Resolves when every write so far has been passed on. Concurrent callers share one read. */
+  pull(): Promise<void> {
+    if (this.#isQueued) return this.#lastPull;
+    this.#isQueued = true;
+    const read = async (): Promise<void> => {
+      this.#isQueued = false;
+      for (const namespace of this.#cursors.keys()) await this.#read(namespace);
+    };
+    this.#lastPull = this.#lastPull.then(read, read);
+    return this.#lastPull;
+  }
+
+  /** The holding with the version that it had at the last pull, and without `since`. */
+  sealed(holding: Holding): Holding {
+    const { epoch, namespace, since, version: before, wroteAt: from } = holding;
+    if (since === undefined) return holding;
+    const rest = { ...holding, since: undefined, wroteAt: undefined };
+    if (from === undefined) return rest;
+    const after = {
+      nodeId: this.#nodeId,
+      epoch,
+      from,
+      to: Math.max(from, this.position(namespace)),
+    };
+    const trail = { before, after, touched: since.position, previous: holding.trail };
+    return { ...rest, version: after, trail };
+  }
+
+  /** Reads the log, writes and reads back, so it also serves as a probe of the store. */
+  async checkpoint(): Promise<void> {
+    await this.pull();
+    const saved = [...this.#unsaved];
+    this.#unsaved = new Set();
+    this.#unsavedBytes = 0;
+    const cursors = [...this.#cursors.values()];
+    const mark = toEntry(CHECKPOINT, cursors.length === 0 ? 0 : smallest(cursors));
+    const entries = [...saved.map((one) => toEntry(one, one.wroteAt ?? 0)), mark];
+    try {
+      await this.store.apply([{ namespace: NAMESPACE, entries }]);
+    } catch (error) {
+      this.#unsaved = new Set([...saved, ...this.#unsaved]);
+      throw error;
+    }
+    await entryOf(this.store, NAMESPACE, mark.key);
+  }
+
+  async #read(namespace: string): Promise<void> {
+    const range = { namespace, span: WHOLE_SPAN };
+    for (let isDone = false; !isDone;) {
+      const after = this.position(namespace);
+      const { backlogBytes, changes, isTruncated, position } = await this.store.changes(
+        range,
+        after,
+        CHECKPOINT_BYTES,
+      );
+      if (isTruncated) {
+        const lostUpTo = (changes[0]?.position ?? position + 1) - 1;
+        for (const one of this.#holdings.overlapping(range)) this.#wrote(one, lostUpTo, undefined);
+      }
+      for (const change of changes) this.#route(this.screen(change));
+      this.#cursors.set(namespace, position);
+      this.#unsavedBytes +=
+        bytesOf(changes) + (RECORD_BYTES * (position - after)) / this.#cursors.size;
+      isDone = backlogBytes === 0;
+    }
+    if (this.#unsavedBytes > CHECKPOINT_BYTES) this.#onCheckpointDue();
+  }
+
+  #route(change: LoggedChange): void {
+    const { entries, namespace, position, receipt } = change;
+    const keyed = receipt === undefined ? entries : [...entries, receipt];
+    const touched = new Set(keyed.map(({ key }) => this.#holdings.at(namespace, key)));
+    for (const holding of touched) {
+      if (holding?.since === undefined) continue;
+      this.#wrote(holding, position, touched.size === 1 ? change : partIn(holding, change));
+    }
+  }
+
+  #wrote(holding: Holding, position: number, change: LoggedChange | undefined): void {
+    if (holding.since === undefined || position <= (holding.wroteAt ?? holding.since.position))
+      return;
+    this.#listeners.get(holding)?.(change);
+    holding.wroteAt = position;
+    this.#unsaved.add(holding);
+  }
+}
+
+function partIn({ span }: DataRange, change: LoggedChange): LoggedChange {
+  const entries = change.entries.filter(({ key }) => spanContains(span, key));
+  const hasReceipt = change.receipt !== undefined && spanContains(span, change.receipt.key);
+  return { ...change, entries, receipt: hasReceipt ? change.receipt : undefined };
+}
+
+function toEntry(range: DataRange, position: number): Entry {
+  return { key: encode(RANGE, range), value: encode(uint, position) };
+}

@@ -1,0 +1,54 @@
+/**
+ * What a node's holdings prove to the seat and to a restored cluster (laws 17 and 31).
+ */
+
+import type { Epoch } from "../../base/brands.ts";
+import { smallest } from "../../base/extremes.ts";
+import type { EpochMemory } from "../../fence/epochs/epochs.ts";
+import type { RangeRecord } from "../../wire/api.ts";
+import { epochMarks } from "../epoch-marks.ts";
+import { gapsIn, isComplete } from "../holding.ts";
+import type { MoverContext } from "../ports.ts";
+import { namespaceOf } from "../range-mover.ts";
+
+type Memory = Pick<MoverContext, "epochs" | "holdings" | "tail">;
+
+/**
+ * The epoch that the node's data of a granted range has reached. A complete copy proves the epoch
+ * that it followed, and a partial or dropped one proves nothing, whatever the node owned before.
+ */
+export function provenEpoch({ epochs, holdings, tail }: Memory, record: RangeRecord): Epoch {
+  const { keyspace, replicas, span } = record.descriptor;
+  const namespace = namespaceOf({ keyspace, epochFloor: record.epochFloor });
+  const known = holdings.within({ namespace, span });
+  // Data from before the node had a mover has no holding. A range that has been copied must have.
+  const memberCount = replicas.filter(({ inSync }) => inSync).length;
+  const needsHolding = tail !== undefined && memberCount > (tail.wasBlank ? 0 : 1);
+  const gaps = gapsIn(
+    span,
+    known.map((one) => one.span),
+  );
+  return smallest([
+    ...gaps.map((gap) => (needsHolding ? 0 : epochs.lowWater(keyspace, gap))),
+    ...known.map((one) =>
+      isComplete(one) ? Math.max(one.epoch, epochs.lowWater(keyspace, one.span)) : 0,
+    ),
+  ]) as Epoch;
+}
+
+/** The node's epoch memory, whose marks also tell of the copies and their data positions. */
+export function withCopies({ epochs, holdings, tail }: Memory): EpochMemory {
+  const copies = (): Parameters<typeof epochMarks>[1] =>
+    holdings.all().flatMap((holding) => {
+      const { role } = holding;
+      const version = isComplete(holding) ? tail?.sealed(holding).version : undefined;
+      const position = version && { epoch: version.epoch as Epoch, offset: version.to };
+      return role === "kept" ? [] : [{ ...holding, role, position }];
+    });
+  return {
+    remember: (used) => epochs.remember(used),
+    highWater: (keyspace, span) => epochs.highWater(keyspace, span),
+    lowWater: (keyspace, span) => epochs.lowWater(keyspace, span),
+    ...(epochs.marks && { marks: () => epochMarks(epochs.marks?.() ?? [], copies()) }),
+  };
+}

@@ -1,0 +1,28 @@
+/**
+ * A wrapper that marks the errors of the node's own store, so that no replica is blamed for them.
+ */
+
+import type { RangeMover } from "../range-mover.ts";
+
+export class StoreError extends Error {
+  override readonly name = "StoreError";
+}
+
+export function watchedStore(store: RangeMover, onError: () => void): RangeMover {
+  const watched = async <T>(work: () => Promise<T>): Promise<T> => {
+    try {
+      return await work();
+    } catch (cause) {
+      onError();
+      throw new StoreError(`the node's store failed: ${String(cause)}`, { cause });
+    }
+  };
+  return {
+    snapshot: (range, maxBytes) => watched(() => store.snapshot(range, maxBytes)),
+    changes: (range, after, maxBytes) => watched(() => store.changes(range, after, maxBytes)),
+    apply: (changes) => watched(() => store.apply(changes)),
+    drop: (range) => watched(() => store.drop(range)),
+    receipt: (id) => watched(() => store.receipt(id)),
+    sizeBytes: (range) => watched(async () => (await store.sizeBytes?.(range)) ?? 0),
+  };
+}
