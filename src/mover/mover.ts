@@ -191,10 +191,13 @@ export class Mover implements RangeCopies {
     return (await this.#tenures.get(record.descriptor.rangeId)?.handOver(record, ask)) ?? KEPT;
   }
 
-  /** Completes "range R ...", and says why a handler must not run now. undefined: it may. */
+  isReady(rangeId: string): boolean {
+    return this.#tenures.get(rangeId)?.isReady === true;
+  }
+
+  /** See `Tenure.obstacle`. */
   obstacle(rangeId: string, isWrite: boolean): string | undefined {
-    const tenure = this.#tenures.get(rangeId);
-    return tenure === undefined ? "is still being prepared here" : tenure.obstacle(isWrite);
+    return this.#tenures.get(rangeId)?.obstacle(isWrite);
   }
 
   /** Runs a handler. Until it ends, its keys are not handed over, overwritten or dropped. */

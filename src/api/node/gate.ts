@@ -36,6 +36,7 @@ import type { OwnedRanges } from "./owned-ranges.ts";
 import { Rejection, type RequestContext, type RunOptions, type Some } from "./request.ts";
 
 const NOT_READY_RETRY_MS = 20;
+const FAULT_RETRY_MS = 100;
 /** Attempts of one operation that may wait for its handler together. */
 const WAITERS_MAX = 8;
 
@@ -148,11 +149,18 @@ export class Gate {
       if (!admitted.ok) return admitted;
       admissions.push(admitted.value);
       const { rangeId } = admitted.value.descriptor;
-      const obstacle =
-        isKnown && ranges.isReady(rangeId)
-          ? moving?.mover.obstacle(rangeId, options.readOnly !== true)
-          : "is still being prepared here";
-      if (obstacle) return notReady(`range ${rangeId} ${obstacle}; try it again`, { rangeId });
+      const obstacle = moving?.mover.obstacle(rangeId, options.readOnly !== true);
+      if (obstacle !== undefined) {
+        const metadata = { rangeId, cause: "copies" };
+        return notReady(
+          `range ${rangeId} ${obstacle}; see \`cadastre status\``,
+          metadata,
+          FAULT_RETRY_MS,
+        );
+      }
+      if (!isKnown || !ranges.isReady(rangeId) || moving?.mover.isReady(rangeId) === false) {
+        return notReady(`range ${rangeId} is still being prepared here; try it again`, { rangeId });
+      }
       const fenceToken = admitted.value.fenceToken();
       const readOnly = options.readOnly === true || undefined;
       contexts.push(contextOf(claim, { position, rangeId, fenceToken, operationId, readOnly }));
@@ -284,8 +292,12 @@ function contextOf(
   return { keyspace, epochFloor, key: keyToText(key), keyBytes: key, ...facts };
 }
 
-function notReady(message: string, metadata: Record<string, string>): Result<never, Refusal> {
-  return failed(localRefusal("TRANSIENT", message, { metadata, retryAfterMs: NOT_READY_RETRY_MS }));
+function notReady(
+  message: string,
+  metadata: Record<string, string>,
+  retryAfterMs = NOT_READY_RETRY_MS,
+): Result<never, Refusal> {
+  return failed(localRefusal("TRANSIENT", message, { metadata, retryAfterMs }));
 }
 
 /** Valid UTF-8 never decodes to a lone surrogate, so escaping with them keeps all keys apart. */

@@ -100,7 +100,7 @@ export class Tenure implements FollowedRange {
     for (const follower of this.members.followers) follower.updateVouch();
   }
 
-  /** Completes "range R ...", and says why a handler must not run now. undefined: it may. */
+  /** Completes "range R ...", with a fault that keeps the handler from running, if there is one. */
   obstacle(isWrite: boolean): string | undefined {
     const { fellows } = this.members;
     if (fellows.length > 0 && this.#with.storeError() !== undefined && isWrite) {
@@ -108,8 +108,7 @@ export class Tenure implements FollowedRange {
     }
     if (this.isReady) return isWrite ? this.members.obstacleToWrites() : undefined;
     for (const follower of fellows) follower.link.hurry(follower);
-    if (this.hasEnded || !fellows.some(({ link }) => link.isLost))
-      return "is still being prepared here";
+    if (this.hasEnded || !fellows.some(({ link }) => link.isLost)) return undefined;
     const names = fellows.map(({ name }) => name.nodeId).join(" or ");
     return `waits to compare its data with ${names}, because its owner has restarted`;
   }
