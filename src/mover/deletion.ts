@@ -8,7 +8,7 @@ import { gapsIn, type HeldRange, isComplete } from "./holding.ts";
 import type { MoverContext } from "./ports.ts";
 import type { KeyRange } from "./range-mover.ts";
 import { keepIfPassedOver, keptPrefix } from "./store/kept-copies.ts";
-import type { Fork } from "./version.ts";
+import { type Fork, UNWRITTEN } from "./version.ts";
 
 export interface DeletionParts extends MoverContext {
   /** Whether the node was granted any key of the range under an epoch above this revision. */
@@ -49,10 +49,13 @@ function namespacesOf(
 
 async function forksOfOwner(
   parts: DeletionParts,
-  { keeper }: Deletion,
+  { deletionId, isPurge, keeper, namespace }: Deletion,
   range: HeldRange,
 ): Promise<readonly Fork[] | undefined> {
-  if (!keeper || !parts.tail || !parts.holdings.overlapping(range).some(isComplete)) return [];
+  const hasCopy = parts.tail !== undefined && parts.holdings.overlapping(range).some(isComplete);
+  if (!hasCopy || isPurge === true || namespace === undefined) return [];
+  // Nobody vouches for the data, as after an accepted loss, so this copy may be the last one.
+  if (keeper === undefined) return [{ span: range.span, base: UNWRITTEN, epoch: deletionId }];
   try {
     const reply = await exchange(parts, keeper, { kind: "forks", ...range }, parts.copyTimeoutMs);
     return expectReply("forks", reply).forks;

@@ -169,3 +169,19 @@ test.each([1, 3])(
     }
   },
 );
+
+test("an owner's failed write that shows up when its store recovers is taken back", async () => {
+  const world = await MoverWorld.start("abc", SAFE);
+  await world.append("apple", "1");
+  const store = world.store("a");
+  const apply = store.apply.bind(store);
+  vi.spyOn(store, "apply").mockImplementationOnce((changes) => {
+    store.write({
+      namespace: "kv",
+      entries: [{ key: utf8ToBytes("ghost"), value: utf8ToBytes("?") }],
+    });
+    return apply(changes);
+  });
+  await world.move("b");
+  expect(world.contents("a")).toEqual({ apple: "1" });
+});

@@ -177,3 +177,18 @@ test("a replica that is rolled back while its range is idle gets the differing k
   await expectEverywhere(world, world.contents("b"));
   expect([world.keysSentTo("c"), world.resetsOf("c")]).toEqual([["big7"], 0]);
 });
+
+test("a copy whose deletion was ordered is kept if it has become the last one", async () => {
+  const world = await MoverWorld.start("ab");
+  await world.append("apple", "1");
+  const move = await world.startMove("b", { settleMs: 500 });
+  await world.reached(move, "settle");
+  await world.kill("a");
+  await world.reached(move, "cleanup");
+  await world.kill("b");
+  await world.pass(15_000);
+  await world.cadastre.client.ownership.removeNode({ nodeId: "b", acceptDataLoss: true });
+  (await world.start("a")).on("warning", () => {});
+  await world.until(() => world.contents("a")["apple"] === undefined);
+  expect(await world.findings()).toEqual(["a keptCopy"]);
+});

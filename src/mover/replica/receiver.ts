@@ -114,10 +114,9 @@ export class Receiver {
     return this.#sessions.has(id) && isCurrent && !stopped.aborted;
   }
 
-  /** Writes nothing, so that a node with a full disk can still tell its data position. */
+  /** A node with a full disk still tells its data position, which a restarted owner may need. */
   async open(open: Open): Promise<Reply> {
-    const { client, clock, copyTimeoutMs, epochs, holdings, isBusy, owner, stopped, tail } =
-      this.#with;
+    const { client, clock, copyTimeoutMs, epochs, holdings, isBusy, owner, stopped } = this.#with;
     const { range: record } = await client.moves.getCopy(
       { rangeId: open.rangeId, nodeId: owner.nodeId, copyId: open.copyId as Revision },
       { deadlineMs: copyTimeoutMs, signal: stopped },
@@ -132,7 +131,7 @@ export class Receiver {
     this.#onSuperseded(range, epoch);
     return holdings.locked(range, async () => {
       if (isBusy(range)) throw new Error("a request from this node's time as owner still runs");
-      if (holdings.overlapping(range).some(({ since }) => since !== undefined)) await tail?.pull();
+      const isFinal = await this.#finishOwnWrites(range);
       const known = holdings.within(range);
       if (epochs.highWater(keyspace, span) > epoch || known.some((one) => one.epoch > epoch)) {
         throw new Error(`epoch ${epoch} of range ${open.rangeId} is stale`);
@@ -143,11 +142,26 @@ export class Receiver {
       const times = { repliedAtMs: clock.nowMs(), currentAtMs: -Infinity };
       const state = { sequence: 0, wasLevel: false, forks: undefined, ...times };
       const session = { id, ...range, epochFloor, descriptor, open, ...state };
-      this.#sessions.set(id, session);
-      this.#byKey.add(keyspace, session);
+      if (isFinal) {
+        this.#sessions.set(id, session);
+        this.#byKey.add(keyspace, session);
+      }
       const copies = known.flatMap((one) => this.#asCopy(one, session) ?? []);
       return { kind: "opened", session: id, incarnation, holdings: copies };
     });
+  }
+
+  /**
+   * Whether the tail has seen all that this node wrote as the range's owner. A handler's failed write
+   * may show only when the store has recovered, and a successful write proves that it has.
+   */
+  async #finishOwnWrites(range: HeldRange): Promise<boolean> {
+    const { holdings, tail } = this.#with;
+    const owned = holdings.overlapping(range).find(({ since }) => since !== undefined);
+    if (owned === undefined) return true;
+    const [written] = await Promise.allSettled([holdings.write(owned)]);
+    await tail?.pull();
+    return written.status === "fulfilled";
   }
 
   #asCopy(holding: Holding, { descriptor, open }: Inbound): Holding | undefined {
