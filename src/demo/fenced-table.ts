@@ -31,8 +31,7 @@ import {
 import type { PutAnswer, Store, Write } from "./store.ts";
 
 export class FencedTable implements Store, EpochMemory {
-  /** Also for replicated/level-store.ts, which keeps its values in the same form. */
-  readonly db: Level<string, string>;
+  readonly #db: Level<string, string>;
   readonly #epochs = new EpochMap();
   /**
    * Writes go one by one: what was checked before a batch still holds when that is written. Once
@@ -41,7 +40,7 @@ export class FencedTable implements Store, EpochMemory {
   #lastWrite: Promise<unknown> = Promise.resolve();
 
   private constructor(db: Level<string, string>) {
-    this.db = db;
+    this.#db = db;
   }
 
   /** LevelDB's lock keeps other processes out. */
@@ -62,7 +61,7 @@ export class FencedTable implements Store, EpochMemory {
     if (this.#judge(token, key) === undefined) await this.remember([token]);
     const stale = this.#judge(token, key);
     if (stale !== undefined) return failed(stale);
-    const value = await this.db.get(valueKey(token, key));
+    const value = await this.#db.get(valueKey(token, key));
     return ok(value === undefined ? undefined : Buffer.from(value, "base64"));
   }
 
@@ -70,7 +69,7 @@ export class FencedTable implements Store, EpochMemory {
     return this.#inTurn(async () => {
       const stale = this.#judge(token, key);
       if (stale !== undefined) return failed(stale);
-      const earlier = await this.earlierAnswer(operation);
+      const earlier = earlierAnswer(operation, await this.#db.get(operationKey(operation)));
       if (earlier !== undefined) return earlier;
 
       const { epoch } = token;
@@ -108,7 +107,7 @@ export class FencedTable implements Store, EpochMemory {
 
   async close(): Promise<void> {
     await Promise.allSettled([this.#lastWrite]);
-    await this.db.close();
+    await this.#db.close();
   }
 
   /** By key and not by range: ranges are split and merged, and the key stays. */
@@ -119,18 +118,8 @@ export class FencedTable implements Store, EpochMemory {
     return refusal("STALE_EPOCH", `stale epoch ${epoch}, current is ${current}`, { metadata });
   }
 
-  /** What a repeated operation is answered with; undefined: it is a new one. */
-  async earlierAnswer(operation: OperationId): Promise<Result<PutAnswer, Refusal> | undefined> {
-    const text = await this.db.get(operationKey(operation));
-    if (text === undefined) return undefined;
-    const last = JSON.parse(text) as { readonly sequence: number; readonly epoch: number };
-    if (operation.sequence > last.sequence) return undefined;
-    if (operation.sequence === last.sequence) return ok({ epoch: last.epoch, replayed: true });
-    return failed(refusal("EXPIRED_ID", "its client has since sent later writes; read the value"));
-  }
-
   #batchOf({ drop, put }: EpochMapChange): ReturnType<Level<string, string>["batch"]> {
-    const batch = this.db.batch();
+    const batch = this.#db.batch();
     for (const old of drop) batch.del(`epoch/${spanKey(old)}`);
     for (const next of put) batch.put(`epoch/${spanKey(next)}`, epochToText(next));
     return batch;
@@ -141,6 +130,32 @@ export class FencedTable implements Store, EpochMemory {
     this.#lastWrite = written;
     return written;
   }
+}
+
+/** What a repeated operation is answered with; undefined: it is a new one. */
+export type EarlierAnswers = (operation: OperationId) => Result<PutAnswer, Refusal> | undefined;
+
+/** Reads each client's last write from a table that is not open. The folder need not exist. */
+export async function readEarlierAnswers(folder: string): Promise<EarlierAnswers> {
+  const db = new Level<string, string>(folder);
+  await db.open();
+  try {
+    const last = new Map(await db.iterator({ gt: "operation/", lt: "operation0" }).all());
+    return (operation) => earlierAnswer(operation, last.get(operationKey(operation)));
+  } finally {
+    await db.close();
+  }
+}
+
+function earlierAnswer(
+  operation: OperationId,
+  text: string | undefined,
+): ReturnType<EarlierAnswers> {
+  if (text === undefined) return undefined;
+  const last = JSON.parse(text) as { readonly sequence: number; readonly epoch: number };
+  if (operation.sequence > last.sequence) return undefined;
+  if (operation.sequence === last.sequence) return ok({ epoch: last.epoch, replayed: true });
+  return failed(refusal("EXPIRED_ID", "its client has since sent later writes; read the value"));
 }
 
 /** A keyspace that took a deleted one's name has another floor, so it sees none of its values. */

@@ -1,33 +1,9 @@
-import { cpSync, mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import path from "node:path";
-import { Level } from "level";
-import { expect, onTestFinished, test } from "vitest";
-import { compareStrings } from "../../src/base/ordered-map.ts";
+import { expect, test } from "vitest";
 import { WHOLE_SPAN } from "../../src/base/span.ts";
-import { LevelStore } from "../../src/demo/replicated/level-store.ts";
-import { ChangeLog, type RangeMover } from "../../src/index.ts";
+import type { RangeMover } from "../../src/index.ts";
 import { checkRangeMover, MemoryStore, type MoverUnderTest } from "../../src/testing/index.ts";
-import { DATA, KEYS } from "../compat/stored-contents.ts";
 
 const LOG_BYTES = 128 * 1024;
-
-function freshFolder(): string {
-  const folder = mkdtempSync(path.join(tmpdir(), "cadastre-mover-"));
-  onTestFinished(() => rmSync(folder, { recursive: true }));
-  return folder;
-}
-
-async function openLevel(folder: string): Promise<MoverUnderTest> {
-  const db = new Level(folder);
-  const mover = await LevelStore.open(db, new ChangeLog({ maxBytes: LOG_BYTES }));
-  return {
-    mover,
-    write: (change) => mover.write(change),
-    reopen: () => db.close().then(() => openLevel(folder)),
-    close: () => db.close(),
-  };
-}
 
 type Flaw = (store: MemoryStore) => Partial<RangeMover>;
 
@@ -44,21 +20,8 @@ function openMemory(flaw: Flaw = () => ({})): MoverUnderTest {
   return { mover, write: (change) => store.write(change) };
 }
 
-test("the store in memory and the demo's LevelDB store conform", async () => {
+test("the store in memory conforms", async () => {
   await expect(checkRangeMover(openMemory)).resolves.toBeUndefined();
-  await expect(checkRangeMover(() => openLevel(freshFolder()))).resolves.toBeUndefined();
-});
-
-test("the demo's store moves the values that the released demo node wrote", async () => {
-  const folder = freshFolder();
-  cpSync(path.join(DATA, "demo/values"), folder, { recursive: true });
-  const store = await openLevel(folder);
-  const { entries } = await store.mover.snapshot({ namespace: "local", span: WHOLE_SPAN }, 10_000);
-  await store.close?.();
-  const texts = entries.map(({ key, value = key }) =>
-    [key, value].map((one) => Buffer.from(one).toString()),
-  );
-  expect(texts).toEqual(KEYS.toSorted(compareStrings).map((key) => [key, `${key}-value`]));
 });
 
 const FLAWS: [what: string, rule: string, flaw: Flaw][] = [

@@ -49,7 +49,7 @@ export function demoCommand(world: VerbWorld): CommandModule {
 function registerTour(demo: Command, world: VerbWorld, context: CliContext): void {
   const tour = demo
     .command("tour")
-    .description("Kill, add and drain nodes and move a range under load (exit 0: no write lost).")
+    .description("Kill and add nodes, move data, lose a disk under load (exit 0: no write lost).")
     .option("--base-port <port>", "first of 23 ports (default: as before, else 7800)", parsePort)
     .option("--data-dir <dir>", "data directory (default: a temporary one)")
     .action(async (options: TourOptions) => {

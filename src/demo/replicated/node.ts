@@ -4,22 +4,21 @@
  */
 
 import path from "node:path";
+import { failed, type Refusal, refusal, type Result } from "../../client/index.ts";
 import {
   type Cadastre,
   type ForwardTarget,
   type JoinOptions,
-  namespaceOf,
   ok,
-  receiptOf,
   Rejection,
   type RequestContext,
   type StorageNode,
 } from "../../index.ts";
+import { type LevelStore, openLevelStore } from "../../level/index.ts";
 import { type NodeStub, NodeStubs } from "../client.ts";
-import { FencedTable } from "../fenced-table.ts";
+import { type EarlierAnswers, readEarlierAnswers } from "../fenced-table.ts";
 import type { PutAnswer, Write } from "../store.ts";
 import { type Claim, type KeyValueService, serveKeyValue } from "../wire.ts";
-import { LevelStore } from "./level-store.ts";
 
 /** More are refused at once: an owner that only queues them looks dead to its clients. */
 const IN_FLIGHT_MAX = 128;
@@ -36,25 +35,32 @@ export async function startReplicatedNode(
   cadastre: Cadastre,
   options: JoinOptions & { readonly dataDir: string },
 ): Promise<ReplicatedNode> {
-  // The table keeps the fencing high-water marks, in the same database as the values.
-  const table = await FencedTable.open(path.join(options.dataDir, "values"));
+  const folder = path.join(options.dataDir, "values");
+  // Version 0.1.0 had no receipts, and kept the last write of each client instead.
+  const earlierAnswers = await readEarlierAnswers(folder);
+  const store = await openLevelStore(folder);
   const peers = new NodeStubs();
   let node: StorageNode | undefined;
   try {
-    const mover = await LevelStore.open(table.db);
-    node = await cadastre.join({ maxInFlight: IN_FLIGHT_MAX, ...options, mover, epochs: table });
+    node = await cadastre.join({
+      maxInFlight: IN_FLIGHT_MAX,
+      ...options,
+      mover: store,
+      epochs: store.epochs,
+    });
     const joined = node;
-    const server = await serveKeyValue(serviceOf(node, mover, table, peers), options.address);
+    const service = serviceOf(node, store, earlierAnswers, peers);
+    const server = await serveKeyValue(service, options.address);
     const close = async (): Promise<void> => {
       await joined.leave();
       await new Promise((resolve) => server.tryShutdown(resolve));
       peers.close();
-      await table.close();
+      await store.close();
     };
     return { node, close };
   } catch (error) {
     await node?.leave({ timeoutMs: 1 });
-    await table.close();
+    await store.close();
     throw error;
   }
 }
@@ -62,30 +68,33 @@ export async function startReplicatedNode(
 function serviceOf(
   node: StorageNode,
   store: LevelStore,
-  table: FencedTable,
+  earlierAnswers: EarlierAnswers,
   peers: NodeStubs,
 ): KeyValueService {
   const checkOrder = orderOfWrites();
   const put = async (context: RequestContext, write: Write): Promise<PutAnswer> => {
-    // The table knows the last write of each client from before this store had receipts.
-    const earlier = await table.earlierAnswer(write.operation);
+    const earlier = earlierAnswers(write.operation);
     if (earlier?.ok === false) throw new Rejection(earlier.error.reason, earlier.error.message);
     if (earlier !== undefined) return earlier.value;
     checkOrder(write);
-    const answer = { epoch: context.fenceToken.epoch, replayed: false };
-    const receipt = receiptOf(context, answer);
-    const entries = [{ key: write.key, value: write.value }];
-    await store.write({ namespace: namespaceOf(context), entries, receipt });
-    return answer;
+    const result = { epoch: context.fenceToken.epoch, replayed: false };
+    return store.put(context, write.value, { result });
+  };
+  // `run` rethrows unexpected errors, such as a failed read. They must not end the process.
+  const internal = (error: unknown): Result<never, Refusal> => {
+    node.emit("warning", error instanceof Error ? error : new Error(String(error)));
+    return failed(refusal("INTERNAL", "the store failed; see the storage node's log"));
   };
   // Clients of this service put a key's hash in front of it themselves, hence `isPosition`.
   return {
     get: (claim, key) =>
-      node.run({ ...claim, key }, (context) => store.get(namespaceOf(context), key), {
-        isPosition: true,
-        readOnly: true,
-        forward: (to) => peers.at(to.address).get(onward(claim, to), key, to.timeoutMs),
-      }),
+      node
+        .run({ ...claim, key }, (context) => store.get(context), {
+          isPosition: true,
+          readOnly: true,
+          forward: (to) => peers.at(to.address).get(onward(claim, to), key, to.timeoutMs),
+        })
+        .catch(internal),
     put: async (claim, write) => {
       // A repeat is answered from its receipt, and reaches neither function.
       let isRepeat = true;
@@ -98,7 +107,9 @@ function serviceOf(
         return peers.at(to.address).put(onward(claim, to), write, to.timeoutMs);
       };
       const request = { ...claim, key: write.key, operationId: write.operation };
-      const result = await node.run(request, handler, { isPosition: true, forward });
+      const result = await node
+        .run(request, handler, { isPosition: true, forward })
+        .catch(internal);
       return result.ok && isRepeat ? ok({ ...result.value, replayed: true }) : result;
     },
   };

@@ -79,7 +79,7 @@ test.each(Object.entries(SPECS))(
       const { stdout, stderr } = await run(app, process.execPath, "example.mjs");
       printed.push(stdout + stderr);
     }
-    expect(printed).toEqual(["200 hello apple\n", "red\n", "", "failed over\n"]);
+    expect(printed).toEqual(["200 hello apple\n", "red\n", "green\n", "", "failed over\n"]);
   },
   INSTALL_TIMEOUT_MS,
 );

@@ -11,7 +11,7 @@ const PORT_OFFSETS = Array.from({ length: 23 }, (_, offset) => offset);
 
 afterEach(cleanUp);
 
-test("the demo narrates a kill, a join, a drain and a move, and loses no write", async () => {
+test("the demo narrates a kill, a join, a drain, a move and a lost disk, and loses no write", async () => {
   const [port, folder] = [await freeBasePort(PORT_OFFSETS), freshFolder()];
   const demo = start(BOOTSTRAP, ["demo", "--base-port", String(port), "--data-dir", folder]);
   expect(await demo.ended, demo.output()).toEqual({ code: 0, signal: null });
@@ -21,6 +21,8 @@ test("the demo narrates a kill, a join, a drain and a move, and loses no write",
   expect(demo.output()).toMatch(/Read back [1-9][\d,]* acknowledged writes: 0 lost\. 0 failed/);
   expect(demo.output()).toMatch(/Moving a range.*copy: .*settle: .*done: /s);
   expect(readdirSync(folder)).toContain("tour-store");
+  expect(demo.output()).toMatch(/--min-in-sync 2.*Destroying the disk.*r\d has taken over/s);
+  expect(readdirSync(folder).filter((name) => name.startsWith("tour-replicated"))).toHaveLength(2);
 
   const moved = start(BOOTSTRAP, ["demo", "--base-port", String(port + 1), "--data-dir", folder]);
   expect((await moved.ended).code).toBe(2);

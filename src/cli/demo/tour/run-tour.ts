@@ -1,6 +1,6 @@
 // `cadastre demo tour`: a cluster, storage nodes and a load, all real processes on this machine.
-// It kills a node, adds one, drains one and moves a range with its data, and says what the clients
-// saw of each step.
+// It kills a node, adds one, drains one, moves a range with its data and destroys a disk, and says
+// what the clients saw of each step.
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
@@ -16,6 +16,7 @@ import type { VerbWorld } from "../../verb-world.ts";
 import { Child } from "./child.ts";
 import { Fleet } from "./fleet.ts";
 import { LocalFleet } from "./local-fleet.ts";
+import { type DiskLossStage, showDiskLoss } from "./show-disk-loss.ts";
 import { LOCAL_KEYSPACE, type MoveStage, showMove } from "./show-move.ts";
 import { Writers } from "./writers.ts";
 
@@ -27,6 +28,7 @@ const LEASE_MS = 3_000;
 /** The first server takes three ports, and the second begins ten after the first. */
 const FLEET_PORT_OFFSET = 3;
 const LOCAL_FLEET_PORT_OFFSET = 8;
+const REPLICA_PORT_OFFSET = 13;
 /** The load runs on after each step, so that the requests which the step delayed count for it. */
 const AFTER_STEP_MS = 1_500;
 
@@ -36,7 +38,7 @@ export interface TourOptions {
   readonly dataDir?: string | undefined;
 }
 
-interface Stage extends MoveStage {
+interface Stage extends MoveStage, DiskLossStage {
   readonly context: CliContext;
   readonly fleet: Fleet;
 }
@@ -86,7 +88,8 @@ export async function runTour(
     });
     localFleet = new LocalFleet({ endpoints, keyspace: LOCAL_KEYSPACE, folder });
     const localPort = basePort + LOCAL_FLEET_PORT_OFFSET;
-    await play({ context, cadastre, fleet, localFleet, localPort, signal, say });
+    const places = { endpoints, folder, localPort, replicaPort: basePort + REPLICA_PORT_OFFSET };
+    await play({ context, cadastre, fleet, localFleet, ...places, signal, say });
   } catch (error) {
     throw signal.aborted ? new CliError({ message: "the tour was interrupted" }) : error;
   } finally {
@@ -152,19 +155,25 @@ async function play(stage: Stage): Promise<void> {
     void writers.stop();
     throw error;
   }
-  const shared = await writers.verify();
+  const readings = [await writers.verify()];
   failed += writers.takeTally().failed;
-  const localWriters = await showMove(stage, LEASE_MS);
-  const local = await localWriters.verify();
-  sayTally(localWriters);
-  const [checked, lost] = [shared.checked + local.checked, [...shared.lost, ...local.lost]];
+  const readBack = async (of: Writers): Promise<void> => {
+    readings.push(await of.verify());
+    sayTally(of);
+  };
+  await readBack(await showMove(stage, LEASE_MS));
+  await showDiskLoss(stage, LEASE_MS, readBack);
+  const checked = readings.reduce((sum, reading) => sum + reading.checked, 0);
+  const lost = readings.flatMap((reading) => reading.lost);
   context.print({
     json: () => ({ acknowledgedWrites: checked, lostWrites: lost.length, failedRequests: failed }),
     text: () =>
       `\nRead back ${countText(checked, "acknowledged write")}: ${lost.length} lost. ` +
       `${countText(failed, "failed request")} in all.`,
   });
-  if (checked === 0) throw new CliError({ message: "no write was acknowledged" });
+  if (readings.some((reading) => reading.checked === 0)) {
+    throw new CliError({ message: "no write was acknowledged in one part of the tour" });
+  }
   if (lost.length > 0) throw new CliError({ message: `the write of key ${lost[0]} was lost` });
 }
 

@@ -1,5 +1,5 @@
-// The last act of the tour: a range moves from one node's disk to another's while clients write.
-// It has a keyspace of its own, because the other acts keep their data in a shared store.
+// An act of the tour: a range moves from one node's disk to another's while clients write.
+// It has a keyspace of its own, because the earlier acts keep their data in a shared store.
 import { randomUUID } from "node:crypto";
 import { setTimeout as delay } from "node:timers/promises";
 import { expectedOf } from "../../../client/expected-range.ts";
