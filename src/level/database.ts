@@ -18,8 +18,11 @@ const WRITE_BUFFER_BYTES = 16 * 1024 * 1024;
 const READ_ROWS = 1_000;
 const READ_BYTES = 256 * 1024;
 
-/** In Node, `level` is `classic-level`, which can estimate sizes. */
-type Db = Level<string, Buffer> & { approximateSize?(start: string, end: string): Promise<number> };
+/** In Node, `level` is `classic-level`, which has these methods too. */
+type Db = Level<string, Buffer> & {
+  approximateSize?(start: string, end: string): Promise<number>;
+  compactRange?(start: string, end: string): Promise<void>;
+};
 
 /** Stored values by name. undefined deletes. */
 export type Rows = Map<string, Buffer | undefined>;
@@ -72,6 +75,10 @@ export class Database {
     for (const name of this.#writing?.rows.keys() ?? []) {
       if (name >= bounds.gte && name < bounds.lt) return this.#writing?.done;
     }
+  }
+
+  sizeBytes({ gte, lt }: Bounds): Promise<number> {
+    return this.read(async (db) => (await db.approximateSize?.(gte, lt)) ?? 0);
   }
 
   /** Unlike `get` and `each`, this can see a batch that is not in the log yet. */

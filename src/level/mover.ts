@@ -12,6 +12,7 @@ import {
   type Receipt,
   type SnapshotPage,
 } from "../mover/range-mover.ts";
+import { Compactor } from "./compactor.ts";
 import type { Database } from "./database.ts";
 import type { GroupCommit } from "./group-commit.ts";
 import { boundsOf, fromStored, nameToKey, toStored, valueName } from "./layout.ts";
@@ -22,10 +23,12 @@ const DROP_KEYS = 2_000;
 export class LevelMover implements RangeMover {
   readonly #database: Database;
   readonly #commits: GroupCommit;
+  readonly #compactor: Compactor;
 
   constructor(database: Database, commits: GroupCommit) {
     this.#database = database;
     this.#commits = commits;
+    this.#compactor = new Compactor(database, commits);
   }
 
   snapshot(range: DataRange, maxBytes: number): Promise<SnapshotPage> {
@@ -72,6 +75,7 @@ export class LevelMover implements RangeMover {
         ...(from === undefined ? { drop: range } : { isBulk: true }),
         addTo: (batch) => names.forEach((name) => batch.set(name, undefined)),
       });
+      this.#compactor.add(names);
     }
   }
 
@@ -82,8 +86,7 @@ export class LevelMover implements RangeMover {
   }
 
   sizeBytes(range: DataRange): Promise<number> {
-    const { gte, lt } = boundsOf(range);
-    return this.#database.read(async (db) => (await db.approximateSize?.(gte, lt)) ?? 0);
+    return this.#database.sizeBytes(boundsOf(range));
   }
 }
 

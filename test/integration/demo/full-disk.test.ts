@@ -1,5 +1,6 @@
 // The ready store and the demo node on a file system that is really full. Mounting it needs root.
 import { randomBytes } from "node:crypto";
+import { readdirSync, statSync } from "node:fs";
 import path from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { expect, onTestFinished, test, type TestContext, vi } from "vitest";
@@ -7,7 +8,7 @@ import { LocalFleet } from "../../../src/cli/demo/tour/local-fleet.ts";
 import { Writers } from "../../../src/cli/demo/tour/writers.ts";
 import { connect } from "../../../src/index.ts";
 import { Tmpfs } from "../../chaos/host/tmpfs.ts";
-import { ALL, at, open } from "../../level/stores.ts";
+import { ALL, at, freshFolder, open } from "../../level/stores.ts";
 import { there } from "../../there.ts";
 import { freePorts, RealCluster } from "../support/real-cluster.ts";
 
@@ -43,6 +44,20 @@ test("a full store rejects writes, serves reads, and recovers with nothing torn"
   expect(entries.map(({ key }) => key).join()).toBe("after1,after2,before1,before2");
   expect((await again.changes(ALL, 0, 1e6)).position).toBe(4);
   expect(await again.receipt("torn")).toBeUndefined();
+});
+
+test.each([50, 600])("dropping %d values frees their disk space", async (count) => {
+  const folder = freshFolder();
+  const store = await open(folder);
+  const bytesOnDisk = (): number =>
+    readdirSync(folder).reduce((sum, file) => sum + statSync(path.join(folder, file)).size, 0);
+  const kept = at("", { keyspace: "kv2" });
+  await store.put(kept, "kept");
+  for (let key = 0; key < count; key++) await store.put(at(String(key)), randomBytes(100_000));
+  expect(bytesOnDisk()).toBeGreaterThan(count * 100_000);
+  await store.drop(ALL);
+  await vi.waitFor(() => expect(bytesOnDisk()).toBeLessThan(500_000), 15_000);
+  expect(String(await store.get(kept))).toBe("kept");
 });
 
 test("a demo node outlives a full disk, and loses no write", async (context) => {
