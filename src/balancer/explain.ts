@@ -7,6 +7,7 @@ import {
   eligibleNodes,
   isMassLoss,
   judgeUnowned,
+  mayTakeForBalance,
   type Obstacle,
   obstacleOf,
   ruleAgainst,
@@ -26,12 +27,14 @@ export interface Explanation {
   readonly message: string;
 }
 
-const OBSTACLES: Readonly<Record<Obstacle, string>> = {
+export const OBSTACLES: Readonly<Record<Obstacle, string>> = {
   otherKeyspaces: "serves other keyspaces",
   labels: "lacks a required label",
   draining: "is draining",
   down: "has no session",
   silent: "has stopped renewing",
+  storeFails: "has a failing store",
+  tooOld: "lacks the mover of 0.3.0 or later that --min-in-sync needs",
 };
 
 /** Nodes that one message names. */
@@ -127,6 +130,8 @@ function awaitDataText(
       "start it, or accept the loss with " +
       `\`cadastre node remove ${nodeId} --accept-data-loss --yes\``,
     silent: "check that it runs",
+    storeFails: "free or replace its disk",
+    tooOld: "upgrade it, or lower --min-in-sync",
   };
   return `${waits} ${OBSTACLES[obstacle]}; ${remedies[obstacle]}`;
 }
@@ -182,6 +187,10 @@ function explainBalance(
   if (isMassLoss(cluster)) return waits(`because ${cluster.lostNodeCount} nodes were just lost`);
   if (keyspace.unownedCount > 0) return waits("until every range has an owner");
   if (to.isFlapping) return waits(`because ${to.nodeId} keeps restarting`);
+  if (keyspace.hasLocalData && !mayTakeForBalance(owner, to)) {
+    const why = to.hasSteppedDown === true ? "has just stepped down" : "is cut off from it";
+    return waits(`because ${to.nodeId} ${why}`);
+  }
   if (to.upMs < TUNING.settleMs) return waits(`because ${to.nodeId} has only just joined`);
   if (range.ageMs < TUNING.residenceMs) return waits("because the range has only just moved");
   return say("balancing", `${over}; some of them are moving to ${to.nodeId}`);

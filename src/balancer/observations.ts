@@ -1,11 +1,12 @@
 /**
  * What placement needs to know of the recent past: how long ago a revision was applied, which nodes
- * keep restarting, and how many were just lost. Each server observes this for itself, and none of
- * it is replicated. A server that has just started takes everything for new, so its waits
- * begin again, and it knows of no flapping or lost nodes.
+ * keep restarting or are away, and how many were just lost. Each server observes this for itself,
+ * and none of it is replicated. A server that has just started takes everything for new, so its
+ * waits begin again, and it knows of no flapping or lost nodes.
  */
 
 import type { Revision } from "../base/brands.ts";
+import { Attempts } from "./copies/attempts.ts";
 import { TUNING } from "./types.ts";
 
 /** When there are more, every other one of the older half goes. */
@@ -17,7 +18,9 @@ interface Sample {
 }
 
 export class Observations {
+  readonly attempts: Attempts = new Attempts();
   #samples: Sample[] = [];
+  #awaySinceMs = new Map<string, number>();
   /** By node: the revision that opened its present session. */
   #sessions = new Map<string, Revision>();
   #openings: { readonly nodeId: string; readonly atMs: number }[] = [];
@@ -56,6 +59,16 @@ export class Observations {
     for (const [nodeId, atMs] of this.#lostAtMs) {
       if (nowMs - atMs >= TUNING.lossWindowMs) this.#lostAtMs.delete(nodeId);
     }
+  }
+
+  /** `nodeIds` are all the movers that cannot keep copies now. */
+  noteAway(nodeIds: readonly string[], nowMs: number): void {
+    this.#awaySinceMs = new Map(nodeIds.map((id) => [id, this.#awaySinceMs.get(id) ?? nowMs]));
+  }
+
+  awayMs(nodeId: string, nowMs: number): number | undefined {
+    const sinceMs = this.#awaySinceMs.get(nodeId);
+    return sinceMs === undefined ? undefined : nowMs - sinceMs;
   }
 
   flappingNodeIds(): ReadonlySet<string> {

@@ -5,10 +5,18 @@
 
 import type { ClusterView, KeyspaceView, NodeView, RangeView } from "./types.ts";
 
-/** The first three last until somebody changes them; the other two may pass by themselves. */
-export type Obstacle = "otherKeyspaces" | "labels" | "draining" | "down" | "silent";
+/** The first three last until somebody changes them; the others may pass by themselves. */
+export type Obstacle =
+  | "otherKeyspaces"
+  | "labels"
+  | "draining"
+  | "down"
+  | "silent"
+  | "storeFails"
+  | "tooOld";
 
-type Rules = Pick<KeyspaceView, "name" | "policy">;
+type Rules = Pick<KeyspaceView, "name" | "policy"> &
+  Partial<Pick<KeyspaceView, "hasLocalData" | "minInSync">>;
 
 /** Why the node may not keep ranges of the keyspace; undefined: it may. */
 export function ruleAgainst(node: NodeView, keyspace: Rules): Obstacle | undefined {
@@ -26,7 +34,30 @@ export function serves({ keyspaces }: NodeView, { name }: Rules): boolean {
 
 /** Why the node gets no range of the keyspace now; undefined: it is eligible. */
 export function obstacleOf(node: NodeView, keyspace: Rules): Obstacle | undefined {
-  return ruleAgainst(node, keyspace) ?? (node.health === "up" ? undefined : node.health);
+  const rule = ruleAgainst(node, keyspace);
+  if (rule !== undefined) return rule;
+  if (node.health !== "up") return node.health;
+  if (isTooOld(node, keyspace)) return "tooOld";
+  return keyspace.hasLocalData === true && node.storeError !== undefined ? "storeFails" : undefined;
+}
+
+/** Whether the node would acknowledge writes with fewer copies than the keyspace demands. */
+export function isTooOld(node: NodeView, { minInSync = 1 }: Rules): boolean {
+  return minInSync > 1 && node.enforcesMinInSync !== true;
+}
+
+/** Whether the node can keep copies: it runs with a mover and a working store, and is staying. */
+export function isSound({ hasMover, health, isLeaving, storeError }: NodeView): boolean {
+  return health === "up" && hasMover === true && isLeaving !== true && storeError === undefined;
+}
+
+export function reaches(from: NodeView | undefined, to: NodeView): boolean {
+  return from?.unreachableIds?.includes(to.nodeId) !== true;
+}
+
+/** Balancing must not undo a step-down, nor start a hand-over that cannot be confirmed. */
+export function mayTakeForBalance(owner: NodeView, to: NodeView): boolean {
+  return to.hasSteppedDown !== true && reaches(owner, to) && reaches(to, owner);
 }
 
 export function eligibleNodes({ nodes }: ClusterView, keyspace: Rules): NodeView[] {
@@ -52,31 +83,41 @@ export function judgeUnowned(
 ): UnownedVerdict {
   const verdict = judgeHolder(nodes, keyspace, range);
   if (!range.isPinned || verdict.kind === "return") return verdict;
-  const { ageMs, inSyncIds, untrustedNodeId } = range;
+  const { ageMs, inSyncIds } = range;
   const waitsFor = verdict.kind === "awaitData" ? verdict.node : undefined;
   const copies = inSyncIds?.map((nodeId) => nodes.get(nodeId)) ?? [waitsFor];
   const live = copies.flatMap((node) => {
     const mayServe = node?.health === "up" && node.hasMover === true && node.isLeaving !== true;
-    return mayServe && node.nodeId !== untrustedNodeId ? [node] : [];
+    const isFit = mayServe && serves(node, keyspace) && !isTooOld(node, keyspace);
+    return isFit && !lacksData(range, node.nodeId) ? [node] : [];
   });
   // A copy on a draining node is better than none, and only as the owner can it be moved away.
   const eligible = live.filter((node) => obstacleOf(node, keyspace) === undefined);
-  const heirs = eligible.length > 0 ? eligible : live.filter((node) => serves(node, keyspace));
-  if (heirs.length === 0) return verdict;
+  const heirs = eligible.length > 0 ? eligible : live.filter(isSound);
+  // With no healthy copy left, the last owner's failing store may still serve reads.
+  const failing = live.find((node) => node === waitsFor && node.storeError !== undefined);
+  if (heirs.length === 0)
+    return failing === undefined ? verdict : { kind: "return", node: failing };
   const waitMs = keyspace.policy.reassignAfterMs - ageMs;
   const mayCome = waitsFor !== undefined && ruleAgainst(waitsFor, keyspace) === undefined;
-  if (mayCome && waitMs > 0) return { kind: "awaitOwner", nodeId: waitsFor.nodeId, waitMs };
+  if (mayCome && failing === undefined && waitMs > 0)
+    return { kind: "awaitOwner", nodeId: waitsFor.nodeId, waitMs };
   return { kind: "failover", nodes: heirs };
+}
+
+function lacksData({ lostIds, untrustedNodeId }: RangeView, nodeId: string): boolean {
+  return nodeId === untrustedNodeId || lostIds?.includes(nodeId) === true;
 }
 
 function judgeHolder(
   nodes: ClusterView["nodes"],
   keyspace: Rules,
-  { ageMs, holder, isPinned, untrustedNodeId }: RangeView,
+  range: RangeView,
 ): UnownedVerdict {
+  const { ageMs, holder, isPinned } = range;
   if (holder === undefined) return { kind: isPinned ? "dataUnknown" : "anywhere" };
   const { nodeId } = holder;
-  if (nodeId === untrustedNodeId) {
+  if (lacksData(range, nodeId)) {
     return isPinned ? { kind: "dataUntrusted", nodeId } : { kind: "anywhere" };
   }
   const named = nodes.get(nodeId);

@@ -26,6 +26,18 @@ export interface NodeView {
   readonly isLeaving?: boolean;
   /** Its process can send and receive copies. */
   readonly hasMover?: boolean;
+  /** An operator drains it, so it will not keep its copies. */
+  readonly isDrained?: boolean;
+  /** Its mover refuses writes while a range has fewer than `minInSync` copies. */
+  readonly enforcesMinInSync?: boolean;
+  /** The error with which its store fails. */
+  readonly storeError?: string | undefined;
+  /** The nodes that its mover does not reach. */
+  readonly unreachableIds?: readonly string[] | undefined;
+  /** It has given a range up to another copy within `stepDownMs`. */
+  readonly hasSteppedDown?: boolean;
+  /** How long its mover has been unable to keep copies; undefined: it is able, or never had one. */
+  readonly awayMs?: number | undefined;
 }
 
 export interface RangeView {
@@ -45,12 +57,16 @@ export interface RangeView {
   readonly untrustedNodeId: string | undefined;
   /** The nodes with an in-sync copy, if the range lists its copies. */
   readonly inSyncIds?: readonly string[] | undefined;
+  /** Those of them that have reported that they lack the data. */
+  readonly lostIds?: readonly string[] | undefined;
 }
 
 export interface KeyspaceView {
   readonly name: string;
   readonly policy: PlacementPolicy;
   readonly hasLocalData: boolean;
+  /** In-sync copies that a write needs. Default: 1. */
+  readonly minInSync?: number;
   /** The planner in by-load/ balances its owners. */
   readonly isByLoad?: boolean;
   /** An operator has stopped its balancing. Failover, repair and drains go on. */
@@ -94,6 +110,8 @@ export const TUNING = {
   residenceMs: 5_000,
   /** Balancing gives a node nothing for so long after its session was opened. */
   settleMs: 3_000,
+  /** Balancing gives a node no ownership for so long after it has stepped down. */
+  stepDownMs: 60_000,
   /** So many sessions within the window make a node flapping. */
   flapCount: 3,
   flapWindowMs: 120_000,

@@ -8,6 +8,12 @@ import { type Bytes, EMPTY_BYTES } from "../base/bytes.ts";
 import { balancingOf, pausedUntilMs } from "../machine/root/balancing.ts";
 import { keyspaceProfile, nodeProfile, type RootState } from "../machine/root/state.ts";
 import type { NodeRecord } from "../machine/root/types.ts";
+import {
+  hasCopiesProtocol,
+  isLost,
+  minInSyncOf,
+  steppedDownAtMs,
+} from "../machine/shard/moves/in-sync.ts";
 import { isClosed, isSuperseded } from "../machine/shard/ranges/ranges.ts";
 import {
   BASE_DURATION_MS,
@@ -21,7 +27,14 @@ import { untrustedNodeId } from "../machine/shard/grants/untrusted-marks.ts";
 import type { Parking } from "./by-load/parking.ts";
 import { LOAD_TUNING, type LoadPlan } from "./by-load/types.ts";
 import type { Observations } from "./observations.ts";
-import type { ClusterView, KeyspaceView, NodeView, RangeView } from "./types.ts";
+import { isSound } from "./rules.ts";
+import {
+  type ClusterView,
+  type KeyspaceView,
+  type NodeView,
+  type RangeView,
+  TUNING,
+} from "./types.ts";
 
 /** Ranges that one plan looks through for unowned ones: a few milliseconds. */
 const SCAN_LOOKS_MAX = 20_000;
@@ -36,10 +49,8 @@ export interface ViewSource {
   readonly logTimeMs: number;
   /** By keyspace id: where the search for unowned ranges goes on. Reading `unowned` moves it. */
   readonly cursors: Map<number, Bytes>;
-  /** The same for the search for ranges that lack a copy. */
-  readonly copyCursors?: Map<number, Bytes>;
-  /** And for ranges whose copies are not where their import wants them. */
-  readonly standInCursors?: Map<number, Bytes>;
+  /** The same for the copy planner's searches, by their name and the keyspace id. */
+  readonly copyCursors?: Map<string, Bytes>;
   /** What this server knows about the keyspaces that are balanced by load. */
   readonly advisor?: {
     readonly parking: Parking;
@@ -114,20 +125,41 @@ function countRanges(shard: ShardState, counts: Map<number, Map<string, number>>
   return movingCount;
 }
 
+/** The nodes that have had a mover, and cannot keep copies now. */
+export function awayNodeIds(source: ViewSource): string[] {
+  return [...source.shard.moves.movers.keys()].filter((nodeId) => {
+    const record = source.root.nodes.get(nodeId);
+    return record !== undefined && !isSound(nodeView(source, record, false));
+  });
+}
+
 function nodeView(source: ViewSource, record: NodeRecord, isFlapping: boolean): NodeView {
   const { nodeId, incarnation, dataUuid, capacity, labels } = record;
   const { isDrained, isLeaving, keyspaces } = nodeProfile(source.root, nodeId);
   const facts = { nodeId, incarnation, dataUuid, capacity, labels, keyspaces, isFlapping };
-  const isDraining = isDrained || isLeaving;
+  const awayMs = source.observations.awayMs(nodeId, source.nowMs);
+  const state = { isDraining: isDrained || isLeaving, isDrained, awayMs };
   const session = source.shard.sessions.get(nodeId);
   // A later process may have registered and died before it replaced the one that has the session.
   const isOurs = session?.incarnation === incarnation || session?.identity?.dataUuid === dataUuid;
-  if (session === undefined || !isOurs) return { ...facts, isDraining, health: "down", upMs: 0 };
+  if (session === undefined || !isOurs) return { ...facts, ...state, health: "down", upMs: 0 };
   const upMs = source.observations.ageMs(session.openedRevision, source.nowMs);
   const health = isSilent(source, session) ? "silent" : "up";
-  const hasMover = source.shard.moves.movers.get(nodeId)?.incarnation === session.incarnation;
-  const process = { incarnation: session.incarnation, hasMover, isLeaving };
-  return { ...facts, ...process, isDraining, health, upMs };
+  const process = { incarnation: session.incarnation, isLeaving, health, upMs } as const;
+  return { ...facts, ...state, ...process, ...moverView(source, session) };
+}
+
+function moverView({ logTimeMs, shard }: ViewSource, session: Session): Partial<NodeView> {
+  const mover = shard.moves.movers.get(session.nodeId);
+  if (mover?.incarnation !== session.incarnation) return { hasMover: false };
+  const steppedDownMs = logTimeMs - (steppedDownAtMs(shard, session.nodeId) ?? -Infinity);
+  return {
+    hasMover: true,
+    enforcesMinInSync: hasCopiesProtocol(shard, session.nodeId),
+    storeError: mover.storeError,
+    unreachableIds: mover.unreachable,
+    hasSteppedDown: steppedDownMs < TUNING.stepDownMs,
+  };
 }
 
 /**
@@ -180,6 +212,7 @@ function keyspaceView(
     heldBy: source.ignoresHolds === true ? undefined : heldBy,
     policy: keyspaceProfile(source.root, keyspaceId).policy,
     hasLocalData: dataKind === "local",
+    minInSync: minInSyncOf(source.shard, keyspaceId),
     counts,
     unownedCount: keyspace.unownedCount,
     unowned: unownedRanges(source, keyspace),
@@ -232,6 +265,9 @@ export function rangeView(source: ViewSource, keyspace: Keyspace, slot: RangeSlo
     holder,
     isPinned: keyspace.terms.dataKind === "local" && hasData,
     untrustedNodeId: untrustedNodeId(shard, record),
+    lostIds: shard.moves.lost
+      .get(rangeId)
+      ?.flatMap(({ nodeId }) => (isLost(shard, record, nodeId) ? [nodeId] : [])),
     inSyncIds:
       record.replicas.length === 0
         ? undefined

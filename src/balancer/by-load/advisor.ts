@@ -14,7 +14,7 @@ import type { RangeRecord } from "../../machine/shard/types.ts";
 import { heirsOf, mayReceive } from "../copies/rules.ts";
 import { type CopiedRange, COPY_TUNING } from "../copies/types.ts";
 import { copiesView, type LiveCopiesView } from "../copies/view.ts";
-import { eligibleNodes } from "../rules.ts";
+import { eligibleNodes, mayTakeForBalance } from "../rules.ts";
 import { type ClusterView, type KeyspaceView, TUNING } from "../types.ts";
 import type { ViewSource } from "../view.ts";
 import { Parking } from "./parking.ts";
@@ -169,6 +169,8 @@ function withCopies(
     mayGoTo: (nodeId) => {
       const node = copies.cluster.nodes.get(nodeId);
       if (node === undefined || !range.mayGoTo(nodeId)) return false;
+      const owner = copies.cluster.nodes.get(ownerId ?? "");
+      if (owner === undefined || !mayTakeForBalance(owner, node)) return false;
       if (hasReplicas) return heirsOf(copies, view, copied).includes(node);
       return mayReceive(copies, copied, node, ownerId) && !copied.isDeletedAt(nodeId);
     },

@@ -3,14 +3,16 @@
  */
 
 import { replicaCount } from "../../machine/root/state.ts";
+import { isLost, isStalled } from "../../machine/shard/moves/in-sync.ts";
 import { isBeforeCutover } from "../../machine/shard/moves/records.ts";
 import type { Keyspace } from "../../machine/shard/state.ts";
 import type { RangeRecord } from "../../machine/shard/types.ts";
 import { eligibleNodes, serves } from "../rules.ts";
 import type { ClusterView, KeyspaceView } from "../types.ts";
 import { clusterView, type ViewSource } from "../view.ts";
+import { isUsable } from "./repair.ts";
 
-type Reason = "onlyCopy" | "moving" | "manual" | "noEligibleNode";
+type Reason = "onlyCopy" | "belowMinInSync" | "moving" | "manual" | "noEligibleNode";
 
 export interface StopObstacle {
   readonly nodeId: string;
@@ -21,7 +23,7 @@ export interface StopObstacle {
   readonly message: string;
 }
 
-/** Nodes that are down or silent already count as stopped too. */
+/** Nodes that are down, silent or have a failing store count as stopped too. */
 export function stopObstacles(source: ViewSource, nodeIds: readonly string[]): StopObstacle[] {
   const keyspaces = source.shard.keyspaces.toValues().filter(({ isClosed }) => !isClosed);
   const all = clusterView(source, keyspaces);
@@ -48,7 +50,7 @@ interface Subject {
 
 /** `rest` is the cluster without the nodes that stop. */
 function obstaclesIn(
-  { root, shard }: ViewSource,
+  { logTimeMs, root, shard }: ViewSource,
   rest: ClusterView,
   { keyspace, nodeId, view }: Subject,
 ): (readonly [Reason, readonly string[]])[] {
@@ -65,35 +67,47 @@ function obstaclesIn(
     return [moving, ["noEligibleNode", eligibleNodes(rest, view).length > 0 ? [] : ownedIds]];
   }
   const failsOver = view.policy.placement === "auto" || replicaCount(root, keyspaceId) > 1;
-  const survives = ({ replicas }: RangeRecord): boolean =>
-    replicas.some((copy) => {
-      const node = copy.inSync ? rest.nodes.get(copy.nodeId) : undefined;
-      if (node?.health !== "up" || node.isLeaving === true || !failsOver) return false;
-      return node.hasMover === true && serves(node, view);
-    });
+  const survivorCount = (record: RangeRecord): number =>
+    record.replicas.filter((copy) => {
+      const node = copy.inSync && failsOver ? rest.nodes.get(copy.nodeId) : undefined;
+      if (node === undefined || isStalled(shard, record, copy.nodeId, logTimeMs)) return false;
+      return isUsable(node, view) && serves(node, view) && !isLost(shard, record, copy.nodeId);
+    }).length;
   const listedIds = shard.moves.copies.get(keyspaceId)?.get(nodeId) ?? [];
-  const lost = [...new Set([...ownedIds, ...listedIds])].filter((rangeId) => {
+  const lost: string[] = [];
+  const blocked: string[] = [];
+  for (const rangeId of new Set([...ownedIds, ...listedIds])) {
     const record = shard.rangesById.get(rangeId)?.record;
     const isBuilding = record?.replicas.some((copy) => copy.nodeId === nodeId && !copy.inSync);
-    return record !== undefined && isBuilding !== true && !survives(record);
-  });
-  return [moving, ["onlyCopy", lost]];
+    if (record === undefined || isBuilding === true) continue;
+    const count = survivorCount(record);
+    if (count < (view.minInSync ?? 1)) (count === 0 ? lost : blocked).push(rangeId);
+  }
+  return [moving, ["onlyCopy", lost], ["belowMinInSync", blocked]];
+}
+
+export function rangesText(keyspace: string, rangeCount: number, firstRangeId: string): string {
+  return rangeCount === 1
+    ? `range ${firstRangeId} of ${keyspace}`
+    : `${rangeCount} ranges of ${keyspace}, such as ${firstRangeId}`;
 }
 
 function messageOf(
   { keyspace, nodeId, rangeCount, reason }: Omit<StopObstacle, "message" | "firstRangeId">,
   firstRangeId: string,
 ): string {
-  const ranges =
-    rangeCount === 1
-      ? `range ${firstRangeId} of ${keyspace}`
-      : `${rangeCount} ranges of ${keyspace}, such as ${firstRangeId}`;
+  const ranges = rangesText(keyspace, rangeCount, firstRangeId);
   switch (reason) {
     case "onlyCopy":
       return (
         `${nodeId} has the data of ${ranges}, and no node that keeps running has an in-sync ` +
         `copy; wait for the replicas, or move the data away with \`cadastre node drain\` or ` +
         "`cadastre move start`"
+      );
+    case "belowMinInSync":
+      return (
+        `${nodeId} has a copy of ${ranges}, and writes would be refused, because fewer working ` +
+        "copies than --min-in-sync would be left; wait for the replicas, or drain it first"
       );
     case "moving":
       return `${nodeId} takes part in the move of ${ranges}; wait for it, or abort it`;

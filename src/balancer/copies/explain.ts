@@ -2,15 +2,39 @@
  * Why a range with local data is where it is, and why it lacks a copy (law 35).
  */
 
-import type { Explanation } from "../explain.ts";
+import { type Explanation, OBSTACLES } from "../explain.ts";
 import { waitingFor } from "../../machine/shard/moves/records.ts";
-import { ruleAgainst } from "../rules.ts";
+import { isTooOld, obstacleOf, ruleAgainst } from "../rules.ts";
+import { type Repair, repairsOf, workingIds } from "./repair.ts";
 import { awaitedIds, hasSender, heirsOf, mayReceive, receivers } from "./rules.ts";
 import { type CopiedKeyspace, type CopiedRange, type CopiesView, COPY_TUNING } from "./types.ts";
 import type { NodeView } from "../types.ts";
 
 /** undefined: copies do not explain it, and the general explanation holds. */
 export function explainCopies(
+  copies: CopiesView,
+  keyspace: CopiedKeyspace,
+  range: CopiedRange,
+): Explanation | undefined {
+  const { minInSync = 1 } = keyspace.view;
+  const owner = copies.cluster.nodes.get(range.ownerId ?? "");
+  const next = explainNextStep(copies, keyspace, range);
+  if (owner?.health !== "up") return next;
+  const workingCount = workingIds(copies, keyspace.view, range).length;
+  const isBlocked = minInSync > 1 && workingCount < minInSync && owner.isLeaving !== true;
+  const blocked =
+    `writes are refused, because they need ${minInSync} working in-sync copies ` +
+    `and it has ${workingCount}`;
+  const parts = [
+    ...(isBlocked ? [blocked] : []),
+    ...(owner.storeError === undefined ? [] : [faultText(copies, keyspace, owner.nodeId)]),
+    ...(next === undefined ? [] : [next.message]),
+  ];
+  const reason = next?.reason ?? (owner.storeError === undefined ? undefined : "storeFails");
+  return reason === undefined ? undefined : { reason, message: parts.join("; ") };
+}
+
+function explainNextStep(
   copies: CopiesView,
   keyspace: CopiedKeyspace,
   range: CopiedRange,
@@ -26,20 +50,36 @@ export function explainCopies(
   const judge = (why: string, reason: string, fromNodeId?: string): Explanation =>
     hasTarget(copies, keyspace, range, fromNodeId)
       ? { reason, message: `${why}, so a copy is about to be made${last}` }
-      : { reason: "noLegalTarget", message: `${why}; ${blockedText(copies, range, fromNodeId)}` };
-  if (copyIds.length < copyCount) {
-    const why = `it has ${copyIds.length} of its ${copyCount} copies`;
-    const awaited = awaitedIds(copies, view, range).join(", ");
-    if (awaited === "") return judge(why, "rebuilding");
-    const seconds = Math.ceil((COPY_TUNING.intendedWaitMs - range.ageMs) / 1_000);
-    const wait = `waits up to ${seconds}s for ${awaited} (intended) to start with a mover`;
+      : {
+          reason: "noLegalTarget",
+          message: `${why}; ${blockedText(copies, keyspace, range, fromNodeId)}`,
+        };
+  const repairs = repairsOf(copies, keyspace, range);
+  const isDelayed = (one: Repair): boolean =>
+    one.waitMs > 0 &&
+    (one.fromNodeId !== undefined ||
+      !receivers(copies, view).some(({ nodeId }) => one.awaitedIds.includes(nodeId)));
+  const due = repairs.filter((one) => !isDelayed(one));
+  const repair =
+    due.find((one) => hasTarget(copies, keyspace, range, one.fromNodeId)) ?? repairs[0];
+  if (repair !== undefined) {
+    const { fromNodeId, waitMs } = repair;
+    const lacks = `it has ${copyIds.length} of its ${copyCount} copies`;
+    const why = fromNodeId === undefined ? lacks : faultText(copies, keyspace, fromNodeId);
+    if (isDelayed(repair)) {
+      const wait = `${secondsText(waitMs)} more for ${repair.awaitedIds.join(", ")} to come back`;
+      return { reason: "repairDelayed", message: `${why}; the repair waits up to ${wait}` };
+    }
+    const awaited = fromNodeId === undefined ? awaitedIds(copies, view, range).join(", ") : "";
+    if (awaited === "") return judge(why, "rebuilding", fromNodeId);
+    const left = secondsText(COPY_TUNING.intendedWaitMs - range.ageMs);
+    const wait = `waits up to ${left} for ${awaited} (intended) to start with a mover`;
     return { reason: "rebuilding", message: `${why}, and ${wait}` };
   }
   for (const nodeId of copyIds) {
     const node = copies.cluster.nodes.get(nodeId);
     const isOwner = nodeId === ownerId;
     if (node === undefined || (isOwner && view.policy.placement === "manual")) continue;
-    if (node.health === "down") return judge(`${nodeId} has no session`, "rebuilding", nodeId);
     const rule = ruleAgainst(node, view);
     if (rule === undefined || node.isLeaving === true) continue;
     const why = `${nodeId} ${rule === "draining" ? "is draining" : "breaks the keyspace's rules"}`;
@@ -48,6 +88,20 @@ export function explainCopies(
     return judge(why, "moving", nodeId);
   }
   return undefined;
+}
+
+export function secondsText(ms: number): string {
+  return `${Math.ceil(ms / 1_000)}s`;
+}
+
+/** Why the copy on this node cannot take writes. */
+function faultText({ cluster }: CopiesView, { view }: CopiedKeyspace, nodeId: string): string {
+  const node = cluster.nodes.get(nodeId);
+  if (node?.health !== "up") return `${nodeId} ${OBSTACLES[node?.health ?? "down"]}`;
+  if (node.storeError !== undefined) return `the store of ${nodeId} fails (${node.storeError})`;
+  if (node.isLeaving === true) return `${nodeId} is shutting down`;
+  if (node.hasMover !== true) return `${nodeId} has no mover`;
+  return `${nodeId} ${isTooOld(node, view) ? OBSTACLES.tooOld : "does not answer the owner"}`;
 }
 
 function hasTarget(
@@ -83,9 +137,20 @@ export function drainCounts(
   return counts;
 }
 
-function blockedText(copies: CopiesView, range: CopiedRange, fromNodeId?: string): string {
+function blockedText(
+  copies: CopiesView,
+  keyspace: CopiedKeyspace,
+  range: CopiedRange,
+  fromNodeId?: string,
+): string {
   const others = range.copyIds.filter((nodeId) => nodeId !== fromNodeId);
   const zones = [...new Set(others.map((id) => copies.zones.get(id) ?? ""))].filter(Boolean);
   const where = zones.length === 0 ? "" : ` in a zone other than ${zones.join(", ")}`;
-  return `blocked: no legal target; start another storage node with a mover${where}`;
+  const unfit = [...copies.cluster.nodes.values()].find((node) => {
+    const obstacle = obstacleOf(node, keyspace.view);
+    const isUnfit = obstacle === "storeFails" || obstacle === "tooOld";
+    return isUnfit && mayReceive(copies, range, node, fromNodeId);
+  });
+  const note = unfit === undefined ? "" : `, as ${faultText(copies, keyspace, unfit.nodeId)}`;
+  return `blocked: no legal target${note}; start another storage node with a mover${where}`;
 }

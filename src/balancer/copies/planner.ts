@@ -6,16 +6,24 @@
 
 import { MoveSlots } from "../../machine/shard/moves/moves.ts";
 import type { MoveCause } from "../../machine/shard/moves/records.ts";
-import { preferSteady } from "../planner.ts";
-import { isMassLoss, judgeUnowned, ruleAgainst } from "../rules.ts";
+import { isMassLoss, judgeUnowned, mayTakeForBalance, reaches, ruleAgainst } from "../rules.ts";
 import { Shares } from "../shares.ts";
 import { type Move, type NodeView, TUNING } from "../types.ts";
-import { awaitedIds, hasSender, heirsOf, mayReceive, receivers } from "./rules.ts";
+import { delayLeftMs, repairsOf } from "./repair.ts";
+import {
+  awaitedIds,
+  hasSender,
+  heirsOf,
+  mayReceive,
+  preferredTargets,
+  receivers,
+} from "./rules.ts";
 import {
   type CopiedKeyspace,
   type CopiedRange,
   type CopiesView,
   COPY_TUNING,
+  type RangeFilter,
   type Transfer,
 } from "./types.ts";
 
@@ -29,7 +37,11 @@ export function planCopies(copies: CopiesView, mayBalance: boolean): CopyPlan {
   const automatic = copies.keyspaces.filter(({ view }) => view.policy.placement === "auto");
   for (const keyspace of copies.keyspaces) {
     if (!automatic.includes(keyspace)) draft.failOver(keyspace);
-    if (keyspace.copyCount > 1) draft.repair(keyspace);
+    if (keyspace.copyCount > 1) draft.repair(keyspace, "urgent");
+  }
+  draft.renewBudget();
+  for (const keyspace of copies.keyspaces) {
+    if (keyspace.copyCount > 1) draft.repair(keyspace, "routine");
   }
   draft.renewBudget();
   for (const keyspace of copies.keyspaces) draft.vacate(keyspace);
@@ -58,6 +70,8 @@ class Draft implements CopyPlan {
   readonly #owners: Shares;
   readonly #copies: Shares;
   readonly #planned = new Set<string>();
+  /** Keyspaces in which a repair waits for a node to take its copy back. */
+  readonly #delayed = new Set<CopiedKeyspace>();
   #handOverCount: number;
   #comparisons = 0;
 
@@ -89,25 +103,24 @@ class Draft implements CopyPlan {
     }
   }
 
-  /** Adds missing copies, and replaces those whose nodes have lost their sessions. */
-  repair(keyspace: CopiedKeyspace): void {
-    const { copyCounts, view } = keyspace;
-    const targets = preferSteady(receivers(this.#view, view));
-    const rebuild = (range: CopiedRange, fromNodeId: string | undefined): void => {
-      const isEarly = range.ageMs < view.policy.reassignAfterMs;
-      const mayReturn = isEarly && (fromNodeId !== undefined || range.retiredIds.length > 0);
-      const nodes = mayReturn
-        ? targets.filter(({ nodeId }) => range.retiredIds.includes(nodeId))
-        : targets;
-      this.#moveToBest(keyspace, { cause: "repair", range, fromNodeId }, nodes);
-    };
-    for (const range of keyspace.lacking) {
-      if (this.#slots.full("repair") !== undefined || !this.#spend(0)) return;
-      rebuild(range, undefined);
-    }
-    for (const nodeId of copyCounts.keys()) {
-      if (this.#view.cluster.nodes.get(nodeId)?.health !== "down") continue;
-      for (const range of some(keyspace.replicatedOn(nodeId))) rebuild(range, nodeId);
+  /** Adds missing copies, and replaces those that are listed but cannot take writes. */
+  repair(keyspace: CopiedKeyspace, search: "urgent" | "routine"): void {
+    const targets = receivers(this.#view, keyspace.view);
+    const hasRoom = (nodeId: string): boolean => this.#slots.full("repair", nodeId) === undefined;
+    let open = targets.filter(({ nodeId }) => hasRoom(nodeId));
+    const couldStart: RangeFilter = (ownerId, listed) =>
+      hasRoom(ownerId) &&
+      open.some(({ nodeId }) => nodeId !== ownerId && listed.every((one) => one.nodeId !== nodeId));
+    for (const range of open.length === 0 ? [] : keyspace.damaged(search, couldStart)) {
+      if (!this.#spend(0)) return;
+      for (const repair of repairsOf(this.#view, keyspace, range)) {
+        const intent = { cause: "repair", range, fromNodeId: repair.fromNodeId } as const;
+        const returned = targets.filter(({ nodeId }) => repair.awaitedIds.includes(nodeId));
+        if (repair.waitMs > 0) this.#delayed.add(keyspace);
+        this.#moveToBest(keyspace, intent, repair.waitMs > 0 ? returned : targets);
+      }
+      if (this.#planned.has(range.rangeId)) open = open.filter(({ nodeId }) => hasRoom(nodeId));
+      if (open.length === 0) return;
     }
   }
 
@@ -138,7 +151,7 @@ class Draft implements CopyPlan {
       const rule = node?.hasMover === true ? ruleAgainst(node, view) : undefined;
       if (node === undefined || rule === undefined) continue;
       const cause = rule === "draining" ? "drain" : "rules";
-      const targets = node.isLeaving === true ? [] : preferSteady(receivers(this.#view, view));
+      const targets = node.isLeaving === true ? [] : receivers(this.#view, view);
       const isAutomatic = view.policy.placement === "auto";
       for (const range of isAutomatic ? some(keyspace.ownedBy(nodeId)) : []) {
         const heir = this.#owners.lightest(view, heirsOf(this.#view, view, range));
@@ -156,6 +169,7 @@ class Draft implements CopyPlan {
   /** Moves copies from the heaviest nodes to the lightest that the zone rule allows. */
   balanceCopies(keyspace: CopiedKeyspace): void {
     const { view } = keyspace;
+    if (keyspace.copyCount > 1 && this.#expectsCopies(keyspace)) return;
     const sources = new Set(receivers(this.#view, view));
     const steady = [...sources].filter(({ isFlapping }) => !isFlapping);
     // Any move made before a new node may receive might have to be undone.
@@ -170,19 +184,30 @@ class Draft implements CopyPlan {
     }
   }
 
+  /** Until absent nodes are back with their copies, the counts show an imbalance that will pass. */
+  #expectsCopies(keyspace: CopiedKeyspace): boolean {
+    if (keyspace.isRepairing || this.#delayed.has(keyspace)) return true;
+    const nodes = [...this.#view.cluster.nodes.values()];
+    return nodes.some((node) => node.awayMs !== undefined && delayLeftMs(node, keyspace) > 0);
+  }
+
   /** Moves one copy of the node. The zone rule may keep all of them where they are. */
   #shed(
     keyspace: CopiedKeyspace,
-    { nodeId }: NodeView,
+    from: NodeView,
     targets: readonly NodeView[],
   ): "moved" | "wait" | "stuck" {
+    const { nodeId } = from;
     const ranges =
       keyspace.copyCount > 1 ? keyspace.replicatedOn(nodeId) : keyspace.ownedBy(nodeId);
     let outcome: "wait" | "stuck" = "stuck";
     let illegalCount = 0;
     for (const range of some(ranges)) {
       if (!this.#spend(targets.length) || illegalCount === COPY_TUNING.illegalMax) break;
-      const legal = targets.filter((to) => mayReceive(this.#view, range, to, nodeId));
+      const owner = this.#view.cluster.nodes.get(range.ownerId ?? "");
+      const legal = targets
+        .filter((to) => mayReceive(this.#view, range, to, nodeId))
+        .filter((to) => (owner === from ? mayTakeForBalance(from, to) : reaches(owner, to)));
       const to = this.#copies.lightest(keyspace.view, legal);
       if (to === undefined) illegalCount++;
       if (to === undefined || hasJustFailed(range, "balance")) continue;
@@ -228,6 +253,7 @@ class Draft implements CopyPlan {
         if (range.ageMs < TUNING.residenceMs || !this.#isIdle(range)) continue;
         for (const to of heirsOf(this.#view, view, range)) {
           if (chains.has(to) || to.isFlapping || to.upMs < TUNING.settleMs) continue;
+          if (!mayTakeForBalance(node, to)) continue;
           const longer = [...chain, { range, to }];
           if (this.#owners.gain(view, from, to) === "keyspace") return longer;
           chains.set(to, longer);
@@ -242,18 +268,15 @@ class Draft implements CopyPlan {
     return isAccepted && successorId === undefined && !isCopying && !this.#planned.has(rangeId);
   }
 
-  /** Prefers an intended replica, then a node with old data. Avoids one that has just failed. */
   #moveToBest(keyspace: CopiedKeyspace, intent: Intent, nodes: readonly NodeView[]): void {
     const { cause, fromNodeId, range } = intent;
     const isFull = this.#slots.full(cause, range.ownerId ?? "") !== undefined;
     if (isFull || !this.#isIdle(range) || !this.#spend(nodes.length)) return;
     const legal = nodes.filter((node) => mayReceive(this.#view, range, node, fromNodeId));
-    const untried = legal.filter(({ nodeId }) => nodeId !== range.aborted?.move.toNodeId);
-    const former = untried.filter(({ nodeId }) => range.retiredIds.includes(nodeId));
-    const intended = untried.filter(({ nodeId }) => range.intendedIds.includes(nodeId));
-    const mayWait = intended.length === 0 && fromNodeId === undefined;
+    const best = preferredTargets(this.#view, range, legal);
+    const hasIntended = best.some(({ nodeId }) => range.intendedIds.includes(nodeId));
+    const mayWait = !hasIntended && fromNodeId === undefined;
     if (mayWait && awaitedIds(this.#view, keyspace.view, range).length > 0) return;
-    const best = [intended, former, untried, legal].find((choice) => choice.length > 0) ?? [];
     const to = this.#copies.lightest(keyspace.view, best);
     if (to !== undefined && !hasJustFailed(range, cause)) this.#move(keyspace, intent, to);
   }

@@ -2,7 +2,7 @@
  * Where a copy may go, and when a range may move. The planner and the explanations share them.
  */
 
-import { obstacleOf, ruleAgainst } from "../rules.ts";
+import { obstacleOf, reaches, ruleAgainst } from "../rules.ts";
 import type { KeyspaceView, NodeView } from "../types.ts";
 import { type CopiedRange, type CopiesView, COPY_TUNING } from "./types.ts";
 
@@ -17,7 +17,7 @@ export function receivers({ cluster }: CopiesView, keyspace: KeyspaceView): Node
 export function mayReceive(
   { zones }: CopiesView,
   range: CopiedRange,
-  { nodeId }: NodeView,
+  { nodeId }: Pick<NodeView, "nodeId">,
   fromNodeId: string | undefined,
 ): boolean {
   if (range.copyIds.includes(nodeId)) return false;
@@ -25,13 +25,38 @@ export function mayReceive(
   return zone === "" || range.copyIds.every((id) => id === fromNodeId || zones.get(id) !== zone);
 }
 
-/** The intended replicas whose nodes may yet start. A range that has lost a copy waits for none. */
+/** The best of the legal targets. Each preference narrows the choice only if some node meets it. */
+export function preferredTargets(
+  { cluster }: CopiesView,
+  { aborted, intendedIds, ownerId, retiredIds }: CopiedRange,
+  legal: readonly NodeView[],
+): readonly NodeView[] {
+  const owner = cluster.nodes.get(ownerId ?? "");
+  const preferences: readonly ((node: NodeView) => boolean)[] = [
+    (node) => reaches(owner, node),
+    // A failure is not held against a node that has restarted since.
+    ({ nodeId, upMs }) => nodeId !== aborted?.move.toNodeId || upMs < aborted.agoMs,
+    ({ isFlapping }) => !isFlapping,
+    ({ nodeId }) => intendedIds.includes(nodeId),
+    ({ nodeId }) => retiredIds.includes(nodeId),
+  ];
+  return preferences.reduce(
+    (nodes, isMet) => (nodes.some(isMet) ? nodes.filter(isMet) : nodes),
+    legal,
+  );
+}
+
+/**
+ * The intended replicas whose nodes may yet start. A range that has lost a copy, or has too few to
+ * take writes, waits for none.
+ */
 export function awaitedIds(
   { cluster }: CopiesView,
   keyspace: KeyspaceView,
   { ageMs, copyIds, intendedIds, ownerId, retiredIds }: CopiedRange,
 ): string[] {
   if (ageMs >= COPY_TUNING.intendedWaitMs || retiredIds.length > 0) return [];
+  if (copyIds.length < (keyspace.minInSync ?? 1)) return [];
   // A stand-in shows that the range has waited already.
   if (copyIds.some((id) => id !== ownerId && !intendedIds.includes(id))) return [];
   return intendedIds.filter((nodeId) => {
@@ -46,10 +71,11 @@ export function awaitedIds(
 export function heirsOf(
   { cluster }: CopiesView,
   keyspace: KeyspaceView,
-  { copyIds, ownerId }: CopiedRange,
+  { copyIds, ownerId, stalledIds }: CopiedRange,
 ): NodeView[] {
   return copyIds.flatMap((nodeId) => {
-    const node = nodeId === ownerId ? undefined : cluster.nodes.get(nodeId);
+    if (nodeId === ownerId || stalledIds.includes(nodeId)) return [];
+    const node = cluster.nodes.get(nodeId);
     return node !== undefined && obstacleOf(node, keyspace) === undefined ? [node] : [];
   });
 }

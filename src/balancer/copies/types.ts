@@ -8,6 +8,8 @@ import type { ClusterView, KeyspaceView, NodeView, RangeView } from "../types.ts
 export interface CopiedRange extends RangeView {
   /** The nodes that have an in-sync copy, the owner included. */
   readonly copyIds: readonly string[];
+  /** Those of them that a write waits for, and that `minInSync` keeps in the set. */
+  readonly stalledIds: readonly string[];
   /** The nodes on which an import wants its copies. */
   readonly intendedIds: readonly string[];
   /** Its unfinished move. */
@@ -16,21 +18,32 @@ export interface CopiedRange extends RangeView {
   readonly retiredIds: readonly string[];
   /** Its latest move, if that was aborted. */
   readonly aborted: { readonly move: MoveRecord; readonly agoMs: number } | undefined;
+  /** How long ago one of `retiredIds` lost its copy; Infinity: it never had a complete one. */
+  lostMsAt(nodeId: string): number;
   /** Whether the node is deleting some of the range's keys, and so cannot receive them. */
   isDeletedAt(nodeId: string): boolean;
 }
+
+/** Passes over a range before the cost of reading all of it is paid. */
+export type RangeFilter = (ownerId: string, listed: readonly { nodeId: string }[]) => boolean;
 
 export interface CopiedKeyspace {
   readonly view: KeyspaceView;
   /** How many copies each range should have. */
   readonly copyCount: number;
+  readonly repairAfterMs: number;
+  /** Whether a move is building a copy that one of its ranges lacks. */
+  readonly isRepairing: boolean;
   /** By node: its copies once the moves that are under way have ended. */
   readonly copyCounts: ReadonlyMap<string, number>;
   /** Those to look at in this round. */
   readonly unowned: Iterable<CopiedRange>;
-  /** Owned ranges that list too few copies, as far as this round looks. */
-  readonly lacking: Iterable<CopiedRange>;
-  /** The same for those that have enough copies, but not on all their intended replicas. */
+  /**
+   * Owned ranges with too few working copies: fewer than `minInSync` for "urgent", and fewer than
+   * `copyCount` otherwise. Only "all" looks at the whole keyspace in one round.
+   */
+  damaged(search: "urgent" | "routine" | "all", accepts: RangeFilter): Iterable<CopiedRange>;
+  /** Owned ranges that have enough copies, but not on all their intended replicas. */
   readonly withStandIns: Iterable<CopiedRange>;
   ownedBy(nodeId: string): Iterable<CopiedRange>;
   /** The ranges of which the node has a copy without owning them. */

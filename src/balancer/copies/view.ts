@@ -2,14 +2,17 @@
  * The copy planner's picture. Like the main one, it reads ranges only when they are asked for.
  */
 
-import { type Bytes, EMPTY_BYTES } from "../../base/bytes.ts";
-import { keyspaceProfile, replicaCount } from "../../machine/root/state.ts";
+import { defined } from "../../base/assert.ts";
+import { EMPTY_BYTES } from "../../base/bytes.ts";
+import { keyspaceProfile, repairAfterMs, replicaCount } from "../../machine/root/state.ts";
 import { isDeleting } from "../../machine/shard/moves/copies.ts";
+import { isStalled } from "../../machine/shard/moves/in-sync.ts";
 import { isBeforeCutover, type MoveRecord, movesOwner } from "../../machine/shard/moves/records.ts";
 import type { Keyspace } from "../../machine/shard/state.ts";
 import type { RangeSlot, RangeStatus } from "../../machine/shard/types.ts";
-import type { KeyspaceView, RangeView } from "../types.ts";
+import type { ClusterView, KeyspaceView, RangeView } from "../types.ts";
 import { clusterView, rangeView, type ViewSource } from "../view.ts";
+import { isUsable } from "./repair.ts";
 import { type CopiedKeyspace, type CopiedRange, type CopiesView, COPY_TUNING } from "./types.ts";
 
 export interface LiveCopiesView extends CopiesView {
@@ -27,7 +30,7 @@ export function copiesView(source: ViewSource): LiveCopiesView {
     return isTended || active.some((move) => move.keyspaceId === keyspaceId);
   });
   const cluster = clusterView(source, local);
-  const ranges = new Ranges(source);
+  const ranges = new Ranges(source, cluster);
   const zones = new Map([...shard.moves.movers.entries()].map(([id, { zone }]) => [id, zone]));
   const sinceMs = source.logTimeMs - COPY_TUNING.balanceRetryMs;
   const failed = shard.moves.finished
@@ -48,17 +51,19 @@ export function copiesView(source: ViewSource): LiveCopiesView {
 
 class Ranges {
   readonly #source: ViewSource;
+  readonly #cluster: ClusterView;
   /** By range id. */
   readonly #lastMoves: ReadonlyMap<string, MoveRecord>;
 
-  constructor(source: ViewSource) {
+  constructor(source: ViewSource, cluster: ClusterView) {
+    this.#cluster = cluster;
     this.#source = source;
     const finished = source.shard.moves.finished.toValues();
     this.#lastMoves = new Map(finished.map((move) => [move.rangeId, move]));
   }
 
   keyspaceOf(keyspace: Keyspace, view: KeyspaceView, moves: readonly MoveRecord[]): CopiedKeyspace {
-    const { copyCursors, root, shard, standInCursors } = this.#source;
+    const { root, shard } = this.#source;
     const { keyspaceId } = keyspace.terms;
     const copyCount = replicaCount(root, keyspaceId);
     const listed = shard.moves.copies.get(keyspaceId) ?? new Map<string, Set<string>>();
@@ -74,41 +79,81 @@ class Ranges {
       add(move.fromNodeId, -1);
       if (copyCount === 1 && movesOwner(move)) add(move.toNodeId, 1);
     }
-    const total = [...copyCounts.values()].reduce((sum, count) => sum + count, 0);
-    const isWhole = copyCount === 1 || total >= copyCount * keyspace.ranges.size;
-    const isLacking = ({ replicas }: RangeStatus): boolean => replicas.length < copyCount;
-    const hasStandIn = (one: RangeStatus): boolean =>
-      one.intendedReplicas !== undefined && !isLacking(one);
+    const hasStandIn = ({ intendedReplicas, replicas }: RangeStatus): boolean =>
+      intendedReplicas !== undefined && replicas.length >= copyCount;
     const mayHaveStandIns = copyCount > 1 && keyspace.importedBy !== undefined;
     return {
       view,
       copyCount,
       copyCounts,
       unowned: this.#all(view.unowned),
-      lacking: isWhole ? [] : this.#search(keyspace, copyCursors, isLacking),
-      withStandIns: mayHaveStandIns ? this.#search(keyspace, standInCursors, hasStandIn) : [],
+      repairAfterMs: repairAfterMs(root, keyspaceId),
+      isRepairing: moves.some(({ cause }) => cause === "repair"),
+      damaged: (...search) => this.#damaged(keyspace, { copyCount, view }, ...search),
+      withStandIns: mayHaveStandIns ? this.#search(keyspace, "standIns", hasStandIn) : [],
       ownedBy: (nodeId) => this.#all(view.rangesOf(nodeId)),
       replicatedOn: (nodeId) => this.#replicas(keyspace, listed.get(nodeId) ?? [], nodeId),
     };
   }
 
   of(range: RangeView): CopiedRange {
-    const { logTimeMs, shard } = this.#source;
+    const { logTimeMs, observations, shard } = this.#source;
     const { inSyncIds = [], ownerId, rangeId } = range;
     const last = this.#lastMoves.get(rangeId);
+    const { record } = defined(shard.rangesById.get(rangeId), "the range was just read");
     return {
       ...range,
+      stalledIds: inSyncIds.filter((nodeId) => isStalled(shard, record, nodeId, logTimeMs)),
       copyIds: inSyncIds.length > 0 || ownerId === undefined ? inSyncIds : [ownerId],
-      intendedIds: shard.rangesById.get(rangeId)?.status.intendedReplicas ?? [],
+      intendedIds: record.intendedReplicas ?? [],
       move: shard.moves.of(rangeId),
       retiredIds: shard.moves.retired.get(rangeId)?.map(({ nodeId }) => nodeId) ?? [],
       aborted:
         last?.step === "aborted" ? { move: last, agoMs: logTimeMs - last.untilMs } : undefined,
-      isDeletedAt: (nodeId) => {
-        const record = shard.rangesById.get(rangeId)?.record;
-        return record !== undefined && isDeleting(shard, record, nodeId);
-      },
+      lostMsAt: (nodeId) => logTimeMs - observations.attempts.lostAtMs(shard, rangeId, nodeId),
+      isDeletedAt: (nodeId) => isDeleting(shard, record, nodeId),
     };
+  }
+
+  *#damaged(
+    keyspace: Keyspace,
+    { copyCount, view }: Pick<CopiedKeyspace, "copyCount" | "view">,
+    ...[search, accepts]: Parameters<CopiedKeyspace["damaged"]>
+  ): Generator<CopiedRange> {
+    const { moves } = this.#source.shard;
+    const { keyspaceId } = keyspace.terms;
+    const wanted = search === "urgent" ? (view.minInSync ?? 1) : copyCount;
+    if (wanted === 1) return;
+    const stalled = search === "routine" ? [] : this.#stalled(keyspace);
+    const seen = new Set<string>();
+    for (const range of stalled) {
+      seen.add(range.rangeId);
+      yield range;
+    }
+    const listed = [...(moves.copies.get(keyspaceId) ?? [])];
+    const usable = new Map(listed.filter(([id]) => isUsable(this.#cluster.nodes.get(id), view)));
+    const total = [...usable.values()].reduce((sum, { size }) => sum + size, 0);
+    // The lists include the copies that are being built.
+    const built = moves.active.toValues().filter((move) => move.keyspaceId === keyspaceId);
+    if (total - built.length >= copyCount * keyspace.ranges.size) return;
+    const matches = ({ owner, replicas }: RangeStatus): boolean => {
+      let count = 0;
+      for (const { inSync, nodeId } of replicas) if (inSync && usable.has(nodeId)) count++;
+      return count < wanted && accepts(owner?.nodeId ?? "", replicas);
+    };
+    for (const range of this.#search(keyspace, search, matches)) {
+      if (!seen.has(range.rangeId)) yield range;
+    }
+  }
+
+  *#stalled(keyspace: Keyspace): Generator<CopiedRange> {
+    const { moves, rangesById } = this.#source.shard;
+    for (const rangeId of moves.stalls.keys()) {
+      const slot = rangesById.get(rangeId);
+      if (slot?.keyspaceId !== keyspace.terms.keyspaceId) continue;
+      const range = this.of(rangeView(this.#source, keyspace, slot));
+      if (range.ownerId !== undefined && range.stalledIds.length > 0) yield range;
+    }
   }
 
   *#all(ranges: Iterable<RangeView>): Generator<CopiedRange> {
@@ -127,18 +172,22 @@ class Ranges {
   /** The owned ranges that match. Each round goes on where the last one stopped. */
   *#search(
     keyspace: Keyspace,
-    cursors: Map<number, Bytes> | undefined,
+    search: "urgent" | "routine" | "all" | "standIns",
     matches: (status: RangeStatus) => boolean,
   ): Generator<CopiedRange> {
-    const { keyspaceId } = keyspace.terms;
-    let looks = 0;
-    const from = cursors?.get(keyspaceId) ?? EMPTY_BYTES;
-    for (const [startKey, slot] of keyspace.ranges.entriesFrom(from)) {
-      cursors?.set(keyspaceId, startKey);
-      if (looks++ === COPY_TUNING.looksMax) return;
-      if (slot.status.owner === undefined || !matches(slot.status)) continue;
-      yield this.of(rangeView(this.#source, keyspace, slot));
+    const cursors = this.#source.copyCursors;
+    const name = `${search} ${keyspace.terms.keyspaceId}`;
+    const { ranges } = keyspace;
+    let looks = search === "all" ? ranges.size : Math.min(ranges.size, COPY_TUNING.looksMax);
+    for (const from of [cursors?.get(name) ?? EMPTY_BYTES, EMPTY_BYTES]) {
+      for (const slot of ranges.valuesFrom(from)) {
+        const { status } = slot;
+        const isLast = looks-- === 0;
+        if (!isLast && (status.owner === undefined || !matches(status))) continue;
+        cursors?.set(name, slot.record.startKey);
+        if (isLast) return;
+        yield this.of(rangeView(this.#source, keyspace, slot));
+      }
     }
-    cursors?.delete(keyspaceId);
   }
 }

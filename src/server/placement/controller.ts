@@ -41,6 +41,7 @@ export class PlacementController {
   readonly #observations = new Observations();
   readonly #cursors = new Map<number, Bytes>();
   #isBusy = false;
+  #awaitsSlots = false;
   #round = 0;
   #dueAtMs = 0;
   /** The last change of a range and the root's revision, as of the last round. */
@@ -81,9 +82,10 @@ export class PlacementController {
     const sessions = new Map<string, Revision>();
     for (const one of state.sessions.values()) sessions.set(one.nodeId, one.openedRevision);
     this.#observations.noteSessions(sessions, nowMs);
+    this.#copies.observe(this.source());
     if (!this.#contact.check(nowMs)) return;
     const steps = this.#nextSteps();
-    if (steps.length === 0) return;
+    if (steps.length === 0) return this.#awaitSlots();
     this.#isBusy = true;
     const { revision } = state;
     void Promise.all(steps).finally(() => {
@@ -91,6 +93,25 @@ export class PlacementController {
       // The ranges of a large node take hundreds of plans, which should not wait for a tick each.
       const hasChanged = history.looksAfter(revision) >= TUNING.grantsMax;
       if (hasChanged) this.tick();
+      else this.#awaitSlots();
+    });
+  }
+
+  /**
+   * Only a few moves run at a time, and that of a small range ends well within a tick. So during a
+   * repair the next plan follows the next change of a range.
+   */
+  #awaitSlots(): void {
+    const moves = this.#shard.state.moves.active.toValues();
+    if (this.#awaitsSlots || !moves.some(({ cause }) => cause === "repair")) return;
+    this.#awaitsSlots = true;
+    const stop = this.#shard.onNews(() => {
+      stop();
+      this.#groups.timers.afterReading(() => {
+        this.#awaitsSlots = false;
+        this.tick();
+        if (!this.#isBusy && this.#shard.access.isLeader) this.#awaitSlots();
+      });
     });
   }
 

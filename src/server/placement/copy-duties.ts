@@ -9,7 +9,7 @@ import type { CopiesView, Transfer } from "../../balancer/copies/types.ts";
 import { copiesView } from "../../balancer/copies/view.ts";
 import { ruleAgainst } from "../../balancer/rules.ts";
 import type { Move } from "../../balancer/types.ts";
-import type { ViewSource } from "../../balancer/view.ts";
+import { awayNodeIds, type ViewSource } from "../../balancer/view.ts";
 import type { Bytes } from "../../base/bytes.ts";
 import { keyspaceProfile, nodeProfile, replicaCount } from "../../machine/root/state.ts";
 import type { ShardCommand } from "../../machine/shard/commands.ts";
@@ -23,6 +23,7 @@ import {
 import type { Logger } from "../../replica/ports.ts";
 
 const CLEANUP_EVERY_MS = 200;
+const OBSERVE_EVERY_MS = 200;
 const RANGES_PER_ENTRY = 1_000;
 /** Between searches for a better balance, once one has found nothing. */
 const BALANCE_EVERY_MS = 1_000;
@@ -32,8 +33,8 @@ type Submit = (command: ShardCommand) => Promise<boolean>;
 export class CopyDuties {
   readonly #logger: Logger;
   readonly #submit: Submit;
-  readonly #copyCursors = new Map<number, Bytes>();
-  readonly #standInCursors = new Map<number, Bytes>();
+  readonly #copyCursors = new Map<string, Bytes>();
+  #observedAtMs = -Infinity;
   #cleanedAtMs = -Infinity;
   #balanceAtMs = 0;
   /** In log time. */
@@ -44,18 +45,27 @@ export class CopyDuties {
     this.#submit = submit;
   }
 
+  /** Every server does this, so that a change of leader does not restart the repair delay. */
+  observe(source: ViewSource): void {
+    const { nowMs, observations, shard } = source;
+    if (nowMs - this.#observedAtMs < OBSERVE_EVERY_MS) return;
+    this.#observedAtMs = nowMs;
+    observations.noteAway(awayNodeIds(source), nowMs);
+    observations.attempts.prune(shard);
+  }
+
   /** Submits its own commands, and leaves the grants to the caller. */
   plan(source: ViewSource): { grants: readonly Move[]; steps: readonly Promise<unknown>[] } {
     if (source.shard.moves.movers.size === 0) return { grants: [], steps: [] };
-    const view = copiesView({
-      ...source,
-      copyCursors: this.#copyCursors,
-      standInCursors: this.#standInCursors,
-    });
+    const view = copiesView({ ...source, copyCursors: this.#copyCursors });
     const mayBalance = source.nowMs >= this.#balanceAtMs;
     const { grants, transfers } = planCopies(view, mayBalance);
-    const isIdle = grants.length + transfers.length + view.active.length === 0;
+    const isMoving = view.active.some(({ cause }) => cause !== "repair");
+    const isIdle = grants.length + transfers.length === 0 && !isMoving;
     if (mayBalance && isIdle) this.#balanceAtMs = source.nowMs + BALANCE_EVERY_MS;
+    for (const { range, to } of transfers) {
+      source.observations.attempts.note(source.shard, range.rangeId, to.nodeId);
+    }
     const steps = transfers.map((one) => this.#start(one));
     if (source.nowMs - this.#cleanedAtMs < CLEANUP_EVERY_MS) return { grants, steps };
     this.#cleanedAtMs = source.nowMs;
