@@ -58,7 +58,7 @@ export interface KeyspaceOptions extends PlacementSettings {
    */
   readonly minInSync?: number | undefined;
   /**
-   * How long a lost copy waits for its node before it is rebuilt on another, up to an hour.
+   * How long a lost copy waits for its node before it is rebuilt on another, up to a day.
    * Default: the larger of `reassignAfterMs` and 20,000.
    */
   readonly repairAfterMs?: number | undefined;

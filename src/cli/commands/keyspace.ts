@@ -15,7 +15,7 @@ import type {
   KeyspaceRecord,
   LeaseMode,
 } from "../../wire/api.ts";
-import { LEASE_MS_DEFAULT, RENEW_MS_MIN, renewMsMax, REPLICAS_MAX } from "../../wire/limits.ts";
+import { LEASE_MS_DEFAULT, RENEW_MS_MIN, renewMsMax } from "../../wire/limits.ts";
 import { parseDurationMs, parseWholeNumber } from "../arguments.ts";
 import type { CliContext, CommandModule } from "../context.ts";
 import { keyspaceAction } from "../directory/keyspace-argument.ts";
@@ -23,6 +23,7 @@ import { findKeyspace, listAllKeyspaces } from "../directory/keyspaces.ts";
 import { usageError } from "../failure.ts";
 import { parseLease } from "../keyspace/lease-options.ts";
 import * as balancing from "../keyspace/balancing-options.ts";
+import * as copies from "../keyspace/copy-options.ts";
 import { addExamples } from "../help.ts";
 import { shardOption } from "../keyspace/shard-option.ts";
 import { readSplitKeys } from "../keyspace/split-keys.ts";
@@ -55,7 +56,7 @@ export const KEYSPACE_COLUMNS: readonly Column[] = [
 /** Up to 16 owners then differ by a quarter at most; beyond that, ranges are split. */
 const PARTITIONS_DEFAULT = 64;
 
-interface CreateOptions extends PlacementOptions {
+interface CreateOptions extends PlacementOptions, copies.Options {
   readonly kind: KeyspaceKind;
   readonly hashFunction?: HashFunction;
   readonly partitions?: number;
@@ -69,7 +70,8 @@ interface CreateOptions extends PlacementOptions {
   readonly shard?: GroupId;
 }
 
-type UpdateOptions = Pick<CreateOptions, "lease" | "renew"> & PlacementOptions & balancing.Options;
+type TermOptions = Pick<CreateOptions, "lease" | "renew">;
+type UpdateOptions = TermOptions & PlacementOptions & balancing.Options & copies.Options;
 
 type Settings = Omit<CreateKeyspaceRequest, "requestId" | "splitKeys">;
 
@@ -150,7 +152,8 @@ function registerCreate(keyspace: Command, context: CliContext, world: VerbWorld
       ).conflicts("splitFile"),
     )
     .option("--split-file <file>", "file of split keys, one per line");
-  addPlacementOptions(create.addOption(replicasOption()).addOption(shardOption()));
+  copies.addOptions(create.addOption(copies.replicasOption()));
+  addPlacementOptions(create.addOption(shardOption()));
   keyspaceAction<CreateOptions>(
     create,
     "keyspace name: 1 to 64 of A-Z a-z 0-9 _ . -",
@@ -172,8 +175,8 @@ function registerUpdate(keyspace: Command, context: CliContext, world: VerbWorld
   const update = keyspace
     .command("update")
     .description(
-      "Change a keyspace's placement or lease terms. Current leases are not shortened: new " +
-        "terms apply from each owner's next renewal.",
+      "Change a keyspace's placement, rules for copies, or lease terms. Current leases are not " +
+        "shortened: new terms apply from each owner's next renewal.",
     )
     .option("--lease <duration>", "how long a lease lasts (default: unchanged)", parseLease)
     .option(
@@ -185,6 +188,7 @@ function registerUpdate(keyspace: Command, context: CliContext, world: VerbWorld
   update.addOption(
     new Option("--any-labels", "remove all required labels").conflicts("requireLabel"),
   );
+  copies.addOptions(update);
   balancing.addOptions(update);
   keyspaceAction<UpdateOptions>(update, "keyspace name", (name, options) =>
     updateKeyspace(world, context, name, options),
@@ -211,6 +215,7 @@ async function updateKeyspace(
   const changesTerms = (options.lease ?? options.renew) !== undefined;
   if (
     !changesTerms &&
+    (options.minInSync ?? options.repairAfter) === undefined &&
     !balancing.settingsOf(options) &&
     placementOf(options, { placement: "auto" }) === undefined
   ) {
@@ -220,10 +225,11 @@ async function updateKeyspace(
     const before = await findKeyspace(client, name, call);
     const terms = changesTerms ? termsOf(options, before.leaseDurationMs) : undefined;
     const placement = placementOf(options, before);
-    const request = { keyspace: name, ...terms, ...placement };
+    const copying = copies.settingsOf(options, before.replicas);
+    const request = { keyspace: name, ...terms, ...placement, ...copying };
     const balanced = await balancing.update(client, { ...before, ...placement }, options, call);
     const { keyspace } =
-      (terms ?? placement)
+      (terms ?? placement ?? copying)
         ? await client.keyspaces.updateKeyspace(request, call)
         : { keyspace: before };
     const leases =
@@ -232,10 +238,11 @@ async function updateKeyspace(
       `${durationToText(before.leaseDurationMs)}, renewed every ` +
       `${durationToText(before.renewIntervalMs)}).`;
     const placed = `Keyspace ${name}: placement ${placementText(keyspace)}.`;
+    const copied = `Keyspace ${name}: data ${copies.dataText(keyspace)}.`;
+    const lines = [terms && leases, placement && placed, copying && copied, ...balanced];
     context.print({
       json: () => ({ keyspace: keyspaceJson(keyspace) }),
-      text: () =>
-        [...(terms ? [leases] : []), ...(placement ? [placed] : []), ...balanced].join("\n"),
+      text: () => lines.filter((line) => line !== undefined).join("\n"),
     });
   });
 }
@@ -270,9 +277,11 @@ async function createKeyspace(
       text: () =>
         `Created keyspace ${name}: ${countText(rangeCount, "range")}, leases of ` +
         `${durationToText(made.leaseDurationMs)} renewed every ` +
-        `${durationToText(made.renewIntervalMs)}, ${made.leaseMode}, data ${dataText(made)}` +
+        `${durationToText(made.renewIntervalMs)}, ${made.leaseMode}, ` +
+        `data ${copies.dataText(made)}` +
         (isAuto ? `, placement ${placementText(made)}.` : "."),
     });
+    for (const line of copies.advice(made, options)) context.note(line);
   });
 }
 
@@ -289,6 +298,7 @@ function settingsOf(name: string, options: CreateOptions): Settings {
   }
   return {
     ...(replicas > 1 ? { replicas } : {}),
+    ...copies.settingsOf(options, replicas),
     ...(options.shard === undefined ? {} : { shard: options.shard }),
     name,
     kind,
@@ -301,7 +311,7 @@ function settingsOf(name: string, options: CreateOptions): Settings {
 }
 
 function termsOf(
-  options: Pick<CreateOptions, "lease" | "renew">,
+  options: TermOptions,
   otherwiseMs: number,
 ): Pick<Settings, "leaseDurationMs" | "renewIntervalMs"> {
   const leaseDurationMs = options.lease ?? otherwiseMs;
@@ -349,7 +359,7 @@ async function createOrResume(
 
 function hasSettings(keyspace: KeyspaceRecord, settings: Settings): boolean {
   if (keyspace.placement === "auto" || keyspace.replicas !== settings.replicas) return false;
-  const found = { ...keyspace, shard: keyspace.group };
+  const found = { ...keyspace, shard: keyspace.group, minInSync: keyspace.minInSync ?? 1 };
   return Object.entries(settings).every(([key, value]) => found[key as keyof Settings] === value);
 }
 
@@ -368,17 +378,6 @@ async function listKeyspaces(world: VerbWorld, context: CliContext): Promise<voi
   });
 }
 
-function replicasOption(): Option {
-  const help = "copies of each range, the owner's included (default: 1)";
-  return new Option("--replicas <n>", help).argParser((text) =>
-    parseWholeNumber(text, { min: 1, max: REPLICAS_MAX, what: "a number of copies" }),
-  );
-}
-
-function dataText({ dataKind, replicas = 1 }: KeyspaceRecord): string {
-  return replicas > 1 ? `${dataKind}, ${replicas} replicas` : dataKind;
-}
-
 export function keyspaceRow(keyspace: KeyspaceRecord): string[] {
   const { kind, hashFunction } = keyspace;
   return [
@@ -389,7 +388,7 @@ export function keyspaceRow(keyspace: KeyspaceRecord): string[] {
     durationToText(keyspace.leaseDurationMs),
     durationToText(keyspace.renewIntervalMs),
     keyspace.leaseMode,
-    dataText(keyspace),
+    copies.dataText(keyspace),
     keyspace.deleting === true ? "deleting" : keyspace.state,
     placementText(keyspace),
   ];

@@ -1,10 +1,11 @@
 // `cadastre status`: the cluster on one screen. Every server is asked for itself, so it works with
 // dead servers and without a quorum; then it ends with exit 7.
 import type { Command } from "commander";
+import { COPIES_VERSION } from "../../base/cluster-version.ts";
 import type { Client } from "../../client/client.ts";
 import type { CallOptions } from "../../client/call.ts";
 import { CoordinationError } from "../../client/errors.ts";
-import type { ClusterStatus } from "../../wire/api.ts";
+import type { ClusterStatus, CopyFault } from "../../wire/api.ts";
 import { EXIT } from "../../wire/errors.ts";
 import { waitLines } from "../backup/waits.ts";
 import type { CliContext, CommandModule } from "../context.ts";
@@ -52,11 +53,12 @@ async function showStatus(world: VerbWorld, context: CliContext): Promise<void> 
     const ofServers = clusterHealth(answers);
     const serves = ofServers.verdict === "healthy" || ofServers.verdict === "degraded";
     const contents = serves
-      ? await contentsOf(connection.client, call)
+      ? await contentsOf(connection.client, call, ofServers.clusterVersion)
       : "the cluster is unavailable";
     const isUnserved =
       typeof contents !== "string" &&
       (contents.unserved.length + (contents.restoreWaits?.length ?? 0) > 0 ||
+        (contents.copyFaults?.length ?? 0) > 0 ||
         contents.keyspaces.some(lacksCopies));
     const health = isUnserved ? { ...ofServers, verdict: "degraded" as const } : ofServers;
     const cluster: ClusterStatus | undefined = answers.find((one) => one.status)?.status;
@@ -69,7 +71,11 @@ async function showStatus(world: VerbWorld, context: CliContext): Promise<void> 
 }
 
 /** The directory's own answers, which need a quorum; or why they are not known. */
-async function contentsOf(client: Client, call: CallOptions): Promise<ContentsView> {
+async function contentsOf(
+  client: Client,
+  call: CallOptions,
+  clusterVersion: number,
+): Promise<ContentsView> {
   try {
     const [{ header, keyspaces }, { nodes }] = await Promise.all([
       listAllKeyspaces(client, call),
@@ -89,9 +95,22 @@ async function contentsOf(client: Client, call: CallOptions): Promise<ContentsVi
     const restoreWaits = isRestored
       ? waitLines(await client.cluster.getRestoreStatus({}, call))
       : [];
-    return { keyspaces, nodes, unserved, restoreWaits };
+    const hasCopies =
+      clusterVersion >= COPIES_VERSION && keyspaces.some(({ dataKind }) => dataKind === "local");
+    const copyFaults = hasCopies ? await copyFaultsOf(client, call) : [];
+    return { keyspaces, nodes, unserved, restoreWaits, copyFaults };
   } catch (error) {
     if (error instanceof CoordinationError) return error.message;
+    throw error;
+  }
+}
+
+/** A router does not serve this call, and the rest of the status holds without it. */
+async function copyFaultsOf(client: Client, call: CallOptions): Promise<readonly CopyFault[]> {
+  try {
+    return (await client.moves.listCopyFaults({}, call)).faults;
+  } catch (error) {
+    if (error instanceof CoordinationError && error.reason === "DENIED") return [];
     throw error;
   }
 }

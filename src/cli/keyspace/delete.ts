@@ -11,19 +11,23 @@ import { durationToText } from "../render/duration.ts";
 import { countText } from "../render/table.ts";
 import { type VerbWorld, withConnection } from "../verb-world.ts";
 
+const PURGING = " The storage nodes erase its data; one that is down does so when it returns.";
+
 interface DeleteOptions {
   readonly yes?: boolean;
   readonly force?: boolean;
+  readonly purgeData?: boolean;
 }
 
 export function registerDelete(keyspace: Command, context: CliContext, world: VerbWorld): void {
   const remove = keyspace
     .command("delete")
     .description(
-      "Delete a keyspace and its ranges. Data on the storage nodes is not touched. " +
+      "Delete a keyspace and its ranges. Data on the storage nodes stays, unless it is purged. " +
         "Upgrade routers of 0.1.0 first.",
     )
     .option("--yes", "confirm the deletion")
+    .option("--purge-data", "also erase its data on every storage node that has a mover")
     .option(
       "--force",
       "if ranges are owned, stop renewing their leases and wait until they expire",
@@ -44,7 +48,7 @@ async function deleteKeyspace(
   world: VerbWorld,
   context: CliContext,
   name: string,
-  { force = false, yes = false }: DeleteOptions,
+  { force = false, purgeData = false, yes = false }: DeleteOptions,
 ): Promise<void> {
   await withConnection(world, context, async ({ client }, call) => {
     const { deleting, keyspaceId, rangeCount, unownedCount } = await findKeyspace(
@@ -52,18 +56,21 @@ async function deleteKeyspace(
       name,
       call,
     );
-    if (!yes && deleting !== true) {
+    // Purging is confirmed even if the deletion itself is under way.
+    if (!yes && (deleting !== true || purgeData)) {
       const owned = rangeCount - unownedCount;
       const inUse = owned === 0 ? "" : `, ${owned} of them in use`;
+      const ranges = countText(rangeCount, "range");
+      const purge = purgeData ? ", and erases its data on the storage nodes for good" : "";
       throw new CliError({
-        message: `this deletes keyspace ${name} with ${countText(rangeCount, "range")}${inUse}`,
+        message: `this deletes keyspace ${name} with ${ranges}${inUse}${purge}`,
         remedy:
           owned === 0 || force ? "add --yes" : "stop its nodes and add --yes, or add --yes --force",
         exit: EXIT.conflict,
       });
     }
     for (let isTold = false; ;) {
-      const request = { keyspace: name, keyspaceId, force };
+      const request = { keyspace: name, keyspaceId, force, ...(purgeData && { purgeData }) };
       const { deleted, waitMs } = await client.keyspaces.deleteKeyspace(request, call);
       if (deleted) break;
       if (isTold || waitMs === 0) continue;
@@ -71,8 +78,13 @@ async function deleteKeyspace(
       isTold = true;
     }
     context.print({
-      json: () => ({ name, keyspaceId: String(keyspaceId), deleted: true }),
-      text: () => `Deleted keyspace ${name}.`,
+      json: () => ({
+        name,
+        keyspaceId: String(keyspaceId),
+        deleted: true,
+        ...(purgeData && { purgeData }),
+      }),
+      text: () => `Deleted keyspace ${name}.${purgeData ? PURGING : ""}`,
     });
   });
 }

@@ -28,7 +28,7 @@ export function addPlacementOptions(command: Command): void {
     .option(
       "--reassign-after <duration>",
       "how long a range waits for its last owner to return (initially 0s)",
-      parseReassignAfter,
+      (text) => parseDelay(text, REASSIGN_MS_MAX),
     )
     .option(
       "--require-label <name=value>",
@@ -37,10 +37,10 @@ export function addPlacementOptions(command: Command): void {
     );
 }
 
-function parseReassignAfter(text: string): number {
+export function parseDelay(text: string, maxMs: number): number {
   const ms = /^0(ms|s|m|h)?$/.test(text) ? 0 : parseDurationMs(text);
-  if (ms <= REASSIGN_MS_MAX) return ms;
-  throw new InvalidArgumentError(`Give at most ${durationToText(REASSIGN_MS_MAX)}.`);
+  if (ms <= maxMs) return ms;
+  throw new InvalidArgumentError(`Give at most ${durationToText(maxMs)}.`);
 }
 
 /** All three settings, as the options change them; undefined: no such option is given. */

@@ -5,6 +5,7 @@ import type { CallOptions } from "../../client/call.ts";
 import type { Client } from "../../client/client.ts";
 import type { CheckFinding, NodeCheck } from "../../wire/api.ts";
 import { EXIT } from "../../wire/errors.ts";
+import { parseDurationMs } from "../arguments.ts";
 import type { CliContext } from "../context.ts";
 import { KeyspaceKinds, type KindOf } from "../directory/keyspace-kinds.ts";
 import { addExamples } from "../help.ts";
@@ -14,11 +15,35 @@ import { type VerbWorld, withConnection } from "../verb-world.ts";
 import { listShardGroups } from "../directory/keyspaces.ts";
 
 const POLL_MS = 200;
+/** Comparing data reads all of it. A node that dies meanwhile is not waited for. */
+const DATA_WAIT_MS = 3_600_000;
+const NOTE_AFTER_MS = 5_000;
+
+interface CheckOptions {
+  readonly data?: boolean;
+  readonly wait?: number;
+}
+
+/** What each finding about a copy says in the table, and once below it. */
+const COPY_FINDINGS: Readonly<Record<string, readonly [cell: string, advice: string]>> = {
+  dataDiffers: [
+    "its data differs from the owner's",
+    "Find out which copy is right. `cadastre move start --from NODE` replaces a replica.",
+  ],
+  dataUnchecked: [
+    "its data was not compared",
+    "A copy is compared only if its node and the owner run 0.3.0 or later and reach each other.",
+  ],
+  keptCopy: [
+    "a copy was set aside",
+    "A copy set aside may hold acknowledged writes which the owner lacks; see docs/moves.md.",
+  ],
+};
 
 const COLUMNS = ["NODE", "KEYSPACE", "RANGE", "SPAN", "FINDING"].map((title) => ({ title }));
 
 const UNCHECKED: Readonly<Record<string, string>> = {
-  awaited: "did not answer in time; check that it runs, or raise --timeout",
+  awaited: "did not answer in time; check that it runs, or raise --timeout or --wait",
   unreachable: "has no session; start it",
   unsupported: "has no mover, so it cannot report what it holds",
 };
@@ -30,13 +55,26 @@ export function registerCheck(range: Command, context: CliContext, world: VerbWo
       "Compare the map with the data on the storage nodes. It deletes nothing. Exits 7 if they " +
         "differ, or if a node with a mover could not be asked.",
     )
-    .action(() => checkRanges(world, context));
-  addExamples(command, [{ run: "npx cadastre range check", does: "after a failure or a restore" }]);
+    .option("--data", "also compare the contents of each range's copies, which reads all the data")
+    .option(
+      "--wait <duration>",
+      "how long to wait for the nodes (default: --timeout, or 1h with --data)",
+      parseDurationMs,
+    )
+    .action((options: CheckOptions) => checkRanges(world, context, options));
+  addExamples(command, [
+    { run: "npx cadastre range check", does: "after a failure or a restore" },
+    { run: "npx cadastre range check --data", does: "find copies that differ" },
+  ]);
 }
 
-async function checkRanges(world: VerbWorld, context: CliContext): Promise<void> {
+async function checkRanges(
+  world: VerbWorld,
+  context: CliContext,
+  options: CheckOptions,
+): Promise<void> {
   await withConnection(world, context, async ({ client }, call) => {
-    const nodes = await collect(world, client, call, context.options.timeoutMs);
+    const nodes = await collect(world, context, { client, call }, options);
     const findings = nodes.flatMap((node) => node.findings);
     const kinds = new KeyspaceKinds(client, call);
     await kinds.learn(findings.map(({ keyspace }) => keyspace));
@@ -62,16 +100,19 @@ async function checkRanges(world: VerbWorld, context: CliContext): Promise<void>
 
 async function collect(
   world: VerbWorld,
-  client: Client,
-  call: CallOptions,
-  timeoutMs: number,
+  context: CliContext,
+  { call, client }: { readonly client: Client; readonly call: CallOptions },
+  { data, wait }: CheckOptions,
 ): Promise<readonly NodeCheck[]> {
+  const waitMs = wait ?? Math.max(context.options.timeoutMs, data === true ? DATA_WAIT_MS : 0);
   const groups = await listShardGroups(client, call);
-  await Promise.all(groups.map((group) => client.moves.startCheck({ group }, call)));
+  await Promise.all(groups.map((group) => client.moves.startCheck({ group, data }, call)));
   for (let waitedMs = 0; ; waitedMs += POLL_MS) {
     const checks = await Promise.all(groups.map((group) => client.moves.getCheck({ group }, call)));
     const nodes = byNode(checks.flatMap((check) => check.nodes));
-    if (waitedMs >= timeoutMs || nodes.every(({ state }) => state !== "awaited")) return nodes;
+    const awaitedCount = nodes.filter(({ state }) => state === "awaited").length;
+    if (waitedMs >= waitMs || awaitedCount === 0) return nodes;
+    if (waitedMs === NOTE_AFTER_MS) context.note(`waiting for ${countText(awaitedCount, "node")}`);
     await world.sleep(POLL_MS);
   }
 }
@@ -99,6 +140,7 @@ function reportLines(context: CliContext, nodes: readonly NodeCheck[], kindOf: K
       return [one.nodeId, one.keyspace, one.rangeId ?? "-", span, findingText(one)];
     }),
   );
+  const kinds = new Set(nodes.flatMap(({ findings }) => findings.map(({ kind }) => kind)));
   const total = nodes.reduce((sum, { findingCount }) => sum + findingCount, 0);
   const checked = countText(nodes.filter(({ state }) => state === "reported").length, "node");
   const found = total === 0 ? "no differences" : countText(total, "difference");
@@ -108,6 +150,7 @@ function reportLines(context: CliContext, nodes: readonly NodeCheck[], kindOf: K
     ...nodes.flatMap(({ nodeId, state }) =>
       state === "reported" ? [] : [`${nodeId} ${UNCHECKED[state] ?? state}.`],
     ),
+    ...[...kinds].flatMap((kind) => COPY_FINDINGS[kind]?.[1] ?? []),
     `Checked ${checked}: ${found}.${shown}`,
   ];
 }
@@ -115,5 +158,6 @@ function reportLines(context: CliContext, nodes: readonly NodeCheck[], kindOf: K
 function findingText({ kind, mapEpoch, nodeEpoch }: CheckFinding): string {
   if (kind === "dataWithoutRight") return `data without a right (epoch ${nodeEpoch})`;
   if (kind === "rightWithoutData") return "a right without data";
-  return `epoch ${nodeEpoch} on the node, ${mapEpoch} in the map`;
+  if (kind === "epochDiffers") return `epoch ${nodeEpoch} on the node, ${mapEpoch} in the map`;
+  return COPY_FINDINGS[kind]?.[0] ?? kind;
 }

@@ -110,6 +110,8 @@ export function keyspaceJson(keyspace: KeyspaceRecord): JsonObject {
     placement: keyspace.placement ?? "manual",
     reassignAfterMs: keyspace.reassignAfterMs ?? 0,
     replicas: keyspace.replicas ?? 1,
+    minInSync: keyspace.minInSync ?? 1,
+    repairAfterMs: keyspace.repairAfterMs ?? null,
     requiredLabels: { ...keyspace.requiredLabels },
     deleting: keyspace.deleting === true,
   };

@@ -4,6 +4,7 @@ import { styleText } from "node:util";
 import { printableLine } from "../../base/printable.ts";
 import type {
   ClusterStatus,
+  CopyFault,
   ExplainRangeAnswer,
   KeyspaceRecord,
   NodeRecord,
@@ -28,6 +29,7 @@ export type ContentsView =
       readonly unserved: readonly Unserved[];
       /** What grants wait for after a restore, one line each. */
       readonly restoreWaits?: readonly string[];
+      readonly copyFaults?: readonly CopyFault[];
     }
   | string;
 
@@ -84,6 +86,8 @@ export function statusText(
   const told = waits.map((line) => `after a restore: ${printableLine(line)}`);
   const keyspaces = typeof contents === "string" ? [] : contents.keyspaces;
   told.push(...keyspaces.filter(lacksCopies).map(missingText));
+  const faults = typeof contents === "string" ? [] : (contents.copyFaults ?? []);
+  told.push(...faults.map(({ message }) => printableLine(message)));
   const blocks = [headLines(health, cluster, unserved, color).toSpliced(1, 0, ...told)];
   if (health.groups.length > 0) {
     blocks.push(tableLines(GROUP_COLUMNS, health.groups.map(groupRow), { color }));
@@ -145,6 +149,7 @@ export function statusJson(
           missingCount: String(missingCopies),
         }))
       : null,
+    copyFaults: isKnown ? (contents.copyFaults ?? []).map((fault) => ({ ...fault })) : null,
     nodeCount: isKnown ? contents.nodes.length : null,
     nodesWithoutSession: isKnown ? contents.nodes.filter((one) => !one.sessionOpen).length : null,
     rangesUntrusted: isKnown ? String(untrustedCount(contents.nodes)) : null,

@@ -41,6 +41,7 @@ import { checkIn } from "./moves/check-in.ts";
 import * as copies from "./moves/copies.ts";
 import * as moves from "./moves/moves.ts";
 import * as checks from "./moves/checks.ts";
+import * as copyFaults from "./moves/copy-faults.ts";
 import { acrossSplits } from "./spans/moved-ranges.ts";
 
 type Handler<Method> = Method extends (request: infer Request, context: infer Context) => infer Out
@@ -81,6 +82,7 @@ const HANDLERS: Omit<Handlers, keyof Watches> = {
   checkIn,
   ...copies,
   ...checks,
+  ...copyFaults,
 };
 
 export const ERROR_TEXTS: ErrorTexts = {

@@ -26,6 +26,15 @@ export class Movers {
   reportsLoad = false;
   /** Further nodes that start without a mover. */
   readonly without = new Set<string>();
+  /** While it is set, no write waits for a dead replica, so owners report none as failed. */
+  isIdle = false;
+  /** Running nodes whose copies every owner reports as failed. */
+  readonly deaf = new Set<string>();
+  /** By node id: what it says at its check-ins, and finds in a check. */
+  readonly says = new Map<string, Partial<api.CheckInRequest>>();
+  readonly finds = new Map<string, api.ReportHoldingsRequest["findings"]>();
+  /** Check-ins that pass before the nodes finish a check of the data. */
+  comparingTurns = 0;
   readonly #running = new Map<string, Process>();
   readonly #disks = new Map<string, Map<string, api.Holding>>();
   #turn = 0;
@@ -49,6 +58,15 @@ export class Movers {
     const { seat } = there(this.#running.get(nodeId));
     this.#running.delete(nodeId);
     await seat.close({ release: false });
+  }
+
+  /** The owner asks that the other node takes over all its ranges. */
+  stepDown(ownerId: string, toNodeId: string): void {
+    const process = there(this.#running.get(ownerId));
+    for (const { rangeId } of process.seat.holds()) {
+      const record = there(process.seat.recordOf(rangeId));
+      void this.#report(process, record, toNodeId, { event: "stepDown", why: "it is behind" });
+    }
   }
 
   /** The nodes whose guards admit the key. */
@@ -98,8 +116,7 @@ export class Movers {
       };
     };
     const announce = async (): Promise<void> => {
-      const owner = { nodeId: seat.nodeId, incarnation: seat.incarnation };
-      await options.client.moves.checkIn({ owner, group, address: "x:1", deleted: [] });
+      await options.client.moves.checkIn(this.#checkInOf(seat, []));
     };
     const seat: Seat = await takeSeat({
       ...options,
@@ -133,11 +150,23 @@ export class Movers {
     const { moves } = options.client;
     const owner = { nodeId: seat.nodeId, incarnation: seat.incarnation };
     const disk = this.disk(seat.nodeId);
-    const { checkId, deletions } = await moves.checkIn({ owner, group, address: "x:1", deleted });
+    const { checkId, checksData, deletions } = await moves.checkIn(this.#checkInOf(seat, deleted));
     for (const { rangeId } of deletions) disk.delete(rangeId);
+    if (deletions.some(({ isPurge }) => isPurge === true)) disk.clear();
     const holdings = [...disk.values()];
-    if (checkId !== 0) await moves.reportHoldings({ owner, group, checkId, holdings });
+    if (checkId === 0 || (checksData === true && this.comparingTurns-- > 0)) return deletions;
+    const found = this.finds.get(seat.nodeId);
+    const findings = found?.filter(({ kind }) => checksData === true || kind === "keptCopy");
+    await moves.reportHoldings({ owner, group, checkId, holdings, findings });
     return deletions;
+  }
+
+  #checkInOf(
+    { incarnation, nodeId }: Seat,
+    deleted: readonly api.DeletionRef[],
+  ): api.CheckInRequest {
+    const owner = { nodeId, incarnation };
+    return { owner, group, address: "x:1", deleted, protocol: 2, ...this.says.get(nodeId) };
   }
 
   async #feed(process: Process, record: api.RangeRecord | undefined): Promise<void> {
@@ -148,8 +177,8 @@ export class Movers {
       own.set(rangeId, { keyspace, span, epoch });
     for (const { inSync, nodeId } of replicas) {
       const receiver = this.#running.get(nodeId);
-      if (receiver === undefined && !inSync) continue;
-      if (receiver === undefined) {
+      if (receiver === undefined && (!inSync || this.isIdle)) continue;
+      if (receiver === undefined || this.deaf.has(nodeId)) {
         await this.#report(process, record, nodeId, { event: "failed", why: "no connection" });
       } else if (!inSync && this.slow !== undefined) {
         await this.#report(process, record, nodeId, this.slow(++this.#turn));

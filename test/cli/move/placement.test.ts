@@ -1,5 +1,6 @@
 // The planner for local data, seen through the CLI: replicas, failover, drains, zones and balance.
 import { expect, test } from "vitest";
+import { DEFAULT_MOVE_OPTIONS } from "../../../src/machine/shard/moves/records.ts";
 import { failureOf } from "../placement/operator.ts";
 import { Movers } from "./movers.ts";
 
@@ -50,7 +51,12 @@ test("nodes without a mover neither give nor get ranges with local data", async 
 });
 
 test.each(["auto", "manual"])("with %s placement a replica takes over", async (placement) => {
-  const movers = await cluster(`--placement ${placement} --replicas 2`, "a", "b", "c");
+  const movers = await cluster(
+    `--placement ${placement} --replicas 2 --repair-after 0s`,
+    "a",
+    "b",
+    "c",
+  );
   const { operator } = movers;
   if (placement === "manual") await operator.must("grant --keyspace kv --all --to a");
   await operator.wait(1_000);
@@ -61,6 +67,7 @@ test.each(["auto", "manual"])("with %s placement a replica takes over", async (p
   expect(movers.admitting("k")).toEqual(["b"]);
   await operator.wait(3_000);
   expect(await movers.layout()).toEqual(["b:bc"]);
+  await operator.wait(DEFAULT_MOVE_OPTIONS.settleMs);
   await movers.start("a");
   expect(movers.disk("a").size).toBe(0);
 });
@@ -155,7 +162,7 @@ test("a range that was re-onboarded to a node that died at once waits for that n
 });
 
 test("a repair does not wait for the session of a dead node to end", async () => {
-  const movers = await cluster(`${AUTO} 6 --replicas 2`, "a", "b", "c");
+  const movers = await cluster(`${AUTO} 6 --replicas 2 --repair-after 0s`, "a", "b", "c");
   await movers.kill("c");
   await movers.operator.wait(6_500);
   expect((await spread(movers)).copies).toBe("a6 b6");

@@ -1,0 +1,89 @@
+// The CLI's options for copies: the minimum, the repair delay, purging, and comparing the data.
+import { expect, test } from "vitest";
+import { there } from "../../there.ts";
+import { failureOf, Operator } from "../placement/operator.ts";
+import { Movers } from "./movers.ts";
+
+test("the minimum and the delay are shown, and each changes without the other", async () => {
+  const operator = new Operator();
+  await operator.must("keyspace create kv --replicas 3 --min-in-sync 2 --repair-after 45s");
+  await operator.must("keyspace update kv --placement auto");
+  expect(await operator.must("keyspace list")).toContain("at least 2 in sync, repaired after 45s");
+  expect(await operator.json("keyspace update kv --repair-after 0s")).toMatchObject({
+    keyspace: { minInSync: 2, repairAfterMs: 0, placement: "auto" },
+  });
+  await operator.must("keyspace update kv --min-in-sync 1");
+  expect(await operator.json("keyspace list")).toMatchObject({
+    keyspaces: [{ minInSync: 1, repairAfterMs: 0 }],
+  });
+});
+
+test.each([
+  ["create new --min-in-sync 2", "above the keyspace's --replicas 1"],
+  ["create new --repair-after 1m", "--replicas above 1"],
+  ["update kv --min-in-sync 3", "above the keyspace's --replicas 2"],
+  ["update kv --min-in-sync 0", "1 to 7"],
+  ["update kv --repair-after 25h", "at most"],
+])("`keyspace %s` is a usage error", async (line, text) => {
+  const operator = new Operator();
+  await operator.must("keyspace create kv --replicas 2");
+  expect(failureOf(await operator.run(`keyspace ${line}`), 2)).toContain(text);
+});
+
+test.each([
+  ["3", true],
+  ["3 -o json", false],
+  ["3 --min-in-sync 1", false],
+  ["2", false],
+])("--replicas %s suggests a minimum on stderr: %s", async (options, isSuggested) => {
+  const { stderr, stdout } = await new Operator().run(`keyspace create kv --replicas ${options}`);
+  expect(stderr.includes("keyspace update kv --min-in-sync 2")).toBe(isSuggested);
+  expect(stdout).not.toContain("min-in-sync");
+});
+
+async function replicated(): Promise<Movers> {
+  const movers = new Movers();
+  await movers.start("a", "b");
+  await movers.operator.must("keyspace create kv --lease 3s --placement auto --replicas 2");
+  await movers.operator.wait(3_000);
+  return movers;
+}
+
+test.each([
+  ["", 1],
+  [" --purge-data", 0],
+])("`keyspace delete%s` leaves %i copies on a node, as its prompt says", async (flag, count) => {
+  const movers = await replicated();
+  const line = `keyspace delete kv --force${flag}`;
+  expect(failureOf(await movers.operator.run(line), 4).includes("erases")).toBe(count === 0);
+  await movers.operator.must(line, "--yes");
+  await movers.operator.wait(1_000);
+  expect(movers.disk("b").size).toBe(count);
+});
+
+test.each([
+  ["dataDiffers", "a", "differs from the owner's", 0],
+  ["dataUnchecked", "a", "was not compared", 0],
+  ["keptCopy", "b", "was set aside", 7],
+] as const)(
+  "`range check --data` names a copy with %s",
+  async (kind, reporter, text, plainExit) => {
+    const movers = await replicated();
+    await movers.operator.must("range check --data");
+    const [rangeId, holding] = there([...movers.disk("b")][0]);
+    movers.finds.set(reporter, [{ ...holding, kind, nodeId: "b", rangeId }]);
+    const { exitCode, stdout } = await movers.operator.run("range check --data");
+    expect([exitCode, stdout]).toEqual([7, expect.stringMatching(`\nb +kv +${rangeId} .*${text}`)]);
+    expect((await movers.operator.run("range check")).exitCode).toBe(plainExit);
+  },
+);
+
+test("`range check --data` outwaits --timeout, but not --wait", async () => {
+  const movers = await replicated();
+  movers.comparingTurns = 300;
+  expect((await movers.operator.run("range check --data --wait 2s")).exitCode).toBe(7);
+  expect(await movers.operator.run("range check --data")).toMatchObject({
+    exitCode: 0,
+    stderr: "waiting for 2 nodes\n",
+  });
+});
