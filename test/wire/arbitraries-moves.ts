@@ -109,7 +109,7 @@ export function checkSamples({ group, header, name, span }: Words) {
     message: line,
   });
   return {
-    startCheck: check,
+    startCheck: { ...check, request: fc.record({ group, data: flag }) },
     getCheck: check,
     listCopyFaults: {
       request: fc.constant({}),
@@ -131,7 +131,16 @@ export function copySamples({ group, header, name, owner, range, span }: Words) 
   const report = fc.record({
     ...copy,
     epoch,
-    event: fc.constantFrom("copying", "catchingUp", "caughtUp", "confirmed", "failed"),
+    event: fc.constantFrom(
+      "copying",
+      "catchingUp",
+      "caughtUp",
+      "confirmed",
+      "failed",
+      "withdrawn",
+      "stepDown",
+      "isolated",
+    ),
     position,
     progress: orNone(progress),
     handOverRevision: id,
@@ -139,12 +148,25 @@ export function copySamples({ group, header, name, owner, range, span }: Words) 
     why: orNone(line),
   });
   const refused = some(fc.constantFrom(undefined, "NOT_FOUND" as const, "NO_SUCCESSOR" as const));
-  const deletions = some(fc.record({ ...order, keyspace: name, span, retiredEpoch: epoch }));
+  const mover = fc.record({ nodeId: name, address: line });
+  const [protocol, nodeIds] = [orNone(positive<number>(9)), orNone(some(name))];
+  const kind = fc.constantFrom("dataDiffers", "dataUnchecked", "keptCopy");
+  const finding = fc.record({ kind, nodeId: name, keyspace: name, span, rangeId: name, epoch });
+  const status = { protocol, storeError: orNone(line), unreachable: nodeIds, reached: nodeIds };
+  const news = { keyspacesRevision: orNone(id), probes: orNone(some(mover)), checksData: flag };
+  const where = { span, namespace: orNone(line), isPurge: flag, keeper: orNone(mover) };
+  const deletions = some(fc.record({ ...order, keyspace: name, ...where, retiredEpoch: epoch }));
   const holdings = some(fc.record({ keyspace: name, span, epoch }));
   return {
     checkIn: {
-      request: fc.record({ owner, group, address: name, deleted: some(fc.record(order)) }),
-      answer: fc.record({ header, deletions, checkId: id }),
+      request: fc.record({
+        owner,
+        group,
+        address: name,
+        deleted: some(fc.record(order)),
+        ...status,
+      }),
+      answer: fc.record({ header, deletions, checkId: id, protocol, ...news }),
     },
     getCopy: {
       request: fc.record({ ...copy, group }),
@@ -161,7 +183,7 @@ export function copySamples({ group, header, name, owner, range, span }: Words) 
       answer: fc.record({ header, refused }),
     },
     reportHoldings: {
-      request: fc.record({ owner, group, checkId: id, holdings }),
+      request: fc.record({ owner, group, checkId: id, holdings, findings: orNone(some(finding)) }),
       answer: fc.record({ header }),
     },
   };

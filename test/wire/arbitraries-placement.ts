@@ -86,7 +86,12 @@ export function deletionSamples({
   name,
 }: Omit<Words, "requestId">): Pair<api.DeleteKeyspaceRequest, api.DeleteKeyspaceAnswer> {
   return {
-    request: fc.record({ keyspace: name, keyspaceId: orNone(fc.integer({ min: 1 })), force: flag }),
+    request: fc.record({
+      keyspace: name,
+      keyspaceId: orNone(fc.integer({ min: 1 })),
+      force: flag,
+      purgeData: flag,
+    }),
     answer: fc.record({ header, keyspaceId: count, deleted: fc.boolean(), waitMs: count }),
   };
 }

@@ -15,7 +15,13 @@ import {
 import type { RootResult } from "./commands.ts";
 import { registryBytesOf } from "./nodes.ts";
 import { keyspaceProfile, type RootState } from "./state.ts";
-import type { KeyspaceRecord, KeyspaceSettings, NodeRecord, ServerEntry } from "./types.ts";
+import type {
+  CopySettings,
+  KeyspaceRecord,
+  KeyspaceSettings,
+  NodeRecord,
+  ServerEntry,
+} from "./types.ts";
 
 /** What the delta checks compare with: a picture of the state before an entry. */
 export interface RootPicture {
@@ -25,6 +31,7 @@ export interface RootPicture {
   readonly deletingIds: readonly number[];
   readonly keyspaces: readonly KeyspaceRecord[];
   readonly updates: ReadonlyMap<number, Revision>;
+  readonly copies: ReadonlyMap<number, CopySettings>;
   readonly nodes: readonly NodeRecord[];
   readonly servers: readonly ServerEntry[];
   readonly requests: MemoryPicture<RootResult>;
@@ -38,6 +45,7 @@ export function pictureOfRoot(state: RootState): RootPicture {
     deletingIds: [...state.keyspaces.keys()].filter((id) => keyspaceProfile(state, id).isDeleting),
     keyspaces: [...state.keyspaces.values()],
     updates: new Map(state.keyspaceUpdates.entries()),
+    copies: new Map(state.keyspaceCopies.entries()),
     nodes: [...state.nodes.values()],
     servers: [...state.servers.values()],
     requests: pictureOfMemory(state.requests),
@@ -102,7 +110,9 @@ export function checkRootDelta(before: RootPicture, state: RootState): void {
     const isSame = now.settings === settings;
     if (!isSame) checkSettings({ ...now.settings, leaseDurationMs, renewIntervalMs }, settings);
     const updated = state.keyspaceUpdates.get(now.keyspaceId);
-    const isNoted = updated === (isSame ? before.updates.get(now.keyspaceId) : state.revision);
+    const { minInSync } = state.keyspaceCopies.get(now.keyspaceId) ?? {};
+    const isAsBefore = isSame && minInSync === before.copies.get(now.keyspaceId)?.minInSync;
+    const isNoted = updated === (isAsBefore ? before.updates.get(now.keyspaceId) : state.revision);
     assert(isNoted, "MR5: the revision that last changed the lease terms is kept");
     assert(now.createdRevision === earlier.createdRevision, "MR5: nor does the creation");
   }

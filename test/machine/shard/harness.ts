@@ -32,6 +32,7 @@ import {
 } from "../../../src/machine/shard/invariants.ts";
 import { deadlineMs } from "../../../src/machine/shard/leases/leases.ts";
 import { ShardMachine } from "../../../src/machine/shard/machine.ts";
+import { checkCopiesDelta } from "../../../src/machine/shard/moves/invariants.ts";
 import { SENT_AGAIN } from "../../sent-again.ts";
 
 /** Of a plain release. */
@@ -71,6 +72,9 @@ export class ShardHarness {
     const { answer, events, revision } = applied;
     if (answer === undefined) throw new Error("a command has an answer");
     checkShardDelta(before, this.machine.state, events, factsOf(command));
+    const mayShrink = command.kind === "fenceNode" || command.kind === "reOnboard";
+    for (const { record } of before.ranges.values())
+      checkCopiesDelta(this.machine.state, record, mayShrink);
     return { revision, answer, result: answer.result, events: events.map(listed) };
   }
 

@@ -7,6 +7,7 @@ import { spansEqual } from "../../../base/span.ts";
 import type { ShardState } from "../state.ts";
 import type { RangeRecord } from "../types.ts";
 import { copyOf, isDeleting, mayOwn } from "./copies.ts";
+import { keepsMinimum, minInSyncOf } from "./in-sync.ts";
 import { isBeforeCutover, isFinished, MOVE_LIMITS } from "./records.ts";
 
 export function checkMoves(state: ShardState): void {
@@ -58,4 +59,21 @@ function checkCopies(state: ShardState, record: RangeRecord): void {
     assert(inSync || isBuilt, "MS30: a copy that is not in sync is being built by a move");
     assert(!isDeleting(state, record, nodeId), "MS33: a listed copy is not being deleted");
   }
+}
+
+/** `mayShrink`: the entry removes a node, or accepts a loss. */
+export function checkCopiesDelta(state: ShardState, before: RangeRecord, mayShrink: boolean): void {
+  const after = state.rangesById.get(before.rangeId)?.record;
+  if (after === undefined) return;
+  const { acceptedEpoch, epoch, keyspaceId, owner } = after;
+  const least = Math.min(memberCount(before), minInSyncOf(state, keyspaceId));
+  assert(mayShrink || memberCount(after) >= least, "MS35: the in-sync set keeps its minimum");
+  const isAccepted =
+    epoch === before.epoch && before.acceptedEpoch !== epoch && acceptedEpoch === epoch;
+  if (owner === undefined || !isAccepted) return;
+  assert(keepsMinimum(state, keyspaceId, owner.nodeId), "MS36: an owner keeps the minimum");
+}
+
+function memberCount({ replicas }: RangeRecord): number {
+  return replicas.filter(({ inSync }) => inSync).length;
 }

@@ -6,15 +6,18 @@ import { copyOf } from "../../../../src/machine/shard/moves/copies.ts";
 import {
   DEFAULT_MOVE_OPTIONS,
   type MoveRecord,
+  type MoverStatus,
 } from "../../../../src/machine/shard/moves/records.ts";
 import type { MoveTables } from "../../../../src/machine/shard/moves/tables.ts";
 import { there } from "../../../there.ts";
-import { expectedOf, ShardHarness, type Step } from "../harness.ts";
+import { expectedOf, reasonOf, ShardHarness, type Step } from "../harness.ts";
 
 export class MoveHarness extends ShardHarness {
   /** The nodes that renew while time passes. */
   readonly running = new Set<string>();
   readonly zones = new Map<string, string>();
+  /** What nodes say when they check in. undefined: the cluster is at version 3. */
+  status: MoverStatus | undefined;
   readonly #incarnations = new Map<string, number>();
 
   get moves(): MoveTables {
@@ -42,7 +45,7 @@ export class MoveHarness extends ShardHarness {
   }
 
   /** Reports every deletion that the node was ordered as done. */
-  checkIn(nodeId: string): Step {
+  checkIn(nodeId: string, status = this.status): Step {
     const mover = {
       incarnation: this.incarnationOf(nodeId),
       dataUuid: `uuid-${nodeId}`,
@@ -50,7 +53,7 @@ export class MoveHarness extends ShardHarness {
       zone: this.zones.get(nodeId) ?? "",
     };
     const deleted = this.moves.deletions.get(nodeId) ?? [];
-    return this.apply({ kind: "checkIn", nodeId, mover, deleted });
+    return this.apply({ kind: "checkIn", nodeId, mover, status, deleted });
   }
 
   pass(ms: number): void {
@@ -58,6 +61,30 @@ export class MoveHarness extends ShardHarness {
       this.advance(Math.min(leftMs, 1_000));
       for (const id of this.running) this.renew(id, this.revision, this.incarnationOf(id));
     }
+  }
+
+  kill(nodeId: string): void {
+    this.running.delete(nodeId);
+    this.pass(11_000);
+  }
+
+  remove(nodeId: string, acceptsDataLoss = false): string {
+    const node = { nodeId, incarnation: this.incarnationOf(nodeId), dataUuid: `uuid-${nodeId}` };
+    return reasonOf(this.apply({ kind: "fenceNode", ...node, acceptsDataLoss }));
+  }
+
+  /** The owner says that it lacks the range's data. */
+  lose(rangeId: string): void {
+    const { epoch, owner } = this.range(rangeId);
+    this.apply({ kind: "reportUntrusted", ...there(owner), ranges: [{ rangeId, epoch }] });
+  }
+
+  /** Upgrades the running nodes, and gives the first keyspace this minimum. */
+  require(minInSync: number): void {
+    this.status = { protocol: 2 };
+    for (const nodeId of this.running) this.checkIn(nodeId);
+    const terms = { keyspaceId: 1, leaseDurationMs: 3_000, renewIntervalMs: 1_000, minInSync };
+    this.apply({ kind: "updateKeyspace", ...terms, recordedRevision: this.revision });
   }
 
   own(rangeId: string, nodeId: string): void {

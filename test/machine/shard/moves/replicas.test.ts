@@ -10,16 +10,6 @@ import { restore, snapshotOf } from "../../snapshots.ts";
 import { changesOf, GROUP, reasonOf } from "../harness.ts";
 import { type MoveHarness, ownedRange } from "./harness.ts";
 
-function kill(shard: MoveHarness, nodeId: string): void {
-  shard.running.delete(nodeId);
-  shard.pass(11_000);
-}
-
-function remove(shard: MoveHarness, nodeId: string, acceptsDataLoss = false): string {
-  const node = { nodeId, incarnation: shard.incarnationOf(nodeId), dataUuid: `uuid-${nodeId}` };
-  return reasonOf(shard.apply({ kind: "fenceNode", ...node, acceptsDataLoss }));
-}
-
 test("only an in-sync copy is granted the range, unless an operator accepts the loss", () => {
   const { rangeId, shard } = ownedRange();
   shard.replicate(rangeId, "b", "c");
@@ -29,7 +19,7 @@ test("only an in-sync copy is granted the range, unless an operator accepts the 
     expect(reasonOf(shard.grant(rangeId, nodeId))).toBe("notInSync");
     expect(reasonOf(shard.grantNow(rangeId, nodeId))).toBe("notInSync");
   }
-  kill(shard, "a");
+  shard.kill("a");
   expect(shard.copies(rangeId)).toBe("a b");
   expect(reasonOf(shard.grant(rangeId, "c"))).toBe("notInSync");
   expect(shard.reOnboard("c", rangeId).events.at(-1)?.cause).toBe("reOnboarded");
@@ -41,7 +31,7 @@ test("a recorded successor that falls behind is not granted the range", () => {
   shard.replicate(rangeId, "b");
   shard.grant(rangeId, "b");
   shard.report(rangeId, "b", "failed");
-  kill(shard, "a");
+  shard.kill("a");
   expect(shard.range(rangeId).owner).toBeUndefined();
 });
 
@@ -55,13 +45,13 @@ test("the owner learns of a change of its copies with its next renewal", () => {
 test("after two failures a replica must hold the epoch that it followed, not a later one", () => {
   const { epoch, rangeId, shard } = ownedRange();
   shard.replicate(rangeId, "b", "c");
-  kill(shard, "a");
+  shard.kill("a");
   shard.own(rangeId, "b");
   const second = shard.range(rangeId).epoch;
-  kill(shard, "b");
+  shard.kill("b");
   shard.grant(rangeId, "c");
   expect(shard.range(rangeId).acceptedEpoch).toBe(epoch);
-  kill(shard, "c");
+  shard.kill("c");
   shard.boot("b");
   shard.grant(rangeId, "b");
   expect(shard.range(rangeId).acceptedEpoch).toBe(second);
@@ -70,7 +60,7 @@ test("after two failures a replica must hold the epoch that it followed, not a l
 test("a copy that turns out to lack the data leaves the set", () => {
   const { rangeId, shard } = ownedRange();
   shard.replicate(rangeId, "b", "c");
-  kill(shard, "a");
+  shard.kill("a");
   shard.grant(rangeId, "b");
   shard.distrust(rangeId, "b");
   expect(shard.copies(rangeId)).toBe("a c");
@@ -79,11 +69,11 @@ test("a copy that turns out to lack the data leaves the set", () => {
 test("a node can be removed without a loss while another copy is in sync", () => {
   const { rangeId, shard } = ownedRange();
   shard.replicate(rangeId, "b");
-  kill(shard, "b");
-  kill(shard, "a");
-  expect([remove(shard, "a"), remove(shard, "b")]).toEqual(["done", "dataWaits"]);
+  shard.kill("b");
+  shard.kill("a");
+  expect([shard.remove("a"), shard.remove("b")]).toEqual(["done", "dataWaits"]);
   expect(shard.copies(rangeId)).toBe("b");
-  expect([remove(shard, "b", true), shard.copies(rangeId)]).toEqual(["done", ""]);
+  expect([shard.remove("b", true), shard.copies(rangeId)]).toEqual(["done", ""]);
 });
 
 test("a removed node's id that comes back with an empty disk is not granted its old range", () => {
@@ -97,9 +87,9 @@ test("a removed node's id that comes back with an empty disk is not granted its 
     provenSince: next,
     addresses: [],
   });
-  kill(shard, "a");
+  shard.kill("a");
   expect(shard.range(rangeId).intendedNodeId).toBe("a");
-  expect(remove(shard, "a")).toBe("done");
+  expect(shard.remove("a")).toBe("done");
   shard.boot("a");
   expect([shard.range(rangeId).owner, shard.copies(rangeId)]).toEqual([undefined, "b"]);
 });
@@ -107,9 +97,9 @@ test("a removed node's id that comes back with an empty disk is not granted its 
 test("a node that is removed while its replica is replaced has nothing left to delete", () => {
   const { rangeId, shard } = ownedRange();
   shard.replicate(rangeId, "b");
-  kill(shard, "b");
+  shard.kill("b");
   shard.start(rangeId, "c", { fromNodeId: "b", cause: "repair" });
-  remove(shard, "b");
+  shard.remove("b");
   shard.report(rangeId, "c", "caughtUp");
   expect([shard.copies(rangeId), shard.moves.retired.size]).toEqual(["a c", 0]);
 });
@@ -156,10 +146,11 @@ test("two copies share a zone only by a recorded override", () => {
 test("random runs keep the invariants and the zone rule, and every state loads again", () => {
   const zones = { a: "z1", b: "z2", c: "z3", d: "z3", e: "" };
   const seen = new Set<string>();
-  for (let seed = 1; seed <= 25; seed++) {
+  for (let seed = 1; seed <= 40; seed++) {
     const prng = Prng.fromSeed(seed);
     const { shard } = ownedRange();
     for (const [id, zone] of Object.entries(zones)) shard.boot(id, zone);
+    if (seed % 4 > 0) shard.require(seed % 4);
     const late: (() => unknown)[] = [];
     for (let turn = 0; turn < 300; turn++) {
       randomStep(shard, prng, late);
@@ -192,6 +183,7 @@ function randomStep(shard: MoveHarness, prng: Prng, late: (() => unknown)[]): vo
     () => owner && shard.takeOver(rangeId),
     () => owner && shard.takeOver(rangeId),
     () => owner && late.push(shard.prepare(rangeId, copyId, pick(COPY_EVENTS))),
+    () => owner && shard.report(rangeId, moving, pick(["caughtUp", "confirmed"])),
     () => late.shift()?.(),
     () => shard.grant(rangeId, copyId, false, pick([true, false])),
     () => shard.checkIn(nodeId),
@@ -203,8 +195,8 @@ function randomStep(shard: MoveHarness, prng: Prng, late: (() => unknown)[]): vo
         () => shard.running.delete(nodeId),
         () => shard.grantNow(rangeId, nodeId),
         () => shard.reOnboard(nodeId, rangeId),
-        () => owner && shard.distrust(rangeId, owner.nodeId),
-        () => remove(shard, nodeId, true) === "done" && shard.boot(nodeId),
+        () => owner && shard.lose(rangeId),
+        () => shard.remove(nodeId, true) === "done" && shard.boot(nodeId),
         () => shard.splitAt(rangeId, pick(["g", "m"])),
         () => shard.merge(rangeId, (ranges[ranges.indexOf(range) + 1] ?? range).rangeId),
       ])(),
