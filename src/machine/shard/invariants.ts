@@ -19,6 +19,7 @@ import type { RecordChange, ShardEvent } from "./events.ts";
 import { nextDueMs } from "./leases/due.ts";
 import { effectiveMs, type Grace, outlasts } from "./leases/grace.ts";
 import { deadlineMs, latestOf, sessionOf } from "./leases/leases.ts";
+import { keepsMinimum } from "./moves/in-sync.ts";
 import { checkMoves } from "./moves/invariants.ts";
 import { checkTiling } from "./ranges/invariants.ts";
 import { isClosed } from "./ranges/ranges.ts";
@@ -330,7 +331,9 @@ function checkLease(
   }
   const isOver = lease.endMs <= state.timeMs;
   const isDead = owner.incarnation >= (facts.provenSince.get(owner.nodeId) ?? Infinity);
-  const mayEndEarly = isDead || facts.releasedRangeIds.has(rangeId);
+  const isBarred =
+    record.acceptedEpoch !== record.epoch && !keepsMinimum(state, record.keyspaceId, owner.nodeId);
+  const mayEndEarly = isDead || isBarred || facts.releasedRangeIds.has(rangeId);
   const mayEnd = isOver || (mayEndEarly && !wasClosed(before, owner));
   assert(mayEnd, "MS15: no running lease is cut short");
 }
