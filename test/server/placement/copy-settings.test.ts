@@ -29,7 +29,7 @@ class Scene extends Placed {
 
   async start(id: string, more: Partial<api.CheckInRequest> = {}): Promise<api.CheckInAnswer> {
     // These nodes have no data, and say so when they are granted a range.
-    (await this.join(id)).on("error", () => {});
+    (await this.join(id)).on("warning", () => {});
     await this.pass(1_000);
     return this.checkIn(id, more);
   }

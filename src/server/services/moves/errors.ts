@@ -40,7 +40,7 @@ export const MOVE_PHRASES: Phrases<MoveRefusal> = {
     (id) => `storage node ${id} cannot send or receive data; start it with a mover`,
   ),
   oldNode: conflict(
-    (id) => `storage node ${id} cannot keep a --min-in-sync above 1; upgrade it to 0.3.0 or later`,
+    (id) => `storage node ${id} is too old for --min-in-sync; upgrade it to 0.3.0 or later`,
   ),
   copyDeleting: conflict((id) => `${id} is deleting its old copy of the range; try again shortly`),
   sameZone: conflict(
