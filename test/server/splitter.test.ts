@@ -3,10 +3,10 @@
 import { expect, test } from "vitest";
 import { utf8ToBytes } from "../../src/base/bytes.ts";
 import { MoverWorld } from "../mover/world.ts";
-import { MoveWorld } from "../sim/moves/move-world.ts";
+import { DataWorld } from "../sim/data/world.ts";
 
 async function start(splitAboveRanges: number, rangeCount: number) {
-  const { cadastre, cluster } = new MoveWorld(1, { splitAboveRanges });
+  const { cadastre, cluster } = new DataWorld(1, { splitAboveRanges });
   const { keyspaces } = cadastre.client;
   const splitKeys = Array.from({ length: rangeCount - 1 }, (_, at) =>
     utf8ToBytes(`k${10_000 + at}`),

@@ -193,10 +193,6 @@ export function newCoverage(): Coverage {
   return Object.fromEntries(COVERED.map((what) => [what, 0])) as Coverage;
 }
 
-export function addCoverage(total: Coverage, more: Coverage): void {
-  for (const what of COVERED) total[what] += more[what];
-}
-
 /** What never happened, and could have in runs of which this was chosen. */
 export function missing(coverage: Coverage, { clocks, mode }: Chosen): Covered[] {
   const impossible = new Set<Covered>([

@@ -1,7 +1,7 @@
 /**
- * The deterministic simulation of the whole: `npm run sim`. Runs seeds, prints what failed with how
- * to repeat it, minimises the first failures, and tells what was covered. The exit code is 0 only
- * when nothing failed.
+ * `npm run sim`: the deterministic simulations of the whole and of data. Runs seeds, prints what
+ * failed with how to repeat it, minimises the first failures, and tells what was covered. The exit
+ * code is 0 only when nothing failed.
  *
  * With --seed one seed runs in this process and prints every event, a line each.
  */
@@ -10,9 +10,10 @@ import { execFileSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import os from "node:os";
 import { fileURLToPath } from "node:url";
-import { addCoverage, type Coverage, missing, newCoverage } from "./coverage.ts";
+import { missing, newCoverage } from "./coverage.ts";
+import { MIXED_COVERAGE } from "./data/mixed-profile.ts";
+import { runDataSeed } from "./data/run-data-seed.ts";
 import { minimise } from "./minimise.ts";
-import { isScenario, runScenarioSeeds } from "./scenario-seeds.ts";
 import { commandOf, parseOptions, type SimOptions, USAGE, UsageError } from "./options.ts";
 import { runSeed } from "./run-seed.ts";
 import { type Failure, SeedFailure } from "./seed-failure.ts";
@@ -21,11 +22,16 @@ import { runOnWorkers, type SeedResult, serveSeeds } from "./workers.ts";
 
 /** So many seeds meet everything that the simulation can do. */
 const COVERING_SEEDS = 1_000;
+const COVERING_DATA_SEEDS = 100;
+/** A run that chooses nothing has one seed of the data simulation for this many of the whole. */
+const SEEDS_PER_DATA_SEED = 10;
+/** If it is limited by time, the data simulation gets this share. */
+const DATA_TIME_SHARE = 0.25;
 const LOGS_PRINTED = 3;
 const PROGRESS_MS = 10_000;
 
 class Tally {
-  readonly coverage: Coverage = newCoverage();
+  readonly coverage: Record<string, number> = {};
   readonly failed: Failure[] = [];
   passed = 0;
   events = 0;
@@ -41,7 +47,9 @@ class Tally {
     this.passed++;
     this.events += run.events;
     this.virtualMs += run.virtualMs;
-    addCoverage(this.coverage, run.coverage);
+    for (const [what, count] of Object.entries(run.coverage)) {
+      this.coverage[what] = (this.coverage[what] ?? 0) + count;
+    }
   }
 
   get seeds(): number {
@@ -54,12 +62,7 @@ if (process.argv[2] === "--worker") {
 } else {
   endWithParent();
   try {
-    const args = process.argv.slice(2);
-    const scenario = args.find(isScenario);
-    const options = parseOptions(args.filter((arg) => arg !== scenario));
-    process.exitCode = await (scenario !== undefined
-      ? runScenarioSeeds(scenario, options, say)
-      : main(options));
+    process.exitCode = await main(parseOptions(process.argv.slice(2)));
   } catch (error) {
     const isUsage = error instanceof UsageError;
     const text = error instanceof Error ? (isUsage ? error.message : error.stack) : String(error);
@@ -78,35 +81,72 @@ function endWithParent(): void {
 
 /** Answers the exit code. */
 async function main(options: SimOptions): Promise<number> {
-  const tally = new Tally();
-  if (options.isVerbose) await runVerbosely(options, tally);
-  else await runMany(options, tally);
-  const isCovering = tally.seeds >= COVERING_SEEDS;
-  const lacking = isCovering ? missing(tally.coverage, options) : [];
-  const { seeds, passed, coverage } = tally;
-  const failed = tally.failed.map(({ seed, what }) => ({ seed, what }));
+  const tallies: Tally[] = [];
+  const failed: { seed: number; what: string }[] = [];
+  let isCovered = true;
+  for (const part of partsOf(options)) {
+    const tally = new Tally();
+    tallies.push(tally);
+    await (part.isVerbose ? runVerbosely(part, tally) : runMany(part, tally));
+    if (!part.isVerbose && !reportCoverage(part, tally)) isCovered = false;
+    const flag = part.profile === options.profile ? "" : `--${part.profile}: `;
+    failed.push(...tally.failed.map(({ seed, what }) => ({ seed, what: flag + what })));
+  }
+  const passed = tallies.reduce((sum, tally) => sum + tally.passed, 0);
+  const seeds = passed + failed.length;
   if (options.jsonFile !== undefined) {
-    const report = { seeds, passed, failed, coverage };
+    const [coverage, dataCoverage] = tallies.map((tally) => tally.coverage);
+    const report = { seeds, passed, failed, coverage, dataCoverage };
     writeFileSync(options.jsonFile, `${JSON.stringify(report, undefined, 2)}\n`);
   }
-  if (!options.isVerbose) printCoverage(coverage);
   for (const { seed, what } of failed) say(`seed ${seed}: ${what}`);
-  if (!options.isVerbose && !isCovering)
-    say(`coverage is demanded from ${COVERING_SEEDS} seeds on`);
-  if (lacking.length > 0) say(`never happened in ${seeds} seeds: ${lacking.join(", ")}`);
   // It may take long, and is interrupted without loss: the report is written.
-  if (!options.isVerbose) await printMinimised(tally.failed, options);
+  if (!options.isVerbose) for (const tally of tallies) await printMinimised(tally.failed, options);
   say(`${passed} of ${seeds} seeds passed`);
-  return failed.length === 0 && lacking.length === 0 ? 0 : 1;
+  return failed.length === 0 && isCovered ? 0 : 1;
+}
+
+function partsOf(options: SimOptions): SimOptions[] {
+  const { clocks, isVerbose, keep, minutes, mode, profile, seeds } = options;
+  if (isVerbose || (profile ?? mode ?? clocks ?? keep) !== undefined) return [options];
+  return [
+    { ...options, minutes: minutes && minutes * (1 - DATA_TIME_SHARE) },
+    {
+      ...options,
+      profile: "data",
+      seeds: seeds && Math.ceil(seeds / SEEDS_PER_DATA_SEED),
+      minutes: minutes && minutes * DATA_TIME_SHARE,
+    },
+  ];
+}
+
+/** Returns false if something never happened although there were enough seeds. */
+function reportCoverage(options: SimOptions, { coverage, seeds }: Tally): boolean {
+  const { profile } = options;
+  const words = Object.entries(coverage).map(([what, count]) => `${what} ${count}`);
+  say(`coverage: ${(profile ? words.toSorted() : words).join(", ")}`);
+  if (profile !== undefined && profile !== "data") return true;
+  const enough = profile ? COVERING_DATA_SEEDS : COVERING_SEEDS;
+  if (seeds < enough) {
+    say(`coverage is demanded from ${enough} seeds on`);
+    return true;
+  }
+  const lacking = profile
+    ? MIXED_COVERAGE.filter((what) => coverage[what] === undefined)
+    : missing({ ...newCoverage(), ...coverage }, options);
+  if (lacking.length > 0) say(`never happened in ${seeds} seeds: ${lacking.join(", ")}`);
+  return lacking.length === 0;
 }
 
 async function runVerbosely(
-  { first, mode, clocks, keep }: SimOptions,
+  { first, mode, clocks, keep, profile, details }: SimOptions,
   tally: Tally,
 ): Promise<void> {
   const print = (line: string): void => void process.stdout.write(`${line}\n`);
   try {
-    const run = await runSeed(first, { mode, clocks, keep, print });
+    const run = await (profile
+      ? runDataSeed(profile, first, { print, details })
+      : runSeed(first, { mode, clocks, keep, print }));
     tally.add({ kind: "passed", run });
     const { coverage: _, ...facts } = run;
     print(JSON.stringify(facts));
@@ -119,7 +159,7 @@ async function runVerbosely(
 }
 
 async function runMany(options: SimOptions, tally: Tally): Promise<void> {
-  const { first, seeds, minutes, mode, clocks, keep } = options;
+  const { first, seeds, minutes, mode, clocks, keep, profile } = options;
   const startMs = performance.now();
   const endMs = minutes === undefined ? Number.POSITIVE_INFINITY : startMs + minutes * 60_000;
   let next = first;
@@ -128,7 +168,7 @@ async function runMany(options: SimOptions, tally: Tally): Promise<void> {
     workers: options.workers ?? os.availableParallelism(),
     program: fileURLToPath(import.meta.url),
     nodeArgs: process.execArgv,
-    chosen: { mode, clocks, keep },
+    chosen: { mode, clocks, keep, profile },
     nextSeed: () => {
       const isOver = seeds === undefined ? performance.now() >= endMs : next - first >= seeds;
       return isOver ? undefined : next++;
@@ -144,7 +184,7 @@ async function runMany(options: SimOptions, tally: Tally): Promise<void> {
   const seconds = (performance.now() - startMs) / 1_000;
   const perSeed = (value: number): string => (value / Math.max(1, tally.passed)).toFixed(0);
   say(
-    `seeds ${first} to ${next - 1} in ${seconds.toFixed(1)} s;` +
+    `${profile ?? "whole"}: seeds ${first} to ${next - 1} in ${seconds.toFixed(1)} s;` +
       ` ${perSeed(tally.events)} events and ${perSeed(tally.virtualMs)} virtual ms each`,
   );
 }
@@ -161,7 +201,7 @@ async function printMinimised(failed: readonly Failure[], { mode, clocks }: Chos
 /** Seed, commit and command; for the first ones the last events, too. */
 function printFailure(
   { seed, what, log }: Extract<SeedResult, { kind: "failed" }>,
-  chosen: Chosen,
+  chosen: SimOptions,
   tally: Tally,
 ): void {
   if (tally.failed.length <= LOGS_PRINTED) process.stdout.write(`${log}\n`);
@@ -178,11 +218,6 @@ function commit(): string {
   } catch {
     return "unknown";
   }
-}
-
-function printCoverage(coverage: Coverage): void {
-  const words = Object.entries(coverage).map(([what, count]) => `${what} ${count}`);
-  say(`coverage: ${words.join(", ")}`);
 }
 
 function say(line: string): void {

@@ -8,7 +8,11 @@ import { isTrouble } from "./troubles.ts";
 export const USAGE =
   "usage: npm run sim -- [--seeds N | --minutes M | --seed S] [--first S]" +
   " [--mode safety|liveness] [--clocks within|beyond] [--keep TROUBLE,...|none]" +
-  " [--workers W] [--moves | --splits | --shard-moves] [--json FILE]";
+  " [--workers W] [--data | --moves | --splits | --shard-moves] [--trace TEXT,...] [--json FILE]";
+
+/** The profiles of the data simulation. Each has a flag of its name. */
+const PROFILE_NAMES = ["data", "moves", "splits", "shard-moves"] as const;
+export type ProfileName = (typeof PROFILE_NAMES)[number];
 
 const SEEDS_DEFAULT = 100;
 const WORKERS_MAX = 64;
@@ -17,20 +21,30 @@ export class UsageError extends Error {
   override readonly name = "UsageError";
 }
 
+export interface Choices extends Chosen {
+  /** undefined: the simulation of the whole. */
+  readonly profile?: ProfileName | undefined;
+}
+
 /** What is chosen goes for every seed; the rest is drawn by each. */
-export interface SimOptions extends Chosen {
+export interface SimOptions extends Choices {
   /** So many seeds, from `first` on; undefined: until the time is over. */
   readonly seeds: number | undefined;
   readonly minutes: number | undefined;
   readonly first: number;
   /** One seed only, with every event in words. */
   readonly isVerbose: boolean;
+  /** The data simulation also prints the details that contain one of these texts. */
+  readonly details: readonly string[] | undefined;
   /** undefined: as many as there are cores. */
   readonly workers: number | undefined;
   readonly jsonFile: string | undefined;
 }
 
-export function parseOptions(args: readonly string[]): SimOptions {
+export function parseOptions(all: readonly string[]): SimOptions {
+  const [profile, other] = PROFILE_NAMES.filter((name) => all.includes(`--${name}`));
+  if (other !== undefined) throw new UsageError(`--${profile} and --${other} exclude each other`);
+  const args = all.filter((arg) => profile === undefined || arg !== `--${profile}`);
   const given = new Map<string, string>();
   for (let at = 0; at < args.length; at += 2) {
     const [name = "", value] = args.slice(at, at + 2);
@@ -45,7 +59,13 @@ export function parseOptions(args: readonly string[]): SimOptions {
   const first = wholeNumber(given, "--first", 0, Number.MAX_SAFE_INTEGER);
   const minutes = positiveNumber(given, "--minutes");
   const seeds = wholeNumber(given, "--seeds", 1, 1_000_000_000);
+  const details = given.get("--trace")?.split(",");
+  if (details !== undefined && (profile === undefined || seed === undefined)) {
+    throw new UsageError("--trace shows one seed of the data simulation; give --data and --seed");
+  }
   return {
+    profile,
+    details,
     seeds: seed !== undefined ? 1 : minutes !== undefined ? undefined : (seeds ?? SEEDS_DEFAULT),
     minutes,
     first: seed ?? first ?? 1,
@@ -67,6 +87,7 @@ const NAMES: ReadonlySet<string> = new Set([
   "--clocks",
   "--keep",
   "--workers",
+  "--trace",
   "--json",
 ]);
 
@@ -113,7 +134,8 @@ function positiveNumber(given: ReadonlyMap<string, string>, name: string): numbe
 }
 
 /** What runs one seed again. */
-export function commandOf(seed: number, { mode, clocks, keep }: Chosen): string {
+export function commandOf(seed: number, { mode, clocks, keep, profile }: Choices): string {
+  if (profile !== undefined) return `npm run sim -- --${profile} --seed ${seed}`;
   const given = { seed, mode, clocks, keep: keep?.length === 0 ? "none" : keep?.join(",") };
   const args = Object.entries(given).filter(([, value]) => value !== undefined);
   return `npm run sim -- ${args.map(([name, value]) => `--${name} ${value}`).join(" ")}`;

@@ -5,18 +5,18 @@
 
 import { type ChildProcess, fork } from "node:child_process";
 import { ENGINE_FLAGS } from "../engine.ts";
-import { commandOf } from "./options.ts";
+import { type DataRun, runDataSeed } from "./data/run-data-seed.ts";
+import { type Choices, commandOf } from "./options.ts";
 import { runSeed, type SeedRun } from "./run-seed.ts";
 import { type Failure, SeedFailure } from "./seed-failure.ts";
-import type { Chosen } from "./shape.ts";
 
 export type SeedResult =
-  | { readonly kind: "passed"; readonly run: SeedRun }
+  | { readonly kind: "passed"; readonly run: SeedRun | DataRun }
   | ({ readonly kind: "failed"; readonly log: string } & Failure);
 
 interface Task {
   readonly seed: number;
-  readonly chosen: Chosen;
+  readonly chosen: Choices;
 }
 
 /** What a worker's process does: `main` calls it when it was started as one. */
@@ -29,7 +29,9 @@ export function serveSeeds(): void {
 
 async function runOne({ seed, chosen }: Task): Promise<SeedResult> {
   try {
-    return { kind: "passed", run: await runSeed(seed, chosen) };
+    const { profile } = chosen;
+    const run = await (profile ? runDataSeed(profile, seed) : runSeed(seed, chosen));
+    return { kind: "passed", run };
   } catch (error) {
     if (error instanceof SeedFailure) {
       return {
@@ -50,7 +52,7 @@ export interface PoolOptions {
   /** The program whose workers serve seeds, and how Node is started for it. */
   readonly program: string;
   readonly nodeArgs: readonly string[];
-  readonly chosen: Chosen;
+  readonly chosen: Choices;
   /** undefined: there are no more. */
   readonly nextSeed: () => number | undefined;
   readonly onResult: (result: SeedResult) => void;

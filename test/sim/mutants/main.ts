@@ -6,7 +6,7 @@
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { Command, InvalidArgumentError, Option } from "commander";
 import { wholeNumber } from "../whole-number.ts";
-import { type Mutant, readMutants } from "./mutant.ts";
+import { type Mutant, PROFILE_FOLDERS, readMutants } from "./mutant.ts";
 import { tableWith, unwrittenRows } from "./table.ts";
 import { type Simulation, SIMULATIONS, Trials, type Verdict } from "./trial.ts";
 
@@ -25,7 +25,12 @@ const command = new Command("npm run mutants --")
   .option("--rows <A-B,C>", "only these rows", parseRows)
   .option("--seeds <N>", "of each simulation, before a mutant has survived", wholeNumber, 3_000)
   .option("--seed <S>", "this seed alone, with its last events; writes no table", wholeNumber)
-  .addOption(new Option("--only <simulation>", "not both").choices(SIMULATIONS))
+  .addOption(
+    new Option("--only <simulation>", "this one alone").choices([
+      ...SIMULATIONS,
+      ...PROFILE_FOLDERS,
+    ]),
+  )
   .option("--json <FILE>", "[{id, source, killed, seeds}]");
 await main(command.parse().opts<Options>());
 

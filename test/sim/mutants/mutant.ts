@@ -12,6 +12,9 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { register } from "node:module";
 
+/** Each is named after the profile of the data simulation that is run on its patches. */
+export const PROFILE_FOLDERS = ["data", "moves", "splits"] as const;
+
 export interface Mutant {
   readonly id: number;
   readonly source: string;
@@ -19,7 +22,7 @@ export interface Mutant {
   readonly lacks: string | undefined;
   readonly hunks: readonly Hunk[];
   /** Set for the patches in these folders, whose code the other simulations do not run. */
-  readonly simulation?: "moves" | "splits";
+  readonly simulation?: (typeof PROFILE_FOLDERS)[number];
 }
 
 interface Hunk {
@@ -54,7 +57,7 @@ export function parseMutant(name: string, text: string): Mutant {
     throw new Error(`${name} is no mutant; give either hunks or "lacks:"`);
   }
   const hunks = parts.map((part) => parseHunk(name, part));
-  const simulation = (["moves", "splits"] as const).find((one) => name.startsWith(`${one}/`));
+  const simulation = PROFILE_FOLDERS.find((one) => name.startsWith(`${one}/`));
   return { id: Number(id), source, bug, lacks, hunks, ...(simulation && { simulation }) };
 }
 

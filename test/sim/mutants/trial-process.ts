@@ -5,13 +5,7 @@ import type { Finding, Trial } from "./trial.ts";
 
 const { mutant, simulation, first, last } = JSON.parse(process.argv[2] ?? "") as Trial;
 if (mutant !== undefined) plant(mutant);
-const loaders = {
-  cores: async () => (await import("../raft-simulation.ts")).runRaftSeed,
-  whole: async () => (await import("../run-seed.ts")).runSeed,
-  splits: async () => (await import("../splits/run-split-seed.ts")).runSplitSeed,
-  moves: async () => (await import("../moves/run-move-seed.ts")).runMoveSeed,
-};
-const run: (seed: number) => unknown = await loaders[simulation]();
+const run = await load();
 
 for (let seed = first; seed <= last; seed++) {
   const finding = await findingOf(seed);
@@ -19,6 +13,13 @@ for (let seed = first; seed <= last; seed++) {
   if (finding.kind !== "passed" || sendError !== null) break;
 }
 process.exit();
+
+async function load(): Promise<(seed: number) => unknown> {
+  if (simulation === "cores") return (await import("../raft-simulation.ts")).runRaftSeed;
+  if (simulation === "whole") return (await import("../run-seed.ts")).runSeed;
+  const { runDataSeed } = await import("../data/run-data-seed.ts");
+  return (seed) => runDataSeed(simulation, seed);
+}
 
 async function findingOf(seed: number): Promise<Finding> {
   try {

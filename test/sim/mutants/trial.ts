@@ -5,7 +5,7 @@ import type { Mutant } from "./mutant.ts";
 
 /** Of Raft cores alone, which is fast, and of whole clusters: `npm test` runs both. */
 export const SIMULATIONS = ["cores", "whole"] as const;
-export type Simulation = (typeof SIMULATIONS)[number] | "moves" | "splits";
+export type Simulation = (typeof SIMULATIONS)[number] | NonNullable<Mutant["simulation"]>;
 
 export interface Trial {
   /** undefined: the source as it is. */

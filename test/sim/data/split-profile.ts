@@ -1,34 +1,23 @@
 /**
- * One seed of the split simulation: one shard becomes four under writes, hand-overs, moves and
- * range splits. At a drawn step of each split, a leader or a storage node is killed or frozen, or
- * the split is abandoned. Every fourth seed has no fault, and then nothing may fail or expire.
+ * The profile behind `--splits`: one shard becomes four under writes, hand-overs, moves and range
+ * splits. At a drawn step of each split, a leader or a storage node is killed or frozen, or the
+ * split is abandoned. Every fourth seed has no fault, and then nothing may fail or expire.
  */
 
 import { type GroupId, ROOT_GROUP, type ServerId } from "../../../src/base/brands.ts";
 import { utf8ToBytes } from "../../../src/base/bytes.ts";
-import { CoordinationError } from "../../../src/client/errors.ts";
+import { Prng } from "../../../src/base/prng.ts";
 import type { ShardState } from "../../../src/machine/shard/state.ts";
-import { Appenders } from "../moves/appenders.ts";
-import { KEYSPACE, MoveWorld } from "../moves/move-world.ts";
-import { Pacer } from "../moves/pacer.ts";
 import { must } from "../must.ts";
-import { SeedFailure } from "../seed-failure.ts";
-import {
-  BOUNDS,
-  handOver,
-  KEYS,
-  lookUp,
-  move,
-  moveShard,
-  NODE_IDS,
-  PLAIN,
-  reshape,
-} from "./actors.ts";
-import { SplitChecks } from "./checks.ts";
+import { checkAtRest } from "./copy-checks.ts";
+import { BOUNDS, KEYS, KEYSPACE, LEASE_MS, NODE_IDS, PLAIN } from "./layout.ts";
+import { Load } from "./load.ts";
+import type { MapChecks } from "./map-checks.ts";
+import { handOver, lookUp, move, moveShard, rejectionOf, reshape } from "./operations.ts";
+import type { Pacer } from "./pacer.ts";
+import { SPLIT_ENDS, UNNOTICED } from "./properties.ts";
+import type { DataWorld, Profile } from "./world.ts";
 
-const UNNOTICED = 36;
-const SPLIT_ENDS = 37;
-const LEASE_MS = 3_000;
 const SPLITS = 3;
 const SMALL_LOG = {
   checkpointBytesMin: 1_024,
@@ -56,36 +45,27 @@ const STEPS: Record<string, Reached> = {
   open: (_parent, child) => child?.origin,
 };
 
-/** Returns what happened, for the coverage. With seven servers, the shards also move. */
-export async function runSplitSeed(seed: number, count = 3): Promise<readonly string[]> {
-  const simulation = new SplitSimulation(seed, count);
-  try {
-    await simulation.run();
-    return simulation.happened;
-  } catch (error) {
-    const steps = simulation.happened.join(", ");
-    const what = `${error instanceof Error ? error.message : "?"} (${steps})`;
-    throw new SeedFailure({ seed, what, troubles: [] }, `seed ${seed}: ${what}`, error);
-  }
+/** With more than three servers, the shards also move. */
+export function splitProfile(seed: number, count: number): Profile {
+  const replicas = Prng.fromSeed(seed).nextInteger(1, 2);
+  return {
+    options: { count, replicas, ...(seed % 2 === 1 && { storage: SMALL_LOG }) },
+    run: (world) => new SplitRun(world, seed % 4 === 0).run(),
+  };
 }
 
-class SplitSimulation {
-  readonly happened: string[] = [];
+class SplitRun {
   readonly #isCalm: boolean;
-  readonly #world: MoveWorld;
-  readonly #checks: SplitChecks;
+  readonly #world: DataWorld;
+  readonly #checks: MapChecks;
   readonly #pacer: Pacer;
   #isActive = true;
 
-  constructor(seed: number, count: number) {
-    this.#isCalm = seed % 4 === 0;
-    const storage = seed % 2 === 1 ? { storage: SMALL_LOG } : {};
-    this.#world = new MoveWorld(seed, { keyspaces: [KEYSPACE, PLAIN], count, ...storage });
-    this.#checks = new SplitChecks(this.#world);
-    this.#pacer = new Pacer(this.#world.cluster.clock, {
-      onStep: () => [KEYSPACE, PLAIN].forEach((keyspace) => this.#checks.check(keyspace, KEYS)),
-      onLate: (what) => must(false, SPLIT_ENDS, what),
-    });
+  constructor(world: DataWorld, isCalm: boolean) {
+    this.#isCalm = isCalm;
+    this.#world = world;
+    this.#checks = world.map;
+    this.#pacer = world.pacer;
   }
 
   async run(): Promise<void> {
@@ -93,12 +73,16 @@ class SplitSimulation {
     const load = await pacer.wait(this.#setUp());
     await this.#untilServed();
     const append = async (key: string): Promise<void> => {
-      must((await load.append(key)) || !this.#isCalm, UNNOTICED, `a write to ${key} failed`);
+      must(
+        (await load.write("append", key)) || !this.#isCalm,
+        UNNOTICED,
+        `a write to ${key} failed`,
+      );
     };
     const actors = Promise.all([
       ...KEYS.map((key) => this.#repeat(400, () => append(key))),
       this.#repeat(100, () => handOver(world)),
-      this.#repeat(400, () => reshape(world)),
+      this.#repeat(400, () => reshape(world, PLAIN)),
       this.#repeat(4_000, () => move(world)),
       ...(world.cluster.ids.length > 3 ? [this.#repeat(2_500, () => moveShard(world))] : []),
     ]);
@@ -113,28 +97,18 @@ class SplitSimulation {
     this.#isActive = false;
     await pacer.wait(actors);
     await this.#untilServed();
-    const served = await pacer.wait(Promise.all(KEYS.map((key) => load.append(key))));
-    must(served.every(Boolean), SPLIT_ENDS, "a range is not served after the splits");
-    await pacer.until("the watch shows the map", 10, () => checks.isWatchCurrent);
-    await pacer.until("nothing is left sealed", 10, () =>
-      [...checks.shards.values()].every(({ outbound, seal }) => !outbound && !seal),
-    );
+    await checkAtRest(world, load);
+    await pacer.untilNo(10, () => checks.unfinished);
     if (!this.#isCalm) return;
-    must(checks.expiries === 0, UNNOTICED, `${checks.expiries} leases expired`);
+    must(world.events.coverage["range expired"] === undefined, UNNOTICED, "a lease expired");
     must(checks.laterSnapshots === 0, UNNOTICED, "a watch started over");
   }
 
-  async #setUp(): Promise<Appenders> {
+  async #setUp(): Promise<Load> {
     const world = this.#world;
     const { cadastre } = world;
     const common = { kind: "range", leaseMs: LEASE_MS } as const;
-    const replicas = world.prng.chance(0.5) ? { replicas: 2 } : {};
-    await cadastre.ensureKeyspace(KEYSPACE, {
-      ...common,
-      data: "local",
-      placement: "auto",
-      ...replicas,
-    });
+    const record = await world.createKeyspace(KEYSPACE, common);
     await cadastre.ensureKeyspace(PLAIN, { ...common, data: "none", placement: "manual" });
     for (const keyspace of [KEYSPACE, PLAIN]) {
       await cadastre.client.keyspaces.defineRanges({
@@ -143,8 +117,8 @@ class SplitSimulation {
       });
       this.#pacer.inBackground(this.#checks.watch(keyspace));
     }
-    await Promise.all(NODE_IDS.map((id) => world.start(id)));
-    return new Appenders(world, await cadastre.routes(KEYSPACE));
+    await Promise.all(NODE_IDS.slice(0, 3).map((id) => world.start(id)));
+    return new Load(world, record, await cadastre.routes(KEYSPACE));
   }
 
   /** Every range that has an owner is served by it, and all with data have one. */
@@ -179,11 +153,11 @@ class SplitSimulation {
         1,
         () => isOver() || Boolean(reached(shards.get(parent), shards.get(child))),
       );
-      this.happened.push(`fault at ${step}`);
+      world.events.act(`fault at ${step}`);
       await this.#strike(parent, child);
     }
     await pacer.until("the split ends", 5, isOver);
-    this.happened.push(shards.get(child)?.origin ? "split" : "abandoned");
+    world.events.act(shards.get(child)?.origin ? "split" : "abandoned");
   }
 
   async #strike(parent: GroupId, child: GroupId): Promise<void> {
@@ -197,17 +171,17 @@ class SplitSimulation {
       );
       return;
     }
-    this.happened.push(`${party} ${fault}`);
+    world.events.act(`${party} ${fault}`);
     const strike = (id: ServerId) => world.strikeServer(id, fault);
     let undos;
-    if (party === "node") undos = [world.strikeNode(prng.pick(NODE_IDS), fault)];
+    if (party === "node") undos = [world.strikeNode(prng.pick(world.nodeIds), fault)];
     else if (party === "servers") undos = cluster.ids.map(strike);
     else undos = [strike(await cluster.leader({ parent, child, root: ROOT_GROUP }[party]))];
     await this.#pacer.wait(world.pass(prng.pick([200, 1_500, 2 * LEASE_MS])));
     await this.#pacer.wait(Promise.all(undos.map((undo) => undo())));
   }
 
-  async #repeat(pauseMsMax: number, operate: () => Promise<void>): Promise<void> {
+  async #repeat(pauseMsMax: number, operate: () => Promise<unknown>): Promise<void> {
     while (this.#isActive) {
       await this.#attempt(operate());
       await this.#world.pass(this.#world.between(0, pauseMsMax));
@@ -215,13 +189,10 @@ class SplitSimulation {
   }
 
   async #attempt<T>(call: Promise<T>): Promise<T | undefined> {
-    try {
-      return await call;
-    } catch (error) {
-      if (!(error instanceof CoordinationError) || error.reason === "INTERNAL") throw error;
-      const isExpected = !this.#isCalm || CONFLICTS.includes(error.reason);
-      must(isExpected, UNNOTICED, `a call failed: ${error.reason}: ${error.message}`);
-      return undefined;
-    }
+    const error = await rejectionOf(call);
+    if (error === undefined) return call;
+    const isExpected = !this.#isCalm || CONFLICTS.includes(error.reason);
+    must(isExpected, UNNOTICED, `a call failed: ${error.reason}: ${error.message}`);
+    return undefined;
   }
 }

@@ -2,12 +2,12 @@
 import { expect, test } from "vitest";
 import { readMutants } from "../mutants/mutant.ts";
 import { runTrial } from "../mutants/trial.ts";
-import { runSplitSeed } from "./run-split-seed.ts";
+import { runDataSeed } from "./run-data-seed.ts";
 
 test.each(Array.from({ length: 16 }, (_, seed) => seed))(
   "one shard becomes four, and each key keeps one group and one owner: seed %i",
   async (seed) => {
-    expect(await runSplitSeed(seed)).toContain("split");
+    expect(await runDataSeed("splits", seed)).toHaveProperty("coverage.split");
   },
   120_000,
 );
@@ -15,7 +15,7 @@ test.each(Array.from({ length: 16 }, (_, seed) => seed))(
 test.each([0, 1, 2, 3])(
   "the same while shards move among seven servers: seed %i",
   async (seed) => {
-    expect(await runSplitSeed(seed, 7)).toContain("split");
+    expect(await runDataSeed("shard-moves", seed)).toHaveProperty("coverage.split");
   },
   120_000,
 );

@@ -2,14 +2,15 @@
 import { expect, test } from "vitest";
 import { readMutants } from "../mutants/mutant.ts";
 import { runTrial } from "../mutants/trial.ts";
-import { CASES, runMoveSeed } from "./run-move-seed.ts";
+import { CASES } from "./move-profile.ts";
+import { runDataSeed } from "./run-data-seed.ts";
 
 test.each(CASES.map((one, seed) => ({ ...one, seed })))(
   "no write is lost, doubled or accepted by two owners when the $party is $fault at $step",
   async ({ seed, step }) => {
-    const { acknowledged, struckAt } = await runMoveSeed(seed);
-    expect(struckAt).toBe(step);
-    expect(acknowledged).toBeGreaterThan(40);
+    const { coverage } = await runDataSeed("moves", seed);
+    expect(coverage).toHaveProperty(`fault at ${step}`);
+    expect(coverage["append answered"]).toBeGreaterThan(40);
   },
   120_000,
 );

@@ -1,0 +1,81 @@
+/** Comparisons of the nodes' disks with the map, with each other, and with what clients saw. */
+
+import type { Span } from "../../../src/base/span.ts";
+import type { RangeRecord } from "../../../src/machine/shard/types.ts";
+import type { Entry } from "../../../src/mover/range-mover.ts";
+import { hashOf } from "../hash.ts";
+import { must } from "../must.ts";
+import { show } from "./events.ts";
+import type { Load } from "./load.ts";
+import { describeRange, inSyncOf } from "./map-checks.ts";
+import { COPIES_EQUAL, HEALS, WRITES_KEPT } from "./properties.ts";
+import type { DataWorld } from "./world.ts";
+
+/** Names a range that is not served, lacks a copy, or has a copy without an acknowledged write. */
+export function notWhole(world: DataWorld, load: Load): string | undefined {
+  const { name, replicas = 1 } = load.keyspace;
+  const ranges = world.map.rangesOf(name);
+  const starts = new Set(ranges.map(({ startKey }) => startKey.join()));
+  const isTiled = starts.has("") && ranges.every(({ endKey }) => starts.has(endKey?.join() ?? ""));
+  if (!isTiled) return `a part of ${name} is in no shard`;
+  for (const range of ranges) {
+    const { acceptedEpoch, epoch, owner, rangeId } = range;
+    const served = world.processes.get(owner?.nodeId ?? "")?.node?.ranges();
+    const isServed = acceptedEpoch === epoch && served?.some((one) => one.rangeId === rangeId);
+    if (isServed !== true) return `nobody serves ${describeRange(range)}`;
+    const members = inSyncOf(range).filter((id) => world.processes.get(id)?.node !== undefined);
+    if (members.length !== replicas) return `not ${replicas} copies of ${describeRange(range)}`;
+    const wrong = members.map((id) => load.wrongOn(id, range)).find(Boolean);
+    if (wrong !== undefined) return `${wrong}, in ${describeRange(range)}`;
+  }
+  return undefined;
+}
+
+/** Names a node that has data of a range without being one of its in-sync copies. */
+export function orphanOf(world: DataWorld, load: Load): string | undefined {
+  for (const range of world.map.rangesOf(load.keyspace.name)) {
+    const strangers = world.nodeIds.filter((id) => !inSyncOf(range).includes(id));
+    const id = strangers.find((one) => entriesOn(world, one, load, range).length > 0);
+    if (id !== undefined) return `${id} has orphaned data of ${describeRange(range)}`;
+  }
+  return undefined;
+}
+
+/** Names a node that has any data of a keyspace that was deleted with `purgeData`. */
+export function notPurged(world: DataWorld, load: Load): string | undefined {
+  const id = world.nodeIds.find((one) => entriesOn(world, one, load).length > 0);
+  return id && `${id} has data of the purged ${load.namespace}`;
+}
+
+/**
+ * The end of every profile, once the faults have healed and the clients have stopped. The copies
+ * are compared before the last writes too, because those would overwrite a difference.
+ */
+export async function checkAtRest(world: DataWorld, load: Load): Promise<void> {
+  for (const call of [
+    (key: string) => load.read(key),
+    (key: string) => load.write("append", key),
+  ]) {
+    const answered = await world.pacer.wait(Promise.all(load.keys.map(call)));
+    const key = load.keys[answered.indexOf(false)];
+    must(key === undefined, HEALS, `key ${key} of ${load.keyspace.name} is not served after healing`);
+    for (const range of world.map.rangesOf(load.keyspace.name)) checkEqual(world, load, range);
+  }
+  load.checkOneWriter();
+}
+
+function checkEqual(world: DataWorld, load: Load, range: RangeRecord): void {
+  const members = inSyncOf(range);
+  const all = members.flatMap((id) => entriesOn(world, id, load, range));
+  for (const id of members) {
+    const wrong = load.wrongOn(id, range);
+    must(wrong === undefined, WRITES_KEPT, `${wrong}, in ${describeRange(range)}`);
+    const own = new Set(entriesOn(world, id, load, range).map(hashOf));
+    const lacked = all.find((entry) => !own.has(hashOf(entry)));
+    must(!lacked, COPIES_EQUAL, `${id} lacks ${show(lacked)} of ${describeRange(range)}`);
+  }
+}
+
+function entriesOn(world: DataWorld, id: string, { namespace }: Load, span?: Span): Entry[] {
+  return [...world.diskOf(id).store.entries(namespace, span)];
+}

@@ -1,0 +1,141 @@
+/**
+ * The disk of one storage node: its store and its epoch directory. It outlives the node's
+ * processes, can fail or be slow, and keeps a journal so that it can be rolled back.
+ */
+
+import type { Prng } from "../../../src/base/prng.ts";
+import { EpochMap } from "../../../src/fence/epochs/epoch-map.ts";
+import type { NodeData } from "../../../src/fence/stores/node-data.ts";
+import type { Change, RangeMover } from "../../../src/mover/range-mover.ts";
+import { MemoryStore } from "../../../src/testing/mover/memory-store.ts";
+import type { ProcessClock } from "../../../src/testing/process-clock.ts";
+import { type Events, show } from "./events.ts";
+
+/**
+ * full: writes throw. broken: reads throw too. flaky: some calls throw. unsure: some writes throw
+ * after they have taken effect.
+ */
+export type DiskFailure = "full" | "broken" | "flaky" | "unsure";
+
+export class DiskError extends Error {
+  override readonly name = "DiskError";
+}
+
+export interface DiskOptions {
+  readonly logBytes?: number | undefined;
+  /** Pages are small, so that a copy takes many. */
+  readonly pageBytes?: number | undefined;
+}
+
+interface Edit {
+  readonly atMs: number;
+  readonly part: "store" | "directory";
+  readonly redo: () => unknown;
+}
+
+interface Surroundings {
+  readonly prng: Prng;
+  readonly events: Events;
+  readonly nowMs: number;
+}
+
+export class Disk {
+  store: MemoryStore;
+  failure: DiskFailure | undefined;
+  /** Each call takes up to this much longer. */
+  slowMs = 0;
+  /** A process cannot prove that its predecessor has ended if the machine has booted since. */
+  boots = 0;
+  readonly #id: string;
+  readonly #world: Surroundings;
+  readonly #options: DiskOptions;
+  #journal: Edit[] = [];
+  #epochs = new EpochMap();
+  #startCount = 0;
+
+  constructor(id: string, world: Surroundings, options: DiskOptions) {
+    this.#id = id;
+    this.#world = world;
+    this.#options = options;
+    this.store = new MemoryStore(options);
+  }
+
+  /** Forgets what was written to these parts from `toMs` on. The node must be stopped. */
+  rollBack(toMs: number, parts: readonly Edit["part"][]): void {
+    this.#journal = this.#journal.filter(({ atMs, part }) => atMs < toMs || !parts.includes(part));
+    this.store = new MemoryStore(this.#options);
+    this.#epochs = new EpochMap();
+    this.#startCount = 0;
+    for (const { redo } of this.#journal) redo();
+  }
+
+  openDirectory(): NodeData {
+    const countStart = (): void => this.#edit("directory", () => this.#startCount++);
+    countStart();
+    return {
+      dataUuid: `00000000-0000-4000-8000-${Buffer.from(this.#id).toString("hex").padStart(12, "0")}`,
+      start: {
+        bootId: `boot-${this.boots}`,
+        lockFile: "0:1",
+        startCount: this.#startCount,
+        lockSurvivesClose: true,
+      },
+      remember: async (used) =>
+        this.#edit("directory", () => this.#epochs.apply(this.#epochs.changeFor(used))),
+      highWater: (keyspace, span) => this.#epochs.highWater(keyspace, span),
+      lowWater: (keyspace, span) => this.#epochs.lowWater(keyspace, span),
+      marks: () => this.#epochs.marks(),
+      voidProof: async () => countStart(),
+      close: async () => {},
+    };
+  }
+
+  /** Each call takes a moment, and is lost if the process dies before it starts. */
+  moverOf(clock: ProcessClock): RangeMover {
+    const { pageBytes = 2_000 } = this.#options;
+    const read = async <T>(work: (store: MemoryStore) => Promise<T>): Promise<T> => {
+      await this.reach(clock);
+      return work(this.store);
+    };
+    return {
+      snapshot: (range, maxBytes) =>
+        read((store) => store.snapshot(range, Math.min(maxBytes, pageBytes))),
+      changes: (range, after, maxBytes) =>
+        read((store) => store.changes(range, after, Math.min(maxBytes, 2 * pageBytes))),
+      apply: (changes) =>
+        read(async () => this.#change("applies", changes, () => this.store.apply(changes))),
+      drop: (range) => read(async () => this.#change("drops", range, () => this.store.drop(range))),
+      receipt: (id) => read((store) => store.receipt(id)),
+      sizeBytes: (range) => read((store) => store.sizeBytes(range)),
+    };
+  }
+
+  /** Waits for the disk, and throws if it cannot be read. */
+  async reach(clock: ProcessClock, usualMsMax = 2): Promise<void> {
+    const { prng } = this.#world;
+    await clock.passing(prng.nextInteger(0, usualMsMax + this.slowMs));
+    if (this.failure === "broken" || (this.failure === "flaky" && prng.chance(0.2))) this.#fail();
+  }
+
+  /** A handler's write. */
+  write(change: Change): void {
+    this.#change("writes", change, () => this.store.write(change));
+  }
+
+  #change(verb: string, what: unknown, redo: () => unknown): void {
+    if (this.failure === "full") this.#fail();
+    this.#world.events.detail(() => `disk ${this.#id} ${verb} ${show(what)}`);
+    this.#edit("store", redo);
+    if (this.failure === "unsure" && this.#world.prng.chance(0.4)) this.#fail();
+  }
+
+  #edit(part: Edit["part"], redo: () => unknown): void {
+    this.#journal.push({ atMs: this.#world.nowMs, part, redo });
+    redo();
+  }
+
+  #fail(): never {
+    this.#world.events.detail(() => `disk ${this.#id} throws`);
+    throw new DiskError(`the disk of ${this.#id} is ${this.failure}`);
+  }
+}

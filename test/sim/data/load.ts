@@ -1,0 +1,221 @@
+/** The clients of one keyspace, and the handler that serves them on the storage nodes. */
+
+import { type Bytes, bytesToUtf8, concatBytes, utf8ToBytes } from "../../../src/base/bytes.ts";
+import { type Span, spanContains, WHOLE_SPAN } from "../../../src/base/span.ts";
+import { localRefusal } from "../../../src/client/errors.ts";
+import {
+  type Claim,
+  failed,
+  namespaceOf,
+  receiptOf,
+  type Refusal,
+  type RequestContext,
+  type Result,
+  RouteError,
+  type Routes,
+} from "../../../src/index.ts";
+import { positionOf } from "../../../src/keys/position.ts";
+import type { KeyspaceRecord } from "../../../src/wire/api.ts";
+import { there } from "../../there.ts";
+import { must } from "../must.ts";
+import { DiskError } from "./disk.ts";
+import { KeyHistory, valueAfter, type Write } from "./key-history.ts";
+import { MIN_IN_SYNC, ONE_WRITER } from "./properties.ts";
+import { type DataWorld, inside } from "./world.ts";
+
+const NO_ANSWER_MS = 700;
+const DEADLINE_MS = 8_000;
+
+type Answer = Result<string, Refusal>;
+
+interface KeyState {
+  readonly key: string;
+  /** The key in the stores. */
+  readonly stored: Bytes;
+  readonly history: KeyHistory;
+  /** Bytes that are stored beside the value. */
+  padding: number;
+  lastWrite?: Call;
+  lastRun?: Run;
+}
+
+interface Call {
+  readonly state: KeyState;
+  readonly sequence: number;
+  /** undefined: it is a read. */
+  readonly write?: Write;
+}
+
+/** One run of the handler for a write. */
+interface Run {
+  readonly order: number;
+  readonly nodeId: string;
+  readonly context: RequestContext;
+  readonly value: string;
+}
+
+export class Load {
+  readonly keyspace: KeyspaceRecord;
+  /** As the first handler was told. Empty until then, when no store has any data. */
+  namespace = "";
+  routes: Routes;
+  readonly #world: DataWorld;
+  readonly #keys = new Map<string, KeyState>();
+  readonly #accepted: Run[] = [];
+  #calls = 0;
+  #runs = 0;
+
+  constructor(world: DataWorld, keyspace: KeyspaceRecord, routes: Routes) {
+    this.#world = world;
+    this.keyspace = keyspace;
+    this.routes = routes;
+  }
+
+  get keys(): readonly string[] {
+    return [...this.#keys.keys()];
+  }
+
+  /** Like `read` and `repeat`, returns whether it was answered. A key has one call at a time. */
+  write(
+    kind: Write["kind"],
+    key: string,
+    { deadlineMs = DEADLINE_MS, padding = 0 } = {},
+  ): Promise<boolean> {
+    const [state, sequence] = [this.#stateOf(key), ++this.#calls];
+    state.padding += padding;
+    state.lastWrite = { state, sequence, write: state.history.begin(kind, sequence) };
+    return this.#call(kind, state.lastWrite, deadlineMs);
+  }
+
+  read(key: string, deadlineMs = DEADLINE_MS): Promise<boolean> {
+    return this.#call("read", { state: this.#stateOf(key), sequence: ++this.#calls }, deadlineMs);
+  }
+
+  /** Sends the key's latest write again under the same operation id, whatever became of it. */
+  repeat(key: string, deadlineMs = DEADLINE_MS): Promise<boolean> {
+    const { lastWrite } = this.#stateOf(key);
+    return lastWrite ? this.#call("repeat", lastWrite, deadlineMs) : this.read(key, deadlineMs);
+  }
+
+  /** Names a key of the span whose value on this node contradicts what clients have seen. */
+  wrongOn(nodeId: string, span: Span = WHOLE_SPAN, keys = this.keys): string | undefined {
+    for (const state of keys.map((key) => this.#stateOf(key))) {
+      if (!spanContains(span, state.stored)) continue;
+      const value = this.#valueOn(nodeId, state);
+      if (!state.history.permits(value)) return `on ${nodeId}, ${state.history.describe(value)}`;
+    }
+    return undefined;
+  }
+
+  checkOneWriter(): void {
+    const latest = new Map<string, Run>();
+    for (const run of this.#accepted.toSorted((a, b) => a.order - b.order)) {
+      for (const scope of [run.context.key, run.context.rangeId]) {
+        const last = latest.get(scope) ?? run;
+        const [epoch, before] = [run.context.fenceToken.epoch, last.context.fenceToken.epoch];
+        must(
+          epoch > before || (epoch === before && run.nodeId === last.nodeId),
+          ONE_WRITER,
+          `${run.nodeId} wrote to ${scope} under epoch ${epoch}, after ${last.nodeId} under ${before}`,
+        );
+        latest.set(scope, run);
+      }
+    }
+  }
+
+  #stateOf(key: string): KeyState {
+    if (!this.#keys.has(key)) {
+      const [{ hashFunction }, bytes] = [this.keyspace, utf8ToBytes(key)];
+      const stored = hashFunction ? concatBytes(positionOf(hashFunction, bytes), bytes) : bytes;
+      const history = new KeyHistory(`key ${key} of ${this.keyspace.name}`);
+      this.#keys.set(key, { key, stored, history, padding: 0 });
+    }
+    return there(this.#keys.get(key));
+  }
+
+  #valueOn(nodeId: string, { stored }: KeyState, namespace = this.namespace): string {
+    const bytes = this.#world.disks.get(nodeId)?.store.get(namespace, stored);
+    return (bytes && bytesToUtf8(bytes))?.split("_", 1)[0] ?? "";
+  }
+
+  async #call(what: string, call: Call, deadlineMs: number): Promise<boolean> {
+    const { events } = this.#world;
+    const { sequence, state, write } = call;
+    const options = { deadlineMs, operationId: { clientId: "load", sequence } };
+    const send = ({ claim }: { claim: Claim }): Promise<Answer> => this.#send(claim, call);
+    try {
+      const { value } = await this.routes.withOwner(state.key, send, options);
+      events.detail(() => `client ${what} ${sequence} of ${state.key} found "${value}"`);
+      events.count(`${what} answered`);
+      if (write === undefined) state.history.observe(value);
+      else state.history.acknowledge(write, value);
+      return true;
+    } catch (error) {
+      if (!(error instanceof RouteError)) throw error;
+      events.detail(() => `client ${what} ${sequence} of ${state.key} failed: ${error.message}`);
+      events.count("call given up");
+      return false;
+    }
+  }
+
+  #send(claim: Claim, call: Call): Promise<Answer> {
+    const silence = this.#world
+      .pass(NO_ANSWER_MS)
+      .then(() => failed(localRefusal("UNCERTAIN", "no answer")));
+    const answer = this.#deliver(claim, call).catch((error: unknown) => {
+      if (!(error instanceof DiskError)) this.#world.pacer.fail(error);
+      return failed(localRefusal("INTERNAL", "the handler failed"));
+    });
+    return Promise.race([answer, silence]);
+  }
+
+  async #deliver(claim: Claim, call: Call): Promise<Answer> {
+    const [world, nodeId, { sequence, state, write }] = [this.#world, claim.nodeId ?? "", call];
+    await world.pass(1);
+    const process = world.processes.get(nodeId);
+    if (process?.node === undefined) return failed(localRefusal("LOST_AUTHORITY", "it is down"));
+    const { clock, disk, node } = process;
+    await inside(clock, Promise.resolve());
+    let run: Run | undefined;
+    const handler = async (context: RequestContext): Promise<string> => {
+      await disk.reach(clock, 6);
+      const namespace = namespaceOf(context);
+      this.namespace ||= namespace;
+      const found = this.#valueOn(nodeId, state, namespace);
+      if (write === undefined) return found;
+      const value = valueAfter(write, found);
+      const bytes = value === "" ? undefined : utf8ToBytes(value + "_".repeat(state.padding));
+      write.allowed = world.options.logBytes === undefined ? 1 : write.allowed + 1;
+      state.lastRun = run = { order: ++this.#runs, nodeId, context, value };
+      const entries = [{ key: state.stored, value: bytes }];
+      disk.write({ namespace, entries, receipt: receiptOf(context, found) });
+      return found;
+    };
+    const answer = await node.run(claim, handler, {
+      readOnly: write === undefined,
+      forward: (to) => inside(clock, this.#send(to.claim, call)),
+    });
+    world.events.detail(() => {
+      const outcome = answer.ok ? "ok" : `${answer.error.reason}: ${answer.error.message}`;
+      return `request ${sequence} of ${state.key} at ${nodeId}, epoch ${claim.epoch}: ${outcome}`;
+    });
+    if (answer.ok && run !== undefined) this.#onAccepted(state, run);
+    await world.pass(1);
+    return answer;
+  }
+
+  #onAccepted(state: KeyState, run: Run): void {
+    this.#accepted.push(run);
+    if (state.lastRun !== run) return;
+    const { damagedId, disks, options } = this.#world;
+    // The damaged disk may have lost the write since it confirmed it.
+    const holders = [...disks.keys()].filter(
+      (id) => id === damagedId || this.#valueOn(id, state) === run.value,
+    );
+    must(
+      holders.length >= (options.minInSync ?? 1),
+      MIN_IN_SYNC,
+      `${run.nodeId} acknowledged a write to ${state.key} that is only on ${holders.join()}`,
+    );
+  }
+}

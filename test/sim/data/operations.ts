@@ -1,0 +1,168 @@
+/** What operators do in the data simulation. The cluster may reject any of it. */
+
+import { type Bytes, concatBytes, utf8ToBytes } from "../../../src/base/bytes.ts";
+import { CoordinationError } from "../../../src/client/errors.ts";
+import { expectedOf } from "../../../src/client/expected-range.ts";
+import type { Descriptor } from "../../../src/wire/api.ts";
+import { CALL, ONE, restore } from "../../backup/support.ts";
+import { BOUNDS, KEYS, KEYSPACE, LEASE_MS, PLAIN } from "./layout.ts";
+import { SERVERS } from "./links.ts";
+import type { DataWorld } from "./world.ts";
+
+/** Resolves with the cluster's rejection, or with undefined if the call succeeded. */
+export async function rejectionOf(call: Promise<unknown>): Promise<CoordinationError | undefined> {
+  try {
+    await call;
+    return undefined;
+  } catch (error) {
+    if (!(error instanceof CoordinationError) || error.reason === "INTERNAL") throw error;
+    return error;
+  }
+}
+
+/** Repeats a call until it succeeds, or is rejected for a reason that means it is done. */
+export async function insist(
+  world: DataWorld,
+  call: () => Promise<unknown>,
+  doneReason?: string,
+): Promise<void> {
+  for (;;) {
+    const rejection = await rejectionOf(call());
+    if (rejection === undefined || rejection.reason === doneReason) return;
+    world.events.say(`the operator will try again: ${rejection.message}`);
+    await world.pass(1_000);
+  }
+}
+
+export async function lookUp(world: DataWorld, keyspace: string, key: string): Promise<Descriptor> {
+  return (await world.cadastre.client.directory.lookup({ keyspace, key })).route.descriptor;
+}
+
+export async function handOver(world: DataWorld): Promise<void> {
+  const range = await lookUp(world, PLAIN, world.prng.pick(KEYS));
+  await world.pass(world.between(0, 30));
+  const items = [
+    { ...expectedOf(range), nodeId: world.prng.pick(world.nodeIds), incarnation: undefined },
+  ];
+  const { ownership } = world.cadastre.client;
+  await ownership.grant({ group: range.group, items, onlyUnowned: false, handOver: true });
+}
+
+export async function move(
+  world: DataWorld,
+  key = world.prng.pick(KEYS),
+  choices: { toNodeId?: string; fromNodeId?: string; settleMs?: number } = {},
+) {
+  const range = await lookUp(world, KEYSPACE, key);
+  const { group } = range;
+  const to = { group, toNodeId: world.prng.pick(world.nodeIds), settleMs: 50, ...choices };
+  const started = await world.cadastre.client.moves.startMove({ ...expectedOf(range), ...to });
+  return { group, moveId: started.move.moveId };
+}
+
+/** Splits a range at one of the keys, or undoes that. */
+export async function reshape(
+  world: DataWorld,
+  keyspace: string,
+  key = world.prng.pick(KEYS.slice(1)),
+): Promise<void> {
+  const left = await lookUp(world, keyspace, BOUNDS[KEYS.indexOf(key) - 1] ?? "a");
+  const right = await lookUp(world, keyspace, key);
+  const { ownership } = world.cadastre.client;
+  const { group } = left;
+  await (left.rangeId === right.rangeId
+    ? ownership.splitRange({ group, range: expectedOf(left), splitKey: utf8ToBytes(key) })
+    : ownership.mergeRanges({ group, left: expectedOf(left), right: expectedOf(right) }));
+}
+
+export async function moveShard({ cadastre, cluster, prng }: DataWorld): Promise<void> {
+  const { keyspaces } = cadastre.client;
+  const { group } = prng.pick((await keyspaces.listShards({})).shards);
+  const servers = new Set([prng.pick(cluster.ids)]);
+  while (servers.size < 3) servers.add(prng.pick(cluster.ids));
+  await keyspaces.moveShard({ group, serverIds: [...servers] });
+}
+
+/** The operations of the mixed profile, each on the range of a key. */
+export const OPERATIONS: Readonly<
+  Record<string, (world: DataWorld, key: string) => Promise<unknown>>
+> = {
+  move,
+  "move of a replica": async (world, key) => {
+    const fromNodeId = world.prng.pick(world.holdersOf(key));
+    await move(world, key, { fromNodeId, toNodeId: strangerTo(world, key) });
+  },
+  abort: async (world, key) => {
+    const started = await move(world, key, { toNodeId: strangerTo(world, key) });
+    await world.pass(world.between(0, 200));
+    await world.cadastre.client.moves.abortMove(started);
+  },
+  reversal: async (world, key) => {
+    const started = await move(world, key, { settleMs: 3_000 });
+    await world.pass(world.between(500, 2_500));
+    await world.cadastre.client.moves.reverseMove(started);
+  },
+  // The sender of the last copy has an earlier tenure in its log, and its link keeps breaking.
+  "move there, back and on": async (world, key) => {
+    const [first = "", second = strangerTo(world, key)] = world.holdersOf(key);
+    for (const toNodeId of [second, first]) {
+      await move(world, key, { toNodeId });
+      await world.pass(1_500);
+    }
+    const toNodeId = strangerTo(world, key);
+    await move(world, key, { toNodeId });
+    const noise = { nodeIds: [toNodeId], mishap: "reset", share: 0.1 } as const;
+    world.links.noises.add(noise);
+    await world.pass(1_000);
+    world.links.noises.delete(noise);
+  },
+  "range split or merge": async (world, key) => {
+    await reshape(world, KEYSPACE, key);
+    await world.pass(world.between(100, 2_000));
+    if (world.prng.chance(0.6)) await reshape(world, KEYSPACE, key);
+  },
+  "shard split": ({ cadastre, prng }) => {
+    const key = utf8ToBytes(prng.pick(BOUNDS));
+    return cadastre.client.keyspaces.splitShard({ keyspace: KEYSPACE, key, enable: true });
+  },
+  "shard move": moveShard,
+  drain: async (world, key) => {
+    const [{ ownership }, nodeId] = [world.cadastre.client, world.prng.pick(world.holdersOf(key))];
+    try {
+      await ownership.drainNode({ nodeId });
+      await world.pass(world.between(500, 4_000));
+    } finally {
+      await insist(world, () => ownership.drainNode({ nodeId, undrain: true }), "NOT_FOUND");
+    }
+  },
+};
+
+function strangerTo(world: DataWorld, key: string): string {
+  const strangers = world.nodeIds.filter((id) => !world.holdersOf(key).includes(id));
+  return world.prng.pick(strangers.length > 0 ? strangers : world.nodeIds);
+}
+
+/** All servers must be running. undefined: the cluster cannot take a backup now. */
+export async function backUp({ cluster, events }: DataWorld): Promise<Bytes | undefined> {
+  const { readBackup } = cluster.core(ONE).services.cluster;
+  const pages: Bytes[] = [];
+  for (let backupId = "", isLast = false; !isLast;) {
+    const page = await readBackup({ backupId, page: pages.length }, CALL);
+    if (!page.ok) return undefined;
+    ({ backupId, isLast } = page.value);
+    pages.push(page.value.bytes);
+  }
+  events.act("backup");
+  return concatBytes(...pages);
+}
+
+/** The servers stay down until every lease has run out, so the old owners have stopped. */
+export function restoreFrom(world: DataWorld, backup: Bytes, generation: number): Promise<void> {
+  return world.inTurn(SERVERS, async () => {
+    for (const id of world.cluster.ids) world.strikeServer(id, "killed");
+    await world.pass(LEASE_MS + 500);
+    world.events.act("restore");
+    world.map.forget();
+    await restore(world.cluster, backup, { generation, ownersStopped: true });
+  });
+}

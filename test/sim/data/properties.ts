@@ -1,0 +1,14 @@
+/** The numbers of the properties that the data simulation checks, as in docs/testing.md. */
+
+export const ONE_OWNER = 16;
+export const EPOCHS_RISE = 17;
+export const WATCH = 20;
+export const WRITES_KEPT = 31;
+export const ONE_WRITER = 32;
+export const SOURCE_KEEPS = 33;
+export const HEALS = 34;
+export const ONE_GROUP = 35;
+export const UNNOTICED = 36;
+export const SPLIT_ENDS = 37;
+export const MIN_IN_SYNC = 38;
+export const COPIES_EQUAL = 39;
