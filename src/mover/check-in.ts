@@ -32,7 +32,9 @@ export class CheckIns {
   readonly #with: CheckInParts;
   readonly #group: GroupId;
   readonly #waker = new Waker();
-  /** Deletions and checks run in the background, so that a long one does not look like a dead node. */
+  /**
+   * Deletions and checks run in the background, so that a long one does not look like a dead node.
+   */
   readonly #deleting = new Set<string>();
   readonly #deleted: DeletionRef[] = [];
   #isChecking = false;

@@ -36,7 +36,9 @@ const STORED: codec.Codec<{ readonly format: number; readonly holding: Holding }
 
 export class Holdings {
   readonly #store: RangeMover | undefined;
-  /** By namespace, so that the data of a deleted keyspace stays on record beside its successor's. */
+  /**
+   * By namespace, so that the data of a deleted keyspace stays on record beside its successor's.
+   */
   readonly #index = new SpanIndex<Holding>();
   readonly #locks = new SpanIndex<{ readonly span: Span; readonly done: Promise<unknown> }>();
   /** The holdings of writes that failed. Such a write may have taken effect all the same. */

@@ -1,7 +1,7 @@
 /**
- * The mover: a storage node's part in moves and replication (SPEC.md). It follows the seat's events,
- * keeps a tenure for each owned range and a session for each received one, and tells the request
- * path when a handler may run and when its result may leave.
+ * The mover: a storage node's part in moves and replication (SPEC.md). It follows the seat's
+ * events, keeps a tenure for each owned range and a session for each received one, and tells the
+ * request path when a handler may run and when its result may leave.
  */
 
 import type { GroupId, Incarnation } from "../base/brands.ts";

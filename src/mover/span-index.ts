@@ -1,6 +1,7 @@
 /**
- * An index of things that each cover a span of keys, in named key spaces. The caller keeps the spans
- * of one name disjoint. A node has thousands of ranges, so nothing may search them one by one.
+ * An index of things that each cover a span of keys, in named key spaces. The caller keeps the
+ * spans of one name disjoint. A node has thousands of ranges, so nothing may search them one by
+ * one.
  */
 
 import type { Bytes } from "../base/bytes.ts";

@@ -1,5 +1,6 @@
 /**
- * The claim: an owner's durable record that a range's data is its own from a position of its log on.
+ * The claim: an owner's durable record that a range's data is its own from a position of its log
+ * on.
  */
 
 import { spansOverlap } from "../../base/span.ts";
@@ -62,7 +63,8 @@ export function claimRange(
     const [first] = bases;
     const base =
       bases.length === 1 && isSameState(first?.version, first?.version) ? first : undefined;
-    // A proven owner outranks the writes that earlier owners left unacknowledged elsewhere (SPEC.md).
+    // A proven owner outranks the writes that earlier owners left unacknowledged elsewhere
+    // (SPEC.md).
     const isRaised =
       base === undefined || (isProven && base.epoch < epoch && base.version?.epoch !== 0);
     const holding: Holding = {

@@ -35,7 +35,9 @@ export function standingOf(
   return { kind: "crossed", splitKey: compareBytes(aheadAt, behindAt) > 0 ? aheadAt : behindAt };
 }
 
-/** "pending": it may yet answer. "unfit": it is ahead, but the directory does not let it take over. */
+/**
+ * "pending": it may yet answer. "unfit": it is ahead, but the directory does not let it take over.
+ */
 export type Answer = Standing["kind"] | "pending" | "silent" | "unfit";
 
 /**

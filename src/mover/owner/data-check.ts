@@ -1,6 +1,6 @@
 /**
- * The owner's part in `range check --data`: it compares each in-sync copy with its own data, page by
- * page, while the range is being written. A key that is written during its page's comparison may
+ * The owner's part in `range check --data`: it compares each in-sync copy with its own data, page
+ * by page, while the range is being written. A key that is written during its page's comparison may
  * differ for a moment, so it is left out. The write gives the copy the key's whole value anyway.
  */
 

@@ -83,8 +83,8 @@ async function allReceipts(
 }
 
 /**
- * The writes and deletions that make a copy equal to `page`, which the owner has read from the start
- * of `rest`. The result may end sooner than the page does.
+ * The writes and deletions that make a copy equal to `page`, which the owner has read from the
+ * start of `rest`. The result may end sooner than the page does.
  */
 export async function differingEntries(
   session: Session,

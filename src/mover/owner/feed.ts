@@ -1,7 +1,8 @@
 /**
  * The catch-up of one copy, until it is level with its owner. Each step sends the changes since the
- * last one, and then a piece of what else differs: receipts, single keys, or a page of the snapshot.
- * Entries hold whole values, so the copy is exact once the changes after the last piece are in.
+ * last one, and then a piece of what else differs: receipts, single keys, or a page of the
+ * snapshot. Entries hold whole values, so the copy is exact once the changes after the last piece
+ * are in.
  *
  * In between the copy is no state that an owner ever had. So for a complete copy the steps are held
  * back and sent as one batch, and the copy can take over at any moment.

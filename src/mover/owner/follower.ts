@@ -114,7 +114,9 @@ export class Follower implements Rider {
     return this.#live?.session;
   }
 
-  /** True when the copy has the log up to there, or this follower has ended. False: it is stalled. */
+  /**
+   * True when the copy has the log up to there, or this follower has ended. False: it is stalled.
+   */
   reach(position: number): Promise<boolean> {
     if (this.acknowledged >= position || this.hasEnded) return Promise.resolve(true);
     if (this.#waiters.length === 0 && this.#live === undefined) {

@@ -72,7 +72,7 @@ export class Members {
     for (const follower of lost) follower.stall();
     const needed = this.#with.minInSync(this.#descriptor.keyspace);
     const working = this.fellows.length + 1 - lost.length;
-    return `has ${working} of the ${needed} working in-sync copies that writes need (--min-in-sync)`;
+    return `has ${working} of the ${needed} working in-sync copies that --min-in-sync asks for`;
   }
 
   onOverdue(follower: Follower): void {

@@ -1,6 +1,6 @@
 /**
- * An owner's reports about its copies. When a node fails, thousands of ranges report at once, so the
- * reports that come up during one call to a shard share the next.
+ * An owner's reports about its copies. When a node fails, thousands of ranges report at once, so
+ * the reports that come up during one call to a shard share the next.
  */
 
 import type { GroupId, Revision } from "../../base/brands.ts";

@@ -132,7 +132,8 @@ export class Tenure implements FollowedRange {
     await this.#started;
     const claim = this.#claim;
     if (claim === undefined) throw new Error("the range is no longer owned here");
-    // An owner that stopped waiting still gives way to newer data, as long as it has written nothing.
+    // An owner that stopped waiting still gives way to newer data, as long as it has written
+    // nothing.
     const isEarlier = theirs.every(({ epoch }) => epoch < this.descriptor.epoch);
     const isBetter = isLate && follower.isMember && standing.kind === "ahead" && isEarlier;
     if (isBetter && claim.holding.wroteAt === undefined) {

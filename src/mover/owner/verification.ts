@@ -41,7 +41,9 @@ export class Verification {
     this.#waker.wake();
   }
 
-  /** Resolves when the owner may serve or has ended, with whether it has every acknowledged write. */
+  /**
+   * Resolves when the owner may serve or has ended, with whether it has every acknowledged write.
+   */
   async run(ended: AbortSignal): Promise<boolean> {
     const { clock, holdings, minInSync, timers } = this.#with;
     const { members, range } = this.#of;

@@ -1,6 +1,6 @@
 /**
- * The owners that feed this node, as their heartbeats show them. One heartbeat vouches for all of an
- * owner's copies here, which is what a read with `maxStalenessMs` relies on.
+ * The owners that feed this node, as their heartbeats show them. One heartbeat vouches for all of
+ * an owner's copies here, which is what a read with `maxStalenessMs` relies on.
  */
 
 import { exchange } from "../exchange.ts";

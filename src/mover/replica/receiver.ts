@@ -152,8 +152,8 @@ export class Receiver {
   }
 
   /**
-   * Whether the tail has seen all that this node wrote as the range's owner. A handler's failed write
-   * may show only when the store has recovered, and a successful write proves that it has.
+   * Whether the tail has seen all that this node wrote as the range's owner. A handler's failed
+   * write may show only when the store has recovered, and a successful write proves that it has.
    */
   async #finishOwnWrites(range: HeldRange): Promise<boolean> {
     const { holdings, tail } = this.#with;

@@ -31,7 +31,7 @@ export async function keepIfPassedOver(
     const kept = { keyspace, namespace, span, role: "kept", epoch: version.epoch } as const;
     await holdings.locked(kept, () => holdings.write(kept));
     const message =
-      `a copy of a range of ${keyspace} may have acknowledged writes that its owner lacks; it was ` +
+      `a copy in keyspace ${keyspace} may have acknowledged writes that its owner lacks; it was ` +
       `set aside in the store's namespace ${namespace}, and \`cadastre range check\` lists it`;
     warn(new Error(message));
   }

@@ -45,8 +45,8 @@ export class StrayWrites {
       await this.#tail.store.apply([watched.stray.undo]);
       throw new StrayWrite(
         `the handler wrote key 0x${bytesToHex(watched.stray.key.subarray(0, SHOWN_KEY_BYTES))}, ` +
-          "but every entry of a change must lie in a range that its request was admitted to; in a " +
-          "hash keyspace, begin each key with context.position, or use cadastre/level",
+          "but every entry of a change must lie in a range that its request was admitted to; in " +
+          "a hash keyspace, begin each key with context.position, or use cadastre/level",
       );
     } finally {
       this.#running.delete(receiptId);

@@ -1,7 +1,7 @@
 /**
- * Trails: the keys that a copy's latest writes have touched, in memory. After a failover, two copies
- * usually differ by the few writes that were in flight. The trail of the one that is ahead names
- * their keys, so that nobody has to read the whole range to find them.
+ * Trails: the keys that a copy's latest writes have touched, in memory. After a failover, two
+ * copies usually differ by the few writes that were in flight. The trail of the one that is ahead
+ * names their keys, so that nobody has to read the whole range to find them.
  */
 
 import type { Bytes } from "../../base/bytes.ts";
@@ -31,7 +31,9 @@ export interface Trail {
   previous: Trail | undefined;
 }
 
-/** Bounds the trails. Each writer has its own share, so that live owners do not evict a dead one. */
+/**
+ * Bounds the trails. Each writer has its own share, so that live owners do not evict a dead one.
+ */
 export class Trails {
   readonly #byWriter = new Map<string, { steps: Trail[]; bytes: number }>();
 
