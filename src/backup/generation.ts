@@ -98,8 +98,9 @@ export function beginGeneration({ root, shards }: ClusterImage, next: NewGenerat
   // In a recovery, a shard may know of nodes that the root's copy does not.
   const inSession = shards.flatMap((shard) => [...shard.state.sessions.keys()]);
   const choices = { ...next, waitForNodes: [...new Set([...inSession, ...next.waitForNodes])] };
+  const lostIds = lost.map(({ terms }) => terms.keyspaceId);
   for (const shard of shards)
-    shard.beginGeneration(next.generation, resetOf(state, shard, choices));
+    shard.beginGeneration(next.generation, resetOf(state, shard, choices, lostIds));
   root.beginGeneration(next.generation);
   state.lastGroup = Math.max(state.lastGroup, next.generation * GROUPS_PER_GENERATION) as GroupId;
   state.version = SUPPORTED_VERSION;
@@ -121,20 +122,21 @@ function followShards(root: RootState, shards: readonly ShardMachine[]): void {
   }
 }
 
-function resetOf(root: RootState, shard: ShardMachine, next: NewGeneration): ShardReset {
-  const hasLocalData = root.keyspaces
-    .toValues()
-    .some(
-      ({ settings, spans }) =>
-        settings.dataKind === "local" && spans.some(({ group }) => group === shard.group),
-    );
+function resetOf(
+  root: RootState,
+  shard: ShardMachine,
+  next: NewGeneration,
+  lostKeyspaceIds: readonly number[],
+): ShardReset {
   const nodeIds = [...root.nodes.keys(), ...next.waitForNodes];
   return {
     fromRevision: shard.revision,
     lastKeyspaceId: root.lastKeyspaceId,
     // The keyspaces' durations may have been raised since the backup.
     grantsAtMs: next.ownersStopped ? 0 : LEASE_MS_MAX,
-    awaitedNodeIds: hasLocalData && !next.acceptDataLoss ? nodeIds : [],
+    awaitedNodeIds: next.acceptDataLoss ? [] : nodeIds,
+    acceptsLoss: next.acceptDataLoss,
+    lostKeyspaceIds,
     recordedTerms(keyspaceId) {
       const { settings } = root.keyspaces.get(keyspaceId) ?? {};
       if (settings === undefined) return undefined;

@@ -13,7 +13,7 @@ export type { DrainLeft } from "./group/giving-up.ts";
 export type { RangeCopies } from "./group/hand-over.ts";
 export { EpochMap, type EpochMapChange, spanKey } from "./epochs/epoch-map.ts";
 export { epochToText, textToEpoch } from "./epochs/epoch-text.ts";
-export type { EpochMemory, RememberedEpoch } from "./epochs/epochs.ts";
+export type { EpochMemory, RememberedEpoch, ReportedEpoch } from "./epochs/epochs.ts";
 export type { Admission, FenceToken, JointAdmission } from "./guard/admission.ts";
 export { type Patience, RequestQueue, type RequestQueueOptions } from "./guard/request-queue.ts";
 export type { GuardRequest } from "./guard/guard.ts";

@@ -60,6 +60,12 @@ export function reportSamples(
       span,
       epoch: whole<Epoch>(),
       isCopy: fc.constantFrom(true, undefined),
+      holds: fc.constantFrom("complete", "partial", "nothing", "unrecorded", undefined),
+      epochFloor: fc.constantFrom(7 as Epoch, undefined),
+      position: fc.constantFrom(
+        undefined,
+        ...[0, 9].map((at) => ({ epoch: at as Epoch, offset: at })),
+      ),
     }),
   );
   return {

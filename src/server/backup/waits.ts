@@ -5,7 +5,7 @@
 
 import type { ViewSource } from "../../balancer/view.ts";
 import type { Epoch, GroupId } from "../../base/brands.ts";
-import { gateOf, highestForeign } from "../../machine/shard/restore/gate.ts";
+import { gateOf, highestForeign, missingReports } from "../../machine/shard/restore/gate.ts";
 import { shardQuery, type ShardQuery } from "../shards/shard-queries.ts";
 import { brandedUint, list, optional, struct, text, uint } from "../../base/codec.ts";
 
@@ -33,12 +33,12 @@ export const RESTORE_WAITS: ShardQuery<object, ShardWaits> = shardQuery(
 );
 
 function waitsIn({ logTimeMs, shard }: ViewSource): ShardWaits {
-  const { awaited, point } = gateOf(shard);
+  const { point } = gateOf(shard);
   const waitMs = Math.max(0, Math.ceil((point?.grantsAtMs ?? 0) - logTimeMs));
   return {
     group: shard.group,
     waitMs,
-    awaited: awaited.toValues(),
+    awaited: missingReports(shard),
     foreign: highestForeign(shard),
   };
 }

@@ -9,10 +9,11 @@ import type { Span } from "../../base/span.ts";
 import { ANSWER_BYTES_MAX, ITEMS_MAX, NAME_CHARS_MAX } from "../limits.ts";
 import { type Codec, optional } from "../protobuf/codec.ts";
 import { list, message, numbers } from "../protobuf/messages.ts";
-import { bool, bytes, flag, string, text, uint32, uint64 } from "../protobuf/scalars.ts";
+import { bool, bytes, flag, string, text, uint32, uint64, word } from "../protobuf/scalars.ts";
 import { type Rpc, type ServerRpc, unary } from "../rpc.ts";
 import { type Header, header, type HeaderAnswer, headerAnswer, name } from "./common.ts";
 import { type Owner, owner, spanOrWhole } from "./common.ts";
+import { type DataPosition, dataPosition } from "./copies.ts";
 
 export interface ReadBackupRequest {
   /** Empty begins a new backup. */
@@ -135,7 +136,22 @@ export interface EpochMark {
   readonly epoch: Epoch;
   /** The node did not own the span under that epoch, or has dropped the data since. */
   readonly isCopy?: boolean | undefined;
+  /** What the node's store has of the span; undefined: the node reports only high-water marks. */
+  readonly holds?: "complete" | "partial" | "nothing" | "unrecorded" | undefined;
+  readonly epochFloor?: Epoch | undefined;
+  /** The last write that a complete copy has. */
+  readonly position?: DataPosition | undefined;
 }
+
+const epochMark: Codec<EpochMark> = message({
+  keyspace: name,
+  span: spanOrWhole,
+  epoch: uint64(),
+  isCopy: flag,
+  holds: optional(word("complete", "partial", "nothing", "unrecorded")),
+  epochFloor: optional(uint64()),
+  position: optional(dataPosition),
+});
 
 export interface ReportEpochsRequest {
   readonly owner: Owner;
@@ -159,9 +175,7 @@ export const reportEpochs: Rpc<"ownership", ReportEpochsRequest, HeaderAnswer> =
     request: message({
       owner,
       group: uint32(),
-      marks: list(message({ keyspace: name, span: spanOrWhole, epoch: uint64(), isCopy: flag }), {
-        max: ITEMS_MAX,
-      }),
+      marks: list(epochMark, { max: ITEMS_MAX }),
       isLast: bool,
     }),
     answer: headerAnswer,

@@ -6,6 +6,7 @@ import type { StorageNode } from "../../../src/api/node/storage-node.ts";
 import type { Client } from "../../../src/client/client.ts";
 import { CoordinationError } from "../../../src/client/errors.ts";
 import { MemoryHttp } from "../../../src/testing/memory-http.ts";
+import { MemoryTransfers } from "../../../src/testing/mover/memory-transfers.ts";
 import { MemoryNodeData } from "../../../src/testing/memory-node-data.ts";
 import type { RangeRecord } from "../../../src/wire/api.ts";
 import { VirtualClients } from "../../sim/virtual-clients.ts";
@@ -41,7 +42,7 @@ export class Placed {
       timers: clock,
       agent: new MemoryHttp().agent(),
       openNodeData: (dataDir) => directories.open(dataDir),
-      openTransfer: () => Promise.reject(new Error("these nodes have no mover")),
+      openTransfer: new MemoryTransfers(clock).open,
       startRenewalThread: () => undefined,
       onSignals: () => () => {},
       onHttpListener: () => {},

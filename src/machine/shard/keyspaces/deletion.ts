@@ -11,6 +11,7 @@ import { afterKeyspaceDeletion } from "../moves/hooks.ts";
 import { withdrawMap } from "../ranges/ranges.ts";
 import type { EntryScope, Keyspace, ShardState } from "../state.ts";
 import type { KeyspaceTerms } from "../types.ts";
+import { closeClaims } from "../restore/hooks.ts";
 
 /**
  * Closes a keyspace, and drops it if no lease in it runs; otherwise it is refused with how long to
@@ -24,7 +25,7 @@ export interface DeleteKeyspace {
 }
 
 /** Deleted keyspaces whose names are kept. */
-const DELETED_KEPT = 1_000;
+export const DELETED_KEPT = 1_000;
 
 export function deleteKeyspace(
   state: ShardState,
@@ -51,6 +52,7 @@ export function deleteKeyspace(
   }
   state.keyspaces.delete(keyspaceId);
   afterKeyspaceDeletion(state, keyspaceId);
+  closeClaims(state, keyspace.terms.name);
   state.deletedKeyspaces = [...state.deletedKeyspaces, keyspace.terms].slice(-DELETED_KEPT);
   state.deletedKeyspaceIdMax = Math.max(state.deletedKeyspaceIdMax, keyspaceId);
   // Released clients reject causes that they do not know. This one already retires whole maps.

@@ -18,6 +18,7 @@ import { deleteKeyspace, type DeleteKeyspace } from "./deletion.ts";
 import { type ImportRow, MapDraft } from "./map-draft.ts";
 import { KEYSPACES_TABLE } from "./stored.ts";
 import { judgeReplacement } from "../split/seal.ts";
+import { adoptClaims } from "../restore/hooks.ts";
 
 declare module "../commands.ts" {
   interface ShardFeatures {
@@ -156,6 +157,7 @@ function createKeyspace(
     keyspaceId,
     changes: publishMap(state, scope, keyspace, draft),
   });
+  adoptClaims(state, scope, keyspace);
   return { kind: "keyspaceCreated", existed: false };
 }
 

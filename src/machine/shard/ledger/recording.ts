@@ -13,6 +13,15 @@ import { raiseVersion } from "../upgrade.ts";
 import { Ledger } from "./ledger.ts";
 import { type Heading, idOf, type LedgerCause } from "./records.ts";
 
+/** The commands that can raise a range's epoch to one that a node reported after a restore. */
+const RAISING_EPOCHS: ReadonlySet<string | undefined> = new Set([
+  "reportEpochs",
+  "reportClaims",
+  "resumeGrants",
+  "createKeyspace",
+  "fenceNode",
+]);
+
 const SETS_EPOCH = new Set<LedgerCause>(["granted", "grantedNow", "reOnboarded", "epochReported"]);
 
 /** The first stamp shows that every server can keep a ledger (law 37), and starts it. */
@@ -113,7 +122,7 @@ function causeOf(
     case "boundsWished":
       return command === "refuseWish" ? undefined : "boundsRequested";
     case "accepted": {
-      const reported = command === "reportEpochs" ? [...changes] : [];
+      const reported = RAISING_EPOCHS.has(command) ? [...changes] : [];
       return reported.some(({ before, after }) => before?.epoch !== after?.epoch)
         ? "epochReported"
         : undefined;

@@ -15,6 +15,7 @@ import { mapTable, perState, type Table, table } from "../../common/snapshot/tab
 import { type Refused, refused } from "../answers.ts";
 import type { ShardState } from "../state.ts";
 import { epochCodec, type KeyspaceTerms, revisionCodec } from "../types.ts";
+import { claimsOf } from "./claims.ts";
 
 export interface RestorePoint {
   /** Of every grant up to this revision, the saved state tells who accepted it. */
@@ -105,7 +106,9 @@ export function restoreBlock(
   }
   const waitMs = Math.ceil(point.grantsAtMs - timeMs);
   if (waitMs > 0) return blocked("oldLeasesRun", "", waitMs);
-  const waits = terms?.dataKind === "local" && terms.keyspaceId <= point.lastKeyspaceId;
+  // With claims, a new keyspace may continue one that was created after the backup.
+  const lastId = claimsOf(state).rules === undefined ? point.lastKeyspaceId : Infinity;
+  const waits = terms?.dataKind === "local" && terms.keyspaceId <= lastId;
   const [nodeId] = awaited.last() ?? [];
   return waits && nodeId !== undefined ? blocked("epochsAwaited", nodeId) : undefined;
 }
@@ -115,6 +118,12 @@ export function blockedKeyspaces(state: ShardState, timeMs: number): ReadonlySet
   const all = state.generation === 0 ? [] : state.keyspaces.toValues();
   const waiting = all.filter(({ terms }) => restoreBlock(state, terms, timeMs) !== undefined);
   return new Set(waiting.map(({ terms }) => terms.name));
+}
+
+/** The nodes that the shard waits for. Without local data it needs no report yet. */
+export function missingReports(state: ShardState): string[] {
+  const isLocal = state.keyspaces.toValues().some(({ terms }) => terms.dataKind === "local");
+  return isLocal || claimsOf(state).rules === undefined ? gateOf(state).awaited.toValues() : [];
 }
 
 export function highestForeign(state: ShardState): { nodeId: string; epoch: Epoch } | undefined {
@@ -136,7 +145,9 @@ export function removeFromGate(
 ): Refused | undefined {
   const { awaited, foreignEpochs } = gateOf(state);
   if (!acceptsDataLoss) {
-    return awaited.has(nodeId) ? refused("epochsAwaited", nodeId) : restoreBlock(state);
+    const isAwaited = missingReports(state).includes(nodeId);
+    const block = isAwaited ? refused("epochsAwaited", nodeId) : restoreBlock(state);
+    if (block !== undefined) return block;
   }
   awaited.delete(nodeId);
   foreignEpochs.delete(nodeId);

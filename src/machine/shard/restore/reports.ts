@@ -2,15 +2,15 @@
  * The commands that follow a restore (law 31): storage nodes report their high-water marks, and the
  * operator ends waits.
  *
- * Local data may have moved since the backup, and only the nodes know where. For each key, the node
- * with the highest mark becomes the range's holder, and that mark becomes the epoch that a grantee
- * must hold (law 17). Ranges are split where marks end, because they may have been split since.
+ * Local data may have moved since the backup, and only the nodes know where. Their reports become
+ * claims (holders.ts). A cluster that was restored before cluster version 4 keeps no claims. There
+ * the node with a key's highest mark becomes the holder, and that mark becomes the epoch that a
+ * grantee must hold (law 17).
  */
 
-import { defined } from "../../../base/assert.ts";
 import { type Epoch, generationOf } from "../../../base/brands.ts";
 import { type Bytes, compareBytes } from "../../../base/bytes.ts";
-import { MOVES_VERSION } from "../../../base/cluster-version.ts";
+import { COPIES_VERSION, MOVES_VERSION } from "../../../base/cluster-version.ts";
 import { bool, byteString, list, optional, struct, text, uint } from "../../../base/codec.ts";
 import type { Span } from "../../../base/span.ts";
 import type { ShardResult } from "../answers.ts";
@@ -20,10 +20,12 @@ import type { EntryScope, Keyspace, ShardFeature, ShardState } from "../state.ts
 import { epochCodec, type Holder, knownHolder, type RangeSlot, sameHolder } from "../types.ts";
 import { UNKNOWN_HOLDER } from "../types.ts";
 import { GATE_TABLES, gateOf, type RestorePoint } from "./gate.ts";
+import { CLAIM_TABLES, claimCodec, claimsOf } from "./claims.ts";
+import { Holders, slotAt, type SpanClaim } from "./holders.ts";
 
 declare module "../commands.ts" {
   interface ShardFeatures {
-    restore: { command: ReportEpochs | ResumeGrants; result: never };
+    restore: { command: ReportEpochs | ReportClaims | ResumeGrants; result: never };
   }
 }
 
@@ -41,6 +43,12 @@ export interface ReportEpochs extends Holder {
   /** The highest of its epochs, in any shard, that this cluster could issue again; 0: none. */
   readonly foreignEpoch: Epoch;
   readonly isLast: boolean;
+}
+
+/** Takes the place of ReportEpochs in a shard that keeps claims. */
+export interface ReportClaims extends Pick<ReportEpochs, "nodeId" | "foreignEpoch" | "isLast"> {
+  readonly kind: "reportClaims";
+  readonly claims: readonly SpanClaim[];
 }
 
 export interface ResumeGrants {
@@ -71,6 +79,24 @@ export const RESTORE: ShardFeature<"restore"> = {
       }),
       apply: reportEpochs,
     },
+    reportClaims: {
+      tag: 83,
+      version: COPIES_VERSION,
+      fields: struct({
+        nodeId: text,
+        claims: list(
+          struct<SpanClaim>({
+            name: text,
+            startKey: byteString,
+            endKey: optional(byteString),
+            claim: claimCodec,
+          }),
+        ),
+        foreignEpoch: epochCodec,
+        isLast: bool,
+      }),
+      apply: reportEpochs,
+    },
     resumeGrants: {
       tag: 82,
       version: MOVES_VERSION,
@@ -78,29 +104,42 @@ export const RESTORE: ShardFeature<"restore"> = {
       apply: resumeGrants,
     },
   },
-  tables: GATE_TABLES,
+  tables: [...GATE_TABLES, ...CLAIM_TABLES],
 };
 
-function resumeGrants(state: ShardState, _scope: EntryScope, command: ResumeGrants): ShardResult {
+function resumeGrants(state: ShardState, scope: EntryScope, command: ResumeGrants): ShardResult {
   const gate = gateOf(state);
   if (command.ownersStopped && gate.point) gate.point = { ...gate.point, grantsAtMs: 0 };
   if (command.acceptDataLoss) for (const id of gate.awaited.toValues()) gate.awaited.delete(id);
+  const tables = claimsOf(state);
+  if (command.acceptDataLoss && tables.rules?.acceptsLoss === false) {
+    tables.rules = { ...tables.rules, acceptsLoss: true };
+    const holders = new Holders(state, scope);
+    for (const keyspace of state.keyspaces.values()) holders.settle(keyspace);
+  }
   return { kind: "done" };
 }
 
-function reportEpochs(state: ShardState, scope: EntryScope, command: ReportEpochs): ShardResult {
-  const { dataUuid, foreignEpoch, nodeId } = command;
+function reportEpochs(
+  state: ShardState,
+  scope: EntryScope,
+  command: ReportEpochs | ReportClaims,
+): ShardResult {
+  const { foreignEpoch, nodeId } = command;
   const { awaited, foreignEpochs, point } = gateOf(state);
   if (point === undefined) return { kind: "done" };
   if (foreignEpoch > (foreignEpochs.get(nodeId) ?? 0)) foreignEpochs.set(nodeId, foreignEpoch);
-  const claims = new Claims(state, scope, point, { nodeId, dataUuid });
-  for (const mark of command.marks) claims.add(mark);
+  if (command.kind === "reportClaims") new Holders(state, scope).report(command.claims);
+  else {
+    const marks = new HighestMarks(state, scope, point, { nodeId, dataUuid: command.dataUuid });
+    for (const mark of command.marks) marks.add(mark);
+  }
   if (command.isLast) awaited.delete(nodeId);
   return { kind: "done" };
 }
 
 /** The marks of one node, applied to the ranges by one entry. */
-class Claims {
+class HighestMarks {
   readonly #state: ShardState;
   readonly #scope: EntryScope;
   readonly #point: RestorePoint;
@@ -173,10 +212,6 @@ class Claims {
   #isOld(epoch: Epoch): boolean {
     return generationOf(epoch as number as ShardState["revision"]) < this.#state.generation;
   }
-}
-
-function slotAt(keyspace: Keyspace, key: Bytes): RangeSlot {
-  return defined(keyspace.ranges.floor(key), "every key has a range")[1];
 }
 
 function isBefore(key: Bytes, endKey: Bytes | undefined): boolean {

@@ -6,9 +6,9 @@
  * derived from the ranges, such as counts and reminders, need not be kept right here.
  */
 
-import type { Revision } from "../../../base/brands.ts";
+import { type Epoch, type Revision, revisionToEpoch } from "../../../base/brands.ts";
 import { COPIES_VERSION } from "../../../base/cluster-version.ts";
-import { deleteKeyspace } from "../keyspaces/deletion.ts";
+import { DELETED_KEPT, deleteKeyspace } from "../keyspaces/deletion.ts";
 import { NO_GRACE } from "../leases/grace.ts";
 import { orderPurge } from "../moves/cleanup.ts";
 import { setMinInSync } from "../moves/in-sync.ts";
@@ -17,9 +17,13 @@ import type { EntryScope, Keyspace, ShardState } from "../state.ts";
 import { type Holder, type KeyspaceTerms, knownHolder, UNKNOWN_HOLDER } from "../types.ts";
 import { raiseVersion } from "../upgrade.ts";
 import { gateOf, type RestorePoint } from "./gate.ts";
+import { type Claim, claimsOf, type NameHistory } from "./claims.ts";
 
 export interface ShardReset extends RestorePoint {
   readonly awaitedNodeIds: readonly string[];
+  readonly acceptsLoss: boolean;
+  /** Keyspaces that are dropped only because the recovered root never heard of them. */
+  readonly lostKeyspaceIds: readonly number[];
   /** What the root records of a keyspace; undefined: it has no such keyspace. */
   recordedTerms(keyspaceId: number): RecordedTerms | undefined;
   /** The registered node of that id. */
@@ -44,6 +48,7 @@ export function resetShard(state: ShardState, scope: EntryScope, reset: ShardRes
   // The saved state may itself be of a restore that still waited for reports.
   const unfinished = gate.awaited.size > 0 ? gate.point : undefined;
   let knownUpTo: number = unfinished?.fromRevision ?? reset.fromRevision;
+  const histories = historiesOf(state, reset);
   for (const keyspace of state.keyspaces.toValues()) {
     const { keyspaceId } = keyspace.terms;
     const recorded = reset.recordedTerms(keyspaceId);
@@ -63,6 +68,54 @@ export function resetShard(state: ShardState, scope: EntryScope, reset: ShardRes
   gate.point = { fromRevision: knownUpTo as Revision, lastKeyspaceId, grantsAtMs };
   if (reset.awaitedNodeIds.length === 0) gate.awaited.clear();
   for (const nodeId of reset.awaitedNodeIds) gate.awaited.set(nodeId, nodeId);
+  beginClaims(state, reset, histories);
+}
+
+/** A later history of a name overrides an earlier one. */
+function historiesOf(state: ShardState, reset: ShardReset): NameHistory[] {
+  const savedAt = revisionToEpoch(reset.fromRevision);
+  const blank = { isInBackup: false, newest: undefined };
+  const deleted = state.deletedKeyspaces.map(({ name }) => {
+    const deletedUpTo = claimsOf(state).names.get(name)?.deletedUpTo ?? savedAt;
+    return { ...blank, name, deletedUpTo };
+  });
+  const present = state.keyspaces.toValues().map(({ epochFloor, terms: { keyspaceId, name } }) => {
+    const isInBackup = reset.recordedTerms(keyspaceId) !== undefined;
+    const isWanted = isInBackup || reset.lostKeyspaceIds.includes(keyspaceId);
+    const deletedUpTo = isWanted ? epochFloor : revisionToEpoch(state.revision);
+    return { ...blank, name, isInBackup, deletedUpTo };
+  });
+  return [...deleted, ...present];
+}
+
+/** The first claims are those of the saved state. The ranges still list their copies here. */
+function beginClaims(
+  state: ShardState,
+  reset: ShardReset,
+  histories: readonly NameHistory[],
+): void {
+  const tables = claimsOf(state);
+  const hasForgotten = state.deletedKeyspaces.length >= DELETED_KEPT;
+  const deletedUpTo = (hasForgotten ? reset.fromRevision : 0) as Epoch;
+  tables.rules = { acceptsLoss: reset.acceptsLoss, deletedUpTo };
+  tables.names.clear();
+  tables.segments.clear();
+  for (const history of histories) tables.names.set(history.name, history);
+  for (const { epochFloor, ranges, terms } of state.keyspaces.values()) {
+    if (terms.dataKind !== "local") continue;
+    for (const { holder = UNKNOWN_HOLDER, record } of ranges.values()) {
+      const { acceptedEpoch: epoch, endKey, replicas, startKey } = record;
+      if (epoch === 0) continue;
+      const facts = { incarnation: 0, epoch, epochFloor, position: undefined };
+      const listed = replicas
+        .filter(({ inSync, nodeId }) => inSync && nodeId !== holder.nodeId)
+        .map(({ nodeId, syncedEpoch }): Claim => {
+          return { ...facts, kind: "listed", nodeId, dataUuid: "", epoch: syncedEpoch };
+        });
+      const recorded: Claim = { ...facts, ...holder, kind: "recorded" };
+      for (const one of [recorded, ...listed]) tables.add(terms.name, { startKey, endKey }, one);
+    }
+  }
 }
 
 /** Returns the revision before the first grant that was not accepted yet; Infinity: none is. */

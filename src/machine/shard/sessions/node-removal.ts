@@ -25,6 +25,7 @@ import {
   sameHolder,
 } from "../types.ts";
 import { sessionRemainingMs } from "./renewals.ts";
+import { withdrawClaims } from "../restore/hooks.ts";
 
 declare module "../commands.ts" {
   interface ShardFeatures {
@@ -75,6 +76,7 @@ function fenceNode(state: ShardState, scope: EntryScope, command: FenceNode): Sh
   const newest = state.incarnations.get(nodeId)?.incarnation ?? 0;
   // A request that has been on its way for long must not strip a node that has the id by now.
   if (newest > incarnation + 1) return refused("nodeAlive", nodeId, { waitMs: 0 });
+  if (command.acceptsDataLoss) withdrawClaims(state, scope, command);
   const waiting = rangesWaitingFor(state, command);
   const [first] = waiting[0]?.values() ?? [];
   if (first !== undefined && !command.acceptsDataLoss) {
@@ -82,6 +84,7 @@ function fenceNode(state: ShardState, scope: EntryScope, command: FenceNode): Sh
   }
   const blocked = removeFromGate(state, nodeId, command.acceptsDataLoss);
   if (blocked !== undefined) return blocked;
+  if (!command.acceptsDataLoss) withdrawClaims(state, scope, command);
   for (const ranges of waiting) giveUpData(state, scope, ranges);
   afterNodeRemoval(state, scope, nodeId);
   if (newest <= incarnation) {

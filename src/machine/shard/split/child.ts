@@ -13,6 +13,7 @@ import type { EntryScope, ShardState } from "../state.ts";
 import { putRange } from "./frozen-span.ts";
 import type { CarriedCopyItem, CarriedItem, CarriedRange, Manifest } from "./records.ts";
 import { resumedMs, resumeLeases } from "./resume.ts";
+import { takeCarriedClaims } from "../restore/hooks.ts";
 
 /** One part of a copy. The first part of a later attempt discards an incomplete earlier one. */
 export interface StageSpan {
@@ -125,6 +126,9 @@ function adoptItem(state: ShardState, manifest: Manifest, item: CarriedItem): vo
       break;
     case "restorePoint":
       gateOf(state).point = { ...item, grantsAtMs: 0 };
+      break;
+    case "claims":
+      takeCarriedClaims(state, item.carried);
       break;
     case "foreignEpoch":
       gateOf(state).foreignEpochs.set(item.nodeId, item.epoch);

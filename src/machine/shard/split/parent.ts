@@ -14,6 +14,7 @@ import { BASE_KEYSPACE_ID, type EntryScope, type Keyspace, type ShardState } fro
 import { freezeSpan } from "./frozen-span.ts";
 import type { CarriedItem, FrozenSpan, Manifest, SplitSpan } from "./records.ts";
 import { judgeSplit } from "./seal.ts";
+import { claimsToCarry } from "../restore/hooks.ts";
 
 export interface SealSpan extends SplitSpan {
   readonly kind: "sealSpan";
@@ -106,6 +107,7 @@ function* nodeItems(state: ShardState, span: SplitSpan): Generator<CarriedItem> 
   for (const [nodeId, epoch] of foreignEpochs.entries())
     yield { kind: "foreignEpoch", nodeId, epoch };
   if (point !== undefined) yield { kind: "restorePoint", ...point };
+  for (const carried of claimsToCarry(state, span.keyspaceId)) yield { kind: "claims", carried };
 }
 
 /** Removes what is recorded by range id. */

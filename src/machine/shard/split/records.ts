@@ -49,6 +49,7 @@ import {
   type RangeRecord,
   revisionCodec,
 } from "../types.ts";
+import { type CarriedClaims, carriedClaimsCodec } from "../restore/claims.ts";
 
 /** The end of a shard's span of a keyspace, and the new group that is to get it. */
 export interface SplitSpan extends Span {
@@ -137,6 +138,7 @@ export type CarriedItem = Readonly<
   | { kind: "retired"; rangeId: string; copies: readonly RetiredCopy[] }
   | { kind: "deletion"; nodeId: string; deletion: Deletion }
   | { kind: "restorePoint"; fromRevision: Revision; lastKeyspaceId: number }
+  | { kind: "claims"; carried: CarriedClaims }
   | { kind: "foreignEpoch"; nodeId: string; epoch: Epoch }
 >;
 
@@ -222,6 +224,7 @@ export const carriedItemCodec: Codec<CarriedItem> = union<CarriedItem>({
   retired: [8, struct({ rangeId: text, copies: list(retiredCopyCodec) })],
   deletion: [9, struct({ nodeId: text, deletion: deletionCodec })],
   restorePoint: [10, struct({ fromRevision: revisionCodec, lastKeyspaceId: uint })],
+  claims: [83, struct({ carried: carriedClaimsCodec })],
   foreignEpoch: [20, struct({ nodeId: text, epoch: epochCodec })],
   minimum: [40, struct({ minimum: minimumCodec })],
   moverStatus: [41, struct({ nodeId: text, status: moverStatusCodec })],

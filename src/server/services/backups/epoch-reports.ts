@@ -3,13 +3,16 @@
  * open. A mark says where local data is, or shows that the generation was used before.
  */
 
+import type { Epoch } from "../../../base/brands.ts";
 import { failed, ok, type Result } from "../../../base/result.ts";
+import { type Claim, claimsOf } from "../../../machine/shard/restore/claims.ts";
+import type { SpanClaim } from "../../../machine/shard/restore/holders.ts";
 import { gateOf } from "../../../machine/shard/restore/gate.ts";
 import type { Mark } from "../../../machine/shard/restore/reports.ts";
 import type { Refusal } from "../../../wire/api.ts";
 import type { CallContext } from "../../../wire/api-services.ts";
 import { refusal } from "../../../wire/refusal.ts";
-import type { ReportEpochsRequest } from "../../../wire/rpcs/backups.ts";
+import type { EpochMark, ReportEpochsRequest } from "../../../wire/rpcs/backups.ts";
 import type { HeaderAnswer } from "../../../wire/rpcs/common.ts";
 import type { OpenSessionRequest } from "../../../wire/rpcs/leases.ts";
 import { type ClusterGroups, headerOf, readAllGroups } from "../common/cluster-groups.ts";
@@ -54,7 +57,10 @@ export async function reportEpochs(
   const keyspaces = new Map(
     shard.value.state.keyspaces.toValues().map((one) => [one.terms.name, one]),
   );
+  const { dataUuid, nodeId } = node.value;
+  const reporter = { nodeId, dataUuid, incarnation: request.owner.incarnation };
   const marks: Mark[] = [];
+  const claims: SpanClaim[] = [];
   for (const mark of request.marks) {
     const { epoch, isCopy = false, span } = mark;
     const keyspace = keyspaces.get(mark.keyspace);
@@ -62,14 +68,30 @@ export async function reportEpochs(
     if (keyspace === undefined && isBeingCreated(groups, mark.keyspace)) {
       return failed(refusal("TRANSIENT", `keyspace ${mark.keyspace} is being created; try again`));
     }
-    if (keyspace?.terms.dataKind !== "local") continue;
+    const isLocal = keyspace?.terms.dataKind === "local";
+    if (isLocal || !groups.rootState.keyspaceIds.has(mark.keyspace))
+      claims.push({ name: mark.keyspace, ...span, claim: { ...reporter, ...markToClaim(mark) } });
+    if (!isLocal) continue;
     const { keyspaceId } = keyspace.terms;
     marks.push({ keyspaceId, ...span, epoch, isCopy });
   }
-  const { dataUuid, nodeId } = node.value;
-  const command = { kind: "reportEpochs", nodeId, dataUuid, marks, foreignEpoch, isLast } as const;
+  const part = { nodeId, foreignEpoch, isLast };
+  const command =
+    claimsOf(shard.value.state).rules === undefined
+      ? ({ kind: "reportEpochs", ...part, dataUuid, marks } as const)
+      : ({ kind: "reportClaims", ...part, claims } as const);
   const answered = await ask(groups, group, "done", { command }, context);
   return answered.ok ? ok({ header: answered.value.header }) : answered;
+}
+
+function markToClaim(mark: EpochMark): Pick<Claim, "kind" | "epoch" | "epochFloor" | "position"> {
+  const { epoch, epochFloor = 0 as Epoch, holds, isCopy = false, position } = mark;
+  if (holds === "complete")
+    return { kind: isCopy ? "replica" : "owner", epoch, epochFloor, position };
+  if (holds === "partial" || holds === "nothing")
+    return { kind: holds === "partial" ? holds : "trace", epoch, epochFloor, position: undefined };
+  const own = holds === "unrecorded" ? "granted" : "owner";
+  return { kind: isCopy ? "trace" : own, epoch, epochFloor: undefined, position: undefined };
 }
 
 function isBeingCreated({ rootState }: ClusterGroups, name: string): boolean {
