@@ -39,7 +39,7 @@ const LONG_UNIT = tests(
   "chaos/host/instruments",
   "fence/stores/node-data",
   // Of great sizes or of many random histories.
-  "backup/split-recover",
+  "backup/{copies,split-recover}",
   "cli/commands/grant",
   "client/routing/route-map",
   "fence/leases/{lease,renewal}-property",

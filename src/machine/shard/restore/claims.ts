@@ -11,9 +11,14 @@ import { bool, byteString, type Codec, list, oneOf, optional } from "../../../ba
 import { struct, text, uint, union } from "../../../base/codec.ts";
 import { type OrderedMap, stringMap } from "../../../base/ordered-map.ts";
 import { compareEndKeys, type Span } from "../../../base/span.ts";
-import { mapTable, perState, type Table, table } from "../../common/snapshot/table.ts";
+import {
+  mapTable,
+  perState,
+  type Table,
+  table,
+  type TableState,
+} from "../../common/snapshot/table.ts";
 import { type DataPosition, positionCodec } from "../moves/records.ts";
-import type { ShardState } from "../state.ts";
 import { epochCodec, type Holder } from "../types.ts";
 
 const CLAIM_KINDS = [
@@ -124,7 +129,7 @@ function keyOf({ name, startKey }: Pick<Segment, "name" | "startKey">): string {
   return `${name} ${bytesToHex(startKey)}`;
 }
 
-export const claimsOf: (state: ShardState) => ClaimTables = perState(() => new ClaimTables());
+export const claimsOf: (state: TableState) => ClaimTables = perState(() => new ClaimTables());
 
 export const claimCodec: Codec<Claim> = struct<Claim>({
   kind: oneOf(CLAIM_KINDS),
@@ -167,8 +172,8 @@ export const carriedClaimsCodec: Codec<CarriedClaims> = union<CarriedClaims>({
   awaited: [4, struct({ nodeId: text })],
 });
 
-export const CLAIM_TABLES: readonly Table<ShardState>[] = [
-  table<ShardState, { readonly kind: "rules"; readonly rules: ClaimRules }>({
+export const CLAIM_TABLES: readonly Table<TableState>[] = [
+  table<TableState, { readonly kind: "rules"; readonly rules: ClaimRules }>({
     position: 83,
     records: {
       rules: { tag: 83, version, after: ["start"], fields: struct({ rules: rulesCodec }) },
@@ -182,11 +187,11 @@ export const CLAIM_TABLES: readonly Table<ShardState>[] = [
   mapTable({
     tag: 84,
     version,
-    map: (state: ShardState) => claimsOf(state).names,
+    map: (state: TableState) => claimsOf(state).names,
     key: ({ name }: NameHistory) => name,
     value: historyCodec,
   }),
-  mapTable<ShardState, string, Segment>({
+  mapTable<TableState, string, Segment>({
     tag: 85,
     version,
     map: (state) => claimsOf(state).segments,

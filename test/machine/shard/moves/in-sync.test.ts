@@ -188,6 +188,8 @@ test("a restore takes the root's minimum, and keeps purges for the nodes that re
     lastKeyspaceId: going,
     grantsAtMs: 0,
     awaitedNodeIds: [],
+    acceptsLoss: false,
+    lostKeyspaceIds: [],
     recordedTerms: (id) => ({ ...terms, minInSync: 3, purgesData: id === going }),
     nodeOf: () => undefined,
   });
