@@ -65,7 +65,7 @@ export function changeOf(
   if (first === undefined) throw new RangeError("the write has no context; pass at least one");
   const entries = writes.map(([context, value]) => {
     const key = storedKey(context);
-    if ("readOnly" in context && context.readOnly === true) {
+    if (context.readOnly === true) {
       throw new Error("a read-only request cannot write; do not use GET, HEAD or readOnly for it");
     }
     if (context.keyspace !== first.keyspace || context.receiptId !== first.receiptId) {

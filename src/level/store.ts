@@ -5,9 +5,8 @@
 
 import { checkLimits } from "../api/errors.ts";
 import type { RequestContext } from "../api/node/request.ts";
-import { EMPTY_BYTES } from "../base/bytes.ts";
 import type { EpochMemory } from "../fence/index.ts";
-import { type Change, namespaceOf } from "../mover/range-mover.ts";
+import { type Change, isVoid, namespaceOf, voidReceipt } from "../mover/range-mover.ts";
 import { Database } from "./database.ts";
 import { loadEpochs } from "./epochs.ts";
 import { type Batch, GroupCommit } from "./group-commit.ts";
@@ -220,7 +219,7 @@ export class LevelStore extends LevelMover {
     const { entries, namespace, receipt } = change;
     if (receipt !== undefined && this.#hasWritten(batch, receipt.id)) {
       // The first write's receipt would tell a repeat that the whole operation had succeeded.
-      batch.log({ namespace, entries: [], receipt: { ...receipt, result: EMPTY_BYTES } });
+      batch.log({ namespace, entries: [], receipt: voidReceipt(receipt) });
       if (this.#voided.size >= VOIDED_MAX) this.#voided.clear();
       this.#voided.add(receipt.id);
       throw new Error("an operation can write only once; write all its keys with one putAll");
@@ -230,7 +229,7 @@ export class LevelStore extends LevelMover {
   }
 
   #hasWritten(batch: Batch, id: string): boolean {
-    const isLogged = (this.#database.log.receipt(id)?.result.length ?? 0) > 0;
+    const isLogged = !isVoid(this.#database.log.receipt(id));
     return isLogged || batch.receiptIds.has(id) || this.#voided.has(id);
   }
 }

@@ -78,6 +78,15 @@ test.each([true, false])("a second write voids the receipt (same batch: %s)", as
   expect(String(await store.get(context))).toBe("1");
 });
 
+test("a GET cannot write, and a handler that writes twice never succeeds", async () => {
+  const { kv, node, store, warnings } = await served();
+  node.http((context) => store.put(context, "1").then(() => store.put(context, "2")));
+  for (const method of ["GET", "PUT", "PUT"]) {
+    expect((await kv.fetch("apple", { method, operationId: "one" })).status).toBe(500);
+  }
+  expect(warnings.join()).toMatch(/read-only request.*only once.*only once/);
+});
+
 test("putAll is one change with one receipt", async () => {
   const store = await open();
   await store.putAll(["a", "b"].map((key) => [at(key, { receiptId: "one" }), key]));
