@@ -39,9 +39,14 @@ export class DevCluster extends Verbs {
    * Starts three servers, with the data that the folder may hold already. They take free ports
    * unless a base port is given; while one of those is in use, this waits for it.
    */
-  static async start(build: Build, folder: string, port?: number): Promise<DevCluster> {
+  static async start(
+    build: Build,
+    folder: string,
+    port?: number,
+    flags: readonly string[] = [],
+  ): Promise<DevCluster> {
     const basePort = port ?? (await freeClusterPort());
-    const words = ["dev", "--data-dir", folder, "--base-port", String(basePort)];
+    const words = ["dev", "--data-dir", folder, "--base-port", String(basePort), ...flags];
     let launcher = start(build.binary, words);
     const isReady = async (): Promise<boolean> => {
       if (launcher.child.exitCode === null) return readClusterFile(folder) !== undefined;

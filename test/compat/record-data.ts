@@ -1,5 +1,5 @@
 /**
- * Writes test/compat/data with the released build: a dev cluster, a storage node's directory, an
+ * Writes test/compat/data with release 0.1.0: a dev cluster, a storage node's directory, an
  * epoch file and a saved route map, as SIGKILL leaves them. The committed data must keep opening,
  * so run this only to cover more, never to make a failing test pass:
  *
@@ -23,6 +23,7 @@ import {
   directoryContents,
   epochsOf,
   type Expected,
+  isData,
   KEYS,
   spanOf,
   toJson,
@@ -33,8 +34,6 @@ const SMALL_LOG = {
   CADASTRE_STORAGE_CHECKPOINT_BYTES_MIN: "1024",
   CADASTRE_STORAGE_LOG_TRAILING_BYTES: "0",
 };
-/** Made anew at each start; some hold paths and process ids of this machine. */
-const NOT_DATA = /^(LOG|LOG\.old|cluster\.json|s\d\.yaml|launcher\.lock)$/;
 const KEYSPACES = [
   "local --data local --split-at g,m,t",
   "shared --data shared --split-at g,m,t",
@@ -50,7 +49,7 @@ const IMPORT = [
   { start: "r" },
 ];
 
-const build = await releasedBuild();
+const build = await releasedBuild("0.1.0");
 const library = libraryOf(build);
 const folder = freshFolder();
 const at = (name: string): string => path.join(folder, name);
@@ -80,7 +79,7 @@ try {
   await killAll([...nodes, cluster.launcher], cluster);
   const epochFile = await writeEpochFile(library);
   rmSync(DATA, { recursive: true, force: true });
-  cpSync(folder, DATA, { recursive: true, filter: (file) => !NOT_DATA.test(path.basename(file)) });
+  cpSync(folder, DATA, { recursive: true, filter: isData });
   const expected: Expected = { directory, grant, routes, epochFile, ...(await readNodes()) };
   writeFileSync(path.join(DATA, "expected.json"), `${toJson(expected)}\n`);
 } finally {

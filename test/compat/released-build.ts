@@ -1,5 +1,5 @@
 /**
- * The released version of Cadastre, built from git history. The build is cached in a temporary
+ * The released versions of Cadastre, built from git history. Each build is cached in a temporary
  * folder and uses this checkout's node_modules, so it needs no network.
  */
 
@@ -12,7 +12,12 @@ import path from "node:path";
 import { promisify } from "node:util";
 import { ROOT } from "../integration/support/real-cluster.ts";
 
-export const RELEASED_COMMIT = "87d69fa";
+export const RELEASES = ["0.1.0", "0.2.0"] as const;
+export type Release = (typeof RELEASES)[number];
+export const COMMITS: Readonly<Record<Release, string>> = {
+  "0.1.0": "87d69fa",
+  "0.2.0": "951a730f",
+};
 
 export interface Build {
   /** Holds package.json, dist, proto and src. */
@@ -28,14 +33,15 @@ export function buildAt(root: string): Build {
 }
 
 /** Builds the release, unless an earlier run has. Several test processes may call it at once. */
-export async function releasedBuild(): Promise<Build> {
+export async function releasedBuild(release: Release): Promise<Build> {
+  const commit = COMMITS[release];
   // The cached folder links to this checkout's node_modules, so each checkout has its own.
   const checkout = createHash("sha256").update(`${userInfo().uid}:${ROOT}`).digest("hex");
-  const root = path.join(tmpdir(), `cadastre-${RELEASED_COMMIT}-${checkout.slice(0, 12)}`);
+  const root = path.join(tmpdir(), `cadastre-${commit}-${checkout.slice(0, 12)}`);
   if (existsSync(path.join(root, "dist/cli/main.js"))) return buildAt(root);
   const draft = await mkdtemp(`${root}-`);
   try {
-    await extractRelease(draft);
+    await extractRelease(commit, draft);
     await symlink(path.join(ROOT, "node_modules"), path.join(draft, "node_modules"));
     const compiler = path.join(ROOT, "node_modules/typescript/bin/tsc");
     await run(process.execPath, [compiler, "-p", "tsconfig.json", "--noCheck"], { cwd: draft });
@@ -49,14 +55,14 @@ export async function releasedBuild(): Promise<Build> {
   return buildAt(root);
 }
 
-async function extractRelease(folder: string): Promise<void> {
+async function extractRelease(commit: string, folder: string): Promise<void> {
   const archive = path.join(folder, "release.tar");
   const files = ["package.json", "tsconfig.json", "proto", "src"];
-  await run("git", ["archive", "--output", archive, RELEASED_COMMIT, ...files], {
+  await run("git", ["archive", "--output", archive, commit, ...files], {
     cwd: ROOT,
   }).catch((cause: unknown) => {
     const remedy = "these tests need git and a full clone (git fetch --unshallow)";
-    throw new Error(`cannot read commit ${RELEASED_COMMIT}: ${remedy}`, { cause });
+    throw new Error(`cannot read commit ${commit}: ${remedy}`, { cause });
   });
   await run("tar", ["-xf", archive], { cwd: folder });
   await rm(archive);

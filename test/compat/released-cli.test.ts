@@ -1,19 +1,14 @@
 // The released command line still parses: verbs, arguments, flags, defaults, variables, exit codes.
+import path from "node:path";
 import type { Command } from "commander";
-import { beforeAll, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import * as commandTable from "../../src/cli/command-table.ts";
 import type { CliContext } from "../../src/cli/context.ts";
 import * as program from "../../src/cli/program.ts";
 import type * as settings from "../../src/server/config/settings.ts";
 import type * as errors from "../../src/wire/errors.ts";
 import { moduleOf, TODAY } from "./dev-cluster.ts";
-import { type Build, releasedBuild } from "./released-build.ts";
-
-let released: Build;
-
-beforeAll(async () => {
-  released = await releasedBuild();
-}, 120_000);
+import { type Build, releasedBuild, RELEASES } from "./released-build.ts";
 
 interface Syntax {
   /** One line for each thing that a script may rely on. */
@@ -23,10 +18,13 @@ interface Syntax {
 }
 
 /** Of the release, and of today. */
-function syntaxes(): [Syntax, Syntax] {
+async function syntaxes(released: Build): Promise<[Syntax, Syntax]> {
+  // The command table of 0.2.0 has a top-level await, so `moduleOf` cannot load it.
+  const load = <Module>(file: string) =>
+    import(path.join(released.root, "dist/cli", file)) as Promise<Module>;
   const old = syntaxOf(
-    moduleOf<typeof program>(released, "cli/program.js"),
-    moduleOf<typeof commandTable>(released, "cli/command-table.js"),
+    await load<typeof program>("program.js"),
+    await load<typeof commandTable>("command-table.js"),
   );
   return [old, syntaxOf(program, commandTable)];
 }
@@ -60,14 +58,19 @@ function describeVerb(command: Command, verb: string, syntax: Syntax): void {
   for (const sub of command.commands) describeVerb(sub, `${verb} ${sub.name()}`, syntax);
 }
 
-test("every released verb, argument, flag, choice and default is still there", () => {
-  const [old, today] = syntaxes();
-  expect(old.accepts).toContain('cadastre keyspace create --data defaults to "local"');
-  expect(old.accepts.filter((line) => !today.accepts.includes(line))).toEqual([]);
-});
+test.each(RELEASES)(
+  "%s: every released verb, argument, flag, choice and default is still there",
+  async (release) => {
+    const released = await releasedBuild(release);
+    const [old, today] = await syntaxes(released);
+    expect(old.accepts).toContain('cadastre keyspace create --data defaults to "local"');
+    expect(old.accepts.filter((line) => !today.accepts.includes(line))).toEqual([]);
+  },
+);
 
-test("no released verb demands more than it did", () => {
-  const [old, today] = syntaxes();
+test.each(RELEASES)("%s: no released verb demands more than it did", async (release) => {
+  const released = await releasedBuild(release);
+  const [old, today] = await syntaxes(released);
   const isOfOldVerb = (line: string): boolean => old.accepts.includes(line.split(/:| --/)[0] ?? "");
   expect(old.demands).toContain("cadastre split --at");
   expect(today.demands.filter((line) => isOfOldVerb(line) && !old.demands.includes(line))).toEqual(
@@ -75,19 +78,27 @@ test("no released verb demands more than it did", () => {
   );
 });
 
-test("every released setting keeps its path, variable and flag", () => {
-  const load = (build: Build) => moduleOf<typeof settings>(build, "server/config/settings.js");
-  const [old, today] = [load(released), load(TODAY)];
-  for (const { help: _help, kind: _kind, ...names } of old.SETTINGS) {
-    expect(today.SETTINGS).toContainEqual(expect.objectContaining(names));
-  }
-});
+test.each(RELEASES)(
+  "%s: every released setting keeps its path, variable and flag",
+  async (release) => {
+    const released = await releasedBuild(release);
+    const load = (build: Build) => moduleOf<typeof settings>(build, "server/config/settings.js");
+    const [old, today] = [load(released), load(TODAY)];
+    for (const { help: _help, kind: _kind, ...names } of old.SETTINGS) {
+      expect(today.SETTINGS).toContainEqual(expect.objectContaining(names));
+    }
+  },
+);
 
-test("error reasons keep their statuses and exit codes, and none is added", () => {
-  const load = (build: Build) => moduleOf<typeof errors>(build, "wire/errors.js");
-  const [old, today] = [load(released), load(TODAY)];
-  expect(today.EXIT).toMatchObject(old.EXIT);
-  // The released library cannot read a reason that it does not know.
-  expect(today.REASON_NAMES).toEqual(old.REASON_NAMES);
-  expect(today.REASONS).toMatchObject(old.REASONS);
-});
+test.each(RELEASES)(
+  "%s: error reasons keep their statuses and exit codes, and none is added",
+  async (release) => {
+    const released = await releasedBuild(release);
+    const load = (build: Build) => moduleOf<typeof errors>(build, "wire/errors.js");
+    const [old, today] = [load(released), load(TODAY)];
+    expect(today.EXIT).toMatchObject(old.EXIT);
+    // The released library cannot read a reason that it does not know.
+    expect(today.REASON_NAMES).toEqual(old.REASON_NAMES);
+    expect(today.REASONS).toMatchObject(old.REASONS);
+  },
+);

@@ -2,10 +2,10 @@
 import { spawnSync } from "node:child_process";
 import { mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import path from "node:path";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, expect, test } from "vitest";
 import { cleanUp, freshFolder } from "../integration/cli/processes.ts";
 import { moduleOf, TODAY } from "./dev-cluster.ts";
-import { type Build, releasedBuild } from "./released-build.ts";
+import { type Build, releasedBuild, RELEASES } from "./released-build.ts";
 
 /** Types that callers write, so today's must accept every released value. Callers read the rest. */
 const INPUTS = /(Options|Input|Request)$|^(Clock|Timers|MapStore|EpochMemory|ClockSources)$/;
@@ -13,13 +13,9 @@ const INPUTS = /(Options|Input|Request)$|^(Clock|Timers|MapStore|EpochMemory|Clo
 const LIBRARY_MADE = '"client" | "channels"';
 /** Unions that callers only read, and that may gain members. */
 const OPEN_UNIONS: Readonly<Record<string, string>> = { "storage/errors": "StorageErrorCode" };
-const SERVICES = ["directory", "ownership", "keyspaces", "cluster"];
+const FIRST_SERVICES = ["directory", "ownership", "keyspaces", "cluster"];
+const SERVICES = { "0.1.0": FIRST_SERVICES, "0.2.0": [...FIRST_SERVICES, "moves"] };
 
-let released: Build;
-
-beforeAll(async () => {
-  released = await releasedBuild();
-}, 120_000);
 afterAll(cleanUp);
 
 function exportsOf({ root }: Build): Record<string, string | { readonly default: string }> {
@@ -28,37 +24,45 @@ function exportsOf({ root }: Build): Record<string, string | { readonly default:
 }
 
 /** The released entry points, as paths below dist. */
-function entryPoints(): string[] {
+function entryPoints(released: Build): string[] {
   return Object.values(exportsOf(released)).flatMap((target) =>
     typeof target === "string" ? [] : [target.default.replace("./dist/", "")],
   );
 }
 
-test("every released entry point exports every value that it did", () => {
-  expect(exportsOf(TODAY)).toMatchObject(exportsOf(released));
-  const kindsIn = (build: Build, file: string): object => {
-    const values = Object.entries(moduleOf<object>(build, file));
-    return Object.fromEntries(values.map(([name, value]) => [name, typeof value]));
-  };
-  expect(entryPoints()).toHaveLength(6);
-  for (const file of entryPoints()) {
-    expect(kindsIn(TODAY, file), file).toMatchObject(kindsIn(released, file));
-  }
-});
+test.each(RELEASES)(
+  "%s: every released entry point exports every value that it did",
+  async (release) => {
+    const released = await releasedBuild(release);
+    expect(exportsOf(TODAY)).toMatchObject(exportsOf(released));
+    const kindsIn = (build: Build, file: string): object => {
+      const values = Object.entries(moduleOf<object>(build, file));
+      return Object.fromEntries(values.map(([name, value]) => [name, typeof value]));
+    };
+    expect(entryPoints(released)).toHaveLength({ "0.1.0": 6, "0.2.0": 7 }[release]);
+    for (const file of entryPoints(released)) {
+      expect(kindsIn(TODAY, file), file).toMatchObject(kindsIn(released, file));
+    }
+  },
+);
 
-test("today's declarations can stand in for the released ones", { timeout: 120_000 }, () => {
-  const folder = freshFolder();
-  copyDeclarations(released, path.join(folder, "old"));
-  copyDeclarations(TODAY, path.join(folder, "today"));
-  for (const [file, name] of Object.entries(OPEN_UNIONS)) widen(folder, file, name);
-  useTodaysClient(folder);
-  const lines = entryPoints().map(checksOf);
-  const program = [...lines.flat(), ...requestChecks()];
-  expect(program.length).toBeGreaterThan(150);
-  expect(compile(folder, program)).toEqual([]);
-  const wrong = 'const wrong: old0.Attempt = {} as Omit<today0.Attempt, "reason">;';
-  expect(compile(folder, [...program, wrong])).toHaveLength(1);
-});
+test.each(RELEASES)(
+  "%s: today's declarations can stand in for the released ones",
+  async (release) => {
+    const released = await releasedBuild(release);
+    const folder = freshFolder();
+    copyDeclarations(released, path.join(folder, "old"));
+    copyDeclarations(TODAY, path.join(folder, "today"));
+    for (const [file, name] of Object.entries(OPEN_UNIONS)) widen(folder, file, name);
+    useTodaysClient(folder);
+    const lines = entryPoints(released).map((file) => checksOf(released, file));
+    const program = [...lines.flat(), ...requestChecks(SERVICES[release])];
+    expect(program.length).toBeGreaterThan(150);
+    expect(compile(folder, program)).toEqual([]);
+    const wrong = 'const wrong: old_client.Attempt = {} as Omit<today_client.Attempt, "reason">;';
+    expect(compile(folder, [...program, wrong])).toHaveLength(1);
+  },
+);
 
 /** Private fields and unique symbols would make equal types of two builds incompatible. */
 function copyDeclarations({ root }: Build, target: string): void {
@@ -89,15 +93,16 @@ function useTodaysClient(folder: string): void {
 }
 
 /** One line of TypeScript for each export, which compiles only if that export is compatible. */
-function checksOf(file: string, at: number): string[] {
-  const [old, today] = [`old${at}`, `today${at}`];
+function checksOf(released: Build, file: string): string[] {
+  const entry = path.dirname(file).replaceAll(/\W/g, "_");
+  const [old, today] = [`old_${entry}`, `today_${entry}`];
   const values = Object.keys(moduleOf<object>(released, file));
   const lines = [
     `import * as ${old} from "./old/${file}";`,
     `import * as ${today} from "./today/${file}";`,
     ...values.map((name) => `${today}.${name} satisfies typeof ${old}.${name};`),
   ];
-  for (const name of exportedNames(file).filter((one) => !values.includes(one))) {
+  for (const name of exportedNames(released, file).filter((one) => !values.includes(one))) {
     const [was, is] = [old, today].map((build) => `${build}.${name}${GENERICS[name] ?? ""}`);
     if (!INPUTS.test(name)) lines.push(`(value: ${is}): ${was} => value;`);
     else {
@@ -111,21 +116,25 @@ function checksOf(file: string, at: number): string[] {
 const GENERICS: Readonly<Record<string, string>> = {
   Result: "<string, number>",
   Routed: "<string>",
+  HttpHandler: "<string>",
+  GrpcOptions: "<string, number>",
   Send: "<string>",
-  BucketScan: "<old4.KeyedRow>",
-  SpanReader: "<old4.KeyedRow>",
+  BucketScan: "<old_keys.KeyedRow>",
+  SpanReader: "<old_keys.KeyedRow>",
 };
 
-function exportedNames(file: string): string[] {
+function exportedNames(released: Build, file: string): string[] {
   const declarations = path.join(released.root, "dist", file.replace(/\.js$/, ".d.ts"));
   const lists = readFileSync(declarations, "utf8").matchAll(/^export (?:type )?\{(.*?)\}/gm);
   return [...lists].flatMap(([, list = ""]) => list.match(/\w+(?=\s*(,|$))/g) ?? []);
 }
 
 /** Parameters are compared loosely above, so the requests of the client's methods get a check. */
-function requestChecks(): string[] {
-  return SERVICES.map((service) => {
-    const [was, is] = ["old0", "today0"].map((build) => `${build}.Client["${service}"]`);
+function requestChecks(services: readonly string[]): string[] {
+  return services.map((service) => {
+    const [was, is] = ["old_client", "today_client"].map(
+      (build) => `${build}.Client["${service}"]`,
+    );
     const requests = (of = ""): string => `{ [M in keyof ${was}]: Parameters<${of}[M]>[0] }`;
     return `(requests: ${requests(was)}): ${requests(is)} => requests;`;
   });

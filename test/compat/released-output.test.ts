@@ -1,5 +1,6 @@
 // The same script runs against a cluster of each build. Today's must give the same exit codes and
-// HTTP statuses, and every JSON field and metric that the release gave.
+// HTTP statuses, and every JSON field and metric that release 0.2.0 gave. That release passed this
+// test against 0.1.0, so it stands for both.
 import { writeFileSync } from "node:fs";
 import path from "node:path";
 import { afterAll, expect, test } from "vitest";
@@ -10,7 +11,7 @@ import { DevCluster, TODAY, untilSaid, WAIT_MS } from "./dev-cluster.ts";
 import { shapeOf, shapeOfText } from "./json-shape.ts";
 import { type Build, releasedBuild } from "./released-build.ts";
 
-/** RANGE stands for the first range of "fruit", and MAP for a file to import. */
+/** RANGE stands for the first range of "fruit", MAP for a file to import, BACKUP for a new file. */
 const VERBS = [
   "keyspace create ring --kind hash --partitions 2 --data none",
   "keyspace update ring --lease 1m",
@@ -32,6 +33,16 @@ const VERBS = [
   "merge apple --keyspace fruit",
   "import MAP --keyspace imported --format jsonl",
   "import MAP --keyspace imported --format jsonl --apply",
+  "keyspace create copies --replicas 3",
+  "keyspace delete copies --yes",
+  "node update n1 --capacity 2",
+  "range check",
+  "range history apple --keyspace fruit",
+  "move list",
+  "shard list",
+  "backup save BACKUP",
+  "backup verify BACKUP",
+  "backup status",
   "top watchers",
   "release --node n1 --all --yes",
   "status",
@@ -52,7 +63,7 @@ test(
   "exit codes, JSON fields, HTTP routes and metrics are kept",
   { timeout: 600_000 },
   async () => {
-    const build = await releasedBuild();
+    const build = await releasedBuild("0.2.0");
     const [released, today] = await Promise.all([observe(build), observe(TODAY)]);
     const missing = [...released].flatMap(([what, facts]) =>
       facts.filter((fact) => !today.get(what)?.includes(fact)).map((fact) => `${what}: ${fact}`),
@@ -75,7 +86,11 @@ async function observe(build: Build): Promise<Observed> {
   const { ranges } = JSON.parse(await cluster.must("range list fruit -o json")) as {
     ranges: { rangeId: string }[];
   };
-  const words: Record<string, string | undefined> = { RANGE: ranges[0]?.rangeId, MAP: map };
+  const words: Record<string, string | undefined> = {
+    RANGE: ranges[0]?.rangeId,
+    MAP: map,
+    BACKUP: path.join(folder, "backup"),
+  };
   const streams = {
     watch: cluster.spawn("watch --keyspace fruit --full -o json"),
     node: cluster.spawn(`demo node n1 --listen ${node} -o json --data-dir`, `${folder}/n1`),

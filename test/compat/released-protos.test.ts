@@ -5,7 +5,7 @@ import { expect, test } from "vitest";
 import { ROOT } from "../integration/support/real-cluster.ts";
 import { releasedBuild } from "./released-build.ts";
 
-/** The release had no package options, and code for Go could not be generated without them. */
+/** Release 0.1.0 had no package options, and code for Go could not be generated without them. */
 const ADDED_OPTIONS = [
   "FILE_SAME_GO_PACKAGE",
   "FILE_SAME_JAVA_MULTIPLE_FILES",
@@ -13,22 +13,23 @@ const ADDED_OPTIONS = [
   "FILE_SAME_JAVA_PACKAGE",
   "FILE_SAME_OBJC_CLASS_PREFIX",
 ];
-const CONFIG = JSON.stringify({
-  version: "v1",
-  breaking: { use: ["FILE"], except: ADDED_OPTIONS },
-});
 
-function breaking(protos: string, against: string): { status: number | null; output: string } {
+function breaking(protos: string, against: string, except: readonly string[] = []) {
+  const config = JSON.stringify({ version: "v1", breaking: { use: ["FILE"], except } });
   const buf = path.join(ROOT, "node_modules/@bufbuild/buf/bin/buf");
-  const words = [buf, "breaking", protos, "--against", against, "--config", CONFIG];
+  const words = [buf, "breaking", protos, "--against", against, "--config", config];
   const { status, stderr, stdout } = spawnSync(process.execPath, words, { encoding: "utf8" });
   return { status, output: stdout + stderr };
 }
 
-test("buf finds no breaking change since the release", { timeout: 120_000 }, async () => {
-  const released = path.join((await releasedBuild()).root, "proto");
+test.each([
+  ["0.1.0", "hash_key"],
+  ["0.2.0", "min_in_sync"],
+] as const)("buf finds no breaking change since %s", async (release, addedField) => {
+  const released = path.join((await releasedBuild(release)).root, "proto");
   const today = path.join(ROOT, "proto");
-  expect(breaking(today, released)).toEqual({ status: 0, output: "" });
+  const except = release === "0.1.0" ? ADDED_OPTIONS : [];
+  expect(breaking(today, released, except)).toEqual({ status: 0, output: "" });
   // In the other direction every addition is a removal, which shows that buf compared something.
-  expect(breaking(released, today).output).toContain('"hash_key"');
+  expect(breaking(released, today).output).toContain(`"${addedField}"`);
 });

@@ -24,7 +24,7 @@ let data: NodeData;
 let seat: Seat;
 
 beforeAll(async () => {
-  library = libraryOf(await releasedBuild());
+  library = libraryOf(await releasedBuild("0.1.0"));
   cluster = await RealCluster.start(1);
   verbs = new Verbs(TODAY.binary, cluster.endpoints);
   old = library.connect(cluster.endpoints, { defaultDeadlineMs: WAIT_MS });

@@ -1,5 +1,6 @@
 /** What the recorded data hold, read in the same way by the recorder and by the tests. */
 
+import path from "node:path";
 import { fileURLToPath } from "node:url";
 import type { Client } from "../../src/client/index.ts";
 import type { EpochMemory, Span } from "../../src/fence/index.ts";
@@ -27,6 +28,13 @@ export interface Expected {
 
 /** Keys on both sides of every boundary of the recorded range keyspaces. */
 export const KEYS: readonly string[] = ["apple", "hazel", "pear", "walnut"];
+
+/** Made anew at each start; some hold paths and process ids of this machine. */
+const NOT_DATA = /^(LOG|LOG\.old|cluster\.json|s\d\.yaml|launcher\.lock)$/;
+
+export function isData(file: string): boolean {
+  return !NOT_DATA.test(path.basename(file));
+}
 
 /** Keyspaces, ranges and nodes, without what changes as time passes. */
 export async function directoryContents(client: Client) {

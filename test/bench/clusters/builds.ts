@@ -8,13 +8,13 @@ import { fork } from "node:child_process";
 import { once } from "node:events";
 import path from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
-import { RELEASED_COMMIT, releasedBuild } from "../../compat/released-build.ts";
+import { COMMITS, releasedBuild } from "../../compat/released-build.ts";
 import type { Setting } from "../bench.ts";
 import type { Steps } from "./build-program.ts";
 
 const ROOT = fileURLToPath(new URL("../../..", import.meta.url));
 
-export const RELEASE: string = `0.1.0 (${RELEASED_COMMIT})`;
+export const RELEASE: string = `0.1.0 (${COMMITS["0.1.0"]})`;
 
 export interface Programs<S> {
   readonly ours: S;
@@ -27,7 +27,7 @@ export async function startPrograms<S extends Steps<S>>(
   setting: Setting,
 ): Promise<Programs<S>> {
   const build = setting.withRelease
-    ? await releasedBuild().catch((error: Error) => {
+    ? await releasedBuild("0.1.0").catch((error: Error) => {
         setting.say(`the release is SKIPPED: ${error.message}`);
       })
     : undefined;
@@ -49,11 +49,18 @@ export async function alternate<S, T>(
   return { ours: results.ours.slice(1), peer: results.peer.slice(1) };
 }
 
-function startProgram(program: URL, root: string, { cleanups }: Setting): unknown {
+function startProgram(program: URL, root: string, { cleanups, profiles }: Setting): unknown {
   const dist = pathToFileURL(path.join(root, "dist/")).href;
-  const child = fork(fileURLToPath(program), [dist], { serialization: "advanced" });
-  cleanups.add(() => void child.kill("SIGKILL"));
-  const ended = once(child, "exit").then(() => {
+  const NODE_OPTIONS = [process.env["NODE_OPTIONS"] ?? "", ...profiles.nodeOptions].join(" ");
+  const env = { ...process.env, NODE_OPTIONS };
+  const child = fork(fileURLToPath(program), [dist], { env, serialization: "advanced" });
+  const exited = once(child, "exit");
+  // The program must have ended before its folder is deleted.
+  cleanups.add(async () => {
+    child.kill("SIGKILL");
+    await exited;
+  });
+  const ended = exited.then(() => {
     throw new Error(`the measuring program has ended on ${root}`);
   });
   const answer = async (): Promise<unknown> =>

@@ -1,14 +1,14 @@
-// A client, a watch and storage nodes of the released build, against today's servers: through a
+// A client, a watch and storage nodes of each release, against today's servers: through a
 // server's failover, a node's failover, a drain and the deletion of their keyspace. The tests are
 // the steps of one story, and the watch runs through all of them.
 import path from "node:path";
-import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { connect } from "../../../src/client/grpc/index.ts";
 import type { Client, Descriptor } from "../../../src/client/index.ts";
 import type { DemoClient } from "../../../src/demo/client.ts";
 import type { WatchFrame } from "../../../src/wire/api.ts";
 import { DevCluster, libraryOf, TODAY, untilSaid, WAIT_MS } from "../../compat/dev-cluster.ts";
-import { type Build, releasedBuild } from "../../compat/released-build.ts";
+import { type Build, type Release, releasedBuild, RELEASES } from "../../compat/released-build.ts";
 import { KEYS, toJson } from "../../compat/stored-contents.ts";
 import { cleanUp, freshFolder, type Running, start, until } from "../cli/processes.ts";
 import { freePorts } from "../support/real-cluster.ts";
@@ -27,8 +27,8 @@ const closers: (() => void)[] = [];
 const watched = new Map<string, Descriptor>();
 let watchEnded: Promise<unknown>;
 
-beforeAll(async () => {
-  released = await releasedBuild();
+async function setUp(release: Release): Promise<void> {
+  released = await releasedBuild(release);
   const folder = freshFolder();
   cluster = await DevCluster.start(TODAY, path.join(folder, "dev"));
   operator = connect(cluster.endpoints, { defaultDeadlineMs: WAIT_MS });
@@ -53,12 +53,14 @@ beforeAll(async () => {
     () => old.close(),
     () => operator.close(),
   );
-}, 300_000);
+}
 
-afterAll(async () => {
-  for (const close of closers) close();
+async function tearDown(): Promise<void> {
+  for (const close of closers.splice(0)) close();
+  nodes.clear();
+  watched.clear();
   await cleanUp();
-});
+}
 
 function runReleased(line: string, ...more: string[]): Running {
   const flags = ["--endpoints", cluster.endpoints.join(), "--timeout", "60s"];
@@ -109,73 +111,78 @@ async function ownerFirst(): Promise<[string, ...string[]]> {
   return [owner, ...[...nodes.keys()].filter((id) => id !== owner)];
 }
 
-test("released nodes take the ranges that automatic placement grants them", async () => {
-  await cluster.must("keyspace update fruit --placement auto");
-  await untilOwnedBy(NODE_IDS);
-  await expectService(undefined, "placed");
-});
+describe.each(RELEASES)("release %s", (release) => {
+  beforeAll(() => setUp(release), 300_000);
+  afterAll(tearDown);
 
-test("all go on when the shard's leader is killed, and again when the next one is", async () => {
-  for (const [before, next] of [
-    ["placed", "one"],
-    ["one", "two"],
-  ] as const) {
-    const { header } = await old.directory.listRanges({ keyspace: "fruit" });
-    const leader = String(header.leaderServerId);
-    await cluster.must(`dev kill ${leader} --data-dir`, cluster.folder);
-    await expectService(before, next);
-    const terms = { leaseDurationMs: 5_000, renewIntervalMs: 1_000 };
-    await old.keyspaces.updateKeyspace({ keyspace: "fruit", ...terms });
-    await cluster.must(`dev restart ${leader} --data-dir`, cluster.folder);
-  }
-  await untilOwnedBy(NODE_IDS);
-});
+  test("released nodes take the ranges that automatic placement grants them", async () => {
+    await cluster.must("keyspace update fruit --placement auto");
+    await untilOwnedBy(NODE_IDS);
+    await expectService(undefined, "placed");
+  });
 
-test("the ranges of a killed node fail over, and the released client follows them", async () => {
-  const [victim, ...others] = await ownerFirst();
-  nodes.get(victim)?.child.kill("SIGKILL");
-  nodes.delete(victim);
-  await expectService("two", "failed over");
-  await untilOwnedBy(others);
-  const isGone = async (): Promise<boolean> => {
+  test("all go on when the shard's leader is killed, and again when the next one is", async () => {
+    for (const [before, next] of [
+      ["placed", "one"],
+      ["one", "two"],
+    ] as const) {
+      const { header } = await old.directory.listRanges({ keyspace: "fruit" });
+      const leader = String(header.leaderServerId);
+      await cluster.must(`dev kill ${leader} --data-dir`, cluster.folder);
+      await expectService(before, next);
+      const terms = { leaseDurationMs: 5_000, renewIntervalMs: 1_000 };
+      await old.keyspaces.updateKeyspace({ keyspace: "fruit", ...terms });
+      await cluster.must(`dev restart ${leader} --data-dir`, cluster.folder);
+    }
+    await untilOwnedBy(NODE_IDS);
+  });
+
+  test("the ranges of a killed node fail over, and the released client follows them", async () => {
+    const [victim, ...others] = await ownerFirst();
+    nodes.get(victim)?.child.kill("SIGKILL");
+    nodes.delete(victim);
+    await expectService("two", "failed over");
+    await untilOwnedBy(others);
+    const isGone = async (): Promise<boolean> => {
+      const { nodes: listed } = await old.directory.listNodes({});
+      return listed.some(({ nodeId, sessionOpen }) => nodeId === victim && !sessionOpen);
+    };
+    await until(isGone, "the killed node's session has ended", WAIT_MS);
+    await cluster.must(`node remove ${victim}`);
     const { nodes: listed } = await old.directory.listNodes({});
-    return listed.some(({ nodeId, sessionOpen }) => nodeId === victim && !sessionOpen);
-  };
-  await until(isGone, "the killed node's session has ended", WAIT_MS);
-  await cluster.must(`node remove ${victim}`);
-  const { nodes: listed } = await old.directory.listNodes({});
-  expect(listed.map(({ nodeId }) => nodeId)).toEqual(others);
-});
+    expect(listed.map(({ nodeId }) => nodeId)).toEqual(others);
+  });
 
-test("a released node hands its ranges over when it is drained", async () => {
-  const [drained, ...others] = await ownerFirst();
-  const node = nodes.get(drained);
-  const saidBefore = node?.output().length;
-  const draining = cluster.must(`node drain ${drained} --wait`);
-  await expectService("failed over", "drained");
-  await draining;
-  await untilOwnedBy(others);
-  await until(() => node?.output().includes("handed over", saidBefore) === true, "a hand-over");
-  await expectService("drained", "drained");
-});
+  test("a released node hands its ranges over when it is drained", async () => {
+    const [drained, ...others] = await ownerFirst();
+    const node = nodes.get(drained);
+    const saidBefore = node?.output().length;
+    const draining = cluster.must(`node drain ${drained} --wait`);
+    await expectService("failed over", "drained");
+    await draining;
+    await untilOwnedBy(others);
+    await until(() => node?.output().includes("handed over", saidBefore) === true, "a hand-over");
+    await expectService("drained", "drained");
+  });
 
-test("deleting the keyspace ends the watch with NOT_FOUND, and the nodes live on", async () => {
-  await cluster.must("keyspace delete fruit --yes --force");
-  expect(await watchEnded).toMatchObject({ name: "CoordinationError", reason: "NOT_FOUND" });
-  const lookup = old.directory.lookup({ keyspace: "fruit", key: Buffer.from("apple") });
-  await expect(lookup).rejects.toMatchObject({ reason: "NOT_FOUND" });
-  expect((await old.keyspaces.listKeyspaces({})).keyspaces).toEqual([]);
-  for (const node of nodes.values()) expect(node.child.exitCode, node.output()).toBeNull();
-});
+  test("deleting the keyspace ends the watch with NOT_FOUND, and the nodes live on", async () => {
+    await cluster.must("keyspace delete fruit --yes --force");
+    expect(await watchEnded).toMatchObject({ name: "CoordinationError", reason: "NOT_FOUND" });
+    const lookup = old.directory.lookup({ keyspace: "fruit", key: Buffer.from("apple") });
+    await expect(lookup).rejects.toMatchObject({ reason: "NOT_FOUND" });
+    expect((await old.keyspaces.listKeyspaces({})).keyspaces).toEqual([]);
+    for (const node of nodes.values()) expect(node.child.exitCode, node.output()).toBeNull();
+  });
 
-test("the same nodes and route cache serve a new keyspace of the same name", async () => {
-  await cluster.must(`${KEYSPACE} --placement auto`);
-  const watching = new AbortController();
-  onTestFinished(() => watching.abort());
-  void follow(old.watch({ keyspace: "fruit" }, { signal: watching.signal }));
-  const [first] = await untilOwnedBy([...nodes.keys()]);
-  const key = Buffer.from("apple");
-  const { route } = await oldClient.put(key, Buffer.from("anew"));
-  expect(route.descriptor.rangeId).toBe(first?.rangeId);
-  expect((await oldClient.get(key)).value).toEqual(Buffer.from("anew"));
+  test("the same nodes and route cache serve a new keyspace of the same name", async () => {
+    await cluster.must(`${KEYSPACE} --placement auto`);
+    const watching = new AbortController();
+    onTestFinished(() => watching.abort());
+    void follow(old.watch({ keyspace: "fruit" }, { signal: watching.signal }));
+    const [first] = await untilOwnedBy([...nodes.keys()]);
+    const key = Buffer.from("apple");
+    const { route } = await oldClient.put(key, Buffer.from("anew"));
+    expect(route.descriptor.rangeId).toBe(first?.rangeId);
+    expect((await oldClient.get(key)).value).toEqual(Buffer.from("anew"));
+  });
 });

@@ -23,7 +23,7 @@ let oldWatch: Running;
 let load: Load;
 
 beforeAll(async () => {
-  released = await releasedBuild();
+  released = await releasedBuild("0.1.0");
   const binaryOf = (id: number): string => (upgraded.has(id) ? BINARY : released.binary);
   cluster = await RealCluster.prepare(3, SMALL_LOG, { binaryOf });
   await Promise.all(cluster.servers.map(({ id }) => cluster.startServer(id)));
