@@ -1,8 +1,8 @@
 /**
- * The moves of routed chaos: a second keyspace whose nodes keep two copies of each range on their
- * own disks. Its ranges are moved all the time, under writes and beside every other fault, and
- * now and then one of its nodes is killed, or its metadata shard is split.
- * At the end every acknowledged write is read back.
+ * The moves of routed chaos: a second keyspace whose nodes keep three copies of each range on their
+ * own disks, at least two of them in sync. Its ranges are moved all the time, under writes and
+ * beside every other fault, and now and then one of its nodes is killed, or its metadata shard is
+ * split. At the end every acknowledged write is read back.
  */
 
 import type { Prng } from "../../../src/base/prng.ts";
@@ -16,7 +16,8 @@ import type { Violation } from "../violation.ts";
 import { LEASE_MS } from "./operator.ts";
 
 const KEYSPACE = "moving";
-const NODE_IDS = ["m1", "m2", "m3"];
+/** One node more than a range has copies, so that some moves have to copy the data. */
+const NODE_IDS = ["m1", "m2", "m3", "m4"];
 const ACT_EVERY_MS = 2_000;
 const SPLIT_EVERY_ACTS = 3;
 const START_TRIES = 6;
@@ -44,7 +45,13 @@ export async function startMovingData(options: MovingDataOptions): Promise<Movin
     isOver = true;
     return cadastre.close().then(() => fleet.close());
   });
-  const settings = { partitions: 4, data: "local", replicas: 2, leaseMs: LEASE_MS } as const;
+  const settings = {
+    partitions: 4,
+    data: "local",
+    replicas: 3,
+    minInSync: 2,
+    leaseMs: LEASE_MS,
+  } as const;
   await cadastre.ensureKeyspace(KEYSPACE, settings);
   const ports = await freePorts(NODE_IDS.length);
   const start = (id: string) => fleet.start(id, ports[NODE_IDS.indexOf(id)] ?? 0);
