@@ -33,6 +33,8 @@ export interface Sizes {
   readonly overloadMs: number;
   /** Of the larger map in the scenarios that measure growth. The smaller has a tenth. */
   readonly largeRanges: number;
+  /** The ranges of a keyspace whose nodes replicate their data. */
+  readonly replicatedRanges: number;
 }
 
 export interface Finding {
@@ -80,6 +82,8 @@ export interface Turns<T> {
   readonly warmUpRounds?: number;
   /** Before each of our rounds, outside of the CPU profile. */
   readonly prepare?: () => Promise<void>;
+  /** Processes to profile beside the servers, by name. */
+  readonly profiled?: Readonly<Record<string, number>>;
   readonly ours: () => Promise<T>;
   readonly peer: ((peer: EtcdCluster) => Promise<T>) | undefined;
   /** A third contestant. */
@@ -130,7 +134,9 @@ export class Bench {
       };
       await turns.prepare?.();
       const mine =
-        round === rounds ? this.profiles.during(what, this.ours, turns.ours) : turns.ours();
+        round === rounds
+          ? this.profiles.during(what, this.ours, turns.ours, turns.profiled)
+          : turns.ours();
       note("Cadastre", results.ours, await mine);
       if (round < 0) continue;
       if (this.peer && turns.peer) note("etcd", results.peer, await turns.peer(this.peer));

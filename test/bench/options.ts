@@ -12,6 +12,9 @@ import { massExpiry } from "./leases/mass-expiry.ts";
 import { movePause } from "./outages/move-pause.ts";
 import { nodeDrain, nodeFailover } from "./outages/node-changes.ts";
 import { renewals, renewalsMillion } from "./leases/renewals.ts";
+import { replicatedIdle } from "./replication/idle.ts";
+import { rollingRestart } from "./replication/rolling-restart.ts";
+import { replicatedWrites } from "./replication/writes.ts";
 import { routeCached } from "./routing/route-cached.ts";
 import { stampede } from "./routing/stampede.ts";
 import { watchFanout } from "./reads/watch-fanout.ts";
@@ -42,6 +45,9 @@ export const SCENARIOS: readonly Scenario[] = [
   nodeFailover,
   nodeDrain,
   movePause,
+  replicatedWrites,
+  replicatedIdle,
+  rollingRestart,
   rebalancePlan,
   balance,
 ];
@@ -63,6 +69,7 @@ const FULL: Sizes = {
   expiryLeaseMs: 12_000,
   overloadMs: 20_000,
   largeRanges: 1_000_000,
+  replicatedRanges: 64,
 };
 
 /** For tuning: about 20 s a scenario. */
@@ -96,6 +103,7 @@ const SHORT: Sizes = {
   expiryLeaseMs: 2_000,
   overloadMs: 300,
   largeRanges: 2_000,
+  replicatedRanges: 5,
 };
 
 export const USAGE: string = [
@@ -115,7 +123,7 @@ export const USAGE: string = [
   "--ranges N      of each storage node that renews (100)",
   "--large N       ranges of the scenarios with a million (1000000)",
   "--quick         smaller and shorter, for tuning: about 20 s a scenario",
-  "--profile DIR   CPU profiles of the servers during the last round, which they slow down",
+  "--profile DIR   CPU profiles of servers and nodes in the last round, which they slow down",
   "--page FILE     runs nothing: rewrites docs/performance.md from the JSON of a run",
   "--short         everything for a moment, to see that it works",
 ].join("\n");

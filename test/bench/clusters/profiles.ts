@@ -28,15 +28,25 @@ export class Profiles {
     process.env["BENCH_PROFILE_FOLDER"] = this.#folder;
   }
 
-  /** Writes NAME-leader.cpuprofile and NAME-follower-ID.cpuprofile. No server may restart. */
-  async during<T>(name: string, cluster: OurCluster, work: () => Promise<T>): Promise<T> {
+  /**
+   * Writes NAME-leader.cpuprofile, NAME-follower-ID.cpuprofile, and one file for each of `others`,
+   * which are process ids by name. No process may restart.
+   */
+  async during<T>(
+    name: string,
+    cluster: OurCluster,
+    work: () => Promise<T>,
+    others: Readonly<Record<string, number>> = {},
+  ): Promise<T> {
     const folder = this.#folder;
     if (folder === undefined) return work();
     const leader = await cluster.leader();
-    const { servers } = cluster;
+    const roleOf = (id: number): string => (id === leader.id ? "leader" : `follower-${id}`);
+    const servers = cluster.servers.map(({ id, pid }) => [roleOf(id), pid] as const);
+    const processes = [...servers, ...Object.entries(others)];
     const toggle = (isThere: (file: string) => boolean) =>
       Promise.all(
-        servers.map(({ pid }) => {
+        processes.map(([, pid]) => {
           process.kill(pid, "SIGUSR2");
           const file = path.join(folder, `${pid}.running`);
           return eventually("the profiler has answered", WAIT_MS, () => isThere(file) || undefined);
@@ -45,8 +55,7 @@ export class Profiles {
     await toggle(existsSync);
     const result = await work();
     await toggle((file) => !existsSync(file));
-    for (const { id, pid } of servers) {
-      const role = id === leader.id ? "leader" : `follower-${id}`;
+    for (const [role, pid] of processes) {
       const file = path.join(folder, `${name}-${role}.cpuprofile`);
       renameSync(path.join(folder, `${pid}.cpuprofile`), file);
       this.#say(`${name}: wrote ${file}`);

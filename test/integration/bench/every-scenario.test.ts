@@ -6,7 +6,9 @@ import { expectMeasured } from "./measured.ts";
 
 afterAll(cleanUp);
 
-const SLOW = SCENARIOS.filter(({ name }) => name === "shards" || name === "balance");
+const SLOW = SCENARIOS.filter(({ name }) =>
+  /^(shards|balance|replicated-.*|rolling-restart)$/.test(name),
+);
 
 test("every scenario is measured without a failed call, and nothing is left behind", async () => {
   await expectMeasured(SCENARIOS.filter((scenario) => !SLOW.includes(scenario)));

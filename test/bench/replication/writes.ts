@@ -1,0 +1,97 @@
+/**
+ * Writes to a replicated store against etcd's Put, with the same keys and values. Three further
+ * nodes that keep one copy of each range show what the replication itself costs.
+ */
+
+import {
+  Bench,
+  cpuNote,
+  cpuText,
+  type Finding,
+  findingOf,
+  type Scenario,
+  type Setting,
+  watchedPids,
+} from "../bench.ts";
+import { KV } from "../clusters/etcd-api.ts";
+import { EtcdCluster } from "../clusters/etcd-cluster.ts";
+import type { OurCluster } from "../clusters/our-cluster.ts";
+import { type LoadReading, runCalls, runLoad } from "../load/load.ts";
+import { atLeast } from "../report/results.ts";
+import { Fleet } from "./fleet.ts";
+import { onOwnCluster } from "./own-cluster.ts";
+
+const WRITERS = 256;
+const VALUE = "v".repeat(100);
+
+export const replicatedWrites: Scenario = {
+  name: "replicated-writes",
+  rows: [
+    {
+      name: "replicated-writes",
+      what: "256 writers, 64 ranges, three nodes on `cadastre/level` with three replicas",
+      unit: "writes/s",
+      against: "etcd Put from grpc-js",
+      floor: atLeast(0.4, "peer"),
+      aim: atLeast(1, "peer"),
+    },
+    {
+      name: "replicated-writes-cost",
+      what: "the same, against nodes that do not replicate",
+      unit: "writes/s",
+      against: "one replica",
+    },
+  ],
+  runAlone: onOwnCluster(measure),
+};
+
+async function measure(setting: Setting, cluster: OurCluster): Promise<Finding[]> {
+  const { cleanups, sizes, withPeer } = setting;
+  const shape = { nodes: 3, ranges: sizes.replicatedRanges };
+  const three = await Fleet.start(setting, cluster, { ...shape, keyspace: "three", replicas: 3 });
+  const one = await Fleet.start(setting, cluster, { ...shape, keyspace: "one", replicas: 1 });
+  const bench = new Bench(
+    setting,
+    cluster,
+    withPeer ? await EtcdCluster.start(cleanups) : undefined,
+  );
+  const keys = Array.from({ length: sizes.ranges }, (_, at) => `key-${at}`);
+  const puts = keys.map((key) =>
+    KV.Put.requestSerialize({ key: Buffer.from(key), value: Buffer.from(VALUE) }),
+  );
+  const loop = { ...sizes, inFlight: WRITERS };
+  let sent = 0;
+  const write = (fleet: Fleet): Promise<LoadReading> =>
+    runCalls((key) => fleet.request(key, VALUE), {
+      ...loop,
+      next: () => keys[sent++ % keys.length],
+      watched: { nodes: Object.values(fleet.pids), servers: cluster.pids },
+    });
+  // A third contestant joins only the last warm-up round, but this one has a compiler to warm.
+  for (let round = 1; round < sizes.warmUpRounds; round++) await write(one);
+  const turns = await bench.takeTurns({
+    what: "replicated-writes",
+    show: (reading) => `${reading.perSecond.toFixed(0)} writes/s; CPU ${cpuText([reading])}`,
+    profiled: three.pids,
+    ours: () => write(three),
+    beside: { name: "one replica", run: () => write(one) },
+    peer: async (etcd) => {
+      const leader = await etcd.leader();
+      return runLoad({
+        ...loop,
+        pipe: "grpc-js",
+        address: leader.address,
+        path: KV.Put.path,
+        connections: 4,
+        next: () => puts[sent++ % puts.length],
+        watched: watchedPids(leader.process.pid, etcd.pids),
+      });
+    },
+  });
+  const rate = ({ perSecond }: LoadReading): number => perSecond;
+  const note = `CPU time per operation with one replica: ${cpuText(turns.beside)}`;
+  return [
+    findingOf(turns, rate, cpuNote(turns)),
+    findingOf({ ours: turns.ours, peer: turns.beside }, rate, note),
+  ];
+}
