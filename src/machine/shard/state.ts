@@ -109,8 +109,8 @@ export interface Keyspace {
   isClosed: boolean;
   /**
    * The revision of its creation, if a keyspace was deleted before that; otherwise 0. Epochs up to
-   * it belong to an earlier keyspace of the same name. After a restore it can change until the first
-   * grant, to that of the keyspace whose data the nodes report.
+   * it belong to an earlier keyspace of the same name. After a restore it can change until the
+   * first grant, to that of the keyspace whose data the nodes report.
    */
   epochFloor: Epoch;
 }

@@ -80,7 +80,7 @@ export class Holders {
     }
   }
 
-  /** A copy that is reported after the grant stays, if it may have writes that the winner lacked. */
+  /** A copy reported after the grant stays, if it may have writes that the winner lacked. */
   #retireLate({ epochFloor, terms }: Keyspace, record: RangeRecord, claim: Claim): void {
     const isInUse = record.owner?.nodeId === claim.nodeId || copyOf(record, claim.nodeId);
     if (isInUse || !isStored(claim) || claim.epochFloor !== epochFloor) return;
