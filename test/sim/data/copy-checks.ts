@@ -1,6 +1,6 @@
 /** Comparisons of the nodes' disks with the map, with each other, and with what clients saw. */
 
-import type { Span } from "../../../src/base/span.ts";
+import { type Span, spanContains } from "../../../src/base/span.ts";
 import type { RangeRecord } from "../../../src/machine/shard/types.ts";
 import type { Entry } from "../../../src/mover/range-mover.ts";
 import { hashOf } from "../hash.ts";
@@ -58,8 +58,15 @@ export async function checkAtRest(world: DataWorld, load: Load): Promise<void> {
   ]) {
     const answered = await world.pacer.wait(Promise.all(load.keys.map(call)));
     const key = load.keys[answered.indexOf(false)];
-    must(key === undefined, HEALS, `key ${key} of ${load.keyspace.name} is not served after healing`);
-    for (const range of world.map.rangesOf(load.keyspace.name)) checkEqual(world, load, range);
+    must(
+      key === undefined,
+      HEALS,
+      `key ${key} of ${load.keyspace.name} is not served after healing`,
+    );
+    for (const range of world.map.rangesOf(load.keyspace.name)) {
+      checkEqual(world, load, range);
+      if (world.options.logBytes === undefined) await checkReceipts(world, load, range);
+    }
   }
   load.checkOneWriter();
 }
@@ -73,6 +80,21 @@ function checkEqual(world: DataWorld, load: Load, range: RangeRecord): void {
     const own = new Set(entriesOn(world, id, load, range).map(hashOf));
     const lacked = all.find((entry) => !own.has(hashOf(entry)));
     must(!lacked, COPIES_EQUAL, `${id} lacks ${show(lacked)} of ${describeRange(range)}`);
+  }
+}
+
+/** Whichever copy takes over must give a repeat the same answer. An empty result is no receipt. */
+async function checkReceipts(world: DataWorld, load: Load, range: RangeRecord): Promise<void> {
+  const stores = inSyncOf(range).map((id) => world.diskOf(id).store);
+  for (const { id, key } of load.receipts.filter((one) => spanContains(range, one.key))) {
+    const found = await Promise.all(stores.map((store) => store.receipt(id)));
+    if (new Set(found.map((one) => one?.result.join() ?? "")).size <= 1) continue;
+    const results = show(found.map((one) => one?.result));
+    must(
+      false,
+      COPIES_EQUAL,
+      `receipt ${id} of ${show(key)} is ${results} in ${describeRange(range)}`,
+    );
   }
 }
 

@@ -4,18 +4,30 @@
  */
 
 import type { DiskFailure } from "./disk.ts";
+import { LEASE_MS } from "./layout.ts";
 import { type Cut, MISHAPS, SERVERS } from "./links.ts";
 import { insist } from "./operations.ts";
 import type { DataWorld } from "./world.ts";
 
-/** `id` is the storage node that is struck, and `ms` says for how long. */
-export type Fault = (world: DataWorld, id: string, ms: number) => Promise<void>;
+/** `id` is the storage node that is struck, for `ms`, while clients are busy around `key`. */
+export type Fault = (world: DataWorld, id: string, ms: number, key: string) => Promise<void>;
 
 export const FAULTS: Readonly<Record<string, Fault>> = {
   kill: (world, id, ms) => stop(world, id, ms),
   reboot: (world, id, ms) => stop(world, id, ms, () => world.diskOf(id).boots++),
   "kill of all nodes": async (world, _id, ms) => {
     await Promise.all(world.nodeIds.map((id) => stop(world, id, world.between(0, ms))));
+  },
+  // Each owner dies with writes that only some of its copies have, or none.
+  "failovers in a row": async (world, _id, _ms, key) => {
+    for (let left = world.between(2, 3); left > 0; left--) {
+      const [owner = "", ...others] = world.holdersOf(key);
+      await Promise.all([
+        cut(world, 450, [{ from: [owner], to: others.filter(() => world.prng.chance(0.7)) }]),
+        world.pass(400).then(() => stop(world, owner, LEASE_MS + 200)),
+      ]);
+      await world.pass(world.prng.pick([0, 300, 1_500]));
+    }
   },
   leave: (world, id, ms) =>
     world.inTurn(id, async () => {

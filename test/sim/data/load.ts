@@ -15,6 +15,7 @@ import {
   type Routes,
 } from "../../../src/index.ts";
 import { positionOf } from "../../../src/keys/position.ts";
+import type { Receipt } from "../../../src/mover/range-mover.ts";
 import type { KeyspaceRecord } from "../../../src/wire/api.ts";
 import { there } from "../../there.ts";
 import { must } from "../must.ts";
@@ -59,6 +60,8 @@ export class Load {
   /** As the first handler was told. Empty until then, when no store has any data. */
   namespace = "";
   routes: Routes;
+  /** Of all writes that a handler has tried to store. */
+  readonly receipts: Receipt[] = [];
   readonly #world: DataWorld;
   readonly #keys = new Map<string, KeyState>();
   readonly #accepted: Run[] = [];
@@ -188,7 +191,9 @@ export class Load {
       write.allowed = world.options.logBytes === undefined ? 1 : write.allowed + 1;
       state.lastRun = run = { order: ++this.#runs, nodeId, context, value };
       const entries = [{ key: state.stored, value: bytes }];
-      disk.write({ namespace, entries, receipt: receiptOf(context, found) });
+      const receipt = there(receiptOf(context, found));
+      this.receipts.push(receipt);
+      disk.write({ namespace, entries, receipt });
       return found;
     };
     const answer = await node.run(claim, handler, {

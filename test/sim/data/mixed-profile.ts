@@ -105,7 +105,7 @@ class MixedRun {
     // A new range has one copy at first, which must not be on a disk that is about to be lost.
     const hasDeletion = !hasDiskFault && prng.chance(backup ? 0.4 : 0.15);
     await this.#together([
-      ...this.#someFaults(4),
+      ...this.#someFaults(5),
       ...Array.from({ length: world.between(1, 3) }, () => () => this.#operate()),
       ...(hasDiskFault ? [() => this.#strike(DISK_FAULTS)] : []),
       ...(hasDeletion ? [() => this.#recreate(scratch, !backup && prng.chance(0.6))] : []),
@@ -127,7 +127,7 @@ class MixedRun {
   }
 
   #someFaults(most: number): (() => Promise<void>)[] {
-    return Array.from({ length: this.#world.between(0, most) }, () => () => this.#strike(FAULTS));
+    return Array.from({ length: this.#world.between(1, most) }, () => () => this.#strike(FAULTS));
   }
 
   async #strike(faults: Readonly<Record<string, Fault>>): Promise<void> {
@@ -139,7 +139,7 @@ class MixedRun {
     const ms = prng.pick(FAULT_MS);
     if (faults === DISK_FAULTS) world.damagedId = id;
     events.act(name, `(${id}, ${ms} ms)`);
-    await fault(world, id, ms);
+    await fault(world, id, ms, this.#focus);
     events.say(`over: ${name} (${id})`);
   }
 
@@ -219,7 +219,7 @@ class MixedRun {
           ? (["append", "append", "put", "put", "delete", "read", "repeat"] as const)
           : (["read", "repeat"] as const),
       );
-      const deadlineMs = prng.pick([8, 300, 1_000, 4_000]);
+      const deadlineMs = prng.pick([8, 100, 300, 1_000, 4_000]);
       const isAnswered = await (kind === "read" || kind === "repeat"
         ? load[kind](key, deadlineMs)
         : load.write(kind, key, { deadlineMs }));
