@@ -36,7 +36,7 @@ import type { SeatOptions } from "./seat-options.ts";
 import { UnknownEpochs } from "./guard/unknown-epochs.ts";
 
 const REGISTER_DEADLINE_MS = 30_000;
-const DRAIN_MS = 5_000;
+export const DRAIN_MS = 5_000;
 
 /**
  * Registers this process as a storage node and returns its handle, the seat. Resolves once it is

@@ -5,11 +5,11 @@
  */
 
 import type { Epoch, GroupId } from "../base/brands.ts";
+import { COPIES_PROTOCOL } from "../base/cluster-version.ts";
 import { Waker } from "../client/wait.ts";
 import type { CheckInAnswer, Deletion, DeletionRef, ReportHoldingsRequest } from "../wire/api.ts";
 import { deleteData, type DeletionParts } from "./deletion.ts";
 import { type Holding, isComplete } from "./holding.ts";
-import { PROTOCOL } from "./messages.ts";
 import type { OwnerContext } from "./owner/context.ts";
 import { checkCopy } from "./owner/data-check.ts";
 import { WHY_CHARS_MAX } from "./owner/reports.ts";
@@ -91,10 +91,15 @@ export class CheckIns {
     const group = this.#group;
     const reached = links.probe(this.#probes);
     const storeError = this.#with.storeError()?.slice(0, WHY_CHARS_MAX);
-    const health = { protocol: PROTOCOL, storeError, unreachable: links.unreachable(), reached };
+    const health = {
+      protocol: COPIES_PROTOCOL,
+      storeError,
+      unreachable: links.unreachable(),
+      reached,
+    };
     const request = { owner, group, address: endpoint.address, deleted, ...health };
     const answer = await client.moves.checkIn(request, { signal });
-    if (answer.protocol === PROTOCOL) reports.upgraded.add(group);
+    if (answer.protocol === COPIES_PROTOCOL) reports.upgraded.add(group);
     if (answer.keyspacesRevision !== this.#last?.keyspacesRevision) refreshKeyspaces();
     this.#last = answer;
     this.#probes = answer.probes ?? [];

@@ -94,7 +94,7 @@ async function dropRange(
     const range = { ...whole, span };
     const isSpared = (): boolean =>
       mayBeInUse && (Math.max(epoch, copyId) > deletionId || isGrantedAfter(range, deletionId));
-    if (!isSpared()) await keepIfPassedOver(parts, range, forks);
+    if (epoch <= deletionId) await keepIfPassedOver(parts, range, forks);
     if (isSpared()) continue;
     retire(range, deletionId);
     if (mayBeInUse && isBusy(range))

@@ -16,7 +16,7 @@ import {
 import type { MoverContext, Peer } from "./ports.ts";
 
 /** A large frame gets more time, as if it travelled at this rate. */
-const BYTES_PER_MS = 10_000;
+const BYTES_PER_MS = 1_000;
 
 /** The other node runs release 0.2.0, and does not know the request. */
 export class OldPeer extends Error {

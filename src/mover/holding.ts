@@ -6,7 +6,7 @@ import { type Bytes, compareBytes } from "../base/bytes.ts";
 import { byteString, type Codec, oneOf, optional, struct, text, uint } from "../base/codec.ts";
 import { compareEndKeys, type Span, spansOverlap } from "../base/span.ts";
 import type { DataRange, KeyRange } from "./range-mover.ts";
-import type { Trail } from "./store/trail.ts";
+import type { Quiet, Trail } from "./store/trail.ts";
 import { type Fork, type Version, VERSION } from "./version.ts";
 
 export type HeldRange = KeyRange & DataRange;
@@ -33,6 +33,8 @@ export interface Holding extends SharedHolding {
   readonly forks?: readonly Fork[] | undefined;
   /** This field and the ones below are not stored, so they speak only for this process. */
   readonly trail?: Trail | undefined;
+  /** With `since`: the stretch before the first write since the last checkpoint. */
+  quiet?: Quiet | undefined;
   /** The descriptor revision at which the data was last known to have every acknowledged write. */
   verifiedAt?: number | undefined;
   /** Another in-sync copy was seen to be ahead of this one. */

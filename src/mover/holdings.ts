@@ -7,7 +7,7 @@
 import { type Bytes, bytesEqual, concatBytes, EMPTY_BYTES, utf8ToBytes } from "../base/bytes.ts";
 import * as codec from "../base/codec.ts";
 import { type Span, spansEqual, WHOLE_SPAN } from "../base/span.ts";
-import { common, FORK, gapsIn, HOLDING, type Holding, hull, overlap } from "./holding.ts";
+import { common, FORK, gapsIn, HOLDING, type Holding, hull } from "./holding.ts";
 import type { Change, DataRange, Entry, RangeMover } from "./range-mover.ts";
 import { SpanIndex } from "./span-index.ts";
 import { entryOf, pagesOf } from "./store/reading.ts";
@@ -42,7 +42,7 @@ export class Holdings {
   readonly #index = new SpanIndex<Holding>();
   readonly #locks = new SpanIndex<{ readonly span: Span; readonly done: Promise<unknown> }>();
   /** The holdings of writes that failed. Such a write may have taken effect all the same. */
-  readonly #inDoubt = new Set<Holding>();
+  readonly #inDoubt = new SpanIndex<Holding>();
   readonly #gathered: (readonly Change[])[] = [];
   #gathering: Promise<void> = Promise.resolve();
 
@@ -131,7 +131,7 @@ export class Holdings {
     try {
       await (isBulk ? this.#store?.apply(all) : this.#applyGathered(all));
     } catch (error) {
-      this.#inDoubt.add(holding);
+      this.#inDoubt.add(holding.namespace, holding);
       throw error;
     }
     this.#set(holding);
@@ -148,12 +148,12 @@ export class Holdings {
    * because a store may show such a write only once it has recovered.
    */
   async settle(probe: () => Promise<void>, onApplied: (holding: Holding) => void): Promise<void> {
-    const doubtful = [...this.#inDoubt];
+    const doubtful = this.#inDoubt.all();
     await probe();
     for (const holding of doubtful) {
       const { key, value } = toEntry(holding);
       const stored = this.#store && (await entryOf(this.#store, NAMESPACE, key)).value;
-      this.#inDoubt.delete(holding);
+      this.#inDoubt.delete(holding.namespace, holding);
       if (stored === undefined || !bytesEqual(stored, value)) continue;
       this.#set(holding);
       onApplied(holding);
@@ -161,8 +161,8 @@ export class Holdings {
   }
 
   #checkSettled(holdings: readonly Holding[]): void {
-    for (const doubtful of this.#inDoubt) {
-      if (holdings.some((one) => overlap(one, doubtful))) {
+    for (const { namespace, span } of holdings) {
+      if (this.#inDoubt.overlapping(namespace, span).length > 0) {
         throw new StoreError("the node's store has not recovered from a failed write yet");
       }
     }

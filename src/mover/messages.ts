@@ -26,8 +26,6 @@ import type { Change, DataRange, Entry, Receipt, ReceiptName } from "./range-mov
 import type { Touched } from "./store/trail.ts";
 import { type Fork, type Version, VERSION } from "./version.ts";
 
-/** Release 0.2.0 speaks protocol 1, and names none. */
-export const PROTOCOL = 2;
 /** How a node begins its answer to a request of a later protocol. */
 export const UNKNOWN_REQUEST = "a frame cannot be read: tag";
 
@@ -46,7 +44,8 @@ export interface Open {
   readonly span: Span;
   /** What the owner has. A former owner of 0.2.0 needs it to tell whether it has the same. */
   readonly holdings: readonly SharedHolding[];
-  readonly protocol?: number | undefined;
+  /** Rises with each such request, so that a late duplicate ends no session. 0.2.0 sends none. */
+  readonly serial?: number | undefined;
 }
 
 interface InSession {
@@ -203,8 +202,8 @@ const catchUp = optional(
 const REQUESTS: { readonly [One in Request as One["kind"]]: Variant<One> } = {
   open: {
     tag: 1,
-    fields: struct<Omit<Open, "kind" | "protocol">>(open),
-    later: [{ tag: 5, when: "protocol", fields: struct({ ...open, protocol: optional(uint) }) }],
+    fields: struct<Omit<Open, "kind" | "serial">>(open),
+    later: [{ tag: 5, when: "serial", fields: struct({ ...open, serial: optional(uint) }) }],
   },
   reset: { tag: 2, fields: struct(inSession) },
   batch: {

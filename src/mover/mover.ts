@@ -6,14 +6,16 @@
 
 import type { GroupId, Incarnation } from "../base/brands.ts";
 import type { Bytes } from "../base/bytes.ts";
-import { spanContains, spansEqual } from "../base/span.ts";
+import { spansEqual } from "../base/span.ts";
+import { limited, sleep } from "../client/wait.ts";
 import type { FenceToken } from "../fence/guard/admission.ts";
 import type { RangeCopies } from "../fence/group/hand-over.ts";
 import type { Seat } from "../fence/seat.ts";
 import type { EventRange, SeatEvent } from "../fence/seat-events.ts";
 import type { KeyspaceRecord, RangeRecord } from "../wire/api.ts";
 import { type CheckInParts, CheckIns } from "./check-in.ts";
-import { isComplete, overlap } from "./holding.ts";
+import { Handlers } from "./handlers.ts";
+import { gapsIn, isComplete, overlap } from "./holding.ts";
 import {
   type Frame,
   fromFrame,
@@ -27,14 +29,15 @@ import { Links } from "./owner/links.ts";
 import { Reports } from "./owner/reports.ts";
 import { type HandOverAsk, type HandOverEnd, KEPT, Tenure } from "./owner/tenure.ts";
 import { messageOf, type MoverContext } from "./ports.ts";
-import { type DataRange, isVoid, type KeyRange, type Receipt } from "./range-mover.ts";
+import { type DataRange, type KeyRange } from "./range-mover.ts";
 import { currentAtMs, Owners } from "./replica/owners.ts";
 import { Receiver } from "./replica/receiver.ts";
 import { SpanIndex } from "./span-index.ts";
 import { probeRegularly } from "./store/health.ts";
 import type { OpenStore } from "./store/open-store.ts";
-import { StrayWrites } from "./store/stray-writes.ts";
 import { Trails } from "./store/trail.ts";
+
+const DRAIN_LOOK_MS = 2;
 
 export interface MoverParts extends Omit<MoverContext, "owner" | "isBusy" | "trails">, OpenStore {
   readonly seat: Seat;
@@ -62,17 +65,15 @@ export interface ReplicaRead {
 }
 
 export class Mover implements RangeCopies {
+  readonly handlers: Handlers;
   readonly #parts: MoverParts;
   readonly #context: CheckInParts;
   readonly #receiver: Receiver;
   readonly #owners: Owners;
-  readonly #strays: StrayWrites | undefined;
   readonly #tenures = new Map<string, Tenure>();
   readonly #byKey = new SpanIndex<Tenure>();
   /** The ranges that are being accepted under a grant that asks for no data. */
   readonly #needNoData = new Set<string>();
-  /** The keys of each running handler. */
-  readonly #running = new Set<readonly UsedKey[]>();
   /** By group. A shard split adds one. */
   readonly #checkIns = new Map<GroupId, CheckIns>();
   #storeError: string | undefined;
@@ -81,10 +82,8 @@ export class Mover implements RangeCopies {
   constructor(parts: MoverParts) {
     const { keyspaces, seat, tail } = parts;
     const { incarnation, nodeId } = seat;
-    const isBusy = ({ keyspace, span }: KeyRange): boolean =>
-      [...this.#running]
-        .flat()
-        .some((key) => key.keyspace === keyspace && spanContains(span, key.position));
+    this.handlers = new Handlers(tail);
+    const isBusy = (range: KeyRange): boolean => this.handlers.areUsing(range);
     const context = { ...parts, owner: { nodeId, incarnation }, isBusy, trails: new Trails() };
     this.#parts = parts;
     this.#context = {
@@ -103,7 +102,6 @@ export class Mover implements RangeCopies {
       },
     };
     this.#owners = new Owners(context);
-    this.#strays = tail && new StrayWrites(tail);
     /** The keyspaces of received copies, whose records a read from such a copy needs. */
     const received = new Set<string>();
     this.#receiver = new Receiver(context, (range, epoch) => {
@@ -115,11 +113,13 @@ export class Mover implements RangeCopies {
 
   /** Runs until the node stops. */
   start(groups: readonly GroupId[]): void {
-    const { probes: waker, warn } = this.#parts;
+    const { probes, warn } = this.#parts;
     for (const group of groups) this.#checkInsOf(group);
     this.#context.links.run(() => this.#tellShards()).catch(warn);
     probeRegularly(this.#context, {
-      waker,
+      probes,
+      isInUse: (namespace) =>
+        [...this.#tenures.values()].some(({ range }) => range.namespace === namespace),
       onVerdict: (error) => this.#onStoreVerdict(error),
       onApplied: (holding) => this.#receiver.end(holding),
     }).catch(warn);
@@ -191,8 +191,9 @@ export class Mover implements RangeCopies {
     return (await this.#tenures.get(record.descriptor.rangeId)?.handOver(record, ask)) ?? KEPT;
   }
 
-  isReady(rangeId: string): boolean {
-    return this.#tenures.get(rangeId)?.isReady === true;
+  isReady(rangeId: string, isWrite: boolean): boolean {
+    const tenure = this.#tenures.get(rangeId);
+    return tenure?.isReady === true && !(isWrite && tenure.isSplitting());
   }
 
   /** See `Tenure.obstacle`. */
@@ -200,57 +201,55 @@ export class Mover implements RangeCopies {
     return this.#tenures.get(rangeId)?.obstacle(isWrite);
   }
 
-  /** Runs a handler. Until it ends, its keys are not handed over, overwritten or dropped. */
-  async whileUsing<T>(keys: readonly UsedKey[], handler: () => T | Promise<T>): Promise<T> {
-    const own = [...keys];
-    this.#running.add(own);
-    try {
-      return await handler();
-    } finally {
-      this.#running.delete(own);
-    }
-  }
-
-  /** Runs a handler that may write this receipt. Throws a StrayWrite if it leaves its ranges. */
-  confined<T>(
-    receiptId: string,
-    tokens: readonly FenceToken[],
-    handler: () => T | Promise<T>,
-  ): T | Promise<T> {
-    return (
-      this.#strays?.guard(
-        receiptId,
-        tokens.map(({ span }) => span),
-        handler,
-      ) ?? handler()
-    );
-  }
-
   /** A handler has thrown, which may be the first sign of a failing store. */
   suspectStore(): void {
-    this.#parts.probes.wake();
-  }
-
-  async receipt(id: string): Promise<Receipt | undefined> {
-    const receipt = await this.#context.tail?.store.receipt(id);
-    return isVoid(receipt) ? undefined : receipt;
+    this.#parts.probes.suspect();
   }
 
   /**
-   * Whether every in-sync copy has all that the store has for the keys' ranges. Reads need this
-   * too: they may have seen a write that a failover would lose.
+   * Whether every in-sync copy has all that the store has for the ranges. Reads need this too: they
+   * may have seen a write that a failover would lose.
    */
-  async replicate(keys: readonly UsedKey[], isWrite: boolean): Promise<boolean> {
-    for (const { keyspace, position } of keys) {
-      // A split or merge ends a tenure, and the key's next one takes over the wait.
-      for (let tried: Tenure | undefined; ;) {
-        const tenure = this.#byKey.at(keyspace, position);
-        if (tenure === undefined || tenure === tried) return false;
-        if (await tenure.replicate(isWrite)) break;
-        tried = tenure;
+  async replicate(ranges: readonly KeyRange[], isWrite: boolean): Promise<boolean> {
+    for (const { keyspace, span } of ranges) {
+      // A split or merge ends a tenure, and the next ones take over the wait.
+      for (let failed: Tenure | undefined; ;) {
+        const tenures = this.#byKey.overlapping(keyspace, span);
+        const isOwned =
+          gapsIn(
+            span,
+            tenures.map((one) => one.span),
+          ).length === 0;
+        if (!isOwned || (failed !== undefined && tenures.includes(failed))) return false;
+        failed = undefined;
+        for (const tenure of tenures)
+          if (!failed && !(await tenure.replicate(isWrite))) failed = tenure;
+        if (failed === undefined) break;
       }
     }
     return true;
+  }
+
+  /**
+   * Holds back a replicated range's writes until its split is decided, and returns whether the
+   * running ones have reached every copy. The halves replicate separately, so a failover could keep
+   * part of a write that was still under way.
+   */
+  async drainForSplit(rangeId: string, drainMs: number): Promise<boolean> {
+    const { clock, seat, stopped, timers } = this.#parts;
+    const tenure = this.#tenures.get(rangeId);
+    if (tenure === undefined || tenure.members.fellows.length === 0) return true;
+    tenure.isSplitting = () => {
+      const wish = seat.recordOf(rangeId)?.wish;
+      return wish !== undefined && wish.refusal === undefined;
+    };
+    const endMs = clock.nowMs() + drainMs;
+    while (this.handlers.areWriting(tenure.range)) {
+      if (clock.nowMs() >= endMs || stopped.aborted) return false;
+      await sleep(timers, DRAIN_LOOK_MS, stopped);
+    }
+    const ended = await limited(tenure.replicate(false), timers, drainMs, stopped);
+    return ended.kind === "answered" && ended.value;
   }
 
   /** undefined: there is no complete copy here that is known to be so recent. */

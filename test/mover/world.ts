@@ -154,11 +154,11 @@ export class MoverWorld extends World {
     await this.read(key);
   }
 
-  async split(key: string): Promise<void> {
+  async split(key: string, atOnce = false): Promise<void> {
     const { length } = await this.ranges();
     const range = await this.rangeOf(key);
     const request = { group: range.group, range: expectedOf(range), splitKey: utf8ToBytes(key) };
-    await this.cadastre.client.ownership.splitRange(request);
+    await this.cadastre.client.ownership.splitRange({ ...request, atOnce });
     await this.until(async () => (await this.ranges()).length > length);
   }
 

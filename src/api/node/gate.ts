@@ -24,7 +24,7 @@ import type { Patience, RequestQueue } from "../../fence/guard/request-queue.ts"
 import type { Seat } from "../../fence/seat.ts";
 import { positionOf } from "../../keys/position.ts";
 import type { UsedKey } from "../../mover/mover.ts";
-import { StrayWrite } from "../../mover/store/stray-writes.ts";
+import { StrayWrite } from "../../mover/handlers.ts";
 import { StoreError } from "../../mover/store/watched-store.ts";
 import type { Refusal } from "../../wire/api.ts";
 import type { CheckedClaim } from "../claim.ts";
@@ -149,7 +149,8 @@ export class Gate {
       if (!admitted.ok) return admitted;
       admissions.push(admitted.value);
       const { rangeId } = admitted.value.descriptor;
-      const obstacle = moving?.mover.obstacle(rangeId, options.readOnly !== true);
+      const isWrite = options.readOnly !== true;
+      const obstacle = moving?.mover.obstacle(rangeId, isWrite);
       if (obstacle !== undefined) {
         const metadata = { rangeId, cause: "copies" };
         return notReady(
@@ -158,7 +159,11 @@ export class Gate {
           FAULT_RETRY_MS,
         );
       }
-      if (!isKnown || !ranges.isReady(rangeId) || moving?.mover.isReady(rangeId) === false) {
+      if (
+        !isKnown ||
+        !ranges.isReady(rangeId) ||
+        moving?.mover.isReady(rangeId, isWrite) === false
+      ) {
         return notReady(`range ${rangeId} is still being prepared here; try it again`, { rangeId });
       }
       const fenceToken = admitted.value.fenceToken();
@@ -237,7 +242,13 @@ export class Gate {
       return failed(localRefusal("UNCERTAIN", "the operation is still running; repeat it later"));
     }
     if (!outcome.ok && mayBeOfStore(outcome.error.error)) moving?.mover.suspectStore();
-    if (moving !== undefined && !(await moving.mover.replicate(contexts, readOnly !== true))) {
+    if (
+      moving !== undefined &&
+      !(await moving.mover.replicate(
+        contexts.map(({ fenceToken }) => fenceToken),
+        readOnly !== true,
+      ))
+    ) {
       const message = "the range's replicas have not confirmed the operation; repeat it";
       return failed(localRefusal("UNCERTAIN", message));
     }

@@ -50,6 +50,6 @@ export function judgeAnswers(
 ): "proven" | "unproven" | "wait" {
   const has = (answer: Answer): boolean => answers.includes(answer);
   if (has("ahead") || has("crossed") || has("pending")) return "wait";
-  if (has("notAhead")) return has("unfit") ? "unproven" : "proven";
+  if (has("notAhead")) return "proven";
   return has("unfit") || (has("silent") && !mayStopWaiting) ? "wait" : "unproven";
 }

@@ -14,7 +14,7 @@ import { sleep, Waker } from "../../client/wait.ts";
 import type { CopyRef, Descriptor } from "../../wire/api.ts";
 import { expectReply } from "../exchange.ts";
 import type { HeldRange, SharedHolding } from "../holding.ts";
-import { PROTOCOL, type Reply, type Request } from "../messages.ts";
+import type { Reply, Request } from "../messages.ts";
 import { messageOf, RETRY_MS } from "../ports.ts";
 import { isRangeMover, type LoggedChange, type SelfReplicatingStore } from "../range-mover.ts";
 import { PAGE_BYTES } from "../store/reading.ts";
@@ -108,6 +108,10 @@ export class Follower implements Rider {
 
   get hasEnded(): boolean {
     return this.#ending.signal.aborted;
+  }
+
+  get hasWaiters(): boolean {
+    return this.#waiters.length > 0;
   }
 
   get liveSession(): Session | undefined {
@@ -218,7 +222,7 @@ export class Follower implements Rider {
     if (!this.isMember) links.watched.add(this);
     for (let delayMs = 0; !this.hasEnded;) {
       try {
-        await this.link.openings.enter(this, this.#waiters.length > 0);
+        await this.link.openings.enter(this, this.hasWaiters);
         const session = await this.#open().finally(() => this.link.openings.leave(this));
         const claim = await this.#of.onOpened(this, session.holdings);
         if (!isRangeMover(store)) await this.#poll(store, session);
@@ -229,7 +233,7 @@ export class Follower implements Rider {
         this.error = isOurs ? undefined : error;
         this.#outbox = undefined;
         this.link.scans.leave(this);
-        const maxMs = this.#waiters.length > 0 ? RETRY_MS : 10 * RETRY_MS;
+        const maxMs = this.hasWaiters ? RETRY_MS : 10 * RETRY_MS;
         delayMs = isFirst ? POLL_MS : Math.min(2 * delayMs + POLL_MS, maxMs);
         if (error instanceof Diverged) await this.#of.report(this, this.failure());
       }
@@ -262,7 +266,10 @@ export class Follower implements Rider {
     const { descriptor, parts: holdings, range } = this.#of;
     const { epoch, span } = descriptor;
     const { isOld } = this.link;
-    const sender = { ownerId: this.#with.owner.nodeId, protocol: isOld ? undefined : PROTOCOL };
+    const sender = {
+      ownerId: this.#with.owner.nodeId,
+      serial: isOld ? undefined : ++this.#with.links.openCount,
+    };
     const open = { kind: "open", ...this.name, ...sender, epoch, span, holdings } as const;
     const opened = expectReply("opened", await this.#call(open));
     const theirs = opened.holdings.filter(({ namespace }) => namespace === range.namespace);
@@ -287,7 +294,7 @@ export class Follower implements Rider {
       beforeScan: async () => {
         if (!this.isMember) return;
         this.error = new Error("its data has to be compared or copied");
-        await this.link.scans.enter(this, this.#waiters.length > 0);
+        await this.link.scans.enter(this, this.hasWaiters);
         signal.throwIfAborted();
       },
       isAwaited: () => this.isAwaited,

@@ -10,11 +10,14 @@ import { Link, TICK_MS } from "./link.ts";
 
 /** One failed heartbeat is not worth an entry in the cluster's log. */
 const UNREACHABLE_MS = 300;
+const PULL_EVERY_TICKS = 5;
 const NAMES_MAX = 64;
 
 export class Links {
   /** What needs a tick: the copies that are being built, or that a request waits for. */
   readonly watched: Set<{ tick(): void }> = new Set();
+  /** Numbers the requests to open a session. */
+  openCount = 0;
   readonly #with: MoverContext;
   readonly #links = new Map<string, Link>();
   readonly #waker = new Waker();
@@ -64,9 +67,11 @@ export class Links {
 
   /** Runs until the node stops. `onChange` is called when a node begins or ceases to answer. */
   async run(onChange: () => void): Promise<void> {
-    const { stopped, timers } = this.#with;
+    const { stopped, tail, timers } = this.#with;
     let last = "";
-    while (!stopped.aborted) {
+    for (let ticks = 1; !stopped.aborted; ticks++) {
+      // No request reads the log for a long handler's writes, or for those of `node.seat`.
+      if (ticks % PULL_EVERY_TICKS === 0) tail?.pull().catch(() => {});
       const links = [...this.#links.values()];
       for (const link of links) link.tick();
       for (const one of this.watched) one.tick();

@@ -11,6 +11,8 @@ import type { OwnerContext, Report } from "./context.ts";
 import type { Follower } from "./follower.ts";
 import type { Outcome } from "./reports.ts";
 
+/** A stalled member is reported for this long after a request has last needed it. */
+const NEEDED_MS = 5_000;
 const REPORT_AGAIN_MS = 1_000;
 /** The replicas learn from their next check-in that they should try to reach each other. */
 const ISOLATION_TRIES = 5;
@@ -29,6 +31,7 @@ export class Members {
   readonly #descriptor: Descriptor;
   /** The overdue copies that are being reported, with how often they have been found overdue. */
   readonly #reporting = new Map<Follower, number>();
+  #neededAtMs = -Infinity;
 
   constructor(context: OwnerContext, descriptor: Descriptor) {
     this.#with = context;
@@ -69,6 +72,7 @@ export class Members {
   obstacleToWrites(): string | undefined {
     const lost = this.fellows.filter(({ isStalled, link }) => isStalled || link.isLost);
     if (lost.length <= this.spareCount) return undefined;
+    this.#neededAtMs = this.#with.clock.nowMs();
     for (const follower of lost) follower.stall();
     const needed = this.#with.minInSync(this.#descriptor.keyspace);
     const working = this.fellows.length + 1 - lost.length;
@@ -76,6 +80,8 @@ export class Members {
   }
 
   onOverdue(follower: Follower): void {
+    if (follower.hasWaiters) this.#neededAtMs = this.#with.clock.nowMs();
+    if (follower.isMember && this.#with.clock.nowMs() - this.#neededAtMs > NEEDED_MS) return;
     if (follower.isMember && this.spareCount <= 0) follower.stall();
     const count = this.#reporting.get(follower);
     this.#reporting.set(follower, (count ?? 0) + 1);

@@ -42,6 +42,8 @@ export class Session {
     question: Unnumbered<Question>,
     kind: Kind,
   ): Promise<ReplyOf<Kind>> {
-    return expectReply(kind, await this.#call({ ...question, session: this.id }));
+    // A large range takes thousands of questions, and one lost frame should not start it over.
+    const once = (): Promise<Reply> => this.#call({ ...question, session: this.id });
+    return expectReply(kind, await once().catch(once).catch(once));
   }
 }

@@ -10,7 +10,8 @@ import type { RangeCopies } from "../../fence/group/hand-over.ts";
 import type { Descriptor, RangeRecord } from "../../wire/api.ts";
 import type { HeldRange, Holding, SharedHolding } from "../holding.ts";
 import { RETRY_MS } from "../ports.ts";
-import { isRangeMover, type LoggedChange, namespaceOf } from "../range-mover.ts";
+import { isRangeMover, type LoggedChange, namespaceOf, voidReceipt } from "../range-mover.ts";
+import type { Quiet } from "../store/trail.ts";
 import { StoreError } from "../store/watched-store.ts";
 import { type Claim, claimRange, ownParts } from "./claim.ts";
 import { standingOf } from "./comparison.ts";
@@ -32,6 +33,8 @@ export class Tenure implements FollowedRange {
   readonly isLeaseHeld: () => boolean;
   parts: readonly Holding[] = [];
   hasLease: boolean;
+  /** Writes wait while this is true. */
+  isSplitting: () => boolean = () => false;
   /** These see every write to the range. */
   readonly observers: Set<(change: LoggedChange | undefined) => void> = new Set();
   readonly #with: OwnerContext;
@@ -42,7 +45,7 @@ export class Tenure implements FollowedRange {
    * position at which its copy was level, and under "" the one that followed the claim. They let a
    * copy of a range that was idle for long go on although the log has been truncated meanwhile.
    */
-  readonly #quiet = new Map<string, { readonly from: number; readonly to: number }>();
+  readonly #quiet = new Map<string, Quiet>();
   #claim: Claim | undefined;
   #started: Promise<void> = Promise.resolve();
   #isStarted = false;
@@ -118,6 +121,7 @@ export class Tenure implements FollowedRange {
     const { members } = this;
     if (!this.#isStarted) await this.#started;
     if ((isWrite || members.followers.length > 0) && !(await this.#pull())) return false;
+    if (isWrite && this.#isUnraised && !(await this.#pull(true))) return false;
     const { wroteAt } = this;
     const behind = members.followers.filter((one) => one.isAwaited && one.acknowledged < wroteAt);
     const reached =
@@ -244,11 +248,31 @@ export class Tenure implements FollowedRange {
     return undefined;
   }
 
-  /** Brings `wroteAt` up to date. False: the store has failed. */
-  async #pull(): Promise<boolean> {
+  /** The data still has an earlier owner's version, because this one is unproven (SPEC.md). */
+  get #isUnraised(): boolean {
+    const { epoch = 0, version, wroteAt } = this.#claim?.holding ?? {};
+    return (
+      this.isReady &&
+      wroteAt === undefined &&
+      version !== undefined &&
+      version.epoch > 0 &&
+      version.epoch < epoch
+    );
+  }
+
+  /**
+   * Brings `wroteAt` up to date. `mustWrite`: an empty write goes first, because a retry is about
+   * to be acknowledged from its receipt. False: the store has failed.
+   */
+  async #pull(mustWrite = false): Promise<boolean> {
     const { tail } = this.#with;
     if (tail === undefined) this.#requestCount++;
     try {
+      if (mustWrite) {
+        const { epoch, rangeId, span } = this.descriptor;
+        const receipt = voidReceipt({ id: `#${epoch}/${rangeId}`, key: span.startKey });
+        await tail?.store.apply([{ namespace: this.range.namespace, entries: [], receipt }]);
+      }
       await tail?.pull();
       return true;
     } catch {

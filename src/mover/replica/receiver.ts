@@ -136,6 +136,10 @@ export class Receiver {
       if (epochs.highWater(keyspace, span) > epoch || known.some((one) => one.epoch > epoch)) {
         throw new Error(`epoch ${epoch} of range ${open.rangeId} is stale`);
       }
+      const last = this.#byKey.at(keyspace, span.startKey)?.open;
+      if (last?.epoch === epoch && (last.serial ?? 0) >= (open.serial ?? Infinity)) {
+        throw new Error("a later session has been opened");
+      }
       this.end(range);
       const { incarnation } = owner;
       const id = `${incarnation}.${++this.#sessionCount}`;
@@ -165,13 +169,16 @@ export class Receiver {
   }
 
   #asCopy(holding: Holding, { descriptor, open }: Inbound): Holding | undefined {
-    const { owner, tail } = this.#with;
+    const { tail } = this.#with;
     // An owner of 0.2.0 can revert writes when it resumes a partial copy, so it is shown none.
-    if (!isComplete(holding)) return open.protocol === undefined ? undefined : holding;
+    if (!isComplete(holding)) return open.serial === undefined ? undefined : holding;
     const copy = { ...(tail?.sealed(holding) ?? holding), role: "copy" } as const;
     // No other copy would have stayed in sync if a process without a mover had served the range.
-    const isMember = descriptor.replicas.some((one) => one.inSync && one.nodeId === owner.nodeId);
-    return holding.mayBeBypassed === true && !isMember ? asBypassed(copy) : copy;
+    return holding.mayBeBypassed === true && !this.#isMember(descriptor) ? asBypassed(copy) : copy;
+  }
+
+  #isMember({ replicas }: Descriptor): boolean {
+    return replicas.some(({ inSync, nodeId }) => inSync && nodeId === this.#with.owner.nodeId);
   }
 
   get #store(): RangeMover {
@@ -236,7 +243,8 @@ export class Receiver {
     if (isRangeMover(store)) throw new Error("this node's store does not replicate by itself");
     const { descriptor, keyspace, open, span } = session;
     const hasReached = await store.hasReached({ keyspace, span }, position, open.ownerId);
-    if (session.wasLevel) return hasReached;
+    // A member that lags by an unacknowledged write is still a complete copy.
+    if (session.wasLevel || (!hasReached && this.#isMember(descriptor))) return hasReached;
     if (hasReached) {
       await epochs.remember([{ keyspace, span, epoch: descriptor.epoch }]);
       session.wasLevel = true;

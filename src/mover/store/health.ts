@@ -2,9 +2,13 @@
  * The probe of a node's own store (law 38). It runs every few seconds, and at once after an error.
  */
 
-import { limited, sleep, type Waker } from "../../client/wait.ts";
+import { createHash } from "node:crypto";
+import { EMPTY_BYTES } from "../../base/bytes.ts";
+import { WHOLE_SPAN } from "../../base/span.ts";
+import { limited, sleep, Waker } from "../../client/wait.ts";
 import type { Holding } from "../holding.ts";
 import { messageOf, type MoverContext, RETRY_MS } from "../ports.ts";
+import type { RangeMover } from "../range-mover.ts";
 
 const PROBE_EVERY_MS = 5_000;
 const FAILING_PROBE_EVERY_MS = 1_000;
@@ -12,9 +16,23 @@ const FAILING_PROBE_EVERY_MS = 1_000;
 const SLICE_MS = 1_000;
 const SLICES_MAX = 10;
 
+/** A full disk may still take the checkpoint, which replaces a few bytes. */
+const FILLER_BYTES = 64 * 1024;
+
+/** Asks for a probe ahead of its time. */
+export class Probes extends Waker {
+  isSuspected = false;
+
+  suspect(): void {
+    this.isSuspected = true;
+    this.wake();
+  }
+}
+
 export interface HealthHooks {
-  /** Ends the pause between two probes. */
-  readonly waker: Waker;
+  readonly probes: Probes;
+  /** Whether the node owns a range of the namespace. */
+  readonly isInUse: (namespace: string) => boolean;
   /** Called about once a second while the store fails, and once with undefined when it recovers. */
   readonly onVerdict: (error: string | undefined) => void;
   /** A write that had failed turns out to have taken effect. */
@@ -23,17 +41,29 @@ export interface HealthHooks {
 
 /** Runs until the node stops. */
 export async function probeRegularly(
-  { holdings, stopped, tail, timers }: MoverContext,
-  { onApplied, onVerdict, waker }: HealthHooks,
+  { holdings, isBusy, stopped, tail, timers }: MoverContext,
+  { isInUse, onApplied, onVerdict, probes }: HealthHooks,
 ): Promise<void> {
   if (tail === undefined) return;
+  const isUnused = (namespace: string): boolean =>
+    !isInUse(namespace) && !isBusy({ keyspace: namespace.replace(/@.*/, ""), span: WHOLE_SPAN });
   let failures = 0;
+  let wasSuspected = false;
   for (;;) {
-    await sleep(timers, failures > 1 ? FAILING_PROBE_EVERY_MS : RETRY_MS / 2, stopped);
-    if (failures === 0) await waker.pause(timers, PROBE_EVERY_MS, stopped);
+    // An application whose handlers keep throwing should not keep its disk busy with probes.
+    await sleep(
+      timers,
+      failures > 1 || (wasSuspected && failures === 0) ? FAILING_PROBE_EVERY_MS : RETRY_MS / 2,
+      stopped,
+    );
+    if (failures === 0) await probes.pause(timers, PROBE_EVERY_MS, stopped);
     if (stopped.aborted) return;
+    wasSuspected = probes.isSuspected;
+    probes.isSuspected = false;
+    const unused = tail.followed().filter(isUnused);
+    const room = wasSuspected ? tryRoom(tail.store) : Promise.resolve();
     const probe = holdings
-      .settle(() => tail.checkpoint(), onApplied)
+      .settle(() => room.then(() => tail.checkpoint()), onApplied)
       .then(() => undefined, messageOf);
     let ended = await limited(probe, timers, SLICE_MS);
     for (let slices = 1; ended.kind !== "answered"; slices++) {
@@ -47,6 +77,18 @@ export async function probeRegularly(
     // One error may be a passing one, and should not move every range of the node.
     if (failures > (ended.value === undefined ? 1 : 0)) onVerdict(ended.value);
     failures = ended.value === undefined ? 0 : failures + 1;
+    // Only after a good probe is it certain that no failed write of a handler can still appear.
+    for (const namespace of failures === 0 ? unused : []) {
+      tail.unfollow(namespace, () => isUnused(namespace)).catch(() => {});
+    }
+  }
+}
+
+async function tryRoom(store: RangeMover): Promise<void> {
+  // A hash does not compress.
+  const filler = createHash("shake128", { outputLength: FILLER_BYTES }).digest();
+  for (const value of [filler, undefined]) {
+    await store.apply([{ namespace: "#probe", entries: [{ key: EMPTY_BYTES, value }] }]);
   }
 }
 

@@ -2,17 +2,16 @@
  * Reads what the library has recorded in a node's store, before the node registers.
  */
 
-import { Waker } from "../../client/wait.ts";
 import type { EpochMemory } from "../../fence/epochs/epochs.ts";
 import { Holdings } from "../holdings.ts";
 import type { MoverContext } from "../ports.ts";
 import { isRangeMover } from "../range-mover.ts";
+import { Probes } from "./health.ts";
 import { Tail } from "./tail.ts";
 import { watchedStore } from "./watched-store.ts";
 
 export interface OpenStore extends Pick<MoverContext, "store" | "holdings" | "tail" | "epochs"> {
-  /** Is woken when the store should be probed soon. */
-  readonly probes: Waker;
+  readonly probes: Probes;
 }
 
 /** Rejects if the store cannot be read or written. */
@@ -21,8 +20,8 @@ export async function openStore(
   epochs: EpochMemory,
   nodeId: string,
 ): Promise<OpenStore> {
-  const probes = new Waker();
-  const store = isRangeMover(given) ? watchedStore(given, () => probes.wake()) : undefined;
+  const probes = new Probes();
+  const store = isRangeMover(given) ? watchedStore(given, () => probes.suspect()) : undefined;
   const holdings = await Holdings.load(store);
   const tail = store && new Tail(store, holdings, nodeId, () => probes.wake());
   await tail?.recover();

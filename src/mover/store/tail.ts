@@ -38,6 +38,10 @@ export class Tail {
   wasBlank = false;
   /** Sees every change first, and returns what is to be replicated of it. */
   screen: (change: LoggedChange) => LoggedChange = (change) => change;
+  /** Is told of every write to an owned range. */
+  onWrite: () => void = () => {};
+  /** Whether changes that the log has lost unread may have touched the holding. */
+  mayBeWritten: (holding: Holding) => boolean = () => true;
   readonly #holdings: Holdings;
   readonly #nodeId: string;
   readonly #onCheckpointDue: () => void;
@@ -78,6 +82,7 @@ export class Tail {
     this.wasBlank = entries.length + holdings.all().length === 0;
     const owned = holdings.all().filter(({ since }) => since !== undefined);
     for (const { namespace } of owned) this.#cursors.set(namespace, checkpoint);
+    this.#unsaved.clear();
     await this.pull();
     await Promise.all(owned.map((one) => holdings.write(this.sealed(one))));
     this.#cursors.clear();
@@ -101,6 +106,23 @@ export class Tail {
       if (!this.#cursors.has(namespace)) this.#cursors.set(namespace, end.position);
     }
     await this.pull();
+  }
+
+  followed(): string[] {
+    return [...this.#cursors.keys()];
+  }
+
+  /** Stores the final versions of a namespace in which nothing is owned, and stops reading it. */
+  async unfollow(namespace: string, isUnused: () => boolean): Promise<void> {
+    const [holdings, range] = [this.#holdings, { namespace, span: WHOLE_SPAN }];
+    const owned = (within: DataRange): Holding[] =>
+      holdings.overlapping(within).filter(({ since }) => since !== undefined);
+    const seal = async (within: DataRange): Promise<void> => {
+      for (const one of owned(within)) if (isUnused()) await holdings.write(this.sealed(one));
+    };
+    await this.pull();
+    await Promise.all(owned(range).map((one) => holdings.locked(one, () => seal(one))));
+    if (isUnused() && owned(range).length === 0) this.#cursors.delete(namespace);
   }
 
   listen(holding: Holding, listener: Listener): void {
@@ -131,7 +153,13 @@ export class Tail {
       from,
       to: Math.max(from, this.position(namespace)),
     };
-    const trail = { before, after, touched: since.position, previous: holding.trail };
+    const trail = {
+      before,
+      after,
+      touched: since.position,
+      quiet: holding.quiet,
+      previous: holding.trail,
+    };
     return { ...rest, version: after, trail };
   }
 
@@ -162,9 +190,11 @@ export class Tail {
         after,
         CHECKPOINT_BYTES,
       );
+      if (this.#cursors.get(namespace) !== after) return;
       if (isTruncated) {
         const lostUpTo = (changes[0]?.position ?? position + 1) - 1;
-        for (const one of this.#holdings.overlapping(range)) this.#wrote(one, lostUpTo, undefined);
+        const touched = this.#holdings.overlapping(range).filter(this.mayBeWritten);
+        for (const one of touched) this.#wrote(one, lostUpTo, undefined);
       }
       for (const change of changes) this.#route(this.screen(change));
       this.#cursors.set(namespace, position);
@@ -181,13 +211,15 @@ export class Tail {
     const touched = new Set(keyed.map(({ key }) => this.#holdings.at(namespace, key)));
     for (const holding of touched) {
       if (holding?.since === undefined) continue;
+      if (entries.length > 0) this.onWrite();
       this.#wrote(holding, position, touched.size === 1 ? change : partIn(holding, change));
     }
   }
 
   #wrote(holding: Holding, position: number, change: LoggedChange | undefined): void {
-    if (holding.since === undefined || position <= (holding.wroteAt ?? holding.since.position))
-      return;
+    const from = holding.since && (holding.wroteAt ?? holding.since.position);
+    if (from === undefined || position <= from) return;
+    if (change && !this.#unsaved.has(holding)) holding.quiet = { from, to: position - 1 };
     this.#listeners.get(holding)?.(change);
     holding.wroteAt = position;
     this.#unsaved.add(holding);

@@ -22,12 +22,17 @@ export interface Touched {
   readonly receipts: readonly ReceiptName[];
 }
 
+/** A stretch of an owner's log without a write to some range. */
+export type Quiet = Pick<Version, "from" | "to">;
+
 /** The last step of a trail, which leads from one version to the next along an owner's log. */
 export interface Trail {
   readonly before: Version | undefined;
   readonly after: Version;
   /** A number: the writes are in this node's own log, after that position. undefined: forgotten. */
   touched: Touched | number | undefined;
+  /** With a number: this part of the log need not be read, so it may have been truncated. */
+  readonly quiet?: Quiet | undefined;
   previous: Trail | undefined;
 }
 
@@ -79,11 +84,12 @@ export async function touchedSince(
     for (const name of touched.receipts) if (spanContains(span, name.key)) receipts.push(name);
   };
   for (let step = trail; step?.touched !== undefined; step = step.previous) {
-    const { after, before, touched } = step;
+    const { after, before, quiet, touched } = step;
     if (isAhead(since, after)) return undefined;
     let isReached = isSameLog(after, since);
     if (typeof touched === "number") {
       for (let at = isReached ? since.to : touched; at < after.from;) {
+        if (quiet !== undefined && quiet.from <= at) at = Math.max(at, quiet.to);
         const page = await store.changes({ namespace, span }, at, PAGE_BYTES);
         if (page.isTruncated) return undefined;
         add(touchedBy(page.changes));

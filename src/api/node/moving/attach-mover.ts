@@ -4,7 +4,7 @@
  */
 
 import type { EpochMemory } from "../../../fence/epochs/epochs.ts";
-import type { Seat } from "../../../fence/seat.ts";
+import { DRAIN_MS, type Seat } from "../../../fence/seat.ts";
 import type { SeatEvent } from "../../../fence/seat-events.ts";
 import type { SeatOptions } from "../../../fence/seat-options.ts";
 import type { GroupId } from "../../../base/brands.ts";
@@ -27,7 +27,7 @@ export interface Moving {
 }
 
 export interface MoverAttachment {
-  readonly seatOptions: Pick<SeatOptions, "epochs" | "copies">;
+  readonly seatOptions: Pick<SeatOptions, "epochs" | "copies" | "decideBounds">;
   onEvent(event: SeatEvent): void;
   start(seat: Seat, warn: (error: unknown) => void): Moving;
   /** Tells the owners of this node's copies that it has stopped. */
@@ -63,6 +63,16 @@ export async function attachMover(
   return {
     seatOptions: {
       epochs: withCopies(opened),
+      decideBounds: async (wished) => {
+        const decision = (await options.decideBounds?.(wished)) ?? { kind: "agreed" };
+        if (decision.kind === "refused" || wished.splitKey === undefined) return decision;
+        const isDrained = await mover?.drainForSplit(
+          wished.range.rangeId,
+          options.drainMs ?? DRAIN_MS,
+        );
+        const why = "its writes did not finish and reach the replicas in time; try it again";
+        return isDrained === false ? { kind: "refused", why } : decision;
+      },
       copies: {
         announce: (group) => defined(mover, "no range is granted yet").announce(group),
         prepare: async (group, records) => mover?.prepare(group, records),

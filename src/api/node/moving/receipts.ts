@@ -21,22 +21,21 @@ export function receiptOf(context: RequestContext, result: unknown): Receipt | u
 
 /** Runs a handler, unless the store has a receipt for the operation, which is its full name. */
 export function runWithReceipt<T>(
-  mover: Mover,
+  { handlers }: Mover,
   operation: string | undefined,
   contexts: Some<RequestContext>,
   handler: (contexts: Some<RequestContext>) => T | Promise<T>,
   replay: (result: unknown) => T,
 ): Promise<T> {
-  return mover.whileUsing(contexts, async () => {
-    if (operation === undefined) return handler(contexts);
-    // The name includes the keys, which may be kilobytes long.
-    const receiptId = createHash("sha256").update(operation).digest().toString("base64url", 0, 18);
-    const receipt = await mover.receipt(receiptId);
+  // The name includes the keys, which may be kilobytes long.
+  const receiptId =
+    operation && createHash("sha256").update(operation).digest().toString("base64url", 0, 18);
+  const [first, ...others] = contexts;
+  const ranges = contexts.map(({ fenceToken }) => fenceToken);
+  return handlers.run({ ranges, isWrite: first.readOnly !== true, receiptId }, async () => {
+    if (receiptId === undefined) return handler(contexts);
+    const receipt = await handlers.receipt(receiptId);
     if (receipt !== undefined) return replay(deserialize(receipt.result));
-    const [first, ...others] = contexts;
-    const tokens = contexts.map(({ fenceToken }) => fenceToken);
-    return mover.confined(receiptId, tokens, () =>
-      handler([{ ...first, receiptId }, ...others.map((one) => ({ ...one, receiptId }))]),
-    );
+    return handler([{ ...first, receiptId }, ...others.map((one) => ({ ...one, receiptId }))]);
   });
 }

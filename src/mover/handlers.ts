@@ -1,0 +1,119 @@
+/**
+ * The application's running handlers. Each may use all keys of the ranges that its request was
+ * admitted to, and no others: an entry outside them would not move or replicate with its range, and
+ * would be lost without notice.
+ */
+
+import { type Bytes, bytesToHex } from "../base/bytes.ts";
+import { spanContains } from "../base/span.ts";
+import { overlap } from "./holding.ts";
+import {
+  type Change,
+  isVoid,
+  type KeyRange,
+  type LoggedChange,
+  type Receipt,
+  voidReceipt,
+} from "./range-mover.ts";
+import type { Tail } from "./store/tail.ts";
+
+const SHOWN_KEY_BYTES = 32;
+
+export class StrayWrite extends Error {
+  override readonly name = "StrayWrite";
+}
+
+export interface Handler {
+  readonly ranges: readonly KeyRange[];
+  readonly isWrite: boolean;
+  readonly receiptId: string | undefined;
+}
+
+export class Handlers {
+  readonly #tail: Tail | undefined;
+  readonly #running = new Set<Handler>();
+  readonly #byReceipt = new Map<string, Handler>();
+  /** By receipt id, until the receipt has been taken back in the store. */
+  readonly #strays = new Map<string, { readonly key: Bytes; readonly undo: Change }>();
+  /** The tail has seen a write that no running handler accounts for. */
+  #hasOtherWriters = false;
+
+  constructor(tail: Tail | undefined) {
+    this.#tail = tail;
+    if (tail === undefined) return;
+    tail.screen = (change) => this.#screen(change);
+    tail.onWrite = () => (this.#hasOtherWriters ||= this.isIdle);
+    tail.mayBeWritten = (range) => this.#hasOtherWriters || this.isIdle || this.areWriting(range);
+  }
+
+  get isIdle(): boolean {
+    return this.#running.size === 0;
+  }
+
+  areUsing(range: KeyRange): boolean {
+    return [...this.#running].some((one) => uses(one, range));
+  }
+
+  areWriting(range: KeyRange): boolean {
+    return [...this.#running].some((one) => one.isWrite && uses(one, range));
+  }
+
+  async receipt(id: string): Promise<Receipt | undefined> {
+    const receipt = await this.#tail?.store.receipt(id);
+    return isVoid(receipt) ? undefined : receipt;
+  }
+
+  /**
+   * Until `work` has ended and the tail has seen its writes, the ranges are not handed over,
+   * overwritten or dropped. Throws a StrayWrite if the change with its receipt leaves them.
+   */
+  async run<T>(handler: Handler, work: () => T | Promise<T>): Promise<T> {
+    const { isWrite, receiptId } = handler;
+    this.#running.add(handler);
+    if (receiptId !== undefined) this.#byReceipt.set(receiptId, handler);
+    try {
+      try {
+        return await work();
+      } finally {
+        if (isWrite) await this.#tail?.pull().catch(this.#onUnseenWrites);
+        if (receiptId !== undefined && this.#strays.has(receiptId)) await this.#reject(receiptId);
+      }
+    } finally {
+      this.#running.delete(handler);
+      if (receiptId !== undefined) this.#byReceipt.delete(receiptId);
+    }
+  }
+
+  readonly #onUnseenWrites = (error: unknown): never => {
+    this.#hasOtherWriters = true;
+    throw error;
+  };
+
+  async #reject(receiptId: string): Promise<void> {
+    const stray = this.#strays.get(receiptId);
+    if (stray === undefined) return;
+    // Otherwise a repeat of the operation would be acknowledged from its receipt.
+    await this.#tail?.store.apply([stray.undo]);
+    this.#strays.delete(receiptId);
+    throw new StrayWrite(
+      `the handler wrote key 0x${bytesToHex(stray.key.subarray(0, SHOWN_KEY_BYTES))}, but every ` +
+        "entry of a change must lie in a range that its request was admitted to; in a hash " +
+        "keyspace, begin each key with context.position, or use cadastre/level",
+    );
+  }
+
+  #screen(change: LoggedChange): LoggedChange {
+    const { entries, namespace, receipt } = change;
+    const ranges = receipt && this.#byReceipt.get(receipt.id)?.ranges;
+    if (receipt === undefined || ranges === undefined) return change;
+    const stray = entries.find(({ key }) => !ranges.some(({ span }) => spanContains(span, key)));
+    if (stray === undefined) return change;
+    const undo = { namespace, entries: [], receipt: voidReceipt(receipt) };
+    this.#strays.set(receipt.id, { key: stray.key, undo });
+    return { ...change, receipt: undo.receipt };
+  }
+}
+
+function uses({ ranges }: Handler, range: KeyRange): boolean {
+  return ranges.some((one) => overlap(one, range));
+}
