@@ -1,4 +1,4 @@
-/** A hash keyspace with storage nodes of its own, each a process of node-program.ts, and a client. */
+/** A hash keyspace with its own storage nodes, each a process of node-program.ts, and a client. */
 
 import { Agent } from "node:http";
 import path from "node:path";

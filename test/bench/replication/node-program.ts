@@ -22,7 +22,7 @@ export interface NodePlace {
 export interface NodeSteps {
   /** Returns the process id. */
   readonly join: (place: NodePlace) => Promise<number>;
-  /** The bytes of keys and values that were applied since the last call, by the size of the value. */
+  /** The bytes of keys and values that were applied since the last call, by value size. */
   readonly takeReceived: () => Promise<ReadonlyMap<number, number>>;
   /** Hands the ranges over, and frees the port and the directory. */
   readonly leave: () => Promise<void>;
