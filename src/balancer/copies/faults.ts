@@ -18,7 +18,7 @@ export interface CopyFault {
 }
 
 /** Ranges with a missing copy that are examined in one keyspace, which bounds the time. */
-const EXAMINED_MAX = 10_000;
+export const EXAMINED_MAX = 10_000;
 const NAMED_MAX = 5;
 
 export function copyFaults(source: ViewSource): CopyFault[] {

@@ -74,6 +74,8 @@ class Draft implements CopyPlan {
   readonly #delayed = new Set<CopiedKeyspace>();
   #handOverCount: number;
   #comparisons = 0;
+  /** Moves that were put off for lack of a slot, in the present search. */
+  #crowdedCount = 0;
 
   constructor(copies: CopiesView) {
     const counts = new Map(copies.keyspaces.map(({ copyCounts, view }) => [view, copyCounts]));
@@ -111,6 +113,7 @@ class Draft implements CopyPlan {
     const couldStart: RangeFilter = (ownerId, listed) =>
       hasRoom(ownerId) &&
       open.some(({ nodeId }) => nodeId !== ownerId && listed.every((one) => one.nodeId !== nodeId));
+    this.#crowdedCount = 0;
     for (const range of open.length === 0 ? [] : keyspace.damaged(search, couldStart)) {
       if (!this.#spend(0)) return;
       for (const repair of repairsOf(this.#view, keyspace, range)) {
@@ -120,7 +123,7 @@ class Draft implements CopyPlan {
         this.#moveToBest(keyspace, intent, repair.waitMs > 0 ? returned : targets);
       }
       if (this.#planned.has(range.rangeId)) open = open.filter(({ nodeId }) => hasRoom(nodeId));
-      if (open.length === 0) return;
+      if (open.length === 0 || this.#crowdedCount >= COPY_TUNING.crowdedMax) return;
     }
   }
 
@@ -288,6 +291,7 @@ class Draft implements CopyPlan {
     const isSettling = range.move?.step === "settle" && cause !== "repair";
     if (isSettling || !this.#isIdle(range) || !hasSender(this.#view, range)) return false;
     const isFull = this.#slots.full(cause, senderId, to.nodeId) !== undefined;
+    if (isFull) this.#crowdedCount++;
     if (isFull || range.isDeletedAt(to.nodeId)) return false;
     this.transfers.push({ ...intent, keyspace: view.name, to });
     this.#planned.add(range.rangeId);

@@ -81,6 +81,8 @@ export const COPY_TUNING = {
   looksMax: 2_000,
   /** After so many copies that may go nowhere, balancing turns to the next node. */
   illegalMax: 32,
+  /** After so many ranges whose best target has no free slot, a repair waits for the next plan. */
+  crowdedMax: 8,
   /** What reading one range costs, in comparisons of nodes. */
   comparisonsPerLook: 20,
 } as const;

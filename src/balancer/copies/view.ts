@@ -136,7 +136,9 @@ class Ranges {
     // The lists include the copies that are being built.
     const built = moves.active.toValues().filter((move) => move.keyspaceId === keyspaceId);
     if (total - built.length >= copyCount * keyspace.ranges.size) return;
-    const matches = ({ owner, replicas }: RangeStatus): boolean => {
+    const matches = ({ acceptedEpoch, epoch, owner, replicas }: RangeStatus): boolean => {
+      const isBusy = acceptedEpoch !== epoch || replicas.some(({ inSync }) => !inSync);
+      if (isBusy && search !== "all") return false;
       let count = 0;
       for (const { inSync, nodeId } of replicas) if (inSync && usable.has(nodeId)) count++;
       return count < wanted && accepts(owner?.nodeId ?? "", replicas);

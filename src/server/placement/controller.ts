@@ -99,7 +99,7 @@ export class PlacementController {
 
   /**
    * Only a few moves run at a time, and that of a small range ends well within a tick. So during a
-   * repair the next plan follows the next change of a range.
+   * repair the next plan follows the end of a move.
    */
   #awaitSlots(): void {
     const moves = this.#shard.state.moves.active.toValues();
@@ -109,7 +109,7 @@ export class PlacementController {
       stop();
       this.#groups.timers.afterReading(() => {
         this.#awaitsSlots = false;
-        this.tick();
+        if (this.#shard.state.moves.active.size < moves.length) this.tick();
         if (!this.#isBusy && this.#shard.access.isLeader) this.#awaitSlots();
       });
     });

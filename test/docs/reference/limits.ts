@@ -1,5 +1,6 @@
 // The limits of the public API, from the constants that enforce them.
 
+import { EXAMINED_MAX } from "../../../src/balancer/copies/faults.ts";
 import { BUCKETS_MAX } from "../../../src/keys/composite/buckets.ts";
 import { DEPTH_MAX } from "../../../src/keys/composite/tuple.ts";
 import { PARTITIONS_MAX } from "../../../src/keys/partitions.ts";
@@ -44,6 +45,12 @@ export function apiLimits(): string {
     ["delay before a range is reassigned", duration(api.REASSIGN_MS_MAX)],
     ["ranges that one shard split takes", count(SPLIT_RANGES_MAX)],
     ["copies of a range", count(api.REPLICAS_MAX)],
+    ["in-sync copies that a write needs", "1 to the keyspace's number of copies"],
+    ["delay before a lost copy is rebuilt", duration(api.REPAIR_AFTER_MS_MAX)],
+    [
+      "ranges with missing copies that `status` examines",
+      `${count(EXAMINED_MAX)} per keyspace and shard`,
+    ],
     ["moves at a time", `${MOVE_LIMITS.cluster}, and ${MOVE_LIMITS.node} per storage node`],
     ["settling time of a move", duration(api.MOVE_SETTLE_MS_MAX)],
     ["timeout of a move", duration(api.MOVE_TIMEOUT_MS_MAX)],

@@ -21,7 +21,12 @@ let fleet: LocalFleet;
 beforeAll(async () => {
   cluster = await RealCluster.start(1);
   cadastre = connect(cluster.endpoints);
-  await cadastre.ensureKeyspace("kv", { kind: "range", replicas: 2, leaseMs: 4_000 });
+  await cadastre.ensureKeyspace("kv", {
+    kind: "range",
+    replicas: 2,
+    leaseMs: 4_000,
+    repairAfterMs: 0,
+  });
   fleet = new LocalFleet({ endpoints: cluster.endpoints, keyspace: "kv", folder: freshFolder() });
   const ports = await freePorts(IDS.length);
   await Promise.all(IDS.map((id, at) => fleet.start(id, there(ports[at]), `--zone=z${at}`)));
