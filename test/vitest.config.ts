@@ -41,6 +41,7 @@ const LONG_UNIT = tests(
   // Of great sizes or of many random histories.
   "backup/{copies,split-recover}",
   "cli/commands/grant",
+  "cli/move/large-repair",
   "client/routing/route-map",
   "fence/leases/{lease,renewal}-property",
   "importers/import-map",

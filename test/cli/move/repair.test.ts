@@ -1,6 +1,5 @@
 // The repair delay, the minimum of in-sync copies and failing stores, as the planner treats them.
 import { expect, test } from "vitest";
-import { COPY_TUNING } from "../../../src/balancer/copies/types.ts";
 import { Movers } from "./movers.ts";
 
 /** Each letter of `ids` is a node. */
@@ -166,18 +165,4 @@ test("ranges below their minimum get the move slots first", async () => {
   await movers.start("b");
   const { moves } = await movers.operator.json<{ moves: { keyspace: string }[] }>("move list");
   expect([...new Set(moves.map(({ keyspace }) => keyspace))]).toEqual(["safe"]);
-});
-
-test("more ranges than one plan looks at get their copies faster than ticks allow", async () => {
-  const count = COPY_TUNING.looksMax + 100;
-  const movers = await cluster(`--kind hash --partitions ${count} --replicas 2`, "a");
-  await movers.operator.must("keyspace update kv --placement manual --repair-after 0s");
-  const layouts = async (ms: number) => [...new Set((await layoutAfter(movers, ms)).split(" "))];
-  // Eight moves in each tick of 50 ms would take 13 s.
-  await movers.start("b");
-  expect(await layouts(2_000)).toEqual(["a:ab"]);
-  movers.isIdle = true;
-  await movers.kill("b");
-  await movers.start("c");
-  expect(await layouts(9_000)).toEqual(["a:ac"]);
 });
