@@ -124,7 +124,7 @@ function partsOf(options: SimOptions): SimOptions[] {
 function reportCoverage(options: SimOptions, { coverage, seeds }: Tally): boolean {
   const { profile } = options;
   const words = Object.entries(coverage).map(([what, count]) => `${what} ${count}`);
-  say(`coverage: ${(profile ? words.toSorted() : words).join(", ")}`);
+  say(`coverage: ${(profile ? words.toSorted((a, b) => a.localeCompare(b)) : words).join(", ")}`);
   if (profile !== undefined && profile !== "data") return true;
   const enough = profile ? COVERING_DATA_SEEDS : COVERING_SEEDS;
   if (seeds < enough) {

@@ -31,6 +31,17 @@ export function notWhole(world: DataWorld, load: Load): string | undefined {
   return undefined;
 }
 
+/** Holds during faults too. Later writes would hide a stale value before the copies are at rest. */
+export function checkMembers(world: DataWorld, load: Load): void {
+  world.map.check();
+  for (const range of world.map.rangesOf(load.keyspace.name)) {
+    for (const { inSync, nodeId } of range.replicas) {
+      const wrong = inSync && nodeId !== world.damagedId ? load.wrongOn(nodeId, range) : undefined;
+      if (wrong !== undefined) must(false, WRITES_KEPT, `${wrong}, in ${describeRange(range)}`);
+    }
+  }
+}
+
 /** Names a node that has data of a range without being one of its in-sync copies. */
 export function orphanOf(world: DataWorld, load: Load): string | undefined {
   for (const range of world.map.rangesOf(load.keyspace.name)) {

@@ -72,8 +72,9 @@ export class Disk {
   openDirectory(): NodeData {
     const countStart = (): void => this.#edit("directory", () => this.#startCount++);
     countStart();
+    const hex = Buffer.from(this.#id).toString("hex");
     return {
-      dataUuid: `00000000-0000-4000-8000-${Buffer.from(this.#id).toString("hex").padStart(12, "0")}`,
+      dataUuid: `00000000-0000-4000-8000-${hex.padStart(12, "0")}`,
       start: {
         bootId: `boot-${this.boots}`,
         lockFile: "0:1",

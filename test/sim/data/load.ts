@@ -119,7 +119,7 @@ export class Load {
         must(
           epoch > before || (epoch === before && run.nodeId === last.nodeId),
           ONE_WRITER,
-          `${run.nodeId} wrote to ${scope} under epoch ${epoch}, after ${last.nodeId} under ${before}`,
+          `${run.nodeId} wrote to ${scope} in epoch ${epoch}, after ${last.nodeId} in ${before}`,
         );
         latest.set(scope, run);
       }

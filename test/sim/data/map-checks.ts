@@ -5,15 +5,25 @@
 
 import type { GroupId } from "../../../src/base/brands.ts";
 import { utf8ToBytes } from "../../../src/base/bytes.ts";
+import type { Cadastre, StorageNode } from "../../../src/index.ts";
 import type { ShardState } from "../../../src/machine/shard/state.ts";
 import type { RangeRecord } from "../../../src/machine/shard/types.ts";
 import type { Descriptor } from "../../../src/wire/api.ts";
 import { must } from "../must.ts";
-import { show } from "./events.ts";
+import type { VirtualCluster } from "../virtual-cluster.ts";
+import { type Events, show } from "./events.ts";
 import { KEYS, KEYSPACE, PLAIN } from "./layout.ts";
-import { rejectionOf } from "./operations.ts";
 import { EPOCHS_RISE, MIN_IN_SYNC, ONE_GROUP, ONE_OWNER, WATCH } from "./properties.ts";
-import type { DataWorld } from "./world.ts";
+import { rejectionOf } from "./rejection.ts";
+
+interface Surroundings {
+  readonly cadastre: Cadastre;
+  readonly cluster: VirtualCluster;
+  readonly events: Events;
+  readonly lostIds: ReadonlySet<string>;
+  readonly options: { readonly minInSync?: number };
+  readonly processes: ReadonlyMap<string, { readonly node: StorageNode | undefined }>;
+}
 
 export class MapChecks {
   /** The furthest state that each shard has had on any server, also one that has died since. */
@@ -26,11 +36,11 @@ export class MapChecks {
   /** The latest line of the trace about each range and move. */
   readonly #told = new Map<string, string>();
   readonly #toldRevisions = new Map<GroupId, number>();
-  readonly #world: DataWorld;
+  readonly #world: Surroundings;
   #restores = 0;
   laterSnapshots = 0;
 
-  constructor(world: DataWorld) {
+  constructor(world: Surroundings) {
     this.#world = world;
   }
 
@@ -165,8 +175,9 @@ export function describeRange(range: RangeRecord): string {
   const { acceptedEpoch, endKey, epoch, owner, rangeId, replicas, startKey, successor } = range;
   const copies = replicas.map(({ inSync, nodeId }) => (inSync ? nodeId : `${nodeId}?`));
   return (
-    `range ${rangeId} [${show(startKey)}, ${show(endKey ?? "end")}) of keyspace ${range.keyspaceId}` +
-    `: owner ${owner?.nodeId ?? "none"}, epoch ${epoch}${acceptedEpoch === epoch ? "" : "?"}` +
+    `range ${rangeId} [${show(startKey)}, ${show(endKey ?? "end")})` +
+    ` of keyspace ${range.keyspaceId}: owner ${owner?.nodeId ?? "none"}` +
+    `, epoch ${epoch}${acceptedEpoch === epoch ? "" : "?"}` +
     `, copies ${show(copies)}${successor ? `, successor ${successor.nodeId}` : ""}`
   );
 }

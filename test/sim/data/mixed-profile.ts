@@ -6,12 +6,13 @@
 
 import { Prng } from "../../../src/base/prng.ts";
 import { there } from "../../there.ts";
-import { checkAtRest, notPurged, notWhole, orphanOf } from "./copy-checks.ts";
+import { checkAtRest, checkMembers, notPurged, notWhole, orphanOf } from "./copy-checks.ts";
 import { DISK_FAULTS, type Fault, FAULTS } from "./faults.ts";
 import { BOUNDS, KEYS, KEYSPACE, LEASE_MS, NODE_IDS, SCRATCH } from "./layout.ts";
 import { MISHAPS } from "./links.ts";
 import { Load } from "./load.ts";
-import { backUp, insist, OPERATIONS, rejectionOf, restoreFrom } from "./operations.ts";
+import { backUp, insist, OPERATIONS, restoreFrom } from "./operations.ts";
+import { rejectionOf } from "./rejection.ts";
 import type { DataWorld, Profile } from "./world.ts";
 
 const ROUNDS = 5;
@@ -77,6 +78,7 @@ class MixedRun {
     await this.#untilWhole();
     const clients = Promise.all(KEYS.map((key) => this.#keepCalling(key)));
     pacer.inBackground(clients);
+    pacer.inBackground(this.#keepChecking());
     for (let round = 0; round < ROUNDS; round++) await this.#round();
     this.#isOver = true;
     world.events.say("all faults have healed");
@@ -203,6 +205,13 @@ class MixedRun {
     await this.#loads.get(SCRATCH)?.routes.close();
     await insist(world, async () => (load.routes = await world.cadastre.routes(SCRATCH)));
     this.#loads.set(SCRATCH, load);
+  }
+
+  async #keepChecking(): Promise<void> {
+    while (!this.#isOver) {
+      checkMembers(this.#world, there(this.#loads.get(KEYSPACE)));
+      await this.#world.pass(200);
+    }
   }
 
   /** After a call that it has given up, a client tends to stay with the key. */

@@ -1,24 +1,13 @@
 /** What operators do in the data simulation. The cluster may reject any of it. */
 
 import { type Bytes, concatBytes, utf8ToBytes } from "../../../src/base/bytes.ts";
-import { CoordinationError } from "../../../src/client/errors.ts";
 import { expectedOf } from "../../../src/client/expected-range.ts";
 import type { Descriptor } from "../../../src/wire/api.ts";
 import { CALL, ONE, restore } from "../../backup/support.ts";
 import { BOUNDS, KEYS, KEYSPACE, LEASE_MS, PLAIN } from "./layout.ts";
 import { SERVERS } from "./links.ts";
+import { rejectionOf } from "./rejection.ts";
 import type { DataWorld } from "./world.ts";
-
-/** Resolves with the cluster's rejection, or with undefined if the call succeeded. */
-export async function rejectionOf(call: Promise<unknown>): Promise<CoordinationError | undefined> {
-  try {
-    await call;
-    return undefined;
-  } catch (error) {
-    if (!(error instanceof CoordinationError) || error.reason === "INTERNAL") throw error;
-    return error;
-  }
-}
 
 /** Repeats a call until it succeeds, or is rejected for a reason that means it is done. */
 export async function insist(
@@ -98,22 +87,20 @@ export const OPERATIONS: Readonly<
     await world.cadastre.client.moves.abortMove(started);
   },
   reversal: async (world, key) => {
-    const started = await move(world, key, { settleMs: 3_000 });
+    const started = await move(world, key, { toNodeId: strangerTo(world, key), settleMs: 3_000 });
     await world.pass(world.between(500, 2_500));
     await world.cadastre.client.moves.reverseMove(started);
   },
   // The sender of the last copy has an earlier tenure in its log, and its link keeps breaking.
   "move there, back and on": async (world, key) => {
     const [first = "", second = strangerTo(world, key)] = world.holdersOf(key);
-    for (const toNodeId of [second, first]) {
-      await move(world, key, { toNodeId });
-      await world.pass(1_500);
-    }
-    const toNodeId = strangerTo(world, key);
-    await move(world, key, { toNodeId });
-    const noise = { nodeIds: [toNodeId], mishap: "reset", share: 0.1 } as const;
+    await bringTo(world, key, second);
+    await world.pass(1_500);
+    await bringTo(world, key, first);
+    const third = strangerTo(world, key);
+    const noise = { nodeIds: [third], mishap: "reset", share: 0.15 } as const;
     world.links.noises.add(noise);
-    await world.pass(1_000);
+    await bringTo(world, key, third);
     world.links.noises.delete(noise);
   },
   "range split or merge": async (world, key) => {
@@ -136,6 +123,15 @@ export const OPERATIONS: Readonly<
     }
   },
 };
+
+/** Keeps asking for a move until the node owns the key, for six seconds at most. */
+async function bringTo(world: DataWorld, key: string, toNodeId: string): Promise<void> {
+  const endMs = world.nowMs + 6_000;
+  while (world.holdersOf(key)[0] !== toNodeId && world.nowMs < endMs) {
+    await rejectionOf(move(world, key, { toNodeId }));
+    await world.pass(200);
+  }
+}
 
 function strangerTo(world: DataWorld, key: string): string {
   const strangers = world.nodeIds.filter((id) => !world.holdersOf(key).includes(id));

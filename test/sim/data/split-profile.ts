@@ -13,9 +13,10 @@ import { checkAtRest } from "./copy-checks.ts";
 import { BOUNDS, KEYS, KEYSPACE, LEASE_MS, NODE_IDS, PLAIN } from "./layout.ts";
 import { Load } from "./load.ts";
 import type { MapChecks } from "./map-checks.ts";
-import { handOver, lookUp, move, moveShard, rejectionOf, reshape } from "./operations.ts";
+import { handOver, lookUp, move, moveShard, reshape } from "./operations.ts";
 import type { Pacer } from "./pacer.ts";
 import { SPLIT_ENDS, UNNOTICED } from "./properties.ts";
+import { rejectionOf } from "./rejection.ts";
 import type { DataWorld, Profile } from "./world.ts";
 
 const SPLITS = 3;
