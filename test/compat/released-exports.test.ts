@@ -1,6 +1,13 @@
 // Every released export is still there, and a program typed against it still compiles.
 import { spawnSync } from "node:child_process";
-import { mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import {
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import path from "node:path";
 import { afterAll, expect, test } from "vitest";
 import { cleanUp, freshFolder } from "../integration/cli/processes.ts";
@@ -12,7 +19,10 @@ const INPUTS = /(Options|Input|Request)$|^(Clock|Timers|MapStore|EpochMemory|Clo
 /** Options whose values callers get from the library itself, so they grow with it. */
 const LIBRARY_MADE = '"client" | "channels"';
 /** Unions that callers only read, and that may gain members. */
-const OPEN_UNIONS: Readonly<Record<string, string>> = { "storage/errors": "StorageErrorCode" };
+const OPEN_UNIONS: Readonly<Record<string, string>> = {
+  "storage/errors": "StorageErrorCode",
+  "mover/messages": "Request",
+};
 const FIRST_SERVICES = ["directory", "ownership", "keyspaces", "cluster"];
 const SERVICES = { "0.1.0": FIRST_SERVICES, "0.2.0": [...FIRST_SERVICES, "moves"] };
 
@@ -77,9 +87,10 @@ function copyDeclarations({ root }: Build, target: string): void {
   }
 }
 
-/** Adds today's members to a released union. */
+/** Adds today's members to a union, if the release has it. */
 function widen(folder: string, file: string, name: string): void {
   const old = path.join(folder, "old", `${file}.d.ts`);
+  if (!existsSync(old)) return;
   const today = JSON.stringify(path.join(folder, "today", `${file}.js`));
   const text = readFileSync(old, "utf8");
   writeFileSync(old, text.replace(`type ${name} =`, `$& import(${today}).${name} |`));
