@@ -54,7 +54,7 @@ export interface KeyspaceOptions extends PlacementSettings {
   readonly replicas?: number | undefined;
   /**
    * Writes are refused while a range has fewer in-sync copies than this. At most `replicas`; use 2
-   * with three replicas. Default: 1.
+   * with three replicas. An existing keyspace must have at least this value. Default: 1.
    */
   readonly minInSync?: number | undefined;
   /**
@@ -141,7 +141,13 @@ function checked(record: KeyspaceRecord, options: KeyspaceOptions): KeyspaceReco
         "change the option, or use another name",
     );
   }
-  return record;
+  const { minInSync = 1, name } = record;
+  if (minInSync >= (options.minInSync ?? 1)) return record;
+  throw localError(
+    "ALREADY_EXISTS",
+    `keyspace ${name} exists with minInSync ${minInSync}; raise it with ` +
+      `\`cadastre keyspace update ${name} --min-in-sync ${options.minInSync}\``,
+  );
 }
 
 /** Another process has created the keyspace first. */

@@ -49,6 +49,8 @@ test("a raised minimum reaches a running owner", async () => {
   const world = await MoverWorld.start("ab", { replicas: 2 });
   await world.kill("b");
   await world.append("apple", "1");
+  const ensured = world.cadastre.ensureKeyspace("kv", { replicas: 2, minInSync: 2 });
+  await expect(ensured).rejects.toThrow("keyspace update kv --min-in-sync 2");
   await world.cadastre.client.keyspaces.updateKeyspace({ keyspace: "kv", minInSync: 2 });
   await world.pass(1_100);
   await expect(world.append("apple", "2", { deadlineMs: 3_000 })).rejects.toThrow("--min-in-sync");

@@ -22,7 +22,7 @@ test.each(
     ["old", "empty"].flatMap((state) => [1, 2].map((minInSync) => ({ id, state, minInSync }))),
   ),
 )(
-  "after a power cut, $id starts first with an $state store and nothing is lost (minimum $minInSync)",
+  "after a power cut, $id starts first with an $state store and loses nothing (minimum $minInSync)",
   async ({ id, minInSync, state }) => {
     const world = await MoverWorld.start("abc", { replicas: 3, minInSync });
     await world.append("apple", "1");
