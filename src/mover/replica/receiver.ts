@@ -211,14 +211,23 @@ export class Receiver {
     const known =
       batch.isComplete && catchUp?.isLog !== false ? this.#copyOf(session, span) : undefined;
     const isSame = changes.length === 0 && isSameState(known?.version, version);
-    const step = known &&
-      !isSame && { before: known.version, after: version, previous: known.trail };
+    let trail = known?.trail;
+    if (known !== undefined && !isSame) {
+      const touched = touchedBy(changes);
+      trail = trails.keep({ before: known.version, after: version, touched, previous: trail });
+    }
+    // Every live batch comes here, so this avoids the cost of spreading an object.
     const holding: Holding = {
-      ...holdingOf(session, span, batch.isComplete ? "copy" : "partial"),
+      keyspace: session.keyspace,
+      namespace: session.namespace,
+      span,
+      role: batch.isComplete ? "copy" : "partial",
+      epoch,
+      copyId,
       version,
       nextKey,
       forks: session.forks,
-      trail: step ? trails.keep({ ...step, touched: touchedBy(changes) }) : known?.trail,
+      trail,
       verifiedAt: session.wasLevel ? session.descriptor.descriptorRevision : known?.verifiedAt,
     };
     const isStored = isSame && known?.copyId === copyId && known.epoch === epoch;
