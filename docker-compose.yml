@@ -1,5 +1,5 @@
-# The whole product on one machine, with TLS: three servers, a router, three storage nodes that
-# replicate values, and Prometheus at http://127.0.0.1:9090. It is for trying things out: every
+# The whole product on one machine, with TLS: three servers, a router, three storage nodes with
+# their shared store, and Prometheus at http://127.0.0.1:9090. It is for trying things out: every
 # container can read every key.
 #   docker compose up --build
 #   docker compose exec cadastre-1 cadastre status
@@ -68,6 +68,7 @@ x-node: &node
   <<: *cadastre
   depends_on:
     keyspace: { condition: service_completed_successfully }
+    store-1: { condition: service_started }
 
 services:
   certs:
@@ -126,13 +127,17 @@ services:
     depends_on:
       cadastre-1: { condition: service_healthy }
     restart: "no"
-    command: keyspace create demo --kind hash --partitions 12 --placement auto --replicas 3 --min-in-sync 2 --timeout 30s
+    command: keyspace create demo --kind hash --partitions 12 --placement auto --data shared --timeout 30s
     volumes: ["tls:/etc/cadastre/tls:ro"]
     environment: *admin
 
+  store-1:
+    <<: *cadastre
+    command: demo store --listen store-1:7600 --data-dir /var/lib/cadastre
+    volumes: ["store-data:/var/lib/cadastre"]
   node-1:
     <<: *node
-    command: demo node n1 --listen node-1:7600 --data-dir /var/lib/cadastre
+    command: demo node n1 --listen node-1:7600 --store store-1:7600 --data-dir /var/lib/cadastre
     volumes: ["n1-data:/var/lib/cadastre", "tls:/etc/cadastre/tls:ro"]
     environment:
       <<: *client
@@ -140,7 +145,7 @@ services:
       CADASTRE_TLS_KEY: /etc/cadastre/tls/n1-key.pem
   node-2:
     <<: *node
-    command: demo node n2 --listen node-2:7600 --data-dir /var/lib/cadastre
+    command: demo node n2 --listen node-2:7600 --store store-1:7600 --data-dir /var/lib/cadastre
     volumes: ["n2-data:/var/lib/cadastre", "tls:/etc/cadastre/tls:ro"]
     environment:
       <<: *client
@@ -148,7 +153,7 @@ services:
       CADASTRE_TLS_KEY: /etc/cadastre/tls/n2-key.pem
   node-3:
     <<: *node
-    command: demo node n3 --listen node-3:7600 --data-dir /var/lib/cadastre
+    command: demo node n3 --listen node-3:7600 --store store-1:7600 --data-dir /var/lib/cadastre
     volumes: ["n3-data:/var/lib/cadastre", "tls:/etc/cadastre/tls:ro"]
     environment:
       <<: *client
@@ -171,6 +176,7 @@ volumes:
   data-1: {}
   data-2: {}
   data-3: {}
+  store-data: {}
   n1-data: {}
   n2-data: {}
   n3-data: {}
