@@ -134,7 +134,7 @@ export class Feed {
     for (const change of changes) this.#heldBack.push(change);
     this.#heldBackBytes += bytes;
     this.#isComplete ||= isLevel;
-    if (isLevel || this.#mode === "log" || !this.#isComplete) {
+    if (isLevel || this.#mode === "log" || (!this.#isComplete && changes.length > 0)) {
       // A copy that breaks off before its first page starts over, because its lists are gone.
       const hasLists = this.#receipts.length + this.#keys.length > 0;
       await this.#send(hasLists ? range.span.startKey : this.#nextKey, isLevel);

@@ -20,6 +20,7 @@ import {
 } from "../range-mover.ts";
 import { SpanIndex } from "../span-index.ts";
 import { keepIfPassedOver } from "../store/kept-copies.ts";
+import { isEmpty } from "../store/reading.ts";
 import { touchedBy } from "../store/trail.ts";
 import { type Fork, isSameState } from "../version.ts";
 import { answer } from "./answers.ts";
@@ -191,7 +192,9 @@ export class Receiver {
     const [store, { namespace, span }] = [this.#store, session];
     session.currentAtMs = -Infinity;
     session.wasLevel = false;
-    await this.#with.holdings.write(holdingOf(session, span, "dropping"));
+    const { holdings } = this.#with;
+    if (holdings.overlapping(session).length === 0 && (await isEmpty(store, session))) return;
+    await holdings.write(holdingOf(session, span, "dropping"));
     await store.drop({ namespace, span });
   }
 
