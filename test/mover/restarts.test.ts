@@ -192,3 +192,17 @@ test("a copy whose deletion was ordered is kept if it has become the last one", 
   await world.until(() => world.contents("a")["apple"] === undefined);
   expect(await world.findings()).toEqual(["a keptCopy"]);
 });
+
+test("a deleted copy that an old image brings back is reported, and never served", async () => {
+  const world = await MoverWorld.start("ab");
+  await world.append("apple", "1");
+  const image = world.imageOf("a");
+  await world.move("b");
+  await world.append("apple", "2");
+  await world.kill("a");
+  await world.startFrom("a", image);
+  await world.pass(200);
+  expect(await world.findings()).toEqual(["a dataWithoutRight"]);
+  await world.move("a");
+  expect(await world.read("apple")).toEqual({ nodeId: "a", value: "12" });
+});

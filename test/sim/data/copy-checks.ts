@@ -46,7 +46,7 @@ export function checkMembers(world: DataWorld, load: Load): void {
 export function orphanOf(world: DataWorld, load: Load): string | undefined {
   for (const range of world.map.rangesOf(load.keyspace.name)) {
     const strangers = world.nodeIds.filter((id) => !inSyncOf(range).includes(id));
-    const id = strangers.find((one) => entriesOn(world, one, load, range).length > 0);
+    const id = strangers.find((one) => hasLeftovers(world, one, load, range));
     if (id !== undefined) return `${id} has orphaned data of ${describeRange(range)}`;
   }
   return undefined;
@@ -54,7 +54,7 @@ export function orphanOf(world: DataWorld, load: Load): string | undefined {
 
 /** Names a node that has any data of a keyspace that was deleted with `purgeData`. */
 export function notPurged(world: DataWorld, load: Load): string | undefined {
-  const id = world.nodeIds.find((one) => entriesOn(world, one, load).length > 0);
+  const id = world.nodeIds.find((one) => hasLeftovers(world, one, load));
   return id && `${id} has data of the purged ${load.namespace}`;
 }
 
@@ -107,6 +107,14 @@ async function checkReceipts(world: DataWorld, load: Load, range: RangeRecord): 
       `receipt ${id} of ${show(key)} is ${results} in ${describeRange(range)}`,
     );
   }
+}
+
+/** Data that a rollback has brought back after its deletion is left to `range check`. */
+function hasLeftovers(world: DataWorld, id: string, load: Load, span?: Span): boolean {
+  const revived = world.diskOf(id).revived.filter(({ namespace }) => namespace === load.namespace);
+  return entriesOn(world, id, load, span).some(
+    ({ key }) => !revived.some((range) => spanContains(range.span, key)),
+  );
 }
 
 function entriesOn(world: DataWorld, id: string, { namespace }: Load, span?: Span): Entry[] {

@@ -6,7 +6,7 @@
 import type { Prng } from "../../../src/base/prng.ts";
 import { EpochMap } from "../../../src/fence/epochs/epoch-map.ts";
 import type { NodeData } from "../../../src/fence/stores/node-data.ts";
-import type { Change, RangeMover } from "../../../src/mover/range-mover.ts";
+import type { Change, DataRange, RangeMover } from "../../../src/mover/range-mover.ts";
 import { MemoryStore } from "../../../src/testing/mover/memory-store.ts";
 import type { ProcessClock } from "../../../src/testing/process-clock.ts";
 import { type Events, show } from "./events.ts";
@@ -46,6 +46,9 @@ export class Disk {
   slowMs = 0;
   /** A process cannot prove that its predecessor has ended if the machine has booted since. */
   boots = 0;
+  /** Ranges whose deletion a rollback has undone. The cluster cannot know that they are back. */
+  readonly revived: DataRange[] = [];
+  readonly #drops: { readonly atMs: number; readonly range: DataRange }[] = [];
   readonly #id: string;
   readonly #world: Surroundings;
   readonly #options: DiskOptions;
@@ -63,6 +66,8 @@ export class Disk {
   /** Forgets what was written to these parts from `toMs` on. The node must be stopped. */
   rollBack(toMs: number, parts: readonly Edit["part"][]): void {
     this.#journal = this.#journal.filter(({ atMs, part }) => atMs < toMs || !parts.includes(part));
+    for (const { atMs, range } of this.#drops)
+      if (toMs > 0 && atMs >= toMs) this.revived.push(range);
     this.store = new MemoryStore(this.#options);
     this.#epochs = new EpochMap();
     this.#startCount = 0;
@@ -105,7 +110,11 @@ export class Disk {
         read((store) => store.changes(range, after, Math.min(maxBytes, 2 * pageBytes))),
       apply: (changes) =>
         read(async () => this.#change("applies", changes, () => this.store.apply(changes))),
-      drop: (range) => read(async () => this.#change("drops", range, () => this.store.drop(range))),
+      drop: (range) =>
+        read(async () => {
+          this.#change("drops", range, () => this.store.drop(range));
+          this.#drops.push({ atMs: this.#world.nowMs, range });
+        }),
       receipt: (id) => read((store) => store.receipt(id)),
       sizeBytes: (range) => read((store) => store.sizeBytes(range)),
     };
