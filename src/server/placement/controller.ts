@@ -99,9 +99,9 @@ export class PlacementController {
 
   /**
    * Only a few moves run at a time, and that of a small range ends well within a tick. So during a
-   * repair the next plan follows the end of a move.
+   * repair the next plan follows when half of them have ended, and its moves share their syncs.
    */
-  #awaitSlots(): void {
+  #awaitSlots(startedCount = this.#shard.state.moves.active.size): void {
     const moves = this.#shard.state.moves.active.toValues();
     if (this.#awaitsSlots || !moves.some(({ cause }) => cause === "repair")) return;
     this.#awaitsSlots = true;
@@ -109,8 +109,8 @@ export class PlacementController {
       stop();
       this.#groups.timers.afterReading(() => {
         this.#awaitsSlots = false;
-        if (this.#shard.state.moves.active.size < moves.length) this.tick();
-        if (!this.#isBusy && this.#shard.access.isLeader) this.#awaitSlots();
+        if (this.#shard.state.moves.active.size <= startedCount / 2) this.tick();
+        else if (!this.#isBusy && this.#shard.access.isLeader) this.#awaitSlots(startedCount);
       });
     });
   }
