@@ -252,6 +252,7 @@ export class LeaseModel {
       case "recordFindings":
       case "reportCopies":
       case "reportEpochs":
+      case "reportClaims":
       case "resumeGrants":
       case "startCheck":
       case "sealSpan":
