@@ -132,6 +132,12 @@ test.each([
     ];
     await world.store("c").apply([{ namespace: "kv", entries }]);
     expect([await world.findings(), await world.findings(true)]).toEqual([[], ["c dataDiffers"]]);
+    // The manual's remedy for a cluster without a spare node.
+    await world.kill("c");
+    world.stores.delete("c");
+    await world.start("c");
+    await world.pass(3_000);
+    expect([await world.members(), await world.findings(true)]).toEqual(["abc", []]);
     await load.stop();
   },
 );

@@ -201,5 +201,5 @@ test("a replica that has lost its store does not serve the range when it is gran
   const warnings: string[] = [];
   (await world.start("b")).on("warning", ({ message }) => warnings.push(message));
   await expect(world.read("apple", { deadlineMs: 8_000 })).rejects.toThrow("no owner served it");
-  expect(there(warnings[0])).toContain("cannot serve a range");
+  expect(there(warnings[0])).toMatch(/cannot serve a range.*an in-sync replica takes it over/);
 });

@@ -28,11 +28,13 @@ interface CheckOptions {
 const COPY_FINDINGS: Readonly<Record<string, readonly [cell: string, advice: string]>> = {
   dataDiffers: [
     "its data differs from the owner's",
-    "Find out which copy is right. `cadastre move start --from NODE` replaces a replica.",
+    "Find out which copy is right. `cadastre move start --from NODE` replaces a replica; without " +
+      "a spare node, restart its node with an empty store (see docs/moves.md).",
   ],
   dataUnchecked: [
     "its data was not compared",
-    "A copy is compared only if its node and the owner run 0.3.0 or later and reach each other.",
+    "A copy is compared only if its range keeps its owner meanwhile, and both nodes run 0.3.0 or " +
+      "later and reach each other. Run the check again.",
   ],
   keptCopy: [
     "a copy was set aside",
@@ -143,7 +145,8 @@ function reportLines(context: CliContext, nodes: readonly NodeCheck[], kindOf: K
   const kinds = new Set(nodes.flatMap(({ findings }) => findings.map(({ kind }) => kind)));
   const total = nodes.reduce((sum, { findingCount }) => sum + findingCount, 0);
   const checked = countText(nodes.filter(({ state }) => state === "reported").length, "node");
-  const found = total === 0 ? "no differences" : countText(total, "difference");
+  const noun = kinds.has("dataUnchecked") ? "finding" : "difference";
+  const found = total === 0 ? "no differences" : countText(total, noun);
   const shown = total > rows.length ? ` The first ${rows.length} are shown.` : "";
   return [
     ...(rows.length === 0 ? [] : tableLines(COLUMNS, rows, context.options)),

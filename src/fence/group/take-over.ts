@@ -90,10 +90,14 @@ export class TakeOver {
     const lowest = copies?.provenEpoch?.(record) ?? epochs.lowWater(keyspace, span);
     if (lowest >= record.mustHoldEpoch) return undefined;
     const known = lowest === 0 ? "does not know all of it" : `knows it up to epoch ${lowest} only`;
+    const hasReplica = record.descriptor.replicas.filter(({ inSync }) => inSync).length > 1;
+    const remedy = hasReplica
+      ? "an in-sync replica takes it over, so make sure that one is running"
+      : "grant it to a node that has its data, or accept the loss with " +
+        `\`cadastre node re-onboard ${owner.nodeId}\``;
     return (
       `range ${rangeId} was served under epoch ${record.mustHoldEpoch} before, and this node ` +
-      `${known}: grant it to a node that has its data, or accept the loss with \`cadastre ` +
-      `node re-onboard ${owner.nodeId}\``
+      `${known}: ${remedy}`
     );
   }
 
