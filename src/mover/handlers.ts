@@ -84,9 +84,9 @@ export class Handlers {
     }
   }
 
-  readonly #onUnseenWrites = (error: unknown): never => {
-    this.#hasOtherWriters = true;
-    throw error;
+  /** Tries once more, and never throws: the operation would be forgotten, and could run twice. */
+  readonly #onUnseenWrites = async (): Promise<void> => {
+    await this.#tail?.pull().catch(() => (this.#hasOtherWriters = true));
   };
 
   async #reject(receiptId: string): Promise<void> {

@@ -257,3 +257,14 @@ test("an owner's crash with one write in flight to a cold range keeps its replic
   await world.read("apple");
   expect(await world.members("apple")).toBe("abc");
 });
+
+test("a handler without a receipt runs once although the log cannot be read after it", async () => {
+  const world = await MoverWorld.start("ab", { replicas: 2 });
+  const claim = await world.claim();
+  let runs = 0;
+  const handler = (): void => {
+    if (runs++ === 0) vi.spyOn(world.store("a"), "changes").mockRejectedValueOnce(new Error("EIO"));
+  };
+  await world.node("a").run(claim, handler);
+  expect([(await world.node("a").run(claim, handler)).ok, runs]).toEqual([true, 1]);
+});
