@@ -214,3 +214,21 @@ test("new features are rejected by name until every server supports them", async
     error: { message: "server 4 does not support cluster version 4; upgrade it" },
   });
 });
+
+test("a call that names the keyspace's id is never told NOT_FOUND while it is deleted", async () => {
+  const placed = await Placed.with([], {}, { peerDelayMs: 3 });
+  const { client, cluster } = placed;
+  const { keyspaceId } = there((await placed.run(client.keyspaces.listKeyspaces({}))).keyspaces[0]);
+  const calls = [];
+  for (let ms = 0; ms < 300; ms++) {
+    for (const id of cluster.ids) {
+      calls.push(
+        services(cluster, id).keyspaces.deleteKeyspace({ keyspace: "kv", keyspaceId }, WAIT),
+      );
+    }
+    await placed.pass(1);
+  }
+  const answers = await cluster.result(Promise.all(calls));
+  expect(answers.map((one) => one.ok || one.error.reason)).not.toContain("NOT_FOUND");
+  expect(answers.at(-1)).toMatchObject({ value: { deleted: true } });
+});

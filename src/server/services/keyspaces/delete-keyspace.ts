@@ -33,9 +33,10 @@ export async function deleteKeyspace(
     ok({ header: headerOf(groups, groups.root.group), keyspaceId, deleted, waitMs });
   const meantId = request.keyspaceId;
   const namedId = groups.rootState.keyspaceIds.get(request.keyspace);
+  const place = await findKeyspace(groups, request.keyspace, context.timeoutMs);
+  // This comes after the search, because the deletion may end while that reads the root.
   if (meantId !== undefined && !groups.rootState.keyspaces.has(meantId))
     return answer(meantId, true);
-  const place = await findKeyspace(groups, request.keyspace, context.timeoutMs);
   if (!place.ok) return place;
   const { keyspaceId } = place.value;
   if (keyspaceId !== (meantId ?? namedId)) {
