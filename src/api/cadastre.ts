@@ -4,6 +4,8 @@
  */
 
 import type { Client } from "../client/client.ts";
+import { untilAvailable, type WaitOptions } from "../client/until-available.ts";
+import { linkAborts } from "../client/wait.ts";
 import type { KeyspaceRecord } from "../wire/api.ts";
 import { ensureKeyspace, type KeyspaceOptions } from "./ensure-keyspace.ts";
 import { checkLimits, localError } from "./errors.ts";
@@ -22,6 +24,7 @@ export class Cadastre {
   readonly #host: Host;
   /** Includes the nodes that are still joining. */
   readonly #nodes = new Set<Promise<StorageNode>>();
+  readonly #closed = new AbortController();
   #closing: Promise<void> | undefined;
 
   constructor(host: Host) {
@@ -33,9 +36,19 @@ export class Cadastre {
    * Creates the keyspace unless it exists. Every process may call it at every start, also at the
    * same time. Throws ALREADY_EXISTS if it exists with another kind, hash function, data or mode.
    */
-  async ensureKeyspace(name: string, options: KeyspaceOptions = {}): Promise<KeyspaceRecord> {
+  async ensureKeyspace(
+    name: string,
+    options: KeyspaceOptions & WaitOptions = {},
+  ): Promise<KeyspaceRecord> {
     this.#checkOpen();
-    return ensureKeyspace(this.#host, name, options);
+    const { timers } = this.#host;
+    return this.#waiting(options, (signal) =>
+      untilAvailable(() => ensureKeyspace(this.#host, name, options, signal), {
+        ...options,
+        signal,
+        timers,
+      }),
+    );
   }
 
   /**
@@ -45,7 +58,9 @@ export class Cadastre {
   async join(options: JoinOptions): Promise<StorageNode> {
     this.#checkOpen();
     const forget = (): void => void this.#nodes.delete(joining);
-    const joining = StorageNode.join(this.#host, options, forget);
+    const joining = this.#waiting(options, (signal) =>
+      StorageNode.join(this.#host, { ...options, signal }, forget),
+    );
     this.#nodes.add(joining);
     joining.catch(forget);
     return joining;
@@ -67,9 +82,19 @@ export class Cadastre {
   }
 
   async #close(): Promise<void> {
+    this.#closed.abort();
     await Promise.allSettled([...this.#nodes].map(async (node) => (await node).leave()));
     this.client.close();
     this.#host.agent.destroy();
+  }
+
+  /** `close` ends a wait for the cluster. Once the call has returned, its signal never aborts. */
+  #waiting<T>(
+    { signal, wait }: WaitOptions,
+    call: (signal: AbortSignal) => Promise<T>,
+  ): Promise<T> {
+    const link = linkAborts(signal, wait === true ? this.#closed.signal : undefined);
+    return call(link.signal).finally(() => link.release());
   }
 
   #checkOpen(): void {

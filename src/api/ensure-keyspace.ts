@@ -68,6 +68,7 @@ export async function ensureKeyspace(
   { client, timers }: Host,
   name: string,
   options: KeyspaceOptions,
+  signal: AbortSignal,
 ): Promise<KeyspaceRecord> {
   const { leaseMs = LEASE_MS_DEFAULT, reassignAfterMs, requiredLabels, splitAt } = options;
   const { kind = splitAt === undefined ? "hash" : "range" } = options;
@@ -91,9 +92,10 @@ export async function ensureKeyspace(
     splitKeys: splitKeysOf(hashFunction, options),
   };
   for (let polls = 0; polls < READY_POLLS_MAX; polls++) {
-    const record = (await keyspacesByName(client)).get(name);
+    const record = (await keyspacesByName(client, { signal })).get(name);
     if (record?.state === "ready" && record.deleting !== true) return checked(record, options);
-    if (record === undefined) await client.keyspaces.createKeyspace(request).catch(ignoreRace);
+    if (record === undefined)
+      await client.keyspaces.createKeyspace(request, { signal }).catch(ignoreRace);
     else await sleep(timers, READY_POLL_MS);
   }
   throw localError("TRANSIENT", `keyspace ${name} is still being created or deleted; try again`);

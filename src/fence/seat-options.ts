@@ -5,22 +5,24 @@
 import type { Prng } from "../base/prng.ts";
 import type { Client } from "../client/client.ts";
 import type { Clock, Timers } from "../client/ports.ts";
+import type { WaitOptions } from "../client/until-available.ts";
 import type { EpochMemory } from "./epochs/epochs.ts";
 import type { ProcessStart } from "./process/process-start.ts";
 import type { OpenSender } from "./renewal/renewal-sender.ts";
 import type { EventRange, SeatEvent } from "./seat-events.ts";
 import type { RangeCopies } from "./group/hand-over.ts";
+import type { RangeUsers } from "./group/range-users.ts";
 import type { DecideBounds } from "./group/wishes.ts";
 
 /** Options and dependencies of {@link takeSeat}. */
-export interface SeatOptions {
+export interface SeatOptions extends WaitOptions {
   /** May be shared with the rest of the process; closing the seat does not close it. */
   readonly client: Client;
   /** 1 to 64 characters of [A-Za-z0-9_.-]. Bound to `dataUuid` until the node is removed. */
   readonly nodeId: string;
   /** The UUID of the node's data directory: 32 hex digits, dashes allowed. */
   readonly dataUuid: string;
-  /** 1 to 8 addresses. Clients use the first. */
+  /** Up to 8 addresses. Clients use the first. A node that serves no requests needs none. */
   readonly addresses: readonly string[];
   readonly zone?: string | undefined;
   readonly labels?: Readonly<Record<string, string>> | undefined;
@@ -87,6 +89,8 @@ export interface SeatOptions {
   readonly isHealthy?: ((range: EventRange) => boolean) | undefined;
   /** For a node that copies its ranges' data to other nodes. */
   readonly copies?: RangeCopies | undefined;
+  /** Set by `cadastre.join`, whose listeners and workers use the ranges too. */
+  readonly users?: RangeUsers | undefined;
   /** Deadline of the registration, in ms. Default: 30,000. */
   readonly registerDeadlineMs?: number | undefined;
   /** Closes the seat without releasing its ranges. */

@@ -12,6 +12,7 @@ import { type Key, keyToBytes, type WithKey, withKeyBytes } from "../base/key.ts
 import { Prng } from "../base/prng.ts";
 import type { Result } from "../base/result.ts";
 import { asCoordinationError, CoordinationError } from "../client/errors.ts";
+import { untilAvailable } from "../client/until-available.ts";
 import { type LinkedAbort, linkAborts, sleep } from "../client/wait.ts";
 import type { Owner, RangeRecord, Refusal, RegisterAnswer } from "../wire/api.ts";
 import type { Reason } from "../wire/errors.ts";
@@ -25,6 +26,7 @@ import { holdKindAt, isServable } from "./leases/hold.ts";
 import { handRangesOver } from "./leaving.ts";
 import { LoadMeter, type StoreUsage } from "./load/load-meter.ts";
 import { reportLoads } from "./load/load-reporter.ts";
+import { registerProcess } from "./registration.ts";
 import { type SeatHold, toSeatHold } from "./seat-hold.ts";
 import {
   refusedEvent,
@@ -35,7 +37,6 @@ import {
 import type { SeatOptions } from "./seat-options.ts";
 import { UnknownEpochs } from "./guard/unknown-epochs.ts";
 
-const REGISTER_DEADLINE_MS = 30_000;
 export const DRAIN_MS = 5_000;
 
 /**
@@ -48,20 +49,7 @@ export const DRAIN_MS = 5_000;
  * after `registerDeadlineMs`. A retry is safe, because an unused incarnation owns nothing.
  */
 export async function takeSeat(options: SeatOptions): Promise<Seat> {
-  const { client, clock, nodeId, dataUuid, addresses, signal, start } = options;
-  const { zone = "", labels = {}, capacity = 0, keyspaces } = options;
-  const request = { nodeId, dataUuid, addresses, zone, labels, capacity, start, keyspaces };
-  const endMs = clock.nowMs() + (options.registerDeadlineMs ?? REGISTER_DEADLINE_MS);
-  const register = (): Promise<RegisterAnswer> =>
-    client.ownership.register(
-      { ...request, severalShards: true },
-      { deadlineMs: endMs - clock.nowMs(), signal },
-    );
-  const registered = await register().catch((error: unknown) => {
-    // A server that has just started tells an old revision, and the request's id is made from it.
-    if (error instanceof CoordinationError && error.reason === "EXPIRED_ID") return register();
-    throw error;
-  });
+  const registered = await untilAvailable(() => registerProcess(options), options);
   return new Seat(options, registered);
 }
 
@@ -97,9 +85,9 @@ export class Seat {
     const emit = (event: TimelessSeatEvent): void => this.#emit(event);
     const fail = (reason: Reason, message: string): void => this.#stop(reason, message);
     const onCopied = (message: string): Promise<void> => this.#runOut(message);
-    const { copies, decideBounds, isHealthy, openSender } = options;
+    const { copies, decideBounds, isHealthy, openSender, users } = options;
     const world = { client, clock, timers, prng: this.#prng, epochs, freshNonce, drainMs };
-    const hooks = { copies, decideBounds, isHealthy, openSender };
+    const hooks = { copies, decideBounds, isHealthy, openSender, users };
     const seat = { owner, stopped, ended, emit, fail, onCopied };
     const groups = new SeatGroups({ ...world, ...hooks, ...seat }, registered.shardGroups);
     this.#groups = groups.all;
@@ -262,11 +250,19 @@ export class Seat {
     rangeIds: readonly string[] | "all" = "all",
     onProgress: (left: DrainLeft) => void = () => {},
   ): Promise<void> {
+    return this.#drain(rangeIds, onProgress, 0);
+  }
+
+  async #drain(
+    rangeIds: readonly string[] | "all",
+    onProgress: (left: DrainLeft) => void,
+    spentMs: number,
+  ): Promise<void> {
     const given = this.#groups.map((group) => group.stopServing(rangeIds));
     for (const { stopping } of given) if (stopping !== undefined) await stopping;
     const { clock, drainMs = DRAIN_MS, timers } = this.#options;
     const ended = this.#stopping.signal;
-    await untilDrained(given, { clock, timers, drainMs, ended }, onProgress);
+    await untilDrained(given, { clock, timers, drainMs: drainMs - spentMs, ended }, onProgress);
     await tellAll(given);
   }
 
@@ -283,7 +279,11 @@ export class Seat {
     await handRangesOver(this.#options, owner, options.timeoutMs, this.#acting.signal).catch(
       report,
     );
-    if (!this.#stopping.signal.aborted) await this.drain().catch(report);
+    const { clock, users } = this.#options;
+    const startMs = clock.nowMs();
+    if (users !== undefined) await users.finishAll();
+    if (!this.#stopping.signal.aborted)
+      await this.#drain("all", () => {}, clock.nowMs() - startMs).catch(report);
     await this.close({ release: true });
   }
 

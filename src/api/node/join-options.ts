@@ -4,6 +4,7 @@
  */
 
 import { noSuchKeyspace } from "../../client/errors.ts";
+import type { WaitOptions } from "../../client/until-available.ts";
 import type { EpochMemory } from "../../fence/epochs/epochs.ts";
 import type { SeatOptions } from "../../fence/seat-options.ts";
 import {
@@ -18,7 +19,7 @@ import type { DeduplicationLimits } from "./operations.ts";
 
 type PassedToSeat = "zone" | "labels" | "capacity" | "drainMs" | "decideBounds" | "isHealthy";
 
-export interface JoinOptions extends Pick<SeatOptions, PassedToSeat> {
+export interface JoinOptions extends Pick<SeatOptions, PassedToSeat>, WaitOptions {
   /** 1 to 64 characters of [A-Za-z0-9_.-]. The first join binds it to the data directory. */
   readonly id: string;
   /** Where clients reach this node, as `host:port`. You do the listening. */

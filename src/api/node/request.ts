@@ -37,6 +37,8 @@ export interface RequestContext {
 export interface RunOptions<Value = never> {
   /** The operation changes nothing, so its result is not kept for repeats. Default: false. */
   readonly readOnly?: boolean | undefined;
+  /** Runs one request at a time per key, among all handlers that set it. Default: false. */
+  readonly serial?: boolean | undefined;
   /** Names the method. Operations in different scopes never share a result. */
   readonly scope?: string | undefined;
   /** The client has hashed the key: it is a position, or begins with one. Default: false. */

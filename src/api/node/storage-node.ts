@@ -8,6 +8,7 @@ import type { IncomingMessage, RequestListener } from "node:http";
 import type { handleUnaryCall } from "@grpc/grpc-js";
 import type { FastifyPluginCallback, FastifyRequest } from "fastify";
 import type { Result } from "../../base/result.ts";
+import { untilAvailable } from "../../client/until-available.ts";
 import { limited } from "../../client/wait.ts";
 import { freshNonce } from "../../fence/process/fresh-nonce.ts";
 import { type Patience, RequestQueue } from "../../fence/guard/request-queue.ts";
@@ -83,7 +84,10 @@ export class StorageNode extends EventEmitter<NodeEvents> {
   static async join(host: Host, options: JoinOptions, onStopped: () => void): Promise<StorageNode> {
     checkJoinOptions(options);
     const { client, clock, timers } = host;
-    const records = await keyspacesByName(client);
+    const records = await untilAvailable(
+      () => keyspacesByName(client, { signal: options.signal }),
+      { ...options, timers },
+    );
     const data = await host.openNodeData(dataDirOf(options, records));
     const renewals = options.renewalThread === true ? host.startRenewalThread() : undefined;
     const stopping = new AbortController();

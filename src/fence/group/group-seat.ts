@@ -70,6 +70,7 @@ export class GroupSeat {
     await Promise.all([
       this.session.run(this.#parent?.session),
       ...parts.map((part) => part.run()),
+      this.#with.users?.report(this.#with, this.keeper),
     ]);
   }
 
@@ -222,6 +223,10 @@ export class GroupSeat {
     const rangesOf = (holds: readonly Hold[]): EventRange[] =>
       holds.map((hold) => this.#eventRange(hold));
     this.#with.emit({ kind: "reshaped", before: rangesOf(before), after: rangesOf(after) });
+    for (const { lease, record } of after.filter(({ accepted }) => !accepted)) {
+      const remainingMs = (lease.deadlineMs ?? -Infinity) - this.#with.clock.nowMs();
+      this.#with.users?.onUnaccepted(record.descriptor.rangeId, remainingMs);
+    }
   }
 
   #eventRange({ epoch, record }: Hold): EventRange {

@@ -21,6 +21,7 @@ import { type AskedHold, type AskedRange, type Hold, holdKindAt, isAsked } from 
 import type { LeaseKeeper } from "../leases/lease.ts";
 import { refusedEvent } from "../seat-events.ts";
 import type { GroupContext, GroupSteps } from "./group-context.ts";
+import type { RangeUsers, Winding } from "./range-users.ts";
 
 const RELEASE_DEADLINE_MS = 5_000;
 
@@ -54,6 +55,7 @@ export interface RangeCopies {
 
 export interface HandOverContext extends GroupContext {
   readonly copies: RangeCopies | undefined;
+  readonly users?: RangeUsers | undefined;
 }
 
 export class HandOvers {
@@ -93,10 +95,15 @@ export class HandOvers {
       const drained = open.filter((hold) => this.#isDrained(hold));
       if (drained.length > 0) {
         this.#on.step({ kind: "drained", ranges: drained.map(toAskedRange) });
+        for (const { record } of drained) this.#with.users?.onClosed(record.descriptor.rangeId);
         this.#releasing.wake();
         continue;
       }
-      for (const { work } of open) work.whenIdle(this.#onIdle);
+      for (const hold of open) {
+        const winding = this.#windingOf(hold);
+        if (winding?.isDone === false) winding.whenDone(this.#onIdle);
+        else hold.work.whenIdle(this.#onIdle);
+      }
       await this.#draining.pause(timers, this.#restMs(open), stopped);
     }
   }
@@ -194,7 +201,12 @@ export class HandOvers {
   #isDrained(hold: AskedHold): boolean {
     const nowMs = this.#with.clock.nowMs();
     if (holdKindAt(hold, nowMs) !== "draining") return true;
-    return hold.work.count === 0 || this.#untilMs(hold) <= nowMs;
+    const isIdle = hold.work.count === 0 && this.#windingOf(hold)?.isDone !== false;
+    return isIdle || this.#untilMs(hold) <= nowMs;
+  }
+
+  #windingOf({ record }: Hold): Winding | undefined {
+    return this.#with.users?.windingOf(record.descriptor.rangeId);
   }
 
   /** Until the next range's time is up; undefined: none drains. */
@@ -204,9 +216,11 @@ export class HandOvers {
     return Math.max(0, untilMs - this.#with.clock.nowMs());
   }
 
-  #untilMs({ lease: { deadlineMs }, record }: AskedHold): number {
-    const until = this.#drainUntil.get(record.descriptor.rangeId);
-    return Math.min(until?.atMs ?? 0, deadlineMs ?? 0);
+  #untilMs(hold: AskedHold): number {
+    const [winding, deadlineMs] = [this.#windingOf(hold), hold.lease.deadlineMs ?? 0];
+    if (winding?.isDone === false) return deadlineMs;
+    const until = this.#drainUntil.get(hold.record.descriptor.rangeId);
+    return Math.min(until?.atMs ?? 0, winding?.requestsUntilMs ?? Infinity, deadlineMs);
   }
 }
 
