@@ -7,6 +7,7 @@
 import type { Bytes } from "../base/bytes.ts";
 import { type Key, keyToBytes } from "../base/key.ts";
 import { failed, ok, type Result } from "../base/result.ts";
+import type { Client } from "../client/client.ts";
 import { localRefusal } from "../client/errors.ts";
 import type { OperationId } from "../client/routing/types.ts";
 import type { Refusal } from "../wire/api.ts";
@@ -20,6 +21,8 @@ export interface Claim {
   readonly epoch: number;
   /** The node that the client meant to reach. */
   readonly nodeId?: string | undefined;
+  /** The cluster that issued the route. Nodes of other clusters reject the request. */
+  readonly clusterId?: string | undefined;
   /** The same in every attempt: 1 to 128 visible ASCII characters. Without it, no deduplication. */
   readonly operationId?: string | OperationId | undefined;
   /** Above 0, a read may be answered by a replica whose copy is at most this stale, in ms. */
@@ -34,16 +37,21 @@ export interface CheckedClaim extends Claim {
   readonly operationId: string | undefined;
 }
 
-const FIELDS = ["keyspace", "key", "epoch", "node", "operation", "staleness", "hops"];
+const FIELDS = ["keyspace", "key", "epoch", "node", "operation", "staleness", "hops", "cluster"];
 const CLAIMS_MAX = 1_000;
 const NAME = new RegExp(`^[\\w.-]{1,${NAME_CHARS_MAX}}$`);
 const OPERATION_ID = /^[!-~]{1,128}$/;
+const ADDRESS = /^(?:\[[\da-f.]*:[\da-f:.]+(?:%[\w.-]+)?\]|[^\s/\\:@?#[\]]+):(\d{1,5})$/i;
+const PORT_MAX = 65_535;
 
 /** Accepts anything in the fields, because they come from the network. */
 export function checkClaim(claim: Claim): Result<CheckedClaim, Refusal> {
   const { epoch, keyspace, nodeId } = claim;
   if (!isName(keyspace)) return invalid("keyspace", "a keyspace name");
   if (nodeId !== undefined && !isName(nodeId)) return invalid("node", "a node id");
+  // A message of the application's own may give null or "" for a field that was not set.
+  const clusterId = claim.clusterId === "" ? undefined : (claim.clusterId ?? undefined);
+  if (clusterId !== undefined && !isName(clusterId)) return invalid("cluster", "a cluster id");
   if (!Number.isSafeInteger(epoch) || epoch < 1) return invalid("epoch", "the route's epoch");
   const key = keyToBytes(claim.key);
   if (!(key instanceof Uint8Array) || key.length > KEY_BYTES_MAX) {
@@ -60,7 +68,15 @@ export function checkClaim(claim: Claim): Result<CheckedClaim, Refusal> {
   if (!isCount(maxStalenessMs)) return invalid("staleness", "a whole number of milliseconds");
   if (!isCount(hops)) return invalid("hops", "a whole number");
   const counts = { ...(maxStalenessMs && { maxStalenessMs }), ...(hops && { hops }) };
-  return ok({ keyspace, key, epoch, nodeId, operationId, ...counts });
+  return ok({
+    keyspace,
+    key,
+    epoch,
+    nodeId,
+    operationId,
+    ...counts,
+    ...(clusterId && { clusterId }),
+  });
 }
 
 export function checkClaims(
@@ -76,12 +92,34 @@ export function checkClaims(
   return first === undefined ? invalid("keys", `1 to ${CLAIMS_MAX} keys`) : ok([first, ...others]);
 }
 
+/**
+ * The rejection of a request that was routed by another cluster's map (law 39). It carries no
+ * descriptor and no epoch, because ours mean nothing in the sender's cluster.
+ */
+export function foreignClaim(
+  { clusterId: meant }: Pick<Claim, "clusterId">,
+  { clusterId }: Pick<Client, "clusterId">,
+): Refusal | undefined {
+  if (meant === undefined || clusterId === undefined || meant === clusterId) return undefined;
+  const message =
+    `this storage node belongs to cluster ${clusterId}, not ${meant}; ` +
+    "check the owner's address, or restart the client if its cluster was restored under a new id";
+  return localRefusal("WRONG_NODE", message, { metadata: { clusterId, expectedClusterId: meant } });
+}
+
 export function isName(text: unknown): text is string {
   return typeof text === "string" && NAME.test(text);
 }
 
+/** `host:port` with a port from 1 to 65535. An IPv6 host needs brackets, as in `[::1]:80`. */
 export function isAddress(text: unknown): text is string {
-  return typeof text === "string" && /^[^\s/]+:\d{1,5}$/.test(text);
+  const port = typeof text === "string" ? Number(ADDRESS.exec(text)?.[1]) : 0;
+  return port >= 1 && port <= PORT_MAX;
+}
+
+/** As `isAddress`, but port 0 picks a free port. */
+export function isListenAddress(text: unknown): text is string {
+  return typeof text === "string" && isAddress(text.replace(/:0$/, ":1"));
 }
 
 /** Sequence 0 marks an id that the caller chose as a string. */
@@ -91,7 +129,7 @@ export function operationIdToText(id: string | OperationId): string {
 }
 
 export function claimToHeaders(claim: CheckedClaim): Record<string, string> {
-  const { hops, maxStalenessMs, nodeId, operationId } = claim;
+  const { clusterId, hops, maxStalenessMs, nodeId, operationId } = claim;
   const key = Buffer.from(claim.key)
     .toString("latin1")
     .replace(/[^\w.~-]/g, (byte) => `%${byte.charCodeAt(0).toString(16).padStart(2, "0")}`);
@@ -100,6 +138,7 @@ export function claimToHeaders(claim: CheckedClaim): Record<string, string> {
     "cadastre-key": key,
     "cadastre-epoch": String(claim.epoch),
     ...(nodeId !== undefined && { "cadastre-node": nodeId }),
+    ...(clusterId !== undefined && { "cadastre-cluster": clusterId }),
     ...(operationId !== undefined && { "cadastre-operation": operationId }),
     ...(maxStalenessMs && { "cadastre-staleness": String(maxStalenessMs) }),
     ...(hops && { "cadastre-hops": String(hops) }),
@@ -109,10 +148,12 @@ export function claimToHeaders(claim: CheckedClaim): Record<string, string> {
 export function headersToClaim(
   headers: Readonly<Record<string, unknown>>,
 ): Result<CheckedClaim, Refusal> {
-  const [keyspace, key, epoch, nodeId, operationId, staleness, hops] = FIELDS.map((field) => {
-    const value = headers[`cadastre-${field}`];
-    return typeof value === "string" ? value : undefined;
-  });
+  const [keyspace, key, epoch, nodeId, operationId, staleness, hops, clusterId] = FIELDS.map(
+    (field) => {
+      const value = headers[`cadastre-${field}`];
+      return typeof value === "string" ? value : undefined;
+    },
+  );
   if (keyspace === undefined || key === undefined || epoch === undefined) {
     const message =
       "the request lacks the cadastre-keyspace, cadastre-key or cadastre-epoch header; " +
@@ -126,6 +167,7 @@ export function headersToClaim(
     key: Buffer.from(bytes, "latin1"),
     epoch: toNumber(epoch),
     nodeId,
+    clusterId,
     operationId,
     maxStalenessMs: toNumber(staleness),
     hops: toNumber(hops),

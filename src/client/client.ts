@@ -112,6 +112,11 @@ export class Client {
     return this.#ids.clientId;
   }
 
+  /** The id of the cluster that answered first; undefined: none has answered yet. */
+  get clusterId(): string | undefined {
+    return this.#seen.clusterId;
+  }
+
   /** The highest revision of a group that this client has seen; undefined: none yet. */
   seenRevision(group: GroupId): Revision | undefined {
     return this.#seen.revision(group);

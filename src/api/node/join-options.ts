@@ -13,7 +13,7 @@ import {
   type SelfReplicatingStore,
 } from "../../mover/range-mover.ts";
 import type { KeyspaceRecord } from "../../wire/api.ts";
-import { isAddress, isName } from "../claim.ts";
+import { isAddress, isListenAddress, isName } from "../claim.ts";
 import { checkLimits } from "../errors.ts";
 import type { DeduplicationLimits } from "./operations.ts";
 
@@ -81,7 +81,7 @@ export function checkJoinOptions(options: JoinOptions): void {
 
 function checkMover({ copyTimeoutMs, mover, transferAddress }: JoinOptions): void {
   checkLimits({ copyTimeoutMs });
-  if (transferAddress !== undefined && !isAddress(transferAddress)) {
+  if (transferAddress !== undefined && !isListenAddress(transferAddress)) {
     throw new TypeError(`transferAddress is ${JSON.stringify(transferAddress)}; give host:port`);
   }
   if (mover === undefined) return;

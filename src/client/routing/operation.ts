@@ -185,7 +185,8 @@ export class Operation<Value> {
     const timeoutMs = Math.ceil(Math.min(limitMs, this.#restMs, ATTEMPT_MS_MAX));
     const maxStalenessMs = isOwner ? 0 : this.#task.maxStalenessMs;
     const position = this.#position;
-    const call = send({ address, nodeId, epoch, position, operationId, timeoutMs, maxStalenessMs });
+    const to = { address, nodeId, clusterId: terms.clusterId, epoch, position, operationId };
+    const call = send({ ...to, timeoutMs, maxStalenessMs });
     const ending = limited(call, world.timers, timeoutMs + OVERDUE_MS, world.closed);
     // Also when the caller has left: callers who all give up early must not hide a dead node.
     const answered = ending.then((ended) => {

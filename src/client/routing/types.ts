@@ -106,6 +106,8 @@ export interface Destination {
   readonly address: string;
   readonly nodeId: string;
   readonly epoch: Epoch;
+  /** The cluster that issued the route. A route cache always sets it. */
+  readonly clusterId?: string | undefined;
   /** The value to pass to the node's guard: the key, or in a hash keyspace its hash. */
   readonly position: Bytes;
   readonly operationId: OperationId;
