@@ -53,7 +53,13 @@ export type LookupCounts = Record<"cache" | "directory", number>;
 
 export type Reads = Pick<
   RouterReads,
-  "lookup" | "lookupBatch" | "listRanges" | "getRange" | "listNodes" | "listKeyspaces"
+  | "lookup"
+  | "lookupBatch"
+  | "listRanges"
+  | "getRange"
+  | "listNodes"
+  | "listKeyspaces"
+  | "reportUnreachable"
 >;
 
 /**
@@ -137,6 +143,15 @@ export class RouterReads {
     const isAhead = answer.ok && answer.value.header.revision > this.#relay.keyspaces.revision;
     if (isAhead) await this.#refreshKeyspaces(context);
     return answer;
+  }
+
+  /** After a follower's answer the upstream client knows the leader, so a repeat reaches it. */
+  reportUnreachable(
+    report: api.ReportUnreachableRequest,
+    { signal, timeoutMs: deadlineMs }: CallContext,
+  ): Answered<api.ReportUnreachableAnswer> {
+    const { directory } = this.#upstream.client;
+    return relayedAnswer(directory.reportUnreachable(report, { deadlineMs, signal }));
   }
 
   async listKeyspaces(

@@ -27,6 +27,7 @@ export function routerServices(
       getRange: (request, context) => reads.getRange(request, timed(context)),
       listRanges: (request, context) => reads.listRanges(request, timed(context)),
       listNodes: (request, context) => reads.listNodes(request, timed(context)),
+      reportUnreachable: (request, context) => reads.reportUnreachable(request, timed(context)),
       watch,
     },
     keyspaces: {

@@ -17,6 +17,7 @@ import * as load from "./rpcs/load.ts";
 import * as lookups from "./rpcs/lookups.ts";
 import * as members from "./rpcs/members.ts";
 import * as nodes from "./rpcs/nodes.ts";
+import * as problems from "./rpcs/problems.ts";
 import * as shardMap from "./rpcs/shard-map.ts";
 import * as shards from "./rpcs/shards.ts";
 import * as status from "./rpcs/status.ts";
@@ -43,6 +44,7 @@ type Exports = typeof backups &
   typeof status &
   typeof summaries &
   typeof history &
+  typeof problems &
   typeof watch;
 
 const EXPORTS: Exports = {
@@ -64,6 +66,7 @@ const EXPORTS: Exports = {
   ...status,
   ...summaries,
   ...history,
+  ...problems,
   ...watch,
 };
 

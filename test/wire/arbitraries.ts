@@ -17,6 +17,7 @@ import { backupSamples, reportSamples } from "./arbitraries-backup.ts";
 import { anyWish, boundsPairs } from "./arbitraries-bounds.ts";
 import { groupStatus, watchStatus } from "./arbitraries-cluster.ts";
 import { loadSamples } from "./arbitraries-load.ts";
+import { problemSamples } from "./arbitraries-problems.ts";
 import { balancerSamples, deletionSamples, nodeSamples } from "./arbitraries-placement.ts";
 import { historySamples } from "./arbitraries-history.ts";
 import { shardSamples } from "./arbitraries-shards.ts";
@@ -299,6 +300,7 @@ export const SAMPLES: Samples = {
       answer: fc.record({ header, ranges: list(range), nextPageToken: text, staleness }),
     },
     ...historySamples(header, name, span, owner),
+    ...problemSamples(words),
     summarizeRanges: {
       request: fc.record({ keyspace: name, span, buckets: fc.integer({ min: 1, max: 128 }), read }),
       answer: fc.record({ header, buckets: list(bucket), staleness }),

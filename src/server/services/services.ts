@@ -29,6 +29,7 @@ import * as sessions from "./leases/sessions.ts";
 import * as load from "./load/load.ts";
 import * as lifecycle from "./nodes/lifecycle.ts";
 import * as registration from "./nodes/registration.ts";
+import { reportUnreachable } from "./problems/unreachable.ts";
 import * as bounds from "./ranges/bounds.ts";
 import * as grants from "./ranges/grants.ts";
 import * as placement from "./ranges/placement.ts";
@@ -83,6 +84,7 @@ const HANDLERS: Omit<Handlers, keyof Watches> = {
   ...copies,
   ...checks,
   ...copyFaults,
+  reportUnreachable,
 };
 
 export const ERROR_TEXTS: ErrorTexts = {

@@ -207,6 +207,7 @@ export class FakeDirectory {
         listRanges: noted("listRanges", (request) => this.#listRanges(request)),
         getHistory: () => Promise.resolve(failed(refusal("INTERNAL", "not in this fake"))),
         lookupAt: () => Promise.resolve(failed(refusal("INTERNAL", "not in this fake"))),
+        reportUnreachable: noted("reportUnreachable", () => NOT_HERE),
         summarizeRanges: () => Promise.resolve(failed(refusal("INTERNAL", "not in this fake"))),
         listNodes: noted("listNodes", () => {
           const nodes = [...this.nodes.values()];

@@ -67,6 +67,7 @@ const DIRECTORY = [
   "cadastre/v1/directory.proto",
   "cadastre/v1/common.proto",
   "cadastre/v1/history.proto",
+  "cadastre/v1/problems.proto",
   "google/protobuf/field_mask.proto",
   "google/rpc/status.proto",
   "google/protobuf/any.proto",

@@ -170,7 +170,8 @@ describe.each(CALLERS)("%s", (name, files, roles) => {
 test("only health checks are open to anyone, and a reader changes nothing", () => {
   const open = declaredRules().filter(({ role }) => role === "anyone");
   expect(open.filter(({ path }) => !path.startsWith("/grpc.health.v1."))).toEqual([]);
-  expect(methodRows().filter(({ row }) => row.role === "reader" && row.mutates)).toEqual([]);
+  const ofReaders = methodRows().filter(({ row }) => row.role === "reader" && row.mutates);
+  expect(ofReaders.map(({ method }) => method)).toEqual(["reportUnreachable"]);
   const changesCluster = methodRows().filter(
     ({ service, row }) => service === "cluster" && row.mutates,
   );
@@ -219,7 +220,8 @@ test.each([false, true])("an admin reaches every service (shared watches: %s)", 
 
 test("a reader changes nothing through the mutation stream", async () => {
   await refusalsFor("reader/r");
-  expect(methodRows().filter(({ method, row }) => row.mutates && reached.has(method))).toEqual([]);
+  const changes = methodRows().filter(({ method, row }) => row.mutates && reached.has(method));
+  expect(changes.map(({ method }) => method)).toEqual(["reportUnreachable"]);
   expect(reached).toContain("lookupBatch");
 });
 
@@ -238,6 +240,7 @@ test.each(["reader", "node", "operator"])(
       expect(reached).toEqual(
         new Set([
           "getRange",
+          "reportUnreachable",
           "getMove",
           "getStatus",
           "listKeyspaces",
