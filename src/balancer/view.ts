@@ -27,6 +27,7 @@ import { untrustedNodeId } from "../machine/shard/grants/untrusted-marks.ts";
 import type { Parking } from "./by-load/parking.ts";
 import { LOAD_TUNING, type LoadPlan } from "./by-load/types.ts";
 import type { Observations } from "./observations.ts";
+import type { Readiness } from "./readiness/readiness.ts";
 import { isSound } from "./rules.ts";
 import {
   type ClusterView,
@@ -61,6 +62,8 @@ export interface ViewSource {
       view: KeyspaceView,
     ): LoadPlan;
   };
+  /** Only the shard's leader has it. */
+  readonly readiness?: Readiness | undefined;
   /** For a dry run: plan as if the balancer were neither paused nor advise-only. */
   readonly ignoresHolds?: boolean;
 }

@@ -19,6 +19,7 @@ export type * from "./rpcs/members.ts";
 export type * from "./rpcs/moves.ts";
 export type * from "./rpcs/nodes.ts";
 export type * from "./rpcs/problems.ts";
+export type * from "./rpcs/readiness.ts";
 export type * from "./rpcs/reads.ts";
 export type * from "./rpcs/records.ts";
 export type * from "./rpcs/shard-map.ts";

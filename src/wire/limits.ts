@@ -39,6 +39,8 @@ export const HOLDINGS_MAX = 50_000;
 export const ITEMS_MAX = 1_000;
 /** Spans that one renewal leaves out. */
 export const EXCEPT_MAX = 256;
+/** Unready ranges that one readiness report names. */
+export const UNREADY_RANGES_MAX = 256;
 /** Earlier renewals that one names: the last answered one and those sent since. */
 export const KNOWN_PAIRS_MAX = 64;
 

@@ -14,6 +14,7 @@ import * as imports from "./rpcs/imports.ts";
 import * as keyspaces from "./rpcs/keyspaces.ts";
 import * as leases from "./rpcs/leases.ts";
 import * as load from "./rpcs/load.ts";
+import * as readiness from "./rpcs/readiness.ts";
 import * as lookups from "./rpcs/lookups.ts";
 import * as members from "./rpcs/members.ts";
 import * as nodes from "./rpcs/nodes.ts";
@@ -34,6 +35,7 @@ type Exports = typeof backups &
   typeof keyspaces &
   typeof leases &
   typeof load &
+  typeof readiness &
   typeof lookups &
   typeof members &
   typeof moves &
@@ -56,6 +58,7 @@ const EXPORTS: Exports = {
   ...keyspaces,
   ...leases,
   ...load,
+  ...readiness,
   ...lookups,
   ...members,
   ...moves,

@@ -1,6 +1,7 @@
-/** Arbitrary requests and answers of ReportLoad and GetLoad. */
+/** Arbitrary requests and answers of ReportLoad, ReportReadiness and GetLoad. */
 
 import fc from "fast-check";
+import type { Epoch } from "../../src/base/brands.ts";
 import type { Words } from "./arbitraries-moves.ts";
 
 const [count, flag] = [fc.maxSafeNat(), fc.boolean()];
@@ -20,7 +21,27 @@ export function loadSamples({ group, header, name, owner, span }: Words) {
   const where = { rangeId: name, nodeId: name };
   const facts = { isFull: flag, isAppendOnly: flag, splitKey: fc.option(key, { nil: undefined }) };
   const rate = { requestsPerSecond: count };
+  const held = { rangeId: name, epoch: fc.integer({ min: 1 }).map((one) => one as Epoch) };
+  const state = fc.constantFrom("waiting", "ready", "putOff");
   return {
+    reportReadiness: {
+      request: fc.record({
+        owner,
+        group,
+        sequence: count,
+        keyspaces: few(
+          fc.record({ keyspace: name, ready: fc.nat(), preparing: fc.nat(), unready: fc.nat() }),
+        ),
+        unready: few(fc.record({ ...held, why: name, isSlow: flag })),
+        handOvers: few(fc.record({ askId: count, state })),
+      }),
+      answer: fc.record({
+        header,
+        isLeader: flag,
+        nextReportMs: fc.nat(),
+        asks: few(fc.record({ ...held, askId: count, isOptional: flag })),
+      }),
+    },
     reportLoad: {
       request: fc.record({
         owner,

@@ -45,6 +45,7 @@ const VALID: Readonly<Record<string, Plain>> = {
   reportCopies: { owner, reports: [copyReport] },
   reportHoldings: { owner, checkId: "57" },
   reportLoad: { owner, group: 1 },
+  reportReadiness: { owner, group: 1 },
   getLoad: { keyspace: "orders" },
   reportEpochs: { owner, group: 1 },
   watch: {},

@@ -10,6 +10,7 @@ import { LoadAdvisor } from "../../balancer/by-load/advisor.ts";
 import { loadReader } from "../../balancer/by-load/reader.ts";
 import { Observations } from "../../balancer/observations.ts";
 import { plan } from "../../balancer/planner.ts";
+import { Readiness } from "../../balancer/readiness/readiness.ts";
 import { type Move, TUNING } from "../../balancer/types.ts";
 import { automaticKeyspaces, clusterView, type ViewSource } from "../../balancer/view.ts";
 import type { ShardCommand } from "../../machine/shard/commands.ts";
@@ -40,6 +41,7 @@ export class PlacementController {
   readonly #byLoad: LoadDuties;
   readonly #observations = new Observations();
   readonly #cursors = new Map<number, Bytes>();
+  readonly #readiness = new Readiness();
   #isBusy = false;
   #awaitsSlots = false;
   #round = 0;
@@ -68,7 +70,12 @@ export class PlacementController {
       access.replica.core.leaderTimeMs ?? state.timeMs + observations.ageMs(state.revision, nowMs);
     const root = this.#groups.rootState;
     const advisor = this.#advisor;
-    return { root, shard: state, observations, nowMs, logTimeMs, cursors: new Map(), advisor };
+    const soft = {
+      observations,
+      advisor,
+      readiness: access.isLeader ? this.#readiness : undefined,
+    };
+    return { root, shard: state, nowMs, logTimeMs, cursors: new Map(), ...soft };
   }
 
   tick(): void {

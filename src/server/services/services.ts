@@ -27,6 +27,7 @@ import * as splits from "./keyspaces/splits.ts";
 import * as renewal from "./leases/renew.ts";
 import * as sessions from "./leases/sessions.ts";
 import * as load from "./load/load.ts";
+import * as readiness from "./nodes/readiness.ts";
 import * as lifecycle from "./nodes/lifecycle.ts";
 import * as registration from "./nodes/registration.ts";
 import { reportUnreachable } from "./problems/unreachable.ts";
@@ -74,6 +75,7 @@ const HANDLERS: Omit<Handlers, keyof Watches> = {
   ...renewal,
   ...sessions,
   ...load,
+  ...readiness,
   ...lifecycle,
   ...registration,
   ...bounds,

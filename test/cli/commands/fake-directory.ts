@@ -225,6 +225,7 @@ export class FakeDirectory {
         release: noted("release", (request) => this.#release(request)),
         reportEpochs: noted("reportEpochs", () => NOT_HERE),
         reportLoad: noted("reportLoad", () => NOT_HERE),
+        reportReadiness: noted("reportReadiness", () => NOT_HERE),
         getLoad: noted("getLoad", () => NOT_HERE),
         splitRange: noted("splitRange", () => NOT_HERE),
         mergeRanges: noted("mergeRanges", () => NOT_HERE),

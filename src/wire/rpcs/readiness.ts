@@ -1,0 +1,99 @@
+/**
+ * Readiness reports, whose answers ask a node to hand ranges over
+ * (proto/cadastre/v1/ownership.proto). The call does not write to the log.
+ */
+
+import type { Epoch, GroupId } from "../../base/brands.ts";
+import { COPIES_VERSION } from "../../base/cluster-version.ts";
+import { ITEMS_MAX, UNREADY_RANGES_MAX, WHY_CHARS_MAX } from "../limits.ts";
+import { list, message } from "../protobuf/messages.ts";
+import { bool, enumOf, text, uint32, uint64 } from "../protobuf/scalars.ts";
+import { type Rpc, unary } from "../rpc.ts";
+import { type Header, header, name, type Owner, owner } from "./common.ts";
+
+/** How many of the node's ranges of one keyspace are in each state. */
+export interface KeyspaceReadiness {
+  readonly keyspace: string;
+  readonly ready: number;
+  readonly preparing: number;
+  readonly unready: number;
+}
+
+export interface UnreadyRange {
+  readonly rangeId: string;
+  readonly epoch: Epoch;
+  readonly why: string;
+  /** Nothing has failed, but requests wait for a long preparation. The range is not moved. */
+  readonly isSlow: boolean;
+}
+
+export interface HandOverProgress {
+  readonly askId: number;
+  readonly state: "waiting" | "ready" | "putOff";
+}
+
+export interface ReportReadinessRequest {
+  readonly owner: Owner;
+  readonly group: GroupId;
+  readonly sequence: number;
+  readonly keyspaces: readonly KeyspaceReadiness[];
+  readonly unready: readonly UnreadyRange[];
+  readonly handOvers: readonly HandOverProgress[];
+}
+
+export interface HandOverAsk {
+  readonly askId: number;
+  readonly rangeId: string;
+  readonly epoch: Epoch;
+  /** The node may put it off. A later answer can make the same ask mandatory. */
+  readonly isOptional: boolean;
+}
+
+export interface ReportReadinessAnswer {
+  readonly header: Header;
+  readonly isLeader: boolean;
+  readonly nextReportMs: number;
+  /** All standing asks of the node. Only the leader's list means anything. */
+  readonly asks: readonly HandOverAsk[];
+}
+
+const range = { rangeId: name, epoch: uint64<Epoch>({ min: 1 }) };
+
+export const reportReadiness: Rpc<"ownership", ReportReadinessRequest, ReportReadinessAnswer> =
+  unary("ownership", "ReportReadiness", {
+    role: "node",
+    isRoutine: true,
+    retry: "idempotent",
+    admission: "keepsRanges",
+    group: (request) => request.group,
+    needs: () => [COPIES_VERSION, "readiness reporting"],
+    request: message({
+      owner,
+      group: uint32(),
+      sequence: uint64(),
+      keyspaces: list(
+        message({ keyspace: name, ready: uint32(), preparing: uint32(), unready: uint32() }),
+        { max: ITEMS_MAX },
+      ),
+      unready: list(message({ ...range, why: text({ max: WHY_CHARS_MAX }), isSlow: bool }), {
+        max: UNREADY_RANGES_MAX,
+      }),
+      handOvers: list(
+        message({
+          askId: uint64(),
+          state: enumOf({
+            waiting: "HAND_OVER_WAITING",
+            ready: "HAND_OVER_READY",
+            putOff: "HAND_OVER_PUT_OFF",
+          }),
+        }),
+        { max: ITEMS_MAX },
+      ),
+    }),
+    answer: message({
+      header,
+      isLeader: bool,
+      nextReportMs: uint32(),
+      asks: list(message({ askId: uint64(), ...range, isOptional: bool }), { max: ITEMS_MAX }),
+    }),
+  });
