@@ -203,7 +203,6 @@ const OWNERSHIP: readonly Case[] = [
   ["deleteKeyspace", { keyspace: longName }, "keyspace"],
   ["renew", { known: many(65, () => pair) }, "known"],
   ["renew", { known: [pair, { ...pair, sequence: TWO_53 }] }, "known[1].sequence"],
-  ["register", { addresses: [] }, "addresses"],
   ["register", { addresses: many(9, () => "h:1") }, "addresses"],
   ["register", { addresses: ["h:1", ""] }, "addresses[1]"],
   ["register", { addresses: ["h".repeat(257)] }, "addresses[0]"],

@@ -150,7 +150,7 @@ export abstract class FeatureMachine<
     return answerOnce(state.requests, {
       requestId,
       revision: state.revision,
-      effect: () => encode(this.#catalog.commandCodec, command),
+      effect: () => encode(this.#catalog.commandCodec, this.#catalog.asRequested(command)),
       run: () => this.#catalog.apply(state, scope, command),
       isPassing,
       refuse: (reason, clientId) => this.refuse(reason, clientId),

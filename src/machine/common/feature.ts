@@ -30,6 +30,11 @@ import { type Stamp, STAMP_FIELDS } from "./stamp.ts";
 
 export interface CommandDeclaration<State, Scope, Command, Result> extends Form<Command> {
   readonly later?: readonly LaterForm<Command>[];
+  /**
+   * Drops the fields that a server fills in from the cluster's state. They can differ between two
+   * attempts of one request, and the second must still be recognised as a repeat.
+   */
+  asRequested?(command: Command): Command;
   /** Must be deterministic, and must change nothing when it refuses. */
   apply(state: State, scope: Scope, command: Command): Result;
 }
@@ -117,6 +122,11 @@ export class Catalog<
 
   apply(state: State, scope: Scope, command: Command): Result {
     return this.#declarationOf(command).apply(state, scope, command);
+  }
+
+  /** The part of a command that identifies its request. */
+  asRequested(command: Command): Command {
+    return this.#declarationOf(command).asRequested?.(command) ?? command;
   }
 
   /** The lowest cluster version at which this command may be proposed (law 37). */

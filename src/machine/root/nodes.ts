@@ -4,14 +4,14 @@
  */
 
 import type { Incarnation } from "../../base/brands.ts";
-import { MOVES_VERSION, PLACEMENT_VERSION } from "../../base/cluster-version.ts";
+import { COPIES_VERSION, MOVES_VERSION, PLACEMENT_VERSION } from "../../base/cluster-version.ts";
 import { bool, brandedUint, list, optional, struct, text, uint } from "../../base/codec.ts";
 import { compareStrings, stringMap } from "../../base/ordered-map.ts";
 import { addressChangeCodec, type SetAddresses } from "../common/address-change.ts";
 import { mapTable, perState } from "../common/snapshot/table.ts";
 import { RECORD_BYTES, refuse, type RootEvent, type RootResult } from "./commands.ts";
 import { nodeProfile, type RootFeature, type RootState } from "./state.ts";
-import { nodesTable, profilesTable, registrationBytes } from "./stored-nodes.ts";
+import { nodesTable, profilesTable, registrationBytes, reportingTable } from "./stored-nodes.ts";
 import {
   type Label,
   labelCodec,
@@ -43,6 +43,8 @@ export interface RegisterNode {
   readonly capacity: number;
   /** The keyspaces that it serves; undefined: all. From cluster version 2. */
   readonly keyspaces?: readonly string[] | undefined;
+  /** From cluster version 4. */
+  readonly reportsReadiness?: boolean | undefined;
 }
 
 /**
@@ -139,7 +141,18 @@ export const NODES: RootFeature<"nodes"> = {
           when: "keyspaces",
           fields: struct({ ...registration, keyspaces: list(text) }),
         },
+        {
+          tag: 150,
+          version: COPIES_VERSION,
+          when: "reportsReadiness",
+          fields: struct({
+            ...registration,
+            keyspaces: optional(list(text)),
+            reportsReadiness: bool,
+          }),
+        },
       ],
+      asRequested: (command) => ({ ...command, reportsReadiness: undefined }),
       apply: registerNode,
     },
     setAddresses: { tag: 9, fields: addressChangeCodec, apply: setAddresses },
@@ -167,12 +180,12 @@ export const NODES: RootFeature<"nodes"> = {
     tooManyLabels: { tag: 21, fields: struct({}) },
     nodeUpdated: { tag: 20, fields: struct({ node: nodeRecordCodec }), bytes: nodeBytes },
   },
-  tables: [nodesTable, profilesTable, overridesTable],
+  tables: [nodesTable, profilesTable, overridesTable, reportingTable],
 };
 
 function registerNode(state: RootState, events: RootEvent[], stated: RegisterNode): RootResult {
   const command = overridden(stated, overridesOf(state).get(stated.nodeId));
-  const { kind: _, keyspaces = [], ...facts } = command;
+  const { kind: _, keyspaces = [], reportsReadiness, ...facts } = command;
   const { nodeId, dataUuid } = facts;
   const known = state.nodes.get(nodeId);
   if (known !== undefined && known.dataUuid !== dataUuid) return refuse("nodeIdTaken", nodeId);
@@ -188,6 +201,8 @@ function registerNode(state: RootState, events: RootEvent[], stated: RegisterNod
   state.nodes.set(nodeId, node);
   putProfile(state, nodeId, { ...nodeProfile(state, nodeId), keyspaces, isLeaving: false });
   state.addressSequences.delete(nodeId);
+  if (reportsReadiness === true) state.reportingNodes.set(nodeId, nodeId);
+  else state.reportingNodes.delete(nodeId);
   events.push({ kind: "nodeRegistered", node });
   return { kind: "nodeRegistered", node };
 }
@@ -288,6 +303,7 @@ function removeNode(
   state.nodes.delete(nodeId);
   state.nodeProfiles.delete(nodeId);
   state.addressSequences.delete(nodeId);
+  state.reportingNodes.delete(nodeId);
   state.nodeRemovedRevision = state.revision;
   return { kind: "done" };
 }

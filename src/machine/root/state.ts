@@ -72,6 +72,8 @@ export interface RootState {
   readonly addressSequences: OrderedMap<string, number>;
   /** By node id. Read it through {@link nodeProfile}. */
   readonly nodeProfiles: OrderedMap<string, NodeProfile>;
+  /** A set of node ids. Read it through {@link reportsReadiness}. */
+  readonly reportingNodes: OrderedMap<string, string>;
   /** What the registrations weigh together (nodes.ts). Derived. */
   registryBytes: number;
   /** Of the last removal of a storage node; 0: there was none. */
@@ -118,6 +120,7 @@ export function emptyRoot(
     nodes: stringMap(),
     addressSequences: stringMap(),
     nodeProfiles: stringMap(),
+    reportingNodes: stringMap(),
     registryBytes: 0,
     nodeRemovedRevision: 0 as Revision,
     servers: numberMap<ServerId, ServerEntry>(),
@@ -146,4 +149,9 @@ export function repairAfterMs(state: RootState, keyspaceId: number): number {
 
 export function nodeProfile(state: RootState, nodeId: string): NodeProfile {
   return state.nodeProfiles.get(nodeId) ?? DEFAULT_NODE_PROFILE;
+}
+
+/** Whether the node's present incarnation promised readiness reports when it registered. */
+export function reportsReadiness(state: RootState, nodeId: string): boolean {
+  return state.reportingNodes.has(nodeId);
 }

@@ -2,7 +2,7 @@
  * The registry of storage nodes in a snapshot, and what its entries weigh in memory.
  */
 
-import { PLACEMENT_VERSION } from "../../base/cluster-version.ts";
+import { COPIES_VERSION, PLACEMENT_VERSION } from "../../base/cluster-version.ts";
 import { struct, text, uint } from "../../base/codec.ts";
 import type { FrozenMap } from "../../base/ordered-map.ts";
 import { isAboveAll, lastOf, mapTable, type Table, table } from "../common/snapshot/table.ts";
@@ -42,6 +42,15 @@ export const profilesTable: Table<RootState> = mapTable({
     state.registryBytes += registrationBytes(profile);
     return state.nodes.has(nodeId) ? undefined : "a node is missing";
   },
+});
+
+export const reportingTable: Table<RootState> = mapTable({
+  tag: 150,
+  version: COPIES_VERSION,
+  map: (state: RootState) => state.reportingNodes,
+  key: (nodeId: string) => nodeId,
+  value: text,
+  loaded: (state, nodeId) => (state.nodes.has(nodeId) ? undefined : "a node is missing"),
 });
 
 export function registrationBytes({

@@ -13,7 +13,7 @@ import { STOP_OBSTACLES } from "../services/moves/checks.ts";
 import { COPY_FAULTS } from "../services/moves/copy-faults.ts";
 import { DRAIN_COUNTS, LAST_NODE } from "../services/nodes/lifecycle.ts";
 import { NODE_SESSIONS, NODES_PRESENT } from "../services/nodes/node-sessions.ts";
-import { KEYSPACE_PARTS, KEYSPACE_USE } from "../services/spans/keyspace-parts.ts";
+import { KEYSPACE_PARTS, KEYSPACE_USE, NUMBERED_PARTS } from "../services/spans/keyspace-parts.ts";
 import { refuseElsewhere } from "../services/spans/open-shard.ts";
 import type { HolderMethods } from "./holder-calls.ts";
 import { serveQuery } from "./shard-queries.ts";
@@ -22,6 +22,7 @@ import { MARK_VERDICTS } from "../services/backups/foreign-epochs.ts";
 
 export function serveQueries(groups: Serving, methods: HolderMethods): void {
   serveQuery(groups, methods, KEYSPACE_PARTS);
+  serveQuery(groups, methods, NUMBERED_PARTS);
   serveQuery(groups, methods, KEYSPACE_USE);
   serveQuery(groups, methods, OLD_NODES);
   serveQuery(groups, methods, NODE_SESSIONS);

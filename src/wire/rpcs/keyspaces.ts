@@ -89,6 +89,8 @@ export interface KeyspaceRecord extends PlacementSettings, CopySettings {
   readonly createdRevision: Revision;
   readonly rangeCount: number;
   readonly unownedCount: number;
+  /** The number of ranges, present only while the keyspace has its first boundaries. */
+  readonly partitions?: number | undefined;
   readonly deleting?: boolean | undefined;
   /** Copies of each range, the owner's included. Absent: one. */
   readonly replicas?: number | undefined;
@@ -151,6 +153,7 @@ const keyspaceRecord: Codec<KeyspaceRecord> = message({
   replicas: optional(uint32()),
   missingCopies: optional(uint64()),
   spans: optional(list(spanInShard)),
+  partitions: optional(uint32()),
 });
 
 export interface CreateKeyspaceRequest extends PlacementSettings, CopySettings {

@@ -4,7 +4,7 @@
  */
 
 import type { GroupId, Incarnation } from "../../base/brands.ts";
-import { MOVES_VERSION, PLACEMENT_VERSION } from "../../base/cluster-version.ts";
+import { COPIES_VERSION, MOVES_VERSION, PLACEMENT_VERSION } from "../../base/cluster-version.ts";
 import { LABELS_MAX, SERVED_KEYSPACES_MAX } from "../limits.ts";
 import { type Codec, Flaw, mapped, optional, present, refined } from "../protobuf/codec.ts";
 import { list, message, numbers, partOf } from "../protobuf/messages.ts";
@@ -30,6 +30,7 @@ export interface RegisterRequest {
   readonly requestId: RequestId;
   readonly nodeId: string;
   readonly dataUuid: string;
+  /** Empty for a node that serves no requests, which needs cluster version 4. */
   readonly addresses: readonly string[];
   readonly zone: string;
   readonly labels: Readonly<Record<string, string>>;
@@ -39,6 +40,8 @@ export interface RegisterRequest {
   readonly keyspaces?: readonly string[] | undefined;
   /** The node has a session and a watch in every shard. Required once several are in use. */
   readonly severalShards?: boolean | undefined;
+  /** This process reports its readiness to each shard. Ignored below cluster version 4. */
+  readonly reportsReadiness?: boolean | undefined;
 }
 
 /** By it the directory tells that the process before this one is dead (law 13). */
@@ -98,19 +101,22 @@ export const register: Rpc<
   }),
   retry: "requestId",
   group: "root",
-  needs: (request) =>
-    request.keyspaces?.length ? [PLACEMENT_VERSION, "naming a node's keyspaces"] : undefined,
+  needs: (request) => {
+    if (request.addresses.length === 0) return [COPIES_VERSION, "a node without an address"];
+    return request.keyspaces?.length ? [PLACEMENT_VERSION, "naming a node's keyspaces"] : undefined;
+  },
   request: message({
     requestId,
     nodeId: name,
     dataUuid: uuid,
-    addresses: ownAddresses,
+    addresses,
     zone,
     labels,
     capacity: uint64(),
     start: optional(processStart),
     keyspaces: servedKeyspaces,
     severalShards: flag,
+    reportsReadiness: flag,
   }),
   answer: message({
     header,

@@ -34,6 +34,7 @@ import {
   withoutWish,
 } from "../types.ts";
 import { addRange } from "./by-node.ts";
+import { MERGED_TABLE, noteMerge } from "./numbering.ts";
 import { forgetIntended, keyspaceOf, noteHold, unknownHolder } from "./ranges.ts";
 import { changeSlot } from "./slots.ts";
 import { judgeSealedMerge } from "../split/seal.ts";
@@ -115,6 +116,7 @@ export const BOUNDS: ShardFeature<"bounds"> = {
       bytes: ({ ranges }) => ranges.reduce((sum, range) => sum + recordBytes(range), 0),
     },
   },
+  tables: [MERGED_TABLE],
 };
 
 function splitRange(state: ShardState, scope: EntryScope, command: SplitRange): ShardResult {
@@ -244,6 +246,7 @@ function carryOutMerge(
     noteHold(session, scope, "retired", retired);
     noteHold(session, scope, "reshaped", after);
   }
+  noteMerge(state, retired);
   afterMerge(state, after, retired);
   keyspace.ranges.merge(state.rangesById, left, right);
   scope.emit("merged", keyspaceId, [

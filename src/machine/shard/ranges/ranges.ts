@@ -21,6 +21,7 @@ import {
   UNKNOWN_HOLDER,
 } from "../types.ts";
 import { addRange, addRanges, removeRange, removeRanges } from "./by-node.ts";
+import { forgetMerges } from "./numbering.ts";
 import { GrantedHold, StatusChange } from "./lazy-changes.ts";
 import { changeSlot } from "./slots.ts";
 import { joinChanges, ListChanges } from "./store/range-list.ts";
@@ -238,6 +239,7 @@ export function withdrawMap(state: ShardState, { ranges, terms }: Keyspace): Lis
   for (const nodeId of state.intended.keys())
     removeRanges(state.intended, nodeId, terms.keyspaceId);
   state.rangesById.withdraw(ranges);
+  forgetMerges(state, terms.keyspaceId);
   const { listed, statuses } = ranges.freeze();
   return new ListChanges(listed, { before: statuses });
 }

@@ -127,7 +127,16 @@ export function toKeyspaceRecord(
     createdRevision,
     rangeCount: sum((part) => part.rangeCount),
     unownedCount: sum((part) => part.unownedCount),
+    partitions: parts.length === spans.length ? countPartitions(parts) : undefined,
   };
+}
+
+/** The number of ranges, if their ids have one prefix and no ordinal is missing. */
+function countPartitions(parts: readonly KeyspacePart[]): number | undefined {
+  const ids = parts.map((part) => part.lastPartition);
+  const count = parts.reduce((total, part) => total + part.rangeCount, 0);
+  const isOneRun = ids.every((id) => id && id.prefix === ids[0]?.prefix && id.ordinal < count);
+  return isOneRun ? count : undefined;
 }
 
 export function toLabels(labels: Readonly<Record<string, string>>): readonly Label[] {

@@ -24,7 +24,7 @@ import { askRoot, unexpected } from "../common/group-calls.ts";
 import type { Phrases } from "../common/refusals.ts";
 import type { Serving } from "../common/serving.ts";
 import { badPageToken, pageLimit } from "../directory/range-pages.ts";
-import { KEYSPACE_PARTS, partsOf } from "../spans/keyspace-parts.ts";
+import { partsOf, partsQuery } from "../spans/keyspace-parts.ts";
 import { queryShards } from "../../shards/shard-queries.ts";
 import { refuseMinInSync } from "./min-in-sync.ts";
 
@@ -158,7 +158,7 @@ export async function listKeyspaces(
   request: api.PageRequest,
   context: CallContext,
 ): Promise<Result<api.ListKeyspacesAnswer, api.Refusal>> {
-  const read = await queryShards(groups, KEYSPACE_PARTS, 0, context);
+  const read = await queryShards(groups, partsQuery(groups), 0, context);
   if (!read.ok) return read;
   const parts = read.value.flat();
   const after = parseNameToken(request.pageToken);

@@ -3,7 +3,7 @@
  */
 
 import { REVISION_INDEX_LIMIT, type Revision } from "../../../base/brands.ts";
-import { PLACEMENT_VERSION } from "../../../base/cluster-version.ts";
+import { COPIES_VERSION, PLACEMENT_VERSION } from "../../../base/cluster-version.ts";
 import { failed, ok, type Result } from "../../../base/result.ts";
 import { fitsRegistry } from "../../../machine/root/nodes.ts";
 import type { NodeRecord } from "../../../machine/root/types.ts";
@@ -18,6 +18,7 @@ import { askRoot, unexpected } from "../common/group-calls.ts";
 import { type Phrases, refuseByRoot, refuseSubmit, refuseUnavailable } from "../common/refusals.ts";
 import type { Serving } from "../common/serving.ts";
 import { tellEveryShard } from "../common/every-shard.ts";
+import { requireVersion } from "../common/versions.ts";
 
 export async function register(
   groups: Serving,
@@ -36,6 +37,8 @@ export async function register(
     labels: toLabels(request.labels),
     capacity,
     keyspaces,
+    reportsReadiness:
+      (request.reportsReadiness && (await keepsReadiness(groups, context))) || undefined,
   } as const;
   const { rootState } = groups;
   if (rootState.usesAllShards && request.severalShards !== true) {
@@ -61,6 +64,14 @@ export async function register(
     shardGroups: groups.rootState.cluster?.shardGroups ?? [...groups.shards.keys()],
     replayed,
   });
+}
+
+/** A new cluster may be about to raise its version, and this server may still replay its log. */
+async function keepsReadiness(groups: Serving, context: CallContext): Promise<boolean> {
+  if (groups.rootState.version >= COPIES_VERSION) return true;
+  if ((await requireVersion(groups, "readiness reports", context)) !== undefined) return false;
+  await groups.root.read({ kind: "linearizable" }, context.timeoutMs);
+  return groups.rootState.version >= COPIES_VERSION;
 }
 
 /**

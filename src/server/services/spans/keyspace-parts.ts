@@ -2,11 +2,14 @@
  * A keyspace's parts in the shards, for totals and checks over all of its spans.
  */
 
-import { list, struct, text, uint } from "../../../base/codec.ts";
+import { COPIES_VERSION } from "../../../base/cluster-version.ts";
+import { list, optional, struct, text, uint } from "../../../base/codec.ts";
 import { ok } from "../../../base/result.ts";
 import type { RootState } from "../../../machine/root/state.ts";
 import { leasesRemainingMs } from "../../../machine/shard/keyspaces/deletion.ts";
 import { missingCopies } from "../../../machine/shard/moves/copies.ts";
+import { lastPartition } from "../../../machine/shard/ranges/numbering.ts";
+import type { SplitId } from "../../../machine/shard/ranges/store/row-keys.ts";
 import type { ShardState } from "../../../machine/shard/state.ts";
 import { isElsewhere } from "../common/cluster-groups.ts";
 import type { Answered } from "../../shards/holder-calls.ts";
@@ -29,6 +32,8 @@ export interface KeyspacePart {
   readonly missingCount: number;
   /** The root revision of the lease terms in force. */
   readonly updatedRevision: number;
+  /** The id of the part's last range, unless some of its ranges were split or merged. */
+  readonly lastPartition?: SplitId | undefined;
 }
 
 export interface KeyspaceUse {
@@ -38,24 +43,43 @@ export interface KeyspaceUse {
   readonly leasesMs: number;
 }
 
-/** Of the keyspace with this id; 0: of all. */
-export const KEYSPACE_PARTS: ShardQuery<number, readonly KeyspacePart[]> = shardQuery(
+/** Asks about the keyspace with this id; 0: about all. */
+type PartsQuery = ShardQuery<number, readonly KeyspacePart[]>;
+
+const PART_FIELDS = {
+  keyspaceId: uint,
+  rangeCount: uint,
+  unownedCount: uint,
+  missingCount: uint,
+  updatedRevision: uint,
+};
+
+const partsIn: PartsQuery["run"] = ({ root, shard }, id) =>
+  (id === 0 ? [...shard.keyspaces.keys()] : [id]).flatMap((one) => partIn(root, shard, one) ?? []);
+
+export const KEYSPACE_PARTS: PartsQuery = shardQuery(
   "KeyspaceParts",
+  uint,
+  list(struct<Omit<KeyspacePart, "lastPartition">>(PART_FIELDS)),
+  partsIn,
+);
+
+export const NUMBERED_PARTS: PartsQuery = shardQuery(
+  "NumberedParts",
   uint,
   list(
     struct<KeyspacePart>({
-      keyspaceId: uint,
-      rangeCount: uint,
-      unownedCount: uint,
-      missingCount: uint,
-      updatedRevision: uint,
+      ...PART_FIELDS,
+      lastPartition: optional(struct<SplitId>({ prefix: text, ordinal: uint })),
     }),
   ),
-  ({ root, shard }, id) =>
-    (id === 0 ? [...shard.keyspaces.keys()] : [id]).flatMap(
-      (one) => partIn(root, shard, one) ?? [],
-    ),
+  partsIn,
 );
+
+/** The newest form of the query that every server knows. */
+export function partsQuery({ rootState }: Queried): PartsQuery {
+  return rootState.version >= COPIES_VERSION ? NUMBERED_PARTS : KEYSPACE_PARTS;
+}
 
 export const KEYSPACE_USE: ShardQuery<number, KeyspaceUse> = shardQuery(
   "KeyspaceUse",
@@ -84,14 +108,14 @@ export async function partsOf(
   const group = spans[0]?.group;
   if (group === undefined) return ok([]);
   if (spans.length > 1 || split?.keyspaceId === keyspaceId) {
-    const parts = await queryShards(groups, KEYSPACE_PARTS, keyspaceId, context);
+    const parts = await queryShards(groups, partsQuery(groups), keyspaceId, context);
     return parts.ok ? ok(parts.value.flat()) : parts;
   }
   const shard = isElsewhere(groups, group) ? undefined : groups.shards.get(group);
   if (shard === undefined)
     return await queryShard(
       groups,
-      { group, query: KEYSPACE_PARTS, question: keyspaceId },
+      { group, query: partsQuery(groups), question: keyspaceId },
       context,
     );
   const part = partIn(groups.rootState, shard.state, keyspaceId);
@@ -104,5 +128,12 @@ function partIn(root: RootState, shard: ShardState, keyspaceId: number): Keyspac
   const { ranges, unownedCount, updatedRevision } = keyspace;
   const replicas = root.keyspaceReplicas.get(keyspaceId);
   const missingCount = replicas === undefined ? 0 : missingCopies(shard, keyspaceId, replicas);
-  return { keyspaceId, rangeCount: ranges.size, unownedCount, missingCount, updatedRevision };
+  return {
+    keyspaceId,
+    rangeCount: ranges.size,
+    unownedCount,
+    missingCount,
+    updatedRevision,
+    lastPartition: lastPartition(shard, keyspace),
+  };
 }

@@ -40,6 +40,11 @@ export class RangeMap extends RangeSet {
   /** What the ranges tile. It is less than the whole keyspace after a shard split. */
   span: Span = WHOLE_SPAN;
 
+  get lastId(): SplitId | undefined {
+    const row = this.lastRow;
+    return row === undefined ? undefined : this.rows.keys.splitId(row);
+  }
+
   /** undefined: the key is in another shard. */
   containing(key: Bytes): RangeSlot | undefined {
     return spanContains(this.span, key) ? this.floorValue(key) : undefined;
