@@ -11,8 +11,9 @@ export type { HttpAnswer, HttpContext, HttpHandler, HttpOptions } from "./api/ht
 export type { FetchOptions } from "./api/http/fetch.ts";
 export type { GrpcOptions } from "./api/node/grpc-handler.ts";
 export type { JoinOptions } from "./api/node/join-options.ts";
+export type { OwnedRange } from "./api/node/life/held-range.ts";
 export { receiptOf } from "./api/node/moving/receipts.ts";
-export type { NodeEvents, OwnedRange } from "./api/node/owned-ranges.ts";
+export type { NodeEvents } from "./api/node/owned-ranges.ts";
 export {
   type ForwardTarget,
   Rejection,
@@ -21,6 +22,8 @@ export {
 } from "./api/node/request.ts";
 export type { StorageNode } from "./api/node/storage-node.ts";
 export type { GrpcTarget, Routes, RoutesOptions, SendOptions, Target } from "./api/routes.ts";
+export type { WorkContext, WorkFunction } from "./api/work/runs.ts";
+export type { Worker, WorkOptions } from "./api/work/worker.ts";
 export type { Key } from "./base/key.ts";
 export { failed, ok, type Result } from "./base/result.ts";
 export { CoordinationError } from "./client/errors.ts";

@@ -13,6 +13,8 @@ import type { Host } from "./host.ts";
 import type { JoinOptions } from "./node/join-options.ts";
 import { StorageNode } from "./node/storage-node.ts";
 import { Routes, type RoutesOptions } from "./routes.ts";
+import type { WorkFunction } from "./work/runs.ts";
+import { Worker, type WorkOptions } from "./work/worker.ts";
 
 /**
  * A connection to a cluster; one is enough for a process. Its methods throw a CoordinationError
@@ -23,7 +25,7 @@ export class Cadastre {
   readonly client: Client;
   readonly #host: Host;
   /** Includes the nodes that are still joining. */
-  readonly #nodes = new Set<Promise<StorageNode>>();
+  readonly #nodes = new Set<Promise<StorageNode | Worker>>();
   readonly #closed = new AbortController();
   #closing: Promise<void> | undefined;
 
@@ -56,11 +58,35 @@ export class Cadastre {
    * before the next `await`. Also throws a NodeDataError if the data directory cannot be used.
    */
   async join(options: JoinOptions): Promise<StorageNode> {
-    this.#checkOpen();
-    const forget = (): void => void this.#nodes.delete(joining);
-    const joining = this.#waiting(options, (signal) =>
+    return this.#add(options, (signal, forget) =>
       StorageNode.join(this.#host, { ...options, signal }, forget),
     );
+  }
+
+  /**
+   * Registers this process as a worker, which has no address, and calls `work` once for each range
+   * of the keyspace that it owns. A call that throws is restarted with backoff, and after three
+   * failures its range goes to another worker. Throws as `join` does.
+   *
+   * @example
+   * await cadastre.work("jobs", async ({ partition, stopping, signal }) => {
+   *   while (!stopping.aborted) await step(partition);
+   *   await flush({ signal });
+   * }, { id: "w1" });
+   */
+  async work(keyspace: string, work: WorkFunction, options: WorkOptions): Promise<Worker> {
+    return this.#add({ ...options }, (signal, forget) =>
+      Worker.start(this.#host, { keyspace, work, options: { ...options, signal } }, forget),
+    );
+  }
+
+  #add<Node extends StorageNode | Worker>(
+    options: WaitOptions,
+    start: (signal: AbortSignal, onStopped: () => void) => Promise<Node>,
+  ): Promise<Node> {
+    this.#checkOpen();
+    const forget = (): void => void this.#nodes.delete(joining);
+    const joining = this.#waiting(options, (signal) => start(signal, forget));
     this.#nodes.add(joining);
     joining.catch(forget);
     return joining;

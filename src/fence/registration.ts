@@ -16,7 +16,7 @@ export async function registerProcess(options: SeatOptions): Promise<RegisterAns
   const endMs = clock.nowMs() + (options.registerDeadlineMs ?? REGISTER_DEADLINE_MS);
   const register = (): Promise<RegisterAnswer> =>
     client.ownership.register(
-      { ...request, severalShards: true },
+      { ...request, severalShards: true, ...(options.users && { reportsReadiness: true }) },
       { deadlineMs: endMs - clock.nowMs(), signal },
     );
   return register().catch((error: unknown) => {

@@ -17,6 +17,14 @@ function spanText({ endKey = EMPTY_BYTES, startKey }: Span): string {
   return `${bytesToUtf8(startKey)}-${bytesToUtf8(endKey)}`;
 }
 
+const UNUSED = {
+  drainMs: 1,
+  releaseMs: 1,
+  hasListeners: () => false,
+  warn() {},
+  probe() {},
+  onReadiness() {},
+};
 const held = (text: string): object => ({ kind: "held", ...range(text) });
 const reshaped = (before: string[], after: string[]): object => ({
   kind: "reshaped",
@@ -48,10 +56,12 @@ test.each([
   const ranges = new OwnedRanges({
     keyspaces: { refresh: () => {}, whenFresh: () => Promise.resolve() },
     timers,
+    clock: timers,
+    ...UNUSED,
     stopped: new AbortController().signal,
     notify: async (name, ...[about]) => {
       heard.push(about !== undefined && "span" in about ? `${name} ${spanText(about.span)}` : name);
-      return true;
+      return undefined;
     },
   });
   for (const event of events) ranges.onEvent(event as SeatEvent);
@@ -64,11 +74,13 @@ test("a range waits for the unfinished losses of its keys, and for no others", a
   const ranges = new OwnedRanges({
     keyspaces: { refresh: () => {}, whenFresh: () => Promise.resolve() },
     timers,
+    clock: timers,
+    ...UNUSED,
     stopped: new AbortController().signal,
     notify: async (name, ...[about]) => {
       if (name === "lost") await new Promise<void>((done) => timers.after(100, done));
       if (about !== undefined && "span" in about) heard.push(`${name} ${spanText(about.span)}`);
-      return true;
+      return undefined;
     },
   });
   const expired = (text: string): object => ({ kind: "expired", ...range(text) });

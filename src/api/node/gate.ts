@@ -11,32 +11,22 @@
  */
 
 import { randomUUID } from "node:crypto";
-import type { Epoch } from "../../base/brands.ts";
-import { type Bytes, bytesToUtf8 } from "../../base/bytes.ts";
 import { failed, ok, type Result } from "../../base/result.ts";
 import { localRefusal } from "../../client/errors.ts";
-import {
-  type Admission,
-  JoinedAdmissions,
-  type JointAdmission,
-} from "../../fence/guard/admission.ts";
 import type { Patience, RequestQueue } from "../../fence/guard/request-queue.ts";
-import type { Seat } from "../../fence/seat.ts";
-import { positionOf } from "../../keys/position.ts";
 import type { UsedKey } from "../../mover/mover.ts";
 import { StrayWrite } from "../../mover/handlers.ts";
 import { StoreError } from "../../mover/store/watched-store.ts";
 import type { Refusal } from "../../wire/api.ts";
-import type { CheckedClaim } from "../claim.ts";
-import type { KnownKeyspaces } from "./known-keyspaces.ts";
+import { type CheckedClaim, foreignClaim } from "../claim.ts";
+import { toError } from "../errors.ts";
+import { type Admitted, Admitter, type AdmitterParts, contextOf, notReady } from "./admitter.ts";
 import type { Moving } from "./moving/attach-mover.ts";
 import { runWithReceipt } from "./moving/receipts.ts";
-import type { Operation, Operations } from "./operations.ts";
-import type { OwnedRanges } from "./owned-ranges.ts";
+import type { Keeping, Operation } from "./operations.ts";
 import { Rejection, type RequestContext, type RunOptions, type Some } from "./request.ts";
+import type { SerialKeys } from "./serial.ts";
 
-const NOT_READY_RETRY_MS = 20;
-const FAULT_RETRY_MS = 100;
 /** Attempts of one operation that may wait for its handler together. */
 const WAITERS_MAX = 8;
 
@@ -45,26 +35,19 @@ export interface GateOptions<Value> extends RunOptions<Value> {
   readonly replay?: ((result: unknown) => Value) | undefined;
 }
 
-interface Admitted {
-  readonly admission: JointAdmission;
-  readonly contexts: Some<RequestContext>;
-}
-
-export interface GateParts {
-  readonly seat: Seat;
-  readonly keyspaces: KnownKeyspaces;
-  readonly ranges: OwnedRanges;
-  readonly operations: Operations;
-  readonly moving?: Moving | undefined;
+export interface GateParts extends AdmitterParts {
+  readonly serialKeys: SerialKeys;
   readonly queue: RequestQueue;
   readonly warn: (error: unknown) => void;
 }
 
 export class Gate {
   readonly #parts: GateParts;
+  readonly #admitter: Admitter;
 
   constructor(parts: GateParts) {
     this.#parts = parts;
+    this.#admitter = new Admitter(parts);
   }
 
   /** Runs a request in its turn, or rejects it with OVERLOADED. */
@@ -92,11 +75,12 @@ export class Gate {
     handler: (context: RequestContext) => T | Promise<T>,
     options: GateOptions<T>,
   ): Promise<Result<T, Refusal>> {
-    const { moving, seat } = this.#parts;
+    const { host, moving, seat } = this.#parts;
     if (moving !== undefined && claim.maxStalenessMs && options.readOnly === true) {
-      const key = this.#keyOf(claim, options);
+      const key = this.#admitter.keyOf(claim, options);
       const isOwner = seat.isHeld(key.keyspace, key.position);
-      if (!isOwner) return this.#readReplica(moving, claim, key, handler);
+      if (!isOwner && foreignClaim(claim, host.client) === undefined)
+        return this.#readReplica(moving, claim, key, handler);
     }
     return this.runAll([claim], ([context]) => handler(context), options);
   }
@@ -107,93 +91,29 @@ export class Gate {
     handler: (contexts: Some<RequestContext>) => T | Promise<T>,
     options: GateOptions<T>,
   ): Promise<Result<T, Refusal>> {
-    const { moving } = this.#parts;
+    const { host, moving } = this.#parts;
+    for (const one of claims) {
+      const refusal = foreignClaim(one, host.client);
+      if (refusal !== undefined) return failed(refusal);
+    }
     const [claim] = claims;
-    const admit = (): Result<Admitted, Refusal> => this.#admit(claims, options);
+    const admit = (): Result<Admitted, Refusal> => this.#admitter.admit(claims, options);
     let admitted = admit();
     if (!admitted.ok && moving !== undefined) admitted = await moving.ranges.waitFor(admit);
     if (!admitted.ok) {
       if (moving === undefined || options.forward === undefined) return admitted;
-      const key = this.#keyOf(claim, options);
+      const key = this.#admitter.keyOf(claim, options);
       return moving.ranges.forward(claim, key, admitted.error, options.forward);
     }
-    const { admission, contexts } = admitted.value;
+    const { admission, request } = admitted.value;
     try {
-      const isKept = options.readOnly !== true && claim.operationId !== undefined;
-      return await this.#runOnce(admission, contexts, handler, options, isKept);
+      const kept = options.readOnly === true ? "slow" : "all";
+      const keeping = claim.operationId === undefined ? "none" : kept;
+      return await this.#runOnce(admitted.value, handler, options, keeping);
     } finally {
+      request.end(host.clock.nowMs());
       admission.finish();
     }
-  }
-
-  #keyOf({ key, keyspace }: CheckedClaim, { isPosition }: RunOptions<unknown>): UsedKey {
-    const { hashFunction } = this.#parts.keyspaces.get(keyspace) ?? {};
-    return { keyspace, position: isPosition === true ? key : positionOf(hashFunction, key) };
-  }
-
-  #admit(claims: Some<CheckedClaim>, options: RunOptions<unknown>): Result<Admitted, Refusal> {
-    const { keyspaces, moving, ranges, seat } = this.#parts;
-    const operationId = claims[0].operationId ?? randomUUID();
-    const admissions: Admission[] = [];
-    const contexts: RequestContext[] = [];
-    const admitOne = (claim: CheckedClaim): Result<never, Refusal> | undefined => {
-      const { keyspace, nodeId = seat.nodeId } = claim;
-      const isKnown = keyspaces.get(keyspace) !== undefined;
-      // Without the record we cannot hash the key. WRONG_NODE does not depend on the key.
-      if (!isKnown && nodeId === seat.nodeId) {
-        const message = `this node was never granted a range of ${keyspace}; ask the directory`;
-        return notReady(message, { cause: "behind" });
-      }
-      const { position } = this.#keyOf(claim, options);
-      const admitted = seat.guard({ keyspace, key: position, epoch: claim.epoch as Epoch, nodeId });
-      if (!admitted.ok) return admitted;
-      admissions.push(admitted.value);
-      const { rangeId } = admitted.value.descriptor;
-      const isWrite = options.readOnly !== true;
-      const obstacle = moving?.mover.obstacle(rangeId, isWrite);
-      if (obstacle !== undefined) {
-        const metadata = { rangeId, cause: "copies" };
-        return notReady(
-          `range ${rangeId} ${obstacle}; see \`cadastre status\``,
-          metadata,
-          FAULT_RETRY_MS,
-        );
-      }
-      if (
-        !isKnown ||
-        !ranges.isReady(rangeId) ||
-        moving?.mover.isReady(rangeId, isWrite) === false
-      ) {
-        return notReady(`range ${rangeId} is still being prepared here; try it again`, { rangeId });
-      }
-      const fenceToken = admitted.value.fenceToken();
-      const readOnly = options.readOnly === true || undefined;
-      contexts.push(contextOf(claim, { position, rangeId, fenceToken, operationId, readOnly }));
-      return undefined;
-    };
-    const admission = new JoinedAdmissions(admissions);
-    for (const claim of claims) {
-      const refused = admitOne(claim);
-      if (refused === undefined) continue;
-      admission.finish();
-      return refused;
-    }
-    if (options.readOnly !== true && this.#canFailOverInPart(contexts)) {
-      admission.finish();
-      const message =
-        "the keys lie in several ranges with replicas, and a failover could keep part of the " +
-        "write; write each range separately, or merge them";
-      return failed(localRefusal("INVALID", message));
-    }
-    return ok({ admission, contexts: contexts as unknown as Some<RequestContext> });
-  }
-
-  /** Ranges replicate separately, and a receipt in one would vouch for a half that was lost. */
-  #canFailOverInPart(contexts: readonly RequestContext[]): boolean {
-    return (
-      contexts.some(({ rangeId }) => rangeId !== contexts[0]?.rangeId) &&
-      contexts.some(({ keyspace }) => (this.#parts.keyspaces.get(keyspace)?.replicas ?? 1) > 1)
-    );
   }
 
   /** A copy has no lease to check. It has to be complete and recent, before and after the read. */
@@ -211,7 +131,8 @@ export class Gate {
     const { fenceToken, rangeId } = read;
     const { position } = key;
     try {
-      const facts = { position, rangeId, fenceToken, operationId, readOnly: true };
+      const { signal } = new AbortController();
+      const facts = { position, rangeId, fenceToken, operationId, readOnly: true, signal };
       const value = await handler(contextOf(claim, facts));
       return read.isValid() ? ok(value) : stale();
     } catch (error) {
@@ -220,23 +141,50 @@ export class Gate {
     }
   }
 
-  async #runOnce<T>(
-    admission: JointAdmission,
-    contexts: Some<RequestContext>,
+  async #work<T>(
+    { admission, contexts, id, ranges, request }: Admitted,
     handler: (contexts: Some<RequestContext>) => T | Promise<T>,
-    { readOnly, replay = (result) => result as T, scope = "" }: GateOptions<T>,
-    isKept: boolean,
+    { replay = (result) => result as T, serial }: GateOptions<T>,
+    keeping: Keeping,
+  ): Promise<T> {
+    const { moving, serialKeys } = this.#parts;
+    const run = (): T | Promise<T> => {
+      if (moving === undefined) return handler(contexts);
+      return runWithReceipt(
+        moving.mover,
+        keeping === "all" ? id : undefined,
+        contexts,
+        handler,
+        replay,
+      );
+    };
+    const mayStart = (): boolean =>
+      !request.isCutOff &&
+      admission.assertStillHeld().ok &&
+      this.#admitter.objection(ranges) === undefined;
+    try {
+      const value = await (serial === true ? serialKeys.run(contexts, mayStart, run) : run());
+      if (!request.isCutOff) return value;
+    } catch (error) {
+      // A handler that was aborted, or whose resources were closed under it, has not failed for good.
+      if (!request.isCutOff && !contexts.some(({ signal }) => signal.aborted)) throw error;
+      const isExpected = error instanceof Rejection || toError(error).name === "AbortError";
+      if (!isExpected) this.#parts.warn(error);
+    }
+    throw new Rejection("UNCERTAIN", "the range left this node during the operation; repeat it");
+  }
+
+  async #runOnce<T>(
+    admitted: Admitted,
+    handler: (contexts: Some<RequestContext>) => T | Promise<T>,
+    options: GateOptions<T>,
+    keeping: Keeping,
   ): Promise<Result<T, Refusal>> {
     const { moving, operations, warn } = this.#parts;
-    const epoch = Math.max(...contexts.map(({ fenceToken }) => fenceToken.epoch)) as Epoch;
-    const [{ epochFloor, keyspace, operationId }] = contexts;
-    const keys = contexts.map(({ key }) => key);
-    const id = JSON.stringify([keyspace, epochFloor, operationId, scope, ...keys]);
-    const work = (): unknown => {
-      if (moving === undefined) return handler(contexts);
-      return runWithReceipt(moving.mover, isKept ? id : undefined, contexts, handler, replay);
-    };
-    const operation = operations.find(id, epoch) ?? operations.start(id, epoch, work, isKept);
+    const { admission, contexts, epoch, id } = admitted;
+    const { readOnly } = options;
+    const work = (): Promise<T> => this.#work(admitted, handler, options, keeping);
+    const operation = operations.find(id, epoch) ?? operations.start(id, epoch, work, keeping);
     const outcome = await outcomeOf(operation);
     if (outcome === undefined) {
       return failed(localRefusal("UNCERTAIN", "the operation is still running; repeat it later"));
@@ -275,14 +223,15 @@ export class Gate {
 
 /**
  * undefined: newer attempts have taken this one's place. Clients give up and repeat, so one stuck
- * handler could otherwise take every request slot.
+ * handler could otherwise take every request slot. The first attempt stays, because a client keeps
+ * that one open until its deadline.
  */
 function outcomeOf({
   result,
   waiters,
 }: Operation): Promise<Result<unknown, { readonly error: unknown }> | undefined> {
   return new Promise((resolve) => {
-    if (waiters.push(() => resolve(undefined)) > WAITERS_MAX) waiters.shift()?.();
+    if (waiters.push(() => resolve(undefined)) > WAITERS_MAX) waiters.splice(1, 1)[0]?.();
     const settled = result.then(ok, (error: unknown) => failed({ error }));
     void settled.then((outcome) => {
       waiters.length = 0;
@@ -293,26 +242,4 @@ function outcomeOf({
 
 function mayBeOfStore(thrown: unknown): boolean {
   return !(thrown instanceof Rejection) || thrown.refusal.reason === "UNCERTAIN";
-}
-
-function contextOf(
-  { key, keyspace }: CheckedClaim,
-  facts: Pick<RequestContext, "position" | "rangeId" | "fenceToken" | "operationId" | "readOnly">,
-): RequestContext {
-  const epochFloor = facts.fenceToken.epochFloor ?? 0;
-  return { keyspace, epochFloor, key: keyToText(key), keyBytes: key, ...facts };
-}
-
-function notReady(
-  message: string,
-  metadata: Record<string, string>,
-  retryAfterMs = NOT_READY_RETRY_MS,
-): Result<never, Refusal> {
-  return failed(localRefusal("TRANSIENT", message, { metadata, retryAfterMs }));
-}
-
-/** Valid UTF-8 never decodes to a lone surrogate, so escaping with them keeps all keys apart. */
-function keyToText(key: Bytes): string {
-  const escape = (byte: number): number => (byte < 0x80 ? byte : 0xdc00 + byte);
-  return bytesToUtf8(key) ?? String.fromCharCode(...Array.from(key, escape));
 }

@@ -21,7 +21,7 @@ export type GrpcHandler<Request, Answer> = (
   call: ServerUnaryCall<Request, Answer>,
 ) => Answer | Promise<Answer>;
 
-export interface GrpcOptions<Request, Answer> extends Pick<RunOptions, "readOnly"> {
+export interface GrpcOptions<Request, Answer> extends Pick<RunOptions, "readOnly" | "serial"> {
   /** Calls the same method at the new owner after a move, as for `routes.grpc`. */
   readonly forward?:
     | ((to: GrpcTarget, request: Request, done: requestCallback<Answer>) => ClientUnaryCall)
@@ -31,15 +31,20 @@ export interface GrpcOptions<Request, Answer> extends Pick<RunOptions, "readOnly
 export function grpcHandler<Request, Answer>(
   gate: Gate,
   handler: GrpcHandler<Request, Answer>,
-  { forward: start, readOnly }: GrpcOptions<Request, Answer>,
+  { forward: start, readOnly, serial }: GrpcOptions<Request, Answer>,
 ): handleUnaryCall<Request, Answer> {
   return (call, reply) => {
     const served = gate.serve(async () => {
       const claim = headersToClaim(call.metadata.getMap());
       if (!claim.ok) return claim;
       const forward: Forward<Answer> | undefined =
-        start && ((to) => callTarget(to, (target, done) => start(target, call.request, done)));
-      const options = { scope: call.getPath(), readOnly, forward };
+        start &&
+        ((to) =>
+          callTarget(
+            { ...to, timeoutMs: patienceOf(call).timeoutMs ?? to.timeoutMs },
+            (target, done) => start(target, call.request, done),
+          ));
+      const options = { scope: call.getPath(), readOnly, serial, forward };
       return gate.run(claim.value, (context) => handler(context, call), options);
     }, patienceOf(call));
     void served.then((result) => {

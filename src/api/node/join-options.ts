@@ -6,6 +6,7 @@
 import { noSuchKeyspace } from "../../client/errors.ts";
 import type { WaitOptions } from "../../client/until-available.ts";
 import type { EpochMemory } from "../../fence/epochs/epochs.ts";
+import { DRAIN_MS } from "../../fence/seat.ts";
 import type { SeatOptions } from "../../fence/seat-options.ts";
 import {
   isRangeMover,
@@ -17,7 +18,11 @@ import { isAddress, isListenAddress, isName } from "../claim.ts";
 import { checkLimits } from "../errors.ts";
 import type { DeduplicationLimits } from "./operations.ts";
 
-type PassedToSeat = "zone" | "labels" | "capacity" | "drainMs" | "decideBounds" | "isHealthy";
+const RELEASE_MS = 15_000;
+/** With the wait for `lost` listeners, this fits the 30 s that Kubernetes allows after SIGTERM. */
+const LEAVE_MS = 20_000;
+
+type PassedToSeat = "zone" | "labels" | "capacity" | "decideBounds";
 
 export interface JoinOptions extends Pick<SeatOptions, PassedToSeat>, WaitOptions {
   /** 1 to 64 characters of [A-Za-z0-9_.-]. The first join binds it to the data directory. */
@@ -48,7 +53,18 @@ export interface JoinOptions extends Pick<SeatOptions, PassedToSeat>, WaitOption
    * for the signal too. `false` installs no listener. Default: SIGTERM and SIGINT.
    */
   readonly leaveOnSignals?: readonly NodeJS.Signals[] | false | undefined;
-  /** How long `leave` waits for other nodes to take the ranges. Default: 20,000 ms. */
+  /**
+   * How long a drain waits for a range's requests, and after them for its `releasing` listeners.
+   * Balancing never interrupts a request. Default: 5,000 ms for requests, 15,000 for listeners.
+   */
+  readonly drainMs?: number | undefined;
+  /**
+   * A health check that runs synchronously for each owned range every second, so keep it fast. A
+   * range that fails it serves no requests, and goes to a ready node if there is one. In a manual
+   * keyspace it runs before each renewal, and the lease of a range that fails it expires.
+   */
+  readonly isHealthy?: SeatOptions["isHealthy"];
+  /** How long `leave` waits for other nodes. Default: 20,000 ms, or twice a larger `drainMs`. */
   readonly leaveTimeoutMs?: number | undefined;
   /** Reports request counts and sampled keys to the cluster every 5 s. Default: true. */
   readonly reportLoad?: boolean | undefined;
@@ -63,19 +79,23 @@ export interface JoinOptions extends Pick<SeatOptions, PassedToSeat>, WaitOption
 }
 
 /** Throws a TypeError or a RangeError. The cluster checks the other fields at registration. */
-export function checkJoinOptions(options: JoinOptions): void {
+export function checkJoinOptions(options: JoinOptions, isWorker: boolean): void {
   const { address, deduplication, id, keyspaces, leaveTimeoutMs, maxInFlight } = options;
   if (!isName(id)) {
     throw new TypeError(`id is ${JSON.stringify(id)}; use 1 to 64 of A-Z a-z 0-9 _ . -`);
   }
-  if (!isAddress(address)) {
-    throw new TypeError(`address is ${JSON.stringify(address)}; give host:port`);
+  if (!isWorker && !isAddress(address)) {
+    throw new TypeError(
+      `address is ${JSON.stringify(address)}; give host:port, or [::1]:80 for IPv6`,
+    );
   }
   if (keyspaces !== undefined && !(Array.isArray(keyspaces) && keyspaces.every(isName))) {
     throw new TypeError('keyspaces is not a list of names; give one such as ["kv"]');
   }
   checkLimits({ leaveTimeoutMs, maxInFlight, ...deduplication });
   checkLimits({ maxRequestsPerSecond: options.maxRequestsPerSecond });
+  const { drainMs = 0 } = options;
+  if (!(drainMs >= 0)) throw new RangeError(`drainMs is ${drainMs}; give a time in milliseconds`);
   checkMover(options);
 }
 
@@ -94,15 +114,33 @@ function checkMover({ copyTimeoutMs, mover, transferAddress }: JoinOptions): voi
   if (missing.length > 0) throw new TypeError(`mover lacks ${missing.join(", ")}; see RangeMover`);
 }
 
+/** The time limits of a planned hand-over, within what timers can count. */
+export function drainTimesOf(
+  options: JoinOptions,
+): Record<"drainMs" | "releaseMs" | "leaveMs", number> {
+  const given =
+    options.drainMs === undefined ? undefined : Math.min(Math.ceil(options.drainMs), 2 ** 29);
+  const [drainMs, releaseMs] = [given ?? DRAIN_MS, given ?? RELEASE_MS];
+  const leaveMs = options.leaveTimeoutMs ?? Math.max(LEAVE_MS, drainMs + releaseMs);
+  return { drainMs, releaseMs, leaveMs };
+}
+
 /** Throws NOT_FOUND for an unknown keyspace, and a TypeError if there is no safe default. */
 export function dataDirOf(
   { dataDir, epochs, id, keyspaces = [] }: JoinOptions,
   records: ReadonlyMap<string, KeyspaceRecord>,
+  isWorker: boolean,
 ): string {
   const unknown = keyspaces.find((name) => !records.has(name));
   if (unknown !== undefined) throw noSuchKeyspace(unknown);
-  if (dataDir !== undefined) return dataDir;
   const local = keyspaces.find((name) => records.get(name)?.dataKind === "local");
+  if (isWorker && local !== undefined) {
+    throw new TypeError(
+      `keyspace ${local} has local data, so its ranges would never leave their first worker; ` +
+        'create it with data "none" or "shared"',
+    );
+  }
+  if (dataDir !== undefined) return dataDir;
   if (epochs === undefined && (local !== undefined || keyspaces.length === 0)) {
     const which = local === undefined ? "this node may serve" : `keyspace ${local} has`;
     throw new TypeError(`${which} local data; give dataDir, the directory that holds the data`);

@@ -5,10 +5,18 @@
  */
 
 import type { Epoch } from "../../base/brands.ts";
+import type { Clock } from "../../client/ports.ts";
 
 /** What an entry costs beside its id and result, roughly. */
 const ENTRY_BYTES = 256;
 const SLOT_BYTES = 16;
+/** A read that took this long may have ended between two attempts of a client that times out. */
+const SLOW_READ_MS = 500;
+/** For so long its result waits for the next attempt. It is longer than a client's backoff. */
+const READ_KEPT_MS = 5_000;
+
+/** Which results are kept for repeats. */
+export type Keeping = "all" | "slow" | "none";
 
 export interface Operation {
   /** The epoch under which the handler was admitted. */
@@ -16,6 +24,8 @@ export interface Operation {
   readonly result: Promise<unknown>;
   /** The lease was checked after the handler had finished, and still held under `epoch`. */
   isConfirmed: boolean;
+  /** Set for a read, whose result is repeated only until then, and only under `epoch`. */
+  keptUntilMs?: number;
   /** For each request that waits for the handler, oldest first: a function that ends its wait. */
   readonly waiters: (() => void)[];
 }
@@ -29,6 +39,7 @@ export interface DeduplicationLimits {
 
 export class Operations {
   readonly #maxOperations: number;
+  readonly #clock: Clock;
   readonly #maxBytes: number;
   readonly #running = new Map<string, Operation>();
   /** Oldest first. */
@@ -37,7 +48,11 @@ export class Operations {
   readonly #oldest = this.#finished.keys();
   #bytes = 0;
 
-  constructor({ maxOperations = 100_000, maxBytes = 64 * 1024 * 1024 }: DeduplicationLimits) {
+  constructor(
+    { maxOperations = 100_000, maxBytes = 64 * 1024 * 1024 }: DeduplicationLimits,
+    clock: Clock,
+  ) {
+    this.#clock = clock;
     this.#maxOperations = maxOperations;
     this.#maxBytes = maxBytes;
   }
@@ -46,19 +61,26 @@ export class Operations {
   find(id: string, epoch: Epoch): Operation | undefined {
     const finished = this.#finished.get(id)?.operation;
     if (finished === undefined) return this.#running.get(id);
-    if (finished.isConfirmed || finished.epoch === epoch) return finished;
-    // It ended without a lease, and another owner may have served the key since. Its result proves
-    // nothing, so it has to run again.
+    const { isConfirmed, keptUntilMs } = finished;
+    if (keptUntilMs === undefined && isConfirmed) return finished;
+    if (finished.epoch === epoch && this.#clock.nowMs() < (keptUntilMs ?? Infinity))
+      return finished;
+    // It is an old read, or it ended without a lease and another owner may have served the key
+    // since. Its result proves nothing, so it has to run again.
     this.#forget(id);
     return undefined;
   }
 
   /** An operation that throws is forgotten, so a repeat runs it again. */
-  start(id: string, epoch: Epoch, work: () => unknown, shouldKeep: boolean): Operation {
+  start(id: string, epoch: Epoch, work: () => unknown, keeping: Keeping): Operation {
+    const startMs = this.#clock.nowMs();
     const run = async (): Promise<unknown> => await work();
     const result = run()
       .then((value) => {
-        if (shouldKeep) this.#keep(id, operation, value);
+        const nowMs = this.#clock.nowMs();
+        const isSlow = nowMs - startMs >= SLOW_READ_MS || operation.waiters.length > 1;
+        if (keeping === "slow") operation.keptUntilMs = nowMs + READ_KEPT_MS;
+        if (keeping === "all" || (keeping === "slow" && isSlow)) this.#keep(id, operation, value);
         return value;
       })
       .finally(() => this.#running.delete(id));

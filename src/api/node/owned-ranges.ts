@@ -1,42 +1,35 @@
 /**
  * The ranges that a storage node serves, as its application sees them. It turns the seat's events
- * into `acquired`, `lost` and `reshaped`, and keeps requests out of a range until the listeners
+ * into those of `NodeEvents`, and keeps requests out of a range until the listeners
  * for it have finished. Listeners for the same keys run in the order of their events.
  */
 
-import type { Epoch } from "../../base/brands.ts";
 import { compareBytes } from "../../base/bytes.ts";
 import { compareEndKeys, type Span, spansOverlap } from "../../base/span.ts";
-import type { Timers } from "../../client/ports.ts";
 import { sleep } from "../../client/wait.ts";
 import { nextTurn } from "../../fence/group/group-context.ts";
 import type { EventRange, SeatEvent } from "../../fence/seat-events.ts";
 import type { KnownKeyspaces } from "./known-keyspaces.ts";
+import { Departures, type DeparturesParts } from "./life/departures.ts";
+import { HeldRange, type OwnedRange, type RangeFacts } from "./life/held-range.ts";
 import { PendingLosses } from "./pending-losses.ts";
 
 const LISTENER_RETRY_MS = 1_000;
 /** The ranges that a stopping node reports as lost in one turn of the event loop. */
 const LOSSES_PER_TURN = 2_000;
 
-export interface OwnedRange {
-  readonly keyspace: string;
-  readonly rangeId: string;
-  /** In a hash keyspace the bounds are positions, not keys. */
-  readonly span: Span;
-  readonly epoch: Epoch;
-  /**
-   * Data written under an epoch up to this one belongs to a deleted keyspace of the same name, and
-   * must be ignored or dropped. It is constant for the life of a keyspace, and usually 0.
-   */
-  readonly epochFloor: number;
-}
-
 export interface NodeEvents {
   /**
    * This node owns the range now. Requests for it wait until the promises that the listeners
-   * return have resolved. If a listener fails, all are called again a second later.
+   * return have resolved. If a listener fails, all are called again a second later, and the range
+   * goes to another node if that keeps happening.
    */
   acquired: [range: OwnedRange];
+  /**
+   * The range is about to be handed over, and its requests have finished. The next owner waits for
+   * the promises that the listeners return, for a limited time: see `drainMs`. `lost` always follows.
+   */
+  releasing: [range: OwnedRange];
   /** No more requests for the range are admitted. Another node may be serving it already. */
   lost: [range: OwnedRange];
   /** Owned ranges were split or merged. No key changed its owner. */
@@ -50,39 +43,56 @@ export interface NodeEvents {
   stopped: [error: Error | undefined];
 }
 
-export interface OwnedRangesParts {
+export interface OwnedRangesParts extends Omit<DeparturesParts, "notify" | "restart"> {
   readonly keyspaces: Pick<KnownKeyspaces, "refresh" | "whenFresh">;
-  readonly timers: Timers;
   readonly stopped: AbortSignal;
-  /** Calls the listeners and waits for them. Returns false if one failed. */
+  /** Calls the listeners and waits for them. Returns the error of one that failed. */
   readonly notify: <Name extends keyof NodeEvents>(
     name: Name,
     ...args: NodeEvents[Name]
-  ) => Promise<boolean>;
-}
-
-interface Entry {
-  readonly range: OwnedRange;
-  /** Resolves when its listeners are done, with whether they were called. */
-  announced: Promise<boolean>;
-  isReady: boolean;
-  isLost: boolean;
-  /** Set while it is being handed over. Cancels the timer that ends it if no answer comes. */
-  keep?: (() => void) | undefined;
+  ) => Promise<Error | undefined>;
+  /** Runs the application's health check. */
+  readonly probe: (held: HeldRange) => void;
+  /** A range has become ready, or unready. */
+  readonly onReadiness: (rangeId: string) => void;
 }
 
 export class OwnedRanges {
+  readonly departures: Departures;
+  /** The ids of the granted ranges that are not ready or have failed, each with the time since. */
+  readonly unsettled: Map<string, number> = new Map();
+  /** The node is releasing its last ranges, and starts nothing new. */
+  isClosing = false;
   readonly #parts: OwnedRangesParts;
-  #entries = new Map<string, Entry>();
+  #entries = new Map<string, HeldRange>();
   readonly #losing = new PendingLosses();
   #stopping: Promise<void> | undefined;
 
   constructor(parts: OwnedRangesParts) {
     this.#parts = parts;
+    this.departures = new Departures({
+      ...parts,
+      notify: (range) => parts.notify("releasing", range),
+      restart: (entry) => this.#restart(entry),
+    });
   }
 
-  isReady(rangeId: string): boolean {
-    return this.#entries.get(rangeId)?.isReady === true;
+  get(rangeId: string): HeldRange | undefined {
+    return this.#entries.get(rangeId);
+  }
+
+  all(): Iterable<HeldRange> {
+    return this.#entries.values();
+  }
+
+  /** To be called when the range's readiness, setback or sickness has changed. */
+  review(entry: HeldRange): void {
+    if (!this.#isCurrent(entry)) return;
+    const { rangeId } = entry.range;
+    if (entry.isReady && (entry.setback ?? entry.sickness) === undefined)
+      this.unsettled.delete(rangeId);
+    else if (!this.unsettled.has(rangeId)) this.#unsettle(rangeId);
+    this.#parts.onReadiness(rangeId);
   }
 
   list(): OwnedRange[] {
@@ -97,61 +107,95 @@ export class OwnedRanges {
 
   /** Runs inside the seat's step, so the listeners are only ever called later. */
   onEvent(event: SeatEvent): void {
-    if (event.kind === "granted") this.#parts.keyspaces.refresh();
-    else if (event.kind === "held") this.#acquire(toRange(event));
-    else if (event.kind === "handingOver") this.#loseWithin(event.rangeId, event.remainingMs);
+    if (event.kind === "granted") {
+      this.#parts.keyspaces.refresh();
+      this.#unsettle(event.rangeId);
+    } else if (event.kind === "held") this.#onHeld(event);
+    else if (event.kind === "handingOver") this.#onHandingOver(event.rangeId, event.remainingMs);
     else if (event.kind === "expired" || event.kind === "ended") this.#lose(event.rangeId);
     else if (event.kind === "reshaped") this.#reshape(event.before, event.after);
     else if (event.kind === "stopped") this.#stopping = this.#loseAll();
   }
 
-  #acquire(range: OwnedRange): void {
-    // A hand-over that was withdrawn, or a merge, ends with "held" although nothing was lost.
+  #unsettle(rangeId: string): void {
+    this.unsettled.set(rangeId, this.#parts.clock.nowMs());
+  }
+
+  /** A hand-over that was withdrawn, or a merge, ends with "held" although nothing was lost. */
+  #onHeld(range: EventRange): void {
     const known = this.#entries.get(range.rangeId);
-    if (known !== undefined) {
-      known.keep?.();
-      known.keep = undefined;
-      return;
-    }
+    if (known === undefined) return this.#acquire(range);
+    known.keep?.();
+    [known.keep, known.isHandingOver] = [undefined, false];
+    if (known.regainLease()) this.departures.callOff(this.departures.of(known), this);
+    else this.#restart(known);
+  }
+
+  #onHandingOver(rangeId: string, leaseMs: number): void {
+    const entry = this.#entries.get(rangeId);
+    if (entry === undefined) return;
+    entry.isHandingOver = true;
+    this.loseWithin(rangeId, leaseMs);
+    this.departures.begin(entry, this);
+  }
+
+  #restart(entry: HeldRange): void {
+    if (!this.#isCurrent(entry)) return;
+    this.#lose(entry.range.rangeId);
+    // If the seat does not serve the range now, it sends "held" when it does.
+    if (entry.keep === undefined) this.#acquire(entry.range);
+  }
+
+  #acquire(range: RangeFacts): void {
     const { keyspaces, stopped } = this.#parts;
     const fresh = keyspaces.whenFresh();
     const earlier = this.#losing.overlapping(range);
-    this.#add(range, async (entry) => {
+    this.#add(new HeldRange(range), async (entry) => {
       await (earlier.length === 0 ? fresh : Promise.all([fresh, ...earlier]));
-      if (stopped.aborted) return false;
+      if (stopped.aborted || this.isClosing) return false;
       await this.#prepare(entry);
       return true;
     });
   }
 
   /** Calls `acquired` until it succeeds. After a split or merge, the new ranges take that over. */
-  async #prepare(entry: Entry): Promise<void> {
+  async #prepare(entry: HeldRange): Promise<void> {
     const { notify, stopped, timers } = this.#parts;
-    while (!(await notify("acquired", entry.range))) {
+    for (;;) {
+      const error = await notify("acquired", entry.range);
+      entry.setback = error && { why: `an acquired listener threw: ${error.message}` };
+      if (error === undefined) return this.#open(entry);
+      this.review(entry);
       await sleep(timers, LISTENER_RETRY_MS, stopped);
       if (!this.#isCurrent(entry)) return;
     }
-    entry.isReady = true;
   }
 
-  #isCurrent(entry: Entry): boolean {
+  #open(entry: HeldRange): void {
+    [entry.isReady, entry.isPrepared] = [true, true];
+    if (this.#isCurrent(entry)) this.#parts.probe(entry);
+    this.review(entry);
+  }
+
+  #isCurrent(entry: HeldRange): boolean {
     return this.#entries.get(entry.range.rangeId) === entry && !this.#parts.stopped.aborted;
   }
 
-  #add(range: OwnedRange, announce: (entry: Entry) => Promise<boolean>): void {
-    const announced = Promise.resolve().then(() => announce(entry));
-    const entry: Entry = { range, announced, isReady: false, isLost: false };
-    this.#entries.set(range.rangeId, entry);
+  #add(entry: HeldRange, announce: (entry: HeldRange) => Promise<boolean>): void {
+    entry.announced = Promise.resolve().then(() => announce(entry));
+    this.#entries.set(entry.range.rangeId, entry);
+    this.#unsettle(entry.range.rangeId);
   }
 
-  /** A drained range never expires in the seat, so a node that is cut off would hear no end. */
-  #loseWithin(rangeId: string, leaseMs: number): void {
+  /** A drained or merged range never expires in the seat, so a cut-off node would hear no end. */
+  loseWithin(rangeId: string, leaseMs: number): void {
     const entry = this.#entries.get(rangeId);
     if (entry === undefined) return;
     entry.keep ??= this.#parts.timers.after(Math.max(0, leaseMs), () => this.#lose(rangeId));
   }
 
   #lose(rangeId: string): void {
+    this.unsettled.delete(rangeId);
     const entry = this.#entries.get(rangeId);
     if (entry === undefined) return;
     this.#entries.delete(rangeId);
@@ -161,6 +205,7 @@ export class OwnedRanges {
   async #loseAll(): Promise<void> {
     const entries = this.#entries;
     this.#entries = new Map();
+    for (const entry of entries.values()) entry.loseLease();
     let count = 0;
     for (const entry of entries.values()) {
       this.#end(entry);
@@ -168,13 +213,14 @@ export class OwnedRanges {
     }
   }
 
-  #end(entry: Entry): void {
+  #end(entry: HeldRange): void {
     entry.keep?.();
-    entry.isLost = true;
+    entry.loseLease();
+    this.departures.end(entry);
     this.#announceLoss(entry, entry.range);
   }
 
-  #announceLoss({ announced }: Entry, range: OwnedRange): void {
+  #announceLoss({ announced }: HeldRange, range: OwnedRange): void {
     const done = announced.then(async (wasAnnounced) => {
       if (wasAnnounced) await this.#parts.notify("lost", range);
     });
@@ -186,20 +232,40 @@ export class OwnedRanges {
    * gets a "held" event later, so the served keys that went into it count as lost until then.
    */
   #reshape(before: readonly EventRange[], after: readonly EventRange[]): void {
-    for (const { rangeId } of before) if (this.#entries.get(rangeId)?.keep) this.#lose(rangeId);
+    for (const { rangeId } of before) {
+      if (this.#entries.get(rangeId)?.isHandingOver === true) this.#lose(rangeId);
+      this.unsettled.delete(rangeId);
+    }
     const parts = before.flatMap(({ rangeId }) => this.#entries.get(rangeId) ?? []);
     const unserved = before.filter(({ rangeId }) => !this.#entries.has(rangeId));
-    const heirs = after.filter((heir) => !unserved.some((one) => overlap(one, heir))).map(toRange);
+    const heirs = after
+      .filter((heir) => !unserved.some((one) => overlap(one, heir)))
+      .map(
+        (heir) =>
+          new HeldRange(
+            heir,
+            parts.filter(({ range }) => overlap(range, heir)),
+          ),
+      );
     for (const part of parts) {
       const { range } = part;
       this.#entries.delete(range.rangeId);
-      const kept = heirs.filter((heir) => overlap(heir, range)).map(({ span }) => span);
-      part.isLost = kept.length === 0;
-      for (const span of subtract(range.span, kept)) this.#announceLoss(part, { ...range, span });
+      part.keep?.();
+      const spans = heirs
+        .filter((heir) => overlap(heir.range, range))
+        .map((heir) => heir.range.span);
+      for (const span of subtract(range.span, spans)) {
+        part.loseLease();
+        this.#announceLoss(part, part.part(span));
+      }
     }
+    this.departures.onReshaped(parts, heirs);
     if (heirs.length === 0) return;
-    const kept = parts.filter(({ isLost }) => !isLost);
-    const change = { before: kept.map(({ range }) => range), after: heirs };
+    const kept = parts.filter((part) => heirs.some((heir) => overlap(heir.range, part.range)));
+    const change = {
+      before: kept.map(({ range }) => range),
+      after: heirs.map(({ range }) => range),
+    };
     const announced = Promise.all(kept.map((part) => part.announced)).then(async (were) => {
       if (!were.every(Boolean)) return false;
       await this.#parts.notify("reshaped", change);
@@ -208,7 +274,7 @@ export class OwnedRanges {
     for (const heir of heirs) {
       this.#add(heir, async (entry) => {
         if (!(await announced)) return false;
-        if (kept.every(({ isReady }) => isReady)) entry.isReady = true;
+        if (kept.every(({ isReady }) => isReady)) this.#open(entry);
         else if (this.#isCurrent(entry)) await this.#prepare(entry);
         return true;
       });
@@ -216,11 +282,7 @@ export class OwnedRanges {
   }
 }
 
-function toRange({ epoch, epochFloor, keyspace, rangeId, span }: EventRange): OwnedRange {
-  return { keyspace, rangeId, span, epoch, epochFloor: epochFloor ?? 0 };
-}
-
-function overlap(a: EventRange | OwnedRange, b: EventRange | OwnedRange): boolean {
+function overlap(a: RangeFacts, b: RangeFacts): boolean {
   return a.keyspace === b.keyspace && spansOverlap(a.span, b.span);
 }
 

@@ -26,6 +26,11 @@ export interface RequestContext {
   readonly rangeId: string;
   /** Pass it to the store behind this node, which must reject an epoch older than it has seen. */
   readonly fenceToken: FenceToken;
+  /**
+   * Aborts as soon as the lease on the range is lost. All requests of the range share it, so remove
+   * the listeners that you add. A read from a replica has no lease, and its signal never aborts.
+   */
+  readonly signal: AbortSignal;
   /** The same in every attempt of this operation, at every owner. */
   readonly operationId: string;
   /** The request was declared read-only, so no write of it would be replicated in time. */

@@ -7,13 +7,13 @@ import { EventEmitter } from "node:events";
 import type { IncomingMessage, RequestListener } from "node:http";
 import type { handleUnaryCall } from "@grpc/grpc-js";
 import type { FastifyPluginCallback, FastifyRequest } from "fastify";
+import { type Key, keyToBytes } from "../../base/key.ts";
 import type { Result } from "../../base/result.ts";
-import { untilAvailable } from "../../client/until-available.ts";
 import { limited } from "../../client/wait.ts";
-import { freshNonce } from "../../fence/process/fresh-nonce.ts";
 import { type Patience, RequestQueue } from "../../fence/guard/request-queue.ts";
-import { type Seat, takeSeat } from "../../fence/seat.ts";
+import type { Seat } from "../../fence/seat.ts";
 import type { SeatEvent } from "../../fence/seat-events.ts";
+import { positionOf } from "../../keys/position.ts";
 import type { Refusal } from "../../wire/api.ts";
 import { checkClaim, checkClaims, type Claim } from "../claim.ts";
 import { checkLimits, localError, toError } from "../errors.ts";
@@ -21,30 +21,23 @@ import type { Host } from "../host.ts";
 import type { HttpHandler, HttpNode, HttpOptions } from "../http/answer.ts";
 import { httpForwarder } from "../http/forward.ts";
 import { fastifyPlugin, httpListener } from "../http/listeners.ts";
-import { keyspacesByName } from "../keyspace-list.ts";
 import { Gate } from "./gate.ts";
 import { type GrpcHandler, grpcHandler, type GrpcOptions } from "./grpc-handler.ts";
-import { checkJoinOptions, dataDirOf, type JoinOptions } from "./join-options.ts";
-import { KnownKeyspaces } from "./known-keyspaces.ts";
-import { attachMover, type MoverAttachment } from "./moving/attach-mover.ts";
+import { drainTimesOf, type JoinOptions } from "./join-options.ts";
+import type { OwnedRange } from "./life/held-range.ts";
+import { type NodeHooks, type NodeParts, openNode } from "./open-node.ts";
 import { Operations } from "./operations.ts";
-import { type NodeEvents, type OwnedRange, OwnedRanges } from "./owned-ranges.ts";
+import type { NodeEvents, OwnedRanges } from "./owned-ranges.ts";
 import type { RequestContext, RunOptions, Some } from "./request.ts";
+import { SerialKeys } from "./serial.ts";
 
-/** With the wait for listeners, this fits the 30 s that Kubernetes allows after SIGTERM. */
 const UNTRUSTED_QUIET_MS = 10_000;
-const LEAVE_TIMEOUT_MS = 20_000;
 const LAST_LISTENERS_MS = 5_000;
 
-interface NodeParts {
-  readonly host: Host;
-  readonly options: JoinOptions;
-  readonly seat: Seat;
-  readonly keyspaces: KnownKeyspaces;
+/** What a worker uses of its node, beside the events. */
+export interface NodeInsides extends Pick<NodeParts, "keyspaces">, Pick<NodeHooks, "warn"> {
   readonly ranges: OwnedRanges;
-  readonly attachment: MoverAttachment | undefined;
-  /** Closes what was opened for the seat. */
-  readonly release: () => Promise<void>;
+  readonly releaseMs: number;
 }
 
 /** Returned by `cadastre.join`. */
@@ -58,6 +51,7 @@ export class StorageNode extends EventEmitter<NodeEvents> {
   readonly #http: HttpNode;
   readonly #unsubscribe: () => void;
   #stopping: Promise<void> | undefined;
+  #whenWorkEnds: (() => Promise<void>) | undefined;
   #failure: Error | undefined;
   #untrustedAtMs = -Infinity;
 
@@ -71,7 +65,8 @@ export class StorageNode extends EventEmitter<NodeEvents> {
     this.#parts = parts;
     this.#gate = new Gate({
       ...parts,
-      operations: new Operations(deduplication),
+      operations: new Operations(deduplication, host.clock),
+      serialKeys: new SerialKeys(host.clock, options.maxInFlight),
       moving: parts.attachment?.start(parts.seat, (error) => this.#warn(error)),
       queue: new RequestQueue({ ...options, clock: host.clock, timers: host.timers }),
       warn: (error) => this.#warn(error),
@@ -80,79 +75,53 @@ export class StorageNode extends EventEmitter<NodeEvents> {
     this.#unsubscribe = host.onSignals(leaveOnSignals || [], () => this.leave());
   }
 
-  /** See `Cadastre.join`. `onStopped` is called when the node has released everything. */
-  static async join(host: Host, options: JoinOptions, onStopped: () => void): Promise<StorageNode> {
-    checkJoinOptions(options);
-    const { client, clock, timers } = host;
-    const records = await untilAvailable(
-      () => keyspacesByName(client, { signal: options.signal }),
-      { ...options, timers },
-    );
-    const data = await host.openNodeData(dataDirOf(options, records));
-    const renewals = options.renewalThread === true ? host.startRenewalThread() : undefined;
-    const stopping = new AbortController();
-    let attachment: MoverAttachment | undefined;
-    const release = async (): Promise<void> => {
-      stopping.abort();
-      await attachment?.close();
-      await renewals?.close();
-      await data.close();
-      onStopped();
-    };
-    // No range can be held before `node` is set: that takes further calls to the cluster.
+  /**
+   * See `Cadastre.join`. `onStopped` is called when the node has released everything. `attachWork`
+   * makes it a worker, and returns what a stopping node waits for.
+   */
+  static join(
+    host: Host,
+    options: JoinOptions,
+    onStopped: () => void,
+    attachWork?: (node: StorageNode, insides: NodeInsides) => () => Promise<void>,
+  ): Promise<StorageNode> {
     let node: StorageNode | undefined;
-    const keyspaces = new KnownKeyspaces(host, records, stopping.signal);
-    const ranges = new OwnedRanges({
-      keyspaces,
-      timers,
-      stopped: stopping.signal,
-      notify: async (name, ...args) => node !== undefined && node.#notify(name, args),
-    });
-    let seat: Seat | undefined;
-    try {
-      const epochs = options.epochs ?? data;
-      attachment = await attachMover(options, {
-        host,
-        epochs,
-        keyspaces,
-        stopped: stopping.signal,
-      });
-      seat = await takeSeat({
-        ...options,
-        client,
-        clock,
-        timers,
-        freshNonce,
-        dataUuid: data.dataUuid,
-        start: data.start,
-        nodeId: options.id,
-        reportLoad: options.reportLoad ?? true,
-        addresses: [options.address],
-        epochs,
-        ...attachment?.seatOptions,
-        voidProof: () => data.voidProof(),
-        openSender: renewals?.openSender,
-        onEvent: (event) => {
-          ranges.onEvent(event);
-          attachment?.onEvent(event);
-          if (event.kind === "refused" && node !== undefined) node.#onRefused(event);
-          if (event.kind !== "stopped") return;
-          stopping.abort();
-          if (node !== undefined) node.#onSeatStopped(event);
-        },
-      });
-      node = new StorageNode({ host, options, seat, keyspaces, ranges, attachment, release });
+    const hooks: NodeHooks = {
+      isWorker: attachWork !== undefined,
+      onStopped,
+      hasListeners: () => (node?.listenerCount("releasing") ?? 0) > 0,
+      notify: async (name, ...args) => node && node.#notify(name, args),
+      warn: (error) => node && node.#warn(error),
+      onEvent: (event) => {
+        if (node !== undefined && event.kind === "refused") node.#onRefused(event);
+        if (node !== undefined && event.kind === "stopped") node.#onSeatStopped(event);
+      },
+    };
+    return openNode(host, options, hooks, (parts) => {
+      node = new StorageNode(parts);
+      const insides = { keyspaces: parts.keyspaces, ranges: parts.life.ranges, warn: hooks.warn };
+      node.#whenWorkEnds = attachWork?.(node, { ...insides, ...drainTimesOf(options) });
       return node;
-    } catch (error) {
-      await seat?.close({ release: true });
-      await release();
-      throw error;
-    }
+    });
+  }
+
+  /**
+   * Whether this node holds the lease on the key's range now. The key is hashed as clients hash it.
+   * The answer can be outdated after any `await`, so fence your writes all the same.
+   *
+   * @example if (node.owns("tenants", tenantId)) await sendReminders(tenantId);
+   */
+  owns(keyspace: string, key: Key): boolean {
+    const [record, bytes] = [this.#parts.keyspaces.get(keyspace), keyToBytes(key)];
+    if (!(bytes instanceof Uint8Array)) throw new TypeError("a key is a string or a Uint8Array");
+    return (
+      record !== undefined && this.seat.isHeld(keyspace, positionOf(record.hashFunction, bytes))
+    );
   }
 
   /** The ranges that are being served now. */
   ranges(): OwnedRange[] {
-    return this.#parts.ranges.list();
+    return this.#parts.life.ranges.list();
   }
 
   /** A listener for `http.createServer` that serves the requests of `routes.fetch`. */
@@ -201,11 +170,17 @@ export class StorageNode extends EventEmitter<NodeEvents> {
   runAll<Value>(
     requests: readonly Claim[],
     handler: (contexts: Some<RequestContext>) => Value | Promise<Value>,
-    { isPosition, readOnly, scope, ...patience }: Omit<RunOptions, "forward"> & Patience = {},
+    {
+      isPosition,
+      readOnly,
+      scope,
+      serial,
+      ...patience
+    }: Omit<RunOptions, "forward"> & Patience = {},
   ): Promise<Result<Value, Refusal>> {
     return this.#gate.limit(async () => {
       const claims = checkClaims(requests);
-      const options = { isPosition, readOnly, scope };
+      const options = { isPosition, readOnly, scope, serial };
       return claims.ok ? this.#gate.runAll(claims.value, handler, options) : claims;
     }, patience);
   }
@@ -216,8 +191,9 @@ export class StorageNode extends EventEmitter<NodeEvents> {
    * it still resolves, and the leases expire.
    */
   async leave(options: { readonly timeoutMs?: number | undefined } = {}): Promise<void> {
-    const { timeoutMs = this.#parts.options.leaveTimeoutMs ?? LEAVE_TIMEOUT_MS } = options;
+    const { timeoutMs = drainTimesOf(this.#parts.options).leaveMs } = options;
     checkLimits({ timeoutMs });
+    this.#parts.life.onLeaving();
     this.#stopping ??= this.#stop(
       this.seat.leave({ timeoutMs }).then(() => this.#parts.attachment?.sayLeaving()),
     );
@@ -247,25 +223,29 @@ export class StorageNode extends EventEmitter<NodeEvents> {
   }
 
   async #stop(seatClosed: Promise<void>): Promise<void> {
-    const { host, ranges, release } = this.#parts;
+    const { host, life, release } = this.#parts;
     const warn = (error: unknown): void => this.#warn(error);
     await seatClosed.catch(warn);
     // The directory lock proves to the next process that this one serves nothing, so the seat must
     // be closed before the lock is released, even if leaving failed.
     await this.seat.close({ release: false }).catch(warn);
-    await limited(ranges.whenIdle(), host.timers, LAST_LISTENERS_MS);
+    await limited(life.ranges.whenIdle().then(this.#whenWorkEnds), host.timers, LAST_LISTENERS_MS);
     await release().catch(warn);
     this.#unsubscribe();
     if (this.#failure !== undefined && this.listenerCount("stopped") === 0) warn(this.#failure);
     void this.#notify("stopped", [this.#failure]);
   }
 
-  async #notify(name: keyof NodeEvents, args: readonly unknown[]): Promise<boolean> {
+  async #notify(name: keyof NodeEvents, args: readonly unknown[]): Promise<Error | undefined> {
     const listeners = this.rawListeners(name) as ((...args: unknown[]) => unknown)[];
     const calls = listeners.map(async (listener) => await listener.apply(this, [...args]));
     const failures = (await Promise.allSettled(calls)).filter((one) => one.status === "rejected");
-    for (const { reason } of failures) this.#warn(reason);
-    return failures.length === 0;
+    const errors = failures.map(({ reason }) => toError(reason));
+    // A listener that ends because its signal has aborted has done what it should.
+    const isAborted = (error: Error): boolean =>
+      error.name === "AbortError" && name === "acquired" && (args[0] as OwnedRange).signal.aborted;
+    for (const error of errors) if (!isAborted(error)) this.#warn(error);
+    return errors[0];
   }
 
   #warn(thrown: unknown): void {

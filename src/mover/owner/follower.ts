@@ -11,18 +11,19 @@ import type { Incarnation } from "../../base/brands.ts";
 import { TokenBucket } from "../../base/token-bucket.ts";
 import { CoordinationError } from "../../client/errors.ts";
 import { sleep, Waker } from "../../client/wait.ts";
-import type { CopyRef, Descriptor } from "../../wire/api.ts";
+import type { CopyRef, GetCopyAnswer } from "../../wire/api.ts";
 import { expectReply } from "../exchange.ts";
-import type { HeldRange, SharedHolding } from "../holding.ts";
 import type { Reply, Request } from "../messages.ts";
 import { messageOf, RETRY_MS } from "../ports.ts";
 import { isRangeMover, type LoggedChange, type SelfReplicatingStore } from "../range-mover.ts";
 import { PAGE_BYTES } from "../store/reading.ts";
 import type { Tail } from "../store/tail.ts";
 import { StoreError } from "../store/watched-store.ts";
+import { reportCaughtUp } from "./caught-up.ts";
 import type { Claim } from "./claim.ts";
 import type { OwnerContext, Report } from "./context.ts";
 import { Diverged, Feed, type Progress } from "./feed.ts";
+import type { FollowedRange } from "./followed-range.ts";
 import { type Link, type Parcel, type Rider, TICK_MS } from "./link.ts";
 import { Outbox } from "./outbox.ts";
 import { Session } from "./session.ts";
@@ -33,25 +34,6 @@ const REPORT_EVERY_MS = 1_000;
 const POLL_MS = 10;
 /** Nobody waits for a copy that is being built, so its node gets time to restart. */
 const BUILD_PATIENCE_MS = 20_000;
-
-/** What a follower needs of its tenure. */
-export interface FollowedRange {
-  readonly descriptor: Descriptor;
-  readonly range: HeldRange;
-  /** What the owner took over. */
-  readonly parts: readonly SharedHolding[];
-  /** A copy that has the owner's log up to here has every write so far. */
-  readonly wroteAt: number;
-  /** As of the seat's last event. */
-  readonly hasLease: boolean;
-  isLeaseHeld(): boolean;
-  skipQuiet(nodeId: string, position: number): number;
-  /** Resolves when the owner may feed the copy, and throws if it may not. */
-  onOpened(follower: Follower, holdings: readonly SharedHolding[]): Promise<Claim>;
-  /** Called on every tick for as long as the copy is waited for in vain. */
-  onOverdue(follower: Follower): void;
-  report(follower: Follower, report: Report, isRepeated?: boolean): Promise<unknown>;
-}
 
 interface Live {
   readonly session: Session;
@@ -72,7 +54,7 @@ export class Follower implements Rider {
   /** The other node's last error, until the copy makes progress again. */
   error: unknown;
   readonly #with: OwnerContext;
-  readonly #of: FollowedRange;
+  readonly #of: FollowedRange<Follower>;
   readonly #ending = new AbortController();
   readonly #waker = new Waker();
   readonly #progress: Progress = {
@@ -87,13 +69,14 @@ export class Follower implements Rider {
   #live: Live | undefined;
   /** The copy has every acknowledged write once it has this position. undefined: not level yet. */
   #caughtUpAt: number | undefined;
+  #handOver: GetCopyAnswer["handOver"];
   #isAnnounced = false;
   #isVouchedFor = false;
   #isCalling = false;
   #silentMs = 0;
   #reportedAtMs = -Infinity;
 
-  constructor(context: OwnerContext, range: FollowedRange, name: CopyRef) {
+  constructor(context: OwnerContext, range: FollowedRange<Follower>, name: CopyRef) {
     this.name = name;
     this.link = context.links.to(name.nodeId);
     this.#with = context;
@@ -278,11 +261,17 @@ export class Follower implements Rider {
     return new Session({ ...opened, holdings: theirs }, isOld, (request) => this.#call(request));
   }
 
+  async #readCopy(): Promise<GetCopyAnswer> {
+    const copy = await this.#with.client.moves.getCopy(this.name, { signal: this.#ending.signal });
+    this.#handOver = copy.handOver;
+    return copy;
+  }
+
   /** Brings the copy level, and stays until its session has failed. */
   async #feed(tail: Tail, claim: Claim, session: Session): Promise<void> {
-    const { client, clock, owner, timers } = this.#with;
+    const { clock, owner, timers } = this.#with;
     const [{ signal }, { range }, progress] = [this.#ending, this.#of, this.#progress];
-    const copy = this.isAwaited ? undefined : await client.moves.getCopy(this.name, { signal });
+    const copy = this.isAwaited ? undefined : await this.#readCopy();
     if (copy) progress.totalBytes ||= Math.ceil((await tail.store.sizeBytes?.(range)) ?? 0);
     const perSecond = copy?.maxBytesPerSecond || Number.MAX_SAFE_INTEGER;
     const burst = Math.min(PAGE_BYTES, Math.ceil(perSecond / 10));
@@ -328,6 +317,7 @@ export class Follower implements Rider {
   async #poll(store: SelfReplicatingStore, session: Session): Promise<void> {
     const { signal } = this.#ending;
     const { keyspace, span } = this.#of.range;
+    if (!this.isAwaited) await this.#readCopy();
     let confirmed: number | undefined;
     while (!signal.aborted) {
       const { wroteAt } = this.#of;
@@ -365,10 +355,19 @@ export class Follower implements Rider {
     this.#caughtUpAt ??= wroteAt;
     if (!this.#isAnnounced && position >= this.#caughtUpAt) {
       this.#isAnnounced = true;
-      const report = { event: "caughtUp", progress: { ...this.#progress } } as const;
-      if (!this.isMember) void this.#of.report(this, report, true);
+      if (!this.isMember) this.#announce();
     }
     this.updateVouch();
+  }
+
+  #announce(): void {
+    reportCaughtUp(this.#with, {
+      rangeId: this.name.rangeId,
+      handOver: this.#handOver,
+      progress: { ...this.#progress },
+      signal: this.#ending.signal,
+      report: (report, isRepeated) => this.#of.report(this, report, isRepeated),
+    }).catch(this.#with.warn);
   }
 
   #detach(error: Error): void {

@@ -16,7 +16,8 @@ import { StoreError } from "../store/watched-store.ts";
 import { type Claim, claimRange, ownParts } from "./claim.ts";
 import { standingOf } from "./comparison.ts";
 import type { OwnerContext, Report } from "./context.ts";
-import { type FollowedRange, Follower } from "./follower.ts";
+import type { FollowedRange } from "./followed-range.ts";
+import { Follower } from "./follower.ts";
 import { Members } from "./members.ts";
 import { Verification } from "./verification.ts";
 
@@ -25,7 +26,7 @@ export type HandOverEnd = Awaited<ReturnType<RangeCopies["handOver"]>>;
 
 export const KEPT: HandOverEnd = { became: "kept", revision: 0 as Revision };
 
-export class Tenure implements FollowedRange {
+export class Tenure implements FollowedRange<Follower> {
   descriptor: Descriptor;
   readonly range: HeldRange;
   readonly span: Span;

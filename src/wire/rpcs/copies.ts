@@ -180,6 +180,8 @@ export interface GetCopyAnswer {
   readonly holder: Owner | undefined;
   readonly address: string;
   readonly maxBytesPerSecond: number;
+  /** "optional" or "required", if the copy becomes the successor once it has caught up. */
+  readonly handOver?: string | undefined;
 }
 
 /** A linearizable read of one copy. It fails with NOT_FOUND once the copy has been removed. */
@@ -201,6 +203,7 @@ export const getCopy: Rpc<
     holder: optional(owner),
     address: text({ max: ADDRESS_CHARS_MAX }),
     maxBytesPerSecond: uint64(),
+    handOver: optional(text({ max: WHY_CHARS_MAX })),
   }),
   complete: inDefaultShard,
 });
@@ -213,9 +216,15 @@ export type CopyEvent =
   | "failed"
   | "withdrawn"
   | "stepDown"
-  | "isolated";
+  | "isolated"
+  | "waiting";
 
-const EVENTS_OF_VERSION_4: ReadonlySet<CopyEvent> = new Set(["withdrawn", "stepDown", "isolated"]);
+const EVENTS_OF_VERSION_4: ReadonlySet<CopyEvent> = new Set([
+  "withdrawn",
+  "stepDown",
+  "isolated",
+  "waiting",
+]);
 
 export interface CopyReport extends CopyRef {
   readonly epoch: Epoch;
@@ -262,6 +271,7 @@ const copyReport: Codec<CopyReport> = message(
       withdrawn: "COPY_WITHDRAWN",
       stepDown: "STEP_DOWN",
       isolated: "ISOLATED",
+      waiting: "COPY_WAITING",
     }),
     position: optional(dataPosition),
     progress: optional(copyProgress),

@@ -16,6 +16,7 @@ import { provenEpoch, withCopies } from "../../../mover/store/vouching.ts";
 import type { Host } from "../../host.ts";
 import type { JoinOptions } from "../join-options.ts";
 import type { KnownKeyspaces } from "../known-keyspaces.ts";
+import type { RangeLife } from "../life/range-life.ts";
 import { MovingRanges } from "./moving-ranges.ts";
 
 const COPY_TIMEOUT_MS = 2_000;
@@ -40,13 +41,14 @@ interface Parts {
   readonly host: Host;
   readonly epochs: EpochMemory;
   readonly keyspaces: KnownKeyspaces;
+  readonly life: RangeLife;
   readonly stopped: AbortSignal;
 }
 
 /** undefined: the node has no mover. */
 export async function attachMover(
   options: JoinOptions,
-  { epochs, host, keyspaces, stopped }: Parts,
+  { epochs, host, keyspaces, life, stopped }: Parts,
 ): Promise<MoverAttachment | undefined> {
   const { address, copyTimeoutMs = COPY_TIMEOUT_MS, id, mover: store } = options;
   if (store === undefined) return undefined;
@@ -64,7 +66,7 @@ export async function attachMover(
     seatOptions: {
       epochs: withCopies(opened),
       decideBounds: async (wished) => {
-        const decision = (await options.decideBounds?.(wished)) ?? { kind: "agreed" };
+        const decision = await life.decideBounds(wished);
         if (decision.kind === "refused" || wished.splitKey === undefined) return decision;
         const isDrained = await mover?.drainForSplit(
           wished.range.rangeId,
@@ -87,7 +89,16 @@ export async function attachMover(
       ranges.onEvent(event);
     },
     start: (seat, warn) => {
-      const world = { client, clock, timers, stopped, warn, endpoint, copyTimeoutMs };
+      const world = {
+        client,
+        clock,
+        timers,
+        stopped,
+        warn,
+        endpoint,
+        copyTimeoutMs,
+        vacate: life.vacate,
+      };
       mover = new Mover({ ...world, ...opened, seat, keyspaces, onReady: () => ranges.wake() });
       mover.start(groups);
       return { mover, ranges };

@@ -65,8 +65,9 @@ export class MovingRanges {
     for (;;) {
       const admitted = admit();
       if (admitted.ok || admitted.error.reason !== "TRANSIENT") return admitted;
-      // A fault of the copies may last, and its requests would take the slots of healthy ranges.
-      if (admitted.error.metadata["cause"] === "copies" || clock.nowMs() >= endMs) return admitted;
+      // A fault may last, and its requests would take the slots of healthy ranges.
+      const { cause } = admitted.error.metadata;
+      if (cause === "copies" || cause === "unready" || clock.nowMs() >= endMs) return admitted;
       let signal = (): void => {};
       this.#change ??= { happened: new Promise((resolve) => (signal = resolve)), signal };
       await limited(this.#change.happened, timers, LOOK_MS);

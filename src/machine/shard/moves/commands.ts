@@ -50,7 +50,7 @@ export interface AbortMove {
   readonly why?: string | undefined;
 }
 
-/** The last three need cluster version 4. */
+/** The last four need cluster version 4. */
 export const COPY_EVENTS = [
   "copying",
   "catchingUp",
@@ -60,6 +60,7 @@ export const COPY_EVENTS = [
   "withdrawn",
   "stepDown",
   "isolated",
+  "waiting",
 ] as const;
 
 export interface CopyReport extends RangeEpoch {

@@ -51,7 +51,8 @@ function applyReport(
   if (event === "stepDown" || event === "isolated") return stepDown(state, scope, slot, report);
   if (move === undefined || move.step === "handOver") return undefined;
   if (event === "caughtUp") return caughtUp(state, scope, slot, measured(state, move, report));
-  noteProgress(state, move, report);
+  if (event === "waiting") advance(state, measured(state, move, report), "catchUp");
+  else noteProgress(state, move, report);
   return undefined;
 }
 

@@ -7,6 +7,7 @@ import { failed, ok } from "../../../base/result.ts";
 import { copyOf } from "../../../machine/shard/moves/copies.ts";
 import { keepsMinimum } from "../../../machine/shard/moves/in-sync.ts";
 import { moverSession } from "../../../machine/shard/moves/moves.ts";
+import { movesOwner } from "../../../machine/shard/moves/records.ts";
 import { ownerOf } from "../../../machine/shard/ranges/ranges.ts";
 import type * as api from "../../../wire/api.ts";
 import type { CallContext } from "../../../wire/api-services.ts";
@@ -15,7 +16,7 @@ import { headerOf } from "../common/cluster-groups.ts";
 import { ask } from "../common/group-calls.ts";
 import { toRangeRecord } from "../common/records.ts";
 import type { Serving } from "../common/serving.ts";
-import { type Answer, readShard } from "./reading.ts";
+import { type Answer, hasCopiesVersion, readShard } from "./reading.ts";
 
 const REFUSALS = {
   notFound: "NOT_FOUND",
@@ -50,12 +51,14 @@ export async function getCopy(
     ? moverSession(shard, nodeId)
     : undefined;
   const move = shard.moves.active.get(rangeId);
+  const isHandedOver = move?.moveId === copyId && movesOwner(move) && hasCopiesVersion(read.value);
   return ok({
     header: headerOf(groups, group),
     range: toRangeRecord(shard, record),
     holder: session && ownerOf(session),
     address: (session && shard.moves.movers.get(nodeId)?.address) ?? "",
     maxBytesPerSecond: move?.moveId === copyId ? move.options.maxBytesPerSecond : 0,
+    ...(isHandedOver && { handOver: move.cause === "balance" ? "optional" : "required" }),
   });
 }
 

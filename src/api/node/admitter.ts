@@ -1,0 +1,184 @@
+/**
+ * The first step of a request (gate.ts): whether it may start now. The seat judges its lease and
+ * epoch, the mover the range's copies, and the range's life whether the application can serve it.
+ */
+
+import { randomUUID } from "node:crypto";
+import type { Epoch } from "../../base/brands.ts";
+import { type Bytes, bytesToUtf8 } from "../../base/bytes.ts";
+import { failed, ok, type Result } from "../../base/result.ts";
+import { localRefusal } from "../../client/errors.ts";
+import {
+  type Admission,
+  JoinedAdmissions,
+  type JointAdmission,
+} from "../../fence/guard/admission.ts";
+import { positionOf } from "../../keys/position.ts";
+import type { UsedKey } from "../../mover/mover.ts";
+import type { Refusal } from "../../wire/api.ts";
+import type { CheckedClaim } from "../claim.ts";
+import type { HeldRange } from "./life/held-range.ts";
+import { RunningRequest } from "./life/running-requests.ts";
+import type { Moving } from "./moving/attach-mover.ts";
+import type { NodeParts } from "./open-node.ts";
+import type { Operations } from "./operations.ts";
+import type { RequestContext, RunOptions, Some } from "./request.ts";
+
+const NOT_READY_RETRY_MS = 20;
+const FAULT_RETRY_MS = 100;
+
+/** The caller must finish `admission` and end `request`. */
+export interface Admitted {
+  readonly admission: JointAdmission;
+  readonly request: RunningRequest;
+  readonly contexts: Some<RequestContext>;
+  /** The operation's full name, and the largest epoch of its keys. */
+  readonly id: string;
+  readonly epoch: Epoch;
+  readonly ranges: readonly HeldRange[];
+}
+
+export interface AdmitterParts extends Pick<NodeParts, "host" | "keyspaces" | "life" | "seat"> {
+  readonly operations: Operations;
+  readonly moving?: Moving | undefined;
+}
+
+export class Admitter {
+  readonly #parts: AdmitterParts;
+
+  constructor(parts: AdmitterParts) {
+    this.#parts = parts;
+  }
+
+  keyOf({ key, keyspace }: CheckedClaim, { isPosition }: RunOptions<unknown>): UsedKey {
+    const { hashFunction } = this.#parts.keyspaces.get(keyspace) ?? {};
+    return { keyspace, position: isPosition === true ? key : positionOf(hashFunction, key) };
+  }
+
+  admit(claims: Some<CheckedClaim>, options: RunOptions<unknown>): Result<Admitted, Refusal> {
+    const { keyspaces, life, moving, seat } = this.#parts;
+    const operationId = claims[0].operationId ?? randomUUID();
+    const admissions: Admission[] = [];
+    const contexts: RequestContext[] = [];
+    const ranges: HeldRange[] = [];
+    const admitOne = (claim: CheckedClaim): Result<never, Refusal> | undefined => {
+      const { keyspace, nodeId = seat.nodeId } = claim;
+      const isKnown = keyspaces.get(keyspace) !== undefined;
+      // Without the record we cannot hash the key. WRONG_NODE does not depend on the key.
+      if (!isKnown && nodeId === seat.nodeId) {
+        const message = `this node was never granted a range of ${keyspace}; ask the directory`;
+        return notReady(message, { cause: "behind" });
+      }
+      const { position } = this.keyOf(claim, options);
+      const admitted = seat.guard({ keyspace, key: position, epoch: claim.epoch as Epoch, nodeId });
+      if (!admitted.ok) return admitted;
+      admissions.push(admitted.value);
+      const { rangeId } = admitted.value.descriptor;
+      const isWrite = options.readOnly !== true;
+      const obstacle = moving?.mover.obstacle(rangeId, isWrite);
+      if (obstacle !== undefined) {
+        const metadata = { rangeId, cause: "copies" };
+        return notReady(
+          `range ${rangeId} ${obstacle}; see \`cadastre status\``,
+          metadata,
+          FAULT_RETRY_MS,
+        );
+      }
+      const held = life.ranges.get(rangeId);
+      if (held?.isReady === false) held.isWanted = true;
+      if (!isKnown || held?.isReady !== true || moving?.mover.isReady(rangeId, isWrite) === false) {
+        return notReady(`range ${rangeId} is still being prepared here; try it again`, { rangeId });
+      }
+      const fenceToken = admitted.value.fenceToken();
+      const readOnly = options.readOnly === true || undefined;
+      const facts = { position, rangeId, fenceToken, operationId, readOnly, signal: held.signal };
+      contexts.push(contextOf(claim, facts));
+      ranges.push(held);
+      return undefined;
+    };
+    const admission = new JoinedAdmissions(admissions);
+    for (const claim of claims) {
+      const refused = admitOne(claim);
+      if (refused === undefined) continue;
+      admission.finish();
+      return refused;
+    }
+    if (options.readOnly !== true && this.#canFailOverInPart(contexts)) {
+      admission.finish();
+      const message =
+        "the keys lie in several ranges with replicas, and a failover could keep part of the " +
+        "write; write each range separately, or merge them";
+      return failed(localRefusal("INVALID", message));
+    }
+    return this.#enter(admission, contexts as unknown as Some<RequestContext>, ranges, options);
+  }
+
+  /** Why the application may start no operation on the ranges now. undefined: it may. */
+  objection(ranges: readonly HeldRange[]): Result<never, Refusal> | undefined {
+    const { life } = this.#parts;
+    for (const held of ranges) {
+      const { rangeId } = held.range;
+      if (held.pauseCount > 0 || life.ranges.isClosing) {
+        const message = `range ${rangeId} is being handed over or merged; try it again`;
+        return notReady(message, { rangeId, cause: "behind" });
+      }
+      if (held.sickness !== undefined) life.health?.probe(held);
+      if (held.sickness === undefined) continue;
+      const message = `range ${rangeId} fails its owner's health check; see \`cadastre status\``;
+      return notReady(message, { rangeId, cause: "unready" }, FAULT_RETRY_MS);
+    }
+    return undefined;
+  }
+
+  /** A repeat starts nothing, and must get its result before the range leaves. */
+  #enter(
+    admission: JointAdmission,
+    contexts: Some<RequestContext>,
+    ranges: readonly HeldRange[],
+    { scope = "" }: RunOptions<unknown>,
+  ): Result<Admitted, Refusal> {
+    const { host, operations } = this.#parts;
+    const epoch = Math.max(...contexts.map(({ fenceToken }) => fenceToken.epoch)) as Epoch;
+    const [{ epochFloor, keyspace, operationId }] = contexts;
+    const keys = contexts.map(({ key }) => key);
+    const id = JSON.stringify([keyspace, epochFloor, operationId, scope, ...keys]);
+    const objection = this.objection(ranges);
+    if (objection !== undefined && operations.find(id, epoch) === undefined) {
+      admission.finish();
+      return objection;
+    }
+    const request = new RunningRequest(host.clock.nowMs());
+    for (const { requests } of ranges) requests.add(request);
+    return ok({ admission, request, contexts, id, epoch, ranges });
+  }
+
+  /** Ranges replicate separately, and a receipt in one would vouch for a half that was lost. */
+  #canFailOverInPart(contexts: readonly RequestContext[]): boolean {
+    return (
+      contexts.some(({ rangeId }) => rangeId !== contexts[0]?.rangeId) &&
+      contexts.some(({ keyspace }) => (this.#parts.keyspaces.get(keyspace)?.replicas ?? 1) > 1)
+    );
+  }
+}
+
+export function contextOf(
+  { key, keyspace }: CheckedClaim,
+  facts: Omit<RequestContext, "keyspace" | "epochFloor" | "key" | "keyBytes">,
+): RequestContext {
+  const epochFloor = facts.fenceToken.epochFloor ?? 0;
+  return { keyspace, epochFloor, key: keyToText(key), keyBytes: key, ...facts };
+}
+
+export function notReady(
+  message: string,
+  metadata: Record<string, string>,
+  retryAfterMs: number = NOT_READY_RETRY_MS,
+): Result<never, Refusal> {
+  return failed(localRefusal("TRANSIENT", message, { metadata, retryAfterMs }));
+}
+
+/** Valid UTF-8 never decodes to a lone surrogate, so escaping with them keeps all keys apart. */
+function keyToText(key: Bytes): string {
+  const escape = (byte: number): number => (byte < 0x80 ? byte : 0xdc00 + byte);
+  return bytesToUtf8(key) ?? String.fromCharCode(...Array.from(key, escape));
+}

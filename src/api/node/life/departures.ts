@@ -1,0 +1,144 @@
+/**
+ * The application's part of a planned hand-over (law 40): the running requests finish, and then the
+ * `releasing` listeners run. The planner's ask, a move, a recorded successor and `leave` can all
+ * want this of one range at once, so they share one departure, which ends when the last lets go.
+ */
+
+import { limited } from "../../../client/wait.ts";
+import type { Winding } from "../../../fence/group/range-users.ts";
+import type { HeldRange, OwnedRange } from "./held-range.ts";
+import { Pause, type PauseParts } from "./pause.ts";
+
+export interface DeparturesParts extends PauseParts {
+  /** How long `releasing` listeners and workers get. */
+  readonly releaseMs: number;
+  readonly hasListeners: () => boolean;
+  readonly notify: (range: OwnedRange) => Promise<unknown>;
+  /** Emits `lost` and `acquired`, because the range stays although the application released it. */
+  readonly restart: (held: HeldRange) => void;
+  readonly warn: (error: unknown) => void;
+}
+
+export class Departure implements Winding {
+  /** "putOff": it was optional, the requests did not finish in time, and the range is open again. */
+  state: "waiting" | "ready" | "putOff" = "waiting";
+  /** Resolves when `state` is no longer "waiting". */
+  done: Promise<unknown> = Promise.resolve();
+  /** The listeners have been called, so the departure can no longer be called off unnoticed. */
+  hasReleased = false;
+  readonly held: HeldRange;
+  readonly pause: Pause;
+  readonly causes: Set<unknown> = new Set();
+  readonly ending: AbortController = new AbortController();
+  readonly #wakes = new Set<() => void>();
+
+  constructor(held: HeldRange, pause: Pause) {
+    this.held = held;
+    this.pause = pause;
+  }
+
+  get isDone(): boolean {
+    return this.state !== "waiting";
+  }
+
+  get requestsUntilMs(): number {
+    return this.pause.untilMs;
+  }
+
+  whenDone(wake: () => void): void {
+    if (!this.#wakes.has(wake)) void this.done.then(wake);
+    this.#wakes.add(wake);
+  }
+}
+
+export class Departures {
+  readonly #parts: DeparturesParts;
+  readonly #byRange = new Map<HeldRange, Departure>();
+
+  constructor(parts: DeparturesParts) {
+    this.#parts = parts;
+  }
+
+  of(held: HeldRange | undefined): Departure | undefined {
+    return held && this.#byRange.get(held);
+  }
+
+  /** Starts the range's departure, or joins the one under way. `cause` is any token for `callOff`. */
+  begin(held: HeldRange, cause: unknown, isOptional = false, after?: Promise<unknown>): Departure {
+    const known = this.#byRange.get(held);
+    const departure = known ?? new Departure(held, new Pause(this.#parts, [held]));
+    departure.causes.add(cause);
+    if (!isOptional) departure.pause.insist();
+    if (known === undefined) {
+      this.#byRange.set(held, departure);
+      departure.done = this.#run(departure, after);
+    }
+    return departure;
+  }
+
+  callOff(departure: Departure | undefined, cause: unknown): void {
+    if (departure === undefined) return;
+    const { causes, done, held } = departure;
+    const isUnwanted = (): boolean => causes.size === 0 && this.of(held) === departure;
+    if (!causes.delete(cause) || !isUnwanted()) return;
+    if (!departure.hasReleased) return this.end(held);
+    void done.then(() => {
+      if (isUnwanted()) this.#parts.restart(held);
+    });
+  }
+
+  end(held: HeldRange): void {
+    const departure = this.#byRange.get(held);
+    this.#byRange.delete(held);
+    departure?.ending.abort();
+    departure?.pause.lift();
+  }
+
+  /**
+   * A split or merge calls every hand-over off. If some of the keys have been released already, the
+   * new ranges are released as a whole, and then acquired again.
+   */
+  onReshaped(parts: readonly HeldRange[], heirs: readonly HeldRange[]): void {
+    const released = parts.flatMap((part) => this.of(part) ?? []).filter((one) => one.hasReleased);
+    for (const { held } of released) this.#byRange.delete(held);
+    for (const part of parts) this.end(part);
+    if (released.length === 0) return;
+    const after = Promise.all(released.map(({ done }) => done));
+    for (const heir of heirs) {
+      const departure = this.begin(heir, this, false, after);
+      departure.hasReleased = true;
+      this.callOff(departure, this);
+    }
+  }
+
+  async #run(departure: Departure, after: Promise<unknown> | undefined): Promise<void> {
+    const { ending, held, pause } = departure;
+    if (after !== undefined) await after;
+    const isIdle = await pause.untilIdle(ending.signal);
+    if (ending.signal.aborted || (!isIdle && pause.isOptional)) {
+      departure.state = "putOff";
+      pause.lift();
+      if (this.of(held) === departure) this.end(held);
+      return;
+    }
+    if (held.isPrepared && this.#parts.hasListeners()) await this.#release(departure);
+    departure.state = "ready";
+  }
+
+  async #release(departure: Departure): Promise<void> {
+    const { notify, releaseMs, timers, warn } = this.#parts;
+    const { ending, held } = departure;
+    departure.hasReleased = true;
+    held.requests.cutOff();
+    // After a split or merge, the `reshaped` listeners come first.
+    const listeners = held.announced.then(() => ending.signal.aborted || notify(held.range));
+    const ended = await limited(listeners, timers, releaseMs, ending.signal);
+    if (ended.kind !== "timedOut") return;
+    warn(
+      new Error(
+        `range ${held.range.rangeId} is handed over although its worker or releasing listener ` +
+          `has not returned after ${releaseMs} ms; return sooner, or raise drainMs`,
+      ),
+    );
+  }
+}

@@ -1,0 +1,166 @@
+/**
+ * One range, from the moment that a node holds it until it is lost, split or merged: what the
+ * application is given of it, and what the node knows about the application's use of it.
+ */
+
+import { setMaxListeners } from "node:events";
+import type { Epoch } from "../../../base/brands.ts";
+import type { Span } from "../../../base/span.ts";
+import type { FenceToken } from "../../../fence/guard/admission.ts";
+import type { EventRange } from "../../../fence/seat-events.ts";
+import { RunningRequests } from "./running-requests.ts";
+
+export interface OwnedRange {
+  readonly keyspace: string;
+  readonly rangeId: string;
+  /** In a hash keyspace the bounds are positions, not keys. */
+  readonly span: Span;
+  readonly epoch: Epoch;
+  /**
+   * Data written under an epoch up to this one belongs to a deleted keyspace of the same name, and
+   * must be ignored or dropped. It is constant for the life of a keyspace, and usually 0.
+   */
+  readonly epochFloor: number;
+  /** Aborts as soon as this node loses the lease on any key of `span`. */
+  readonly signal: AbortSignal;
+  /** Pass it to the store behind this node, which must reject an epoch older than it has seen. */
+  readonly fenceToken: FenceToken;
+}
+
+export type RangeFacts = Omit<EventRange, "group">;
+
+/** Why the application cannot use a range yet. `why` undefined: it has not failed for good. */
+export interface Setback {
+  readonly why: string | undefined;
+}
+
+/** An abort signal that costs nothing until it is read, because a node may hold 500,000 ranges. */
+class LeaseSignal {
+  isLost = false;
+  /** A listener has read the signal, and may have tied work to it that only `acquired` restarts. */
+  isWatched = false;
+  #controller: AbortController | undefined;
+
+  get signal(): AbortSignal {
+    if (this.#controller === undefined) {
+      this.#controller = new AbortController();
+      // Every running request of the range may listen.
+      setMaxListeners(Infinity, this.#controller.signal);
+      if (this.isLost) this.#abort();
+    }
+    return this.#controller.signal;
+  }
+
+  lose(): void {
+    this.isLost = true;
+    // The application's abort listeners must not run inside a step of the seat.
+    if (this.#controller !== undefined) queueMicrotask(() => this.#abort());
+  }
+
+  #abort(): void {
+    this.#controller?.abort(new DOMException("the lease on the range was lost", "AbortError"));
+  }
+}
+
+/** The two getters are not enumerable, so a range can be logged or sent to another thread. */
+class Range implements OwnedRange {
+  readonly keyspace: string;
+  readonly rangeId: string;
+  readonly span: Span;
+  readonly epoch: Epoch;
+  readonly epochFloor: Epoch;
+  readonly #watch: { watchLease(): AbortSignal };
+
+  constructor(facts: RangeFacts, watch: { watchLease(): AbortSignal }) {
+    this.keyspace = facts.keyspace;
+    this.rangeId = facts.rangeId;
+    this.span = facts.span;
+    this.epoch = facts.epoch;
+    this.epochFloor = facts.epochFloor ?? (0 as Epoch);
+    this.#watch = watch;
+  }
+
+  get signal(): AbortSignal {
+    return this.#watch.watchLease();
+  }
+
+  get fenceToken(): FenceToken {
+    const { epoch, epochFloor, keyspace, span } = this;
+    return { keyspace, span, epoch, ...(epochFloor > 0 && { epochFloor }) };
+  }
+}
+
+export class HeldRange {
+  readonly range: OwnedRange & RangeFacts;
+  /** Resolves when its listeners are done, with whether they were called. */
+  announced: Promise<boolean> = NOT_ANNOUNCED;
+  isReady = false;
+  /** `acquired` has succeeded for some of its keys, so the application may have state to flush. */
+  isPrepared = false;
+  /** The latest `acquired` has failed, or its worker has. */
+  setback: Setback | undefined;
+  /** Why `isHealthy` has failed at the last probe. */
+  sickness: string | undefined;
+  /** A request was turned away because the listeners had not finished. */
+  isWanted = false;
+  /** New operations are turned away while this is above 0. */
+  pauseCount = 0;
+  /** Cancels the timer that ends the range in states in which the seat reports no expiry. */
+  keep: (() => void) | undefined;
+  isHandingOver = false;
+  #lease = new LeaseSignal();
+  /** Those of the ranges that this one was split or merged from. */
+  #earlier: readonly LeaseSignal[] | undefined;
+  #requests: RunningRequests | undefined;
+
+  constructor(facts: RangeFacts, parts?: readonly HeldRange[]) {
+    this.range = new Range(facts, this);
+    if (parts === undefined) return;
+    this.#earlier = [...new Set(parts.flatMap((part) => part.#leases()))].filter(
+      (one) => !one.isLost,
+    );
+    this.#requests = new RunningRequests(parts.map(({ requests }) => requests));
+    this.isPrepared = parts.some(({ isPrepared }) => isPrepared);
+  }
+
+  get requests(): RunningRequests {
+    return (this.#requests ??= new RunningRequests());
+  }
+
+  get isIdle(): boolean {
+    return this.#requests?.isIdle !== false;
+  }
+
+  /** For handlers, whose work a client starts again. */
+  get signal(): AbortSignal {
+    return this.#lease.signal;
+  }
+
+  watchLease(): AbortSignal {
+    this.#lease.isWatched = true;
+    return this.#lease.signal;
+  }
+
+  loseLease(): void {
+    for (const lease of this.#leases()) lease.lose();
+  }
+
+  /** The seat serves the range again. False: the application has seen it end, and must start anew. */
+  regainLease(): boolean {
+    if (!this.#lease.isLost) return true;
+    if (this.#leases().some(({ isWatched }) => isWatched)) return false;
+    [this.#lease, this.#earlier] = [new LeaseSignal(), undefined];
+    return true;
+  }
+
+  /** Some of its keys, for a `lost` event. */
+  part(span: Span): OwnedRange {
+    return new Range({ ...this.range, span }, this);
+  }
+
+  #leases(): readonly LeaseSignal[] {
+    return [this.#lease, ...(this.#earlier ?? [])];
+  }
+}
+
+const NOT_ANNOUNCED = Promise.resolve(false);

@@ -1,0 +1,135 @@
+/**
+ * Connects the application's ranges to the parts that want to take them away or change them: the
+ * seat, the shards' planners, the mover, merges and `leave`.
+ */
+
+import { onAbort, sleep } from "../../../client/wait.ts";
+import { type GroupContext, nextTurn } from "../../../fence/group/group-context.ts";
+import type { RangeUsers, Winding } from "../../../fence/group/range-users.ts";
+import type { BoundsDecision, WishedBounds } from "../../../fence/group/wishes.ts";
+import type { LeaseKeeper } from "../../../fence/leases/lease.ts";
+import type { JoinOptions } from "../join-options.ts";
+import type { KnownKeyspaces } from "../known-keyspaces.ts";
+import { OwnedRanges, type OwnedRangesParts } from "../owned-ranges.ts";
+import { Health } from "./health.ts";
+import { Pause } from "./pause.ts";
+import { ReadinessReports } from "./readiness.ts";
+
+/** A merge that has not happened by then has failed, and its ranges open again. */
+const MERGE_MS = 2_000;
+const DEPARTURES_PER_TURN = 2_000;
+
+type Parts = Omit<OwnedRangesParts, "probe" | "onReadiness"> &
+  Pick<JoinOptions, "decideBounds" | "isHealthy"> & { readonly keyspaces: KnownKeyspaces };
+
+export class RangeLife implements RangeUsers {
+  readonly ranges: OwnedRanges;
+  readonly health: Health | undefined;
+  readonly #parts: Parts;
+  #reports: readonly ReadinessReports[] = [];
+
+  constructor(parts: Parts) {
+    const { isHealthy, warn } = parts;
+    this.#parts = parts;
+    this.ranges = new OwnedRanges({
+      ...parts,
+      probe: (held) => this.health?.probe(held),
+      onReadiness: (rangeId) => this.#reportsOf(rangeId)?.wake(),
+    });
+    this.health =
+      isHealthy &&
+      new Health({
+        ...parts,
+        isHealthy,
+        ranges: this.ranges,
+        heardGroupOf: (rangeId) =>
+          this.#reports.some(({ isHeard }) => isHeard)
+            ? this.#reportsOf(rangeId)?.keeper.group
+            : undefined,
+      });
+    this.health?.run().catch(warn);
+  }
+
+  async report(context: GroupContext, keeper: LeaseKeeper): Promise<void> {
+    const reports = new ReadinessReports(context, keeper, this.ranges);
+    this.#reports = [...this.#reports, reports];
+    await reports.run();
+    this.#reports = this.#reports.filter((one) => one !== reports);
+  }
+
+  windingOf(rangeId: string): Winding | undefined {
+    return this.ranges.departures.of(this.ranges.get(rangeId));
+  }
+
+  onClosed(rangeId: string): void {
+    this.ranges.get(rangeId)?.loseLease();
+  }
+
+  onUnaccepted(rangeId: string, remainingMs: number): void {
+    this.ranges.loseWithin(rangeId, remainingMs);
+  }
+
+  /** The node is about to be drained, so it listens for asks more closely. */
+  onLeaving(): void {
+    for (const reports of this.#reports) {
+      reports.isLeaving = true;
+      reports.wake();
+    }
+  }
+
+  async finishAll(): Promise<void> {
+    const { ranges } = this;
+    const { hasListeners, timers } = this.#parts;
+    ranges.isClosing = true;
+    // Ranges that are split or merged meanwhile take another round.
+    for (;;) {
+      const waits: Promise<unknown>[] = [];
+      for (const held of ranges.all()) {
+        if (!hasListeners() && held.isIdle) continue;
+        const { done, isDone } = ranges.departures.begin(held, this);
+        if (!isDone && waits.push(done) % DEPARTURES_PER_TURN === 0) await nextTurn(timers);
+      }
+      if (waits.length === 0) return;
+      for (const done of waits) await done;
+    }
+  }
+
+  /** For a move whose copy has caught up. False: it is put off. `signal` calls it off. */
+  readonly vacate = async (
+    rangeId: string,
+    isOptional: boolean,
+    signal: AbortSignal,
+  ): Promise<boolean> => {
+    const { departures } = this.ranges;
+    const held = this.ranges.get(rangeId);
+    if (held === undefined || signal.aborted) return true;
+    const departure = departures.begin(held, signal, isOptional);
+    onAbort(signal, () => departures.callOff(departure, signal));
+    await departure.done;
+    return departure.state === "ready";
+  };
+
+  /** A merge raises the epoch of some keys, so an operation that ran across it would run again. */
+  readonly decideBounds = async (wished: WishedBounds): Promise<BoundsDecision> => {
+    const { decideBounds, stopped, timers } = this.#parts;
+    const decision = (await decideBounds?.(wished)) ?? { kind: "agreed" };
+    if (decision.kind === "refused" || wished.splitKey !== undefined) return decision;
+    const { epoch, keyspace, rangeId, span } = wished.range;
+    const right = span.endKey && this.#reportsOf(rangeId)?.keeper.find(keyspace, span.endKey);
+    if (right === undefined || right.epoch === epoch) return decision;
+    const sides = [rangeId, right.record.descriptor.rangeId].flatMap(
+      (id) => this.ranges.get(id) ?? [],
+    );
+    const pause = new Pause(this.#parts, sides);
+    if (await pause.untilIdle(stopped)) {
+      void sleep(timers, MERGE_MS, stopped).then(() => pause.lift());
+      return decision;
+    }
+    pause.lift();
+    return { kind: "refused", why: "its requests did not finish in time; try it again" };
+  };
+
+  #reportsOf(rangeId: string): ReadinessReports | undefined {
+    return this.#reports.find(({ keeper }) => keeper.hold(rangeId) !== undefined);
+  }
+}

@@ -1,0 +1,151 @@
+/**
+ * A node's conversation with the leader of one shard (laws 39 and 40). Each report says which ranges
+ * the node cannot serve and how far its hand-overs have got, and each answer lists the hand-overs
+ * that the planner asks for. Both hold the whole state, so a lost message or a new leader is
+ * harmless.
+ */
+
+import { asCoordinationError } from "../../../client/errors.ts";
+import { sleep, Waker } from "../../../client/wait.ts";
+import type { GroupContext } from "../../../fence/group/group-context.ts";
+import type { LeaseKeeper } from "../../../fence/leases/lease.ts";
+import type { ReportReadinessAnswer, ReportReadinessRequest } from "../../../wire/api.ts";
+import type { OwnedRanges } from "../owned-ranges.ts";
+import type { Departure } from "./departures.ts";
+
+const DEADLINE_MS = 2_000;
+const RETRY_MS = 250;
+/** The longest delay after failures, which is how often a cluster that is too old is tried. */
+const RETRY_MS_MAX = 4_000;
+/** Changes that come together share a report. */
+const GAP_MS = 10;
+const LEAVING_MS = 50;
+/** An ask that has gone may have become a grant, which the watch has yet to show. */
+const CALL_OFF_MS = 1_000;
+/** A range must not stay closed for an ask while the leader that made it cannot be reached. */
+const ASK_LIFE_MS = 3_000;
+const SLOW_PREPARATION_MS = 30_000;
+const UNREADY_MAX = 256;
+const LIST_MAX = 1_000;
+const WHY_CHARS_MAX = 256;
+
+type Report = Pick<ReportReadinessRequest, "keyspaces" | "unready">;
+type Counts = { keyspace: string; ready: number; preparing: number; unready: number };
+
+export class ReadinessReports {
+  /** A leader has taken a report, so the cluster moves the ranges that this node cannot serve. */
+  isHeard = false;
+  isLeaving = false;
+  readonly keeper: LeaseKeeper;
+  readonly #with: GroupContext;
+  readonly #ranges: OwnedRanges;
+  readonly #waker = new Waker();
+  /** By ask id. undefined: the application does not use the range. */
+  readonly #asks = new Map<number, Departure | undefined>();
+  #sequence = 0;
+
+  constructor(context: GroupContext, keeper: LeaseKeeper, ranges: OwnedRanges) {
+    this.#with = context;
+    this.keeper = keeper;
+    this.#ranges = ranges;
+  }
+
+  readonly wake = (): void => this.#waker.wake();
+
+  /** Runs until the seat stops. */
+  async run(): Promise<void> {
+    const { clock, stopped, timers } = this.#with;
+    let [heardMs, failures] = [clock.nowMs(), 0];
+    while (!stopped.aborted) {
+      // A follower's answer has told the client who leads.
+      let answer = await this.#send();
+      if (answer?.isLeader === false) answer = await this.#send();
+      if (answer?.isLeader !== true) {
+        if (clock.nowMs() - heardMs > ASK_LIFE_MS) this.#follow([]);
+        const maxMs = this.isHeard ? 2 * RETRY_MS : RETRY_MS_MAX;
+        await sleep(timers, Math.min(RETRY_MS * 2 ** failures++, maxMs), stopped);
+        continue;
+      }
+      [this.isHeard, heardMs, failures] = [true, clock.nowMs(), 0];
+      this.#follow(answer.asks);
+      // Counting must not take a noticeable share of the time of a node with very many ranges.
+      const gapMs = (this.#asks.size > 0 ? 0 : GAP_MS) + this.#ranges.unsettled.size / 100;
+      if (gapMs >= 1) await sleep(timers, Math.min(gapMs, answer.nextReportMs), stopped);
+      await this.#waker.pause(timers, this.isLeaving ? LEAVING_MS : answer.nextReportMs, stopped);
+    }
+  }
+
+  async #send(): Promise<ReportReadinessAnswer | undefined> {
+    const { client, group, owner, stopped: signal } = this.#with;
+    const handOvers = [...this.#asks]
+      .slice(0, LIST_MAX)
+      .map(([askId, departure]) => ({ askId, state: departure?.state ?? "ready" }));
+    const report = { owner, group, sequence: ++this.#sequence, handOvers, ...this.#count() };
+    try {
+      return await client.ownership.reportReadiness(report, { deadlineMs: DEADLINE_MS, signal });
+    } catch (error) {
+      asCoordinationError(error);
+      return undefined;
+    }
+  }
+
+  #follow(asks: ReportReadinessAnswer["asks"]): void {
+    const { departures } = this.#ranges;
+    for (const { askId, epoch, isOptional, rangeId } of asks) {
+      const held = this.#ranges.get(rangeId);
+      const [isKnown, known] = [this.#asks.has(askId), this.#asks.get(askId)];
+      if (isOptional && known?.state === "putOff") continue;
+      // This node's view may be behind. Until it has the range, it cannot promise to keep it idle.
+      if (this.keeper.hold(rangeId)?.epoch !== epoch) continue;
+      const departure = held && departures.begin(held, askId, isOptional);
+      this.#asks.set(askId, departure);
+      departure?.whenDone(this.wake);
+      if (!isKnown && departure?.isDone !== false) this.wake();
+    }
+    const standing = new Set(asks.map(({ askId }) => askId));
+    for (const [askId, departure] of this.#asks) {
+      if (standing.has(askId)) continue;
+      this.#asks.delete(askId);
+      if (departure === undefined || departures.of(departure.held) !== departure) continue;
+      const callOff = (): void => {
+        if (!this.#asks.has(askId)) departures.callOff(departure, askId);
+      };
+      if (departure.isDone)
+        void sleep(this.#with.timers, CALL_OFF_MS, departure.ending.signal).then(callOff);
+      else callOff();
+    }
+  }
+
+  /** Costs as much as there are ranges that are not ready. */
+  #count(): Report {
+    const byKeyspace = new Map<string, Counts>();
+    for (const { keyspace, rangeIds } of this.keeper.leases) {
+      const counts = byKeyspace.get(keyspace) ?? { keyspace, ready: 0, preparing: 0, unready: 0 };
+      counts.ready += rangeIds.size;
+      if (counts.ready > 0) byKeyspace.set(keyspace, counts);
+    }
+    const nowMs = this.#with.clock.nowMs();
+    const unready: Report["unready"][number][] = [];
+    for (const [rangeId, sinceMs] of this.#ranges.unsettled) {
+      const hold = this.keeper.hold(rangeId);
+      const counts = hold && byKeyspace.get(hold.record.descriptor.keyspace);
+      if (hold === undefined || counts === undefined) continue;
+      const held = this.#ranges.get(rangeId);
+      const failure = held?.sickness ?? held?.setback?.why;
+      const isSlow = failure === undefined && nowMs - sinceMs >= SLOW_PREPARATION_MS;
+      // An `acquired` listener may be a loop that runs for as long as the range is owned.
+      if (isSlow && (held?.isWanted !== true || held.isReady)) continue;
+      const why = isSlow ? "requests are waiting for a listener that has not returned" : failure;
+      counts.ready--;
+      counts[why === undefined ? "preparing" : "unready"]++;
+      if (why === undefined || unready.length === UNREADY_MAX) continue;
+      unready.push({ rangeId, epoch: hold.epoch, why: shortened(why), isSlow });
+    }
+    return { keyspaces: [...byKeyspace.values()].slice(0, LIST_MAX), unready };
+  }
+}
+
+/** An application's error can hold anything, and must never get the whole report refused. */
+function shortened(why: string): string {
+  return why.slice(0, WHY_CHARS_MAX).replace(/[\p{Cc}\p{Cs}]/gu, " ");
+}

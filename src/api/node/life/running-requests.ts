@@ -1,0 +1,70 @@
+/**
+ * The requests that are running on one range, and how long recent ones took. A hand-over waits for
+ * them, and uses their times to decide whether waiting is worth a pause (law 40).
+ */
+
+/** For so long the slowest request stands for those to come. */
+const MEMORY_MS = 60_000;
+
+export class RunningRequest {
+  readonly startMs: number;
+  /** The application has begun to release the range, so the result may miss its last flush. */
+  isCutOff = false;
+  /** A request with several keys, or one whose range was split, runs on several ranges. */
+  readonly lists: RunningRequests[] = [];
+
+  constructor(startMs: number) {
+    this.startMs = startMs;
+  }
+
+  end(nowMs: number): void {
+    for (const list of this.lists) list.remove(this, nowMs);
+  }
+}
+
+export class RunningRequests {
+  /** Called whenever the last request ends. */
+  readonly onIdle: Set<() => void> = new Set();
+  /** Oldest first. */
+  readonly #running = new Set<RunningRequest>();
+  #longestMs = 0;
+  #longestAtMs = 0;
+
+  constructor(earlier: readonly RunningRequests[] = []) {
+    const running = earlier.flatMap((list) => [...list.#running]);
+    for (const request of running.toSorted((a, b) => a.startMs - b.startMs)) this.add(request);
+  }
+
+  get isIdle(): boolean {
+    return this.#running.size === 0;
+  }
+
+  /** The age of the oldest running request, or 0. */
+  oldestMs(nowMs: number): number {
+    return nowMs - (this.#running.values().next().value?.startMs ?? nowMs);
+  }
+
+  /** The time of the slowest request that has ended recently, or 0. */
+  longestMs(nowMs: number): number {
+    return nowMs - this.#longestAtMs < MEMORY_MS ? this.#longestMs : 0;
+  }
+
+  add(request: RunningRequest): void {
+    if (this.#running.has(request)) return;
+    this.#running.add(request);
+    request.lists.push(this);
+  }
+
+  remove(request: RunningRequest, nowMs: number): void {
+    this.#running.delete(request);
+    if (nowMs - request.startMs >= this.longestMs(nowMs)) {
+      this.#longestMs = nowMs - request.startMs;
+      this.#longestAtMs = nowMs;
+    }
+    if (this.onIdle.size > 0 && this.isIdle) for (const wake of this.onIdle) wake();
+  }
+
+  cutOff(): void {
+    for (const request of this.#running) request.isCutOff = true;
+  }
+}

@@ -1,0 +1,96 @@
+/**
+ * Opens what a storage node is made of: its data directory, its mover, its ranges and its seat.
+ * If any step fails, what was opened before it is closed again.
+ */
+
+import { untilAvailable } from "../../client/until-available.ts";
+import { freshNonce } from "../../fence/process/fresh-nonce.ts";
+import { type Seat, takeSeat } from "../../fence/seat.ts";
+import type { SeatEvent } from "../../fence/seat-events.ts";
+import type { Host } from "../host.ts";
+import { keyspacesByName } from "../keyspace-list.ts";
+import { checkJoinOptions, dataDirOf, drainTimesOf, type JoinOptions } from "./join-options.ts";
+import { KnownKeyspaces } from "./known-keyspaces.ts";
+import { RangeLife } from "./life/range-life.ts";
+import { attachMover, type MoverAttachment } from "./moving/attach-mover.ts";
+import type { OwnedRangesParts } from "./owned-ranges.ts";
+
+export interface NodeParts {
+  readonly host: Host;
+  readonly options: JoinOptions;
+  readonly seat: Seat;
+  readonly keyspaces: KnownKeyspaces;
+  readonly life: RangeLife;
+  readonly attachment: MoverAttachment | undefined;
+  /** Closes what was opened for the seat. */
+  readonly release: () => Promise<void>;
+}
+
+export interface NodeHooks extends Pick<OwnedRangesParts, "hasListeners" | "notify" | "warn"> {
+  readonly isWorker: boolean;
+  readonly onEvent: (event: SeatEvent) => void;
+  readonly onStopped: () => void;
+}
+
+/** No range can be held before `build` is called: that takes further calls to the cluster. */
+export async function openNode<Node>(
+  host: Host,
+  options: JoinOptions,
+  hooks: NodeHooks,
+  build: (parts: NodeParts) => Node,
+): Promise<Node> {
+  checkJoinOptions(options, hooks.isWorker);
+  const { client, clock, timers } = host;
+  const world = { ...options, client, clock, timers };
+  const records = await untilAvailable(
+    () => keyspacesByName(client, { signal: options.signal }),
+    world,
+  );
+  const data = await host.openNodeData(dataDirOf(options, records, hooks.isWorker));
+  const renewals = options.renewalThread === true ? host.startRenewalThread() : undefined;
+  const stopping = new AbortController();
+  const stopped = stopping.signal;
+  let attachment: MoverAttachment | undefined;
+  const release = async (): Promise<void> => {
+    stopping.abort();
+    await attachment?.close();
+    await renewals?.close();
+    await data.close();
+    hooks.onStopped();
+  };
+
+  const keyspaces = new KnownKeyspaces(host, records, stopped);
+  const life = new RangeLife({ ...world, ...drainTimesOf(options), ...hooks, keyspaces, stopped });
+  let seat: Seat | undefined;
+  try {
+    const epochs = options.epochs ?? data;
+    attachment = await attachMover(options, { host, epochs, keyspaces, life, stopped });
+    seat = await takeSeat({
+      ...world,
+      freshNonce,
+      dataUuid: data.dataUuid,
+      start: data.start,
+      nodeId: options.id,
+      reportLoad: options.reportLoad ?? true,
+      addresses: hooks.isWorker ? [] : [options.address],
+      epochs,
+      users: life,
+      isHealthy: life.health?.isRenewed,
+      decideBounds: life.decideBounds,
+      ...attachment?.seatOptions,
+      voidProof: () => data.voidProof(),
+      openSender: renewals?.openSender,
+      onEvent: (event) => {
+        life.ranges.onEvent(event);
+        attachment?.onEvent(event);
+        if (event.kind === "stopped") stopping.abort();
+        hooks.onEvent(event);
+      },
+    });
+    return build({ host, options, seat, keyspaces, life, attachment, release });
+  } catch (error) {
+    await seat?.close({ release: true });
+    await release();
+    throw error;
+  }
+}

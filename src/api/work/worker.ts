@@ -1,0 +1,117 @@
+/**
+ * A worker: a node without an address that runs one function for each range of a keyspace that it
+ * owns. It is built on a storage node's events.
+ */
+
+import { EventEmitter } from "node:events";
+import type { Key } from "../../base/key.ts";
+import { isName } from "../claim.ts";
+import type { Host } from "../host.ts";
+import type { JoinOptions } from "../node/join-options.ts";
+import type { OwnedRange } from "../node/life/held-range.ts";
+import type { NodeEvents } from "../node/owned-ranges.ts";
+import { type NodeInsides, StorageNode } from "../node/storage-node.ts";
+import { partitionOf } from "../partition.ts";
+import { Runs, type WorkFunction } from "./runs.ts";
+
+type Shared =
+  | ("id" | "dataDir" | "zone" | "labels" | "capacity" | "isHealthy" | "decideBounds")
+  | ("leaveOnSignals" | "leaveTimeoutMs" | "renewalThread" | "wait" | "onWait" | "signal");
+
+export interface WorkOptions extends Pick<JoinOptions, Shared> {
+  /** How long a hand-over waits for the function after `stopping` aborts. Default: 15,000 ms. */
+  readonly drainMs?: number | undefined;
+}
+
+/** Returned by `cadastre.work`. */
+export class Worker extends EventEmitter<Pick<NodeEvents, "warning" | "stopped">> {
+  readonly id: string;
+  readonly keyspace: string;
+  readonly #node: StorageNode;
+
+  private constructor(node: StorageNode, keyspace: string) {
+    super();
+    this.id = node.id;
+    this.keyspace = keyspace;
+    this.#node = node;
+    node.on("warning", (error) => this.emit("warning", error) || process.emitWarning(error));
+    node.on("stopped", (error) => {
+      if (!this.emit("stopped", error) && error !== undefined) node.emit("warning", error);
+    });
+  }
+
+  /** See `Cadastre.work`. */
+  static async start(
+    host: Host,
+    { keyspace, options, work }: { keyspace: string; work: WorkFunction; options: WorkOptions },
+    onStopped: () => void,
+  ): Promise<Worker> {
+    if (!isName(keyspace) || typeof work !== "function") {
+      throw new TypeError(
+        'call work with a keyspace and a function, as in work("jobs", run, { id })',
+      );
+    }
+    const joined = { ...options, address: "", keyspaces: [keyspace], reportLoad: false };
+    const node = await StorageNode.join(host, joined, onStopped, (...made) =>
+      attachRuns(host, work, ...made),
+    );
+    return new Worker(node, keyspace);
+  }
+
+  /** The ranges that this worker owns now. */
+  ranges(): OwnedRange[] {
+    return this.#node.ranges();
+  }
+
+  /** Whether this worker holds the lease on the key's range now. */
+  owns(key: Key): boolean {
+    return this.#node.owns(this.keyspace, key);
+  }
+
+  /** Stops every call, waits for it, and hands its range to another worker. */
+  leave(options?: { readonly timeoutMs?: number | undefined }): Promise<void> {
+    return this.#node.leave(options);
+  }
+
+  /** Aborts every call and tells nobody, as a crash would. */
+  abandon(): Promise<void> {
+    return this.#node.abandon();
+  }
+}
+
+/** Returns a function that waits for the calls that have been told to stop. */
+function attachRuns(
+  { timers }: Host,
+  work: WorkFunction,
+  node: StorageNode,
+  { keyspaces, ranges, releaseMs, warn }: NodeInsides,
+): () => Promise<void> {
+  const runs = new Runs({
+    work,
+    timers,
+    releaseMs,
+    warn,
+    partitionOf: async (range) => {
+      await keyspaces.whenFresh();
+      const record = keyspaces.get(range.keyspace);
+      return record && partitionOf(record, range);
+    },
+    mayStart: ({ keyspace, rangeId, span }) =>
+      node.seat.isHeld(keyspace, span.startKey) && ranges.get(rangeId)?.pauseCount === 0,
+    onSetback: (range, setback) => {
+      const held = ranges.get(range.rangeId);
+      if (held?.range !== range || held.setback === setback) return;
+      held.setback = setback;
+      ranges.review(held);
+    },
+  });
+  node.on("acquired", (range) => runs.start(range));
+  // oxlint-disable-next-line typescript/no-misused-promises -- A node awaits its listeners.
+  node.on("releasing", (range) => runs.stop(range));
+  node.on("reshaped", ({ after, before }) => {
+    keyspaces.refresh();
+    for (const range of before) void runs.stop(range);
+    for (const range of after) runs.start(range);
+  });
+  return () => runs.whenIdle();
+}

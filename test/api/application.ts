@@ -1,0 +1,78 @@
+// An automatically placed keyspace with nodes that record what their application sees.
+import { failed } from "../../src/index.ts";
+import type { JoinOptions, KeyspaceOptions, Routes, StorageNode } from "../../src/index.ts";
+import { refusal } from "../../src/client/index.ts";
+import { expectedOf } from "../../src/client/expected-range.ts";
+import { MemoryStore } from "../../src/testing/index.ts";
+import { World } from "./world.ts";
+
+export class Application extends World {
+  readonly nodes = new Map<string, StorageNode>();
+  readonly log: string[] = [];
+  readonly warnings: string[] = [];
+  #routes!: Routes;
+  #isLocal = false;
+
+  static async start(keyspace: KeyspaceOptions = {}) {
+    const app = new Application();
+    await app.keyspace({ placement: "auto", data: "shared", kind: "range", ...keyspace });
+    app.#isLocal = keyspace.data === "local";
+    app.#routes = await app.cadastre.routes("kv");
+    return app;
+  }
+
+  /** With `flushMs`, the node logs its events and has a `releasing` listener that takes so long. */
+  async add(id: string, options: Partial<JoinOptions> & { flushMs?: number } = {}) {
+    const mover = this.#isLocal ? new MemoryStore() : undefined;
+    const node = await this.join(id, { dataDir: id, mover, ...options });
+    this.nodes.set(
+      id,
+      node.on("warning", ({ message }) => this.warnings.push(message)),
+    );
+    if (options.flushMs === undefined) return node;
+    const flush: () => unknown = async () => {
+      this.log.push(`${id} releasing`);
+      await this.pass(options.flushMs ?? 0);
+      this.log.push(`${id} flushed`);
+    };
+    return node.on("releasing", flush).on("acquired", ({ signal }) => {
+      this.log.push(`${id} acquired`);
+      signal.addEventListener("abort", () => this.log.push(`${id} aborted`));
+    });
+  }
+
+  /** A routed write whose handler takes `ms`. Returns the nodes that ran it, and who answered. */
+  async call(key: string, ms: number) {
+    const [runs, startMs] = [[] as string[], this.clock.nowMs()];
+    const { value } = await this.#routes.withOwner(
+      key,
+      async ({ claim, nodeId }) => {
+        await this.pass(1);
+        const handler = async () => (runs.push(nodeId), await this.pass(ms), nodeId);
+        return (
+          (await this.nodes.get(nodeId)?.run(claim, handler)) ??
+          failed(refusal("TRANSIENT", "gone"))
+        );
+      },
+      { deadlineMs: 60_000 },
+    );
+    return { runs, by: value, delayMs: this.clock.nowMs() - startMs - ms };
+  }
+
+  async split(key: string) {
+    const [range] = await this.ranges();
+    const request = { group: range!.group, range: expectedOf(range!), splitKey: Buffer.from(key) };
+    await this.cadastre.client.ownership.splitRange({ ...request, atOnce: false });
+    await this.until(async () => (await this.ranges())[0]?.span.endKey?.[0] === key.charCodeAt(0));
+  }
+
+  async merge() {
+    const [left, right] = await this.ranges();
+    const sides = { left: expectedOf(left!), right: expectedOf(right!) };
+    await this.cadastre.client.ownership.mergeRanges({
+      group: left!.group,
+      ...sides,
+      atOnce: false,
+    });
+  }
+}

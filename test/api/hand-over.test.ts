@@ -1,0 +1,156 @@
+// Planned hand-overs as an application sees them (law 40). Leases last 3 s, so every slow handler
+// and flush here outlasts one.
+import { describe, expect, test } from "vitest";
+import { expectedOf } from "../../src/client/expected-range.ts";
+import { Application } from "./application.ts";
+
+const ORDER = ["a acquired", "a releasing", "a flushed", "a aborted", "b acquired"];
+
+describe.each([
+  { name: "shared data", data: "shared" },
+  { name: "local data", data: "local" },
+  { name: "replicas", data: "local", replicas: 2 },
+] as const)("$name", ({ name: _, ...keyspace }) => {
+  test("balancing neither interrupts nor delays slow requests, and follows when they end", async () => {
+    const app = await Application.start({ ...keyspace, splitAt: ["m"] });
+    const a = await app.add("a");
+    await app.until(() => a.ranges().length === 2);
+    const calls = [];
+    for (let second = 0; second < 50; second++) {
+      for (const key of ["apple", "pear"]) calls.push(app.call(key, second % 5 === 0 ? 12_000 : 0));
+      if (second === 1) await app.add("b");
+      await app.pass(1_000);
+    }
+    const ends = await Promise.all(calls);
+    expect(ends.filter(({ delayMs, runs }) => runs.length > 1 || delayMs > 500)).toEqual([]);
+    await app.until(() => app.nodes.get("b")?.ranges().length === 1);
+    const { moves } = await app.cadastre.client.moves.listMoves({ includeFinished: true });
+    expect(moves.filter(({ step }) => step === "aborted")).toEqual([]);
+  });
+
+  test("a range that is never idle is balanced if its requests fit into the drain time", async () => {
+    const app = await Application.start({ ...keyspace, splitAt: ["m"] });
+    const a = await app.add("a");
+    await app.until(() => a.ranges().length === 2);
+    const [b, calls] = [await app.add("b"), [] as ReturnType<typeof app.call>[]];
+    await app.until(async () => {
+      calls.push(app.call("apple", 1_500), app.call("pear", 1_500));
+      await app.pass(300);
+      return b.ranges().length === 1;
+    });
+    expect((await Promise.all(calls)).filter(({ runs }) => runs.length > 1)).toEqual([]);
+  });
+
+  test("a drain waits for drainMs, and the successor loads after the flush", async () => {
+    const app = await Application.start(keyspace);
+    const a = await app.add("a", { drainMs: 45_000, flushMs: 8_000 });
+    await app.until(() => a.ranges().length === 1);
+    const b = await app.add("b", { flushMs: 0 });
+    await app.pass(4_000);
+    const call = app.call("apple", 35_000);
+    await app.pass(100);
+    await app.cadastre.client.ownership.drainNode({ nodeId: "a" });
+    expect(await call).toMatchObject({ runs: ["a"], by: "a" });
+    await app.until(() => b.ranges().length === 1);
+    expect([app.log, app.warnings]).toEqual([ORDER, []]);
+  });
+});
+
+async function twoNodes(options: Parameters<Application["add"]>[1], keyspace = {}) {
+  const app = await Application.start(keyspace);
+  const a = await app.add("a", options);
+  if ("placement" in keyspace) await app.grant(a);
+  await app.until(() => a.ranges().length === 1);
+  const b = await app.add("b", { flushMs: 0 });
+  await app.pass(1_000);
+  return { app, a, b };
+}
+
+test("a write that ends during the flush is not acknowledged by the old owner", async () => {
+  const { a, app } = await twoNodes({ flushMs: 4_000 });
+  const call = app.call("apple", 7_000);
+  await app.pass(100);
+  await a.leave();
+  expect(await call).toMatchObject({ runs: ["a", "b"], by: "b" });
+});
+
+test("a flush that hangs holds the range for its stated time, and is aborted first", async () => {
+  const { a, app, b } = await twoNodes({ flushMs: 600_000, drainMs: 4_000 });
+  const startMs = app.clock.nowMs();
+  await a.leave();
+  await app.until(() => b.ranges().length === 1);
+  expect(Math.floor((app.clock.nowMs() - startMs) / 1_000)).toBe(4);
+  expect(app.log).toEqual(ORDER.filter((line) => line !== "a flushed"));
+  expect(app.warnings).toEqual([expect.stringContaining("raise drainMs")]);
+});
+
+test("an operator's hand-over waits for the flush too", async () => {
+  const { app, b } = await twoNodes({ flushMs: 1_000 }, { placement: "manual" });
+  await app.grant(b);
+  expect(app.log).toEqual(ORDER);
+});
+
+test("the last node flushes before it leaves, and keeps its lease meanwhile", async () => {
+  const app = await Application.start();
+  const a = await app.add("a", { flushMs: 8_000 });
+  await app.until(() => a.ranges().length === 1);
+  await a.leave();
+  expect(app.log).toEqual(ORDER.slice(0, 4));
+});
+
+test("a range whose target dies during the flush is acquired again", async () => {
+  const { app, b } = await twoNodes({ flushMs: 12_000 });
+  await app.cadastre.client.ownership.drainNode({ nodeId: "a" });
+  await app.until(() => app.log.includes("a releasing"));
+  await b.abandon();
+  expect(await app.call("apple", 0)).toMatchObject({ runs: ["a"] });
+  expect(app.log).toEqual([...ORDER.slice(0, 4), "a acquired"]);
+});
+
+test("a range whose hand-over is withdrawn during the flush is acquired again", async () => {
+  const { app, b } = await twoNodes({ flushMs: 1_000 }, { placement: "manual" });
+  await app.ask(b);
+  await app.until(() => app.log.includes("a releasing"));
+  const [range] = await app.ranges();
+  await app.cadastre.client.ownership.withdrawSuccessor({
+    group: range!.group,
+    items: [expectedOf(range!)],
+  });
+  expect(await app.call("apple", 0)).toMatchObject({ runs: ["a"] });
+  expect(app.log).toEqual([...ORDER.slice(0, 4), "a acquired"]);
+});
+
+test("a split during the flush neither aborts it nor lets the successor overtake it", async () => {
+  const { app, b } = await twoNodes({ flushMs: 5_000 });
+  await app.cadastre.client.ownership.drainNode({ nodeId: "a" });
+  await app.until(() => app.log.includes("a releasing"));
+  await app.split("m");
+  await app.until(() => b.ranges().length === 2);
+  expect(app.log.slice(0, 3)).toEqual(ORDER.slice(0, 3));
+  expect(app.log.lastIndexOf("a flushed")).toBeLessThan(app.log.indexOf("b acquired"));
+});
+
+test("a running acquired listener postpones nothing, and hears of the loss by its signal", async () => {
+  const app = await Application.start();
+  const a = await app.add("a", { flushMs: 10_000 });
+  const loop = ({ signal }: { signal: AbortSignal }): unknown =>
+    new Promise((_, reject) => signal.addEventListener("abort", () => reject(signal.reason)));
+  a.on("acquired", loop).on("lost", () => app.warnings.push("lost"));
+  await app.until(() => app.log.length === 1);
+  await app.add("b", { flushMs: 0 });
+  await app.pass(1_000);
+  await app.cadastre.client.ownership.drainNode({ nodeId: "a" });
+  await app.pass(3_000);
+  expect([app.log, app.warnings]).toEqual([["a acquired", "a aborted", "b acquired"], ["lost"]]);
+});
+
+test("a merge that raises an epoch waits for the running operations", async () => {
+  const app = await Application.start({ splitAt: ["m"], placement: "manual" });
+  const a = await app.add("a");
+  await app.grant(a);
+  const call = app.call("apple", 2_000);
+  await app.pass(100);
+  await app.merge();
+  await app.until(() => a.ranges().length === 1);
+  expect(await call).toMatchObject({ runs: ["a"] });
+});

@@ -1,0 +1,165 @@
+// Signals, `owns`, `serial`, slow reads and readiness on a storage node.
+import { expect, test } from "vitest";
+import { Application } from "./application.ts";
+import { World } from "./world.ts";
+
+test.each(["an immediate grant", "a crash", "a split and then a grant"])(
+  "the signals of a listener and of a running handler abort on %s",
+  async (fault) => {
+    const app = await Application.start({ placement: "manual" });
+    const [a, b] = [await app.add("a"), await app.add("b")];
+    await app.grant(a);
+    const { fenceToken, signal } = a.ranges()[0]!;
+    const running = a.run(await app.claim(), (context) => {
+      expect(context.fenceToken).toEqual(fenceToken);
+      return new Promise(
+        (_, reject) => (context.signal.onabort = () => reject(context.signal.reason)),
+      );
+    });
+    if (fault.includes("split")) await app.split("m");
+    await app.pass(10_000);
+    expect(signal.aborted).toBe(false);
+    await (fault === "a crash" ? a.abandon() : app.grant(b, "a test"));
+    expect(await running).toMatchObject({ error: { reason: "UNCERTAIN" } });
+    expect([signal.aborted, app.warnings]).toEqual([true, []]);
+  },
+);
+
+test("a range can still be cloned, with the fields that it always had", async () => {
+  const { node } = await World.withNode();
+  const fields = Object.keys(structuredClone(node.ranges()[0]!));
+  expect(fields).toEqual(["keyspace", "rangeId", "span", "epoch", "epochFloor"]);
+});
+
+test("owns agrees with the routes for every key of a hash keyspace", async () => {
+  const app = await Application.start({ kind: "hash", partitions: 8 });
+  const nodes = [await app.add("a"), await app.add("b")];
+  await app.until(() => nodes.every((node) => node.ranges().length === 4));
+  for (let n = 0; n < 40; n++) {
+    const owners = nodes.filter((node) => node.owns("kv", n % 2 ? `k${n}` : Buffer.from(`k${n}`)));
+    expect(owners.map(({ id }) => id)).toEqual([(await app.call(`k${n}`, 0)).by]);
+  }
+  expect(nodes[0]?.owns("other", "k1")).toBe(false);
+});
+
+test("serial loses no increment, lets other keys run, and survives handlers that throw", async () => {
+  const { node, world } = await World.withNode();
+  const [claim, counts] = [
+    await world.claim({ operationId: undefined }),
+    new Map<string, number>(),
+  ];
+  const increment = (keys: string[], fails = false) =>
+    node.runAll(
+      keys.map((key) => ({ ...claim, key })),
+      async () => {
+        const old = keys.map((key) => counts.get(key) ?? 0);
+        await world.pass(10);
+        if (fails) throw new Error("no");
+        keys.forEach((key, at) => counts.set(key, old[at]! + 1));
+      },
+      { serial: true },
+    );
+  const all = Promise.allSettled(
+    Array.from({ length: 25 }).flatMap(() => [
+      increment(["x", "y"]),
+      increment(["x"], true),
+      increment(["y", "x"]),
+    ]),
+  );
+  await increment(["z"]);
+  expect(counts.get("x") ?? 0).toBeLessThan(3);
+  await all;
+  expect(Object.fromEntries(counts)).toEqual({ x: 50, y: 50, z: 1 });
+});
+
+test("a serial queue is bounded, and its requests do not start after the lease is lost", async () => {
+  const { node, world } = await World.withNode({ maxInFlight: 40 });
+  const claim = await world.claim({ operationId: undefined });
+  let runs = 0;
+  const calls = Array.from({ length: 12 }, () =>
+    node.run(claim, () => (runs++, world.pass(2_000)), { serial: true }),
+  );
+  expect(await calls[11]).toMatchObject({ error: { reason: "OVERLOADED" } });
+  await node.abandon();
+  await Promise.all(calls);
+  expect(runs).toBe(1);
+});
+
+test("a slow read's result waits a few seconds for the next attempt", async () => {
+  const { node, world } = await World.withNode();
+  const claim = await world.claim();
+  let runs = 0;
+  const read = () =>
+    node.run(claim, () => world.pass(1_100).then(() => ++runs), { readOnly: true });
+  await read();
+  await world.pass(2_000);
+  expect(await read()).toEqual({ ok: true, value: 1 });
+  await world.pass(5_000);
+  expect(await read()).toEqual({ ok: true, value: 2 });
+});
+
+test.each([{}, { maxStalenessMs: 1_000 }])(
+  "another cluster's claim %o runs no handler",
+  async (more) => {
+    const { node, world } = await World.withNode();
+    const claim = await world.claim({ ...more, clusterId: "f".repeat(32) });
+    expect(await node.run(claim, () => 1, { readOnly: true })).toMatchObject({ ok: false });
+  },
+);
+
+test("when every node is unhealthy, the ranges stay, and serve as soon as that ends", async () => {
+  const app = await Application.start({ splitAt: ["m"] });
+  let isUp = true;
+  const nodes = [
+    await app.add("a", { isHealthy: () => isUp }),
+    await app.add("b", { isHealthy: () => isUp }),
+  ];
+  await app.until(() => nodes.every((node) => node.ranges().length === 1));
+  const before = await app.ranges();
+  isUp = false;
+  await app.pass(2_000);
+  const call = app.call("apple", 0);
+  await app.pass(30_000);
+  isUp = true;
+  const { delayMs } = await call;
+  expect([delayMs >= 30_000, delayMs < 32_000]).toEqual([true, true]);
+  await app.pass(10_000);
+  expect(await app.ranges()).toEqual(before);
+});
+
+test.each([new Error(`\u001b[2J\ud800${"é😀".repeat(900)}`), "", undefined])(
+  "a range leaves a node whose listener throws, whatever it throws (%#)",
+  async (thrown) => {
+    const app = await Application.start();
+    (await app.add("a")).on("acquired", () => {
+      throw thrown;
+    });
+    await app.until(() => app.warnings.length > 0);
+    await app.add("b");
+    expect(await app.call("apple", 0)).toMatchObject({ runs: ["b"] });
+  },
+);
+
+test("join waits for its name to become free, and close ends such a wait", async () => {
+  const app = await Application.start();
+  const first = await app.add("a");
+  await app.until(() => first.ranges().length === 1);
+  const [other, causes] = [app.cluster.connect(), new Set<string>()];
+  const options = { id: "a", address: "a:80", keyspaces: ["kv"], wait: true };
+  const given = other.join({ ...options, dataDir: "x" }).catch(() => "ended");
+  const second = app.cadastre.join({
+    ...options,
+    dataDir: "y",
+    onWait: ({ reason }) => causes.add(reason),
+  });
+  await app.pass(40_000);
+  await other.close();
+  expect([await given, [...causes], first.ranges().length]).toEqual([
+    "ended",
+    ["NODE_ID_TAKEN"],
+    1,
+  ]);
+  await first.abandon();
+  const node = await second;
+  await app.until(() => node.ranges().length === 1);
+});

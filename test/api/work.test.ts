@@ -1,0 +1,125 @@
+// Workers: one call for each owned range, which never overlaps another call for the same keys.
+import { expect, test } from "vitest";
+import { spansOverlap } from "../../src/base/span.ts";
+import type { KeyspaceOptions, WorkContext, WorkFunction, WorkOptions } from "../../src/index.ts";
+import { Application } from "./application.ts";
+
+async function workers(keyspace: KeyspaceOptions) {
+  const app = await Application.start(keyspace);
+  const [running, overlaps] = [new Map<WorkContext, string>(), [] as string[]];
+  const loop: WorkFunction = async ({ stopping }) => {
+    while (!stopping.aborted) await app.pass(1_000);
+    await app.pass(5_000);
+  };
+  const start = async (id: string, work = loop, options: Partial<WorkOptions> = {}) => {
+    const watched = async (context: WorkContext) => {
+      for (const [{ range }, other] of running) {
+        if (spansOverlap(range.span, context.range.span)) overlaps.push(`${other} and ${id}`);
+      }
+      running.set(context, id);
+      try {
+        await work(context);
+      } finally {
+        running.delete(context);
+      }
+    };
+    const worker = await app.cadastre.work("kv", watched, { id, ...options });
+    return worker.on("warning", ({ message }) => app.warnings.push(message));
+  };
+  const until = (ids: string) => app.until(() => [...running.values()].toSorted().join("") === ids);
+  const partitions = () => new Set([...running.keys()].map(({ partition }) => partition));
+  return { app, running, overlaps, start, until, partitions };
+}
+
+test("partitions are balanced and drained without an overlap, although a stop outlasts the lease", async () => {
+  const { app, overlaps, partitions, running, start, until } = await workers({
+    kind: "hash",
+    partitions: 4,
+  });
+  const a = await start("a");
+  await until("aaaa");
+  const b = await start("b");
+  await until("aabb");
+  expect(partitions()).toEqual(new Set([0, 1, 2, 3]));
+  await a.leave();
+  await until("bbbb");
+  await b.leave();
+  expect([running.size, overlaps, app.warnings]).toEqual([0, [], []]);
+});
+
+test("a planned hand-over aborts stopping, and the signal only when drainMs has passed", async () => {
+  const { app, running, start, until } = await workers({});
+  const a = await start("a", ({ signal }) => new Promise((end) => (signal.onabort = end)), {
+    drainMs: 6_000,
+  });
+  await until("a");
+  const [{ signal, stopping }] = [...running.keys()] as [WorkContext];
+  await start("b");
+  await app.pass(1_000);
+  void a.leave();
+  await app.pass(5_500);
+  expect([stopping.aborted, signal.aborted, running.size]).toEqual([true, false, 1]);
+  await app.pass(1_500);
+  expect([signal.aborted, [...running.values()]]).toEqual([true, ["b"]]);
+});
+
+test("a lost lease aborts both signals at once", async () => {
+  const { app, running, start, until } = await workers({});
+  const a = await start("a");
+  await until("a");
+  void a.abandon();
+  await app.pass(0);
+  expect([...running.keys()]).toMatchObject([
+    { signal: { aborted: true }, stopping: { aborted: true } },
+  ]);
+});
+
+test.each([0, 8_000])(
+  "a function that throws after %i ms is restarted, and then loses its range",
+  async (ms) => {
+    const { app, overlaps, start, until } = await workers({});
+    const starts: number[] = [];
+    await start("a", async () => {
+      starts.push(app.clock.nowMs());
+      await app.pass(ms);
+      throw new Error("no database");
+    });
+    await app.until(() => starts.length > 0);
+    await start("b");
+    await until("b");
+    expect([1, 2].map((at) => Math.round(starts[at]! - starts[at - 1]! - ms))).toEqual([250, 500]);
+    expect([overlaps, app.warnings[0]]).toEqual([[], "no database"]);
+  },
+);
+
+test("a function that returns is not called again, and keeps its range", async () => {
+  const { app, start } = await workers({});
+  let calls = 0;
+  const a = await start("a", () => calls++);
+  await app.pass(30_000);
+  expect([calls, a.owns("any"), a.ranges().length]).toEqual([1, true, 1]);
+});
+
+test("a split or merge ends the old calls before the new ones begin, and ends the numbering", async () => {
+  const { app, overlaps, partitions, start, until } = await workers({});
+  await start("a");
+  await until("a");
+  expect(partitions()).toEqual(new Set([0]));
+  await app.split("m");
+  await until("aa");
+  expect(partitions()).toEqual(new Set([undefined]));
+  await app.merge();
+  await app.pass(10_000);
+  await until("a");
+  expect([overlaps, app.warnings]).toEqual([[], []]);
+});
+
+test("bad arguments are refused with a remedy", async () => {
+  const { app, start } = await workers({ data: "local" });
+  await expect(start("a")).rejects.toThrow('create it with data "none" or "shared"');
+  await expect(app.cadastre.work("kv", {} as never, { id: "a" })).rejects.toThrow("and a function");
+  await expect(app.cadastre.work("kv", () => {}, undefined as never)).rejects.toThrow(
+    "id is undefined",
+  );
+  await expect(start("a", undefined, { drainMs: -1 })).rejects.toThrow("drainMs is -1");
+});
