@@ -61,16 +61,16 @@ export class Application extends World {
 
   async split(key: string) {
     const [range] = await this.ranges();
-    const request = { group: range!.group, range: expectedOf(range!), splitKey: Buffer.from(key) };
+    const request = { group: range.group, range: expectedOf(range), splitKey: Buffer.from(key) };
     await this.cadastre.client.ownership.splitRange({ ...request, atOnce: false });
     await this.until(async () => (await this.ranges())[0]?.span.endKey?.[0] === key.charCodeAt(0));
   }
 
   async merge() {
     const [left, right] = await this.ranges();
-    const sides = { left: expectedOf(left!), right: expectedOf(right!) };
+    const sides = { left: expectedOf(left), right: expectedOf(right) };
     await this.cadastre.client.ownership.mergeRanges({
-      group: left!.group,
+      group: left.group,
       ...sides,
       atOnce: false,
     });

@@ -10,7 +10,7 @@ describe.each([
   { name: "shared data", data: "shared" },
   { name: "local data", data: "local" },
   { name: "replicas", data: "local", replicas: 2 },
-] as const)("$name", ({ name: _, ...keyspace }) => {
+] as const)("$name", (keyspace) => {
   test("balancing neither interrupts nor delays slow requests, and follows when they end", async () => {
     const app = await Application.start({ ...keyspace, splitAt: ["m"] });
     const a = await app.add("a");
@@ -113,8 +113,8 @@ test("a range whose hand-over is withdrawn during the flush is acquired again", 
   await app.until(() => app.log.includes("a releasing"));
   const [range] = await app.ranges();
   await app.cadastre.client.ownership.withdrawSuccessor({
-    group: range!.group,
-    items: [expectedOf(range!)],
+    group: range.group,
+    items: [expectedOf(range)],
   });
   expect(await app.call("apple", 0)).toMatchObject({ runs: ["a"] });
   expect(app.log).toEqual([...ORDER.slice(0, 4), "a acquired"]);

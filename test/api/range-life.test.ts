@@ -1,5 +1,6 @@
 // Signals, `owns`, `serial`, slow reads and readiness on a storage node.
 import { expect, test } from "vitest";
+import { defined } from "../../src/base/assert.ts";
 import { Application } from "./application.ts";
 import { World } from "./world.ts";
 
@@ -9,7 +10,7 @@ test.each(["an immediate grant", "a crash", "a split and then a grant"])(
     const app = await Application.start({ placement: "manual" });
     const [a, b] = [await app.add("a"), await app.add("b")];
     await app.grant(a);
-    const { fenceToken, signal } = a.ranges()[0]!;
+    const { fenceToken, signal } = defined(a.ranges()[0], "it was granted");
     const running = a.run(await app.claim(), (context) => {
       expect(context.fenceToken).toEqual(fenceToken);
       return new Promise(
@@ -27,7 +28,7 @@ test.each(["an immediate grant", "a crash", "a split and then a grant"])(
 
 test("a range can still be cloned, with the fields that it always had", async () => {
   const { node } = await World.withNode();
-  const fields = Object.keys(structuredClone(node.ranges()[0]!));
+  const fields = Object.keys(structuredClone(node.ranges()[0]));
   expect(fields).toEqual(["keyspace", "rangeId", "span", "epoch", "epochFloor"]);
 });
 
@@ -55,7 +56,7 @@ test("serial loses no increment, lets other keys run, and survives handlers that
         const old = keys.map((key) => counts.get(key) ?? 0);
         await world.pass(10);
         if (fails) throw new Error("no");
-        keys.forEach((key, at) => counts.set(key, old[at]! + 1));
+        keys.forEach((key, at) => counts.set(key, old[at] + 1));
       },
       { serial: true },
     );

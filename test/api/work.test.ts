@@ -26,7 +26,8 @@ async function workers(keyspace: KeyspaceOptions) {
     const worker = await app.cadastre.work("kv", watched, { id, ...options });
     return worker.on("warning", ({ message }) => app.warnings.push(message));
   };
-  const until = (ids: string) => app.until(() => [...running.values()].toSorted().join("") === ids);
+  const until = (ids: string) =>
+    app.until(() => [...running.values()].toSorted((a, b) => a.localeCompare(b)).join("") === ids);
   const partitions = () => new Set([...running.keys()].map(({ partition }) => partition));
   return { app, running, overlaps, start, until, partitions };
 }
@@ -87,7 +88,7 @@ test.each([0, 8_000])(
     await app.until(() => starts.length > 0);
     await start("b");
     await until("b");
-    expect([1, 2].map((at) => Math.round(starts[at]! - starts[at - 1]! - ms))).toEqual([250, 500]);
+    expect([1, 2].map((at) => Math.round(starts[at] - starts[at - 1] - ms))).toEqual([250, 500]);
     expect([overlaps, app.warnings[0]]).toEqual([[], "no database"]);
   },
 );

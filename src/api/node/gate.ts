@@ -166,7 +166,8 @@ export class Gate {
       const value = await (serial === true ? serialKeys.run(contexts, mayStart, run) : run());
       if (!request.isCutOff) return value;
     } catch (error) {
-      // A handler that was aborted, or whose resources were closed under it, has not failed for good.
+      // A handler that was aborted, or whose resources were closed under it, has not failed for
+      // good.
       if (!request.isCutOff && !contexts.some(({ signal }) => signal.aborted)) throw error;
       const isExpected = error instanceof Rejection || toError(error).name === "AbortError";
       if (!isExpected) this.#parts.warn(error);

@@ -27,7 +27,8 @@ export interface NodeEvents {
   acquired: [range: OwnedRange];
   /**
    * The range is about to be handed over, and its requests have finished. The next owner waits for
-   * the promises that the listeners return, for a limited time: see `drainMs`. `lost` always follows.
+   * the promises that the listeners return, for a limited time: see `drainMs`. `lost` always
+   * follows.
    */
   releasing: [range: OwnedRange];
   /** No more requests for the range are admitted. Another node may be serving it already. */

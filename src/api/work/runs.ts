@@ -76,7 +76,9 @@ export class Runs {
     });
   }
 
-  /** Resolves when the call has returned. One that takes too long is told that its lease is lost. */
+  /**
+   * Resolves when the call has returned. One that takes too long is told that its lease is lost.
+   */
   async stop(range: OwnedRange): Promise<void> {
     const { releaseMs, timers } = this.#parts;
     const run = this.#runs.get(range);

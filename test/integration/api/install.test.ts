@@ -1,5 +1,5 @@
 // The package as a user gets it: from a tarball and from a git URL, outside the checkout. Then the
-// examples of docs/storage-nodes.md run against it. npm needs its registry or a warm cache.
+// examples of the library's manual run against it. npm needs its registry or a warm cache.
 import { execFile } from "node:child_process";
 import { cpSync, existsSync, readFileSync, writeFileSync } from "node:fs";
 import path from "node:path";
@@ -70,7 +70,9 @@ test.each(Object.entries(SPECS))(
     });
     await Promise.race([dev, until(() => clusterFile() !== undefined, "it is ready", 60_000)]);
 
-    const manual = readFileSync(path.join(ROOT, "docs/storage-nodes.md"), "utf8");
+    const manual = ["storage-nodes", "range-life", "workers"]
+      .map((page) => readFileSync(path.join(ROOT, `docs/${page}.md`), "utf8"))
+      .join("");
     const printed: string[] = [];
     for (const [, code = ""] of manual.matchAll(/^```js\n(.*?)^```/gms)) {
       const ports: Record<string, unknown> = { 7400: basePort, 8001: nodePort };
@@ -79,7 +81,15 @@ test.each(Object.entries(SPECS))(
       const { stdout, stderr } = await run(app, process.execPath, "example.mjs");
       printed.push(stdout + stderr);
     }
-    expect(printed).toEqual(["200 hello apple\n", "red\n", "green\n", "", "failed over\n"]);
+    expect(printed).toEqual([
+      "200 hello apple\n",
+      "red\n",
+      "green\n",
+      "",
+      "failed over\n",
+      "2\n",
+      "0,1\n",
+    ]);
   },
   INSTALL_TIMEOUT_MS,
 );

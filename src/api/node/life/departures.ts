@@ -20,7 +20,9 @@ export interface DeparturesParts extends PauseParts {
 }
 
 export class Departure implements Winding {
-  /** "putOff": it was optional, the requests did not finish in time, and the range is open again. */
+  /**
+   * "putOff": it was optional, the requests did not finish in time, and the range is open again.
+   */
   state: "waiting" | "ready" | "putOff" = "waiting";
   /** Resolves when `state` is no longer "waiting". */
   done: Promise<unknown> = Promise.resolve();
@@ -63,7 +65,9 @@ export class Departures {
     return held && this.#byRange.get(held);
   }
 
-  /** Starts the range's departure, or joins the one under way. `cause` is any token for `callOff`. */
+  /**
+   * Starts the range's departure, or joins the one under way. `cause` is any token for `callOff`.
+   */
   begin(held: HeldRange, cause: unknown, isOptional = false, after?: Promise<unknown>): Departure {
     const known = this.#byRange.get(held);
     const departure = known ?? new Departure(held, new Pause(this.#parts, [held]));

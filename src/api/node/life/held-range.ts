@@ -145,7 +145,9 @@ export class HeldRange {
     for (const lease of this.#leases()) lease.lose();
   }
 
-  /** The seat serves the range again. False: the application has seen it end, and must start anew. */
+  /**
+   * The seat serves the range again. False: the application has seen it end, and must start anew.
+   */
   regainLease(): boolean {
     if (!this.#lease.isLost) return true;
     if (this.#leases().some(({ isWatched }) => isWatched)) return false;

@@ -1,6 +1,6 @@
 /**
- * Brings a range to a moment without running requests, and keeps it there. New operations are turned
- * away meanwhile, and their clients repeat them.
+ * Brings a range to a moment without running requests, and keeps it there. New operations are
+ * turned away meanwhile, and their clients repeat them.
  *
  * An optional pause must not harm anybody (law 40). It turns operations away only while the running
  * ones look as if they will end soon. Otherwise it keeps the range open, and waits for a gap.

@@ -1,8 +1,8 @@
 /**
- * A node's conversation with the leader of one shard (laws 39 and 40). Each report says which ranges
- * the node cannot serve and how far its hand-overs have got, and each answer lists the hand-overs
- * that the planner asks for. Both hold the whole state, so a lost message or a new leader is
- * harmless.
+ * A node's conversation with the leader of one shard (laws 39 and 40). Each report says which
+ * ranges the node cannot serve and how far its hand-overs have got, and each answer lists the
+ * hand-overs that the planner asks for. Both hold the whole state, so a lost message or a new
+ * leader is harmless.
  */
 
 import { asCoordinationError } from "../../../client/errors.ts";
