@@ -21,6 +21,7 @@ export {
   type RunOptions,
 } from "./api/node/request.ts";
 export type { StorageNode } from "./api/node/storage-node.ts";
+export type { Logger } from "./api/observe/log.ts";
 export type { GrpcTarget, Routes, RoutesOptions, SendOptions, Target } from "./api/routes.ts";
 export type { WorkContext, WorkFunction } from "./api/work/runs.ts";
 export type { Worker, WorkOptions } from "./api/work/worker.ts";

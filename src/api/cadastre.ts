@@ -12,6 +12,7 @@ import { checkLimits, localError } from "./errors.ts";
 import type { Host } from "./host.ts";
 import type { JoinOptions } from "./node/join-options.ts";
 import { StorageNode } from "./node/storage-node.ts";
+import { RouteObserver } from "./observe/route-observer.ts";
 import { Routes, type RoutesOptions } from "./routes.ts";
 import type { WorkFunction } from "./work/runs.ts";
 import { Worker, type WorkOptions } from "./work/worker.ts";
@@ -97,8 +98,10 @@ export class Cadastre {
     this.#checkOpen();
     const { maxResponseBytes, ...cacheOptions } = options;
     checkLimits({ maxResponseBytes });
-    const cache = await this.client.routes({ ...cacheOptions, keyspace });
-    return new Routes(cache, this.#host.agent, maxResponseBytes);
+    const observer = new RouteObserver(this.#host, keyspace);
+    const onEvent = observer.listener(options.onEvent);
+    const cache = await this.client.routes({ ...cacheOptions, keyspace, onEvent });
+    return new Routes(cache, observer, this.#host.agent, maxResponseBytes);
   }
 
   /** Lets the remaining nodes leave, then closes all routes and connections. Never rejects. */
@@ -112,6 +115,7 @@ export class Cadastre {
     await Promise.allSettled([...this.#nodes].map(async (node) => (await node).leave()));
     this.client.close();
     this.#host.agent.destroy();
+    this.#host.log?.close();
   }
 
   /** `close` ends a wait for the cluster. Once the call has returned, its signal never aborts. */

@@ -12,6 +12,7 @@ import { localRefusal } from "../client/errors.ts";
 import type { OperationId } from "../client/routing/types.ts";
 import type { Refusal } from "../wire/api.ts";
 import { KEY_BYTES_MAX, NAME_CHARS_MAX } from "../wire/limits.ts";
+import { traceHeaders } from "./observe/tracing.ts";
 
 export interface Claim {
   readonly keyspace: string;
@@ -142,6 +143,7 @@ export function claimToHeaders(claim: CheckedClaim): Record<string, string> {
     ...(operationId !== undefined && { "cadastre-operation": operationId }),
     ...(maxStalenessMs && { "cadastre-staleness": String(maxStalenessMs) }),
     ...(hops && { "cadastre-hops": String(hops) }),
+    ...traceHeaders(),
   };
 }
 

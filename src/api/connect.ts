@@ -13,6 +13,7 @@ import { tlsFilesOf, type TlsOptions } from "../tls/tls-files.ts";
 import { Cadastre } from "./cadastre.ts";
 import { isAddress } from "./claim.ts";
 import { checkLimits } from "./errors.ts";
+import { type Logger, openLog } from "./observe/log.ts";
 import { onSignals } from "./signals.ts";
 
 /** Below the 5 s after which Node's HTTP server closes an idle connection. */
@@ -23,6 +24,13 @@ export interface ConnectOptions {
   readonly timeoutMs?: number | undefined;
   /** Connects with TLS, and identifies this process by certificate or token. */
   readonly tls?: TlsOptions | undefined;
+  /**
+   * Receives changes of ownership, lease trouble, failed requests and warnings. Default: no log.
+   *
+   * @example
+   * connect("127.0.0.1:7400", { logger: pino().child({ name: "cadastre" }) });
+   */
+  readonly logger?: Logger | undefined;
 }
 
 /**
@@ -33,7 +41,7 @@ export interface ConnectOptions {
  */
 export function connect(
   endpoints: string | readonly string[],
-  { timeoutMs = 10_000, tls }: ConnectOptions = {},
+  { logger, timeoutMs = 10_000, tls }: ConnectOptions = {},
 ): Cadastre {
   const servers = [endpoints]
     .flat()
@@ -45,9 +53,11 @@ export function connect(
     throw new TypeError(`"${bad}" is not a server address; give host:port, as in 127.0.0.1:7400`);
   }
   checkLimits({ timeoutMs });
+  const clock = new OwnerClock();
   return new Cadastre({
+    log: openLog(logger, clock, processTimers),
     client: connectClient(servers, { defaultDeadlineMs: timeoutMs, tls }),
-    clock: new OwnerClock(),
+    clock,
     timers: processTimers,
     agent: new Agent({ keepAlive: true, timeout: IDLE_CONNECTION_MS }),
     tls: tls && tlsFilesOf(tls),

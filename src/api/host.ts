@@ -10,6 +10,7 @@ import type { RenewalThread } from "../fence/grpc/renewal-thread.ts";
 import type { NodeData } from "../fence/stores/node-data.ts";
 import type { OpenTransfer } from "../mover/ports.ts";
 import type { TlsFiles } from "../tls/tls-files.ts";
+import type { Log } from "./observe/log.ts";
 
 export interface Host {
   readonly client: Client;
@@ -20,6 +21,8 @@ export interface Host {
   readonly agent: Agent;
   /** The files of `connect`'s option `tls`. */
   readonly tls?: TlsFiles | undefined;
+  /** Writes to `connect`'s option `logger`. */
+  readonly log?: Log | undefined;
   /** Throws a NodeDataError. */
   openNodeData(dataDir: string): Promise<NodeData>;
   /** Opens the port on which a node with a mover receives data. */

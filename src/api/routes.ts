@@ -28,6 +28,7 @@ import {
   RESPONSE_BYTES_MAX,
   sendRequest,
 } from "./http/fetch.ts";
+import type { RouteObserver } from "./observe/route-observer.ts";
 
 /** Twice the default lease, so that a request outlasts a failover. */
 const DEADLINE_MS = 20_000;
@@ -66,12 +67,19 @@ export interface GrpcTarget {
 export class Routes {
   readonly keyspace: string;
   readonly #cache: RouteCache;
+  readonly #observer: RouteObserver;
   readonly #agent: Agent;
   readonly #maxResponseBytes: number;
 
-  constructor(cache: RouteCache, agent: Agent, maxResponseBytes: number = RESPONSE_BYTES_MAX) {
+  constructor(
+    cache: RouteCache,
+    observer: RouteObserver,
+    agent: Agent,
+    maxResponseBytes: number = RESPONSE_BYTES_MAX,
+  ) {
     this.keyspace = cache.keyspace;
     this.#cache = cache;
+    this.#observer = observer;
     this.#agent = agent;
     this.#maxResponseBytes = maxResponseBytes;
   }
@@ -133,7 +141,9 @@ export class Routes {
     const operationId = typeof given === "string" ? { clientId: given, sequence: 0 } : given;
     const signal = options.signal ?? undefined;
     const limits = { attemptMs, deadlineMs, hopsMax, operationId, signal };
-    return this.#cache.withReplica(bytes, attempt, { ...limits, maxStalenessMs });
+    return this.#observer.request(attempt, (observed) =>
+      this.#cache.withReplica(bytes, observed, { ...limits, maxStalenessMs }),
+    );
   }
 
   /** As `withOwner`, for a read that a replica may answer. The node must run it as `readOnly`. */

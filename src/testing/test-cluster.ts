@@ -5,8 +5,10 @@
 
 import { randomInt } from "node:crypto";
 import { Cadastre } from "../api/cadastre.ts";
+import type { ConnectOptions } from "../api/connect.ts";
 import type { StorageNode } from "../api/node/storage-node.ts";
 import type { JoinOptions } from "../api/node/join-options.ts";
+import { openLog } from "../api/observe/log.ts";
 import { Prng } from "../base/prng.ts";
 import { Client } from "../client/client.ts";
 import type { Clock, Timers } from "../client/ports.ts";
@@ -26,7 +28,7 @@ export interface TestCluster {
    * As `connect` of `cadastre`. `routes.fetch` reaches a node's `http` or `fastify` handler without
    * a server. A `dataDir` is only a name: joining with the same one again is a restart.
    */
-  connect(): Cadastre;
+  connect(options?: Pick<ConnectOptions, "logger">): Cadastre;
   /** The network between nodes that joined with a mover. */
   readonly transfers: MemoryTransfers;
   /** Stops all nodes, all connections and the cluster. */
@@ -44,8 +46,9 @@ export function createTestCluster(options: TestClusterOptions = {}): TestCluster
   const transfers = new MemoryTransfers(timers);
   return {
     transfers,
-    connect: () => {
+    connect: ({ logger } = {}) => {
       const connection = new TestConnection({
+        log: openLog(logger, clock, timers),
         client: new Client({
           clock,
           timers,

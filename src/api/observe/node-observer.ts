@@ -1,0 +1,153 @@
+/**
+ * Log lines, spans and metrics for one storage node or worker: its requests, its changes of
+ * ownership, and the state of its leases. Range boundaries are keys, so they are never recorded.
+ */
+
+import { type ObservableCallback, ROOT_CONTEXT, SpanKind } from "@opentelemetry/api";
+import type { Result } from "../../base/result.ts";
+import type { EventRange, SeatEvent } from "../../fence/seat-events.ts";
+import { StrayWrite } from "../../mover/handlers.ts";
+import type { Refusal } from "../../wire/api.ts";
+import type { Host } from "../host.ts";
+import { activeInstruments, type Instruments } from "./instruments.ts";
+import { Quota } from "./quota.ts";
+import { logSeatEvent } from "./seat-lines.ts";
+import { activeTracer, endSpan, parentOf, type RequestHeaders, within } from "./tracing.ts";
+
+/** For each kind of change. All kinds together stay within the SDK's default queue of 2,048. */
+const SPANS_PER_PERIOD = 256;
+
+type Range = Pick<EventRange, "keyspace" | "rangeId" | "epoch">;
+type Request<Value> = () => Promise<Result<Value, Refusal>>;
+type Enqueue<Value> = (request: Request<Value>) => Promise<Result<Value, Refusal>>;
+
+/** What is known of a request before it is checked. */
+export interface Arrival {
+  /** HTTP headers or gRPC metadata. */
+  readonly headers?: RequestHeaders | undefined;
+  /** For a request without headers. */
+  readonly keyspace?: string | undefined;
+}
+
+export class NodeObserver {
+  readonly #host: Pick<Host, "clock" | "log">;
+  readonly #nodeId: string;
+  readonly #listRanges: () => readonly Range[];
+  readonly #spans: Quota;
+  /** Only keyspaces that this node was granted become labels, since callers can send any name. */
+  readonly #keyspaces = new Set<string>();
+  #instruments: Instruments | undefined;
+
+  constructor(
+    host: Pick<Host, "clock" | "log">,
+    nodeId: string,
+    listRanges: () => readonly Range[],
+  ) {
+    this.#host = host;
+    this.#nodeId = nodeId;
+    this.#listRanges = listRanges;
+    this.#spans = new Quota(host.clock, SPANS_PER_PERIOD);
+  }
+
+  /** Renewals are events too, so even an idle node soon notices a newly registered SDK. */
+  onSeatEvent(event: SeatEvent): void {
+    const instruments = event.kind === "stopped" ? undefined : activeInstruments();
+    if (instruments !== this.#instruments) {
+      this.#instruments?.ranges.removeCallback(this.#countRanges);
+      instruments?.ranges.addCallback(this.#countRanges);
+      this.#instruments = instruments;
+    }
+    if (event.kind === "granted") this.#keyspaces.add(event.keyspace);
+    if (event.kind === "expired") instruments?.expiries.add(1, this.#labels(event.keyspace));
+    if (this.#host.log !== undefined) logSeatEvent(this.#host.log, this.#nodeId, event);
+  }
+
+  /** Returns false if there is no logger. */
+  warn(error: Error): boolean {
+    const quotesKey = error instanceof StrayWrite;
+    const err = quotesKey ? new StrayWrite(error.message.replace(/key 0x\w*/, "a key")) : error;
+    this.#host.log?.write("warn", "node warning", { nodeId: this.#nodeId, err });
+    return this.#host.log !== undefined;
+  }
+
+  /** Calls `enqueue` with `request`, which then runs inside the span of this arrival. */
+  request<Value>(
+    arrival: Arrival,
+    request: Request<Value>,
+    enqueue: Enqueue<Value>,
+  ): Promise<Result<Value, Refusal>> {
+    return this.#isObserved ? this.#observeRequest(arrival, request, enqueue) : enqueue(request);
+  }
+
+  /** Runs the listeners for a change of ownership. They resolve with false if one has failed. */
+  change(name: string, range: Range, listeners: () => Promise<boolean>): Promise<boolean> {
+    return this.#isObserved ? this.#observeChange(name, range, listeners) : listeners();
+  }
+
+  get #isObserved(): boolean {
+    return (this.#host.log ?? activeTracer() ?? activeInstruments()) !== undefined;
+  }
+
+  async #observeRequest<Value>(
+    { headers = {}, keyspace = String(headers["cadastre-keyspace"]) }: Arrival,
+    request: Request<Value>,
+    enqueue: Enqueue<Value>,
+  ): Promise<Result<Value, Refusal>> {
+    const { clock, log } = this.#host;
+    const startMs = clock.nowMs();
+    const known = this.#keyspaces.has(keyspace) ? keyspace : undefined;
+    const parent = parentOf(headers);
+    const options = { kind: SpanKind.SERVER, attributes: this.#labels(known) };
+    const span = activeTracer()?.startSpan("cadastre.serve", options, parent);
+    let reason: string | undefined = "exception";
+    try {
+      const result = await enqueue(within(span, parent, request));
+      reason = result.ok ? undefined : result.error.reason;
+      if (result.ok) return result;
+      const fields = { nodeId: this.#nodeId, keyspace: known, reason };
+      if (reason === "OVERLOADED") log?.write("warn", "node overloaded", fields);
+      else log?.write("debug", "request rejected", fields);
+      return result;
+    } finally {
+      const seconds = (clock.nowMs() - startMs) / 1_000;
+      activeInstruments()?.served.record(seconds, this.#labels(known, reason));
+      endSpan(span, reason);
+    }
+  }
+
+  async #observeChange(
+    name: string,
+    { epoch, keyspace, rangeId }: Range,
+    listeners: () => Promise<boolean>,
+  ): Promise<boolean> {
+    const { clock, log } = this.#host;
+    const startMs = clock.nowMs();
+    log?.write("info", `range ${name}`, { nodeId: this.#nodeId, keyspace, rangeId, epoch });
+    const range = { "cadastre.range.id": rangeId, "cadastre.epoch": epoch };
+    const options = { root: true, attributes: { ...this.#labels(keyspace), ...range } };
+    const tracer = this.#spans.take(name) ? activeTracer() : undefined;
+    const span = tracer?.startSpan(`cadastre.range.${name}`, options);
+    const isDone = await within(span, ROOT_CONTEXT, listeners)();
+    const errorType = isDone ? undefined : "exception";
+    const labels = { ...this.#labels(keyspace, errorType), "cadastre.change": name };
+    activeInstruments()?.changes.record((clock.nowMs() - startMs) / 1_000, labels);
+    endSpan(span, errorType);
+    return isDone;
+  }
+
+  readonly #countRanges: ObservableCallback = (gauge) => {
+    const counts = new Map([...this.#keyspaces].map((keyspace) => [keyspace, 0]));
+    for (const { keyspace } of this.#listRanges()) {
+      counts.set(keyspace, (counts.get(keyspace) ?? 0) + 1);
+    }
+    for (const [keyspace, count] of counts) gauge.observe(count, this.#labels(keyspace));
+  };
+
+  #labels(keyspace: string | undefined, errorType?: string): Record<string, string> {
+    return {
+      "cadastre.node.id": this.#nodeId,
+      ...(keyspace && { "cadastre.keyspace": keyspace }),
+      ...(errorType && { "error.type": errorType }),
+    };
+  }
+}

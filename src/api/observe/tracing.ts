@@ -1,0 +1,52 @@
+/**
+ * OpenTelemetry spans, and the trace context in requests. The global provider is looked up at each
+ * use, because the application may register its SDK after it has connected.
+ */
+
+import {
+  type Context,
+  context,
+  propagation,
+  type ProxyTracerProvider,
+  type Span,
+  SpanStatusCode,
+  trace,
+  type Tracer,
+} from "@opentelemetry/api";
+
+export type RequestHeaders = Readonly<Record<string, unknown>>;
+
+/** Returns undefined while no SDK is registered, so that callers can skip all their work. */
+export function activeTracer(): Tracer | undefined {
+  // The API puts a proxy before every provider. `getTracer` would hide that nothing is behind it.
+  return (trace.getTracerProvider() as ProxyTracerProvider).getDelegateTracer("cadastre");
+}
+
+/** The headers that continue the active trace at the receiver. */
+export function traceHeaders(): Record<string, string> {
+  const headers = {};
+  propagation.inject(context.active(), headers);
+  return headers;
+}
+
+/** If instrumentation of the server has continued the caller's trace, its span is the parent. */
+export function parentOf(headers: RequestHeaders): Context {
+  const local = context.active();
+  const remote = propagation.extract(local, headers);
+  const traceId = trace.getSpanContext(local)?.traceId;
+  const isContinued = traceId !== undefined && traceId === trace.getSpanContext(remote)?.traceId;
+  return isContinued ? local : remote;
+}
+
+/** Makes `work` run inside the span, even if a queue starts it from another request's context. */
+export function within<Work>(span: Span | undefined, parent: Context, work: Work): Work {
+  return span === undefined ? work : context.bind(trace.setSpan(parent, span), work);
+}
+
+/** A failure is recorded by its code alone, because error messages can quote keys. */
+export function endSpan(span: Span | undefined, errorType: string | undefined): void {
+  if (errorType !== undefined) {
+    span?.setAttribute("error.type", errorType).setStatus({ code: SpanStatusCode.ERROR });
+  }
+  span?.end();
+}
