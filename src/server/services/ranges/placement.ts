@@ -7,7 +7,7 @@ import { failed, ok, type Result } from "../../../base/result.ts";
 import { FINDING_TEXTS } from "../../../balancer/by-load/texts.ts";
 import { explain } from "../../../balancer/explain.ts";
 import { verdicts } from "../../../balancer/verdicts.ts";
-import { clusterView, rangeView } from "../../../balancer/view.ts";
+import { clusterView, rangeView, type ViewSource } from "../../../balancer/view.ts";
 import { keyspaceProfile, type RootState } from "../../../machine/root/state.ts";
 import { keyspaceOf } from "../../../machine/shard/ranges/ranges.ts";
 import { restoreBlock } from "../../../machine/shard/restore/gate.ts";
@@ -49,6 +49,14 @@ export async function explainRange(
   const source = sourceOf(groups, group);
   const slot = source.shard.rangesById.get(rangeId);
   if (slot === undefined) return failed(noSuchRange(rangeId, source.shard));
+  return ok({ header: headerOf(groups, group), ...explanationOf(source, slot) });
+}
+
+export function explanationOf(
+  source: ViewSource,
+  slot: RangeSlot,
+): Omit<api.ExplainRangeAnswer, "header"> {
+  const { rangeId } = slot.record;
   const keyspace = keyspaceOf(source.shard, slot);
   const { keyspaceId, name } = keyspace.terms;
   const cluster = clusterView(source);
@@ -69,12 +77,11 @@ export async function explainRange(
     (isParked ? { reason: "parked", message: FINDING_TEXTS.parked } : undefined) ??
     (copied && explainCopies(copies, copied, copies.rangeOf(keyspace, slot))) ??
     (placed === undefined ? other : explain(cluster, placed, range));
-  return ok({
-    header: headerOf(groups, group),
+  return {
     ...explanation,
     holderNodeId: range.holder?.nodeId,
     rules: automatic && verdicts(cluster, automatic, range),
-  });
+  };
 }
 
 /**
