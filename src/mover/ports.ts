@@ -56,7 +56,7 @@ export interface MoverContext {
   /** Whether a handler is still running for a key of the range, so that it may yet write. */
   readonly isBusy: (range: KeyRange) => boolean;
   /** Has the application finish with a range. False: it is put off. `signal` calls it off. */
-  readonly vacate: (rangeId: string, isOptional: boolean, signal: AbortSignal) => Promise<boolean>;
+  readonly vacate: (rangeId: string, cause: string, signal: AbortSignal) => Promise<boolean>;
   readonly warn: (error: unknown) => void;
 }
 

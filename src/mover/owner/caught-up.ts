@@ -5,7 +5,7 @@
  */
 
 import { limited, sleep } from "../../client/wait.ts";
-import type { CopyReport, GetCopyAnswer } from "../../wire/api.ts";
+import type { CopyReport } from "../../wire/api.ts";
 import type { OwnerContext, Report } from "./context.ts";
 
 /** Well below the time after which the shard aborts a move that makes no progress. */
@@ -16,7 +16,8 @@ const PUT_OFF_MS_MAX = 120_000;
 
 interface LevelCopy {
   readonly rangeId: string;
-  readonly handOver: GetCopyAnswer["handOver"];
+  /** Why the range moves. undefined: the owner stays, or the cluster cannot wait for it. */
+  readonly cause: string | undefined;
   readonly progress: CopyReport["progress"];
   /** Aborts when the copy is no longer fed. */
   readonly signal: AbortSignal;
@@ -25,17 +26,17 @@ interface LevelCopy {
 
 export async function reportCaughtUp(
   { clock, timers, vacate }: OwnerContext,
-  { handOver, progress, rangeId, report, signal }: LevelCopy,
+  { cause, progress, rangeId, report, signal }: LevelCopy,
 ): Promise<unknown> {
   const startMs = clock.nowMs();
-  let [isVacant, reportedMs] = [handOver === undefined, startMs];
+  let [isVacant, reportedMs] = [false, startMs];
   let vacating: Promise<boolean> | undefined;
-  while (!isVacant) {
+  while (cause !== undefined) {
     if (vacating === undefined && clock.nowMs() - startMs > PUT_OFF_MS_MAX) {
       const why = "it was put off, because requests at the owner take longer than its drainMs";
       return report({ event: "withdrawn", why }, true);
     }
-    vacating ??= vacate(rangeId, handOver === "optional", signal);
+    vacating ??= vacate(rangeId, cause, signal);
     const ended = await limited(vacating, timers, WAITING_EVERY_MS, signal);
     if (signal.aborted) return undefined;
     if (ended.kind === "answered") [isVacant, vacating] = [ended.value, undefined];

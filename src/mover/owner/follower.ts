@@ -69,7 +69,7 @@ export class Follower implements Rider {
   #live: Live | undefined;
   /** The copy has every acknowledged write once it has this position. undefined: not level yet. */
   #caughtUpAt: number | undefined;
-  #handOver: GetCopyAnswer["handOver"];
+  #handOverCause: string | undefined;
   #isAnnounced = false;
   #isVouchedFor = false;
   #isCalling = false;
@@ -263,7 +263,7 @@ export class Follower implements Rider {
 
   async #readCopy(): Promise<GetCopyAnswer> {
     const copy = await this.#with.client.moves.getCopy(this.name, { signal: this.#ending.signal });
-    this.#handOver = copy.handOver;
+    this.#handOverCause = copy.handOverCause;
     return copy;
   }
 
@@ -363,7 +363,7 @@ export class Follower implements Rider {
   #announce(): void {
     reportCaughtUp(this.#with, {
       rangeId: this.name.rangeId,
-      handOver: this.#handOver,
+      cause: this.#handOverCause,
       progress: { ...this.#progress },
       signal: this.#ending.signal,
       report: (report, isRepeated) => this.#of.report(this, report, isRepeated),

@@ -180,8 +180,8 @@ export interface GetCopyAnswer {
   readonly holder: Owner | undefined;
   readonly address: string;
   readonly maxBytesPerSecond: number;
-  /** "optional" or "required", if the copy becomes the successor once it has caught up. */
-  readonly handOver?: string | undefined;
+  /** The move's cause, if the copy becomes the successor once it has caught up. */
+  readonly handOverCause?: string | undefined;
 }
 
 /** A linearizable read of one copy. It fails with NOT_FOUND once the copy has been removed. */
@@ -203,7 +203,7 @@ export const getCopy: Rpc<
     holder: optional(owner),
     address: text({ max: ADDRESS_CHARS_MAX }),
     maxBytesPerSecond: uint64(),
-    handOver: optional(text({ max: WHY_CHARS_MAX })),
+    handOverCause: optional(text({ max: WHY_CHARS_MAX })),
   }),
   complete: inDefaultShard,
 });

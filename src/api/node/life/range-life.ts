@@ -8,6 +8,7 @@ import { type GroupContext, nextTurn } from "../../../fence/group/group-context.
 import type { RangeUsers, Winding } from "../../../fence/group/range-users.ts";
 import type { BoundsDecision, WishedBounds } from "../../../fence/group/wishes.ts";
 import type { LeaseKeeper } from "../../../fence/leases/lease.ts";
+import { DRAIN_MS } from "../../../fence/seat.ts";
 import type { JoinOptions } from "../join-options.ts";
 import type { KnownKeyspaces } from "../known-keyspaces.ts";
 import { OwnedRanges, type OwnedRangesParts } from "../owned-ranges.ts";
@@ -97,13 +98,16 @@ export class RangeLife implements RangeUsers {
   /** For a move whose copy has caught up. False: it is put off. `signal` calls it off. */
   readonly vacate = async (
     rangeId: string,
-    isOptional: boolean,
+    cause: string,
     signal: AbortSignal,
   ): Promise<boolean> => {
     const { departures } = this.ranges;
     const held = this.ranges.get(rangeId);
     if (held === undefined || signal.aborted) return true;
-    const departure = departures.begin(held, signal, isOptional);
+    // Operators' scripts expect an ordinary drain to show as the move's step "handOver".
+    const isOrdinary = !this.#parts.hasListeners() && this.#parts.drainMs <= DRAIN_MS;
+    if (isOrdinary && (cause === "operator" || cause === "reverse")) return true;
+    const departure = departures.begin(held, signal, cause === "balance");
     onAbort(signal, () => departures.callOff(departure, signal));
     await departure.done;
     return departure.state === "ready";

@@ -58,7 +58,7 @@ export async function getCopy(
     holder: session && ownerOf(session),
     address: (session && shard.moves.movers.get(nodeId)?.address) ?? "",
     maxBytesPerSecond: move?.moveId === copyId ? move.options.maxBytesPerSecond : 0,
-    ...(isHandedOver && { handOver: move.cause === "balance" ? "optional" : "required" }),
+    ...(isHandedOver && { handOverCause: move.cause }),
   });
 }
 
