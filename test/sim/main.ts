@@ -11,6 +11,7 @@ import { writeFileSync } from "node:fs";
 import os from "node:os";
 import { fileURLToPath } from "node:url";
 import { missing, newCoverage } from "./coverage.ts";
+import { APP_COVERAGE } from "./data/apps/app-profile.ts";
 import { MIXED_COVERAGE } from "./data/mixed-profile.ts";
 import { runDataSeed } from "./data/run-data-seed.ts";
 import { minimise } from "./minimise.ts";
@@ -132,7 +133,7 @@ function reportCoverage(options: SimOptions, { coverage, seeds }: Tally): boolea
     return true;
   }
   const lacking = profile
-    ? MIXED_COVERAGE.filter((what) => coverage[what] === undefined)
+    ? [...MIXED_COVERAGE, ...APP_COVERAGE].filter((what) => coverage[what] === undefined)
     : missing({ ...newCoverage(), ...coverage }, options);
   if (lacking.length > 0) say(`never happened in ${seeds} seeds: ${lacking.join(", ")}`);
   return lacking.length === 0;

@@ -8,10 +8,11 @@ import { isTrouble } from "./troubles.ts";
 export const USAGE =
   "usage: npm run sim -- [--seeds N | --minutes M | --seed S] [--first S]" +
   " [--mode safety|liveness] [--clocks within|beyond] [--keep TROUBLE,...|none]" +
-  " [--workers W] [--data | --moves | --splits | --shard-moves] [--trace TEXT,...] [--json FILE]";
+  " [--workers W] [--data | --apps | --moves | --splits | --shard-moves]" +
+  " [--trace TEXT,...] [--json FILE]";
 
 /** The profiles of the data simulation. Each has a flag of its name. */
-const PROFILE_NAMES = ["data", "moves", "splits", "shard-moves"] as const;
+const PROFILE_NAMES = ["data", "apps", "moves", "splits", "shard-moves"] as const;
 export type ProfileName = (typeof PROFILE_NAMES)[number];
 
 const SEEDS_DEFAULT = 100;

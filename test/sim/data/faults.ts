@@ -12,6 +12,8 @@ import type { DataWorld } from "./world.ts";
 /** `id` is the storage node that is struck, for `ms`, while clients are busy around `key`. */
 export type Fault = (world: DataWorld, id: string, ms: number, key: string) => Promise<void>;
 
+export const FAULT_MS = [50, 400, 1_200, 2_500, LEASE_MS + 1_000, 2 * LEASE_MS + 1_000];
+
 export const FAULTS: Readonly<Record<string, Fault>> = {
   kill: (world, id, ms) => stop(world, id, ms),
   reboot: (world, id, ms) => stop(world, id, ms, () => world.diskOf(id).boots++),

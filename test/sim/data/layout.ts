@@ -6,6 +6,8 @@ export const KEYSPACE = "kv";
 export const PLAIN = "plain";
 /** A hash keyspace with local data. It is mostly idle, and at times deleted and created again. */
 export const SCRATCH = "scratch";
+/** Placed automatically on workers, without data. */
+export const JOBS = "jobs";
 
 export const BOUNDS = ["e", "j", "o", "t"];
 /** One key between each two bounds. */

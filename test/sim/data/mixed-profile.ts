@@ -7,8 +7,8 @@
 import { Prng } from "../../../src/base/prng.ts";
 import { there } from "../../there.ts";
 import { checkAtRest, checkMembers, notPurged, notWhole, orphanOf } from "./copy-checks.ts";
-import { DISK_FAULTS, type Fault, FAULTS } from "./faults.ts";
-import { BOUNDS, KEYS, KEYSPACE, LEASE_MS, NODE_IDS, SCRATCH } from "./layout.ts";
+import { DISK_FAULTS, type Fault, FAULT_MS, FAULTS } from "./faults.ts";
+import { BOUNDS, KEYS, KEYSPACE, NODE_IDS, SCRATCH } from "./layout.ts";
 import { MISHAPS } from "./links.ts";
 import { Load } from "./load.ts";
 import { backUp, insist, OPERATIONS, restoreFrom } from "./operations.ts";
@@ -20,7 +20,6 @@ const STEP_MS = 20;
 const KEYS_PER_CLIENT = 8;
 /** Copies must look whole for this long, because a node finishes a copy after its last key. */
 const WHOLE_FOR_MS = 1_500;
-const FAULT_MS = [50, 400, 1_200, 2_500, LEASE_MS + 1_000, 2 * LEASE_MS + 1_000];
 
 /** What a long run must have met. */
 export const MIXED_COVERAGE: readonly string[] = [

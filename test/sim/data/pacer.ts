@@ -10,9 +10,11 @@ const HEAL_WITHIN_MS = 120_000;
 export class Pacer {
   readonly #clock: VirtualClock;
   readonly #onStep: () => void;
+  readonly #limitMs: number;
   #failure: { readonly error: unknown } | undefined;
 
-  constructor(clock: VirtualClock, onStep: () => void) {
+  constructor(clock: VirtualClock, onStep: () => void, limitMs: number = HEAL_WITHIN_MS) {
+    this.#limitMs = limitMs;
     this.#clock = clock;
     this.#onStep = onStep;
   }
@@ -20,6 +22,15 @@ export class Pacer {
   readonly fail = (error: unknown): void => {
     this.#failure ??= { error };
   };
+
+  /** For a check inside a handler or listener, whose exception the library would swallow. */
+  check(check: () => void): void {
+    try {
+      check();
+    } catch (error) {
+      this.fail(error);
+    }
+  }
 
   inBackground(work: Promise<unknown>): void {
     work.catch(this.fail);
@@ -38,13 +49,13 @@ export class Pacer {
 
   /** `complaint` says what is still wrong, or returns undefined. */
   async untilNo(stepMs: number, complaint: () => string | undefined): Promise<void> {
-    const endMs = this.#clock.nowMs() + HEAL_WITHIN_MS;
+    const endMs = this.#clock.nowMs() + this.#limitMs;
     for (;;) {
       if (this.#failure !== undefined) throw this.#failure.error;
       this.#onStep();
       const wrong = complaint();
       if (wrong === undefined) return;
-      must(this.#clock.nowMs() < endMs, HEALS, `after ${HEAL_WITHIN_MS} ms: ${wrong}`);
+      must(this.#clock.nowMs() < endMs, HEALS, `after ${this.#limitMs} ms: ${wrong}`);
       await this.#clock.advance(stepMs);
     }
   }

@@ -2,6 +2,7 @@
 
 import type { ProfileName } from "../options.ts";
 import { SeedFailure } from "../seed-failure.ts";
+import { appProfile } from "./apps/app-profile.ts";
 import { show, type TraceOptions } from "./events.ts";
 import { mixedProfile } from "./mixed-profile.ts";
 import { moveProfile } from "./move-profile.ts";
@@ -9,7 +10,8 @@ import { splitProfile } from "./split-profile.ts";
 import { DataWorld, type Profile } from "./world.ts";
 
 const PROFILES: Readonly<Record<ProfileName, (seed: number) => Profile>> = {
-  data: mixedProfile,
+  data: (seed) => (seed % 7 === 0 ? appProfile(seed) : mixedProfile(seed)),
+  apps: appProfile,
   moves: moveProfile,
   splits: (seed) => splitProfile(seed, 3),
   "shard-moves": (seed) => splitProfile(seed, 7),

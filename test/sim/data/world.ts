@@ -6,6 +6,7 @@
 
 import { Cadastre } from "../../../src/api/cadastre.ts";
 import type { KeyspaceOptions } from "../../../src/api/ensure-keyspace.ts";
+import type { JoinOptions } from "../../../src/api/node/join-options.ts";
 import type { StorageNode } from "../../../src/api/node/storage-node.ts";
 import type { ServerId } from "../../../src/base/brands.ts";
 import { Prng } from "../../../src/base/prng.ts";
@@ -39,6 +40,8 @@ export interface WorldOptions extends VirtualClusterOptions, DiskOptions, TraceO
   readonly replicas?: number;
   readonly minInSync?: number;
   readonly copyTimeoutMs?: number;
+  /** How long the run waits for any one thing. Default: two minutes. */
+  readonly patienceMs?: number;
 }
 
 export interface Profile {
@@ -56,6 +59,12 @@ export interface NodeProcess {
   readonly resources: { close(): Promise<void> }[];
 }
 
+type Program = (
+  cadastre: Cadastre,
+  options: JoinOptions,
+  process: NodeProcess,
+) => Promise<StorageNode>;
+
 export class DataWorld {
   readonly options: WorldOptions;
   readonly cluster: VirtualCluster;
@@ -68,6 +77,10 @@ export class DataWorld {
   readonly lostIds = new Set<string>();
   /** The one node whose disk may lack what it has confirmed. */
   damagedId: string | undefined;
+  /** What each process runs when it starts. */
+  program: Program = (cadastre, options) => cadastre.join(options);
+  /** The data directories of workers, which run beside the node of their process. */
+  readonly workerDisks = new Map<string, Disk>();
   readonly events: Events;
   readonly links: Links = new Links(this);
   readonly map: MapChecks = new MapChecks(this);
@@ -94,7 +107,7 @@ export class DataWorld {
     this.#clients = new VirtualClients(this.cluster);
     this.#transfers = new MemoryTransfers(this.cluster.clock);
     this.#transfers.intercept = (delivery) => this.links.carry(delivery);
-    this.pacer = new Pacer(this.cluster.clock, () => this.map.check());
+    this.pacer = new Pacer(this.cluster.clock, () => this.map.check(), options.patienceMs);
     this.cadastre = this.#connect("operator", new ProcessClock(this.cluster.clock), []);
   }
 
@@ -142,18 +155,20 @@ export class DataWorld {
     this.processes.set(id, process);
     this.events.say(`node ${id} starts`);
     try {
-      process.node = await this.#connect(id, clock, process.resources).join({
+      const options = {
         id,
         address: `${id}:80`,
         dataDir: id,
         reportLoad: false,
         mover: disk.moverOf(clock),
         copyTimeoutMs: this.options.copyTimeoutMs ?? 500,
-      });
+      };
+      const cadastre = this.#connect(id, clock, process.resources);
+      process.node = await this.program(cadastre, options, process);
     } catch (error) {
       return this.#restart(process, error as Error);
     }
-    process.node.on("warning", (error) => this.#onError(`node ${id} warns`, error));
+    process.node.on("warning", (error) => this.onError(`node ${id} warns`, error));
     process.node.on("stopped", (error) => {
       if (error !== undefined) this.pacer.inBackground(this.#restart(process, error));
     });
@@ -198,14 +213,14 @@ export class DataWorld {
 
   /** The wait is on the process's clock, so a fault that kills the process cancels the restart. */
   async #restart(process: NodeProcess, error: Error): Promise<void> {
-    this.#onError(`node ${process.id} exits`, error);
+    this.onError(`node ${process.id} exits`, error);
     this.events.count(process.node === undefined ? "join rejected" : "node stopped itself");
     process.node = undefined;
     await process.clock.passing(RESTART_MS);
     await this.strikeNode(process.id, "killed")();
   }
 
-  #onError(what: string, error: Error): void {
+  onError(what: string, error: Error): void {
     this.events.say(`${what}: ${error.message}`);
     if (BUGS.includes(error.name)) this.pacer.fail(error);
   }
@@ -230,7 +245,7 @@ export class DataWorld {
       clock,
       timers: clock,
       agent: new MemoryHttp().agent(),
-      openNodeData: async () => this.diskOf(id).openDirectory(),
+      openNodeData: async (name) => (this.workerDisks.get(name) ?? this.diskOf(id)).openDirectory(),
       openTransfer,
       startRenewalThread: () => undefined,
       onSignals: () => () => {},
