@@ -112,7 +112,7 @@ export function httpResponder<Request extends HttpRequest>(
   };
   return async (request, stream) => {
     const timeoutMs = Number(request.headers[TIMEOUT_HEADER]);
-    const result = await gate.serve(() => serve(request, stream), {
+    const result = await gate.serve({ headers: request.headers }, () => serve(request, stream), {
       timeoutMs: timeoutMs > 0 ? timeoutMs : undefined,
       isAbandoned: () => request.socket?.destroyed === true,
     });

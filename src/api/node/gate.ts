@@ -20,6 +20,7 @@ import { StoreError } from "../../mover/store/watched-store.ts";
 import type { Refusal } from "../../wire/api.ts";
 import { type CheckedClaim, foreignClaim } from "../claim.ts";
 import { toError } from "../errors.ts";
+import type { Arrival, NodeObserver } from "../observe/node-observer.ts";
 import { type Admitted, Admitter, type AdmitterParts, contextOf, notReady } from "./admitter.ts";
 import type { Moving } from "./moving/attach-mover.ts";
 import { runWithReceipt } from "./moving/receipts.ts";
@@ -37,6 +38,7 @@ export interface GateOptions<Value> extends RunOptions<Value> {
 
 export interface GateParts extends AdmitterParts {
   readonly serialKeys: SerialKeys;
+  readonly observer: NodeObserver;
   readonly queue: RequestQueue;
   readonly warn: (error: unknown) => void;
 }
@@ -52,18 +54,21 @@ export class Gate {
 
   /** Runs a request in its turn, or rejects it with OVERLOADED. */
   limit<T>(
+    arrival: Arrival,
     request: () => Promise<Result<T, Refusal>>,
     patience?: Patience,
   ): Promise<Result<T, Refusal>> {
-    return this.#parts.queue.run(request, patience);
+    const { observer, queue } = this.#parts;
+    return observer.request(arrival, request, (observed) => queue.run(observed, patience));
   }
 
   /** As `limit`, for servers. An exception becomes a warning here, and INTERNAL for the client. */
   serve<T>(
+    arrival: Arrival,
     request: () => Promise<Result<T, Refusal>>,
     patience: Patience,
   ): Promise<Result<T, Refusal>> {
-    return this.limit(request, patience).catch((error: unknown) => {
+    return this.limit(arrival, request, patience).catch((error: unknown) => {
       this.#parts.warn(error);
       return failed(localRefusal("INTERNAL", "the handler failed; see the storage node's log"));
     });

@@ -34,19 +34,24 @@ export function grpcHandler<Request, Answer>(
   { forward: start, readOnly, serial }: GrpcOptions<Request, Answer>,
 ): handleUnaryCall<Request, Answer> {
   return (call, reply) => {
-    const served = gate.serve(async () => {
-      const claim = headersToClaim(call.metadata.getMap());
-      if (!claim.ok) return claim;
-      const forward: Forward<Answer> | undefined =
-        start &&
-        ((to) =>
-          callTarget(
-            { ...to, timeoutMs: patienceOf(call).timeoutMs ?? to.timeoutMs },
-            (target, done) => start(target, call.request, done),
-          ));
-      const options = { scope: call.getPath(), readOnly, serial, forward };
-      return gate.run(claim.value, (context) => handler(context, call), options);
-    }, patienceOf(call));
+    const headers = call.metadata.getMap();
+    const served = gate.serve(
+      { headers },
+      async () => {
+        const claim = headersToClaim(headers);
+        if (!claim.ok) return claim;
+        const forward: Forward<Answer> | undefined =
+          start &&
+          ((to) =>
+            callTarget(
+              { ...to, timeoutMs: patienceOf(call).timeoutMs ?? to.timeoutMs },
+              (target, done) => start(target, call.request, done),
+            ));
+        const options = { scope: call.getPath(), readOnly, serial, forward };
+        return gate.run(claim.value, (context) => handler(context, call), options);
+      },
+      patienceOf(call),
+    );
     void served.then((result) => {
       if (result.ok) reply(null, result.value);
       else reply(refusalToStatus(result.error));

@@ -9,6 +9,7 @@ import { type Seat, takeSeat } from "../../fence/seat.ts";
 import type { SeatEvent } from "../../fence/seat-events.ts";
 import type { Host } from "../host.ts";
 import { keyspacesByName } from "../keyspace-list.ts";
+import { NodeObserver } from "../observe/node-observer.ts";
 import { checkJoinOptions, dataDirOf, drainTimesOf, type JoinOptions } from "./join-options.ts";
 import { KnownKeyspaces } from "./known-keyspaces.ts";
 import { RangeLife } from "./life/range-life.ts";
@@ -21,6 +22,7 @@ export interface NodeParts {
   readonly seat: Seat;
   readonly keyspaces: KnownKeyspaces;
   readonly life: RangeLife;
+  readonly observer: NodeObserver;
   readonly attachment: MoverAttachment | undefined;
   /** Closes what was opened for the seat. */
   readonly release: () => Promise<void>;
@@ -61,6 +63,7 @@ export async function openNode<Node>(
 
   const keyspaces = new KnownKeyspaces(host, records, stopped);
   const life = new RangeLife({ ...world, ...drainTimesOf(options), ...hooks, keyspaces, stopped });
+  const observer = new NodeObserver(host, options.id, () => life.ranges.list());
   let seat: Seat | undefined;
   try {
     const epochs = options.epochs ?? data;
@@ -85,9 +88,10 @@ export async function openNode<Node>(
         attachment?.onEvent(event);
         if (event.kind === "stopped") stopping.abort();
         hooks.onEvent(event);
+        observer.onSeatEvent(event);
       },
     });
-    return build({ host, options, seat, keyspaces, life, attachment, release });
+    return build({ host, options, seat, keyspaces, life, observer, attachment, release });
   } catch (error) {
     await seat?.close({ release: true });
     await release();

@@ -37,7 +37,7 @@ export interface NodeEvents {
   reshaped: [change: { readonly before: OwnedRange[]; readonly after: OwnedRange[] }];
   /**
    * A handler or listener failed, or the node gave up a range because it does not trust its data.
-   * The node keeps running. Default: `process.emitWarning`.
+   * The node keeps running. Without a listener or a logger, it goes to `process.emitWarning`.
    */
   warning: [error: Error];
   /** The last event. It has an error if the node did not stop by `leave` or `abandon`. */

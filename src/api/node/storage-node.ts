@@ -90,7 +90,7 @@ export class StorageNode extends EventEmitter<NodeEvents> {
       isWorker: attachWork !== undefined,
       onStopped,
       hasListeners: () => (node?.listenerCount("releasing") ?? 0) > 0,
-      notify: async (name, ...args) => node && node.#notify(name, args),
+      notify: async (name, ...args) => node && node.#announce(name, args),
       warn: (error) => node && node.#warn(error),
       onEvent: (event) => {
         if (node !== undefined && event.kind === "refused") node.#onRefused(event);
@@ -156,10 +156,14 @@ export class StorageNode extends EventEmitter<NodeEvents> {
     handler: (context: RequestContext) => Value | Promise<Value>,
     options: RunOptions<Value> & Patience = {},
   ): Promise<Result<Value, Refusal>> {
-    return this.#gate.limit(async () => {
-      const claim = checkClaim(request);
-      return claim.ok ? this.#gate.run(claim.value, handler, options) : claim;
-    }, options);
+    return this.#gate.limit(
+      { claim: request },
+      async () => {
+        const claim = checkClaim(request);
+        return claim.ok ? this.#gate.run(claim.value, handler, options) : claim;
+      },
+      options,
+    );
   }
 
   /**
@@ -178,11 +182,15 @@ export class StorageNode extends EventEmitter<NodeEvents> {
       ...patience
     }: Omit<RunOptions, "forward"> & Patience = {},
   ): Promise<Result<Value, Refusal>> {
-    return this.#gate.limit(async () => {
-      const claims = checkClaims(requests);
-      const options = { isPosition, readOnly, scope, serial };
-      return claims.ok ? this.#gate.runAll(claims.value, handler, options) : claims;
-    }, patience);
+    return this.#gate.limit(
+      { claim: requests[0] },
+      async () => {
+        const claims = checkClaims(requests);
+        const options = { isPosition, readOnly, scope, serial };
+        return claims.ok ? this.#gate.runAll(claims.value, handler, options) : claims;
+      },
+      patience,
+    );
   }
 
   /**
@@ -236,6 +244,13 @@ export class StorageNode extends EventEmitter<NodeEvents> {
     void this.#notify("stopped", [this.#failure]);
   }
 
+  #announce(
+    name: keyof NodeEvents,
+    args: NodeEvents[keyof NodeEvents],
+  ): Promise<Error | undefined> {
+    return this.#parts.observer.change(name, args, () => this.#notify(name, args));
+  }
+
   async #notify(name: keyof NodeEvents, args: readonly unknown[]): Promise<Error | undefined> {
     const listeners = this.rawListeners(name) as ((...args: unknown[]) => unknown)[];
     const calls = listeners.map(async (listener) => await listener.apply(this, [...args]));
@@ -252,7 +267,8 @@ export class StorageNode extends EventEmitter<NodeEvents> {
     const error = toError(thrown);
     // Outside the request, so that a listener which throws cannot leave it unanswered.
     queueMicrotask(() => {
-      if (!this.emit("warning", error)) process.emitWarning(error);
+      const isLogged = this.#parts.observer.warn(error);
+      if (!this.emit("warning", error) && !isLogged) process.emitWarning(error);
     });
   }
 }

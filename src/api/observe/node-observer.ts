@@ -9,6 +9,7 @@ import type { EventRange, SeatEvent } from "../../fence/seat-events.ts";
 import { StrayWrite } from "../../mover/handlers.ts";
 import type { Refusal } from "../../wire/api.ts";
 import type { Host } from "../host.ts";
+import type { NodeEvents } from "../node/owned-ranges.ts";
 import { activeInstruments, type Instruments } from "./instruments.ts";
 import { Quota } from "./quota.ts";
 import { logSeatEvent } from "./seat-lines.ts";
@@ -18,6 +19,8 @@ import { activeTracer, endSpan, parentOf, type RequestHeaders, within } from "./
 const SPANS_PER_PERIOD = 256;
 
 type Range = Pick<EventRange, "keyspace" | "rangeId" | "epoch">;
+/** Resolves with the error of a listener that has failed. */
+type Listeners = () => Promise<Error | undefined>;
 type Request<Value> = () => Promise<Result<Value, Refusal>>;
 type Enqueue<Value> = (request: Request<Value>) => Promise<Result<Value, Refusal>>;
 
@@ -26,7 +29,7 @@ export interface Arrival {
   /** HTTP headers or gRPC metadata. */
   readonly headers?: RequestHeaders | undefined;
   /** For a request without headers. */
-  readonly keyspace?: string | undefined;
+  readonly claim?: { readonly keyspace: string } | undefined;
 }
 
 export class NodeObserver {
@@ -79,9 +82,15 @@ export class NodeObserver {
     return this.#isObserved ? this.#observeRequest(arrival, request, enqueue) : enqueue(request);
   }
 
-  /** Runs the listeners for a change of ownership. They resolve with false if one has failed. */
-  change(name: string, range: Range, listeners: () => Promise<boolean>): Promise<boolean> {
-    return this.#isObserved ? this.#observeChange(name, range, listeners) : listeners();
+  /** Runs the listeners of an event. A split or merge is recorded under its first new range. */
+  change(
+    name: keyof NodeEvents,
+    [subject]: NodeEvents[keyof NodeEvents],
+    listeners: Listeners,
+  ): ReturnType<Listeners> {
+    if (!this.#isObserved || subject === undefined || subject instanceof Error) return listeners();
+    const range = "after" in subject ? subject.after[0] : subject;
+    return range === undefined ? listeners() : this.#observeChange(name, range, listeners);
   }
 
   get #isObserved(): boolean {
@@ -89,12 +98,13 @@ export class NodeObserver {
   }
 
   async #observeRequest<Value>(
-    { headers = {}, keyspace = String(headers["cadastre-keyspace"]) }: Arrival,
+    { claim, headers = {} }: Arrival,
     request: Request<Value>,
     enqueue: Enqueue<Value>,
   ): Promise<Result<Value, Refusal>> {
     const { clock, log } = this.#host;
     const startMs = clock.nowMs();
+    const keyspace = claim?.keyspace ?? String(headers["cadastre-keyspace"]);
     const known = this.#keyspaces.has(keyspace) ? keyspace : undefined;
     const parent = parentOf(headers);
     const options = { kind: SpanKind.SERVER, attributes: this.#labels(known) };
@@ -118,8 +128,8 @@ export class NodeObserver {
   async #observeChange(
     name: string,
     { epoch, keyspace, rangeId }: Range,
-    listeners: () => Promise<boolean>,
-  ): Promise<boolean> {
+    listeners: Listeners,
+  ): ReturnType<Listeners> {
     const { clock, log } = this.#host;
     const startMs = clock.nowMs();
     log?.write("info", `range ${name}`, { nodeId: this.#nodeId, keyspace, rangeId, epoch });
@@ -127,12 +137,12 @@ export class NodeObserver {
     const options = { root: true, attributes: { ...this.#labels(keyspace), ...range } };
     const tracer = this.#spans.take(name) ? activeTracer() : undefined;
     const span = tracer?.startSpan(`cadastre.range.${name}`, options);
-    const isDone = await within(span, ROOT_CONTEXT, listeners)();
-    const errorType = isDone ? undefined : "exception";
+    const error = await within(span, ROOT_CONTEXT, listeners)();
+    const errorType = error && "exception";
     const labels = { ...this.#labels(keyspace, errorType), "cadastre.change": name };
     activeInstruments()?.changes.record((clock.nowMs() - startMs) / 1_000, labels);
     endSpan(span, errorType);
-    return isDone;
+    return error;
   }
 
   readonly #countRanges: ObservableCallback = (gauge) => {

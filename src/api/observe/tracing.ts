@@ -8,6 +8,7 @@ import {
   context,
   propagation,
   type ProxyTracerProvider,
+  ROOT_CONTEXT,
   type Span,
   SpanStatusCode,
   trace,
@@ -49,4 +50,9 @@ export function endSpan(span: Span | undefined, errorType: string | undefined): 
     span?.setAttribute("error.type", errorType).setStatus({ code: SpanStatusCode.ERROR });
   }
   span?.end();
+}
+
+/** For work that outlives the span that starts it, and must not grow that trace for days. */
+export function outsideSpans<Value>(work: () => Value): Value {
+  return context.with(ROOT_CONTEXT, work);
 }

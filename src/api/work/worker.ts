@@ -11,6 +11,7 @@ import type { JoinOptions } from "../node/join-options.ts";
 import type { OwnedRange } from "../node/life/held-range.ts";
 import type { NodeEvents } from "../node/owned-ranges.ts";
 import { type NodeInsides, StorageNode } from "../node/storage-node.ts";
+import { outsideSpans } from "../observe/tracing.ts";
 import { partitionOf } from "../partition.ts";
 import { Runs, type WorkFunction } from "./runs.ts";
 
@@ -29,12 +30,14 @@ export class Worker extends EventEmitter<Pick<NodeEvents, "warning" | "stopped">
   readonly keyspace: string;
   readonly #node: StorageNode;
 
-  private constructor(node: StorageNode, keyspace: string) {
+  private constructor(node: StorageNode, keyspace: string, { log }: Host) {
     super();
     this.id = node.id;
     this.keyspace = keyspace;
     this.#node = node;
-    node.on("warning", (error) => this.emit("warning", error) || process.emitWarning(error));
+    node.on("warning", (error) => {
+      if (!this.emit("warning", error) && log === undefined) process.emitWarning(error);
+    });
     node.on("stopped", (error) => {
       if (!this.emit("stopped", error) && error !== undefined) node.emit("warning", error);
     });
@@ -55,7 +58,7 @@ export class Worker extends EventEmitter<Pick<NodeEvents, "warning" | "stopped">
     const node = await StorageNode.join(host, joined, onStopped, (...made) =>
       attachRuns(host, work, ...made),
     );
-    return new Worker(node, keyspace);
+    return new Worker(node, keyspace, host);
   }
 
   /** The ranges that this worker owns now. */
@@ -87,7 +90,7 @@ function attachRuns(
   { keyspaces, ranges, releaseMs, warn }: NodeInsides,
 ): () => Promise<void> {
   const runs = new Runs({
-    work,
+    work: (context) => outsideSpans(() => work(context)),
     timers,
     releaseMs,
     warn,

@@ -5,6 +5,7 @@ import { connect as connectTcp } from "node:net";
 import { Client, credentials, Server, ServerCredentials } from "@grpc/grpc-js";
 import { afterAll, afterEach, beforeAll, expect, onTestFinished, test } from "vitest";
 import { type Cadastre, connect, Rejection, type StorageNode } from "../../../src/index.ts";
+import { activeSpanId, registerSdk } from "../../api/observe/sdk.ts";
 import { cleanUp, freshFolder, scriptPath, start, until } from "../cli/processes.ts";
 import { freePorts, RealCluster } from "../support/real-cluster.ts";
 
@@ -116,4 +117,34 @@ test("plain HTTP clients are told what is missing, and a broken upload runs noth
   const large = await routes.fetch("a b", { method: "PUT", body: new Uint8Array(8 << 20) });
   expect([badKey.status, large.status, bodies]).toEqual([400, 413, ["whole"]]);
   await node.leave();
+});
+
+test("a trace crosses HTTP and gRPC, and the handler runs inside the node's span", async () => {
+  const [web, rpc] = [await soleNode("traced-http"), await soleNode("traced-grpc")];
+  const webServer = createServer(web.node.http(() => ({ body: activeSpanId() })));
+  await once(webServer.listen(web.port, "127.0.0.1"), "listening");
+  const [path, encode] = ["/t.Echo/Say", (text: string) => Buffer.from(text)];
+  const rpcServer = new Server();
+  rpcServer.register(path, rpc.node.grpc<string, string>(activeSpanId), encode, String, "unary");
+  await new Promise((resolve) => {
+    rpcServer.bindAsync(rpc.node.address, ServerCredentials.createInsecure(), resolve);
+  });
+  const stub = new Client(rpc.node.address, credentials.createInsecure());
+  onTestFinished(() => (stub.close(), rpcServer.forceShutdown()));
+  onTestFinished(() => webServer.close().closeAllConnections());
+  const webRoutes = await cadastre.routes("traced-http");
+  const rpcRoutes = await cadastre.routes("traced-grpc");
+  const sdk = registerSdk();
+  const inside = [
+    await (await webRoutes.fetch("k")).text(),
+    await rpcRoutes.grpc<string>("k", ({ deadline, metadata }, done) =>
+      stub.makeUnaryRequest(path, encode, String, "", metadata, { deadline }, done),
+    ),
+  ];
+  const served = sdk.spans("cadastre.serve");
+  expect(served.map((span) => span.spanContext().spanId)).toEqual(inside);
+  expect(served.map((span) => span.parentSpanContext)).toEqual(
+    sdk.spans("cadastre.send").map((span) => ({ ...span.spanContext(), isRemote: true })),
+  );
+  await Promise.all([web.node.leave(), rpc.node.leave()]);
 });
