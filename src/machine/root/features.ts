@@ -16,6 +16,7 @@ import {
 } from "./commands.ts";
 import { KEYSPACES } from "./keyspaces.ts";
 import { NODES } from "./nodes.ts";
+import { REBINDING } from "./rebinding.ts";
 import { SERVERS } from "./servers.ts";
 import { SHARDS } from "./shards.ts";
 import type { RootFeature, RootState } from "./state.ts";
@@ -37,6 +38,7 @@ const FEATURES: { readonly [Name in keyof RootFeatures]: RootFeature<Name> } = {
   servers: SERVERS,
   keyspaces: KEYSPACES,
   nodes: NODES,
+  rebinding: REBINDING,
   balancing: BALANCING,
   shards: SHARDS,
   splits: SPLITS,

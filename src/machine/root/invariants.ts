@@ -14,6 +14,7 @@ import {
 } from "../common/requests/request-checks.ts";
 import type { RootResult } from "./commands.ts";
 import { registryBytesOf } from "./nodes.ts";
+import { rebindingsOf } from "./rebinding.ts";
 import { keyspaceProfile, type RootState } from "./state.ts";
 import type {
   CopySettings,
@@ -33,6 +34,7 @@ export interface RootPicture {
   readonly updates: ReadonlyMap<number, Revision>;
   readonly copies: ReadonlyMap<number, CopySettings>;
   readonly nodes: readonly NodeRecord[];
+  readonly rebindingIds: readonly string[];
   readonly servers: readonly ServerEntry[];
   readonly requests: MemoryPicture<RootResult>;
 }
@@ -47,6 +49,7 @@ export function pictureOfRoot(state: RootState): RootPicture {
     updates: new Map(state.keyspaceUpdates.entries()),
     copies: new Map(state.keyspaceCopies.entries()),
     nodes: [...state.nodes.values()],
+    rebindingIds: [...rebindingsOf(state).keys()],
     servers: [...state.servers.values()],
     requests: pictureOfMemory(state.requests),
   };
@@ -132,7 +135,9 @@ export function checkRootDelta(before: RootPicture, state: RootState): void {
   for (const { nodeId, dataUuid, incarnation, provenSince } of before.nodes) {
     const now = state.nodes.get(nodeId);
     if (now === undefined && state.nodeRemovedRevision === state.revision) continue;
-    assert(now?.dataUuid === dataUuid, "MR6: a node keeps its data directory");
+    assert(now !== undefined, "MR6: a node stays until it is removed");
+    const mayRebind = before.rebindingIds.includes(nodeId) && now.provenSince > incarnation;
+    assert(now.dataUuid === dataUuid || mayRebind, "MR6: a node keeps its data directory");
     assert(now.incarnation >= incarnation, "MR6: incarnations never go back");
     if (now.incarnation === incarnation) continue;
     assert(now.predecessor === incarnation, "MR7: a predecessor is the registration before");

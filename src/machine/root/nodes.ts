@@ -3,13 +3,14 @@
  * removal (laws 13 and 33). Sessions and leases live in the shards.
  */
 
-import type { Incarnation } from "../../base/brands.ts";
+import type { Incarnation, Revision } from "../../base/brands.ts";
 import { COPIES_VERSION, MOVES_VERSION, PLACEMENT_VERSION } from "../../base/cluster-version.ts";
 import { bool, brandedUint, list, optional, struct, text, uint } from "../../base/codec.ts";
 import { compareStrings, stringMap } from "../../base/ordered-map.ts";
 import { addressChangeCodec, type SetAddresses } from "../common/address-change.ts";
 import { mapTable, perState } from "../common/snapshot/table.ts";
 import { RECORD_BYTES, refuse, type RootEvent, type RootResult } from "./commands.ts";
+import { rebindingsOf } from "./rebinding.ts";
 import { nodeProfile, type RootFeature, type RootState } from "./state.ts";
 import { nodesTable, profilesTable, registrationBytes, reportingTable } from "./stored-nodes.ts";
 import {
@@ -45,6 +46,8 @@ export interface RegisterNode {
   readonly keyspaces?: readonly string[] | undefined;
   /** From cluster version 4. */
   readonly reportsReadiness?: boolean | undefined;
+  /** The rebinding that every shard has confirmed (rebinding.ts). From cluster version 4. */
+  readonly rebinding?: Revision | undefined;
 }
 
 /**
@@ -151,8 +154,19 @@ export const NODES: RootFeature<"nodes"> = {
             reportsReadiness: bool,
           }),
         },
+        {
+          tag: 151,
+          version: COPIES_VERSION,
+          when: "rebinding",
+          fields: struct({
+            ...registration,
+            keyspaces: optional(list(text)),
+            reportsReadiness: optional(bool),
+            rebinding: brandedUint<Revision>(),
+          }),
+        },
       ],
-      asRequested: (command) => ({ ...command, reportsReadiness: undefined }),
+      asRequested: (command) => ({ ...command, reportsReadiness: undefined, rebinding: undefined }),
       apply: registerNode,
     },
     setAddresses: { tag: 9, fields: addressChangeCodec, apply: setAddresses },
@@ -185,22 +199,26 @@ export const NODES: RootFeature<"nodes"> = {
 
 function registerNode(state: RootState, events: RootEvent[], stated: RegisterNode): RootResult {
   const command = overridden(stated, overridesOf(state).get(stated.nodeId));
-  const { kind: _, keyspaces = [], reportsReadiness, ...facts } = command;
+  const { kind: _, keyspaces = [], rebinding, reportsReadiness, ...facts } = command;
   const { nodeId, dataUuid } = facts;
   const known = state.nodes.get(nodeId);
-  if (known !== undefined && known.dataUuid !== dataUuid) return refuse("nodeIdTaken", nodeId);
+  const isSameData = known?.dataUuid === dataUuid;
+  const mayRebind =
+    rebinding !== undefined && rebinding === rebindingsOf(state).get(nodeId)?.revision;
+  if (known !== undefined && !isSameData && !mayRebind) return refuse("nodeIdTaken", nodeId);
   // Servers of version 1 apply it regardless. Until they are gone, only the proposer checks.
   const isLimited = state.version >= PLACEMENT_VERSION;
   if (isLimited && !fitsRegistry(state, command)) return refuse("registryFull", nodeId);
   const incarnation = state.revision as number as Incarnation;
   const predecessor = known?.incarnation ?? (0 as Incarnation);
-  const isProven = known !== undefined && provesEnd(known.start, command.start);
+  const isProven = isSameData && provesEnd(known.start, command.start);
   const provenSince = isProven ? known.provenSince : incarnation;
   const node: NodeRecord = { ...facts, incarnation, predecessor, provenSince };
   state.registryBytes += registrationBytes(command) - storedBytes(state, nodeId);
   state.nodes.set(nodeId, node);
   putProfile(state, nodeId, { ...nodeProfile(state, nodeId), keyspaces, isLeaving: false });
   state.addressSequences.delete(nodeId);
+  rebindingsOf(state).delete(nodeId);
   if (reportsReadiness === true) state.reportingNodes.set(nodeId, nodeId);
   else state.reportingNodes.delete(nodeId);
   events.push({ kind: "nodeRegistered", node });
@@ -304,6 +322,7 @@ function removeNode(
   state.nodeProfiles.delete(nodeId);
   state.addressSequences.delete(nodeId);
   state.reportingNodes.delete(nodeId);
+  rebindingsOf(state).delete(nodeId);
   state.nodeRemovedRevision = state.revision;
   return { kind: "done" };
 }
@@ -323,7 +342,7 @@ function putProfile(state: RootState, nodeId: string, profile: NodeProfile): voi
 /**
  * Whether the process that now starts shows that the one before it is dead (law 13): on the same
  * boot of the same machine it has the kernel's exclusive lock of the same file, and no other
- * process has started on these data in between. The data's uuid is the same anyway.
+ * process has started on these data in between. The caller compares the data's uuid.
  */
 function provesEnd(before: ProcessStart | undefined, now: ProcessStart | undefined): boolean {
   return (

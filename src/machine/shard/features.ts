@@ -20,6 +20,7 @@ import { MOVES } from "./moves/feature.ts";
 import { BOUNDS } from "./ranges/bounds.ts";
 import { RESTORE } from "./restore/reports.ts";
 import { NODE_REMOVAL } from "./sessions/node-removal.ts";
+import { REBINDING } from "./sessions/rebinding.ts";
 import { RENEWALS } from "./sessions/renewals.ts";
 import { SESSIONS } from "./sessions/sessions.ts";
 import type { EntryScope, ShardFeature, ShardState } from "./state.ts";
@@ -53,6 +54,7 @@ const FEATURES: { readonly [Name in keyof ShardFeatures]: ShardFeature<Name> } =
   sessions: SESSIONS,
   renewals: RENEWALS,
   nodeRemoval: NODE_REMOVAL,
+  rebinding: REBINDING,
   leases: LEASES,
   grants: GRANTS,
   pacing: PACING,

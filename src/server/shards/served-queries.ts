@@ -13,6 +13,7 @@ import { STOP_OBSTACLES } from "../services/moves/checks.ts";
 import { COPY_FAULTS } from "../services/moves/copy-faults.ts";
 import { DRAIN_COUNTS, LAST_NODE } from "../services/nodes/lifecycle.ts";
 import { NODE_SESSIONS, NODES_PRESENT } from "../services/nodes/node-sessions.ts";
+import { NODE_BINDING } from "../services/nodes/rebinding.ts";
 import { KEYSPACE_PARTS, KEYSPACE_USE, NUMBERED_PARTS } from "../services/spans/keyspace-parts.ts";
 import { refuseElsewhere } from "../services/spans/open-shard.ts";
 import type { HolderMethods } from "./holder-calls.ts";
@@ -27,6 +28,7 @@ export function serveQueries(groups: Serving, methods: HolderMethods): void {
   serveQuery(groups, methods, OLD_NODES);
   serveQuery(groups, methods, NODE_SESSIONS);
   serveQuery(groups, methods, NODES_PRESENT);
+  serveQuery(groups, methods, NODE_BINDING);
   serveQuery(groups, methods, LAST_NODE);
   serveQuery(groups, methods, DRAIN_COUNTS);
   serveQuery(groups, methods, STOP_OBSTACLES);

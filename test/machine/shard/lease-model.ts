@@ -243,6 +243,7 @@ export class LeaseModel {
       case "identifySessions":
       case "fenceNode":
       case "forgetNodes":
+      case "confirmRebinding":
       case "deleteKeyspace":
       case "abortMove":
       case "checkIn":

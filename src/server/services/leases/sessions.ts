@@ -133,7 +133,7 @@ export const SHARD_ERRORS: Phrases<
   sessionClosed: { reason: "SESSION_CLOSED", text: closedText },
   registrationOutdated: {
     reason: "TRANSIENT",
-    text: (id) => `a node was removed while ${id} opened its session; try again`,
+    text: (id) => `a node was removed or replaced while ${id} opened its session; try again`,
   },
   notOwner: { reason: "NOT_OWNER", text: (id) => `range ${id} is owned by another node` },
 };

@@ -5,13 +5,14 @@
 import { REVISION_INDEX_LIMIT, type Revision } from "../../../base/brands.ts";
 import { COPIES_VERSION, PLACEMENT_VERSION } from "../../../base/cluster-version.ts";
 import { failed, ok, type Result } from "../../../base/result.ts";
-import { fitsRegistry } from "../../../machine/root/nodes.ts";
+import { fitsRegistry, type RegisterNode } from "../../../machine/root/nodes.ts";
+import { rebindingsOf } from "../../../machine/root/rebinding.ts";
 import type { NodeRecord } from "../../../machine/root/types.ts";
 import type { CallContext } from "../../../wire/api-services.ts";
 import { reasonRow } from "../../../wire/errors.ts";
 import { LABELS_MAX } from "../../../wire/limits.ts";
 import { refusal } from "../../../wire/refusal.ts";
-import { type ClusterGroups, headerOf } from "../common/cluster-groups.ts";
+import { headerOf } from "../common/cluster-groups.ts";
 import { fromLabels, toLabels } from "../common/records.ts";
 import type * as api from "../../../wire/api.ts";
 import { askRoot, unexpected } from "../common/group-calls.ts";
@@ -19,13 +20,14 @@ import { type Phrases, refuseByRoot, refuseSubmit, refuseUnavailable } from "../
 import type { Serving } from "../common/serving.ts";
 import { tellEveryShard } from "../common/every-shard.ts";
 import { requireVersion } from "../common/versions.ts";
+import { explainRace, prepareRebinding } from "./rebinding.ts";
 
 export async function register(
   groups: Serving,
   request: api.RegisterRequest,
   context: CallContext,
 ): Promise<Result<api.RegisterAnswer, api.Refusal>> {
-  const { requestId, nodeId, dataUuid, addresses, zone, capacity } = request;
+  const { nodeId, dataUuid, addresses, zone, capacity } = request;
   const keyspaces = request.keyspaces?.length === 0 ? undefined : request.keyspaces;
   const command = {
     kind: "registerNode",
@@ -37,8 +39,6 @@ export async function register(
     labels: toLabels(request.labels),
     capacity,
     keyspaces,
-    reportsReadiness:
-      (request.reportsReadiness && (await keepsReadiness(groups, context))) || undefined,
   } as const;
   const { rootState } = groups;
   if (rootState.usesAllShards && request.severalShards !== true) {
@@ -51,7 +51,7 @@ export async function register(
     const full = { kind: "refused", reason: "registryFull", subject: nodeId } as const;
     return failed(refuseByRoot(groups.errors, full, rootState.revision));
   }
-  const answered = await askRoot(groups, { requestId, command }, context);
+  const answered = await submitRegistration(groups, request, command, context);
   if (!answered.ok) return answered;
   const { header, replayed, result } = answered.value;
   if (result.kind !== "nodeRegistered") return failed(unexpected(result.kind));
@@ -66,12 +66,26 @@ export async function register(
   });
 }
 
-/** A new cluster may be about to raise its version, and this server may still replay its log. */
-async function keepsReadiness(groups: Serving, context: CallContext): Promise<boolean> {
-  if (groups.rootState.version >= COPIES_VERSION) return true;
-  if ((await requireVersion(groups, "readiness reports", context)) !== undefined) return false;
-  await groups.root.read({ kind: "linearizable" }, context.timeoutMs);
-  return groups.rootState.version >= COPIES_VERSION;
+/** Adds to the command what depends on the cluster's version and on the id's present binding. */
+async function submitRegistration(
+  groups: Serving,
+  { reportsReadiness, requestId }: api.RegisterRequest,
+  stated: RegisterNode,
+  context: CallContext,
+): ReturnType<typeof askRoot> {
+  // A new cluster is about to leave version 1. If it stays there, the flag is dropped below.
+  if (reportsReadiness === true) await requireVersion(groups, "readiness reports", context);
+  const permission = await groups.root.read({ kind: "linearizable" }, context.timeoutMs);
+  if (permission.kind !== "ready") return failed(refuseUnavailable(groups.root, permission));
+  if (groups.rootState.version < COPIES_VERSION)
+    return await askRoot(groups, { requestId, command: stated }, context);
+  const known = groups.rootState.nodes.get(stated.nodeId);
+  const isOther = known !== undefined && known.dataUuid !== stated.dataUuid;
+  const rebinding = isOther ? await prepareRebinding(groups, known, context) : ok(undefined);
+  if (!rebinding.ok) return rebinding;
+  const command = { ...stated, reportsReadiness, rebinding: rebinding.value };
+  const answered = await askRoot(groups, { requestId, command }, context);
+  return answered.ok ? answered : failed(explainRace(groups, stated.nodeId, answered.error));
 }
 
 /**
@@ -128,8 +142,9 @@ export async function updateNode(
   return ok({ header, labels: fromLabels(result.node.labels), capacity: result.node.capacity });
 }
 
+/** The caller is alive, so this also cancels a rebinding of its id, which the shards rely on. */
 export async function readRegistration(
-  groups: ClusterGroups,
+  groups: Serving,
   owner: api.Owner,
   context: CallContext,
 ): Promise<Result<NodeRecord & { readonly readRevision: Revision }, api.Refusal>> {
@@ -153,8 +168,14 @@ export async function readRegistration(
     const message = `storage node ${owner.nodeId} is not registered as this incarnation; register`;
     return failed(refusal("NOT_FOUND", message, { metadata, field: "owner.incarnation" }));
   }
-  if (node.incarnation === owner.incarnation)
-    return ok({ ...node, readRevision: groups.rootState.revision });
+  if (node.incarnation === owner.incarnation) {
+    if (!rebindingsOf(groups.rootState).has(node.nodeId))
+      return ok({ ...node, readRevision: groups.rootState.revision });
+    const command = { kind: "cancelRebinding", nodeId: node.nodeId } as const;
+    const cancelled = await askRoot(groups, { command }, context);
+    // The new directory may have registered first.
+    return cancelled.ok ? await readRegistration(groups, owner, context) : cancelled;
+  }
   const message = `a newer process of storage node ${owner.nodeId} has registered; stop this one`;
   return failed(refusal("STALE_INCARNATION", message, { metadata, field: "owner.incarnation" }));
 }

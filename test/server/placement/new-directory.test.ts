@@ -1,0 +1,85 @@
+// Whole storage nodes that come back under their id with an empty data directory (law 13).
+import { expect, test } from "vitest";
+import { MemoryStore } from "../../../src/testing/index.ts";
+import { STOPPED } from "../../backup/operator.ts";
+import { backupOf, restore } from "../../backup/support.ts";
+import { Placed } from "./placed.ts";
+
+const EMPTY = { dataDir: "empty", wait: true };
+
+function takenFor(cause: string): object {
+  return { reason: "NODE_ID_TAKEN", refusal: { retryAfterMs: undefined, metadata: { cause } } };
+}
+
+test.each(["none", "shared"] as const)("with data %s it waits, and serves again", async (data) => {
+  const placed = await Placed.with(["a"], { data });
+  await placed.kill("a");
+  const causes = new Set<string>();
+  await placed.join("a", { ...EMPTY, onWait: ({ message }) => causes.add(message) });
+  await placed.until({ a: 12 });
+  expect([...causes]).toEqual([expect.stringMatching(/still has a session.*free by itself/)]);
+  await expect(placed.join("a")).rejects.toMatchObject({ reason: "NODE_ID_TAKEN" });
+  await placed.pass(10_000);
+  expect(placed.events).toHaveLength(24);
+});
+
+test("an operator's drain and overrides stay", async () => {
+  const placed = await Placed.with(["a", "b"]);
+  const { directory, ownership } = placed.client;
+  await placed.run(ownership.updateNode({ nodeId: "a", capacity: 7, setLabels: { rack: "1" } }));
+  await placed.run(ownership.drainNode({ nodeId: "a" }));
+  await placed.kill("a");
+  await placed.join("a", EMPTY);
+  const { nodes } = await placed.run(directory.listNodes({}));
+  expect(nodes[0]).toMatchObject({ draining: true, capacity: 7, labels: { rack: "1" } });
+});
+
+test("local data keeps its node's id, also once its ranges are unowned", async () => {
+  const placed = await Placed.with(["a"], { data: "local" });
+  await placed.join("b");
+  for (const id of ["a", "b"]) await placed.kill(id);
+  await expect(placed.join("a", EMPTY)).rejects.toMatchObject(takenFor("data"));
+  await placed.pass(30_000);
+  await expect(placed.join("a", EMPTY)).rejects.toMatchObject(takenFor("data"));
+  await placed.join("b", EMPTY);
+  await placed.join("a");
+  await placed.until({ a: 12 });
+});
+
+test("a replica keeps its node's id, although another node has the data too", async () => {
+  const placed = new Placed();
+  for (const id of ["a", "b"]) await placed.join(id, { mover: new MemoryStore() });
+  await placed.create({ data: "local", replicas: 2, partitions: 1 });
+  await placed.pass(20_000);
+  const replicaId = "a" in placed.counts() ? "b" : "a";
+  await placed.kill(replicaId);
+  await placed.pass(30_000);
+  await expect(placed.join(replicaId, EMPTY)).rejects.toMatchObject(takenFor("data"));
+});
+
+test.each([
+  ["local", takenFor("report")],
+  ["shared", { id: "b" }],
+] as const)(
+  "after a restore, a report is awaited only for local data: %s",
+  async (data, outcome) => {
+    const before = await Placed.with(["a"], { data });
+    await before.join("b");
+    for (const id of ["a", "b"]) await before.kill(id);
+    await restore(before.cluster, await backupOf(before.cluster), STOPPED);
+    const joining = new Placed({}, before).join("b", EMPTY);
+    expect(await joining.catch((error: unknown) => error)).toMatchObject(outcome);
+  },
+);
+
+test("below cluster version 4 an id stays bound, and a node needs an address", async () => {
+  const placed = await Placed.with(["a"], {}, { versionOf: () => 3 });
+  await placed.kill("a");
+  await placed.pass(30_000);
+  await expect(placed.join("a", EMPTY)).rejects.toMatchObject({ reason: "NODE_ID_TAKEN" });
+  const node = { nodeId: "w", dataUuid: "0".repeat(32), zone: "", labels: {}, capacity: 0 };
+  const { message } = await placed.error(
+    placed.client.ownership.register({ ...node, addresses: [] }),
+  );
+  expect(message).toContain("a node without an address needs cluster version 4");
+});
