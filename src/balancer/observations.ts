@@ -7,6 +7,7 @@
 
 import type { Revision } from "../base/brands.ts";
 import { Attempts } from "./copies/attempts.ts";
+import { Crashes } from "./crashes.ts";
 import { TUNING } from "./types.ts";
 
 /** When there are more, every other one of the older half goes. */
@@ -19,6 +20,7 @@ interface Sample {
 
 export class Observations {
   readonly attempts: Attempts = new Attempts();
+  readonly crashes: Crashes = new Crashes();
   #samples: Sample[] = [];
   #awaySinceMs = new Map<string, number>();
   /** By node: the revision that opened its present session. */
@@ -74,7 +76,8 @@ export class Observations {
   flappingNodeIds(): ReadonlySet<string> {
     const counts = new Map<string, number>();
     for (const { nodeId } of this.#openings) counts.set(nodeId, (counts.get(nodeId) ?? 0) + 1);
-    return new Set([...counts].flatMap(([id, count]) => (count >= TUNING.flapCount ? [id] : [])));
+    const quick = [...counts].flatMap(([id, count]) => (count >= TUNING.flapCount ? [id] : []));
+    return new Set([...quick, ...this.crashes.loopingIds]);
   }
 
   wasJustLost(nodeId: string): boolean {

@@ -1,9 +1,17 @@
 /**
  * The placement planner (laws 34 and 35): a pure function from a picture of the cluster to the next
- * moves. Unowned ranges come first, draining second, balance last. It keeps nothing between calls,
- * because hand-overs that are under way show in the picture.
+ * moves. Unowned ranges come first, then draining and unready ranges, and balance last. It keeps
+ * nothing between calls, because hand-overs that are under way show in the picture.
  */
 
+import {
+  fittest,
+  Intake,
+  isAtRest,
+  mandatoryMax,
+  suitsBalance,
+  takesShare,
+} from "./readiness/rules.ts";
 import { eligibleNodes, isMassLoss, judgeUnowned, ruleAgainst } from "./rules.ts";
 import { Shares } from "./shares.ts";
 import {
@@ -17,6 +25,8 @@ import {
 
 /** Of one node's ranges, in search of one that may move. */
 const LOOKS_MAX = 2_000;
+/** Moves that one plan counts as made although they have to wait. */
+const DEFERRED_MAX = 4_000;
 
 /** `round` counts the caller's plans. Where one cannot look at all keyspaces, they take turns. */
 export function plan(cluster: ClusterView, round = 0): readonly Move[] {
@@ -31,6 +41,7 @@ export function plan(cluster: ClusterView, round = 0): readonly Move[] {
   // Ranges with local data have their own planner, in copies/.
   const movable = turn(cluster.keyspaces.filter(({ hasLocalData }) => !hasLocalData));
   for (const keyspace of movable) draft.vacate(keyspace);
+  for (const keyspace of movable) draft.rescue(keyspace);
   if (draft.moves.length > 0 || isMassLoss(cluster)) return draft.moves;
   const whole = movable.filter(
     ({ heldBy, isByLoad, unownedCount }) => unownedCount === 0 && !isByLoad && !heldBy,
@@ -47,7 +58,11 @@ class Plan {
   readonly moves: Move[] = [];
   readonly #cluster: ClusterView;
   readonly #shares: Shares;
+  readonly #intake = new Intake();
+  readonly #planned = new Set<string>();
   #grantCount = 0;
+  #deferredCount = 0;
+  #comparisons = 0;
   #handOverCount: number;
 
   constructor(cluster: ClusterView) {
@@ -72,30 +87,50 @@ class Plan {
         if (to !== undefined) this.#add(keyspace, "failover", range, to);
       }
     }
-    const targets = preferSteady(eligible);
+    const targets = bestTargets(keyspace, eligible);
     for (const range of free) {
-      const { epoch, untrustedNodeId } = range;
-      const trusted =
-        untrustedNodeId === undefined
-          ? targets
-          : preferSteady(eligible.filter(({ nodeId }) => nodeId !== untrustedNodeId));
-      const to = this.#shares.lightest(keyspace, trusted);
+      const { epoch } = range;
+      const own = hasHistory(range) ? bestTargets(keyspace, eligible, range) : targets;
+      const to = this.#shares.lightest(keyspace, own);
       if (to !== undefined) this.#add(keyspace, epoch === 0 ? "assign" : "failover", range, to);
     }
   }
 
   /** Takes ranges from the nodes that may not keep them. */
   vacate(keyspace: KeyspaceView): void {
+    let eligible: readonly NodeView[] | undefined;
     let targets: readonly NodeView[] | undefined;
     for (const nodeId of keyspace.counts.keys()) {
       const node = this.#cluster.nodes.get(nodeId);
       const rule = node && ruleAgainst(node, keyspace);
-      if (rule === undefined) continue;
-      targets ??= preferSteady(eligibleNodes(this.#cluster, keyspace));
+      if (node === undefined || rule === undefined) continue;
+      eligible ??= eligibleNodes(this.#cluster, keyspace);
+      targets ??= bestTargets(keyspace, eligible);
+      const countMax = mandatoryMax(this.#cluster, nodeId);
       for (const range of movableRanges(keyspace, nodeId, 0)) {
-        const to = this.#shares.lightest(keyspace, targets);
-        if (to === undefined || this.#handOverCount >= TUNING.drainMovesMax) return;
-        this.#add(keyspace, rule === "draining" ? "drain" : "rules", range, to);
+        const own = hasHistory(range) ? bestTargets(keyspace, eligible, range) : targets;
+        const to = this.#shares.lightest(keyspace, own);
+        if (to === undefined || this.#handOverCount >= countMax) break;
+        if (this.#intake.admitsDrain(keyspace, node, to)) {
+          this.#add(keyspace, rule === "draining" ? "drain" : "rules", range, to);
+        } else if (!this.#defer(keyspace, node, to)) break;
+      }
+    }
+  }
+
+  /** Takes ranges from owners that cannot serve them. */
+  rescue(keyspace: KeyspaceView): void {
+    let targets: readonly NodeView[] | undefined;
+    for (const nodeId of keyspace.counts.keys()) {
+      for (const range of keyspace.unreadyOf?.(nodeId) ?? []) {
+        targets ??= eligibleNodes(this.#cluster, keyspace).filter((to) => takesShare(keyspace, to));
+        if (targets.length === 0 || this.#comparisons > TUNING.comparisonsMax) return;
+        if (this.#handOverCount >= mandatoryMax(this.#cluster, nodeId)) break;
+        if (!isAtRest(range) || this.#planned.has(range.rangeId)) continue;
+        this.#comparisons += targets.length;
+        const rescuers = preferSteady(this.#intake.rescuers(keyspace, range, targets));
+        const to = this.#shares.lightest(keyspace, rescuers);
+        if (to !== undefined) this.#add(keyspace, "unready", range, to);
       }
     }
   }
@@ -106,27 +141,42 @@ class Plan {
    */
   balance(keyspace: KeyspaceView, goal: "keyspace" | "total"): boolean {
     const eligible = eligibleNodes(this.#cluster, keyspace);
-    const steady = eligible.filter(({ isFlapping }) => !isFlapping);
+    const steady = eligible.filter((node) => !node.isFlapping && takesShare(keyspace, node));
     const { balanceMovesMax, nodesPerBalanceMove } = TUNING;
     const movesMax = Math.max(balanceMovesMax, Math.floor(steady.length / nodesPerBalanceMove));
-    const sources = new Map<NodeView, Iterator<RangeView, undefined>>();
+    const sources = new Map<NodeView, Offers>();
+    const deferredBefore = this.#deferredCount;
     for (;;) {
       const from = this.#shares.heaviest(keyspace, eligible);
       const to = this.#shares.lightest(keyspace, steady);
       if (from === undefined || to === undefined) return true;
       const gain = this.#shares.gain(keyspace, from, to);
-      if (gain !== "keyspace" && gain !== goal) return true;
+      if (gain !== "keyspace" && gain !== goal) return this.#deferredCount === deferredBefore;
       if (to.upMs < TUNING.settleMs || this.#handOverCount >= movesMax) return false;
-      const source = sources.get(from) ?? movableRanges(keyspace, from.nodeId, TUNING.residenceMs);
-      sources.set(from, source);
-      const range = source.next().value;
-      if (range === undefined) return false;
-      this.#add(keyspace, "balance", range, to);
+      const offers = sources.get(from) ?? new Offers(keyspace, from);
+      sources.set(from, offers);
+      const hasRoom = this.#intake.hasRoom(keyspace, to);
+      const range = hasRoom ? offers.take(to) : undefined;
+      if (range !== undefined) this.#add(keyspace, "balance", range, to);
+      else if ((hasRoom && offers.passed.length === 0) || !this.#defer(keyspace, from, to))
+        return false;
     }
+  }
+
+  /**
+   * Counts a move that has to wait as if it were made. A slow or busy node then holds up no other,
+   * and no other is given its share. Returns false once the plan has done enough of this.
+   */
+  #defer(keyspace: KeyspaceView, from: NodeView, to: NodeView): boolean {
+    this.#shares.add(keyspace, from.nodeId, -1);
+    this.#shares.add(keyspace, to.nodeId, 1);
+    return ++this.#deferredCount < DEFERRED_MAX;
   }
 
   #add(keyspace: KeyspaceView, reason: Move["reason"], range: RangeView, to: NodeView): void {
     this.moves.push({ reason, keyspace: keyspace.name, range, to });
+    this.#planned.add(range.rangeId);
+    this.#intake.take(keyspace, to);
     this.#shares.add(keyspace, to.nodeId, 1);
     if (range.ownerId === undefined) {
       this.#grantCount++;
@@ -134,6 +184,41 @@ class Plan {
       this.#handOverCount++;
       this.#shares.add(keyspace, range.ownerId, -1);
     }
+  }
+}
+
+function hasHistory({ failedOn, untrustedNodeId }: RangeView): boolean {
+  return failedOn !== undefined || untrustedNodeId !== undefined;
+}
+
+function bestTargets(
+  keyspace: KeyspaceView,
+  eligible: readonly NodeView[],
+  range?: RangeView,
+): readonly NodeView[] {
+  const trusted = eligible.filter(({ nodeId }) => nodeId !== range?.untrustedNodeId);
+  return preferSteady(fittest(keyspace, trusted, range));
+}
+
+/** The ranges that balancing may take from one node, read only as far as they are needed. */
+class Offers {
+  /** Those that were read and passed over. */
+  readonly passed: RangeView[] = [];
+  readonly #unread: Iterator<RangeView, undefined>;
+
+  constructor(keyspace: KeyspaceView, { nodeId }: NodeView) {
+    this.#unread = movableRanges(keyspace, nodeId, TUNING.residenceMs);
+  }
+
+  /** A range that has been put off, or has failed on the target, comes after all the others. */
+  take(to: NodeView): RangeView | undefined {
+    for (let range = this.#unread.next().value; range; range = this.#unread.next().value) {
+      const isUntried = range.putOffMs === undefined && range.failedOn?.has(to.nodeId) !== true;
+      if (isUntried && suitsBalance(range, to)) return range;
+      this.passed.push(range);
+    }
+    const at = this.passed.findIndex((range) => suitsBalance(range, to));
+    return at < 0 ? undefined : this.passed.splice(at, 1)[0];
   }
 }
 
@@ -151,6 +236,6 @@ function* movableRanges(
   let looks = 0;
   for (const range of keyspace.rangesOf(nodeId)) {
     if (looks++ === LOOKS_MAX) return;
-    if (range.isAccepted && range.successorId === undefined && range.ageMs >= ageMsMin) yield range;
+    if (isAtRest(range) && range.ageMs >= ageMsMin) yield range;
   }
 }

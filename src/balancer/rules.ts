@@ -3,6 +3,7 @@
  * planner acts on these verdicts and `explain` reports them, so the two cannot disagree.
  */
 
+import { fitnessOf, fittest, isBarred } from "./readiness/rules.ts";
 import type { ClusterView, KeyspaceView, NodeView, RangeView } from "./types.ts";
 
 /** The first three last until somebody changes them; the others may pass by themselves. */
@@ -16,7 +17,7 @@ export type Obstacle =
   | "tooOld";
 
 type Rules = Pick<KeyspaceView, "name" | "policy"> &
-  Partial<Pick<KeyspaceView, "hasLocalData" | "minInSync">>;
+  Partial<Pick<KeyspaceView, "hasLocalData" | "minInSync" | "fitnessOf">>;
 
 /** Why the node may not keep ranges of the keyspace; undefined: it may. */
 export function ruleAgainst(node: NodeView, keyspace: Rules): Obstacle | undefined {
@@ -82,6 +83,8 @@ export function judgeUnowned(
   range: RangeView,
 ): UnownedVerdict {
   const verdict = judgeHolder(nodes, keyspace, range);
+  const elsewhere = avoidSickHolder(nodes, keyspace, range);
+  if (elsewhere !== undefined) return elsewhere;
   if (!range.isPinned || verdict.kind === "return") return verdict;
   const { ageMs, inSyncIds } = range;
   const waitsFor = verdict.kind === "awaitData" ? verdict.node : undefined;
@@ -102,7 +105,26 @@ export function judgeUnowned(
   const mayCome = waitsFor !== undefined && ruleAgainst(waitsFor, keyspace) === undefined;
   if (mayCome && failing === undefined && waitMs > 0)
     return { kind: "awaitOwner", nodeId: waitsFor.nodeId, waitMs };
-  return { kind: "failover", nodes: heirs };
+  return { kind: "failover", nodes: fittest(keyspace, heirs, range) };
+}
+
+/** A range neither returns to a node that fails it, nor waits for it, if a fitter one can take it. */
+function avoidSickHolder(
+  nodes: ClusterView["nodes"],
+  keyspace: Rules,
+  range: RangeView,
+): UnownedVerdict | undefined {
+  const holder = range.holder && nodes.get(range.holder.nodeId);
+  if (holder === undefined) return undefined;
+  if (fitnessOf(keyspace, holder).state !== "sick" && !isBarred(range, holder)) return undefined;
+  const others = [...nodes.values()].filter((node) => {
+    const hasCopy = node.hasMover === true && range.inSyncIds?.includes(node.nodeId) === true;
+    const hasData = (hasCopy || !range.isPinned) && !lacksData(range, node.nodeId);
+    return hasData && obstacleOf(node, keyspace) === undefined;
+  });
+  const best = fittest(keyspace, [holder, ...others], range);
+  if (best.includes(holder)) return undefined;
+  return range.isPinned ? { kind: "failover", nodes: best } : { kind: "anywhere" };
 }
 
 function lacksData({ lostIds, untrustedNodeId }: RangeView, nodeId: string): boolean {

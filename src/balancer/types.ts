@@ -5,6 +5,7 @@
 
 import type { Epoch, Incarnation, Revision } from "../base/brands.ts";
 import type { Label, PlacementPolicy } from "../machine/root/types.ts";
+import type { Fitness, RangeReadiness } from "./readiness/types.ts";
 
 export interface NodeView {
   readonly nodeId: string;
@@ -20,7 +21,7 @@ export interface NodeView {
   readonly health: "up" | "silent" | "down";
   /** Since its session was opened. */
   readonly upMs: number;
-  /** It has opened several sessions within a short time. */
+  /** It has opened several sessions within a short time, or it keeps crashing. */
   readonly isFlapping: boolean;
   /** It drains only because its process is shutting down. */
   readonly isLeaving?: boolean;
@@ -40,7 +41,7 @@ export interface NodeView {
   readonly awayMs?: number | undefined;
 }
 
-export interface RangeView {
+export interface RangeView extends RangeReadiness {
   readonly rangeId: string;
   readonly epoch: Epoch;
   readonly descriptorRevision: Revision;
@@ -77,6 +78,10 @@ export interface KeyspaceView {
   /** Those to look at in this round. */
   readonly unowned: Iterable<RangeView>;
   rangesOf(nodeId: string): Iterable<RangeView>;
+  /** The ranges that the node has reported it cannot serve. */
+  unreadyOf?(nodeId: string): Iterable<RangeView>;
+  /** Without it, every node counts as ready. */
+  fitnessOf?(nodeId: string): Fitness;
 }
 
 export interface ClusterView {
@@ -86,6 +91,8 @@ export interface ClusterView {
   readonly keyspaces: readonly KeyspaceView[];
   /** Hand-overs under way in those keyspaces. */
   readonly movesUnderWay: number;
+  /** By owner: those of them that have only been asked for so far. */
+  readonly askCounts?: ReadonlyMap<string, number>;
   /** Nodes that have lost their sessions recently without being drained, and are not back. */
   readonly lostNodeCount: number;
 }
@@ -93,9 +100,17 @@ export interface ClusterView {
 /**
  * The first three grant an unowned range: one that nobody had, one whose last owner is gone, one to
  * its last owner. The others ask an owner to hand over: it is draining, it does not meet the
- * keyspace's rules, it has more than its share.
+ * keyspace's rules, it cannot serve the range, it has more than its share of ranges or of load.
  */
-export type MoveReason = "assign" | "failover" | "return" | "drain" | "rules" | "balance";
+export type MoveReason =
+  | "assign"
+  | "failover"
+  | "return"
+  | "drain"
+  | "rules"
+  | "unready"
+  | "balance"
+  | "load";
 
 export interface Move {
   readonly reason: MoveReason;
@@ -115,6 +130,8 @@ export const TUNING = {
   /** So many sessions within the window make a node flapping. */
   flapCount: 3,
   flapWindowMs: 120_000,
+  /** So do as many crashes in a row, each after a run that was shorter than this. */
+  crashRunMs: 360_000,
   /** For so long a node that has lost its session counts as lost. */
   lossWindowMs: 60_000,
   /** Balancing starts a hand-over only while fewer are under way. */

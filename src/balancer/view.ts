@@ -14,6 +14,7 @@ import {
   minInSyncOf,
   steppedDownAtMs,
 } from "../machine/shard/moves/in-sync.ts";
+import { movesOwner } from "../machine/shard/moves/records.ts";
 import { isClosed, isSuperseded } from "../machine/shard/ranges/ranges.ts";
 import {
   BASE_DURATION_MS,
@@ -28,6 +29,7 @@ import type { Parking } from "./by-load/parking.ts";
 import { LOAD_TUNING, type LoadPlan } from "./by-load/types.ts";
 import type { Observations } from "./observations.ts";
 import type { Readiness } from "./readiness/readiness.ts";
+import type { Fitness } from "./readiness/types.ts";
 import { isSound } from "./rules.ts";
 import {
   type ClusterView,
@@ -82,13 +84,13 @@ export function clusterView(
     const isLost = node.health === "silent" || observations.wasJustLost(node.nodeId);
     if (isLost && !node.isDraining) lostNodeCount++;
   }
-  const counts = new Map<number, Map<string, number>>();
+  const tallies = new Map<number, Tally>();
   const keyspaces = shown.map((keyspace) => {
-    const ofKeyspace = new Map<string, number>();
-    counts.set(keyspace.terms.keyspaceId, ofKeyspace);
-    return keyspaceView(source, keyspace, ofKeyspace);
+    const tally = { counts: new Map(), incoming: new Map() };
+    tallies.set(keyspace.terms.keyspaceId, tally);
+    return keyspaceView(source, keyspace, tally);
   });
-  return { nodes, keyspaces, movesUnderWay: countRanges(shard, counts), lostNodeCount };
+  return { nodes, keyspaces, lostNodeCount, ...countRanges(source, tallies) };
 }
 
 /**
@@ -107,25 +109,44 @@ export function automaticKeyspaces(root: RootState, shard: ShardState): Keyspace
   });
 }
 
-/** Fills in the counts of these keyspaces, and answers how many of their ranges are on the move. */
-function countRanges(shard: ShardState, counts: Map<number, Map<string, number>>): number {
-  const add = (keyspaceId: number, nodeId: string, count: number): void => {
-    const ofKeyspace = counts.get(keyspaceId);
-    ofKeyspace?.set(nodeId, (ofKeyspace.get(nodeId) ?? 0) + count);
-  };
+/** The ranges of one keyspace by node: those that it will have, and those on their way to it. */
+type Tally = Readonly<Record<"counts" | "incoming", Map<string, number>>>;
+
+/** Fills in the tallies of these keyspaces, and answers how many of their ranges are on the move. */
+function countRanges(
+  { readiness, shard }: ViewSource,
+  tallies: ReadonlyMap<number, Tally>,
+): Pick<ClusterView, "movesUnderWay" | "askCounts"> {
   for (const { held, nodeId } of shard.sessions.values()) {
-    for (const [keyspaceId, slots] of held.entries()) add(keyspaceId, nodeId, slots.size);
+    for (const [id, slots] of held.entries()) add(tallies.get(id)?.counts, nodeId, slots.size);
   }
-  let movingCount = 0;
-  for (const [successorId, slots] of shard.succeeding) {
-    for (const { keyspaceId, status } of slots) {
-      if (status.owner === undefined || !counts.has(keyspaceId)) continue;
-      add(keyspaceId, status.owner.nodeId, -1);
-      add(keyspaceId, successorId, 1);
-      movingCount++;
-    }
+  let movesUnderWay = 0;
+  const handOver = ({ keyspaceId, status }: RangeSlot, toId: string): boolean => {
+    const tally = tallies.get(keyspaceId);
+    if (status.owner === undefined || tally === undefined) return false;
+    add(tally.counts, status.owner.nodeId, -1);
+    add(tally.counts, toId, 1);
+    add(tally.incoming, toId, 1);
+    movesUnderWay++;
+    return true;
+  };
+  for (const [toId, slots] of shard.succeeding) for (const slot of slots) handOver(slot, toId);
+  const askCounts = new Map<string, number>();
+  for (const { epoch, ownerId, rangeId, to } of readiness?.asks.standing.values() ?? []) {
+    const slot = shard.rangesById.get(rangeId);
+    const isOpen = slot?.status.epoch === epoch && slot.status.successor === undefined;
+    if (isOpen && to !== undefined && handOver(slot, to.nodeId)) add(askCounts, ownerId, 1);
   }
-  return movingCount;
+  for (const move of shard.moves.active.values()) {
+    const isCopying = move.step !== "handOver" && move.step !== "cutover";
+    if (isCopying && movesOwner(move))
+      add(tallies.get(move.keyspaceId)?.incoming, move.toNodeId, 1);
+  }
+  return { movesUnderWay, askCounts };
+}
+
+function add(counts: Map<string, number> | undefined, nodeId: string, count: number): void {
+  counts?.set(nodeId, (counts.get(nodeId) ?? 0) + count);
 }
 
 /** The nodes that have had a mover, and cannot keep copies now. */
@@ -203,7 +224,7 @@ function isExtended({ standings }: Session): boolean {
 function keyspaceView(
   source: ViewSource,
   keyspace: Keyspace,
-  counts: ReadonlyMap<string, number>,
+  { counts, incoming }: Tally,
 ): KeyspaceView {
   const { keyspaceId, name, dataKind } = keyspace.terms;
   const { adviseOnly, balanceBy } = balancingOf(source.root, keyspaceId);
@@ -219,9 +240,36 @@ function keyspaceView(
     counts,
     unownedCount: keyspace.unownedCount,
     unowned: unownedRanges(source, keyspace),
+    ...readinessView(source, keyspace, incoming),
     *rangesOf(nodeId) {
       const held = source.shard.sessions.get(nodeId)?.held.get(keyspaceId);
       for (const slot of held?.values() ?? []) yield rangeView(source, keyspace, slot);
+    },
+  };
+}
+
+function readinessView(
+  source: ViewSource,
+  keyspace: Keyspace,
+  incoming: Tally["incoming"],
+): Pick<KeyspaceView, "fitnessOf" | "unreadyOf"> {
+  const { readiness, root, shard } = source;
+  const { keyspaceId } = keyspace.terms;
+  if (!readiness || keyspaceProfile(root, keyspaceId).policy.placement !== "auto") return {};
+  const known = new Map<string, Fitness>();
+  return {
+    fitnessOf(nodeId) {
+      const fitness =
+        known.get(nodeId) ?? readiness.fitness(source, keyspace, nodeId, incoming.get(nodeId) ?? 0);
+      known.set(nodeId, fitness);
+      return fitness;
+    },
+    *unreadyOf(nodeId) {
+      const condition = readiness.processes.get(nodeId)?.conditions.get(keyspaceId);
+      for (const rangeId of condition?.failing.keys() ?? []) {
+        const slot = shard.rangesById.get(rangeId);
+        if (slot !== undefined) yield rangeView(source, keyspace, slot);
+      }
     },
   };
 }
@@ -275,5 +323,6 @@ export function rangeView(source: ViewSource, keyspace: Keyspace, slot: RangeSlo
       record.replicas.length === 0
         ? undefined
         : record.replicas.flatMap(({ inSync, nodeId }) => (inSync ? [nodeId] : [])),
+    ...source.readiness?.ofRange(record, nowMs),
   };
 }

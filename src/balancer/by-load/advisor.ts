@@ -14,6 +14,7 @@ import type { RangeRecord } from "../../machine/shard/types.ts";
 import { heirsOf, mayReceive } from "../copies/rules.ts";
 import { type CopiedRange, COPY_TUNING } from "../copies/types.ts";
 import { copiesView, type LiveCopiesView } from "../copies/view.ts";
+import { fitnessOf, suitsBalance, takesShare } from "../readiness/rules.ts";
 import { eligibleNodes, mayTakeForBalance } from "../rules.ts";
 import { type ClusterView, type KeyspaceView, TUNING } from "../types.ts";
 import type { ViewSource } from "../view.ts";
@@ -104,8 +105,10 @@ export class LoadAdvisor {
     }
     const nodes = eligibleNodes(cluster, view)
       .filter(({ hasMover }) => hasMover === true || !view.hasLocalData)
+      .filter((node) => takesShare(view, node))
       .map(({ capacity, isFlapping, nodeId, upMs }) => {
-        return { nodeId, capacity, isSteady: !isFlapping && upMs >= TUNING.settleMs };
+        const { room } = fitnessOf(view, { nodeId });
+        return { nodeId, capacity, room, isSteady: !isFlapping && upMs >= TUNING.settleMs };
       });
     const { splitBytes } = balancingOf(source.root, keyspaceId);
     const { noise } = this.#loads;
@@ -119,7 +122,7 @@ export class LoadAdvisor {
   }
 
   #rangeOf(
-    { nowMs, observations, shard }: ViewSource,
+    { nowMs, observations, readiness, shard }: ViewSource,
     record: RangeRecord,
     { nodeId, wish }: NonNullable<RangeRecord["owner"]>,
     previousEndKey: Bytes | undefined,
@@ -133,17 +136,25 @@ export class LoadAdvisor {
     const splitKeys = (wishMs < REFUSAL_MS ? [] : (load?.splitKeys ?? [])).filter(
       (key) => spanContains(record, key) && !bytesEqual(key, startKey),
     );
+    const known = readiness?.ofRange(record, nowMs) ?? {};
+    const nextId = successor?.nodeId ?? known.askedForId;
     return {
       rangeId,
-      nodeId: successor?.nodeId ?? nodeId,
+      nodeId: nextId ?? nodeId,
       load: load && { ...load, splitKeys },
       bytes: load?.bytes ?? 0,
       copyBytes: 0,
       residentMs: tenure?.epoch === epoch ? nowMs - tenure.sinceMs : ageMs,
       ageMs: Math.min(ageMs, wishMs),
-      isBusy: isAsked || successor !== undefined || record.acceptedEpoch !== epoch,
+      isBusy:
+        isAsked ||
+        nextId !== undefined ||
+        Boolean(known.putOffMs) ||
+        record.acceptedEpoch !== epoch,
       followsPrevious: previousEndKey !== undefined && bytesEqual(previousEndKey, startKey),
-      mayGoTo: (to) => to !== untrustedNodeId(shard, record),
+      mayGoTo: (to) =>
+        to !== untrustedNodeId(shard, record) &&
+        suitsBalance({ ...known, putOffMs: undefined }, { nodeId: to }),
     };
   }
 }

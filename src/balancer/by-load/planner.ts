@@ -52,6 +52,7 @@ class Draft {
   readonly #picture: LoadPicture;
   readonly #scales: Scales;
   readonly #planned = new Set<LoadedRange>();
+  readonly #takenCounts = new Map<string, number>();
   #moveCount: number;
   #bytes: number;
   #reshapeCount = 0;
@@ -70,7 +71,7 @@ class Draft {
     while (this.#moveCount < TUNING.movesMax) {
       const [from] = [...sources].toSorted((a, b) => scales.level(b) - scales.level(a));
       if (from === undefined || scales.level(from) <= TUNING.stopBelow) return;
-      const best = this.#bestMove(from, (range, to) => to.isSteady && this.#mayMove(range));
+      const best = this.#bestMove(from, (range, to) => this.#mayTake(to) && this.#mayMove(range));
       if (best === undefined) {
         sources.delete(from);
         continue;
@@ -78,6 +79,7 @@ class Draft {
       const { range, to } = best;
       this.steps.push({ kind: "move", range, toNodeId: to.nodeId });
       this.#planned.add(range);
+      this.#takenCounts.set(to.nodeId, (this.#takenCounts.get(to.nodeId) ?? 0) + 1);
       this.#moveCount++;
       this.#bytes += range.copyBytes;
       scales.move(range, from, to);
@@ -178,6 +180,10 @@ class Draft {
       }
     }
     return best;
+  }
+
+  #mayTake({ isSteady, nodeId, room = Infinity }: Weighed): boolean {
+    return isSteady && room > (this.#takenCounts.get(nodeId) ?? 0);
   }
 
   /** A range above the whole budget of bytes may move when no other is being copied. */

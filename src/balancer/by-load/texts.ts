@@ -9,7 +9,7 @@ export const STATE_TEXTS: Readonly<Record<LoadState, string>> = {
   idle: "there is too little load to balance",
   balanced: "no node stays above its share",
   balancing: "moves, splits or merges are planned or under way",
-  waiting: "a move would help, but waits for a residence time, another move or a new node",
+  waiting: "a move would help, but waits for a residence time, another move or a node to be ready",
   stuck: "a node is above its share, and no move or split would help",
 };
 

@@ -49,6 +49,8 @@ export interface LoadedNode {
   readonly capacity: number;
   /** It has neither just joined nor been flapping. */
   readonly isSteady: boolean;
+  /** How many ranges it may be given now. Default: any number. */
+  readonly room?: number;
 }
 
 export interface LoadPicture {

@@ -6,6 +6,7 @@
 
 import { MoveSlots } from "../../machine/shard/moves/moves.ts";
 import type { MoveCause } from "../../machine/shard/moves/records.ts";
+import { fittest, Intake, mandatoryMax, suitsBalance, takesShare } from "../readiness/rules.ts";
 import { isMassLoss, judgeUnowned, mayTakeForBalance, reaches, ruleAgainst } from "../rules.ts";
 import { Shares } from "../shares.ts";
 import { type Move, type NodeView, TUNING } from "../types.ts";
@@ -17,6 +18,7 @@ import {
   mayReceive,
   preferredTargets,
   receivers,
+  refugesOf,
 } from "./rules.ts";
 import {
   type CopiedKeyspace,
@@ -45,6 +47,8 @@ export function planCopies(copies: CopiesView, mayBalance: boolean): CopyPlan {
   }
   draft.renewBudget();
   for (const keyspace of copies.keyspaces) draft.vacate(keyspace);
+  draft.renewBudget();
+  for (const keyspace of automatic) draft.rescue(keyspace);
   const isBusy = draft.grants.length + draft.transfers.length > 0;
   if (!mayBalance || isBusy || isMassLoss(copies.cluster)) return draft;
   draft.renewBudget();
@@ -69,6 +73,7 @@ class Draft implements CopyPlan {
   readonly #slots: MoveSlots;
   readonly #owners: Shares;
   readonly #copies: Shares;
+  readonly #intake = new Intake();
   readonly #planned = new Set<string>();
   /** Keyspaces in which a repair waits for a node to take its copy back. */
   readonly #delayed = new Set<CopiedKeyspace>();
@@ -157,15 +162,34 @@ class Draft implements CopyPlan {
       const targets = node.isLeaving === true ? [] : receivers(this.#view, view);
       const isAutomatic = view.policy.placement === "auto";
       for (const range of isAutomatic ? some(keyspace.ownedBy(nodeId)) : []) {
-        const heir = this.#owners.lightest(view, heirsOf(this.#view, view, range));
-        const mayHandOver = this.#handOverCount < TUNING.drainMovesMax && this.#isIdle(range);
+        const heir = this.#owners.lightest(
+          view,
+          fittest(view, heirsOf(this.#view, view, range), range),
+        );
         if (heir === undefined) {
           this.#moveToBest(keyspace, { cause, range, fromNodeId: nodeId }, targets);
-        } else if (mayHandOver) this.#grant(keyspace, cause, range, heir);
+        } else if (this.#mayHandOver(range) && this.#intake.admitsDrain(view, node, heir)) {
+          this.#grant(keyspace, cause, range, heir);
+        }
       }
       for (const range of some(keyspace.replicatedOn(nodeId))) {
         this.#moveToBest(keyspace, { cause, range, fromNodeId: nodeId }, targets);
       }
+    }
+  }
+
+  /** Takes ranges from owners that cannot serve them. Like a repair, it waits for no settling. */
+  rescue(keyspace: CopiedKeyspace): void {
+    const { view } = keyspace;
+    let targets: readonly NodeView[] | undefined;
+    for (const range of keyspace.unready) {
+      targets ??= receivers(this.#view, view).filter((node) => takesShare(view, node));
+      if (targets.length === 0 || !this.#spend(targets.length)) return;
+      if (!this.#mayHandOver(range)) continue;
+      const nodes = this.#intake.rescuers(view, range, refugesOf(this.#view, view, range, targets));
+      const to = this.#owners.lightest(view, nodes);
+      if (to && range.copyIds.includes(to.nodeId)) this.#grant(keyspace, "unready", range, to);
+      else this.#moveToBest(keyspace, { cause: "repair", range, fromNodeId: range.ownerId }, nodes);
     }
   }
 
@@ -174,7 +198,9 @@ class Draft implements CopyPlan {
     const { view } = keyspace;
     if (keyspace.copyCount > 1 && this.#expectsCopies(keyspace)) return;
     const sources = new Set(receivers(this.#view, view));
-    const steady = [...sources].filter(({ isFlapping }) => !isFlapping);
+    const steady = [...sources].filter(
+      (node) => !node.isFlapping && (keyspace.copyCount > 1 || takesShare(view, node)),
+    );
     // Any move made before a new node may receive might have to be undone.
     if (steady.some(({ upMs }) => upMs < TUNING.settleMs)) return;
     while (this.#spend(2 * steady.length)) {
@@ -210,11 +236,16 @@ class Draft implements CopyPlan {
       const owner = this.#view.cluster.nodes.get(range.ownerId ?? "");
       const legal = targets
         .filter((to) => mayReceive(this.#view, range, to, nodeId))
-        .filter((to) => (owner === from ? mayTakeForBalance(from, to) : reaches(owner, to)));
+        .filter((to) =>
+          owner === from
+            ? mayTakeForBalance(from, to) && suitsBalance(range, to)
+            : reaches(owner, to),
+        );
       const to = this.#copies.lightest(keyspace.view, legal);
       if (to === undefined) illegalCount++;
       if (to === undefined || hasJustFailed(range, "balance")) continue;
       if (this.#slots.full("balance", to.nodeId) !== undefined) return "wait";
+      if (owner === from && !this.#intake.hasRoom(keyspace.view, to)) return "wait";
       const intent = { cause: "balance", range, fromNodeId: nodeId } as const;
       if (range.ageMs >= TUNING.residenceMs && this.#move(keyspace, intent, to)) return "moved";
       outcome = "wait";
@@ -233,13 +264,15 @@ class Draft implements CopyPlan {
     const { view } = keyspace;
     const nodes = receivers(this.#view, view);
     const sources = new Set(nodes);
+    const takers = nodes.filter((node) => takesShare(view, node));
     while (this.#spend(2 * nodes.length) && this.#handOverCount < TUNING.balanceMovesMax) {
       const from = this.#owners.heaviest(view, [...sources]);
-      const to = this.#owners.lightest(view, nodes);
+      const to = this.#owners.lightest(view, takers);
       if (!from || !to || this.#owners.gain(view, from, to) !== "keyspace") return;
       const chain = this.#chainFrom(keyspace, from);
-      if (chain.length === 0) sources.delete(from);
-      for (const link of chain) this.#grant(keyspace, "balance", link.range, link.to);
+      const hasRoom = chain.every((link) => this.#intake.hasRoom(view, link.to));
+      if (chain.length === 0 || !hasRoom) sources.delete(from);
+      else for (const link of chain) this.#grant(keyspace, "balance", link.range, link.to);
     }
   }
 
@@ -256,7 +289,8 @@ class Draft implements CopyPlan {
         if (range.ageMs < TUNING.residenceMs || !this.#isIdle(range)) continue;
         for (const to of heirsOf(this.#view, view, range)) {
           if (chains.has(to) || to.isFlapping || to.upMs < TUNING.settleMs) continue;
-          if (!mayTakeForBalance(node, to)) continue;
+          if (!mayTakeForBalance(node, to) || !takesShare(view, to) || !suitsBalance(range, to))
+            continue;
           const longer = [...chain, { range, to }];
           if (this.#owners.gain(view, from, to) === "keyspace") return longer;
           chains.set(to, longer);
@@ -266,7 +300,15 @@ class Draft implements CopyPlan {
     return [];
   }
 
-  #isIdle({ isAccepted, move, rangeId, successorId }: CopiedRange): boolean {
+  #mayHandOver(range: CopiedRange): boolean {
+    const countMax = mandatoryMax(this.#view.cluster, range.ownerId ?? "");
+    return this.#handOverCount < countMax && this.#isIdle(range);
+  }
+
+  /** An ask can stand for minutes, so a repair does not wait for it. */
+  #isIdle(range: CopiedRange, cause?: MoveCause): boolean {
+    const { askedForId, isAccepted, move, rangeId, successorId } = range;
+    if (askedForId !== undefined && cause !== "repair") return false;
     const isCopying = move !== undefined && move.step !== "settle" && move.step !== "cleanup";
     return isAccepted && successorId === undefined && !isCopying && !this.#planned.has(rangeId);
   }
@@ -274,9 +316,10 @@ class Draft implements CopyPlan {
   #moveToBest(keyspace: CopiedKeyspace, intent: Intent, nodes: readonly NodeView[]): void {
     const { cause, fromNodeId, range } = intent;
     const isFull = this.#slots.full(cause, range.ownerId ?? "") !== undefined;
-    if (isFull || !this.#isIdle(range) || !this.#spend(nodes.length)) return;
+    if (isFull || !this.#isIdle(range, cause) || !this.#spend(nodes.length)) return;
     const legal = nodes.filter((node) => mayReceive(this.#view, range, node, fromNodeId));
-    const best = preferredTargets(this.#view, range, legal);
+    const fit = fromNodeId === range.ownerId ? fittest(keyspace.view, legal, range) : legal;
+    const best = preferredTargets(this.#view, range, fit);
     const hasIntended = best.some(({ nodeId }) => range.intendedIds.includes(nodeId));
     const mayWait = !hasIntended && fromNodeId === undefined;
     if (mayWait && awaitedIds(this.#view, keyspace.view, range).length > 0) return;
@@ -289,12 +332,13 @@ class Draft implements CopyPlan {
     const { cause, fromNodeId, range } = intent;
     const senderId = range.ownerId ?? "";
     const isSettling = range.move?.step === "settle" && cause !== "repair";
-    if (isSettling || !this.#isIdle(range) || !hasSender(this.#view, range)) return false;
+    if (isSettling || !this.#isIdle(range, cause) || !hasSender(this.#view, range)) return false;
     const isFull = this.#slots.full(cause, senderId, to.nodeId) !== undefined;
     if (isFull) this.#crowdedCount++;
     if (isFull || range.isDeletedAt(to.nodeId)) return false;
     this.transfers.push({ ...intent, keyspace: view.name, to });
     this.#planned.add(range.rangeId);
+    if (fromNodeId === senderId) this.#intake.take(view, to);
     this.#slots.take({ senderId, toNodeId: to.nodeId });
     this.#copies.add(view, to.nodeId, 1);
     if (fromNodeId !== undefined) this.#copies.add(view, fromNodeId, -1);
@@ -304,6 +348,7 @@ class Draft implements CopyPlan {
   #grant({ view }: CopiedKeyspace, reason: Move["reason"], range: CopiedRange, to: NodeView): void {
     this.grants.push({ reason, keyspace: view.name, range, to });
     this.#planned.add(range.rangeId);
+    this.#intake.take(view, to);
     this.#owners.add(view, to.nodeId, 1);
     if (range.ownerId === undefined) return;
     this.#handOverCount++;

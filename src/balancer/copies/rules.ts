@@ -2,6 +2,7 @@
  * Where a copy may go, and when a range may move. The planner and the explanations share them.
  */
 
+import { takesShare } from "../readiness/rules.ts";
 import { obstacleOf, reaches, ruleAgainst } from "../rules.ts";
 import type { KeyspaceView, NodeView } from "../types.ts";
 import { type CopiedRange, type CopiesView, COPY_TUNING } from "./types.ts";
@@ -78,6 +79,18 @@ export function heirsOf(
     const node = cluster.nodes.get(nodeId);
     return node !== undefined && obstacleOf(node, keyspace) === undefined ? [node] : [];
   });
+}
+
+/** Where an unready range could go: to its replicas, or by a move if all of those are sick. */
+export function refugesOf(
+  copies: CopiesView,
+  keyspace: KeyspaceView,
+  range: CopiedRange,
+  targets: readonly NodeView[],
+): readonly NodeView[] {
+  const heirs = heirsOf(copies, keyspace, range).filter((node) => takesShare(keyspace, node));
+  if (heirs.length > 0 || !hasSender(copies, range)) return heirs;
+  return targets.filter((node) => mayReceive(copies, range, node, range.ownerId));
 }
 
 /** Whether the range's owner is able to send a copy. */

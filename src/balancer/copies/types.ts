@@ -45,6 +45,8 @@ export interface CopiedKeyspace {
   damaged(search: "urgent" | "routine" | "all", accepts: RangeFilter): Iterable<CopiedRange>;
   /** Owned ranges that have enough copies, but not on all their intended replicas. */
   readonly withStandIns: Iterable<CopiedRange>;
+  /** The ranges that their owners cannot serve. */
+  readonly unready: Iterable<CopiedRange>;
   ownedBy(nodeId: string): Iterable<CopiedRange>;
   /** The ranges of which the node has a copy without owning them. */
   replicatedOn(nodeId: string): Iterable<CopiedRange>;

@@ -87,6 +87,7 @@ class Ranges {
       copyCount,
       copyCounts,
       unowned: this.#all(view.unowned),
+      unready: this.#unready(view),
       repairAfterMs: repairAfterMs(root, keyspaceId),
       isRepairing: moves.some(({ cause }) => cause === "repair"),
       damaged: (...search) => this.#damaged(keyspace, { copyCount, view }, ...search),
@@ -156,6 +157,10 @@ class Ranges {
       const range = this.of(rangeView(this.#source, keyspace, slot));
       if (range.ownerId !== undefined && range.stalledIds.length > 0) yield range;
     }
+  }
+
+  *#unready(view: KeyspaceView): Generator<CopiedRange> {
+    for (const nodeId of view.counts.keys()) yield* this.#all(view.unreadyOf?.(nodeId) ?? []);
   }
 
   *#all(ranges: Iterable<RangeView>): Generator<CopiedRange> {

@@ -2,6 +2,7 @@
  * The nodes that cannot serve a keyspace, for the cluster's list of problems.
  */
 
+import { keyspaceProfile } from "../../machine/root/state.ts";
 import type { ViewSource } from "../view.ts";
 
 export interface NodeTrouble {
@@ -15,17 +16,25 @@ export interface NodeTrouble {
   readonly sinceMs: number;
 }
 
+/** A node that has its share gets no trial, and is no longer listed once one is so long overdue. */
+const OVERDUE_MS = 10_000;
+
 /** Only the shard's leader knows of any. */
-export function nodeTroubles({ nowMs, readiness, shard }: ViewSource): NodeTrouble[] {
-  return [...(readiness?.reports ?? [])].flatMap(([nodeId, report]) => {
-    if (shard.sessions.get(nodeId)?.incarnation !== report.owner.incarnation) return [];
-    const facts = {
-      nodeId,
-      why: report.unready[0]?.why ?? "",
-      sinceMs: nowMs - report.unreadyAtMs,
-    };
-    return report.keyspaces.flatMap(({ keyspace, unready }) =>
-      unready > 0 ? [{ ...facts, keyspace, ranges: unready }] : [],
-    );
-  });
+export function nodeTroubles({ nowMs, readiness, root, shard }: ViewSource): NodeTrouble[] {
+  return [...(readiness?.processes ?? [])].flatMap(([nodeId, { conditions }]) =>
+    [...conditions].flatMap(([keyspaceId, { failing, sickness, unnamedCount }]) => {
+      const keyspace = shard.keyspaces.get(keyspaceId)?.terms.name;
+      const ranges = failing.size + unnamedCount;
+      const known = sickness?.why === "" ? undefined : sickness;
+      const awaitsTrial =
+        known !== undefined &&
+        keyspaceProfile(root, keyspaceId).policy.placement === "auto" &&
+        (known.trial !== undefined || nowMs < known.trialAtMs + OVERDUE_MS);
+      if (keyspace === undefined || (ranges === 0 && !awaitsTrial)) return [];
+      const [first] = failing.values();
+      const { sinceMs = nowMs, why = "it has too many unready ranges to name" } =
+        known ?? first ?? {};
+      return [{ nodeId, keyspace, ranges, why, sinceMs: Math.round(nowMs - sinceMs) }];
+    }),
+  );
 }

@@ -18,6 +18,7 @@ import { blockedKeyspaces } from "../../machine/shard/restore/gate.ts";
 import type { Logger } from "../../replica/ports.ts";
 import type { ClusterGroups, ShardGroup } from "../services/common/cluster-groups.ts";
 import { loadsOf } from "../services/load/shard-loads.ts";
+import { HandOvers } from "./hand-overs.ts";
 import { LoadDuties } from "./load-duties.ts";
 import { nextRegistrySync } from "./registry-sync.ts";
 import { RootContact } from "./root-contact.ts";
@@ -30,20 +31,21 @@ const IDLE_MS = 250;
 const STEP_TIMEOUT_MS = 2_000;
 
 export class PlacementController {
-  /** Ranges that this server's plans have granted or begun to hand over, by reason. */
-  readonly moveCounts: Record<string, number> = {};
   readonly #groups: ClusterGroups;
   readonly #shard: ShardGroup;
-  readonly #logger: Logger;
+  readonly #handOvers: HandOvers;
   readonly #contact: RootContact;
   readonly #copies: CopyDuties;
   readonly #advisor: LoadAdvisor;
   readonly #byLoad: LoadDuties;
   readonly #observations = new Observations();
   readonly #cursors = new Map<number, Bytes>();
-  readonly #readiness = new Readiness();
+  readonly #readiness = new Readiness((hasAnswers) => this.#onReport(hasAnswers));
   #isBusy = false;
   #awaitsSlots = false;
+  #awaitsReview = false;
+  /** The events up to this revision have been observed. */
+  #observedRevision = 0;
   #round = 0;
   #dueAtMs = 0;
   /** The last change of a range and the root's revision, as of the last round. */
@@ -52,7 +54,9 @@ export class PlacementController {
   constructor(groups: ClusterGroups, shard: ShardGroup, logger: Logger) {
     this.#groups = groups;
     this.#shard = shard;
-    this.#logger = logger;
+    this.#handOvers = new HandOvers(this.#readiness, logger, (command, reason) =>
+      this.#submit(command, reason),
+    );
     this.#contact = new RootContact(groups, shard, logger);
     this.#copies = new CopyDuties(logger, (command) => this.#submit(command));
     this.#advisor = new LoadAdvisor(loadReader(() => loadsOf(groups, shard)));
@@ -70,12 +74,18 @@ export class PlacementController {
       access.replica.core.leaderTimeMs ?? state.timeMs + observations.ageMs(state.revision, nowMs);
     const root = this.#groups.rootState;
     const advisor = this.#advisor;
-    const soft = {
-      observations,
-      advisor,
-      readiness: access.isLeader ? this.#readiness : undefined,
+    const source = { root, shard: state, observations, nowMs, logTimeMs, advisor };
+    const { isLeaderReady, term } = access.replica.core;
+    this.#readiness.noteTerm(source, isLeaderReady ? term : undefined);
+    return {
+      ...source,
+      cursors: new Map(),
+      readiness: isLeaderReady ? this.#readiness : undefined,
     };
-    return { root, shard: state, nowMs, logTimeMs, cursors: new Map(), ...soft };
+  }
+
+  get moveCounts(): Readonly<Record<string, number>> {
+    return this.#handOvers.moveCounts;
   }
 
   tick(): void {
@@ -86,10 +96,7 @@ export class PlacementController {
     if (this.#isBusy || (seen === this.#seen && nowMs < this.#dueAtMs)) return;
     this.#seen = seen;
     this.#dueAtMs = nowMs + IDLE_MS;
-    const sessions = new Map<string, Revision>();
-    for (const one of state.sessions.values()) sessions.set(one.nodeId, one.openedRevision);
-    this.#observations.noteSessions(sessions, nowMs);
-    this.#copies.observe(this.source());
+    this.#observe(this.source());
     if (!this.#contact.check(nowMs)) return;
     const steps = this.#nextSteps();
     if (steps.length === 0) return this.#awaitSlots();
@@ -101,6 +108,36 @@ export class PlacementController {
       const hasChanged = history.looksAfter(revision) >= TUNING.grantsMax;
       if (hasChanged) this.tick();
       else this.#awaitSlots();
+    });
+  }
+
+  #observe(source: ViewSource): void {
+    const { history, state } = this.#shard;
+    const sessions = new Map<string, Revision>();
+    for (const one of state.sessions.values()) sessions.set(one.nodeId, one.openedRevision);
+    this.#observations.noteSessions(sessions, source.nowMs);
+    const seenRevision = Math.max(history.floor, this.#observedRevision) as Revision;
+    this.#observedRevision = history.revision;
+    for (const { events } of history.after(seenRevision)) {
+      for (const event of events) {
+        this.#readiness.noteEvent(source, event);
+        this.#observations.crashes.noteEvent(event, source.nowMs);
+      }
+    }
+    this.#observations.crashes.observe(source.root, state, source.nowMs);
+    this.#copies.observe(source);
+    this.#readiness.observe(source);
+    this.#handOvers.review(source);
+  }
+
+  /** A range that is ready for its hand-over is closed, so its grant does not wait for a plan. */
+  #onReport(hasAnswers: boolean): void {
+    this.#dueAtMs = 0;
+    if (!hasAnswers || this.#awaitsReview) return;
+    this.#awaitsReview = true;
+    this.#groups.timers.afterReading(() => {
+      this.#awaitsReview = false;
+      this.#handOvers.review(this.source());
     });
   }
 
@@ -133,12 +170,13 @@ export class PlacementController {
     const blocked = blockedKeyspaces(source.shard, source.logTimeMs);
     const view = isAutomatic ? clusterView(source) : undefined;
     const keyspaces = view?.keyspaces.filter(({ name }) => !blocked.has(name)) ?? [];
-    const byLoad = view ? this.#byLoad.plan(source, { ...view, keyspaces }) : [];
+    const byLoad = view && this.#byLoad.plan(source, { ...view, keyspaces });
     const mayGo = ({ range }: Move): boolean =>
       range.ownerId !== undefined || !this.#advisor.parking.isParked(range.rangeId);
     const planned = [
       ...(view ? plan({ ...view, keyspaces }, this.#round++).filter(mayGo) : []),
       ...copies.grants.filter(({ keyspace }) => !blocked.has(keyspace)),
+      ...(byLoad?.grants ?? []),
     ];
     const moves = paced(source.shard, planned);
     if (moves.length < planned.length) {
@@ -149,34 +187,7 @@ export class PlacementController {
     }
     // A large keyspace is searched for unowned ranges over several ticks.
     if ([...this.#cursors].some(([id, key]) => before.get(id) !== key)) this.#dueAtMs = 0;
-    const batches = new Map<string, Move[]>();
-    for (const move of moves) {
-      const name = `${move.reason} ${move.keyspace}`;
-      const batch = batches.get(name) ?? [];
-      batch.push(move);
-      batches.set(name, batch);
-    }
-    const grants = [...batches.values()].map((batch) => this.#carryOut(batch));
-    return [...grants, ...copies.steps, ...byLoad];
-  }
-
-  /** Moves of one keyspace with one reason. If any is outdated none is made, and a plan follows. */
-  async #carryOut(moves: readonly Move[]): Promise<void> {
-    const { keyspace, range, reason } = moves[0] as Move;
-    const items = moves.map(({ range: { rangeId, epoch, descriptorRevision }, to }) => ({
-      rangeId,
-      expectedEpoch: epoch,
-      expectedDescriptorRevision: descriptorRevision,
-      nodeId: to.nodeId,
-      incarnation: to.incarnation,
-    }));
-    const handOver = range.ownerId !== undefined;
-    if (!(await this.#submit({ kind: "grant", items, onlyUnowned: !handOver, handOver }, reason)))
-      return;
-    this.moveCounts[reason] = (this.moveCounts[reason] ?? 0) + moves.length;
-    const from = listed(moves.map((move) => move.range.ownerId ?? move.range.holder?.nodeId));
-    const to = listed(moves.map((move) => move.to.nodeId));
-    this.#logger.info("rangesPlaced", { reason, keyspace, ranges: moves.length, from, to });
+    return [...this.#handOvers.start(source, moves), ...copies.steps, ...(byLoad?.steps ?? [])];
   }
 
   /** Whether it was carried out. */
@@ -195,8 +206,4 @@ function paced(shard: ShardState, moves: readonly Move[]): readonly Move[] {
     counts.set(nodeId, count + 1);
     return session === undefined || count < roomOf(shard, session);
   });
-}
-
-function listed(nodeIds: readonly (string | undefined)[]): string {
-  return [...new Set(nodeIds)].filter((id) => id !== undefined).join();
 }

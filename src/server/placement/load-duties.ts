@@ -6,8 +6,8 @@
 import type { LoadAdvisor } from "../../balancer/by-load/advisor.ts";
 import type { Step } from "../../balancer/by-load/types.ts";
 import { isMassLoss } from "../../balancer/rules.ts";
-import type { ClusterView, KeyspaceView } from "../../balancer/types.ts";
-import { automaticKeyspaces, type ViewSource } from "../../balancer/view.ts";
+import type { ClusterView, Move } from "../../balancer/types.ts";
+import { automaticKeyspaces, rangeView, type ViewSource } from "../../balancer/view.ts";
 import { defined } from "../../base/assert.ts";
 import { type Bytes, bytesEqual } from "../../base/bytes.ts";
 import type { Keyspace } from "../../machine/shard/state.ts";
@@ -40,8 +40,13 @@ export class LoadDuties {
     this.#submit = submit;
   }
 
-  plan(source: ViewSource, cluster: ClusterView): readonly Promise<unknown>[] {
-    if (source.nowMs < this.#dueAtMs) return [];
+  /** Submits its own commands, and leaves the hand-overs to the caller. */
+  plan(
+    source: ViewSource,
+    cluster: ClusterView,
+  ): { grants: readonly Move[]; steps: readonly Promise<unknown>[] } {
+    const grants: Move[] = [];
+    if (source.nowMs < this.#dueAtMs) return { grants, steps: [] };
     this.#dueAtMs = source.nowMs + PLAN_EVERY_MS;
     const views = new Map(cluster.keyspaces.map((view) => [view.name, view]));
     const keyspaces = automaticKeyspaces(source.root, source.shard).filter(
@@ -49,14 +54,17 @@ export class LoadDuties {
     );
     this.#advisor.observe(source, cluster, keyspaces);
     this.#splits = this.#splits.filter(({ untilMs }) => source.nowMs < untilMs);
-    if (isMassLoss(cluster)) return [];
-    return keyspaces.flatMap((keyspace) => {
+    if (isMassLoss(cluster)) return { grants, steps: [] };
+    const submitted = keyspaces.flatMap((keyspace) => {
       const view = defined(views.get(keyspace.terms.name), "it was chosen by its view");
       if (view.heldBy !== undefined) return [];
       const { steps } = this.#advisor.plan(source, cluster, keyspace, view);
       const rest = this.#nextSplits(keyspace).map(this.#submit);
-      const started = steps.map(async (step) => {
-        if (!(await this.#submit(commandOf(source, cluster, view, step)))) return;
+      const handOvers = steps.map((step) => handOverOf(source, cluster, keyspace, step));
+      grants.push(...handOvers.filter((move) => move !== undefined));
+      const others = steps.filter((_, at) => handOvers[at] === undefined);
+      const started = others.map(async (step) => {
+        if (!(await this.#submit(commandOf(source, step)))) return;
         if (step.kind === "split") {
           const untilMs = source.nowMs + SPLIT_WITHIN_MS;
           this.#splits = [...this.#splits, { keyspace: view.name, keys: step.keys, untilMs }];
@@ -68,6 +76,7 @@ export class LoadDuties {
       });
       return [...rest, ...started];
     });
+    return { grants, steps: submitted };
   }
 
   /** For each range that still contains pending keys, a split at the middle one. */
@@ -91,12 +100,27 @@ export class LoadDuties {
   }
 }
 
-function commandOf(
-  { shard }: ViewSource,
+/** undefined: the step is a split, a merge or a move that copies data. */
+function handOverOf(
+  source: ViewSource,
   { nodes }: ClusterView,
-  { hasLocalData }: KeyspaceView,
+  keyspace: Keyspace,
   step: Step,
-): ShardCommand {
+): Move | undefined {
+  if (step.kind !== "move") return undefined;
+  const slot = defined(source.shard.rangesById.get(step.range.rangeId), "it was just read");
+  const hasCopy = slot.status.replicas.some(({ nodeId }) => nodeId === step.toNodeId);
+  if (keyspace.terms.dataKind === "local" && !hasCopy) return undefined;
+  const to = defined(nodes.get(step.toNodeId), "it is eligible");
+  return {
+    reason: "load",
+    keyspace: keyspace.terms.name,
+    range: rangeView(source, keyspace, slot),
+    to,
+  };
+}
+
+function commandOf({ shard }: ViewSource, step: Step): ShardCommand {
   const recordOf = (id: string) => defined(shard.rangesById.get(id), "it was just read").record;
   const expected = (rangeId: string) => {
     const { descriptorRevision, epoch } = recordOf(rangeId);
@@ -110,16 +134,10 @@ function commandOf(
   if (step.kind === "merge") {
     return { kind: "mergeRanges", left: range, right: expected(step.right.rangeId), atOnce: false };
   }
-  const { incarnation, nodeId } = defined(nodes.get(step.toNodeId), "it is eligible");
-  const hasCopy = recordOf(range.rangeId).replicas.some((one) => one.nodeId === nodeId);
-  if (!hasLocalData || hasCopy) {
-    const items = [{ ...range, nodeId, incarnation }];
-    return { kind: "grant", items, onlyUnowned: false, handOver: true };
-  }
   return {
     kind: "startMove",
     ...range,
-    toNodeId: nodeId,
+    toNodeId: step.toNodeId,
     fromNodeId: step.range.nodeId,
     addsCopy: false,
     cause: "balance",

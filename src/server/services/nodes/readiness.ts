@@ -3,12 +3,16 @@
  * leader, and its header names the leader.
  */
 
+import { isOptional } from "../../../balancer/readiness/asks.ts";
 import { reportEveryMs } from "../../../balancer/readiness/types.ts";
 import { ok, type Result } from "../../../base/result.ts";
 import type * as api from "../../../wire/api.ts";
+import { ITEMS_MAX, UNREADY_RANGES_MAX } from "../../../wire/limits.ts";
 import { headerOf, shardOf } from "../common/cluster-groups.ts";
 import type { Serving } from "../common/serving.ts";
 import { sourceOf } from "../moves/reading.ts";
+
+const BUSY_REPORT_MS = 100;
 
 export async function reportReadiness(
   groups: Serving,
@@ -17,11 +21,23 @@ export async function reportReadiness(
   const found = shardOf(groups, report.group);
   if (!found.ok) return found;
   const source = sourceOf(groups, report.group);
-  source.readiness?.take(source, report);
-  return ok({
+  const { nowMs, readiness, shard } = source;
+  const { incarnation, nodeId } = report.owner;
+  const answer = {
     header: headerOf(groups, report.group),
-    isLeader: source.readiness !== undefined,
-    nextReportMs: reportEveryMs(source.shard.sessions.size),
+    isLeader: readiness !== undefined,
+    nextReportMs: reportEveryMs(shard.sessions.size),
     asks: [],
+  };
+  if (!readiness || shard.sessions.get(nodeId)?.incarnation !== incarnation) return ok(answer);
+  readiness.take(source, report, report.unready.length === UNREADY_RANGES_MAX);
+  const { asks, isBusy } = readiness.asks.listFor(nodeId, nowMs);
+  return ok({
+    ...answer,
+    nextReportMs: isBusy ? BUSY_REPORT_MS : answer.nextReportMs,
+    asks: asks.slice(0, ITEMS_MAX).map((ask) => {
+      const { askId, epoch, rangeId } = ask;
+      return { askId, rangeId, epoch, isOptional: isOptional(ask) };
+    }),
   });
 }

@@ -1,0 +1,172 @@
+/**
+ * The condition of one node's process in one keyspace (law 39). The node is sick from its first
+ * failure. It is well again when the failed ranges recover where they are, or, once they have been
+ * taken away, when it has served a new range for a while.
+ */
+
+import { Pace } from "./pace.ts";
+import { type Counts, type Fitness, READINESS_TUNING as TUNING, type Unready } from "./types.ts";
+
+export interface Failing extends Unready {
+  readonly sinceMs: number;
+  readonly isTrial: boolean;
+  /** The node has had ready ranges for as long as this one has failed. */
+  readonly isAmongReady: boolean;
+}
+
+interface Sickness {
+  readonly sinceMs: number;
+  /** "": nothing is known to have failed, and the node is only under suspicion. */
+  why: string;
+  /** Infinity while the node has failing ranges. */
+  trialAtMs: number;
+  trial?: { readonly startMs: number; readyAtMs?: number | undefined } | undefined;
+}
+
+export class Condition {
+  /** By range id. */
+  readonly failing: Map<string, Failing> = new Map();
+  /** Unready ranges that the last report had no room to name. */
+  unnamedCount = 0;
+  readyCount = 0;
+  sickness: Sickness | undefined;
+  readonly #pace = new Pace();
+  #heldCount = 0;
+  #preparingCount = 0;
+  #delayMs = 0;
+  #failedAtMs = -Infinity;
+  #steadyAtMs = -Infinity;
+
+  /** `incomingCount` ranges are on their way to the node. Only a node that reports is paced. */
+  fitness(incomingCount: number, isPaced: boolean, nowMs: number): Omit<Fitness, "reportAgeMs"> {
+    const { readyCount, sickness } = this;
+    const slow = [...this.failing.values()].find(({ isSlow }) => isSlow);
+    const facts = { room: 0, isServing: readyCount > 0, why: sickness?.why || (slow?.why ?? "") };
+    if (sickness !== undefined && nowMs < sickness.trialAtMs) {
+      const trialInMs = sickness.trialAtMs === Infinity ? undefined : sickness.trialAtMs - nowMs;
+      return { ...facts, state: "sick", trialInMs };
+    }
+    if (slow !== undefined || this.unnamedCount > 0) return { ...facts, state: "slow" };
+    if (sickness !== undefined) {
+      return { ...facts, state: "onTrial", room: sickness.trial ? 0 : 1 - incomingCount };
+    }
+    if (nowMs < this.#steadyAtMs) return { ...facts, state: "recovering" };
+    const room = this.#pace.window(readyCount) - this.#pace.backlog - incomingCount;
+    return { ...facts, state: "ready", room: isPaced ? room : Infinity };
+  }
+
+  /** How long the ranges that the node had before its first report took to prepare is not known. */
+  restartPace(): void {
+    this.#pace.restart();
+  }
+
+  /** Makes the node pass a trial, although nothing is known against it. */
+  suspect(nowMs: number): void {
+    this.sickness ??= { sinceMs: nowMs, why: "", trialAtMs: nowMs };
+  }
+
+  noteHeld(heldCount: number, isPaced: boolean, nowMs: number): void {
+    const arrivedCount = heldCount - this.#heldCount;
+    this.#heldCount = heldCount;
+    if (isPaced) this.#pace.noteArrivals(arrivedCount, nowMs);
+    const { sickness } = this;
+    if (sickness === undefined || sickness.trialAtMs === Infinity) return;
+    if (arrivedCount > 0) sickness.trial ??= { startMs: nowMs };
+    if (heldCount === 0) sickness.trial = undefined;
+  }
+
+  noteReport(
+    counts: Omit<Counts, "keyspace">,
+    unready: readonly Unready[],
+    isCutShort: boolean,
+    nowMs: number,
+  ): void {
+    const hadFailures = this.#failures().length > 0;
+    const earlier = new Map(this.failing);
+    const isTrial = this.sickness?.trial !== undefined;
+    // A range that the last report could not name may have been failing all along.
+    const newSinceMs = this.unnamedCount > 0 ? (this.sickness?.sinceMs ?? nowMs) : nowMs;
+    this.failing.clear();
+    for (const one of unready) {
+      const known = earlier.get(one.rangeId);
+      const sinceMs = known?.isSlow === one.isSlow ? known.sinceMs : newSinceMs;
+      const isAmongReady = counts.ready > 0 && known?.isAmongReady !== false;
+      this.failing.set(one.rangeId, {
+        ...one,
+        sinceMs,
+        isAmongReady,
+        isTrial: known?.isTrial ?? isTrial,
+      });
+    }
+    this.unnamedCount = isCutShort ? Math.max(0, counts.unready - unready.length) : 0;
+    this.readyCount = counts.ready;
+    this.#preparingCount = counts.preparing;
+    const backlog = Math.max(counts.preparing, this.#heldCount - counts.ready - counts.unready);
+    this.#pace.noteBacklog(backlog, nowMs);
+    // Ranges that were ready and are preparing again have workers that are beginning to fail.
+    if (counts.preparing - this.#pace.backlog > counts.ready) {
+      this.#steadyAtMs = Math.max(this.#steadyAtMs, nowMs + TUNING.spreadMs);
+    }
+    this.#judge(hadFailures, nowMs);
+  }
+
+  #judge(hadFailures: boolean, nowMs: number): void {
+    const failures = this.#failures();
+    const [first] = failures;
+    if (first === undefined) {
+      if (!hadFailures) return;
+      this.sickness = undefined;
+      this.#steadyAtMs = nowMs + TUNING.recoveryMs;
+      return;
+    }
+    const areOld = failures.every(({ sinceMs }) => nowMs - sinceMs >= TUNING.toleratedMs);
+    if (areOld && failures.length + this.unnamedCount <= this.readyCount) this.sickness = undefined;
+    else this.#fallSick(first.why, nowMs);
+  }
+
+  /** A failing range has gone to another node. */
+  noteTaken(rangeId: string, nowMs: number): void {
+    const wasFailure = this.failing.get(rangeId)?.isSlow === false;
+    this.failing.delete(rangeId);
+    if (!wasFailure || this.#failures().length > 0) return;
+    this.#planTrial(nowMs - (this.sickness?.trial?.startMs ?? nowMs), nowMs);
+  }
+
+  /** A node that makes no reports has let a lease run out, and has gone on renewing its session. */
+  noteLapse(heldCount: number, leaseMs: number, nowMs: number): void {
+    this.#heldCount = heldCount;
+    this.#fallSick("it let leases expire while it renewed its session", nowMs);
+    this.#planTrial(leaseMs, nowMs);
+  }
+
+  /** Ends a trial that has gone well. A failure can take `unseenMs` to show. */
+  reviewTrial(unseenMs: number, nowMs: number): void {
+    const trial = this.sickness?.trial;
+    if (trial === undefined) return;
+    const isReady = this.failing.size + this.#pace.backlog + this.#preparingCount === 0;
+    trial.readyAtMs = isReady ? (trial.readyAtMs ?? nowMs) : undefined;
+    if (nowMs - (trial.readyAtMs ?? nowMs) >= unseenMs + TUNING.provenMs) this.sickness = undefined;
+  }
+
+  #failures(): readonly Failing[] {
+    return [...this.failing.values()].filter(({ isSlow }) => !isSlow);
+  }
+
+  #fallSick(why: string, nowMs: number): void {
+    const { sinceMs = nowMs, trial } = this.sickness ?? {};
+    this.sickness = { sinceMs, why: why || "no cause was given", trialAtMs: Infinity, trial };
+    this.#pace.restart();
+  }
+
+  #planTrial(costMs: number, nowMs: number): void {
+    if (this.sickness === undefined) return;
+    const agoMs = nowMs - this.#failedAtMs;
+    // Ranges that leave in several batches are one failure, and do not double the delay.
+    if (agoMs > TUNING.memoryMs) this.#delayMs = TUNING.trialMs;
+    else if (agoMs >= this.#delayMs) this.#delayMs = Math.min(TUNING.trialMsMax, 2 * this.#delayMs);
+    this.#failedAtMs = nowMs;
+    const forCostMs = Math.min(TUNING.memoryMs, TUNING.trialCostFactor * costMs);
+    this.sickness.trialAtMs = nowMs + Math.max(this.#delayMs, forCostMs);
+    this.sickness.trial = undefined;
+  }
+}
