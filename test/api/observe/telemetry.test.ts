@@ -8,13 +8,15 @@ import { activeSpanId, registerSdk } from "./sdk.ts";
 test("handlers that wait for their turn each run in the trace of their own caller", async () => {
   const { node, world } = await World.withNode();
   const traceId = () => trace.getActiveSpan()?.spanContext().traceId;
-  node.http(() => world.pass(1).then(() => ({ body: traceId() })), { serial: true });
+  node.http(() => world.pass(1).then(() => ({ body: activeSpanId() })), { serial: true });
   const kv = await world.cadastre.routes("kv");
   await kv.fetch("apple");
   const sdk = registerSdk();
   const call = (at: number) =>
     trace.getTracer("test").startActiveSpan("caller", async () => {
-      expect(await (await kv.fetch(`key-${at % 50}`)).text()).toBe(traceId());
+      const inside = await (await kv.fetch(`key-${at % 50}`)).text();
+      const served = sdk.spans("cadastre.serve").map((span) => span.spanContext());
+      expect(served.find(({ spanId }) => spanId === inside)?.traceId).toBe(traceId());
     });
   await Promise.all(Array.from({ length: 200 }, (_, at) => call(at)));
   expect(await sdk.points("cadastre.client.request.duration")).toEqual({ kv: 200 });

@@ -138,7 +138,7 @@ test("a trace crosses HTTP and gRPC, and the handler runs inside the node's span
   const inside = [
     await (await webRoutes.fetch("k")).text(),
     await rpcRoutes.grpc<string>("k", ({ deadline, metadata }, done) =>
-      stub.makeUnaryRequest(path, encode, String, "", metadata, { deadline }, done),
+      stub.makeUnaryRequest(path, encode, String, "hi", metadata, { deadline }, done),
     ),
   ];
   const served = sdk.spans("cadastre.serve");
