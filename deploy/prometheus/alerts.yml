@@ -64,7 +64,9 @@ groups:
   - name: cadastre-ownership
     rules:
       - alert: CadastreRangesUnowned
-        expr: min by (job, keyspace) (cadastre_unowned_ranges{placement="auto"}) > 0
+        expr: >-
+          max by (job, keyspace)
+          (label_replace(cadastre_problems{kind="rangesUnowned"}, "keyspace", "$1", "subject", "(.*)"))
         for: 2m
         labels: {severity: critical}
         annotations:
@@ -124,3 +126,86 @@ groups:
         annotations:
           summary: "A storage node remembers epochs above the restored generation, so nothing is granted."
           runbook: docs/runbook.md#cadastrerestoreblocked
+  # Every server lists the problems of the whole cluster, so these rules take the maximum.
+  - name: cadastre-problems
+    rules:
+      - alert: CadastreServerImpaired
+        # A server that is cut off blames all the others.
+        expr: >-
+          max by (job, subject) (cadastre_problems{kind=~"serverDown|serverBehind"}
+          unless on (job, instance) cadastre_problems{kind="noQuorum"})
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Server {{ $labels.subject }} is out of service or far behind."
+          runbook: docs/runbook.md#cadastreserverimpaired
+      - alert: CadastreShardSilent
+        expr: max by (job, subject) (cadastre_problems{kind="shardSilent"})
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Shard {{ $labels.subject }} does not answer."
+          runbook: docs/runbook.md#cadastreshardsilent
+      - alert: CadastreNodeSilent
+        expr: max by (job, subject) (cadastre_problems{kind="nodeSilent"})
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "Storage node {{ $labels.subject }} has stopped renewing its leases."
+          runbook: docs/runbook.md#cadastrenodesilent
+      - alert: CadastreNodeDown
+        expr: max by (job, subject) (cadastre_problems{kind="nodeDown"})
+        for: 10m
+        labels: {severity: info}
+        annotations:
+          summary: "Storage node {{ $labels.subject }} is down."
+          runbook: docs/runbook.md#cadastrenodedown
+      - alert: CadastreNodeUnready
+        expr: max by (job, subject) (cadastre_problems{kind="nodeUnready"})
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "Storage node {{ $labels.subject }} cannot serve its ranges."
+          runbook: docs/runbook.md#cadastrenodeunready
+      - alert: CadastreNodeUnreachable
+        expr: max by (job, subject) (cadastre_problems{kind="nodeUnreachable"})
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Clients cannot reach storage node {{ $labels.subject }}."
+          runbook: docs/runbook.md#cadastrenodeunreachable
+      - alert: CadastreStoreFails
+        expr: max by (job, subject) (cadastre_problems{kind="storeFails"})
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The store of {{ $labels.subject }} fails."
+          runbook: docs/runbook.md#cadastrestorefails
+      - alert: CadastreCopiesMissing
+        expr: max by (job, subject) (cadastre_problems{kind="copiesMissing"})
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} copies of {{ $labels.subject }} are missing."
+          runbook: docs/runbook.md#cadastrecopiesmissing
+      - alert: CadastreWritesRefused
+        expr: max by (job, subject) (cadastre_problems{kind="writesRefused"})
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} ranges of {{ $labels.subject }} refuse writes."
+          runbook: docs/runbook.md#cadastrewritesrefused
+      - alert: CadastreMoveStuck
+        expr: max by (job, subject) (cadastre_problems{kind="moveStuck"})
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Moves in {{ $labels.subject }} are stuck."
+          runbook: docs/runbook.md#cadastremovestuck
+      - alert: CadastreRestoreWaits
+        expr: max by (job, subject) (cadastre_problems{kind="restoreWaits"})
+        for: 15m
+        labels: {severity: critical}
+        annotations:
+          summary: "Grants still wait after a restore ({{ $labels.subject }})."
+          runbook: docs/runbook.md#cadastrerestorewaits

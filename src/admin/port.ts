@@ -8,6 +8,16 @@ export interface AdminPort {
   status(): AdminStatus;
 }
 
+export interface VerdictMetrics {
+  readonly verdict: string;
+  readonly problems: readonly {
+    readonly kind: string;
+    readonly severity: string;
+    readonly subject: string;
+    readonly count: number;
+  }[];
+}
+
 /** What /livez and /readyz are judged by (checks.ts). */
 export interface HealthFacts {
   /** Set once, when the process is about to end because of it. */
@@ -35,6 +45,7 @@ export interface GroupHealth {
 
 /** Counters count from the start of the process. */
 export interface MetricsSnapshot {
+  readonly verdict?: VerdictMetrics | undefined;
   readonly groups: readonly GroupMetrics[];
   /** Watch streams that are open on this server. */
   readonly watches: number;

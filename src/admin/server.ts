@@ -1,5 +1,5 @@
-// The HTTP surface of a server: liveness, readiness, metrics and status, all about this process
-// alone and answered from memory. Errors are JSON, with the reasons and statuses of wire/errors.
+// The HTTP surface of a server: liveness, readiness, metrics and status, all answered from memory but
+// for the verdict in the metrics. Errors are JSON, with the reasons and statuses of wire/errors.
 import type { IncomingMessage, RequestListener, Server, ServerResponse } from "node:http";
 import fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest } from "fastify";
 import { collectDefaultMetrics, Registry } from "prom-client";
@@ -9,13 +9,16 @@ import { livenessChecks, readinessChecks, type HealthCheck } from "./checks.ts";
 import { addConsoleRoutes, CONSOLE_ROUTES } from "./console.ts";
 import { listenErrorOf } from "./listen-error.ts";
 import { metricsText } from "./metrics.ts";
-import type { AdminPort } from "./port.ts";
+import type { AdminPort, VerdictMetrics } from "./port.ts";
 import { statusToJson } from "./status-json.ts";
+import { promptVerdict } from "./verdict-metrics.ts";
 
 export interface AdminServerOptions {
   /** Port 0 takes a free one. */
   readonly listen: { readonly host: string; readonly port: number };
   readonly port: AdminPort;
+  /** Asks for the cluster's verdict. It gives undefined while this server is no active member. */
+  readonly verdict?: () => Promise<VerdictMetrics | undefined>;
   /** Absent: plain HTTP, open to everybody. */
   readonly guard?: HttpGuard | undefined;
   /** The JSON API, by path. */
@@ -49,6 +52,8 @@ export const ROUTE_ROLES: Readonly<Record<string, RouteRole>> = {
 export interface Surface {
   liveness(): readonly HealthCheck[];
   readiness(): readonly HealthCheck[];
+  /** Runs before each call of `metricsText`. */
+  refresh?(): Promise<void>;
   /** Its own series; those of every process are added. */
   metricsText(): string;
   statusJson(): unknown;
@@ -72,10 +77,15 @@ const REQUEST_TIMEOUT_MS = 10_000;
 
 /** Resolves when it listens; rejects with a ListenError. */
 export function startAdminServer({ port, ...options }: AdminServerOptions): Promise<AdminServer> {
+  const readVerdict = options.verdict && promptVerdict(options.verdict);
+  let verdict: VerdictMetrics | undefined;
   const surface: Surface = {
     liveness: () => livenessChecks(port.health()),
     readiness: () => readinessChecks(port.health()),
-    metricsText: () => metricsText(port.metrics()),
+    refresh: async () => {
+      verdict = await readVerdict?.();
+    },
+    metricsText: () => metricsText({ ...port.metrics(), verdict }),
     statusJson: () => statusToJson(port.status()),
   };
   return serveSurface(surface, { ...options, setting: "listen.http" });
@@ -194,6 +204,7 @@ function addMetricsRoute(
   const series = new Registry();
   collectDefaultMetrics({ register: series });
   app.get("/metrics", async (_request, reply) => {
+    await surface.refresh?.();
     const text = `${await series.metrics()}\n${surface.metricsText()}${guard?.metricsText() ?? ""}`;
     return reply.type(series.contentType).send(text);
   });

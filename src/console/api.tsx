@@ -32,6 +32,21 @@ export function queryText(query: Query): string {
   return parameters.toString();
 }
 
+/**
+ * A browser opens six connections to a server. Reads that wait for a silent shard may take only
+ * four of them, so that the verdict still arrives and says what is wrong.
+ */
+const lanes = { freeCount: 4, waiting: [] as (() => void)[] };
+
+async function readInTurn<T>(url: string): Promise<Polled<T>> {
+  if (/\/get(Verdict|Status)\?/.test(url)) return await read(url);
+  if (--lanes.freeCount < 0) await new Promise<void>((resolve) => void lanes.waiting.push(resolve));
+  const answer = await read<T>(url);
+  lanes.freeCount++;
+  lanes.waiting.shift()?.();
+  return answer;
+}
+
 async function read<T>(url: string): Promise<Polled<T>> {
   const token = sessionStorage.getItem(TOKEN_ITEM) ?? "";
   const headers = token === "" ? {} : { authorization: `Bearer ${token}` };
@@ -45,8 +60,10 @@ async function read<T>(url: string): Promise<Polled<T>> {
       ? JSON.parse(text, (_name, part: unknown) => part ?? undefined)
       : text;
     return { value: value as T };
-  } catch {
-    return { problem: { reason: "UNREACHABLE", message: "This server does not answer." } };
+  } catch (error) {
+    const isLate = error instanceof DOMException && error.name === "TimeoutError";
+    const message = isLate ? "The cluster gave no answer in time." : "This server does not answer.";
+    return { problem: { reason: "UNREACHABLE", message } };
   }
 }
 
@@ -78,7 +95,7 @@ export function usePolledAll<T>(
     let last: T[] | undefined;
     const poll = async (): Promise<void> => {
       if (last === undefined || !document.hidden) {
-        const answers = await Promise.all(urls.map(read<T>));
+        const answers = await Promise.all(urls.map(readInTurn<T>));
         const problem = answers.find((answer) => answer.problem !== undefined)?.problem;
         const value = problem === undefined ? answers.map((one) => one.value as T) : undefined;
         if (!isCurrent) return;

@@ -1,18 +1,35 @@
 // The pages of moves, and of servers and their Raft groups.
 // Reachability is that seen by the server which serves the page.
 import type { VNode } from "preact";
+import { type Polled, type Query, usePolledAll } from "./api.tsx";
 import {
   Command,
   Failure,
   NodeLink,
   RangeLink,
   seconds,
+  shardsOf,
   spansOf,
   spanText,
   Table,
 } from "./parts.tsx";
-import type { Cluster, Keyspace } from "./records.tsx";
-import { spareVoters, useMoves } from "./verdict.tsx";
+import type { Cluster, Health, Keyspace, Move } from "./records.tsx";
+
+interface Moves {
+  readonly moves: readonly Move[];
+  readonly hasMore: boolean;
+}
+
+/** The first page of moves of every shard that has a keyspace. */
+export function useMoves(cluster: Cluster, query: Query = {}): Polled<Moves> {
+  const queries = shardsOf(cluster).map((group) => ({ ...query, group }));
+  const { value: pages, problem } = usePolledAll<Moves>("v1/moves/listMoves", queries);
+  const value = pages && {
+    moves: pages.flatMap(({ moves }) => moves),
+    hasMore: pages.some(({ hasMore }) => hasMore),
+  };
+  return { value, problem };
+}
 
 export function MovesPage({ cluster }: { cluster: Cluster }): VNode {
   const answer = useMoves(cluster);
@@ -46,8 +63,16 @@ export function MovesPage({ cluster }: { cluster: Cluster }): VNode {
   );
 }
 
-export function ServersPage({ cluster: { status, keyspaces } }: { cluster: Cluster }): VNode {
+export function ServersPage({
+  cluster: { health, keyspaces, status },
+}: {
+  cluster: Cluster;
+}): VNode {
   if (status === undefined) return <p class="quiet">Waiting for the server.</p>;
+  const isOut = (id: number): boolean =>
+    health?.problems.some(
+      ({ kind, subject }) => kind === "serverDown" && subject === String(id),
+    ) === true;
   return (
     <>
       <section>
@@ -57,7 +82,7 @@ export function ServersPage({ cluster: { status, keyspaces } }: { cluster: Clust
           empty="This server knows no servers."
           rows={status.servers.map(({ serverId, reachable, grpcAddress, httpAddress }) => [
             `s${serverId}${serverId === status.header.serverId ? " (this one)" : ""}`,
-            reachable ? "reachable" : <span class="failure">unreachable</span>,
+            reachable && !isOut(serverId) ? "reachable" : <span class="failure">unreachable</span>,
             grpcAddress,
             httpAddress,
           ])}
@@ -73,7 +98,7 @@ export function ServersPage({ cluster: { status, keyspaces } }: { cluster: Clust
             group.group === 0 ? "root" : `shard ${group.group}`,
             group.leaderServerId ? `s${group.leaderServerId}` : "none",
             group.membership?.voterServerIds.map((id) => `s${id}`).join(", "),
-            spareVoters(status, group) < 0 ? "no quorum" : spareVoters(status, group),
+            canLose(health, group.group),
             group.term,
             group.revision,
             keyspaces.flatMap((keyspace) => heldBy(group.group, keyspace)).join(", ") || "–",
@@ -82,6 +107,12 @@ export function ServersPage({ cluster: { status, keyspaces } }: { cluster: Clust
       </section>
     </>
   );
+}
+
+function canLose(health: Health | undefined, group: number): number | string {
+  const found = health?.groups.find((one) => one.group === group);
+  if (found === undefined) return "–";
+  return found.aliveReplicas < found.quorum ? "no quorum" : found.aliveReplicas - found.quorum;
 }
 
 function heldBy(shard: number, keyspace: Keyspace): string[] {

@@ -9,11 +9,12 @@ import { MapPage } from "./map-page.tsx";
 import { NodePage } from "./node-pages.tsx";
 import { linkTo } from "./parts.tsx";
 import { RangePage } from "./range-page.tsx";
-import type { Cluster, Keyspace, Status, StorageNode } from "./records.tsx";
+import type { Cluster, Health, Keyspace, Status, StorageNode } from "./records.tsx";
 import { Verdict } from "./verdict.tsx";
 
 const TABS = { map: "Map", moves: "Moves", servers: "Servers" };
 const FIRST_PAGE = { pageSize: "1000" };
+const VERDICT_EVERY_MS = 2_000;
 
 function useFragment(): Query {
   const [fragment, setFragment] = useState(location.hash);
@@ -51,7 +52,7 @@ function Banner({ problem }: { problem: Problem }): VNode {
           <button>Sign in</button>
         </form>
       ) : (
-        <span> What you see may be out of date. Reconnecting…</span>
+        <span> What you see below may be out of date. Reconnecting…</span>
       )}
     </div>
   );
@@ -62,12 +63,14 @@ function Console(): VNode {
   const status = usePolled<Status>("v1/cluster/getStatus");
   const spaces = usePolled<{ keyspaces: Keyspace[] }>("v1/keyspaces/listKeyspaces", FIRST_PAGE);
   const nodes = usePolled<{ nodes: StorageNode[] }>("v1/directory/listNodes", FIRST_PAGE);
+  const health = usePolled<Health>("v1/directory/getVerdict", {}, VERDICT_EVERY_MS);
   const cluster: Cluster = {
+    health: (status.problem ?? health.problem) ? undefined : health.value,
     status: status.value,
     keyspaces: spaces.value?.keyspaces ?? [],
     nodes: nodes.value?.nodes ?? [],
   };
-  const problem = status.problem ?? spaces.problem ?? nodes.problem;
+  const problem = status.problem ?? spaces.problem ?? nodes.problem ?? health.problem;
   const isLoaded = spaces.value !== undefined || query["page"] === "servers";
   return (
     <>
@@ -87,10 +90,14 @@ function Console(): VNode {
           </span>
         )}
       </header>
-      {problem !== undefined && <Banner problem={problem} />}
-      <main class={problem === undefined ? "" : "stale"}>
-        {status.value !== undefined && <Verdict cluster={cluster} />}
-        {isLoaded && <Page cluster={cluster} query={query} />}
+      <main>
+        {status.value !== undefined && (
+          <Verdict cluster={cluster} isStale={problem !== undefined} />
+        )}
+        {problem !== undefined && <Banner problem={problem} />}
+        <div class={problem === undefined ? "" : "stale"}>
+          {isLoaded && <Page cluster={cluster} query={query} />}
+        </div>
       </main>
     </>
   );

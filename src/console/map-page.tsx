@@ -5,6 +5,7 @@ import { useState } from "preact/hooks";
 import { bytesToHex } from "../base/bytes.ts";
 import { textToKey } from "../keys/text.ts";
 import { type Query, usePolled } from "./api.tsx";
+import { RecentEvents } from "./events.tsx";
 import { NodeTable } from "./node-pages.tsx";
 import { Command, count, Failure, linkTo, NodeLink, RangeLink, seconds } from "./parts.tsx";
 import type { Cluster, Descriptor, Keyspace } from "./records.tsx";
@@ -34,6 +35,7 @@ export function MapPage({ cluster, query }: { cluster: Cluster; query: Query }):
             <small>
               {count(keyspace.rangeCount, "range")} · {keyspace.placement.toLowerCase()} placement ·
               lease {seconds(keyspace.leaseDurationMs)}
+              {keyspace.replicas > 1 && <Replicas keyspace={keyspace} />}
             </small>
             {(start ?? end) !== undefined && (
               <a href={linkTo({ page: "map", keyspace: keyspace.name })}>Zoom out</a>
@@ -52,6 +54,24 @@ export function MapPage({ cluster, query }: { cluster: Cluster; query: Query }):
         </p>
       )}
       <NodeTable cluster={cluster} />
+      <RecentEvents cluster={cluster} />
+    </>
+  );
+}
+
+function Replicas({
+  keyspace: { minInSync, missingCopies, replicas },
+}: {
+  keyspace: Keyspace;
+}): VNode {
+  return (
+    <>
+      {` · ${replicas} copies of each range${minInSync > 1 ? `, ${minInSync} needed to write` : ""} · `}
+      {Number(missingCopies) > 0 ? (
+        <span class="failure">{missingCopies} missing</span>
+      ) : (
+        "all in sync"
+      )}
     </>
   );
 }

@@ -2,14 +2,39 @@
 // A node's page shows the map with the other owners dimmed.
 import type { VNode } from "preact";
 import { printableLine } from "../base/printable.ts";
-import { Command, Facts, NodeLink, Table } from "./parts.tsx";
+import { Command, Facts, healthOf, NodeLink, Table, troubleOf } from "./parts.tsx";
 import type { Cluster, StorageNode } from "./records.tsx";
 import { Strip } from "./strip.tsx";
 
 const STRIPS_MAX = 4;
 
-function stateOf({ sessionOpen, draining }: StorageNode): string {
-  return `${sessionOpen ? "up" : "down"}${draining === true ? ", draining" : ""}`;
+function stateOf(cluster: Cluster, { draining, nodeId }: StorageNode): VNode {
+  const state = healthOf(cluster, nodeId)?.state ?? "unknown";
+  return (
+    <>
+      {troubleOf(cluster, nodeId) ?? state}
+      {draining === true && state !== "left" && ", draining"}
+    </>
+  );
+}
+
+function addressesOf({ addresses }: StorageNode): string {
+  return addresses.join(", ") || "none (worker)";
+}
+
+/** One cell for each value, with bars that compare them. */
+function bars(values: readonly (string | undefined)[]): (VNode | string)[] {
+  const most = Math.max(1, ...values.map((value) => Number(value ?? 0)));
+  return values.map((value) =>
+    value === undefined ? (
+      "–"
+    ) : (
+      <span class="node">
+        <progress aria-hidden="true" max={most} value={Number(value)} />{" "}
+        {Number(value).toLocaleString("en")}
+      </span>
+    ),
+  );
 }
 
 function labelsOf({ labels }: StorageNode): string {
@@ -21,20 +46,22 @@ function labelsOf({ labels }: StorageNode): string {
 }
 
 export function NodeTable({ cluster }: { cluster: Cluster }): VNode {
-  const most = Math.max(1, ...cluster.nodes.map((node) => Number(node.rangesOwned)));
+  const healths = cluster.nodes.map(({ nodeId }) => healthOf(cluster, nodeId));
+  const ranges = bars(cluster.nodes.map(({ rangesOwned }) => rangesOwned));
+  const loads = bars(healths.map((health) => health?.requestsPerSecond));
   return (
     <section>
       <h2>Storage nodes</h2>
       <Table
-        head={["Node", "State", "Ranges", "Zone", "Labels"]}
+        head={["Node", "State", "Ranges", "Copies", "Requests/s", "Address", "Zone", "Labels"]}
         empty="No storage node has registered."
-        rows={cluster.nodes.map((node) => [
+        rows={cluster.nodes.map((node, at) => [
           <NodeLink cluster={cluster} nodeId={node.nodeId} />,
-          <span class={node.sessionOpen ? "" : "failure"}>{stateOf(node)}</span>,
-          <>
-            <progress aria-hidden="true" max={most} value={Number(node.rangesOwned)} />{" "}
-            {Number(node.rangesOwned).toLocaleString("en")}
-          </>,
+          stateOf(cluster, node),
+          ranges[at],
+          Number(healths[at]?.copies) || "–",
+          loads[at],
+          addressesOf(node),
           node.zone || "–",
           labelsOf(node),
         ])}
@@ -52,11 +79,11 @@ export function NodePage({ cluster, nodeId }: { cluster: Cluster; nodeId: string
         <h2>Node {printableLine(nodeId)}</h2>
         <Facts
           of={{
-            State: stateOf(node),
+            State: stateOf(cluster, node),
             Ranges: node.rangesOwned,
             Incarnation: node.incarnation,
             Zone: node.zone || "–",
-            Addresses: node.addresses.join(", ") || "–",
+            Addresses: addressesOf(node),
             Labels: labelsOf(node),
           }}
         />

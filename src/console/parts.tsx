@@ -6,10 +6,16 @@ import { hexToBytes } from "../base/bytes.ts";
 import { printableLine } from "../base/printable.ts";
 import { keyToText } from "../keys/text.ts";
 import { type Polled, type Query, queryText } from "./api.tsx";
-import type { Cluster, Keyspace, Span } from "./records.tsx";
+import type { Cluster, Keyspace, NodeHealth, Span } from "./records.tsx";
 
 const COLOURS = 7;
 const PATTERNS = 3;
+const STATE_LEVELS: Readonly<Record<string, string>> = {
+  unreachable: "critical",
+  silent: "warning",
+  unready: "warning",
+  down: "notice",
+};
 
 export function linkTo(query: Query): string {
   return `#${queryText(query)}`;
@@ -39,6 +45,22 @@ export function isHashed({ keyspaces }: Cluster, name: string): boolean {
 
 export function spansOf({ group, spans }: Keyspace): Keyspace["spans"] {
   return spans.length > 0 ? spans : [{ group }];
+}
+
+/** The shards that hold a keyspace. */
+export function shardsOf({ keyspaces }: Cluster): string[] {
+  return [...new Set(keyspaces.flatMap(spansOf).map(({ group }) => String(group)))];
+}
+
+export function healthOf({ health }: Cluster, nodeId: string | undefined): NodeHealth | undefined {
+  return health?.nodes.find((node) => node.nodeId === nodeId);
+}
+
+/** A tag with the node's state, if that state is a problem. */
+export function troubleOf(cluster: Cluster, nodeId: string | undefined): VNode | undefined {
+  const state = healthOf(cluster, nodeId)?.state ?? "";
+  const level = STATE_LEVELS[state];
+  return level === undefined ? undefined : <span class={`tag ${level}`}>{state}</span>;
 }
 
 /** Seven colours that colour-blind readers can tell apart, then the same with patterns. */

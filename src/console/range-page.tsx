@@ -48,7 +48,9 @@ function Present(props: { cluster: Cluster; rangeId: string; answer: RangeAnswer
   const why = usePolled<{ message: string }>("v1/ownership/explainRange", { rangeId });
   const { descriptor, successor } = answer.range;
   const { keyspace, owner, replicas } = descriptor;
-  const other = cluster.nodes.find((node) => node.sessionOpen && node.nodeId !== owner?.nodeId);
+  const other = cluster.health?.nodes.find(
+    (node) => node.state === "up" && node.nodeId !== owner?.nodeId,
+  );
   const copies = replicas.map(({ nodeId, inSync }) => `${nodeId}${inSync ? "" : " (behind)"}`);
   return (
     <section>

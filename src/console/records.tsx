@@ -1,5 +1,6 @@
 // The parts of the JSON API's answers that the console reads. 64-bit numbers arrive as strings.
 // The proto files document each field.
+import type { Verdict } from "../base/verdict.ts";
 
 export interface Key {
   readonly hex: string;
@@ -40,6 +41,9 @@ export interface Keyspace {
   readonly leaseDurationMs: number;
   readonly rangeCount: string;
   readonly unownedCount: string;
+  readonly replicas: number;
+  readonly minInSync: number;
+  readonly missingCopies: string;
 }
 
 export interface StorageNode {
@@ -48,7 +52,6 @@ export interface StorageNode {
   readonly addresses: readonly string[];
   readonly zone: string;
   readonly labels: Readonly<Record<string, string>>;
-  readonly sessionOpen: boolean;
   readonly rangesOwned: string;
   readonly draining?: boolean;
 }
@@ -72,7 +75,6 @@ export interface Group {
   readonly leaderServerId?: number;
   readonly membership?: {
     readonly voterServerIds: readonly number[];
-    readonly outgoingServerIds: readonly number[];
   };
 }
 
@@ -89,8 +91,34 @@ export interface Status {
   readonly groups: readonly Group[];
 }
 
+export interface ListedProblem {
+  readonly kind: string;
+  readonly severity: "critical" | "warning" | "notice";
+  readonly subject: string;
+  readonly keyspaces: readonly string[];
+  readonly summary: string;
+  readonly cause: string;
+  readonly remedy: string;
+}
+
+export interface NodeHealth {
+  readonly nodeId: string;
+  readonly state: string;
+  readonly copies: string;
+  readonly requestsPerSecond?: string;
+}
+
+export interface Health {
+  readonly verdict: Verdict;
+  readonly problems: readonly ListedProblem[];
+  readonly nodes: readonly NodeHealth[];
+  readonly groups: readonly Readonly<Record<"group" | "aliveReplicas" | "quorum", number>>[];
+}
+
 /** What every page knows. */
 export interface Cluster {
+  /** It is undefined while the server gives no verdict, because an old one would mislead. */
+  readonly health: Health | undefined;
   readonly status: Status | undefined;
   readonly keyspaces: readonly Keyspace[];
   readonly nodes: readonly StorageNode[];

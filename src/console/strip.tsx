@@ -13,7 +13,10 @@ import {
   linkTo,
   NodeLink,
   paintOf,
+  shardsOf,
   spanText,
+  spansOf,
+  troubleOf,
 } from "./parts.tsx";
 import type { Bucket, Cluster } from "./records.tsx";
 
@@ -80,7 +83,7 @@ export function Strip({ cluster, keyspace, start, end, nodeId }: Props): VNode {
           >
             {sharesOf(bucket).map((share) => (
               <span
-                class={paintOf(cluster, share.nodeId)}
+                class={`${paintOf(cluster, share.nodeId)} ${troubleOf(cluster, share.nodeId) ? "troubled" : ""}`}
                 style={{
                   flexGrow: share.rangeCount,
                   opacity: (nodeId ?? share.nodeId) === share.nodeId ? 1 : 0.18,
@@ -94,6 +97,7 @@ export function Strip({ cluster, keyspace, start, end, nodeId }: Props): VNode {
           </a>
         ))}
       </div>
+      <Shards cluster={cluster} keyspace={keyspace} buckets={buckets} />
       <div class="axis">
         <code>{boundText(buckets[0]?.span?.startKey?.hex, "-inf", hashed)}</code>
         <code>{boundText(buckets[buckets.length >> 1]?.span?.startKey?.hex, "", hashed)}</code>
@@ -101,13 +105,44 @@ export function Strip({ cluster, keyspace, start, end, nodeId }: Props): VNode {
       </div>
       <p class="legend">
         {[...owners].map((owner) => (
-          <NodeLink cluster={cluster} nodeId={owner} />
+          <span>
+            <NodeLink cluster={cluster} nodeId={owner} /> {troubleOf(cluster, owner)}
+          </span>
         ))}
       </p>
       <p class="quiet">
         {current === undefined ? `${count(total, "range")}. ${hint}` : describe(current, hashed)}
       </p>
       <Failure of={summary} />
+    </div>
+  );
+}
+
+/** A band that says which metadata shard holds which buckets, if the cluster has several. */
+function Shards({
+  buckets,
+  cluster,
+  keyspace,
+}: Props & { buckets: readonly Bucket[] }): VNode | null {
+  if (shardsOf(cluster).length < 2) return null;
+  const spans = cluster.keyspaces.filter(({ name }) => name === keyspace).flatMap(spansOf);
+  // Keys in hex sort like their bytes.
+  const homes = buckets.map((bucket) =>
+    spans.findLast(({ span }) => (span?.startKey?.hex ?? "") <= (bucket.span?.startKey?.hex ?? "")),
+  );
+  return (
+    <div class="shards">
+      {spans.map((one) => {
+        const flexGrow = homes.filter((home) => home === one).length;
+        const text = `shard ${one.group} ${spanText(one.span, isHashed(cluster, keyspace))}`;
+        return (
+          flexGrow > 0 && (
+            <small style={{ flexGrow }} title={text}>
+              {text}
+            </small>
+          )
+        );
+      })}
     </div>
   );
 }

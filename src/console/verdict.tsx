@@ -1,106 +1,107 @@
-// The verdict at the top of every page: quorum, unowned ranges, moves and backups.
-// Each finding has a mark as well as a colour, and links to the page with the details.
+// The verdict at the top of every page: the server's list of problems, and a line of figures.
+// Each level has a mark or a word as well as a colour.
 import type { VNode } from "preact";
-import { type Polled, type Query, usePolled, usePolledAll } from "./api.tsx";
-import { count, linkTo, spansOf } from "./parts.tsx";
-import type { Cluster, Group, Move, Status } from "./records.tsx";
+import { printableLine } from "../base/printable.ts";
+import { usePolled } from "./api.tsx";
+import { useMoves } from "./cluster-pages.tsx";
+import { count, linkTo } from "./parts.tsx";
+import type { Cluster, Health, ListedProblem } from "./records.tsx";
 
 const METRICS_EVERY_MS = 15_000;
-const MARKS = { good: "✓", warning: "!", bad: "✕", neutral: "–" };
+const UNFOLDED_MAX = 5;
+const MARKS = { healthy: "✓", warning: "!", critical: "✕", notice: "?" };
+const TITLES = {
+  healthy: "Healthy",
+  degraded: "Degraded",
+  noLeader: "No leader",
+  noQuorum: "No quorum",
+};
 
-type Finding = readonly [level: keyof typeof MARKS, title: string, detail: string];
-
-/** How many more voters the group can lose, as this server sees it. Negative: it has no quorum. */
-export function spareVoters({ servers, header }: Status, { membership }: Group): number {
-  const isUp = (id: number): boolean =>
-    id === header.serverId || servers.some((one) => one.serverId === id && one.reachable);
-  const spares = [membership?.voterServerIds ?? [], membership?.outgoingServerIds ?? []]
-    .filter((voters) => voters.length > 0)
-    .map((voters) => voters.filter(isUp).length - Math.floor(voters.length / 2) - 1);
-  return spares.length === 0 ? -1 : Math.min(...spares);
+/** `isStale` says that the lists of keyspaces and nodes cannot be read now. */
+export function Verdict({ cluster, isStale }: { cluster: Cluster; isStale: boolean }): VNode {
+  const { health } = cluster;
+  const problems = health?.problems ?? [];
+  const level = health?.verdict === "healthy" ? "healthy" : (problems[0]?.severity ?? "notice");
+  const rows = problems.map((problem) => <ProblemRow problem={problem} />);
+  return (
+    <section class={`verdict ${level}`}>
+      <header>
+        <h2 aria-live="polite">
+          <i aria-hidden="true">{MARKS[level]}</i>
+          {health === undefined ? "Health unknown" : TITLES[health.verdict]}
+          {health?.verdict === "noQuorum" && <small>as this server sees it</small>}
+        </h2>
+        {health !== undefined && !isStale && <Figures cluster={cluster} health={health} />}
+      </header>
+      <ul>{rows.slice(0, UNFOLDED_MAX)}</ul>
+      {rows.length > UNFOLDED_MAX && (
+        <details>
+          <summary>{count(rows.length - UNFOLDED_MAX, "more problem")}</summary>
+          <ul>{rows.slice(UNFOLDED_MAX)}</ul>
+        </details>
+      )}
+    </section>
+  );
 }
 
-function quorum(status: Status | undefined): Finding {
-  if (status === undefined || status.groups.length === 0) {
-    return ["neutral", "Quorum unknown", "no group reports here"];
-  }
-  const spare = Math.min(...status.groups.map((group) => spareVoters(status, group)));
-  if (spare < 0) return ["bad", "No quorum", "as this server sees it"];
-  if (status.groups.some((group) => !group.leaderServerId)) {
-    return ["bad", "No leader", "a group is holding an election"];
-  }
-  if (spare === 0) return ["warning", "Quorum", "no server can be lost"];
-  return ["good", "Quorum", `${count(spare, "server")} can be lost`];
+function ProblemRow({ problem }: { problem: ListedProblem }): VNode {
+  const { cause, remedy, severity, summary } = problem;
+  const parts = sentence(remedy).split("`");
+  return (
+    <li class={severity}>
+      <span class="tag">{severity}</span>
+      <div>
+        <p>
+          <a href={detailsOf(problem)}>{sentence(summary)}</a> – {printableLine(cause)}
+        </p>
+        <p class="quiet">{parts.map((part, at) => (at % 2 === 1 ? <code>{part}</code> : part))}.</p>
+      </div>
+    </li>
+  );
 }
 
-function ownership({ keyspaces }: Cluster): Finding {
-  const all = keyspaces.reduce((sum, one) => sum + Number(one.rangeCount), 0);
-  const unowned = keyspaces.reduce((sum, one) => sum + Number(one.unownedCount), 0);
-  if (all === 0) return ["neutral", "No ranges known", "create a keyspace"];
-  if (unowned > 0) return ["bad", count(unowned, "unowned range"), `of ${count(all, "range")}`];
-  return [
-    "good",
-    "All ranges owned",
-    `${count(all, "range")}, ${count(keyspaces.length, "keyspace")}`,
-  ];
+function sentence(text: string): string {
+  return printableLine(text.charAt(0).toUpperCase() + text.slice(1));
 }
 
-interface Moves {
-  readonly moves: readonly Move[];
-  readonly hasMore: boolean;
+function detailsOf({ keyspaces: [keyspace], kind, subject }: ListedProblem): string {
+  if (kind.startsWith("node") || kind === "storeFails")
+    return linkTo({ page: "node", id: subject });
+  if (kind === "moveStuck" || kind === "copiesMissing") return linkTo({ page: "moves" });
+  return linkTo(keyspace === undefined ? { page: "servers" } : { page: "map", keyspace });
 }
 
-/** The first page of moves of every shard that has a keyspace. */
-export function useMoves({ keyspaces }: Cluster, query: Query = {}): Polled<Moves> {
-  const groups = new Set(keyspaces.flatMap(spansOf).map(({ group }) => String(group)));
-  const queries = [...groups].map((group) => ({ ...query, group }));
-  const { value: pages, problem } = usePolledAll<Moves>("v1/moves/listMoves", queries);
-  const value = pages && {
-    moves: pages.flatMap(({ moves }) => moves),
-    hasMore: pages.some(({ hasMore }) => hasMore),
-  };
-  return { value, problem };
+function Figures({ cluster, health }: { cluster: Cluster; health: Health }): VNode {
+  const moves = useMoves(cluster, { unfinishedOnly: "true" }).value;
+  const metrics = usePolled<string>("metrics", {}, METRICS_EVERY_MS).value;
+  const spare = Math.min(...health.groups.map((one) => one.aliveReplicas - one.quorum));
+  const unowned = cluster.keyspaces.reduce((sum, one) => sum + Number(one.unownedCount), 0);
+  const moving = moves?.moves.length ? count(moves.moves.length, "move") : "No moves";
+  return (
+    <p class="legend">
+      <a href={linkTo({ page: "servers" })}>
+        {spare > 0 ? count(spare, "server") : "No server"} can be lost
+      </a>
+      {cluster.keyspaces.length > 0 && (
+        <a href={linkTo({ page: "map" })}>
+          {unowned > 0 ? count(unowned, "unowned range") : "All ranges owned"}
+        </a>
+      )}
+      {moves && <a href={linkTo({ page: "moves" })}>{moves.hasMore ? `Over ${moving}` : moving}</a>}
+      {metrics !== undefined && <a href={linkTo({ page: "servers" })}>{backups(metrics)}</a>}
+    </p>
+  );
 }
 
-function moving(answer: Moves | undefined): Finding {
-  if (answer === undefined) return ["neutral", "Moves unknown", "no answer yet"];
-  if (answer.moves.length === 0) return ["good", "No moves", "no data is being moved"];
-  const title = `${answer.hasMore ? "Over " : ""}${count(answer.moves.length, "move")}`;
-  return ["neutral", title, "in progress"];
-}
-
-function backups(metrics: string | undefined): Finding {
-  if (metrics === undefined) return ["neutral", "Backups unknown", "no answer yet"];
+function backups(metrics: string): VNode | string {
   const valueOf = (series: string): number =>
     Number(new RegExp(`^cadastre_backup_${series} (.+)$`, "m").exec(metrics)?.[1] ?? 0);
   const every = valueOf("interval_seconds");
   const last = valueOf("last_success_timestamp_seconds");
-  if (every === 0) return ["neutral", "No backups", "none scheduled here"];
-  if (last === 0) return ["warning", "No backup yet", "on this server"];
+  if (every === 0) return "No backups scheduled here";
+  if (last === 0) return <span class="failure">No backup here yet</span>;
   const age = Math.max(0, Date.now() / 1_000 - last);
-  const detail = `${count(Math.round(age / 60), "minute")} ago`;
+  const text = `Backed up ${count(Math.round(age / 60), "minute")} ago`;
   const isOverdue = age > 2 * every + METRICS_EVERY_MS / 1_000;
-  return isOverdue ? ["warning", "Backup overdue", detail] : ["good", "Backed up", detail];
-}
-
-export function Verdict({ cluster }: { cluster: Cluster }): VNode {
-  const moves = useMoves(cluster, { unfinishedOnly: "true" });
-  const metrics = usePolled<string>("metrics", {}, METRICS_EVERY_MS);
-  const findings: readonly (readonly [string, Finding])[] = [
-    ["servers", quorum(cluster.status)],
-    ["map", ownership(cluster)],
-    ["moves", moving(moves.value)],
-    ["servers", backups(metrics.value)],
-  ];
-  return (
-    <div class="verdict">
-      {findings.map(([page, [level, title, detail]]) => (
-        <a class={level} href={linkTo({ page })}>
-          <i aria-hidden="true">{MARKS[level]}</i>
-          <strong>{title}</strong>
-          <span>{detail}</span>
-        </a>
-      ))}
-    </div>
-  );
+  return isOverdue ? <span class="failure">{text}, overdue</span> : text;
 }

@@ -11,11 +11,13 @@ import type {
   GroupMetrics,
   HistogramSnapshot,
   MetricsSnapshot,
+  VerdictMetrics,
 } from "../admin/port.ts";
 import type { GroupId } from "../base/brands.ts";
 import type { GroupSnapshots } from "../replica/snapshots/group-snapshots.ts";
 import type { Clock } from "../replica/ports.ts";
 import type { Abstention, ClusterStatus } from "../wire/api.ts";
+import type { ApiServices } from "../wire/api-services.ts";
 import { isReplayed } from "./groups.ts";
 import type { ServerCore } from "./server-core.ts";
 import {
@@ -71,6 +73,12 @@ export function adminPort(options: AdminPortOptions): AdminPort {
     }),
     status: () => toAdminStatus(options.status()),
   };
+}
+
+/** Unlike the port, this asks other servers. */
+export async function readVerdict({ directory }: ApiServices): Promise<VerdictMetrics | undefined> {
+  const answer = await directory.getVerdict({}, { timeoutMs: 5_000 });
+  return answer.ok ? answer.value : undefined;
 }
 
 function groupHealth({ clock }: AdminPortOptions, access: RootAccess | ShardAccess): GroupHealth {

@@ -20,7 +20,7 @@ import { writeDisowned } from "../storage/data-dir.ts";
 import { isDistrust, StorageError } from "../storage/errors.ts";
 import { NodeFileStore } from "../storage/node-files.ts";
 import { publicServices } from "../wire/methods.ts";
-import type { AdminFacts } from "./admin-port.ts";
+import { type AdminFacts, readVerdict } from "./admin-port.ts";
 import { httpGuard } from "./auth/http-guard.ts";
 import { Security } from "./auth/security.ts";
 import { peerLineage } from "./backup/peer-lineage.ts";
@@ -367,6 +367,7 @@ class ServerProcess implements RunningServer {
     const admin = await startAdminServer({
       listen: splitAddress(this.#config.listen.http),
       port: serving.admin,
+      verdict: () => readVerdict(serving.services),
       guard: auth?.guard,
       api: jsonApi({ services: serving.services, auth, ...reports }),
       onError: (error) => this.#logger.error("adminRequestFailed", { error }),

@@ -1,5 +1,6 @@
 // Alerts and panels name only metrics that exist, and every alert has an entry in the runbook.
 import { expect, test } from "vitest";
+import { PROBLEM_KINDS } from "../../src/verdict/problems.ts";
 import { alertRules, dashboardQueries, readRepositoryFile } from "./monitoring.ts";
 
 test("every metric of an alert or a panel is in the generated list of metrics", () => {
@@ -21,4 +22,8 @@ test("the runbook has one entry for each alert, and each alert links to its own"
   for (const { alert, annotations } of alertRules()) {
     expect(annotations.runbook).toBe(`docs/runbook.md#${alert.toLowerCase()}`);
   }
+});
+
+test.each(PROBLEM_KINDS)("the runbook lists the problem %s", (kind) => {
+  expect(readRepositoryFile("docs/runbook.md")).toContain(`\`${kind}\``);
 });

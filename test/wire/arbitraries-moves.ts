@@ -111,13 +111,6 @@ export function checkSamples({ group, header, name, span }: Words) {
   return {
     startCheck: { ...check, request: fc.record({ group, data: flag }) },
     getCheck: check,
-    listCopyFaults: {
-      request: fc.constant({}),
-      answer: fc.record({
-        header,
-        faults: some(fc.record({ reason: name, subject: name, message: name })),
-      }),
-    },
     canStop: {
       request: fc.record({ nodeIds: some(name) }),
       answer: fc.record({ header, obstacles: some(obstacle) }),

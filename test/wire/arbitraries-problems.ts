@@ -1,10 +1,39 @@
-/** Arbitrary requests and answers of the RPCs in problems.proto. */
+/** Arbitrary requests and answers of the RPCs for problems and recent events. */
 
 import fc from "fast-check";
 import type { Words } from "./arbitraries-moves.ts";
 
+const few = <T>(one: fc.Arbitrary<T>) => fc.array(one, { maxLength: 3 });
+
 export function problemSamples({ group, header, name }: Words) {
+  const [count, names, line] = [fc.nat(), few(name), fc.string()];
+  const texts = { subject: line, summary: line, cause: line, remedy: line };
+  const requestsPerSecond = fc.option(count, { nil: undefined });
+  const change = { timeMs: count, keyspace: name, cause: name, reason: line, rangeId: line };
+  const extent = { count, isPartial: fc.boolean(), nodeIds: names, nodeCount: count };
   return {
+    getVerdict: {
+      request: fc.constant({}),
+      answer: fc.record({
+        header,
+        verdict: name,
+        problems: few(fc.record({ kind: name, severity: name, keyspaces: names, count, ...texts })),
+        nodes: few(
+          fc.record({
+            nodeId: name,
+            state: name,
+            copies: count,
+            keyspaces: names,
+            requestsPerSecond,
+          }),
+        ),
+        groups: few(fc.record({ group, aliveReplicas: count, quorum: count })),
+      }),
+    },
+    listEvents: {
+      request: fc.record({ group }),
+      answer: fc.record({ header, events: few(fc.record({ ...change, ...extent })) }),
+    },
     reportUnreachable: {
       request: fc.record({ group, nodeId: name, address: name, why: fc.string() }),
       answer: fc.record({ header, isLeader: fc.boolean() }),

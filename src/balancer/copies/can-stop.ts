@@ -86,7 +86,7 @@ function obstaclesIn(
   return [moving, ["onlyCopy", lost], ["belowMinInSync", blocked]];
 }
 
-export function rangesText(keyspace: string, rangeCount: number, firstRangeId: string): string {
+function rangesText(keyspace: string, rangeCount: number, firstRangeId: string): string {
   return rangeCount === 1
     ? `range ${firstRangeId} of ${keyspace}`
     : `${rangeCount} ranges of ${keyspace}, such as ${firstRangeId}`;

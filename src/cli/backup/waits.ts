@@ -1,5 +1,6 @@
 // `cadastre backup status` and `backup resume`: what a restored or recovered cluster waits for
 // before it grants ranges, and the operator's statements that end those waits.
+import { restoreFindings } from "../../verdict/restore.ts";
 import type { RestoreStatus } from "../../wire/rpcs/backups.ts";
 import type { CliContext } from "../context.ts";
 import { usageError } from "../failure.ts";
@@ -47,19 +48,8 @@ function print(context: CliContext, status: RestoreStatus): void {
   });
 }
 
-export function waitLines({ awaitedNodeIds, conflict, waitMs }: RestoreStatus): string[] {
-  const lines = conflict === "" ? [] : [conflict];
-  if (waitMs > 0) {
-    lines.push(
-      `leases of the old cluster may run for another ${durationToText(waitMs)}; if none does, ` +
-        "run `cadastre backup resume --owners-stopped`",
-    );
-  }
-  if (awaitedNodeIds.length > 0) {
-    lines.push(
-      `ranges with local data wait for the epochs of ${awaitedNodeIds.join(", ")}; start these ` +
-        "nodes, or run `cadastre backup resume --accept-data-loss`",
-    );
-  }
-  return lines;
+export function waitLines(status: RestoreStatus): string[] {
+  return restoreFindings(status, durationToText).map(({ cause, remedy }) =>
+    remedy === undefined ? cause : `${cause}; ${remedy}`,
+  );
 }

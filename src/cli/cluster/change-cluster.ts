@@ -6,7 +6,7 @@ import type { Abstention, ClusterStatus, Membership } from "../../wire/api.ts";
 import { EXIT } from "../../wire/errors.ts";
 import type { JsonValue } from "../context.ts";
 import { CliError } from "../failure.ts";
-import { groupText } from "../status/cluster-health.ts";
+import { groupText } from "../../verdict/cluster-health.ts";
 import { type GroupView, isIn, membershipText } from "./cluster-view.ts";
 import { noSuchGroup } from "./move-leader.ts";
 import type { GroupWish, OperatedCluster } from "./operated-cluster.ts";

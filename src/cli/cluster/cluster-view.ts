@@ -4,7 +4,7 @@ import { type GroupId, ROOT_GROUP, type ServerId } from "../../base/brands.ts";
 import type { ClusterStatus, GroupStatus, Membership } from "../../wire/api.ts";
 import { EXIT } from "../../wire/errors.ts";
 import { CliError } from "../failure.ts";
-import { clusterHealth, groupText, type ServerAnswer } from "../status/cluster-health.ts";
+import { clusterHealth, groupText, type ServerAnswer } from "../../verdict/cluster-health.ts";
 
 export interface GroupView {
   readonly group: GroupId;

@@ -12,7 +12,7 @@ import {
   groupText,
   membersOf,
   type ServerAnswer,
-} from "../status/cluster-health.ts";
+} from "../../verdict/cluster-health.ts";
 
 export interface MembersView {
   readonly clusterId: string;

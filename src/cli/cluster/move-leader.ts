@@ -9,7 +9,7 @@ import { CliError } from "../failure.ts";
 import { durationToText } from "../render/duration.ts";
 import { headerJson } from "../render/json.ts";
 import { askServers, nobodyAnswers } from "../status/ask-servers.ts";
-import { clusterHealth, groupText, type ServerAnswer } from "../status/cluster-health.ts";
+import { clusterHealth, groupText, type ServerAnswer } from "../../verdict/cluster-health.ts";
 import type { Connection } from "../verb-world.ts";
 
 /** Leaders may change while one is looked for, but not so often. */

@@ -8,7 +8,7 @@ import type { ChangeMembersAnswer, ClusterStatus, Membership, Refusal } from "..
 import { EXIT } from "../../wire/errors.ts";
 import { CliError } from "../failure.ts";
 import { askServers, nobodyAnswers } from "../status/ask-servers.ts";
-import { groupText } from "../status/cluster-health.ts";
+import { groupText } from "../../verdict/cluster-health.ts";
 import type { Connection } from "../verb-world.ts";
 import {
   type ClusterView,

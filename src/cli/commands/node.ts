@@ -11,7 +11,12 @@ import { watchLoopPauses } from "../../fence/process/loop-pauses.ts";
 import { OwnerClock } from "../../fence/process/owner-clock.ts";
 import { systemTimers } from "../../server/system.ts";
 import type { CliContext, CommandModule } from "../context.ts";
-import { checkLabels, listAllNodes, servedKeyspacesOption } from "../directory/nodes.ts";
+import {
+  checkLabels,
+  listAllNodes,
+  nodeStates,
+  servedKeyspacesOption,
+} from "../directory/nodes.ts";
 import { gatherPairs, parseName } from "../directory/options.ts";
 import { usageError } from "../failure.ts";
 import { addExamples } from "../help.ts";
@@ -191,10 +196,14 @@ function parseCapacity(text: string): number {
 async function listNodes(world: VerbWorld, context: CliContext): Promise<void> {
   await withConnection(world, context, async ({ client }, call) => {
     const { header, nodes } = await listAllNodes(client, call);
+    const states = await nodeStates(client, call);
+    const rows = nodes.map((node) => nodeRow(node, states.get(node.nodeId)));
     context.print({
-      json: () => ({ header: headerJson(header), nodes: nodes.map(nodeJson) }),
-      text: () =>
-        tableLines(COLUMNS, nodes.map(nodeRow), { color: context.options.color }).join("\n"),
+      json: () => ({
+        header: headerJson(header),
+        nodes: nodes.map((node) => ({ ...nodeJson(node), state: states.get(node.nodeId) })),
+      }),
+      text: () => tableLines(COLUMNS, rows, { color: context.options.color }).join("\n"),
     });
     if (nodes.length === 0) {
       context.note(
@@ -204,15 +213,15 @@ async function listNodes(world: VerbWorld, context: CliContext): Promise<void> {
   });
 }
 
-function nodeRow(node: NodeRecord): string[] {
+function nodeRow(node: NodeRecord, state: string | undefined): string[] {
   return [
     node.nodeId,
     String(node.incarnation),
-    sessionText(node),
+    sessionText(node, state),
     rangesText(node),
     node.zone === "" ? "-" : node.zone,
     node.capacity === 0 ? "-" : groupDigits(node.capacity),
-    node.addresses.join(","),
+    node.addresses.join(",") || "-",
     labelsText(node.labels) ?? "-",
     node.keyspaces?.join(",") ?? "all",
   ];
@@ -223,8 +232,13 @@ function labelsText(labels: NodeRecord["labels"]): string | undefined {
   return pairs.length === 0 ? undefined : pairs.join(",");
 }
 
-function sessionText({ draining, sessionOpen, sessionRemainingMs }: NodeRecord): string {
-  const session = sessionOpen ? `open, ${durationToText(sessionRemainingMs)}` : "none";
+function sessionText(
+  { draining, sessionOpen, sessionRemainingMs }: NodeRecord,
+  state = "up",
+): string {
+  // A session outlives its process by some seconds, so a worse state takes the place of "open".
+  const word = state === "up" || state === "unknown" ? "open" : state;
+  const session = sessionOpen ? `${word}, ${durationToText(sessionRemainingMs)}` : "none";
   return draining === true ? `${session}, draining` : session;
 }
 

@@ -1,27 +1,21 @@
 // `cadastre status`: the cluster on one screen. Every server is asked for itself, so it works with
 // dead servers and without a quorum; then it ends with exit 7.
 import type { Command } from "commander";
-import { COPIES_VERSION } from "../../base/cluster-version.ts";
+import { type Verdict, verdictOf } from "../../base/verdict.ts";
 import type { Client } from "../../client/client.ts";
 import type { CallOptions } from "../../client/call.ts";
 import { CoordinationError } from "../../client/errors.ts";
-import type { ClusterStatus, CopyFault } from "../../wire/api.ts";
+import type { ClusterStatus } from "../../wire/api.ts";
 import { EXIT } from "../../wire/errors.ts";
-import { waitLines } from "../backup/waits.ts";
 import type { CliContext, CommandModule } from "../context.ts";
 import { listAllKeyspaces } from "../directory/keyspaces.ts";
 import { listAllNodes } from "../directory/nodes.ts";
 import { placementOfRange } from "../directory/placement.ts";
 import { addExamples } from "../help.ts";
 import { askServers } from "../status/ask-servers.ts";
-import { clusterHealth } from "../status/cluster-health.ts";
-import {
-  type ContentsView,
-  lacksCopies,
-  statusJson,
-  statusText,
-  type Unserved,
-} from "../status/status-view.ts";
+import { allProblems, askProblems } from "../status/problem-list.ts";
+import { clusterHealth } from "../../verdict/cluster-health.ts";
+import { type ContentsView, statusJson, statusText, type Unserved } from "../status/status-view.ts";
 import { type VerbWorld, withConnection } from "../verb-world.ts";
 
 /** Keyspaces with unowned ranges for which the reason is looked up. */
@@ -51,31 +45,29 @@ async function showStatus(world: VerbWorld, context: CliContext): Promise<void> 
     const nowMs = (): number => world.wallNow().getTime();
     const answers = await askServers(connection, { timeoutMs, nowMs });
     const ofServers = clusterHealth(answers);
-    const serves = ofServers.verdict === "healthy" || ofServers.verdict === "degraded";
-    const contents = serves
-      ? await contentsOf(connection.client, call, ofServers.clusterVersion)
-      : "the cluster is unavailable";
-    const isUnserved =
-      typeof contents !== "string" &&
-      (contents.unserved.length + (contents.restoreWaits?.length ?? 0) > 0 ||
-        (contents.copyFaults?.length ?? 0) > 0 ||
-        contents.keyspaces.some(lacksCopies));
-    const health = isUnserved ? { ...ofServers, verdict: "degraded" as const } : ofServers;
+    const [listed, contents] = await Promise.all([
+      askProblems(connection, answers, ofServers, timeoutMs),
+      serves(ofServers.verdict)
+        ? contentsOf(connection.client, call)
+        : "the cluster is unavailable",
+    ]);
+    const problems = allProblems(ofServers, listed, contents);
+    const health = { ...ofServers, problems, verdict: verdictOf(problems) };
     const cluster: ClusterStatus | undefined = answers.find((one) => one.status)?.status;
     context.print({
       json: () => statusJson(health, cluster, contents),
       text: () => statusText(health, cluster, contents, context.options.color),
     });
-    if (!serves) context.setExitCode(EXIT.unhealthy);
+    if (!serves(health.verdict)) context.setExitCode(EXIT.unhealthy);
   });
 }
 
+function serves(verdict: Verdict): boolean {
+  return verdict === "healthy" || verdict === "degraded";
+}
+
 /** The directory's own answers, which need a quorum; or why they are not known. */
-async function contentsOf(
-  client: Client,
-  call: CallOptions,
-  clusterVersion: number,
-): Promise<ContentsView> {
+async function contentsOf(client: Client, call: CallOptions): Promise<ContentsView> {
   try {
     const [{ header, keyspaces }, { nodes }] = await Promise.all([
       listAllKeyspaces(client, call),
@@ -92,25 +84,10 @@ async function contentsOf(
       unserved.push({ keyspace, why });
     }
     const isRestored = header.generation > 0;
-    const restoreWaits = isRestored
-      ? waitLines(await client.cluster.getRestoreStatus({}, call))
-      : [];
-    const hasCopies =
-      clusterVersion >= COPIES_VERSION && keyspaces.some(({ dataKind }) => dataKind === "local");
-    const copyFaults = hasCopies ? await copyFaultsOf(client, call) : [];
-    return { keyspaces, nodes, unserved, restoreWaits, copyFaults };
+    const restore = isRestored ? await client.cluster.getRestoreStatus({}, call) : undefined;
+    return { keyspaces, nodes, unserved, restore };
   } catch (error) {
     if (error instanceof CoordinationError) return error.message;
-    throw error;
-  }
-}
-
-/** A router does not serve this call, and the rest of the status holds without it. */
-async function copyFaultsOf(client: Client, call: CallOptions): Promise<readonly CopyFault[]> {
-  try {
-    return (await client.moves.listCopyFaults({}, call)).faults;
-  } catch (error) {
-    if (error instanceof CoordinationError && error.reason === "DENIED") return [];
     throw error;
   }
 }

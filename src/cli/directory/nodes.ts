@@ -3,6 +3,7 @@
 import { InvalidArgumentError, Option } from "commander";
 import type { CallOptions } from "../../client/call.ts";
 import type { Client } from "../../client/client.ts";
+import { CoordinationError } from "../../client/errors.ts";
 import { nearMiss } from "../../server/config/near-miss.ts";
 import type { Header, NodeRecord } from "../../wire/api.ts";
 import { EXIT } from "../../wire/errors.ts";
@@ -30,6 +31,20 @@ export async function listAllNodes(client: Client, options: CallOptions): Promis
     pageToken = page.nextPageToken;
   }
   return { header: first.header, nodes };
+}
+
+/** Returns each node's state by its id. Routers and older servers tell none. */
+export async function nodeStates(
+  client: Client,
+  options: CallOptions,
+): Promise<ReadonlyMap<string, string>> {
+  try {
+    const { nodes } = await client.directory.getVerdict({}, options);
+    return new Map(nodes.map(({ nodeId, state }) => [nodeId, state]));
+  } catch (error) {
+    if (error instanceof CoordinationError) return new Map();
+    throw error;
+  }
 }
 
 export function nodeNamed(nodes: readonly NodeRecord[], nodeId: string): NodeRecord {

@@ -4,7 +4,7 @@ import type { ServerChannel } from "../../client/channel.ts";
 import { EXIT } from "../../wire/errors.ts";
 import { CliError } from "../failure.ts";
 import type { Connection } from "../verb-world.ts";
-import { type ServerAnswer, unaskedAddresses } from "./cluster-health.ts";
+import { type ServerAnswer, unaskedAddresses } from "../../verdict/cluster-health.ts";
 
 const SERVER_TIMEOUT_MS = 2_000;
 

@@ -2,13 +2,16 @@
 // same as JSON.
 import { styleText } from "node:util";
 import { printableLine } from "../../base/printable.ts";
+import type { Verdict } from "../../base/verdict.ts";
 import type {
   ClusterStatus,
-  CopyFault,
   ExplainRangeAnswer,
   KeyspaceRecord,
   NodeRecord,
+  Problem,
+  RestoreStatus,
 } from "../../wire/api.ts";
+import { waitLines } from "../backup/waits.ts";
 import type { JsonValue } from "../context.ts";
 import { durationToText } from "../render/duration.ts";
 import { keyspaceJson } from "../render/json.ts";
@@ -18,8 +21,7 @@ import {
   type GroupHealth,
   groupText,
   type ServerHealth,
-  type Verdict,
-} from "./cluster-health.ts";
+} from "../../verdict/cluster-health.ts";
 
 /** What the directory holds, or why that is not known. */
 export type ContentsView =
@@ -27,9 +29,8 @@ export type ContentsView =
       readonly keyspaces: readonly KeyspaceRecord[];
       readonly nodes: readonly NodeRecord[];
       readonly unserved: readonly Unserved[];
-      /** What grants wait for after a restore, one line each. */
-      readonly restoreWaits?: readonly string[];
-      readonly copyFaults?: readonly CopyFault[];
+      /** What grants wait for, if the cluster was restored. */
+      readonly restore: RestoreStatus | undefined;
     }
   | string;
 
@@ -38,6 +39,8 @@ export interface Unserved {
   readonly keyspace: KeyspaceRecord;
   readonly why: ExplainRangeAnswer | undefined;
 }
+
+const PROBLEMS_SHOWN = 20;
 
 const VERDICT_TEXT: Readonly<Record<Verdict, string>> = {
   healthy: "healthy",
@@ -81,14 +84,7 @@ export function statusText(
   contents: ContentsView,
   color: boolean,
 ): string {
-  const unserved = typeof contents === "string" ? [] : contents.unserved;
-  const waits = typeof contents === "string" ? [] : (contents.restoreWaits ?? []);
-  const told = waits.map((line) => `after a restore: ${printableLine(line)}`);
-  const keyspaces = typeof contents === "string" ? [] : contents.keyspaces;
-  told.push(...keyspaces.filter(lacksCopies).map(missingText));
-  const faults = typeof contents === "string" ? [] : (contents.copyFaults ?? []);
-  told.push(...faults.map(({ message }) => printableLine(message)));
-  const blocks = [headLines(health, cluster, unserved, color).toSpliced(1, 0, ...told)];
+  const blocks = [headLines(health, cluster, color)];
   if (health.groups.length > 0) {
     blocks.push(tableLines(GROUP_COLUMNS, health.groups.map(groupRow), { color }));
   }
@@ -103,8 +99,10 @@ export function statusJson(
   contents: ContentsView,
 ): JsonValue {
   const isKnown = typeof contents !== "string";
+  const waits = isKnown && contents.restore ? waitLines(contents.restore) : [];
   return {
     verdict: health.verdict,
+    problems: health.problems.map((problem) => ({ ...problem, count: String(problem.count) })),
     canLose: health.canLose,
     clusterName: cluster?.clusterName ?? null,
     clusterId: cluster?.header.clusterId ?? null,
@@ -142,14 +140,13 @@ export function statusJson(
           message: why?.message ?? null,
         }))
       : null,
-    restoreWaits: isKnown && contents.restoreWaits?.length ? contents.restoreWaits : undefined,
+    restoreWaits: waits.length > 0 ? waits : undefined,
     missingCopies: isKnown
       ? contents.keyspaces.filter(lacksCopies).map(({ missingCopies, name }) => ({
           keyspace: name,
           missingCount: String(missingCopies),
         }))
       : null,
-    copyFaults: isKnown ? (contents.copyFaults ?? []).map((fault) => ({ ...fault })) : null,
     nodeCount: isKnown ? contents.nodes.length : null,
     nodesWithoutSession: isKnown ? contents.nodes.filter((one) => !one.sessionOpen).length : null,
     rangesUntrusted: isKnown ? String(untrustedCount(contents.nodes)) : null,
@@ -165,7 +162,6 @@ function untrustedCount(nodes: readonly NodeRecord[]): number {
 function headLines(
   health: ClusterHealth,
   cluster: ClusterStatus | undefined,
-  unserved: readonly Unserved[],
   color: boolean,
 ): string[] {
   const { verdict, answering, serverCount, canLose } = health;
@@ -180,30 +176,26 @@ function headLines(
   const { clusterName, productVersion, header } = cluster;
   return [
     verdictLine,
-    ...unserved.map(unservedText),
+    ...problemLines(health.problems),
     `cluster ${clusterName} (${header.clusterId}), version ${productVersion}, ` +
       versionText(health),
   ];
 }
 
-function unservedText({ keyspace: { name, rangeCount, unownedCount }, why }: Unserved): string {
-  const counts = `${groupDigits(unownedCount)} of ${countText(rangeCount, "range")}`;
-  const cause = why === undefined ? "" : `: ${printableLine(why.message)}`;
-  return `keyspace ${name}: no owner for ${counts}${cause}`;
+function problemLines(problems: readonly Problem[]): string[] {
+  const lines = problems
+    .slice(0, PROBLEMS_SHOWN)
+    .map(({ cause, remedy, severity, summary }) =>
+      printableLine(`${severity === "notice" ? "note: " : ""}${summary}: ${cause}; ${remedy}`),
+    );
+  const moreCount = problems.length - lines.length;
+  return moreCount === 0
+    ? lines
+    : [...lines, `${countText(moreCount, "more problem")}; see -o json`];
 }
 
 export function lacksCopies({ deleting, missingCopies = 0 }: KeyspaceRecord): boolean {
   return missingCopies > 0 && deleting !== true;
-}
-
-function missingText({
-  missingCopies = 0,
-  name,
-  rangeCount,
-  replicas = 1,
-}: KeyspaceRecord): string {
-  const counts = `${groupDigits(missingCopies)} of ${groupDigits(rangeCount * replicas)} copies`;
-  return `keyspace ${name}: ${counts} missing; see \`cadastre move list\` or \`explain range\``;
 }
 
 function versionText({ clusterVersion, servers }: ClusterHealth): string {

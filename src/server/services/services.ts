@@ -43,7 +43,8 @@ import { checkIn } from "./moves/check-in.ts";
 import * as copies from "./moves/copies.ts";
 import * as moves from "./moves/moves.ts";
 import * as checks from "./moves/checks.ts";
-import * as copyFaults from "./moves/copy-faults.ts";
+import { listEvents } from "./history/recent.ts";
+import { getVerdict } from "./problems/verdict.ts";
 import { acrossSplits } from "./spans/moved-ranges.ts";
 
 type Handler<Method> = Method extends (request: infer Request, context: infer Context) => infer Out
@@ -85,7 +86,8 @@ const HANDLERS: Omit<Handlers, keyof Watches> = {
   checkIn,
   ...copies,
   ...checks,
-  ...copyFaults,
+  listEvents,
+  getVerdict,
   reportUnreachable,
 };
 

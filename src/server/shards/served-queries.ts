@@ -10,7 +10,7 @@ import { isElsewhere } from "../services/common/cluster-groups.ts";
 import type { Serving } from "../services/common/serving.ts";
 import { OLD_NODES } from "../services/keyspaces/min-in-sync.ts";
 import { STOP_OBSTACLES } from "../services/moves/checks.ts";
-import { COPY_FAULTS } from "../services/moves/copy-faults.ts";
+import { findingsQuery } from "../services/problems/shard-findings.ts";
 import { DRAIN_COUNTS, LAST_NODE } from "../services/nodes/lifecycle.ts";
 import { NODE_SESSIONS, NODES_PRESENT } from "../services/nodes/node-sessions.ts";
 import { NODE_BINDING } from "../services/nodes/rebinding.ts";
@@ -32,7 +32,7 @@ export function serveQueries(groups: Serving, methods: HolderMethods): void {
   serveQuery(groups, methods, LAST_NODE);
   serveQuery(groups, methods, DRAIN_COUNTS);
   serveQuery(groups, methods, STOP_OBSTACLES);
-  serveQuery(groups, methods, COPY_FAULTS);
+  serveQuery(groups, methods, findingsQuery(groups));
   serveQuery(groups, methods, RESTORE_WAITS);
   serveQuery(groups, methods, SHARD_MEMBERS);
   serveQuery(groups, methods, MARK_VERDICTS);

@@ -3,14 +3,14 @@
  * (proto/cadastre/v1/history.proto).
  */
 
-import type { Epoch, Revision } from "../../base/brands.ts";
+import type { Epoch, GroupId, Revision } from "../../base/brands.ts";
 import { type Bytes, EMPTY_BYTES } from "../../base/bytes.ts";
-import { MOVES_VERSION } from "../../base/cluster-version.ts";
+import { COPIES_VERSION, MOVES_VERSION } from "../../base/cluster-version.ts";
 import type { Span } from "../../base/span.ts";
 import { HISTORY_PAGE_MAX, LINE_CHARS_MAX } from "../limits.ts";
 import { Flaw, optional } from "../protobuf/codec.ts";
 import { type Fields, list, message } from "../protobuf/messages.ts";
-import { flag, text, uint32, uint64 } from "../protobuf/scalars.ts";
+import { bool, flag, string, text, uint32, uint64 } from "../protobuf/scalars.ts";
 import { inKeyspace, type Loose, type Need, onRange, type Rpc, unary } from "../rpc.ts";
 import { header, type HeaderAnswer, key, name, type Owner, owner, spanOrWhole } from "./common.ts";
 import { pageToken } from "./reads.ts";
@@ -167,6 +167,60 @@ export const lookupAt: Rpc<"directory", LookupAtRequest, LookupAtAnswer> = unary
       range: message(pastRange),
       since: optional(event),
       until: optional(event),
+    }),
+  },
+);
+
+export interface ListEventsRequest {
+  readonly group: GroupId;
+}
+
+export interface RecentEvent {
+  readonly timeMs: number;
+  readonly keyspace: string;
+  readonly cause: string;
+  readonly reason: string;
+  readonly rangeId: string;
+  readonly count: number;
+  readonly isPartial: boolean;
+  readonly nodeIds: readonly string[];
+  readonly nodeCount: number;
+}
+
+export interface ListEventsAnswer extends HeaderAnswer {
+  readonly events: readonly RecentEvent[];
+}
+
+/** Lists the latest changes of a whole shard. */
+export const listEvents: Rpc<"directory", ListEventsRequest, ListEventsAnswer> = unary(
+  "directory",
+  "ListEvents",
+  {
+    role: "reader",
+    scope: () => ({ keyspaces: [] }),
+    limitTo: (answer, names) => ({
+      ...answer,
+      events: answer.events.filter(({ keyspace }) => names.includes(keyspace)),
+    }),
+    retry: "read",
+    group: (request) => request.group,
+    needs: () => [COPIES_VERSION, "listing recent events"],
+    request: message({ group: uint32() }),
+    answer: message({
+      header,
+      events: list(
+        message({
+          timeMs: uint64(),
+          keyspace: name,
+          cause: name,
+          reason: string,
+          rangeId: string,
+          count: uint32(),
+          isPartial: bool,
+          nodeIds: list(name),
+          nodeCount: uint32(),
+        }),
+      ),
     }),
   },
 );

@@ -231,36 +231,6 @@ export const canStop: Rpc<"moves", CanStopRequest, CanStopAnswer> = unary("moves
   }),
 });
 
-export interface CopyFault {
-  /** storeFails, belowMinInSync or repairDelayed. */
-  readonly reason: string;
-  /** The node whose store fails, or else the keyspace. */
-  readonly subject: string;
-  readonly message: string;
-}
-
-export interface ListCopyFaultsAnswer {
-  readonly header: Header;
-  readonly faults: readonly CopyFault[];
-}
-
-/** Lists failing stores, ranges that refuse writes, and repairs that wait for a node. */
-export const listCopyFaults: Rpc<"moves", object, ListCopyFaultsAnswer> = unary(
-  "moves",
-  "ListCopyFaults",
-  {
-    role: "reader",
-    retry: "read",
-    group: "root",
-    needs: () => [COPIES_VERSION, "listing the faults of copies"],
-    request: message({}),
-    answer: message({
-      header,
-      faults: list(message({ reason: name, subject: name, message: line })),
-    }),
-  },
-);
-
 export interface CheckFinding {
   /** dataWithoutRight, rightWithoutData, epochDiffers, dataDiffers, dataUnchecked or keptCopy. */
   readonly kind: string;

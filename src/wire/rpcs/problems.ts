@@ -3,9 +3,11 @@
  */
 
 import type { GroupId } from "../../base/brands.ts";
+import { verdictOf } from "../../base/verdict.ts";
 import { ADDRESS_CHARS_MAX, WHY_CHARS_MAX } from "../limits.ts";
-import { message } from "../protobuf/messages.ts";
-import { bool, text, uint32 } from "../protobuf/scalars.ts";
+import { present } from "../protobuf/codec.ts";
+import { list, message } from "../protobuf/messages.ts";
+import { bool, string, text, uint32, uint64 } from "../protobuf/scalars.ts";
 import { type Rpc, unary } from "../rpc.ts";
 import { type Header, header, name } from "./common.ts";
 
@@ -40,3 +42,88 @@ export const reportUnreachable: Rpc<
   }),
   answer: message({ header, isLeader: bool }),
 });
+
+export interface Problem {
+  readonly kind: string;
+  readonly severity: string;
+  readonly subject: string;
+  readonly keyspaces: readonly string[];
+  readonly count: number;
+  readonly summary: string;
+  readonly cause: string;
+  readonly remedy: string;
+}
+
+export interface NodeHealth {
+  readonly nodeId: string;
+  readonly state: string;
+  readonly copies: number;
+  readonly keyspaces: readonly string[];
+  readonly requestsPerSecond: number | undefined;
+}
+
+export interface GetVerdictAnswer {
+  readonly header: Header;
+  readonly verdict: string;
+  readonly problems: readonly Problem[];
+  readonly nodes: readonly NodeHealth[];
+  readonly groups: readonly Readonly<Record<"group" | "aliveReplicas" | "quorum", number>>[];
+}
+
+/** Lists the cluster's problems and the state of each storage node, also without a quorum. */
+export const getVerdict: Rpc<"directory", object, GetVerdictAnswer> = unary(
+  "directory",
+  "GetVerdict",
+  {
+    role: "reader",
+    scope: () => ({ keyspaces: [] }),
+    limitTo: (answer, names) => {
+      const problems = within(answer.problems, names);
+      return {
+        ...answer,
+        verdict: verdictOf(problems),
+        problems,
+        nodes: within(answer.nodes, names),
+      };
+    },
+    retry: "read",
+    group: "root",
+    request: message({}),
+    answer: message({
+      header,
+      verdict: name,
+      problems: list(
+        message({
+          kind: name,
+          severity: name,
+          subject: string,
+          keyspaces: list(name),
+          count: uint64(),
+          summary: string,
+          cause: string,
+          remedy: string,
+        }),
+      ),
+      nodes: list(
+        message({
+          nodeId: name,
+          state: name,
+          keyspaces: list(name),
+          requestsPerSecond: present(uint64()),
+          copies: uint64(),
+        }),
+      ),
+      groups: list(message({ group: uint32(), aliveReplicas: uint32(), quorum: uint32() })),
+    }),
+  },
+);
+
+function within<T extends Pick<Problem, "keyspaces">>(
+  all: readonly T[],
+  names: readonly string[],
+): T[] {
+  return all.flatMap((one) => {
+    const keyspaces = one.keyspaces.filter((keyspace) => names.includes(keyspace));
+    return keyspaces.length === 0 && one.keyspaces.length > 0 ? [] : [{ ...one, keyspaces }];
+  });
+}

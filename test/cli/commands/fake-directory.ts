@@ -207,6 +207,8 @@ export class FakeDirectory {
         listRanges: noted("listRanges", (request) => this.#listRanges(request)),
         getHistory: () => Promise.resolve(failed(refusal("INTERNAL", "not in this fake"))),
         lookupAt: () => Promise.resolve(failed(refusal("INTERNAL", "not in this fake"))),
+        getVerdict: () => Promise.resolve(NOT_HERE),
+        listEvents: noted("listEvents", () => NOT_HERE),
         reportUnreachable: noted("reportUnreachable", () => NOT_HERE),
         summarizeRanges: () => Promise.resolve(failed(refusal("INTERNAL", "not in this fake"))),
         listNodes: noted("listNodes", () => {

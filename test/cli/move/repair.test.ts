@@ -49,7 +49,10 @@ test.each([true, false])(
     expect(await explained(movers)).toMatch(/the repair waits up to \ds more for b to come back/);
     expect(await movers.operator.json("status")).toMatchObject({
       missingCopies: [{ missingCount: "1" }],
-      copyFaults: [{ reason: "repairDelayed", subject: "kv" }],
+      problems: [
+        { kind: "copiesMissing", cause: expect.stringContaining("the repair waits") as string },
+        { kind: "nodeDown", subject: "b" },
+      ],
     });
     expect(await layoutAfter(movers, 10_000)).toBe("a:ac");
   },
@@ -84,7 +87,7 @@ test("a range at its minimum waits while it is idle, and not once a write stalls
   await movers.kill("b");
   expect(await layoutAfter(movers, 15_000)).toBe("a:ab");
   expect(await explained(movers)).toContain("they need 2 working in-sync copies and it has 1");
-  expect(await movers.operator.must("status")).toContain("writes are refused in range");
+  expect(await movers.operator.must("status")).toContain("writes are refused in 1 range");
   movers.isIdle = false;
   expect(await layoutAfter(movers, 1_000)).toBe("a:ac");
 });

@@ -1,6 +1,6 @@
 // The limits of the public API, from the constants that enforce them.
 
-import { EXAMINED_MAX } from "../../../src/balancer/copies/faults.ts";
+import { EXAMINED_MAX } from "../../../src/server/services/problems/range-findings.ts";
 import { BUCKETS_MAX } from "../../../src/keys/composite/buckets.ts";
 import { DEPTH_MAX } from "../../../src/keys/composite/tuple.ts";
 import { PARTITIONS_MAX } from "../../../src/keys/partitions.ts";

@@ -29,6 +29,10 @@ export function serverMetrics(): string {
   const snapshot = {
     ...new FakePort().metrics(),
     clusterVersion: 2,
+    verdict: {
+      verdict: "healthy",
+      problems: [{ kind: "nodeDown", severity: "notice", subject: "a", count: 0 }],
+    },
     placement: [shard],
     rpcs,
     safety,

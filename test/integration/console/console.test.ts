@@ -63,7 +63,7 @@ test("the map follows a grant", async () => {
   await verbs.must("grant --keyspace shop --all --to n1 --reason", `${MARKUP}\u001b`);
   await expectOwners("n1", "n1", "n1", "n1");
   await page.getByText("All ranges owned").waitFor();
-  await page.getByText("no data is being moved").waitFor();
+  await page.getByText("No moves").waitFor();
   await page.getByText("1 server can be lost").waitFor();
 });
 
@@ -88,8 +88,11 @@ test("markup and control characters in keys and labels stay text", async () => {
 
 test("the map follows a node's death", async () => {
   there(nodes[0]).child.kill("SIGKILL");
+  await page.getByRole("row", { name: /^n1 silent/ }).waitFor();
   await expectOwners("unowned", "unowned", "unowned", "unowned");
   await page.getByRole("row", { name: /^n1 down/ }).waitFor();
+  await page.locator(".verdict li", { hasText: "cadastre node remove n1" }).waitFor();
+  await page.getByRole("row", { name: /4 ranges lease of n1 expired/ }).waitFor();
   await page.locator(".strip a").last().click();
   await page.locator("dd", { hasText: "unowned" }).waitFor();
   expect(await page.locator("dl").textContent()).toContain("Lease–");
@@ -101,7 +104,7 @@ test("the map follows a node's death", async () => {
 
 test("a range's page follows its history and lineage, and the CLI agrees", async () => {
   await page.locator(".strip a").last().click();
-  await page.getByText("lease of n1 expired").waitFor();
+  await page.locator(".timeline").getByText("lease of n1 expired").waitFor();
   expect(await page.locator(".timeline q").textContent()).toBe(`${MARKUP}\\u001b`);
   await verbs.must("split x --keyspace shop --at t --reason hot");
   await verbs.must("merge m --keyspace shop --reason cold");
@@ -129,6 +132,7 @@ test("a range's page follows its history and lineage, and the CLI agrees", async
 test("the page says that its server is away, and reconnects after the restart", async () => {
   await cluster.kill(1);
   await page.getByText("This server does not answer.").first().waitFor();
+  await page.getByRole("heading", { name: "Health unknown" }).waitFor();
   await cluster.startServer(1);
   await cluster.waitReady();
   await verbs.must("keyspace create later --split-at m");
@@ -154,6 +158,8 @@ test("the verdict follows the loss of another server", async () => {
   await cluster.kill(3);
   await page.getByRole("row", { name: /^s3 unreachable/ }).waitFor();
   await page.getByText("no server can be lost").waitFor();
+  await page.getByRole("heading", { name: "Degraded" }).waitFor();
+  await page.getByText("Server 3 is out of service").waitFor();
 });
 
 test("the page asked only its own server, under a policy that it never broke", async () => {

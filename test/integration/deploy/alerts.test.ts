@@ -3,6 +3,7 @@
 import { writeFileSync } from "node:fs";
 import path from "node:path";
 import { afterAll, expect, test } from "vitest";
+import type { ProblemKind } from "../../../src/verdict/problems.ts";
 import { alertRules } from "../../deploy/monitoring.ts";
 import { cleanUp, freshFolder } from "../cli/processes.ts";
 import { ROOT } from "../support/real-cluster.ts";
@@ -25,8 +26,8 @@ const HEALTHY: Samples = {
   'cadastre_rpcs_total{S,result="OK"}': "0+100x30",
   'cadastre_rpcs_total{S,result="OVERLOADED"}': "0+1x30",
   "cadastre_router_staleness_seconds{S}": "0.5x30",
-  'cadastre_unowned_ranges{S,keyspace="a",placement="auto"}': "0x30",
-  'cadastre_unowned_ranges{S,keyspace="b",placement="manual"}': "4x30",
+  // A failover passes too quickly for any alert.
+  'cadastre_problems{S,kind="nodeSilent",subject="brief"}': "_x30 1",
   'cadastre_lease_expiries_total{S,group="1"}': "0x22 3x8",
   'cadastre_certificate_expiry_timestamp_seconds{S,certificate="own"}': "2000000x30",
   "cadastre_credential_files_ok{S}": "1x30",
@@ -47,7 +48,20 @@ const FAULTS: readonly (readonly [string, Samples])[] = [
   ["SlowDisk", { 'cadastre_log_sync_seconds_bucket{S,le="0.1"}': "0+90x30" }],
   ["CallsFailing", { 'cadastre_rpcs_total{S,result="OVERLOADED"}': "0+10x30" }],
   ["RouterStale", { "cadastre_router_staleness_seconds{S}": "0+60x30" }],
-  ["RangesUnowned", { 'cadastre_unowned_ranges{S,keyspace="a",placement="auto"}': "1x30" }],
+  ["RangesUnowned", problem("rangesUnowned")],
+  ["ServerImpaired", problem("serverDown")],
+  ["ServerImpaired", problem("serverBehind")],
+  ["ShardSilent", problem("shardSilent")],
+  ["NodeSilent", problem("nodeSilent")],
+  ["NodeDown", problem("nodeDown")],
+  ["NodeUnready", problem("nodeUnready")],
+  ["NodeUnreachable", problem("nodeUnreachable")],
+  ["StoreFails", problem("storeFails")],
+  ["CopiesMissing", problem("copiesMissing")],
+  ["WritesRefused", problem("writesRefused")],
+  ["MoveStuck", problem("moveStuck")],
+  ["RestoreWaits", problem("restoreWaits")],
+  ["", { ...problem("serverDown"), ...problem("noQuorum") }],
   ["LeasesExpiring", { 'cadastre_lease_expiries_total{S,group="1"}': "0+1x30" }],
   [
     "CertificateExpiring",
@@ -83,6 +97,10 @@ test.each(FAULTS)("exactly these alerts fire: [%s]", (names, fault) => {
   writeFileSync(file, JSON.stringify({ rule_files: [rules], tests }));
   expect(tool("promtool", "test", "rules", file)).toContain("SUCCESS");
 });
+
+function problem(kind: ProblemKind): Samples {
+  return { [`cadastre_problems{S,kind="${kind}",subject="a"}`]: "1x30" };
+}
 
 function namesOf(names: string): string[] {
   return (names.match(/\w+/g) ?? []).map((name) => `Cadastre${name}`);

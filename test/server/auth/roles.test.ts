@@ -241,6 +241,8 @@ test.each(["reader", "node", "operator"])(
         new Set([
           "getRange",
           "reportUnreachable",
+          "getVerdict",
+          "listEvents",
           "getMove",
           "getStatus",
           "listKeyspaces",

@@ -1,9 +1,11 @@
 // From the answers of single servers to one verdict on the cluster: which groups have a leader and
 // a quorum, how many more servers may be lost, which server is behind. Pure; no answer is a fact,
 // too.
-import type { ServerId, Term } from "../../base/brands.ts";
-import { FIRST_VERSION } from "../../base/cluster-version.ts";
-import type { ClusterStatus, GroupStatus, ServerStatus } from "../../wire/api.ts";
+import type { ServerId, Term } from "../base/brands.ts";
+import { FIRST_VERSION } from "../base/cluster-version.ts";
+import { type Verdict, verdictOf } from "../base/verdict.ts";
+import type { ClusterStatus, GroupStatus, Problem, ServerStatus } from "../wire/api.ts";
+import { type Finding, problemsOf } from "./problems.ts";
 
 /** What one address answered. */
 export interface ServerAnswer {
@@ -47,11 +49,9 @@ export interface ServerHealth {
   readonly supportedVersion?: number;
 }
 
-/** "degraded": it serves, but something is wrong. "noLeader": a quorum lives, nobody leads yet. */
-export type Verdict = "healthy" | "degraded" | "noLeader" | "noQuorum";
-
 export interface ClusterHealth {
   readonly verdict: Verdict;
+  readonly problems: readonly Problem[];
   /** Servers that may still be lost in the worst case. */
   readonly canLose: number;
   readonly serverCount: number;
@@ -85,8 +85,10 @@ export function clusterHealth(answers: readonly ServerAnswer[]): ClusterHealth {
   );
   const answering = counted.filter(({ error }) => error === undefined).length;
   const spare = groups.map(({ aliveReplicas, quorum }) => aliveReplicas - quorum);
+  const problems = problemsOf([...groupFindings(groups), ...counted.flatMap(serverFindings)]);
   return {
-    verdict: verdictOf(groups, counted),
+    verdict: verdictOf(problems),
+    problems,
     canLose: Math.max(0, spare.length === 0 ? 0 : Math.min(...spare)),
     serverCount: Math.max(members.size, counted.length),
     answering,
@@ -112,15 +114,26 @@ export function groupText(group: number): string {
   return group === 0 ? "0 root" : `${group} shard`;
 }
 
-function verdictOf(groups: readonly GroupHealth[], servers: readonly ServerHealth[]): Verdict {
-  if (groups.length === 0) return "noQuorum";
-  if (groups.some(({ aliveReplicas, quorum }) => aliveReplicas < quorum)) return "noQuorum";
-  if (groups.some(({ leaderServerId }) => leaderServerId === undefined)) return "noLeader";
-  const isWell = servers.every(
-    ({ error, abstention, appliedLag }) =>
-      error === undefined && abstention === undefined && (appliedLag ?? 0) <= LAG_MAX,
-  );
-  return isWell ? "healthy" : "degraded";
+function* groupFindings(groups: readonly GroupHealth[]): Generator<Finding> {
+  if (groups.length === 0) yield { kind: "noQuorum", subject: "0", cause: "no member answers" };
+  for (const { aliveReplicas, group, leaderServerId, quorum, replicas } of groups) {
+    const subject = String(group);
+    if (aliveReplicas < quorum) {
+      const cause = `it needs ${quorum} of its ${replicas} servers, and has ${aliveReplicas}`;
+      yield { kind: "noQuorum", subject, cause };
+    } else if (leaderServerId === undefined) {
+      yield { kind: "noLeader", subject, cause: "an election is in progress" };
+    }
+  }
+}
+
+function serverFindings(server: ServerHealth): Finding[] {
+  const { abstention, address, appliedLag = 0, error, serverId } = server;
+  const subject = String(serverId ?? address);
+  const cause = error ?? abstention;
+  if (cause !== undefined) return [{ kind: "serverDown", subject, cause }];
+  if (appliedLag <= LAG_MAX) return [];
+  return [{ kind: "serverBehind", subject, cause: `it has yet to apply ${appliedLag} entries` }];
 }
 
 /** The members by id, as the newest answer names them. */

@@ -1,0 +1,55 @@
+// The series of /metrics for the cluster's verdict and its problems. They alone depend on other
+// servers, so a scrape waits only briefly for them and otherwise gets the previous answer.
+import { VERDICTS } from "../base/verdict.ts";
+import type { VerdictMetrics } from "./port.ts";
+import type { Sample, Series } from "./series.ts";
+
+const WAIT_MS = 250;
+
+export const VERDICT_SERIES: readonly Series[] = [
+  {
+    name: "cadastre_verdict",
+    type: "gauge",
+    help: "1 for the cluster's present verdict, and 0 for the others.",
+    samples: ({ verdict: now }) =>
+      now
+        ? VERDICTS.map((verdict) => ({
+            labels: { verdict },
+            value: Number(verdict === now.verdict),
+          }))
+        : [],
+  },
+  {
+    name: "cadastre_problems",
+    type: "gauge",
+    help: "Present while the cluster has the problem: the ranges, copies or moves affected, or 1.",
+    samples: ({ verdict }) => {
+      // A node can be unready in several keyspaces, and a series must not appear twice.
+      const samples = new Map<string, Sample>();
+      for (const { count, kind, severity, subject } of verdict?.problems ?? []) {
+        const key = `${kind} ${subject}`;
+        const value = Math.max(1, count + (samples.get(key)?.value ?? 0));
+        samples.set(key, { labels: { kind, severity, subject }, value });
+      }
+      return [...samples.values()];
+    },
+  },
+];
+
+type Reader = () => Promise<VerdictMetrics | undefined>;
+
+/** Concurrent scrapes share one call of `read`. */
+export function promptVerdict(read: Reader): Reader {
+  let last: VerdictMetrics | undefined;
+  let running: Promise<unknown> | undefined;
+  return async () => {
+    running ??= read()
+      .then((verdict) => (last = verdict))
+      .finally(() => (running = undefined));
+    await Promise.race([
+      running,
+      new Promise((resolve) => void setTimeout(resolve, WAIT_MS).unref()),
+    ]);
+    return last;
+  };
+}

@@ -1,0 +1,69 @@
+// The problems that `status` shows. A server lists them, and the CLI adds what it has seen of the
+// servers itself. For a cluster that cannot list them, they follow from its keyspaces.
+import { ROOT_GROUP } from "../../base/brands.ts";
+import { COPIES_VERSION } from "../../base/cluster-version.ts";
+import type { ClusterHealth, ServerAnswer } from "../../verdict/cluster-health.ts";
+import { causeOf, type Finding, inOrder, problemsOf } from "../../verdict/problems.ts";
+import { restoreFindings } from "../../verdict/restore.ts";
+import type { Problem } from "../../wire/api.ts";
+import { durationToText } from "../render/duration.ts";
+import type { Connection } from "../verb-world.ts";
+import { type ContentsView, lacksCopies } from "./status-view.ts";
+
+/** Asks the root's leader if it has answered. Returns undefined if no server has such a list. */
+export async function askProblems(
+  connection: Connection,
+  answers: readonly ServerAnswer[],
+  health: ClusterHealth,
+  timeoutMs: number,
+): Promise<readonly Problem[] | undefined> {
+  const leader = health.groups.find(({ group }) => group === ROOT_GROUP)?.leaderServerId;
+  if (health.clusterVersion < COPIES_VERSION || leader === undefined) return undefined;
+  const active = answers.filter(({ status }) => status && status.abstention === undefined);
+  const asked = active.find(({ status }) => status?.header.serverId === leader) ?? active[0];
+  if (asked === undefined) return undefined;
+  const channel = connection.channels(asked.address);
+  try {
+    const answer = await channel.services.directory.getVerdict({}, { timeoutMs });
+    if (answer.ok) return answer.value.problems;
+    const subject = String(asked.status?.header.serverId);
+    const cause = `it did not list the cluster's problems (${answer.error.message})`;
+    return problemsOf([{ kind: "serverDown", subject, cause }]);
+  } finally {
+    channel.close();
+  }
+}
+
+export function allProblems(
+  health: ClusterHealth,
+  listed: readonly Problem[] | undefined,
+  contents: ContentsView,
+): Problem[] {
+  const more = (listed ?? problemsOf(findingsIn(contents))).filter(
+    ({ kind, subject }) =>
+      !health.problems.some((own) => own.kind === kind && own.subject === subject),
+  );
+  return inOrder([...health.problems, ...more]);
+}
+
+function findingsIn(contents: ContentsView): Finding[] {
+  if (typeof contents === "string") return [];
+  const findings = contents.restore ? restoreFindings(contents.restore, durationToText) : [];
+  for (const { keyspace, why } of contents.unserved) {
+    const { name, rangeCount: total, unownedCount: count } = keyspace;
+    findings.push({
+      kind: "rangesUnowned",
+      subject: name,
+      keyspace: name,
+      count,
+      total,
+      ...causeOf(why),
+    });
+  }
+  for (const keyspace of contents.keyspaces.filter(lacksCopies)) {
+    const { missingCopies: count, name, rangeCount, replicas = 1 } = keyspace;
+    const [total, cause] = [rangeCount * replicas, "they are not in sync on a running node"];
+    findings.push({ kind: "copiesMissing", subject: name, keyspace: name, count, total, cause });
+  }
+  return findings;
+}

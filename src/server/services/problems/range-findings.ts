@@ -1,0 +1,105 @@
+/**
+ * What is wrong with the ranges of one shard: no owner, missing copies, and stuck moves.
+ * The time that it takes does not grow with the number of ranges.
+ */
+
+import { secondsText } from "../../../balancer/copies/explain.ts";
+import { workingIds } from "../../../balancer/copies/repair.ts";
+import type { CopiedKeyspace, CopiesView } from "../../../balancer/copies/types.ts";
+import { copiesView } from "../../../balancer/copies/view.ts";
+import type { ClusterView } from "../../../balancer/types.ts";
+import type { ViewSource } from "../../../balancer/view.ts";
+import { missingCopies } from "../../../machine/shard/moves/copies.ts";
+import { MOVE_LIMITS, type MoveRecord, waitingFor } from "../../../machine/shard/moves/records.ts";
+import { causeOf, type Finding } from "../../../verdict/problems.ts";
+import { explanationOf } from "../ranges/placement.ts";
+
+/** The most ranges with a missing copy that are examined in one keyspace. */
+export const EXAMINED_MAX = 10_000;
+/** The most problems of a shard for which a range is looked up and explained. */
+const EXPLAINED_MAX = 10;
+/** This is half of the time after which the shard aborts a move without progress. */
+const STUCK_MS = MOVE_LIMITS.stallMs / 2;
+/** Failed attempts count for this long, which covers the next attempt's time to fail. */
+const FAILURES_COUNT_MS = 2 * MOVE_LIMITS.stallMs;
+
+export function* rangeFindings(source: ViewSource, cluster: ClusterView): Generator<Finding> {
+  let explainedCount = 0;
+  const explainFirst = (
+    ranges: Iterable<{ rangeId: string }>,
+  ): ReturnType<typeof explanationOf> | undefined => {
+    const [first] = explainedCount++ < EXPLAINED_MAX ? ranges : [];
+    const slot = first && source.shard.rangesById.get(first.rangeId);
+    return slot && explanationOf(source, slot);
+  };
+  for (const { name, unowned, unownedCount: count } of cluster.keyspaces) {
+    if (count > 0)
+      yield { kind: "rangesUnowned", ...about(name), count, ...causeOf(explainFirst(unowned)) };
+  }
+  const copies = copiesView(source);
+  for (const keyspace of copies.keyspaces) {
+    const { copyCount, view } = keyspace;
+    const keyspaceId = source.root.keyspaceIds.get(view.name);
+    if (copyCount === 1 || keyspaceId === undefined) continue;
+    yield* refusedWrites(copies, keyspace);
+    const count = missingCopies(source.shard, keyspaceId, copyCount);
+    if (count === 0) continue;
+    const why = explainFirst(keyspace.damaged("all", () => true));
+    const cause = why ? causeOf(why) : { cause: "copies are being built, or wait for an owner" };
+    yield { kind: "copiesMissing", ...about(view.name), count, ...cause };
+  }
+  yield* stuckMoves(source);
+}
+
+function about(keyspace: string): Pick<Finding, "subject" | "keyspace"> {
+  return { subject: keyspace, keyspace };
+}
+
+function* refusedWrites(copies: CopiesView, keyspace: CopiedKeyspace): Generator<Finding> {
+  const { minInSync = 1, name } = keyspace.view;
+  if (minInSync === 1) return;
+  const blockedIds: string[] = [];
+  let examined = 0;
+  for (const range of keyspace.damaged("all", () => true)) {
+    if (examined++ === EXAMINED_MAX) break;
+    if (workingIds(copies, keyspace.view, range).length < minInSync) blockedIds.push(range.rangeId);
+  }
+  if (blockedIds.length === 0) return;
+  const more = examined > EXAMINED_MAX ? ", and further ranges were not counted" : "";
+  const cause = `fewer than ${minInSync} in-sync copies work, as in range ${blockedIds[0]}${more}`;
+  yield { kind: "writesRefused", ...about(name), count: blockedIds.length, cause };
+}
+
+/** A move is stuck if it makes no progress, or if the planner's attempts at it keep failing. */
+function* stuckMoves({ logTimeMs, shard }: ViewSource): Generator<Finding> {
+  const stuck = new Map<string, readonly [MoveRecord, cause: string]>();
+  const failedIds = new Set<string>();
+  for (const move of shard.moves.finished.values()) {
+    const { cause, rangeId, reason, step, toNodeId, untilMs } = move;
+    if (step !== "aborted" || cause === "operator" || shard.moves.settling.has(rangeId)) {
+      failedIds.delete(rangeId);
+      stuck.delete(rangeId);
+    } else if (failedIds.has(rangeId) && logTimeMs - untilMs < FAILURES_COUNT_MS) {
+      stuck.set(rangeId, [
+        move,
+        `moves of range ${rangeId} keep failing, the last to ${toNodeId}: ${reason}`,
+      ]);
+    } else failedIds.add(rangeId);
+  }
+  for (const move of shard.moves.active.values()) {
+    const idleMs = logTimeMs - progressedAtMs(move);
+    if (idleMs < STUCK_MS) continue;
+    const cause = `move ${move.moveId} has waited ${secondsText(idleMs)} for ${waitingFor(move)}`;
+    stuck.set(move.rangeId, [move, cause]);
+  }
+  for (const [{ keyspaceId }, cause] of stuck.values()) {
+    const name = shard.keyspaces.get(keyspaceId)?.terms.name;
+    if (name !== undefined) yield { kind: "moveStuck", ...about(name), count: 1, cause };
+  }
+}
+
+/** Progress renews the deadline of a step, unless the move's own timeout comes first. */
+function progressedAtMs({ options, reportedMs, startedMs, step, untilMs }: MoveRecord): number {
+  if (step === "cutover") return untilMs - MOVE_LIMITS.cutoverMs;
+  return untilMs < startedMs + options.timeoutMs ? untilMs - MOVE_LIMITS.stallMs : reportedMs;
+}

@@ -1,0 +1,63 @@
+// What `status` and `node list` say while storage nodes die, leave, or cannot finish a move.
+import { expect, test } from "vitest";
+import type { Problem } from "../../src/wire/api.ts";
+import { Movers } from "../cli/move/movers.ts";
+import type { Operator } from "../cli/placement/operator.ts";
+
+async function status(operator: Operator): Promise<string[]> {
+  const { problems, verdict } = await operator.json<{ verdict: string; problems: Problem[] }>(
+    "status",
+  );
+  return [verdict, ...problems.map(({ kind, subject }) => `${kind} ${subject}`)];
+}
+
+async function cluster(flags: string): Promise<Movers> {
+  const movers = new Movers();
+  await movers.operator.must(`keyspace create kv --placement auto ${flags}`);
+  await movers.start("a", "b");
+  return movers;
+}
+
+test("a killed node is silent, and only a notice once its range has a new owner", async () => {
+  const movers = await cluster("--data none --lease 3s");
+  const { operator } = movers;
+  await movers.kill("a");
+  await operator.wait(2_500);
+  expect(await status(operator)).toEqual(["degraded", "nodeSilent a"]);
+  expect(await operator.must("node list")).toMatch(/^a +\d+ +silent, .*\nb +\d+ +open, /m);
+  await operator.wait(15_000);
+  expect(await status(operator)).toEqual(["healthy", "nodeDown a"]);
+  expect(await operator.must("status")).toMatch(/^note: node a is down: .*node remove a/m);
+  await movers.start("a");
+  expect(await status(operator)).toEqual(["healthy"]);
+});
+
+test("a node that has left is at no time a problem", async () => {
+  const { operator } = await cluster("--data none");
+  await operator.stopNode("a");
+  for (let second = 0; second < 15; second++) {
+    expect(await status(operator)).toEqual(["healthy"]);
+    expect(await operator.json("node list")).toMatchObject({
+      nodes: [{ state: "left" }, { state: "up" }],
+    });
+    await operator.wait(1_000);
+  }
+});
+
+test("a slow move is no problem, and a stalled one is, also between its attempts", async () => {
+  const movers = await cluster("--data local");
+  const { operator } = movers;
+  const progress = { totalBytes: 1e9, copiedBytes: 1, changedBytes: 0, appliedBytes: 0 };
+  movers.slow = (turn) => ({ event: "copying", progress: { ...progress, copiedBytes: turn } });
+  await operator.run("node drain a --wait 1s");
+  await operator.wait(40_000);
+  expect(await status(operator)).toEqual(["healthy"]);
+  movers.slow = () => ({ event: "copying", progress });
+  await operator.wait(20_000);
+  expect(await operator.must("status")).toMatch(/1 move stuck: move \d+ has waited \d+s for b/);
+  await operator.wait(48_000);
+  expect(await operator.must("status")).toMatch(/1 move stuck: .* keep failing, the last to b/);
+  movers.slow = undefined;
+  await operator.wait(5_000);
+  expect(await status(operator)).toEqual(["healthy"]);
+});

@@ -1,0 +1,140 @@
+// The list of problems on whole servers: every server gives the same, whatever it holds or leads.
+import { expect, test } from "vitest";
+import type { GroupId, ServerId } from "../../src/base/brands.ts";
+import { METHODS } from "../../src/wire/methods.ts";
+import { followerAndLeader, services, WAIT } from "../server/services/harness.ts";
+import { Sharded } from "../server/shards/sharded.ts";
+import { VirtualClients } from "../sim/virtual-clients.ts";
+import { SHARD, VirtualCluster } from "../sim/virtual-cluster.ts";
+import { keyspace, splittable } from "../spans/world.ts";
+import { there } from "../there.ts";
+
+function verdictAt(cluster: VirtualCluster, id: ServerId) {
+  return cluster.answer(services(cluster, id).directory.getVerdict({}, WAIT));
+}
+
+async function expectEverywhere(cluster: VirtualCluster, kind: string, expected: object[]) {
+  for (const id of cluster.runningIds) {
+    const { problems } = await verdictAt(cluster, id);
+    expect(
+      problems.filter((one) => one.kind === kind),
+      `server ${id}`,
+    ).toMatchObject(expected);
+  }
+}
+
+test("a report through a router shows on every server, moves nothing, and expires", async () => {
+  const { at, client, cluster, grant, n1, routed, run } = await splittable();
+  const granted = await run(grant("a"));
+  const renew = async (sequence: number) => {
+    const request = { owner: n1, group: SHARD, asOf: granted.descriptorRevision, except: [] };
+    const earlier = sequence === 1 ? [] : [{ sequence: sequence - 1, nonce: 1 }];
+    await run(client.ownership.renew({ ...request, pair: { sequence, nonce: 1 }, earlier }));
+  };
+  await renew(1);
+  const { route } = await run(client.directory.lookup({ keyspace, key: "a" }));
+  const report = { group: SHARD, nodeId: "n1", address: there(route.addresses[0]), why: "refused" };
+  const { follower, leader } = await followerAndLeader(cluster);
+  const tell = (id: ServerId, more = {}) =>
+    cluster.answer(services(cluster, id).directory.reportUnreachable({ ...report, ...more }, WAIT));
+  expect(await tell(follower)).toMatchObject({ isLeader: false });
+  await tell(leader, { address: "outdated:1" });
+  await tell(leader, { nodeId: "stranger" });
+  await expectEverywhere(cluster, "nodeUnreachable", []);
+
+  await run(routed.directory.reportUnreachable(report));
+  expect(await run(routed.directory.reportUnreachable(report))).toMatchObject({ isLeader: true });
+  await cluster.clock.advance(20_000);
+  await expectEverywhere(cluster, "nodeUnreachable", [{ subject: "n1", count: 1 }]);
+  await cluster.clock.advance(6_000);
+  await expectEverywhere(cluster, "nodeUnreachable", []);
+  expect(await run(at("a"))).toEqual(granted);
+
+  await tell(leader);
+  await run(client.ownership.setAddresses({ owner: n1, sequence: 1, addresses: ["right:1"] }));
+  await expectEverywhere(cluster, "nodeUnreachable", []);
+});
+
+async function spread(): Promise<{ cluster: Sharded; child: GroupId }> {
+  const cluster = new Sharded({ count: 7, shardReplicas: 3 });
+  await cluster.create("kv");
+  const child = await cluster.split("kv", "m");
+  await cluster.settled();
+  await cluster.move(1, [1, 2, 3]);
+  await cluster.settled();
+  await cluster.move(child, [5, 6, 7]);
+  await cluster.settled();
+  await cluster.result(
+    new VirtualClients(cluster)
+      .client("user")
+      .keyspaces.updateKeyspace({ keyspace: "kv", placement: "auto" }),
+  );
+  return { cluster, child };
+}
+
+test("shards on other servers are added up, and one that is lost is itself a problem", async () => {
+  const { child, cluster } = await spread();
+  await expectEverywhere(cluster, "rangesUnowned", [
+    {
+      summary: "keyspace kv: no owner for 4 of 4 ranges",
+      remedy: "start a storage node that serves kv",
+    },
+  ]);
+  const whole = await verdictAt(cluster, there(cluster.ids[0]));
+  const limitTo = there(METHODS.directory.getVerdict.limitTo);
+  expect(limitTo(whole, ["kv"])).toEqual(whole);
+  expect(limitTo(whole, ["other"])).toMatchObject({ verdict: "healthy", problems: [] });
+  expect(
+    (await cluster.answer(cluster.at(4).directory.listEvents({ group: SHARD }, WAIT))).events,
+  ).toMatchObject([{ cause: "keyspaceCreated" }]);
+
+  for (const id of cluster.holders(child)) cluster.crash(id);
+  await cluster.clock.advance(5_000);
+  await expectEverywhere(cluster, "shardSilent", [{ subject: String(child) }]);
+  await expectEverywhere(
+    cluster,
+    "serverDown",
+    ["5", "6", "7"].map((subject) => ({ subject })),
+  );
+  await expectEverywhere(cluster, "rangesUnowned", [{ count: 2 }]);
+});
+
+test("a server without a quorum answers, and calls no node up", async () => {
+  const { cluster } = await splittable();
+  const { follower, leader } = await followerAndLeader(cluster);
+  for (const id of [follower, leader]) cluster.crash(id);
+  await cluster.clock.advance(5_000);
+  expect(await verdictAt(cluster, there(cluster.runningIds[0]))).toMatchObject({
+    verdict: "noQuorum",
+    nodes: [{ state: "unknown" }, { state: "unknown" }],
+  });
+});
+
+test("during an upgrade a server answers from its own replicas", async () => {
+  const cluster = new VirtualCluster({ versionOf: (id) => (id === 3 ? 3 : undefined) });
+  await cluster.clock.advance(5_000);
+  for (const id of cluster.ids) {
+    cluster.deafen(id);
+  }
+  expect(await verdictAt(cluster, there(cluster.ids[0]))).toMatchObject({
+    verdict: "healthy",
+    problems: [],
+  });
+});
+
+test("recent events gather the changes of a moment, and name the owners of that time", async () => {
+  const { client, cluster, grant, run } = await splittable();
+  for (const key of ["a", "b"]) await run(grant(key, "n1"));
+  await run(grant("a", "n2"));
+  const { events } = await run(client.directory.listEvents({ group: SHARD }));
+  expect(events).toMatchObject([
+    { cause: "grantedNow", count: 1, nodeIds: ["n2"] },
+    { cause: "granted", count: 2, nodeIds: ["n1"], isPartial: false },
+    { cause: "keyspaceCreated", keyspace },
+  ]);
+  const absent = services(cluster, there(cluster.ids[0])).directory.listEvents(
+    { group: 9 as GroupId },
+    WAIT,
+  );
+  expect(await run(absent)).toMatchObject({ error: { reason: "WRONG_GROUP" } });
+});
