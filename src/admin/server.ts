@@ -1,5 +1,5 @@
-// The HTTP surface of a server: liveness, readiness, metrics and status, all answered from memory but
-// for the verdict in the metrics. Errors are JSON, with the reasons and statuses of wire/errors.
+// The HTTP surface of a server: liveness, readiness, metrics and status. Only the verdict in the
+// metrics needs other servers. Errors are JSON, with the reasons and statuses of wire/errors.
 import type { IncomingMessage, RequestListener, Server, ServerResponse } from "node:http";
 import fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest } from "fastify";
 import { collectDefaultMetrics, Registry } from "prom-client";

@@ -1,4 +1,5 @@
 // The latest changes of ownership in all shards, for the first page.
+// Each shard gathers its own, and they are merged here by their times.
 import type { VNode } from "preact";
 import { changeText } from "../base/change-text.ts";
 import { printableLine } from "../base/printable.ts";

@@ -66,7 +66,8 @@ function Replicas({
 }): VNode {
   return (
     <>
-      {` · ${replicas} copies of each range${minInSync > 1 ? `, ${minInSync} needed to write` : ""} · `}
+      {` · ${replicas} copies of each range · `}
+      {minInSync > 1 && `${minInSync} needed to write · `}
       {Number(missingCopies) > 0 ? (
         <span class="failure">{missingCopies} missing</span>
       ) : (

@@ -83,7 +83,8 @@ export function Strip({ cluster, keyspace, start, end, nodeId }: Props): VNode {
           >
             {sharesOf(bucket).map((share) => (
               <span
-                class={`${paintOf(cluster, share.nodeId)} ${troubleOf(cluster, share.nodeId) ? "troubled" : ""}`}
+                class={paintOf(cluster, share.nodeId)}
+                data-troubled={troubleOf(cluster, share.nodeId) !== undefined}
                 style={{
                   flexGrow: share.rangeCount,
                   opacity: (nodeId ?? share.nodeId) === share.nodeId ? 1 : 0.18,

@@ -18,13 +18,13 @@ test("a node that is unready in two keyspaces is one series", () => {
 test("a verdict that comes late serves the next scrape", async () => {
   vi.useFakeTimers();
   onTestFinished(() => void vi.useRealTimers());
-  const read = promptVerdict(
-    () => new Promise((resolve) => void setTimeout(resolve, 1_500, verdict)),
-  );
+  let answer: ((late: typeof verdict) => void) | undefined;
+  const read = promptVerdict(() => new Promise((resolve) => void (answer = resolve)));
   for (const expected of [undefined, verdict]) {
     const scrape = read();
     await vi.advanceTimersByTimeAsync(250);
     expect(await scrape).toBe(expected);
+    answer?.(verdict);
     await vi.advanceTimersByTimeAsync(15_000);
   }
 });

@@ -49,7 +49,7 @@ test("a slow move is no problem, and a stalled one is, also between its attempts
   const { operator } = movers;
   const progress = { totalBytes: 1e9, copiedBytes: 1, changedBytes: 0, appliedBytes: 0 };
   movers.slow = (turn) => ({ event: "copying", progress: { ...progress, copiedBytes: turn } });
-  await operator.run("node drain a --wait 1s");
+  await operator.must("node drain a");
   await operator.wait(40_000);
   expect(await status(operator)).toEqual(["healthy"]);
   movers.slow = () => ({ event: "copying", progress });

@@ -26,12 +26,8 @@ async function expectEverywhere(cluster: VirtualCluster, kind: string, expected:
 test("a report through a router shows on every server, moves nothing, and expires", async () => {
   const { at, client, cluster, grant, n1, routed, run } = await splittable();
   const granted = await run(grant("a"));
-  const renew = async (sequence: number) => {
-    const request = { owner: n1, group: SHARD, asOf: granted.descriptorRevision, except: [] };
-    const earlier = sequence === 1 ? [] : [{ sequence: sequence - 1, nonce: 1 }];
-    await run(client.ownership.renew({ ...request, pair: { sequence, nonce: 1 }, earlier }));
-  };
-  await renew(1);
+  const renewal = { owner: n1, group: SHARD, asOf: granted.descriptorRevision, except: [] };
+  await run(client.ownership.renew({ ...renewal, pair: { sequence: 1, nonce: 1 }, known: [] }));
   const { route } = await run(client.directory.lookup({ keyspace, key: "a" }));
   const report = { group: SHARD, nodeId: "n1", address: there(route.addresses[0]), why: "refused" };
   const { follower, leader } = await followerAndLeader(cluster);
@@ -113,13 +109,10 @@ test("a server without a quorum answers, and calls no node up", async () => {
 test("during an upgrade a server answers from its own replicas", async () => {
   const cluster = new VirtualCluster({ versionOf: (id) => (id === 3 ? 3 : undefined) });
   await cluster.clock.advance(5_000);
-  for (const id of cluster.ids) {
-    cluster.deafen(id);
-  }
-  expect(await verdictAt(cluster, there(cluster.ids[0]))).toMatchObject({
-    verdict: "healthy",
-    problems: [],
-  });
+  const { follower } = await followerAndLeader(cluster);
+  const { length } = cluster.forwards;
+  expect(await verdictAt(cluster, follower)).toMatchObject({ verdict: "healthy", problems: [] });
+  expect(cluster.forwards.slice(length).filter(({ from }) => from === follower)).toEqual([]);
 });
 
 test("recent events gather the changes of a moment, and name the owners of that time", async () => {
@@ -130,6 +123,7 @@ test("recent events gather the changes of a moment, and name the owners of that 
   expect(events).toMatchObject([
     { cause: "grantedNow", count: 1, nodeIds: ["n2"] },
     { cause: "granted", count: 2, nodeIds: ["n1"], isPartial: false },
+    { cause: "rangesDefined" },
     { cause: "keyspaceCreated", keyspace },
   ]);
   const absent = services(cluster, there(cluster.ids[0])).directory.listEvents(

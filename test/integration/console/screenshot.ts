@@ -3,7 +3,7 @@
 // With a folder, it writes there, and adds a range in dark colours and the map on a phone.
 import path from "node:path";
 import { there } from "../../there.ts";
-import { BINARY, RealCluster, ROOT } from "../support/real-cluster.ts";
+import { BINARY, freePorts, RealCluster, ROOT } from "../support/real-cluster.ts";
 import { Verbs } from "../support/verbs.ts";
 import { launchBrowser } from "./browser.ts";
 
@@ -14,12 +14,16 @@ const verbs = new Verbs(BINARY, cluster.endpoints);
 const nodes: Awaited<ReturnType<Verbs["startNode"]>>[] = [];
 try {
   const splitKeys = Array.from({ length: 23 }, (_, index) => `user:${104 + 4 * index}00`);
-  await verbs.must("keyspace create accounts --data shared --split-at", splitKeys.join());
+  const ports = await freePorts(4);
   for (const [index, zone] of ["eu-a", "eu-b", "eu-c", "eu-a"].entries()) {
     const id = `store-${index + 1}`;
-    nodes.push(await verbs.startNode(`node run ${id} --zone ${zone}`, path.join(cluster.dir, id)));
+    const line = `demo node ${id} --zone ${zone} --listen 127.0.0.1:${ports[index]}`;
+    nodes.push(await verbs.startNode(line, path.join(cluster.dir, id)));
   }
-  await verbs.must("grant --keyspace accounts --all --to store-1,store-2,store-3,store-4");
+  await verbs.must(
+    "keyspace create accounts --placement auto --replicas 2 --split-at",
+    splitKeys.join(),
+  );
   const page = await browser.newPage({ viewport: { width: 1_100, height: 720 } });
   const save = (name: string): Promise<unknown> =>
     page.screenshot({ path: path.join(folder ?? path.join(ROOT, "docs"), name), fullPage: true });
