@@ -11,6 +11,7 @@ import { callNode } from "../client/grpc/node-call.ts";
 import type { CachedRoute } from "../client/routing/map/packed-route.ts";
 import type { RouteCache } from "../client/routing/route-cache.ts";
 import type {
+  AttemptControl,
   Destination,
   OperationId,
   RouteCacheOptions,
@@ -22,19 +23,15 @@ import type { Signal } from "../client/signals.ts";
 import type { Refusal } from "../wire/api.ts";
 import { type CheckedClaim, checkClaim, claimToHeaders } from "./claim.ts";
 import { checkLimits } from "./errors.ts";
-import {
-  type FetchOptions,
-  prepareRequest,
-  RESPONSE_BYTES_MAX,
-  sendRequest,
-} from "./http/fetch.ts";
+import { type FetchOptions, prepareRequest, sendRequest } from "./http/fetch.ts";
+import { RESPONSE_BYTES_MAX } from "./http/response.ts";
 import type { RouteObserver } from "./observe/route-observer.ts";
 
 /** Twice the default lease, so that a request outlasts a failover. */
 const DEADLINE_MS = 20_000;
 
 export interface RoutesOptions extends Omit<RouteCacheOptions, "keyspace"> {
-  /** The largest response body that `fetch` accepts. Default: 64 MiB. */
+  /** The largest response body that `fetch` accepts, before and after decoding. Default: 64 MiB. */
   readonly maxResponseBytes?: number | undefined;
 }
 
@@ -98,7 +95,7 @@ export class Routes {
     const transport = { agent: this.#agent, maxResponseBytes: this.#maxResponseBytes };
     const { value } = await this.withOwner(
       key,
-      (to) => sendRequest(transport, to, to.claim, request),
+      (to, control) => sendRequest(transport, to, request, control),
       options,
     );
     return value;
@@ -113,7 +110,8 @@ export class Routes {
     start: (to: GrpcTarget, done: requestCallback<Answer>) => ClientUnaryCall,
     options: SendOptions = {},
   ): Promise<Answer> {
-    const send = (to: Target): Promise<Result<Answer, Signal>> => callTarget(to, start);
+    const send = (to: Target, control?: AttemptControl): Promise<Result<Answer, Signal>> =>
+      callTarget(to, start, control);
     return (await this.withOwner(key, send, options)).value;
   }
 
@@ -123,7 +121,7 @@ export class Routes {
    */
   async withOwner<Value>(
     key: Key,
-    send: (to: Target) => Promise<Result<Value, Refusal | Signal>>,
+    send: (to: Target, control?: AttemptControl) => Promise<Result<Value, Refusal | Signal>>,
     options: SendOptions = {},
   ): Promise<Routed<Value>> {
     const { attemptMs, deadlineMs = DEADLINE_MS, hopsMax, operationId: given } = options;
@@ -131,9 +129,12 @@ export class Routes {
     checkLimits({ attemptMs, deadlineMs, maxStalenessMs: maxStalenessMs || undefined });
     const bytes = keyToBytes(key);
     if (!(bytes instanceof Uint8Array)) throw new TypeError("a key is a string or a Uint8Array");
-    const attempt = async (to: Destination): Promise<Result<Value, Signal>> => {
+    const attempt = async (
+      to: Destination,
+      control?: AttemptControl,
+    ): Promise<Result<Value, Signal>> => {
       const claim = checkClaim({ ...to, keyspace: this.keyspace, key: bytes });
-      const result = claim.ok ? await send({ ...to, claim: claim.value }) : claim;
+      const result = claim.ok ? await send({ ...to, claim: claim.value }, control) : claim;
       if (result.ok) return result;
       const { error } = result;
       return failed("isAnswered" in error ? error : { refusal: error, isAnswered: true });
@@ -149,7 +150,7 @@ export class Routes {
   /** As `withOwner`, for a read that a replica may answer. The node must run it as `readOnly`. */
   withReplica<Value>(
     key: Key,
-    send: (to: Target) => Promise<Result<Value, Refusal | Signal>>,
+    send: (to: Target, control?: AttemptControl) => Promise<Result<Value, Refusal | Signal>>,
     options: SendOptions & { readonly maxStalenessMs: number },
   ): Promise<Routed<Value>> {
     return this.withOwner(key, send, options);
@@ -169,8 +170,13 @@ export class Routes {
 export function callTarget<Answer>(
   { address, claim, timeoutMs }: Pick<Target, "address" | "claim" | "timeoutMs">,
   start: (to: GrpcTarget, done: requestCallback<Answer>) => ClientUnaryCall,
+  control?: AttemptControl,
 ): Promise<Result<Answer, Signal>> {
   const metadata = Metadata.fromHttp2Headers(claimToHeaders(claim));
   const to = { address, metadata, deadline: Date.now() + timeoutMs };
-  return callNode({ address, mutates: true }, (done) => start(to, done));
+  return callNode({ address, mutates: true }, (done) => {
+    const call = start(to, done);
+    control?.onAbandoned(() => call.cancel());
+    return call;
+  });
 }

@@ -27,6 +27,7 @@ export type { CachedRoute } from "./routing/map/packed-route.ts";
 export type { RouteCache } from "./routing/route-cache.ts";
 export { type Advice, RouteError } from "./routing/route-error.ts";
 export type {
+  AttemptControl,
   Destination,
   MapStore,
   OperationId,

@@ -1,8 +1,12 @@
 // `routes.fetch` against `node.http` and `node.fastify`, over the test cluster's in-memory HTTP.
+import { brotliCompressSync, deflateRawSync, deflateSync, gzipSync } from "node:zlib";
 import { fastify } from "fastify";
 import { describe, expect, test } from "vitest";
+import { httpForwarder } from "../../src/api/http/forward.ts";
+import { receiptToResponse, toStorable } from "../../src/api/http/response.ts";
 import { type HttpHandler, type HttpOptions, ok, type StorageNode } from "../../src/index.ts";
-import { latch, World } from "./world.ts";
+import { MemoryHttp } from "../../src/testing/memory-http.ts";
+import { latch, LEASE_MS, World } from "./world.ts";
 
 type Handler = HttpHandler<{ method?: string | undefined; url?: string | undefined }>;
 type Serve = (node: StorageNode, handler: Handler, options?: HttpOptions) => Promise<unknown>;
@@ -44,6 +48,7 @@ describe.each(Object.entries(WRAPPERS))("%s", (_name, serve) => {
   test.each<Handler>([
     () => Promise.reject(new Error("secret")),
     () => ({ status: 99 }),
+    ...[7, [1], { count: 1 }, new Map(), { headers: "x" }].map((value) => () => value as never),
     () => ({ headers: { "bad name": "x" } }),
     () => ({ body: { not: "bytes" } as unknown as string }),
   ])("a handler that fails gives status 500 and one warning (%#)", async (handler) => {
@@ -56,6 +61,51 @@ describe.each(Object.entries(WRAPPERS))("%s", (_name, serve) => {
     const response = await (await world.cadastre.routes("kv")).fetch("apple", { method: "POST" });
     expect([response.status, warnings.length]).toEqual([500, 1]);
     expect(await response.text()).not.toContain("secret");
+  });
+
+  test("a string, bytes, Headers and a Response are delivered", async () => {
+    const { world, node } = await World.withNode();
+    const headers = new Headers([
+      ["set-cookie", "a"],
+      ["set-cookie", "b"],
+    ]);
+    const results = [
+      "x",
+      Buffer.from("y"),
+      headers,
+      { headers },
+      Response.json(1, { status: 201 }),
+    ];
+    await serve(node, ({ key }) => results[Number(key)] ?? {});
+    const kv = await world.cadastre.routes("kv");
+    const seen = results.map(async (_, at) => {
+      const response = await kv.fetch(String(at));
+      return `${response.status} ${await response.text()}${response.headers.getSetCookie().join()}`;
+    });
+    expect(await Promise.all(seen)).toEqual(["200 x", "200 y", "200 a,b", "200 a,b", "201 1"]);
+  });
+
+  test("HEAD gives the length of the body, or the one that the handler states", async () => {
+    const { world, node } = await World.withNode();
+    await serve(node, ({ key }) => (key === "a" ? "één" : { headers: { "Content-Length": 70 } }));
+    const kv = await world.cadastre.routes("kv");
+    const lengthOf = async (key: string): Promise<unknown> =>
+      (await kv.fetch(key, { method: "HEAD" })).headers.get("content-length");
+    expect([await lengthOf("a"), await lengthOf("b")]).toEqual(["5", "70"]);
+  });
+
+  test("with serial, concurrent increments of one key lose nothing", async () => {
+    const { world, node } = await World.withNode();
+    let count = 0;
+    const increment: Handler = async () => {
+      const read = count;
+      await world.pass(200);
+      return String((count = read + 1));
+    };
+    await serve(node, increment, { serial: true });
+    const kv = await world.cadastre.routes("kv");
+    await Promise.all(Array.from({ length: 10 }, () => kv.fetch("apple", { method: "POST" })));
+    expect(count).toBe(10);
   });
 
   test("a body over the limit gets status 413 and never reaches the handler", async () => {
@@ -167,4 +217,95 @@ test("withOwner and run fit together over any transport", async () => {
     (nodeId === "a" ? node : other).run(claim, ({ key }) => key),
   );
   expect(routed).toMatchObject({ value: "apple", nodeId: "b", failures: [{ nodeId: "a" }] });
+});
+
+test.each<[string, (text: string) => Buffer]>([
+  ["gzip", gzipSync],
+  ["deflate", deflateSync],
+  ["deflate", deflateRawSync],
+  ["GZIP, br", (text) => brotliCompressSync(gzipSync(text))],
+])("%s is decoded, and the limit applies to the decoded body (%#)", async (encoding, encode) => {
+  const { world, node } = await World.withNode();
+  const kv = await world.cadastre.routes("kv", { maxResponseBytes: 100 });
+  node.http(({ key }) => {
+    if (key === "relayed") return kv.fetch("3");
+    const body = key === "damaged" ? "plain" : encode("x".repeat(Number(key)));
+    return { headers: { "content-encoding": encoding }, body };
+  });
+  // Virtual time races on while zlib works in another thread.
+  const textOf = async (key: string) => (await kv.fetch(key, { deadlineMs: 600_000 })).text();
+  expect([(await textOf("100")).length, await textOf("relayed")]).toEqual([100, "xxx"]);
+  await expect(textOf("101")).rejects.toThrow("raise maxResponseBytes");
+  await expect(textOf("damaged")).rejects.toThrow("cannot be decoded");
+});
+
+test("a forwarded response keeps its compressed body, and HEAD its length", async () => {
+  const [http, body] = [new MemoryHttp(), gzipSync("hello")];
+  const headers = {
+    "cadastre-answered": 1,
+    "content-encoding": "gzip",
+    "content-length": body.length,
+  };
+  http.serve("b:80", (_, response) => response.writeHead(200, headers).end(body));
+  const to = { address: "b:80", timeoutMs: 9_000, claim: { keyspace: "kv", key: body, epoch: 1 } };
+  const forward = (method: string) =>
+    httpForwarder(http.agent())(to as never, { method, headers: {} }, Buffer.alloc(0));
+  expect(await forward("GET")).toMatchObject(ok({ body: new Uint8Array(body) }));
+  expect(await forward("HEAD")).toMatchObject(
+    ok({ headers: { "content-length": [`${body.length}`] } }),
+  );
+});
+
+test("a receipt replays a string and Headers, and refuses a Response", () => {
+  const replay = (result: unknown) => receiptToResponse(structuredClone(toStorable(result)));
+  expect(replay("x").body).toBe("x");
+  expect(replay({ headers: new Headers({ etag: "1" }) }).headers).toMatchObject({ etag: "1" });
+  expect(() => replay(new Response("x"))).toThrow("cannot hold a Response");
+});
+
+/** Answers every request at the node's address with this status, before any handler. */
+async function intercept(node: StorageNode, status: number): Promise<void> {
+  const app = fastify().addHook("onRequest", async (_, reply) => reply.code(status).send());
+  await app.register(node.fastify(() => ({}))).ready();
+}
+
+test.each([400, 415, 431])("status %i from before the handler ends the call", async (status) => {
+  const { world, node } = await World.withNode();
+  await intercept(node, status);
+  const put = (await world.cadastre.routes("kv")).fetch("apple", { method: "PUT" });
+  await expect(put).rejects.toMatchObject({ reason: "INVALID", advice: "fail", attempts: [{}] });
+});
+
+test("a live owner's 401 is final at its next renewal, and then at once", async () => {
+  const { world, node } = await World.withNode();
+  await intercept(node, 401);
+  const kv = await world.cadastre.routes("kv");
+  // A new leader extends all leases at first, which hides renewals.
+  await world.pass(2 * LEASE_MS);
+  for (const boundMs of [LEASE_MS / 3 + 700, 100]) {
+    const startMs = world.clock.nowMs();
+    await expect(kv.fetch("apple")).rejects.toMatchObject({ reason: "DENIED", attempts: [{}] });
+    expect(world.clock.nowMs() - startMs).toBeLessThan(boundMs);
+  }
+});
+
+test.each([true, false])("a 401 at a dead owner's address waits; watching: %s", async (watch) => {
+  const { world, node } = await World.withNode();
+  const other = await world.join("b");
+  other.http(() => "b");
+  await intercept(node, 401);
+  const kv = await world.cadastre.routes("kv", { watch });
+  await node.abandon();
+  await world.ask(other);
+  expect(await (await kv.fetch("apple", { method: "PUT" })).text()).toBe("b");
+});
+
+test("a request for a worker's range says that workers have no address", async () => {
+  const world = new World();
+  await world.keyspace({ partitions: 1, placement: "auto" });
+  const started = latch();
+  await world.cadastre.work("kv", async () => started.open(), { id: "w" });
+  await started.opened;
+  const get = (await world.cadastre.routes("kv")).fetch("apple", { deadlineMs: 500 });
+  await expect(get).rejects.toThrow(/no address is known for w.*a worker has none/);
 });

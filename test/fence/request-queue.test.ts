@@ -19,12 +19,16 @@ function busyLoop(maxInFlight?: number) {
       afterReading: (run) => void loop.due.push(run),
     },
   });
-  const send = (id: number, patience?: Patience) =>
-    queue.run(() => {
-      loop.started.push(id);
-      loop.nowMs += 10;
-      return Promise.resolve(ok(id));
-    }, patience);
+  const send = (id: number, patience?: Patience, operation?: string) =>
+    queue.run(
+      () => {
+        loop.started.push(id);
+        loop.nowMs += 10;
+        return Promise.resolve(ok(id));
+      },
+      patience,
+      operation,
+    );
   const microtasks = new VirtualClock();
   const turn = async (): Promise<void> => {
     for (const run of loop.due.splice(0)) {
@@ -32,7 +36,7 @@ function busyLoop(maxInFlight?: number) {
       await microtasks.settle();
     }
   };
-  return { loop, send, turn };
+  return { loop, queue, send, turn };
 }
 
 test("a burst runs in order, and returns to the event loop after each slice", async () => {
@@ -74,9 +78,13 @@ test("10,000 refused callers are told to come back spread over five seconds", as
 });
 
 /** Offers a request every `everyMs` for 20 s. Answers the outcomes of the last 10 s. */
-async function offer(everyMs: number, doneAtMs: (nowMs: number, count: number) => number) {
+async function offer(
+  everyMs: number,
+  doneAtMs: (nowMs: number, count: number) => number,
+  maxInFlight?: number,
+) {
   const clock = new VirtualClock();
-  const queue = new RequestQueue({ clock, timers: clock });
+  const queue = new RequestQueue({ clock, timers: clock, maxInFlight });
   const counts = { inTime: 0, late: 0, refused: 0 };
   const send = async (count: number): Promise<void> => {
     const sentMs = clock.nowMs();
@@ -96,9 +104,13 @@ async function offer(everyMs: number, doneAtMs: (nowMs: number, count: number) =
   return counts;
 }
 
-test("a store that does 100 requests a second still does them in time when offered 333", async () => {
+test("with maxInFlight, a store that does 100 a second does them in time when offered 333", async () => {
   let freeAtMs = 0;
-  const { inTime, late } = await offer(3, (nowMs) => (freeAtMs = Math.max(nowMs, freeAtMs) + 10));
+  const { inTime, late } = await offer(
+    3,
+    (nowMs) => (freeAtMs = Math.max(nowMs, freeAtMs) + 10),
+    64,
+  );
   expect(inTime).toBeGreaterThan(900);
   expect(late).toBe(0);
 });
@@ -106,4 +118,50 @@ test("a store that does 100 requests a second still does them in time when offer
 test("one stuck request in fifty costs the others nothing", async () => {
   const counts = await offer(4, (nowMs, count) => nowMs + (count % 50 === 0 ? 3_000 : 200));
   expect(counts).toMatchObject({ refused: 0, late: 50 });
+});
+
+test("handlers that all outlast their callers' attempts lower no limit (law 40)", async () => {
+  expect(await offer(4, (nowMs) => nowMs + 2_500)).toMatchObject({ refused: 0, late: 2_500 });
+});
+
+test("repeats of a running operation take no place, up to a bound", async () => {
+  const { send } = busyLoop(2);
+  const ids = ["a", "a", "b", "c", ...Array.from({ length: 8 }, () => "a")];
+  const refused: number[] = [];
+  for (const [at, operation] of ids.entries()) {
+    void send(at, {}, operation).then((answer) => answer.ok || refused.push(at));
+  }
+  await new VirtualClock().settle();
+  expect(refused).toEqual([3, 11]);
+});
+
+test("patient callers who offer three times what the processor can do are shed early", async () => {
+  const { loop, send, turn } = busyLoop();
+  const waitsMs: number[] = [];
+  for (let count = 0; loop.nowMs < 20_000; await turn()) {
+    for (const sentMs = loop.nowMs; count <= 0.3 * sentMs; count++) {
+      const answer = send(count, { timeoutMs: 20_000 });
+      void answer.then((one) => one.ok && waitsMs.push(loop.nowMs - sentMs));
+    }
+    loop.nowMs++;
+  }
+  expect(waitsMs.length).toBeGreaterThan(1_900);
+  expect(Math.max(...waitsMs)).toBeLessThan(2_000);
+});
+
+test("handlers that hold the event loop after an await lower the limit, for a while", async () => {
+  const { loop, queue, turn } = busyLoop();
+  const handler = async () => {
+    await new Promise<void>((resolve) => void loop.due.push(resolve));
+    return ok((loop.nowMs += 10));
+  };
+  const burst = async (): Promise<number> => {
+    const answers = Array.from({ length: 300 }, () => queue.run(handler));
+    while (loop.due.length > 0) await turn();
+    return (await Promise.all(answers)).filter((answer) => answer.ok).length;
+  };
+  expect(await burst()).toBe(300);
+  expect(await burst()).toBeLessThan(30);
+  loop.nowMs += 4_000;
+  expect(await burst()).toBe(300);
 });

@@ -4,19 +4,27 @@
  * from another program that took over the address is never read as "no such key".
  */
 
-import { type Agent, type IncomingMessage, request as httpRequest } from "node:http";
+import { type Agent, type IncomingMessage, request as httpRequest, STATUS_CODES } from "node:http";
 import { failed, ok, type Result } from "../../base/result.ts";
 import { localRefusal } from "../../client/errors.ts";
 import { httpToSignal } from "../../client/http-signals.ts";
-import type { Destination } from "../../client/routing/types.ts";
+import type { AttemptControl, Destination } from "../../client/routing/types.ts";
 import type { Signal } from "../../client/signals.ts";
 import type { Reason } from "../../wire/errors.ts";
 import { type CheckedClaim, claimToHeaders } from "../claim.ts";
-import { ANSWERED_HEADER, FRAMING_HEADERS, isReadMethod, TIMEOUT_HEADER } from "./answer.ts";
+import { isReadMethod, TIMEOUT_HEADER } from "./answer.ts";
 import { readBody } from "./body.ts";
+import { decodeResponse } from "./decode.ts";
+import { ANSWERED_HEADER, FRAMING_HEADERS, STATUSES_WITHOUT_BODY } from "./response.ts";
 
-export const RESPONSE_BYTES_MAX: number = 64 * 1024 * 1024;
-const STATUSES_WITHOUT_BODY: ReadonlySet<number> = new Set([204, 205, 304]);
+/**
+ * The server in front of the handler objects to the request itself, so no retry can succeed. 404
+ * and 405 are not among these, because they are what another program at the address would say.
+ */
+const BAD_REQUESTS: ReadonlySet<number> = new Set([
+  400, 406, 411, 412, 413, 414, 415, 416, 417, 422, 428, 431,
+]);
+const TOO_MANY_REQUESTS = 429;
 
 /** As for the global `fetch`. The body is buffered, because it may be sent more than once. */
 export interface FetchOptions extends Pick<RequestInit, "method" | "headers" | "body"> {
@@ -34,6 +42,8 @@ export interface PreparedRequest {
 interface Transport {
   readonly agent: Agent;
   readonly maxResponseBytes: number;
+  /** Leaves a compressed body as it is, for a response that is passed on. */
+  readonly isRaw?: boolean;
 }
 
 type Attempt = Result<Response, Signal>;
@@ -54,12 +64,16 @@ export async function prepareRequest(options: FetchOptions): Promise<PreparedReq
 
 export function sendRequest(
   transport: Transport,
-  { address, timeoutMs }: Pick<Destination, "address" | "timeoutMs">,
-  claim: CheckedClaim,
+  {
+    address,
+    claim,
+    timeoutMs,
+  }: Pick<Destination, "address" | "timeoutMs"> & { claim: CheckedClaim },
   { body, headers, method, path }: PreparedRequest,
+  control?: AttemptControl,
 ): Promise<Attempt> {
   const url = `http://${address}${path}`;
-  if (!URL.canParse(url)) return Promise.resolve(silence(address, "not host:port", false));
+  if (!URL.canParse(url)) return Promise.resolve(unanswered("TRANSIENT", address, "not host:port"));
   return new Promise((resolve) => {
     const length = body && { "content-length": body.length };
     const request = httpRequest(url, {
@@ -68,8 +82,10 @@ export function sendRequest(
       headers: { ...headers, ...length, ...claimToHeaders(claim), [TIMEOUT_HEADER]: timeoutMs },
     });
     let isConnected = false;
-    const fail = (why: string): Attempt =>
-      silence(address, why, isConnected && !isReadMethod(method));
+    const fail = (why: string, metadata = {}): Attempt => {
+      if (!isConnected) return unanswered("TRANSIENT", address, why, { connected: "false" });
+      return unanswered(isReadMethod(method) ? "TRANSIENT" : "UNCERTAIN", address, why, metadata);
+    };
     const timer = setTimeout(() => request.destroy(new Error("timed out")), timeoutMs);
     const end = (attempt: Attempt): void => {
       clearTimeout(timer);
@@ -81,50 +97,79 @@ export function sendRequest(
     });
     request.on("error", (error) => end(fail(error.message)));
     request.once("response", (response) => {
+      response.on("data", () => control?.noteProgress());
       readResponse(response, { ...transport, address, method, fail }).then(end, (error: Error) =>
         end(fail(error.message)),
       );
     });
     request.end(body);
+    control?.onAbandoned(() => request.destroy(new Error("abandoned")));
   });
 }
 
 async function readResponse(
   response: IncomingMessage,
-  context: Transport & { address: string; method: string; fail(why: string): Attempt },
+  context: Transport & {
+    address: string;
+    method: string;
+    fail(why: string, metadata?: object): Attempt;
+  },
 ): Promise<Attempt> {
   const { address, maxResponseBytes, method } = context;
   const { headers, statusCode: status = 0, statusMessage: statusText = "" } = response;
   const body = await readBody(response, maxResponseBytes);
+  const tooLarge = (): Attempt =>
+    rejected(
+      "INTERNAL",
+      `${address} answered over ${maxResponseBytes} bytes; raise maxResponseBytes`,
+    );
   if (body === undefined) {
     response.destroy();
-    const message = `${address} answered over ${maxResponseBytes} bytes; raise maxResponseBytes`;
-    return rejected("INTERNAL", message);
+    return tooLarge();
   }
   if (headers[ANSWERED_HEADER] !== undefined) {
     const pairs = Object.entries(response.headersDistinct).flatMap(([name, values = []]) =>
       values.map((value): [string, string] => [name, value]),
     );
     const hasBody = method !== "HEAD" && !STATUSES_WITHOUT_BODY.has(status);
-    return ok(new Response(hasBody ? body : null, { status, statusText, headers: pairs }));
+    const init = { status, statusText, headers: pairs };
+    const encoding = context.isRaw ? undefined : headers["content-encoding"];
+    return decodeResponse(hasBody ? body : null, init, {
+      bytesMax: maxResponseBytes,
+      encoding,
+    }).then(
+      (decoded) => (decoded === undefined ? tooLarge() : ok(decoded)),
+      (error: Error) => {
+        const message = `the response of ${address} cannot be decoded (${error.message})`;
+        return rejected("INTERNAL", `${message}; check the handler's content-encoding`);
+      },
+    );
   }
-  // The response to a HEAD request has no body, so the reason is repeated in a header.
+  // The reason is repeated in a header, for HEAD and for a body that middleware has compressed.
   const reason = headers["cadastre-reason"];
-  const text = method === "HEAD" ? JSON.stringify({ error: { reason } }) : body.toString();
+  const isReadable = method !== "HEAD" && headers["content-encoding"] === undefined;
+  const text = isReadable ? body.toString() : JSON.stringify({ error: { reason } });
   const signal = httpToSignal({ address, mutates: true, body: text });
   if (signal.isAnswered) return failed(signal);
   if (status === 401 || status === 403) {
-    return rejected("DENIED", `${address} answered ${status}; check the request's credentials`);
+    return unanswered("DENIED", address, `answered ${status}; check the request's credentials`);
   }
-  return context.fail(`status ${status} did not come from a Cadastre handler`);
+  if (BAD_REQUESTS.has(status)) {
+    const why = `answered ${status} (${STATUS_CODES[status]}) before any handler ran`;
+    return unanswered("INVALID", address, `${why}; correct the request's path, headers or body`);
+  }
+  // A rate limiter in front of the node does not make it unreachable.
+  const metadata = status === TOO_MANY_REQUESTS ? { connected: "true" } : {};
+  return context.fail(`status ${status} did not come from a Cadastre handler`, metadata);
 }
 
 function rejected(reason: Reason, message: string): Attempt {
   return failed({ refusal: localRefusal(reason, message), isAnswered: true });
 }
 
-function silence(address: string, why: string, mayBeApplied: boolean): Attempt {
-  const reason = mayBeApplied ? "UNCERTAIN" : "TRANSIENT";
-  const refusal = localRefusal(reason, `${address}: ${why}`, { metadata: { address } });
+function unanswered(reason: Reason, address: string, why: string, metadata = {}): Attempt {
+  const refusal = localRefusal(reason, `${address}: ${why}`, {
+    metadata: { address, ...metadata },
+  });
   return failed({ refusal, isAnswered: false });
 }

@@ -5,8 +5,9 @@
 
 import type { Agent } from "node:http";
 import { ok } from "../../base/result.ts";
-import { FRAMING_HEADERS, type HttpForwarder } from "./answer.ts";
-import { RESPONSE_BYTES_MAX, sendRequest } from "./fetch.ts";
+import type { HttpForwarder } from "./answer.ts";
+import { sendRequest } from "./fetch.ts";
+import { FRAMING_HEADERS, RESPONSE_BYTES_MAX } from "./response.ts";
 
 /** These describe one connection, and not the message. */
 const HOP_HEADERS: ReadonlySet<string> = new Set([
@@ -18,16 +19,17 @@ const HOP_HEADERS: ReadonlySet<string> = new Set([
 ]);
 
 export function httpForwarder(agent: Agent): HttpForwarder {
-  const transport = { agent, maxResponseBytes: RESPONSE_BYTES_MAX };
+  const transport = { agent, maxResponseBytes: RESPONSE_BYTES_MAX, isRaw: true };
   return async (to, { headers: given, method = "GET", url: path = "/" }, body) => {
     const passed = Object.entries(given).filter(([name]) => !HOP_HEADERS.has(name));
     const headers = Object.fromEntries(passed.map(([name, value]) => [name, String(value)]));
     const request = { method, path, headers, body: body.length === 0 ? undefined : body };
-    const answer = await sendRequest(transport, to, to.claim, request);
+    const answer = await sendRequest(transport, to, request);
     if (!answer.ok) return answer;
     const theirs: Record<string, string[]> = {};
     for (const [name, value] of answer.value.headers) {
-      if (!HOP_HEADERS.has(name)) theirs[name] = [...(theirs[name] ?? []), value];
+      const isHeadLength = method === "HEAD" && name === "content-length";
+      if (isHeadLength || !HOP_HEADERS.has(name)) theirs[name] = [...(theirs[name] ?? []), value];
     }
     const bytes = new Uint8Array(await answer.value.arrayBuffer());
     return ok({ status: answer.value.status, headers: theirs, body: bytes });

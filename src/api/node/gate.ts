@@ -18,7 +18,7 @@ import type { UsedKey } from "../../mover/mover.ts";
 import { StrayWrite } from "../../mover/handlers.ts";
 import { StoreError } from "../../mover/store/watched-store.ts";
 import type { Refusal } from "../../wire/api.ts";
-import { type CheckedClaim, foreignClaim } from "../claim.ts";
+import { type CheckedClaim, foreignClaim, operationIdToText } from "../claim.ts";
 import { toError } from "../errors.ts";
 import type { Arrival, NodeObserver } from "../observe/node-observer.ts";
 import { type Admitted, Admitter, type AdmitterParts, contextOf, notReady } from "./admitter.ts";
@@ -59,7 +59,10 @@ export class Gate {
     patience?: Patience,
   ): Promise<Result<T, Refusal>> {
     const { observer, queue } = this.#parts;
-    return observer.request(arrival, request, (observed) => queue.run(observed, patience));
+    const operation = operationOf(arrival);
+    return observer.request(arrival, request, (observed) =>
+      queue.run(observed, patience, operation),
+    );
   }
 
   /** As `limit`, for servers. An exception becomes a warning here, and INTERNAL for the client. */
@@ -244,6 +247,14 @@ function outcomeOf({
       resolve(outcome);
     });
   });
+}
+
+/** The request has not been checked yet. */
+function operationOf({ claim, headers }: Arrival): string | undefined {
+  const id = claim?.operationId
+    ? operationIdToText(claim.operationId)
+    : headers?.["cadastre-operation"];
+  return typeof id === "string" ? id : undefined;
 }
 
 function mayBeOfStore(thrown: unknown): boolean {

@@ -8,6 +8,7 @@ import type { Result } from "../../base/result.ts";
 import type { EventRange, SeatEvent } from "../../fence/seat-events.ts";
 import { StrayWrite } from "../../mover/handlers.ts";
 import type { Refusal } from "../../wire/api.ts";
+import type { Claim } from "../claim.ts";
 import type { Host } from "../host.ts";
 import type { NodeEvents } from "../node/owned-ranges.ts";
 import { activeInstruments, type Instruments } from "./instruments.ts";
@@ -29,7 +30,7 @@ export interface Arrival {
   /** HTTP headers or gRPC metadata. */
   readonly headers?: RequestHeaders | undefined;
   /** For a request without headers. */
-  readonly claim?: { readonly keyspace: string } | undefined;
+  readonly claim?: Pick<Claim, "keyspace" | "operationId"> | undefined;
 }
 
 export class NodeObserver {

@@ -44,13 +44,13 @@ export class RouteObserver {
     const attributes = { "cadastre.keyspace": keyspace };
     const span = activeTracer()?.startSpan("cadastre.send", { kind: SpanKind.CLIENT, attributes });
     let attempts = 0;
-    const attempt: Send<Value> = async (to) => {
+    const attempt: Send<Value> = async (to, control) => {
       const { address, epoch, nodeId } = to;
       const target = { "cadastre.node.id": nodeId, "cadastre.epoch": epoch };
       attempts++;
       span?.setAttributes({ ...target, "cadastre.attempts": attempts });
-      const result = await send(to);
-      if (result.ok) return result;
+      const result = await send(to, control);
+      if (result.ok || control?.isSpare === true) return result;
       const { reason } = result.error.refusal;
       // An attempt can outlive its operation.
       if (span?.isRecording()) span.addEvent("attempt failed", { ...target, "error.type": reason });

@@ -39,7 +39,8 @@ export function callNode<Answer>(
       // grpc-js knows the security of a call's connection if, and only if, it was put on one.
       const wasSent = started.getAuthContext() !== null;
       const meaning = fromGrpcError(error, { ...call, wasSent });
-      resolve(failed({ refusal: meaning, isAnswered: false }));
+      const metadata = { ...meaning.metadata, ...(!wasSent && { connected: "false" }) };
+      resolve(failed({ refusal: { ...meaning, metadata }, isAnswered: false }));
     });
   });
 }

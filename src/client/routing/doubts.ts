@@ -21,6 +21,7 @@ import type { Refresher } from "./refresher.ts";
 const DOUBTS_KEPT = 4_096;
 /** After the end of a lease: time for the next grant, and for many clients to come one by one. */
 const REGRANT_MS = { min: 400, max: 900 };
+const RECHECK_MS_MIN = 250;
 /** Under a long lease the node may come back elsewhere, or an operator may step in. */
 const SILENT_PAUSE_MS_MAX = 10_000;
 /** For a watch to bring what has happened at the directory. */
@@ -88,8 +89,8 @@ export class Doubts {
     return atMs - this.#known.world.clock.nowMs();
   }
 
-  /** Resolves when the directory has answered, or has failed to. */
-  async ask(question: Question): Promise<void> {
+  /** Resolves with whether the directory has answered. */
+  async ask(question: Question): Promise<boolean> {
     const { doubt, floor, position, route, silence } = question;
     const { clock } = this.#known.world;
     if (silence !== undefined) this.#putOffNext(question, silence);
@@ -100,24 +101,30 @@ export class Doubts {
     if (silence !== undefined && (isChanged || refusal !== undefined)) {
       silence.askAtMs = 0;
       silence.watchedAskAtMs = 0;
-      silence.hasLostRanges ||= isChanged;
+      if (isChanged) silence.lostRangeAtMs = clock.nowMs();
     }
     const nowMs = clock.nowMs();
     if (refusal === undefined) doubt.sinceMs = nowMs;
     // Of many who have waited for one answer, the first sets the time of the next.
     if (!isChanged && (doubt.askAtMs ?? 0) <= nowMs) doubt.askAtMs = nowMs + doubt.backoff.nextMs();
+    return refusal === undefined;
   }
 
   /** The answer about one range of a silent node will do for all, unless that one has changed. */
   #putOffNext(question: Question, silence: Silence): void {
     const { clock, prng } = this.#known.world;
     const [nowMs, leaseEndMs] = [clock.nowMs(), this.#leaseEndMs(silence)];
-    if (silence.hasLostRanges) return;
+    const thirdMs = this.#known.terms.leaseDurationMs / 3;
+    if (nowMs - silence.lostRangeAtMs < thirdMs) return;
     if (this.isLeftToWatch(question)) {
       silence.watchedAskAtMs = nowMs + SILENT_PAUSE_MS_MAX;
     } else if (nowMs < leaseEndMs) {
       const regrantedMs = leaseEndMs + prng.nextInteger(REGRANT_MS.min, REGRANT_MS.max);
       silence.askAtMs = Math.min(regrantedMs, nowMs + SILENT_PAUSE_MS_MAX);
+    } else {
+      // The node has outlived its lease. The longer it does, the likelier that it is only slow.
+      const pauseMs = Math.min((nowMs - leaseEndMs) / 4, thirdMs, SILENT_PAUSE_MS_MAX);
+      silence.askAtMs = nowMs + this.#known.jittered(Math.max(RECHECK_MS_MIN, pauseMs));
     }
   }
 

@@ -14,7 +14,10 @@ import { KEY_BYTES_MAX } from "../../wire/limits.ts";
 import { Backoff } from "../backoff.ts";
 import { localRefusal } from "../errors.ts";
 import { floorOf, isNewer, type NextStep, nextStep, type Signal } from "../signals.ts";
-import { limited, Waker } from "../wait.ts";
+import { Waker } from "../wait.ts";
+import type { Denials } from "./attempts/denials.ts";
+import { Exchange, SILENT_MS } from "./attempts/exchange.ts";
+import type { UnreachableOwners } from "./attempts/unreachable.ts";
 import { type Doubt, type Doubts, isSameRoute, type Question, WATCH_LAG_MS } from "./doubts.ts";
 import type { Knowledge } from "./knowledge.ts";
 import type { CachedRoute } from "./map/packed-route.ts";
@@ -25,16 +28,9 @@ import type { OperationId, RouteAttempt, Routed, RouteOptions, Send } from "./ty
 import type { TurnQuota } from "./turn-quota.ts";
 import type { Upkeep } from "./upkeep.ts";
 
-const ATTEMPT_MS = 1_000;
 /** A node whose queue is longer than an attempt would answer nobody, and repeats keep it so. */
 const SILENT_FACTOR = 3;
 const HOPS_MAX = 3;
-/** A call that ends by its own deadline knows whether it was sent: it is given time to. */
-const OVERDUE_MS = 50;
-/** So often an attempt that takes long looks whether it is still worth waiting for. */
-const LOOK_MS = 100;
-/** `send` may hand an attempt's time to a plain timer, which overflows at 2^31 ms. */
-const ATTEMPT_MS_MAX = 2 ** 30;
 /** For the directory, before the cached route is tried again: it may be all there is. */
 const REFRESH_WAIT_MS = 1_000;
 const NOTHING_TRIED: Refusal = localRefusal("TRANSIENT", "no route was tried yet");
@@ -50,6 +46,8 @@ export interface Routing {
   readonly known: Knowledge;
   readonly refresher: Refresher;
   readonly doubts: Doubts;
+  readonly denials: Denials;
+  readonly unreachable: UnreachableOwners;
   readonly upkeep: Upkeep;
   readonly quota: TurnQuota;
   misroutes: number;
@@ -168,8 +166,8 @@ export class Operation<Value> {
   }
 
   async #attempt(route: CachedRoute, target: Target | undefined): Promise<Result<Value, Signal>> {
-    const { attemptMs = ATTEMPT_MS, operationId, send } = this.#task;
-    const { terms, world } = this.#known;
+    const { attemptMs, operationId, send, signal } = this.#task;
+    const { clusterId, leaseDurationMs } = this.#known.terms;
     const { epoch } = route;
     const sentMs = this.#nowMs;
     if (target?.address === undefined) {
@@ -181,48 +179,49 @@ export class Operation<Value> {
     const isOwner = nodeId === route.nodeId;
     // Other reads keep away from a silent replica while this one tries it.
     if (target.silence) target.silence.lastMs = sentMs;
-    const limitMs = isOwner && target.silence ? SILENT_FACTOR * attemptMs : attemptMs;
-    const timeoutMs = Math.ceil(Math.min(limitMs, this.#restMs, ATTEMPT_MS_MAX));
+    const factor = target.silence ? SILENT_FACTOR : 1;
     const maxStalenessMs = isOwner ? 0 : this.#task.maxStalenessMs;
     const position = this.#position;
-    const to = { address, nodeId, clusterId: terms.clusterId, epoch, position, operationId };
-    const call = send({ ...to, timeoutMs, maxStalenessMs });
-    const ending = limited(call, world.timers, timeoutMs + OVERDUE_MS, world.closed);
-    // Also when the caller has left: callers who all give up early must not hide a dead node.
-    const answered = ending.then((ended) => {
-      const answer = ended.kind === "answered" ? ended.value : failed(noAnswer(address));
-      if (isOfNode(answer)) target.noteAnswer(this.#nowMs);
-      else target.noteSilence(address, sentMs, terms.leaseDurationMs / 3);
-      this.#askIfSilent(route, target);
-      return answer;
-    });
-    const answer = (await this.#await(answered, route, target)) ?? failed(noAnswer(address));
-    if (!answer.ok) this.#note(answer.error.refusal, { nodeId, address, epoch }, sentMs);
+    const hint = this.#hint;
+    const answer = await new Exchange({
+      known: this.#known,
+      target,
+      to: { address, nodeId, clusterId, epoch, position, operationId, maxStalenessMs },
+      send,
+      signal,
+      endMs: this.#endMs,
+      // The map does not change when a replica freezes, so only a timeout gets a read away from it.
+      attemptMs: isOwner ? attemptMs && factor * attemptMs : (attemptMs ?? SILENT_MS),
+      isSuperseded: () => (this.#hasNews || hint !== this.#hint) && !this.#isCached(route),
+      isDismissal: (said) => {
+        const failingMs = this.#nowMs - sentMs;
+        const used = { key: position, descriptor: route.descriptor, failingMs, leaseDurationMs };
+        return nextStep(said, used).kind !== "sameNode";
+      },
+      onSilence: () => this.#askIfSilent(route, target),
+      onFailure: ({ refusal }, { sentMs: atMs, to }) =>
+        this.#note(refusal, { nodeId, address: to.address, epoch }, atMs),
+      onUnreachable: ({ refusal }, { to }) => {
+        const failure = { group: route.descriptor.group, address: to.address };
+        if (isOwner) this.#with.unreachable.note(target, { ...failure, why: refusal.message });
+      },
+    }).result;
+    if (!answer.ok) this.#last = answer.error.refusal;
     return answer;
   }
 
-  /** undefined: cancelled, or the node was silent before, and is not the way any more. */
-  async #await<T>(
-    answered: Promise<T>,
-    route: CachedRoute,
-    target: Target,
-  ): Promise<T | undefined> {
-    for (;;) {
-      const ended = await limited(answered, this.#known.world.timers, LOOK_MS, this.#task.signal);
-      if (ended.kind === "answered") return ended.value;
-      if (ended.kind === "aborted" || (target.silence && this.#hasNews)) return undefined;
-      this.#askIfSilent(route, target);
-    }
-  }
-
-  /** When its time has come; nobody waits for it. */
+  /** When its time has come; nobody waits for it. A hint yields to the directory's answer. */
   #askIfSilent(route: CachedRoute, { nodeId, silence }: Target): void {
     if (silence === undefined || nodeId !== route.nodeId) return;
-    if (!isSameRoute(this.#known.map.find(this.#position), route)) return;
+    if (this.#hasNews && !this.#isCached(route)) return;
     const { doubts } = this.#with;
     const doubt = doubts.about(route.descriptor);
     const question = { position: this.#position, route, doubt, silence, floor: 0 as Revision };
-    if (doubts.waitMs(question) < 1) void doubts.ask(question);
+    if (doubts.waitMs(question) >= 1) return;
+    const hint = this.#hint;
+    void doubts.ask(question).then((isAnswered) => {
+      if (isAnswered && this.#hint === hint) this.#hint = undefined;
+    });
   }
 
   #succeed(value: Value, route: CachedRoute, nodeId: string): Routed<Value> {
@@ -245,6 +244,9 @@ export class Operation<Value> {
     const failingMs = this.#nowMs - doubt.sinceMs;
     const used = { key: position, descriptor, failingMs, leaseDurationMs };
     const step = this.#feasible(nextStep(signal, used));
+    if (!isAnswered && refusal.reason === "DENIED" && target !== undefined) {
+      return this.#checkDenial(refusal, route, target);
+    }
     if (step.kind === "giveUp") throw this.#refused(refusal);
     if (step.kind === "follow") {
       this.#hops++;
@@ -260,6 +262,19 @@ export class Operation<Value> {
     if (isAnswered) doubt.askAtMs ??= this.#nowMs + firstWaitMs;
     const floor = floorOf(refusal, used);
     await this.#refresh({ position, route, doubt, silence, floor }, pauseMs);
+  }
+
+  /** Throws unless the owner turns out to be gone. The request is not sent again meanwhile. */
+  async #checkDenial(refusal: Refusal, route: CachedRoute, target: Target): Promise<void> {
+    let isFinal = true;
+    const check = this.#with.denials.isFinal(target, route.descriptor);
+    const checked = check.then((verdict) => (isFinal = verdict));
+    await this.#pause(Infinity, checked);
+    if (this.#hasNews || this.#task.signal.aborted) return;
+    if (isFinal) throw this.#refused(refusal);
+    this.#hint = undefined;
+    await this.#pause(REFRESH_WAIT_MS, this.#with.refresher.refresh(this.#position));
+    await this.#pause(this.#backoff.nextMs());
   }
 
   #feasible(step: NextStep): NextStep {
@@ -302,8 +317,12 @@ export class Operation<Value> {
     forget();
   }
 
+  #isCached(route: CachedRoute | undefined): boolean {
+    return isSameRoute(this.#known.map.find(this.#position), route);
+  }
+
   get #hasNews(): boolean {
-    return !isSameRoute(this.#known.map.find(this.#position), this.#cached);
+    return !this.#isCached(this.#cached);
   }
 
   get #nowMs(): number {
@@ -360,15 +379,7 @@ function nowhereToSend({ descriptor: { rangeId }, nodeId }: CachedRoute): Refusa
   const message =
     nodeId === undefined
       ? `nobody owns range ${rangeId}, which must be granted`
-      : `no address is known for ${nodeId}, the owner of range ${rangeId}`;
+      : `no address is known for ${nodeId}, the owner of range ${rangeId}; a worker has none, ` +
+        "so serve requests with join({ address }) and give workers a keyspace of their own";
   return localRefusal("UNOWNED", message, { metadata: { rangeId } });
-}
-
-/** Whether the node that was meant has said it. */
-function isOfNode(answer: Result<unknown, Signal>): boolean {
-  return answer.ok || (answer.error.isAnswered && answer.error.refusal.reason !== "WRONG_NODE");
-}
-
-function noAnswer(address: string): Signal {
-  return { refusal: localRefusal("UNCERTAIN", `${address} did not answer`), isAnswered: false };
 }

@@ -7,6 +7,8 @@ import { type Key, keyToBytes } from "../../base/key.ts";
 import { positionOf } from "../../keys/position.ts";
 import type { CallOptions } from "../call.ts";
 import { linkAborts, type LinkedAbort, Waker } from "../wait.ts";
+import { Denials } from "./attempts/denials.ts";
+import { UnreachableOwners } from "./attempts/unreachable.ts";
 import { Doubts } from "./doubts.ts";
 import { emptyMap, Knowledge, type RoutingWorld } from "./knowledge.ts";
 import type { CachedRoute } from "./map/packed-route.ts";
@@ -47,7 +49,8 @@ export class RouteCache {
     this.keyspace = options.keyspace;
     this.#known = known;
     const quota = new TurnQuota(known.world.timers);
-    this.#routing = { known, refresher, upkeep, doubts, quota, misroutes: 0 };
+    const [denials, unreachable] = [new Denials(known), new UnreachableOwners(known)];
+    this.#routing = { known, refresher, upkeep, doubts, denials, unreachable, quota, misroutes: 0 };
     this.#running = upkeep.run();
   }
 

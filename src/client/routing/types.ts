@@ -84,7 +84,10 @@ export interface OperationId {
 export interface RouteOptions {
   /** Deadline for all attempts together, in ms. Default: the client's, 5,000. */
   readonly deadlineMs?: number | undefined;
-  /** Timeout of one attempt, in ms; tripled for an unresponsive node. Default: 1,000. */
+  /**
+   * Timeout of one attempt, in ms; tripled for an unresponsive node. Attempts then never overlap.
+   * Default: an attempt at the owner stays open until the deadline, and is repeated after 1,000 ms.
+   */
   readonly attemptMs?: number | undefined;
   /** How many redirects from storage nodes to follow without a lookup. Default: 3. */
   readonly hopsMax?: number | undefined;
@@ -119,11 +122,25 @@ export interface Destination {
   readonly maxStalenessMs: number;
 }
 
+/** What a transport may use to save work. One that ignores it is still correct. */
+export interface AttemptControl {
+  /** It is a repeat beside an older attempt, so its failure is not worth a log line or a count. */
+  readonly isSpare: boolean;
+  /** Sets the function that cancels the call when its response is no longer wanted. */
+  onAbandoned(cancel: () => void): void;
+  /** Part of the response has arrived, so the attempt is not repeated or left for a second. */
+  noteProgress(): void;
+}
+
 /**
  * Makes one call to a storage node, without retries. `callNode` and `httpToSignal` convert the
- * response. If it throws, the operation ends and the error is rethrown.
+ * response. If it throws, the operation ends and the error is rethrown. It may be called again
+ * while an earlier call is unanswered.
  */
-export type Send<Value> = (to: Destination) => Promise<Result<Value, Signal>>;
+export type Send<Value> = (
+  to: Destination,
+  control?: AttemptControl,
+) => Promise<Result<Value, Signal>>;
 
 /** A response, the node that gave it, and the attempts that failed before it. */
 export interface Routed<Value> {

@@ -3,8 +3,11 @@
  *
  *   - starts handlers in time slices, so that a burst cannot hold the event loop and cost a lease;
  *   - drops a waiting request whose caller has given up, or soon will;
- *   - refuses new requests beyond a limit that shrinks when answers come too late to be of use;
+ *   - refuses new requests while older ones have been waiting for long;
+ *   - refuses new requests beyond a limit that shrinks while handlers hold up the event loop;
  *   - spreads the retries of those that it refuses, because refusing takes processor time too.
+ *
+ * How long a handler takes plays no part: one that waits for a database costs nothing (law 40).
  */
 
 import { failed, type Result } from "../../base/result.ts";
@@ -14,12 +17,15 @@ import type { Clock, Timers } from "../../client/ports.ts";
 import type { Refusal } from "../../wire/api.ts";
 
 const IN_FLIGHT_MAX = 1_024;
-/** With so few requests in flight, a late answer shows a slow handler and not a queue. */
+/** With so few requests in flight, refusing others would not shorten a turn of the event loop. */
 const IN_FLIGHT_MIN = 16;
-/** The limit grows by a quarter while one round of requests is answered in time. */
-const GROWTH_PER_ANSWER = 0.25;
-/** Gentle, so that one slow handler or one impatient caller does not throttle the others. */
-const KEPT_PER_LATE_ANSWER = 0.98;
+/** In a longer turn, handlers are using the processor after their start, where slices cannot help. */
+const TURN_MS_MAX = 250;
+const LIMIT_DOUBLES_MS = 1_000;
+/** Half of the time after which a client repeats a request. */
+const WAIT_MS_MAX = 500;
+/** So many attempts of one operation count as one request. A node lets 8 wait for a handler. */
+const ATTEMPTS_MAX = 9;
 const SLICE_MS = 50;
 const RETRY_MS_MIN = 100;
 const RETRY_MS_MAX = 5_000;
@@ -47,9 +53,13 @@ export class RequestQueue {
   readonly #timers: Timers;
   readonly #turn: TurnClock;
   readonly #maxInFlight: number;
-  #limit: number;
+  /** The limit that the last long turn has set. It rises again with time. */
+  #lowered = { limit: Infinity, atMs: 0 };
   #inFlight = 0;
-  #waiting = 0;
+  /** Oldest first. */
+  readonly #waiting = new Set<{ readonly sinceMs: number }>();
+  /** The places in flight that repeats can share, by operation. */
+  readonly #places = new Map<string | undefined, { attempts: number }>();
   /** When the caller that was refused last will come back, less the shortest delay. */
   #lastRetryAtMs = -Infinity;
 
@@ -58,48 +68,73 @@ export class RequestQueue {
     this.#timers = options.timers;
     this.#turn = new TurnClock(options);
     this.#maxInFlight = options.maxInFlight ?? IN_FLIGHT_MAX;
-    this.#limit = this.#maxInFlight;
   }
 
-  /** Answers what `request` does, or OVERLOADED without having started it. */
+  /**
+   * Answers what `request` does, or OVERLOADED without having started it. Give the `operation` id if
+   * a repeat only waits for the first attempt: the attempts then count as one request.
+   */
   async run<Value>(
     request: () => Promise<Result<Value, Refusal>>,
     patience: Patience = {},
+    operation?: string,
   ): Promise<Result<Value, Refusal>> {
-    if (this.#inFlight >= this.#limit) {
-      return this.#refuse(`this node has ${this.#inFlight} requests in flight; back off`);
-    }
     const { timeoutMs = Infinity, isAbandoned } = patience;
     const arrivedMs = this.#clock.nowMs();
-    const ahead = this.#inFlight++;
+    const ahead = this.#inFlight;
+    let place = this.#places.get(operation);
+    if (place === undefined || place.attempts >= ATTEMPTS_MAX) {
+      const overload = this.#overload(arrivedMs);
+      if (overload !== undefined) return this.#refuse(overload);
+      const isFirst = operation !== undefined && place === undefined;
+      place = { attempts: 0 };
+      this.#inFlight++;
+      if (isFirst) this.#places.set(operation, place);
+    }
+    place.attempts++;
     const waitedMs = (): number => this.#clock.nowMs() - arrivedMs;
     const isWanted = (): boolean => waitedMs() < timeoutMs / 2 && isAbandoned?.() !== true;
     try {
-      const mustWait = this.#turn.elapsedMs() > SLICE_MS || this.#waiting > 0;
+      const mustWait = this.#turn.elapsedMs() > SLICE_MS || this.#waiting.size > 0;
       if (mustWait) await this.#nextSlice(isWanted);
       if (!isWanted()) return this.#refuse("the request has waited too long here; back off");
       return await request();
     } finally {
-      this.#inFlight--;
-      this.#adapt(ahead, waitedMs() / timeoutMs);
+      if (--place.attempts === 0) {
+        this.#inFlight--;
+        if (this.#places.get(operation) === place) this.#places.delete(operation);
+      }
+      this.#adapt(Math.max(ahead, this.#inFlight));
     }
+  }
+
+  #overload(nowMs: number): string | undefined {
+    const { atMs, limit } = this.#lowered;
+    const risen = limit * 2 ** (Math.max(0, nowMs - atMs) / LIMIT_DOUBLES_MS);
+    if (this.#inFlight >= Math.min(this.#maxInFlight, risen)) {
+      return `this node has ${this.#inFlight} requests in flight; back off`;
+    }
+    const [oldest] = this.#waiting;
+    if (oldest === undefined || nowMs - oldest.sinceMs < WAIT_MS_MAX) return undefined;
+    return `this node has ${this.#waiting.size} requests waiting to start; back off`;
   }
 
   /** Callbacks run in the order in which they were set, so the oldest request starts first. */
   async #nextSlice(isWanted: () => boolean): Promise<void> {
-    this.#waiting++;
+    const waiter = { sinceMs: this.#clock.nowMs() };
+    this.#waiting.add(waiter);
     do await new Promise<void>((resolve) => this.#timers.afterReading(resolve));
     while (isWanted() && this.#turn.elapsedMs() > SLICE_MS);
-    this.#waiting--;
+    this.#waiting.delete(waiter);
   }
 
-  /** A request that had `ahead` others before it has taken this `share` of its timeout. */
-  #adapt(ahead: number, share: number): void {
-    if (share < 0.5) {
-      this.#limit = Math.min(this.#maxInFlight, this.#limit + GROWTH_PER_ANSWER);
-    } else if (share >= 1 && ahead >= IN_FLIGHT_MIN) {
-      this.#limit = Math.max(IN_FLIGHT_MIN, this.#limit * KEPT_PER_LATE_ANSWER);
-    }
+  /** Lowers the limit in proportion, if the turn in which a request ends has lasted too long. */
+  #adapt(inFlight: number): void {
+    if (inFlight < IN_FLIGHT_MIN) return;
+    const turnMs = this.#turn.elapsedMs();
+    if (turnMs <= TURN_MS_MAX) return;
+    const limit = Math.max(IN_FLIGHT_MIN, (inFlight * TURN_MS_MAX) / turnMs);
+    this.#lowered = { limit, atMs: this.#clock.nowMs() };
   }
 
   #refuse(message: string): Result<never, Refusal> {

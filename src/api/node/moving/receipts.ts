@@ -8,6 +8,7 @@ import { createHash } from "node:crypto";
 import { deserialize, serialize } from "node:v8";
 import type { Mover } from "../../../mover/mover.ts";
 import type { Receipt } from "../../../mover/range-mover.ts";
+import { toStorable } from "../../http/response.ts";
 import type { RequestContext, Some } from "../request.ts";
 
 /**
@@ -16,7 +17,7 @@ import type { RequestContext, Some } from "../request.ts";
  */
 export function receiptOf(context: RequestContext, result: unknown): Receipt | undefined {
   const { position: key, receiptId: id } = context;
-  return id === undefined ? undefined : { id, key, result: serialize(result) };
+  return id === undefined ? undefined : { id, key, result: serialize(toStorable(result)) };
 }
 
 /** Runs a handler, unless the store has a receipt for the operation, which is its full name. */

@@ -16,8 +16,8 @@ export interface Silence {
   askAtMs: number;
   /** The same, as long as a watch is heard. */
   watchedAskAtMs: number;
-  /** The directory has taken one of them from it: the others are in doubt, too. */
-  hasLostRanges: boolean;
+  /** When the node was last found to have lost a range, which puts its others in doubt too. */
+  lostRangeAtMs: number;
 }
 
 export class Target {
@@ -69,6 +69,10 @@ export class Target {
     return true;
   }
 
+  get answeredAtMs(): number {
+    return this.#answeredAtMs;
+  }
+
   /** A refusal is an answer, too: who is overloaded is not dead. */
   noteAnswer(nowMs: number): void {
     this.#answeredAtMs = nowMs;
@@ -85,7 +89,7 @@ export class Target {
       lastMs: sentMs,
       askAtMs,
       watchedAskAtMs: 0,
-      hasLostRanges: false,
+      lostRangeAtMs: -Infinity,
     };
     this.silence.lastMs = sentMs;
   }
