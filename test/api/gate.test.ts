@@ -136,7 +136,7 @@ test("reads, and handlers that throw, run again when they are repeated", async (
 test("requests beyond maxInFlight are rejected until one has finished", async () => {
   const { world, node } = await World.withNode({ maxInFlight: 1 });
   const [claim, slow] = [await world.claim(), latch()];
-  const first = node.run(claim, () => slow.opened);
+  const first = node.run({ ...claim, operationId: "slow" }, () => slow.opened);
   expect(await node.run(claim, () => {})).toMatchObject(refused("OVERLOADED"));
   slow.open();
   await first;

@@ -45,7 +45,7 @@ export async function decodeResponse(
   return response;
 }
 
-/** Whether either `fetch` has decoded the body, so that `content-encoding` no longer describes it. */
+/** Whether either `fetch` has decoded the body, so that `content-encoding` no longer applies. */
 export function isDecoded(response: Response): boolean {
   if (response.type === "default") return decoded.has(response);
   return decodersOf(response.headers.get("content-encoding") ?? undefined).length > 0;

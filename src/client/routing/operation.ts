@@ -31,6 +31,7 @@ import type { Upkeep } from "./upkeep.ts";
 /** A node whose queue is longer than an attempt would answer nobody, and repeats keep it so. */
 const SILENT_FACTOR = 3;
 const HOPS_MAX = 3;
+const LOOK_MS = 100;
 /** For the directory, before the cached route is tried again: it may be all there is. */
 const REFRESH_WAIT_MS = 1_000;
 const NOTHING_TRIED: Refusal = localRefusal("TRANSIENT", "no route was tried yet");
@@ -293,9 +294,13 @@ export class Operation<Value> {
   async #refresh(question: Question, pauseMs: number): Promise<void> {
     const { doubts } = this.#with;
     const untilMs = this.#nowMs + pauseMs;
-    const waitMs = doubts.waitMs(question);
-    if (waitMs >= 1) await this.#pause(Math.min(waitMs, pauseMs));
-    if (this.#hasNews || this.#task.signal.aborted) return;
+    // Another operation's lookup can make the question due sooner, so the time is read anew.
+    for (;;) {
+      if (this.#hasNews || this.#task.signal.aborted) return;
+      const waitMs = Math.min(doubts.waitMs(question), untilMs - this.#nowMs, this.#restMs);
+      if (waitMs < 1) break;
+      await this.#pause(Math.min(waitMs, LOOK_MS));
+    }
     const isDue = doubts.waitMs(question) < 1;
     const isLeftToWatch = doubts.isLeftToWatch(question);
     if (isLeftToWatch) this.#known.map.dropHint(question.route.descriptor);

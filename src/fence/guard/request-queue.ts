@@ -19,7 +19,7 @@ import type { Refusal } from "../../wire/api.ts";
 const IN_FLIGHT_MAX = 1_024;
 /** With so few requests in flight, refusing others would not shorten a turn of the event loop. */
 const IN_FLIGHT_MIN = 16;
-/** In a longer turn, handlers are using the processor after their start, where slices cannot help. */
+/** In a longer turn, handlers use the processor after their start, where slices cannot help. */
 const TURN_MS_MAX = 250;
 const LIMIT_DOUBLES_MS = 1_000;
 /** Half of the time after which a client repeats a request. */
@@ -71,8 +71,8 @@ export class RequestQueue {
   }
 
   /**
-   * Answers what `request` does, or OVERLOADED without having started it. Give the `operation` id if
-   * a repeat only waits for the first attempt: the attempts then count as one request.
+   * Answers what `request` does, or OVERLOADED without having started it. Give the `operation` id
+   * if a repeat only waits for the first attempt: the attempts then count as one request.
    */
   async run<Value>(
     request: () => Promise<Result<Value, Refusal>>,

@@ -6,7 +6,7 @@ import { LEASE_MS, LEFT, MOVED, redirect, REFUSED_CONNECTION, said, World } from
 
 const PATIENT = { deadlineMs: 60_000 };
 
-/** The first attempt at `nodeId` is answered after `ms`, if it is still open. Others go to `nodes`. */
+/** The first attempt at `nodeId` is answered after `ms`, if it is still open. */
 function slowFirst(world: World, ms: number, nodeId = "n1"): Send<string> {
   let isFirst = true;
   return async (to) => {

@@ -1,5 +1,5 @@
 /**
- * Denials that carry no mark of Cadastre, such as a bare HTTP 401. One may come from the owner's own
+ * Denials that carry no mark of Cadastre, such as a bare HTTP 401. One may come from the owner's
  * middleware, or from another program that has taken a dead owner's address. Only a live owner
  * answers other requests or renews its lease, so we wait for that or for the failover.
  */

@@ -166,7 +166,7 @@ export class Exchange<Value> {
     this.#plan.onSilence();
   }
 
-  /** Attempts stay open a little longer: callers who all give up early must not hide a dead node. */
+  /** Attempts stay open a little longer: callers who give up early must not hide a dead node. */
   #onCancelled(): void {
     this.#settle(this.#unanswered);
     if (this.#plan.known.world.closed.aborted) this.#close();
