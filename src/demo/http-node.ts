@@ -9,6 +9,7 @@ import {
   type Cadastre,
   type HttpAnswer,
   type HttpContext,
+  type JoinOptions,
   type Refusal,
   Rejection,
   type Result,
@@ -20,7 +21,7 @@ import type { Store } from "./store.ts";
 
 const VALUE_BYTES_MAX = 64 * 1024;
 
-export interface HttpNodeOptions {
+export interface HttpNodeOptions extends Pick<JoinOptions, "wait" | "onWait" | "signal"> {
   readonly id: string;
   readonly address: string;
   readonly dataDir: string;
@@ -31,9 +32,9 @@ export interface HttpNodeOptions {
 /** Resolves when the node listens. It runs until SIGTERM or Ctrl-C. */
 export async function startHttpNode(
   cadastre: Cadastre,
-  { address, dataDir, id, keyspace, storeAddress }: HttpNodeOptions,
+  { address, id, keyspace, storeAddress, ...options }: HttpNodeOptions,
 ): Promise<StorageNode> {
-  const node = await cadastre.join({ id, address, dataDir, keyspaces: [keyspace] });
+  const node = await cadastre.join({ ...options, id, address, keyspaces: [keyspace] });
   const store = new SharedStore(storeAddress, id);
   const server = createServer(
     node.http((context, { method }) => answer(store, context, method), {

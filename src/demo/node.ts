@@ -12,13 +12,14 @@ import {
   openNodeData,
   OwnerClock,
   type Seat,
+  type SeatOptions,
   takeSeat,
 } from "../fence/index.ts";
 import { SharedStore } from "./shared-store.ts";
 import type { PutAnswer, Store, Write } from "./store.ts";
 import { type Claim, type KeyValueService, serveKeyValue } from "./wire.ts";
 
-export interface NodeOptions {
+export interface NodeOptions extends Pick<SeatOptions, "wait" | "onWait" | "signal"> {
   readonly directory: Client;
   readonly nodeId: string;
   /** Holds the node's identity and its memory of epochs. */
@@ -59,6 +60,13 @@ export async function startNode(options: NodeOptions): Promise<RunningNode> {
     timers: processTimers,
     freshNonce,
     epochs: data,
+    wait: options.wait,
+    onWait: options.onWait,
+    signal: options.signal,
+  }).catch(async (error: unknown) => {
+    await store.close();
+    await data.close();
+    throw error;
   });
   const service = new GuardedStore(seat, store);
   const server = await serveKeyValue(service, address).catch(async (error: unknown) => {

@@ -89,7 +89,10 @@ function registerHttpNode(demo: Command, world: VerbWorld, context: CliContext):
 function registerNode(demo: Command, world: VerbWorld, context: CliContext): void {
   const node = demo
     .command("node")
-    .description("Serve the ranges that are granted to a storage node. Ctrl-C hands them over.")
+    .description(
+      "Serve the ranges that are granted to a storage node. Ctrl-C hands them over. " +
+        "The node waits for the cluster, and for its id to become free.",
+    )
     .argument("<id>", "node id, bound to the data directory", parseName)
     .requiredOption("--listen <host:port>", "address to listen on for clients", parseAddress)
     .requiredOption(

@@ -23,6 +23,7 @@ import { addExamples } from "../help.ts";
 import { registerLifeCycle } from "../node/life-cycle.ts";
 import { registerReOnboard } from "../node/re-onboard.ts";
 import { type NodeWorld, runNode } from "../node/run-node.ts";
+import { NodeStart } from "../node/node-start.ts";
 import { durationToText } from "../render/duration.ts";
 import { headerJson, nodeJson } from "../render/json.ts";
 import { type Column, groupDigits, tableLines } from "../render/table.ts";
@@ -98,7 +99,8 @@ function registerRun(
     .command("run")
     .description(
       "Run a reference storage node that accepts and renews leases. It stores no data and " +
-        "opens no port. Ctrl-C or SIGTERM hands its ranges over, or releases them.",
+        "opens no port. It waits for the cluster, and for its id to become free. " +
+        "Ctrl-C or SIGTERM hands its ranges over, or releases them.",
     )
     .argument("<id>", "node id, bound to the data directory", parseName)
     .requiredOption(
@@ -128,8 +130,9 @@ function registerRun(
         throw usageError(`--address: at most ${ADDRESSES_MAX} addresses`);
       }
       checkLabels(given.labels, "--label");
-      return withConnection(world, context, (connection) =>
-        runNode(nodeWorld, context, connection, given),
+      const start = new NodeStart(context);
+      return start.withConnection(world, (connection) =>
+        runNode(nodeWorld, context, { connection, start }, given),
       );
     });
   addExamples(run, [

@@ -10,9 +10,10 @@ import { type Claim, serveKeyValue } from "../../demo/wire.ts";
 import { connect } from "../../index.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../failure.ts";
+import { NodeStart } from "../node/node-start.ts";
 import { dataFailure, printEvents, stoppedError } from "../node/run-node.ts";
 import { wallTimeToText } from "../render/duration.ts";
-import { type Connection, type VerbWorld, withConnection } from "../verb-world.ts";
+import type { Connection, VerbWorld } from "../verb-world.ts";
 
 interface DemoNodeOptions extends Omit<NodeOptions, "directory" | "storeAddress"> {
   /** undefined: the node keeps the values, and moves and replicates them. */
@@ -24,15 +25,19 @@ export async function runNode(
   context: CliContext,
   options: DemoNodeOptions,
 ): Promise<void> {
-  await withConnection(world, context, async (connection) => {
+  const start = new NodeStart(context);
+  await start.withConnection(world, async (connection) => {
     const interrupt = world.catchInterrupt();
     try {
       const { storeAddress } = options;
       const node = await opened(`serve at ${options.address}`, () =>
-        storeAddress === undefined
-          ? startLocalNode(connection, context, options)
-          : startNode({ ...options, storeAddress, directory: connection.client }),
+        start.register(interrupt.signal, (waiting) =>
+          storeAddress === undefined
+            ? startLocalNode(connection, context, { ...options, ...waiting })
+            : startNode({ ...options, ...waiting, storeAddress, directory: connection.client }),
+        ),
       );
+      if (node === undefined) return;
       const closing = whenAborted(interrupt.signal).then(() => node.close());
       const print = { world, context, connection, options: { quiet: true } };
       const stopped = await printEvents(node.seat, print);
@@ -78,17 +83,24 @@ async function failStopped(
   throw stoppedError(stopped);
 }
 
-/** The node handles SIGTERM and Ctrl-C itself, so this returns only if the node has failed. */
+/** The node handles SIGTERM and Ctrl-C itself once it has joined. */
 export async function runHttpNode(
   world: VerbWorld,
   context: CliContext,
   options: HttpNodeOptions,
 ): Promise<void> {
-  await withConnection(world, context, async ({ endpoints, tls }) => {
+  const start = new NodeStart(context);
+  await start.withConnection(world, async ({ endpoints, tls }) => {
     const cadastre = connect(endpoints, { timeoutMs: context.options.timeoutMs, tls });
     try {
       const { address, id } = options;
-      const node = await opened(`serve at ${address}`, () => startHttpNode(cadastre, options));
+      const interrupt = world.catchInterrupt();
+      const node = await opened(`serve at ${address}`, () =>
+        start.register(interrupt.signal, (waiting) =>
+          startHttpNode(cadastre, { ...options, ...waiting }),
+        ),
+      ).finally(() => interrupt.dispose());
+      if (node === undefined) return;
       context.stdout.write(`${wallTimeToText(world.wallNow())}  ${id} ready at ${address}\n`);
       const [failure] = (await once(node, "stopped")) as [Error | undefined];
       if (failure !== undefined) throw failure;

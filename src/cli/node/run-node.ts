@@ -1,7 +1,7 @@
 // A reference owner: takes a seat, prints what happens to it, and gives its ranges up at Ctrl-C.
 // It keeps no data and listens nowhere; what it shows is the life of a lease.
 import { largest } from "../../base/extremes.ts";
-import { CoordinationError } from "../../client/errors.ts";
+import type { WaitOptions } from "../../client/until-available.ts";
 import type { RenewalThread } from "../../fence/grpc/renewal-thread.ts";
 import type { NodeData } from "../../fence/stores/node-data.ts";
 import type { Seat } from "../../fence/seat.ts";
@@ -14,6 +14,7 @@ import { CliError } from "../failure.ts";
 import { durationToText, wallTimeToText } from "../render/duration.ts";
 import { countText } from "../render/table.ts";
 import type { Connection, VerbWorld } from "../verb-world.ts";
+import type { NodeStart } from "./node-start.ts";
 import { isRangeEvent, seatEventJson, seatEventText } from "./seat-lines.ts";
 
 /** What a node needs beside the connection; loaded when a node is run. */
@@ -45,7 +46,7 @@ export interface RunNodeOptions {
 export async function runNode(
   world: NodeWorld,
   context: CliContext,
-  connection: Connection,
+  { connection, start }: { readonly connection: Connection; readonly start: NodeStart },
   options: RunNodeOptions,
 ): Promise<void> {
   const interrupt = world.catchInterrupt();
@@ -53,8 +54,10 @@ export async function runNode(
   let renewals: RenewalThread | undefined;
   try {
     renewals = await world.startRenewals(connection.endpoints, connection.tls);
-    const parts = { connection, data, renewals, options, interrupt };
-    const seat = await register(world, context, parts);
+    const parts = { connection, data, renewals, options };
+    const seat = await start.register(interrupt.signal, (waiting) =>
+      register(world, context, { ...parts, waiting }),
+    );
     if (seat === undefined) return;
     const closing = new Promise<void>((resolve, reject) => {
       const close = (): void => {
@@ -94,8 +97,7 @@ export function dataFailure(error: unknown): CliError | undefined {
   return new CliError({ message: error.message, exit, cause: error });
 }
 
-/** undefined: interrupted before it was registered. */
-async function register(
+function register(
   world: NodeWorld,
   context: CliContext,
   parts: {
@@ -103,42 +105,31 @@ async function register(
     readonly data: NodeData;
     readonly renewals: RenewalThread;
     readonly options: RunNodeOptions;
-    readonly interrupt: { readonly signal: AbortSignal };
+    readonly waiting: WaitOptions;
   },
-): Promise<Seat | undefined> {
-  const { connection, data, renewals, options, interrupt } = parts;
+): Promise<Seat> {
+  const { connection, data, renewals, options, waiting } = parts;
   const { nodeId, addresses, zone, labels, capacity, keyspaces } = options;
-  // Once registered, an interruption must release; so the seat itself is not aborted by it.
-  const registering = new AbortController();
-  const abort = (): void => registering.abort();
-  interrupt.signal.addEventListener("abort", abort, { once: true });
-  try {
-    return await world.takeSeat({
-      client: connection.client,
-      nodeId,
-      dataUuid: data.dataUuid,
-      addresses,
-      zone,
-      labels,
-      capacity,
-      keyspaces,
-      clock: world.clock,
-      timers: world.timers,
-      start: data.start,
-      voidProof: () => data.voidProof(),
-      epochs: data,
-      freshNonce: world.freshNonce,
-      openSender: renewals.openSender,
-      longestPauseMs: world.watchPauses(),
-      registerDeadlineMs: context.options.timeoutMs,
-      signal: registering.signal,
-    });
-  } catch (error) {
-    if (error instanceof CoordinationError && interrupt.signal.aborted) return undefined;
-    throw error;
-  } finally {
-    interrupt.signal.removeEventListener("abort", abort);
-  }
+  return world.takeSeat({
+    client: connection.client,
+    nodeId,
+    dataUuid: data.dataUuid,
+    addresses,
+    zone,
+    labels,
+    capacity,
+    keyspaces,
+    clock: world.clock,
+    timers: world.timers,
+    start: data.start,
+    voidProof: () => data.voidProof(),
+    epochs: data,
+    freshNonce: world.freshNonce,
+    openSender: renewals.openSender,
+    longestPauseMs: world.watchPauses(),
+    registerDeadlineMs: context.options.timeoutMs,
+    ...waiting,
+  });
 }
 
 /** Prints until the seat has ended; answers the last event if the seat ended by itself. */

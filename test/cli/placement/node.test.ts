@@ -130,9 +130,6 @@ describe("node remove", () => {
     const operator = await clusterOf(["a", "b"]);
     await operator.stopNode("a");
     await operator.wait(15_000);
-    expect(failureOf(await operator.run("node run a --data-dir empty"), 4)).toContain(
-      "node remove",
-    );
     expect(await operator.json("node remove a")).toEqual({ nodeId: "a", removed: true });
     expect(await operator.must("node list")).not.toMatch(/^a /m);
     await operator.startNode("a", "--data-dir", "empty");
@@ -144,6 +141,9 @@ describe("node remove", () => {
     const operator = await clusterOf(["a", "b"], "local");
     await operator.stopNode("a");
     await operator.wait(15_000);
+    expect(failureOf(await operator.run("node run a --data-dir empty"), 4)).toContain(
+      "node remove",
+    );
     expect(failureOf(await operator.run("node remove a"), 4)).toMatch(
       /a has the only data .*start it again, or .*--accept-data-loss --yes/,
     );
@@ -171,3 +171,18 @@ test.each(["drain", "undrain", "remove"])(
     expect(invalid).not.toContain("\u001B");
   },
 );
+
+test("`node run` on an empty disk waits for its id, and says so once", async () => {
+  const operator = await clusterOf(["a"]);
+  await operator.stopNode("a");
+  await operator.startNode("a", "--data-dir", "empty");
+  await operator.wait(20_000);
+  expect(await operator.owners("kv")).toEqual(["a", "a", "a", "a"]);
+  expect((await operator.stopNode("a")).stderr.match(/waiting for the node id/g)).toHaveLength(1);
+});
+
+test("a signal ends the wait of `node run` without an error", async () => {
+  const operator = await clusterOf(["a"]);
+  await operator.startNode("a", "--data-dir", "empty");
+  expect(await operator.stopNode("a")).toMatchObject({ exitCode: 0, stdout: "" });
+});
