@@ -26,14 +26,15 @@ export function parseEndpoints(text: string): readonly string[] {
   if (endpoints.length === 0)
     throw new InvalidArgumentError("Give host:port, or a comma-separated list of them.");
   const bad = endpoints.find((endpoint) => !isHostPort(endpoint) && !SRV_NAME.test(endpoint));
-  if (bad !== undefined) throw new InvalidArgumentError(`"${bad}" is not host:port.`);
+  if (bad !== undefined)
+    throw new InvalidArgumentError(`"${bad}" is not host:port.${bracketHint(bad)}`);
   return endpoints;
 }
 
 /** One "host:port". */
 export function parseAddress(text: string): string {
   if (isHostPort(text)) return text;
-  throw new InvalidArgumentError("Give host:port.");
+  throw new InvalidArgumentError(`Give host:port.${bracketHint(text)}`);
 }
 
 /** A server id: a whole number from 1. */
@@ -58,6 +59,10 @@ export function parseWholeNumber(
 function isHostPort(text: string): boolean {
   const [, port] = /^(?:\[[0-9a-fA-F:.]+\]|[^\s:/]+):(\d{1,5})$/.exec(text) ?? [];
   return port !== undefined && Number(port) >= 1 && Number(port) <= PORT_MAX;
+}
+
+function bracketHint(text: string): string {
+  return /^[\da-f]*:[\da-f]*:/i.test(text) ? " An IPv6 host needs brackets, as in [::1]:80." : "";
 }
 
 function unitMs(unit: string): number {

@@ -16,6 +16,7 @@ import { createServerCore, type ServerCore } from "../server/server-core.ts";
 import { productVersion } from "../server/version.ts";
 import type { Refusal } from "../wire/api.ts";
 import { type ApiServices, type CallContext, methodOf } from "../wire/api-services.ts";
+import { encodeExactly } from "../wire/exact-request.ts";
 import { byMethod } from "../wire/methods.ts";
 import { MemoryLogStore } from "./memory-log-store.ts";
 import { MemorySnapshotNetwork, MemorySnapshotStore } from "./memory-snapshots.ts";
@@ -101,7 +102,8 @@ export class MemoryServer {
       const serve = methodOf(this.#core.services, named);
       if (row.kind !== "unary") return serve;
       return async (request: unknown, context: CallContext): Promise<Result<unknown, Refusal>> => {
-        const decoded = row.decodeRequest(row.encodeRequest(request));
+        const bytes = encodeExactly(row, request);
+        const decoded = bytes.ok ? row.decodeRequest(bytes.value) : bytes;
         // A real call always yields to the event loop, and callers rely on that.
         await new Promise<void>((resolve) => this.#timers.afterReading(resolve));
         if (this.#stopping.signal.aborted) {

@@ -23,6 +23,7 @@ import type {
   Unary,
 } from "../../wire/api-services.ts";
 import { DEADLINE_MS_DEFAULT, DEADLINE_MS_MAX, REQUEST_BYTES_MAX } from "../../wire/limits.ts";
+import { encodeExactly } from "../../wire/exact-request.ts";
 import { LOOKUP_STREAM } from "../../wire/lookup-stream.ts";
 import { byMethod, METHODS } from "../../wire/methods.ts";
 import { MUTATION_STREAM } from "../../wire/mutation-stream.ts";
@@ -130,7 +131,9 @@ class GrpcChannel implements ServerChannel {
     const shared = sharedWatches({ ...this.#duplex(WATCH_MANY), resets: this.#resets });
     return (request, context) => {
       const step = { id: Number.MAX_SAFE_INTEGER, kind: "start", request: ok(request) } as const;
-      const fits = WATCH_MANY.encodeRequest(step).length <= REQUEST_BYTES_MAX;
+      const fits =
+        encodeExactly(METHODS.directory.watch, request).ok &&
+        WATCH_MANY.encodeRequest(step).length <= REQUEST_BYTES_MAX;
       return (fits ? shared : alone)(request, context);
     };
   }
@@ -294,8 +297,9 @@ class GrpcChannel implements ServerChannel {
 }
 
 function encodeRequest(row: Row, request: unknown): Result<Buffer, Refusal> {
-  const bytes = row.encodeRequest(request);
-  if (bytes.length <= REQUEST_BYTES_MAX) return ok(bytes);
+  const encoded = encodeExactly(row, request);
+  if (!encoded.ok || encoded.value.length <= REQUEST_BYTES_MAX) return encoded;
+  const bytes = encoded.value;
   const bound = `at most ${REQUEST_BYTES_MAX} are allowed; send less at once`;
   const text = `the request has ${bytes.length} bytes, ${bound}`;
   return failed(refusal("INVALID", text, { metadata: { bytes: String(bytes.length) } }));

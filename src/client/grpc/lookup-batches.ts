@@ -74,7 +74,8 @@ export class LookupBatches {
     // The server would refuse it, and with it all that is asked for in the same turn.
     const { key, keyspace } = request;
     const isTooLong = key.length > KEY_BYTES_MAX || keyspace.length > NAME_CHARS_MAX;
-    if (isTooLong || request.group !== undefined) return this.#options.alone(request, context);
+    if (isTooLong || !hasWholeNumbers(request.read) || request.group !== undefined)
+      return this.#options.alone(request, context);
     return new Promise((settle) => {
       if (this.#gathering.length === 0) setImmediate(() => this.#sendAll());
       const batch = this.#batchFor(request);
@@ -237,4 +238,15 @@ function isSameLevel(a: ReadOptions, b: ReadOptions): boolean {
     return b.kind === a.kind && a.revision === b.revision && a.group === b.group;
   if (a.kind === "local") return b.kind === a.kind && a.maxStalenessMs === b.maxStalenessMs;
   return b.kind === a.kind;
+}
+
+/** A lookup that is sent alone has its numbers checked, with an error that names the wrong one. */
+function hasWholeNumbers(read: ReadOptions): boolean {
+  if (read.kind === "atLeast") return isWhole(read.revision) && isWhole(read.group ?? 0);
+  const boundMs = (read.kind === "local" ? read.maxStalenessMs : undefined) ?? Infinity;
+  return boundMs === Infinity || (isWhole(boundMs) && boundMs > 0);
+}
+
+function isWhole(value: number): boolean {
+  return Number.isSafeInteger(value) && value >= 0;
 }

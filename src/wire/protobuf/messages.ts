@@ -159,7 +159,12 @@ export function numbers<T extends number>(bounds: Bounds, count?: Bounds): Codec
       if (values.length === 0) return;
       writer.varint(field.number * 8 + LENGTH_DELIMITED);
       const start = writer.open();
-      for (const value of values) writer.varint(value === value >>> 0 ? value : UINT32_MAX);
+      for (const value of values) {
+        const fits = value === value >>> 0;
+        if (!fits)
+          writer.noteUnfit({ name: field.name, value, min: 0, max: UINT32_MAX - 1, ...bounds });
+        writer.varint(fits ? value : UINT32_MAX);
+      }
       writer.close(start);
     },
   });

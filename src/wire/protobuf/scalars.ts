@@ -21,6 +21,7 @@ export function varint<T>(
   types: readonly string[],
   decode: (wire: number | bigint) => T | Flaw,
   encode: (value: T) => number,
+  { min = 0, max = Number.MAX_SAFE_INTEGER }: Bounds = {},
 ): Codec<T> {
   return (field): Field<T, number | bigint> => {
     const scalarTag = tagOf(field, VARINT, ...types);
@@ -31,8 +32,10 @@ export function varint<T>(
         const wire = encode(value);
         writer.varint(scalarTag);
         if (Number.isSafeInteger(wire) && wire >= 0 && (is64 || wire < UINT32_MAX)) {
-          writer.varint(wire);
-        } else if (is64) writer.raw(UINT64_MAX_BYTES);
+          return writer.varint(wire);
+        }
+        writer.noteUnfit({ name: field.name, value, min, max });
+        if (is64) writer.raw(UINT64_MAX_BYTES);
         else writer.varint(UINT32_MAX);
       },
       read: (reader, tag) => {
@@ -49,11 +52,18 @@ export function uint64<T extends number = number>(bounds: Bounds = {}): Codec<T>
   return integer(["TYPE_UINT64", "TYPE_INT64"], { max: Number.MAX_SAFE_INTEGER, ...bounds });
 }
 
-export function uint32<T extends number = number>(bounds: Bounds = {}): Codec<T> {
-  return integer(["TYPE_UINT32", "TYPE_INT32"], { max: UINT32_MAX - 1, ...bounds });
+export function uint32<T extends number = number>(
+  bounds: Bounds = {},
+  encode?: (value: number) => number,
+): Codec<T> {
+  return integer(["TYPE_UINT32", "TYPE_INT32"], { max: UINT32_MAX - 1, ...bounds }, encode);
 }
 
-function integer<T extends number>(types: readonly string[], bounds: Bounds): Codec<T> {
+function integer<T extends number>(
+  types: readonly string[],
+  bounds: Bounds,
+  encode = (value: number): number => value,
+): Codec<T> {
   const { min = 0, max = 0 } = bounds;
   return varint<T>(
     types,
@@ -62,7 +72,8 @@ function integer<T extends number>(types: readonly string[], bounds: Bounds): Co
       // This is where a checked number gets its brand.
       return outOfBounds(wire, min, max) ?? (wire as T);
     },
-    (value) => value,
+    encode,
+    bounds,
   );
 }
 

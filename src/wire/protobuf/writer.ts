@@ -6,12 +6,33 @@
 const SCRATCH_BYTES = 64 * 1024;
 const VARINT_BYTES_MAX = 10;
 
+/** A value that its integer field cannot hold. */
+export interface UnfitValue {
+  /** The field's own name, in camelCase. */
+  readonly name: string;
+  readonly value: unknown;
+  readonly min: number;
+  readonly max: number;
+}
+
 export class Writer {
+  /** The first one that was written since {@link takeUnfit}. */
+  #unfit: UnfitValue | undefined;
   #buffer: Buffer = Buffer.allocUnsafeSlow(SCRATCH_BYTES);
   #at = 0;
 
   get position(): number {
     return this.#at;
+  }
+
+  noteUnfit(unfit: UnfitValue): void {
+    this.#unfit ??= unfit;
+  }
+
+  takeUnfit(): UnfitValue | undefined {
+    const unfit = this.#unfit;
+    this.#unfit = undefined;
+    return unfit;
   }
 
   /** A safe integer that is not negative. */

@@ -56,7 +56,10 @@ const readFields: Codec<ReadFields> = message({
     "linearizable",
   ),
   atLeastRevision: optional(uint64()),
-  maxStalenessMs: optional(uint32()),
+  // A bound of 0 must be rejected and not become none. One beyond 49 days is sent as 49 days.
+  maxStalenessMs: optional(
+    uint32({ min: 1 }, (boundMs) => Math.min(boundMs, UINT32_MAX - 1) || -1),
+  ),
   atLeastGroup: optional(uint32()),
 });
 
@@ -85,8 +88,7 @@ export const readOptions: Codec<ReadOptions> = mapped(
       consistency: read.kind,
       atLeastRevision: read.kind === "atLeast" ? read.revision : undefined,
       atLeastGroup: read.kind === "atLeast" ? read.group : undefined,
-      // A bound of 0 must be rejected and not become none. One beyond 49 days is sent as 49 days.
-      maxStalenessMs: boundMs === undefined ? undefined : Math.min(boundMs, UINT32_MAX - 1) || -1,
+      maxStalenessMs: boundMs,
     };
   },
 );

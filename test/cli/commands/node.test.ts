@@ -250,6 +250,7 @@ test.each([
   [["run", "n1"], "--data-dir"],
   [["run", "n/1", "--data-dir", "d"], "id"],
   [["run", "n1", "--data-dir", "d", "--address", "nowhere"], "--address"],
+  [["run", "n1", "--data-dir", "d", "--address", "::1:80"], "needs brackets"],
   [["run", "n1", "--data-dir", "d", "--label", "novalue"], "--label"],
   [["run", "n1", "--data-dir", "d", "--label", "a=1", "--label", "a=2"], "twice"],
   [["run", "n1", "--data-dir", "d", "--capacity", "NaN"], "--capacity"],
