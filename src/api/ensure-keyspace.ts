@@ -19,7 +19,7 @@ import type {
 import { LEASE_MS_DEFAULT, renewMsMax } from "../wire/limits.ts";
 import { checkLimits, localError } from "./errors.ts";
 import type { Host } from "./host.ts";
-import { keyspacesByName } from "./keyspace-list.ts";
+import { keyspacesByName } from "../client/shards/keyspace-list.ts";
 
 const PARTITIONS_DEFAULT = 64;
 const CHOICES = {

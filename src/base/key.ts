@@ -14,12 +14,3 @@ export function keyToBytes(key: Key): Bytes {
 
 /** A request whose `key` may be a string. */
 export type WithKey<Request> = Omit<Request, "key"> & { readonly key: Key };
-
-/** Allocates nothing if the key is bytes already. */
-export function withKeyBytes<Request extends { readonly key: Key }>(
-  request: Request,
-): Request & { readonly key: Bytes } {
-  const { key } = request;
-  const converted = typeof key === "string" ? { ...request, key: utf8ToBytes(key) } : request;
-  return converted as Request & { readonly key: Bytes };
-}

@@ -18,7 +18,7 @@ import type { DecideBounds } from "./group/wishes.ts";
 export interface SeatOptions extends WaitOptions {
   /** May be shared with the rest of the process; closing the seat does not close it. */
   readonly client: Client;
-  /** 1 to 64 characters of [A-Za-z0-9_.-]. Bound to `dataUuid` until the node is removed. */
+  /** 1 to 64 of [A-Za-z0-9_.-]. Bound to `dataUuid` while the node has a session or local data. */
   readonly nodeId: string;
   /** The UUID of the node's data directory: 32 hex digits, dashes allowed. */
   readonly dataUuid: string;

@@ -8,7 +8,7 @@ import { crc32c } from "../base/crc32c.ts";
 import type { Incarnation } from "../base/brands.ts";
 import { GUARD_MS } from "../base/lease-timing.ts";
 import { utf8ToBytes } from "../base/bytes.ts";
-import { type Key, keyToBytes, type WithKey, withKeyBytes } from "../base/key.ts";
+import type { Key, WithKey } from "../base/key.ts";
 import { Prng } from "../base/prng.ts";
 import type { Result } from "../base/result.ts";
 import { asCoordinationError, CoordinationError } from "../client/errors.ts";
@@ -22,6 +22,7 @@ import type { GroupSeat } from "./group/group-seat.ts";
 import { SeatGroups } from "./seat-groups.ts";
 import type { Admission, JointAdmission } from "./guard/admission.ts";
 import { admit, admitAll, type GuardRequest, type GuardWorld } from "./guard/guard.ts";
+import { KeyPositions } from "./guard/key-positions.ts";
 import { holdKindAt, isServable } from "./leases/hold.ts";
 import { handRangesOver } from "./leaving.ts";
 import { LoadMeter, type StoreUsage } from "./load/load-meter.ts";
@@ -67,6 +68,7 @@ export class Seat {
   /** Aborted with that, or when another process turns out to be this incarnation. */
   readonly #acting: LinkedAbort = linkAborts(this.#stopping.signal);
   readonly #guardWorld: GuardWorld;
+  readonly #positions: KeyPositions;
   #affineCount = 0;
   #addressSequence = 0;
   readonly #prng: Prng;
@@ -100,7 +102,9 @@ export class Seat {
       onTold: (range, key) => groups.get(range.group)?.onTold(range, key),
     });
     const meter = options.reportLoad === true ? new LoadMeter(this.#prng.clone()) : undefined;
+    this.#positions = new KeyPositions({ client, timers, stopped, groups: this.#groups });
     this.#guardWorld = {
+      positions: this.#positions,
       meter,
       nodeId,
       clock,
@@ -116,7 +120,7 @@ export class Seat {
     this.#emit({ kind: "registered", nodeId, ...registration });
     const runs = [groups.run()];
     if (meter) runs.push(reportLoads(options, { meter, groups: this.#groups, owner, stopped }));
-    this.#running = Promise.all([unknown.run(), ...runs]);
+    this.#running = Promise.all([unknown.run(), this.#positions.run(), ...runs]);
     const { signal } = options;
     if (signal?.aborted === true) this.#stopByProcess();
     else signal?.addEventListener("abort", () => this.#stopByProcess(), { once: true });
@@ -171,13 +175,18 @@ export class Seat {
     return this.#groups.flatMap(({ keeper }) => keeper.hold(rangeId)?.record ?? [])[0];
   }
 
-  /** Whether this node may serve the key right now. Does not check the caller's epoch. */
+  /**
+   * Whether this node may serve the key right now. Does not check the caller's epoch. In a hash
+   * keyspace a string is hashed, and bytes are taken as a position.
+   */
   isHeld(keyspace: string, key: Key): boolean {
+    const position = this.#positions.of(keyspace, key);
+    if (position === undefined) return false;
     const nowMs = this.#options.clock.nowMs();
     return (
       !this.#stopping.signal.aborted &&
       this.#groups.some(({ keeper }) => {
-        const hold = keeper.find(keyspace, keyToBytes(key));
+        const hold = keeper.find(keyspace, position);
         return hold !== undefined && isServable(hold, nowMs);
       })
     );
@@ -185,14 +194,14 @@ export class Seat {
 
   /**
    * Admits one request, or rejects it with WRONG_NODE, STALE_EPOCH, TRANSIENT, INVALID, NOT_OWNER,
-   * LOST_AUTHORITY or UNTRUSTED. Never contacts the cluster.
+   * LOST_AUTHORITY or UNTRUSTED. Never waits for the cluster. Takes a key as {@link isHeld} does.
    *
    * To avoid allocation, pass as `reuse` a finished admission that nothing else refers to: it
    * becomes the new admission. (V8 still allocates 16 bytes for each check's reading of the wall
    * clock.)
    */
   guard(request: WithKey<GuardRequest>, reuse?: Admission): Result<Admission, Refusal> {
-    return admit(this.#guardWorld, withKeyBytes(request), reuse);
+    return admit(this.#guardWorld, request, reuse);
   }
 
   /**
@@ -200,7 +209,7 @@ export class Seat {
    * {@link guard} rejects the first key that cannot be served.
    */
   guardAll(requests: readonly WithKey<GuardRequest>[]): Result<JointAdmission, Refusal> {
-    return admitAll(this.#guardWorld, requests.map(withKeyBytes));
+    return admitAll(this.#guardWorld, requests);
   }
 
   /**
@@ -338,6 +347,8 @@ export class Seat {
 
   #emit(event: TimelessSeatEvent): void {
     const timed = Object.assign(event, { atMs: this.#options.clock.nowMs() });
+    if (event.kind === "granted") this.#positions.onGranted(event);
+    if (event.kind === "held") this.#positions.onHeld(event);
     this.#queue.push(timed);
     this.#options.onEvent?.(timed);
     if (event.kind === "renewed") this.#judgePauses();

@@ -164,7 +164,13 @@ export class ServiceModel {
 
   get terms(): api.LeaseDuration {
     const { servesOn } = this;
-    return { keyspace: "k", durationMs: this.leaseMs, renewIntervalMs: this.leaseMs / 3, servesOn };
+    return {
+      keyspace: "k",
+      durationMs: this.leaseMs,
+      renewIntervalMs: this.leaseMs / 3,
+      servesOn,
+      hashFunction: "given",
+    };
   }
 
   renew(sent: SentRenewal): api.RenewAnswer {

@@ -8,7 +8,7 @@ import { asCoordinationError } from "../../client/errors.ts";
 import { sleep } from "../../client/wait.ts";
 import type { KeyspaceRecord } from "../../wire/api.ts";
 import type { Host } from "../host.ts";
-import { keyspacesByName } from "../keyspace-list.ts";
+import { keyspacesByName } from "../../client/shards/keyspace-list.ts";
 
 const RETRY_MS = 250;
 

@@ -8,7 +8,7 @@ import { freshNonce } from "../../fence/process/fresh-nonce.ts";
 import { type Seat, takeSeat } from "../../fence/seat.ts";
 import type { SeatEvent } from "../../fence/seat-events.ts";
 import type { Host } from "../host.ts";
-import { keyspacesByName } from "../keyspace-list.ts";
+import { keyspacesByName } from "../../client/shards/keyspace-list.ts";
 import { NodeObserver } from "../observe/node-observer.ts";
 import { checkJoinOptions, dataDirOf, drainTimesOf, type JoinOptions } from "./join-options.ts";
 import { KnownKeyspaces } from "./known-keyspaces.ts";

@@ -9,6 +9,7 @@
 import { assert } from "../../base/assert.ts";
 import type { Epoch } from "../../base/brands.ts";
 import { type Bytes, concatBytes } from "../../base/bytes.ts";
+import type { WithKey } from "../../base/key.ts";
 import { failed, ok, type Result } from "../../base/result.ts";
 import type { Span } from "../../base/span.ts";
 import { localRefusal } from "../../client/errors.ts";
@@ -24,6 +25,7 @@ import {
 import type { EpochMemory } from "../epochs/epochs.ts";
 import { type Hold, holdKindAt, isBeforeEnd } from "../leases/hold.ts";
 import type { LoadMeter } from "../load/load-meter.ts";
+import type { KeyPositions } from "./key-positions.ts";
 import type { Question } from "./unknown-epochs.ts";
 
 /** How long a client should wait for an owner that is about to serve. */
@@ -44,6 +46,7 @@ export interface GuardWorld extends HeldWorld {
   readonly nodeId: string;
   readonly epochs: EpochMemory;
   readonly groups: readonly GuardedGroup[];
+  readonly positions: Pick<KeyPositions, "of">;
   readonly meter?: LoadMeter | undefined;
   /**
    * The key's range, as the directory has it since this epoch was asked about; undefined: it is
@@ -65,11 +68,16 @@ export interface GuardWorld extends HeldWorld {
  */
 export function admit(
   world: GuardWorld,
-  request: GuardRequest,
+  given: WithKey<GuardRequest>,
   reuse?: Admission,
 ): Result<Admission, Refusal> {
-  const { key, keyspace, nodeId } = request;
+  const { keyspace, nodeId } = given;
   if (nodeId !== undefined && nodeId !== world.nodeId) return failed(wrongNode(world, nodeId));
+  const key = typeof given.key === "string" ? world.positions.of(keyspace, given.key) : given.key;
+  if (key === undefined)
+    return failed(behind("this node does not know the keyspace yet; try it again", { keyspace }));
+  const request =
+    key === given.key ? (given as GuardRequest) : { keyspace, key, epoch: given.epoch, nodeId };
   for (const group of world.groups) {
     const hold = group.keeper.find(keyspace, key);
     if (hold === undefined) continue;
@@ -88,7 +96,7 @@ export function admit(
 /** Admits all of them, or refuses for the first that can't be admitted. */
 export function admitAll(
   world: GuardWorld,
-  requests: readonly GuardRequest[],
+  requests: readonly WithKey<GuardRequest>[],
 ): Result<JointAdmission, Refusal> {
   assert(requests.length > 0, "a request is for at least one key");
   const parts: Admission[] = [];

@@ -143,7 +143,7 @@ export interface ProcessStart {
 /** A storage node and its present registration. */
 export interface NodeRecord {
   readonly nodeId: string;
-  /** Of the node's data directory; bound to the node id until the node is removed (law 13). */
+  /** Of the node's data directory; bound to the node id until a removal or a rebinding (law 13). */
   readonly dataUuid: string;
   readonly incarnation: Incarnation;
   /** The incarnation of the registration before this one; 0: there was none. */

@@ -11,6 +11,7 @@ import { type Fields, list, message } from "../protobuf/messages.ts";
 import { bool, enumOf, flag, uint32, uint64, varint, word } from "../protobuf/scalars.ts";
 import { type Loose, type Rpc, unary } from "../rpc.ts";
 import { type Header, header, name, type Owner, owner, span } from "./common.ts";
+import type { HashFunction } from "./keyspaces.ts";
 import { type RangeRecord, rangeRecord } from "./records.ts";
 
 const KEEPS_RANGES = {
@@ -34,6 +35,8 @@ export interface LeaseDuration {
   readonly renewIntervalMs: number;
   /** Its owners serve on while the directory is away. */
   readonly servesOn: boolean;
+  /** "given" in a range keyspace too. Absent if the server is older, or its root replica lags. */
+  readonly hashFunction?: HashFunction | undefined;
 }
 
 export interface OpenSessionAnswer {
@@ -50,6 +53,7 @@ const durations: Codec<readonly LeaseDuration[]> = list(
     durationMs: uint32({ min: 1 }),
     renewIntervalMs: uint32({ min: 1 }),
     servesOn: bool,
+    hashFunction: optional(word("given", "xxh64", "murmur3-cassandra", "crc16-redis")),
   }),
 );
 

@@ -215,7 +215,13 @@ test("a renewal states its revision, the durations, and every change since the v
   ]);
   expect(answer.header.revision).toBeGreaterThan(granted.header.revision);
   expect(answer.durations).toEqual([
-    { keyspace: "demo", durationMs: 6_000, renewIntervalMs: 2_000, servesOn: false },
+    {
+      keyspace: "demo",
+      durationMs: 6_000,
+      renewIntervalMs: 2_000,
+      servesOn: false,
+      hashFunction: "given",
+    },
   ]);
   const next = await renew(cluster, leader, n1, answer.header.revision);
   expect(next.changes).toEqual([]);

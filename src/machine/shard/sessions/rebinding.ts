@@ -1,5 +1,5 @@
 /**
- * Rebinding a node id to a new data directory, as a shard sees it (law 13, decision 0054). The shard
+ * Rebinding a node id to a new directory, as a shard sees it (law 13, decision 0054). The shard
  * confirms that nothing here depends on the old directory, and fences the requests for a session
  * that are already on their way. It changes nothing else, so an abandoned attempt does no harm.
  */

@@ -54,7 +54,7 @@ export async function renew(
   if (behind !== undefined) return failed(behind);
   return ok({
     header: shardHeader(groups, shard, revision),
-    durations: answer.durations.map((term) => toLeaseDuration(shard.state, term)),
+    durations: answer.durations.map((term) => toLeaseDuration(groups, shard.state, term)),
     changes: answer.changes.map(({ revision: at, kind, range }) => ({
       revision: at,
       kind,
@@ -139,11 +139,14 @@ function refuseRenewal(
 
 /** What a server does not know yet of a keyspace's mode is the safe one. */
 export function toLeaseDuration(
+  { rootState }: Serving,
   { keyspaces }: ShardState,
   { keyspaceId, keyspace, durationMs, renewIntervalMs }: LeaseTerm,
 ): api.LeaseDuration {
   const servesOn = keyspaces.get(keyspaceId)?.terms.leaseMode === "affinity";
-  return { keyspace, durationMs, renewIntervalMs, servesOn };
+  const settings = rootState.keyspaces.get(keyspaceId)?.settings;
+  const hashFunction = settings && (settings.hashFunction ?? "given");
+  return { keyspace, durationMs, renewIntervalMs, servesOn, hashFunction };
 }
 
 export function closedText(nodeId: string): string {

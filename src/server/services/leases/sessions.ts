@@ -43,7 +43,7 @@ export async function openSession(
   const answered = await ask(groups, request.group, "sessionOpened", { command }, context);
   if (!answered.ok) return answered;
   const { header, result, shard } = answered.value;
-  const durations = result.durations.map((term) => toLeaseDuration(shard.state, term));
+  const durations = result.durations.map((term) => toLeaseDuration(groups, shard.state, term));
   return ok({ header, alreadyOpen: result.alreadyOpen, durations });
 }
 

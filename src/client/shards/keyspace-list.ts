@@ -3,9 +3,9 @@
  * The read is linearizable, so it includes every keyspace created before the call.
  */
 
-import type { CallOptions } from "../client/call.ts";
-import type { Client } from "../client/client.ts";
-import type { KeyspaceRecord } from "../wire/api.ts";
+import type { CallOptions } from "../call.ts";
+import type { Client } from "../client.ts";
+import type { KeyspaceRecord } from "../../wire/api.ts";
 
 export async function keyspacesByName(
   client: Client,
