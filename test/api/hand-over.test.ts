@@ -1,6 +1,8 @@
 // Planned hand-overs as an application sees them (law 40). Leases last 3 s, so every slow handler
 // and flush here outlasts one.
 import { describe, expect, test } from "vitest";
+import { spansOverlap } from "../../src/base/span.ts";
+import type { OwnedRange } from "../../src/index.ts";
 import { expectedOf } from "../../src/client/expected-range.ts";
 import { Application } from "./application.ts";
 
@@ -74,6 +76,18 @@ test("a write that ends during the flush is not acknowledged by the old owner", 
   expect(await call).toMatchObject({ runs: ["a", "b"], by: "b" });
 });
 
+test("a result that no attempt has heard waits for the next one before the range leaves", async () => {
+  const { a, app } = await twoNodes({});
+  const claim = await app.claim();
+  const late = a.run(claim, () => app.pass(1_200).then(() => "first run"), { timeoutMs: 1_000 });
+  void a.leave();
+  await late;
+  await app.pass(900);
+  expect(await a.run(claim, () => "second run")).toEqual({ ok: true, value: "first run" });
+  await app.pass(200);
+  expect(a.ranges()).toEqual([]);
+});
+
 test("a flush that hangs holds the range for its stated time, and is aborted first", async () => {
   const { a, app, b } = await twoNodes({ flushMs: 600_000, drainMs: 4_000 });
   const startMs = app.clock.nowMs();
@@ -114,20 +128,32 @@ test("a range whose hand-over is withdrawn during the flush is acquired again", 
   const [range] = await app.ranges();
   await app.cadastre.client.ownership.withdrawSuccessor({
     group: range.group,
-    items: [expectedOf(range)],
+    ...expectedOf(range),
   });
   expect(await app.call("apple", 0)).toMatchObject({ runs: ["a"] });
   expect(app.log).toEqual([...ORDER.slice(0, 4), "a acquired"]);
 });
 
 test("a split during the flush neither aborts it nor lets the successor overtake it", async () => {
-  const { app, b } = await twoNodes({ flushMs: 5_000 });
+  const { a, app, b } = await twoNodes({});
+  const [flushing, faults, flushed] = [new Set<OwnedRange>(), [] as string[], new Set<string>()];
+  const flush = async (range: OwnedRange) => {
+    flushing.add(range);
+    await app.pass(5_000);
+    if (range.signal.aborted) faults.push("a flush was aborted");
+    flushing.delete(range);
+    flushed.add(range.rangeId);
+  };
+  a.on("releasing", (range): unknown => flush(range));
+  b.on("acquired", ({ rangeId, span }) => {
+    const isEarly = [...flushing].some((range) => spansOverlap(range.span, span));
+    if (isEarly || !flushed.has(rangeId)) faults.push("b loaded before the flush");
+  });
   await app.cadastre.client.ownership.drainNode({ nodeId: "a" });
-  await app.until(() => app.log.includes("a releasing"));
+  await app.until(() => flushing.size > 0);
   await app.split("m");
   await app.until(() => b.ranges().length === 2);
-  expect(app.log.slice(0, 3)).toEqual(ORDER.slice(0, 3));
-  expect(app.log.lastIndexOf("a flushed")).toBeLessThan(app.log.indexOf("b acquired"));
+  expect(faults).toEqual([]);
 });
 
 test("a running acquired listener postpones nothing, and hears of the loss by its signal", async () => {

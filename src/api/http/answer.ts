@@ -94,6 +94,8 @@ export function httpResponder<Request extends HttpRequest>(
         scope: `${method} ${url}`,
         readOnly: isReadMethod(method),
         serial,
+        timeoutMs: timeoutOf(request),
+        isAbandoned: () => request.socket?.destroyed === true,
         replay: receiptToResponse,
         forward: (to) =>
           forward({ ...to, timeoutMs: timeoutOf(request) ?? to.timeoutMs }, request, body),

@@ -28,10 +28,10 @@ import type { Keeping, Operation } from "./operations.ts";
 import { Rejection, type RequestContext, type RunOptions, type Some } from "./request.ts";
 import type { SerialKeys } from "./serial.ts";
 
-/** Attempts of one operation that may wait for its handler together. */
-const WAITERS_MAX = 8;
+/** An answer that leaves this close to its timeout may not arrive in time. */
+const TRANSIT_MS = 20;
 
-export interface GateOptions<Value> extends RunOptions<Value> {
+export interface GateOptions<Value> extends RunOptions<Value>, Patience {
   /** Turns the result in a receipt into what the handler that was passed here returns. */
   readonly replay?: ((result: unknown) => Value) | undefined;
 }
@@ -113,15 +113,7 @@ export class Gate {
       const key = this.#admitter.keyOf(claim, options);
       return moving.ranges.forward(claim, key, admitted.error, options.forward);
     }
-    const { admission, request } = admitted.value;
-    try {
-      const kept = options.readOnly === true ? "slow" : "all";
-      const keeping = claim.operationId === undefined ? "none" : kept;
-      return await this.#runOnce(admitted.value, handler, options, keeping);
-    } finally {
-      request.end(host.clock.nowMs());
-      admission.finish();
-    }
+    return this.#runOnce(admitted.value, handler, options, claim.operationId !== undefined);
   }
 
   /** A copy has no lease to check. It has to be complete and recent, before and after the read. */
@@ -187,14 +179,41 @@ export class Gate {
     admitted: Admitted,
     handler: (contexts: Some<RequestContext>) => T | Promise<T>,
     options: GateOptions<T>,
-    keeping: Keeping,
+    hasId: boolean,
   ): Promise<Result<T, Refusal>> {
-    const { moving, operations, warn } = this.#parts;
-    const { admission, contexts, epoch, id } = admitted;
-    const { readOnly } = options;
+    const { host, operations } = this.#parts;
+    const { admission, epoch, id, request } = admitted;
+    const { isAbandoned, readOnly, timeoutMs = Infinity } = options;
+    const keeping = !hasId ? "none" : readOnly === true ? "slow" : "all";
     const work = (): Promise<T> => this.#work(admitted, handler, options, keeping);
     const operation = operations.find(id, epoch) ?? operations.start(id, epoch, work, keeping);
-    const outcome = await outcomeOf(operation);
+    const untilMs = request.startMs + timeoutMs;
+    const end = (): void => request.end(host.clock.nowMs());
+    let isUnheard = false;
+    try {
+      const result = await this.#resultOf<T>(operation, admitted, untilMs, readOnly);
+      isUnheard =
+        result.ok &&
+        hasId &&
+        (host.clock.nowMs() > untilMs - TRANSIT_MS || isAbandoned?.() === true);
+      if (result.ok && !isUnheard) operation.attempts.onDelivered();
+      return result;
+    } finally {
+      // If the range left before the client's next attempt, the new owner would run it again.
+      if (isUnheard) operation.attempts.whenDelivered(host.timers, end);
+      else end();
+      admission.finish();
+    }
+  }
+
+  async #resultOf<T>(
+    operation: Operation,
+    { admission, contexts, epoch }: Admitted,
+    untilMs: number,
+    readOnly: boolean | undefined,
+  ): Promise<Result<T, Refusal>> {
+    const { moving, warn } = this.#parts;
+    const outcome = await operation.attempts.wait(operation.result, untilMs);
     if (outcome === undefined) {
       return failed(localRefusal("UNCERTAIN", "the operation is still running; repeat it later"));
     }
@@ -228,25 +247,6 @@ export class Gate {
     const message = "an attempt under an earlier epoch was still running; repeat the operation";
     return failed(localRefusal("UNCERTAIN", message));
   }
-}
-
-/**
- * undefined: newer attempts have taken this one's place. Clients give up and repeat, so one stuck
- * handler could otherwise take every request slot. The first attempt stays, because a client keeps
- * that one open until its deadline.
- */
-function outcomeOf({
-  result,
-  waiters,
-}: Operation): Promise<Result<unknown, { readonly error: unknown }> | undefined> {
-  return new Promise((resolve) => {
-    if (waiters.push(() => resolve(undefined)) > WAITERS_MAX) waiters.splice(1, 1)[0]?.();
-    const settled = result.then(ok, (error: unknown) => failed({ error }));
-    void settled.then((outcome) => {
-      waiters.length = 0;
-      resolve(outcome);
-    });
-  });
 }
 
 /** The request has not been checked yet. */

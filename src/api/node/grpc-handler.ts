@@ -47,7 +47,7 @@ export function grpcHandler<Request, Answer>(
               { ...to, timeoutMs: patienceOf(call).timeoutMs ?? to.timeoutMs },
               (target, done) => start(target, call.request, done),
             ));
-        const options = { scope: call.getPath(), readOnly, serial, forward };
+        const options = { scope: call.getPath(), readOnly, serial, forward, ...patienceOf(call) };
         return gate.run(claim.value, (context) => handler(context, call), options);
       },
       patienceOf(call),

@@ -6,6 +6,7 @@
 
 import type { Epoch } from "../../base/brands.ts";
 import type { Clock } from "../../client/ports.ts";
+import { Attempts } from "./attempts.ts";
 
 /** What an entry costs beside its id and result, roughly. */
 const ENTRY_BYTES = 256;
@@ -26,8 +27,7 @@ export interface Operation {
   isConfirmed: boolean;
   /** Set for a read, whose result is repeated only until then, and only under `epoch`. */
   keptUntilMs?: number;
-  /** For each request that waits for the handler, oldest first: a function that ends its wait. */
-  readonly waiters: (() => void)[];
+  readonly attempts: Attempts;
 }
 
 export interface DeduplicationLimits {
@@ -78,13 +78,13 @@ export class Operations {
     const result = run()
       .then((value) => {
         const nowMs = this.#clock.nowMs();
-        const isSlow = nowMs - startMs >= SLOW_READ_MS || operation.waiters.length > 1;
+        const isSlow = nowMs - startMs >= SLOW_READ_MS || operation.attempts.isRepeated;
         if (keeping === "slow") operation.keptUntilMs = nowMs + READ_KEPT_MS;
         if (keeping === "all" || (keeping === "slow" && isSlow)) this.#keep(id, operation, value);
         return value;
       })
       .finally(() => this.#running.delete(id));
-    const operation: Operation = { epoch, result, isConfirmed: false, waiters: [] };
+    const operation: Operation = { epoch, result, isConfirmed: false, attempts: new Attempts() };
     this.#running.set(id, operation);
     return operation;
   }

@@ -186,7 +186,14 @@ export class StorageNode extends EventEmitter<NodeEvents> {
       { claim: requests[0] },
       async () => {
         const claims = checkClaims(requests);
-        const options = { isPosition, readOnly, scope, serial };
+        const options = {
+          isPosition,
+          readOnly,
+          scope,
+          serial,
+          timeoutMs: patience.timeoutMs,
+          isAbandoned: patience.isAbandoned,
+        };
         return claims.ok ? this.#gate.runAll(claims.value, handler, options) : claims;
       },
       patience,
