@@ -19,7 +19,9 @@ import { SharedStore } from "./shared-store.ts";
 import type { PutAnswer, Store, Write } from "./store.ts";
 import { type Claim, type KeyValueService, serveKeyValue } from "./wire.ts";
 
-export interface NodeOptions extends Pick<SeatOptions, "wait" | "onWait" | "signal"> {
+type StartOptions = Pick<SeatOptions, "wait" | "onWait" | "signal" | "registerDeadlineMs">;
+
+export interface NodeOptions extends StartOptions {
   readonly directory: Client;
   readonly nodeId: string;
   /** Holds the node's identity and its memory of epochs. */
@@ -60,6 +62,7 @@ export async function startNode(options: NodeOptions): Promise<RunningNode> {
     timers: processTimers,
     freshNonce,
     epochs: data,
+    registerDeadlineMs: options.registerDeadlineMs,
     wait: options.wait,
     onWait: options.onWait,
     signal: options.signal,

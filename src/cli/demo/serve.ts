@@ -34,7 +34,13 @@ export async function runNode(
         start.register(interrupt.signal, (waiting) =>
           storeAddress === undefined
             ? startLocalNode(connection, context, { ...options, ...waiting })
-            : startNode({ ...options, ...waiting, storeAddress, directory: connection.client }),
+            : startNode({
+                ...options,
+                ...waiting,
+                storeAddress,
+                directory: connection.client,
+                registerDeadlineMs: context.options.timeoutMs,
+              }),
         ),
       );
       if (node === undefined) return;
