@@ -58,6 +58,23 @@ describe.each([
   });
 });
 
+test.each([
+  { replicas: 2, ms: 30_000, runs: ["a", "b"] },
+  { replicas: 1, ms: 12_000, runs: ["a"] },
+])(
+  "a request beyond drainMs does not make a drain of $replicas copies start over",
+  async ({ ms, replicas, runs }) => {
+    const { app, b } = await twoNodes({ flushMs: 0 }, { data: "local", replicas });
+    await app.pass(4_000);
+    const call = app.call("apple", ms);
+    await app.pass(100);
+    await app.cadastre.client.ownership.drainNode({ nodeId: "a" });
+    await app.pass(14_000);
+    expect([app.log, b.ranges().length]).toEqual([ORDER, 1]);
+    expect(await call).toMatchObject({ runs });
+  },
+);
+
 async function twoNodes(options: Parameters<Application["add"]>[1], keyspace = {}) {
   const app = await Application.start(keyspace);
   const a = await app.add("a", options);

@@ -144,7 +144,9 @@ export class OwnedRanges {
     if (!this.#isCurrent(entry)) return;
     this.#lose(entry.range.rangeId);
     // If the seat does not serve the range now, it sends "held" when it does.
-    if (entry.keep === undefined) this.#acquire(entry.range);
+    if (entry.keep !== undefined) return;
+    this.#acquire(entry.range);
+    this.get(entry.range.rangeId)?.requests.adopt([entry.requests]);
   }
 
   #acquire(range: RangeFacts): void {

@@ -225,7 +225,9 @@ export class Tenure implements FollowedRange<Follower> {
     const successor = this.members.followers.find(({ name }) => name.nodeId === successorId);
     if (successor === undefined) return undefined;
     let why = "requests at the owner did not finish in time, and could still write";
-    if (isIdle && !isBusy(this.range)) {
+    // A request that is still running is never acknowledged. With an in-sync successor this node
+    // stays a replica, and a late write is undone as after a failover.
+    if ((successor.isMember && isRangeMover(store)) || (isIdle && !isBusy(this.range))) {
       const confirming = async (): Promise<number | undefined> => {
         if (successor.link.isLost || !(await this.#pull())) return undefined;
         await successor.confirm();

@@ -119,7 +119,7 @@ export class HeldRange {
     this.#earlier = [...new Set(parts.flatMap((part) => part.#leases()))].filter(
       (one) => !one.isLost,
     );
-    this.#requests = new RunningRequests(parts.map(({ requests }) => requests));
+    this.requests.adopt(parts.map(({ requests }) => requests));
     this.isPrepared = parts.some(({ isPrepared }) => isPrepared);
   }
 

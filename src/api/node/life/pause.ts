@@ -43,6 +43,10 @@ export class Pause {
     this.#set(true);
   }
 
+  extend(atLeastMs: number): void {
+    this.untilMs = Math.max(this.untilMs, this.#parts.clock.nowMs() + atLeastMs);
+  }
+
   /** Whether all requests have ended in time. Call `lift` afterwards in either case. */
   async untilIdle(signal: AbortSignal): Promise<boolean> {
     const { clock, timers } = this.#parts;

@@ -18,6 +18,10 @@ import { ReadinessReports } from "./readiness.ts";
 
 /** A merge that has not happened by then has failed, and its ranges open again. */
 const MERGE_MS = 2_000;
+/**
+ * A running handler would abort the move and waste its copy. This is a client's default deadline.
+ */
+const COPIED_DRAIN_MS = 20_000;
 const DEPARTURES_PER_TURN = 2_000;
 
 type Parts = Omit<OwnedRangesParts, "probe" | "onReadiness"> &
@@ -108,6 +112,7 @@ export class RangeLife implements RangeUsers {
     const isOrdinary = !this.#parts.hasListeners() && this.#parts.drainMs <= DRAIN_MS;
     if (isOrdinary && (cause === "operator" || cause === "reverse")) return true;
     const departure = departures.begin(held, signal, cause === "balance");
+    if (cause !== "balance") departure.pause.extend(COPIED_DRAIN_MS);
     onAbort(signal, () => departures.callOff(departure, signal));
     await departure.done;
     return departure.state === "ready";

@@ -30,7 +30,8 @@ export class RunningRequests {
   #longestMs = 0;
   #longestAtMs = 0;
 
-  constructor(earlier: readonly RunningRequests[] = []) {
+  /** Takes over the requests of the ranges that this one continues. */
+  adopt(earlier: readonly RunningRequests[]): void {
     const running = earlier.flatMap((list) => [...list.#running]);
     for (const request of running.toSorted((a, b) => a.startMs - b.startMs)) this.add(request);
   }
