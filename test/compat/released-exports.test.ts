@@ -65,6 +65,7 @@ test.each(RELEASES)(
     copyDeclarations(TODAY, path.join(folder, "today"));
     for (const [file, name] of Object.entries(OPEN_UNIONS)) widen(folder, file, name);
     useTodaysClient(folder);
+    addEvents(folder);
     const lines = entryPoints(released).map((file) => checksOf(released, file));
     const program = [...lines.flat(), ...requestChecks(SERVICES[release])];
     expect(program.length).toBeGreaterThan(150);
@@ -94,6 +95,14 @@ function widen(folder: string, file: string, name: string): void {
   const today = JSON.stringify(path.join(folder, "today", `${file}.js`));
   const text = readFileSync(old, "utf8");
   writeFileSync(old, text.replace(`type ${name} =`, `$& import(${today}).${name} |`));
+}
+
+/** `eventNames()` returns only the events that a program listens for, so a new one breaks none. */
+function addEvents(folder: string): void {
+  const old = path.join(folder, "old/api/node/owned-ranges.d.ts");
+  if (!existsSync(old)) return;
+  const text = readFileSync(old, "utf8");
+  writeFileSync(old, text.replace("interface NodeEvents {", "$& releasing: [range: OwnedRange];"));
 }
 
 /** Only the library can make a Client, so the one that a program passes on has today's services. */

@@ -15,6 +15,7 @@ import type { Forward, ForwardTarget, RequestContext, RunOptions } from "../node
 import { readBody } from "./body.ts";
 import {
   ANSWERED_HEADER,
+  type HttpAnswer,
   type HttpResponse,
   type HttpResult,
   receiptToResponse,
@@ -33,10 +34,10 @@ export interface HttpContext extends RequestContext {
 }
 
 /** The wrapper writes the answer, and only after it has checked the lease again. */
-export type HttpHandler<Request> = (
+export type HttpHandler<Request, Answer extends HttpResult = HttpAnswer> = (
   context: HttpContext,
   request: Request,
-) => HttpResult | Promise<HttpResult>;
+) => Answer | Promise<Answer>;
 
 export interface HttpOptions extends Pick<RunOptions, "serial"> {
   /** A larger request body gets status 413. Default: 1 MiB. */
@@ -69,7 +70,7 @@ export function isReadMethod(method: string | undefined): boolean {
 /** The returned function never rejects. */
 export function httpResponder<Request extends HttpRequest>(
   { forward, gate }: HttpNode,
-  handler: HttpHandler<Request>,
+  handler: HttpHandler<Request, HttpResult>,
   { maxBodyBytes = BODY_BYTES_MAX, serial }: HttpOptions,
 ): (request: Request, stream: Readable) => Promise<HttpResponse> {
   checkLimits({ maxBodyBytes });

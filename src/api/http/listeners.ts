@@ -7,10 +7,11 @@ import type { IncomingMessage, RequestListener } from "node:http";
 import type { Readable } from "node:stream";
 import type { FastifyPluginCallback, FastifyRequest } from "fastify";
 import { type HttpHandler, type HttpNode, type HttpOptions, httpResponder } from "./answer.ts";
+import type { HttpResult } from "./response.ts";
 
 export function httpListener(
   node: HttpNode,
-  handler: HttpHandler<IncomingMessage>,
+  handler: HttpHandler<IncomingMessage, HttpResult>,
   options: HttpOptions,
 ): RequestListener {
   const respond = httpResponder(node, handler, options);
@@ -28,7 +29,7 @@ export function httpListener(
 /** The plugin is encapsulated: the application's other routes keep their body parsers. */
 export function fastifyPlugin(
   node: HttpNode,
-  handler: HttpHandler<FastifyRequest>,
+  handler: HttpHandler<FastifyRequest, HttpResult>,
   options: HttpOptions,
   onListener: (listener: RequestListener) => void,
 ): FastifyPluginCallback {

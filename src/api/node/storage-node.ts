@@ -19,6 +19,7 @@ import { checkClaim, checkClaims, type Claim } from "../claim.ts";
 import { checkLimits, localError, toError } from "../errors.ts";
 import type { Host } from "../host.ts";
 import type { HttpHandler, HttpNode, HttpOptions } from "../http/answer.ts";
+import type { HttpResult } from "../http/response.ts";
 import { httpForwarder } from "../http/forward.ts";
 import { fastifyPlugin, httpListener } from "../http/listeners.ts";
 import { Gate } from "./gate.ts";
@@ -125,14 +126,20 @@ export class StorageNode extends EventEmitter<NodeEvents> {
   }
 
   /** A listener for `http.createServer` that serves the requests of `routes.fetch`. */
-  http(handler: HttpHandler<IncomingMessage>, options: HttpOptions = {}): RequestListener {
+  http(
+    handler: HttpHandler<IncomingMessage, HttpResult>,
+    options: HttpOptions = {},
+  ): RequestListener {
     const listener = httpListener(this.#http, handler, options);
     this.#parts.host.onHttpListener(this.address, listener);
     return listener;
   }
 
   /** The same as a Fastify plugin. It serves every path under the prefix it is registered with. */
-  fastify(handler: HttpHandler<FastifyRequest>, options: HttpOptions = {}): FastifyPluginCallback {
+  fastify(
+    handler: HttpHandler<FastifyRequest, HttpResult>,
+    options: HttpOptions = {},
+  ): FastifyPluginCallback {
     return fastifyPlugin(this.#http, handler, options, (listener) =>
       this.#parts.host.onHttpListener(this.address, listener),
     );
