@@ -27,11 +27,15 @@ export async function lookUp(world: DataWorld, keyspace: string, key: string): P
   return (await world.cadastre.client.directory.lookup({ keyspace, key })).route.descriptor;
 }
 
-export async function handOver(world: DataWorld): Promise<void> {
-  const range = await lookUp(world, PLAIN, world.prng.pick(KEYS));
+export async function handOver(
+  world: DataWorld,
+  keyspace = PLAIN,
+  nodeIds = world.nodeIds,
+): Promise<void> {
+  const range = await lookUp(world, keyspace, world.prng.pick(KEYS));
   await world.pass(world.between(0, 30));
   const items = [
-    { ...expectedOf(range), nodeId: world.prng.pick(world.nodeIds), incarnation: undefined },
+    { ...expectedOf(range), nodeId: world.prng.pick(nodeIds), incarnation: undefined },
   ];
   const { ownership } = world.cadastre.client;
   await ownership.grant({ group: range.group, items, onlyUnowned: false, handOver: true });

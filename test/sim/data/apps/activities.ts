@@ -59,7 +59,8 @@ export class Activities {
     return () => void (drain.endMs = this.#world.nowMs);
   }
 
-  handler(run: Activity, operation: number, isSerial: boolean): void {
+  /** `operation` undefined: the library may run it again. */
+  handler(run: Activity, operation: number | undefined, isSerial: boolean): void {
     this.#checkSignals(run);
     if (isSerial) {
       this.#serial = this.#serial.filter(isRunning);
@@ -67,6 +68,7 @@ export class Activities {
       must(other === undefined, SERIAL, `two serial handlers run for ${describe(run)}`);
       this.#serial.push(run);
     }
+    if (operation === undefined) return;
     const earlier = this.#operations.get(operation);
     this.#operations.set(operation, run);
     if (earlier === undefined) return;

@@ -10,7 +10,7 @@ import { show } from "../events.ts";
 import { FAULT_MS, FAULTS } from "../faults.ts";
 import { BOUNDS, JOBS, KEYS, KEYSPACE, LEASE_MS, NODE_IDS } from "../layout.ts";
 import { inSyncOf } from "../map-checks.ts";
-import { insist, OPERATIONS, reshape } from "../operations.ts";
+import { handOver, insist, move, OPERATIONS, reshape } from "../operations.ts";
 import { HEALS, SICK_AVOIDED, STAYS_PUT, UNNOTICED } from "../properties.ts";
 import { rejectionOf } from "../rejection.ts";
 import type { DataWorld, Profile } from "../world.ts";
@@ -153,6 +153,7 @@ class AppRun {
         ? [() => rejectionOf(there(OPERATIONS["shard split"])(world, ""))]
         : []),
       ...Array.from({ length: faults }, () => () => this.#strike()),
+      ...(faults > 0 ? [() => this.#override()] : []),
     ];
     await Promise.all(acts.map((act) => world.pass(world.between(0, 8_000)).then<unknown>(act)));
     await world.pass(world.between(0, 10_000));
@@ -207,6 +208,14 @@ class AppRun {
       await rejectionOf(reshape(world, keyspace, key));
       await world.pass(world.between(100, 4_000));
     }
+  }
+
+  /** An operator's direct grant waits no longer than the lease, so it counts among the faults. */
+  async #override(): Promise<void> {
+    const world = this.#world;
+    world.events.act("direct grant");
+    await rejectionOf(handOver(world, JOBS, world.nodeIds.map(workerIdOf)));
+    await rejectionOf(this.#habits.data === "local" ? move(world) : handOver(world, KEYSPACE));
   }
 
   async #strike(): Promise<void> {

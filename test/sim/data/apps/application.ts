@@ -74,12 +74,14 @@ export class Application {
       drainMs,
       isHealthy,
     });
+    // oxlint-disable-next-line typescript/no-misused-promises -- A node awaits its listeners.
     node.on("acquired", async (range) => {
       const run = this.#begin("acquired", process, range, range.signal);
       await new Waker().pause(process.clock, world.prng.pick(this.#habits.prepareMs), range.signal);
       this.#failIf(process, "code throws");
       if (!range.signal.aborted) this.#end("acquired", run);
     });
+    // oxlint-disable-next-line typescript/no-misused-promises -- A node awaits its listeners.
     node.on("releasing", async (range) => {
       await this.#flush(
         "releasing",

@@ -25,6 +25,9 @@ import { type DataWorld, inside, type NodeProcess } from "../world.ts";
 import type { Activities, Activity } from "./activities.ts";
 import type { Habits } from "./application.ts";
 
+/** A node does not keep the result of a quicker read, so a repeat that comes later reads again. */
+const SLOW_READ_MS = 500;
+
 type Answer = Result<string, Refusal | Signal>;
 
 export interface Call {
@@ -116,7 +119,8 @@ export class Callers {
     const run: Activity = { process, keys, signal: context.signal, startMs: world.nowMs };
     const kind = `${serial ? "serial " : ""}${readOnly ? "read" : "write"} of ${handlerMs} ms`;
     world.events.detail(() => `handler ${sequence} of ${keys.join()} on ${process.id}: ${kind}`);
-    world.pacer.check(() => this.#activities.handler(run, sequence, serial));
+    const once = readOnly && handlerMs < SLOW_READ_MS ? undefined : sequence;
+    world.pacer.check(() => this.#activities.handler(run, once, serial));
     await process.clock.passing(handlerMs);
     run.endMs = world.nowMs;
     if (!this.#isLocal) return "";
