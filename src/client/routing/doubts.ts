@@ -5,11 +5,13 @@
  * A range is asked about less and less often while the directory knows no better. A silent node is
  * asked about once after a third of its lease, for all its ranges, and if it still owns them, next
  * when that lease must be over. Beside a watch it is asked about only when the watch is overdue
- * with the end of that lease (decision 0028).
+ * with the end of that lease (decision 0028). A node that outlives it may only be slow, so one
+ * range again stands for all (decision 0051).
  */
 
 import type { Revision } from "../../base/brands.ts";
 import type { Bytes } from "../../base/bytes.ts";
+import { GRACE_MS } from "../../base/lease-timing.ts";
 import { Recent } from "../../base/recent.ts";
 import type { Descriptor } from "../../wire/api.ts";
 import { Backoff } from "../backoff.ts";
@@ -93,6 +95,7 @@ export class Doubts {
   async ask(question: Question): Promise<boolean> {
     const { doubt, floor, position, route, silence } = question;
     const { clock } = this.#known.world;
+    const askedMs = clock.nowMs();
     if (silence !== undefined) this.#putOffNext(question, silence);
     const refusal = await this.#refresher.refresh(position, floor);
     // Without the directory even a hint that has failed is better than what it was laid over.
@@ -105,8 +108,14 @@ export class Doubts {
     }
     const nowMs = clock.nowMs();
     if (refusal === undefined) doubt.sinceMs = nowMs;
-    // Of many who have waited for one answer, the first sets the time of the next.
-    if (!isChanged && (doubt.askAtMs ?? 0) <= nowMs) doubt.askAtMs = nowMs + doubt.backoff.nextMs();
+    if (silence !== undefined && refusal === undefined && !isChanged) {
+      silence.hasOutlivedLease ||= askedMs >= this.#leaseEndMs(silence);
+      // The node's timer sets the pace. A backoff for each range would only delay the failover.
+      doubt.askAtMs = askedMs + RECHECK_MS_MIN;
+    } else if (!isChanged && (doubt.askAtMs ?? 0) <= nowMs) {
+      // Of many who have waited for one answer, the first sets the time of the next.
+      doubt.askAtMs = nowMs + doubt.backoff.nextMs();
+    }
     return refusal === undefined;
   }
 
@@ -121,9 +130,9 @@ export class Doubts {
     } else if (nowMs < leaseEndMs) {
       const regrantedMs = leaseEndMs + prng.nextInteger(REGRANT_MS.min, REGRANT_MS.max);
       silence.askAtMs = Math.min(regrantedMs, nowMs + SILENT_PAUSE_MS_MAX);
-    } else {
-      // The node has outlived its lease. The longer it does, the likelier that it is only slow.
-      const pauseMs = Math.min((nowMs - leaseEndMs) / 4, thirdMs, SILENT_PAUSE_MS_MAX);
+    } else if (silence.hasOutlivedLease) {
+      // Once a new leader's grace cannot explain that either, the node is probably only slow.
+      const pauseMs = Math.min((nowMs - leaseEndMs - GRACE_MS) / 2, thirdMs, SILENT_PAUSE_MS_MAX);
       silence.askAtMs = nowMs + this.#known.jittered(Math.max(RECHECK_MS_MIN, pauseMs));
     }
   }

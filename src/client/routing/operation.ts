@@ -306,7 +306,10 @@ export class Operation<Value> {
     if (isLeftToWatch) this.#known.map.dropHint(question.route.descriptor);
     if (isDue) await this.#pause(REFRESH_WAIT_MS, doubts.ask(question));
     if (isDue || isLeftToWatch) this.#hint = undefined;
-    await this.#pause(untilMs - this.#nowMs);
+    const restMs = Math.min(untilMs - this.#nowMs, this.#restMs);
+    // A silent owner's lease may end at any moment, so the next question does not wait for a pause.
+    const mayAskAgain = isDue && question.silence !== undefined && doubts.waitMs(question) >= 1;
+    await (mayAskAgain && restMs >= 1 ? this.#refresh(question, restMs) : this.#pause(restMs));
   }
 
   /** Ends early with the operation, with a new route, and with `until`. */

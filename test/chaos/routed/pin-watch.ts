@@ -40,11 +40,16 @@ export class PinWatch {
   readonly #steadiness: Steadiness;
   readonly #faults = new Map<Hit, string>();
   readonly #unanswered = new Set<Call>();
+  #cpuMs = 0;
 
   constructor(cluster: ChaosCluster, fleet: Fleet) {
     this.#cluster = cluster;
     this.#fleet = fleet;
     this.#steadiness = new Steadiness(cluster.ids, performance.now());
+  }
+
+  get starvedMs(): number {
+    return Math.round(this.#steadiness.starvedMs);
   }
 
   async run(signal: AbortSignal): Promise<void> {
@@ -92,6 +97,7 @@ export class PinWatch {
     const status = await this.#cluster.processes.status<Status>(serverId);
     const shard = status?.groups.find(({ group }) => group === SHARD);
     if (shard === undefined) return;
+    this.#advance();
     this.#steadiness.hear({
       serverId,
       term: Number(shard.term),
@@ -101,16 +107,24 @@ export class PinWatch {
 
   /** A call to a frozen node lasts seconds, and outlives the wait for it when another is known. */
   #look(): void {
-    this.#steadiness.look(performance.now());
+    this.#advance();
+    this.#steadiness.tick();
     for (const call of this.#unanswered) {
       if (call.routes.peek(call.key)?.address === call.address) this.#note(call);
     }
   }
 
+  #advance(): void {
+    const { system, user } = process.cpuUsage();
+    const cpuMs = (system + user) / 1_000;
+    this.#steadiness.look(performance.now(), cpuMs - this.#cpuMs);
+    this.#cpuMs = cpuMs;
+  }
+
   #note({ address, clientId, key, nodeId, tier }: Call): void {
     const diedAtMs = this.#fleet.deadSinceMs.get(address);
     if (diedAtMs === undefined || tier?.isDown === true) return;
-    this.#steadiness.look(performance.now());
+    this.#advance();
     this.pins.note({
       clientId: tier === undefined ? clientId : `${clientId} after outage ${tier.outages}`,
       key: Buffer.from(key).toString(),

@@ -80,3 +80,25 @@ test.each([
     expect(figures).toEqual({ pins: 1, longestPinMs: ms, longestPinMsBeside: { cut: ms } });
   },
 );
+
+test.each([
+  ["kept from running", 80, 8 * 180, 8 * 180 + 4_000],
+  ["busy itself", 1_100, 8 * 1_100, -Infinity],
+])("turns of 1.1 s and an election, in a harness that is %s", (_, cpuMs, nowMs, graceEndMs) => {
+  const steadiness = steadyShard();
+  for (let turn = 1; turn <= 8; turn++) {
+    steadiness.tick();
+    steadiness.look(1_100 * turn, cpuMs);
+  }
+  steadiness.hear({ serverId: 2, term: 2, isLeader: true });
+  expect(steadiness.time).toEqual({ nowMs, graceEndMs });
+});
+
+test("a harness whose timer is on time excuses nothing, however idle it is", () => {
+  const steadiness = steadyShard();
+  for (let nowMs = 100; nowMs <= 9_000; nowMs += 100) {
+    steadiness.tick();
+    steadiness.look(nowMs);
+  }
+  expect([steadiness.time.nowMs, steadiness.starvedMs]).toEqual([9_000, 0]);
+});

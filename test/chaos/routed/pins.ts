@@ -9,6 +9,10 @@ import type { Violation } from "../violation.ts";
 
 /** An election that a fault has set off may be seen so long after its end: two timeouts. */
 const AFTERMATH_MS = 2_400;
+/** The watch's timer is due every 50 ms. Up to this gap, the harness counts as running. */
+const TICK_GAP_MS = 100;
+/** A heartbeat and its response cross the harness once each, so this can depose a leader. */
+const ELECTION_STALL_MS = 500;
 
 export type Hit = Pick<Injected, "servers" | "ways">;
 
@@ -30,9 +34,15 @@ export interface SteadyTime {
  * The time in which leases must run out. It stands still while the shard has no leader with a
  * majority (law 7), and the next leader gives grace (law 11). Both need an injected fault of
  * servers for their cause: a stall, an election or a transfer without one excuses nothing.
+ *
+ * The harness carries all traffic between the servers, and runs the clients. While the machine does
+ * not run it, every link is cut, which is a fault like the injected ones. Time that it spends on
+ * the processor is never excused, because the client library may be what uses it.
  */
 export class Steadiness {
   time: SteadyTime = { nowMs: 0, graceEndMs: -Infinity };
+  /** For how long the machine has kept the harness from running. */
+  starvedMs = 0;
   /** The faults at work. */
   readonly hits = new Set<Hit>();
   readonly #serverIds: readonly number[];
@@ -41,6 +51,7 @@ export class Steadiness {
   /** The last leader was lost beside a fault. */
   #isVacancyExcused = false;
   #lookedAtMs: number;
+  #tick = { atMs: Infinity, starvedMs: 0 };
   /** Of the last look that found a fault of servers. */
   #troubledAtMs = -Infinity;
 
@@ -64,13 +75,22 @@ export class Steadiness {
     this.#isVacancyExcused = false;
   }
 
-  /** What holds now is taken to have held since the last look. */
-  look(nowMs: number): void {
+  /** The last look came from the watch's timer, so the harness's event loop has turned. */
+  tick(): void {
+    this.#tick = { atMs: this.#lookedAtMs, starvedMs: this.starvedMs };
+  }
+
+  /** What holds now is taken to have held since the last look, in which `cpuMs` were used. */
+  look(nowMs: number, cpuMs = 0): void {
+    const lateMs = nowMs - Math.max(this.#lookedAtMs, this.#tick.atMs + TICK_GAP_MS);
+    const starvedMs = Math.max(0, lateMs - cpuMs);
+    this.starvedMs += starvedMs;
+    const isStalled = TICK_GAP_MS + this.starvedMs - this.#tick.starvedMs >= ELECTION_STALL_MS;
     const isExcused = this.#leaderId === undefined ? this.#isVacancyExcused : !this.#hasMajority();
-    const passedMs = isExcused ? 0 : nowMs - this.#lookedAtMs;
+    const passedMs = isExcused ? 0 : nowMs - this.#lookedAtMs - starvedMs;
     this.time = { ...this.time, nowMs: this.time.nowMs + passedMs };
     this.#lookedAtMs = nowMs;
-    if (this.#isTroubled()) this.#troubledAtMs = nowMs;
+    if (isStalled || this.#isTroubled()) this.#troubledAtMs = nowMs;
   }
 
   #isTroubled(): boolean {

@@ -35,6 +35,8 @@ export interface RoutedReport extends PinsReport {
   readonly minutes: number;
   readonly seed: number;
   readonly operations: number;
+  /** The machine did not run the harness for so long, which no pin includes. */
+  readonly starvedMs: number;
   readonly outcomes: Readonly<Record<string, number>>;
   readonly faults: Readonly<Record<string, number>>;
   /** By the kind of cache. */
@@ -89,6 +91,7 @@ export function routedTablesOf(report: RoutedReport): string {
     ...tables,
     `${operations} operations; ${pins} times a client called a dead node, for at most` +
       ` ${longestPinMs} ms (bound ${PIN_MS_MAX}); seed ${seed}`,
+    `the machine held up the harness for ${report.starvedMs} ms, in which recovery was not judged`,
     ...violations.map(({ check, what }) => `VIOLATION of ${check}: ${what}`),
     "",
   ].join("\n");
@@ -236,6 +239,7 @@ class RoutedRun {
       misroutes: byCache("misroutes"),
       lookups: byCache("lookups"),
       ...pins,
+      starvedMs: this.#watch.starvedMs,
       violations: [...judged, ...pinned, ...this.#violations, ...ofProcesses],
     };
   }

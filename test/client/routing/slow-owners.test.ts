@@ -100,7 +100,7 @@ test("a frozen owner is left within 300 ms of the map's change", async () => {
   expect(ended.tookMs).toBeLessThan(5_300);
 });
 
-test("slow calls to 50 ranges cost less than a lookup a second, and no report", async () => {
+test("slow calls to 50 ranges cost a lookup each, less than one a second, and no report", async () => {
   const world = new World();
   const keys = Array.from({ length: 50 }, (_, at) => (at === 0 ? "" : `k${100 + at}`));
   world.commit(
@@ -111,7 +111,7 @@ test("slow calls to 50 ranges cost less than a lookup a second, and no report", 
   await world.run(
     Promise.all(keys.map((key) => cache.withOwner(key, slowFirst(world, 40_000), PATIENT))),
   );
-  expect(world.lookups.flatMap((lookup) => lookup.keys).length).toBeLessThan(40);
+  expect(world.lookups.flatMap((lookup) => lookup.keys).length).toBeLessThan(50 + 40);
   expect(world.network.callsOf("reportUnreachable")).toEqual([]);
 });
 

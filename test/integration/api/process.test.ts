@@ -61,7 +61,10 @@ test("a gRPC method is routed, deduplicated, and can reject or fail", async () =
   const handler = node.grpc<string, string>(({ key }, { request }) => {
     if (request === "missing") throw new Rejection("NOT_FOUND", `no ${key}`);
     if (request === "bug") throw new Error("a bug");
-    return `${request} ${key} ${++runs}`;
+    const answer = `${request} ${key} ${++runs}`;
+    return request === "slow"
+      ? new Promise((done) => void setTimeout(done, 1_500, answer))
+      : answer;
   });
   node.on("warning", ({ message }) => warnings.push(message));
   const server = new Server();
@@ -82,6 +85,7 @@ test("a gRPC method is routed, deduplicated, and can reject or fail", async () =
   expect([await say("hi"), await say("hi"), await say("hi", "again")]).toEqual(
     [1, 1, 2].map((run) => `hi é, è ${run}`),
   );
+  expect([await say("slow"), runs]).toEqual(["slow é, è 3", 3]);
   await expect(say("missing")).rejects.toMatchObject({ reason: "NOT_FOUND" });
   await expect(say("bug")).rejects.toMatchObject({ reason: "INTERNAL", advice: "check" });
   expect(warnings).toEqual(["a bug"]);

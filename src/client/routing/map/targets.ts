@@ -18,6 +18,8 @@ export interface Silence {
   watchedAskAtMs: number;
   /** When the node was last found to have lost a range, which puts its others in doubt too. */
   lostRangeAtMs: number;
+  /** The node still owned a range when its lease would have been over, had it died. */
+  hasOutlivedLease: boolean;
 }
 
 export class Target {
@@ -90,6 +92,7 @@ export class Target {
       askAtMs,
       watchedAskAtMs: 0,
       lostRangeAtMs: -Infinity,
+      hasOutlivedLease: false,
     };
     this.silence.lastMs = sentMs;
   }
