@@ -107,6 +107,7 @@ class AppRun {
     await this.#untilAtRest();
     const unserved = await this.#wait(this.#unserved(60_000));
     must(unserved.length === 0, HEALS, `nobody serves ${unserved.join()} at the end`);
+    there(this.#callers).checkCopies();
   }
 
   #wait<T>(work: Promise<T>): Promise<T> {

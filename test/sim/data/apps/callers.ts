@@ -17,9 +17,11 @@ import {
   type Result,
   type Routes,
 } from "../../../../src/index.ts";
+import { there } from "../../../there.ts";
 import { must } from "../../must.ts";
 import { KEYSPACE } from "../layout.ts";
-import { WRITES_KEPT } from "../properties.ts";
+import { inSyncOf } from "../map-checks.ts";
+import { COPIES_EQUAL, WRITES_KEPT } from "../properties.ts";
 import { rejectionOf } from "../rejection.ts";
 import { type DataWorld, inside, type NodeProcess } from "../world.ts";
 import type { Activities, Activity } from "./activities.ts";
@@ -48,6 +50,8 @@ export class Callers {
   readonly #activities: Activities;
   readonly #isLocal: boolean;
   readonly #acknowledged: Operation[] = [];
+  readonly #written = new Set<string>();
+  #namespace = "";
   #count = 0;
 
   constructor(world: DataWorld, habits: Habits, activities: Activities, routes: Routes) {
@@ -60,6 +64,21 @@ export class Callers {
   /** Resolves with the error if the call was not answered. */
   call(call: Call): Promise<Error | undefined> {
     return rejectionOf(this.#route({ ...call, sequence: ++this.#count }));
+  }
+
+  /** A handler that outlasts a hand-over writes to a store that may be a replica by then. */
+  checkCopies(): void {
+    for (const key of this.#written) {
+      const ids = inSyncOf(there(this.#world.map.rangeOf(KEYSPACE, key)));
+      const values = ids.map((id) => this.#valueOn(id, key));
+      const what = `key ${key} on ${ids.join()} is ${JSON.stringify(values)}`;
+      must(new Set(values).size === 1, COPIES_EQUAL, what);
+    }
+  }
+
+  #valueOn(id: string, key: string): string {
+    const stored = this.#world.diskOf(id).store.get(this.#namespace, utf8ToBytes(key));
+    return (stored && bytesToUtf8(stored)) ?? "";
   }
 
   async #route(operation: Operation): Promise<void> {
@@ -125,11 +144,17 @@ export class Callers {
     run.endMs = world.nowMs;
     if (!this.#isLocal) return "";
     const namespace = namespaceOf(context);
-    const stored = process.disk.store.get(namespace, context.position);
-    const found = (stored && bytesToUtf8(stored)) ?? "";
+    this.#namespace = namespace;
+    const found = this.#valueOn(process.id, key);
     if (readOnly) return found;
     const value = `${found}${sequence},`;
-    const entries = [{ key: context.position, value: utf8ToBytes(value) }];
+    // No later run overwrites the second entry, so a write that reaches only some copies shows.
+    const keysWritten = [key, `${key}-${sequence}-${process.id}`];
+    const entries = keysWritten.map((one) => ({
+      key: utf8ToBytes(one),
+      value: utf8ToBytes(value),
+    }));
+    for (const one of keysWritten) this.#written.add(one);
     process.disk.write({ namespace, entries, receipt: receiptOf(context, value) });
     return value;
   }
