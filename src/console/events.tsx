@@ -30,7 +30,7 @@ export function RecentEvents({ cluster }: { cluster: Cluster }): VNode {
     EVERY_MS,
   );
   const events = (pages.value ?? [])
-    .flatMap((page) => page.events)
+    .flatMap((page, at) => page.events.map((event) => ({ ...event, ...queries[at] })))
     .toSorted((a, b) => Number(b.timeMs) - Number(a.timeMs));
   return (
     <section>
@@ -39,13 +39,14 @@ export function RecentEvents({ cluster }: { cluster: Cluster }): VNode {
       </h2>
       <Failure of={pages} />
       <Table
-        head={["Time", "Keyspace", "Ranges", "Event"]}
+        head={["Time", "Keyspace", "Shard", "Ranges", "Event"]}
         empty={pages.value === undefined ? "" : "Nothing has happened yet."}
         rows={events.slice(0, SHOWN_MAX).map((event) => [
           event.timeMs === "0"
             ? "–"
             : new Date(Number(event.timeMs)).toISOString().slice(0, 19).replace("T", " "),
           event.keyspace,
+          event.group,
           rangesOf(event),
           <>
             {eventText(event)}{" "}
@@ -65,7 +66,7 @@ function rangesOf(event: RecentEvent): VNode | string {
 
 function eventText({ cause, nodeCount, nodeIds }: RecentEvent): string {
   const more = nodeCount > nodeIds.length ? ` and ${nodeCount - nodeIds.length} more` : "";
-  const nodes = nodeIds.join(", ") + more;
+  const nodes = nodeIds.join(", ") + more || "a node";
   if (cause === "granted") return `granted to ${nodes}`;
   if (cause === "grantedNow") return `granted at once to ${nodes}`;
   if (cause === "split" || cause === "merged") return cause;

@@ -52,7 +52,7 @@ function Banner({ problem }: { problem: Problem }): VNode {
           <button>Sign in</button>
         </form>
       ) : (
-        <span> What you see below may be out of date. Reconnecting…</span>
+        <div>The rest of this page may be out of date. Reconnecting…</div>
       )}
     </div>
   );

@@ -66,13 +66,9 @@ function Replicas({
 }): VNode {
   return (
     <>
-      {` · ${replicas} copies of each range · `}
-      {minInSync > 1 && `${minInSync} needed to write · `}
-      {Number(missingCopies) > 0 ? (
-        <span class="failure">{missingCopies} missing</span>
-      ) : (
-        "all in sync"
-      )}
+      {` · ${replicas} copies of each range`}
+      {minInSync > 1 && ` · ${minInSync} needed to write`}
+      {Number(missingCopies) > 0 && <span class="failure"> · {missingCopies} missing</span>}
     </>
   );
 }

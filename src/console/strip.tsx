@@ -22,6 +22,7 @@ import type { Bucket, Cluster } from "./records.tsx";
 
 const WIDE_PX = 700;
 const LABELLED_BUCKETS_MAX = 32;
+const WIDE_BUCKETS_MAX = 8;
 const ARROWS: Readonly<Record<string, number>> = { ArrowLeft: -1, ArrowRight: 1 };
 
 interface Props {
@@ -72,7 +73,13 @@ export function Strip({ cluster, keyspace, start, end, nodeId }: Props): VNode {
   return (
     <div>
       <LoadBars cluster={cluster} keyspace={keyspace} buckets={buckets} />
-      <div class="strip" role="group" aria-label={`Ranges of ${keyspace}`} onKeyDown={moveFocus}>
+      <div
+        class="strip"
+        data-wide={buckets.length <= WIDE_BUCKETS_MAX}
+        role="group"
+        aria-label={`Ranges of ${keyspace}`}
+        onKeyDown={moveFocus}
+      >
         {buckets.map((bucket, index) => (
           <a
             href={targetOf(keyspace, bucket)}

@@ -130,7 +130,7 @@ function* groupFindings(groups: readonly GroupHealth[]): Generator<Finding> {
 function serverFindings(server: ServerHealth): Finding[] {
   const { abstention, address, appliedLag = 0, error, serverId } = server;
   const subject = String(serverId ?? address);
-  const cause = error ?? abstention;
+  const cause = error === undefined ? abstention : `it does not answer (${address})`;
   if (cause !== undefined) return [{ kind: "serverDown", subject, cause }];
   if (appliedLag <= LAG_MAX) return [];
   return [{ kind: "serverBehind", subject, cause: `it has yet to apply ${appliedLag} entries` }];

@@ -1,6 +1,8 @@
 // What `status` and `node list` say while storage nodes die, leave, or cannot finish a move.
 import { expect, test } from "vitest";
+import { FIRST_SHARD } from "../../src/base/brands.ts";
 import type { Problem } from "../../src/wire/api.ts";
+import { World } from "../api/world.ts";
 import { Movers } from "../cli/move/movers.ts";
 import type { Operator } from "../cli/placement/operator.ts";
 
@@ -60,4 +62,42 @@ test("a slow move is no problem, and a stalled one is, also between its attempts
   movers.slow = undefined;
   await operator.wait(5_000);
   expect(await status(operator)).toEqual(["healthy"]);
+});
+
+test("an unready node is listed with its own error until it recovers", async () => {
+  const world = new World();
+  await world.keyspace({ kind: "range", placement: "auto" });
+  let isSick = true;
+  const isHealthy = (): boolean => {
+    if (isSick) throw new Error("the database is down");
+    return true;
+  };
+  await world.join("a", { isHealthy });
+  await world.pass(5_000);
+  const { directory } = world.cadastre.client;
+  const sick = await directory.getVerdict({});
+  expect(sick).toMatchObject({
+    verdict: "degraded",
+    nodes: [{ state: "unready" }],
+    problems: [{ summary: "node a is not ready for 1 range of kv" }],
+  });
+  expect(sick.problems[0]?.cause).toContain("the database is down");
+  isSick = false;
+  await world.pass(5_000);
+  expect(await directory.getVerdict({})).toMatchObject({ problems: [], nodes: [{ state: "up" }] });
+});
+
+test("the event of a hand-over says why it was made", async () => {
+  const world = new World();
+  await world.keyspace({ kind: "range", placement: "auto" });
+  const first = await world.join("a");
+  await world.pass(2_000);
+  await world.join("b");
+  await world.pass(2_000);
+  await first.leave();
+  const { events } = await world.cadastre.client.directory.listEvents({ group: FIRST_SHARD });
+  expect(events.slice(0, 2)).toMatchObject([
+    { cause: "granted", nodeIds: ["b"], reason: "drain" },
+    { cause: "released", nodeIds: ["a"] },
+  ]);
 });

@@ -110,3 +110,19 @@ test("JSON has every part, and null for what is not known", async () => {
   });
   expect(dead.json()).toMatchObject({ verdict: "noQuorum", keyspaces: null, clusterId: null });
 });
+
+test("the problems of a cluster that cannot list them follow from its keyspaces", async () => {
+  const fake = demo();
+  const { listKeyspaces } = fake.services.keyspaces;
+  fake.services.keyspaces.listKeyspaces = async (request, context) => {
+    const page = await listKeyspaces(request, context);
+    if (!page.ok) return page;
+    const lacking = { replicas: 2, missingCopies: 1 };
+    return ok({
+      ...page.value,
+      keyspaces: page.value.keyspaces.map((one) => ({ ...one, ...lacking })),
+    });
+  };
+  const { out } = await runVerb(fake, ["status"]);
+  expect(out).toMatch(/^degraded.*\nkeyspace demo: 1 of 4 copies missing/);
+});

@@ -1,6 +1,6 @@
 // Makes docs/console.png from a real cluster. Run `npm run build` first, and then:
 // node --import ./test/typescript.mjs test/integration/console/screenshot.ts [FOLDER]
-// With a folder, it writes there, and adds a range in dark colours and the map on a phone.
+// With a folder, it writes there, and adds a range in dark colours, a phone and a dead node.
 import path from "node:path";
 import { there } from "../../there.ts";
 import { BINARY, freePorts, RealCluster, ROOT } from "../support/real-cluster.ts";
@@ -13,31 +13,32 @@ const cluster = await RealCluster.start();
 const verbs = new Verbs(BINARY, cluster.endpoints);
 const nodes: Awaited<ReturnType<Verbs["startNode"]>>[] = [];
 try {
-  const splitKeys = Array.from({ length: 23 }, (_, index) => `user:${104 + 4 * index}00`);
+  const splitKeys = "b,d,f,g,i,k,m,n,p,r,s,u,w,x,y";
   const ports = await freePorts(4);
   for (const [index, zone] of ["eu-a", "eu-b", "eu-c", "eu-a"].entries()) {
     const id = `store-${index + 1}`;
     const line = `demo node ${id} --zone ${zone} --listen 127.0.0.1:${ports[index]}`;
     nodes.push(await verbs.startNode(line, path.join(cluster.dir, id)));
   }
-  await verbs.must(
-    "keyspace create accounts --placement auto --replicas 2 --split-at",
-    splitKeys.join(),
-  );
+  await verbs.must("keyspace create accounts --placement auto --replicas 2 --split-at", splitKeys);
+  await verbs.must("shard enable --yes");
+  await verbs.must("shard split --keyspace accounts --at n --wait");
+  nodes.push(verbs.spawn("demo load --duration 2m --rate 200"));
   const page = await browser.newPage({ viewport: { width: 1_100, height: 720 } });
   const save = (name: string): Promise<unknown> =>
     page.screenshot({ path: path.join(folder ?? path.join(ROOT, "docs"), name), fullPage: true });
   const leader = there(cluster.servers[((await cluster.leaderOf(1)) ?? 1) - 1]);
   await page.goto(`http://${leader.http}/`);
-  await page.getByRole("searchbox").fill("user:14217");
+  await page.getByRole("searchbox").fill("maria");
   await page.getByText("in range").waitFor();
-  await page.getByText("All ranges owned").waitFor();
+  await page.getByText("Load, up to").waitFor();
+  await page.getByText("No moves").waitFor({ timeout: 90_000 });
+  await page.getByRole("heading", { name: "Healthy" }).waitFor();
   await page.getByRole("searchbox").blur();
   await save("console.png");
   if (folder !== undefined) {
-    const range = "user:11200 --keyspace accounts";
-    await verbs.must(`split ${range} --at user:11400 --reason`, "one tenant is hot");
-    await verbs.must(`move start ${range} --to store-2 --wait --reason`, "replacing a disk");
+    const range = "f --keyspace accounts";
+    await verbs.must(`split ${range} --at fm --reason`, "one tenant is hot");
     await page.emulateMedia({ colorScheme: "dark" });
     await page.locator(".strip a").nth(3).click();
     await page.getByText("Lineage").waitFor();
@@ -47,6 +48,9 @@ try {
     await page.getByRole("link", { name: "Map", exact: true }).click();
     await page.locator(".strip a").first().waitFor();
     await save("phone.png");
+    there(nodes[0]).child.kill("SIGKILL");
+    await page.getByText("store-1 is down").waitFor();
+    await save("phone-incident.png");
   }
 } finally {
   for (const node of nodes) node.child.kill("SIGKILL");

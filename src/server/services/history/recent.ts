@@ -22,7 +22,8 @@ const BLOCKS_MAX = 2;
 const ROWS_MAX = 5_000;
 
 interface Change {
-  readonly at: Heading;
+  /** A hand-over gets its reason from the request, which is an earlier record. */
+  at: Heading;
   readonly rangeId: string;
   /** The node that got the range, or else the one that lost it. */
   readonly nodeId?: string | undefined;
@@ -83,10 +84,18 @@ function belongTogether(newer: Heading, older: Heading): boolean {
 function recentChanges({ ledger, rangesById }: ShardState): { changes: Change[]; isCut: boolean } {
   const page = ledger?.page(BLOCKS_MAX);
   const changes: Change[] = [];
+  const unexplained = new Map<string, Change>();
   const owners = new Map<string, string | undefined>();
   for (const record of page?.blocks.flatMap((block) => recordsIn(block).toReversed()) ?? []) {
     if (record.kind === "gap" || record.kind === "clock") continue;
     const { at } = record;
+    if (record.kind === "rows" && at.cause === "ownerRequested") {
+      readRows(record.rows, ({ ordinal, prefix }) => {
+        const change = unexplained.get(`${prefix}${ordinal}`);
+        if (change?.at.wasRequested === true)
+          change.at = { ...change.at, reason: at.reason, wasRequested: false };
+      });
+    }
     if (at.cause === "ownerRequested" || at.cause === "boundsRequested") continue;
     if (record.kind === "map") changes.push({ at, rangeId: "" });
     else if (record.kind === "bounds") {
@@ -100,7 +109,14 @@ function recentChanges({ ledger, rangesById }: ShardState): { changes: Change[];
           ? owners.get(rangeId)
           : rangesById.get(rangeId)?.status.owner?.nodeId;
         owners.set(rangeId, before?.nodeId);
-        changes.push({ at, rangeId, nodeId: after ?? before?.nodeId });
+        // The grantee is unknown if a shard split has taken the range away since.
+        const change = {
+          at,
+          rangeId,
+          nodeId: at.cause.startsWith("granted") ? after : (before?.nodeId ?? after),
+        };
+        changes.push(change);
+        if (at.wasRequested) unexplained.set(rangeId, change);
       });
     }
   }

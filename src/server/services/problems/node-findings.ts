@@ -66,7 +66,8 @@ export function nodeFindings(
     if (storeError !== undefined) findings.push({ kind: "storeFails", subject, cause: storeError });
     const report = reports.get(subject);
     if (report === undefined || count === 0) continue;
-    const cause = `a client cannot reach it at ${report.address} (${report.why})`;
+    const error = report.why.replace(`${report.address}: `, "");
+    const cause = `a client cannot reach it at ${report.address} (${error})`;
     findings.push({ kind: "nodeUnreachable", subject, count, cause });
   }
   for (const { keyspace, nodeId: subject, ranges: count, sinceMs, why } of nodeTroubles(source)) {

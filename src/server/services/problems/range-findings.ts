@@ -45,7 +45,9 @@ export function* rangeFindings(source: ViewSource, cluster: ClusterView): Genera
     const count = missingCopies(source.shard, keyspaceId, copyCount);
     if (count === 0) continue;
     const why = explainFirst(keyspace.damaged("all", () => true));
-    const cause = why ? causeOf(why) : { cause: "copies are being built, or wait for an owner" };
+    const cause = why
+      ? causeOf({ ...why, message: `in one such range, ${why.message}` })
+      : { cause: "copies are being built, or wait for an owner" };
     yield { kind: "copiesMissing", ...about(view.name), count, ...cause };
   }
   yield* stuckMoves(source);
@@ -76,7 +78,9 @@ function* stuckMoves({ logTimeMs, shard }: ViewSource): Generator<Finding> {
   const failedIds = new Set<string>();
   for (const move of shard.moves.finished.values()) {
     const { cause, rangeId, reason, step, toNodeId, untilMs } = move;
-    if (step !== "aborted" || cause === "operator" || shard.moves.settling.has(rangeId)) {
+    // Nothing repeats an operator's move, and a busy owner may withdraw a move for balance.
+    const isNeeded = cause === "drain" || cause === "rules" || cause === "repair";
+    if (step !== "aborted" || !isNeeded || shard.moves.settling.has(rangeId)) {
       failedIds.delete(rangeId);
       stuck.delete(rangeId);
     } else if (failedIds.has(rangeId) && logTimeMs - untilMs < FAILURES_COUNT_MS) {

@@ -74,11 +74,11 @@ function askServers(groups: Serving, step: CallContext): Promise<ServerAnswer[]>
   }: api.ServerStatus): Promise<ServerAnswer> => {
     const row = { address: grpcAddress, elapsedMs: 0, status: undefined, error: undefined };
     if (serverId === groups.self) return { ...row, status: own };
-    if (!reachable) return { ...row, error: `server ${groups.self} has no connection to it` };
+    if (!reachable) return { ...row, error: "no connection" };
     const call = { group: ROOT_GROUP, server: serverId, method: METHODS.cluster.getStatus };
     const answer = await callHolder(groups, { ...call, request: {} }, step);
     if (answer.ok) return { ...row, status: answer.value };
-    return { ...row, error: `it does not answer server ${groups.self}` };
+    return { ...row, error: answer.error.message };
   };
   const mayAsk = groups.rootState.version >= COPIES_VERSION;
   const asked = own.servers.filter(
