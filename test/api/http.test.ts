@@ -58,7 +58,7 @@ describe.each(Object.entries(WRAPPERS))("%s", (_name, serve) => {
       node.on("warning", (error) => warnings.push(error)),
       handler,
     );
-    const response = await (await world.cadastre.routes("kv")).fetch("apple", { method: "POST" });
+    const response = await (await world.cadastre.routes("kv")).fetch("apple");
     expect([response.status, warnings.length]).toEqual([500, 1]);
     expect(await response.text()).not.toContain("secret");
   });
@@ -308,4 +308,14 @@ test("a request for a worker's range says that workers have no address", async (
   await started.opened;
   const get = (await world.cadastre.routes("kv")).fetch("apple", { deadlineMs: 500 });
   await expect(get).rejects.toThrow(/no address is known for w.*a worker has none/);
+});
+
+test("a write that happens to return a value still succeeds, with one warning", async () => {
+  const { world, node } = await World.withNode();
+  const [values, warnings] = [new Map<string, unknown>(), [] as Error[]];
+  node.on("warning", (error) => warnings.push(error));
+  node.http(({ body, key }) => values.set(key, body) as never);
+  const kv = await world.cadastre.routes("kv");
+  const put = async () => (await kv.fetch("apple", { method: "PUT" })).status;
+  expect([await put(), await put(), warnings.length]).toEqual([200, 200, 1]);
 });

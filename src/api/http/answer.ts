@@ -61,6 +61,7 @@ export type HttpForwarder = (
 export interface HttpNode {
   readonly gate: Gate;
   readonly forward: HttpForwarder;
+  readonly warn: (error: Error) => void;
 }
 
 export function isReadMethod(method: string | undefined): boolean {
@@ -69,12 +70,17 @@ export function isReadMethod(method: string | undefined): boolean {
 
 /** The returned function never rejects. */
 export function httpResponder<Request extends HttpRequest>(
-  { forward, gate }: HttpNode,
+  { forward, gate, warn }: HttpNode,
   handler: HttpHandler<Request, HttpResult>,
   { maxBodyBytes = BODY_BYTES_MAX, serial }: HttpOptions,
 ): (request: Request, stream: Readable) => Promise<HttpResponse> {
   checkLimits({ maxBodyBytes });
   const tooLarge = `the body exceeds ${maxBodyBytes} bytes; send less or raise maxBodyBytes`;
+  let hasWarned = false;
+  const warnOnce = (error: Error): void => {
+    if (!hasWarned) warn(error);
+    hasWarned = true;
+  };
   const serve = async (
     request: Request,
     stream: Readable,
@@ -90,7 +96,8 @@ export function httpResponder<Request extends HttpRequest>(
     const { method, url } = request;
     return gate.run(
       claim.value,
-      async (context) => resultToResponse(await handler({ ...context, body }, request), method),
+      async (context) =>
+        resultToResponse(await handler({ ...context, body }, request), method, warnOnce),
       {
         scope: `${method} ${url}`,
         readOnly: isReadMethod(method),

@@ -1,6 +1,6 @@
 /**
  * Converts what an HTTP handler returns into a buffered response, which can be written more than
- * once. A value that cannot be delivered is an error, and is never dropped.
+ * once. A value that cannot be delivered is never dropped silently.
  */
 
 import { validateHeaderName, validateHeaderValue } from "node:http";
@@ -46,6 +46,7 @@ export interface HttpResponse {
 export function resultToResponse(
   result: unknown,
   method: string | undefined,
+  warn: (error: Error) => void,
 ): HttpResponse | Promise<HttpResponse> {
   // The tag is tested because the first use of the global Response loads a large module.
   if (hasTag(result, "Response")) {
@@ -53,10 +54,14 @@ export function resultToResponse(
   }
   const answer = toAnswer(result);
   if (answer !== undefined) return toResponse(answer, method);
-  throw new TypeError(
+  const error = new TypeError(
     "the handler's result is not a response; return { status, headers, body }, a string, " +
       "a Uint8Array or a Response, such as Response.json(value)",
   );
+  if (method === "GET" || method === "HEAD") throw error;
+  // A handler such as `({ key, body }) => map.set(key, body)` has applied its write.
+  warn(error);
+  return toResponse({});
 }
 
 /** The write was applied, so a receipt that holds no response is replayed as an empty one. */

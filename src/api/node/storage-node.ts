@@ -72,7 +72,11 @@ export class StorageNode extends EventEmitter<NodeEvents> {
       queue: new RequestQueue({ ...options, clock: host.clock, timers: host.timers }),
       warn: (error) => this.#warn(error),
     });
-    this.#http = { gate: this.#gate, forward: httpForwarder(host.agent) };
+    this.#http = {
+      gate: this.#gate,
+      forward: httpForwarder(host.agent),
+      warn: (error) => this.#warn(error),
+    };
     this.#unsubscribe = host.onSignals(leaveOnSignals || [], () => this.leave());
   }
 
