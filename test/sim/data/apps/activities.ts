@@ -121,6 +121,13 @@ export class Activities {
     this.#checkSignals(run);
   }
 
+  /** The keys for which a write or a slow read is running in the process. */
+  busyKeysOn(id: string): string[] {
+    return [...this.#operations.values()]
+      .filter((run) => run.process.id === id && isRunning(run))
+      .flatMap(({ keys }) => keys);
+  }
+
   /** The ids of the processes whose worker for the key runs, and has not been told to stop. */
   workingOn(key: string): string[] {
     return this.#workers

@@ -245,13 +245,17 @@ class AppRun {
     const world = this.#world;
     const isNew = world.prng.chance(0.5);
     const id = isNew ? there(NODE_IDS[world.nodeIds.length]) : world.prng.pick(world.nodeIds);
+    const hasOneCopy = this.#habits.data === "local" && world.options.replicas === undefined;
     const probes: Promise<string[]>[] = [];
     await world.pass(world.between(0, 5_000));
     const end = this.#activities.drain(id);
     await this.#whileSick([id], async () => {
       if (isNew) await world.start(id);
       while (probes.length < ONE_SICK_MS / PROBE_MS) {
-        probes.push(this.#unserved(PROBE_MS));
+        // A sole copy cannot leave its node while a handler runs on it.
+        const pinned = hasOneCopy ? this.#activities.busyKeysOn(id) : [];
+        const unserved = this.#unserved(PROBE_MS);
+        probes.push(unserved.then((keys) => keys.filter((key) => !pinned.includes(key))));
         await world.pass(PROBE_MS);
       }
     });
