@@ -107,6 +107,9 @@ export class Condition {
     if (counts.preparing - this.#pace.backlog > counts.ready) {
       this.#steadyAtMs = Math.max(this.#steadyAtMs, nowMs + TUNING.spreadMs);
     }
+    // Ranges recover one by one, so a node can count as well before its last range has.
+    const recovered = [...earlier.values()].filter(({ rangeId }) => !this.failing.has(rangeId));
+    if (recovered.some(({ isSlow }) => !isSlow)) this.#steadyAtMs = nowMs + TUNING.recoveryMs;
     this.#judge(hadFailures, nowMs);
   }
 
