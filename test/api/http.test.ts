@@ -48,7 +48,7 @@ describe.each(Object.entries(WRAPPERS))("%s", (_name, serve) => {
   test.each<Handler>([
     () => Promise.reject(new Error("secret")),
     () => ({ status: 99 }),
-    ...[7, [1], { count: 1 }, new Map(), { headers: "x" }].map((value) => () => value as never),
+    () => ({ headers: "x" }) as never,
     () => ({ headers: { "bad name": "x" } }),
     () => ({ body: { not: "bytes" } as unknown as string }),
   ])("a handler that fails gives status 500 and one warning (%#)", async (handler) => {
@@ -58,7 +58,7 @@ describe.each(Object.entries(WRAPPERS))("%s", (_name, serve) => {
       node.on("warning", (error) => warnings.push(error)),
       handler,
     );
-    const response = await (await world.cadastre.routes("kv")).fetch("apple");
+    const response = await (await world.cadastre.routes("kv")).fetch("apple", { method: "POST" });
     expect([response.status, warnings.length]).toEqual([500, 1]);
     expect(await response.text()).not.toContain("secret");
   });
@@ -310,12 +310,16 @@ test("a request for a worker's range says that workers have no address", async (
   await expect(get).rejects.toThrow(/no address is known for w.*a worker has none/);
 });
 
-test("a write that happens to return a value still succeeds, with one warning", async () => {
-  const { world, node } = await World.withNode();
-  const [values, warnings] = [new Map<string, unknown>(), [] as Error[]];
-  node.on("warning", (error) => warnings.push(error));
-  node.http(({ body, key }) => values.set(key, body) as never);
-  const kv = await world.cadastre.routes("kv");
-  const put = async () => (await kv.fetch("apple", { method: "PUT" })).status;
-  expect([await put(), await put(), warnings.length]).toEqual([200, 200, 1]);
-});
+test.each([[7], [[1]], [{ count: 1 }], [new Map()]])(
+  "the result %o fails a read, and gives a write one warning",
+  async (value) => {
+    const { world, node } = await World.withNode();
+    const warnings: Error[] = [];
+    node.on("warning", (error) => warnings.push(error));
+    node.http(() => value as never);
+    const kv = await world.cadastre.routes("kv");
+    const put = async () => (await kv.fetch("apple", { method: "PUT" })).status;
+    expect([await put(), await put(), warnings.length]).toEqual([200, 200, 1]);
+    expect((await kv.fetch("apple")).status).toBe(500);
+  },
+);
