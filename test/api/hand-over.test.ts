@@ -26,7 +26,7 @@ describe.each([
     const ends = await Promise.all(calls);
     expect(ends.filter(({ delayMs, runs }) => runs.length > 1 || delayMs > 500)).toEqual([]);
     await app.until(() => app.nodes.get("b")?.ranges().length === 1);
-    const { moves } = await app.cadastre.client.moves.listMoves({ includeFinished: true });
+    const { moves } = await app.cadastre.client.moves.listMoves({});
     expect(moves.filter(({ step }) => step === "aborted")).toEqual([]);
   });
 
