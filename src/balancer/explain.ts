@@ -3,6 +3,8 @@
  * people. It reads the same picture by the same rules as the planner.
  */
 
+import { explainReadiness, putOffText, unfitText } from "./readiness/explain.ts";
+import { fittest, Intake, isBarred, takesShare } from "./readiness/rules.ts";
 import {
   eligibleNodes,
   isMassLoss,
@@ -60,15 +62,20 @@ export function explain(
       `${ownerId} has stopped renewing; it keeps the range until its lease ends`,
     );
   }
+  const eligible = eligibleNodes(cluster, keyspace);
+  const readiness = explainReadiness(keyspace, range, keyspace.hasLocalData ? [] : eligible);
+  if (readiness !== undefined) return readiness;
   if (keyspace.hasLocalData && owner.hasMover !== true) {
     return say("localData", `${ownerId} has its data, and no mover to send it to another node`);
   }
   const rule = ruleAgainst(owner, keyspace);
   if (rule === undefined) return explainBalance(cluster, keyspace, range, owner);
   const why = `${ownerId} ${OBSTACLES[rule]}`;
-  return eligibleNodes(cluster, keyspace).length > 0
+  const to = new Shares(cluster).lightest(keyspace, fittest(keyspace, eligible, range));
+  if (to === undefined) return say("noEligibleNode", `${why}, but ${noEligibleNodeText(cluster, keyspace)}`);
+  return new Intake().admitsDrain(keyspace, owner, to)
     ? say("moving", `${why}, so the range is about to be handed over`)
-    : say("noEligibleNode", `${why}, but ${noEligibleNodeText(cluster, keyspace)}`);
+    : say("moving", `${why}; the range waits its turn, because ${unfitText(keyspace, to)}`);
 }
 
 function explainUnowned(
@@ -168,7 +175,7 @@ function explainBalance(
     return say("balancerHeld", `${owner.nodeId} meets every rule, and the balancer ${why}`);
   }
   if (keyspace.isByLoad === true) {
-    const see = "`cadastre balancer plan` shows whether its load will move it";
+    const see = putOffText(range) ?? "`cadastre balancer plan` shows whether its load will move it";
     return say("byLoad", `${owner.nodeId} meets every rule; ${see}`);
   }
   const shares = new Shares(cluster);
@@ -176,7 +183,7 @@ function explainBalance(
     ({ hasMover }) => hasMover === true || !keyspace.hasLocalData,
   );
   const gains = eligible.filter((node) => shares.gain(keyspace, owner, node) !== undefined);
-  const steady = gains.filter(({ isFlapping }) => !isFlapping);
+  const steady = gains.filter((node) => !node.isFlapping && takesShare(keyspace, node));
   const to = shares.lightest(keyspace, steady.length > 0 ? steady : gains);
   const count = shares.count(keyspace, owner.nodeId);
   const has = `${owner.nodeId} has ${count} of the keyspace's ranges`;
@@ -192,6 +199,9 @@ function explainBalance(
     return waits(`because ${to.nodeId} ${why}`);
   }
   if (to.upMs < TUNING.settleMs) return waits(`because ${to.nodeId} has only just joined`);
+  const hindrance = putOffText(range) ?? unfitText(keyspace, to);
+  if (hindrance !== undefined) return waits(`because ${hindrance}`);
+  if (isBarred(range, to)) return waits(`because this range has lately failed on ${to.nodeId}`);
   if (range.ageMs < TUNING.residenceMs) return waits("because the range has only just moved");
   return say("balancing", `${over}; some of them are moving to ${to.nodeId}`);
 }

@@ -204,6 +204,8 @@ function bestTargets(
 class Offers {
   /** Those that were read and passed over. */
   readonly passed: RangeView[] = [];
+  /** The nodes that none of the remaining ranges suits. */
+  readonly #unsuited = new Set<NodeView>();
   readonly #unread: Iterator<RangeView, undefined>;
 
   constructor(keyspace: KeyspaceView, { nodeId }: NodeView) {
@@ -212,12 +214,14 @@ class Offers {
 
   /** A range that has been put off, or has failed on the target, comes after all the others. */
   take(to: NodeView): RangeView | undefined {
+    if (this.#unsuited.has(to)) return undefined;
     for (let range = this.#unread.next().value; range; range = this.#unread.next().value) {
       const isUntried = range.putOffMs === undefined && range.failedOn?.has(to.nodeId) !== true;
       if (isUntried && suitsBalance(range, to)) return range;
       this.passed.push(range);
     }
     const at = this.passed.findIndex((range) => suitsBalance(range, to));
+    if (at < 0) this.#unsuited.add(to);
     return at < 0 ? undefined : this.passed.splice(at, 1)[0];
   }
 }

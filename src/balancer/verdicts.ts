@@ -17,7 +17,7 @@ export interface Verdict {
 export function verdicts(
   cluster: ClusterView,
   keyspace: KeyspaceView,
-  { ageMs, ownerId }: RangeView,
+  { ageMs, failure, ownerId }: RangeView,
 ): readonly Verdict[] {
   const owner = ownerId === undefined ? undefined : cluster.nodes.get(ownerId);
   if (owner === undefined) return [];
@@ -33,6 +33,7 @@ export function verdicts(
     ["residence", ageMs >= residenceMs, `the range is unchanged for ${residenceMs / 1_000}s`],
     ["massLoss", !isMassLoss(cluster), "few or no nodes were just lost"],
     ["balancer", keyspace.heldBy === undefined, "the balancer is neither paused nor advise-only"],
+    ["readiness", failure === undefined, `${nodeId} reports no trouble with the range`],
   ];
   return rows.map(([rule, isMet, message]) => ({ rule, isMet, message }));
 }

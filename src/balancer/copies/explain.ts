@@ -4,9 +4,10 @@
 
 import { type Explanation, OBSTACLES } from "../explain.ts";
 import { waitingFor } from "../../machine/shard/moves/records.ts";
+import { explainReadiness } from "../readiness/explain.ts";
 import { isTooOld, obstacleOf, ruleAgainst } from "../rules.ts";
 import { type Repair, repairsOf, workingIds } from "./repair.ts";
-import { awaitedIds, hasSender, heirsOf, mayReceive, receivers } from "./rules.ts";
+import { awaitedIds, hasSender, heirsOf, mayReceive, receivers, refugesOf } from "./rules.ts";
 import { type CopiedKeyspace, type CopiedRange, type CopiesView, COPY_TUNING } from "./types.ts";
 import type { NodeView } from "../types.ts";
 
@@ -45,6 +46,10 @@ function explainNextStep(
     return { reason: "moving", message: `move ${move.moveId} waits for ${waitingFor(move)}` };
   }
   if (successorId !== undefined || !hasSender(copies, range)) return undefined;
+  if (view.policy.placement === "auto" && (range.failure ?? range.askedForId) !== undefined) {
+    const refuges = refugesOf(copies, view, range, receivers(copies, view));
+    return explainReadiness(view, range, [...heirsOf(copies, view, range), ...refuges]);
+  }
   const failure = range.aborted?.move;
   const last = failure === undefined ? "" : `; its last move was aborted: ${failure.reason}`;
   const judge = (why: string, reason: string, fromNodeId?: string): Explanation =>

@@ -34,6 +34,11 @@ export interface Ask {
   refusalCount: number;
 }
 
+interface PutOff extends Pick<Ask, "epoch" | "keyspaceId"> {
+  readonly delayMs: number;
+  readonly untilMs: number;
+}
+
 export function isOptional({ reason }: { readonly reason: MoveReason }): boolean {
   return reason === "balance" || reason === "load";
 }
@@ -41,7 +46,7 @@ export function isOptional({ reason }: { readonly reason: MoveReason }): boolean
 export class Asks {
   /** By range id. */
   readonly standing: Map<string, Ask> = new Map();
-  readonly #putOff = new Map<string, { epoch: Epoch; delayMs: number; untilMs: number }>();
+  readonly #putOff = new Map<string, PutOff>();
   /** By node: when an answer last listed an ask. */
   readonly #listedAtMs = new Map<string, number>();
   #lastId: number;
@@ -99,17 +104,25 @@ export class Asks {
   }
 
   /** Ends the ask. Only optional hand-overs wait for the delay. */
-  putOff({ epoch, rangeId }: Ask, nowMs: number): void {
+  putOff({ epoch, keyspaceId, rangeId }: Ask, nowMs: number): void {
     const last = this.#putOff.get(rangeId);
     const delayMs =
       last?.epoch === epoch ? Math.min(TUNING.putOffMsMax, 2 * last.delayMs) : TUNING.putOffMs;
-    this.#putOff.set(rangeId, { epoch, delayMs, untilMs: nowMs + delayMs });
+    this.#putOff.set(rangeId, { epoch, keyspaceId, delayMs, untilMs: nowMs + delayMs });
     this.standing.delete(rangeId);
   }
 
   putOffMs({ epoch, rangeId }: RangeRecord, nowMs: number): number | undefined {
     const last = this.#putOff.get(rangeId);
     return last?.epoch === epoch ? Math.max(0, last.untilMs - nowMs) : undefined;
+  }
+
+  countsOf(keyspaceId: number, nowMs: number): Record<"standing" | "putOff", number> {
+    const isOurs = (one: Ask | PutOff): boolean => one.keyspaceId === keyspaceId;
+    return {
+      standing: [...this.standing.values()].filter(isOurs).length,
+      putOff: [...this.#putOff.values()].filter((one) => isOurs(one) && nowMs < one.untilMs).length,
+    };
   }
 
   prune(nowMs: number): void {

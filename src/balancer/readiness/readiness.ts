@@ -115,7 +115,8 @@ export class Readiness {
     process.lastReport = { sequence: report.sequence, atMs: nowMs };
     const counts = new Map(report.keyspaces.map((one) => [one.keyspace, one]));
     const unready = report.unready.map((one) => ({
-      one,
+      // The text goes to operators' terminals.
+      one: { ...one, why: one.why.replace(/[\p{Cc}\p{Cf}]/gu, " ") },
       record: ownedRecord(shard, session, one),
     }));
     let hasNews = isFirst;

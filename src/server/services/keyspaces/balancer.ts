@@ -6,7 +6,8 @@ import { FINDING_TEXTS, STATE_TEXTS, stepText } from "../../../balancer/by-load/
 import { planCopies } from "../../../balancer/copies/planner.ts";
 import { copiesView } from "../../../balancer/copies/view.ts";
 import { plan } from "../../../balancer/planner.ts";
-import { isMassLoss } from "../../../balancer/rules.ts";
+import { unfitText } from "../../../balancer/readiness/explain.ts";
+import { eligibleNodes, isMassLoss } from "../../../balancer/rules.ts";
 import type { ClusterView, KeyspaceView } from "../../../balancer/types.ts";
 import { clusterView, type ViewSource } from "../../../balancer/view.ts";
 import { defined } from "../../../base/assert.ts";
@@ -14,6 +15,8 @@ import { failed, ok, type Result } from "../../../base/result.ts";
 import { balancingOf, pausedUntilMs } from "../../../machine/root/balancing.ts";
 import type * as api from "../../../wire/api.ts";
 import type { CallContext } from "../../../wire/api-services.ts";
+import { METHODS } from "../../../wire/methods.ts";
+import { leaderAnswer } from "../../placement/leader-answer.ts";
 import { refuseNotLeader } from "../cluster/operated-group.ts";
 import { findKeyspace, headerOf, readAllGroups } from "../common/cluster-groups.ts";
 import { changeRoot } from "../common/group-calls.ts";
@@ -27,6 +30,8 @@ const NOTHING = { nodes: [], steps: [], findings: [] };
 const MASS_LOSS = { state: "waiting", message: "many nodes were just lost", nodes: [], steps: [] };
 /** Findings in one answer. */
 const FINDINGS_MAX = 100;
+/** Unfit nodes that one message names. */
+const NAMED_MAX = 5;
 
 export async function updateBalancing(
   groups: Serving,
@@ -60,6 +65,9 @@ export async function getBalancer(
   if (!place.ok) return place;
   const { keyspaceId, shard } = place.value;
   const { group } = shard.access;
+  const call = { method: METHODS.keyspaces.getBalancer, request };
+  const relayed = await leaderAnswer(groups, shard, call, context);
+  if (relayed !== undefined) return ok(relayed);
   const source = defined(groups.views.get(group), "every shard has a view")();
   const cluster = clusterView(source);
   const view = cluster.keyspaces.find(({ name }) => name === request.keyspace);
@@ -92,11 +100,15 @@ function dryRun(
   }
   const halted = isMassLoss(cluster) ? MASS_LOSS : undefined;
   const advisor = view.isByLoad === true ? source.advisor : undefined;
-  if (advisor === undefined) return { ...byCount(source, cluster, view), ...halted };
+  const notes = readinessNotes(source, cluster, keyspaceId, view);
+  if (advisor === undefined) {
+    const counted = byCount(source, cluster, view);
+    return { ...counted, message: [counted.message, ...notes].join("; "), ...halted };
+  }
   const { findings, nodes, state, steps } = advisor.plan(source, cluster, keyspace, view);
   return {
     state,
-    message: STATE_TEXTS[state],
+    message: [STATE_TEXTS[state], ...notes].join("; "),
     nodes: nodes.map(({ after, before, nodeId }) => {
       return { nodeId, beforePercent: percent(before), afterPercent: percent(after) };
     }),
@@ -108,6 +120,22 @@ function dryRun(
       .map((finding) => ({ ...finding, message: FINDING_TEXTS[finding.kind] })),
     ...halted,
   };
+}
+
+/** The hand-overs and the nodes that the keyspace's balance is waiting for. */
+function readinessNotes(
+  { nowMs, readiness }: ViewSource,
+  cluster: ClusterView,
+  keyspaceId: number,
+  view: KeyspaceView,
+): string[] {
+  const { putOff = 0, standing = 0 } = readiness?.asks.countsOf(keyspaceId, nowMs) ?? {};
+  const unfit = eligibleNodes(cluster, view).flatMap((node) => unfitText(view, node) ?? []);
+  return [
+    ...(standing > 0 ? [`hand-overs that wait for their owners: ${standing}`] : []),
+    ...(putOff > 0 ? [`hand-overs that their owners have put off: ${putOff}`] : []),
+    ...unfit.slice(0, NAMED_MAX),
+  ];
 }
 
 /** Plans as if nothing held the balancer back. */

@@ -17,6 +17,8 @@ import type * as api from "../../../wire/api.ts";
 import type { CallContext } from "../../../wire/api-services.ts";
 import { refusal } from "../../../wire/refusal.ts";
 import { explainBlock } from "../../backup/phrases.ts";
+import { METHODS } from "../../../wire/methods.ts";
+import { leaderAnswer } from "../../placement/leader-answer.ts";
 import { headerOf, readAllGroups } from "../common/cluster-groups.ts";
 import type { Serving } from "../common/serving.ts";
 import { explainCopies } from "../../../balancer/copies/explain.ts";
@@ -44,6 +46,9 @@ export async function explainRange(
   }
   const open = await openShard(groups, group, context);
   if (!open.ok) return open;
+  const call = { method: METHODS.ownership.explainRange, request: { group, rangeId } };
+  const relayed = await leaderAnswer(groups, open.value, call, context);
+  if (relayed !== undefined) return ok(relayed);
   const unread = await readAllGroups(groups, context);
   if (unread !== undefined) return failed(unread);
   const source = sourceOf(groups, group);
