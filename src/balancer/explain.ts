@@ -72,8 +72,9 @@ export function explain(
   if (rule === undefined) return explainBalance(cluster, keyspace, range, owner);
   const why = `${ownerId} ${OBSTACLES[rule]}`;
   const to = new Shares(cluster).lightest(keyspace, fittest(keyspace, eligible, range));
-  if (to === undefined) return say("noEligibleNode", `${why}, but ${noEligibleNodeText(cluster, keyspace)}`);
-  return new Intake().admitsDrain(keyspace, owner, to)
+  if (to === undefined)
+    return say("noEligibleNode", `${why}, but ${noEligibleNodeText(cluster, keyspace)}`);
+  return new Intake().admitsDrain(keyspace, range, owner, to)
     ? say("moving", `${why}, so the range is about to be handed over`)
     : say("moving", `${why}; the range waits its turn, because ${unfitText(keyspace, to)}`);
 }

@@ -111,7 +111,7 @@ class Plan {
         const own = hasHistory(range) ? bestTargets(keyspace, eligible, range) : targets;
         const to = this.#shares.lightest(keyspace, own);
         if (to === undefined || this.#handOverCount >= countMax) break;
-        if (this.#intake.admitsDrain(keyspace, node, to)) {
+        if (this.#intake.admitsDrain(keyspace, range, node, to)) {
           this.#add(keyspace, rule === "draining" ? "drain" : "rules", range, to);
         } else if (!this.#defer(keyspace, node, to)) break;
       }

@@ -66,7 +66,7 @@ export interface ViewSource {
   };
   /** Only the shard's leader has it. */
   readonly readiness?: Readiness | undefined;
-  /** For a dry run: plan as if the balancer were neither paused nor advise-only. */
+  /** For a dry run: plan as if the balancer were not paused, advise-only or paced. */
   readonly ignoresHolds?: boolean;
 }
 
@@ -262,7 +262,8 @@ function readinessView(
       const fitness =
         known.get(nodeId) ?? readiness.fitness(source, keyspace, nodeId, incoming.get(nodeId) ?? 0);
       known.set(nodeId, fitness);
-      return fitness;
+      const isUnpaced = source.ignoresHolds === true && fitness.state === "ready";
+      return isUnpaced ? { ...fitness, room: Infinity } : fitness;
     },
     *unreadyOf(nodeId) {
       const condition = readiness.processes.get(nodeId)?.conditions.get(keyspaceId);

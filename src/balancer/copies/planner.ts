@@ -168,7 +168,7 @@ class Draft implements CopyPlan {
         );
         if (heir === undefined) {
           this.#moveToBest(keyspace, { cause, range, fromNodeId: nodeId }, targets);
-        } else if (this.#mayHandOver(range) && this.#intake.admitsDrain(view, node, heir)) {
+        } else if (this.#mayHandOver(range) && this.#intake.admitsDrain(view, range, node, heir)) {
           this.#grant(keyspace, cause, range, heir);
         }
       }

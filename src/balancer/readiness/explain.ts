@@ -54,7 +54,8 @@ export function explainReadiness(
   const others = targets.filter(({ nodeId }) => nodeId !== ownerId);
   const waitMs = rescueInMs(failure);
   if (waitMs > 0 && others.some((node) => takesShare(keyspace, node))) {
-    const earlier = earlierCount === 0 ? "" : `${earlierCount + 1} owners in a row have failed it, so `;
+    const earlier =
+      earlierCount === 0 ? "" : `${earlierCount + 1} owners in a row have failed it, so `;
     return say(`${earlier}it stays for at least ${seconds(waitMs)} more`);
   }
   if (new Intake().rescuers(keyspace, range, others).length > 0) {
@@ -64,7 +65,9 @@ export function explainReadiness(
   if (other === undefined) return say("it stays, because no other node can take it");
   const hasFailed = range.failedOn?.get(other.nodeId) === true;
   const doubt = `${other.nodeId} ${hasFailed ? "has failed it too" : "has not reported since"}`;
-  return say(`it stays, because no other node is ready for it: ${unfitText(keyspace, other) ?? doubt}`);
+  return say(
+    `it stays, because no other node is ready for it: ${unfitText(keyspace, other) ?? doubt}`,
+  );
 }
 
 function seconds(ms: number): string {

@@ -11,6 +11,8 @@ const QUICK_MS = 1_000;
 const QUEUEING_FACTOR = 1.5;
 /** The most that one ready range adds to the window. */
 const GROWTH_MAX = 7;
+/** A range that is never reported as ready must not block a drain for good. */
+const WAIT_MS_MAX = 120_000;
 
 export class Pace {
   /** Ranges that have been granted, and not yet reported as ready or unready. */
@@ -39,7 +41,11 @@ export class Pace {
 
   noteBacklog(backlog: number, nowMs: number): void {
     const before = this.backlog;
-    if (backlog >= before) return;
+    if (backlog >= before) {
+      const [first] = this.#arrivals;
+      if (first && nowMs - first.atMs > WAIT_MS_MAX) this.#shrinkTo(before - first.count);
+      return;
+    }
     const tookMs = nowMs - this.#shrinkTo(backlog);
     this.#aloneMs = before === 1 && this.#window < 2 ? tookMs : Math.min(this.#aloneMs, tookMs);
     const limitMs = Math.max(QUICK_MS, QUEUEING_FACTOR * this.#aloneMs);

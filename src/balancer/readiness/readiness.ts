@@ -5,6 +5,7 @@
  */
 
 import type { Incarnation } from "../../base/brands.ts";
+import { balancingOf, pausedUntilMs } from "../../machine/root/balancing.ts";
 import {
   keyspaceProfile,
   nodeProfile,
@@ -78,7 +79,9 @@ export class Readiness {
     for (const { ranges, terms, unownedCount } of shard.keyspaces.values()) {
       const isServed = keyspaces.length === 0 || keyspaces.includes(terms.name);
       const hasEnough = ranges.size - unownedCount >= shard.sessions.size;
-      if (isServed && hasEnough && heldCount(session, terms.keyspaceId) === 0) {
+      const { adviseOnly, balanceBy } = balancingOf(root, terms.keyspaceId);
+      const isEvened = balanceBy === "count" && !adviseOnly && pausedUntilMs(root) === undefined;
+      if (isServed && hasEnough && isEvened && heldCount(session, terms.keyspaceId) === 0) {
         this.#condition(session, terms.keyspaceId).suspect(nowMs);
       }
     }
@@ -217,6 +220,7 @@ export class Readiness {
     const ask = this.asks.standing.get(rangeId);
     return {
       askedForId: ask?.epoch === epoch && successor === undefined ? ask.to?.nodeId : undefined,
+      needsTarget: ask?.epoch === epoch && ask.to === undefined,
       putOffMs: this.asks.putOffMs(record, nowMs),
       failure: failing && {
         ...failing,

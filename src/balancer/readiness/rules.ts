@@ -92,10 +92,16 @@ export class Intake {
     return fitnessOf(keyspace, node).room > (this.#taken.get(keyspace)?.get(node.nodeId) ?? 0);
   }
 
-  /** A process that is shutting down cannot wait, and a sick target would never have room. */
-  admitsDrain(keyspace: Keyspace, from: NodeView, to: NodeView): boolean {
+  /**
+   * Neither a process that is shutting down nor a range that is being wound down can wait, and a sick
+   * target would never have room.
+   */
+  admitsDrain(keyspace: Keyspace, range: RangeView, from: NodeView, to: NodeView): boolean {
     const { state } = fitnessOf(keyspace, to);
-    const isPaced = from.isLeaving !== true && (state === "ready" || state === "unheard");
+    const isPaced =
+      from.isLeaving !== true &&
+      range.needsTarget !== true &&
+      (state === "ready" || state === "unheard");
     return !isPaced || this.hasRoom(keyspace, to);
   }
 

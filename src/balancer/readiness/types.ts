@@ -55,6 +55,8 @@ export interface Fitness {
 export interface RangeReadiness {
   /** Its owner has been asked to hand it over to this node, and no successor is recorded yet. */
   readonly askedForId?: string | undefined;
+  /** Its owner has been asked to hand it over, to a node that can no longer take it. */
+  readonly needsTarget?: boolean | undefined;
   /** Its owner has put a hand-over off, and is not asked again for so long. It may be 0 by now. */
   readonly putOffMs?: number | undefined;
   readonly failure?: Failure | undefined;
@@ -99,10 +101,13 @@ export const READINESS_TUNING = {
 
 /** After so long without a report, the leader stops waiting for a node's answers. */
 export function muteAfterMs(nodeCount: number): number {
-  return 3_000 + 2 * reportEveryMs(nodeCount);
+  return 4_000 + 2 * reportEveryMs(nodeCount);
 }
 
-/** The interval of a node's routine reports, which keeps a shard at 200 reports a second. */
+/**
+ * The interval of a node's routine reports, and so the longest that it takes to hear of a first ask.
+ * It keeps a shard at 200 reports a second.
+ */
 export function reportEveryMs(nodeCount: number): number {
-  return Math.max(1_000, 5 * nodeCount);
+  return Math.max(500, 5 * nodeCount);
 }

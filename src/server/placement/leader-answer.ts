@@ -16,7 +16,8 @@ export async function leaderAnswer<Request, Answer>(
   { caller, timeoutMs }: CallContext,
 ): Promise<Answer | undefined> {
   const { rootState, self } = groups;
-  if (server === undefined || server === self || rootState.version < COPIES_VERSION) return undefined;
+  if (server === undefined || server === self || rootState.version < COPIES_VERSION)
+    return undefined;
   const context = { caller, timeoutMs: timeoutMs / 2 };
   const answer = await callHolder(groups, { ...call, group, server }, context);
   return answer.ok ? asOwn(self, answer.value) : undefined;
