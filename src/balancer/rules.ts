@@ -17,7 +17,7 @@ export type Obstacle =
   | "tooOld";
 
 type Rules = Pick<KeyspaceView, "name" | "policy"> &
-  Partial<Pick<KeyspaceView, "hasLocalData" | "minInSync" | "fitnessOf">>;
+  Partial<Pick<KeyspaceView, "hasLocalData" | "hasWorkers" | "minInSync" | "fitnessOf">>;
 
 /** Why the node may not keep ranges of the keyspace; undefined: it may. */
 export function ruleAgainst(node: NodeView, keyspace: Rules): Obstacle | undefined {
@@ -29,8 +29,8 @@ export function ruleAgainst(node: NodeView, keyspace: Rules): Obstacle | undefin
   return node.isDraining ? "draining" : undefined;
 }
 
-export function serves({ keyspaces }: NodeView, { name }: Rules): boolean {
-  return keyspaces.length === 0 || keyspaces.includes(name);
+export function serves({ keyspaces }: NodeView, { hasWorkers, name }: Rules): boolean {
+  return (keyspaces.length === 0 && hasWorkers !== true) || keyspaces.includes(name);
 }
 
 /** Why the node gets no range of the keyspace now; undefined: it is eligible. */
@@ -108,7 +108,9 @@ export function judgeUnowned(
   return { kind: "failover", nodes: fittest(keyspace, heirs, range) };
 }
 
-/** A range neither returns to a node that fails it, nor waits for it, if a fitter one can take it. */
+/**
+ * A range neither returns to a node that fails it, nor waits for it, if a fitter one can take it.
+ */
 function avoidSickHolder(
   nodes: ClusterView["nodes"],
   keyspace: Rules,

@@ -66,6 +66,10 @@ export interface KeyspaceView {
   readonly name: string;
   readonly policy: PlacementPolicy;
   readonly hasLocalData: boolean;
+  /**
+   * A live node without an address names it. Nodes that name no keyspace would not do that work.
+   */
+  readonly hasWorkers?: boolean;
   /** In-sync copies that a write needs. Default: 1. */
   readonly minInSync?: number;
   /** The planner in by-load/ balances its owners. */

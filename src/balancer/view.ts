@@ -77,10 +77,13 @@ export function clusterView(
   const { observations, root, shard } = source;
   const flapping = observations.flappingNodeIds();
   const nodes = new Map<string, NodeView>();
+  const worked = new Set<string>();
   let lostNodeCount = 0;
   for (const record of rotated(root.nodes.toValues(), shard.group)) {
     const node = nodeView(source, record, flapping.has(record.nodeId));
     nodes.set(node.nodeId, node);
+    const isWorker = record.addresses.length === 0 && node.health !== "down";
+    if (isWorker) for (const name of node.keyspaces) worked.add(name);
     const isLost = node.health === "silent" || observations.wasJustLost(node.nodeId);
     if (isLost && !node.isDraining) lostNodeCount++;
   }
@@ -88,7 +91,9 @@ export function clusterView(
   const keyspaces = shown.map((keyspace) => {
     const tally = { counts: new Map(), incoming: new Map() };
     tallies.set(keyspace.terms.keyspaceId, tally);
-    return keyspaceView(source, keyspace, tally);
+    return Object.assign(keyspaceView(source, keyspace, tally), {
+      hasWorkers: worked.has(keyspace.terms.name),
+    });
   });
   return { nodes, keyspaces, lostNodeCount, ...countRanges(source, tallies) };
 }
@@ -112,7 +117,9 @@ export function automaticKeyspaces(root: RootState, shard: ShardState): Keyspace
 /** The ranges of one keyspace by node: those that it will have, and those on their way to it. */
 type Tally = Readonly<Record<"counts" | "incoming", Map<string, number>>>;
 
-/** Fills in the tallies of these keyspaces, and answers how many of their ranges are on the move. */
+/**
+ * Fills in the tallies of these keyspaces, and answers how many of their ranges are on the move.
+ */
 function countRanges(
   { readiness, shard }: ViewSource,
   tallies: ReadonlyMap<number, Tally>,

@@ -164,3 +164,22 @@ test("join waits for its name to become free, and close ends such a wait", async
   const node = await second;
   await app.until(() => node.ranges().length === 1);
 });
+
+test("work that is tied to a signal starts again for the half of a split that stays", async () => {
+  const app = await Application.start();
+  const signals: AbortSignal[] = [];
+  const a = (await app.add("a")).on("acquired", ({ signal }) => signals.push(signal));
+  await app.until(() => a.ranges().length === 1);
+  await app.split("m");
+  const b = await app.add("b");
+  await app.until(() => b.ranges().length === 1);
+  await app.pass(5_000);
+  expect(signals.map(({ aborted }) => aborted)).toEqual([true, false]);
+});
+
+test("a range that comes back is loaded only after the node's own flush", async () => {
+  const app = await Application.start({ placement: "manual" });
+  const [a, b] = [await app.add("a", { flushMs: 10_000 }), await app.add("b")];
+  for (const node of [a, b, a]) await app.grant(node);
+  expect(app.log).toEqual(["a acquired", "a releasing", "a aborted", "a flushed", "a acquired"]);
+});

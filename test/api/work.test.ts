@@ -124,3 +124,13 @@ test("bad arguments are refused with a remedy", async () => {
   );
   await expect(start("a", undefined, { drainMs: -1 })).rejects.toThrow("drainMs is -1");
 });
+
+test("a storage node that names no keyspaces leaves a worker's ranges to the workers", async () => {
+  const { app, start, until } = await workers({ kind: "hash", partitions: 4 });
+  const node = await app.add("web", { keyspaces: undefined });
+  await app.until(() => node.ranges().length === 4);
+  await start("a");
+  await until("aaaa");
+  await app.pass(20_000);
+  expect(node.ranges()).toEqual([]);
+});

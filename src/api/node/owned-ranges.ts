@@ -46,7 +46,6 @@ export interface NodeEvents {
 
 export interface OwnedRangesParts extends Omit<DeparturesParts, "notify" | "restart"> {
   readonly keyspaces: Pick<KnownKeyspaces, "refresh" | "whenFresh">;
-  readonly stopped: AbortSignal;
   /** Calls the listeners and waits for them. Returns the error of one that failed. */
   readonly notify: <Name extends keyof NodeEvents>(
     name: Name,
@@ -223,9 +222,13 @@ export class OwnedRanges {
     this.#announceLoss(entry, entry.range);
   }
 
-  #announceLoss({ announced }: HeldRange, range: OwnedRange): void {
-    const done = announced.then(async (wasAnnounced) => {
+  #announceLoss(entry: HeldRange, range: OwnedRange): void {
+    for (const heir of entry.takeOrphans())
+      void this.departures.reload(heir, () => this.#isCurrent(heir));
+    const done = entry.announced.then(async (wasAnnounced) => {
       if (wasAnnounced) await this.#parts.notify("lost", range);
+      // If the range comes back, it must not be loaded while this node's own flush is running.
+      if (entry.released !== undefined) await entry.released();
     });
     this.#losing.add(range, done);
   }

@@ -1,7 +1,7 @@
 /**
- * Slow start for the hand-overs to one node in one keyspace. The window is how many ranges may be on
- * their way to the node or preparing there. It grows while ranges become ready about as fast as a
- * single one does, and shrinks when they queue.
+ * Slow start for the hand-overs to one node in one keyspace. The window is how many ranges may be
+ * on their way to the node or preparing there. It grows while ranges become ready about as fast as
+ * a single one does, and shrinks when they queue.
  */
 
 import { TUNING } from "../types.ts";

@@ -70,7 +70,9 @@ export class Readiness {
     for (const session of source.shard.sessions.values()) this.#suspectIfEmpty(source, session);
   }
 
-  /** A node that should have ranges by now and has none may have been emptied by the last leader. */
+  /**
+   * A node that should have ranges by now and has none may have been emptied by the last leader.
+   */
   #suspectIfEmpty(source: Source, session: Session): void {
     const { nowMs, observations, root, shard } = source;
     const { isDrained, keyspaces } = nodeProfile(root, session.nodeId);
@@ -183,7 +185,9 @@ export class Readiness {
     }
   }
 
-  /** Looks for ranges that a node left out of its renewals, as a failed health check makes it do. */
+  /**
+   * Looks for ranges that a node left out of its renewals, as a failed health check makes it do.
+   */
   noteEvent(source: Source, { cause, changes, keyspaceId }: ShardEvent): void {
     const { nowMs, root, shard } = source;
     // Leases that end together because their node has stopped renewing come with `nodeIds`.

@@ -93,8 +93,8 @@ export class Intake {
   }
 
   /**
-   * Neither a process that is shutting down nor a range that is being wound down can wait, and a sick
-   * target would never have room.
+   * Neither a process that is shutting down nor a range that is being wound down can wait, and a
+   * sick target would never have room.
    */
   admitsDrain(keyspace: Keyspace, range: RangeView, from: NodeView, to: NodeView): boolean {
     const { state } = fitnessOf(keyspace, to);

@@ -105,8 +105,8 @@ export function muteAfterMs(nodeCount: number): number {
 }
 
 /**
- * The interval of a node's routine reports, and so the longest that it takes to hear of a first ask.
- * It keeps a shard at 200 reports a second.
+ * The interval of a node's routine reports, and so the longest that it takes to hear of a first
+ * ask. It keeps a shard at 200 reports a second.
  */
 export function reportEveryMs(nodeCount: number): number {
   return Math.max(500, 5 * nodeCount);

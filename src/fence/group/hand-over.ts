@@ -49,7 +49,12 @@ export interface RangeCopies {
    */
   handOver(
     record: RangeRecord,
-    ask: { readonly revision: Revision; readonly successorId: string; readonly isIdle: boolean },
+    ask: {
+      readonly revision: Revision;
+      readonly successorId: string;
+      readonly isIdle: boolean;
+      readonly wasAsked?: boolean | undefined;
+    },
   ): Promise<{ readonly became: Became; readonly revision: Revision }>;
 }
 
@@ -134,7 +139,11 @@ export class HandOvers {
 
   async #handOverCopy(copies: RangeCopies, hold: AskedHold): Promise<void> {
     const range = toAskedRange(hold);
-    const ask = { ...hold.handOver, isIdle: hold.work.count === 0 };
+    const ask = {
+      ...hold.handOver,
+      isIdle: hold.work.count === 0,
+      wasAsked: this.#windingOf(hold)?.wasAsked,
+    };
     this.#withCopies.add(range.rangeId);
     const { became, revision } = await copies.handOver(hold.record, ask);
     this.#withCopies.delete(range.rangeId);

@@ -9,6 +9,8 @@ import type { GroupContext } from "./group-context.ts";
 /** How far the application has got with a range that is being handed over. */
 export interface Winding {
   readonly isDone: boolean;
+  /** The planner asked first, and would only ask again if the hand-over were withdrawn. */
+  readonly wasAsked: boolean;
   /** After this time the hand-over no longer waits for admitted requests. */
   readonly requestsUntilMs: number;
   /** Calls the function once when `isDone` becomes true, however often it was passed. */

@@ -220,6 +220,7 @@ export class Tenure implements FollowedRange<Follower> {
     isIdle,
     revision,
     successorId,
+    wasAsked,
   }: HandOverAsk): Promise<Pick<Report, "position" | "incarnation"> | undefined> {
     const { copyTimeoutMs, isBusy, store, timers } = this.#with;
     const successor = this.members.followers.find(({ name }) => name.nodeId === successorId);
@@ -227,7 +228,8 @@ export class Tenure implements FollowedRange<Follower> {
     let why = "requests at the owner did not finish in time, and could still write";
     // A request that is still running is never acknowledged. With an in-sync successor this node
     // stays a replica, and a late write is undone as after a failover.
-    if ((successor.isMember && isRangeMover(store)) || (isIdle && !isBusy(this.range))) {
+    const mayCutOff = wasAsked === true && successor.isMember && isRangeMover(store);
+    if (mayCutOff || (isIdle && !isBusy(this.range))) {
       const confirming = async (): Promise<number | undefined> => {
         if (successor.link.isLost || !(await this.#pull())) return undefined;
         await successor.confirm();

@@ -107,7 +107,9 @@ export class HandOvers {
     return { reason, keyspace: keyspace.name, range, to };
   }
 
-  /** Without the owner's answer, a mandatory hand-over goes ahead and an optional one is put off. */
+  /**
+   * Without the owner's answer, a mandatory hand-over goes ahead and an optional one is put off.
+   */
   #isDue(source: ViewSource, ask: Ask): boolean {
     const { nowMs, shard } = source;
     const isUnanswered = nowMs - ask.heardAtMs > muteAfterMs(shard.sessions.size);

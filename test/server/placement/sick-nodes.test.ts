@@ -38,7 +38,10 @@ class Ward extends Placed {
       .map(({ rangeId }) => rangeId);
   }
 
-  /** Lets time pass. Returns for how long some range lacked a healthy owner, and how many did at most. */
+  /**
+   * Lets time pass. Returns for how long some range lacked a healthy owner, and how many did at
+   * most.
+   */
   async outage(ms: number) {
     const outage = { ms: 0, ranges: 0 };
     for (let passedMs = 0; passedMs < ms; passedMs += 50) {

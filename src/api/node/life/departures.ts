@@ -4,14 +4,17 @@
  * want this of one range at once, so they share one departure, which ends when the last lets go.
  */
 
-import { limited } from "../../../client/wait.ts";
+import { limited, onAbort, sleep } from "../../../client/wait.ts";
 import type { Winding } from "../../../fence/group/range-users.ts";
 import type { HeldRange, OwnedRange } from "./held-range.ts";
 import { Pause, type PauseParts } from "./pause.ts";
 
+const RELOAD_AGAIN_MS = 2_000;
+
 export interface DeparturesParts extends PauseParts {
   /** How long `releasing` listeners and workers get. */
   readonly releaseMs: number;
+  readonly stopped: AbortSignal;
   readonly hasListeners: () => boolean;
   readonly notify: (range: OwnedRange) => Promise<unknown>;
   /** Emits `lost` and `acquired`, because the range stays although the application released it. */
@@ -28,6 +31,7 @@ export class Departure implements Winding {
   done: Promise<unknown> = Promise.resolve();
   /** The listeners have been called, so the departure can no longer be called off unnoticed. */
   hasReleased = false;
+  wasAsked = false;
   readonly held: HeldRange;
   readonly pause: Pause;
   readonly causes: Set<unknown> = new Set();
@@ -91,6 +95,20 @@ export class Departures {
     });
   }
 
+  /** Releases the range and acquires it again, at a moment when that interrupts no request. */
+  async reload(held: HeldRange, isCurrent: () => boolean): Promise<void> {
+    const { stopped, timers } = this.#parts;
+    for (let delayMs = 0; ; delayMs = RELOAD_AGAIN_MS) {
+      await sleep(timers, delayMs, stopped);
+      if (!isCurrent()) return;
+      const departure = this.begin(held, held, true);
+      await departure.done;
+      if (departure.state !== "ready") continue;
+      departure.hasReleased = true;
+      return this.callOff(departure, held);
+    }
+  }
+
   end(held: HeldRange): void {
     const departure = this.#byRange.get(held);
     this.#byRange.delete(held);
@@ -104,7 +122,10 @@ export class Departures {
    */
   onReshaped(parts: readonly HeldRange[], heirs: readonly HeldRange[]): void {
     const released = parts.flatMap((part) => this.of(part) ?? []).filter((one) => one.hasReleased);
-    for (const { held } of released) this.#byRange.delete(held);
+    for (const { done, ending, held } of released) {
+      this.#byRange.delete(held);
+      void done.then(onAbort(this.#parts.stopped, () => ending.abort()));
+    }
     for (const part of parts) this.end(part);
     if (released.length === 0) return;
     const after = Promise.all(released.map(({ done }) => done));
@@ -136,7 +157,9 @@ export class Departures {
     held.requests.cutOff();
     // After a split or merge, the `reshaped` listeners come first.
     const listeners = held.announced.then(() => ending.signal.aborted || notify(held.range));
+    held.released = () => limited(listeners, timers, releaseMs, this.#parts.stopped);
     const ended = await limited(listeners, timers, releaseMs, ending.signal);
+    if (ended.kind !== "aborted") held.released = undefined;
     if (ended.kind !== "timedOut") return;
     warn(
       new Error(

@@ -39,6 +39,8 @@ class LeaseSignal {
   isLost = false;
   /** A listener has read the signal, and may have tied work to it that only `acquired` restarts. */
   isWatched = false;
+  /** The present ranges that were split or merged from this one. */
+  heirs: Set<HeldRange> | undefined;
   #controller: AbortController | undefined;
 
   get signal(): AbortSignal {
@@ -108,6 +110,8 @@ export class HeldRange {
   /** Cancels the timer that ends the range in states in which the seat reports no expiry. */
   keep: (() => void) | undefined;
   isHandingOver = false;
+  /** Waits, for a limited time, for the `releasing` listeners that are still running. */
+  released: (() => Promise<unknown>) | undefined;
   #lease = new LeaseSignal();
   /** Those of the ranges that this one was split or merged from. */
   #earlier: readonly LeaseSignal[] | undefined;
@@ -116,9 +120,16 @@ export class HeldRange {
   constructor(facts: RangeFacts, parts?: readonly HeldRange[]) {
     this.range = new Range(facts, this);
     if (parts === undefined) return;
-    this.#earlier = [...new Set(parts.flatMap((part) => part.#leases()))].filter(
-      (one) => !one.isLost,
+    const inUse = parts.flatMap((part) =>
+      part
+        .#leases()
+        .filter((one) => one === part.#lease || one.isWatched || !part.isIdle || !part.isReady),
     );
+    this.#earlier = [...new Set(inUse)].filter(({ isLost }) => !isLost);
+    for (const lease of this.#earlier) {
+      (lease.heirs ??= new Set()).add(this);
+      for (const part of parts) lease.heirs.delete(part);
+    }
     this.requests.adopt(parts.map(({ requests }) => requests));
     this.isPrepared = parts.some(({ isPrepared }) => isPrepared);
   }
@@ -153,6 +164,15 @@ export class HeldRange {
     if (this.#leases().some(({ isWatched }) => isWatched)) return false;
     [this.#lease, this.#earlier] = [new LeaseSignal(), undefined];
     return true;
+  }
+
+  /** The ranges whose only signal, as far as the listeners know, has aborted with this one's. */
+  takeOrphans(): HeldRange[] {
+    return this.#leases().flatMap((lease) => {
+      const heirs = lease.isWatched ? [...(lease.heirs ?? [])] : [];
+      lease.heirs = undefined;
+      return heirs.filter((heir) => heir !== this && !heir.#lease.isWatched);
+    });
   }
 
   /** Some of its keys, for a `lost` event. */

@@ -98,6 +98,7 @@ export class ReadinessReports {
       // This node's view may be behind. Until it has the range, it cannot promise to keep it idle.
       if (this.keeper.hold(rangeId)?.epoch !== epoch) continue;
       const departure = held && departures.begin(held, askId, isOptional);
+      if (departure !== undefined) departure.wasAsked = true;
       this.#asks.set(askId, departure);
       departure?.whenDone(this.wake);
       if (!isKnown && departure?.isDone !== false) this.wake();
