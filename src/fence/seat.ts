@@ -106,6 +106,7 @@ export class Seat {
     this.#guardWorld = {
       positions: this.#positions,
       meter,
+      users,
       nodeId,
       clock,
       epochs,

@@ -1,6 +1,14 @@
 // An automatically placed keyspace with nodes that record what their application sees.
 import { failed } from "../../src/index.ts";
-import type { JoinOptions, KeyspaceOptions, Routes, StorageNode } from "../../src/index.ts";
+import type {
+  ForwardTarget,
+  JoinOptions,
+  Refusal,
+  Result,
+  KeyspaceOptions,
+  Routes,
+  StorageNode,
+} from "../../src/index.ts";
 import { refusal } from "../../src/client/index.ts";
 import { expectedOf } from "../../src/client/expected-range.ts";
 import { MemoryStore } from "../../src/testing/index.ts";
@@ -44,18 +52,13 @@ export class Application extends World {
   /** A routed write whose handler takes `ms`. Returns the nodes that ran it, and who answered. */
   async call(key: string, ms: number) {
     const [runs, startMs] = [[] as string[], this.clock.nowMs()];
-    const { value } = await this.#routes.withOwner(
-      key,
-      async ({ claim, nodeId }) => {
-        await this.pass(1);
-        const handler = async () => (runs.push(nodeId), await this.pass(ms), nodeId);
-        return (
-          (await this.nodes.get(nodeId)?.run(claim, handler)) ??
-          failed(refusal("TRANSIENT", "gone"))
-        );
-      },
-      { deadlineMs: 60_000 },
-    );
+    const send = async ({ claim, nodeId }: ForwardTarget): Promise<Result<string, Refusal>> => {
+      await this.pass(1);
+      const handler = async () => (runs.push(nodeId), await this.pass(ms), nodeId);
+      const answer = await this.nodes.get(nodeId)?.run(claim, handler, { forward: send });
+      return answer ?? failed(refusal("TRANSIENT", "gone"));
+    };
+    const { value } = await this.#routes.withOwner(key, send, { deadlineMs: 60_000 });
     return { runs, by: value, delayMs: this.clock.nowMs() - startMs - ms };
   }
 

@@ -91,6 +91,7 @@ test("a write that ends during the flush is not acknowledged by the old owner", 
   await app.pass(100);
   await a.leave();
   expect(await call).toMatchObject({ runs: ["a", "b"], by: "b" });
+  expect(app.warnings).toEqual([expect.stringContaining("raise drainMs")]);
 });
 
 test("a result that no attempt has heard waits for the next one before the range leaves", async () => {
@@ -196,4 +197,58 @@ test("a merge that raises an epoch waits for the running operations", async () =
   await app.merge();
   await app.until(() => a.ranges().length === 1);
   expect(await call).toMatchObject({ runs: ["a"] });
+});
+
+test.each([
+  { ms: 13_000, atMs: 9_500, keyspace: {} },
+  { ms: 1_200, atMs: 100, keyspace: { data: "local", replicas: 2 } },
+])(
+  "the repeats of a $ms ms write do not run it again in an operator's hand-over",
+  async ({ atMs, keyspace, ms }) => {
+    const { app, b } = await twoNodes({}, { placement: "manual", leaseMs: 10_000, ...keyspace });
+    await app.pass(12_000);
+    const call = app.call("apple", ms);
+    await app.pass(atMs);
+    await app.grant(b);
+    await app.pass(4_000);
+    expect(await call).toMatchObject({ runs: ["a"] });
+  },
+);
+
+test.each(["auto", "manual"])(
+  "during a flush (%s), a key is owned but not admitted",
+  async (way) => {
+    const { a, app, b } = await twoNodes(
+      { flushMs: 1_000 },
+      way === "auto" ? {} : { placement: way },
+    );
+    const claim = await app.claim();
+    void (way === "auto" ? a.leave() : app.ask(b));
+    await app.until(() => app.log.includes("a releasing"));
+    expect([a.owns("kv", "apple"), a.seat.guard(claim as never).ok]).toEqual([true, false]);
+    await app.until(() => app.log.includes("a flushed"));
+    expect(a.owns("kv", "apple")).toBe(false);
+  },
+);
+
+test("a served range is not merged with one that is still loading", async () => {
+  const app = await Application.start({ splitAt: ["m"] });
+  const a = await app.add("a", { flushMs: 0 });
+  a.on("acquired", ({ span }): unknown => span.endKey && app.pass(60_000));
+  await app.until(() => a.ranges().length === 1);
+  await app.merge();
+  await app.pass(2_000);
+  await a.leave();
+  expect(app.log).toContain("a flushed");
+});
+
+test("listeners that never return slow a drain toward their node only once", async () => {
+  const app = await Application.start({ kind: "hash", partitions: 32 });
+  const a = await app.add("a");
+  await app.until(() => a.ranges().length === 32);
+  (await app.add("b")).on("acquired", (): unknown => new Promise(() => {}));
+  await app.pass(1_000);
+  await app.cadastre.client.ownership.drainNode({ nodeId: "a" });
+  await app.pass(40_000);
+  expect(a.ranges()).toEqual([]);
 });

@@ -1,5 +1,6 @@
 // Signals, `owns`, `serial`, slow reads and readiness on a storage node.
 import { expect, test } from "vitest";
+import { localError } from "../../src/api/errors.ts";
 import { defined } from "../../src/base/assert.ts";
 import { Application } from "./application.ts";
 import { World } from "./world.ts";
@@ -182,4 +183,59 @@ test("a range that comes back is loaded only after the node's own flush", async 
   const [a, b] = [await app.add("a", { flushMs: 10_000 }), await app.add("b")];
   for (const node of [a, b, a]) await app.grant(node);
   expect(app.log).toEqual(["a acquired", "a releasing", "a aborted", "a flushed", "a acquired"]);
+});
+
+test.each([true, false])(
+  "after a lapse, a handler runs again if it read its signal (%s)",
+  async (reads) => {
+    const app = await Application.start();
+    const { ownership } = app.cadastre.client;
+    const { renew } = ownership;
+    const a = await app.add("a");
+    await app.until(() => a.ranges().length === 1);
+    const [claim, steps] = [await app.claim(), [] as number[]];
+    const write = () =>
+      a.run(claim, async (context) => {
+        let step = 0;
+        for (; step < 50 && !(reads && context.signal.aborted); step++) await app.pass(100);
+        steps.push(step);
+      });
+    const losing: typeof renew = (...call) =>
+      renew(...call).then(() => Promise.reject(localError("TRANSIENT", "lost")));
+    Object.assign(ownership, { renew: losing });
+    expect((await write()).ok).toBe(false);
+    Object.assign(ownership, { renew });
+    await app.until(() => a.ranges().length === 1);
+    expect([(await write()).ok, steps.at(-1), steps.length]).toEqual([true, 50, reads ? 2 : 1]);
+  },
+);
+
+test("a node that is sick two seconds in three loses its range", async () => {
+  const app = await Application.start();
+  const a = await app.add("a", { isHealthy: () => app.clock.nowMs() % 3_000 < 1_000 });
+  await app.until(() => a.ranges().length === 1);
+  const b = await app.add("b");
+  await app.pass(15_000);
+  expect(b.ranges()).toHaveLength(1);
+});
+
+test("a sick node logs it, and is no reason to let the last healthy one stop", async () => {
+  const app = await Application.start();
+  const lines: string[] = [];
+  const warn = (_: object, line: string) => lines.push(line);
+  const cadastre = app.cluster.connect({ logger: { warn, debug() {}, info() {}, error() {} } });
+  const a = await cadastre.join({
+    id: "a",
+    address: "a:80",
+    keyspaces: ["kv"],
+    isHealthy: () => false,
+  });
+  await app.until(() => a.ranges().length === 1);
+  const b = await app.add("b");
+  await app.until(() => b.ranges().length === 1);
+  await app.pass(3_000);
+  const obstacles = async (id: string) =>
+    (await cadastre.client.moves.canStop({ nodeIds: [id] })).obstacles;
+  expect([await obstacles("a"), await obstacles("b")]).toMatchObject([[], [{ nodeId: "b" }]]);
+  expect(lines).toEqual(["range unhealthy"]);
 });

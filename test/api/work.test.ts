@@ -134,3 +134,13 @@ test("a storage node that names no keyspaces leaves a worker's ranges to the wor
   await app.pass(20_000);
   expect(node.ranges()).toEqual([]);
 });
+
+test("a worker that fails only after a timeout does not pass its trials", async () => {
+  const { app, start } = await workers({ kind: "hash", partitions: 8, leaseMs: 10_000 });
+  const a = await start("a", () => app.pass(20_000).then(() => Promise.reject(new Error("late"))));
+  await start("b");
+  await app.pass(100_000);
+  const counts = new Set<number>();
+  for (let n = 0; n < 40; n++) counts.add((await app.pass(5_000), a.ranges().length));
+  expect(Math.max(...counts)).toBe(1);
+});

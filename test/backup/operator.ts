@@ -49,6 +49,8 @@ export async function localOnA(options: VirtualClusterOptions = {}): Promise<Pla
 }
 
 export async function makeAutomatic(placed: Placed): Promise<void> {
+  // Without a read after a restore, the request id would be from before it (law 5).
+  await placed.run(placed.client.keyspaces.listKeyspaces({}));
   await placed.run(placed.client.keyspaces.updateKeyspace({ keyspace: "kv", placement: "auto" }));
 }
 

@@ -87,7 +87,7 @@ test.each(["before", "after"])(
     expect(node.seat.holds().filter((hold) => hold.group === group)).toHaveLength(3);
     expect(node.seat.holds()).toHaveLength(12);
     for (let at = 0; at < 40; at++) {
-      const key = utf8ToBytes(`k${at}`);
+      const key = `k${at}`;
       const { descriptorRevision, epoch } = there(routes.peek(key)).descriptor;
       expect(generationOf(descriptorRevision)).toBe(1);
       const admitted = node.seat.guard({ keyspace: "kv", key, epoch });

@@ -97,7 +97,11 @@ export function httpResponder<Request extends HttpRequest>(
     return gate.run(
       claim.value,
       async (context) =>
-        resultToResponse(await handler({ ...context, body }, request), method, warnOnce),
+        resultToResponse(
+          await handler(Object.assign(context, { body }), request),
+          method,
+          warnOnce,
+        ),
       {
         scope: `${method} ${url}`,
         readOnly: isReadMethod(method),

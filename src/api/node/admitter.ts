@@ -56,11 +56,12 @@ export class Admitter {
   }
 
   admit(claims: Some<CheckedClaim>, options: RunOptions<unknown>): Result<Admitted, Refusal> {
-    const { keyspaces, life, moving, seat } = this.#parts;
+    const { host, keyspaces, life, moving, seat } = this.#parts;
     const operationId = claims[0].operationId ?? randomUUID();
     const admissions: Admission[] = [];
     const contexts: RequestContext[] = [];
     const ranges: HeldRange[] = [];
+    const request = new RunningRequest(host.clock.nowMs());
     const admitOne = (claim: CheckedClaim): Result<never, Refusal> | undefined => {
       const { keyspace, nodeId = seat.nodeId } = claim;
       const isKnown = keyspaces.get(keyspace) !== undefined;
@@ -70,7 +71,13 @@ export class Admitter {
         return notReady(message, { cause: "behind" });
       }
       const { position } = this.keyOf(claim, options);
-      const admitted = seat.guard({ keyspace, key: position, epoch: claim.epoch as Epoch, nodeId });
+      const admitted = seat.guard({
+        keyspace,
+        key: position,
+        epoch: claim.epoch as Epoch,
+        nodeId,
+        isGated: true,
+      });
       if (!admitted.ok) return admitted;
       admissions.push(admitted.value);
       const { rangeId } = admitted.value.descriptor;
@@ -92,7 +99,7 @@ export class Admitter {
       const fenceToken = admitted.value.fenceToken();
       const readOnly = options.readOnly === true || undefined;
       const facts = { position, rangeId, fenceToken, operationId, readOnly, signal: held.signal };
-      contexts.push(contextOf(claim, facts));
+      contexts.push(contextOf(claim, facts, request));
       ranges.push(held);
       return undefined;
     };
@@ -110,7 +117,24 @@ export class Admitter {
         "write; write each range separately, or merge them";
       return failed(localRefusal("INVALID", message));
     }
-    return this.#enter(admission, contexts as unknown as Some<RequestContext>, ranges, options);
+    return this.#enter(
+      { admission, request, ranges, contexts: contexts as unknown as Some<RequestContext> },
+      options,
+    );
+  }
+
+  /** Whether a refused claim repeats an operation that has run on a range which is still here. */
+  isRepeat(
+    { key, keyspace, operationId = "" }: CheckedClaim,
+    { metadata }: Refusal,
+    scope = "",
+  ): boolean {
+    const { life, operations } = this.#parts;
+    const epochFloor = life.ranges.get(metadata["rangeId"] ?? "")?.range.epochFloor;
+    if (epochFloor === undefined) return false;
+    return operations.isKnown(
+      nameOf({ keyspace, epochFloor, operationId }, scope, [keyToText(key)]),
+    );
   }
 
   /** Why the application may start no operation on the ranges now. undefined: it may. */
@@ -132,22 +156,19 @@ export class Admitter {
 
   /** A repeat starts nothing, and must get its result before the range leaves. */
   #enter(
-    admission: JointAdmission,
-    contexts: Some<RequestContext>,
-    ranges: readonly HeldRange[],
+    { admission, contexts, ranges, request }: Omit<Admitted, "epoch" | "id">,
     { scope = "" }: RunOptions<unknown>,
   ): Result<Admitted, Refusal> {
-    const { host, operations } = this.#parts;
+    const { operations } = this.#parts;
     const epoch = Math.max(...contexts.map(({ fenceToken }) => fenceToken.epoch)) as Epoch;
     const [{ epochFloor, keyspace, operationId }] = contexts;
     const keys = contexts.map(({ key }) => key);
-    const id = JSON.stringify([keyspace, epochFloor, operationId, scope, ...keys]);
+    const id = nameOf({ keyspace, epochFloor, operationId }, scope, keys);
     const objection = this.objection(ranges);
     if (objection !== undefined && operations.find(id, epoch) === undefined) {
       admission.finish();
       return objection;
     }
-    const request = new RunningRequest(host.clock.nowMs());
     for (const { requests } of ranges) requests.add(request);
     return ok({ admission, request, contexts, id, epoch, ranges });
   }
@@ -161,12 +182,35 @@ export class Admitter {
   }
 }
 
+function nameOf(
+  {
+    epochFloor,
+    keyspace,
+    operationId,
+  }: Pick<RequestContext, "epochFloor" | "keyspace" | "operationId">,
+  scope: string,
+  keys: readonly string[],
+): string {
+  return JSON.stringify([keyspace, epochFloor, operationId, scope, ...keys]);
+}
+
 export function contextOf(
   { key, keyspace }: CheckedClaim,
-  facts: Omit<RequestContext, "keyspace" | "epochFloor" | "key" | "keyBytes">,
+  { signal, ...facts }: Omit<RequestContext, "keyspace" | "epochFloor" | "key" | "keyBytes">,
+  request?: RunningRequest,
 ): RequestContext {
   const epochFloor = facts.fenceToken.epochFloor ?? 0;
-  return { keyspace, epochFloor, key: keyToText(key), keyBytes: key, ...facts };
+  return {
+    keyspace,
+    epochFloor,
+    key: keyToText(key),
+    keyBytes: key,
+    ...facts,
+    get signal() {
+      if (request !== undefined) request.isWatching = true;
+      return signal;
+    },
+  };
 }
 
 export function notReady(

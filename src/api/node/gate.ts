@@ -107,9 +107,12 @@ export class Gate {
     const [claim] = claims;
     const admit = (): Result<Admitted, Refusal> => this.#admitter.admit(claims, options);
     let admitted = admit();
+    const isRepeat = !admitted.ok && this.#admitter.isRepeat(claim, admitted.error, options.scope);
     if (!admitted.ok && moving !== undefined) admitted = await moving.ranges.waitFor(admit);
     if (!admitted.ok) {
       if (moving === undefined || options.forward === undefined) return admitted;
+      // Its client may have the result already, and may have written the key again since.
+      if (isRepeat) return admitted;
       const key = this.#admitter.keyOf(claim, options);
       return moving.ranges.forward(claim, key, admitted.error, options.forward);
     }
@@ -158,17 +161,19 @@ export class Gate {
         replay,
       );
     };
+    const isInterrupted = (): boolean =>
+      request.isCutOff || (request.isWatching && contexts.some(({ signal }) => signal.aborted));
     const mayStart = (): boolean =>
       !request.isCutOff &&
       admission.assertStillHeld().ok &&
       this.#admitter.objection(ranges) === undefined;
     try {
       const value = await (serial === true ? serialKeys.run(contexts, mayStart, run) : run());
-      if (!request.isCutOff) return value;
+      if (!isInterrupted()) return value;
     } catch (error) {
       // A handler that was aborted, or whose resources were closed under it, has not failed for
       // good.
-      if (!request.isCutOff && !contexts.some(({ signal }) => signal.aborted)) throw error;
+      if (!isInterrupted()) throw error;
       const isExpected = error instanceof Rejection || toError(error).name === "AbortError";
       if (!isExpected) this.#parts.warn(error);
     }

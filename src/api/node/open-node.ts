@@ -62,7 +62,14 @@ export async function openNode<Node>(
   };
 
   const keyspaces = new KnownKeyspaces(host, records, stopped);
-  const life = new RangeLife({ ...world, ...drainTimesOf(options), ...hooks, keyspaces, stopped });
+  const life: RangeLife = new RangeLife({
+    ...world,
+    ...drainTimesOf(options),
+    ...hooks,
+    keyspaces,
+    stopped,
+    onHealth: (held) => observer.onHealth(held.range, held.sickness),
+  });
   const observer = new NodeObserver(host, options.id, () => life.ranges.list());
   let seat: Seat | undefined;
   try {

@@ -57,6 +57,11 @@ export class Operations {
     this.#maxBytes = maxBytes;
   }
 
+  /** Whether the operation is running here, or has been answered from here. */
+  isKnown(id: string): boolean {
+    return this.#running.has(id) || this.#finished.get(id)?.operation.isConfirmed === true;
+  }
+
   /** The operation that a request admitted under `epoch` repeats, if there is one. */
   find(id: string, epoch: Epoch): Operation | undefined {
     const finished = this.#finished.get(id)?.operation;

@@ -63,6 +63,8 @@ export class OwnedRanges {
   readonly unsettled: Map<string, number> = new Map();
   /** The node is releasing its last ranges, and starts nothing new. */
   isClosing = false;
+  /** Some range has become ready while it was still owned. */
+  hasPrepared = false;
   readonly #parts: OwnedRangesParts;
   #entries = new Map<string, HeldRange>();
   readonly #losing = new PendingLosses();
@@ -163,10 +165,12 @@ export class OwnedRanges {
   /** Calls `acquired` until it succeeds. After a split or merge, the new ranges take that over. */
   async #prepare(entry: HeldRange): Promise<void> {
     const { notify, stopped, timers } = this.#parts;
-    for (;;) {
+    for (let hasFailed = false; ; hasFailed = true) {
       const error = await notify("acquired", entry.range);
-      entry.setback = error && { why: `an acquired listener threw: ${error.message}` };
+      // A worker may have reported a setback of its own by now.
+      if (hasFailed) entry.setback = undefined;
       if (error === undefined) return this.#open(entry);
+      entry.setback = { why: `an acquired listener threw: ${error.message}` };
       this.review(entry);
       await sleep(timers, LISTENER_RETRY_MS, stopped);
       if (!this.#isCurrent(entry)) return;
@@ -175,7 +179,9 @@ export class OwnedRanges {
 
   #open(entry: HeldRange): void {
     [entry.isReady, entry.isPrepared] = [true, true];
-    if (this.#isCurrent(entry)) this.#parts.probe(entry);
+    if (!this.#isCurrent(entry)) return;
+    this.hasPrepared = true;
+    this.#parts.probe(entry);
     this.review(entry);
   }
 

@@ -120,7 +120,8 @@ export class StorageNode extends EventEmitter<NodeEvents> {
     const [record, bytes] = [this.#parts.keyspaces.get(keyspace), keyToBytes(key)];
     if (!(bytes instanceof Uint8Array)) throw new TypeError("a key is a string or a Uint8Array");
     return (
-      record !== undefined && this.seat.isHeld(keyspace, positionOf(record.hashFunction, bytes))
+      record !== undefined &&
+      this.#parts.life.owns(keyspace, positionOf(record.hashFunction, bytes))
     );
   }
 

@@ -66,6 +66,13 @@ export class NodeObserver {
     if (this.#host.log !== undefined) logSeatEvent(this.#host.log, this.#nodeId, event);
   }
 
+  /** `detail` undefined: the range passes `isHealthy` again. */
+  onHealth({ keyspace, rangeId }: Range, detail: string | undefined): void {
+    const fields = { nodeId: this.#nodeId, keyspace, rangeId, detail };
+    if (detail === undefined) this.#host.log?.write("info", "range healthy", fields);
+    else this.#host.log?.write("warn", "range unhealthy", fields);
+  }
+
   /** Returns false if there is no logger. */
   warn(error: Error): boolean {
     const quotesKey = error instanceof StrayWrite;
@@ -116,7 +123,8 @@ export class NodeObserver {
       reason = result.ok ? undefined : result.error.reason;
       if (result.ok) return result;
       const fields = { nodeId: this.#nodeId, keyspace: known, reason };
-      if (reason === "OVERLOADED") log?.write("warn", "node overloaded", fields);
+      if (reason === "OVERLOADED")
+        log?.write("warn", "node overloaded", { ...fields, detail: result.error.message });
       else log?.write("debug", "request rejected", fields);
       return result;
     } finally {

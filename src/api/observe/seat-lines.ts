@@ -20,7 +20,9 @@ export function logSeatEvent(log: Log, nodeId: string, event: SeatEvent): void {
     log.write("warn", LEASE_TROUBLES[event.kind], { nodeId, keyspace, rangeId, epoch });
   } else if (event.kind === "renewalFailed") {
     const { group, message: detail, reason, remainingMs } = event;
-    log.write("warn", "lease renewal failed", { nodeId, group, reason, detail, remainingMs });
+    // A node that has just started often renews before its view has caught up.
+    const level = reason === "VIEW_TOO_OLD" ? "debug" : "warn";
+    log.write(level, "lease renewal failed", { nodeId, group, reason, detail, remainingMs });
   } else if (event.kind === "pausesTooLong") {
     const { leaseMs, longestPauseMs } = event;
     log.write("warn", "event loop pauses endanger leases", { nodeId, leaseMs, longestPauseMs });

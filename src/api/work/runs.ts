@@ -4,7 +4,7 @@
  */
 
 import { setMaxListeners } from "node:events";
-import type { Timers } from "../../client/ports.ts";
+import type { Clock, Timers } from "../../client/ports.ts";
 import { limited, type LinkedAbort, linkAborts, sleep } from "../../client/wait.ts";
 import type { FenceToken } from "../../fence/guard/admission.ts";
 import { toError } from "../errors.ts";
@@ -15,7 +15,7 @@ const BACKOFF_MS = 250;
 const BACKOFF_MS_MAX = 4_000;
 /** After so many failures in a row, the range is reported as unready, and goes elsewhere. */
 const FAILURES_MAX = 3;
-/** A call that has run for this long counts as working. It outlasts the planner's wait. */
+/** After a failure, a call counts as working when it has run this long and outlasted the last. */
 const RECOVERY_MS = 5_000;
 /** A call that has run for this long clears the count of failures. */
 const STEADY_MS = 60_000;
@@ -38,6 +38,7 @@ export type WorkFunction = (context: WorkContext) => unknown;
 
 export interface RunsParts {
   readonly work: WorkFunction;
+  readonly clock: Clock;
   readonly timers: Timers;
   /** How long a call may take to return once it is told to stop. */
   readonly releaseMs: number;
@@ -58,6 +59,12 @@ export class Runs {
   readonly #runs = new Map<OwnedRange, Run>();
   /** The keys of the calls that were told to stop, and have not returned. */
   readonly #ending = new PendingLosses();
+  /**
+   * How long a call must run before it counts as working. A failure can be as slow as a timeout.
+   */
+  #provingMs = RECOVERY_MS;
+  /** A range has used up its tries, and no call has worked since. New ranges get one try. */
+  #isFailing = false;
 
   constructor(parts: RunsParts) {
     this.#parts = parts;
@@ -94,7 +101,7 @@ export class Runs {
   }
 
   async #run(range: OwnedRange, signals: Pick<WorkContext, "signal" | "stopping">): Promise<void> {
-    const { mayStart, onSetback, partitionOf, timers, warn, work } = this.#parts;
+    const { clock, mayStart, onSetback, partitionOf, timers, warn, work } = this.#parts;
     const { stopping } = signals;
     const isStopping = (): boolean => stopping.aborted;
     const later = (ms: number, run: () => void, signal: AbortSignal): void =>
@@ -106,25 +113,32 @@ export class Runs {
       fenceToken: range.fenceToken,
       ...signals,
     };
-    for (let failures = 0; !isStopping();) {
+    const onWorking = (): void => {
+      this.#isFailing = false;
+      onSetback(range, undefined);
+    };
+    if (this.#isFailing) onSetback(range, { why: undefined });
+    for (let failures = this.#isFailing ? FAILURES_MAX - 1 : 0; !isStopping();) {
       if (!mayStart(range)) {
         await sleep(timers, LEASE_LOOK_MS, stopping);
         continue;
       }
-      const call = linkAborts(stopping);
+      const [call, startMs] = [linkAborts(stopping), clock.nowMs()];
       if (failures > 0) {
-        later(RECOVERY_MS, () => onSetback(range, undefined), call.signal);
+        later(this.#provingMs, onWorking, call.signal);
         later(STEADY_MS, () => (failures = 0), call.signal);
       }
       try {
         await work(context);
-        if (!isStopping()) onSetback(range, undefined);
+        if (!isStopping()) onWorking();
         return;
       } catch (thrown) {
         const error = toError(thrown);
         if (!isStopping() || error.name !== "AbortError") warn(error);
         if (isStopping()) return;
         const why = ++failures < FAILURES_MAX ? undefined : `its worker threw: ${error.message}`;
+        this.#provingMs = Math.min(STEADY_MS, RECOVERY_MS + 1.5 * (clock.nowMs() - startMs));
+        this.#isFailing ||= why !== undefined;
         onSetback(range, { why });
       } finally {
         call.abort();

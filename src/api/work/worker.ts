@@ -84,13 +84,14 @@ export class Worker extends EventEmitter<Pick<NodeEvents, "warning" | "stopped">
 
 /** Returns a function that waits for the calls that have been told to stop. */
 function attachRuns(
-  { timers }: Host,
+  { clock, timers }: Host,
   work: WorkFunction,
   node: StorageNode,
   { keyspaces, ranges, releaseMs, warn }: NodeInsides,
 ): () => Promise<void> {
   const runs = new Runs({
     work: (context) => outsideSpans(() => work(context)),
+    clock,
     timers,
     releaseMs,
     warn,

@@ -31,6 +31,8 @@ export class Condition {
   readyCount = 0;
   sickness: Sickness | undefined;
   readonly #pace = new Pace();
+  /** By range id: failures that have just ended. One that returns goes on where it stopped. */
+  readonly #paused = new Map<string, { readonly forMs: number; readonly atMs: number }>();
   #heldCount = 0;
   #preparingCount = 0;
   #delayMs = 0;
@@ -87,9 +89,13 @@ export class Condition {
     // A range that the last report could not name may have been failing all along.
     const newSinceMs = this.unnamedCount > 0 ? (this.sickness?.sinceMs ?? nowMs) : nowMs;
     this.failing.clear();
+    for (const [rangeId, { atMs }] of this.#paused) {
+      if (nowMs - atMs > TUNING.recoveryMs) this.#paused.delete(rangeId);
+    }
     for (const one of unready) {
       const known = earlier.get(one.rangeId);
-      const sinceMs = known?.isSlow === one.isSlow ? known.sinceMs : newSinceMs;
+      const beforeMs = this.#paused.get(one.rangeId)?.forMs ?? 0;
+      const sinceMs = known?.isSlow === one.isSlow ? known.sinceMs : newSinceMs - beforeMs;
       const isAmongReady = counts.ready > 0 && known?.isAmongReady !== false;
       this.failing.set(one.rangeId, {
         ...one,
@@ -109,7 +115,13 @@ export class Condition {
     }
     // Ranges recover one by one, so a node can count as well before its last range has.
     const recovered = [...earlier.values()].filter(({ rangeId }) => !this.failing.has(rangeId));
-    if (recovered.some(({ isSlow }) => !isSlow)) this.#steadyAtMs = nowMs + TUNING.recoveryMs;
+    for (const { rangeId, sinceMs } of recovered.filter(({ isSlow }) => !isSlow)) {
+      this.#steadyAtMs = nowMs + TUNING.recoveryMs;
+      this.#paused.set(rangeId, {
+        forMs: Math.min(TUNING.unreadyMs, nowMs - sinceMs),
+        atMs: nowMs,
+      });
+    }
     this.#judge(hadFailures, nowMs);
   }
 

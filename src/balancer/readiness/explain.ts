@@ -24,7 +24,10 @@ export function unfitText(keyspace: KeyspaceView, node: NodeView): string | unde
 /** Why balancing passes this range over; undefined: it does not. */
 export function putOffText({ ownerId, putOffMs }: RangeView): string | undefined {
   if (!putOffMs) return undefined;
-  return `${ownerId} put its hand-over off or did not answer, and may be asked again in ${seconds(putOffMs)}`;
+  return (
+    `${ownerId} put its hand-over off or did not answer, ` +
+    `and may be asked again in ${seconds(putOffMs)}`
+  );
 }
 
 /**
@@ -38,7 +41,8 @@ export function explainReadiness(
 ): Record<"reason" | "message", string> | undefined {
   const { askedForId, failure, ownerId, successorId } = range;
   if (askedForId !== undefined) {
-    const message = `${ownerId} was asked to hand it over to ${askedForId}, and is finishing its work`;
+    const message =
+      `${ownerId} was asked to hand it over to ${askedForId}, ` + "and is finishing its work";
     return { reason: "moving", message };
   }
   if (failure === undefined || successorId !== undefined) return undefined;

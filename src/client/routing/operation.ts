@@ -195,8 +195,8 @@ export class Operation<Value> {
       attemptMs: isOwner ? attemptMs && factor * attemptMs : (attemptMs ?? SILENT_MS),
       isSuperseded: () => (this.#hasNews || hint !== this.#hint) && !this.#isCached(route),
       isDismissal: (said) => {
-        const failingMs = this.#nowMs - sentMs;
-        const used = { key: position, descriptor: route.descriptor, failingMs, leaseDurationMs };
+        // The time that the handler has taken so far is no time of failure.
+        const used = { key: position, descriptor: route.descriptor, failingMs: 0, leaseDurationMs };
         return nextStep(said, used).kind !== "sameNode";
       },
       onSilence: () => this.#askIfSilent(route, target),

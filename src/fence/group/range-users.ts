@@ -22,6 +22,8 @@ export interface RangeUsers {
   report(context: GroupContext, keeper: LeaseKeeper): Promise<void>;
   /** undefined: the application does not use the range. */
   windingOf(rangeId: string): Winding | undefined;
+  /** The application has released the range, or the range fails its health check. */
+  isUnusable(rangeId: string): boolean;
   /** The guard has closed, and the range is about to be released. */
   onClosed(rangeId: string): void;
   /** A merged range has yet to be accepted. Until then, no event tells that its lease has ended. */

@@ -39,6 +39,8 @@ export interface GuardRequest {
   readonly epoch: Epoch;
   /** The node that the client meant to reach, if the request names it. */
   readonly nodeId?: string | undefined;
+  /** Set by the wrappers of `cadastre.join`, which judge the application's state themselves. */
+  readonly isGated?: boolean | undefined;
 }
 
 /** What the guard looks at. */
@@ -47,6 +49,7 @@ export interface GuardWorld extends HeldWorld {
   readonly epochs: EpochMemory;
   readonly groups: readonly GuardedGroup[];
   readonly positions: Pick<KeyPositions, "of">;
+  readonly users?: { isUnusable(rangeId: string): boolean } | undefined;
   readonly meter?: LoadMeter | undefined;
   /**
    * The key's range, as the directory has it since this epoch was asked about; undefined: it is
@@ -85,6 +88,10 @@ export function admit(
     const isLost = refusal?.reason === "LOST_AUTHORITY";
     if (isLost && world.catchUp()) return admit(world, request, reuse);
     if (refusal !== undefined) return failed(refusal);
+    if (request.isGated !== true && world.users?.isUnusable(hold.record.descriptor.rangeId)) {
+      const message = `${rangeOf(hold)} is unhealthy or being handed over; try it again`;
+      return failed(behind(message, metadataOf(hold, request)));
+    }
     world.meter?.count(hold, key);
     const isFree = reuse instanceof GuardAdmission && reuse.isFinished;
     const admission = isFree ? reuse : new GuardAdmission(world, group, hold);

@@ -30,6 +30,9 @@ const RETARGET_MS = 500;
 /** After so many grants that failed, an ask is called off so that its range opens again. */
 const REFUSALS_MAX = 3;
 
+/** After a withdrawn hand-over, the range is served for so long before its owner is asked again. */
+const WITHDRAWN_MS = 2_000;
+
 type Submit = (command: ShardCommand, reason: string) => Promise<boolean>;
 
 export class HandOvers {
@@ -38,6 +41,8 @@ export class HandOvers {
   readonly #readiness: Readiness;
   readonly #logger: Logger;
   readonly #submit: Submit;
+  /** By range id. */
+  readonly #withdrawnAtMs = new Map<string, number>();
 
   constructor(readiness: Readiness, logger: Logger, submit: Submit) {
     this.#readiness = readiness;
@@ -48,10 +53,13 @@ export class HandOvers {
   /** Returns the grants that it has proposed. */
   start(source: ViewSource, moves: readonly Move[]): readonly Promise<unknown>[] {
     const direct: Move[] = [];
+    for (const [rangeId, atMs] of this.#withdrawnAtMs) {
+      if (source.nowMs - atMs >= WITHDRAWN_MS) this.#withdrawnAtMs.delete(rangeId);
+    }
     for (const move of moves) {
       const { ownerId, rangeId } = move.range;
       if (ownerId === undefined || !this.#readiness.isReporter(source, ownerId)) direct.push(move);
-      else {
+      else if (!this.#withdrawnAtMs.has(rangeId)) {
         const { record } = defined(source.shard.rangesById.get(rangeId), "it was just planned");
         this.#readiness.asks.add(move, record, source.nowMs);
       }
@@ -92,6 +100,7 @@ export class HandOvers {
       ask.state = "recorded";
       return undefined;
     }
+    if (ask.state === "recorded") this.#withdrawnAtMs.set(ask.rangeId, nowMs);
     const keyspace = cluster.keyspaces.find(({ name }) => name === stored.terms.name);
     const reason = keyspace && presentReason(cluster, keyspace, range, ask);
     if (!keyspace || reason === undefined || ask.state === "recorded") return callOff();

@@ -1,6 +1,5 @@
 // Hand-overs are asked for (law 40) and paced, with whole servers and real nodes on virtual time.
 import { expect, test, vi } from "vitest";
-import { sleep } from "../../../src/client/wait.ts";
 import type { HandOverAsk, HandOverProgress } from "../../../src/wire/api.ts";
 import { SHARD } from "../../sim/virtual-cluster.ts";
 import { there } from "../../there.ts";
@@ -99,7 +98,7 @@ test("a slow node gets few ranges at a time, and delays neither a quick one nor 
   const prepare: () => unknown = () => {
     waitingMax = Math.max(waitingMax, ++waiting);
     return (queue = queue
-      .then(() => sleep(placed.cluster.clock, 5_000))
+      .then(() => new Promise<void>((done) => placed.cluster.clock.after(5_000, done)))
       .then(() => void waiting--));
   };
   (await placed.join("slow")).on("acquired", prepare);

@@ -146,6 +146,11 @@ export class Departures {
       if (this.of(held) === departure) this.end(held);
       return;
     }
+    if (!isIdle) {
+      const { rangeId } = held.range;
+      const remedy = "they may run again at the next owner; raise drainMs";
+      this.#parts.warn(new Error(`requests on range ${rangeId} outlasted its drain, so ${remedy}`));
+    }
     if (held.isPrepared && this.#parts.hasListeners()) await this.#release(departure);
     departure.state = "ready";
   }

@@ -26,6 +26,7 @@ export interface HealthParts {
   readonly ranges: OwnedRanges;
   /** The range's shard, if its leader hears this node's reports. */
   readonly heardGroupOf: (rangeId: string) => GroupId | undefined;
+  readonly onHealth: (held: HeldRange) => void;
   readonly timers: Timers;
   readonly stopped: AbortSignal;
 }
@@ -60,7 +61,9 @@ export class Health {
     const sickness = this.#sicknessOf(held);
     const isNews = (sickness === undefined) !== (held.sickness === undefined);
     held.sickness = sickness;
-    if (isNews) this.#parts.ranges.review(held);
+    if (!isNews) return;
+    this.#parts.ranges.review(held);
+    this.#parts.onHealth(held);
   }
 
   #sicknessOf({ range }: HeldRange): string | undefined {

@@ -3,16 +3,17 @@
  * seat, the shards' planners, the mover, merges and `leave`.
  */
 
+import type { Bytes } from "../../../base/bytes.ts";
 import { onAbort, sleep } from "../../../client/wait.ts";
 import { type GroupContext, nextTurn } from "../../../fence/group/group-context.ts";
 import type { RangeUsers, Winding } from "../../../fence/group/range-users.ts";
 import type { BoundsDecision, WishedBounds } from "../../../fence/group/wishes.ts";
+import { isHolding } from "../../../fence/leases/hold.ts";
 import type { LeaseKeeper } from "../../../fence/leases/lease.ts";
 import { DRAIN_MS } from "../../../fence/seat.ts";
 import type { JoinOptions } from "../join-options.ts";
-import type { KnownKeyspaces } from "../known-keyspaces.ts";
 import { OwnedRanges, type OwnedRangesParts } from "../owned-ranges.ts";
-import { Health } from "./health.ts";
+import { Health, type HealthParts } from "./health.ts";
 import { Pause } from "./pause.ts";
 import { ReadinessReports } from "./readiness.ts";
 
@@ -25,7 +26,8 @@ const COPIED_DRAIN_MS = 20_000;
 const DEPARTURES_PER_TURN = 2_000;
 
 type Parts = Omit<OwnedRangesParts, "probe" | "onReadiness"> &
-  Pick<JoinOptions, "decideBounds" | "isHealthy"> & { readonly keyspaces: KnownKeyspaces };
+  Pick<JoinOptions, "decideBounds" | "isHealthy"> &
+  Pick<HealthParts, "keyspaces" | "onHealth">;
 
 export class RangeLife implements RangeUsers {
   readonly ranges: OwnedRanges;
@@ -64,6 +66,23 @@ export class RangeLife implements RangeUsers {
 
   windingOf(rangeId: string): Winding | undefined {
     return this.ranges.departures.of(this.ranges.get(rangeId));
+  }
+
+  isUnusable(rangeId: string): boolean {
+    const held = this.ranges.get(rangeId);
+    return held?.sickness !== undefined || this.ranges.departures.of(held)?.hasReleased === true;
+  }
+
+  /** A `releasing` listener may still ask which keys to flush, so this holds until it returns. */
+  owns(keyspace: string, position: Bytes): boolean {
+    return this.#reports.some(({ keeper }) => {
+      const hold = keeper.family.find(keyspace, position);
+      const held = hold && this.ranges.get(hold.record.descriptor.rangeId);
+      if (hold === undefined || held === undefined) return false;
+      const departure = this.ranges.departures.of(held);
+      const isReleased = departure?.hasReleased === true && departure.isDone;
+      return !isReleased && isHolding(hold, this.#parts.clock.nowMs());
+    });
   }
 
   onClosed(rangeId: string): void {
@@ -125,10 +144,15 @@ export class RangeLife implements RangeUsers {
     if (decision.kind === "refused" || wished.splitKey !== undefined) return decision;
     const { epoch, keyspace, rangeId, span } = wished.range;
     const right = span.endKey && this.#reportsOf(rangeId)?.keeper.find(keyspace, span.endKey);
-    if (right === undefined || right.epoch === epoch) return decision;
+    if (right === undefined) return decision;
     const sides = [rangeId, right.record.descriptor.rangeId].flatMap(
       (id) => this.ranges.get(id) ?? [],
     );
+    // The merged range could not be flushed until all of it was loaded.
+    if (this.#parts.hasListeners() && sides.filter(({ isReady }) => isReady).length === 1) {
+      return { kind: "refused", why: "one of the ranges is still being prepared; try it again" };
+    }
+    if (right.epoch === epoch) return decision;
     const pause = new Pause(this.#parts, sides);
     if (await pause.untilIdle(stopped)) {
       void sleep(timers, MERGE_MS, stopped).then(() => pause.lift());

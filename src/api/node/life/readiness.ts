@@ -127,15 +127,21 @@ export class ReadinessReports {
     }
     const nowMs = this.#with.clock.nowMs();
     const unready: Report["unready"][number][] = [];
+    let isLooping = false;
     for (const [rangeId, sinceMs] of this.#ranges.unsettled) {
       const hold = this.keeper.hold(rangeId);
       const counts = hold && byKeyspace.get(hold.record.descriptor.keyspace);
       if (hold === undefined || counts === undefined) continue;
       const held = this.#ranges.get(rangeId);
       const failure = held?.sickness ?? held?.setback?.why;
-      const isSlow = failure === undefined && nowMs - sinceMs >= SLOW_PREPARATION_MS;
-      // An `acquired` listener may be a loop that runs for as long as the range is owned.
-      if (isSlow && (held?.isWanted !== true || held.isReady)) continue;
+      const isRunning = (held?.sickness ?? held?.setback) === undefined;
+      const isSlow = isRunning && nowMs - sinceMs >= SLOW_PREPARATION_MS;
+      // An `acquired` listener may be a loop that runs for as long as the range is owned. Once one
+      // has looked like that, and none has ever returned, the later ones are not waited for.
+      if (isRunning && held?.isWanted !== true && (isSlow || isLooping)) {
+        isLooping = !this.#ranges.hasPrepared;
+        continue;
+      }
       const why = isSlow ? "requests are waiting for a listener that has not returned" : failure;
       counts.ready--;
       counts[why === undefined ? "preparing" : "unready"]++;

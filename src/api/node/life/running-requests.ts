@@ -10,6 +10,8 @@ export class RunningRequest {
   readonly startMs: number;
   /** The application has begun to release the range, so the result may miss its last flush. */
   isCutOff = false;
+  /** The handler has read its signal, so it may have returned early because of it. */
+  isWatching = false;
   /** A request with several keys, or one whose range was split, runs on several ranges. */
   readonly lists: RunningRequests[] = [];
 

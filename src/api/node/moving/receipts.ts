@@ -31,12 +31,14 @@ export function runWithReceipt<T>(
   // The name includes the keys, which may be kilobytes long.
   const receiptId =
     operation && createHash("sha256").update(operation).digest().toString("base64url", 0, 18);
-  const [first, ...others] = contexts;
+  const [first] = contexts;
   const ranges = contexts.map(({ fenceToken }) => fenceToken);
   return handlers.run({ ranges, isWrite: first.readOnly !== true, receiptId }, async () => {
     if (receiptId === undefined) return handler(contexts);
     const receipt = await handlers.receipt(receiptId);
     if (receipt !== undefined) return replay(deserialize(receipt.result));
-    return handler([{ ...first, receiptId }, ...others.map((one) => ({ ...one, receiptId }))]);
+    // Spreading would count as the handler having read its signal.
+    for (const context of contexts) Object.assign(context, { receiptId });
+    return handler(contexts);
   });
 }

@@ -60,8 +60,38 @@ export async function canStop(
   }
   const parts = await queryShards(groups, STOP_OBSTACLES, nodeIds, context);
   if (!parts.ok) return parts;
-  const all = parts.value.flat();
+  const known = parts.value.flat();
+  const all = known.length > 0 ? known : await obstaclesBySickness(groups, nodeIds, context);
   return ok({ header: headerOf(groups, groups.root.group), obstacles: all.slice(0, ITEMS_MAX) });
+}
+
+/** The keyspaces that only unready nodes would be left to serve. Only the verdict knows those. */
+async function obstaclesBySickness(
+  groups: Serving,
+  nodeIds: readonly string[],
+  context: CallContext,
+): Promise<api.CanStopAnswer["obstacles"]> {
+  const verdict = await groups.services().directory.getVerdict({}, context);
+  const sick = (verdict.ok ? verdict.value.problems : []).filter(
+    ({ kind }) => kind === "nodeUnready",
+  );
+  const found: api.CanStopAnswer["obstacles"][number][] = [];
+  for (const keyspace of new Set(sick.flatMap(({ keyspaces }) => keyspaces))) {
+    const sickIds = sick
+      .filter((one) => one.keyspaces.includes(keyspace))
+      .map((one) => one.subject);
+    const stopped = [...new Set([...nodeIds, ...sickIds])];
+    const parts = await queryShards(groups, STOP_OBSTACLES, stopped, context);
+    for (const one of parts.ok ? parts.value.flat() : []) {
+      const isLast = one.reason === "noEligibleNode" || one.reason === "onlyCopy";
+      if (!isLast || one.keyspace !== keyspace || sickIds.includes(one.nodeId)) continue;
+      const message =
+        `only unready nodes could take ${keyspace} over from ${one.nodeId}; ` +
+        "fix what `cadastre status` shows first";
+      found.push({ ...one, message });
+    }
+  }
+  return found;
 }
 
 export async function startCheck(
