@@ -252,3 +252,15 @@ test("listeners that never return slow a drain toward their node only once", asy
   await app.pass(40_000);
   expect(a.ranges()).toEqual([]);
 });
+
+test("a flush that fails is repeated alone, and the hand-over waits for it", async () => {
+  const { a, app, b } = await twoNodes({ flushMs: 0 });
+  const upAtMs = app.clock.nowMs() + 10_000;
+  a.on("releasing", () => {
+    if (app.clock.nowMs() < upAtMs) throw new Error("no database");
+    app.log.push("saved");
+  });
+  await a.leave();
+  await app.until(() => b.ranges().length === 1);
+  expect(app.log).toEqual(ORDER.toSpliced(3, 0, "saved"));
+});

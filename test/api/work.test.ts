@@ -144,3 +144,15 @@ test("a worker that fails only after a timeout does not pass its trials", async 
   for (let n = 0; n < 40; n++) counts.add((await app.pass(5_000), a.ranges().length));
   expect(Math.max(...counts)).toBe(1);
 });
+
+test("a worker with many partitions leaves within the time of one stop", async () => {
+  const { app, overlaps, running, start } = await workers({ kind: "hash", partitions: 640 });
+  const a = await start("a");
+  await app.until(() => running.size === 640);
+  await start("b");
+  await app.pass(1_000);
+  const startMs = app.clock.nowMs();
+  await a.leave();
+  expect(app.clock.nowMs() - startMs).toBeLessThan(9_000);
+  expect(overlaps).toEqual([]);
+});

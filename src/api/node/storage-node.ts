@@ -51,6 +51,8 @@ export class StorageNode extends EventEmitter<NodeEvents> {
   readonly #gate: Gate;
   readonly #http: HttpNode;
   readonly #unsubscribe: () => void;
+  /** The `releasing` listeners that have succeeded, and must not flush again when another fails. */
+  readonly #flushers = new WeakMap<OwnedRange, Set<unknown>>();
   #stopping: Promise<void> | undefined;
   #whenWorkEnds: (() => Promise<void>) | undefined;
   #failure: Error | undefined;
@@ -221,6 +223,8 @@ export class StorageNode extends EventEmitter<NodeEvents> {
     const { timeoutMs = drainTimesOf(this.#parts.options).leaveMs } = options;
     checkLimits({ timeoutMs });
     this.#parts.life.onLeaving();
+    // The planner asks for a few hundred ranges at a time, and each round would take a whole stop.
+    if (this.#whenWorkEnds !== undefined) void this.#parts.life.finishAll();
     this.#stopping ??= this.#stop(
       this.seat.leave({ timeoutMs }).then(() => this.#parts.attachment?.sayLeaving()),
     );
@@ -272,7 +276,11 @@ export class StorageNode extends EventEmitter<NodeEvents> {
 
   async #notify(name: keyof NodeEvents, args: readonly unknown[]): Promise<Error | undefined> {
     const listeners = this.rawListeners(name) as ((...args: unknown[]) => unknown)[];
-    const calls = listeners.map(async (listener) => await listener.apply(this, [...args]));
+    const done = name === "releasing" ? this.#flushersOf(args[0] as OwnedRange) : undefined;
+    const calls = listeners.map(async (listener) => {
+      if (done?.has(listener) !== true) await listener.apply(this, [...args]);
+      done?.add(listener);
+    });
     const failures = (await Promise.allSettled(calls)).filter((one) => one.status === "rejected");
     const errors = failures.map(({ reason }) => toError(reason));
     // A listener that ends because its signal has aborted has done what it should.
@@ -280,6 +288,12 @@ export class StorageNode extends EventEmitter<NodeEvents> {
       error.name === "AbortError" && name === "acquired" && (args[0] as OwnedRange).signal.aborted;
     for (const error of errors) if (!isAborted(error)) this.#warn(error);
     return errors[0];
+  }
+
+  #flushersOf(range: OwnedRange): Set<unknown> {
+    const listeners = this.#flushers.get(range) ?? new Set();
+    this.#flushers.set(range, listeners);
+    return listeners;
   }
 
   #warn(thrown: unknown): void {

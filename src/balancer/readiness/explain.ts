@@ -16,7 +16,7 @@ export function unfitText(keyspace: KeyspaceView, node: NodeView): string | unde
     slow: "is slow to prepare its ranges",
     recovering: "was failing a moment ago",
     unheard: "has not yet reported to the shard's leader",
-    ready: "is not yet serving the ranges that it was last given",
+    ready: "gets no more until the ranges on their way to it are handed over and ready",
   };
   return `${node.nodeId} ${texts[state]}`;
 }
@@ -26,7 +26,8 @@ export function putOffText({ ownerId, putOffMs }: RangeView): string | undefined
   if (!putOffMs) return undefined;
   return (
     `${ownerId} put its hand-over off or did not answer, ` +
-    `and may be asked again in ${seconds(putOffMs)}`
+    `and may be asked again in ${seconds(putOffMs)}; ` +
+    "a range stays while its requests take longer than its owner's drainMs"
   );
 }
 

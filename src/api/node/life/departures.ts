@@ -9,6 +9,7 @@ import type { Winding } from "../../../fence/group/range-users.ts";
 import type { HeldRange, OwnedRange } from "./held-range.ts";
 import { Pause, type PauseParts } from "./pause.ts";
 
+const LISTENER_RETRY_MS = 1_000;
 const RELOAD_AGAIN_MS = 2_000;
 
 export interface DeparturesParts extends PauseParts {
@@ -16,7 +17,8 @@ export interface DeparturesParts extends PauseParts {
   readonly releaseMs: number;
   readonly stopped: AbortSignal;
   readonly hasListeners: () => boolean;
-  readonly notify: (range: OwnedRange) => Promise<unknown>;
+  /** Calls the listeners that have not succeeded yet. Returns the error of one that failed. */
+  readonly notify: (range: OwnedRange) => Promise<Error | undefined>;
   /** Emits `lost` and `acquired`, because the range stays although the application released it. */
   readonly restart: (held: HeldRange) => void;
   readonly warn: (error: unknown) => void;
@@ -161,7 +163,12 @@ export class Departures {
     departure.hasReleased = true;
     held.requests.cutOff();
     // After a split or merge, the `reshaped` listeners come first.
-    const listeners = held.announced.then(() => ending.signal.aborted || notify(held.range));
+    const listeners = held.announced.then(async () => {
+      // Giving up at the first error would drop unsaved state in every short outage of a database.
+      while (!ending.signal.aborted && !departure.isDone && (await notify(held.range))) {
+        await sleep(timers, LISTENER_RETRY_MS, ending.signal);
+      }
+    });
     held.released = () => limited(listeners, timers, releaseMs, this.#parts.stopped);
     const ended = await limited(listeners, timers, releaseMs, ending.signal);
     if (ended.kind !== "aborted") held.released = undefined;
@@ -169,7 +176,7 @@ export class Departures {
     warn(
       new Error(
         `range ${held.range.rangeId} is handed over although its worker or releasing listener ` +
-          `has not returned after ${releaseMs} ms; return sooner, or raise drainMs`,
+          `has not succeeded after ${releaseMs} ms; return sooner, or raise drainMs`,
       ),
     );
   }
