@@ -264,3 +264,12 @@ test("a flush that fails is repeated alone, and the hand-over waits for it", asy
   await app.until(() => b.ranges().length === 1);
   expect(app.log).toEqual(ORDER.toSpliced(3, 0, "saved"));
 });
+
+test("a write whose first attempt made room for repeats is still cut off by the flush", async () => {
+  const { a, app } = await twoNodes({ flushMs: 4_000 });
+  const claim = await app.claim();
+  const attempts = Array.from({ length: 12 }, () => a.run(claim, () => app.pass(7_000)));
+  await app.pass(100);
+  await a.leave();
+  expect((await Promise.all(attempts)).filter(({ ok }) => ok)).toEqual([]);
+});

@@ -19,6 +19,10 @@ export class Attempts {
   #isDelivered = false;
   #onDelivered: (() => void)[] | undefined;
 
+  get areWaiting(): boolean {
+    return this.#waiters.length > 0;
+  }
+
   get isRepeated(): boolean {
     return this.#waiters.length > 1;
   }

@@ -191,7 +191,8 @@ export class Gate {
     const { isAbandoned, readOnly, timeoutMs = Infinity } = options;
     const keeping = !hasId ? "none" : readOnly === true ? "slow" : "all";
     const work = (): Promise<T> => this.#work(admitted, handler, options, keeping);
-    const operation = operations.find(id, epoch) ?? operations.start(id, epoch, work, keeping);
+    const known = operations.find(id, epoch);
+    const operation = known ?? operations.start(id, epoch, work, keeping);
     const untilMs = request.startMs + timeoutMs;
     const end = (): void => request.end(host.clock.nowMs());
     let isUnheard = false;
@@ -206,6 +207,9 @@ export class Gate {
     } finally {
       // If the range left before the client's next attempt, the new owner would run it again.
       if (isUnheard) operation.attempts.whenDelivered(host.timers, end);
+      // The first attempt stands for the handler, even if it has made room for repeats.
+      else if (known === undefined && operation.attempts.areWaiting)
+        operation.result.then(end, end);
       else end();
       admission.finish();
     }
