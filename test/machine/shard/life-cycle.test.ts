@@ -37,7 +37,12 @@ function fence(shard: ShardHarness, nodeId: string, acceptsDataLoss = false): un
 function planned({ machine, timeMs }: ShardHarness): string[] {
   const root = new RootMachine().state;
   for (const nodeId of NODES)
-    root.nodes.set(nodeId, { ...identity(nodeId), capacity: 0, labels: [] } as never);
+    root.nodes.set(nodeId, {
+      ...identity(nodeId),
+      capacity: 0,
+      labels: [],
+      addresses: ["n:1"],
+    } as never);
   const policy = { placement: "auto", reassignAfterMs: 0, requiredLabels: [] } as const;
   root.keyspaceProfiles.set(1, { policy, splitKeys: [], isDeleting: false });
   const times = { observations: new Observations(), nowMs: 0, logTimeMs: timeMs };
