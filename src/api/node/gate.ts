@@ -10,20 +10,18 @@
  * so a former owner never answers from its memory.
  */
 
-import { randomUUID } from "node:crypto";
 import { failed, ok, type Result } from "../../base/result.ts";
 import { localRefusal } from "../../client/errors.ts";
 import type { Patience, RequestQueue } from "../../fence/guard/request-queue.ts";
-import type { UsedKey } from "../../mover/mover.ts";
 import { StrayWrite } from "../../mover/handlers.ts";
 import { StoreError } from "../../mover/store/watched-store.ts";
 import type { Refusal } from "../../wire/api.ts";
 import { type CheckedClaim, foreignClaim, operationIdToText } from "../claim.ts";
 import { toError } from "../errors.ts";
 import type { Arrival, NodeObserver } from "../observe/node-observer.ts";
-import { type Admitted, Admitter, type AdmitterParts, contextOf, notReady } from "./admitter.ts";
-import type { Moving } from "./moving/attach-mover.ts";
+import { type Admitted, Admitter, type AdmitterParts } from "./admitter.ts";
 import { runWithReceipt } from "./moving/receipts.ts";
+import { ReplicaReads } from "./moving/replica-reads.ts";
 import type { Keeping, Operation } from "./operations.ts";
 import { Rejection, type RequestContext, type RunOptions, type Some } from "./request.ts";
 import type { SerialKeys } from "./serial.ts";
@@ -46,10 +44,12 @@ export interface GateParts extends AdmitterParts {
 export class Gate {
   readonly #parts: GateParts;
   readonly #admitter: Admitter;
+  readonly #replicaReads: ReplicaReads | undefined;
 
   constructor(parts: GateParts) {
     this.#parts = parts;
     this.#admitter = new Admitter(parts);
+    this.#replicaReads = parts.moving && new ReplicaReads(parts.moving.mover, parts.host);
   }
 
   /** Runs a request in its turn, or rejects it with OVERLOADED. */
@@ -83,12 +83,12 @@ export class Gate {
     handler: (context: RequestContext) => T | Promise<T>,
     options: GateOptions<T>,
   ): Promise<Result<T, Refusal>> {
-    const { host, moving, seat } = this.#parts;
-    if (moving !== undefined && claim.maxStalenessMs && options.readOnly === true) {
+    const { host, seat } = this.#parts;
+    if (this.#replicaReads !== undefined && claim.maxStalenessMs && options.readOnly === true) {
       const key = this.#admitter.keyOf(claim, options);
       const isOwner = seat.isHeld(key.keyspace, key.position);
       if (!isOwner && foreignClaim(claim, host.client) === undefined)
-        return this.#readReplica(moving, claim, key, handler);
+        return this.#replicaReads.run(claim, key, options.scope, handler);
     }
     return this.runAll([claim], ([context]) => handler(context), options);
   }
@@ -117,31 +117,6 @@ export class Gate {
       return moving.ranges.forward(claim, key, admitted.error, options.forward);
     }
     return this.#runOnce(admitted.value, handler, options, claim.operationId !== undefined);
-  }
-
-  /** A copy has no lease to check. It has to be complete and recent, before and after the read. */
-  async #readReplica<T>(
-    { mover }: Moving,
-    claim: CheckedClaim,
-    key: UsedKey,
-    handler: (context: RequestContext) => T | Promise<T>,
-  ): Promise<Result<T, Refusal>> {
-    const { maxStalenessMs = 0, operationId = randomUUID() } = claim;
-    const read = mover.readReplica(key, maxStalenessMs);
-    const stale = (): Result<never, Refusal> =>
-      notReady(`this node has no copy as recent as ${maxStalenessMs} ms; ask the owner`, {});
-    if (read === undefined) return stale();
-    const { fenceToken, rangeId } = read;
-    const { position } = key;
-    try {
-      const { signal } = new AbortController();
-      const facts = { position, rangeId, fenceToken, operationId, readOnly: true, signal };
-      const value = await handler(contextOf(claim, facts));
-      return read.isValid() ? ok(value) : stale();
-    } catch (error) {
-      if (error instanceof Rejection) return read.isValid() ? failed(error.refusal) : stale();
-      throw error;
-    }
   }
 
   async #work<T>(

@@ -16,7 +16,7 @@ import { localRefusal } from "../errors.ts";
 import { floorOf, isNewer, type NextStep, nextStep, type Signal } from "../signals.ts";
 import { Waker } from "../wait.ts";
 import type { Denials } from "./attempts/denials.ts";
-import { Exchange, SILENT_MS } from "./attempts/exchange.ts";
+import { Exchange } from "./attempts/exchange.ts";
 import type { UnreachableOwners } from "./attempts/unreachable.ts";
 import { type Doubt, type Doubts, isSameRoute, type Question, WATCH_LAG_MS } from "./doubts.ts";
 import type { Knowledge } from "./knowledge.ts";
@@ -180,7 +180,7 @@ export class Operation<Value> {
     const isOwner = nodeId === route.nodeId;
     // Other reads keep away from a silent replica while this one tries it.
     if (target.silence) target.silence.lastMs = sentMs;
-    const factor = target.silence ? SILENT_FACTOR : 1;
+    const factor = isOwner && target.silence ? SILENT_FACTOR : 1;
     const maxStalenessMs = isOwner ? 0 : this.#task.maxStalenessMs;
     const position = this.#position;
     const hint = this.#hint;
@@ -191,8 +191,7 @@ export class Operation<Value> {
       send,
       signal,
       endMs: this.#endMs,
-      // The map does not change when a replica freezes, so only a timeout gets a read away from it.
-      attemptMs: isOwner ? attemptMs && factor * attemptMs : (attemptMs ?? SILENT_MS),
+      attemptMs: attemptMs && factor * attemptMs,
       isSuperseded: () => (this.#hasNews || hint !== this.#hint) && !this.#isCached(route),
       isDismissal: (said) => {
         // The time that the handler has taken so far is no time of failure.

@@ -87,6 +87,7 @@ export interface RouteOptions {
   /**
    * Timeout of one attempt, in ms; tripled for an unresponsive node. Attempts then never overlap.
    * Default: an attempt at the owner stays open until the deadline, and is repeated after 1,000 ms.
+   * One at a replica stays open while the replica confirms that the read is running.
    */
   readonly attemptMs?: number | undefined;
   /** How many redirects from storage nodes to follow without a lookup. Default: 3. */

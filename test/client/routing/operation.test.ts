@@ -531,7 +531,7 @@ test("a read goes to replicas in sync, then to others, then to the owner, and av
   expect(await read(50)).toBe("n3/50 n2/50 n1/0");
 });
 
-test("replicas that stay silent are tried again by one read each, and for one attempt", async () => {
+test("replicas that stay silent are tried again by one read each, and for one second", async () => {
   const world = new World();
   const replicas = ["n2", "n3"].map((nodeId) => ({ nodeId, inSync: true }));
   const left = record(LEFT);
@@ -542,6 +542,12 @@ test("replicas that stay silent are tried again by one read each, and for one at
   await world.run(read());
   await world.clock.advance(LEASE_MS);
   world.sent.length = 0;
-  await world.run(Promise.all(Array.from({ length: 20 }, read)));
-  expect(world.sent.filter(({ nodeId }) => nodeId !== "n1").length).toBeLessThanOrEqual(3);
+  const reads = await world.run(Promise.all(Array.from({ length: 20 }, read)));
+  const sent = world.sent.filter(({ nodeId }) => nodeId !== "n1");
+  const tries = new Set(sent.map(({ nodeId, operationId }) => `${nodeId}/${operationId.sequence}`));
+  expect(tries.size).toBeLessThanOrEqual(3);
+  // Each try has one repeat, which a replica that is only slow would answer.
+  expect(sent).toHaveLength(2 * tries.size);
+  const waitsMs = reads.flatMap(({ failures }) => failures.map(({ elapsedMs }) => elapsedMs));
+  expect(Math.max(...waitsMs)).toBe(1_000);
 });

@@ -14,6 +14,9 @@ const OVERDUE_MS = 50;
 /** No handler is slow enough to explain a failure that comes sooner than this. */
 const PROMPT_FAILURE_MS = 250;
 
+/** The `cause` with which a replica answers the repeat of a read that it is still running. */
+export const STILL_RUNNING = "running";
+
 export class Attempt implements AttemptControl {
   readonly to: Destination;
   readonly sentMs: number;

@@ -5,6 +5,9 @@
  * attempt stays open until the deadline, and the result of a slow handler always finds it waiting.
  * Repeats are sent beside it, in case its connection is dead; the node joins them to the running
  * operation. A frozen node is left when the map names another owner.
+ *
+ * The map says nothing about a frozen replica. So a replica answers each repeat at once, and is
+ * left when it stops doing so.
  */
 
 import { failed, type Result } from "../../../base/result.ts";
@@ -13,10 +16,10 @@ import { onAbort } from "../../wait.ts";
 import type { Knowledge } from "../knowledge.ts";
 import type { Target } from "../map/targets.ts";
 import type { Destination, Send } from "../types.ts";
-import { Attempt, isOfNode, noAnswer } from "./attempt.ts";
+import { Attempt, isOfNode, noAnswer, STILL_RUNNING } from "./attempt.ts";
 
 /** After this long without a response, a node counts as silent and the first repeat is sent. */
-export const SILENT_MS = 1_000;
+const SILENT_MS = 1_000;
 const REPEAT_EVERY_MS = 3_000;
 /** Repeats overlap, because the first attempt may be the one that is lost. */
 const REPEAT_TIMEOUT_MS = REPEAT_EVERY_MS + SILENT_MS;
@@ -59,7 +62,9 @@ export class Exchange<Value> {
   readonly #first: Attempt;
   readonly #forgetAbort: () => void;
   #latest: Attempt;
-  #repeatAtMs: number;
+  #repeatAtMs: number = Infinity;
+  /** When a replica is left, unless it confirms that the read is running. Owners have no limit. */
+  #confirmByMs: number = Infinity;
   /** Set once the route is known to be wrong. `signal` is the node's own word on that. */
   #leaving: { readonly sinceMs: number; readonly signal?: Signal } | undefined;
   #resolve: ((result: Result<Value, Signal>) => void) | undefined;
@@ -74,7 +79,10 @@ export class Exchange<Value> {
       this.#reject = reject;
     });
     this.#first = this.#latest = this.#send(plan.attemptMs ?? Infinity);
-    this.#repeatAtMs = plan.attemptMs === undefined ? this.#first.sentMs + SILENT_MS : Infinity;
+    if (plan.attemptMs === undefined) {
+      if (plan.to.maxStalenessMs > 0) this.#awaitConfirmation(SILENT_MS);
+      else this.#repeatAtMs = this.#first.sentMs + SILENT_MS;
+    }
     this.#forgetAbort = onAbort(plan.signal, () => this.#onCancelled());
     this.#lookLater();
     if (plan.signal.aborted) this.#onCancelled();
@@ -100,12 +108,16 @@ export class Exchange<Value> {
     else this.#noteSilence(attempt);
     if (answer.ok) return this.#end(answer);
     const signal = answer.error;
+    if (this.#isAtReplica && attempt !== this.#first) {
+      const isRunning = signal.refusal.metadata["cause"] === STILL_RUNNING;
+      return isRunning ? this.#awaitConfirmation(2 * SILENT_MS) : undefined;
+    }
     if (attempt.showsUnreachable(signal)) plan.onUnreachable(signal, attempt);
     if (this.#resolve !== undefined) plan.onFailure(signal, attempt);
     // Only the first attempt speaks for the handler. A repeat may be rejected while that runs.
     const isDecided =
       attempt === this.#first && signal.isAnswered && signal.refusal.reason !== "UNCERTAIN";
-    if (isDecided || this.#open.size === 0) return this.#end(answer);
+    if (isDecided || this.#isAtReplica || this.#open.size === 0) return this.#end(answer);
     if (signal.isAnswered && plan.isDismissal(signal)) {
       this.#leaving ??= { sinceMs: this.#nowMs, signal };
     } else if (attempt === this.#latest) {
@@ -131,6 +143,7 @@ export class Exchange<Value> {
       this.#onEnded(attempt, failed(noAnswer(attempt.to.address)));
     }
     if (this.#open.size === 0) return;
+    if (this.#isAtReplica) return this.#lookAtReplica(nowMs);
     // Most exchanges end before their first look, and never pay for a listener.
     this.#forgetMap ??= plan.known.listen(() => this.#checkRoute());
     this.#checkRoute();
@@ -144,6 +157,21 @@ export class Exchange<Value> {
     plan.onSilence();
   }
 
+  #awaitConfirmation(withinMs: number): void {
+    this.#repeatAtMs = this.#nowMs + withinMs / 2;
+    this.#confirmByMs = this.#nowMs + withinMs;
+  }
+
+  #lookAtReplica(nowMs: number): void {
+    const isArriving = nowMs - this.#progressMs < SILENT_MS;
+    if (!isArriving && nowMs >= this.#confirmByMs) {
+      this.#noteSilence(this.#latest);
+      return this.#end(this.#unanswered);
+    }
+    this.#lookLater();
+    if (this.#resolve !== undefined && !isArriving && nowMs >= this.#repeatAtMs) this.#sendRepeat();
+  }
+
   #checkRoute(): void {
     if (this.#plan.isSuperseded()) this.#leaving ??= { sinceMs: this.#nowMs };
   }
@@ -151,6 +179,10 @@ export class Exchange<Value> {
   #repeat(): void {
     if (this.#open.has(this.#latest)) this.#noteSilence(this.#latest);
     if (this.#resolve === undefined) return this.#close();
+    this.#sendRepeat();
+  }
+
+  #sendRepeat(): void {
     this.#repeatAtMs = this.#nowMs + REPEAT_EVERY_MS;
     if (this.#plan.endMs - this.#nowMs < LOOK_MS) return;
     try {
@@ -197,6 +229,10 @@ export class Exchange<Value> {
     this.#forgetMap?.();
     for (const attempt of this.#open) attempt.abandon();
     this.#open.clear();
+  }
+
+  get #isAtReplica(): boolean {
+    return this.#confirmByMs < Infinity;
   }
 
   get #leaveAtMs(): number {
