@@ -1,7 +1,7 @@
 // Whole storage nodes that come back under their id with an empty data directory (law 13).
 import { expect, test } from "vitest";
 import { MemoryStore } from "../../../src/testing/index.ts";
-import { STOPPED } from "../../backup/operator.ts";
+import { give, localOnA, makeAutomatic, STOPPED } from "../../backup/operator.ts";
 import { backupOf, restore } from "../../backup/support.ts";
 import { Placed } from "./placed.ts";
 
@@ -82,4 +82,25 @@ test("below cluster version 4 an id stays bound, and a node needs an address", a
     placed.client.ownership.register({ ...node, addresses: [] }),
   );
   expect(message).toContain("a node without an address needs cluster version 4");
+});
+
+test("a directory that is newer than the backup is told how to report its data", async () => {
+  const before = await localOnA();
+  const backup = await backupOf(before.cluster);
+  await before.kill("b");
+  await before.join("b", EMPTY);
+  await before.pass(1_000);
+  await give(before, 0, "b");
+  for (const id of ["a", "b"]) await before.kill(id);
+  await restore(before.cluster, backup);
+  const placed = new Placed({}, before);
+  const { cluster, ownership } = placed.client;
+  await makeAutomatic(placed);
+  await placed.join("a");
+  await expect.soft(placed.join("b", EMPTY)).rejects.toThrow(/newer than the backup/);
+  await placed.run(ownership.removeNode({ nodeId: "b", acceptDataLoss: true }));
+  await placed.join("b", EMPTY);
+  await placed.pass(2_000);
+  await placed.run(cluster.resumeGrants({ ...STOPPED, acceptDataLoss: false }));
+  await placed.until({ b: 1 });
 });

@@ -33,7 +33,12 @@ export async function needsReport(
   if (groups.rootState.generation === 0 || canReportEpochs !== true || !shard) return ok(false);
   const permission = await shard.access.read({ kind: "linearizable" }, context.timeoutMs);
   if (permission.kind !== "ready") return failed(refuseUnavailable(shard.access, permission));
-  const isNew = hasReportedEpochs !== true && !shard.state.incarnations.has(owner.nodeId);
+  // A removal leaves a record that was never renewed. Whoever takes the id next has not reported.
+  const known = shard.state.incarnations.get(owner.nodeId);
+  const isUnknown =
+    known === undefined ||
+    (known.lastRenewal === undefined && known.incarnation <= groups.rootState.nodeRemovedRevision);
+  const isNew = hasReportedEpochs !== true && isUnknown;
   return ok(isNew || gateOf(shard.state).awaited.has(owner.nodeId));
 }
 

@@ -96,7 +96,12 @@ function refuseTaken(groups: Serving, nodeId: string, cause: keyof typeof CAUSES
     ? "the id becomes free by itself if that process has stopped, so try again, or use another id"
     : `use that one or another id, or free the id with \`cadastre node remove ${nodeId}\``;
   const bound = `storage node id ${nodeId} is bound to another data directory`;
-  const message = `${bound}, ${CAUSES[cause]}; ${remedy}`;
+  // A removal ends the wait, so a stale copy could be granted before this directory has reported.
+  const caution =
+    cause === "report"
+      ? "; if this one is newer than the backup, first read docs/backup.md#local-data"
+      : "";
+  const message = `${bound}, ${CAUSES[cause]}; ${remedy}${caution}`;
   return refusal("NODE_ID_TAKEN", message, {
     metadata: { subject: nodeId, revision: String(groups.rootState.revision), cause },
     field: "node_id",
