@@ -52,7 +52,9 @@ async function showStatus(world: VerbWorld, context: CliContext): Promise<void> 
         : "the cluster is unavailable",
     ]);
     const problems = allProblems(ofServers, listed, contents);
-    const health = { ...ofServers, problems, verdict: verdictOf(problems) };
+    const verdict = verdictOf(problems);
+    const canLose = verdict === "noQuorum" ? 0 : ofServers.canLose;
+    const health = { ...ofServers, problems, verdict, canLose };
     const cluster: ClusterStatus | undefined = answers.find((one) => one.status)?.status;
     context.print({
       json: () => statusJson(health, cluster, contents),

@@ -2,6 +2,7 @@
 // servers itself. For a cluster that cannot list them, they follow from its keyspaces.
 import { ROOT_GROUP } from "../../base/brands.ts";
 import { COPIES_VERSION } from "../../base/cluster-version.ts";
+import { failed, ok, type Result } from "../../base/result.ts";
 import type { ClusterHealth, ServerAnswer } from "../../verdict/cluster-health.ts";
 import { causeOf, type Finding, inOrder, problemsOf } from "../../verdict/problems.ts";
 import { restoreFindings } from "../../verdict/restore.ts";
@@ -10,25 +11,27 @@ import { durationToText } from "../render/duration.ts";
 import type { Connection } from "../verb-world.ts";
 import { type ContentsView, lacksCopies } from "./status-view.ts";
 
-/** Asks the root's leader if it has answered. Returns undefined if no server has such a list. */
+type Listed = Result<readonly Problem[], readonly Finding[]>;
+
+/** Asks the root's leader if it has answered. It is a finding if the server then gives no list. */
 export async function askProblems(
   connection: Connection,
   answers: readonly ServerAnswer[],
   health: ClusterHealth,
   timeoutMs: number,
-): Promise<readonly Problem[] | undefined> {
+): Promise<Listed> {
   const leader = health.groups.find(({ group }) => group === ROOT_GROUP)?.leaderServerId;
-  if (health.clusterVersion < COPIES_VERSION || leader === undefined) return undefined;
+  if (health.clusterVersion < COPIES_VERSION || leader === undefined) return failed([]);
   const active = answers.filter(({ status }) => status && status.abstention === undefined);
   const asked = active.find(({ status }) => status?.header.serverId === leader) ?? active[0];
-  if (asked === undefined) return undefined;
+  if (asked === undefined) return failed([]);
   const channel = connection.channels(asked.address);
   try {
     const answer = await channel.services.directory.getVerdict({}, { timeoutMs });
-    if (answer.ok) return answer.value.problems;
+    if (answer.ok) return ok(answer.value.problems);
     const subject = String(asked.status?.header.serverId);
     const cause = `it did not list the cluster's problems (${answer.error.message})`;
-    return problemsOf([{ kind: "serverDown", subject, cause }]);
+    return failed([{ kind: "serverDown", subject, cause }]);
   } finally {
     channel.close();
   }
@@ -36,11 +39,15 @@ export async function askProblems(
 
 export function allProblems(
   health: ClusterHealth,
-  listed: readonly Problem[] | undefined,
+  listed: Listed,
   contents: ContentsView,
 ): Problem[] {
-  const more = (listed ?? problemsOf(findingsIn(contents))).filter(
+  const told = listed.ok ? listed.value : problemsOf([...listed.error, ...findingsIn(contents)]);
+  // The server may be cut off from a group that works, so the group's own replicas decide.
+  const seen = new Set(health.groups.map(({ group }) => String(group)));
+  const more = told.filter(
     ({ kind, subject }) =>
+      !((kind === "noQuorum" || kind === "noLeader") && seen.has(subject)) &&
       !health.problems.some((own) => own.kind === kind && own.subject === subject),
   );
   return inOrder([...health.problems, ...more]);

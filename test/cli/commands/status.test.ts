@@ -2,6 +2,7 @@
 import { expect, test } from "vitest";
 import type { ServerId } from "../../../src/base/brands.ts";
 import { ok } from "../../../src/base/result.ts";
+import { problemsOf } from "../../../src/verdict/problems.ts";
 import { FakeDirectory } from "./fake-directory.ts";
 import { runVerb } from "./run-verb.ts";
 
@@ -111,8 +112,25 @@ test("JSON has every part, and null for what is not known", async () => {
   expect(dead.json()).toMatchObject({ verdict: "noQuorum", keyspaces: null, clusterId: null });
 });
 
-test("the problems of a cluster that cannot list them follow from its keyspaces", async () => {
+function atVersion(clusterVersion: number): FakeDirectory {
   const fake = demo();
+  fake.services.cluster.getStatus = () => Promise.resolve(ok({ ...fake.status(), clusterVersion }));
+  return fake;
+}
+
+test.each([
+  ["1", 0],
+  ["2", 7],
+])("a server's word on shard %s counts only if no replica answers", async (subject, exit) => {
+  const fake = atVersion(4);
+  const problems = problemsOf([{ kind: "noQuorum", subject, cause: "none answers" }]);
+  const answer = { header: fake.header(), verdict: "noQuorum", problems, nodes: [], groups: [] };
+  fake.services.directory.getVerdict = () => Promise.resolve(ok(answer));
+  expect(await runVerb(fake, ["status"])).toMatchObject({ exit });
+});
+
+test.each([3, 4])("without a list at version %i, keyspaces show the problems", async (version) => {
+  const fake = atVersion(version);
   const { listKeyspaces } = fake.services.keyspaces;
   fake.services.keyspaces.listKeyspaces = async (request, context) => {
     const page = await listKeyspaces(request, context);
