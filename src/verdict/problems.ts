@@ -143,8 +143,8 @@ export function problemsOf(findings: readonly Finding[]): Problem[] {
   return inOrder(problems);
 }
 
-export function inOrder(problems: readonly Problem[]): Problem[] {
-  const rank = ({ kind }: Problem): number => PROBLEM_KINDS.indexOf(kind as ProblemKind);
+export function inOrder<T extends Pick<Problem, "kind" | "subject">>(problems: readonly T[]): T[] {
+  const rank = ({ kind }: T): number => PROBLEM_KINDS.indexOf(kind as ProblemKind);
   return problems.toSorted((a, b) => rank(a) - rank(b) || compareStrings(a.subject, b.subject));
 }
 

@@ -1,16 +1,20 @@
 // The list of problems on whole servers: every server gives the same, whatever it holds or leads.
 import { expect, test } from "vitest";
 import type { GroupId, ServerId } from "../../src/base/brands.ts";
+import { ANSWER_BYTES_MAX } from "../../src/wire/limits.ts";
 import { METHODS } from "../../src/wire/methods.ts";
-import { followerAndLeader, services, WAIT } from "../server/services/harness.ts";
+import { Placed } from "../server/placement/placed.ts";
+import { followerAndLeader, freshId, services, WAIT } from "../server/services/harness.ts";
 import { Sharded } from "../server/shards/sharded.ts";
 import { VirtualClients } from "../sim/virtual-clients.ts";
 import { SHARD, VirtualCluster } from "../sim/virtual-cluster.ts";
 import { keyspace, splittable } from "../spans/world.ts";
 import { there } from "../there.ts";
 
-function verdictAt(cluster: VirtualCluster, id: ServerId) {
-  return cluster.answer(services(cluster, id).directory.getVerdict({}, WAIT));
+function verdictAt(cluster: VirtualCluster, id: number, keyspaces?: string[]) {
+  const caller = { identity: { role: "reader", name: "r", keyspaces }, remote: "" } as const;
+  const { directory } = services(cluster, id as ServerId);
+  return cluster.answer(directory.getVerdict({}, { ...WAIT, caller }));
 }
 
 async function expectEverywhere(cluster: VirtualCluster, kind: string, expected: object[]) {
@@ -33,7 +37,6 @@ test("a report through a router shows on every server, moves nothing, and expire
   const { follower, leader } = await followerAndLeader(cluster);
   const tell = (id: ServerId, more = {}) =>
     cluster.answer(services(cluster, id).directory.reportUnreachable({ ...report, ...more }, WAIT));
-  expect(await tell(follower)).toMatchObject({ isLeader: false });
   await tell(leader, { address: "outdated:1" });
   await tell(leader, { nodeId: "stranger" });
   await expectEverywhere(cluster, "nodeUnreachable", []);
@@ -46,7 +49,9 @@ test("a report through a router shows on every server, moves nothing, and expire
   await expectEverywhere(cluster, "nodeUnreachable", []);
   expect(await run(at("a"))).toEqual(granted);
 
-  await tell(leader);
+  // A client may reach no other server than this one.
+  await tell(follower);
+  await expectEverywhere(cluster, "nodeUnreachable", [{ subject: "n1" }]);
   await run(client.ownership.setAddresses({ owner: n1, sequence: 1, addresses: ["right:1"] }));
   await expectEverywhere(cluster, "nodeUnreachable", []);
 });
@@ -76,10 +81,6 @@ test("shards on other servers are added up, and one that is lost is itself a pro
       remedy: "start a storage node that serves kv",
     },
   ]);
-  const whole = await verdictAt(cluster, there(cluster.ids[0]));
-  const limitTo = there(METHODS.directory.getVerdict.limitTo);
-  expect(limitTo(whole, ["kv"])).toEqual(whole);
-  expect(limitTo(whole, ["other"])).toMatchObject({ verdict: "healthy", problems: [] });
   expect(
     (await cluster.answer(cluster.at(4).directory.listEvents({ group: SHARD }, WAIT))).events,
   ).toMatchObject([{ cause: "keyspaceCreated" }]);
@@ -93,6 +94,7 @@ test("shards on other servers are added up, and one that is lost is itself a pro
     ["5", "6", "7"].map((subject) => ({ subject })),
   );
   await expectEverywhere(cluster, "rangesUnowned", [{ count: 2 }]);
+  await expectEverywhere(cluster, "noQuorum", [{ subject: String(child) }]);
 });
 
 test("a server without a quorum answers, and calls no node up", async () => {
@@ -131,4 +133,51 @@ test("recent events gather the changes of a moment, and name the owners of that 
     WAIT,
   );
   expect(await run(absent)).toMatchObject({ error: { reason: "WRONG_GROUP" } });
+});
+
+test("a limited credential sees only its keyspaces and the nodes that serve them", async () => {
+  const placed = await Placed.with([]);
+  await placed.join("a", { keyspaces: ["kv"] });
+  await placed.kill("a");
+  await placed.pass(15_000);
+  expect(await verdictAt(placed.cluster, 1, ["kv"])).toMatchObject({
+    problems: [{ kind: "rangesUnowned" }, { kind: "nodeDown" }],
+    nodes: [{ nodeId: "a" }],
+  });
+  const other = await verdictAt(placed.cluster, 1, ["other"]);
+  expect(other).toMatchObject({ verdict: "healthy", problems: [], nodes: [] });
+});
+
+test("with long leases a node is silent after two missed renewals, and no sooner", async () => {
+  const placed = await Placed.with(["a", "b"], { leaseMs: 60_000 });
+  await placed.kill("a");
+  await placed.pass(30_000);
+  await expectEverywhere(placed.cluster, "nodeSilent", []);
+  await placed.pass(20_000);
+  await expectEverywhere(placed.cluster, "nodeSilent", [{ subject: "a", count: 6 }]);
+});
+
+test("with more silent nodes than the list holds, none is up and the answer fits", async () => {
+  const cluster = new Sharded();
+  await cluster.create("kv");
+  const { ownership } = cluster.at(1);
+  const keyspaces = Array.from({ length: 64 }, (_, at) => String(at).padEnd(32, "k"));
+  const node = { addresses: ["n:1"], zone: "", labels: {}, capacity: 0, keyspaces };
+  const data = { dataUuid: "a".repeat(32), start: undefined, severalShards: true };
+  const join = async (nodeId: string) => {
+    const requestId = freshId({ seenRevision: cluster.root.revision });
+    const answer = await ownership.register({ ...node, ...data, nodeId, requestId }, WAIT);
+    if (!answer.ok) throw new Error(answer.error.message);
+    const owner = { nodeId, incarnation: answer.value.incarnation };
+    await ownership.openSession({ owner, group: SHARD }, WAIT);
+  };
+  for (let from = 0; from < 1_100; from += 100)
+    await cluster.result(
+      Promise.all(Array.from({ length: 100 }, (_, at) => join(`n${from + at}`))),
+    );
+  await cluster.clock.advance(7_500);
+  const answer = await verdictAt(cluster, 1);
+  expect(answer.problems).toHaveLength(1_000);
+  expect.soft(new Set(answer.nodes.map(({ state }) => state))).toEqual(new Set(["silent"]));
+  expect(METHODS.directory.getVerdict.encodeAnswer(answer).length).toBeLessThan(ANSWER_BYTES_MAX);
 });

@@ -23,7 +23,6 @@ export function problemSamples({ group, header, name }: Words) {
             nodeId: name,
             state: name,
             copies: count,
-            keyspaces: names,
             requestsPerSecond,
           }),
         ),

@@ -3,7 +3,6 @@
  */
 
 import type { GroupId } from "../../base/brands.ts";
-import { verdictOf } from "../../base/verdict.ts";
 import { ADDRESS_CHARS_MAX, WHY_CHARS_MAX } from "../limits.ts";
 import { present } from "../protobuf/codec.ts";
 import { list, message } from "../protobuf/messages.ts";
@@ -58,7 +57,6 @@ export interface NodeHealth {
   readonly nodeId: string;
   readonly state: string;
   readonly copies: number;
-  readonly keyspaces: readonly string[];
   readonly requestsPerSecond: number | undefined;
 }
 
@@ -76,16 +74,8 @@ export const getVerdict: Rpc<"directory", object, GetVerdictAnswer> = unary(
   "GetVerdict",
   {
     role: "reader",
+    // The handler limits the answer, because that takes the keyspaces that each node serves.
     scope: () => ({ keyspaces: [] }),
-    limitTo: (answer, names) => {
-      const problems = within(answer.problems, names);
-      return {
-        ...answer,
-        verdict: verdictOf(problems),
-        problems,
-        nodes: within(answer.nodes, names),
-      };
-    },
     retry: "read",
     group: "root",
     request: message({}),
@@ -108,7 +98,6 @@ export const getVerdict: Rpc<"directory", object, GetVerdictAnswer> = unary(
         message({
           nodeId: name,
           state: name,
-          keyspaces: list(name),
           requestsPerSecond: present(uint64()),
           copies: uint64(),
         }),
@@ -117,13 +106,3 @@ export const getVerdict: Rpc<"directory", object, GetVerdictAnswer> = unary(
     }),
   },
 );
-
-function within<T extends Pick<Problem, "keyspaces">>(
-  all: readonly T[],
-  names: readonly string[],
-): T[] {
-  return all.flatMap((one) => {
-    const keyspaces = one.keyspaces.filter((keyspace) => names.includes(keyspace));
-    return keyspaces.length === 0 && one.keyspaces.length > 0 ? [] : [{ ...one, keyspaces }];
-  });
-}

@@ -17,6 +17,8 @@ import { standingReports } from "./unreachable.ts";
 /** A node that has a session in one shard, and has not left. */
 export interface Presence {
   readonly nodeId: string;
+  /** Its first kind in {@link NODE_STATES}. The shard's list of findings may be cut short. */
+  readonly trouble: string | undefined;
   readonly copies: number;
   readonly requestsPerSecond: number | undefined;
 }
@@ -49,7 +51,8 @@ export function nodeFindings(
     const session = source.shard.sessions.get(subject);
     if (session === undefined || health === "down") continue;
     const count = session.held.toValues().reduce((sum, { size }) => sum + size, 0);
-    const isSilent = health === "silent" && isOverdue(source, session);
+    const isSilent =
+      (health === "silent" && isOverdue(source, session)) || hasMissedRenewals(source, session);
     // The session of a node that has left stays open until it expires.
     if (count === 0 && (isLeaving === true || (isSilent && isDraining))) continue;
     presentIds.push(subject);
@@ -95,12 +98,28 @@ function isOverdue(
   return logTimeMs - renewedAtMs > 2 * Math.min(BASE_DURATION_MS / 3, ...intervals);
 }
 
+/** The planner looks back only ten seconds, so it trusts a dead node whose leases are long. */
+function hasMissedRenewals(
+  { logTimeMs, shard }: ViewSource,
+  { held, standings }: Session,
+): boolean {
+  if (standings.has(BASE_KEYSPACE_ID)) return false;
+  return [...held.entries()].some(([keyspaceId, { size }]) => {
+    const intervalMs = shard.keyspaces.get(keyspaceId)?.terms.renewIntervalMs;
+    const last = standings.get(keyspaceId)?.extensions.at(-1);
+    if (size === 0 || intervalMs === undefined || last === undefined) return false;
+    // A renewal sets the deadline one lease ahead and the cap two, by the terms of that time.
+    const renewedAtMs = 2 * last.deadlineMs - last.capMs;
+    return logTimeMs - renewedAtMs > 2 * intervalMs;
+  });
+}
+
 /** Unless every shard has answered, a node without a known session may still have one. */
 export function nodeHealths(
   root: RootState,
-  seen: { findings: readonly Finding[]; present: readonly Presence[]; isWhole: boolean },
+  seen: { present: readonly Presence[]; isWhole: boolean },
 ): NodeHealth[] {
-  const found = new Set(seen.findings.map(({ kind, subject }) => `${kind} ${subject}`));
+  const found = new Set(seen.present.map(({ nodeId, trouble }) => `${trouble} ${nodeId}`));
   // A node reports its whole rate to every shard, so the rates are not added up.
   const rates = new Map<string, number | undefined>();
   const copyCounts = new Map<string, number>();
@@ -109,12 +128,12 @@ export function nodeHealths(
     rates.set(nodeId, rates.get(nodeId) ?? requestsPerSecond);
   }
   return [...root.nodes.keys()].map((nodeId) => {
-    const { isDrained, isLeaving, keyspaces } = nodeProfile(root, nodeId);
+    const { isDrained, isLeaving } = nodeProfile(root, nodeId);
     const gone = isDrained || isLeaving ? "left" : "down";
     const absent = seen.isWhole ? gone : "unknown";
     const [, troubled] = [...NODE_STATES].find(([kind]) => found.has(`${kind} ${nodeId}`)) ?? [];
     const state = troubled ?? (rates.has(nodeId) ? "up" : absent);
     const requestsPerSecond = state === "silent" ? undefined : rates.get(nodeId);
-    return { nodeId, state, keyspaces, requestsPerSecond, copies: copyCounts.get(nodeId) ?? 0 };
+    return { nodeId, state, requestsPerSecond, copies: copyCounts.get(nodeId) ?? 0 };
   });
 }

@@ -6,7 +6,7 @@
 import { secondsText } from "../../../balancer/copies/explain.ts";
 import { clusterView } from "../../../balancer/view.ts";
 import { type Codec, list, optional, struct, text, uint } from "../../../base/codec.ts";
-import type { Finding } from "../../../verdict/problems.ts";
+import { type Finding, inOrder } from "../../../verdict/problems.ts";
 import { restoreFindings } from "../../../verdict/restore.ts";
 import { ITEMS_MAX } from "../../../wire/limits.ts";
 import { generationUsedText } from "../../backup/phrases.ts";
@@ -14,7 +14,7 @@ import { RESTORE_WAITS } from "../../backup/waits.ts";
 import { shardQuery, type ShardQuery } from "../../shards/shard-queries.ts";
 import type { ClusterGroups } from "../common/cluster-groups.ts";
 import { loadsOf } from "../load/shard-loads.ts";
-import { nodeFindings, type Presence } from "./node-findings.ts";
+import { NODE_STATES, nodeFindings, type Presence } from "./node-findings.ts";
 import { rangeFindings } from "./range-findings.ts";
 
 export interface ShardFindings {
@@ -36,7 +36,12 @@ const codec = struct<ShardFindings>({
     }),
   ),
   present: list(
-    struct<Presence>({ nodeId: text, copies: uint, requestsPerSecond: optional(uint) }),
+    struct<Presence>({
+      nodeId: text,
+      trouble: optional(text),
+      copies: uint,
+      requestsPerSecond: optional(uint),
+    }),
   ),
   keyspaces: list(struct({ name: text, rangeCount: uint })),
 });
@@ -50,18 +55,25 @@ export function findingsQuery(groups: ClusterGroups): ShardQuery<object, ShardFi
       ? generationUsedText(`storage node ${foreign.nodeId}`, foreign.epoch)
       : "";
     const loads = loadsOf(groups, shard);
+    const found = new Set(nodes.findings.map(({ kind, subject }) => `${kind} ${subject}`));
     return {
-      findings: [
+      findings: inOrder([
         ...restoreFindings({ awaitedNodeIds: awaited, conflict, waitMs }, secondsText),
         ...rangeFindings(source, cluster),
         ...nodes.findings,
-      ].slice(0, ITEMS_MAX),
+      ]).slice(0, ITEMS_MAX),
       present: nodes.presentIds.map((nodeId) => {
         const load = loads.ofNode(nodeId);
         let copies = 0;
         for (const byNode of source.shard.moves.copies.values())
           copies += byNode.get(nodeId)?.size ?? 0;
-        return { nodeId, copies, requestsPerSecond: load && Math.round(load.requestsPerSecond) };
+        const trouble = [...NODE_STATES.keys()].find((kind) => found.has(`${kind} ${nodeId}`));
+        return {
+          nodeId,
+          trouble,
+          copies,
+          requestsPerSecond: load && Math.round(load.requestsPerSecond),
+        };
       }),
       keyspaces: source.shard.keyspaces
         .toValues()

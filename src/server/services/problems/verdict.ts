@@ -44,18 +44,20 @@ export async function getVerdict(
   const root = groups.rootState;
   const findings = withTotals(root, parts);
   const present = parts.flatMap((part) => part.present);
-  const nodes = nodeHealths(root, { findings, present, isWhole: parts.length === answers.length });
-  for (const answer of answers) if (!answer.ok && answer.error) findings.push(answer.error);
+  const nodes = nodeHealths(root, { present, isWhole: parts.length === answers.length });
+  for (const answer of answers) if (!answer.ok) findings.push(...answer.error);
   for (const { nodeId: subject, state } of nodes) {
     const cause = "it has no session, and did not announce that it was leaving";
     if (state === "down") findings.push({ kind: "nodeDown", subject, cause });
   }
-  const problems = inOrder([...health.problems, ...problemsOf(findings)]);
+  const problems = inOrder([...health.problems, ...problemsOf(findings)]).filter((problem) =>
+    maySee(context, concerned(root, problem)),
+  );
   return ok({
     header: headerOf(groups, ROOT_GROUP),
     verdict: verdictOf(problems),
-    problems: problems.slice(0, ITEMS_MAX).map((problem) => scoped(root, problem)),
-    nodes,
+    problems: problems.slice(0, ITEMS_MAX),
+    nodes: nodes.filter(({ nodeId }) => maySee(context, nodeProfile(root, nodeId).keyspaces)),
     groups: health.groups.map(({ aliveReplicas, group, quorum }) => ({
       group,
       aliveReplicas,
@@ -93,36 +95,33 @@ async function askShard(
   health: ClusterHealth,
   group: GroupId,
   step: CallContext,
-): Promise<Result<ShardFindings, Finding | undefined>> {
+): Promise<Result<ShardFindings, readonly Finding[]>> {
   const subject = String(group);
   const needed = health.groups.filter((one) => one.group === group || one.group === ROOT_GROUP);
   if (needed.some((one) => one.leaderServerId === undefined || one.aliveReplicas < one.quorum)) {
-    return failed(undefined);
+    return failed([]);
   }
   const mayAsk = groups.rootState.version >= COPIES_VERSION;
   if (!mayAsk && isElsewhere(groups, group)) {
     const cause = `its servers cannot be asked before cluster version ${COPIES_VERSION}`;
-    return failed({ kind: "shardUnchecked", subject, cause });
+    return failed([{ kind: "shardUnchecked", subject, cause }]);
   }
   const server = mayAsk ? needed.find((one) => one.group === group)?.leaderServerId : groups.self;
   if (server === undefined) {
     const holders = groups.holders.candidates(group).join(", ");
-    return failed({
-      kind: "shardSilent",
-      subject,
-      cause: `none of its servers (${holders}) answers`,
-    });
+    const cause = `none of its servers (${holders}) answers`;
+    return failed([
+      { kind: "noQuorum", subject, cause },
+      { kind: "shardSilent", subject, cause },
+    ]);
   }
   const query = findingsQuery(groups);
   const part = await (server === groups.self
     ? queryShard(groups, { group, query, question: {} }, countdown(groups, step))
     : callHolder(groups, { group, server, method: query, request: {} }, step));
   if (part.ok) return part;
-  return failed({
-    kind: "shardSilent",
-    subject,
-    cause: `server ${server} did not answer for it in time`,
-  });
+  const cause = `server ${server} did not answer for it in time`;
+  return failed([{ kind: "shardSilent", subject, cause }]);
 }
 
 /** A keyspace's total includes its ranges in the shards that have found nothing wrong. */
@@ -142,7 +141,13 @@ function withTotals(root: RootState, parts: readonly ShardFindings[]): Finding[]
 }
 
 /** A problem of a whole node concerns the keyspaces that the node serves. */
-function scoped(root: RootState, problem: api.Problem): api.Problem {
-  if (!NODE_STATES.has(problem.kind) || problem.keyspaces.length > 0) return problem;
-  return { ...problem, keyspaces: nodeProfile(root, problem.subject).keyspaces };
+function concerned(root: RootState, { keyspaces, kind, subject }: api.Problem): readonly string[] {
+  if (!NODE_STATES.has(kind) || keyspaces.length > 0) return keyspaces;
+  return nodeProfile(root, subject).keyspaces;
+}
+
+/** A credential may be limited to some keyspaces. An empty list stands for all keyspaces. */
+function maySee({ caller }: CallContext, keyspaces: readonly string[]): boolean {
+  const names = caller?.identity.keyspaces;
+  return !names || keyspaces.length === 0 || keyspaces.some((one) => names.includes(one));
 }
