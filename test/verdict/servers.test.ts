@@ -3,6 +3,7 @@ import { expect, test } from "vitest";
 import type { GroupId, ServerId } from "../../src/base/brands.ts";
 import { ANSWER_BYTES_MAX } from "../../src/wire/limits.ts";
 import { METHODS } from "../../src/wire/methods.ts";
+import { backupOf, restore } from "../backup/support.ts";
 import { Placed } from "../server/placement/placed.ts";
 import { followerAndLeader, freshId, services, WAIT } from "../server/services/harness.ts";
 import { Sharded } from "../server/shards/sharded.ts";
@@ -121,8 +122,9 @@ test("recent events gather the changes of a moment, and name the owners of that 
   const { client, cluster, grant, run } = await splittable();
   for (const key of ["a", "b"]) await run(grant(key, "n1"));
   await run(grant("a", "n2"));
-  const { events } = await run(client.directory.listEvents({ group: SHARD }));
-  expect(events).toMatchObject([
+  const answer = await run(client.directory.listEvents({ group: SHARD }));
+  expect(METHODS.directory.listEvents.limitTo?.(answer, ["other"]).events).toEqual([]);
+  expect(answer.events).toMatchObject([
     { cause: "grantedNow", count: 1, nodeIds: ["n2"] },
     { cause: "granted", count: 2, nodeIds: ["n1"], isPartial: false },
     { cause: "rangesDefined" },
@@ -180,4 +182,22 @@ test("with more silent nodes than the list holds, none is up and the answer fits
   expect(answer.problems).toHaveLength(1_000);
   expect.soft(new Set(answer.nodes.map(({ state }) => state))).toEqual(new Set(["silent"]));
   expect(METHODS.directory.getVerdict.encodeAnswer(answer).length).toBeLessThan(ANSWER_BYTES_MAX);
+});
+
+test("a restarted node does not inherit a report", async () => {
+  const placed = await Placed.with(["a"]);
+  const report = { group: SHARD, nodeId: "a", address: "a:1", why: "refused" };
+  await placed.run(placed.client.directory.reportUnreachable(report));
+  await expectEverywhere(placed.cluster, "nodeUnreachable", [{ subject: "a" }]);
+  await placed.kill("a");
+  await placed.join("a");
+  await placed.until({ a: 12 });
+  await expectEverywhere(placed.cluster, "nodeUnreachable", []);
+});
+
+test("a restored cluster lists what it waits for", async () => {
+  const { cluster } = await Placed.with([]);
+  await restore(cluster, await backupOf(cluster));
+  await cluster.clock.advance(5_000);
+  await expectEverywhere(cluster, "restoreWaits", [{ subject: "leases" }]);
 });

@@ -104,3 +104,47 @@ test("a directory that is newer than the backup is told how to report its data",
   await placed.run(cluster.resumeGrants({ ...STOPPED, acceptDataLoss: false }));
   await placed.until({ b: 1 });
 });
+
+test("a retired copy keeps its node's id", async () => {
+  const placed = new Placed();
+  await placed.join("a", { mover: new MemoryStore() });
+  await placed.create({ data: "local", partitions: 1 });
+  await placed.until({ a: 1 });
+  await placed.join("b", { mover: new MemoryStore() });
+  await placed.run(placed.client.ownership.drainNode({ nodeId: "a" }));
+  await placed.until({ b: 1 });
+  for (const id of ["a", "b"]) await placed.kill(id);
+  await placed.pass(30_000);
+  await expect(placed.join("a", EMPTY)).rejects.toMatchObject(takenFor("data"));
+});
+
+test("an import that names a stopped node keeps its id", async () => {
+  const placed = new Placed();
+  await placed.join("a");
+  await placed.kill("a");
+  await placed.pass(15_000);
+  await placed.create({ data: "local", partitions: undefined, kind: "range", placement: "manual" });
+  const { keyspaces } = placed.client;
+  const staged = { keyspace: "kv", importId: "i" };
+  const rows = [{ startKey: new Uint8Array(), intendedNodeId: "a" }];
+  await placed.run(keyspaces.stageImport({ ...staged, part: 0, rows }));
+  await placed.run(keyspaces.commitImport({ ...staged, rowCount: 1 }));
+  await expect(placed.join("a", EMPTY)).rejects.toMatchObject(takenFor("data"));
+});
+
+test("a restore keeps an id while old leases run, and for data of a lost keyspace", async () => {
+  const before = new Placed();
+  await before.join("a");
+  const backup = await backupOf(before.cluster);
+  await before.create({ data: "local" });
+  await before.until({ a: 12 });
+  await before.kill("a");
+  await restore(before.cluster, backup);
+  const placed = new Placed({}, before);
+  const early = placed.join("a", { dataDir: "empty" });
+  await expect(early).rejects.toMatchObject({ refusal: { metadata: { cause: "restore" } } });
+  await placed.join("a");
+  await placed.pass(2_000);
+  await placed.kill("a");
+  await expect(placed.join("a", { dataDir: "empty" })).rejects.toMatchObject(takenFor("data"));
+});
