@@ -165,3 +165,21 @@ test("handlers that hold the event loop after an await lower the limit, for a wh
   loop.nowMs += 4_000;
   expect(await burst()).toBe(300);
 });
+
+test("one stall among waiting handlers sheds nothing, and the next one says why", async () => {
+  const { loop, queue, send, turn } = busyLoop();
+  for (let count = 0; count < 130; count++) void queue.run(() => new Promise(() => {}));
+  const afterStall = async () => {
+    await send(0);
+    const ending = [send(1), send(2)];
+    loop.nowMs += 600;
+    await Promise.all(ending);
+    await turn();
+    return send(3);
+  };
+  expect(await afterStall()).toEqual(ok(3));
+  loop.nowMs += 6_000;
+  await turn();
+  expect(await afterStall()).toEqual(ok(3));
+  expect(JSON.stringify(await afterStall())).toMatch(/OVERLOADED.*event loop was busy for 6\d0 ms/);
+});

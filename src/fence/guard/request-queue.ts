@@ -21,6 +21,10 @@ const IN_FLIGHT_MAX = 1_024;
 const IN_FLIGHT_MIN = 16;
 /** In a longer turn, handlers use the processor after their start, where slices cannot help. */
 const TURN_MS_MAX = 250;
+/** A turn has stalled if no request has ended in it for this long. */
+const STALL_MS = TURN_MS_MAX / 2;
+/** Stalls that are further apart are taken for a flush, a garbage collection or a busy host. */
+const STALLS_APART_MS = 5_000;
 const LIMIT_DOUBLES_MS = 1_000;
 /** Half of the time after which a client repeats a request. */
 const WAIT_MS_MAX = 500;
@@ -54,7 +58,9 @@ export class RequestQueue {
   readonly #turn: TurnClock;
   readonly #maxInFlight: number;
   /** The limit that the last long turn has set. It rises again with time. */
-  #lowered = { limit: Infinity, atMs: 0 };
+  #lowered = { limit: Infinity, atMs: 0, turnMs: 0 };
+  #stall = { endMs: -Infinity, excusedMs: 0 };
+  #lastEndMs = -Infinity;
   #inFlight = 0;
   /** Oldest first. */
   readonly #waiting = new Set<{ readonly sinceMs: number }>();
@@ -97,6 +103,7 @@ export class RequestQueue {
     try {
       const mustWait = this.#turn.elapsedMs() > SLICE_MS || this.#waiting.size > 0;
       if (mustWait) await this.#nextSlice(isWanted);
+      if (isAbandoned?.() === true) return this.#refuse("the caller has left", { cause: "left" });
       if (!isWanted()) return this.#refuse("the request has waited too long here; back off");
       return await request();
     } finally {
@@ -109,10 +116,12 @@ export class RequestQueue {
   }
 
   #overload(nowMs: number): string | undefined {
-    const { atMs, limit } = this.#lowered;
+    const { atMs, limit, turnMs } = this.#lowered;
     const risen = limit * 2 ** (Math.max(0, nowMs - atMs) / LIMIT_DOUBLES_MS);
     if (this.#inFlight >= Math.min(this.#maxInFlight, risen)) {
-      return `this node has ${this.#inFlight} requests in flight; back off`;
+      const busy = `, and its event loop was busy for ${Math.round(turnMs)} ms`;
+      const cause = this.#inFlight < this.#maxInFlight ? busy : "";
+      return `this node has ${this.#inFlight} requests in flight${cause}; back off`;
     }
     const [oldest] = this.#waiting;
     if (oldest === undefined || nowMs - oldest.sinceMs < WAIT_MS_MAX) return undefined;
@@ -131,17 +140,29 @@ export class RequestQueue {
   /** Lowers the limit in proportion, if the turn in which a request ends has lasted too long. */
   #adapt(inFlight: number): void {
     if (inFlight < IN_FLIGHT_MIN) return;
-    const turnMs = this.#turn.elapsedMs();
+    const turnMs = this.#busyMs();
     if (turnMs <= TURN_MS_MAX) return;
     const limit = Math.max(IN_FLIGHT_MIN, (inFlight * TURN_MS_MAX) / turnMs);
-    this.#lowered = { limit, atMs: this.#clock.nowMs() };
+    this.#lowered = { limit, atMs: this.#clock.nowMs(), turnMs };
   }
 
-  #refuse(message: string): Result<never, Refusal> {
+  /** The length of this turn without a lone stall, which fewer requests would not have prevented. */
+  #busyMs(): number {
+    const [turnMs, nowMs] = [this.#turn.elapsedMs(), this.#clock.nowMs()];
+    const gapMs = Math.min(turnMs, nowMs - this.#lastEndMs);
+    this.#lastEndMs = nowMs;
+    if (gapMs > STALL_MS) {
+      const isLone = nowMs - gapMs - this.#stall.endMs > STALLS_APART_MS;
+      this.#stall = { endMs: nowMs, excusedMs: isLone ? gapMs : 0 };
+    }
+    return nowMs - this.#stall.endMs < turnMs ? turnMs - this.#stall.excusedMs : turnMs;
+  }
+
+  #refuse(message: string, metadata: Record<string, string> = {}): Result<never, Refusal> {
     const nowMs = this.#clock.nowMs();
     const atMs = Math.max(nowMs, this.#lastRetryAtMs + RETRY_SPACING_MS);
     this.#lastRetryAtMs = Math.min(atMs, nowMs + RETRY_MS_MAX - RETRY_MS_MIN);
     const retryAfterMs = RETRY_MS_MIN + Math.floor(this.#lastRetryAtMs - nowMs);
-    return failed(localRefusal("OVERLOADED", message, { retryAfterMs }));
+    return failed(localRefusal("OVERLOADED", message, { metadata, retryAfterMs }));
   }
 }
