@@ -14,7 +14,14 @@ import type { NodeEvents } from "../node/owned-ranges.ts";
 import { activeInstruments, type Instruments } from "./instruments.ts";
 import { Quota } from "./quota.ts";
 import { logSeatEvent } from "./seat-lines.ts";
-import { activeTracer, endSpan, parentOf, type RequestHeaders, within } from "./tracing.ts";
+import {
+  activeTracer,
+  endSpan,
+  parentOf,
+  type RequestHeaders,
+  startSpan,
+  within,
+} from "./tracing.ts";
 
 /** For each kind of change. All kinds together stay within the SDK's default queue of 2,048. */
 const SPANS_PER_PERIOD = 256;
@@ -30,7 +37,7 @@ export interface Arrival {
   /** HTTP headers or gRPC metadata. */
   readonly headers?: RequestHeaders | undefined;
   /** For a request without headers. */
-  readonly claim?: Pick<Claim, "keyspace" | "operationId"> | undefined;
+  readonly claim?: Pick<Claim, "keyspace" | "key" | "operationId"> | undefined;
 }
 
 export class NodeObserver {
@@ -116,15 +123,24 @@ export class NodeObserver {
     const known = this.#keyspaces.has(keyspace) ? keyspace : undefined;
     const parent = parentOf(headers);
     const options = { kind: SpanKind.SERVER, attributes: this.#labels(known) };
-    const span = activeTracer()?.startSpan("cadastre.serve", options, parent);
+    const span = startSpan("cadastre.serve", options, parent);
     let reason: string | undefined = "exception";
+    let detail: string | undefined;
+    const started: Request<Value> = () => {
+      // From here on a rejection may be in the application's words, which can quote the key.
+      detail = "the handler, the key's serial queue or the next owner has rejected the request";
+      return request();
+    };
     try {
-      const result = await enqueue(within(span, parent, request));
+      const result = await enqueue(within(span, parent, started));
       reason = result.ok ? undefined : result.error.reason;
       if (result.ok) return result;
       const fields = { nodeId: this.#nodeId, keyspace: known, reason };
-      if (reason === "OVERLOADED")
-        log?.write("warn", "node overloaded", { ...fields, detail: result.error.message });
+      if (reason === "OVERLOADED" && result.error.metadata["cause"] !== "left")
+        log?.write("warn", "node overloaded", {
+          ...fields,
+          detail: detail ?? result.error.message,
+        });
       else log?.write("debug", "request rejected", fields);
       return result;
     } finally {
@@ -144,8 +160,7 @@ export class NodeObserver {
     log?.write("info", `range ${name}`, { nodeId: this.#nodeId, keyspace, rangeId, epoch });
     const range = { "cadastre.range.id": rangeId, "cadastre.epoch": epoch };
     const options = { root: true, attributes: { ...this.#labels(keyspace), ...range } };
-    const tracer = this.#spans.take(name) ? activeTracer() : undefined;
-    const span = tracer?.startSpan(`cadastre.range.${name}`, options);
+    const span = this.#spans.take(name) ? startSpan(`cadastre.range.${name}`, options) : undefined;
     const error = await within(span, ROOT_CONTEXT, listeners)();
     const errorType = error && "exception";
     const labels = { ...this.#labels(keyspace, errorType), "cadastre.change": name };

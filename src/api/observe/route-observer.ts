@@ -8,7 +8,7 @@ import { RouteError } from "../../client/routing/route-error.ts";
 import type { Routed, RouteEvent, Send } from "../../client/routing/types.ts";
 import type { Host } from "../host.ts";
 import { activeInstruments } from "./instruments.ts";
-import { activeTracer, endSpan, within } from "./tracing.ts";
+import { activeTracer, endSpan, startSpan, within } from "./tracing.ts";
 
 type Route<Value> = (send: Send<Value>) => Promise<Routed<Value>>;
 
@@ -42,7 +42,7 @@ export class RouteObserver {
     const keyspace = this.#keyspace;
     const startMs = clock.nowMs();
     const attributes = { "cadastre.keyspace": keyspace };
-    const span = activeTracer()?.startSpan("cadastre.send", { kind: SpanKind.CLIENT, attributes });
+    const span = startSpan("cadastre.send", { kind: SpanKind.CLIENT, attributes });
     let attempts = 0;
     const attempt: Send<Value> = async (to, control) => {
       const { address, epoch, nodeId } = to;

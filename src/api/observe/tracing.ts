@@ -6,10 +6,12 @@
 import {
   type Context,
   context,
+  diag,
   propagation,
   type ProxyTracerProvider,
   ROOT_CONTEXT,
   type Span,
+  type SpanOptions,
   SpanStatusCode,
   trace,
   type Tracer,
@@ -23,17 +25,21 @@ export function activeTracer(): Tracer | undefined {
   return (trace.getTracerProvider() as ProxyTracerProvider).getDelegateTracer("cadastre");
 }
 
+export function startSpan(name: string, options: SpanOptions, parent?: Context): Span | undefined {
+  return unlessThrown(() => activeTracer()?.startSpan(name, options, parent));
+}
+
 /** The headers that continue the active trace at the receiver. */
 export function traceHeaders(): Record<string, string> {
   const headers = {};
-  propagation.inject(context.active(), headers);
+  unlessThrown(() => propagation.inject(context.active(), headers));
   return headers;
 }
 
 /** If instrumentation of the server has continued the caller's trace, its span is the parent. */
 export function parentOf(headers: RequestHeaders): Context {
   const local = context.active();
-  const remote = propagation.extract(local, headers);
+  const remote = unlessThrown(() => propagation.extract(local, headers)) ?? local;
   const traceId = trace.getSpanContext(local)?.traceId;
   const isContinued = traceId !== undefined && traceId === trace.getSpanContext(remote)?.traceId;
   return isContinued ? local : remote;
@@ -49,7 +55,17 @@ export function endSpan(span: Span | undefined, errorType: string | undefined): 
   if (errorType !== undefined) {
     span?.setAttribute("error.type", errorType).setStatus({ code: SpanStatusCode.ERROR });
   }
-  span?.end();
+  unlessThrown(() => span?.end());
+}
+
+/** The SDK passes on what the application's samplers, span processors and propagators throw. */
+function unlessThrown<Value>(call: () => Value): Value | undefined {
+  try {
+    return call();
+  } catch (error) {
+    diag.error("cadastre: tracing failed", error);
+    return undefined;
+  }
 }
 
 /** For work that outlives the span that starts it, and must not grow that trace for days. */

@@ -81,3 +81,14 @@ test("connect names the methods that a logger lacks", () => {
   const logger = { info: () => {} } as unknown as Logger;
   expect(() => connect("127.0.0.1:7400", { logger })).toThrow("logger lacks debug, warn, error;");
 });
+
+test("overload is logged without a handler's words, and not for a caller that has left", async () => {
+  const { lines, node, said, world } = await logged({ partitions: 1 });
+  const claim = await world.claim({ key: "secret" });
+  await node.run(claim, ({ key }) => Promise.reject(new Rejection("OVERLOADED", `${key} is hot`)));
+  expect.soft(JSON.stringify(lines)).not.toContain("secret");
+  await node.run(claim, () => {}, { isAbandoned: () => true });
+  expect(said("node overloaded")).toHaveLength(1);
+  await node.run(claim, () => {}, { timeoutMs: 0 });
+  expect(JSON.stringify(said("node overloaded")[1])).toContain("waited too long");
+});

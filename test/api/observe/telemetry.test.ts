@@ -1,6 +1,7 @@
 // Spans and metrics. Each test registers the SDK after it has connected.
-import { trace } from "@opentelemetry/api";
-import { expect, test } from "vitest";
+import { propagation, trace } from "@opentelemetry/api";
+import { SimpleSpanProcessor } from "@opentelemetry/sdk-trace-base";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { Rejection } from "../../../src/index.ts";
 import { LEASE_MS, World } from "../world.ts";
 import { activeSpanId, registerSdk } from "./sdk.ts";
@@ -81,4 +82,22 @@ test("a worker's function does not continue the trace of its acquisition", async
   await world.cadastre.work("kv", () => inside.push(activeSpanId()), { id: "w" });
   await world.until(() => inside.length > 0);
   expect([inside, sdk.spans("cadastre.range.acquired").length]).toEqual([["none"], 1]);
+});
+
+const fail = (): never => expect.fail("the SDK is broken");
+
+test.each([
+  ["onStart", () => vi.spyOn(SimpleSpanProcessor.prototype, "onStart").mockImplementation(fail)],
+  ["onEnd", () => vi.spyOn(SimpleSpanProcessor.prototype, "onEnd").mockImplementation(fail)],
+  ["inject", () => vi.spyOn(propagation, "inject").mockImplementation(fail)],
+  ["extract", () => vi.spyOn(propagation, "extract").mockImplementation(fail)],
+])("an SDK whose %s throws stops no range and no request", async (_, breakSdk) => {
+  registerSdk();
+  const spy = breakSdk();
+  onTestFinished(() => spy.mockRestore());
+  const { node, world } = await World.withNode();
+  node.http(() => "done");
+  const response = await (await world.cadastre.routes("kv")).fetch("apple", { method: "PUT" });
+  expect(await response.text()).toBe("done");
+  expect(spy).toHaveBeenCalled();
 });
