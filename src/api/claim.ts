@@ -42,7 +42,8 @@ const FIELDS = ["keyspace", "key", "epoch", "node", "operation", "staleness", "h
 const CLAIMS_MAX = 1_000;
 const NAME = new RegExp(`^[\\w.-]{1,${NAME_CHARS_MAX}}$`);
 const OPERATION_ID = /^[!-~]{1,128}$/;
-const ADDRESS = /^(?:\[[\da-f.]*:[\da-f:.]+(?:%[\w.-]+)?\]|[^\s/\\:@?#[\]]+):(\d{1,5})$/i;
+const ADDRESS =
+  /^(?:dns:|ipv[46]:)?(?:\[[\da-f.]*:[\da-f:.]+(?:%[\w.-]+)?\]|[^\s/\\:@?#[\]]+):(\d{1,5})$/i;
 const PORT_MAX = 65_535;
 
 /** Accepts anything in the fields, because they come from the network. */
@@ -112,15 +113,12 @@ export function isName(text: unknown): text is string {
   return typeof text === "string" && NAME.test(text);
 }
 
-/** `host:port` with a port from 1 to 65535. An IPv6 host needs brackets, as in `[::1]:80`. */
+/**
+ * `host:port`, which may follow the name of a gRPC resolver. An IPv6 host needs brackets, as in
+ * `[::1]:80`. Port 0 is allowed, because nodes that serve no requests give it as a placeholder.
+ */
 export function isAddress(text: unknown): text is string {
-  const port = typeof text === "string" ? Number(ADDRESS.exec(text)?.[1]) : 0;
-  return port >= 1 && port <= PORT_MAX;
-}
-
-/** As `isAddress`, but port 0 picks a free port. */
-export function isListenAddress(text: unknown): text is string {
-  return typeof text === "string" && isAddress(text.replace(/:0$/, ":1"));
+  return typeof text === "string" && Number(ADDRESS.exec(text)?.[1]) <= PORT_MAX;
 }
 
 /** Sequence 0 marks an id that the caller chose as a string. */

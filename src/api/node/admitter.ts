@@ -22,7 +22,7 @@ import { RunningRequest } from "./life/running-requests.ts";
 import type { Moving } from "./moving/attach-mover.ts";
 import type { NodeParts } from "./open-node.ts";
 import type { Operations } from "./operations.ts";
-import type { RequestContext, RunOptions, Some } from "./request.ts";
+import { overwrite, type RequestContext, type RunOptions, type Some } from "./request.ts";
 
 const NOT_READY_RETRY_MS = 20;
 const FAULT_RETRY_MS = 100;
@@ -209,6 +209,9 @@ export function contextOf(
     get signal() {
       if (request !== undefined) request.isWatching = true;
       return signal;
+    },
+    set signal(own) {
+      overwrite(this, "signal", own);
     },
   };
 }

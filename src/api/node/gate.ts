@@ -10,6 +10,7 @@
  * so a former owner never answers from its memory.
  */
 
+import { bytesToHex } from "../../base/bytes.ts";
 import { failed, ok, type Result } from "../../base/result.ts";
 import { localRefusal } from "../../client/errors.ts";
 import type { Patience, RequestQueue } from "../../fence/guard/request-queue.ts";
@@ -136,8 +137,9 @@ export class Gate {
         replay,
       );
     };
+    const signals = ranges.map(({ signal }) => signal);
     const isInterrupted = (): boolean =>
-      request.isCutOff || (request.isWatching && contexts.some(({ signal }) => signal.aborted));
+      request.isCutOff || (request.isWatching && signals.some(({ aborted }) => aborted));
     const mayStart = (): boolean =>
       !request.isCutOff &&
       admission.assertStillHeld().ok &&
@@ -233,12 +235,14 @@ export class Gate {
   }
 }
 
-/** The request has not been checked yet. */
+/** The request has not been checked yet. A caller may use one id for several keys. */
 function operationOf({ claim, headers }: Arrival): string | undefined {
   const id = claim?.operationId
     ? operationIdToText(claim.operationId)
     : headers?.["cadastre-operation"];
-  return typeof id === "string" ? id : undefined;
+  const given = claim?.key ?? headers?.["cadastre-key"];
+  const key = given instanceof Uint8Array ? bytesToHex(given) : given;
+  return typeof id === "string" && typeof key === "string" ? `${id} ${key}` : undefined;
 }
 
 function mayBeOfStore(thrown: unknown): boolean {

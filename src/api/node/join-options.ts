@@ -14,7 +14,7 @@ import {
   type SelfReplicatingStore,
 } from "../../mover/range-mover.ts";
 import type { KeyspaceRecord } from "../../wire/api.ts";
-import { isAddress, isListenAddress, isName } from "../claim.ts";
+import { isAddress, isName } from "../claim.ts";
 import { checkLimits } from "../errors.ts";
 import type { DeduplicationLimits } from "./operations.ts";
 
@@ -101,7 +101,7 @@ export function checkJoinOptions(options: JoinOptions, isWorker: boolean): void 
 
 function checkMover({ copyTimeoutMs, mover, transferAddress }: JoinOptions): void {
   checkLimits({ copyTimeoutMs });
-  if (transferAddress !== undefined && !isListenAddress(transferAddress)) {
+  if (transferAddress !== undefined && !isAddress(transferAddress)) {
     throw new TypeError(`transferAddress is ${JSON.stringify(transferAddress)}; give host:port`);
   }
   if (mover === undefined) return;

@@ -39,6 +39,12 @@ export interface RequestContext {
   readonly receiptId?: string | undefined;
 }
 
+/** Replaces an accessor, so that a program can still keep a value of its own under that name. */
+export function overwrite(object: object, name: string, value: unknown): void {
+  const plain = { configurable: true, enumerable: true, writable: true };
+  Object.defineProperty(object, name, { ...plain, value });
+}
+
 export interface RunOptions<Value = never> {
   /** The operation changes nothing, so its result is not kept for repeats. Default: false. */
   readonly readOnly?: boolean | undefined;

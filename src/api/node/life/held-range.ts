@@ -8,6 +8,7 @@ import type { Epoch } from "../../../base/brands.ts";
 import type { Span } from "../../../base/span.ts";
 import type { FenceToken } from "../../../fence/guard/admission.ts";
 import type { EventRange } from "../../../fence/seat-events.ts";
+import { overwrite } from "../request.ts";
 import { RunningRequests } from "./running-requests.ts";
 
 export interface OwnedRange {
@@ -84,6 +85,14 @@ class Range implements OwnedRange {
 
   get signal(): AbortSignal {
     return this.#watch.watchLease();
+  }
+
+  set signal(own: AbortSignal) {
+    overwrite(this, "signal", own);
+  }
+
+  set fenceToken(own: FenceToken) {
+    overwrite(this, "fenceToken", own);
   }
 
   get fenceToken(): FenceToken {
