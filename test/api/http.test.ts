@@ -227,13 +227,14 @@ test.each<[string, (text: string) => Buffer]>([
 ])("%s is decoded, and the limit applies to the decoded body (%#)", async (encoding, encode) => {
   const { world, node } = await World.withNode();
   const kv = await world.cadastre.routes("kv", { maxResponseBytes: 100 });
+  // Virtual time races on while zlib works in another thread.
+  const patient = { deadlineMs: 2 ** 30 };
   node.http(({ key }) => {
-    if (key === "relayed") return kv.fetch("3");
+    if (key === "relayed") return kv.fetch("3", patient);
     const body = key === "damaged" ? "plain" : encode("x".repeat(Number(key)));
     return { headers: { "content-encoding": encoding }, body };
   });
-  // Virtual time races on while zlib works in another thread.
-  const textOf = async (key: string) => (await kv.fetch(key, { deadlineMs: 600_000 })).text();
+  const textOf = async (key: string) => (await kv.fetch(key, patient)).text();
   expect([(await textOf("100")).length, await textOf("relayed")]).toEqual([100, "xxx"]);
   await expect(textOf("101")).rejects.toThrow("raise maxResponseBytes");
   await expect(textOf("damaged")).rejects.toThrow("cannot be decoded");

@@ -1,0 +1,46 @@
+// What the HTTP and gRPC transports owe to the route cache during one attempt.
+import type { RequestListener } from "node:http";
+import { expect, test, vi } from "vitest";
+import { prepareRequest, sendRequest } from "../../src/api/http/fetch.ts";
+import { callTarget } from "../../src/api/routes.ts";
+import { Attempt } from "../../src/client/routing/attempts/attempt.ts";
+import { VirtualClock } from "../../src/testing/index.ts";
+import { MemoryHttp } from "../../src/testing/memory-http.ts";
+import { latch } from "./world.ts";
+
+const claim = { keyspace: "kv", key: Buffer.from("apple"), epoch: 1 };
+const TO = { address: "a:80", timeoutMs: 60_000, claim } as never;
+
+async function sendTo(listener: RequestListener) {
+  const [http, attempt] = [new MemoryHttp(), new Attempt(TO, new VirtualClock())];
+  http.serve("a:80", listener);
+  const transport = { agent: http.agent(), maxResponseBytes: 100 };
+  return { attempt, result: sendRequest(transport, TO, await prepareRequest({}), attempt) };
+}
+
+test("an HTTP attempt reports a partial response, and disconnects when it is abandoned", async () => {
+  const closed = latch();
+  const { attempt, result } = await sendTo((_, response) => {
+    response.on("close", closed.open).write("half");
+  });
+  await expect.poll(() => attempt.progressMs, { timeout: 10_000 }).toBeGreaterThan(-Infinity);
+  attempt.abandon();
+  await closed.opened;
+  expect((await result).ok).toBe(false);
+});
+
+test.each([
+  [404, true],
+  [429, false],
+])("status %i from before the handler shows an unreachable node: %s", async (status, shows) => {
+  const { attempt, result } = await sendTo((_, response) => response.writeHead(status).end());
+  const answer = await result;
+  expect(answer.ok ? "answered" : attempt.showsUnreachable(answer.error)).toBe(shows);
+});
+
+test("a gRPC attempt is cancelled when it is abandoned", () => {
+  const [attempt, cancel] = [new Attempt(TO, new VirtualClock()), vi.fn<() => void>()];
+  void callTarget(TO, () => ({ cancel }) as never, attempt);
+  attempt.abandon();
+  expect(cancel).toHaveBeenCalledOnce();
+});
