@@ -146,7 +146,7 @@ export class RequestQueue {
     this.#lowered = { limit, atMs: this.#clock.nowMs(), turnMs };
   }
 
-  /** The length of this turn without a lone stall, which fewer requests would not have prevented. */
+  /** The length of this turn without a lone stall, which fewer requests would not prevent. */
   #busyMs(): number {
     const [turnMs, nowMs] = [this.#turn.elapsedMs(), this.#clock.nowMs()];
     const gapMs = Math.min(turnMs, nowMs - this.#lastEndMs);
