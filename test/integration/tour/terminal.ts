@@ -4,8 +4,9 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { existsSync, mkdtempSync, readFileSync } from "node:fs";
 import path from "node:path";
-import { until } from "../support/real-cluster.ts";
+import { comesTrue, until } from "../support/real-cluster.ts";
 
+/** A command that has printed nothing for so long is hung. */
 export const COMMAND_TIMEOUT_MS = 90_000;
 
 export interface Outcome {
@@ -44,7 +45,13 @@ export class Terminal {
     const log = path.join(this.#logs, String(++this.#count));
     const line = command.replace(/ &$|$/, (end) => ` </dev/null >'${log}' 2>&1${end || ";"}`);
     this.#shell.stdin?.write(`${line} echo $? >'${log}.exit'\n`);
-    await until(() => textOf(`${log}.exit`) !== "", COMMAND_TIMEOUT_MS);
+    // The demo takes a minute or two, depending on the machine, and narrates every step.
+    const hasEnded = (): boolean => textOf(`${log}.exit`) !== "";
+    while (!hasEnded()) {
+      const before = textOf(log);
+      if (await comesTrue(() => hasEnded() || textOf(log) !== before, COMMAND_TIMEOUT_MS)) continue;
+      throw new Error(`${command}: silent for ${COMMAND_TIMEOUT_MS} ms after:\n${before}`);
+    }
     return { exitCode: Number(textOf(`${log}.exit`)), output: () => textOf(log) };
   }
 
