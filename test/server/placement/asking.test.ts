@@ -3,6 +3,7 @@ import { expect, test, vi } from "vitest";
 import type { HandOverAsk, HandOverProgress } from "../../../src/wire/api.ts";
 import { SHARD } from "../../sim/virtual-cluster.ts";
 import { there } from "../../there.ts";
+import { followerAndLeader, services, WAIT } from "../services/harness.ts";
 import { Placed } from "./placed.ts";
 
 /** Node "a" owns everything and "b" has just joined. The test answers a's asks in its place. */
@@ -122,4 +123,20 @@ test("a node with 3,000 ranges leaves in seconds", async () => {
   await placed.run(a.leave());
   expect(placed.cluster.clock.nowMs() - startMs).toBeLessThan(3_000);
   await placed.until({ b: 3_000 }, 200);
+});
+
+test("nodes that reach only a follower are balanced, and relieved when they are sick", async () => {
+  const placed = await Placed.with([]);
+  const { follower } = await followerAndLeader(placed.cluster);
+  vi.spyOn(placed.client.ownership, "reportReadiness").mockImplementation(async (report) => {
+    const answer = await services(placed.cluster, follower).ownership.reportReadiness(report, WAIT);
+    return answer.ok ? answer.value : expect.unreachable(answer.error.message);
+  });
+  let isHealthy = true;
+  await placed.join("a", { isHealthy: () => isHealthy });
+  await placed.until({ a: 12 });
+  await placed.join("b");
+  await placed.until({ a: 6, b: 6 });
+  isHealthy = false;
+  await placed.until({ b: 12 });
 });

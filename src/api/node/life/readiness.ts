@@ -57,7 +57,7 @@ export class ReadinessReports {
     const { clock, stopped, timers } = this.#with;
     let [heardMs, failures] = [clock.nowMs(), 0];
     while (!stopped.aborted) {
-      // A follower's answer has told the client who leads.
+      // A follower that could not relay the report has told the client who leads.
       let answer = await this.#send();
       if (answer?.isLeader === false) answer = await this.#send();
       if (answer?.isLeader !== true) {
