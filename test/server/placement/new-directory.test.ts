@@ -58,16 +58,19 @@ test("a replica keeps its node's id, although another node has the data too", as
 });
 
 test.each([
-  ["local", takenFor("report")],
-  ["shared", { id: "b" }],
+  ["local", ["kv"], takenFor("report")],
+  ["local", [], takenFor("report")],
+  ["shared", ["kv"], { id: "b" }],
+  // This node may have the data of a keyspace that is newer than the backup.
+  ["shared", [], takenFor("report")],
 ] as const)(
-  "after a restore, a report is awaited only for local data: %s",
-  async (data, outcome) => {
+  "after a restore, a node that may have local data must report it: %s, serving %j",
+  async (data, keyspaces, outcome) => {
     const before = await Placed.with(["a"], { data });
     await before.join("b");
     for (const id of ["a", "b"]) await before.kill(id);
     await restore(before.cluster, await backupOf(before.cluster), STOPPED);
-    const joining = new Placed({}, before).join("b", EMPTY);
+    const joining = new Placed({}, before).join("b", { ...EMPTY, keyspaces });
     expect(await joining.catch((error: unknown) => error)).toMatchObject(outcome);
   },
 );

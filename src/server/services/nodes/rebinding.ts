@@ -9,9 +9,10 @@
  */
 
 import type { Revision } from "../../../base/brands.ts";
-import { oneOf, optional, struct, uint } from "../../../base/codec.ts";
+import { bool, oneOf, optional, struct, uint } from "../../../base/codec.ts";
 import { failed, ok, type Result } from "../../../base/result.ts";
 import type { NodeRecord } from "../../../machine/root/types.ts";
+import { gateOf } from "../../../machine/shard/restore/gate.ts";
 import {
   REBINDING_OBSTACLES,
   rebindingObstacle,
@@ -34,15 +35,22 @@ interface BindingPart {
   readonly obstacle: RebindingObstacle | undefined;
   /** The node's newest incarnation that this shard knows; 0: none. */
   readonly incarnation: number;
+  /** The node has not reported since a restore, whether or not a keyspace waits for that. */
+  readonly isAwaited: boolean;
 }
 
 export const NODE_BINDING: ShardQuery<Holder, BindingPart> = shardQuery(
   "NodeBinding",
   holderCodec,
-  struct<BindingPart>({ obstacle: optional(oneOf(REBINDING_OBSTACLES)), incarnation: uint }),
+  struct<BindingPart>({
+    obstacle: optional(oneOf(REBINDING_OBSTACLES)),
+    incarnation: uint,
+    isAwaited: bool,
+  }),
   ({ logTimeMs, shard }, node) => ({
     obstacle: rebindingObstacle(shard, node, logTimeMs),
     incarnation: shard.incarnations.get(node.nodeId)?.incarnation ?? 0,
+    isAwaited: gateOf(shard).awaited.has(node.nodeId),
   }),
 );
 
@@ -50,6 +58,7 @@ export const NODE_BINDING: ShardQuery<Holder, BindingPart> = shardQuery(
 export async function prepareRebinding(
   groups: Serving,
   { dataUuid, incarnation, nodeId }: NodeRecord,
+  keyspaces: readonly string[],
   context: CallContext,
 ): Promise<Result<Revision, Refusal>> {
   const parts = await queryShards(groups, NODE_BINDING, { nodeId, dataUuid }, context);
@@ -58,6 +67,12 @@ export async function prepareRebinding(
     parts.value.some((part) => part.obstacle === one),
   );
   if (obstacle !== undefined) return failed(refuseTaken(groups, nodeId, obstacle));
+  // The old directory may hold a keyspace that is newer than the backup. If an empty one reported
+  // in its place, that keyspace would start empty when it is created again.
+  const mayServeNewer =
+    keyspaces.length === 0 || keyspaces.some((name) => !groups.rootState.keyspaceIds.has(name));
+  if (mayServeNewer && parts.value.some(({ isAwaited }) => isAwaited))
+    return failed(refuseTaken(groups, nodeId, "report"));
 
   const begin = { kind: "beginRebinding", nodeId, incarnation } as const;
   const begun = await askRoot(groups, { command: begin }, context);

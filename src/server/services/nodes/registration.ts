@@ -69,7 +69,7 @@ export async function register(
 /** Adds to the command what depends on the cluster's version and on the id's present binding. */
 async function submitRegistration(
   groups: Serving,
-  { reportsReadiness, requestId }: api.RegisterRequest,
+  { keyspaces = [], reportsReadiness, requestId }: api.RegisterRequest,
   stated: RegisterNode,
   context: CallContext,
 ): ReturnType<typeof askRoot> {
@@ -81,7 +81,9 @@ async function submitRegistration(
     return await askRoot(groups, { requestId, command: stated }, context);
   const known = groups.rootState.nodes.get(stated.nodeId);
   const isOther = known !== undefined && known.dataUuid !== stated.dataUuid;
-  const rebinding = isOther ? await prepareRebinding(groups, known, context) : ok(undefined);
+  const rebinding = isOther
+    ? await prepareRebinding(groups, known, keyspaces, context)
+    : ok(undefined);
   if (!rebinding.ok) return rebinding;
   const command = { ...stated, reportsReadiness, rebinding: rebinding.value };
   const answered = await askRoot(groups, { requestId, command }, context);
