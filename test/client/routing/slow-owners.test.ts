@@ -130,3 +130,23 @@ test.each([REFUSED_CONNECTION, said("WRONG_NODE")])(
     expect(reports[0]?.atMs).toBeGreaterThan(LEASE_MS);
   },
 );
+
+test("closing the cache ends the attempts that a cancelled operation has left open", async () => {
+  const world = new World();
+  const cache = await world.warm();
+  const caller = new AbortController();
+  let openCount = 0;
+  const send: Send<never> = (_, control) => {
+    openCount++;
+    control?.onAbandoned(() => openCount--);
+    return new Promise(() => {});
+  };
+  const ended = cache.withOwner("a", send, { ...PATIENT, signal: caller.signal }).catch(() => {});
+  await world.clock.advance(1_200);
+  caller.abort();
+  await ended;
+  expect(openCount).toBe(2);
+  void cache.close();
+  await world.clock.advance(110);
+  expect(openCount).toBe(0);
+});

@@ -143,6 +143,8 @@ export class Exchange<Value> {
       this.#onEnded(attempt, failed(noAnswer(attempt.to.address)));
     }
     if (this.#open.size === 0) return;
+    // A cancelled operation's signal does not abort again when the cache closes.
+    if (plan.known.world.closed.aborted) return this.#end(this.#unanswered);
     if (this.#isAtReplica) return this.#lookAtReplica(nowMs);
     // Most exchanges end before their first look, and never pay for a listener.
     this.#forgetMap ??= plan.known.listen(() => this.#checkRoute());
