@@ -109,6 +109,8 @@ export class PinWatch {
   #look(): void {
     this.#advance();
     this.#steadiness.tick();
+    const { ids, processes } = this.#cluster;
+    for (const id of ids) if (!processes.isRunning(id)) this.#steadiness.noteExit(id);
     for (const call of this.#unanswered) {
       if (call.routes.peek(call.key)?.address === call.address) this.#note(call);
     }

@@ -102,3 +102,15 @@ test("a harness whose timer is on time excuses nothing, however idle it is", () 
   }
   expect([steadiness.time.nowMs, steadiness.starvedMs]).toEqual([9_000, 0]);
 });
+
+test.each([
+  ["the leader", 1, 1_000],
+  ["a follower", 2, 10_000],
+])("a slow restart of %s counts as it should", (_, serverId, countedMs) => {
+  const steadiness = steadyShard();
+  steadiness.noteExit(serverId);
+  steadiness.look(9_000);
+  steadiness.hear({ serverId: 3, term: 2, isLeader: true });
+  steadiness.look(10_000);
+  expect(steadiness.time.nowMs).toBe(countedMs);
+});

@@ -75,6 +75,16 @@ export class Steadiness {
     this.#isVacancyExcused = false;
   }
 
+  /**
+   * A server that has exited leads no more, although it cannot say so until it has started again.
+   * An exit that no fault explains is a violation of its own (chaos-server.ts).
+   */
+  noteExit(serverId: number): void {
+    if (serverId !== this.#leaderId) return;
+    this.#leaderId = undefined;
+    this.#isVacancyExcused = true;
+  }
+
   /** The last look came from the watch's timer, so the harness's event loop has turned. */
   tick(): void {
     this.#tick = { atMs: this.#lookedAtMs, starvedMs: this.starvedMs };
