@@ -22,7 +22,9 @@ test.each([400, 500, 700, 1_500, 1_600, 19_000])("a read of %i ms runs once", as
   }
   const read = async () => (await routes.fetch("k", { ...STALE, deadlineMs: ms + 300 })).text();
   const answers = await Promise.all(Array.from({ length: 10 }, read));
-  expect(runs.toSorted()).toEqual(answers.toSorted());
+  expect(runs.toSorted((a, b) => a.localeCompare(b))).toEqual(
+    answers.toSorted((a, b) => a.localeCompare(b)),
+  );
   expect(answers).not.toContain(ownerId);
 });
 
