@@ -47,6 +47,25 @@ test("the successor must wait for releasing, which may not be skipped", () => {
   expect(() => checks.acquired(on(a))).toThrow("property 42: b has not finished");
 });
 
+test.each([
+  { what: "failed", next: undefined, untilMs: DRAIN_MS },
+  { what: "is retried", next: "retry", untilMs: DRAIN_MS },
+  { what: "follows a split", next: "new range", untilMs: 1_000 + DRAIN_MS },
+])("the successor waits $untilMs ms for a flush that $what", ({ next, untilMs }) => {
+  const acquireAt = (atMs: number) => () => {
+    const { a, b, checks, on, world } = history();
+    const first = on(a, { endMs: 0, hasFailed: true });
+    checks.acquired(on(a, { endMs: 0 }));
+    checks.releasing(first);
+    world.nowMs = 1_000;
+    if (next) checks.releasing(on(a, next === "retry" ? { signal: first.signal } : {}));
+    world.nowMs = atMs;
+    checks.acquired(on(b));
+  };
+  expect(acquireAt(untilMs - 1)).toThrow("property 42: a has not finished");
+  expect(acquireAt(untilMs)).not.toThrow();
+});
+
 test("only a pause excuses two live signals", () => {
   const { a, b, checks, on } = history(true);
   const live = () => ({ signal: new AbortController().signal });

@@ -23,6 +23,10 @@ export interface Activity {
   endMs?: number;
   /** When a worker was told to stop. */
   stoppingMs?: number;
+  /** A flush has thrown. */
+  hasFailed?: boolean;
+  /** For a `releasing` listener that is retried: when its first call began. */
+  firstMs?: number;
 }
 
 export interface Terms {
@@ -97,12 +101,13 @@ export class Activities {
       this.#tenures.set(key, { acquired: run });
       // An owner that never finished preparing has nothing to release.
       if (acquired?.endMs === undefined || acquired.process === run.process) continue;
-      if (releasing?.endMs !== undefined) {
+      if (releasing?.endMs !== undefined && releasing.hasFailed !== true) {
         this.#world.events.count("released before acquired");
         continue;
       }
       const isOverdue =
-        run.startMs - (releasing?.startMs ?? Infinity) >= this.#terms.drainMs ||
+        run.startMs - (releasing?.firstMs ?? releasing?.startMs ?? Infinity) >=
+          this.#terms.drainMs ||
         this.#outlastsDrain(releasing ?? { ...run, process: acquired.process });
       const state = releasing === undefined ? "begun" : "finished";
       const what = `${acquired.process.id} has not ${state} releasing ${describe(run)}`;
@@ -113,7 +118,12 @@ export class Activities {
   releasing(run: Activity): void {
     for (const key of run.keys) {
       const tenure = this.#tenures.get(key);
-      if (tenure?.acquired.process === run.process) tenure.releasing = run;
+      if (tenure?.acquired.process !== run.process) continue;
+      const last = tenure.releasing;
+      // Retries share the time of the first call.
+      if (last?.hasFailed === true && last.signal === run.signal)
+        run.firstMs = last.firstMs ?? last.startMs;
+      tenure.releasing = run;
     }
   }
 

@@ -111,7 +111,8 @@ export class Application {
     const { prng } = this.#world;
     await clock.passing(prng.pick(this.#habits.flushMs));
     this.#end(kind, run);
-    if (prng.chance(0.1)) throw new Error("the flush has failed");
+    run.hasFailed = prng.chance(0.1);
+    if (run.hasFailed) throw new Error("the flush has failed");
   }
 
   #failIf({ id }: NodeProcess, sickness: Sickness): void {
