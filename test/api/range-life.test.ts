@@ -239,3 +239,17 @@ test("a sick node logs it, and is no reason to let the last healthy one stop", a
   expect([await obstacles("a"), await obstacles("b")]).toMatchObject([[], [{ nodeId: "b" }]]);
   expect(lines).toEqual(["range unhealthy"]);
 });
+
+test("an unreachable node is no reason to let the last reachable one stop", async () => {
+  const app = await Application.start({ kind: "hash", partitions: 6 });
+  for (const id of "abc") await app.add(id, { address: `${id}:80` });
+  await app.until(() => [...app.nodes.values()].every((node) => node.ranges().length === 2));
+  const { directory, moves } = app.cadastre.client;
+  const obstacles = async (...nodeIds: string[]) => (await moves.canStop({ nodeIds })).obstacles;
+  expect(await obstacles("a", "b")).toEqual([]);
+  const [{ group }] = await app.ranges();
+  await directory.reportUnreachable({ group, nodeId: "c", address: "c:80", why: "refused" });
+  await app.pass(3_000);
+  expect(await obstacles("a", "b")).toMatchObject([{ nodeId: "a" }, { nodeId: "b" }]);
+  expect([await obstacles("a"), await obstacles("a", "c")]).toEqual([[], []]);
+});

@@ -65,28 +65,31 @@ export async function canStop(
   return ok({ header: headerOf(groups, groups.root.group), obstacles: all.slice(0, ITEMS_MAX) });
 }
 
-/** The keyspaces that only unready nodes would be left to serve. Only the verdict knows those. */
+/** The keyspaces that would be left to unready or unreachable nodes, as the verdict lists them. */
 async function obstaclesBySickness(
   groups: Serving,
   nodeIds: readonly string[],
   context: CallContext,
 ): Promise<api.CanStopAnswer["obstacles"]> {
   const verdict = await groups.services().directory.getVerdict({}, context);
-  const sick = (verdict.ok ? verdict.value.problems : []).filter(
-    ({ kind }) => kind === "nodeUnready",
-  );
+  const problems = verdict.ok ? verdict.value.problems : [];
+  const unreachable = problems.filter(({ kind }) => kind === "nodeUnreachable");
+  const unready = problems.filter(({ kind }) => kind === "nodeUnready");
+  const named = new Set(unready.flatMap(({ keyspaces }) => keyspaces));
   const found: api.CanStopAnswer["obstacles"][number][] = [];
-  for (const keyspace of new Set(sick.flatMap(({ keyspaces }) => keyspaces))) {
-    const sickIds = sick
-      .filter((one) => one.keyspaces.includes(keyspace))
-      .map((one) => one.subject);
+  // The last round covers all the keyspaces that have no unready node.
+  for (const keyspace of [...named, undefined]) {
+    const sick = unready.filter((one) => one.keyspaces.some((name) => name === keyspace));
+    const sickIds = [...sick, ...unreachable].map((one) => one.subject);
+    if (sickIds.length === 0) continue;
     const stopped = [...new Set([...nodeIds, ...sickIds])];
     const parts = await queryShards(groups, STOP_OBSTACLES, stopped, context);
     for (const one of parts.ok ? parts.value.flat() : []) {
       const isLast = one.reason === "noEligibleNode" || one.reason === "onlyCopy";
-      if (!isLast || one.keyspace !== keyspace || sickIds.includes(one.nodeId)) continue;
+      const isCovered = keyspace === (named.has(one.keyspace) ? one.keyspace : undefined);
+      if (!isLast || !isCovered || sickIds.includes(one.nodeId)) continue;
       const message =
-        `only unready nodes could take ${keyspace} over from ${one.nodeId}; ` +
+        `only unready or unreachable nodes could take ${one.keyspace} over from ${one.nodeId}; ` +
         "fix what `cadastre status` shows first";
       found.push({ ...one, message });
     }
