@@ -75,6 +75,23 @@ test.each([
   },
 );
 
+test("after a restore, both errors about a lost directory name a command that works", async () => {
+  const before = await Placed.with(["a"], { data: "local" });
+  await before.join("b");
+  for (const id of ["a", "b"]) await before.kill(id);
+  await restore(before.cluster, await backupOf(before.cluster), STOPPED);
+  const placed = new Placed({}, before);
+  await placed.join("a");
+  const remove = (acceptDataLoss: boolean) =>
+    placed.run(placed.client.ownership.removeNode({ nodeId: "b", acceptDataLoss }));
+  const remedy = "`cadastre node remove b --accept-data-loss`";
+  await expect(placed.join("b", EMPTY)).rejects.toThrow(remedy);
+  await expect(remove(false)).rejects.toThrow(remedy);
+  await remove(true);
+  await placed.join("b", EMPTY);
+  await placed.until({ a: 12 });
+});
+
 test("below cluster version 4 an id stays bound, and a node needs an address", async () => {
   const placed = await Placed.with(["a"], {}, { versionOf: () => 3 });
   await placed.kill("a");

@@ -107,9 +107,10 @@ const CAUSES = {
 
 function refuseTaken(groups: Serving, nodeId: string, cause: keyof typeof CAUSES): Refusal {
   const mayPass = cause !== "data" && cause !== "report";
+  const removal = `cadastre node remove ${nodeId}${cause === "report" ? " --accept-data-loss" : ""}`;
   const remedy = mayPass
     ? "the id becomes free by itself if that process has stopped, so try again, or use another id"
-    : `use that one or another id, or free the id with \`cadastre node remove ${nodeId}\``;
+    : `use that one or another id, or if it is gone, free the id with \`${removal}\``;
   const bound = `storage node id ${nodeId} is bound to another data directory`;
   // A removal ends the wait, so a stale copy could be granted before this directory has reported.
   const caution =
