@@ -53,7 +53,16 @@ export function NodeTable({ cluster }: { cluster: Cluster }): VNode {
     <section>
       <h2>Storage nodes</h2>
       <Table
-        head={["Node", "State", "Ranges", "Copies", "Requests/s", "Address", "Zone", "Labels"]}
+        head={[
+          "Node",
+          "State",
+          "Ranges",
+          "Copies",
+          "Requests/s (1 min)",
+          "Address",
+          "Zone",
+          "Labels",
+        ]}
         empty="No storage node has registered."
         rows={cluster.nodes.map((node, at) => [
           <NodeLink cluster={cluster} nodeId={node.nodeId} />,
