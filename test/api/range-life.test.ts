@@ -253,3 +253,22 @@ test("an unreachable node is no reason to let the last reachable one stop", asyn
   expect(await obstacles("a", "b")).toMatchObject([{ nodeId: "a" }, { nodeId: "b" }]);
   expect([await obstacles("a"), await obstacles("a", "c")]).toEqual([[], []]);
 });
+
+test.each([
+  { loadMs: 500, flushed: ["quick", "slow"] },
+  { loadMs: 3_000, flushed: ["quick", "slow"] },
+  { loadMs: 60_000, flushed: ["quick"] },
+])("leave releases a range that becomes ready meanwhile: $loadMs ms", async (expected) => {
+  const app = await Application.start({ kind: "hash", partitions: 2 });
+  const a = await app.add("a");
+  const flushed: string[] = [];
+  const load: (range) => unknown = ({ span }) => app.pass(span.endKey ? 0 : expected.loadMs);
+  const flush: (range) => unknown = async ({ signal, span }) => {
+    await app.pass(4_000);
+    if (!signal.aborted) flushed.push(span.endKey ? "quick" : "slow");
+  };
+  a.on("acquired", load).on("releasing", flush);
+  await app.until(() => a.ranges().length === 1);
+  await a.leave();
+  expect(flushed).toEqual(expected.flushed);
+});

@@ -105,11 +105,15 @@ export class RangeLife implements RangeUsers {
     const { ranges } = this;
     const { hasListeners, timers } = this.#parts;
     ranges.isClosing = true;
-    // Ranges that are split or merged meanwhile take another round.
+    // Ranges that are split, merged or prepared meanwhile take another round.
     for (;;) {
       const waits: Promise<unknown>[] = [];
       for (const held of ranges.all()) {
         if (!hasListeners() && held.isIdle) continue;
+        const earlier = ranges.departures.of(held);
+        // With another cause, such as a move, the hand-over may be too far along to wait.
+        if (hasListeners() && held.isPrepared && earlier?.isDone === true && !earlier.hasReleased)
+          ranges.departures.callOff(earlier, this);
         const { done, isDone } = ranges.departures.begin(held, this);
         if (!isDone && waits.push(done) % DEPARTURES_PER_TURN === 0) await nextTurn(timers);
       }
