@@ -1,5 +1,6 @@
 // Signals, `owns`, `serial`, slow reads and readiness on a storage node.
 import { expect, test } from "vitest";
+import type { OwnedRange } from "../../src/index.ts";
 import { localError } from "../../src/api/errors.ts";
 import { defined } from "../../src/base/assert.ts";
 import { Application } from "./application.ts";
@@ -262,8 +263,9 @@ test.each([
   const app = await Application.start({ kind: "hash", partitions: 2 });
   const a = await app.add("a");
   const flushed: string[] = [];
-  const load: (range) => unknown = ({ span }) => app.pass(span.endKey ? 0 : expected.loadMs);
-  const flush: (range) => unknown = async ({ signal, span }) => {
+  const load: (range: OwnedRange) => unknown = ({ span }) =>
+    app.pass(span.endKey ? 0 : expected.loadMs);
+  const flush: (range: OwnedRange) => unknown = async ({ signal, span }) => {
     await app.pass(4_000);
     if (!signal.aborted) flushed.push(span.endKey ? "quick" : "slow");
   };

@@ -107,7 +107,8 @@ const CAUSES = {
 
 function refuseTaken(groups: Serving, nodeId: string, cause: keyof typeof CAUSES): Refusal {
   const mayPass = cause !== "data" && cause !== "report";
-  const removal = `cadastre node remove ${nodeId}${cause === "report" ? " --accept-data-loss" : ""}`;
+  const flag = cause === "report" ? " --accept-data-loss" : "";
+  const removal = `cadastre node remove ${nodeId}${flag}`;
   const remedy = mayPass
     ? "the id becomes free by itself if that process has stopped, so try again, or use another id"
     : `use that one or another id, or if it is gone, free the id with \`${removal}\``;
