@@ -1,5 +1,6 @@
 // Signals, `owns`, `serial`, slow reads and readiness on a storage node.
 import { expect, test } from "vitest";
+import { FIRST_SHARD } from "../../src/base/brands.ts";
 import type { OwnedRange } from "../../src/index.ts";
 import { localError } from "../../src/api/errors.ts";
 import { defined } from "../../src/base/assert.ts";
@@ -248,7 +249,7 @@ test("an unreachable node is no reason to let the last reachable one stop", asyn
   const { directory, moves } = app.cadastre.client;
   const obstacles = async (...nodeIds: string[]) => (await moves.canStop({ nodeIds })).obstacles;
   expect(await obstacles("a", "b")).toEqual([]);
-  const [{ group }] = await app.ranges();
+  const group = FIRST_SHARD;
   await directory.reportUnreachable({ group, nodeId: "c", address: "c:80", why: "refused" });
   await app.pass(3_000);
   expect(await obstacles("a", "b")).toMatchObject([{ nodeId: "a" }, { nodeId: "b" }]);
