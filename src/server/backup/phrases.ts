@@ -24,9 +24,8 @@ export const RESTORE_PHRASES = {
   epochsAwaited: {
     reason: "UNTRUSTED",
     text: (id: string): string =>
-      `after the restore, node ${id} may have the newest local data; start it, or if its data ` +
-      `directory is gone, run \`cadastre node remove ${id} --accept-data-loss\`; ` +
-      "`cadastre backup resume --accept-data-loss` stops waiting for every node",
+      `after the restore, node ${id} may have the newest data; start it, ` +
+      `or if lost, run \`cadastre node remove ${id} --accept-data-loss\``,
   },
   generationUsed: {
     reason: "UNTRUSTED",
