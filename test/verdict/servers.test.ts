@@ -1,6 +1,7 @@
 // The list of problems on whole servers: every server gives the same, whatever it holds or leads.
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import type { GroupId, ServerId } from "../../src/base/brands.ts";
+import { STOP_OBSTACLES } from "../../src/server/services/moves/checks.ts";
 import { ANSWER_BYTES_MAX } from "../../src/wire/limits.ts";
 import { METHODS } from "../../src/wire/methods.ts";
 import { backupOf, restore } from "../backup/support.ts";
@@ -200,4 +201,22 @@ test("a restored cluster lists what it waits for", async () => {
   await restore(cluster, await backupOf(cluster));
   await cluster.clock.advance(5_000);
   await expectEverywhere(cluster, "restoreWaits", [{ subject: "leases" }]);
+});
+
+test("can-stop does not approve if the quorum is lost while it checks a sick node", async () => {
+  const placed = await Placed.with(["a"]);
+  await placed.join("b", { isHealthy: () => false });
+  await placed.pass(30_000);
+  const { cluster } = placed;
+  const { follower } = await followerAndLeader(cluster);
+  const verdict = await verdictAt(cluster, follower);
+  expect(verdict.problems).toMatchObject([{ kind: "nodeUnready" }]);
+  const { moves } = services(cluster, follower);
+  // The first read knows nothing of sickness, and finds no obstacle.
+  vi.spyOn(STOP_OBSTACLES, "run").mockImplementationOnce(() => {
+    for (const id of cluster.runningIds) if (id !== follower) cluster.crash(id);
+    return [];
+  });
+  const answer = await placed.run(moves.canStop({ nodeIds: ["a"] }, WAIT));
+  expect(answer).toMatchObject({ ok: false, error: { reason: "TRANSIENT" } });
 });

@@ -61,8 +61,12 @@ export async function canStop(
   const parts = await queryShards(groups, STOP_OBSTACLES, nodeIds, context);
   if (!parts.ok) return parts;
   const known = parts.value.flat();
-  const all = known.length > 0 ? known : await obstaclesBySickness(groups, nodeIds, context);
-  return ok({ header: headerOf(groups, groups.root.group), obstacles: all.slice(0, ITEMS_MAX) });
+  const all = known.length > 0 ? ok(known) : await obstaclesBySickness(groups, nodeIds, context);
+  if (!all.ok) return all;
+  return ok({
+    header: headerOf(groups, groups.root.group),
+    obstacles: all.value.slice(0, ITEMS_MAX),
+  });
 }
 
 /** The keyspaces that would be left to unready or unreachable nodes, as the verdict lists them. */
@@ -70,9 +74,12 @@ async function obstaclesBySickness(
   groups: Serving,
   nodeIds: readonly string[],
   context: CallContext,
-): Promise<api.CanStopAnswer["obstacles"]> {
+): Answer<api.CanStopAnswer["obstacles"]> {
   const verdict = await groups.services().directory.getVerdict({}, context);
-  const problems = verdict.ok ? verdict.value.problems : [];
+  if (!verdict.ok) return verdict;
+  const { problems } = verdict.value;
+  if (problems.some(({ kind }) => ["noQuorum", "noLeader", "shardSilent"].includes(kind)))
+    return failed(refusal("TRANSIENT", "a shard did not say which nodes are ready; try again"));
   const unreachable = problems.filter(({ kind }) => kind === "nodeUnreachable");
   const unready = problems.filter(({ kind }) => kind === "nodeUnready");
   const named = new Set(unready.flatMap(({ keyspaces }) => keyspaces));
@@ -84,7 +91,8 @@ async function obstaclesBySickness(
     if (sickIds.length === 0) continue;
     const stopped = [...new Set([...nodeIds, ...sickIds])];
     const parts = await queryShards(groups, STOP_OBSTACLES, stopped, context);
-    for (const one of parts.ok ? parts.value.flat() : []) {
+    if (!parts.ok) return parts;
+    for (const one of parts.value.flat()) {
       const isLast = one.reason === "noEligibleNode" || one.reason === "onlyCopy";
       const isCovered = keyspace === (named.has(one.keyspace) ? one.keyspace : undefined);
       if (!isLast || !isCovered || sickIds.includes(one.nodeId)) continue;
@@ -94,7 +102,7 @@ async function obstaclesBySickness(
       found.push({ ...one, message });
     }
   }
-  return found;
+  return ok(found);
 }
 
 export async function startCheck(
