@@ -2,8 +2,8 @@
 // answers the exit code. It also decides what a failed write means. A service drops the text and
 // keeps running. Any other verb ends when its standard output fails: quietly if the reader went
 // away (`cadastre ... | head`), otherwise with an error. A failed standard error ends nothing.
-import { standardOutput } from "../server/background-output.ts";
-import { within } from "../server/system.ts";
+import { standardOutput } from "../server/process/background-output.ts";
+import { within } from "../server/transport/system.ts";
 import { EXIT } from "../wire/errors.ts";
 import { loadCommands } from "./command-loaders.ts";
 import type { TextSink } from "./context.ts";

@@ -2,9 +2,9 @@
 // and says in one line why it could not go on. A bug exits with 70, after its last words are out.
 import { InvariantError } from "../base/assert.ts";
 import type { LoadedConfig } from "../server/config/load.ts";
-import { createServerLog, type ServerLog } from "../server/logging.ts";
-import type { StartServer } from "../server/running-server.ts";
-import { within } from "../server/system.ts";
+import { createServerLog, type ServerLog } from "../server/process/logging.ts";
+import type { StartServer } from "../server/process/running-server.ts";
+import { within } from "../server/transport/system.ts";
 import type { CliContext } from "./context.ts";
 import { compileEarly } from "./early-compilation.ts";
 import { CliError, EXIT_BUG, failureLine, failureOf } from "./failure.ts";

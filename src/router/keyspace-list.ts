@@ -5,11 +5,11 @@
 
 import { FIRST_SHARD, type GroupId, type Revision } from "../base/brands.ts";
 import { failed, ok, type Result } from "../base/result.ts";
-import { nameToken, parseNameToken } from "../server/services/directory/lists.ts";
+import { nameToken, parseNameToken } from "../server/features/directory/lists.ts";
 import type { KeyspaceRecord, ListKeyspacesAnswer, PageRequest, Refusal } from "../wire/api.ts";
 import { PAGE_SIZE_MAX } from "../wire/limits.ts";
 import { notHeard, OWN_CALL, relayedAnswer, stalenessOf, type Upstream } from "./upstream.ts";
-import { badPageToken, pageLimit } from "../server/services/directory/range-pages.ts";
+import { badPageToken, pageLimit } from "../server/features/directory/range-pages.ts";
 import type { Span } from "../base/span.ts";
 import { refusal } from "../wire/refusal.ts";
 import { spansOf } from "../wire/spans.ts";

@@ -10,11 +10,11 @@ import { Recent } from "../base/recent.ts";
 import { matchingRecords, type Watched, type WatchFilter } from "../fanout/filter.ts";
 import { EventHistory, type HistoryBounds } from "../fanout/history.ts";
 import type { RecordChange, ShardEvent } from "../machine/shard/events.ts";
-import type { RangeSource } from "../server/services/directory/range-pages.ts";
-import { ROUTES_KEPT } from "../server/services/common/records.ts";
-import { AddressLog } from "../server/watch/address-log.ts";
+import type { RangeSource } from "../server/features/directory/range-pages.ts";
+import { ROUTES_KEPT } from "../server/calls/records.ts";
+import { AddressLog } from "../server/groups/address-log.ts";
 import type { Header, RangeChange, RangeRecord, Route, WatchFrame, HandedOn } from "../wire/api.ts";
-import type { HandedSpan } from "../server/watch/feed.ts";
+import type { HandedSpan } from "../server/features/watch/feed.ts";
 
 export interface Mirrored extends Watched {
   readonly told: RangeRecord;

@@ -14,13 +14,13 @@ import {
   pageRevision,
   type RangeSource,
   rangeTokenOf,
-} from "../server/services/directory/range-pages.ts";
+} from "../server/features/directory/range-pages.ts";
 import {
   answerBatch,
   answerLookup,
   type LookupSource,
-} from "../server/services/directory/lookups.ts";
-import { costOfRecords, ReadSlices } from "../server/services/common/read-slices.ts";
+} from "../server/features/directory/lookups.ts";
+import { costOfRecords, ReadSlices } from "../server/groups/read-slices.ts";
 import type * as api from "../wire/api.ts";
 import type { CallContext } from "../wire/api-services.ts";
 import type { Mirror, Mirrored } from "./mirror.ts";

@@ -5,7 +5,7 @@
 
 import { FIRST_SHARD, type GroupId } from "../base/brands.ts";
 import { sleep } from "../client/wait.ts";
-import { acrossShards } from "../server/watch/merged-watch.ts";
+import { acrossShards } from "../server/features/watch/merged-watch.ts";
 import type { DirectoryService } from "../wire/api-services.ts";
 import { type LookupCounts, type Reads, RouterReads } from "./reads.ts";
 import { MOMENT_MS, Relay, type RelayOptions, CUT_OFF_MS } from "./relay.ts";
@@ -13,7 +13,11 @@ import { ok } from "../base/result.ts";
 import type { Mirror } from "./mirror.ts";
 import { spansOf } from "../wire/spans.ts";
 import type { ShardChoice } from "../wire/api.ts";
-import { batchAcross, listAcross, lookupAcross } from "../server/services/spans/spanning-reads.ts";
+import {
+  batchAcross,
+  listAcross,
+  lookupAcross,
+} from "../server/features/directory/spanning-reads.ts";
 
 interface Shard {
   readonly relay: Relay;

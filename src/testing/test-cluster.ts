@@ -12,7 +12,7 @@ import { openLog } from "../api/observe/log.ts";
 import { Prng } from "../base/prng.ts";
 import { Client } from "../client/client.ts";
 import type { Clock, Timers } from "../client/ports.ts";
-import { systemClock, systemTimers } from "../server/system.ts";
+import { systemClock, systemTimers } from "../server/transport/system.ts";
 import { MemoryHttp } from "./memory-http.ts";
 import { MemoryNodeData } from "./memory-node-data.ts";
 import { MEMORY_ENDPOINT, MemoryServer } from "./memory-server.ts";

@@ -1,5 +1,5 @@
 /**
- * The public services as plain functions, request to answer: what server/services implements and
+ * The public services as plain functions, request to answer: what server/features implements and
  * what a client's channel offers. A refusal is a value; a rejected promise is a bug.
  *
  * Each method's meaning, bounds and retry rules stand in proto/cadastre/v1.

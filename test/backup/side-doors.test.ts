@@ -4,7 +4,7 @@ import { beginGeneration } from "../../src/backup/generation.ts";
 import { type Epoch, type Incarnation, REVISION_INDEX_LIMIT } from "../../src/base/brands.ts";
 import { WHOLE_SPAN } from "../../src/base/span.ts";
 import { gateOf } from "../../src/machine/shard/restore/gate.ts";
-import { requestDenial, scopeOf } from "../../src/server/auth/policy.ts";
+import { requestDenial, scopeOf } from "../../src/server/transport/auth/policy.ts";
 import { reportEpochs } from "../../src/wire/rpcs/backups.ts";
 import { Placed } from "../server/placement/placed.ts";
 import { SHARD } from "../sim/virtual-cluster.ts";

@@ -1,7 +1,7 @@
 // Taking backups and comparing digests on a virtual cluster that goes on working.
 import { expect, test } from "vitest";
 import type { ServerId } from "../../src/base/brands.ts";
-import { BACKUP_IDLE_MS, BACKUP_READERS_MAX } from "../../src/server/backup/readers.ts";
+import { BACKUP_IDLE_MS, BACKUP_READERS_MAX } from "../../src/server/features/backups/readers.ts";
 import { Placed } from "../server/placement/placed.ts";
 import { ROOT, SHARD } from "../sim/virtual-cluster.ts";
 import { there } from "../there.ts";

@@ -6,7 +6,7 @@
 import { NodeObserver } from "../../src/api/observe/node-observer.ts";
 import { RouteObserver } from "../../src/api/observe/route-observer.ts";
 import { traceHeaders } from "../../src/api/observe/tracing.ts";
-import { systemClock as clock } from "../../src/server/system.ts";
+import { systemClock as clock } from "../../src/server/transport/system.ts";
 import { createTestCluster } from "../../src/testing/index.ts";
 
 async function report(what: string, count: number, run: () => Promise<unknown>): Promise<void> {

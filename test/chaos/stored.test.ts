@@ -10,7 +10,7 @@ import { ShardMachine } from "../../src/machine/shard/machine.ts";
 import type { Entry } from "../../src/raft/types.ts";
 import { ApplySlices } from "../../src/replica/apply/apply-slices.ts";
 import { Applier } from "../../src/replica/apply/applier.ts";
-import { systemClock, systemTimers } from "../../src/server/system.ts";
+import { systemClock, systemTimers } from "../../src/server/transport/system.ts";
 import { applyEntry } from "../integration/support/stored-state.ts";
 import { judgeCatchingUp, judgeReplicas, type StoredReplica } from "./stored.ts";
 

@@ -3,7 +3,7 @@
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import type { Client } from "../../src/client/index.ts";
 import type { NodeData, Seat } from "../../src/fence/index.ts";
-import { systemTimers } from "../../src/server/system.ts";
+import { systemTimers } from "../../src/server/transport/system.ts";
 import { cleanUp, freshFolder, until } from "../integration/cli/processes.ts";
 import { delay, freePorts, RealCluster } from "../integration/support/real-cluster.ts";
 import { Verbs } from "../integration/support/verbs.ts";

@@ -7,7 +7,7 @@ import type { Client } from "../../src/client/client.ts";
 import { CoordinationError } from "../../src/client/errors.ts";
 import type { Timers } from "../../src/client/ports.ts";
 import { CONFIRM_MS, CUT_OFF_MS, Relay } from "../../src/router/relay.ts";
-import { PROGRESS_MS } from "../../src/server/watch/stream.ts";
+import { PROGRESS_MS } from "../../src/server/features/watch/stream.ts";
 import type { WatchRequest } from "../../src/wire/api.ts";
 import { refusal } from "../../src/wire/refusal.ts";
 import {

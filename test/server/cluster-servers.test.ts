@@ -7,7 +7,7 @@ import {
   type ServerList,
   serverListCodec,
 } from "../../src/machine/root/types.ts";
-import { ClusterServers } from "../../src/server/cluster-servers.ts";
+import { ClusterServers } from "../../src/server/groups/cluster-servers.ts";
 import type { Hello__Output } from "../../src/wire/generated/cadastre/peer/v1/Hello.ts";
 import { protoToHello } from "../../src/wire/peer/peer-forward.ts";
 import { configOf } from "../sim/virtual-cluster.ts";

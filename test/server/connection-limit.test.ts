@@ -1,8 +1,8 @@
 import { EventEmitter } from "node:events";
 import { expect, test } from "vitest";
 import type { MonotonicMs } from "../../src/base/brands.ts";
-import { ConnectionLimit } from "../../src/server/connection-limit.ts";
-import { connectionCounts } from "../../src/server/descriptor-limit.ts";
+import { ConnectionLimit } from "../../src/server/transport/connection-limit.ts";
+import { connectionCounts } from "../../src/server/transport/descriptor-limit.ts";
 
 class FakeSocket extends EventEmitter {
   isClosed = false;

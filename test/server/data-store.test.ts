@@ -2,7 +2,7 @@ import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { CONFIG_DEFAULTS, type ServerConfig } from "../../src/server/config/schema.ts";
-import { openDataStore, type OpenedDataStore } from "../../src/server/data-store.ts";
+import { openDataStore, type OpenedDataStore } from "../../src/server/process/data-store.ts";
 import { writeDisowned } from "../../src/storage/data-dir.ts";
 import { isDistrust } from "../../src/storage/errors.ts";
 import { NodeFileStore } from "../../src/storage/node-files.ts";

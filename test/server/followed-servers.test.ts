@@ -2,8 +2,8 @@
 import { expect, test } from "vitest";
 import type { Revision, ServerId } from "../../src/base/brands.ts";
 import type { ServerEntry, ServerList } from "../../src/machine/root/types.ts";
-import { ClusterServers } from "../../src/server/cluster-servers.ts";
-import { followServers } from "../../src/server/followed-servers.ts";
+import { ClusterServers } from "../../src/server/groups/cluster-servers.ts";
+import { followServers } from "../../src/server/process/followed-servers.ts";
 import { VirtualClock } from "../../src/testing/virtual-clock.ts";
 import { configOf } from "../sim/virtual-cluster.ts";
 

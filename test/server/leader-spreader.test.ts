@@ -8,7 +8,10 @@ import type { GroupId, ReplicaId, ServerId } from "../../src/base/brands.ts";
 import { HANDED_OVER_HOLD_MS } from "../../src/replica/leader-spread.ts";
 import { configurationOf } from "../../src/raft/configuration.ts";
 import type { RaftStatus } from "../../src/raft/inspect/status.ts";
-import { LeaderSpreader, type SpreadGroup } from "../../src/server/leader-spreader.ts";
+import {
+  LeaderSpreader,
+  type SpreadGroup,
+} from "../../src/server/features/cluster/leader-spreader.ts";
 import { VirtualClock } from "../../src/testing/virtual-clock.ts";
 import { ROOT, SHARD, type VirtualCluster } from "../sim/virtual-cluster.ts";
 import { clusterWith, others, services, WAIT } from "./services/harness.ts";

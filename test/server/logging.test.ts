@@ -1,6 +1,10 @@
 // The logger behind the port: what a line holds in both forms.
 import { expect, test } from "vitest";
-import { createServerLog, type LogSink, type ServerLogOptions } from "../../src/server/logging.ts";
+import {
+  createServerLog,
+  type LogSink,
+  type ServerLogOptions,
+} from "../../src/server/process/logging.ts";
 
 function recorder(): LogSink & { readonly lines: string[]; flushes: number } {
   const lines: string[] = [];

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { ServerId } from "../../src/base/brands.ts";
-import { Participation } from "../../src/server/participation.ts";
+import { Participation } from "../../src/server/process/participation.ts";
 import { StorageError } from "../../src/storage/errors.ts";
 import { recordingLogger } from "../integration/net/support.ts";
 

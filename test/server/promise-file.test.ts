@@ -4,7 +4,7 @@ import { mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { takeOverPromises } from "../../src/server/promise-file.ts";
+import { takeOverPromises } from "../../src/server/process/promise-file.ts";
 import { NodeFileStore } from "../../src/storage/node-files.ts";
 
 function newDir(): string {

@@ -4,7 +4,7 @@ import { type GroupId, ROOT_GROUP, type ServerId } from "../../src/base/brands.t
 import type { ServerEntry } from "../../src/machine/root/types.ts";
 import { type Configuration, isJoint, isMember, membersOf } from "../../src/raft/configuration.ts";
 import { replicaOf, serverOf } from "../../src/replica/host.ts";
-import type { RaftBounds } from "../../src/server/groups.ts";
+import type { RaftBounds } from "../../src/server/groups/groups.ts";
 import { RemovedChecker } from "./checkers/p09-removed.ts";
 import type { Covered } from "./coverage.ts";
 import { GroupHistory } from "./group-history.ts";

@@ -9,7 +9,7 @@ import type { Configuration } from "../../src/raft/configuration.ts";
 import type { RaftCore } from "../../src/raft/core.ts";
 import type { Outbound } from "../../src/raft/output.ts";
 import type { Entry } from "../../src/raft/types.ts";
-import type { RaftBounds } from "../../src/server/groups.ts";
+import type { RaftBounds } from "../../src/server/groups/groups.ts";
 import { LeadersChecker } from "./checkers/p01-leaders.ts";
 import { checkDurable } from "./checkers/p02-durable.ts";
 import { checkLogMatching } from "./checkers/p03-log-matching.ts";

@@ -3,10 +3,10 @@
 import type { ServerId } from "../../src/base/brands.ts";
 import type { ServerRecord } from "../../src/machine/root/types.ts";
 import type { Timers } from "../../src/replica/ports.ts";
-import { ClusterServers } from "../../src/server/cluster-servers.ts";
+import { ClusterServers } from "../../src/server/groups/cluster-servers.ts";
 import type { ServerConfig } from "../../src/server/config/schema.ts";
-import { followServers } from "../../src/server/followed-servers.ts";
-import type { ServerListFile } from "../../src/server/server-list-file.ts";
+import { followServers } from "../../src/server/process/followed-servers.ts";
+import type { ServerListFile } from "../../src/server/process/server-list-file.ts";
 
 export interface PeerListOptions {
   readonly config: ServerConfig;

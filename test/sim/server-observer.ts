@@ -14,7 +14,7 @@ import type { GroupSnapshots } from "../../src/replica/snapshots/group-snapshots
 import type { LogStore, Transport } from "../../src/replica/ports.ts";
 import type { Replica } from "../../src/replica/replica.ts";
 import type { ServerConfig } from "../../src/server/config/schema.ts";
-import type { ServerCore } from "../../src/server/server-core.ts";
+import type { ServerCore } from "../../src/server/process/server-core.ts";
 import type { FaultyNetwork } from "../../src/testing/faulty-network.ts";
 import type { ProcessClock } from "../../src/testing/process-clock.ts";
 import type { VirtualClock } from "../../src/testing/virtual-clock.ts";

@@ -2,9 +2,9 @@
 
 import type { ServerId } from "../../src/base/brands.ts";
 import type { Logger } from "../../src/replica/ports.ts";
-import type { ClusterServers } from "../../src/server/cluster-servers.ts";
-import { admissionOf, Participation } from "../../src/server/participation.ts";
-import type { ServerCore } from "../../src/server/server-core.ts";
+import type { ClusterServers } from "../../src/server/groups/cluster-servers.ts";
+import { admissionOf, Participation } from "../../src/server/process/participation.ts";
+import type { ServerCore } from "../../src/server/process/server-core.ts";
 import { writeDisowned } from "../../src/storage/data-dir.ts";
 import type { FaultyNetwork } from "../../src/testing/faulty-network.ts";
 import type { ProcessClock } from "../../src/testing/process-clock.ts";

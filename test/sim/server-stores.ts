@@ -4,7 +4,7 @@ import type { Configuration } from "../../src/raft/configuration.ts";
 import { replicaOf } from "../../src/replica/host.ts";
 import type { SnapshotWriter } from "../../src/replica/ports.ts";
 import type { ServerConfig } from "../../src/server/config/schema.ts";
-import type { OpenedDataStore } from "../../src/server/data-store.ts";
+import type { OpenedDataStore } from "../../src/server/process/data-store.ts";
 import { checkNotDisowned, readMarker, writeMarker } from "../../src/storage/data-dir.ts";
 import { fromLevelError, StorageError } from "../../src/storage/errors.ts";
 import type { FileStore } from "../../src/storage/files.ts";

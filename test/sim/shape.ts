@@ -8,7 +8,7 @@ import { CLOCK_RATE_ERROR } from "../../src/base/lease-timing.ts";
 import type { Prng } from "../../src/base/prng.ts";
 import type { ServerConfig } from "../../src/server/config/schema.ts";
 import type { HistoryBounds } from "../../src/fanout/history.ts";
-import type { RaftBounds } from "../../src/server/groups.ts";
+import type { RaftBounds } from "../../src/server/groups/groups.ts";
 import type { ChannelQuality } from "../../src/testing/faulty-channels.ts";
 import type { LinkQuality } from "../../src/testing/faulty-network.ts";
 import type { SnapshotQuality } from "../../src/testing/faulty-snapshots.ts";

@@ -6,7 +6,7 @@
 import { type GroupId, ROOT_GROUP, type ServerId } from "../../src/base/brands.ts";
 import { Prng } from "../../src/base/prng.ts";
 import type { Entry } from "../../src/raft/types.ts";
-import type { ServerCore } from "../../src/server/server-core.ts";
+import type { ServerCore } from "../../src/server/process/server-core.ts";
 import type { ServingProcess } from "../../src/testing/faulty-channels.ts";
 import { ProcessClock } from "../../src/testing/process-clock.ts";
 import type { VirtualClock } from "../../src/testing/virtual-clock.ts";

@@ -15,10 +15,10 @@ import {
 import type { Envelope } from "../../src/raft/messages.ts";
 import type { Entry } from "../../src/raft/types.ts";
 import { startTicker, type Ticker } from "../../src/replica/ticker.ts";
-import type { BackupPorts } from "../../src/server/backup/duties.ts";
+import type { BackupPorts } from "../../src/server/features/backups/duties.ts";
 import type { ServerConfig } from "../../src/server/config/schema.ts";
 import type { HistoryBounds } from "../../src/fanout/history.ts";
-import { createServerCore, type ServerCore } from "../../src/server/server-core.ts";
+import { createServerCore, type ServerCore } from "../../src/server/process/server-core.ts";
 import { MemoryLogStore } from "../../src/testing/memory-log-store.ts";
 import { MemorySnapshotNetwork, MemorySnapshotStore } from "../../src/testing/memory-snapshots.ts";
 import { MemoryNetwork } from "../../src/testing/memory-transport.ts";

@@ -3,7 +3,11 @@
 import { readFileSync } from "node:fs";
 import fc from "fast-check";
 import { afterAll, expect, test } from "vitest";
-import { TOKEN_CHARS_MAX, TokenVerifier, VERIFYING_MAX } from "../../src/server/auth/tokens.ts";
+import {
+  TOKEN_CHARS_MAX,
+  TokenVerifier,
+  VERIFYING_MAX,
+} from "../../src/server/transport/auth/tokens.ts";
 import { identityInNames, identityToUri, toIdentity } from "../../src/tls/identity.ts";
 import { TlsError } from "../../src/tls/read-text.ts";
 import { Revocations, serialEntry } from "../../src/tls/revocations.ts";

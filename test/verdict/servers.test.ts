@@ -1,7 +1,7 @@
 // The list of problems on whole servers: every server gives the same, whatever it holds or leads.
 import { expect, test, vi } from "vitest";
 import type { GroupId, ServerId } from "../../src/base/brands.ts";
-import { STOP_OBSTACLES } from "../../src/server/services/moves/checks.ts";
+import { STOP_OBSTACLES } from "../../src/server/features/moves/checks.ts";
 import { ANSWER_BYTES_MAX } from "../../src/wire/limits.ts";
 import { METHODS } from "../../src/wire/methods.ts";
 import { backupOf, restore } from "../backup/support.ts";

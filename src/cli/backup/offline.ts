@@ -3,9 +3,9 @@
 import path from "node:path";
 import { restoreBackup, verifyBackup } from "../../backup/restore.ts";
 import { generationOf, type ServerId } from "../../base/brands.ts";
-import { ClusterServers } from "../../server/cluster-servers.ts";
+import { ClusterServers } from "../../server/groups/cluster-servers.ts";
 import type { ServerConfig } from "../../server/config/schema.ts";
-import { systemTimers } from "../../server/system.ts";
+import { systemTimers } from "../../server/transport/system.ts";
 import type { CliContext } from "../context.ts";
 import { usageError } from "../failure.ts";
 import { countText } from "../render/table.ts";

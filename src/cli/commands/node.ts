@@ -9,7 +9,7 @@ import { parseEndpoints, parseWholeNumber } from "../arguments.ts";
 import { freshNonce } from "../../fence/process/fresh-nonce.ts";
 import { watchLoopPauses } from "../../fence/process/loop-pauses.ts";
 import { OwnerClock } from "../../fence/process/owner-clock.ts";
-import { systemTimers } from "../../server/system.ts";
+import { systemTimers } from "../../server/transport/system.ts";
 import type { CliContext, CommandModule } from "../context.ts";
 import {
   checkLabels,

@@ -1,8 +1,8 @@
 // `cadastre router`: a process between the directory and many clients. It holds one watch at the
 // servers, and serves look-ups and watches from what that tells.
 import { type Command, InvalidArgumentError, Option } from "commander";
-import type { Security } from "../../server/auth/security.ts";
-import type { ServerLog } from "../../server/logging.ts";
+import type { Security } from "../../server/transport/auth/security.ts";
+import type { ServerLog } from "../../server/process/logging.ts";
 import { parseAddress, parseDurationMs } from "../arguments.ts";
 import type { CliContext, CommandModule } from "../context.ts";
 import { tlsOptionsOf } from "../credentials.ts";
@@ -60,7 +60,7 @@ function parseStalenessMs(text: string): number {
 async function serve(world: VerbWorld, context: CliContext, flags: RouterFlags): Promise<void> {
   const { http, listen, maxStaleness: maxStalenessMs } = flags;
   const { runRouter } = await import("../../router/process.ts");
-  const { createServerLog } = await import("../../server/logging.ts");
+  const { createServerLog } = await import("../../server/process/logging.ts");
   const { loadLimits } = await import("../../server/config/load.ts");
   const limits = loadLimits(context.env);
   if (!limits.ok) throw usageError(limits.error.join("; "));
@@ -93,6 +93,6 @@ async function openSecurity(context: CliContext, logger: ServerLog): Promise<Sec
   const settings = loadSecurity({ env: context.env, flags });
   if (!settings.ok) throw usageError(settings.error.join("; "));
   if (settings.value === undefined) return undefined;
-  const { Security } = await import("../../server/auth/security.ts");
+  const { Security } = await import("../../server/transport/auth/security.ts");
   return Security.open(settings.value, { role: "router" }, logger);
 }

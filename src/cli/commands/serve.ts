@@ -28,7 +28,7 @@ export const serveCommand: CommandModule = {
     command.action(async () => {
       const { runServeProcess } = await import("../serve-process.ts");
       const loaded = await loadServeConfig(command.optsWithGlobals<ServeOptions>(), context);
-      const { startServer } = await import("../../server/process.ts");
+      const { startServer } = await import("../../server/process/process.ts");
       await runServeProcess({ context, loaded, startServer });
     });
   },

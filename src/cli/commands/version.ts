@@ -1,7 +1,7 @@
 // `cadastre version`: of this client, of Node, and of the server that answers, if one does. That
 // none does is an answer, too, and no failure.
 import type { Command } from "commander";
-import { productVersion } from "../../server/version.ts";
+import { productVersion } from "../../server/config/version.ts";
 import type { CliContext, CommandModule } from "../context.ts";
 import { failureOf } from "../failure.ts";
 import { addExamples } from "../help.ts";

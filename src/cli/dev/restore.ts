@@ -3,7 +3,7 @@
 import path from "node:path";
 import { checkRestore, restoreBackup, verifyBackup } from "../../backup/restore.ts";
 import type { ServerId } from "../../base/brands.ts";
-import { systemTimers } from "../../server/system.ts";
+import { systemTimers } from "../../server/transport/system.ts";
 import { choicesOf, grantsText, type RestoreFlags } from "../backup/restore-options.ts";
 import { CliError } from "../failure.ts";
 import { emptyFolder, type Marker, readMarker, settleMarker } from "./folder.ts";

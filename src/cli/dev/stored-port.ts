@@ -5,7 +5,7 @@
 
 import { existsSync, readFileSync } from "node:fs";
 import path from "node:path";
-import { decodeServerList, SERVER_LIST_FILE } from "../../server/server-list-file.ts";
+import { decodeServerList, SERVER_LIST_FILE } from "../../server/process/server-list-file.ts";
 import { CliError } from "../failure.ts";
 
 /** Throws if the folder holds several servers that have run at another base port. */

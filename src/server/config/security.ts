@@ -1,5 +1,5 @@
 // The `tls` and `auth` sections of the configuration, which servers and routers share. They name
-// files; server/auth reads them.
+// files; server/transport/auth reads them.
 import { z } from "zod";
 import { failed, ok, type Result } from "../../base/result.ts";
 

@@ -16,7 +16,7 @@ import {
 import { requestRestart } from "../../../src/cli/dev/control.ts";
 import { Client } from "../../../src/client/client.ts";
 import { grpcChannel } from "../../../src/client/grpc/grpc-channel.ts";
-import { systemClock, systemTimers } from "../../../src/server/system.ts";
+import { systemClock, systemTimers } from "../../../src/server/transport/system.ts";
 import type { TlsOptions } from "../../../src/tls/tls-files.ts";
 import type { ClusterStatus, GroupStatus } from "../../../src/wire/api.ts";
 import { there } from "../../there.ts";

@@ -18,7 +18,7 @@ import { routeCommand } from "../../../src/cli/commands/route.ts";
 import { statusCommand } from "../../../src/cli/commands/status.ts";
 import { topCommand } from "../../../src/cli/commands/top.ts";
 import { watchCommand } from "../../../src/cli/commands/watch.ts";
-import { systemTimers } from "../../../src/server/system.ts";
+import { systemTimers } from "../../../src/server/transport/system.ts";
 import { usageError } from "../../../src/cli/failure.ts";
 import type { NodeWorld } from "../../../src/cli/node/run-node.ts";
 import { runCli } from "../../../src/cli/program.ts";

@@ -1,10 +1,13 @@
 // The limits of the public API, from the constants that enforce them.
 
-import { EXAMINED_MAX } from "../../../src/server/services/problems/range-findings.ts";
+import { EXAMINED_MAX } from "../../../src/server/features/problems/range-findings.ts";
 import { BUCKETS_MAX } from "../../../src/keys/composite/buckets.ts";
 import { DEPTH_MAX } from "../../../src/keys/composite/tuple.ts";
 import { PARTITIONS_MAX } from "../../../src/keys/partitions.ts";
-import { BACKUP_IDLE_MS, BACKUP_READERS_MAX } from "../../../src/server/backup/readers.ts";
+import {
+  BACKUP_IDLE_MS,
+  BACKUP_READERS_MAX,
+} from "../../../src/server/features/backups/readers.ts";
 import * as api from "../../../src/wire/limits.ts";
 import { bytes, count, duration, table } from "./table.ts";
 import { MOVE_LIMITS } from "../../../src/machine/shard/moves/records.ts";

@@ -2,7 +2,7 @@
 
 import { metricsText, seriesText } from "../../../src/admin/metrics.ts";
 import { type RouterFacts, routerSurface } from "../../../src/router/surface.ts";
-import { SECURITY_SERIES } from "../../../src/server/auth/http-guard.ts";
+import { SECURITY_SERIES } from "../../../src/server/transport/auth/http-guard.ts";
 import { FakePort } from "../../admin/fake-port.ts";
 import { code, table } from "./table.ts";
 

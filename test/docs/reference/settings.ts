@@ -3,8 +3,8 @@
 import { z } from "zod";
 import { CONFIG_DEFAULTS, schemaAt } from "../../../src/server/config/schema.ts";
 import { SETTINGS } from "../../../src/server/config/settings.ts";
-import { DEFAULT_LIMITS } from "../../../src/server/grpc/admission.ts";
-import { DEFAULT_CONNECTION_LIMITS } from "../../../src/server/grpc/client-connections.ts";
+import { DEFAULT_LIMITS } from "../../../src/server/transport/grpc/admission.ts";
+import { DEFAULT_CONNECTION_LIMITS } from "../../../src/server/transport/grpc/client-connections.ts";
 import { bytes, code, count, table } from "./table.ts";
 
 const DEFAULTS: Readonly<Record<string, unknown>> = {

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { utf8ToBytes } from "../../../src/base/bytes.ts";
 import { deadlineOf } from "../../../src/fence/leases/shared-lease.ts";
 import type { SentRenewal } from "../../../src/fence/leases/lease-steps.ts";
-import { exceptBytes } from "../../../src/server/services/leases/renewal-batcher.ts";
+import { exceptBytes } from "../../../src/server/features/leases/renewal-batcher.ts";
 import type { HoldChange } from "../../../src/wire/api.ts";
 import { BULK_BYTES_MAX } from "../../../src/wire/limits.ts";
 import {

@@ -11,11 +11,11 @@ import {
   type GrpcServer,
   type GrpcServerOptions,
   startGrpcServer,
-} from "../../../src/server/grpc/grpc-server.ts";
+} from "../../../src/server/transport/grpc/grpc-server.ts";
 import type * as api from "../../../src/wire/api.ts";
 import type { ApiServices } from "../../../src/wire/api-services.ts";
-import { HealthService } from "../../../src/server/services/cluster/health.ts";
-import { Drain } from "../../../src/server/watch/news.ts";
+import { HealthService } from "../../../src/server/features/cluster/health.ts";
+import { Drain } from "../../../src/server/features/watch/news.ts";
 import { methodRows, publicServices } from "../../../src/wire/methods.ts";
 import { refusal } from "../../../src/wire/refusal.ts";
 

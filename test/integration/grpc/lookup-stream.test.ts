@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { failed, ok, type Result } from "../../../src/base/result.ts";
 import type * as api from "../../../src/wire/api.ts";
 import type { CallContext } from "../../../src/wire/api-services.ts";
-import type { GrpcLimits } from "../../../src/server/grpc/admission.ts";
+import type { GrpcLimits } from "../../../src/server/transport/grpc/admission.ts";
 import { GRPC_STATUS } from "../../../src/wire/errors.ts";
 import { KEY_BYTES_MAX } from "../../../src/wire/limits.ts";
 import { LOOKUP_STREAM } from "../../../src/wire/lookup-stream.ts";

@@ -12,7 +12,7 @@ import {
 import { expect, test } from "vitest";
 import { failed, ok } from "../../../src/base/result.ts";
 import type { ServerChannel } from "../../../src/client/channel.ts";
-import { bytesMethod } from "../../../src/server/grpc/bytes-method.ts";
+import { bytesMethod } from "../../../src/server/transport/grpc/bytes-method.ts";
 import type { CallContext, KeyspacesService } from "../../../src/wire/api-services.ts";
 import { METHODS } from "../../../src/wire/methods.ts";
 import { MUTATION_STREAM } from "../../../src/wire/mutation-stream.ts";

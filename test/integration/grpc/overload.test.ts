@@ -1,7 +1,7 @@
 // Admission by queue delay on a real port: what is refused, how, and what still gets through.
 import { expect, test } from "vitest";
 import { failed } from "../../../src/base/result.ts";
-import { CROWDED_CALLS } from "../../../src/server/grpc/admission.ts";
+import { CROWDED_CALLS } from "../../../src/server/transport/grpc/admission.ts";
 import type { CallContext } from "../../../src/wire/api-services.ts";
 import { refusal } from "../../../src/wire/refusal.ts";
 import type { OpenSessionRequest } from "../../../src/wire/api.ts";

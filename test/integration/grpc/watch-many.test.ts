@@ -2,7 +2,7 @@
 import { constants } from "node:http2";
 import { expect, test } from "vitest";
 import { ok } from "../../../src/base/result.ts";
-import type { GrpcLimits } from "../../../src/server/grpc/admission.ts";
+import type { GrpcLimits } from "../../../src/server/transport/grpc/admission.ts";
 import { GRPC_STATUS } from "../../../src/wire/errors.ts";
 import { REQUEST_BYTES_MAX, STREAM_WATCHES_MAX } from "../../../src/wire/limits.ts";
 import { WATCH_MANY } from "../../../src/wire/watch-many.ts";

@@ -2,8 +2,8 @@
 import { once } from "node:events";
 import { connect } from "node:net";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import { HTTP_WATCHES_MAX } from "../../../src/server/http/json-api.ts";
-import { apiRoutes } from "../../../src/server/http/routes.ts";
+import { HTTP_WATCHES_MAX } from "../../../src/server/transport/http/json-api.ts";
+import { apiRoutes } from "../../../src/server/transport/http/routes.ts";
 import { there } from "../../there.ts";
 import { BINARY, RealCluster } from "../support/real-cluster.ts";
 import { Verbs } from "../support/verbs.ts";

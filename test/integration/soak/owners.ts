@@ -12,7 +12,7 @@ import { EpochMap } from "../../../src/fence/epochs/epoch-map.ts";
 import type { EpochMemory, RememberedEpoch } from "../../../src/fence/epochs/epochs.ts";
 import { type Seat, takeSeat } from "../../../src/fence/seat.ts";
 import type { SeatOptions } from "../../../src/fence/seat-options.ts";
-import { systemClock, systemTimers } from "../../../src/server/system.ts";
+import { systemClock, systemTimers } from "../../../src/server/transport/system.ts";
 import { realClient } from "../support/clients.ts";
 
 export interface SoakOwner {

@@ -4,7 +4,7 @@ import { Prng } from "../../../src/base/prng.ts";
 import type { ChannelFactory } from "../../../src/client/channel.ts";
 import { Client } from "../../../src/client/client.ts";
 import { grpcChannel } from "../../../src/client/grpc/grpc-channel.ts";
-import { systemClock, systemTimers } from "../../../src/server/system.ts";
+import { systemClock, systemTimers } from "../../../src/server/transport/system.ts";
 
 /** `channels` may lead to a server by a way of its own. */
 export function realClient(

@@ -10,7 +10,7 @@ import { RootMachine } from "../../../src/machine/root/machine.ts";
 import { ShardMachine } from "../../../src/machine/shard/machine.ts";
 import type { Entry } from "../../../src/raft/types.ts";
 import type { LoadedReplica } from "../../../src/replica/ports.ts";
-import { systemTimers } from "../../../src/server/system.ts";
+import { systemTimers } from "../../../src/server/transport/system.ts";
 import { openLogStore } from "../../../src/storage/log/log-store.ts";
 import { NodeFileStore } from "../../../src/storage/node-files.ts";
 import { SnapshotFiles } from "../../../src/storage/snapshots/snapshot-files.ts";

@@ -10,7 +10,7 @@ import { checkShard } from "../../../src/machine/shard/invariants.ts";
 import { remainingMs } from "../../../src/machine/shard/leases/leases.ts";
 import { ShardMachine } from "../../../src/machine/shard/machine.ts";
 import { freezeSpan } from "../../../src/machine/shard/split/frozen-span.ts";
-import { SpanCopy } from "../../../src/server/split/copy.ts";
+import { SpanCopy } from "../../../src/server/features/splits/copy.ts";
 import { SENT_AGAIN } from "../../sent-again.ts";
 import { there } from "../../there.ts";
 import { ShardHarness } from "./harness.ts";

@@ -3,8 +3,8 @@ import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { loadConfig } from "../../../src/server/config/load.ts";
 import { SETTINGS } from "../../../src/server/config/settings.ts";
-import { DEFAULT_LIMITS } from "../../../src/server/grpc/admission.ts";
-import { DEFAULT_CONNECTION_LIMITS } from "../../../src/server/grpc/client-connections.ts";
+import { DEFAULT_LIMITS } from "../../../src/server/transport/grpc/admission.ts";
+import { DEFAULT_CONNECTION_LIMITS } from "../../../src/server/transport/grpc/client-connections.ts";
 
 const read = (page: string): string =>
   readFileSync(new URL(`../../../docs/${page}`, import.meta.url), "utf8");

@@ -1,6 +1,10 @@
 import { expect, test } from "vitest";
 import { InvariantError } from "../../../src/base/assert.ts";
-import { Admission, CROWDED_CALLS, DEFAULT_LIMITS } from "../../../src/server/grpc/admission.ts";
+import {
+  Admission,
+  CROWDED_CALLS,
+  DEFAULT_LIMITS,
+} from "../../../src/server/transport/grpc/admission.ts";
 import { VirtualClock } from "../../../src/testing/virtual-clock.ts";
 
 const LIMITS = {

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { timeLeftMs } from "../../../src/server/grpc/call-context.ts";
+import { timeLeftMs } from "../../../src/server/transport/grpc/call-context.ts";
 import { CallScope } from "../../../src/wire/call-scope.ts";
 
 test.each([

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { ok } from "../../../src/base/result.ts";
-import { gatedServices } from "../../../src/server/services/abstention.ts";
+import { gatedServices } from "../../../src/server/calls/abstention.ts";
 import type { Abstention } from "../../../src/wire/api.ts";
 import type { ApiServices } from "../../../src/wire/api-services.ts";
 import { reasonRow } from "../../../src/wire/errors.ts";

@@ -7,8 +7,8 @@ import { expect, test } from "vitest";
 import { livenessChecks, readinessChecks } from "../../../src/admin/checks.ts";
 import type { AdminPort } from "../../../src/admin/port.ts";
 import type { ServerId } from "../../../src/base/brands.ts";
-import { type AdminFacts, adminPort } from "../../../src/server/admin-port.ts";
-import { clusterStatus } from "../../../src/server/services/cluster/status.ts";
+import { type AdminFacts, adminPort } from "../../../src/server/process/admin-port.ts";
+import { clusterStatus } from "../../../src/server/features/cluster/status.ts";
 import { ROOT, SHARD, type VirtualCluster } from "../../sim/virtual-cluster.ts";
 import {
   clusterWith,

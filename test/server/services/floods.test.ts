@@ -9,7 +9,7 @@ import { defined } from "../../../src/base/assert.ts";
 import type { Epoch } from "../../../src/base/brands.ts";
 import { EMPTY_BYTES, utf8ToBytes } from "../../../src/base/bytes.ts";
 import { WHOLE_SPAN } from "../../../src/base/span.ts";
-import { SLICE_COST } from "../../../src/server/services/common/read-slices.ts";
+import { SLICE_COST } from "../../../src/server/groups/read-slices.ts";
 import { SHARD, type VirtualCluster } from "../../sim/virtual-cluster.ts";
 import { clusterWith, grant, join, list, listRequest, services, WAIT } from "./harness.ts";
 import { open, pull } from "../watch/watch-table.ts";

@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { utf8ToBytes } from "../../../src/base/bytes.ts";
-import { PAGE_BYTES_MAX } from "../../../src/server/services/directory/range-pages.ts";
+import { PAGE_BYTES_MAX } from "../../../src/server/features/directory/range-pages.ts";
 import type { WatchFrame } from "../../../src/wire/api.ts";
 import { METHODS } from "../../../src/wire/methods.ts";
 import { keyspace, splittable } from "../../spans/world.ts";

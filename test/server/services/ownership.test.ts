@@ -6,7 +6,7 @@
 import { expect, test, vi } from "vitest";
 import type { Epoch, Incarnation, Revision, ServerId } from "../../../src/base/brands.ts";
 import { utf8ToBytes } from "../../../src/base/bytes.ts";
-import { RenewalBatcher } from "../../../src/server/services/leases/renewal-batcher.ts";
+import { RenewalBatcher } from "../../../src/server/features/leases/renewal-batcher.ts";
 import type {
   GrantRequest,
   Owner,

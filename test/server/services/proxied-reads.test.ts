@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { utf8ToBytes } from "../../../src/base/bytes.ts";
 import type { Revision, ServerId } from "../../../src/base/brands.ts";
 import { failed, ok } from "../../../src/base/result.ts";
-import { ProxiedReads } from "../../../src/server/services/proxied-reads.ts";
+import { ProxiedReads } from "../../../src/server/calls/proxied-reads.ts";
 import { calledServices } from "../../../src/testing/called-services.ts";
 import { VirtualClock } from "../../../src/testing/virtual-clock.ts";
 import { METHODS } from "../../../src/wire/methods.ts";

@@ -1,11 +1,7 @@
 /** Reads in slices: what was read from the sockets meanwhile comes between them. */
 
 import { expect, test } from "vitest";
-import {
-  costOfRecords,
-  ReadSlices,
-  SLICE_COST,
-} from "../../../src/server/services/common/read-slices.ts";
+import { costOfRecords, ReadSlices, SLICE_COST } from "../../../src/server/groups/read-slices.ts";
 
 /** Turns of an event loop that go on by hand. */
 class Loop {

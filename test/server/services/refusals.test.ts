@@ -15,8 +15,8 @@ import {
   refuseByShard,
   refuseSubmit,
   refuseUnavailable,
-} from "../../../src/server/services/common/refusals.ts";
-import { ERROR_TEXTS } from "../../../src/server/services/services.ts";
+} from "../../../src/server/calls/refusals.ts";
+import { ERROR_TEXTS } from "../../../src/server/features/services.ts";
 import type { Descriptor, Refusal } from "../../../src/wire/api.ts";
 import { type Reason, REASONS } from "../../../src/wire/errors.ts";
 import { SHARD } from "../../sim/virtual-cluster.ts";

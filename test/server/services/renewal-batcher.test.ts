@@ -14,15 +14,12 @@ import type { ShardAnswer } from "../../../src/machine/shard/answers.ts";
 import type { ShardRequest } from "../../../src/machine/shard/commands.ts";
 import { ShardMachine } from "../../../src/machine/shard/machine.ts";
 import type { SubmitOutcome } from "../../../src/replica/requests/group-access.ts";
-import { forwardedHandler } from "../../../src/server/forwarded.ts";
-import type {
-  ClusterGroups,
-  ShardAccess,
-} from "../../../src/server/services/common/cluster-groups.ts";
+import { forwardedHandler } from "../../../src/server/features/leases/forwarded.ts";
+import type { ClusterGroups, ShardAccess } from "../../../src/server/groups/cluster-groups.ts";
 import {
   RenewalBatcher,
   type RenewalOutcome,
-} from "../../../src/server/services/leases/renewal-batcher.ts";
+} from "../../../src/server/features/leases/renewal-batcher.ts";
 import { VirtualClock } from "../../../src/testing/virtual-clock.ts";
 import { SENT_AGAIN } from "../../sent-again.ts";
 

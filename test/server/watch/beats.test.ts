@@ -1,6 +1,6 @@
 // When watches are told of news: at once, or in the next beat when many are being told.
 import { expect, test } from "vitest";
-import { Beats } from "../../../src/server/watch/beats.ts";
+import { Beats } from "../../../src/server/groups/beats.ts";
 import { VirtualClock } from "../../../src/testing/virtual-clock.ts";
 
 /** Telling all takes so long. */

@@ -2,8 +2,8 @@
 
 import { getEventListeners } from "node:events";
 import { expect, test } from "vitest";
-import type { ShardGroup } from "../../../src/server/services/common/cluster-groups.ts";
-import { Drain, News } from "../../../src/server/watch/news.ts";
+import type { ShardGroup } from "../../../src/server/groups/cluster-groups.ts";
+import { Drain, News } from "../../../src/server/features/watch/news.ts";
 import { VirtualClock } from "../../../src/testing/virtual-clock.ts";
 
 class CountingDrain extends Drain {

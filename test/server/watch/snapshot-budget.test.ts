@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import { utf8ToBytes } from "../../../src/base/bytes.ts";
-import { Drain } from "../../../src/server/watch/news.ts";
-import { shardFeeds } from "../../../src/server/watch/shard-feed.ts";
-import { watchService } from "../../../src/server/watch/stream.ts";
+import { Drain } from "../../../src/server/features/watch/news.ts";
+import { shardFeeds } from "../../../src/server/features/watch/shard-feed.ts";
+import { watchService } from "../../../src/server/features/watch/stream.ts";
 import { SHARD } from "../../sim/virtual-cluster.ts";
 import { clusterWith } from "../services/harness.ts";
 import { pull, watchRequest } from "./watch-table.ts";

@@ -6,7 +6,7 @@
 import { utf8ToBytes } from "../../../src/base/bytes.ts";
 import { CoordinationError } from "../../../src/client/errors.ts";
 import type { WatchInput } from "../../../src/client/requests.ts";
-import { PROGRESS_MS } from "../../../src/server/watch/stream.ts";
+import { PROGRESS_MS } from "../../../src/server/features/watch/stream.ts";
 import { WatchChecker } from "../checkers/p20-watch.ts";
 import { type ActorWorld, Party, type PartyOptions } from "./party.ts";
 

@@ -5,7 +5,7 @@
  */
 
 import type { EventHistory, HistoryBounds } from "../../../src/fanout/history.ts";
-import type { RaftBounds } from "../../../src/server/groups.ts";
+import type { RaftBounds } from "../../../src/server/groups/groups.ts";
 import type { Step } from "../group-history.ts";
 import { must } from "../must.ts";
 

@@ -21,7 +21,7 @@ import type { Message } from "../../../src/raft/messages.ts";
 import type { Output } from "../../../src/raft/output.ts";
 import type { RaftStatus } from "../../../src/raft/inspect/status.ts";
 import type { Entry, HardState } from "../../../src/raft/types.ts";
-import { RAFT_BOUNDS } from "../../../src/server/groups.ts";
+import { RAFT_BOUNDS } from "../../../src/server/groups/groups.ts";
 import { GroupHistory, type Step } from "../group-history.ts";
 import { DurableLog } from "../store-model.ts";
 import { broken } from "./broken.ts";

@@ -1,0 +1,101 @@
+/**
+ * Mutations of ranges that a shard split has moved. The parent keeps its answers, so it is always
+ * asked first: it replays a request that it ran, or finds no range and so can never run it.
+ */
+
+import { type GroupId, ROOT_GROUP } from "../../base/brands.ts";
+import { failed, type Result } from "../../base/result.ts";
+import type * as api from "../../wire/api.ts";
+import { type CallContext, methodOf } from "../../wire/api-services.ts";
+import { refusal } from "../../wire/refusal.ts";
+import { movedTo } from "../../wire/spans.ts";
+import type { CallHost } from "./call-host.ts";
+import { openShard, isOpen } from "./open-shard.ts";
+import type { NamedRow } from "../../wire/methods.ts";
+
+interface RangeMutation {
+  readonly group: GroupId;
+  readonly requestId: api.RequestId | undefined;
+}
+
+type Answered = Result<unknown, api.Refusal>;
+type Handler = (
+  groups: CallHost,
+  request: RangeMutation,
+  context: CallContext,
+) => Promise<Answered>;
+
+const RANGE_MUTATIONS = new Set([
+  "grant",
+  "withdrawSuccessor",
+  "splitRange",
+  "mergeRanges",
+  "startMove",
+]);
+
+/** Wraps the handler if the RPC changes ranges under a request id. */
+export function acrossSplits<Given>(named: NamedRow, given: Given): Given {
+  if (!RANGE_MUTATIONS.has(named.method)) return given;
+  const handle = given as Handler;
+  const send: Handler = (groups, request, context) =>
+    methodOf(groups.services(), named)(request, context);
+  const wrapped: Handler = async (groups, request, context) => {
+    const { group, requestId } = request;
+    if (group !== ROOT_GROUP && !isOpen(groups, group)) {
+      const open = await openShard(groups, group, context);
+      if (!open.ok) return open;
+    }
+    const origin = groups.shards.get(group)?.state.origin;
+    if (origin && requestId && requestId.seenRevision <= origin.revision) {
+      // The mark is this group's, and must drop no answers of the parent.
+      const there = { group: origin.group, requestId: { ...requestId, acknowledgedBelow: 0 } };
+      const earlier = await send(groups, { ...request, ...there }, context);
+      if (earlier.ok || !(movedTo(earlier.error) ?? missingRange(earlier.error))) return earlier;
+    }
+    const answer = await handle(groups, request, context);
+    if (answer.ok) return answer;
+    const first = named.row.scope?.(request).ranges?.[0]?.rangeId ?? "";
+    // An id that was made for a child is ahead of its parent.
+    const isAhead = answer.error.field === "request_id.seen_revision" && group !== ROOT_GROUP;
+    const missing = isAhead ? first : missingRange(answer.error);
+    const moved = missing && (await refuseMoved(groups, group, { first, missing }, context));
+    if (!moved) return answer;
+    // A caller that names no group has left the choice to the server.
+    const next = group === ROOT_GROUP ? movedTo(moved) : undefined;
+    return next === undefined ? failed(moved) : send(groups, { ...request, group: next }, context);
+  };
+  return wrapped as Given;
+}
+
+function missingRange({ field, metadata, reason }: api.Refusal): string | undefined {
+  return reason === "NOT_FOUND" && field?.endsWith("range_id") ? metadata["subject"] : undefined;
+}
+
+/** undefined: the range is nowhere else, so the shard's own error stands. */
+async function refuseMoved(
+  groups: CallHost,
+  asked: GroupId,
+  { first, missing }: Readonly<Record<"first" | "missing", string>>,
+  context: CallContext,
+): Promise<api.Refusal | undefined> {
+  const read = { kind: "linearizable" } as const;
+  const found = await groups.services().directory.getRange({ rangeId: missing, read }, context);
+  if (!found.ok)
+    return ["NOT_FOUND", "INVALID"].includes(found.error.reason) ? undefined : found.error;
+  const { group } = found.value.header;
+  if (group === asked) return undefined;
+  // A shard checks a request's ranges in order, so it has those before the missing one.
+  if (missing !== first) {
+    const message =
+      `ranges ${first} and ${missing} lie in different metadata shards, and one request ` +
+      "changes one shard; nothing was changed, read them again and group them by shard";
+    return refusal("WRONG_GROUP", message, {
+      metadata: { cause: "severalShards", subject: missing },
+    });
+  }
+  const message = `range ${missing} is in metadata shard ${group}; send the request there`;
+  return refusal("WRONG_GROUP", message, {
+    metadata: { moved_to: String(group), subject: missing },
+    field: "group",
+  });
+}

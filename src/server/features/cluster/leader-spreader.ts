@@ -1,0 +1,151 @@
+/**
+ * Carries out what replica/leader-spread.ts plans for this server: watches with each tick who leads
+ * which group and who is reached, and moves one leadership at a time. It begins nothing while the
+ * server drains, and leaves alone for a while what was handed to this server.
+ */
+
+import type { GroupId, MonotonicMs, ReplicaId, ServerId, Term } from "../../../base/brands.ts";
+import { isJoint } from "../../../raft/configuration.ts";
+import type { RaftCore } from "../../../raft/core.ts";
+import type { RaftStatus } from "../../../raft/inspect/status.ts";
+import { memberOn, type ReplicaHost, serverOf } from "../../../replica/host.ts";
+import {
+  HANDED_OVER_HOLD_MS,
+  type PlannedTransfer,
+  planTransfer,
+} from "../../../replica/leader-spread.ts";
+import type { Clock, Logger } from "../../../replica/ports.ts";
+
+/** How far a replica may be behind and yet take over within some round trips. */
+const LAG_ENTRIES_MAX = 256;
+/** Nothing is urgent here, and the picture of many groups is not made with each tick. */
+const PLAN_EVERY_MS = 1_000;
+/** After a transfer that came to nothing; each may cost an election timeout without proposals. */
+const RETRY_MS = 60_000;
+
+/** What is needed of a group's GroupAccess, whatever its machine. */
+export interface SpreadGroup {
+  readonly group: GroupId;
+  readonly leaderServerId: ServerId | undefined;
+  readonly replica: {
+    readonly core: Pick<RaftCore, "term" | "status">;
+    transferLeadership(target: ReplicaId): Promise<unknown>;
+  };
+}
+
+export interface LeaderSpreaderOptions {
+  readonly self: ServerId;
+  readonly groups: readonly SpreadGroup[];
+  readonly host: Pick<ReplicaHost, "takeHandedOver">;
+  /** All other servers of the cluster now. */
+  readonly others: () => readonly ServerId[];
+  readonly isReachable: (server: ServerId) => boolean;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  /** Nothing moves before leaders and connections were the same for so long. */
+  readonly settleMs: number;
+  /** Aborted when the server drains. */
+  readonly drain: AbortSignal;
+}
+
+interface SeenLeader {
+  readonly leader: ServerId | undefined;
+  readonly term: Term;
+}
+
+export class LeaderSpreader {
+  readonly #options: LeaderSpreaderOptions;
+  readonly #seen = new Map<GroupId, SeenLeader>();
+  readonly #reachedSinceMs = new Map<ServerId, MonotonicMs>();
+  /** When this server was last told to take a group over. */
+  readonly #handedOverMs = new Map<GroupId, MonotonicMs>();
+  #changedMs: MonotonicMs;
+  #nextPlanMs = Number.NEGATIVE_INFINITY;
+  #isMoving = false;
+
+  constructor(options: LeaderSpreaderOptions) {
+    this.#options = options;
+    this.#changedMs = options.clock.nowMs();
+  }
+
+  /** Sees what is new; begins nothing unless `mayMove`. */
+  tick(mayMove: boolean): void {
+    const { self, others, clock, settleMs, drain } = this.#options;
+    const nowMs = clock.nowMs();
+    this.#look(nowMs);
+    if (!mayMove || this.#isMoving || drain.aborted || nowMs < this.#nextPlanMs) return;
+    this.#nextPlanMs = nowMs + PLAN_EVERY_MS;
+    const quietMs = nowMs - this.#changedMs;
+    if (quietMs < settleMs) return;
+    const planned = planTransfer({
+      self,
+      leaders: new Map([...this.#seen].map(([group, { leader }]) => [group, leader])),
+      steady: others().filter((server) => this.#isSteady(server, nowMs)),
+      quietMs,
+      settleMs,
+      movable: this.#movable(nowMs),
+    });
+    if (planned !== undefined) void this.#move(planned);
+  }
+
+  #look(nowMs: MonotonicMs): void {
+    const { host, groups, others, isReachable } = this.#options;
+    for (const group of host.takeHandedOver()) this.#handedOverMs.set(group, nowMs);
+    for (const group of this.#seen.keys()) {
+      if (!groups.some((one) => one.group === group)) this.#seen.delete(group);
+    }
+    for (const { group, leaderServerId: leader, replica } of groups) {
+      const { term } = replica.core;
+      const seen = this.#seen.get(group);
+      if (seen?.leader === leader && seen?.term === term) continue;
+      this.#seen.set(group, { leader, term });
+      this.#changedMs = nowMs;
+    }
+    for (const server of others()) {
+      if (!isReachable(server)) this.#reachedSinceMs.delete(server);
+      else if (!this.#reachedSinceMs.has(server)) this.#reachedSinceMs.set(server, nowMs);
+    }
+  }
+
+  #isSteady(server: ServerId, nowMs: MonotonicMs): boolean {
+    const sinceMs = this.#reachedSinceMs.get(server);
+    return sinceMs !== undefined && nowMs - sinceMs >= this.#options.settleMs;
+  }
+
+  #movable(nowMs: MonotonicMs): Map<GroupId, readonly ServerId[]> {
+    const movable = new Map<GroupId, readonly ServerId[]>();
+    for (const { group, leaderServerId, replica } of this.#options.groups) {
+      const handedOverMs = this.#handedOverMs.get(group) ?? Number.NEGATIVE_INFINITY;
+      if (leaderServerId !== this.#options.self) continue;
+      if (nowMs - handedOverMs < HANDED_OVER_HOLD_MS) continue;
+      const status = replica.core.status();
+      if (!status.isLeaderReady || status.transferTarget !== undefined) continue;
+      // Whoever changes the members wants the leader that it asked to finish that.
+      if (isJoint(status.configuration)) continue;
+      movable.set(group, successors(status));
+    }
+    return movable;
+  }
+
+  async #move({ group, to }: PlannedTransfer): Promise<void> {
+    const { groups, clock, logger } = this.#options;
+    const moved = groups.find((one) => one.group === group);
+    this.#isMoving = true;
+    logger.info("spreadsLeaders", { group, to });
+    const outcome = await moved?.replica.transferLeadership(
+      memberOn(moved.replica.core.status().configuration, to),
+    );
+    this.#isMoving = false;
+    if (outcome !== "moved") this.#nextPlanMs = clock.nowMs() + RETRY_MS;
+  }
+}
+
+/** Voters that could take over at once. */
+export function successors({ configuration, lastIndex, progress }: RaftStatus): ServerId[] {
+  return progress
+    .filter(({ peer }) => configuration.voters.includes(peer))
+    .filter(
+      ({ mode, matchIndex }) => mode === "replicate" && lastIndex - matchIndex <= LAG_ENTRIES_MAX,
+    )
+    .map(({ peer }) => serverOf(peer));
+}

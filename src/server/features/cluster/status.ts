@@ -1,0 +1,129 @@
+/**
+ * A server's status is what this server knows of itself and of the others, without
+ * waiting for anyone unless the caller asks for that: it answers when nothing else does.
+ */
+
+import { type Revision, ROOT_GROUP, type ServerId, type Term } from "../../../base/brands.ts";
+import { SUPPORTED_VERSION } from "../../../base/cluster-version.ts";
+import { failed, ok, type Result } from "../../../base/result.ts";
+import { serverOf } from "../../../replica/host.ts";
+import type * as api from "../../../wire/api.ts";
+import type { CallContext } from "../../../wire/api-services.ts";
+import {
+  type ClusterGroups,
+  headerOf,
+  isElsewhere,
+  type RootAccess,
+  type ShardAccess,
+} from "../../groups/cluster-groups.ts";
+import { membershipOf } from "./members.ts";
+import { accessOf, heldAccesses } from "./operated-group.ts";
+import { refuseUnavailable } from "../../calls/refusals.ts";
+import type { ClusterFacts, Serving } from "../serving.ts";
+import { callHolder } from "../../peers/holder-calls.ts";
+import { METHODS } from "../../../wire/methods.ts";
+
+export async function getStatus(
+  groups: Serving,
+  { linearizableGroup: group }: api.GetStatusRequest,
+  { timeoutMs }: CallContext,
+): Promise<Result<api.ClusterStatus, api.Refusal>> {
+  if (group !== undefined && isElsewhere(groups, group)) {
+    // The client needs a recent revision of that group for its request ids.
+    const told = await callHolder(
+      groups,
+      { group, method: METHODS.cluster.getStatus, request: { linearizableGroup: group } },
+      { timeoutMs },
+    );
+    if (!told.ok) return told;
+    const own = clusterStatus(groups, groups.facts);
+    const all = [
+      ...own.groups.filter((one) => one.group !== group),
+      ...told.value.groups.filter((one) => one.group === group),
+    ];
+    return ok({ ...own, groups: all.toSorted((a, b) => a.group - b.group) });
+  }
+  const access = group === undefined ? undefined : accessOf(groups, group);
+  if (access !== undefined) {
+    const permission = await access.read({ kind: "linearizable" }, timeoutMs);
+    if (permission.kind !== "ready") return failed(refuseUnavailable(access, permission));
+  }
+  return ok(clusterStatus(groups, groups.facts));
+}
+
+export function listWatches(groups: Serving): Promise<Result<api.WatchesAnswer, api.Refusal>> {
+  return groups.openWatches.list(groups);
+}
+
+export function clusterStatus(groups: ClusterGroups, facts: ClusterFacts): api.ClusterStatus {
+  return {
+    header: headerOf(groups, groups.root.group),
+    clusterName: facts.clusterName,
+    productVersion: facts.productVersion,
+    uptimeMs: facts.uptimeMs(),
+    servers: facts.servers(),
+    groups: heldAccesses(groups).map((access) => ({
+      ...groupStatus(access),
+      ...(groups.rootState.shardPlacements.has(access.group) && { placed: true }),
+    })),
+    abstention: facts.abstention(),
+    storeUuid: facts.storeUuid,
+    clusterVersion: groups.rootState.version,
+    supportedVersion: groups.supportedVersion,
+  };
+}
+
+/** Of a server without groups. */
+export function abstainingStatus(
+  clusterId: string,
+  self: ServerId,
+  facts: ClusterFacts,
+): api.ClusterStatus {
+  return {
+    header: {
+      clusterId,
+      group: ROOT_GROUP,
+      generation: 0,
+      revision: 0 as Revision,
+      serverId: self,
+      leaderServerId: undefined,
+      term: 0 as Term,
+    },
+    clusterName: facts.clusterName,
+    productVersion: facts.productVersion,
+    uptimeMs: facts.uptimeMs(),
+    servers: facts.servers(),
+    groups: [],
+    abstention: facts.abstention(),
+    storeUuid: facts.storeUuid,
+    supportedVersion: SUPPORTED_VERSION,
+  };
+}
+
+function groupStatus(access: RootAccess | ShardAccess): api.GroupStatus {
+  const { core, appliedIndex, machine, self } = access.replica;
+  const status = core.status();
+  const own = { serverId: serverOf(self), replicaId: self, matchIndex: status.persistedIndex };
+  const peers = status.progress.map(({ peer, matchIndex }) => ({
+    serverId: serverOf(peer),
+    replicaId: peer,
+    matchIndex,
+  }));
+  return {
+    group: access.group,
+    role: status.role,
+    term: status.term,
+    leaderServerId: access.leaderServerId,
+    commitIndex: status.commitIndex,
+    appliedIndex,
+    lastIndex: status.lastIndex,
+    revision: machine.revision,
+    logEntries: status.lastIndex - status.baseIndex,
+    logBytes: core.logBytes,
+    snapshotIndex: status.snapshotIndex,
+    replicas: [own, ...peers].toSorted((a, b) => a.serverId - b.serverId),
+    membership: membershipOf(status.configuration),
+    removed: status.isPast,
+    membershipIndex: status.configurationIndex,
+  };
+}

@@ -1,0 +1,123 @@
+/**
+ * Key lookups in one keyspace's ranges, shared by servers and routers: hashes the keys on request,
+ * rejects impossible positions, and builds the answer.
+ */
+
+import { defined } from "../../../base/assert.ts";
+import { type Bytes, compareBytes } from "../../../base/bytes.ts";
+import type { OrderedMap } from "../../../base/ordered-map.ts";
+import { failed, ok, type Result } from "../../../base/result.ts";
+import { positionProblem } from "../../../keys/position-check.ts";
+import { positionOf } from "../../../keys/position.ts";
+import type * as api from "../../../wire/api.ts";
+import { ANSWER_BYTES_MAX } from "../../../wire/limits.ts";
+import { refusal } from "../../../wire/refusal.ts";
+import { recordBytes } from "../../calls/records.ts";
+import { type HeldSpan, refuseForeign } from "./held-span.ts";
+
+/** Routes of one batch, about: long boundaries and addresses must not outgrow an answer. */
+const ROUTES_BYTES_MAX: number = ANSWER_BYTES_MAX / 2;
+
+interface Started {
+  readonly rangeId: string;
+  readonly startKey: Bytes;
+}
+
+/** One keyspace at one revision. */
+export interface LookupSource<R extends Started> {
+  readonly stamp: api.ReadAnswer;
+  readonly hashFunction: api.HashFunction | undefined;
+  readonly ranges: Pick<OrderedMap<Bytes, { readonly record: R }>, "floorValue">;
+  readonly held: HeldSpan;
+  readonly toRoute: (record: R) => api.Route;
+}
+
+export function answerLookup<R extends Started>(
+  source: LookupSource<R>,
+  { hashKey = false, key, keyspace }: api.LookupRequest,
+): Result<api.LookupAnswer, api.Refusal> {
+  const { hashFunction, stamp } = source;
+  if (hashKey && hashFunction === "given") return failed(cannotHash(keyspace, "hash_key"));
+  const position = hashKey ? positionOf(hashFunction, key) : key;
+  const foreign = refuseForeign(source.held, [position]);
+  if (foreign !== undefined) return failed(foreign);
+  const record = recordAt(source, position);
+  if (typeof record === "string") {
+    return failed(noPosition(source, { keyspace, field: "key", flag: "hash_key" }, record));
+  }
+  return ok({ ...stamp, route: source.toRoute(record), position: hashKey ? position : undefined });
+}
+
+/** Lists the distinct routes in key order, unless they are too large for one answer. */
+export function answerBatch<R extends Started>(
+  source: LookupSource<R>,
+  { hashKeys = false, keys, keyspace }: api.LookupBatchRequest,
+): Result<api.LookupBatchAnswer, api.Refusal> {
+  const { hashFunction, stamp } = source;
+  if (hashKeys && hashFunction === "given") return failed(cannotHash(keyspace, "hash_keys"));
+  const positions = hashKeys ? keys.map((key) => positionOf(hashFunction, key)) : keys;
+  const foreign = refuseForeign(source.held, positions);
+  if (foreign !== undefined) return failed(foreign);
+  const ofKey: R[] = [];
+  for (const position of positions) {
+    const record = recordAt(source, position);
+    if (typeof record === "string") {
+      const field = `keys[${ofKey.length}]`;
+      return failed(noPosition(source, { keyspace, field, flag: "hash_keys" }, record));
+    }
+    ofKey.push(record);
+  }
+  const distinct = [...new Map(ofKey.map((one) => [one.rangeId, one])).values()].toSorted((a, b) =>
+    compareBytes(a.startKey, b.startKey),
+  );
+  const indexes = new Map(distinct.map((record, at) => [record.rangeId, at]));
+  const routes = distinct.map(source.toRoute);
+  const heavy = refuseHeavyRoutes(routes);
+  if (heavy !== undefined) return failed(heavy);
+  return ok({
+    ...stamp,
+    routes,
+    routeOfKey: ofKey.map((record) =>
+      defined(indexes.get(record.rangeId), "each record is listed"),
+    ),
+    positions: hashKeys ? positions : undefined,
+  });
+}
+
+/**
+ * The range at a position, or why the bytes are no position. A range's start key is always
+ * accepted: clients refresh ranges by it, and routers probe any keyspace with the empty key.
+ */
+function recordAt<R extends Started>(source: LookupSource<R>, position: Bytes): R | string {
+  const { record } = defined(source.ranges.floorValue(position), "ranges tile the keyspace");
+  const problem = positionProblem(source.hashFunction, position);
+  return problem === undefined || compareBytes(record.startKey, position) === 0 ? record : problem;
+}
+
+function noPosition(
+  { hashFunction }: Pick<LookupSource<Started>, "hashFunction">,
+  { field, flag, keyspace }: Readonly<Record<"field" | "flag" | "keyspace", string>>,
+  problem: string,
+): api.Refusal {
+  const remedy = hashFunction === "given" ? "" : `set ${flag} to have the server hash it, or `;
+  const message = `${field}: in hash keyspace "${keyspace}" ${problem}; ${remedy}${SEND_POSITION}`;
+  return refusal("INVALID", message, { metadata: { keyspace }, field });
+}
+
+function cannotHash(keyspace: string, field: string): api.Refusal {
+  const message = `${field}: callers compute the tokens of "${keyspace}"; ${SEND_POSITION}`;
+  return refusal("INVALID", message, { metadata: { keyspace }, field });
+}
+
+const SEND_POSITION = "send the key's token + 2^63 as 8 bytes, big endian";
+
+export function refuseHeavyRoutes(routes: readonly api.Route[]): api.Refusal | undefined {
+  const bytes = routes.reduce((sum, route) => sum + routeBytes(route), 0);
+  if (bytes <= ROUTES_BYTES_MAX) return undefined;
+  const message = `the routes of these keys have ${bytes} bytes; ask for fewer keys at once`;
+  return refusal("INVALID", message, { metadata: { bytes: String(bytes) }, field: "keys" });
+}
+
+function routeBytes({ descriptor, addresses }: api.Route): number {
+  return addresses.reduce((sum, address) => sum + address.length, recordBytes(descriptor.span));
+}

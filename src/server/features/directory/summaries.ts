@@ -1,0 +1,77 @@
+/**
+ * Summaries of a key span. The ranges are divided into buckets of equal count, and only a fixed
+ * number of each bucket is read, so a million ranges take about as long as two thousand.
+ */
+
+import { defined } from "../../../base/assert.ts";
+import { compareStrings } from "../../../base/ordered-map.ts";
+import { ok, type Result, failed } from "../../../base/result.ts";
+import type { RangeSlot } from "../../../machine/shard/types.ts";
+import type { CallContext } from "../../../wire/api-services.ts";
+import type * as api from "../../../wire/api.ts";
+import type { ClusterGroups } from "../../groups/cluster-groups.ts";
+import { costOfRecords } from "../../groups/read-slices.ts";
+import { presentKeyspace, readableKeyspace, readAnswer } from "../../calls/reading.ts";
+import { summarizeAcross } from "./spanning-reads.ts";
+import { topLevelOf } from "./top-level.ts";
+import type { Serving } from "../serving.ts";
+import { heldSpan, refuseForeign } from "./held-span.ts";
+
+const SAMPLES_PER_BUCKET = 16;
+const GOLDEN_RATIO = 0.618_033_988_75;
+
+export function summarizeRanges(
+  groups: Serving,
+  request: api.SummarizeRangesRequest,
+  context: CallContext,
+): Promise<Result<api.SummarizeRangesAnswer, api.Refusal>> {
+  return summarizeAcross(topLevelOf(groups, request.keyspace), request, (part) =>
+    part.group === request.group
+      ? summarizeShard(groups, part, context)
+      : groups.services().directory.summarizeRanges(part, context),
+  );
+}
+
+async function summarizeShard(
+  groups: ClusterGroups,
+  request: api.SummarizeRangesRequest,
+  context: CallContext,
+): Promise<Result<api.SummarizeRangesAnswer, api.Refusal>> {
+  const cost = costOfRecords(request.buckets * SAMPLES_PER_BUCKET);
+  const place = await readableKeyspace(groups, request, context, cost);
+  if (!place.ok) return place;
+  const present = presentKeyspace(place.value);
+  if (!present.ok) return present;
+  const held = heldSpan(place.value.shard.state, present.value);
+  const foreign = refuseForeign(held, [request.span.startKey]);
+  if (foreign !== undefined) return failed(foreign);
+  const { count, at } = present.value.ranges.indexed(request.span);
+  const bucketCount = Math.min(request.buckets, count);
+  const boundary = (bucket: number): number => Math.floor((bucket * count) / bucketCount);
+  const buckets = Array.from({ length: bucketCount }, (_, bucket) =>
+    bucketOf(at, boundary(bucket), boundary(bucket + 1)),
+  );
+  return ok({ ...readAnswer(groups, place.value.shard, request.read), buckets });
+}
+
+function bucketOf(at: (index: number) => RangeSlot, from: number, to: number): api.RangeBucket {
+  const rangeCount = to - from;
+  const sampledCount = Math.min(rangeCount, SAMPLES_PER_BUCKET);
+  const boundary = (sample: number): number => Math.floor((sample * rangeCount) / sampledCount);
+  const counts = new Map<string, number>();
+  let unownedCount = 0;
+  for (let sample = 0; sample < sampledCount; sample++) {
+    // With even steps, ranges that were granted round-robin could all seem to have one owner.
+    const width = boundary(sample + 1) - boundary(sample);
+    const offset = Math.floor((((from + sample) * GOLDEN_RATIO) % 1) * width);
+    const { owner } = at(from + boundary(sample) + offset).record;
+    if (owner === undefined) unownedCount++;
+    else counts.set(owner.nodeId, (counts.get(owner.nodeId) ?? 0) + 1);
+  }
+  const owners = [...counts.keys()]
+    .toSorted(compareStrings)
+    .map((nodeId) => ({ nodeId, rangeCount: defined(counts.get(nodeId), "it was counted") }));
+  const { startKey, rangeId: firstRangeId } = at(from).record;
+  const span = { startKey, endKey: at(to - 1).record.endKey };
+  return { span, rangeCount, sampledCount, unownedCount, owners, firstRangeId };
+}

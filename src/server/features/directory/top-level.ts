@@ -1,0 +1,27 @@
+/**
+ * The root's map from a keyspace's spans to shards. It is a hint that can be behind a split.
+ */
+
+import type { KeyspaceRecord as RootKeyspace } from "../../../machine/root/types.ts";
+import type { KeyspaceRecord } from "../../../wire/api.ts";
+import type { ClusterGroups } from "../../groups/cluster-groups.ts";
+import { toSpanInShard } from "./held-span.ts";
+
+/** Asked again after a wait, because it may then know more. */
+export type TopLevel = () => Pick<KeyspaceRecord, "hashFunction" | "spans"> | undefined;
+
+/** What this server's replica of the root says of a keyspace. */
+export function topLevelOf(groups: ClusterGroups, name: string): TopLevel {
+  return () => {
+    const { keyspaceIds, keyspaces } = groups.rootState;
+    const keyspace = keyspaces.get(keyspaceIds.get(name) ?? 0);
+    return (
+      keyspace && { hashFunction: keyspace.settings.hashFunction, spans: splitSpans(keyspace) }
+    );
+  };
+}
+
+/** undefined: it lies in one shard. */
+export function splitSpans({ spans }: RootKeyspace): KeyspaceRecord["spans"] {
+  return spans.length > 1 ? spans.map(toSpanInShard) : undefined;
+}

@@ -1,0 +1,81 @@
+/**
+ * DeleteKeyspace. The root records the deletion, and its leader carries it out (root-duties.ts)
+ * whether or not the caller waits.
+ */
+
+import type { MonotonicMs } from "../../../base/brands.ts";
+import { failed, ok, type Result } from "../../../base/result.ts";
+import { keyspaceProfile } from "../../../machine/root/state.ts";
+import type * as api from "../../../wire/api.ts";
+import type { CallContext } from "../../../wire/api-services.ts";
+import { refusal } from "../../../wire/refusal.ts";
+import { queryShards, readAllGroups } from "../../calls/every-shard.ts";
+import { findKeyspace } from "../../calls/open-shard.ts";
+import { headerOf, waitUntil } from "../../groups/cluster-groups.ts";
+import { askRoot } from "../../calls/group-calls.ts";
+import type { Serving } from "../serving.ts";
+import { KEYSPACE_USE, type KeyspaceUse, OWNERS_NAMED_MAX } from "./keyspace-parts.ts";
+
+/** How long one call waits for the end. */
+const WAIT_MS = 500;
+
+export async function deleteKeyspace(
+  groups: Serving,
+  request: api.DeleteKeyspaceRequest,
+  context: CallContext,
+): Promise<Result<api.DeleteKeyspaceAnswer, api.Refusal>> {
+  const unfit = await readAllGroups(groups, context);
+  if (unfit !== undefined) return failed(unfit);
+  const answer = (
+    keyspaceId: number,
+    deleted: boolean,
+    waitMs = 0,
+  ): Result<api.DeleteKeyspaceAnswer, never> =>
+    ok({ header: headerOf(groups, groups.root.group), keyspaceId, deleted, waitMs });
+  const meantId = request.keyspaceId;
+  const namedId = groups.rootState.keyspaceIds.get(request.keyspace);
+  const place = await findKeyspace(groups, request.keyspace, context.timeoutMs);
+  // This comes after the search, because the deletion may end while that reads the root.
+  if (meantId !== undefined && !groups.rootState.keyspaces.has(meantId))
+    return answer(meantId, true);
+  if (!place.ok) return place;
+  const { keyspaceId } = place.value;
+  if (keyspaceId !== (meantId ?? namedId)) {
+    const message = `keyspace "${request.keyspace}" has id ${keyspaceId}; list the keyspaces again`;
+    return failed(refusal("INVALID", message, { field: "keyspace_id" }));
+  }
+  const purgesData = request.purgeData === true || undefined;
+  if (!keyspaceProfile(groups.rootState, keyspaceId).isDeleting) {
+    const uses = await queryShards(groups, KEYSPACE_USE, keyspaceId, context);
+    if (!uses.ok) return uses;
+    const inUse = request.force === true ? undefined : refuseInUse(request.keyspace, uses.value);
+    if (inUse !== undefined) return failed(inUse);
+    const command = { kind: "deleteKeyspace", keyspaceId, step: "deleting", purgesData } as const;
+    const recorded = await askRoot(groups, { command }, context);
+    if (!recorded.ok) return recorded;
+  } else if (purgesData && groups.rootState.keyspaceCopies.get(keyspaceId)?.purgesData !== true) {
+    // A shard may have dropped the keyspace already, and could no longer order the purge.
+    const message =
+      `keyspace ${request.keyspace} is already being deleted without --purge-data; ` +
+      "delete its data on the storage nodes yourself";
+    return failed(refusal("INVALID", message, { field: "purge_data" }));
+  }
+  const endMs = (groups.clock.nowMs() + Math.min(WAIT_MS, context.timeoutMs / 2)) as MonotonicMs;
+  const isGone = (): true | undefined => !groups.rootState.keyspaces.has(keyspaceId) || undefined;
+  if (await waitUntil(groups, endMs, isGone)) return answer(keyspaceId, true);
+  const left = await queryShards(groups, KEYSPACE_USE, keyspaceId, context);
+  const waitsMs = left.ok ? left.value.map(({ leasesMs }) => leasesMs) : [];
+  return answer(keyspaceId, false, Math.max(0, ...waitsMs));
+}
+
+function refuseInUse(name: string, uses: readonly KeyspaceUse[]): api.Refusal | undefined {
+  const owned = uses.reduce((sum, { ownedCount }) => sum + ownedCount, 0);
+  const owners = new Set(uses.flatMap(({ ownerIds }) => ownerIds));
+  if (owned === 0) return undefined;
+  const named = [...owners].slice(0, OWNERS_NAMED_MAX);
+  const more = owners.size > named.length ? " and others" : "";
+  const message =
+    `keyspace ${name} is in use: ${owned} of its ranges are owned by ${named.join(", ")}${more}; ` +
+    "stop those nodes first, or end their leases with --force";
+  return refusal("LEASE_HELD", message, { metadata: { keyspace: name, owned: String(owned) } });
+}

@@ -1,0 +1,157 @@
+/**
+ * ReportLoad and GetLoad. Both are answered from the memory of the shard's leader.
+ * A follower says that it is not the leader, and its header names the leader.
+ */
+
+import { LOAD_WINDOW_MS } from "../../../balancer/load/loads.ts";
+import { tenantLoads } from "../../../balancer/load/tenants.ts";
+import { failed, ok, type Result } from "../../../base/result.ts";
+import {
+  isAmount,
+  REPORT_KEYS_MAX,
+  REQUESTS_PER_SECOND_MAX,
+  RESOURCES,
+  type Usage,
+} from "../../../base/usage.ts";
+import type * as api from "../../../wire/api.ts";
+import type { CallContext } from "../../../wire/api-services.ts";
+import { refusal } from "../../../wire/refusal.ts";
+import { headerOf, shardOf } from "../../groups/cluster-groups.ts";
+import { SLICE_COST } from "../../groups/read-slices.ts";
+import type { Serving } from "../serving.ts";
+import { busyNodes, loadsOf, shardLoads } from "./shard-loads.ts";
+import { findPart } from "../../calls/open-shard.ts";
+import { loadAtLeader } from "./ask-leader.ts";
+
+const ELAPSED_MS_MIN = 1_000;
+const SHOWN_BY_DEFAULT = 20;
+/** Hot keys and tenants are looked for in this many of the busiest ranges. */
+const ANALYZED_RANGES = 200;
+
+export async function reportLoad(
+  groups: Serving,
+  report: api.ReportLoadRequest,
+): Promise<Result<api.ReportLoadAnswer, api.Refusal>> {
+  const { group, owner, sequence } = report;
+  const found = shardOf(groups, group);
+  if (!found.ok) return found;
+  const shard = found.value;
+  const loads = shardLoads(groups, shard);
+  const flaw = flawOf(report);
+  if (flaw !== undefined) {
+    loads.rejectedCount++;
+    return failed(refusal("INVALID", `load report rejected: ${flaw}`));
+  }
+  const isLeader = shard.access.leaderServerId === groups.self;
+  const newest = loads.newest.get(owner.nodeId);
+  const isRepeat = newest?.owner.incarnation === owner.incarnation && sequence <= newest.sequence;
+  const hasSession = shard.state.sessions.get(owner.nodeId)?.incarnation === owner.incarnation;
+  // Every report is kept for a window, so their rate bounds the memory that a node can take.
+  const atMs = groups.clock.nowMs();
+  const isTooSoon = newest !== undefined && atMs - newest.atMs < ELAPSED_MS_MIN;
+  if (isLeader && hasSession && !isRepeat && !isTooSoon) {
+    loads.newest.set(owner.nodeId, { owner, sequence, atMs });
+    // Decoded keys may be views that would keep the whole request in memory.
+    const ranges = report.ranges.map((range) => ({
+      ...range,
+      keys: range.keys.map((key) => new Uint8Array(key)),
+    }));
+    loads.windows.add(owner.nodeId, { ...report, ranges });
+    const demand = (): number =>
+      busyNodes(groups, shard).reduce((sum, node) => sum + node.requestsPerSecond, 0);
+    if (loads.windows.isWarm()) loads.trend.observe(groups.clock.nowMs(), demand);
+  }
+  return ok({ header: headerOf(groups, group), isLeader });
+}
+
+function flawOf(report: api.ReportLoadRequest): string | undefined {
+  const { elapsedMs, maxRequestsPerSecond, nodeRequests, ranges } = report;
+  if (!(elapsedMs >= ELAPSED_MS_MIN && elapsedMs <= LOAD_WINDOW_MS)) {
+    return `elapsed_ms must be ${ELAPSED_MS_MIN} to ${LOAD_WINDOW_MS}`;
+  }
+  const rates = [maxRequestsPerSecond, (1_000 * nodeRequests) / elapsedMs];
+  if (!rates.every((rate) => rate >= 0 && rate <= REQUESTS_PER_SECOND_MAX)) {
+    return "a node's requests per second must be 0 to 10^9";
+  }
+  let [keyCount, requests] = [0, 0];
+  for (const { keys, rangeId, usage } of ranges) {
+    const bad = RESOURCES.find((resource) => !isAmount(usage[resource]));
+    if (bad !== undefined) return `${bad} of range ${rangeId} must be 0 to 10^15`;
+    keyCount += keys.length;
+    requests += usage.requests;
+  }
+  if (requests > nodeRequests) return "node_requests must include the requests of all its ranges";
+  return keyCount > REPORT_KEYS_MAX ? `send at most ${REPORT_KEYS_MAX} keys` : undefined;
+}
+
+export async function getLoad(
+  groups: Serving,
+  request: api.GetLoadRequest,
+  context: CallContext,
+): Promise<Result<api.GetLoadAnswer, api.Refusal>> {
+  const { askLeader, group, keyspace, limit, tenantSeparator } = request;
+  await groups.readSlices.turn(SLICE_COST);
+  const place = await findPart(groups, { keyspace, group }, context);
+  if (!place.ok) return place;
+  const { keyspaceId, shard } = place.value;
+  const fetched = askLeader && (await loadAtLeader(groups, shard, request, context));
+  if (fetched) return ok(fetched);
+  const loads = loadsOf(groups, shard);
+  const measured = [...loads.rangeIds()].flatMap((rangeId) => {
+    const record = shard.state.rangesById.get(rangeId)?.record;
+    const rates = record?.keyspaceId === keyspaceId ? loads.ratesOf(rangeId) : undefined;
+    return record && rates ? [{ rangeId, record, requests: rates.requests }] : [];
+  });
+  measured.sort((a, b) => b.requests - a.requests);
+  const ranges: api.BusyRange[] = [];
+  const keys: api.BusyKey[] = [];
+  const busiest = measured.slice(0, ANALYZED_RANGES);
+  for (const { rangeId, record, requests } of busiest) {
+    const load = loads.ofRange(rangeId);
+    if (load === undefined) continue;
+    const { hotKeys, rates, ...facts } = load;
+    const nodeId = record.owner?.nodeId ?? "";
+    const span = { startKey: record.startKey, endKey: record.endKey };
+    ranges.push({ ...facts, rangeId, nodeId, span, rates: rounded(rates) });
+    for (const { key, share } of hotKeys) {
+      keys.push({ key, rangeId, nodeId, requestsPerSecond: share * requests });
+    }
+  }
+  const shown = limit === 0 ? SHOWN_BY_DEFAULT : limit;
+  const separator = tenantSeparator?.[0];
+  const tenants =
+    separator === undefined
+      ? []
+      : tenantLoads(
+          busiest.map((one) => ({ ...one, samples: loads.samplesOf(one.rangeId) })),
+          separator,
+        );
+  const growth = shardLoads(groups, shard).trend.growth();
+  return ok({
+    header: headerOf(groups, shard.access.group),
+    isLeader: shard.access.leaderServerId === groups.self,
+    isWarm: loads.isWarm(),
+    requestsPerSecond: Math.round(measured.reduce((sum, { requests }) => sum + requests, 0)),
+    ranges: ranges.slice(0, shown),
+    keys: hottest(keys, shown),
+    tenants: hottest(tenants, shown),
+    forecastPercent: growth === undefined ? undefined : Math.round(100 * growth),
+    nodes: busyNodes(groups, shard, keyspace),
+  });
+}
+
+function rounded(rates: Usage): Usage {
+  const whole = { ...rates };
+  for (const resource of RESOURCES) whole[resource] = Math.round(rates[resource]);
+  return whole;
+}
+
+function hottest<T extends { readonly requestsPerSecond: number }>(
+  all: readonly T[],
+  count: number,
+): T[] {
+  return all
+    .toSorted((a, b) => b.requestsPerSecond - a.requestsPerSecond)
+    .slice(0, count)
+    .map((one) => ({ ...one, requestsPerSecond: Math.round(one.requestsPerSecond) }));
+}

@@ -1,0 +1,231 @@
+/**
+ * Starting, aborting, reversing and showing moves. The rules that live in the root, such as drains
+ * and labels, are checked here; the shard checks the rest when it applies the command.
+ */
+
+import { ruleAgainst } from "../../../balancer/rules.ts";
+import { clusterView, type ViewSource } from "../../../balancer/view.ts";
+import type { GroupId, Revision } from "../../../base/brands.ts";
+import { failed, ok } from "../../../base/result.ts";
+import { keyspaceProfile } from "../../../machine/root/state.ts";
+import { refused } from "../../../machine/shard/answers.ts";
+import { termsOf } from "../../../machine/shard/keyspaces/deletion.ts";
+import type { AbortMove, StartMove } from "../../../machine/shard/moves/commands.ts";
+import {
+  DEFAULT_MOVE_OPTIONS,
+  isFinished,
+  type MoveRecord,
+  movesOwner,
+  ratesOf,
+  waitingFor,
+} from "../../../machine/shard/moves/records.ts";
+import type * as api from "../../../wire/api.ts";
+import type { CallContext } from "../../../wire/api-services.ts";
+import { refusal } from "../../../wire/refusal.ts";
+import { readAllGroups } from "../../calls/every-shard.ts";
+import { findKeyspace } from "../../calls/open-shard.ts";
+import { headerOf } from "../../groups/cluster-groups.ts";
+import { ask } from "../../calls/group-calls.ts";
+import { toDescriptor } from "../../calls/records.ts";
+import { refuseByRoot, refuseByShard } from "../../calls/refusals.ts";
+import type { Serving } from "../serving.ts";
+import { type Answer, readShard, sourceOf } from "./reading.ts";
+
+/** Each may carry two keys of 4 KiB, and a page must fit one message. */
+const PAGE_MOVES = 200;
+
+export function startMove(
+  groups: Serving,
+  request: api.StartMoveRequest,
+  context: CallContext,
+): Answer<api.MoveAnswer> {
+  const { expectedDescriptorRevision, expectedEpoch, fromNodeId, rangeId, toNodeId } = request;
+  const options = {
+    maxBytesPerSecond: request.maxBytesPerSecond ?? 0,
+    settleMs: request.settleMs ?? DEFAULT_MOVE_OPTIONS.settleMs,
+    timeoutMs: request.timeoutMs ?? DEFAULT_MOVE_OPTIONS.timeoutMs,
+    allowSameZone: request.allowSameZone === true,
+  };
+  const range = { rangeId, expectedEpoch, expectedDescriptorRevision };
+  const way = { toNodeId, fromNodeId, addsCopy: false, cause: "operator" } as const;
+  const command = { kind: "startMove", ...range, ...way, options } as const;
+  return start(groups, { ...request, command }, context);
+}
+
+export async function reverseMove(
+  groups: Serving,
+  { group, moveId }: api.MoveRequest,
+  context: CallContext,
+): Answer<api.MoveAnswer> {
+  const read = await readShard(groups, group, context);
+  if (!read.ok) return read;
+  const { moves, rangesById } = read.value.shard;
+  const move = moves.find(moveId);
+  if (move === undefined) return failed(noSuchMove(groups, read.value, moveId));
+  const { fromNodeId, options, rangeId, step, toNodeId } = move;
+  const reversal = allMoves(read.value).find(
+    (one) => one.rangeId === rangeId && one.moveId > moveId,
+  );
+  if (step === "reversed" && reversal !== undefined) {
+    const header = headerOf(groups, group);
+    return ok({ header, move: toMove(read.value, reversal), replayed: true });
+  }
+  const record = rangesById.get(rangeId)?.record;
+  if (step !== "settle" || record === undefined || fromNodeId === undefined) {
+    const remedy = "abort it before its cutover, or start a move back after it has settled";
+    const message = `move ${moveId} is at step ${step}, not settling; ${remedy}`;
+    return failed(rejected("notSettling", String(moveId), message));
+  }
+  const command = {
+    kind: "startMove",
+    rangeId,
+    expectedEpoch: record.epoch,
+    expectedDescriptorRevision: record.descriptorRevision,
+    toNodeId: fromNodeId,
+    fromNodeId: toNodeId,
+    addsCopy: false,
+    cause: "reverse",
+    options,
+  } as const;
+  return await start(groups, { group, command }, context);
+}
+
+export function abortMove(
+  groups: Serving,
+  { group, moveId }: api.MoveRequest,
+  context: CallContext,
+): Answer<api.MoveAnswer> {
+  return submit(groups, { group, command: { kind: "abortMove", moveId } }, context);
+}
+
+export async function getMove(
+  groups: Serving,
+  { group, moveId }: api.MoveRequest,
+  context: CallContext,
+): Answer<api.MoveAnswer> {
+  const read = await readShard(groups, group, context);
+  if (!read.ok) return read;
+  const move = read.value.shard.moves.find(moveId);
+  if (move === undefined) return failed(noSuchMove(groups, read.value, moveId));
+  return ok({ header: headerOf(groups, group), move: toMove(read.value, move), replayed: false });
+}
+
+export async function listMoves(
+  groups: Serving,
+  { afterMoveId, group, keyspace, unfinishedOnly }: api.ListMovesRequest,
+  context: CallContext,
+): Answer<api.ListMovesAnswer> {
+  const place =
+    keyspace === undefined ? keyspace : await findKeyspace(groups, keyspace, context.timeoutMs);
+  if (place?.ok === false) return place;
+  const read = await readShard(groups, group, context);
+  if (!read.ok) return read;
+  const matching = allMoves(read.value).filter((move) => {
+    const isOfKeyspace = place === undefined || move.keyspaceId === place.value.keyspaceId;
+    const isWanted = unfinishedOnly !== true || !isFinished(move);
+    return move.moveId > (afterMoveId ?? 0) && isOfKeyspace && isWanted;
+  });
+  const moves = matching.slice(0, PAGE_MOVES).map((move) => toMove(read.value, move));
+  return ok({ header: headerOf(groups, group), moves, hasMore: matching.length > PAGE_MOVES });
+}
+
+interface Call<Command> {
+  readonly group: GroupId;
+  readonly requestId?: api.RequestId;
+  readonly command: Command;
+  readonly reason?: string | undefined;
+}
+
+async function start(
+  groups: Serving,
+  call: Call<StartMove>,
+  context: CallContext,
+): Answer<api.MoveAnswer> {
+  const unread = await readAllGroups(groups, context);
+  if (unread !== undefined) return failed(unread);
+  const source = groups.views.get(call.group)?.();
+  const illegal = source && refuseDestination(groups, source, call.command);
+  return illegal === undefined ? await submit(groups, call, context) : failed(illegal);
+}
+
+function refuseDestination(
+  groups: Serving,
+  source: ViewSource,
+  { expectedDescriptorRevision, rangeId, toNodeId }: StartMove,
+): api.Refusal | undefined {
+  const { root, shard } = source;
+  const record = shard.rangesById.get(rangeId)?.record;
+  // Of a range that has changed, the shard says that it has, or repeats its first answer.
+  if (record?.descriptorRevision !== expectedDescriptorRevision) return undefined;
+  if (shard.moves.active.has(rangeId) || record.owner?.nodeId === toNodeId) return undefined;
+  const node = clusterView(source, []).nodes.get(toNodeId);
+  if (node === undefined) {
+    const missing = { kind: "refused", reason: "nodeNotFound", subject: toNodeId } as const;
+    return refuseByRoot(groups.errors, missing, root.revision);
+  }
+  const name = termsOf(shard, record.keyspaceId)?.name ?? "";
+  const rule = ruleAgainst(node, { name, policy: keyspaceProfile(root, record.keyspaceId).policy });
+  if (rule === undefined) return undefined;
+  const texts: Readonly<Record<string, string>> = {
+    draining: "is draining; undrain it, or name another node",
+    labels: `lacks a label that keyspace ${name} requires; name another node`,
+    otherKeyspaces: `does not serve keyspace ${name}; name another node`,
+  };
+  return rejected(rule, toNodeId, `storage node ${toNodeId} ${texts[rule] ?? rule}`);
+}
+
+async function submit(
+  groups: Serving,
+  call: Call<StartMove | AbortMove>,
+  context: CallContext,
+): Answer<api.MoveAnswer> {
+  const answered = await ask(groups, call.group, "moveAnswered", call, context);
+  if (!answered.ok) {
+    const { error } = answered;
+    return failed(error.reason === "BOUNDS_STAY" ? { ...error, reason: "NO_SUCCESSOR" } : error);
+  }
+  const { header, replayed, result } = answered.value;
+  return ok({ header, move: toMove(sourceOf(groups, call.group), result.move), replayed });
+}
+
+function rejected(cause: string, subject: string, message: string): api.Refusal {
+  return refusal("NO_SUCCESSOR", message, { metadata: { cause, subject } });
+}
+
+function noSuchMove(groups: Serving, { shard }: ViewSource, moveId: Revision): api.Refusal {
+  const missing = refused("moveNotFound", String(moveId));
+  return refuseByShard(groups.errors, missing, shard.revision, (one) => toDescriptor(shard, one));
+}
+
+function allMoves({ shard: { moves } }: ViewSource): MoveRecord[] {
+  return [...moves.unfinished(), ...moves.finished.values()].toSorted(
+    (a, b) => a.moveId - b.moveId,
+  );
+}
+
+function toMove({ logTimeMs, shard }: ViewSource, move: MoveRecord): api.Move {
+  const { endKey, keyspaceId, options, startedMs, startKey, untilMs } = move;
+  const nowMs = Math.max(Math.round(logTimeMs), startedMs);
+  return {
+    moveId: move.moveId,
+    rangeId: move.rangeId,
+    keyspace: termsOf(shard, keyspaceId)?.name ?? `deleted-${keyspaceId}`,
+    span: { startKey, endKey },
+    purpose: movesOwner(move) ? "owner" : "replica",
+    fromNodeId: move.fromNodeId,
+    toNodeId: move.toNodeId,
+    epoch: move.epoch,
+    step: move.step,
+    cause: move.cause,
+    reason: move.reason,
+    waitingFor: waitingFor(move),
+    elapsedMs: (isFinished(move) ? untilMs : nowMs) - startedMs,
+    deadlineInMs: isFinished(move) ? 0 : Math.max(1, untilMs - nowMs),
+    progress: move.progress,
+    rates: ratesOf(move),
+    snapshotPosition: move.snapshotPosition,
+    fencePosition: move.fencePosition,
+    maxBytesPerSecond: options.maxBytesPerSecond,
+    allowSameZone: options.allowSameZone,
+  };
+}

@@ -1,0 +1,47 @@
+/**
+ * The linearizable read that the calls about moves begin with.
+ */
+
+import type { ViewSource } from "../../../balancer/view.ts";
+import { defined } from "../../../base/assert.ts";
+import type { GroupId } from "../../../base/brands.ts";
+import { COPIES_VERSION } from "../../../base/cluster-version.ts";
+import { failed, ok, type Result } from "../../../base/result.ts";
+import { liveMover } from "../../../machine/shard/moves/in-sync.ts";
+import type { ShardState } from "../../../machine/shard/state.ts";
+import type * as api from "../../../wire/api.ts";
+import type { CallContext } from "../../../wire/api-services.ts";
+import { refuseUnavailable } from "../../calls/refusals.ts";
+import type { Serving } from "../serving.ts";
+import { openShard } from "../../calls/open-shard.ts";
+
+export type Answer<T> = Promise<Result<T, api.Refusal>>;
+
+/** The shard's state is current, and the root's may be older. Both hold until the next await. */
+export async function readShard(
+  groups: Serving,
+  group: GroupId,
+  context: CallContext,
+): Answer<ViewSource> {
+  const found = await openShard(groups, group, context);
+  if (!found.ok) return found;
+  const { access } = found.value;
+  const permission = await access.read({ kind: "linearizable" }, context.timeoutMs);
+  if (permission.kind !== "ready") return failed(refuseUnavailable(access, permission));
+  return ok(sourceOf(groups, group));
+}
+
+export function sourceOf(groups: Serving, group: GroupId): ViewSource {
+  return defined(groups.views.get(group), "every shard has a view")();
+}
+
+/** Either group may be the first to show it on this server. */
+export function hasCopiesVersion({ root, shard }: ViewSource): boolean {
+  return Math.max(root.version, shard.version) >= COPIES_VERSION;
+}
+
+/** undefined: the node is down, or has no mover. */
+export function addressOf(shard: ShardState, nodeId: string): api.MoverAddress | undefined {
+  const mover = liveMover(shard, nodeId);
+  return mover && { nodeId, address: mover.address };
+}

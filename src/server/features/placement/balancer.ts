@@ -1,0 +1,161 @@
+/**
+ * The operator's controls of the balancer, and its dry run.
+ */
+
+import { FINDING_TEXTS, STATE_TEXTS, stepText } from "../../../balancer/by-load/texts.ts";
+import { planCopies } from "../../../balancer/copies/planner.ts";
+import { copiesView } from "../../../balancer/copies/view.ts";
+import { plan } from "../../../balancer/planner.ts";
+import { unfitText } from "../../../balancer/readiness/explain.ts";
+import { eligibleNodes, isMassLoss } from "../../../balancer/rules.ts";
+import type { ClusterView, KeyspaceView } from "../../../balancer/types.ts";
+import { clusterView, type ViewSource } from "../../../balancer/view.ts";
+import { defined } from "../../../base/assert.ts";
+import { failed, ok, type Result } from "../../../base/result.ts";
+import { balancingOf, pausedUntilMs } from "../../../machine/root/balancing.ts";
+import type * as api from "../../../wire/api.ts";
+import type { CallContext } from "../../../wire/api-services.ts";
+import { METHODS } from "../../../wire/methods.ts";
+import { readAllGroups } from "../../calls/every-shard.ts";
+import { leaderAnswer } from "./leader-answer.ts";
+import { refuseNotLeader } from "../cluster/operated-group.ts";
+import { headerOf } from "../../groups/cluster-groups.ts";
+import { changeRoot } from "../../calls/group-calls.ts";
+import { SLICE_COST } from "../../groups/read-slices.ts";
+import type { Serving } from "../serving.ts";
+import { findKeyspace, findPart } from "../../calls/open-shard.ts";
+
+type DryRun = Pick<api.GetBalancerAnswer, "state" | "message" | "nodes" | "steps" | "findings">;
+
+const NOTHING = { nodes: [], steps: [], findings: [] };
+const MASS_LOSS = { state: "waiting", message: "many nodes were just lost", nodes: [], steps: [] };
+/** Findings in one answer. */
+const FINDINGS_MAX = 100;
+/** Unfit nodes that one message names. */
+const NAMED_MAX = 5;
+
+export async function updateBalancing(
+  groups: Serving,
+  { requestId, keyspace, balanceBy, adviseOnly, splitBytes }: api.UpdateBalancingRequest,
+  context: CallContext,
+): Promise<Result<api.HeaderAnswer, api.Refusal>> {
+  const place = await findKeyspace(groups, keyspace, context.timeoutMs);
+  if (!place.ok) return place;
+  const settings = { keyspaceId: place.value.keyspaceId, balanceBy, adviseOnly, splitBytes };
+  const command = { kind: "updateBalancing", ...settings } as const;
+  return changeRoot(groups, { requestId, command }, context);
+}
+
+export function pauseBalancer(
+  groups: Serving,
+  { requestId, durationMs }: api.PauseBalancerRequest,
+  context: CallContext,
+): Promise<Result<api.HeaderAnswer, api.Refusal>> {
+  return changeRoot(groups, { requestId, command: { kind: "pauseBalancer", durationMs } }, context);
+}
+
+export async function getBalancer(
+  groups: Serving,
+  request: api.GetBalancerRequest,
+  context: CallContext,
+): Promise<Result<api.GetBalancerAnswer, api.Refusal>> {
+  const unread = await readAllGroups(groups, context);
+  if (unread !== undefined) return failed(unread);
+  await groups.readSlices.turn(SLICE_COST);
+  const place = await findPart(groups, request, context);
+  if (!place.ok) return place;
+  const { keyspaceId, shard } = place.value;
+  const { group } = shard.access;
+  const call = { method: METHODS.keyspaces.getBalancer, request };
+  const relayed = await leaderAnswer(groups, shard, call, context);
+  if (relayed !== undefined) return ok(relayed);
+  const source = defined(groups.views.get(group), "every shard has a view")();
+  const cluster = clusterView(source);
+  const view = cluster.keyspaces.find(({ name }) => name === request.keyspace);
+  if (view?.isByLoad === true && !shard.access.isLeader) {
+    return failed(refuseNotLeader(groups, shard.access));
+  }
+  const untilMs = pausedUntilMs(source.root);
+  return ok({
+    header: headerOf(groups, group),
+    ...balancingOf(source.root, keyspaceId),
+    pausedMs: untilMs === undefined ? 0 : Math.max(1, Math.ceil(untilMs - rootTimeMs(groups))),
+    ...dryRun(source, cluster, keyspaceId, view),
+  });
+}
+
+/** A follower knows only the time of the last entry. */
+function rootTimeMs({ root, rootState }: Serving): number {
+  return root.replica.core.leaderTimeMs ?? rootState.timeMs;
+}
+
+function dryRun(
+  source: ViewSource,
+  cluster: ClusterView,
+  keyspaceId: number,
+  view: KeyspaceView | undefined,
+): DryRun {
+  const keyspace = source.shard.keyspaces.get(keyspaceId);
+  if (view === undefined || keyspace === undefined) {
+    return { ...NOTHING, state: "manual", message: "only `--placement auto` is balanced" };
+  }
+  const halted = isMassLoss(cluster) ? MASS_LOSS : undefined;
+  const advisor = view.isByLoad === true ? source.advisor : undefined;
+  const notes = readinessNotes(source, cluster, keyspaceId, view);
+  if (advisor === undefined) {
+    const counted = byCount(source, cluster, view);
+    return { ...counted, message: [counted.message, ...notes].join("; "), ...halted };
+  }
+  const { findings, nodes, state, steps } = advisor.plan(source, cluster, keyspace, view);
+  return {
+    state,
+    message: [STATE_TEXTS[state], ...notes].join("; "),
+    nodes: nodes.map(({ after, before, nodeId }) => {
+      return { nodeId, beforePercent: percent(before), afterPercent: percent(after) };
+    }),
+    steps: steps.map((step) => {
+      return { kind: step.kind, rangeId: step.range.rangeId, message: stepText(step) };
+    }),
+    findings: findings
+      .slice(0, FINDINGS_MAX)
+      .map((finding) => ({ ...finding, message: FINDING_TEXTS[finding.kind] })),
+    ...halted,
+  };
+}
+
+/** The hand-overs and the nodes that the keyspace's balance is waiting for. */
+function readinessNotes(
+  { nowMs, readiness }: ViewSource,
+  cluster: ClusterView,
+  keyspaceId: number,
+  view: KeyspaceView,
+): string[] {
+  const { putOff = 0, standing = 0 } = readiness?.asks.countsOf(keyspaceId, nowMs) ?? {};
+  const unfit = eligibleNodes(cluster, view).flatMap((node) => unfitText(view, node) ?? []);
+  return [
+    ...(standing > 0 ? [`hand-overs that wait for their owners: ${standing}`] : []),
+    ...(putOff > 0 ? [`hand-overs that their owners have put off: ${putOff}`] : []),
+    ...unfit.slice(0, NAMED_MAX),
+  ];
+}
+
+/** Plans as if nothing held the balancer back. */
+function byCount(source: ViewSource, cluster: ClusterView, view: KeyspaceView): DryRun {
+  const free = { ...source, ignoresHolds: true };
+  const copies = planCopies(copiesView(free), true);
+  const steps = [...plan(clusterView(free)), ...copies.grants, ...copies.transfers]
+    .filter(({ keyspace, range }) => keyspace === view.name && range.ownerId !== undefined)
+    .map((move) => {
+      const from = "fromNodeId" in move ? move.fromNodeId : move.range.ownerId;
+      const message = `${from === undefined ? "a new copy" : `from ${from}`} to ${move.to.nodeId}`;
+      return { kind: "move", rangeId: move.range.rangeId, message };
+    });
+  const counts = `${view.counts.size} of ${cluster.nodes.size} nodes own its ranges`;
+  return steps.length > 0
+    ? { ...NOTHING, steps, state: "balancing", message: `${counts}, and moves are planned` }
+    : { ...NOTHING, state: "resting", message: `${counts}, and no move is planned now` };
+}
+
+function percent(level: number): number {
+  return Math.max(0, Math.round(100 * level));
+}

@@ -1,0 +1,137 @@
+/**
+ * The public services of a server, assembled from the feature modules. A module exports one handler
+ * per RPC, under the RPC's name, and the error texts of its commands. The compiler reports an RPC
+ * without a handler, and a machine's reason without a text.
+ */
+
+import { failed } from "../../base/result.ts";
+import type { ApiServices, CallContext, Served, Unary } from "../../wire/api-services.ts";
+import { byMethod, type Rpcs } from "../../wire/methods.ts";
+import { RESTORE_PHRASES } from "./backups/phrases.ts";
+import * as backups from "./backups/backups.ts";
+import { reportEpochs } from "./backups/epoch-reports.ts";
+import * as members from "./cluster/members.ts";
+import * as status from "./cluster/status.ts";
+import * as transferLeader from "./cluster/transfer-leader.ts";
+import * as directory from "./directory/directory.ts";
+import * as lists from "./directory/lists.ts";
+import * as summaries from "./directory/summaries.ts";
+import * as history from "./history/history.ts";
+import * as balancer from "./placement/balancer.ts";
+import * as deletion from "./keyspaces/delete-keyspace.ts";
+import * as imports from "./keyspaces/imports.ts";
+import * as keyspaces from "./keyspaces/keyspaces.ts";
+import * as shardMoves from "./shards/move-shard.ts";
+import * as shards from "./shards/shards.ts";
+import * as splits from "./splits/splits.ts";
+import * as renewal from "./leases/renew.ts";
+import * as sessions from "./leases/sessions.ts";
+import * as load from "./load/load.ts";
+import * as readiness from "./nodes/readiness.ts";
+import * as lifecycle from "./nodes/lifecycle.ts";
+import * as registration from "./nodes/registration.ts";
+import { reportUnreachable } from "./problems/unreachable.ts";
+import * as bounds from "./ranges/bounds.ts";
+import * as grants from "./ranges/grants.ts";
+import * as placement from "./ranges/placement.ts";
+import { countdown } from "../groups/cluster-groups.ts";
+import { type ErrorTexts, REQUEST_ID_ERRORS } from "../calls/refusals.ts";
+import type { Serving } from "./serving.ts";
+import { requireVersion } from "../calls/versions.ts";
+import { MOVE_PHRASES } from "./moves/errors.ts";
+import { checkIn } from "./moves/check-in.ts";
+import * as copies from "./moves/copies.ts";
+import * as moves from "./moves/moves.ts";
+import * as checks from "./moves/checks.ts";
+import { listEvents } from "./history/recent.ts";
+import { getVerdict } from "./problems/verdict.ts";
+import { acrossSplits } from "../calls/moved-ranges.ts";
+
+type Handler<Method> = Method extends (request: infer Request, context: infer Context) => infer Out
+  ? (groups: Serving, request: Request, context: Context) => Out
+  : never;
+
+type Handlers = { readonly [Name in keyof Rpcs]: Handler<Served<Rpcs[Name]>> };
+
+/** The streams keep state between calls, so the server makes them. */
+export type Watches = { readonly [Name in "watch" | "watchShardMap"]: Served<Rpcs[Name]> };
+
+const HANDLERS: Omit<Handlers, keyof Watches> = {
+  ...backups,
+  reportEpochs,
+  ...members,
+  ...status,
+  ...transferLeader,
+  ...directory,
+  ...lists,
+  ...summaries,
+  ...history,
+  ...balancer,
+  ...deletion,
+  ...imports,
+  ...keyspaces,
+  ...shards,
+  ...splits,
+  ...shardMoves,
+  ...renewal,
+  ...sessions,
+  ...load,
+  ...readiness,
+  ...lifecycle,
+  ...registration,
+  ...bounds,
+  ...grants,
+  ...placement,
+  ...moves,
+  checkIn,
+  ...copies,
+  ...checks,
+  listEvents,
+  getVerdict,
+  reportUnreachable,
+};
+
+export const ERROR_TEXTS: ErrorTexts = {
+  shard: {
+    ...REQUEST_ID_ERRORS,
+    ...imports.SHARD_ERRORS,
+    ...keyspaces.SHARD_ERRORS,
+    ...sessions.SHARD_ERRORS,
+    ...lifecycle.SHARD_ERRORS,
+    ...bounds.SHARD_ERRORS,
+    ...grants.SHARD_ERRORS,
+    ...RESTORE_PHRASES,
+    ...MOVE_PHRASES,
+    ...splits.SHARD_ERRORS,
+  },
+  root: {
+    ...REQUEST_ID_ERRORS,
+    ...members.ROOT_ERRORS,
+    ...keyspaces.ROOT_ERRORS,
+    ...shards.ROOT_ERRORS,
+    ...splits.ROOT_ERRORS,
+    ...shardMoves.ROOT_ERRORS,
+    ...lifecycle.ROOT_ERRORS,
+    ...registration.ROOT_ERRORS,
+  },
+};
+
+/** A unary handler runs once the cluster has the version that its request needs (law 37). */
+export function servicesOf(groups: Serving, watches: Watches): ApiServices {
+  const handlers: Readonly<Record<string, unknown>> = HANDLERS;
+  return byMethod((named) => {
+    const { method, row } = named;
+    if (row.kind !== "unary") return watches[method as keyof Watches];
+    const handle = acrossSplits(named, handlers[method]) as Handler<Unary<unknown, unknown>>;
+    return (request: object, context: CallContext) => {
+      const timed = countdown(groups, context);
+      const need = row.needs?.(request);
+      if (need === undefined || groups.rootState.version >= need[0]) {
+        return handle(groups, request, timed);
+      }
+      return requireVersion(groups, need[1], timed, need[0]).then((tooOld) =>
+        tooOld === undefined ? handle(groups, request, timed) : failed(tooOld),
+      );
+    };
+  });
+}

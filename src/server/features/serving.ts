@@ -1,0 +1,32 @@
+/**
+ * What every handler gets as its first argument: the server's groups, and the few other parts of
+ * the server that handlers share.
+ */
+
+import type { GroupId } from "../../base/brands.ts";
+import type { Logger } from "../../replica/ports.ts";
+import type * as api from "../../wire/api.ts";
+import type { CallHost } from "../calls/call-host.ts";
+import type { BackupDuties } from "./backups/duties.ts";
+import type { OpenWatches } from "./watch/open-watches.ts";
+import type { RenewalBatcher } from "./leases/renewal-batcher.ts";
+import type { Routes } from "../calls/records.ts";
+
+export interface Serving extends CallHost {
+  readonly renewals: ReadonlyMap<GroupId, RenewalBatcher>;
+  readonly backups: BackupDuties;
+  readonly routes: Routes;
+  readonly openWatches: OpenWatches;
+  readonly facts: ClusterFacts;
+  readonly logger: Logger;
+}
+
+/** What a server knows of itself and of the others without its groups. */
+export interface ClusterFacts {
+  readonly clusterName: string;
+  readonly productVersion: string;
+  readonly uptimeMs: () => number;
+  readonly servers: () => readonly api.ServerStatus[];
+  readonly abstention: () => api.Abstention | undefined;
+  readonly storeUuid: string;
+}

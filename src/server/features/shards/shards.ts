@@ -1,0 +1,100 @@
+/**
+ * Listing the metadata shards, and the operator's opt-in to using more than the first.
+ */
+
+import { defined } from "../../../base/assert.ts";
+import type { MonotonicMs } from "../../../base/brands.ts";
+import { failed, ok, type Result } from "../../../base/result.ts";
+import type { RootState } from "../../../machine/root/state.ts";
+import type * as api from "../../../wire/api.ts";
+import type { CallContext } from "../../../wire/api-services.ts";
+import { describeShard, headerOf, pause, waitUntil } from "../../groups/cluster-groups.ts";
+import { askRoot } from "../../calls/group-calls.ts";
+import { type Phrases, refuseUnavailable } from "../../calls/refusals.ts";
+import type { Serving } from "../serving.ts";
+
+/** Only the root is read through its leader, so that a shard without one is listed too. */
+export async function listShards(
+  groups: Serving,
+  _request: object,
+  { timeoutMs }: CallContext,
+): Promise<Result<api.ListShardsAnswer, api.Refusal>> {
+  const permission = await groups.root.read({ kind: "linearizable" }, timeoutMs);
+  if (permission.kind !== "ready") return failed(refuseUnavailable(groups.root, permission));
+  if (groups.holders.remote.length > 0)
+    await Promise.race([groups.holders.poll(), pause(groups, timeoutMs / 4)]);
+  const { keyspaces, shardPlacements, usesAllShards } = groups.rootState;
+  const spans = keyspaces.toValues().flatMap((keyspace) =>
+    keyspace.spans.map(({ group, ...span }) => ({
+      group,
+      keyspace: keyspace.settings.name,
+      span,
+    })),
+  );
+  const shards = [...groups.shards].map(([group, shard]) => {
+    const held = describeShard(groups, shard);
+    const placement = shardPlacements.get(group);
+    return {
+      group,
+      spans: spans
+        .filter((one) => one.group === group)
+        .map(({ keyspace, span }) => ({ keyspace, span })),
+      rangeCount: held?.rangeCount ?? 0,
+      serverIds: (placement?.isMoving === false ? placement : (held ?? placement))?.serverIds ?? [],
+      leaderServerId: shard.access.leaderServerId,
+      movingToServerIds: placement?.isMoving ? placement.serverIds : undefined,
+      pinned: placement?.isPinned || undefined,
+    };
+  });
+  return ok({
+    header: headerOf(groups, groups.root.group),
+    shards,
+    enabled: usesAllShards,
+    ...splitsOf(groups.rootState),
+  });
+}
+
+function splitsOf({
+  abandonedSplit,
+  keyspaces,
+  split,
+}: RootState): Pick<api.ListShardsAnswer, "split" | "abandoned"> {
+  const abandoned = abandonedSplit && { group: abandonedSplit.child, why: abandonedSplit.why };
+  if (split === undefined) return { abandoned };
+  const { child: group, endKey, keyspaceId, parent, phase, startKey } = split;
+  const keyspace = defined(keyspaces.get(keyspaceId), "it outlasts its split").settings.name;
+  return { abandoned, split: { parent, group, keyspace, span: { startKey, endKey }, phase } };
+}
+
+export async function enableShards(
+  groups: Serving,
+  _request: object,
+  context: CallContext,
+): Promise<Result<api.HeaderAnswer, api.Refusal>> {
+  const deadlineMs = (groups.clock.nowMs() + context.timeoutMs) as MonotonicMs;
+  await waitUntil(groups, deadlineMs, () => groups.rootState.cluster);
+  const answered = await askRoot(groups, { command: { kind: "enableShards" } }, context);
+  return answered.ok ? ok({ header: answered.value.header }) : answered;
+}
+
+export const ROOT_ERRORS: Phrases<"shardNotFound" | "shardsNotEnabled" | "nameInOtherShard"> = {
+  nameInOtherShard: {
+    reason: "INVALID",
+    text: (group) =>
+      `this name must stay in metadata shard ${group}, so that its epochs keep rising; ` +
+      "leave the shard out, or choose another name",
+    field: "shard",
+  },
+  shardNotFound: {
+    reason: "NOT_FOUND",
+    text: (group) => `there is no metadata shard ${group}; \`cadastre shard list\` shows them`,
+    field: "shard",
+  },
+  shardsNotEnabled: {
+    reason: "INVALID",
+    text: (group) =>
+      `metadata shard ${group} is not in use yet; upgrade all storage nodes and routers, then ` +
+      "run `cadastre shard enable --yes`",
+    field: "shard",
+  },
+};

@@ -1,0 +1,56 @@
+/**
+ * Writes the responses of the JSON API: one JSON value, an error, or server-sent events.
+ */
+
+import { once } from "node:events";
+import type { ServerResponse } from "node:http";
+import type { Refusal } from "../../../wire/api.ts";
+import { reasonRow } from "../../../wire/errors.ts";
+
+const HEADERS = { "cache-control": "no-store", "x-content-type-options": "nosniff" };
+/** A reader that takes nothing for so long is disconnected. */
+const STALLED_MS = 30_000;
+
+export function sendJson(response: ServerResponse, value: unknown, status = 200): void {
+  closeIfUnread(response);
+  response
+    .writeHead(status, { ...HEADERS, "content-type": "application/json; charset=utf-8" })
+    .end(`${JSON.stringify(value)}\n`);
+}
+
+/** Ends the response. A stream that has begun gets the error as a `failure` event. */
+export function sendRefusal(response: ServerResponse, refused: Refusal): void {
+  if (response.writableEnded || response.destroyed) return;
+  const { reason, message, retryAfterMs } = refused;
+  const body = { error: { reason, message } };
+  if (response.headersSent) {
+    closeIfUnread(response);
+    response.end(`event: failure\ndata: ${JSON.stringify(body)}\n\n`);
+    return;
+  }
+  if (retryAfterMs !== undefined) response.setHeader("retry-after", Math.ceil(retryAfterMs / 1e3));
+  sendJson(response, body, reasonRow(reason).http);
+}
+
+/** Resolves when the socket has room again, so a slow reader holds at most one more event. */
+export async function sendEvent(
+  response: ServerResponse,
+  event: { readonly id: string | undefined; readonly data: unknown },
+  signal: AbortSignal,
+): Promise<void> {
+  if (!response.headersSent) {
+    response.writeHead(200, { ...HEADERS, "content-type": "text/event-stream" });
+  }
+  const id = event.id === undefined ? "" : `id: ${event.id}\n`;
+  if (response.write(`${id}data: ${JSON.stringify(event.data)}\n\n`)) return;
+  const stalled = setTimeout(() => response.destroy(), STALLED_MS);
+  // It rejects only when the stream has ended, which the caller sees by the signal.
+  await once(response, "drain", { signal }).catch(() => {});
+  clearTimeout(stalled);
+}
+
+/** Closing the socket frees what a reader has left unread. */
+function closeIfUnread(response: ServerResponse): void {
+  const stalled = setTimeout(() => response.destroy(), STALLED_MS).unref();
+  response.once("close", () => clearTimeout(stalled));
+}

@@ -1,0 +1,42 @@
+/**
+ * The routes of the JSON API, derived from the RPC declarations: every unary RPC that changes
+ * nothing, and the watch. Calls of storage nodes and of administrators, such as reading a backup,
+ * stay on the gRPC port.
+ */
+
+import { defined } from "../../../base/assert.ts";
+import { methodRows, type NamedRow, serviceOfPath } from "../../../wire/methods.ts";
+import { ProtoType } from "../../../wire/protobuf/schema.ts";
+import { type LoadedMethod, PUBLIC_PROTOS, serviceOf } from "../../../wire/public-protos.ts";
+
+export interface ApiRoute extends NamedRow {
+  /** `/v1/directory/lookup` */
+  readonly path: string;
+  readonly loaded: LoadedMethod;
+  readonly requestType: ProtoType;
+  readonly answerType: ProtoType;
+}
+
+export function apiRoutes(): readonly ApiRoute[] {
+  return methodRows().filter(isOffered).map(routeOf);
+}
+
+function isOffered({ method, row }: NamedRow): boolean {
+  if (row.kind !== "unary") return method === "watch";
+  return !row.mutates && (row.role === "reader" || row.role === "operator");
+}
+
+function routeOf(named: NamedRow): ApiRoute {
+  const service = serviceOfPath(named.row.path);
+  const loaded = defined(
+    Object.values(serviceOf(service)).find(({ path }) => path === named.row.path),
+    "a declared method is in the proto files",
+  );
+  return {
+    ...named,
+    path: `/v1/${named.service}/${named.method}`,
+    loaded,
+    requestType: ProtoType.find(PUBLIC_PROTOS, loaded.requestType.type.name, service),
+    answerType: ProtoType.find(PUBLIC_PROTOS, loaded.responseType.type.name, service),
+  };
+}
