@@ -21,11 +21,10 @@ export interface Duty {
 
 export interface DutyOptions extends RootDutiesOptions {
   readonly config: ServerConfig;
-  readonly placement: Duty;
 }
 
 export function dutiesOf(groups: Serving, options: DutyOptions): readonly Duty[] {
-  const { config, logger, placement } = options;
+  const { config, logger } = options;
   const movers = groups.perShard((shard) => new ShardMover(groups, shard));
   return [
     new RootDuties(groups, options),
@@ -35,7 +34,6 @@ export function dutiesOf(groups: Serving, options: DutyOptions): readonly Duty[]
     new ShardPlacer(groups, config.shardReplicas ?? 0),
     { tick: () => movers.forEach((mover) => mover.tick()) },
     groups.holders,
-    placement,
     groups.backups,
   ];
 }

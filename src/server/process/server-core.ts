@@ -17,6 +17,7 @@ import { ClusterServers } from "../groups/cluster-servers.ts";
 import { CONFIG_DEFAULTS, type ServerConfig } from "../config/schema.ts";
 import { shardGroups } from "./data-store.ts";
 import { dutiesOf, type Duty } from "../features/duties.ts";
+import { DutyRunner } from "../groups/duty-runner.ts";
 import { forwardedHandler } from "../features/leases/forwarded.ts";
 import { type GroupsOptions, type ServerGroups, startGroups } from "../groups/groups.ts";
 import { LeaderSpreader } from "../features/cluster/leader-spreader.ts";
@@ -128,10 +129,11 @@ export function createServerCore(options: ServerCoreOptions): ServerCore {
   duties = dutiesOf(serving, {
     config,
     logger,
-    placement,
     cluster: clusterRecord(config, servers),
     rememberedStoreOf: options.rememberedStoreOf ?? (() => undefined),
   });
+  const runner = new DutyRunner(clock);
+  runner.add(...placement.duties);
   const probe = readProbe(started, options);
   const spreader = leaderSpreader(started, options, servers);
   const { forwarder } = options;
@@ -153,6 +155,7 @@ export function createServerCore(options: ServerCoreOptions): ServerCore {
       if (!takesPart()) return;
       started.lifecycle.reconcile();
       for (const duty of duties) duty.tick();
+      runner.tick();
       ownAddress.tick();
       probe();
       spreader.tick(spreadsLeaders());

@@ -8,6 +8,7 @@ import { clusterView } from "../../../balancer/view.ts";
 import { pausedUntilMs } from "../../../machine/root/balancing.ts";
 import type { Logger } from "../../../replica/ports.ts";
 import type { ClusterGroups } from "../../groups/cluster-groups.ts";
+import { type Duty, everyServer, rootLeader } from "../../groups/duty-runner.ts";
 import type { Serving } from "../serving.ts";
 import { loadMetrics } from "../load/shard-loads.ts";
 import { PlacementController } from "./controller.ts";
@@ -16,23 +17,22 @@ import { defined } from "../../../base/assert.ts";
 
 export interface Placements {
   readonly views: Serving["views"];
-  tick(): void;
+  readonly duties: readonly Duty[];
   metrics(): readonly PlacementMetrics[];
 }
 
 const STEP_TIMEOUT_MS = 2_000;
 
 /** The root's leader ends a pause by an entry, so that all servers agree on whether it is over. */
-function pauseEnder(groups: ClusterGroups): () => void {
-  let isBusy = false;
-  return () => {
-    const nowMs = groups.root.replica.core.leaderTimeMs ?? -Infinity;
-    if (isBusy || nowMs < (pausedUntilMs(groups.rootState) ?? Infinity)) return;
-    isBusy = true;
-    const request = { requestId: undefined, command: { kind: "endBalancerPause" } } as const;
-    void groups.root.submitOnce(request, STEP_TIMEOUT_MS).finally(() => {
-      isBusy = false;
-    });
+function pauseEnder(groups: ClusterGroups): Duty {
+  return {
+    where: rootLeader(groups),
+    next: () => {
+      const nowMs = groups.root.replica.core.leaderTimeMs ?? -Infinity;
+      if (nowMs < (pausedUntilMs(groups.rootState) ?? Infinity)) return undefined;
+      const request = { requestId: undefined, command: { kind: "endBalancerPause" } } as const;
+      return groups.root.submitOnce(request, STEP_TIMEOUT_MS);
+    },
   };
 }
 
@@ -41,16 +41,15 @@ export function placements(groups: ClusterGroups, logger: Logger): Placements {
     const { group } = shard.access;
     return { group, shard, controller: new PlacementController(groups, shard, logger) };
   });
-  const endPause = pauseEnder(groups);
   return {
     views: groups.perShard(({ access }) => {
       const { controller } = defined(shards.get(access.group), "the controller was made first");
       return () => controller.source();
     }),
-    tick: () => {
-      endPause();
-      for (const { controller } of shards.values()) controller.tick();
-    },
+    duties: [
+      pauseEnder(groups),
+      { where: everyServer, next: () => void shards.forEach((one) => one.controller.tick()) },
+    ],
     metrics: () =>
       [...shards.values()]
         .filter(({ shard }) => !shard.isPlaceholder)

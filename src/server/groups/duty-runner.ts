@@ -1,0 +1,119 @@
+/**
+ * The runner of a server's background duties. A duty names its subjects on this server, such as the
+ * shards that the server leads. The runner does one piece of work at a time for each subject, so a
+ * subject that waits for a dead shard never delays another (law 41).
+ */
+
+import type { Clock } from "../../replica/ports.ts";
+import type { ClusterGroups, ShardGroup } from "./cluster-groups.ts";
+
+/** Work that has started, or undefined if there is nothing to wait for. A rejection is a bug. */
+export type Work = Promise<unknown> | undefined;
+
+export interface Duty<Subject = unknown> {
+  /** Lists the subjects as of now, which are compared by identity. A new subject is due at once. */
+  readonly where: () => readonly Subject[];
+  /** The time from one call of `next` to the following one. Default: one tick. */
+  readonly everyMs?: number;
+  /** Whether the runner also looks at this duty after every entry of the root. */
+  readonly followsRoot?: boolean;
+  /** The subject is due early if this value has changed since the last call of `next`. */
+  wakesOn?(subject: Subject): unknown;
+  /** Starts the next piece of work. It is not called for the subject again until that has ended. */
+  next(subject: Subject, schedule: Schedule): Work;
+}
+
+/** The schedule of one subject. A duty may keep it and call it later. */
+export interface Schedule {
+  /** Replaces the due time. With 0, the subject is due at the next tick. */
+  dueIn(ms: number): void;
+  /** Calls `next` without waiting for a tick, as soon as the work under way has ended. */
+  runNow(): void;
+}
+
+export const everyServer = (): readonly unknown[] => ["server"];
+
+/** The duty runs on the root's leader: once, or once for each of `subjects`. */
+export function rootLeader<Subject>(
+  { root }: ClusterGroups,
+  subjects = everyServer as () => readonly Subject[],
+): () => readonly Subject[] {
+  return () => (root.replica.core.isLeaderReady ? subjects() : []);
+}
+
+export function everyShard({ shards }: ClusterGroups): () => readonly ShardGroup[] {
+  return () => [...shards.values()];
+}
+
+export function shardLeader({ shards }: ClusterGroups): () => readonly ShardGroup[] {
+  return () => [...shards.values()].filter(({ access }) => access.replica.core.isLeaderReady);
+}
+
+interface Lane extends Schedule {
+  isBusy: boolean;
+  runsAgain: boolean;
+  dueAtMs: number;
+  seen?: unknown;
+}
+
+export class DutyRunner {
+  readonly #clock: Clock;
+  readonly #duties = new Map<Duty, Map<unknown, Lane>>();
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  add(...duties: readonly Duty[]): void {
+    for (const duty of duties) this.#duties.set(duty, new Map());
+  }
+
+  tick(): void {
+    for (const [duty, lanes] of this.#duties) this.#look(duty, lanes);
+  }
+
+  onRootApplied(): void {
+    for (const [duty, lanes] of this.#duties) if (duty.followsRoot) this.#look(duty, lanes);
+  }
+
+  #look(duty: Duty, lanes: Map<unknown, Lane>): void {
+    const subjects = new Set(duty.where());
+    // A busy lane is kept, so a leader that is deposed and elected again does no work twice.
+    for (const [subject, { isBusy }] of lanes)
+      if (!isBusy && !subjects.has(subject)) lanes.delete(subject);
+    for (const subject of subjects) {
+      const lane = lanes.get(subject) ?? this.#open(duty, subject, lanes);
+      const isDue = this.#clock.nowMs() >= lane.dueAtMs || duty.wakesOn?.(subject) !== lane.seen;
+      if (isDue && !lane.isBusy) this.#run(duty, subject, lane);
+    }
+  }
+
+  #open(duty: Duty, subject: unknown, lanes: Map<unknown, Lane>): Lane {
+    const lane: Lane = {
+      isBusy: false,
+      runsAgain: false,
+      dueAtMs: -Infinity,
+      dueIn: (ms) => void (lane.dueAtMs = this.#clock.nowMs() + ms),
+      runNow: () => {
+        lane.runsAgain = lane.isBusy;
+        const isCurrent = lanes.get(subject) === lane && duty.where().includes(subject);
+        if (isCurrent && !lane.isBusy) this.#run(duty, subject, lane);
+      },
+    };
+    lanes.set(subject, lane);
+    return lane;
+  }
+
+  #run(duty: Duty, subject: unknown, lane: Lane): void {
+    lane.isBusy = true;
+    lane.seen = duty.wakesOn?.(subject);
+    lane.dueIn(duty.everyMs ?? 0);
+    const work = duty.next(subject, lane);
+    const end = (): void => {
+      lane.isBusy = false;
+      if (lane.runsAgain) lane.runNow();
+    };
+    if (work === undefined) end();
+    else void work.finally(end);
+  }
+}
