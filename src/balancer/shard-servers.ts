@@ -13,6 +13,8 @@ export interface ShardServersView {
   readonly shards: ReadonlyMap<GroupId, Placed | undefined>;
   /** The groups of an open split. */
   readonly splitting: readonly GroupId[];
+  /** The shards that have lost their quorum, and so cannot move. */
+  readonly dead: readonly GroupId[];
   /** The servers that may hold shards. */
   readonly eligible: readonly ServerId[];
   readonly reachable: readonly ServerId[];
@@ -37,10 +39,11 @@ export function planShardMove(view: ShardServersView): ShardMove | undefined {
     const serverIds = emptiest(view, group, size, kept);
     if (serverIds !== undefined) return { group, serverIds, isPinned: placed.isPinned };
   }
-  // A move that waits for a server that is down holds no other up.
-  if (replicas === 0 || shards.some(([, placed]) => placed?.isMoving && isUp(placed)))
+  // A move that waits for a dead shard, or for a server that is down, holds no other up.
+  const live = shards.filter(([group]) => !view.dead.includes(group));
+  if (replicas === 0 || live.some(([, placed]) => placed?.isMoving && isUp(placed)))
     return undefined;
-  for (const [group, placed] of shards.toReversed()) {
+  for (const [group, placed] of live.toReversed()) {
     const stays =
       placed === undefined ? eligible.length <= replicas : placed.isPinned || !isUp(placed);
     const serverIds = stays

@@ -16,7 +16,14 @@ function rest(
     start.map((serverIds, at) => [(at + 1) as GroupId, { serverIds, isPinned, isMoving: false }]),
   );
   for (let moves = 0; moves < 100; moves++) {
-    const move = planShardMove({ shards, splitting: [], eligible, reachable, replicas: 3 });
+    const move = planShardMove({
+      shards,
+      splitting: [],
+      dead: [],
+      eligible,
+      reachable,
+      replicas: 3,
+    });
     if (move === undefined) return [...shards.values()].map(({ serverIds }) => serverIds);
     shards.set(move.group, { ...move, isMoving: false });
   }

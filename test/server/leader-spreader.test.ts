@@ -12,6 +12,7 @@ import {
   LeaderSpreader,
   type SpreadGroup,
 } from "../../src/server/features/cluster/leader-spreader.ts";
+import { DutyRunner } from "../../src/server/groups/duty-runner.ts";
 import { VirtualClock } from "../../src/testing/virtual-clock.ts";
 import { ROOT, SHARD, type VirtualCluster } from "../sim/virtual-cluster.ts";
 import { clusterWith, others, services, WAIT } from "./services/harness.ts";
@@ -73,28 +74,30 @@ class Fixture {
   readonly drain = new AbortController();
   mayMove = true;
   handedOver: GroupId[] = [];
-  readonly #spreader: LeaderSpreader;
+  readonly #runner = new DutyRunner(this.clock);
 
   constructor(groups: number) {
     this.groups = Array.from({ length: groups }, (_, group) => new FakeGroup(group));
     const quiet = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} };
-    this.#spreader = new LeaderSpreader({
+    const { duties } = new LeaderSpreader({
       self: SELF,
-      groups: this.groups,
+      groups: () => this.groups,
       host: { takeHandedOver: () => this.handedOver.splice(0) },
       others: () => [2, 3] as ServerId[],
       isReachable: (server) => !this.unreached.has(server),
       clock: this.clock,
       logger: quiet,
       settleMs: SETTLE_MS,
+      mayMove: () => this.mayMove,
       drain: this.drain.signal,
     });
+    this.#runner.add(...duties);
   }
 
   async run(ms: number): Promise<void> {
     const endMs = this.clock.nowMs() + ms;
     while (this.clock.nowMs() < endMs) {
-      this.#spreader.tick(this.mayMove);
+      this.#runner.tick();
       await this.clock.advance(50);
     }
   }
@@ -246,4 +249,16 @@ test("what an operator has moved is not moved back for five minutes", async () =
   await cluster.clock.advance(3 * SETTLE_MS);
   const [root, shard] = await leaders(cluster);
   expect([root === target, shard === target]).toEqual([true, false]);
+});
+
+test("a dead shard does not stop the spreading of the others, but a dead root does", async () => {
+  for (const [dead, asked] of [
+    [3, ["1>3", "2>2"]],
+    [0, []],
+  ] as const) {
+    const server = new Fixture(4);
+    for (const one of server.groups) if (one.group === dead) one.leaderServerId = undefined;
+    await server.run(4 * SETTLE_MS);
+    expect(server.asked).toEqual(asked);
+  }
 });

@@ -1,39 +1,43 @@
 /**
- * The background duties of a server, in one list. Each is ticked on every server that takes part,
- * and does nothing unless that server leads the group that the duty belongs to.
+ * The background duties of a server, in one list. groups/duty-runner.ts runs them in this order.
  */
 
+import type { ServerId } from "../../base/brands.ts";
+import type { ClusterRecord } from "../../machine/root/types.ts";
 import type { ServerConfig } from "../config/schema.ts";
-import { NodeExpiry } from "./nodes/node-expiry.ts";
+import type { ClusterServers } from "../groups/cluster-servers.ts";
+import type { Duty } from "../groups/duty-runner.ts";
+import { addressReporter, clusterFounder, readProbe, versionRaiser } from "./cluster/duties.ts";
+import { keyspaceCreator, keyspaceDeleter, keyspaceUpdater } from "./keyspaces/duties.ts";
+import { nodeExpiry } from "./nodes/node-expiry.ts";
 import type { Serving } from "./serving.ts";
-import { Splitter } from "./splits/splitter.ts";
-import { RootDuties, type RootDutiesOptions } from "./keyspaces/root-duties.ts";
-import { VersionRaiser } from "./cluster/version-raiser.ts";
-import { ShardMover } from "./shards/shard-mover.ts";
-import { ShardPlacer } from "./shards/shard-placer.ts";
+import { shardMover } from "./shards/shard-mover.ts";
+import { shardPlacer } from "./shards/shard-placer.ts";
+import { splitStarter, splitter } from "./splits/splitter.ts";
 
-export interface Duty {
-  /** Called once per tick interval. It must not block; it may start work and return. */
-  tick(): void;
-  /** Called after every entry of the root, for duties that should not wait for the next tick. */
-  onRootApplied?(): void;
-}
-
-export interface DutyOptions extends RootDutiesOptions {
+export interface DutyOptions {
   readonly config: ServerConfig;
+  readonly servers: ClusterServers;
+  readonly cluster: ClusterRecord;
+  readonly rememberedStoreOf?: (server: ServerId) => string | undefined;
 }
 
 export function dutiesOf(groups: Serving, options: DutyOptions): readonly Duty[] {
-  const { config, logger } = options;
-  const movers = groups.perShard((shard) => new ShardMover(groups, shard));
+  const { config } = options;
   return [
-    new RootDuties(groups, options),
-    new VersionRaiser(groups, logger),
-    new NodeExpiry(groups, config.nodes?.expireAfterMs ?? 0, logger),
-    new Splitter(groups, config.splitAboveRanges ?? 0, logger),
-    new ShardPlacer(groups, config.shardReplicas ?? 0),
-    { tick: () => movers.forEach((mover) => mover.tick()) },
-    groups.holders,
-    groups.backups,
+    clusterFounder(groups, options.cluster, options.rememberedStoreOf),
+    keyspaceCreator(groups),
+    keyspaceUpdater(groups),
+    keyspaceDeleter(groups),
+    versionRaiser(groups),
+    nodeExpiry(groups, config.nodes?.expireAfterMs ?? 0),
+    splitter(groups),
+    splitStarter(groups, config.splitAboveRanges ?? 0),
+    shardPlacer(groups, config.shardReplicas ?? 0),
+    shardMover(groups),
+    groups.holders.poller,
+    groups.backups.marker,
+    addressReporter(groups, options.servers),
+    readProbe(groups),
   ];
 }

@@ -1,7 +1,7 @@
 /**
  * The servers of the cluster as this one knows them: by its configuration, and, where it says more,
  * by the root, whose word comes through its log, through peers, and from the last process.
- * Addresses are attributes: a server that has moved tells the root itself (own-address.ts).
+ * Addresses are attributes: a server that has moved tells the root itself (cluster/duties.ts).
  */
 
 import type { ServerId } from "../../base/brands.ts";

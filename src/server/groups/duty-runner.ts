@@ -4,8 +4,13 @@
  * subject that waits for a dead shard never delays another (law 41).
  */
 
+import type { MachineRequest } from "../../machine/common/feature.ts";
 import type { Clock } from "../../replica/ports.ts";
+import type { GroupAccess, SubmitOutcome } from "../../replica/requests/group-access.ts";
 import type { ClusterGroups, ShardGroup } from "./cluster-groups.ts";
+
+/** The time that one step of a duty may take. A step that fails is tried again later. */
+export const STEP_TIMEOUT_MS = 2_000;
 
 /** Work that has started, or undefined if there is nothing to wait for. A rejection is a bug. */
 export type Work = Promise<unknown> | undefined;
@@ -47,6 +52,14 @@ export function everyShard({ shards }: ClusterGroups): () => readonly ShardGroup
 
 export function shardLeader({ shards }: ClusterGroups): () => readonly ShardGroup[] {
   return () => [...shards.values()].filter(({ access }) => access.replica.core.isLeaderReady);
+}
+
+/** Submits an idempotent command, which needs no request id. */
+export function submitStep<Command, Answer, Event>(
+  access: GroupAccess<MachineRequest<Command>, Answer, Event>,
+  command: NoInfer<Command>,
+): Promise<SubmitOutcome<Answer>> {
+  return access.submit({ requestId: undefined, command }, STEP_TIMEOUT_MS);
 }
 
 interface Lane extends Schedule {

@@ -182,7 +182,7 @@ export function startGroups(options: GroupsOptions): ServerGroups {
 }
 
 function shardHolders(
-  { clock, forwarder, servers }: GroupsOptions,
+  { forwarder, servers }: GroupsOptions,
   groups: () => ClusterGroups,
 ): ShardHolders {
   return new ShardHolders({
@@ -195,7 +195,6 @@ function shardHolders(
         .flatMap(([, shard]) => describeShard(groups(), shard) ?? []),
     remote: () => [...groups().shards.keys()].filter((group) => isElsewhere(groups(), group)),
     forwarder,
-    clock,
   });
 }
 

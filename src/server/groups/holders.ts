@@ -7,7 +7,8 @@ import type { GroupId, ServerId } from "../../base/brands.ts";
 import { bool, brandedUint, list, struct, uint } from "../../base/codec.ts";
 import { askPeer, type PeerCall, peerHandler, type PeerHandler } from "../peers/peer-calls.ts";
 import type { RootState } from "../../machine/root/state.ts";
-import type { Clock, Forwarder } from "../../replica/ports.ts";
+import type { Forwarder } from "../../replica/ports.ts";
+import type { Duty } from "./duty-runner.ts";
 
 const POLL_MS = 500;
 
@@ -42,14 +43,12 @@ export interface HoldersOptions {
   readonly held: () => readonly HeldShard[];
   readonly remote: () => readonly GroupId[];
   readonly forwarder: Forwarder;
-  readonly clock: Clock;
 }
 
 export class ShardHolders {
   readonly #options: HoldersOptions;
   /** Of the servers that answered the last poll. */
   readonly #reports = new Map<ServerId, readonly HeldShard[]>();
-  #pollAtMs = -Infinity;
 
   constructor(options: HoldersOptions) {
     this.#options = options;
@@ -62,14 +61,16 @@ export class ShardHolders {
     return this.#options.remote();
   }
 
-  tick(): void {
-    if (this.#options.clock.nowMs() >= this.#pollAtMs && this.remote.length > 0) void this.poll();
-  }
+  /** Polls overlap, so that a frozen server does not delay the news from the others. */
+  readonly poller: Duty = {
+    where: () => (this.remote.length > 0 ? [this] : []),
+    everyMs: POLL_MS,
+    next: () => void this.poll(),
+  };
 
   /** Resolves with the servers that answer, this one included. */
   async poll(): Promise<readonly ServerId[]> {
-    const { clock, forwarder, self } = this.#options;
-    this.#pollAtMs = clock.nowMs() + POLL_MS;
+    const { forwarder, self } = this.#options;
     const asked = new Set([...this.#options.others(), ...this.#reports.keys()]);
     await Promise.all(
       [...asked].map(async (server) => {

@@ -16,13 +16,12 @@ import { BackupDuties, type BackupPorts } from "../features/backups/duties.ts";
 import { ClusterServers } from "../groups/cluster-servers.ts";
 import { CONFIG_DEFAULTS, type ServerConfig } from "../config/schema.ts";
 import { shardGroups } from "./data-store.ts";
-import { dutiesOf, type Duty } from "../features/duties.ts";
+import { dutiesOf } from "../features/duties.ts";
 import { DutyRunner } from "../groups/duty-runner.ts";
 import { forwardedHandler } from "../features/leases/forwarded.ts";
 import { type GroupsOptions, type ServerGroups, startGroups } from "../groups/groups.ts";
 import { LeaderSpreader } from "../features/cluster/leader-spreader.ts";
 import { meteredServices } from "../calls/metered-services.ts";
-import { OwnAddress } from "../features/cluster/own-address.ts";
 import { REMOVED } from "./participation.ts";
 import { placements } from "../features/placement/placements.ts";
 import { gatedServices } from "../calls/abstention.ts";
@@ -48,10 +47,6 @@ import { hostWatches, relayWatches } from "../features/watch/relayed-watches.ts"
 import type { PeerHandler } from "../peers/peer-calls.ts";
 import { serveCuts } from "../features/backups/remote-cuts.ts";
 
-/** A replica shows that it is current at least this often, also when nobody reads. */
-const READ_INDEX_EVERY_MS = 1_000;
-/** A probe that takes longer shows a server that is cut off; the next one is due by then. */
-const PROBE_TIMEOUT_MS = 900;
 /** Renewals of one tick share an entry. */
 const RENEWAL_INTERVAL_MS = 50;
 /** One keyspace's lease terms in an answer, with the longest name. */
@@ -98,16 +93,13 @@ export interface ServerCore extends ServerGroups {
 }
 
 export function createServerCore(options: ServerCoreOptions): ServerCore {
-  const { config, clock, logger, spreadsLeaders = () => true } = options;
-  let duties: readonly Duty[] = [];
+  const { config, clock, logger } = options;
+  const runner = new DutyRunner(clock);
   const servers = options.servers ?? new ClusterServers(config);
-  const onRootApplied = (): void => {
-    for (const duty of duties) duty.onRootApplied?.();
-  };
+  const onRootApplied = (): void => runner.onRootApplied();
   const onDigestMark = (group: GroupId): void => backups.onDigestMark(group);
   const started = startGroups({ ...options, servers, onRootApplied, onDigestMark });
   const { groups, host } = started;
-  const ownAddress = new OwnAddress({ servers, root: groups.root, clock, logger });
   const renewals = renewalBatchers(groups);
   const placement = placements(groups, logger);
   const backups = backupDuties({ ...options, servers }, groups, placement.views);
@@ -126,16 +118,11 @@ export function createServerCore(options: ServerCoreOptions): ServerCore {
     services: () => services,
   });
   const { services, answerPeer } = servicesWithPeers(serving, options);
-  duties = dutiesOf(serving, {
-    config,
-    logger,
-    cluster: clusterRecord(config, servers),
-    rememberedStoreOf: options.rememberedStoreOf ?? (() => undefined),
-  });
-  const runner = new DutyRunner(clock);
-  runner.add(...placement.duties);
-  const probe = readProbe(started, options);
-  const spreader = leaderSpreader(started, options, servers);
+  runner.add(
+    ...dutiesOf(serving, { ...options, servers, cluster: clusterRecord(config, servers) }),
+    ...placement.duties,
+    ...leaderSpreader(started, options, servers).duties,
+  );
   const { forwarder } = options;
   const others = (): readonly ServerId[] => servers.others;
   const reads = new ProxiedReads(services, { forwarder, clock, others, self: groups.self });
@@ -154,11 +141,7 @@ export function createServerCore(options: ServerCoreOptions): ServerCore {
       host.tick();
       if (!takesPart()) return;
       started.lifecycle.reconcile();
-      for (const duty of duties) duty.tick();
       runner.tick();
-      ownAddress.tick();
-      probe();
-      spreader.tick(spreadsLeaders());
     },
     watches: () => openWatches.count,
     placementMetrics: () => placement.metrics(),
@@ -236,19 +219,6 @@ function isRemoved(groups: ClusterGroups): boolean {
 /** Whoever forwards here looks for the leader again. */
 const ABSTAINING: ForwardAnswer = { kind: "failed", outcome: "notApplied", reason: "notLeader" };
 
-/** Confirms a read of every group now and then: readiness and staleness are judged by it. */
-function readProbe({ groups }: ServerGroups, { clock }: ServerCoreOptions): () => void {
-  let probedAtMs = Number.NEGATIVE_INFINITY;
-  return () => {
-    const nowMs = clock.nowMs();
-    if (nowMs - probedAtMs < READ_INDEX_EVERY_MS) return;
-    probedAtMs = nowMs;
-    const level = { kind: "linearizable" } as const;
-    void groups.root.read(level, PROBE_TIMEOUT_MS);
-    for (const { access } of groups.shards.values()) void access.read(level, PROBE_TIMEOUT_MS);
-  };
-}
-
 function leaderSpreader(
   { groups, host }: ServerGroups,
   options: ServerCoreOptions,
@@ -258,9 +228,8 @@ function leaderSpreader(
   return new LeaderSpreader({
     ...options,
     self: groups.self,
-    get groups() {
-      return accessesOf(groups);
-    },
+    groups: () => accessesOf(groups),
+    mayMove: options.spreadsLeaders ?? (() => true),
     host,
     others: () => servers.others,
     settleMs: SETTLE_ELECTIONS * raft.electionTimeoutTicksMax * raft.tickMs,

@@ -6,9 +6,10 @@
 import { randomUUID } from "node:crypto";
 import type { SafetyMetrics } from "../../../admin/port.ts";
 import type { GroupId } from "../../../base/brands.ts";
-import { MOVES_VERSION } from "../../../base/cluster-version.ts";
 import type { Result } from "../../../base/result.ts";
 import type { BackupPage, ReadBackupRequest, Refusal } from "../../../wire/api.ts";
+import type { Duty } from "../../groups/duty-runner.ts";
+import { type Access, accessesOf } from "../cluster/operated-group.ts";
 import { DIGEST_CALL, IntegrityCheck, type IntegrityOptions } from "./integrity.ts";
 import { type PeerHandler, peerHandler } from "../../peers/peer-calls.ts";
 import { BackupReaders } from "./readers.ts";
@@ -74,10 +75,10 @@ export class BackupDuties {
     this.#checks.get(group)?.onMark();
   }
 
-  tick(): void {
-    if (this.#options.groups.rootState.version < MOVES_VERSION) return;
-    for (const check of this.#checks.values()) check.tick();
-  }
+  readonly marker: Duty<Access> = {
+    where: () => accessesOf(this.#options.groups).filter((one) => one.replica.core.isLeaderReady),
+    next: ({ group }, schedule) => (this.#shardChecks.get(group) ?? this.#rootCheck).mark(schedule),
+  };
 
   metrics(): Omit<SafetyMetrics, "backups"> {
     return {

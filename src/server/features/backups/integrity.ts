@@ -10,12 +10,14 @@
 
 import type { DigestCounts } from "../../../admin/port.ts";
 import type { GroupId, Revision, ServerId } from "../../../base/brands.ts";
+import { MOVES_VERSION } from "../../../base/cluster-version.ts";
 import { brandedUint, struct, text } from "../../../base/codec.ts";
 import { Digest } from "../../../machine/common/digest.ts";
 import type { SnapshotCut } from "../../../machine/group.ts";
 import { serverOf } from "../../../replica/host.ts";
 import type { Logger } from "../../../replica/ports.ts";
 import type { ClusterGroups, RootAccess, ShardAccess } from "../../groups/cluster-groups.ts";
+import { type Schedule, STEP_TIMEOUT_MS, type Work } from "../../groups/duty-runner.ts";
 import { askPeer, type PeerCall } from "../../peers/peer-calls.ts";
 import { inSlices, piecesOf } from "./slices.ts";
 
@@ -23,7 +25,6 @@ const ASK_EVERY_MS = 500;
 /** Other replicas may lag, or take longer over a large state. */
 const ASK_FOR_MS = 120_000;
 const DIGESTS_KEPT = 8;
-const MARK_TIMEOUT_MS = 2_000;
 
 export const DIGEST_CALL: PeerCall<{ group: GroupId; revision: Revision }, string> = {
   method: "/cadastre.peer.v1.Peer/Digest",
@@ -65,15 +66,15 @@ export class IntegrityCheck {
     return this.#digests.get(revision);
   }
 
-  /** To be called only when every server can read the mark. */
-  tick(): void {
+  /** The interval counts from the last mark in the log, whichever leader appended it. */
+  mark(schedule: Schedule): Work {
     const { checkEveryMs: everyMs, groups } = this.#options;
-    const nowMs = groups.clock.nowMs();
-    if (everyMs === 0 || this.#run !== undefined || nowMs - this.#markedAtMs < everyMs) return;
-    if (!this.#access.replica.core.isLeaderReady || this.#voters().length < 2) return;
-    this.#markedAtMs = nowMs;
+    const isRecent = groups.clock.nowMs() - this.#markedAtMs < everyMs;
+    if (everyMs === 0 || isRecent || this.#run !== undefined) return undefined;
+    if (groups.rootState.version < MOVES_VERSION || this.#voters().length < 2) return undefined;
+    schedule.dueIn(everyMs);
     const request = { requestId: undefined, command: { kind: "markDigest" } } as const;
-    void this.#access.submitOnce(request, MARK_TIMEOUT_MS);
+    return this.#access.submitOnce(request, STEP_TIMEOUT_MS);
   }
 
   /** The machine has just applied a mark, and nothing after it. */

@@ -4,17 +4,21 @@
  * server drains, and leaves alone for a while what was handed to this server.
  */
 
-import type { GroupId, MonotonicMs, ReplicaId, ServerId, Term } from "../../../base/brands.ts";
+import {
+  type GroupId,
+  type MonotonicMs,
+  type ReplicaId,
+  ROOT_GROUP,
+  type ServerId,
+  type Term,
+} from "../../../base/brands.ts";
 import { isJoint } from "../../../raft/configuration.ts";
 import type { RaftCore } from "../../../raft/core.ts";
 import type { RaftStatus } from "../../../raft/inspect/status.ts";
 import { memberOn, type ReplicaHost, serverOf } from "../../../replica/host.ts";
-import {
-  HANDED_OVER_HOLD_MS,
-  type PlannedTransfer,
-  planTransfer,
-} from "../../../replica/leader-spread.ts";
+import { HANDED_OVER_HOLD_MS, planTransfer } from "../../../replica/leader-spread.ts";
 import type { Clock, Logger } from "../../../replica/ports.ts";
+import { type Duty, everyServer, type Schedule } from "../../groups/duty-runner.ts";
 
 /** How far a replica may be behind and yet take over within some round trips. */
 const LAG_ENTRIES_MAX = 256;
@@ -35,7 +39,7 @@ export interface SpreadGroup {
 
 export interface LeaderSpreaderOptions {
   readonly self: ServerId;
-  readonly groups: readonly SpreadGroup[];
+  readonly groups: () => readonly SpreadGroup[];
   readonly host: Pick<ReplicaHost, "takeHandedOver">;
   /** All other servers of the cluster now. */
   readonly others: () => readonly ServerId[];
@@ -46,6 +50,7 @@ export interface LeaderSpreaderOptions {
   readonly settleMs: number;
   /** Aborted when the server drains. */
   readonly drain: AbortSignal;
+  readonly mayMove: () => boolean;
 }
 
 interface SeenLeader {
@@ -60,36 +65,44 @@ export class LeaderSpreader {
   /** When this server was last told to take a group over. */
   readonly #handedOverMs = new Map<GroupId, MonotonicMs>();
   #changedMs: MonotonicMs;
-  #nextPlanMs = Number.NEGATIVE_INFINITY;
-  #isMoving = false;
+  readonly duties: readonly Duty[] = [
+    { where: everyServer, next: () => void this.#look(this.#options.clock.nowMs()) },
+    { where: everyServer, everyMs: PLAN_EVERY_MS, next: (_, schedule) => this.#spread(schedule) },
+  ];
 
   constructor(options: LeaderSpreaderOptions) {
     this.#options = options;
     this.#changedMs = options.clock.nowMs();
   }
 
-  /** Sees what is new; begins nothing unless `mayMove`. */
-  tick(mayMove: boolean): void {
-    const { self, others, clock, settleMs, drain } = this.#options;
+  async #spread(schedule: Schedule): Promise<void> {
+    const { self, groups, others, clock, logger, settleMs, drain, mayMove } = this.#options;
     const nowMs = clock.nowMs();
-    this.#look(nowMs);
-    if (!mayMove || this.#isMoving || drain.aborted || nowMs < this.#nextPlanMs) return;
-    this.#nextPlanMs = nowMs + PLAN_EVERY_MS;
     const quietMs = nowMs - this.#changedMs;
-    if (quietMs < settleMs) return;
+    if (!mayMove() || drain.aborted || quietMs < settleMs) return;
+    // A shard that has had no leader for so long is dead, and must not hold up others (law 41).
+    const live = [...this.#seen].filter(([group, { leader }]) => leader || group === ROOT_GROUP);
     const planned = planTransfer({
       self,
-      leaders: new Map([...this.#seen].map(([group, { leader }]) => [group, leader])),
+      leaders: new Map(live.map(([group, { leader }]) => [group, leader])),
       steady: others().filter((server) => this.#isSteady(server, nowMs)),
       quietMs,
       settleMs,
       movable: this.#movable(nowMs),
     });
-    if (planned !== undefined) void this.#move(planned);
+    if (planned === undefined) return;
+    const { group, to } = planned;
+    const moved = groups().find((one) => one.group === group)?.replica;
+    logger.info("spreadsLeaders", { group, to });
+    const outcome = await moved?.transferLeadership(
+      memberOn(moved.core.status().configuration, to),
+    );
+    if (outcome !== "moved") schedule.dueIn(RETRY_MS);
   }
 
   #look(nowMs: MonotonicMs): void {
-    const { host, groups, others, isReachable } = this.#options;
+    const { host, others, isReachable } = this.#options;
+    const groups = this.#options.groups();
     for (const group of host.takeHandedOver()) this.#handedOverMs.set(group, nowMs);
     for (const group of this.#seen.keys()) {
       if (!groups.some((one) => one.group === group)) this.#seen.delete(group);
@@ -114,7 +127,7 @@ export class LeaderSpreader {
 
   #movable(nowMs: MonotonicMs): Map<GroupId, readonly ServerId[]> {
     const movable = new Map<GroupId, readonly ServerId[]>();
-    for (const { group, leaderServerId, replica } of this.#options.groups) {
+    for (const { group, leaderServerId, replica } of this.#options.groups()) {
       const handedOverMs = this.#handedOverMs.get(group) ?? Number.NEGATIVE_INFINITY;
       if (leaderServerId !== this.#options.self) continue;
       if (nowMs - handedOverMs < HANDED_OVER_HOLD_MS) continue;
@@ -125,18 +138,6 @@ export class LeaderSpreader {
       movable.set(group, successors(status));
     }
     return movable;
-  }
-
-  async #move({ group, to }: PlannedTransfer): Promise<void> {
-    const { groups, clock, logger } = this.#options;
-    const moved = groups.find((one) => one.group === group);
-    this.#isMoving = true;
-    logger.info("spreadsLeaders", { group, to });
-    const outcome = await moved?.replica.transferLeadership(
-      memberOn(moved.replica.core.status().configuration, to),
-    );
-    this.#isMoving = false;
-    if (outcome !== "moved") this.#nextPlanMs = clock.nowMs() + RETRY_MS;
   }
 }
 

@@ -1,5 +1,5 @@
 /**
- * DeleteKeyspace. The root records the deletion, and its leader carries it out (root-duties.ts)
+ * DeleteKeyspace. The root records the deletion, and its leader carries it out (duties.ts)
  * whether or not the caller waits.
  */
 

@@ -1,6 +1,6 @@
 /**
  * Creating, changing and listing keyspaces. A creation or change is recorded at the root and
- * finished by the root's leader (root-duties.ts).
+ * finished by the root's leader (duties.ts).
  */
 
 import { failed, ok, type Result } from "../../../base/result.ts";
@@ -32,7 +32,7 @@ import { refuseMinInSync } from "./min-in-sync.ts";
 
 /**
  * Records the keyspace at the root, then waits until it is ready: the root's leader has the shard
- * make its first range (root-duties.ts), whoever leads by then.
+ * make its first range (duties.ts), whoever leads by then.
  */
 export async function createKeyspace(
   groups: Serving,

@@ -8,19 +8,29 @@ import type { MonotonicMs, ReplicaId, ServerId } from "../../../base/brands.ts";
 import type { ShardPlacement } from "../../../machine/root/types.ts";
 import { isJoint, type MembershipChange, membersOf } from "../../../raft/configuration.ts";
 import { memberOn, nextReplicaOn, serverOf, serversOf } from "../../../replica/host.ts";
+import {
+  type Duty,
+  shardLeader,
+  STEP_TIMEOUT_MS,
+  submitStep,
+  type Work,
+} from "../../groups/duty-runner.ts";
 import { successors } from "../cluster/leader-spreader.ts";
 import { accessesOf } from "../cluster/operated-group.ts";
 import type { ShardAccess, ShardGroup } from "../../groups/cluster-groups.ts";
 import type { Serving } from "../serving.ts";
 import { eligibleServers } from "./shard-placer.ts";
 
-const STEP_TIMEOUT_MS = 2_000;
 const WARN_EVERY_MS = 10_000;
 
-export class ShardMover {
+export function shardMover(groups: Serving): Duty<ShardGroup> {
+  const movers = groups.perShard((shard) => new ShardMover(groups, shard));
+  return { where: shardLeader(groups), next: ({ access }) => movers.get(access.group)?.next() };
+}
+
+class ShardMover {
   readonly #groups: Serving;
   readonly #access: ShardAccess;
-  #isBusy = false;
   #warnAtMs: number | undefined;
 
   constructor(groups: Serving, { access }: ShardGroup) {
@@ -28,20 +38,17 @@ export class ShardMover {
     this.#access = access;
   }
 
-  tick(): void {
+  next(): Work {
     const { root, rootState } = this.#groups;
     const { core } = this.#access.replica;
     const placement = rootState.shardPlacements.get(this.#access.group);
-    if (this.#isBusy || placement === undefined || !core.isLeaderReady) return;
+    if (placement === undefined) return undefined;
     const isThere =
       serversOf(membersOf(core.configuration.configuration)).join() === placement.serverIds.join();
     // A server that has left the root would never hear where the shard is to go.
     const isBlind = root.replica.core.isPast;
-    if (isThere && !placement.isMoving && !isBlind) return;
-    this.#isBusy = true;
-    void (isBlind ? this.#passOn(eligibleServers(this.#groups)) : this.#step()).finally(() => {
-      this.#isBusy = false;
-    });
+    if (isBlind) return this.#passOn(eligibleServers(this.#groups));
+    return isThere && !placement.isMoving ? undefined : this.#step();
   }
 
   async #step(): Promise<unknown> {
@@ -110,8 +117,7 @@ export class ShardMover {
     const { group, replica } = this.#access;
     const { lastReplicaId, voters } = replica.core.configuration.configuration;
     const members = { replicaIds: voters, lastReplicaId, term: replica.core.term };
-    const command = { kind: "settleShard", group, placedRevision, members } as const;
-    const told = await root.submit({ requestId: undefined, command }, STEP_TIMEOUT_MS);
+    const told = await submitStep(root, { kind: "settleShard", group, placedRevision, members });
     if (told.kind === "applied") logger.info("shardMoved", { group, servers: serverIds.join() });
   }
 }

@@ -3,14 +3,16 @@
  */
 
 import { planShardMove } from "../../../balancer/shard-servers.ts";
-import type { ServerId } from "../../../base/brands.ts";
+import type { GroupId, ServerId } from "../../../base/brands.ts";
 import { MOVES_VERSION } from "../../../base/cluster-version.ts";
 import { serversOf } from "../../../replica/host.ts";
 import type { ClusterGroups } from "../../groups/cluster-groups.ts";
+import { type Duty, rootLeader, STEP_TIMEOUT_MS } from "../../groups/duty-runner.ts";
 import type { Serving } from "../serving.ts";
 
 const PLAN_EVERY_MS = 250;
-const STEP_TIMEOUT_MS = 2_000;
+/** A shard that has had no leader for this long is not merely electing one. */
+const LEADERLESS_MS = 5_000;
 /** A cluster that starts with more servers than this places its shards without being told to. */
 const FULL_COPIES_MAX = 5;
 const DEFAULT_REPLICAS = 3;
@@ -21,40 +23,35 @@ export function eligibleServers({ root, rootState }: ClusterGroups): readonly Se
   return voters.filter((id) => rootState.servers.get(id)?.isLeaving === false);
 }
 
-export class ShardPlacer {
-  readonly #groups: Serving;
-  readonly #replicas: number;
-  #planAtMs = 0;
-
-  /** `replicas` 0: by the size of the cluster at its first start. */
-  constructor(groups: Serving, replicas: number) {
-    this.#groups = groups;
-    this.#replicas = replicas;
-  }
-
-  tick(): void {
-    const { clock, facts, logger, root, rootState } = this.#groups;
+/** With `replicas` of 0, their number follows from the size of the cluster at its first start. */
+export function shardPlacer(groups: Serving, replicas: number): Duty {
+  const ledAtMs = new Map<GroupId, number>();
+  const isDead = (group: GroupId): boolean => {
+    const isLed = groups.shards.get(group)?.access.leaderServerId !== undefined;
+    if (isLed || !ledAtMs.has(group)) ledAtMs.set(group, groups.clock.nowMs());
+    return groups.clock.nowMs() - (ledAtMs.get(group) ?? 0) >= LEADERLESS_MS;
+  };
+  const next: Duty["next"] = (_, schedule) => {
+    const { facts, logger, root, rootState } = groups;
     const { cluster, revision, shardPlacements, split, version } = rootState;
-    const { commitIndex, isLeaderReady } = root.replica.core;
-    if (!isLeaderReady || cluster === undefined || version < MOVES_VERSION) return;
-    if (clock.nowMs() < this.#planAtMs || root.replica.appliedIndex < commitIndex) return;
-    this.#planAtMs = clock.nowMs() + PLAN_EVERY_MS;
+    const isBehind = root.replica.appliedIndex < root.replica.core.commitIndex;
+    if (cluster === undefined || version < MOVES_VERSION || isBehind) return undefined;
     const move = planShardMove({
       shards: new Map(cluster.shardGroups.map((group) => [group, shardPlacements.get(group)])),
       splitting: split === undefined ? [] : [split.parent, split.child],
-      eligible: eligibleServers(this.#groups),
+      dead: cluster.shardGroups.filter(isDead),
+      eligible: eligibleServers(groups),
       reachable: facts
         .servers()
         .filter((one) => one.reachable)
         .map((one) => one.serverId),
-      replicas: this.#replicas || (cluster.servers.length > FULL_COPIES_MAX ? DEFAULT_REPLICAS : 0),
+      replicas: replicas || (cluster.servers.length > FULL_COPIES_MAX ? DEFAULT_REPLICAS : 0),
     });
-    if (move === undefined || move.serverIds.length === 0) return;
+    if (move === undefined || move.serverIds.length === 0)
+      return void schedule.dueIn(PLAN_EVERY_MS);
     logger.info("shardMovePlanned", { group: move.group, servers: move.serverIds.join() });
-    this.#planAtMs = Infinity;
     const command = { kind: "placeShard", ...move, asOf: revision } as const;
-    void root.submitOnce({ requestId: undefined, command }, STEP_TIMEOUT_MS).finally(() => {
-      this.#planAtMs = 0;
-    });
-  }
+    return root.submitOnce({ requestId: undefined, command }, STEP_TIMEOUT_MS);
+  };
+  return { where: rootLeader(groups), next };
 }
