@@ -5,7 +5,7 @@
 
 import { failed } from "../base/result.ts";
 import type { Clock } from "../client/ports.ts";
-import { countdown } from "../server/groups/cluster-groups.ts";
+import { countdown } from "../server/peers/countdown.ts";
 import type { ApiServices, CallContext, DirectoryService } from "../wire/api-services.ts";
 import { byMethod } from "../wire/methods.ts";
 import { refusal } from "../wire/refusal.ts";

@@ -101,6 +101,21 @@ export interface RoutingKey {
   readonly mustHash?: boolean | undefined;
 }
 
+/**
+ * How a call follows ranges that a shard split has moved to a new shard (law 27).
+ *
+ * - "parentFirst": the server lets the parent replay the request id, and then redirects.
+ * - "searchById": the server looks for the range in the shard that made it and in its descendants.
+ * - "byHandler": the handler reads the spans or asks several shards, and allows for a split itself.
+ * - "byCaller": the call concerns only the shard that it names, and the caller finds new shards.
+ * - "unaffected": the call concerns the root or one server, or a split keyspace rejects it.
+ *
+ * A request with a shard and a request id must use "parentFirst", or its retry could run twice.
+ */
+export type SplitRule<Request> = "group" | "requestId" extends keyof Request
+  ? "parentFirst"
+  : "parentFirst" | "searchById" | "byHandler" | "byCaller" | "unaffected";
+
 /** How a unary RPC is called. */
 export interface CallRules<Request, Answer, Input> {
   readonly retry: "read" | "idempotent" | "requestId";
@@ -113,6 +128,9 @@ export interface CallRules<Request, Answer, Input> {
     | "any"
     | "chosenByCaller"
     | ((request: Draft<Request>) => GroupId | string | undefined);
+  readonly onSplit: SplitRule<Request>;
+  /** From this cluster version on, a follower has the shard's leader answer the request. */
+  readonly leaderSince?: (request: Draft<Request>) => number | undefined;
   /** Narrows the keyspace that `group` names to one shard. Default: its first. */
   readonly routingKey?: (request: Draft<Request>) => RoutingKey | undefined;
   /** Client and server both reject the request until the cluster has this version. */

@@ -3,19 +3,13 @@
  * everything but its own status. Streams that were open end with the same refusal.
  */
 
-import { defined } from "../../base/assert.ts";
-import { failed, type Result } from "../../base/result.ts";
-import type { Abstention, Refusal } from "../../wire/api.ts";
-import {
-  type AnyMethod,
-  type AnyStream,
-  type ApiServices,
-  type ClusterService,
-  methodOf,
-  type Unary,
-} from "../../wire/api-services.ts";
-import { byMethod } from "../../wire/methods.ts";
+import { failed, ok, type Result } from "../../base/result.ts";
+import type { Abstention, ClusterStatus, Refusal } from "../../wire/api.ts";
+import type { AnyMethod, AnyStream, ApiServices } from "../../wire/api-services.ts";
+import { byMethod, type NamedRow } from "../../wire/methods.ts";
 import { refusal } from "../../wire/refusal.ts";
+import type { GetStatusRequest } from "../../wire/rpcs/status.ts";
+import type { CallHost, Run } from "./call-host.ts";
 
 /** About how long a quick repair takes; clients go to another server at once anyway. */
 const RETRY_MS = 1_000;
@@ -26,49 +20,34 @@ export function refuseAbstaining({ reason, details }: Abstention): Refusal {
   return refusal("TRANSIENT", message, { metadata: { cause: reason }, retryAfterMs: RETRY_MS });
 }
 
-/**
- * The same services while there is no abstention. Without `services` there always is one. The
- * status is answered in any case, unless the caller needs a current revision from it.
- */
-export function gatedServices(
-  services: ApiServices | undefined,
-  getStatus: ClusterService["getStatus"],
-  abstention: () => Abstention | undefined,
-): ApiServices {
-  const { cluster, ...others } = byMethod<ApiServices>((named) => {
-    const method = services && methodOf(services, named);
-    const call = (): AnyMethod => defined(method, "a server that takes part has services");
-    return named.row.kind === "unary"
-      ? gatedUnary(call, abstention)
-      : gatedStream(call, abstention);
-  });
-  const gatedStatus: ClusterService["getStatus"] = (request, context) => {
-    const abstains = request.linearizableGroup === undefined ? undefined : abstention();
-    if (abstains !== undefined) return Promise.resolve(failed(refuseAbstaining(abstains)));
-    return getStatus(request, context);
-  };
-  return { ...others, cluster: { ...cluster, getStatus: gatedStatus } };
-}
+type Member = Pick<CallHost, "abstention">;
 
-function gatedUnary(
-  call: () => AnyMethod,
-  abstention: () => Abstention | undefined,
-): Unary<unknown, unknown> {
+/** The status is answered in any case, unless the caller needs a current revision from it. */
+export function refuseWhileInactive(next: Run, { method }: NamedRow, { abstention }: Member): Run {
   return (request, context) => {
     const abstains = abstention();
-    if (abstains !== undefined) return Promise.resolve(failed(refuseAbstaining(abstains)));
-    return call()(request, context);
+    const isExempt =
+      method === "getStatus" && (request as GetStatusRequest).linearizableGroup === undefined;
+    if (abstains === undefined || isExempt) return next(request, context);
+    return Promise.resolve(failed(refuseAbstaining(abstains)));
   };
 }
 
-function gatedStream(call: () => AnyMethod, abstention: () => Abstention | undefined): AnyStream {
+export function endWhileInactive(next: AnyStream, { abstention }: Member): AnyStream {
   return (request, context) => ({
     [Symbol.asyncIterator]: () =>
-      new GatedFrames(() => {
-        const open: AnyStream = call();
-        return open(request, context)[Symbol.asyncIterator]();
-      }, abstention),
+      new GatedFrames(() => next(request, context)[Symbol.asyncIterator](), abstention),
   });
+}
+
+/** A server without groups is never active, so only a call for its status gets through. */
+export function inactiveServices(status: () => ClusterStatus, member: Member): ApiServices {
+  const next = (() => Promise.resolve(ok(status()))) as unknown as AnyMethod;
+  return byMethod((named) =>
+    named.row.kind === "unary"
+      ? refuseWhileInactive(next, named, member)
+      : endWhileInactive(next, member),
+  );
 }
 
 type Frame = Result<unknown, Refusal>;

@@ -9,14 +9,9 @@ import type { ShardCommand } from "../../machine/shard/commands.ts";
 import type { Refusal } from "../../wire/api.ts";
 import type { CallContext } from "../../wire/api-services.ts";
 import { refusal } from "../../wire/refusal.ts";
-import {
-  type ClusterGroups,
-  countdown,
-  isBeingFilled,
-  isElsewhere,
-  pause,
-} from "../groups/cluster-groups.ts";
-import type { Answered } from "../peers/holder-calls.ts";
+import { type ClusterGroups, isBeingFilled, isElsewhere, pause } from "../groups/cluster-groups.ts";
+import { countdown } from "../peers/countdown.ts";
+import type { Answered } from "../peers/methods.ts";
 import type { CallHost } from "./call-host.ts";
 import { ask } from "./group-calls.ts";
 import { refuseUnavailable } from "./refusals.ts";

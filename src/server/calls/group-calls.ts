@@ -19,7 +19,7 @@ import { shardHeader, toDescriptor } from "./records.ts";
 import { refuseByRoot, refuseByShard, refuseSubmit } from "./refusals.ts";
 
 /** A shard's answer of the kind that was expected. */
-export type Answered<K extends ShardResult["kind"]> = {
+export type ShardAnswered<K extends ShardResult["kind"]> = {
   readonly shard: ShardGroup;
   readonly header: api.Header;
   readonly replayed: boolean;
@@ -37,7 +37,7 @@ export async function ask<K extends ShardResult["kind"]>(
     readonly reason?: string | undefined;
   },
   context: CallContext,
-): Promise<Result<Answered<K>, api.Refusal>> {
+): Promise<Result<ShardAnswered<K>, api.Refusal>> {
   const found = shardOf(groups, group);
   if (!found.ok) return found;
   const shard = found.value;

@@ -1,45 +1,43 @@
 /**
- * Mutations of ranges that a shard split has moved. The parent keeps its answers, so it is always
- * asked first: it replays a request that it ran, or finds no range and so can never run it.
+ * The stage that follows ranges which a shard split has moved, as the RPC's `onSplit` says.
  */
 
 import { type GroupId, ROOT_GROUP } from "../../base/brands.ts";
-import { failed, type Result } from "../../base/result.ts";
+import { failed } from "../../base/result.ts";
 import type * as api from "../../wire/api.ts";
-import { type CallContext, methodOf } from "../../wire/api-services.ts";
+import { type CallContext, methodOf, type Unary } from "../../wire/api-services.ts";
 import { refusal } from "../../wire/refusal.ts";
 import { movedTo } from "../../wire/spans.ts";
-import type { CallHost } from "./call-host.ts";
+import type { CallHost, Run, Stage, UnaryRpc } from "./call-host.ts";
 import { openShard, isOpen } from "./open-shard.ts";
-import type { NamedRow } from "../../wire/methods.ts";
+import { searchRange } from "./range-search.ts";
 
 interface RangeMutation {
   readonly group: GroupId;
   readonly requestId: api.RequestId | undefined;
 }
 
-type Answered = Result<unknown, api.Refusal>;
-type Handler = (
+export const followSplit: Stage = (next, rpc, host) => {
+  const send: Run = (request, context) => methodOf(host.services(), rpc)(request, context);
+  if (rpc.row.onSplit === "parentFirst") return parentFirst(host, rpc, { next, send }) as Run;
+  if (rpc.row.onSplit !== "searchById") return next;
+  return (given, context) => {
+    const request = given as api.ShardChoice & { readonly rangeId: string };
+    if (request.group !== undefined) return next(request, context);
+    return searchRange(host, request.rangeId, (group) => send({ ...request, group }, context));
+  };
+};
+
+/**
+ * The parent keeps its answers, so it is always asked first: it replays a request that it ran, or
+ * finds no range and so can never run it.
+ */
+function parentFirst(
   groups: CallHost,
-  request: RangeMutation,
-  context: CallContext,
-) => Promise<Answered>;
-
-const RANGE_MUTATIONS = new Set([
-  "grant",
-  "withdrawSuccessor",
-  "splitRange",
-  "mergeRanges",
-  "startMove",
-]);
-
-/** Wraps the handler if the RPC changes ranges under a request id. */
-export function acrossSplits<Given>(named: NamedRow, given: Given): Given {
-  if (!RANGE_MUTATIONS.has(named.method)) return given;
-  const handle = given as Handler;
-  const send: Handler = (groups, request, context) =>
-    methodOf(groups.services(), named)(request, context);
-  const wrapped: Handler = async (groups, request, context) => {
+  named: UnaryRpc,
+  { next: handle, send }: Readonly<Record<"next" | "send", Run>>,
+): Unary<RangeMutation, unknown> {
+  return async (request, context) => {
     const { group, requestId } = request;
     if (group !== ROOT_GROUP && !isOpen(groups, group)) {
       const open = await openShard(groups, group, context);
@@ -49,10 +47,10 @@ export function acrossSplits<Given>(named: NamedRow, given: Given): Given {
     if (origin && requestId && requestId.seenRevision <= origin.revision) {
       // The mark is this group's, and must drop no answers of the parent.
       const there = { group: origin.group, requestId: { ...requestId, acknowledgedBelow: 0 } };
-      const earlier = await send(groups, { ...request, ...there }, context);
+      const earlier = await send({ ...request, ...there }, context);
       if (earlier.ok || !(movedTo(earlier.error) ?? missingRange(earlier.error))) return earlier;
     }
-    const answer = await handle(groups, request, context);
+    const answer = await handle(request, context);
     if (answer.ok) return answer;
     const first = named.row.scope?.(request).ranges?.[0]?.rangeId ?? "";
     // An id that was made for a child is ahead of its parent.
@@ -62,9 +60,8 @@ export function acrossSplits<Given>(named: NamedRow, given: Given): Given {
     if (!moved) return answer;
     // A caller that names no group has left the choice to the server.
     const next = group === ROOT_GROUP ? movedTo(moved) : undefined;
-    return next === undefined ? failed(moved) : send(groups, { ...request, group: next }, context);
+    return next === undefined ? failed(moved) : send({ ...request, group: next }, context);
   };
-  return wrapped as Given;
 }
 
 function missingRange({ field, metadata, reason }: api.Refusal): string | undefined {

@@ -24,8 +24,6 @@ const OVERLOAD_RETRY_MS = 100;
 /** Room comes from clients that acknowledge with their next request, or with the time. */
 const MEMORY_FULL_RETRY_MS = 1_000;
 
-const NO_REPLICA = "noReplica";
-
 /** A read that this replica may not answer. */
 export function refuseUnavailable(
   group: FailingGroup,
@@ -51,15 +49,10 @@ export function refuseUnavailable(
       return refuseNoLeader(group, metadata);
     case "noReplica": {
       const message = `this server has no replica of group ${group.group}; try another`;
-      const facts = { metadata: { ...metadata, cause: NO_REPLICA } };
+      const facts = { metadata: { ...metadata, cause: permission.reason } };
       return refusal("TRANSIENT", message, { ...facts, retryAfterMs: NO_LEADER_RETRY_MS });
     }
   }
-}
-
-/** Whether another server would answer what this one has refused. */
-export function lacksReplica({ metadata }: Refusal): boolean {
-  return metadata["cause"] === NO_REPLICA;
 }
 
 /** A request that did not get an answer from its group. */

@@ -6,49 +6,46 @@
 import type { ViewSource } from "../../balancer/view.ts";
 import type { GroupId } from "../../base/brands.ts";
 import type { Codec } from "../../base/codec.ts";
-import { failed, ok, type Result } from "../../base/result.ts";
+import { failed, ok } from "../../base/result.ts";
 import {
   type ClusterGroups,
   isElsewhere,
   type ShardGroup,
   shardOf,
 } from "../groups/cluster-groups.ts";
+import { callPeer } from "../peers/failover.ts";
+import { type Answered, binaryCodecs, type PeerMethod, peerMethod } from "../peers/methods.ts";
 import type { CallHost } from "./call-host.ts";
 import { refuseUnavailable } from "./refusals.ts";
 import { openShard, refuseElsewhere } from "./open-shard.ts";
-import {
-  type Answered,
-  callHolder,
-  type HolderMethod,
-  type HolderMethods,
-  internalMethod,
-} from "../peers/holder-calls.ts";
-import type { Refusal } from "../../wire/api.ts";
 import type { CallContext } from "../../wire/api-services.ts";
 
-export interface ShardQuery<Question, Part> extends HolderMethod<Question, Part> {
-  run(source: ViewSource, question: Question, shard: ShardGroup): Part;
+export interface ShardQuery<Question, Part> extends PeerMethod<Question, Part> {
+  run(source: ViewSource, question: Question, shard: ShardGroup, host: CallHost): Part;
 }
 
-/** Add it to the list in served-queries.ts too, so that other servers can ask it. */
+/** Declares a peer method, so call it at the top level of a module. */
 export function shardQuery<Question, Part>(
   name: string,
   question: Codec<Question>,
   part: Codec<Part>,
   run: ShardQuery<Question, Part>["run"],
 ): ShardQuery<Question, Part> {
-  return { ...internalMethod(name, question, part), run };
-}
-
-export function serveQuery<Question, Part>(
-  groups: CallHost,
-  methods: HolderMethods,
-  query: ShardQuery<Question, Part>,
-): void {
-  methods.serve(query, async (question, context, group) => {
-    const read = await readHeldShard(groups, group, context);
-    return read.ok ? runOn(groups, read.value, query, question) : read;
+  const method = peerMethod({
+    name,
+    framing: "held",
+    target: "holder",
+    retry: "hedge",
+    codecs: binaryCodecs(question, part),
+    serve: async (host: CallHost, asked, context, group) => {
+      const read = await readHeldShard(host, group, context);
+      if (!read.ok) return read;
+      // The replica may have been deleted during the read.
+      const view = host.shards.get(group) === read.value ? host.views.get(group) : undefined;
+      return view ? ok(run(view(), asked, read.value, host)) : failed(refuseElsewhere(host, group));
+    },
   });
+  return { ...method, run };
 }
 
 /** A linearizable read of the root, and of a shard that is open here. */
@@ -77,21 +74,7 @@ export async function queryShard<Question, Part>(
   }: { group: GroupId; query: ShardQuery<Question, Part>; question: Question },
   context: CallContext,
 ): Answered<Part> {
-  const read = await readHeldShard(groups, group, context);
-  const own = read.ok ? runOn(groups, read.value, query, question) : read;
+  const own = await query.serve(groups as never, question, context, group);
   if (own.ok || !isElsewhere(groups, group)) return own;
-  return await callHolder(groups, { group, method: query, request: question }, context);
-}
-
-function runOn<Question, Part>(
-  groups: CallHost,
-  shard: ShardGroup,
-  query: ShardQuery<Question, Part>,
-  question: Question,
-): Result<Part, Refusal> {
-  const { group } = shard.access;
-  const view = groups.shards.get(group) === shard ? groups.views.get(group) : undefined;
-  return view === undefined
-    ? failed(refuseElsewhere(groups, group))
-    : ok(query.run(view(), question, shard));
+  return await callPeer(groups, { group, method: query, request: question }, context);
 }

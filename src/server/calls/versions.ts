@@ -1,46 +1,59 @@
 /**
  * The cluster version (law 37): asking servers which they support, and rejecting new features
  * until the cluster has their version.
- *
- * The question travels as a forwarded read. A server of the first release knows no read of that
- * name and answers "notLeader", so the peer protocol needed no change.
  */
 
-import { type LogIndex, type MonotonicMs, ROOT_GROUP, type ServerId } from "../../base/brands.ts";
-import { EMPTY_BYTES } from "../../base/bytes.ts";
+import type { MonotonicMs, ServerId } from "../../base/brands.ts";
 import {
   FIRST_VERSION,
   PLACEMENT_VERSION,
   upgradeNeededText,
   VERSION_WAIT_MS,
 } from "../../base/cluster-version.ts";
-import type { ForwardAnswer, ForwardCall } from "../../replica/ports.ts";
+import { struct, uint } from "../../base/codec.ts";
+import { failed, ok } from "../../base/result.ts";
 import type { Refusal } from "../../wire/api.ts";
 import type { CallContext } from "../../wire/api-services.ts";
 import { refusal } from "../../wire/refusal.ts";
 import { type ClusterGroups, waitUntil } from "../groups/cluster-groups.ts";
+import { callPeer } from "../peers/failover.ts";
+import { binaryCodecs, peerMethod } from "../peers/methods.ts";
+import type { Stage } from "./call-host.ts";
 import { refuseUnavailable } from "./refusals.ts";
 
-const VERSION_METHOD = "/cadastre.peer.v1.Peer/SupportedVersion";
-const STEP_TIMEOUT_MS = 1_000;
+const VERSION_CALL = { timeoutMs: 1_000 };
+const SUPPORTED = peerMethod({
+  name: "SupportedVersion",
+  framing: "plain",
+  target: "server",
+  retry: "never",
+  codecs: binaryCodecs(struct({}), uint),
+  ifUnknown: FIRST_VERSION,
+  whileInactive: true,
+  serve: ({ supportedVersion }: ClusterGroups) => ok(supportedVersion),
+});
 
-/** undefined: the call asks for something else. */
-export function answerVersion(groups: ClusterGroups, call: ForwardCall): ForwardAnswer | undefined {
-  if (call.method !== VERSION_METHOD) return undefined;
-  return { kind: "applied", index: 1 as LogIndex, result: Uint8Array.of(groups.supportedVersion) };
-}
-
-/** undefined: the server did not answer. */
+/** Returns undefined if the server does not answer. */
 export async function askVersion(
   groups: ClusterGroups,
   server: ServerId,
 ): Promise<number | undefined> {
   if (server === groups.self) return groups.supportedVersion;
-  const call = { group: ROOT_GROUP, command: EMPTY_BYTES, method: VERSION_METHOD };
-  const answer = await groups.forwarder.forward(server, { ...call, timeoutMs: STEP_TIMEOUT_MS });
-  if (answer.kind === "applied") return answer.result[0];
-  return answer.reason === "notLeader" ? FIRST_VERSION : undefined;
+  const answer = await callPeer(groups, { server, method: SUPPORTED, request: {} }, VERSION_CALL);
+  return answer.ok ? answer.value : undefined;
 }
+
+/** Lets a call pass once the cluster has the version that its request needs. */
+export const awaitVersion: Stage = (next, { row: { needs } }, host) => {
+  if (needs === undefined) return next;
+  return (request, context) => {
+    const need = needs(request as object);
+    if (need === undefined || host.rootState.version >= need[0]) return next(request, context);
+    return requireVersion(host, need[1], context, need[0]).then((tooOld) =>
+      tooOld === undefined ? next(request, context) : failed(tooOld),
+    );
+  };
+};
 
 /** undefined: the cluster has the feature. A new cluster is given a moment to get there. */
 export async function requireVersion(

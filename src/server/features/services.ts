@@ -4,9 +4,8 @@
  * without a handler, and a machine's reason without a text.
  */
 
-import { failed } from "../../base/result.ts";
-import type { ApiServices, CallContext, Served, Unary } from "../../wire/api-services.ts";
-import { byMethod, type Rpcs } from "../../wire/methods.ts";
+import type { Served } from "../../wire/api-services.ts";
+import type { Rpcs } from "../../wire/methods.ts";
 import { RESTORE_PHRASES } from "./backups/phrases.ts";
 import * as backups from "./backups/backups.ts";
 import { reportEpochs } from "./backups/epoch-reports.ts";
@@ -34,10 +33,8 @@ import { reportUnreachable } from "./problems/unreachable.ts";
 import * as bounds from "./ranges/bounds.ts";
 import * as grants from "./ranges/grants.ts";
 import * as placement from "./ranges/placement.ts";
-import { countdown } from "../groups/cluster-groups.ts";
 import { type ErrorTexts, REQUEST_ID_ERRORS } from "../calls/refusals.ts";
 import type { Serving } from "./serving.ts";
-import { requireVersion } from "../calls/versions.ts";
 import { MOVE_PHRASES } from "./moves/errors.ts";
 import { checkIn } from "./moves/check-in.ts";
 import * as copies from "./moves/copies.ts";
@@ -45,7 +42,6 @@ import * as moves from "./moves/moves.ts";
 import * as checks from "./moves/checks.ts";
 import { listEvents } from "./history/recent.ts";
 import { getVerdict } from "./problems/verdict.ts";
-import { acrossSplits } from "../calls/moved-ranges.ts";
 
 type Handler<Method> = Method extends (request: infer Request, context: infer Context) => infer Out
   ? (groups: Serving, request: Request, context: Context) => Out
@@ -53,10 +49,7 @@ type Handler<Method> = Method extends (request: infer Request, context: infer Co
 
 type Handlers = { readonly [Name in keyof Rpcs]: Handler<Served<Rpcs[Name]>> };
 
-/** The streams keep state between calls, so the server makes them. */
-export type Watches = { readonly [Name in "watch" | "watchShardMap"]: Served<Rpcs[Name]> };
-
-const HANDLERS: Omit<Handlers, keyof Watches> = {
+export const HANDLERS: Handlers = {
   ...backups,
   reportEpochs,
   ...members,
@@ -89,6 +82,8 @@ const HANDLERS: Omit<Handlers, keyof Watches> = {
   listEvents,
   getVerdict,
   reportUnreachable,
+  watch: ({ watches }, request, context) => watches.watch(request, context),
+  watchShardMap: ({ watches }, request, context) => watches.watchShardMap(request, context),
 };
 
 export const ERROR_TEXTS: ErrorTexts = {
@@ -115,23 +110,3 @@ export const ERROR_TEXTS: ErrorTexts = {
     ...registration.ROOT_ERRORS,
   },
 };
-
-/** A unary handler runs once the cluster has the version that its request needs (law 37). */
-export function servicesOf(groups: Serving, watches: Watches): ApiServices {
-  const handlers: Readonly<Record<string, unknown>> = HANDLERS;
-  return byMethod((named) => {
-    const { method, row } = named;
-    if (row.kind !== "unary") return watches[method as keyof Watches];
-    const handle = acrossSplits(named, handlers[method]) as Handler<Unary<unknown, unknown>>;
-    return (request: object, context: CallContext) => {
-      const timed = countdown(groups, context);
-      const need = row.needs?.(request);
-      if (need === undefined || groups.rootState.version >= need[0]) {
-        return handle(groups, request, timed);
-      }
-      return requireVersion(groups, need[1], timed, need[0]).then((tooOld) =>
-        tooOld === undefined ? handle(groups, request, timed) : failed(tooOld),
-      );
-    };
-  });
-}

@@ -8,15 +8,15 @@ import type { Logger } from "../../replica/ports.ts";
 import type * as api from "../../wire/api.ts";
 import type { CallHost } from "../calls/call-host.ts";
 import type { BackupDuties } from "./backups/duties.ts";
-import type { OpenWatches } from "./watch/open-watches.ts";
 import type { RenewalBatcher } from "./leases/renewal-batcher.ts";
 import type { Routes } from "../calls/records.ts";
+import type { Watches } from "./watch/watches.ts";
 
 export interface Serving extends CallHost {
   readonly renewals: ReadonlyMap<GroupId, RenewalBatcher>;
   readonly backups: BackupDuties;
   readonly routes: Routes;
-  readonly openWatches: OpenWatches;
+  readonly watches: Watches;
   readonly facts: ClusterFacts;
   readonly logger: Logger;
 }

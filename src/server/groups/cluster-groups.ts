@@ -23,7 +23,6 @@ import type { Clock, Forwarder, Timers } from "../../replica/ports.ts";
 import type { GroupAccess } from "../../replica/requests/group-access.ts";
 import { generationOf } from "../../base/brands.ts";
 import type { Header, Refusal } from "../../wire/api.ts";
-import type { CallContext } from "../../wire/api-services.ts";
 import { refusal } from "../../wire/refusal.ts";
 import type { OwnershipCounts } from "./ownership-counts.ts";
 import type { AddressLog } from "./address-log.ts";
@@ -69,6 +68,8 @@ export interface ClusterGroups {
     make: (shard: ShardGroup) => T,
     end?: (part: T) => void,
   ) => ReadonlyMap<GroupId, T>;
+  /** This count rises whenever an entry of `shards` is replaced or removed. */
+  readonly replacedShards: () => number;
   readonly holders: ShardHolders;
   readonly shardMap: ShardMapSource;
   /** The highest cluster version that this server supports. */
@@ -84,43 +85,6 @@ export interface ClusterGroups {
 export interface KeyspacePlace {
   readonly keyspaceId: number;
   readonly shard: ShardGroup;
-}
-
-/**
- * The caller's time, counted down: each step of a call gets what the steps before it have left, so
- * that the whole answers before the caller's time has run out.
- */
-export function countdown(groups: Pick<ClusterGroups, "clock">, context: CallContext): CallContext {
-  return new Countdown(groups.clock, context);
-}
-
-/** A class, since an object literal with getters gets a shape of its own at every call. */
-class Countdown implements CallContext {
-  readonly #clock: ClusterGroups["clock"];
-  readonly #context: CallContext;
-  readonly #endMs: number;
-
-  constructor(clock: ClusterGroups["clock"], context: CallContext) {
-    this.#clock = clock;
-    this.#context = context;
-    this.#endMs = clock.nowMs() + context.timeoutMs;
-  }
-
-  get timeoutMs(): number {
-    return Math.max(0, this.#endMs - this.#clock.nowMs());
-  }
-
-  get signal(): AbortSignal | undefined {
-    return this.#context.signal;
-  }
-
-  get caller(): CallContext["caller"] {
-    return this.#context.caller;
-  }
-
-  get isAbandoned(): CallContext["isAbandoned"] {
-    return this.#context.isAbandoned;
-  }
 }
 
 /** How often a state is looked at while a call waits for it. */

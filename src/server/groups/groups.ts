@@ -167,6 +167,7 @@ export function startGroups(options: GroupsOptions): ServerGroups {
     holders: shardHolders(options, () => groups),
     shardMap: new ShardMapSource(() => rootMachine.state, new Beats(clock, timers)),
     perShard: shards.perShard,
+    replacedShards: () => shards.replacedCount,
     supportedVersion: options.supportedVersion ?? SUPPORTED_VERSION,
     forwarder: options.forwarder,
     clock,
@@ -182,7 +183,7 @@ export function startGroups(options: GroupsOptions): ServerGroups {
 }
 
 function shardHolders(
-  { forwarder, servers }: GroupsOptions,
+  { clock, forwarder, servers, timers }: GroupsOptions,
   groups: () => ClusterGroups,
 ): ShardHolders {
   return new ShardHolders({
@@ -194,7 +195,10 @@ function shardHolders(
         .filter(([group]) => !isElsewhere(groups(), group))
         .flatMap(([, shard]) => describeShard(groups(), shard) ?? []),
     remote: () => [...groups().shards.keys()].filter((group) => isElsewhere(groups(), group)),
+    knownLeader: (group) => groups().shards.get(group)?.access.leaderServerId,
     forwarder,
+    clock,
+    timers,
   });
 }
 

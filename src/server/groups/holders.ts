@@ -5,7 +5,7 @@
 
 import type { GroupId, ServerId } from "../../base/brands.ts";
 import { bool, brandedUint, list, struct, uint } from "../../base/codec.ts";
-import { askPeer, type PeerCall, peerHandler, type PeerHandler } from "../peers/peer-calls.ts";
+import { ok } from "../../base/result.ts";
 import type { RootState } from "../../machine/root/state.ts";
 import type { Forwarder } from "../../replica/ports.ts";
 import type { Duty } from "./duty-runner.ts";
@@ -20,33 +20,41 @@ export interface HeldShard {
   readonly rangeCount: number;
 }
 
-const HELD_CALL: PeerCall<object, readonly HeldShard[]> = {
-  method: "/cadastre.peer.v1.Peer/HeldShards",
-  question: struct({}),
-  answer: list(
-    struct<HeldShard>({
-      group: brandedUint<GroupId>(),
-      term: uint,
-      isLeader: bool,
-      serverIds: list(brandedUint<ServerId>()),
-      rangeCount: uint,
-    }),
+const HELD_SHARDS = peerMethod({
+  name: "HeldShards",
+  framing: "plain",
+  target: "server",
+  retry: "never",
+  codecs: binaryCodecs(
+    struct({}),
+    list(
+      struct<HeldShard>({
+        group: brandedUint<GroupId>(),
+        term: uint,
+        isLeader: bool,
+        serverIds: list(brandedUint<ServerId>()),
+        rangeCount: uint,
+      }),
+    ),
   ),
-  timeoutMs: 1_000,
-};
+  serve: ({ holders }: { holders: ShardHolders }) => ok(holders.held),
+});
+const POLL_CALL = { timeoutMs: 1_000 };
 
-export interface HoldersOptions {
+export interface HoldersOptions extends Omit<PeerPorts, "holders"> {
   readonly self: ServerId;
   readonly others: () => readonly ServerId[];
   readonly rootState: () => RootState;
   /** The shards that this server answers for. */
   readonly held: () => readonly HeldShard[];
   readonly remote: () => readonly GroupId[];
-  readonly forwarder: Forwarder;
+  /** Returns the leader that this server's replica follows, or else the polled one. */
+  readonly knownLeader: (group: GroupId) => ServerId | undefined;
 }
 
 export class ShardHolders {
   readonly #options: HoldersOptions;
+  readonly #lastAnswered = new Map<GroupId, ServerId>();
   /** Of the servers that answered the last poll. */
   readonly #reports = new Map<ServerId, readonly HeldShard[]>();
 
@@ -54,7 +62,9 @@ export class ShardHolders {
     this.#options = options;
   }
 
-  readonly answerPeer: PeerHandler = peerHandler(HELD_CALL, () => this.#options.held());
+  get held(): readonly HeldShard[] {
+    return this.#options.held();
+  }
 
   /** The shards that other servers answer for. */
   get remote(): readonly GroupId[] {
@@ -70,13 +80,15 @@ export class ShardHolders {
 
   /** Resolves with the servers that answer, this one included. */
   async poll(): Promise<readonly ServerId[]> {
-    const { forwarder, self } = this.#options;
+    const { self } = this.#options;
     const asked = new Set([...this.#options.others(), ...this.#reports.keys()]);
+    const ports = { ...this.#options, holders: this };
     await Promise.all(
       [...asked].map(async (server) => {
-        const report = await askPeer(forwarder, server, HELD_CALL, {});
-        if (report === undefined) this.#reports.delete(server);
-        else this.#reports.set(server, report);
+        const call = { server, method: HELD_SHARDS, request: {} };
+        const report = await callPeer(ports, call, POLL_CALL);
+        if (report.ok) this.#reports.set(server, report.value);
+        else this.#reports.delete(server);
       }),
     );
     return [self, ...this.#reports.keys()];
@@ -96,15 +108,24 @@ export class ShardHolders {
     return best?.isLeader === true ? best.server : undefined;
   }
 
-  /** Whom to ask, in this order. The root knows of a move or a split before the next poll does. */
-  candidates(group: GroupId): readonly ServerId[] {
-    const { rootState, self } = this.#options;
+  /** Lists the servers to ask, in order. The root knows of a move or a split before a poll does. */
+  candidates(group: GroupId, target: "leader" | "holder" = "holder"): readonly ServerId[] {
+    const { knownLeader, others, rootState, self } = this.#options;
+    if (target === "leader") return [knownLeader(group) ?? self].filter((id) => id !== self);
     const { shardPlacements, split } = rootState();
-    const recorded = (split?.child === group ? split : shardPlacements.get(group))?.serverIds;
+    const recorded =
+      (split?.child === group ? split : shardPlacements.get(group))?.serverIds ?? others();
     const polled = this.reportsOf(group).map(({ server }) => server);
-    return [...new Set([...polled, ...(recorded ?? this.#options.others())])].filter(
-      (id) => id !== self,
-    );
+    const proven = recorded.filter((id) => id === this.#lastAnswered.get(group));
+    return [...new Set([...polled, ...proven, ...recorded])].filter((id) => id !== self);
+  }
+
+  onAnswer(group: GroupId, server: ServerId): void {
+    this.#lastAnswered.set(group, server);
+  }
+
+  isSilent(server: ServerId): boolean {
+    return !this.#reports.has(server);
   }
 
   /** It is asked last until it answers a poll again. */

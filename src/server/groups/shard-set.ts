@@ -6,6 +6,7 @@ import type { GroupId } from "../../base/brands.ts";
 import type { ClusterGroups, ShardGroup } from "./cluster-groups.ts";
 
 export class ShardSet {
+  replacedCount = 0;
   readonly #shards = new Map<GroupId, ShardGroup>();
   readonly #listeners: ((group: GroupId, shard: ShardGroup | undefined) => void)[] = [];
 
@@ -15,6 +16,7 @@ export class ShardSet {
 
   /** Adds, replaces or removes a shard. */
   put(group: GroupId, shard: ShardGroup | undefined): void {
+    if (this.#shards.has(group)) this.replacedCount++;
     this.#shards.get(group)?.wake();
     putInOrder(this.#shards, group, shard);
     for (const listener of this.#listeners) listener(group, shard);

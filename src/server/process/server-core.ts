@@ -3,7 +3,6 @@
  * real adapters under it, tests and simulations put their own.
  */
 
-import { READ_INDEX_AGE_MS_MAX } from "../../admin/checks.ts";
 import type { PlacementMetrics, RpcMetrics, SafetyMetrics } from "../../admin/port.ts";
 import { BackupError } from "../../backup/errors.ts";
 import type { GroupId, ServerId } from "../../base/brands.ts";
@@ -12,46 +11,31 @@ import { SETTLE_ELECTIONS } from "../../replica/leader-spread.ts";
 import type { ForwardAnswer, ForwardCall } from "../../replica/ports.ts";
 import type { Abstention, ServerStatus } from "../../wire/api.ts";
 import type { ApiServices } from "../../wire/api-services.ts";
+import { composePipelines } from "../calls/pipeline.ts";
 import { BackupDuties, type BackupPorts } from "../features/backups/duties.ts";
+import { startWatches } from "../features/watch/watches.ts";
 import { ClusterServers } from "../groups/cluster-servers.ts";
 import { CONFIG_DEFAULTS, type ServerConfig } from "../config/schema.ts";
+import { dispatch, NOT_LEADER } from "../peers/dispatcher.ts";
 import { shardGroups } from "./data-store.ts";
 import { dutiesOf } from "../features/duties.ts";
 import { DutyRunner } from "../groups/duty-runner.ts";
 import { forwardedHandler } from "../features/leases/forwarded.ts";
 import { type GroupsOptions, type ServerGroups, startGroups } from "../groups/groups.ts";
 import { LeaderSpreader } from "../features/cluster/leader-spreader.ts";
-import { meteredServices } from "../calls/metered-services.ts";
 import { REMOVED } from "./participation.ts";
 import { placements } from "../features/placement/placements.ts";
-import { gatedServices } from "../calls/abstention.ts";
 import type { ClusterGroups } from "../groups/cluster-groups.ts";
 import { accessesOf } from "../features/cluster/operated-group.ts";
-import { ProxiedReads } from "../calls/proxied-reads.ts";
 import { RenewalBatcher } from "../features/leases/renewal-batcher.ts";
-import { answerVersion } from "../calls/versions.ts";
 import { Routes } from "../calls/records.ts";
 import type { ClusterFacts, Serving } from "../features/serving.ts";
-import { ERROR_TEXTS, servicesOf, type Watches } from "../features/services.ts";
-import { Drain } from "../features/watch/news.ts";
-import { OpenWatches } from "../features/watch/open-watches.ts";
-import { acrossShards } from "../features/watch/merged-watch.ts";
-import { shardFeeds, watchedSpans } from "../features/watch/shard-feed.ts";
-import { shardMapService } from "../features/watch/shard-map-stream.ts";
-import { shardsInUse } from "../groups/shard-map.ts";
-import { watchService } from "../features/watch/stream.ts";
-import { HolderMethods } from "../peers/holder-calls.ts";
-import { serveQueries } from "../features/served-queries.ts";
-import { routedServices } from "../calls/routed-services.ts";
-import { hostWatches, relayWatches } from "../features/watch/relayed-watches.ts";
-import type { PeerHandler } from "../peers/peer-calls.ts";
-import { serveCuts } from "../features/backups/remote-cuts.ts";
+import { ERROR_TEXTS, HANDLERS } from "../features/services.ts";
 
 /** Renewals of one tick share an entry. */
 const RENEWAL_INTERVAL_MS = 50;
 /** One keyspace's lease terms in an answer, with the longest name. */
 const LEASE_TERM_BYTES = 96;
-const WATCH_START_TIMEOUT_MS = 5_000;
 
 export interface ServerCoreOptions extends Omit<
   GroupsOptions,
@@ -103,39 +87,42 @@ export function createServerCore(options: ServerCoreOptions): ServerCore {
   const renewals = renewalBatchers(groups);
   const placement = placements(groups, logger);
   const backups = backupDuties({ ...options, servers }, groups, placement.views);
-  const openWatches = new OpenWatches();
   const clusterFacts = clusterFactsOf({ ...options, servers, abstention: () => abstention() });
   const abstention = (): Abstention | undefined =>
     options.abstention?.() ?? (isRemoved(groups) ? REMOVED : undefined);
   const takesPart = (): boolean => abstention() === undefined;
-  const serving: Serving = servingOf(groups, {
+  const serving: Serving = {
+    ...groups,
+    get rootState() {
+      return groups.rootState;
+    },
     views: placement.views,
     renewals,
     backups,
-    openWatches,
+    watches: startWatches(groups, options),
     facts: clusterFacts,
     logger,
-    services: () => services,
-  });
-  const { services, answerPeer } = servicesWithPeers(serving, options);
+    abstention,
+    meters: [],
+    routes: new Routes(),
+    errors: ERROR_TEXTS,
+    services: (entrance = "fromHandler") => pipelines[entrance],
+  };
+  const pipelines = composePipelines(serving, HANDLERS);
   runner.add(
     ...dutiesOf(serving, { ...options, servers, cluster: clusterRecord(config, servers) }),
     ...placement.duties,
     ...leaderSpreader(started, options, servers).duties,
   );
-  const { forwarder } = options;
-  const others = (): readonly ServerId[] => servers.others;
-  const reads = new ProxiedReads(services, { forwarder, clock, others, self: groups.self });
-  const onForward = forwardedHandler(groups, renewals, reads);
-  const gated = gatedServices(reads.cover(services), services.cluster.getStatus, abstention);
-  const metered = meteredServices(gated, clock);
+  const onCommand = forwardedHandler(groups, renewals);
   return {
     ...started,
-    services: metered.services,
+    services: pipelines.fromClient,
     clusterFacts,
-    onForward: async (call) =>
-      answerVersion(groups, call) ??
-      (takesPart() ? (answerPeer(call) ?? onForward(call)) : ABSTAINING),
+    onForward: (call) => {
+      if (call.method !== undefined) return dispatch(serving, call);
+      return takesPart() ? onCommand(call) : Promise.resolve(NOT_LEADER);
+    },
     tick: () => {
       // Also of a server that was removed: calls under way wait for their answer.
       host.tick();
@@ -143,44 +130,11 @@ export function createServerCore(options: ServerCoreOptions): ServerCore {
       started.lifecycle.reconcile();
       runner.tick();
     },
-    watches: () => openWatches.count,
+    watches: () => serving.watches.open.count,
     placementMetrics: () => placement.metrics(),
     safetyMetrics: () => backups.metrics(),
-    rpcMetrics: () => metered.metrics(),
+    rpcMetrics: () => serving.meters.flatMap((read) => read() ?? []),
     renewalCounts: () => sumCounts([...renewals.values()]),
-  };
-}
-
-/** The public services, and the calls by which servers lend each other their shards. */
-function servicesWithPeers(
-  serving: Serving,
-  options: ServerCoreOptions,
-): { services: ApiServices; answerPeer: PeerHandler } {
-  const methods = new HolderMethods(serving);
-  serveQueries(serving, methods);
-  serveCuts(serving, methods, options.drain);
-  const local = servicesOf(serving, watchesOf(serving, options, methods));
-  return {
-    services: routedServices(serving, local, methods),
-    answerPeer: (call) =>
-      methods.answerPeer(call) ??
-      serving.holders.answerPeer(call) ??
-      serving.backups.answerPeer(call),
-  };
-}
-
-function servingOf(
-  groups: ClusterGroups,
-  parts: Omit<Serving, keyof ClusterGroups | "routes" | "errors">,
-): Serving {
-  return {
-    ...groups,
-    get rootState() {
-      return groups.rootState;
-    },
-    ...parts,
-    routes: new Routes(),
-    errors: ERROR_TEXTS,
   };
 }
 
@@ -216,8 +170,23 @@ function isRemoved(groups: ClusterGroups): boolean {
   return cores.some(({ isPast }) => isPast) && cores.every(hasNoPart);
 }
 
+<<<<<<< HEAD
 /** Whoever forwards here looks for the leader again. */
 const ABSTAINING: ForwardAnswer = { kind: "failed", outcome: "notApplied", reason: "notLeader" };
+=======
+/** Confirms a read of every group now and then: readiness and staleness are judged by it. */
+function readProbe({ groups }: ServerGroups, { clock }: ServerCoreOptions): () => void {
+  let probedAtMs = Number.NEGATIVE_INFINITY;
+  return () => {
+    const nowMs = clock.nowMs();
+    if (nowMs - probedAtMs < READ_INDEX_EVERY_MS) return;
+    probedAtMs = nowMs;
+    const level = { kind: "linearizable" } as const;
+    void groups.root.read(level, PROBE_TIMEOUT_MS);
+    for (const { access } of groups.shards.values()) void access.read(level, PROBE_TIMEOUT_MS);
+  };
+}
+>>>>>>> 4a54c2c3 (server: call peers through one loop, and compose one pipeline per RPC)
 
 function leaderSpreader(
   { groups, host }: ServerGroups,
@@ -272,36 +241,6 @@ export function clusterFactsOf(
     abstention: () => options.abstention?.(),
     storeUuid,
   };
-}
-
-function watchesOf(
-  groups: Serving,
-  { clock, drain, seed, timers, watchFrameBytesMax }: ServerCoreOptions,
-  methods: HolderMethods,
-): Watches {
-  const inUse = (): readonly GroupId[] => shardsInUse(groups.rootState);
-  const limits = {
-    startTimeoutMs: WATCH_START_TIMEOUT_MS,
-    cutOffMs: READ_INDEX_AGE_MS_MAX,
-    drain: new Drain(drain),
-  };
-  const watchOne = watchService({
-    findFeed: shardFeeds(groups),
-    shardsInUse: inUse,
-    clock,
-    timers,
-    readSlices: groups.readSlices,
-    frameBytesMax: watchFrameBytesMax,
-    openWatches: groups.openWatches,
-    ...limits,
-  });
-  hostWatches(groups, watchOne, methods, seed);
-  const watch = acrossShards({
-    watchOne: relayWatches(groups, watchOne, drain),
-    shardsInUse: inUse,
-    spansOf: (name) => watchedSpans(groups, name, WATCH_START_TIMEOUT_MS),
-  });
-  return { watch, watchShardMap: shardMapService(groups, limits) };
 }
 
 /** What a first leader records as the cluster's identity. */

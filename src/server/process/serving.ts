@@ -5,7 +5,6 @@
 
 import type { AdminPort } from "../../admin/port.ts";
 import type { GroupId, ServerId } from "../../base/brands.ts";
-import { ok } from "../../base/result.ts";
 import type { ServerList } from "../../machine/root/types.ts";
 import type { OpenedLog, Standing } from "../../net/connect/standing.ts";
 import type { Envelope } from "../../raft/messages.ts";
@@ -14,12 +13,13 @@ import type { ForwardAnswer, ForwardCall } from "../../replica/ports.ts";
 import { StorageError } from "../../storage/errors.ts";
 import type { OpenedLogStore } from "../../storage/log/log-store.ts";
 import type { ClusterStatus } from "../../wire/api.ts";
-import type { ApiServices, ClusterService } from "../../wire/api-services.ts";
+import type { ApiServices } from "../../wire/api-services.ts";
+import { inactiveServices } from "../calls/abstention.ts";
+import { NOT_LEADER } from "../peers/dispatcher.ts";
 import { abstainingAdminPort, adminPort, type AdminPortOptions } from "./admin-port.ts";
 import type { ClusterServers } from "../groups/cluster-servers.ts";
 import type { Participation } from "./participation.ts";
 import type { ServerCore } from "./server-core.ts";
-import { gatedServices } from "../calls/abstention.ts";
 import { abstainingStatus, clusterStatus } from "../features/cluster/status.ts";
 import type { ClusterFacts } from "../features/serving.ts";
 
@@ -70,9 +70,8 @@ export function servingNothing(
   options: Pick<AdminPortOptions, "facts" | "drain">,
 ): Serving {
   const status = (): ClusterStatus => abstainingStatus(clusterId, self, clusterFacts);
-  const getStatus: ClusterService["getStatus"] = () => Promise.resolve(ok(status()));
   return {
-    services: gatedServices(undefined, getStatus, clusterFacts.abstention),
+    services: inactiveServices(status, clusterFacts),
     admin: abstainingAdminPort({ ...options, status }),
     proposalDelayMs: () => 0,
     onEnvelope: () => {},
@@ -83,13 +82,6 @@ export function servingNothing(
     stop: () => {},
   };
 }
-
-/** Whoever forwards here looks for the leader again. */
-export const NOT_LEADER: ForwardAnswer = {
-  kind: "failed",
-  outcome: "notApplied",
-  reason: "notLeader",
-};
 
 /**
  * What the peers of a server learn of its store, and it of theirs. The root records the stores of

@@ -34,6 +34,7 @@ export const readBackup: ServerRpc<"cluster", ReadBackupRequest, BackupPage & He
     role: "admin",
     retry: "read",
     group: "chosenByCaller",
+    onSplit: "byHandler",
     request: message({ backupId: text({ max: NAME_CHARS_MAX }), page: uint32() }),
     answer: message({ header, backupId: string, bytes: bytes(ANSWER_BYTES_MAX), isLast: bool }),
   },
@@ -76,6 +77,7 @@ export const recover: ServerRpc<"cluster", RecoverRequest, RecoveryPlan & Header
     role: "admin",
     retry: "idempotent",
     group: "chosenByCaller",
+    onSplit: "byHandler",
     request: message({
       apply: bool,
       generation: optional(uint32({ max: GENERATION_LIMIT - 1 })),
@@ -115,7 +117,14 @@ const restoreStatus: Codec<RestoreStatus> = message({
 export const getRestoreStatus: Rpc<"cluster", object, RestoreStatus> = unary(
   "cluster",
   "GetRestoreStatus",
-  { role: "reader", retry: "read", group: "root", request: message({}), answer: restoreStatus },
+  {
+    role: "reader",
+    retry: "read",
+    group: "root",
+    onSplit: "byHandler",
+    request: message({}),
+    answer: restoreStatus,
+  },
 );
 
 export const resumeGrants: Rpc<"cluster", ResumeGrantsRequest, RestoreStatus> = unary(
@@ -125,6 +134,7 @@ export const resumeGrants: Rpc<"cluster", ResumeGrantsRequest, RestoreStatus> = 
     role: "admin",
     retry: "idempotent",
     group: "root",
+    onSplit: "byHandler",
     request: message({ ownersStopped: bool, acceptDataLoss: bool }),
     answer: restoreStatus,
   },
@@ -172,6 +182,7 @@ export const reportEpochs: Rpc<"ownership", ReportEpochsRequest, HeaderAnswer> =
     retry: "idempotent",
     admission: "keepsRanges",
     group: ({ group }) => group,
+    onSplit: "byCaller",
     request: message({
       owner,
       group: uint32(),

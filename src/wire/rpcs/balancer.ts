@@ -2,7 +2,7 @@
  * The operator's controls of the balancer (proto/cadastre/v1/keyspaces.proto).
  */
 
-import { MOVES_VERSION } from "../../base/cluster-version.ts";
+import { COPIES_VERSION, MOVES_VERSION } from "../../base/cluster-version.ts";
 import { PAUSE_MS_MAX } from "../limits.ts";
 import { optional, present } from "../protobuf/codec.ts";
 import { list, message } from "../protobuf/messages.ts";
@@ -42,6 +42,7 @@ export const updateBalancing: Rpc<"keyspaces", UpdateBalancingRequest, HeaderAns
     retry: "requestId",
     group: "root",
     needs,
+    onSplit: "unaffected",
     request: message({
       requestId,
       keyspace: name,
@@ -67,6 +68,7 @@ export const pauseBalancer: Rpc<"keyspaces", PauseBalancerRequest, HeaderAnswer>
     retry: "requestId",
     group: "root",
     needs,
+    onSplit: "unaffected",
     request: message({ requestId, durationMs: uint32({ max: PAUSE_MS_MAX }) }),
     answer: message({ header }),
   },
@@ -115,6 +117,8 @@ export const getBalancer: Rpc<"keyspaces", GetBalancerRequest, GetBalancerAnswer
     retry: "read",
     group: (request) => request.group ?? request.keyspace,
     needs,
+    onSplit: "byCaller",
+    leaderSince: () => COPIES_VERSION,
     request: message({ keyspace: name, group: optional(uint32()) }),
     answer: message({
       header,

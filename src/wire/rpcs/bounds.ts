@@ -81,6 +81,7 @@ export const splitRange: Rpc<
   ownerMay: true,
   retry: "requestId",
   group: (request) => request.group,
+  onSplit: "parentFirst",
   request: message({
     requestId,
     group: uint32(),
@@ -118,6 +119,7 @@ export const mergeRanges: Rpc<
   ownerMay: true,
   retry: "requestId",
   group: (request) => request.group,
+  onSplit: "parentFirst",
   request: message({
     requestId,
     group: uint32(),
@@ -148,6 +150,7 @@ export const refuseBounds: Rpc<"ownership", RefuseBoundsRequest, HeaderAnswer> =
     role: "node",
     retry: "idempotent",
     group: (request) => request.group,
+    onSplit: "byCaller",
     request: message({
       owner,
       group: uint32(),

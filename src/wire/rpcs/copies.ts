@@ -127,6 +127,7 @@ export const checkIn: Rpc<"moves", CheckInRequest, CheckInAnswer> = unary("moves
   role: "node",
   isRoutine: true,
   retry: "idempotent",
+  onSplit: "byCaller",
   request: message({
     owner,
     group: uint32(),
@@ -196,6 +197,7 @@ export const getCopy: Rpc<
   scope: onRange,
   retry: "read",
   admission: "keepsRanges",
+  onSplit: "byHandler",
   request: message({ rangeId: name, nodeId: name, copyId: uint64({ min: 1 }), group: uint32() }),
   answer: message({
     header,
@@ -313,6 +315,7 @@ export const reportCopies: Rpc<"moves", ReportCopiesRequest, ReportCopiesAnswer>
     isRoutine: true,
     retry: "idempotent",
     admission: "keepsRanges",
+    onSplit: "byCaller",
     request: message({
       owner,
       group: uint32(),
@@ -360,6 +363,7 @@ export const reportHoldings: Rpc<"moves", ReportHoldingsRequest, HeaderAnswer> =
     ...IN_GROUP,
     role: "node",
     retry: "idempotent",
+    onSplit: "byCaller",
     request: message({
       owner,
       group: uint32(),

@@ -4,7 +4,7 @@
  */
 
 import type { Epoch, GroupId, Incarnation, Revision } from "../../base/brands.ts";
-import { PLACEMENT_VERSION } from "../../base/cluster-version.ts";
+import { COPIES_VERSION, PLACEMENT_VERSION } from "../../base/cluster-version.ts";
 import { ITEMS_MAX, LINE_CHARS_MAX } from "../limits.ts";
 import { type Codec, Flaw, optional, refined } from "../protobuf/codec.ts";
 import { list, message } from "../protobuf/messages.ts";
@@ -104,6 +104,7 @@ export const grant: Rpc<
   scope: ({ items }) => ({ ranges: items }),
   retry: "requestId",
   group: (request) => request.group,
+  onSplit: "parentFirst",
   request: message(
     {
       requestId: optional(requestId),
@@ -166,6 +167,7 @@ export const withdrawSuccessor: Rpc<
   scope: onRange,
   retry: "requestId",
   group: (request) => request.group,
+  onSplit: "parentFirst",
   request: message({
     requestId,
     group: uint32(),
@@ -206,6 +208,8 @@ export const explainRange: Rpc<"ownership", ExplainRangeRequest, ExplainRangeAns
     retry: "read",
     group: (request) => request.group,
     needs: () => [PLACEMENT_VERSION, "explaining placement"],
+    onSplit: "searchById",
+    leaderSince: () => COPIES_VERSION,
     request: message({ rangeId: name, group: optional(uint32()) }),
     answer: message({
       header,

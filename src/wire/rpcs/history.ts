@@ -109,6 +109,7 @@ export const getHistory: Rpc<
   retry: "read",
   group: "any",
   needs,
+  onSplit: "byHandler",
   request: message(
     {
       keyspace: optional(name),
@@ -149,6 +150,7 @@ export const lookupAt: Rpc<"directory", LookupAtRequest, LookupAtAnswer> = unary
     retry: "read",
     group: "any",
     needs,
+    onSplit: "byHandler",
     request: message<LookupAtRequest>(
       {
         keyspace: name,
@@ -205,6 +207,7 @@ export const listEvents: Rpc<"directory", ListEventsRequest, ListEventsAnswer> =
     retry: "read",
     group: (request) => request.group,
     needs: () => [COPIES_VERSION, "listing recent events"],
+    onSplit: "byCaller",
     request: message({ group: uint32() }),
     answer: message({
       header,

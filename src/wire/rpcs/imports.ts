@@ -51,6 +51,7 @@ export const defineRanges: Rpc<"keyspaces", DefineRangesRequest, DefineRangesAns
     scope: inKeyspace,
     retry: "requestId",
     group: (request) => request.keyspace,
+    onSplit: "unaffected",
     request: message({ requestId, keyspace: name, splitKeys }),
     answer: message({ header, rangeCount: uint64(), replayed: bool }),
   },
@@ -99,6 +100,7 @@ export const stageImport: Rpc<"keyspaces", StageImportRequest, StageImportAnswer
   {
     ...IMPORT_STEP,
     needs: ({ rows }) => (hasReplicas(rows) ? [MOVES_VERSION, "importing replicas"] : undefined),
+    onSplit: "unaffected",
     request: message(
       { keyspace: name, importId: name, part: uint32(), rows: list(importRow, { min: 1 }) },
       ({ part, rows }) => rowsFlaw(part, rows)?.within("rows"),
@@ -124,6 +126,7 @@ export const commitImport: Rpc<"keyspaces", CommitImportRequest, CommitImportAns
   "CommitImport",
   {
     ...IMPORT_STEP,
+    onSplit: "unaffected",
     request: message({ keyspace: name, importId: name, rowCount: uint64({ min: 1 }) }),
     answer: message({ header, rangeCount: uint64(), grantedCount: uint64() }),
   },
@@ -137,7 +140,12 @@ export interface AbortImportRequest {
 export const abortImport: Rpc<"keyspaces", AbortImportRequest, HeaderAnswer> = unary(
   "keyspaces",
   "AbortImport",
-  { ...IMPORT_STEP, request: message({ keyspace: name, importId: name }), answer: headerAnswer },
+  {
+    ...IMPORT_STEP,
+    onSplit: "unaffected",
+    request: message({ keyspace: name, importId: name }),
+    answer: headerAnswer,
+  },
 );
 
 export function hasReplicas(rows: readonly ImportRow[]): boolean {

@@ -201,6 +201,7 @@ export const createKeyspace: Rpc<"keyspaces", CreateKeyspaceRequest, CreateKeysp
       const isPlaced = usesPlacement(request) || Boolean(request.splitKeys?.length);
       return isPlaced ? [PLACEMENT_VERSION, "automatic placement"] : undefined;
     },
+    onSplit: "unaffected",
     request: refined(
       message({
         requestId,
@@ -257,6 +258,7 @@ export const updateKeyspace: Rpc<
     if (request.repairAfterMs !== undefined) return [COPIES_VERSION, "a repair delay"];
     return request.placement && [PLACEMENT_VERSION, "automatic placement"];
   },
+  onSplit: "byHandler",
   request: refined(message({ requestId, keyspace: name, ...changeableSettings }), (request) => {
     const { leaseDurationMs, placement, renewIntervalMs } = request;
     if (placement === undefined && (request.reassignAfterMs ?? request.requiredLabels)) {
@@ -313,6 +315,7 @@ export const deleteKeyspace: Rpc<"keyspaces", DeleteKeyspaceRequest, DeleteKeysp
       purgeData
         ? [COPIES_VERSION, "purging a keyspace's data"]
         : [PLACEMENT_VERSION, "deleting a keyspace"],
+    onSplit: "byHandler",
     request: message({
       keyspace: name,
       keyspaceId: optional(uint64()),
@@ -347,6 +350,7 @@ export const listKeyspaces: Rpc<
   }),
   retry: "read",
   group: "root",
+  onSplit: "byHandler",
   request: partOf(pageFields),
   answer: message({
     header,

@@ -62,6 +62,7 @@ export const openSession: Rpc<"ownership", OpenSessionRequest, OpenSessionAnswer
   "OpenSession",
   {
     ...KEEPS_RANGES,
+    onSplit: "byCaller",
     request: message({ owner, group: uint32(), canReportEpochs: flag, hasReportedEpochs: flag }),
     answer: message({ header, alreadyOpen: bool, durations, reportEpochsFirst: flag }),
   },
@@ -122,6 +123,7 @@ export const accept: Rpc<"ownership", AcceptRequest, RangeEpochsAnswer> = unary(
   {
     ...KEEPS_RANGES,
     isRoutine: true,
+    onSplit: "byCaller",
     request: message({
       owner,
       group: uint32(),
@@ -157,6 +159,7 @@ export const release: Rpc<"ownership", ReleaseRequest, RangeEpochsAnswer, Releas
   "Release",
   {
     ...KEEPS_RANGES,
+    onSplit: "byCaller",
     request: message({
       owner,
       group: uint32(),
@@ -246,6 +249,7 @@ const holdChange: Codec<HoldChange> = message({
 export const renew: Rpc<"ownership", RenewRequest, RenewAnswer> = unary("ownership", "Renew", {
   ...KEEPS_RANGES,
   isRoutine: true,
+  onSplit: "byCaller",
   request: message({
     owner,
     group: uint32(),

@@ -108,6 +108,7 @@ export const reportLoad: Rpc<"ownership", ReportLoadRequest, ReportLoadAnswer> =
     retry: "idempotent",
     group: (request) => request.group,
     needs,
+    onSplit: "byCaller",
     request: message({
       owner,
       group: uint32(),
@@ -138,6 +139,8 @@ export const getLoad: Rpc<"ownership", GetLoadRequest, GetLoadAnswer> = unary(
     retry: "read",
     group: (request) => request.group ?? request.keyspace,
     needs,
+    onSplit: "byCaller",
+    leaderSince: ({ askLeader }) => (askLeader ? MOVES_VERSION : undefined),
     request: message({
       keyspace: name,
       limit: uint32({ max: 200 }),

@@ -52,6 +52,7 @@ export const lookup: Rpc<
   retry: "read",
   group: (request) => request.group ?? request.keyspace,
   routingKey: (request) => ({ key: request.key, mustHash: request.hashKey }),
+  onSplit: "byHandler",
   request: message({ keyspace: name, key, read: readOptions, hashKey: flag, group }),
   answer: message({ header, route, staleness, position: present(key) }),
   complete: (input) => ({ ...input, key: keyToBytes(input.key), read: input.read ?? LINEARIZABLE }),
@@ -110,6 +111,7 @@ export const lookupBatch: Rpc<
   retry: "read",
   group: (request) => request.group ?? request.keyspace,
   routingKey: ({ keys: [first], hashKeys }) => first && { key: first, mustHash: hashKeys },
+  onSplit: "byHandler",
   request: lookupBatchRequest,
   answer: lookupBatchAnswer,
   complete: (input) => ({
@@ -151,6 +153,7 @@ export const getRange: Rpc<
   scope: onRange,
   retry: "read",
   group: (request) => request.group,
+  onSplit: "searchById",
   request: message({ rangeId: name, read: readOptions, group }),
   answer: message({ header, range: rangeRecord, leaseRemainingMs: uint64(), addresses, staleness }),
   complete: (input) => ({ ...input, read: input.read ?? LINEARIZABLE }),
@@ -187,6 +190,7 @@ export const listRanges: Rpc<"directory", ListRangesRequest, ListRangesAnswer, L
     retry: "read",
     group: (request) => request.group ?? request.keyspace,
     routingKey: (request) => ({ key: request.span.startKey }),
+    onSplit: "byHandler",
     request: partOf({
       keyspace: name,
       span: spanOrWhole,

@@ -55,6 +55,7 @@ export const changeMembers: ServerRpc<"cluster", ChangeMembersRequest, ChangeMem
   "ChangeMembers",
   {
     ...ADMIN_CHANGE,
+    onSplit: "unaffected",
     request: message({
       group: uint32(),
       addServerIds: changedIds,
@@ -90,6 +91,7 @@ export const putServer: ServerRpc<"cluster", PutServerRequest, ServersAnswer> = 
   "PutServer",
   {
     ...ADMIN_CHANGE,
+    onSplit: "unaffected",
     request: message({ ...serverFields, storeUuid: text({ max: NAME_CHARS_MAX }) }),
     answer: headerAnswer,
   },
@@ -102,7 +104,12 @@ export interface RemoveServerRequest {
 export const removeServer: ServerRpc<"cluster", RemoveServerRequest, ServersAnswer> = unary(
   "cluster",
   "RemoveServer",
-  { ...ADMIN_CHANGE, request: message({ serverId: uint32({ min: 1 }) }), answer: headerAnswer },
+  {
+    ...ADMIN_CHANGE,
+    onSplit: "byHandler",
+    request: message({ serverId: uint32({ min: 1 }) }),
+    answer: headerAnswer,
+  },
 );
 
 export interface TransferLeaderRequest {
@@ -121,6 +128,7 @@ export interface TransferLeaderAnswer {
 export const transferLeader: ServerRpc<"cluster", TransferLeaderRequest, TransferLeaderAnswer> =
   unary("cluster", "TransferLeader", {
     ...ADMIN_CHANGE,
+    onSplit: "unaffected",
     request: message({ group: uint32(), toServerId: optional(uint32()) }),
     answer: message({ header, leaderServerId: uint32({ min: 1 }), elapsedMs: uint64() }),
   });

@@ -113,6 +113,7 @@ export const startMove: Rpc<
   role: "operator",
   scope: onRange,
   retry: "requestId",
+  onSplit: "parentFirst",
   request: message({
     requestId,
     rangeId: name,
@@ -144,6 +145,7 @@ function byMoveId(method: string, retry: "read" | "idempotent"): MoveRpc {
     role: retry === "read" ? "reader" : "operator",
     scope: (move) => ({ move }),
     retry,
+    onSplit: "byCaller",
     request: message({ moveId: uint64({ min: 1 }), group: uint32() }),
     answer: moveAnswer,
     complete: inDefaultShard,
@@ -181,6 +183,7 @@ export const listMoves: Rpc<
   role: "reader",
   scope: ({ keyspace }) => ({ keyspaces: keyspace === undefined ? "all" : [keyspace] }),
   retry: "read",
+  onSplit: "byCaller",
   request: message({
     keyspace: optional(name),
     unfinishedOnly: flag,
@@ -215,6 +218,7 @@ export const canStop: Rpc<"moves", CanStopRequest, CanStopAnswer> = unary("moves
   retry: "read",
   group: "root",
   needs: IN_GROUP.needs,
+  onSplit: "byHandler",
   request: message({ nodeIds: list(name, { min: 1, max: ITEMS_MAX }) }),
   answer: message({
     header,
@@ -292,6 +296,7 @@ export const startCheck: Rpc<
   needs: ({ data }) => (data ? [COPIES_VERSION, "comparing the data of copies"] : IN_GROUP.needs()),
   role: "operator",
   retry: "idempotent",
+  onSplit: "byCaller",
   request: message({ group: uint32(), data: flag }),
   answer: checkAnswer,
   complete: inDefaultShard,
@@ -304,6 +309,7 @@ export const getCheck: Rpc<"moves", CheckRequest, CheckAnswer, Loose<CheckReques
     ...IN_GROUP,
     role: "reader",
     retry: "read",
+    onSplit: "byCaller",
     request: message({ group: uint32() }),
     answer: checkAnswer,
     complete: inDefaultShard,

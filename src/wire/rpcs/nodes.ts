@@ -105,6 +105,7 @@ export const register: Rpc<
     if (request.addresses.length === 0) return [COPIES_VERSION, "a node without an address"];
     return request.keyspaces?.length ? [PLACEMENT_VERSION, "naming a node's keyspaces"] : undefined;
   },
+  onSplit: "byHandler",
   request: message({
     requestId,
     nodeId: name,
@@ -144,6 +145,7 @@ export const setAddresses: Rpc<"ownership", SetAddressesRequest, HeaderAnswer> =
     role: "node",
     retry: "idempotent",
     group: "root",
+    onSplit: "byHandler",
     request: message({ owner, sequence: uint64({ min: 1 }), addresses: ownAddresses }),
     answer: headerAnswer,
   },
@@ -198,6 +200,7 @@ export const listNodes: Rpc<"directory", PageRequest, ListNodesAnswer, Loose<Pag
     }),
     retry: "read",
     group: "root",
+    onSplit: "byHandler",
     request: partOf(pageFields),
     answer: message({ header, nodes: list(nodeRecord), nextPageToken: pageToken }),
     masks: "nodes",
@@ -229,6 +232,7 @@ export const updateNode: Rpc<"ownership", UpdateNodeRequest, UpdateNodeAnswer> =
     retry: "requestId",
     group: "root",
     needs: () => [MOVES_VERSION, "updating a node"],
+    onSplit: "unaffected",
     request: message(
       {
         requestId,
@@ -266,6 +270,7 @@ export const drainNode: Rpc<"ownership", DrainNodeRequest, HeaderAnswer> = unary
     retry: "requestId",
     group: "root",
     needs: () => [PLACEMENT_VERSION, "draining a node"],
+    onSplit: "byHandler",
     request: message({ requestId, nodeId: name, incarnation: optional(uint64()), undrain: flag }),
     answer: headerAnswer,
   },
@@ -287,6 +292,7 @@ export const removeNode: Rpc<"ownership", RemoveNodeRequest, HeaderAnswer> = una
     retry: "idempotent",
     group: "root",
     needs: () => [PLACEMENT_VERSION, "removing a node"],
+    onSplit: "byHandler",
     request: message({ nodeId: name, incarnation: optional(uint64()), acceptDataLoss: flag }),
     answer: headerAnswer,
   },
@@ -316,6 +322,7 @@ export const describeNode: Rpc<"ownership", DescribeNodeRequest, DescribeNodeAns
     retry: "read",
     group: "any",
     needs: () => [PLACEMENT_VERSION, "draining or removing a node"],
+    onSplit: "byHandler",
     request: message({ nodeId: name }),
     answer: message({
       header,

@@ -3,6 +3,7 @@
  */
 
 import type { GroupId } from "../../base/brands.ts";
+import { COPIES_VERSION } from "../../base/cluster-version.ts";
 import { ADDRESS_CHARS_MAX, WHY_CHARS_MAX } from "../limits.ts";
 import { present } from "../protobuf/codec.ts";
 import { list, message } from "../protobuf/messages.ts";
@@ -33,6 +34,8 @@ export const reportUnreachable: Rpc<
   isRoutine: true,
   retry: "idempotent",
   group: (request) => request.group,
+  onSplit: "byCaller",
+  leaderSince: () => COPIES_VERSION,
   request: message({
     group: uint32(),
     nodeId: name,
@@ -78,6 +81,7 @@ export const getVerdict: Rpc<"directory", object, GetVerdictAnswer> = unary(
     scope: () => ({ keyspaces: [] }),
     retry: "read",
     group: "root",
+    onSplit: "byHandler",
     request: message({}),
     answer: message({
       header,

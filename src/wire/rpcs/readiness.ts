@@ -67,6 +67,8 @@ export const reportReadiness: Rpc<"ownership", ReportReadinessRequest, ReportRea
     admission: "keepsRanges",
     group: (request) => request.group,
     needs: () => [COPIES_VERSION, "readiness reporting"],
+    onSplit: "byCaller",
+    leaderSince: () => COPIES_VERSION,
     request: message({
       owner,
       group: uint32(),

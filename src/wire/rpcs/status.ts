@@ -110,6 +110,7 @@ export const getStatus: ServerRpc<"cluster", GetStatusRequest, ClusterStatus> = 
     scope: () => ({ keyspaces: [] }),
     retry: "read",
     group: "chosenByCaller",
+    onSplit: "unaffected",
     request: message({ linearizableGroup: present(uint32()) }),
     answer: message({
       header,
@@ -163,6 +164,7 @@ export const listWatches: ServerRpc<"cluster", object, WatchesAnswer> = unary(
     role: "operator",
     retry: "read",
     group: "chosenByCaller",
+    onSplit: "unaffected",
     request: message({}),
     answer: message({
       header,

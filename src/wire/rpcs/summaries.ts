@@ -53,6 +53,7 @@ export const summarizeRanges: Rpc<
   scope: inKeyspace,
   retry: "read",
   group: (request) => request.group ?? request.keyspace,
+  onSplit: "byHandler",
   request: message({
     keyspace: name,
     span: spanOrWhole,

@@ -1,16 +1,14 @@
 import { expect, test } from "vitest";
 import { ok } from "../../../src/base/result.ts";
-import { gatedServices } from "../../../src/server/calls/abstention.ts";
+import { endWhileInactive, refuseWhileInactive } from "../../../src/server/calls/abstention.ts";
 import type { Abstention } from "../../../src/wire/api.ts";
-import type { ApiServices } from "../../../src/wire/api-services.ts";
+import { type ApiServices, methodOf } from "../../../src/wire/api-services.ts";
 import { reasonRow } from "../../../src/wire/errors.ts";
-import { methodRows } from "../../../src/wire/methods.ts";
+import { byMethod, methodRows } from "../../../src/wire/methods.ts";
 
 type Loose = Record<string, Record<string, (request: unknown, context: object) => unknown>>;
 
 const QUARANTINE: Abstention = { reason: "regressed", details: "it fell back: replace it" };
-const getStatus = (() =>
-  Promise.resolve(ok("status"))) as unknown as ApiServices["cluster"]["getStatus"];
 
 /** Services that answer their own name; their streams wait for the test after a first frame. */
 function namedServices() {
@@ -45,7 +43,12 @@ function namedServices() {
 
 function gated(abstention: () => Abstention | undefined) {
   const named = namedServices();
-  const services = gatedServices(named.services, getStatus, abstention) as unknown as Loose;
+  const services = byMethod<Loose>((rpc) => {
+    const next = methodOf(named.services, rpc);
+    return rpc.row.kind === "unary"
+      ? refuseWhileInactive(next, rpc, { abstention })
+      : endWhileInactive(next, { abstention });
+  });
   return { ...named, services };
 }
 
@@ -81,7 +84,7 @@ test("a server that takes no part refuses all but its status, and sends clients 
   for (const { service, method, row } of methodRows()) {
     if (row.kind !== "unary") continue;
     const answer = await services[service]?.[method]?.({}, {});
-    if (method === "getStatus") expect(answer).toEqual(ok("status"));
+    if (method === "getStatus") expect(answer).toEqual(ok("cluster.getStatus"));
     else expect(answer).toEqual({ ok: false, error: refusal });
   }
   const frames = watch(services);

@@ -300,9 +300,7 @@ function server(world: World): {
     shards: new Map([[GROUP, { access }]]),
     clock: { nowMs: () => 0 as MonotonicMs },
   } as unknown as ClusterGroups;
-  const handler = forwardedHandler(groups, new Map([[GROUP, world.batcher]]), {
-    answer: () => Promise.resolve(undefined),
-  });
+  const handler = forwardedHandler(groups, new Map([[GROUP, world.batcher]]));
   const handle = (request: ShardRequest): Promise<unknown> =>
     handler({ group: GROUP, command: machine.encodeRequest(request), timeoutMs: 500 });
   return { handle, proposed };

@@ -22,7 +22,10 @@ export async function readBackup(
   request: api.ReadBackupRequest,
   { timeoutMs }: CallContext,
 ): Promise<Answer<api.BackupPage>> {
-  return withHeader(groups, await groups.backups.read(request, timeoutMs));
+  const page = await groups.backups.read(request, timeoutMs);
+  if (!page.ok) return page;
+  const { bytes, id, isLast } = page.value;
+  return withHeader(groups, ok({ backupId: id, bytes, isLast }));
 }
 
 export async function recover(

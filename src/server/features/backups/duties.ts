@@ -3,7 +3,6 @@
  * recoveries, and checks the integrity of its groups.
  */
 
-import { randomUUID } from "node:crypto";
 import type { SafetyMetrics } from "../../../admin/port.ts";
 import type { GroupId } from "../../../base/brands.ts";
 import type { Result } from "../../../base/result.ts";
@@ -14,6 +13,7 @@ import { DIGEST_CALL, IntegrityCheck, type IntegrityOptions } from "./integrity.
 import { type PeerHandler, peerHandler } from "../../peers/peer-calls.ts";
 import { BackupReaders } from "./readers.ts";
 import { Recovery, type RecoveryOptions } from "./recover.ts";
+import { CUT_RULES } from "./remote-cuts.ts";
 import { openBackup } from "./take.ts";
 import { waitsOf } from "./waits.ts";
 
@@ -26,11 +26,12 @@ export type BackupPorts = Pick<BackupDutiesOptions, "wallNowMs" | "replaceStore"
 
 export class BackupDuties {
   readonly recovery: Recovery;
+  /** Other servers read these snapshots of shards for their backups. */
+  readonly cuts: Cursors;
   readonly #options: BackupDutiesOptions;
-  readonly #readers: BackupReaders;
+  readonly #readers: Cursors;
   readonly #rootCheck: IntegrityCheck;
   readonly #shardChecks: ReadonlyMap<GroupId, IntegrityCheck>;
-  readonly #peerHandlers: readonly PeerHandler[];
 
   constructor(options: BackupDutiesOptions) {
     const { drain, groups } = options;
@@ -40,39 +41,29 @@ export class BackupDuties {
       ({ access }) => new IntegrityCheck(access, options),
       (check) => check.stop(),
     );
-    this.#readers = new BackupReaders(groups.timers, randomUUID);
+    const rules = backupRules(BACKUP_READERS_MAX, BACKUP_IDLE_MS);
+    this.#readers = new Cursors(groups.timers, drain, rules);
+    this.cuts = new Cursors(groups.timers, drain, CUT_RULES);
     this.recovery = new Recovery({ ...options, readers: this.#readers });
-    this.#peerHandlers = [
-      ...this.recovery.peerHandlers,
-      peerHandler(DIGEST_CALL, ({ group, revision }) =>
-        this.#checks.get(group)?.digestAt(revision),
-      ),
-    ];
-    const stop = (): void => {
-      this.#readers.close();
-      for (const check of this.#checks.values()) check.stop();
-    };
-    drain.addEventListener("abort", stop, { once: true });
+    drain.addEventListener("abort", () => this.checks.forEach((check) => check.stop()));
   }
 
-  get #checks(): ReadonlyMap<GroupId, IntegrityCheck> {
+  get checks(): ReadonlyMap<GroupId, IntegrityCheck> {
     return new Map([[this.#options.groups.root.group, this.#rootCheck], ...this.#shardChecks]);
   }
 
-  async read(request: ReadBackupRequest, timeoutMs: number): Promise<Result<BackupPage, Refusal>> {
-    if (request.backupId !== "") return this.#readers.read(request.backupId, request.page);
+  async read(
+    { backupId: id, page }: ReadBackupRequest,
+    timeoutMs: number,
+  ): Answered<Required<CursorPage>> {
+    if (id !== "") return this.#readers.read({ id, number: page });
     // The first page takes a moment too.
     const opened = await openBackup(this.#options, 0.9 * timeoutMs);
-    return opened.ok ? this.#readers.begin(opened.value) : opened;
+    return opened.ok ? firstPage(this.#readers, opened.value) : opened;
   }
 
-  readonly answerPeer: PeerHandler = (call) => {
-    if (call.method === undefined) return undefined;
-    return this.#peerHandlers.map((handle) => handle(call)).find((answer) => answer !== undefined);
-  };
-
   onDigestMark(group: GroupId): void {
-    this.#checks.get(group)?.onMark();
+    this.checks.get(group)?.onMark();
   }
 
   readonly marker: Duty<Access> = {
@@ -82,7 +73,7 @@ export class BackupDuties {
 
   metrics(): Omit<SafetyMetrics, "backups"> {
     return {
-      digests: [...this.#checks].map(([group, { counts }]) => ({ group, counts: { ...counts } })),
+      digests: [...this.checks].map(([group, { counts }]) => ({ group, counts: { ...counts } })),
       restoreBlocks: waitsOf(this.#options.views).map(({ awaited, foreign, group, waitMs }) => ({
         group,
         blocks: {

@@ -12,6 +12,7 @@ import type { DigestCounts } from "../../../admin/port.ts";
 import type { GroupId, Revision, ServerId } from "../../../base/brands.ts";
 import { MOVES_VERSION } from "../../../base/cluster-version.ts";
 import { brandedUint, struct, text } from "../../../base/codec.ts";
+import { failed, ok, type Result } from "../../../base/result.ts";
 import { Digest } from "../../../machine/common/digest.ts";
 import type { SnapshotCut } from "../../../machine/group.ts";
 import { serverOf } from "../../../replica/host.ts";
@@ -26,12 +27,22 @@ const ASK_EVERY_MS = 500;
 const ASK_FOR_MS = 120_000;
 const DIGESTS_KEPT = 8;
 
-export const DIGEST_CALL: PeerCall<{ group: GroupId; revision: Revision }, string> = {
-  method: "/cadastre.peer.v1.Peer/Digest",
-  question: struct({ group: brandedUint<GroupId>(), revision: brandedUint<Revision>() }),
-  answer: text,
-  timeoutMs: 1_000,
-};
+const DIGEST_CALL = { timeoutMs: 1_000 };
+const DIGEST = peerMethod({
+  name: "Digest",
+  framing: "plain",
+  target: "server",
+  retry: "never",
+  codecs: binaryCodecs(
+    struct({ group: brandedUint<GroupId>(), revision: brandedUint<Revision>() }),
+    text,
+  ),
+  serve: (
+    server: { backups: { checks: ReadonlyMap<GroupId, IntegrityCheck> } },
+    { group, revision },
+  ) => server.backups.checks.get(group)?.digestAt(revision) ?? NO_DIGEST,
+});
+const NO_DIGEST = failed(refusal("NOT_FOUND", "this server has no digest of that revision"));
 
 export interface IntegrityOptions {
   readonly groups: ClusterGroups;
@@ -62,8 +73,9 @@ export class IntegrityCheck {
     this.#run?.abort();
   }
 
-  digestAt(revision: Revision): string | undefined {
-    return this.#digests.get(revision);
+  digestAt(revision: Revision): Result<string, Refusal> {
+    const digest = this.#digests.get(revision);
+    return digest === undefined ? NO_DIGEST : ok(digest);
   }
 
   /** The interval counts from the last mark in the log, whichever leader appended it. */
@@ -124,22 +136,23 @@ export class IntegrityCheck {
     revision: Revision,
     signal: AbortSignal,
   ): Promise<ReadonlyMap<ServerId, string>> {
-    const { clock, forwarder, self, timers } = this.#options.groups;
-    const question = { group: this.#access.group, revision };
+    const { groups } = this.#options;
+    const { clock, self } = groups;
+    const request = { group: this.#access.group, revision };
     const endMs = clock.nowMs() + ASK_FOR_MS;
     const told = new Map<ServerId, string>();
     const ask = async (server: ServerId): Promise<void> => {
       const digest =
         server === self
           ? this.digestAt(revision)
-          : await askPeer(forwarder, server, DIGEST_CALL, question);
-      if (digest !== undefined) told.set(server, digest);
+          : await callPeer(groups, { server, method: DIGEST, request }, DIGEST_CALL);
+      if (digest.ok) told.set(server, digest.value);
     };
     for (;;) {
       await Promise.all(voters.filter((server) => !told.has(server)).map(ask));
       const isSettled = told.size === voters.length || majorityOf(told, voters) !== undefined;
       if (isSettled || signal.aborted || clock.nowMs() >= endMs) return told;
-      await new Promise<void>((resolve) => timers.after(ASK_EVERY_MS, resolve));
+      await pause(groups, ASK_EVERY_MS);
     }
   }
 

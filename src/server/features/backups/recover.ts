@@ -22,16 +22,13 @@ import type { Logger } from "../../../replica/ports.ts";
 import { StorageError } from "../../../storage/errors.ts";
 import type { Refusal } from "../../../wire/api.ts";
 import { refusal } from "../../../wire/refusal.ts";
-import type {
-  BackupPage,
-  GroupSource,
-  RecoverRequest,
-  RecoveryPlan,
-} from "../../../wire/rpcs/backups.ts";
+import type { GroupSource, RecoverRequest, RecoveryPlan } from "../../../wire/rpcs/backups.ts";
 import type { ClusterServers } from "../../groups/cluster-servers.ts";
+import type { CursorPage, CursorPosition, Cursors } from "../../peers/cursors.ts";
+import { callPeer } from "../../peers/failover.ts";
+import { type Answered, binaryCodecs, peerMethod } from "../../peers/methods.ts";
 import { accessesOf } from "../cluster/operated-group.ts";
-import { askPeer, type PeerCall, type PeerHandler, peerHandler } from "../../peers/peer-calls.ts";
-import type { BackupReaders } from "./readers.ts";
+import { firstPage } from "./readers.ts";
 import { type BackupSource, openSurvivingGroup } from "./take.ts";
 
 interface SurvivorReport {
@@ -41,52 +38,57 @@ interface SurvivorReport {
 }
 
 /** An empty id begins the backup of the group. */
-interface PageQuestion {
-  readonly group: GroupId;
-  readonly backupId: string;
-  readonly page: number;
-}
+type PageQuestion = Required<CursorPosition> & { readonly group: GroupId };
 
 const serverIds = list(brandedUint<ServerId>());
 
-const REPORT_CALL: PeerCall<object, SurvivorReport> = {
-  method: "/cadastre.peer.v1.Peer/SurvivorReport",
-  question: struct({}),
-  answer: struct<SurvivorReport>({
-    isLoading: bool,
-    replicas: list(
-      struct<SurvivingReplica>({
-        group: brandedUint<GroupId>(),
-        lastTerm: uint,
-        lastIndex: uint,
-        voters: serverIds,
-        outgoing: serverIds,
-      }),
-    ),
-  }),
-  timeoutMs: 2_000,
-};
+type Asked = { readonly backups: { readonly recovery: Recovery } };
 
-const PAGE_CALL: PeerCall<PageQuestion, BackupPage> = {
-  method: "/cadastre.peer.v1.Peer/SurvivingGroup",
-  question: struct<PageQuestion>({ group: brandedUint<GroupId>(), backupId: text, page: uint }),
-  answer: struct<BackupPage>({ backupId: text, bytes: byteString, isLast: bool }),
-  timeoutMs: 10_000,
-};
+const REPORT_CALL = { timeoutMs: 2_000 };
+const PAGE_CALL = { timeoutMs: 10_000 };
+const REPORT = peerMethod({
+  name: "SurvivorReport",
+  framing: "plain",
+  target: "server",
+  retry: "never",
+  codecs: binaryCodecs(
+    struct({}),
+    struct<SurvivorReport>({
+      isLoading: bool,
+      replicas: list(
+        struct<SurvivingReplica>({
+          group: brandedUint<GroupId>(),
+          lastTerm: uint,
+          lastIndex: uint,
+          voters: serverIds,
+          outgoing: serverIds,
+        }),
+      ),
+    }),
+  ),
+  serve: ({ backups }: Asked) => ok(backups.recovery.report()),
+});
+const PAGE = peerMethod({
+  name: "SurvivingGroup",
+  framing: "plain",
+  target: "server",
+  retry: "never",
+  codecs: binaryCodecs(
+    struct<PageQuestion>({ group: brandedUint<GroupId>(), id: text, number: uint }),
+    struct({ id: text, bytes: byteString, isLast: bool }),
+  ),
+  serve: ({ backups }: Asked, question) => backups.recovery.page(question),
+});
 
 export interface RecoveryOptions extends BackupSource {
   readonly servers: ClusterServers;
-  readonly readers: BackupReaders;
+  readonly readers: Cursors;
   readonly logger: Logger;
   /** Commits the store to disk. The server starts again from it a moment later. */
   readonly replaceStore: (store: NewStore) => Promise<void>;
 }
 
 export class Recovery {
-  readonly peerHandlers: readonly PeerHandler[] = [
-    peerHandler(REPORT_CALL, () => this.#report()),
-    peerHandler(PAGE_CALL, (question) => this.#page(question)),
-  ];
   readonly #options: RecoveryOptions;
   #isApplying = false;
 
@@ -118,15 +120,17 @@ export class Recovery {
     const { groups, servers } = this.#options;
     const { others } = servers;
     const reports = await Promise.all(
-      others.map((server) => askPeer(groups.forwarder, server, REPORT_CALL, {})),
+      others.map((server) =>
+        callPeer(groups, { server, method: REPORT, request: {} }, REPORT_CALL),
+      ),
     );
     const survivors: Survivor[] = [];
-    for (const [at, report] of [this.#report(), ...reports].entries()) {
+    for (const [at, report] of [ok(this.report()), ...reports].entries()) {
       const serverId = others[at - 1] ?? groups.self;
-      if (report?.isLoading === true) {
+      if (report.ok && report.value.isLoading) {
         throw new BackupError(`server ${serverId} is still loading its state`, "try again");
       }
-      if (report !== undefined) survivors.push({ serverId, replicas: report.replicas });
+      if (report.ok) survivors.push({ serverId, replicas: report.value.replicas });
     }
     const sources = planRecovery(groups.rootState, survivors);
     await this.#checkStopped();
@@ -184,30 +188,27 @@ export class Recovery {
   }
 
   async *#pages({ group, serverId }: GroupSource): AsyncGenerator<Bytes> {
-    const { forwarder, self } = this.#options.groups;
-    for (let backupId = "", page = 0; ; page++) {
-      const question = { group, backupId, page };
-      const answer = await (serverId === self
-        ? this.#page(question)
-        : askPeer(forwarder, serverId, PAGE_CALL, question));
-      if (answer === undefined) {
+    const { groups } = this.#options;
+    for (let id = "", number = 0; ; number++) {
+      const request = { group, id, number };
+      const page = await (serverId === groups.self
+        ? this.page(request)
+        : callPeer(groups, { server: serverId, method: PAGE, request }, PAGE_CALL));
+      if (!page.ok)
         throw new BackupError(`server ${serverId} did not send group ${group}`, "try again");
-      }
-      yield answer.bytes;
-      if (answer.isLast) return;
-      ({ backupId } = answer);
+      yield page.value.bytes;
+      if (page.value.isLast) return;
+      ({ id } = page.value);
     }
   }
 
-  async #page({ backupId, group, page }: PageQuestion): Promise<BackupPage | undefined> {
+  page(question: PageQuestion): Answered<Required<CursorPage>> {
     const { readers } = this.#options;
-    const read = await (backupId === ""
-      ? readers.begin(openSurvivingGroup(this.#options, group))
-      : readers.read(backupId, page));
-    return read.ok ? read.value : undefined;
+    if (question.id !== "") return readers.read(question);
+    return firstPage(readers, openSurvivingGroup(this.#options, question.group));
   }
 
-  #report(): SurvivorReport {
+  report(): SurvivorReport {
     const replicas = accessesOf(this.#options.groups).map(({ replica }) => replica);
     return {
       isLoading: replicas.some(({ appliedIndex, core }) => appliedIndex < core.base.index),

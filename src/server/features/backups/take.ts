@@ -13,17 +13,13 @@ import type { Entry } from "../../../raft/types.ts";
 import type { Refusal } from "../../../wire/api.ts";
 import { refusal } from "../../../wire/refusal.ts";
 import { readAllGroups } from "../../calls/every-shard.ts";
-import {
-  type ClusterGroups,
-  countdown,
-  isElsewhere,
-  waitUntil,
-} from "../../groups/cluster-groups.ts";
+import { type ClusterGroups, isElsewhere, waitUntil } from "../../groups/cluster-groups.ts";
+import { countdown } from "../../peers/countdown.ts";
 import { accessesOf, heldAccesses } from "../cluster/operated-group.ts";
 import { refuseUnavailable } from "../../calls/refusals.ts";
 import type { SnapshotCut } from "../../../machine/group.ts";
 import { inSlices, piecesOf } from "./slices.ts";
-import { closeRemoteCuts, openRemoteCuts, type RemoteCut, remotePieces } from "./remote-cuts.ts";
+import { openRemoteCuts, type RemoteCut, remotePieces } from "./remote-cuts.ts";
 import type { CallContext } from "../../../wire/api-services.ts";
 import type { OpenBackup } from "./readers.ts";
 
@@ -77,7 +73,7 @@ async function cutWithRemote(
   const unread = await readAllGroups(groups, context);
   if (unread === undefined && shape() === before)
     return ok(cutGroups(source, undefined, remote.value));
-  closeRemoteCuts(groups, remote.value);
+  for (const cut of remote.value) cut.close();
   return failed(unread ?? refusal("TRANSIENT", "keyspaces or shards changed meanwhile; try again"));
 }
 
@@ -139,7 +135,8 @@ function cutGroups(
       const cut = replica.machine.openCut();
       return { group, revision: cut.revision, cut, entries };
     });
-  const parts = [...own, ...remote].toSorted((a, b) => a.group - b.group);
+  const others = remote.map((cursor) => ({ ...cursor.first, cursor }));
+  const parts = [...own, ...others].toSorted((a, b) => a.group - b.group);
   const header: BackupHeader = {
     clusterId: groups.clusterId,
     clusterName: groups.rootState.cluster?.name ?? "",
@@ -156,7 +153,7 @@ function cutGroups(
       const { group } = part;
       if ("cut" in part) yield* inSlices(encodeGroup(encoder, part), groups, closed.signal);
       else
-        for await (const bytes of remotePieces(groups, part))
+        for await (const bytes of remotePieces(part.cursor))
           yield encoder.frame({ kind: "state", group, bytes });
       if (closed.signal.aborted) return;
     }
@@ -167,7 +164,7 @@ function cutGroups(
     close: () => {
       closed.abort();
       for (const { cut } of own) cut.close();
-      closeRemoteCuts(groups, remote);
+      for (const cut of remote) cut.close();
     },
   };
 }

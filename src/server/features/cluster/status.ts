@@ -9,6 +9,7 @@ import { failed, ok, type Result } from "../../../base/result.ts";
 import { serverOf } from "../../../replica/host.ts";
 import type * as api from "../../../wire/api.ts";
 import type { CallContext } from "../../../wire/api-services.ts";
+import { refuseElsewhere } from "../../calls/open-shard.ts";
 import {
   type ClusterGroups,
   headerOf,
@@ -16,12 +17,25 @@ import {
   type RootAccess,
   type ShardAccess,
 } from "../../groups/cluster-groups.ts";
+import { callPeer } from "../../peers/failover.ts";
+import { type PeerMethod, peerMethod } from "../../peers/methods.ts";
 import { membershipOf } from "./members.ts";
 import { accessOf, heldAccesses } from "./operated-group.ts";
 import { refuseUnavailable } from "../../calls/refusals.ts";
 import type { ClusterFacts, Serving } from "../serving.ts";
-import { callHolder } from "../../peers/holder-calls.ts";
 import { METHODS } from "../../../wire/methods.ts";
+
+export const PEER_STATUS: PeerMethod<api.GetStatusRequest, api.ClusterStatus> = peerMethod({
+  name: METHODS.cluster.getStatus.path.slice(1),
+  codecs: METHODS.cluster.getStatus,
+  framing: "held",
+  target: "holder",
+  retry: "hedge",
+  serve: (groups: Serving, request, context, group) =>
+    isElsewhere(groups, group)
+      ? failed(refuseElsewhere(groups, group))
+      : getStatus(groups, request, context),
+});
 
 export async function getStatus(
   groups: Serving,
@@ -30,9 +44,9 @@ export async function getStatus(
 ): Promise<Result<api.ClusterStatus, api.Refusal>> {
   if (group !== undefined && isElsewhere(groups, group)) {
     // The client needs a recent revision of that group for its request ids.
-    const told = await callHolder(
+    const told = await callPeer(
       groups,
-      { group, method: METHODS.cluster.getStatus, request: { linearizableGroup: group } },
+      { group, method: PEER_STATUS, request: { linearizableGroup: group } },
       { timeoutMs },
     );
     if (!told.ok) return told;
@@ -52,7 +66,7 @@ export async function getStatus(
 }
 
 export function listWatches(groups: Serving): Promise<Result<api.WatchesAnswer, api.Refusal>> {
-  return groups.openWatches.list(groups);
+  return groups.watches.open.list(groups);
 }
 
 export function clusterStatus(groups: ClusterGroups, facts: ClusterFacts): api.ClusterStatus {

@@ -11,7 +11,8 @@ import type { Timers } from "../../../replica/ports.ts";
 import type { Refusal, TransferLeaderAnswer, TransferLeaderRequest } from "../../../wire/api.ts";
 import type { CallContext } from "../../../wire/api-services.ts";
 import { refusal } from "../../../wire/refusal.ts";
-import { type ClusterGroups, countdown, headerOf } from "../../groups/cluster-groups.ts";
+import { type ClusterGroups, headerOf } from "../../groups/cluster-groups.ts";
+import { countdown } from "../../peers/countdown.ts";
 import { type Access, accessOf, refuseGroup, refuseNotLeader } from "./operated-group.ts";
 
 export async function transferLeader(

@@ -3,6 +3,7 @@
  * one turn after the level was reached, so an answer reflects exactly one revision of its shard.
  */
 
+import { defined } from "../../../base/assert.ts";
 import { failed, ok, type Result } from "../../../base/result.ts";
 import type { RangeSlot } from "../../../machine/shard/types.ts";
 import { remainingMs } from "../../../machine/shard/leases/leases.ts";
@@ -26,7 +27,7 @@ import { lookupAcross, batchAcross } from "./spanning-reads.ts";
 import { topLevelOf } from "./top-level.ts";
 import { heldSpan } from "./held-span.ts";
 import { openShard } from "../../calls/open-shard.ts";
-import { birthOf, noSuchRange, searchRange } from "./range-search.ts";
+import { birthOf, noSuchRange } from "../../calls/range-search.ts";
 
 export function lookup(
   groups: Serving,
@@ -111,13 +112,11 @@ export async function getRange(
     const metadata = { range_id: rangeId };
     return failed(refusal("INVALID", message, { metadata, field: "range_id" }));
   }
-  if (request.group === undefined) {
-    const { directory } = groups.services();
-    return searchRange(groups, rangeId, (group) =>
-      directory.getRange({ ...request, group }, context),
-    );
-  }
-  const shard = await openShard(groups, request.group, context);
+  const shard = await openShard(
+    groups,
+    defined(request.group, "the search names a shard"),
+    context,
+  );
   if (!shard.ok) return shard;
   const permission = await reachLevel(shard.value, request.read, context);
   if (permission.kind !== "ready") {

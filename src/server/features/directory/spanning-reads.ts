@@ -12,12 +12,11 @@ import { compareEndKeys, spanContains } from "../../../base/span.ts";
 import { positionOf } from "../../../keys/position.ts";
 import type * as api from "../../../wire/api.ts";
 import { movedTo } from "../../../wire/spans.ts";
+import type { Answered } from "../../peers/methods.ts";
 import { refuseHeavyRoutes } from "./lookups.ts";
 import type { TopLevel } from "./top-level.ts";
 import { pageStart, beginsShard, PAGE_BYTES_MAX, pageLimit } from "./range-pages.ts";
 import { recordBytes } from "../../calls/records.ts";
-
-type Answered<Answer> = Promise<Result<Answer, api.Refusal>>;
 
 /** Calls the shard that the request names; without one, the keyspace's first. */
 type AskShard<Request, Answer> = (request: Request) => Answered<Answer>;

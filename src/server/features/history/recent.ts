@@ -9,10 +9,10 @@ import { type Heading, readRows, recordsIn } from "../../../machine/shard/ledger
 import type { ShardState } from "../../../machine/shard/state.ts";
 import type * as api from "../../../wire/api.ts";
 import type { CallContext } from "../../../wire/api-services.ts";
-import type { Answered } from "../../peers/holder-calls.ts";
 import { type ClusterGroups, headerOf } from "../../groups/cluster-groups.ts";
 import { SLICE_COST } from "../../groups/read-slices.ts";
 import { openShard } from "../../calls/open-shard.ts";
+import type { Answered } from "../../peers/methods.ts";
 
 const EVENTS_MAX = 20;
 const NAMED_MAX = 8;

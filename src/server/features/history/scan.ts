@@ -10,7 +10,6 @@ import { type Position, recordsIn } from "../../../machine/shard/ledger/records.
 import type { Origin } from "../../../machine/shard/split/records.ts";
 import type { CallContext } from "../../../wire/api-services.ts";
 import type { Refusal } from "../../../wire/api.ts";
-import { refusal } from "../../../wire/refusal.ts";
 import type { ClusterGroups } from "../../groups/cluster-groups.ts";
 import { SLICE_COST } from "../../groups/read-slices.ts";
 import { awaitTurn } from "../../calls/reading.ts";
@@ -47,12 +46,9 @@ export async function scanShard(
   const readPage = pageReader(groups, context);
   const newest = revision ?? Infinity;
   for (let from: number | undefined; ;) {
-    const page = await readPage({ group, revision, from });
-    if (page === undefined) {
-      return failed(
-        refusal("TRANSIENT", `no server gave the history of shard ${group}; try again`),
-      );
-    }
+    const read = await readPage({ group, revision, from });
+    if (!read.ok) return read;
+    const page = read.value;
     const floor = { ...page.floor, revision: Math.min(page.floor.revision, newest) as Revision };
     for (const block of page.blocks) {
       const late = await awaitTurn(groups, BLOCK_COST, context);

@@ -17,7 +17,7 @@ import { LINEARIZABLE } from "../../../wire/rpcs/reads.ts";
 import { headerOf } from "../../groups/cluster-groups.ts";
 import { refuseUnavailable } from "../../calls/refusals.ts";
 import type { Serving } from "../serving.ts";
-import { getRange, lookup } from "../directory/directory.ts";
+import { lookup } from "../directory/directory.ts";
 import { scanShard } from "./scan.ts";
 
 /** `rewind` holds the state of that group at that revision. */
@@ -49,7 +49,7 @@ export async function findRange(
   keyspace: string | undefined,
   context: CallContext,
 ): Promise<Found> {
-  const live = await getRange(groups, { rangeId, read: LINEARIZABLE }, context);
+  const live = await groups.services().directory.getRange({ rangeId, read: LINEARIZABLE }, context);
   if (!live.ok && live.error.reason !== "NOT_FOUND") return live;
   const found = live.ok
     ? liveSubject(groups, live.value.header, live.value.range.descriptor)

@@ -8,7 +8,7 @@ import type { ShardCommand } from "../../../machine/shard/commands.ts";
 import type * as api from "../../../wire/api.ts";
 import type { CallContext } from "../../../wire/api-services.ts";
 import { hasReplicas } from "../../../wire/rpcs/imports.ts";
-import { type Answered, ask } from "../../calls/group-calls.ts";
+import { type ShardAnswered, ask } from "../../calls/group-calls.ts";
 import type { Phrases } from "../../calls/refusals.ts";
 import type { Serving } from "../serving.ts";
 import { findPart } from "../../calls/open-shard.ts";
@@ -89,7 +89,7 @@ async function askKeyspace<K extends ShardResult["kind"]>(
   call: { readonly keyspace: string; readonly kind: K; readonly requestId?: api.RequestId },
   context: CallContext,
   commandFor: (keyspaceId: number) => ShardCommand,
-): Promise<Result<Answered<K>, api.Refusal>> {
+): Promise<Result<ShardAnswered<K>, api.Refusal>> {
   const place = await findPart(groups, call, context);
   if (!place.ok) return place;
   const { keyspaceId, shard } = place.value;

@@ -14,9 +14,9 @@ import type { ShardState } from "../../../machine/shard/state.ts";
 import type { CallHost } from "../../calls/call-host.ts";
 import { queryShards } from "../../calls/every-shard.ts";
 import { isElsewhere } from "../../groups/cluster-groups.ts";
-import type { Answered } from "../../peers/holder-calls.ts";
 import { queryShard, type ShardQuery, shardQuery } from "../../calls/shard-queries.ts";
 import type { CallContext } from "../../../wire/api-services.ts";
+import type { Answered } from "../../peers/methods.ts";
 
 /** In an error message. */
 export const OWNERS_NAMED_MAX = 5;

@@ -1,46 +1,35 @@
 /**
- * What other servers forwarded here. Commands, because this one leads their group: proposed here or
- * refused. Reads, because this one may have the replicas for them. Those that could not be brought
- * to their leader go on to it, once. Renewals join those that this server has gathered itself.
+ * Commands that other servers forward here, because this one leads their group. A command that
+ * could not be brought to its leader goes on to it, once. Renewals join those that this server has
+ * gathered itself.
  */
 
-import type { GroupId, LogIndex, MonotonicMs } from "../../../base/brands.ts";
+import type { GroupId, MonotonicMs } from "../../../base/brands.ts";
 import type { ForwardAnswer, ForwardCall } from "../../../replica/ports.ts";
 import type { GroupAccess, SubmitFailure } from "../../../replica/requests/group-access.ts";
 import type { Renewal } from "../../../machine/shard/sessions/renewals.ts";
 import type { ClusterGroups, ShardAccess } from "../../groups/cluster-groups.ts";
-import type { ProxiedReads } from "../../calls/proxied-reads.ts";
 import { keepsLease } from "../../groups/groups.ts";
+import { NOT_LEADER } from "../../peers/dispatcher.ts";
 import type { RenewalBatcher } from "./renewal-batcher.ts";
-import { answerLedgerPage } from "../history/ledger-pages.ts";
-
-/** Of a read, which has no place in the log. */
-const READ_INDEX = 1 as LogIndex;
 
 export function forwardedHandler(
   groups: ClusterGroups,
   renewals: ReadonlyMap<GroupId, RenewalBatcher>,
-  reads: Pick<ProxiedReads, "answer">,
 ): (call: ForwardCall) => Promise<ForwardAnswer> {
   return async (call) => {
-    if (call.method !== undefined) {
-      const page = answerLedgerPage(groups, call);
-      if (page !== undefined) return page;
-      const result = await reads.answer(call);
-      return result === undefined ? notLeader() : { kind: "applied", index: READ_INDEX, result };
-    }
     const shard = groups.shards.get(call.group);
     const isOfRoot = call.group === groups.root.group;
     const access = isOfRoot ? groups.root : shard?.access;
     if (call.mayRelay === true && access?.isLeader === false) return access.relay(call);
     if (shard === undefined) {
-      if (!isOfRoot) return notLeader();
+      if (!isOfRoot) return NOT_LEADER;
       const isReadable = groups.root.replica.machine.decodeRequest(call.command).ok;
-      return isReadable ? propose(groups, groups.root, call) : notLeader();
+      return isReadable ? propose(groups, groups.root, call) : NOT_LEADER;
     }
     const request = shard.access.replica.machine.decodeRequest(call.command);
     // A command that this version cannot read must not get into the log.
-    if (!request.ok) return notLeader();
+    if (!request.ok) return NOT_LEADER;
     const { command } = request.value;
     const batcher = renewals.get(call.group);
     if (command.kind !== "renew" || batcher === undefined) {
@@ -56,7 +45,7 @@ async function renew(
   renewals: readonly Renewal[],
   timeoutMs: number,
 ): Promise<ForwardAnswer> {
-  if (!access.isLeader) return notLeader();
+  if (!access.isLeader) return NOT_LEADER;
   const outcome = await batcher.renew(renewals, { timeoutMs, isForwarded: true });
   if (outcome.kind === "failed") return toFailed(outcome);
   const { revision, answers } = outcome;
@@ -70,7 +59,7 @@ async function propose<Request, Answer, Event>(
   access: GroupAccess<Request, Answer, Event>,
   call: ForwardCall,
 ): Promise<ForwardAnswer> {
-  if (!access.isLeader) return notLeader();
+  if (!access.isLeader) return NOT_LEADER;
   const { machine } = access.replica;
   const deadlineMs = (groups.clock.nowMs() + call.timeoutMs) as MonotonicMs;
   const outcome = await access.replica.proposeEncoded(call.command, deadlineMs, call);
@@ -80,10 +69,6 @@ async function propose<Request, Answer, Event>(
     index: outcome.index,
     result: machine.encodeAnswer(outcome.answer),
   };
-}
-
-function notLeader(): ForwardAnswer {
-  return { kind: "failed", outcome: "notApplied", reason: "notLeader" };
 }
 
 /** What a forwarding server can make sense of. */

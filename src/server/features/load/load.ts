@@ -21,7 +21,6 @@ import { SLICE_COST } from "../../groups/read-slices.ts";
 import type { Serving } from "../serving.ts";
 import { busyNodes, loadsOf, shardLoads } from "./shard-loads.ts";
 import { findPart } from "../../calls/open-shard.ts";
-import { loadAtLeader } from "./ask-leader.ts";
 
 const ELAPSED_MS_MIN = 1_000;
 const SHOWN_BY_DEFAULT = 20;
@@ -89,13 +88,11 @@ export async function getLoad(
   request: api.GetLoadRequest,
   context: CallContext,
 ): Promise<Result<api.GetLoadAnswer, api.Refusal>> {
-  const { askLeader, group, keyspace, limit, tenantSeparator } = request;
+  const { group, keyspace, limit, tenantSeparator } = request;
   await groups.readSlices.turn(SLICE_COST);
   const place = await findPart(groups, { keyspace, group }, context);
   if (!place.ok) return place;
   const { keyspaceId, shard } = place.value;
-  const fetched = askLeader && (await loadAtLeader(groups, shard, request, context));
-  if (fetched) return ok(fetched);
   const loads = loadsOf(groups, shard);
   const measured = [...loads.rangeIds()].flatMap((rangeId) => {
     const record = shard.state.rangesById.get(rangeId)?.record;

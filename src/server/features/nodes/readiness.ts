@@ -7,10 +7,7 @@ import { isOptional } from "../../../balancer/readiness/asks.ts";
 import { reportEveryMs } from "../../../balancer/readiness/types.ts";
 import { ok, type Result } from "../../../base/result.ts";
 import type * as api from "../../../wire/api.ts";
-import type { CallContext } from "../../../wire/api-services.ts";
 import { ITEMS_MAX, UNREADY_RANGES_MAX } from "../../../wire/limits.ts";
-import { METHODS } from "../../../wire/methods.ts";
-import { leaderAnswer } from "../placement/leader-answer.ts";
 import { headerOf, shardOf } from "../../groups/cluster-groups.ts";
 import type { Serving } from "../serving.ts";
 import { sourceOf } from "../moves/reading.ts";
@@ -20,23 +17,16 @@ const BUSY_REPORT_MS = 100;
 export async function reportReadiness(
   groups: Serving,
   report: api.ReportReadinessRequest,
-  context: CallContext,
 ): Promise<Result<api.ReportReadinessAnswer, api.Refusal>> {
   const found = shardOf(groups, report.group);
   if (!found.ok) return found;
-  if (!found.value.access.isLeader) {
-    const call = { method: METHODS.ownership.reportReadiness, request: report };
-    const header = headerOf(groups, report.group);
-    const relayed = await leaderAnswer(groups, found.value, call, context);
-    return ok(relayed ?? { header, isLeader: false, nextReportMs: reportEveryMs(0), asks: [] });
-  }
   const source = sourceOf(groups, report.group);
   const { nowMs, readiness, shard } = source;
   const { incarnation, nodeId } = report.owner;
   const answer = {
     header: headerOf(groups, report.group),
     isLeader: readiness !== undefined,
-    nextReportMs: reportEveryMs(shard.sessions.size),
+    nextReportMs: reportEveryMs(found.value.access.isLeader ? shard.sessions.size : 0),
     asks: [],
   };
   if (!readiness || shard.sessions.get(nodeId)?.incarnation !== incarnation) return ok(answer);

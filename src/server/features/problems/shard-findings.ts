@@ -12,7 +12,6 @@ import { ITEMS_MAX } from "../../../wire/limits.ts";
 import { generationUsedText } from "../backups/phrases.ts";
 import { RESTORE_WAITS } from "../backups/waits.ts";
 import { shardQuery, type ShardQuery } from "../../calls/shard-queries.ts";
-import type { ClusterGroups } from "../../groups/cluster-groups.ts";
 import { loadsOf } from "../load/shard-loads.ts";
 import { NODE_STATES, nodeFindings, type Presence } from "./node-findings.ts";
 import { rangeFindings } from "./range-findings.ts";
@@ -46,11 +45,14 @@ const codec = struct<ShardFindings>({
   keyspaces: list(struct({ name: text, rangeCount: uint })),
 });
 
-export function findingsQuery(groups: ClusterGroups): ShardQuery<object, ShardFindings> {
-  return shardQuery("Findings", struct({}), codec, (source, _question, shard) => {
+export const FINDINGS: ShardQuery<object, ShardFindings> = shardQuery(
+  "Findings",
+  struct({}),
+  codec,
+  (source, _question, shard, groups) => {
     const cluster = clusterView(source);
     const nodes = nodeFindings(source, cluster, shard);
-    const { awaited, foreign, waitMs } = RESTORE_WAITS.run(source, {}, shard);
+    const { awaited, foreign, waitMs } = RESTORE_WAITS.run(source, {}, shard, groups);
     const conflict = foreign
       ? generationUsedText(`storage node ${foreign.nodeId}`, foreign.epoch)
       : "";
@@ -79,5 +81,5 @@ export function findingsQuery(groups: ClusterGroups): ShardQuery<object, ShardFi
         .toValues()
         .map(({ ranges, terms }) => ({ name: terms.name, rangeCount: ranges.size })),
     };
-  });
-}
+  },
+);

@@ -6,16 +6,13 @@
 import type { Revision } from "../../../base/brands.ts";
 import { ok } from "../../../base/result.ts";
 import type * as api from "../../../wire/api.ts";
-import type { CallContext } from "../../../wire/api-services.ts";
-import { METHODS } from "../../../wire/methods.ts";
-import { leaderAnswer } from "../placement/leader-answer.ts";
-import type { Answered } from "../../peers/holder-calls.ts";
 import {
   type ClusterGroups,
   headerOf,
   type ShardGroup,
   shardOf,
 } from "../../groups/cluster-groups.ts";
+import type { Answered } from "../../peers/methods.ts";
 
 /** Clients repeat a report about every 10 s, so one lost report does not end the problem. */
 const REPORT_LIFE_MS = 25_000;
@@ -31,14 +28,9 @@ const BY_SHARD = new WeakMap<ShardGroup, Map<string, Report>>();
 export async function reportUnreachable(
   groups: ClusterGroups,
   report: api.ReportUnreachableRequest,
-  context: CallContext,
 ): Answered<api.ReportUnreachableAnswer> {
   const shard = shardOf(groups, report.group);
   if (!shard.ok) return shard;
-  // The client may be unable to reach the leader too.
-  const call = { method: METHODS.directory.reportUnreachable, request: report };
-  const relayed = await leaderAnswer(groups, shard.value, call, context);
-  if (relayed !== undefined) return ok(relayed);
   const { isLeader } = shard.value.access;
   const session = shard.value.state.sessions.get(report.nodeId);
   if (isLeader && session?.addresses.includes(report.address) === true) {

@@ -17,15 +17,16 @@ import { type Finding, inOrder, problemsOf } from "../../../verdict/problems.ts"
 import type * as api from "../../../wire/api.ts";
 import type { CallContext } from "../../../wire/api-services.ts";
 import { ITEMS_MAX } from "../../../wire/limits.ts";
-import { METHODS } from "../../../wire/methods.ts";
-import { type Answered, callHolder } from "../../peers/holder-calls.ts";
 import { queryShard } from "../../calls/shard-queries.ts";
-import { clusterStatus } from "../cluster/status.ts";
-import { countdown, headerOf, isElsewhere } from "../../groups/cluster-groups.ts";
+import { countdown } from "../../peers/countdown.ts";
+import { callPeer } from "../../peers/failover.ts";
+import type { Answered } from "../../peers/methods.ts";
+import { clusterStatus, PEER_STATUS } from "../cluster/status.ts";
+import { headerOf, isElsewhere } from "../../groups/cluster-groups.ts";
 import { SLICE_COST } from "../../groups/read-slices.ts";
 import type { Serving } from "../serving.ts";
 import { NODE_STATES, nodeHealths } from "./node-findings.ts";
-import { findingsQuery, type ShardFindings } from "./shard-findings.ts";
+import { FINDINGS, type ShardFindings } from "./shard-findings.ts";
 
 /** The servers get this long to answer, and then the shards do. */
 const STEP_MS = 1_500;
@@ -77,8 +78,8 @@ function askServers(groups: Serving, step: CallContext): Promise<ServerAnswer[]>
     const row = { address: grpcAddress, elapsedMs: 0, status: undefined, error: undefined };
     if (serverId === groups.self) return { ...row, status: own };
     if (!reachable) return { ...row, error: "no connection" };
-    const call = { group: ROOT_GROUP, server: serverId, method: METHODS.cluster.getStatus };
-    const answer = await callHolder(groups, { ...call, request: {} }, step);
+    const call = { server: serverId, method: PEER_STATUS, request: {} };
+    const answer = await callPeer(groups, call, step);
     if (answer.ok) return { ...row, status: answer.value };
     return { ...row, error: answer.error.message };
   };
@@ -115,10 +116,9 @@ async function askShard(
       { kind: "shardSilent", subject, cause },
     ]);
   }
-  const query = findingsQuery(groups);
   const part = await (server === groups.self
-    ? queryShard(groups, { group, query, question: {} }, countdown(groups, step))
-    : callHolder(groups, { group, server, method: query, request: {} }, step));
+    ? queryShard(groups, { group, query: FINDINGS, question: {} }, countdown(groups, step))
+    : callPeer(groups, { group, server, method: FINDINGS, request: {} }, step));
   if (part.ok) return part;
   const cause = `server ${server} did not answer for it in time`;
   return failed([{ kind: "shardSilent", subject, cause }]);

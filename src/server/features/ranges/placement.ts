@@ -3,6 +3,7 @@
  * data of the ranges that it is to be granted.
  */
 
+import { assert } from "../../../base/assert.ts";
 import { failed, ok, type Result } from "../../../base/result.ts";
 import { FINDING_TEXTS } from "../../../balancer/by-load/texts.ts";
 import { explain } from "../../../balancer/explain.ts";
@@ -18,14 +19,12 @@ import type { CallContext } from "../../../wire/api-services.ts";
 import { refusal } from "../../../wire/refusal.ts";
 import { readAllGroups } from "../../calls/every-shard.ts";
 import { explainBlock } from "../backups/phrases.ts";
-import { METHODS } from "../../../wire/methods.ts";
-import { leaderAnswer } from "../placement/leader-answer.ts";
 import { headerOf } from "../../groups/cluster-groups.ts";
 import type { Serving } from "../serving.ts";
 import { explainCopies } from "../../../balancer/copies/explain.ts";
 import { copiesView } from "../../../balancer/copies/view.ts";
 import { openShard } from "../../calls/open-shard.ts";
-import { noSuchRange, searchRange } from "../directory/range-search.ts";
+import { noSuchRange } from "../../calls/range-search.ts";
 import { sourceOf } from "../moves/reading.ts";
 
 const MANUAL = {
@@ -39,17 +38,9 @@ export async function explainRange(
   { group, rangeId }: api.ExplainRangeRequest,
   context: CallContext,
 ): Promise<Result<api.ExplainRangeAnswer, api.Refusal>> {
-  if (group === undefined) {
-    const { ownership } = groups.services();
-    return searchRange(groups, rangeId, (one) =>
-      ownership.explainRange({ rangeId, group: one }, context),
-    );
-  }
+  assert(group !== undefined, "the search names a shard");
   const open = await openShard(groups, group, context);
   if (!open.ok) return open;
-  const call = { method: METHODS.ownership.explainRange, request: { group, rangeId } };
-  const relayed = await leaderAnswer(groups, open.value, call, context);
-  if (relayed !== undefined) return ok(relayed);
   const unread = await readAllGroups(groups, context);
   if (unread !== undefined) return failed(unread);
   const source = sourceOf(groups, group);

@@ -5,99 +5,95 @@
  */
 
 import { type GroupId, ROOT_GROUP, type ServerId } from "../../../base/brands.ts";
-import type { Bytes } from "../../../base/bytes.ts";
 import { bool, brandedUint, byteString, struct, text } from "../../../base/codec.ts";
-import { failed, ok, type Result } from "../../../base/result.ts";
+import { failed, ok } from "../../../base/result.ts";
+import { asOwn } from "../../calls/routing.ts";
 import { type ClusterGroups, mayBeElsewhere } from "../../groups/cluster-groups.ts";
-import { lacksReplica } from "../../calls/refusals.ts";
 import {
-  type Answered,
-  asOwn,
-  callHolder,
-  type HolderMethods,
-  internalMethod,
-} from "../../peers/holder-calls.ts";
+  AT_CURSOR,
+  type CursorPage,
+  type CursorPosition,
+  type CursorRules,
+  type Cursors,
+  type FirstPage,
+  openRemoteCursor,
+  type PageSource,
+  type RemoteCursor,
+} from "../../peers/cursors.ts";
+import { lacksReplica } from "../../peers/failover.ts";
+import { type Answered, binaryCodecs, peerMethod } from "../../peers/methods.ts";
+import type { Frame } from "./shard-streams.ts";
 import { draining } from "./endings.ts";
 import type { Refusal, WatchFrame, WatchRequest } from "../../../wire/api.ts";
 import type { DirectoryService, StreamContext } from "../../../wire/api-services.ts";
 import { METHODS } from "../../../wire/methods.ts";
 import { refusal } from "../../../wire/refusal.ts";
 
-/** Above what the start of a watch, or its next progress frame, may take. */
-const PULL = { timeoutMs: 6_000 } as const;
+/** This is more than the start of a watch, or its next progress frame, may take. */
+const PULL_MS = 6_000;
 const IDLE_MS = 60_000;
-/** That one server runs for others. */
+/** The most watches that this server runs for servers without a replica of the shard. */
 const RELAYED_WATCHES_MAX = 50_000;
-
-type Watch = DirectoryService["watch"];
-type Frame = Result<WatchFrame, Refusal>;
-
-interface Pulled {
-  readonly server: ServerId;
-  readonly id: string;
-  readonly frame: Bytes;
-}
-
-interface Hosted {
-  readonly frames: AsyncIterator<Frame>;
-  cancelTimer?: () => void;
-}
-
-const ROW = METHODS.directory.watch;
-const pulled = struct<Pulled>({ server: brandedUint<ServerId>(), id: text, frame: byteString });
-const OPEN = internalMethod(
-  "OpenWatch",
-  struct<{ request: Bytes; peer: string }>({ request: byteString, peer: text }),
-  pulled,
-);
-const NEXT = internalMethod("PullWatch", text, pulled);
-const CLOSE = internalMethod("CloseWatch", text, bool);
 const GONE = refusal("TRANSIENT", "the relayed watch has ended; resume with the last token", {
   retryAfterMs: 0,
 });
 
-/** Serves the watches that other servers relay. `bootId` differs from process to process. */
-export function hostWatches(
-  { self, timers }: ClusterGroups,
-  local: Watch,
-  methods: HolderMethods,
-  bootId: number,
-): void {
-  const hosted = new Map<string, Hosted>();
+type Watch = DirectoryService["watch"];
+type Holder = ClusterGroups & {
+  readonly watches: { readonly local: Watch; readonly hosted: Cursors };
+};
+type Pulled = Omit<FirstPage, "isLast">;
+
+const ROW = METHODS.directory.watch;
+const pulled = struct<Pulled>({ server: brandedUint<ServerId>(), id: text, bytes: byteString });
+const WATCH = {
+  open: peerMethod({
+    name: "OpenWatch",
+    framing: "held",
+    target: "holder",
+    retry: "hedge",
+    codecs: binaryCodecs(struct({ request: byteString, peer: text }), pulled),
+    serve: async ({ self, watches }: Holder, { peer, request }) => {
+      const decoded = ROW.decodeRequest(request);
+      if (!decoded.ok) return decoded;
+      const frames = watches.local(decoded.value, { peer })[Symbol.asyncIterator]();
+      const next: PageSource["next"] = async () => {
+        const read = await frames.next();
+        const frame = read.done === true ? failed(GONE) : read.value;
+        return frame.ok ? ok({ bytes: ROW.encodeAnswer(frame.value) }) : frame;
+      };
+      const page = await watches.hosted.open({ next, close: () => void frames.return?.() }, {});
+      return page.ok ? ok({ ...page.value, server: self }) : page;
+    },
+  }),
+  read: peerMethod<CursorPosition, Pulled>({
+    name: "PullWatch",
+    ...AT_CURSOR,
+    codecs: binaryCodecs(struct({ id: text }), pulled),
+    serve: async ({ self, watches }: Holder, position) => {
+      const page = await watches.hosted.read(position);
+      return page.ok ? ok({ ...page.value, server: self }) : page;
+    },
+  }),
+  close: peerMethod({
+    name: "CloseWatch",
+    ...AT_CURSOR,
+    codecs: binaryCodecs(text, bool),
+    serve: ({ watches }: Holder, id) => ok(watches.hosted.close(id)),
+  }),
+  pageTimeoutMs: PULL_MS,
+};
+
+/** `bootId` differs from process to process, so that no id names a cursor of an earlier one. */
+export function hostedWatchRules(self: ServerId, bootId: number): CursorRules {
   let openedCount = 0;
-  const close = (id: string): boolean => {
-    hosted.get(id)?.cancelTimer?.();
-    void hosted.get(id)?.frames.return?.();
-    return hosted.delete(id);
+  const message = `server ${self} runs ${RELAYED_WATCHES_MAX} watches for others; try another`;
+  return {
+    freshId: () => `${bootId}-${openedCount++}`,
+    openMax: RELAYED_WATCHES_MAX,
+    idleMs: IDLE_MS,
+    errors: { full: refusal("OVERLOADED", message), gone: GONE },
   };
-  const pull = async (id: string): Answered<Pulled> => {
-    const watch = hosted.get(id);
-    if (watch === undefined) return failed(GONE);
-    watch.cancelTimer?.();
-    watch.cancelTimer = timers.after(IDLE_MS, () => close(id));
-    const next = await watch.frames.next();
-    const frame = next.done === true ? failed(GONE) : next.value;
-    if (frame.ok) return ok({ server: self, id, frame: ROW.encodeAnswer(frame.value) });
-    close(id);
-    return frame;
-  };
-  methods.serve(OPEN, async ({ peer, request }) => {
-    const decoded = ROW.decodeRequest(request);
-    if (!decoded.ok) return decoded;
-    if (hosted.size >= RELAYED_WATCHES_MAX) {
-      return failed(
-        refusal(
-          "OVERLOADED",
-          `server ${self} runs ${RELAYED_WATCHES_MAX} watches for others; try another server`,
-        ),
-      );
-    }
-    const id = `${bootId}-${openedCount++}`;
-    hosted.set(id, { frames: local(decoded.value, { peer })[Symbol.asyncIterator]() });
-    return await pull(id);
-  });
-  methods.serve(NEXT, pull);
-  methods.serve(CLOSE, (id) => Promise.resolve(ok(close(id))));
 }
 
 /** A watch that is relayed if `local` finds no replica for it. */
@@ -125,7 +121,7 @@ class RelayedWatch implements AsyncIterableIterator<Frame> {
   readonly #options: RelayOptions;
   #state: "new" | "local" | "relayed" | "ended" = "new";
   #group = ROOT_GROUP;
-  #hosted: Omit<Pulled, "frame"> | undefined;
+  #cursor: RemoteCursor<Pulled> | undefined;
   #lastError: Refusal | undefined;
   #interrupt: (() => void) | undefined;
   readonly #onAbort = (): void => this.end();
@@ -151,16 +147,14 @@ class RelayedWatch implements AsyncIterableIterator<Frame> {
 
   /** Also while a pull waits. The error is the last frame. */
   end(error?: Refusal): void {
-    const { context, groups, open } = this.#options;
+    const { context, open } = this.#options;
     this.#state = "ended";
     this.#lastError ??= error;
     open.delete(this);
     context.signal?.removeEventListener("abort", this.#onAbort);
     this.#interrupt?.();
-    if (this.#hosted === undefined) return;
-    const { id, server } = this.#hosted;
-    this.#hosted = undefined;
-    void callHolder(groups, { group: this.#group, server, method: CLOSE, request: id }, PULL);
+    this.#cursor?.close();
+    this.#cursor = undefined;
   }
 
   async #begin(): Promise<IteratorResult<Frame>> {
@@ -188,22 +182,18 @@ class RelayedWatch implements AsyncIterableIterator<Frame> {
     return error === undefined ? { done: true, value: undefined } : { value: failed(error) };
   }
 
-  async #pull(): Promise<WatchFrame | undefined> {
+  async #open(): Answered<CursorPage> {
     const { context, groups, request } = this.#options;
-    const to = { group: this.#group, server: this.#hosted?.server };
-    const answer = await (this.#hosted === undefined
-      ? callHolder(
-          groups,
-          {
-            ...to,
-            method: OPEN,
-            request: { request: ROW.encodeRequest(request), peer: context.peer ?? "" },
-          },
-          PULL,
-        )
-      : callHolder(groups, { ...to, method: NEXT, request: this.#hosted.id }, PULL));
-    if (answer.ok) this.#hosted = { server: answer.value.server, id: answer.value.id };
-    const frame = answer.ok ? ROW.decodeAnswer(answer.value.frame) : answer;
+    const sent = { request: ROW.encodeRequest(request), peer: context.peer ?? "" };
+    const call = { group: this.#group, request: sent };
+    const opened = await openRemoteCursor(groups, WATCH, call, { timeoutMs: PULL_MS });
+    return opened.ok ? (this.#cursor = opened.value).next() : opened;
+  }
+
+  async #pull(): Promise<WatchFrame | undefined> {
+    const { groups } = this.#options;
+    const page = await (this.#cursor?.next() ?? this.#open());
+    const frame = page.ok ? ROW.decodeAnswer(page.value.bytes) : page;
     const isEnded = this.#state === "ended";
     if (frame.ok && !isEnded) return asOwn(groups.self, frame.value);
     this.end(frame.ok || isEnded ? undefined : frame.error);

@@ -3,14 +3,13 @@
  * taken it to that shard's descendants. A shard that lacks it says which children may have it.
  */
 
-import type { GroupId } from "../../../base/brands.ts";
-import { failed, type Result } from "../../../base/result.ts";
-import type { ShardState } from "../../../machine/shard/state.ts";
-import type { Refusal } from "../../../wire/api.ts";
-import { refusal } from "../../../wire/refusal.ts";
-import type { ClusterGroups } from "../../groups/cluster-groups.ts";
-
-type Answered<Answer> = Promise<Result<Answer, Refusal>>;
+import type { GroupId } from "../../base/brands.ts";
+import { failed, type Result } from "../../base/result.ts";
+import type { ShardState } from "../../machine/shard/state.ts";
+import type { Refusal } from "../../wire/api.ts";
+import { refusal } from "../../wire/refusal.ts";
+import type { ClusterGroups } from "../groups/cluster-groups.ts";
+import type { Answered } from "../peers/methods.ts";
 
 /** The revision at which a range was made. */
 export function birthOf(rangeId: string): number {

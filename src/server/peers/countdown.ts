@@ -1,0 +1,40 @@
+/**
+ * The caller's time, counted down: each step of a call gets what the steps before it have left, so
+ * that the whole answers before the caller's time has run out.
+ */
+
+import type { Clock } from "../../replica/ports.ts";
+import type { CallContext } from "../../wire/api-services.ts";
+
+export function countdown({ clock }: { readonly clock: Clock }, context: CallContext): CallContext {
+  return new Countdown(clock, context);
+}
+
+/** A class, since an object literal with getters gets a shape of its own at every call. */
+class Countdown implements CallContext {
+  readonly #clock: Clock;
+  readonly #context: CallContext;
+  readonly #endMs: number;
+
+  constructor(clock: Clock, context: CallContext) {
+    this.#clock = clock;
+    this.#context = context;
+    this.#endMs = clock.nowMs() + context.timeoutMs;
+  }
+
+  get timeoutMs(): number {
+    return Math.max(0, this.#endMs - this.#clock.nowMs());
+  }
+
+  get signal(): AbortSignal | undefined {
+    return this.#context.signal;
+  }
+
+  get caller(): CallContext["caller"] {
+    return this.#context.caller;
+  }
+
+  get isAbandoned(): CallContext["isAbandoned"] {
+    return this.#context.isAbandoned;
+  }
+}
