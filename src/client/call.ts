@@ -19,7 +19,7 @@ import type { ApiServices, CallContext } from "../wire/api-services.ts";
 import type { Header, Refusal, RequestId } from "../wire/api.ts";
 import { CallScope } from "../wire/call-scope.ts";
 import { reasonRow } from "../wire/errors.ts";
-import { Backoff } from "./backoff.ts";
+import { Backoff } from "../base/backoff.ts";
 import { cancelled, deadlineEnded, type Ending, type History, refused } from "./call-errors.ts";
 import { localRefusal } from "./errors.ts";
 import type { Clock, Timers } from "./ports.ts";
@@ -178,7 +178,7 @@ export class Caller {
       hedgeMs: spec.mayHedge ? (options.hedgeMs ?? usualMs) : Infinity,
       attempts: [],
       triedInRound: new Set(),
-      backoff: new Backoff(this.#with.prng),
+      backoff: new Backoff({ prng: this.#with.prng }),
       firstRound: true,
       mayBeApplied: false,
       lastRefusal: undefined,

@@ -12,7 +12,7 @@ import type { Result } from "../base/result.ts";
 import { WHOLE_SPAN } from "../base/span.ts";
 import type { Refusal, WatchFrame, WatchRequest } from "../wire/api.ts";
 import { reasonRow } from "../wire/errors.ts";
-import { Backoff } from "./backoff.ts";
+import { Backoff } from "../base/backoff.ts";
 import { type Attempt, CoordinationError, localRefusal } from "./errors.ts";
 import type { Clock, Timers } from "./ports.ts";
 import type { WatchInput } from "./requests.ts";
@@ -89,7 +89,7 @@ async function* streams(
     token: input.resumeToken,
     positions: new Map(),
     startsOver: false,
-    backoff: new Backoff(context.prng),
+    backoff: new Backoff({ prng: context.prng }),
     tried: new Set(),
     attempts: [],
     deliveredAtMs: context.clock.nowMs(),

@@ -6,7 +6,7 @@
 
 import type { GroupId } from "../base/brands.ts";
 import type { Bytes } from "../base/bytes.ts";
-import { Backoff } from "../client/backoff.ts";
+import { Backoff } from "../base/backoff.ts";
 import { CoordinationError } from "../client/errors.ts";
 import { type LinkedAbort, linkAborts, sleep } from "../client/wait.ts";
 import type { WatchFrame } from "../wire/api.ts";
@@ -38,7 +38,7 @@ export class SeatWatch {
   async follow(seat: GroupSeat, ended: AbortSignal = this.#with.ended): Promise<void> {
     const { group } = seat.keeper;
     const { client, emit, owner, prng, timers } = this.#with;
-    const backoff = new Backoff(prng);
+    const backoff = new Backoff({ prng });
     // A server of 0.1.0 ignores the group in the request, and sends the first shard.
     const groupOf = ({ header }: WatchFrame): GroupSeat | undefined =>
       header.group === group ? seat : undefined;

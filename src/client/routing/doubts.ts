@@ -14,7 +14,7 @@ import type { Bytes } from "../../base/bytes.ts";
 import { GRACE_MS } from "../../base/lease-timing.ts";
 import { Recent } from "../../base/recent.ts";
 import type { Descriptor } from "../../wire/api.ts";
-import { Backoff } from "../backoff.ts";
+import { Backoff } from "../../base/backoff.ts";
 import type { Knowledge } from "./knowledge.ts";
 import type { CachedRoute } from "./map/packed-route.ts";
 import type { Silence } from "./map/targets.ts";
@@ -63,7 +63,7 @@ export class Doubts {
     const name = `${rangeId} ${descriptorRevision}`;
     let doubt = this.#doubts.get(name);
     if (doubt === undefined) {
-      doubt = { sinceMs: clock.nowMs(), askAtMs: undefined, backoff: new Backoff(prng) };
+      doubt = { sinceMs: clock.nowMs(), askAtMs: undefined, backoff: new Backoff({ prng }) };
       this.#doubts.set(name, doubt);
     }
     return doubt;

@@ -11,7 +11,7 @@ import { positionOf } from "../../keys/position.ts";
 import type { Descriptor, Refusal } from "../../wire/api.ts";
 import { type Reason, reasonRow } from "../../wire/errors.ts";
 import { KEY_BYTES_MAX } from "../../wire/limits.ts";
-import { Backoff } from "../backoff.ts";
+import { Backoff } from "../../base/backoff.ts";
 import { localRefusal } from "../errors.ts";
 import { floorOf, isNewer, type NextStep, nextStep, type Signal } from "../signals.ts";
 import { Waker } from "../wait.ts";
@@ -90,7 +90,7 @@ export class Operation<Value> {
     this.#position = task.key;
     this.#deadlineMs = task.deadlineMs ?? defaultDeadlineMs;
     this.#endMs = clock.nowMs() + this.#deadlineMs;
-    this.#backoff = new Backoff(prng);
+    this.#backoff = new Backoff({ prng });
   }
 
   /** Throws a RouteError. */

@@ -5,7 +5,7 @@
 
 import { generationOf, type Revision } from "../../base/brands.ts";
 import type { Bytes } from "../../base/bytes.ts";
-import { Backoff } from "../backoff.ts";
+import { Backoff } from "../../base/backoff.ts";
 import type { CallOptions } from "../call.ts";
 import { asCoordinationError, noSuchKeyspace } from "../errors.ts";
 import { sleep } from "../wait.ts";
@@ -61,7 +61,7 @@ export class Upkeep {
 
   async #keepCurrent(): Promise<void> {
     const { options, watchedSpan, world } = this.#known;
-    const backoff = new Backoff(world.prng);
+    const backoff = new Backoff({ prng: world.prng });
     while (!this.#known.isChecked && !(await tried(() => this.#checkRestored()))) {
       if (!(await this.#pause(backoff.nextMs()))) return;
     }

@@ -5,7 +5,7 @@
 
 import type { Header, Refusal, ShardMap } from "../../wire/api.ts";
 import { reasonRow } from "../../wire/errors.ts";
-import { Backoff } from "../backoff.ts";
+import { Backoff } from "../../base/backoff.ts";
 import { CoordinationError, localRefusal } from "../errors.ts";
 import { limited, linkAborts, returnable, sleep } from "../wait.ts";
 import { nextServer, otherCluster, SILENCE_MS, type WatchContext } from "../watch.ts";
@@ -27,7 +27,7 @@ async function* streams(
   context: WatchContext,
   signal: AbortSignal,
 ): AsyncGenerator<WatchedShardMap, void> {
-  const [backoff, tried] = [new Backoff(context.prng), new Set<string>()];
+  const [backoff, tried] = [new Backoff({ prng: context.prng }), new Set<string>()];
   while (!signal.aborted) {
     const address = nextServer(context.servers, tried, "spread");
     const startMs = context.clock.nowMs();

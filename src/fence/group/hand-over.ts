@@ -12,7 +12,7 @@
 
 import type { Epoch, GroupId, Revision } from "../../base/brands.ts";
 import { smallest } from "../../base/extremes.ts";
-import { Backoff } from "../../client/backoff.ts";
+import { Backoff } from "../../base/backoff.ts";
 import { asCoordinationError } from "../../client/errors.ts";
 import { Waker } from "../../client/wait.ts";
 import type { ItemOutcome, RangeRecord } from "../../wire/api.ts";
@@ -115,7 +115,7 @@ export class HandOvers {
 
   async #release(): Promise<void> {
     const { copies, prng, stopped, timers } = this.#with;
-    const backoff = new Backoff(prng);
+    const backoff = new Backoff({ prng });
     const isUnderWay = ({ record }: Hold): boolean =>
       this.#withCopies.has(record.descriptor.rangeId);
     while (!stopped.aborted) {

@@ -8,7 +8,7 @@
  */
 
 import type { Revision } from "../../base/brands.ts";
-import { Backoff } from "../../client/backoff.ts";
+import { Backoff } from "../../base/backoff.ts";
 import { asCoordinationError } from "../../client/errors.ts";
 import { Waker } from "../../client/wait.ts";
 import type { ItemOutcome, RangeEpoch } from "../../wire/api.ts";
@@ -43,7 +43,7 @@ export class TakeOver {
   /** Runs until stopped. */
   async run(): Promise<void> {
     const { stopped, timers, prng } = this.#with;
-    const backoff = new Backoff(prng);
+    const backoff = new Backoff({ prng });
     while (!stopped.aborted) {
       const fresh = this.#keeper.queued("unaccepted", ITEMS_MAX);
       const trusted = this.#judgeMemory(fresh);

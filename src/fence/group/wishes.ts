@@ -6,7 +6,7 @@
 
 import type { Bytes } from "../../base/bytes.ts";
 import type { Revision } from "../../base/brands.ts";
-import { Backoff } from "../../client/backoff.ts";
+import { Backoff } from "../../base/backoff.ts";
 import { asCoordinationError, type CoordinationError } from "../../client/errors.ts";
 import { expectedOf } from "../../client/expected-range.ts";
 import { Waker } from "../../client/wait.ts";
@@ -68,7 +68,7 @@ export class Wishes {
   /** Runs until stopped. */
   async run(): Promise<void> {
     const { emit, group, prng, stopped, timers } = this.#with;
-    const backoff = new Backoff(prng);
+    const backoff = new Backoff({ prng });
     while (!stopped.aborted) {
       const open = this.#open();
       for (const wished of open) this.#ask(wished);

@@ -10,7 +10,7 @@
 import type { Epoch } from "../../base/brands.ts";
 import { type Bytes, bytesToHex } from "../../base/bytes.ts";
 import { spanContains } from "../../base/span.ts";
-import { Backoff } from "../../client/backoff.ts";
+import { Backoff } from "../../base/backoff.ts";
 import { asCoordinationError } from "../../client/errors.ts";
 import { sleep, Waker } from "../../client/wait.ts";
 import type { Descriptor } from "../../wire/api.ts";
@@ -75,7 +75,7 @@ export class UnknownEpochs {
   /** Runs until stopped. */
   async run(): Promise<void> {
     const { prng, stopped, timers } = this.#with;
-    const backoff = new Backoff(prng);
+    const backoff = new Backoff({ prng });
     while (!stopped.aborted) {
       if (this.#waiting.size === 0) {
         await this.#waker.pause(timers, undefined, stopped);

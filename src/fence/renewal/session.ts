@@ -6,7 +6,7 @@
 
 import type { MonotonicMs, Revision } from "../../base/brands.ts";
 import { largest, smallest } from "../../base/extremes.ts";
-import { Backoff } from "../../client/backoff.ts";
+import { Backoff } from "../../base/backoff.ts";
 import { asCoordinationError } from "../../client/errors.ts";
 import { sleep, Waker } from "../../client/wait.ts";
 import type { LeaseDuration, RangeRecord, RenewAnswer } from "../../wire/api.ts";
@@ -91,7 +91,7 @@ export class GroupSession {
     this.#on = steps;
     this.#repair = repair;
     this.#opener = new SessionOpener(context);
-    this.#backoff = new Backoff(context.prng);
+    this.#backoff = new Backoff({ prng: context.prng });
     this.#asked = new AskedRenewals(context);
     const onRenewed: OnRenewed = (...renewed) => this.#onRenewed(...renewed);
     const own = (): RenewalSender => new DirectSender(context, onRenewed);

@@ -11,7 +11,7 @@ import { assert, InvariantError } from "../../base/assert.ts";
 import { type GroupId, REVISION_INDEX_LIMIT } from "../../base/brands.ts";
 import type { SnapshotCut } from "../../machine/group.ts";
 import type { LogPosition } from "../../raft/types.ts";
-import { Backoff } from "../requests/backoff.ts";
+import { Backoff } from "../../base/backoff.ts";
 import { Pace } from "./pace.ts";
 import type { Clock, Logger, SnapshotWriter, Timers } from "../ports.ts";
 import type { SnapshotKeeper } from "./snapshot-keeper.ts";
@@ -84,7 +84,7 @@ export class Checkpointer {
   #fileBytes = 0;
   #run: AbortController | undefined;
   #running: Promise<void> = Promise.resolve();
-  readonly #backoff = new Backoff(RETRY_MS_MIN, RETRY_MS_MAX);
+  readonly #backoff = new Backoff({ firstMs: RETRY_MS_MIN, maxMs: RETRY_MS_MAX });
   #cancelRetry: (() => void) | undefined;
   #isHeldBack = false;
   #isStopped = false;
@@ -224,7 +224,7 @@ export class Checkpointer {
     if (this.#isStopped) return;
     this.stats.failed++;
     const isFirst = this.#backoff.isFresh;
-    const retryMs = this.#backoff.take();
+    const retryMs = this.#backoff.nextMs();
     if (isFirst) logger.warn("checkpointFailed", { group, error, retryMs });
     else logger.debug("checkpointFailed", { group, error, retryMs });
     this.#cancelRetry = timers.after(retryMs, () => {

@@ -12,7 +12,7 @@ import { assert, InvariantError } from "../../base/assert.ts";
 import type { GroupId, LogIndex, MonotonicMs, ReplicaId, ServerId } from "../../base/brands.ts";
 import type { SnapshotRestore } from "../../machine/group.ts";
 import type { LogPosition, SnapshotPoint } from "../../raft/types.ts";
-import { Backoff } from "../requests/backoff.ts";
+import { Backoff } from "../../base/backoff.ts";
 import type { Clock, Logger, SnapshotSource, Timers } from "../ports.ts";
 import { downloadSnapshot } from "./snapshot-download.ts";
 import type { SnapshotKeeper } from "./snapshot-keeper.ts";
@@ -74,7 +74,7 @@ export class SnapshotFetcher {
   #running: Promise<void> = Promise.resolve();
   /** Decoded; the core judges it, or its step is on the way to the disk. */
   #fetched: FetchedSnapshot | undefined;
-  readonly #backoff = new Backoff(RETRY_MS_MIN, RETRY_MS_MAX);
+  readonly #backoff = new Backoff({ firstMs: RETRY_MS_MIN, maxMs: RETRY_MS_MAX });
   #notBeforeMs = 0;
   #isStopped = false;
 
@@ -217,7 +217,7 @@ export class SnapshotFetcher {
     if (this.#isStopped) return;
     this.stats.failed++;
     const isFirst = this.#backoff.isFresh;
-    const retryMs = this.#backoff.take();
+    const retryMs = this.#backoff.nextMs();
     this.#notBeforeMs = clock.nowMs() + retryMs;
     const fields = { group, from, index: position.index, error, retryMs };
     if (isFirst) logger.warn("snapshotFetchFailed", fields);

@@ -9,6 +9,7 @@ import { join } from "node:path";
 import type { BackupMetrics } from "../../../admin/port.ts";
 import { PARTIAL_SUFFIX, saveBackup } from "../../../backup/file.ts";
 import { InvariantError } from "../../../base/assert.ts";
+import { Backoff } from "../../../base/backoff.ts";
 import { compareStrings } from "../../../base/ordered-map.ts";
 import type { Result } from "../../../base/result.ts";
 import type { Clock, Logger } from "../../../replica/ports.ts";
@@ -34,7 +35,7 @@ export interface ScheduleOptions extends Required<BackupSettings> {
 export class BackupSchedule {
   readonly #options: ScheduleOptions;
   #dueAtMs = 0;
-  #retryMs = RETRY_MS;
+  readonly #backoff: Backoff;
   #hasLooked = false;
   #running: Promise<void> | undefined;
   #open: OpenBackup | undefined;
@@ -44,6 +45,7 @@ export class BackupSchedule {
 
   constructor(options: ScheduleOptions) {
     this.#options = options;
+    this.#backoff = new Backoff({ firstMs: RETRY_MS, maxMs: options.everyMs });
   }
 
   metrics(): BackupMetrics {
@@ -104,7 +106,7 @@ export class BackupSchedule {
       opened.value.close();
     }
     this.#dueAtMs = startMs + everyMs;
-    this.#retryMs = RETRY_MS;
+    this.#backoff.reset();
     // The new file stays even if the wall clock was set back, and its name is the oldest.
     const others = (await this.#ownFiles()).filter(({ path }) => path !== file);
     for (const { path } of others.toReversed().slice(keep - 1)) await rm(path, { force: true });
@@ -113,12 +115,11 @@ export class BackupSchedule {
   #onFailed(error: unknown): void {
     if (error instanceof InvariantError) throw error;
     if (this.#isStopped) return;
-    const { clock, everyMs, logger } = this.#options;
-    const retryMs = Math.min(this.#retryMs, everyMs);
+    const { clock, logger } = this.#options;
+    const retryMs = this.#backoff.nextMs();
     this.#failures++;
     // A backup that was saved before its clean-up failed is not due again yet.
     this.#dueAtMs = Math.max(this.#dueAtMs, clock.nowMs() + retryMs);
-    this.#retryMs = 2 * retryMs;
     logger.warn("backupFailed", {
       problem: error instanceof Error ? error.message : error,
       retryMs,
