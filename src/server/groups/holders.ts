@@ -7,7 +7,8 @@ import type { GroupId, ServerId } from "../../base/brands.ts";
 import { bool, brandedUint, list, struct, uint } from "../../base/codec.ts";
 import { ok } from "../../base/result.ts";
 import type { RootState } from "../../machine/root/state.ts";
-import type { Forwarder } from "../../replica/ports.ts";
+import { callPeer, type PeerPorts } from "../peers/failover.ts";
+import { binaryCodecs, peerMethod } from "../peers/methods.ts";
 import type { Duty } from "./duty-runner.ts";
 
 const POLL_MS = 500;

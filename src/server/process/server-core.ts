@@ -170,24 +170,6 @@ function isRemoved(groups: ClusterGroups): boolean {
   return cores.some(({ isPast }) => isPast) && cores.every(hasNoPart);
 }
 
-<<<<<<< HEAD
-/** Whoever forwards here looks for the leader again. */
-const ABSTAINING: ForwardAnswer = { kind: "failed", outcome: "notApplied", reason: "notLeader" };
-=======
-/** Confirms a read of every group now and then: readiness and staleness are judged by it. */
-function readProbe({ groups }: ServerGroups, { clock }: ServerCoreOptions): () => void {
-  let probedAtMs = Number.NEGATIVE_INFINITY;
-  return () => {
-    const nowMs = clock.nowMs();
-    if (nowMs - probedAtMs < READ_INDEX_EVERY_MS) return;
-    probedAtMs = nowMs;
-    const level = { kind: "linearizable" } as const;
-    void groups.root.read(level, PROBE_TIMEOUT_MS);
-    for (const { access } of groups.shards.values()) void access.read(level, PROBE_TIMEOUT_MS);
-  };
-}
->>>>>>> 4a54c2c3 (server: call peers through one loop, and compose one pipeline per RPC)
-
 function leaderSpreader(
   { groups, host }: ServerGroups,
   options: ServerCoreOptions,

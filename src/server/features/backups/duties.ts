@@ -5,13 +5,13 @@
 
 import type { SafetyMetrics } from "../../../admin/port.ts";
 import type { GroupId } from "../../../base/brands.ts";
-import type { Result } from "../../../base/result.ts";
-import type { BackupPage, ReadBackupRequest, Refusal } from "../../../wire/api.ts";
+import type { ReadBackupRequest } from "../../../wire/api.ts";
 import type { Duty } from "../../groups/duty-runner.ts";
+import { type CursorPage, Cursors } from "../../peers/cursors.ts";
+import type { Answered } from "../../peers/methods.ts";
 import { type Access, accessesOf } from "../cluster/operated-group.ts";
-import { DIGEST_CALL, IntegrityCheck, type IntegrityOptions } from "./integrity.ts";
-import { type PeerHandler, peerHandler } from "../../peers/peer-calls.ts";
-import { BackupReaders } from "./readers.ts";
+import { IntegrityCheck, type IntegrityOptions } from "./integrity.ts";
+import { BACKUP_IDLE_MS, BACKUP_READERS_MAX, backupRules, firstPage } from "./readers.ts";
 import { Recovery, type RecoveryOptions } from "./recover.ts";
 import { CUT_RULES } from "./remote-cuts.ts";
 import { openBackup } from "./take.ts";

@@ -17,9 +17,17 @@ import { Digest } from "../../../machine/common/digest.ts";
 import type { SnapshotCut } from "../../../machine/group.ts";
 import { serverOf } from "../../../replica/host.ts";
 import type { Logger } from "../../../replica/ports.ts";
-import type { ClusterGroups, RootAccess, ShardAccess } from "../../groups/cluster-groups.ts";
+import type { Refusal } from "../../../wire/api.ts";
+import { refusal } from "../../../wire/refusal.ts";
+import {
+  type ClusterGroups,
+  pause,
+  type RootAccess,
+  type ShardAccess,
+} from "../../groups/cluster-groups.ts";
 import { type Schedule, STEP_TIMEOUT_MS, type Work } from "../../groups/duty-runner.ts";
-import { askPeer, type PeerCall } from "../../peers/peer-calls.ts";
+import { callPeer } from "../../peers/failover.ts";
+import { binaryCodecs, peerMethod } from "../../peers/methods.ts";
 import { inSlices, piecesOf } from "./slices.ts";
 
 const ASK_EVERY_MS = 500;
