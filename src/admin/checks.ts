@@ -56,11 +56,13 @@ function replayProblem({ isReplayed, awaitsSnapshot }: GroupHealth): string | un
   return isReplayed ? undefined : "is still replaying its log";
 }
 
-function leaderProblem({ leaderServerId }: GroupHealth): string | undefined {
-  return leaderServerId === undefined ? "has no leader" : undefined;
+/** A dead shard must not take the servers that answer for the others out of service (law 41). */
+function leaderProblem({ lacksQuorum, leaderServerId }: GroupHealth): string | undefined {
+  return leaderServerId === undefined && lacksQuorum !== true ? "has no leader" : undefined;
 }
 
-function readIndexProblem({ readIndexAgeMs }: GroupHealth): string | undefined {
+function readIndexProblem({ lacksQuorum, readIndexAgeMs }: GroupHealth): string | undefined {
+  if (lacksQuorum === true) return undefined;
   if (readIndexAgeMs === undefined) return "has not confirmed a read yet";
   if (readIndexAgeMs <= READ_INDEX_AGE_MS_MAX) return undefined;
   const seconds = (readIndexAgeMs / 1_000).toFixed(1);

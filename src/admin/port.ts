@@ -39,6 +39,8 @@ export interface GroupHealth {
   /** It is so far behind that its leader's log does not reach back to it. */
   readonly awaitsSnapshot: boolean;
   readonly leaderServerId: number | undefined;
+  /** It is a shard without a leader, and this server reaches too few of its voters for one. */
+  readonly lacksQuorum?: boolean;
   /** Since a ReadIndex of this server was last confirmed by a quorum; undefined: never yet. */
   readonly readIndexAgeMs: number | undefined;
 }

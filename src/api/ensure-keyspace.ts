@@ -92,7 +92,7 @@ export async function ensureKeyspace(
     splitKeys: splitKeysOf(hashFunction, options),
   };
   for (let polls = 0; polls < READY_POLLS_MAX; polls++) {
-    const record = (await keyspacesByName(client, { signal })).get(name);
+    const record = (await keyspacesByName(client, { signal, withCounts: true })).get(name);
     if (record?.state === "ready" && record.deleting !== true) return checked(record, options);
     if (record === undefined)
       await client.keyspaces.createKeyspace(request, { signal }).catch(ignoreRace);

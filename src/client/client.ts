@@ -226,7 +226,8 @@ export class Client {
       closed: this.#closing.signal,
       defaultDeadlineMs,
       readStatus: (options) => readStatus(this.#methods, ROOT_GROUP, options),
-      reachQuorum: (options) => this.keyspaces.listKeyspaces({ pageSize: 1 }, options),
+      reachQuorum: (options) =>
+        this.keyspaces.listKeyspaces({ pageSize: 1, skipCounts: true }, options),
     });
     return {
       requireVersion: (need, options) => gate.require(need, options),
@@ -326,7 +327,7 @@ export class Client {
     for (;;) {
       const known = this.#shardMap.groupOf(keyspace);
       if (known !== undefined) return known;
-      const page = await this.keyspaces.listKeyspaces({ pageToken }, options);
+      const page = await this.keyspaces.listKeyspaces({ pageToken, skipCounts: true }, options);
       pageToken = page.nextPageToken;
       if (pageToken === "" && this.#shardMap.groupOf(keyspace) === undefined) break;
     }

@@ -89,7 +89,7 @@ async function findKeyspace(
 ): Promise<KeyspaceRecord> {
   let pageToken = "";
   do {
-    const page = await services.keyspaces.listKeyspaces({ pageToken }, options);
+    const page = await services.keyspaces.listKeyspaces({ pageToken, skipCounts: true }, options);
     const found = page.keyspaces.find((keyspace) => keyspace.name === name);
     if (found !== undefined) return found;
     pageToken = page.nextPageToken;

@@ -31,6 +31,8 @@ export class Servers {
   readonly #onLost: () => void;
   readonly #channels = new Map<string, ServerChannel>();
   readonly #failedAt = new Map<string, MonotonicMs>();
+  /** The group that a server's last failure was about, if it answered and named one. */
+  readonly #failedFor = new Map<string, string | undefined>();
   readonly #heardAt = new Map<string, MonotonicMs>();
   /** When a watch was left that it had told nothing. It may still be good for calls. */
   readonly #silentAt = new Map<string, MonotonicMs>();
@@ -96,7 +98,12 @@ export class Servers {
     const addresses = this.addresses.filter((address) => !options.exclude.has(address));
     const troubles =
       options.watch === undefined ? [this.#failedAt] : [this.#failedAt, this.#silentAt];
-    const healthy = addresses.filter((one) => !troubles.some((at) => this.#isRecent(at.get(one))));
+    let healthy = addresses.filter((one) => !troubles.some((at) => this.#isRecent(at.get(one))));
+    // Calls to a dead shard fail at every server. Other calls must still find those that run.
+    if (healthy.length === 0 && options.group !== undefined && options.watch === undefined) {
+      const group = String(options.group);
+      healthy = addresses.filter((one) => (this.#failedFor.get(one) ?? group) !== group);
+    }
     const leader = options.mayLag ? undefined : this.#leaderAddress(options.group);
     if (leader !== undefined && healthy.includes(leader)) return leader;
     const best = this.#holdersAmong(healthy, options.group);
@@ -145,6 +152,7 @@ export class Servers {
   /** It did not answer, or can't at present: others are asked first for a while. */
   noteFailure(address: string, refusal: Refusal): void {
     if (isRemoved(refusal)) this.#onLost();
+    this.#failedFor.set(address, refusal.metadata["group"]);
     this.#failedAt.set(address, this.#clock.nowMs());
     if (this.#lastGood === address) this.#lastGood = undefined;
   }
@@ -181,6 +189,7 @@ export class Servers {
       channel.close();
       this.#channels.delete(address);
       this.#failedAt.delete(address);
+      this.#failedFor.delete(address);
       this.#silentAt.delete(address);
       this.#heardAt.delete(address);
     }

@@ -35,7 +35,9 @@ export function MovesPage({ cluster }: { cluster: Cluster }): VNode {
   const answer = useMoves(cluster);
   return (
     <section>
-      <h2>Moves</h2>
+      <h2>
+        Moves{cluster.unavailableGroups.length > 0 && <small>only of the shards that answer</small>}
+      </h2>
       <Failure of={answer} />
       <Table
         head={["Move", "Range", "From", "To", "Step", "Copied", "Time", "Waiting for, or reason"]}

@@ -13,8 +13,12 @@ import type { Cluster, Health, Keyspace, Status, StorageNode } from "./records.t
 import { Verdict } from "./verdict.tsx";
 
 const TABS = { map: "Map", moves: "Moves", servers: "Servers" };
-const FIRST_PAGE = { pageSize: "1000" };
+const FIRST_PAGE = { pageSize: "1000", allowPartial: "true" };
 const VERDICT_EVERY_MS = 2_000;
+
+interface Listing {
+  readonly unavailableGroups: readonly number[];
+}
 
 function useFragment(): Query {
   const [fragment, setFragment] = useState(location.hash);
@@ -61,14 +65,18 @@ function Banner({ problem }: { problem: Problem }): VNode {
 function Console(): VNode {
   const query = useFragment();
   const status = usePolled<Status>("v1/cluster/getStatus");
-  const spaces = usePolled<{ keyspaces: Keyspace[] }>("v1/keyspaces/listKeyspaces", FIRST_PAGE);
-  const nodes = usePolled<{ nodes: StorageNode[] }>("v1/directory/listNodes", FIRST_PAGE);
+  const spaces = usePolled<Listing & { keyspaces: Keyspace[] }>(
+    "v1/keyspaces/listKeyspaces",
+    FIRST_PAGE,
+  );
+  const nodes = usePolled<Listing & { nodes: StorageNode[] }>("v1/directory/listNodes", FIRST_PAGE);
   const health = usePolled<Health>("v1/directory/getVerdict", {}, VERDICT_EVERY_MS);
   const cluster: Cluster = {
     health: (status.problem ?? health.problem) ? undefined : health.value,
     status: status.value,
     keyspaces: spaces.value?.keyspaces ?? [],
     nodes: nodes.value?.nodes ?? [],
+    unavailableGroups: [spaces, nodes].flatMap(({ value }) => value?.unavailableGroups ?? []),
   };
   const problem = status.problem ?? spaces.problem ?? nodes.problem ?? health.problem;
   const isLoaded = spaces.value !== undefined || query["page"] === "servers";

@@ -33,8 +33,9 @@ export function MapPage({ cluster, query }: { cluster: Cluster; query: Query }):
           <h2>
             {keyspace.name}
             <small>
-              {count(keyspace.rangeCount, "range")} · {keyspace.placement.toLowerCase()} placement ·
-              lease {seconds(keyspace.leaseDurationMs)}
+              {keyspace.uncounted ? "ranges unknown" : count(keyspace.rangeCount, "range")} ·{" "}
+              {keyspace.placement.toLowerCase()} placement · lease{" "}
+              {seconds(keyspace.leaseDurationMs)}
               {keyspace.replicas > 1 && <Replicas keyspace={keyspace} />}
             </small>
             {(start ?? end) !== undefined && (

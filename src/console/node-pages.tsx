@@ -18,6 +18,10 @@ function stateOf(cluster: Cluster, { draining, nodeId }: StorageNode): VNode {
   );
 }
 
+function rangesOf({ unavailableGroups }: Cluster, node: StorageNode): string | undefined {
+  return unavailableGroups.length === 0 ? node.rangesOwned : undefined;
+}
+
 function addressesOf({ addresses }: StorageNode): string {
   return addresses.join(", ") || "none (worker)";
 }
@@ -47,7 +51,7 @@ function labelsOf({ labels }: StorageNode): string {
 
 export function NodeTable({ cluster }: { cluster: Cluster }): VNode {
   const healths = cluster.nodes.map(({ nodeId }) => healthOf(cluster, nodeId));
-  const ranges = bars(cluster.nodes.map(({ rangesOwned }) => rangesOwned));
+  const ranges = bars(cluster.nodes.map((node) => rangesOf(cluster, node)));
   const loads = bars(healths.map((health) => health?.requestsPerSecond));
   return (
     <section>
@@ -89,7 +93,7 @@ export function NodePage({ cluster, nodeId }: { cluster: Cluster; nodeId: string
         <Facts
           of={{
             State: stateOf(cluster, node),
-            Ranges: node.rangesOwned,
+            Ranges: rangesOf(cluster, node) ?? "unknown",
             Incarnation: node.incarnation,
             Zone: node.zone || "–",
             Addresses: addressesOf(node),

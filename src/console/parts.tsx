@@ -48,8 +48,9 @@ export function spansOf({ group, spans }: Keyspace): Keyspace["spans"] {
 }
 
 /** The shards that hold a keyspace. */
-export function shardsOf({ keyspaces }: Cluster): string[] {
-  return [...new Set(keyspaces.flatMap(spansOf).map(({ group }) => String(group)))];
+export function shardsOf({ keyspaces, unavailableGroups }: Cluster): string[] {
+  const groups = new Set(keyspaces.flatMap(spansOf).map(({ group }) => group));
+  return [...groups].filter((group) => !unavailableGroups.includes(group)).map(String);
 }
 
 export function healthOf({ health }: Cluster, nodeId: string | undefined): NodeHealth | undefined {

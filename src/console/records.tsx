@@ -41,6 +41,7 @@ export interface Keyspace {
   readonly leaseDurationMs: number;
   readonly rangeCount: string;
   readonly unownedCount: string;
+  readonly uncounted: boolean;
   readonly replicas: number;
   readonly minInSync: number;
   readonly missingCopies: string;
@@ -122,4 +123,6 @@ export interface Cluster {
   readonly status: Status | undefined;
   readonly keyspaces: readonly Keyspace[];
   readonly nodes: readonly StorageNode[];
+  /** These shards do not answer, so totals over all shards are unknown. */
+  readonly unavailableGroups: readonly number[];
 }

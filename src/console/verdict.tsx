@@ -31,7 +31,9 @@ export function Verdict({ cluster, isStale }: { cluster: Cluster; isStale: boole
           {health === undefined ? "Health unknown" : TITLES[health.verdict]}
           {health?.verdict === "noQuorum" && <small>as this server sees it</small>}
         </h2>
-        {health !== undefined && !isStale && <Figures cluster={cluster} health={health} />}
+        {health !== undefined && !isStale && cluster.unavailableGroups.length === 0 && (
+          <Figures cluster={cluster} health={health} />
+        )}
       </header>
       <ul>{rows.slice(0, UNFOLDED_MAX)}</ul>
       {rows.length > UNFOLDED_MAX && (

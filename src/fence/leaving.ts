@@ -33,9 +33,11 @@ export async function handRangesOver(
     if (isOld) return;
     throw error;
   }
+  // A shard that does not answer hands nothing over, so it is not waited for.
+  const request = { nodeId: owner.nodeId, allowPartial: true };
   // Two looks in a row: a plan that was made before the drain may still grant this node a range.
   for (let emptyLooks = 0; !isAborted(signal) && clock.nowMs() < endMs;) {
-    const node = await client.ownership.describeNode({ nodeId: owner.nodeId }, limits);
+    const node = await client.ownership.describeNode(request, limits);
     emptyLooks = node.rangesMovable === 0 ? emptyLooks + 1 : 0;
     if (emptyLooks === 2 || node.incarnation !== owner.incarnation) return;
     await sleep(timers, POLL_MS, signal);

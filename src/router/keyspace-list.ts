@@ -6,9 +6,21 @@
 import { FIRST_SHARD, type GroupId, type Revision } from "../base/brands.ts";
 import { failed, ok, type Result } from "../base/result.ts";
 import { nameToken, parseNameToken } from "../server/features/directory/lists.ts";
-import type { KeyspaceRecord, ListKeyspacesAnswer, PageRequest, Refusal } from "../wire/api.ts";
+import type {
+  KeyspaceRecord,
+  ListKeyspacesAnswer,
+  ListKeyspacesRequest,
+  Refusal,
+} from "../wire/api.ts";
 import { PAGE_SIZE_MAX } from "../wire/limits.ts";
-import { notHeard, OWN_CALL, relayedAnswer, stalenessOf, type Upstream } from "./upstream.ts";
+import {
+  notHeard,
+  OWN_CALL,
+  RETRY_MS,
+  relayedAnswer,
+  stalenessOf,
+  type Upstream,
+} from "./upstream.ts";
 import { badPageToken, pageLimit } from "../server/features/directory/range-pages.ts";
 import type { Span } from "../base/span.ts";
 import { refusal } from "../wire/refusal.ts";
@@ -27,6 +39,8 @@ export class KeyspaceList {
   #copy: ListKeyspacesAnswer | undefined;
   #byId: ReadonlyMap<number, KeyspaceRecord> = new Map();
   #currentAtMs = -Infinity;
+  /** The last list that every shard answered for, which callers get unless they accept less. */
+  #whole: { readonly list: ListKeyspacesAnswer; readonly atMs: number } | undefined;
   #isReachable = true;
   #last: Promise<unknown> = Promise.resolve();
   #next: Promise<Refusal | undefined> | undefined;
@@ -35,7 +49,7 @@ export class KeyspaceList {
     this.#upstream = upstream;
   }
 
-  /** Whether the last read got through to the directory, which takes a quorum of every group. */
+  /** Whether the last read got through to the directory, which takes the root and one shard. */
   get isReachable(): boolean {
     return this.#isReachable;
   }
@@ -48,6 +62,11 @@ export class KeyspaceList {
   /** The metadata shards in use. */
   get shards(): readonly GroupId[] {
     return this.#copy?.shardGroups ?? [FIRST_SHARD];
+  }
+
+  /** The shards that did not answer for the last list. */
+  get unavailable(): readonly GroupId[] {
+    return this.#copy?.unavailableGroups ?? [];
   }
 
   /** A span of this shard that can be read, of the named keyspace if given; undefined: none. */
@@ -98,19 +117,27 @@ export class KeyspaceList {
     return this.#next;
   }
 
-  /** Of the copy as it is, with its age. Tokens are those of the servers. */
-  page(request: PageRequest): Result<ListKeyspacesAnswer, Refusal> {
+  /** A page states its age, unless its list was just read. Tokens are those of the servers. */
+  page(request: ListKeyspacesRequest, isJustRead: boolean): Result<ListKeyspacesAnswer, Refusal> {
     if (this.#copy === undefined) return failed(notHeard());
+    const acceptsLess = request.allowPartial === true || request.skipCounts === true;
+    const source = acceptsLess ? { list: this.#copy, atMs: this.#currentAtMs } : this.#whole;
+    if (source === undefined) {
+      const message = `shard ${this.unavailable[0]} does not answer; retry, or set allow_partial`;
+      return failed(refusal("TRANSIENT", message, { retryAfterMs: RETRY_MS }));
+    }
+    const { atMs, list } = source;
+    const isCurrent = isJustRead && list === this.#copy;
     const after = parseNameToken(request.pageToken);
     if (!after.ok) return failed(badPageToken(after.error));
-    const rest = this.#copy.keyspaces.filter(({ name }) => name > after.value);
+    const rest = list.keyspaces.filter(({ name }) => name > after.value);
     const keyspaces = rest.slice(0, pageLimit(request));
     const last = keyspaces.length < rest.length ? keyspaces.at(-1) : undefined;
     return ok({
-      ...this.#copy,
+      ...list,
       keyspaces,
       nextPageToken: last === undefined ? "" : nameToken(last.name),
-      staleness: stalenessOf(0, this.#upstream.clock.nowMs() - this.#currentAtMs),
+      staleness: isCurrent ? undefined : stalenessOf(0, this.#upstream.clock.nowMs() - atMs),
     });
   }
 
@@ -119,7 +146,7 @@ export class KeyspaceList {
     const sentAtMs = clock.nowMs();
     // Ten times as many as a cluster may have.
     const call = client.keyspaces.listKeyspaces(
-      { pageSize: PAGE_SIZE_MAX },
+      { pageSize: PAGE_SIZE_MAX, allowPartial: true },
       { ...OWN_CALL, signal },
     );
     const answer = await relayedAnswer(call);
@@ -129,6 +156,7 @@ export class KeyspaceList {
     this.#copy = answer.value;
     this.#byId = new Map(keyspaces.map((keyspace) => [keyspace.keyspaceId, keyspace]));
     this.#currentAtMs = sentAtMs - (staleness ? (staleness.confirmedMsAgo ?? Infinity) : 0);
+    if (this.unavailable.length === 0) this.#whole = { list: this.#copy, atMs: this.#currentAtMs };
     this.ids.clear();
     for (const { keyspaceId, name } of keyspaces) this.ids.set(name, keyspaceId);
     return this.#isReachable ? undefined : notHeard();

@@ -137,7 +137,10 @@ export class RouterReads {
     });
   }
 
-  async listNodes(request: api.PageRequest, context: CallContext): Answered<api.ListNodesAnswer> {
+  async listNodes(
+    request: api.ListNodesRequest,
+    context: CallContext,
+  ): Answered<api.ListNodesAnswer> {
     const options = { deadlineMs: context.timeoutMs, signal: context.signal };
     const answer = await relayedAnswer(this.#upstream.client.directory.listNodes(request, options));
     const isAhead = answer.ok && answer.value.header.revision > this.#relay.keyspaces.revision;
@@ -155,13 +158,12 @@ export class RouterReads {
   }
 
   async listKeyspaces(
-    request: api.PageRequest,
+    request: api.ListKeyspacesRequest,
     context: CallContext,
   ): Answered<api.ListKeyspacesAnswer> {
     const { keyspaces } = this.#relay;
     const isPresent = keyspaces.isReachable && (await this.#refreshKeyspaces(context));
-    const page = keyspaces.page(request);
-    return page.ok && isPresent ? ok({ ...page.value, staleness: undefined }) : page;
+    return keyspaces.page(request, isPresent);
   }
 
   #sourceOf(

@@ -85,14 +85,20 @@ export class RouterShards {
     return this.#first.relay;
   }
 
-  /** Whether every shard's snapshot has arrived. */
-  get hasMap(): boolean {
-    return this.#relays.every((relay) => relay?.mirror !== undefined);
+  /** Readiness leaves out the shards that the cluster reports as dead: no router has them. */
+  get liveShards(): { readonly hasMap: boolean; readonly stalenessMs: number } {
+    const { shards, unavailable } = this.first.keyspaces;
+    const live = shards.filter((group) => !unavailable.includes(group));
+    const relays = this.#relaysOf(live.length > 0 ? live : shards);
+    return {
+      hasMap: relays.every((relay) => relay?.mirror !== undefined),
+      stalenessMs: stalestMs(relays),
+    };
   }
 
   /** Of the stalest shard. */
   get stalenessMs(): number {
-    return Math.max(...this.#relays.map((relay) => relay?.stalenessMs ?? Infinity));
+    return stalestMs(this.#relaysOf(this.first.keyspaces.shards));
   }
 
   /** Until the signal. Throws what any {@link Relay.run} does. */
@@ -103,8 +109,8 @@ export class RouterShards {
     });
   }
 
-  get #relays(): readonly (Relay | undefined)[] {
-    return this.first.keyspaces.shards.map((group) => this.#shards.get(group)?.relay);
+  #relaysOf(groups: readonly GroupId[]): readonly (Relay | undefined)[] {
+    return groups.map((group) => this.#shards.get(group)?.relay);
   }
 
   /** A split's new shard is left to its parent's relay, until that has had time to tell of it. */
@@ -146,4 +152,8 @@ export class RouterShards {
       request.group ?? this.first.keyspaces.byName(request.keyspace)?.group ?? FIRST_SHARD;
     return (this.#shards.get(group) ?? this.#first).reads;
   }
+}
+
+function stalestMs(relays: readonly (Relay | undefined)[]): number {
+  return Math.max(...relays.map((relay) => relay?.stalenessMs ?? Infinity));
 }

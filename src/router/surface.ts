@@ -32,7 +32,7 @@ export function routerSurface(facts: RouterFacts): Surface {
 }
 
 function readiness({ maxStalenessMs, shards, signal }: RouterFacts): readonly HealthCheck[] {
-  const { hasMap, stalenessMs } = shards;
+  const { hasMap, stalenessMs } = shards.liveShards;
   const when =
     stalenessMs === Infinity
       ? "never confirmed"

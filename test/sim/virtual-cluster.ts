@@ -36,6 +36,8 @@ export interface VirtualClusterOptions {
   /** The number of metadata shards. Default: 1. */
   readonly shards?: number;
   readonly shardReplicas?: number;
+  /** Servers know which peers they are connected to. By default all peers seem reachable. */
+  readonly tracksLinks?: boolean;
   /** Of the elections' jitter. */
   readonly seed?: number;
   /** How long a message between servers is under way. */
@@ -312,7 +314,8 @@ export class VirtualCluster {
       },
       productVersion: "0.0.0",
       supportedVersion: versionOf?.(id),
-      isReachable: () => true,
+      isReachable: (peer) =>
+        this.#options.tracksLinks !== true || this.network.isConnected(id, peer),
       drain: drain.signal,
       ...(this.#options.history && { history: this.#options.history }),
     });

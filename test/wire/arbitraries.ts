@@ -227,6 +227,7 @@ const keyspaceRecord: fc.Arbitrary<api.KeyspaceRecord> = both(
     createdRevision: revision,
     rangeCount: whole<number>(),
     unownedCount: whole<number>(),
+    uncounted: flag,
   }),
 );
 
@@ -306,7 +307,7 @@ export const SAMPLES: Samples = {
       answer: fc.record({ header, buckets: list(bucket), staleness }),
     },
     listNodes: {
-      request: fc.record(page),
+      request: fc.record({ ...page, allowPartial: flag }),
       answer: fc.record({
         header,
         nodes: list(
@@ -485,8 +486,9 @@ export const SAMPLES: Samples = {
       answer: fc.record({ header, keyspace: keyspaceRecord, replayed: fc.boolean() }),
     },
     listKeyspaces: {
-      request: fc.record(page),
+      request: fc.record({ ...page, allowPartial: flag, skipCounts: flag }),
       answer: fc.record({
+        unavailableGroups: fc.tuple(uint32<GroupId>(1)),
         header,
         keyspaces: list(keyspaceRecord),
         nextPageToken: text,

@@ -15,12 +15,20 @@ const RETRY_MS = 250;
 export class KnownKeyspaces {
   readonly #host: Host;
   readonly #stopped: AbortSignal;
+  /** A worker needs `partitions`, which only the shards know. */
+  readonly #withCounts: boolean;
   #records: ReadonlyMap<string, KeyspaceRecord>;
   #lastRead: Promise<void> = Promise.resolve();
   /** `#lastRead` has not been sent yet, so it will reflect whatever is known now. */
   #isQueued = false;
+  #later: Promise<void> | undefined;
 
-  constructor(host: Host, records: ReadonlyMap<string, KeyspaceRecord>, stopped: AbortSignal) {
+  constructor(
+    host: Host,
+    records: ReadonlyMap<string, KeyspaceRecord>,
+    { stopped, withCounts }: { readonly stopped: AbortSignal; readonly withCounts: boolean },
+  ) {
+    this.#withCounts = withCounts;
     this.#host = host;
     this.#records = records;
     this.#stopped = stopped;
@@ -40,9 +48,26 @@ export class KnownKeyspaces {
     });
   }
 
+  /** Resolves after a pause and another read. All who wait share both. */
+  refreshLater(): Promise<void> {
+    return (this.#later ??= sleep(this.#host.timers, RETRY_MS).then(() => {
+      this.#later = undefined;
+      this.refresh();
+      return this.#lastRead;
+    }));
+  }
+
   /** Resolves when every refresh so far has succeeded, or the node has stopped. */
   whenFresh(): Promise<void> {
     return this.#lastRead;
+  }
+
+  /** While a shard is dead, the last known number stands. `partitionOf` is safe with an old one. */
+  #withPartitions(record: KeyspaceRecord): KeyspaceRecord {
+    const known = this.#records.get(record.name);
+    if (record.uncounted !== true || known?.createdRevision !== record.createdRevision)
+      return record;
+    return { ...record, partitions: known.partitions, uncounted: known.uncounted };
   }
 
   async #read(): Promise<void> {
@@ -50,7 +75,8 @@ export class KnownKeyspaces {
     const signal = this.#stopped;
     while (!signal.aborted) {
       try {
-        this.#records = await keyspacesByName(client, { signal });
+        const read = await keyspacesByName(client, { signal, withCounts: this.#withCounts });
+        this.#records = new Map([...read].map(([name, one]) => [name, this.#withPartitions(one)]));
         return;
       } catch (error) {
         await sleep(timers, asCoordinationError(error).refusal.retryAfterMs ?? RETRY_MS, signal);

@@ -61,7 +61,7 @@ export async function openNode<Node>(
     hooks.onStopped();
   };
 
-  const keyspaces = new KnownKeyspaces(host, records, stopped);
+  const keyspaces = new KnownKeyspaces(host, records, { stopped, withCounts: hooks.isWorker });
   const life: RangeLife = new RangeLife({
     ...world,
     ...drainTimesOf(options),

@@ -42,7 +42,7 @@ export interface RunsParts {
   readonly timers: Timers;
   /** How long a call may take to return once it is told to stop. */
   readonly releaseMs: number;
-  readonly partitionOf: (range: OwnedRange) => Promise<number | undefined>;
+  readonly partitionOf: (range: OwnedRange, stopping: AbortSignal) => Promise<number | undefined>;
   readonly mayStart: (range: OwnedRange) => boolean;
   readonly onSetback: (range: OwnedRange, setback: Setback | undefined) => void;
   readonly warn: (error: unknown) => void;
@@ -108,7 +108,7 @@ export class Runs {
       void sleep(timers, ms, signal).then(() => signal.aborted || run());
     await this.#awaitEarlier(range, stopping);
     const context = {
-      partition: await partitionOf(range),
+      partition: await partitionOf(range, stopping),
       range,
       fenceToken: range.fenceToken,
       ...signals,

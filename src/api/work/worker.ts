@@ -95,8 +95,12 @@ function attachRuns(
     timers,
     releaseMs,
     warn,
-    partitionOf: async (range) => {
+    partitionOf: async (range, stopping) => {
       await keyspaces.whenFresh();
+      // Work must not start without its number merely because a shard of the keyspace is silent.
+      while (keyspaces.get(range.keyspace)?.uncounted === true && !stopping.aborted) {
+        await keyspaces.refreshLater();
+      }
       const record = keyspaces.get(range.keyspace);
       return record && partitionOf(record, range);
     },

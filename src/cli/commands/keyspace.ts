@@ -22,6 +22,7 @@ import { keyspaceAction } from "../directory/keyspace-argument.ts";
 import { findKeyspace, listAllKeyspaces } from "../directory/keyspaces.ts";
 import { usageError } from "../failure.ts";
 import { parseLease } from "../keyspace/lease-options.ts";
+import { listKeyspaces } from "../keyspace/list.ts";
 import * as balancing from "../keyspace/balancing-options.ts";
 import * as copies from "../keyspace/copy-options.ts";
 import { addExamples } from "../help.ts";
@@ -36,22 +37,9 @@ import {
   placementText,
 } from "../keyspace/placement-options.ts";
 import { durationToText } from "../render/duration.ts";
-import { headerJson, keyspaceJson } from "../render/json.ts";
-import { type Column, countText, groupDigits, tableLines } from "../render/table.ts";
+import { keyspaceJson } from "../render/json.ts";
+import { countText } from "../render/table.ts";
 import { type VerbWorld, withConnection } from "../verb-world.ts";
-
-export const KEYSPACE_COLUMNS: readonly Column[] = [
-  { title: "KEYSPACE" },
-  { title: "KIND" },
-  { title: "RANGES", align: "right" },
-  { title: "UNOWNED", align: "right" },
-  { title: "LEASE", align: "right" },
-  { title: "RENEWED", align: "right" },
-  { title: "MODE" },
-  { title: "DATA" },
-  { title: "STATE" },
-  { title: "PLACEMENT" },
-];
 
 /** Up to 16 owners then differ by a quarter at most; beyond that, ranges are split. */
 const PARTITIONS_DEFAULT = 64;
@@ -222,7 +210,7 @@ async function updateKeyspace(
     throw usageError("nothing to update", "give --lease, --renew or --placement");
   }
   await withConnection(world, context, async ({ client }, call) => {
-    const before = await findKeyspace(client, name, call);
+    const before = await findKeyspace(client, name, { ...call, withCounts: true });
     const terms = changesTerms ? termsOf(options, before.leaseDurationMs) : undefined;
     const placement = placementOf(options, before);
     const copying = copies.settingsOf(options, before.replicas);
@@ -350,8 +338,8 @@ async function createOrResume(
   } catch (error) {
     const exists = error instanceof CoordinationError && error.reason === "ALREADY_EXISTS";
     if (!exists || !hasSplitKeys) throw error;
-    const { keyspaces } = await listAllKeyspaces(client, call);
-    const found = keyspaces.find((keyspace) => keyspace.name === settings.name);
+    const { keyspaces } = await listAllKeyspaces(client, { ...call, withCounts: true });
+    const found = keyspaces.find(({ name, uncounted }) => name === settings.name && !uncounted);
     if (found === undefined || found.rangeCount > 1 || !hasSettings(found, settings)) throw error;
     return found;
   }
@@ -361,35 +349,4 @@ function hasSettings(keyspace: KeyspaceRecord, settings: Settings): boolean {
   if (keyspace.placement === "auto" || keyspace.replicas !== settings.replicas) return false;
   const found = { ...keyspace, shard: keyspace.group, minInSync: keyspace.minInSync ?? 1 };
   return Object.entries(settings).every(([key, value]) => found[key as keyof Settings] === value);
-}
-
-async function listKeyspaces(world: VerbWorld, context: CliContext): Promise<void> {
-  await withConnection(world, context, async ({ client }, call) => {
-    const { header, keyspaces } = await listAllKeyspaces(client, call);
-    context.print({
-      json: () => ({ header: headerJson(header), keyspaces: keyspaces.map(keyspaceJson) }),
-      text: () =>
-        tableLines(KEYSPACE_COLUMNS, keyspaces.map(keyspaceRow), {
-          color: context.options.color,
-        }).join("\n"),
-    });
-    if (keyspaces.length === 0)
-      context.note("There are no keyspaces. Create one: cadastre keyspace create NAME");
-  });
-}
-
-export function keyspaceRow(keyspace: KeyspaceRecord): string[] {
-  const { kind, hashFunction } = keyspace;
-  return [
-    keyspace.name,
-    hashFunction === undefined ? kind : `${kind}, ${hashFunction}`,
-    groupDigits(keyspace.rangeCount),
-    groupDigits(keyspace.unownedCount),
-    durationToText(keyspace.leaseDurationMs),
-    durationToText(keyspace.renewIntervalMs),
-    keyspace.leaseMode,
-    copies.dataText(keyspace),
-    keyspace.deleting === true ? "deleting" : keyspace.state,
-    placementText(keyspace),
-  ];
 }

@@ -18,6 +18,7 @@ import {
   servedKeyspacesOption,
 } from "../directory/nodes.ts";
 import { gatherPairs, parseName } from "../directory/options.ts";
+import { notePartial } from "../directory/partial.ts";
 import { usageError } from "../failure.ts";
 import { addExamples } from "../help.ts";
 import { registerLifeCycle } from "../node/life-cycle.ts";
@@ -198,16 +199,24 @@ function parseCapacity(text: string): number {
 
 async function listNodes(world: VerbWorld, context: CliContext): Promise<void> {
   await withConnection(world, context, async ({ client }, call) => {
-    const { header, nodes } = await listAllNodes(client, call);
+    const { header, nodes, ...partial } = await listAllNodes(client, call);
+    const isPartial = partial.unavailableGroups !== undefined;
+    const unknown = isPartial ? { rangesOwned: null, rangesUntrusted: null } : {};
     const states = await nodeStates(client, call);
-    const rows = nodes.map((node) => nodeRow(node, states.get(node.nodeId)));
+    const rows = nodes.map((node) => nodeRow(node, states.get(node.nodeId), isPartial));
     context.print({
       json: () => ({
         header: headerJson(header),
-        nodes: nodes.map((node) => ({ ...nodeJson(node), state: states.get(node.nodeId) })),
+        nodes: nodes.map((node) => ({
+          ...nodeJson(node),
+          ...unknown,
+          state: states.get(node.nodeId),
+        })),
+        ...partial,
       }),
       text: () => tableLines(COLUMNS, rows, { color: context.options.color }).join("\n"),
     });
+    notePartial(context, partial);
     if (nodes.length === 0) {
       context.note(
         "No storage node has registered. Start one: cadastre node run ID --data-dir DIR",
@@ -216,12 +225,12 @@ async function listNodes(world: VerbWorld, context: CliContext): Promise<void> {
   });
 }
 
-function nodeRow(node: NodeRecord, state: string | undefined): string[] {
+function nodeRow(node: NodeRecord, state: string | undefined, isPartial: boolean): string[] {
   return [
     node.nodeId,
     String(node.incarnation),
     sessionText(node, state),
-    rangesText(node),
+    isPartial ? "?" : rangesText(node),
     node.zone === "" ? "-" : node.zone,
     node.capacity === 0 ? "-" : groupDigits(node.capacity),
     node.addresses.join(",") || "-",

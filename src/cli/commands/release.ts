@@ -10,7 +10,7 @@ import { EXIT } from "../../wire/errors.ts";
 import { ITEMS_MAX } from "../../wire/limits.ts";
 import type { CliContext, CommandModule } from "../context.ts";
 import { listAllKeyspaces } from "../directory/keyspaces.ts";
-import { listAllNodes, nodeNamed } from "../directory/nodes.ts";
+import { type AllNodes, listAllNodes, nodeNamed } from "../directory/nodes.ts";
 import { parseName, parseRangeIds } from "../directory/options.ts";
 import { allRanges } from "../directory/ranges.ts";
 import { CliError, usageError } from "../failure.ts";
@@ -67,9 +67,9 @@ async function releaseRanges(
 ): Promise<void> {
   checkOptions(options);
   await withConnection(world, context, async ({ client }, call) => {
-    const { nodes } = await listAllNodes(client, call);
-    const ranges = await rangesToRelease(client, nodes, options, call);
-    requireConsent(context, ranges, nodes, options);
+    const listed = await listAllNodes(client, call);
+    const ranges = await rangesToRelease(client, listed.nodes, options, call);
+    requireConsent(context, ranges, listed, options);
     const outcomes: ItemOutcome[] = [];
     for (const request of requestsOf(ranges)) {
       try {
@@ -134,10 +134,11 @@ async function rangesToRelease(
 function requireConsent(
   context: CliContext,
   ranges: readonly RangeRecord[],
-  nodes: readonly NodeRecord[],
+  { nodes, unavailableGroups }: AllNodes,
   options: ReleaseOptions,
 ): void {
-  const live = ranges.find(({ descriptor: { owner } }) => {
+  const live = ranges.find(({ descriptor: { group, owner } }) => {
+    if (unavailableGroups?.includes(group)) return true;
     const node = nodes.find((one) => one.nodeId === owner?.nodeId);
     return node !== undefined && (node.sessionOpen || node.incarnation !== owner?.incarnation);
   });

@@ -5,11 +5,13 @@ import { spansEqual, WHOLE_SPAN } from "../../base/span.ts";
 import type { KeyspaceKind, ShardRecord } from "../../wire/api.ts";
 import { EXIT } from "../../wire/errors.ts";
 import type { CliContext, CommandModule, JsonValue } from "../context.ts";
+import { listAllKeyspaces } from "../directory/keyspaces.ts";
+import { countCell } from "../directory/partial.ts";
 import { CliError } from "../failure.ts";
 import { addExamples } from "../help.ts";
 import { headerJson } from "../render/json.ts";
 import { spanJson, spanText } from "../render/keys.ts";
-import { type Column, groupDigits, tableLines } from "../render/table.ts";
+import { type Column, tableLines } from "../render/table.ts";
 import { type VerbWorld, withConnection } from "../verb-world.ts";
 import { addSplitVerbs, splitText } from "../shard/split.ts";
 import { addMoveVerb, serversText } from "../shard/move.ts";
@@ -53,7 +55,7 @@ export function shardCommand(world: VerbWorld): CommandModule {
 async function listShards(world: VerbWorld, context: CliContext): Promise<void> {
   await withConnection(world, context, async ({ client }, call) => {
     const { enabled, header, shards, split } = await client.keyspaces.listShards({}, call);
-    const { keyspaces } = await client.keyspaces.listKeyspaces({ pageSize: 1_000 }, call);
+    const { keyspaces } = await listAllKeyspaces(client, call);
     const kindOf: KindOf = (name) => keyspaces.find((one) => one.name === name)?.kind ?? "range";
     context.print({
       json: () => ({
@@ -76,14 +78,12 @@ async function listShards(world: VerbWorld, context: CliContext): Promise<void> 
   });
 }
 
-function shardJson(
-  { group, leaderServerId, movingToServerIds, pinned, rangeCount, serverIds, spans }: ShardRecord,
-  kindOf: KindOf,
-): JsonValue {
+function shardJson(shard: ShardRecord, kindOf: KindOf): JsonValue {
+  const { group, leaderServerId, movingToServerIds, pinned, rangeCount, serverIds, spans } = shard;
   return {
     group,
     spans: spans.map(({ keyspace, span }) => ({ keyspace, ...spanJson(span, kindOf(keyspace)) })),
-    ranges: rangeCount,
+    ranges: shard.uncounted ? null : rangeCount,
     servers: serverIds,
     movingTo: movingToServerIds ?? null,
     pinned: pinned === true,
@@ -97,7 +97,7 @@ function shardRow(shard: ShardRecord, kindOf: KindOf): string[] {
     String(group),
     String(leaderServerId ?? "-"),
     serversText(shard),
-    groupDigits(rangeCount),
+    countCell(rangeCount, shard.uncounted),
     spans
       .map(({ keyspace, span }) =>
         spansEqual(span, WHOLE_SPAN) ? keyspace : `${keyspace} ${spanText(span, kindOf(keyspace))}`,

@@ -1,6 +1,7 @@
 // `cadastre status`: the cluster on one screen. Every server is asked for itself, so it works with
 // dead servers and without a quorum; then it ends with exit 7.
 import type { Command } from "commander";
+import { ROOT_GROUP } from "../../base/brands.ts";
 import { type Verdict, verdictOf } from "../../base/verdict.ts";
 import type { Client } from "../../client/client.ts";
 import type { CallOptions } from "../../client/call.ts";
@@ -10,11 +11,12 @@ import { EXIT } from "../../wire/errors.ts";
 import type { CliContext, CommandModule } from "../context.ts";
 import { listAllKeyspaces } from "../directory/keyspaces.ts";
 import { listAllNodes } from "../directory/nodes.ts";
+import { joinPartial } from "../directory/partial.ts";
 import { placementOfRange } from "../directory/placement.ts";
 import { addExamples } from "../help.ts";
 import { askServers } from "../status/ask-servers.ts";
 import { allProblems, askProblems } from "../status/problem-list.ts";
-import { clusterHealth } from "../../verdict/cluster-health.ts";
+import { clusterHealth, type ClusterHealth } from "../../verdict/cluster-health.ts";
 import { type ContentsView, statusJson, statusText, type Unserved } from "../status/status-view.ts";
 import { type VerbWorld, withConnection } from "../verb-world.ts";
 
@@ -47,7 +49,7 @@ async function showStatus(world: VerbWorld, context: CliContext): Promise<void> 
     const ofServers = clusterHealth(answers);
     const [listed, contents] = await Promise.all([
       askProblems(connection, answers, ofServers, timeoutMs),
-      serves(ofServers.verdict)
+      servesSomeKeys(ofServers)
         ? contentsOf(connection.client, call)
         : "the cluster is unavailable",
     ]);
@@ -68,13 +70,23 @@ function serves(verdict: Verdict): boolean {
   return verdict === "healthy" || verdict === "degraded";
 }
 
+/** The root and one shard are enough for a partial listing (law 41). */
+function servesSomeKeys({ groups, verdict }: ClusterHealth): boolean {
+  const live = groups.filter(
+    (one) => one.leaderServerId !== undefined && one.aliveReplicas >= one.quorum,
+  );
+  return serves(verdict) || (live.length > 1 && live.some(({ group }) => group === ROOT_GROUP));
+}
+
 /** The directory's own answers, which need a quorum; or why they are not known. */
 async function contentsOf(client: Client, call: CallOptions): Promise<ContentsView> {
   try {
-    const [{ header, keyspaces }, { nodes }] = await Promise.all([
-      listAllKeyspaces(client, call),
+    const lists = await Promise.all([
+      listAllKeyspaces(client, { ...call, withCounts: true }),
       listAllNodes(client, call),
     ]);
+    const [{ header, keyspaces }, { nodes }] = lists;
+    const { unavailableGroups } = joinPartial(lists);
     const lacking = keyspaces.filter(
       ({ deleting, placement, unownedCount }) =>
         placement === "auto" && unownedCount > 0 && !deleting,
@@ -85,9 +97,9 @@ async function contentsOf(client: Client, call: CallOptions): Promise<ContentsVi
         unserved.length < EXPLAINED_MAX ? await whyUnowned(client, keyspace.name, call) : undefined;
       unserved.push({ keyspace, why });
     }
-    const isRestored = header.generation > 0;
-    const restore = isRestored ? await client.cluster.getRestoreStatus({}, call) : undefined;
-    return { keyspaces, nodes, unserved, restore };
+    const asksWaits = header.generation > 0 && unavailableGroups === undefined;
+    const restore = asksWaits ? await client.cluster.getRestoreStatus({}, call) : undefined;
+    return { keyspaces, nodes, unserved, restore, unavailableGroups };
   } catch (error) {
     if (error instanceof CoordinationError) return error.message;
     throw error;

@@ -3,39 +3,45 @@
 import type { CallOptions } from "../../client/call.ts";
 import type { Client } from "../../client/client.ts";
 import { nearMiss } from "../../server/config/near-miss.ts";
-import type { Header, KeyspaceRecord } from "../../wire/api.ts";
+import type { Header, KeyspaceRecord, PartialAnswer } from "../../wire/api.ts";
 import { EXIT } from "../../wire/errors.ts";
 import { CliError, usageError } from "../failure.ts";
 import { FIRST_SHARD, type GroupId } from "../../base/brands.ts";
 import { spansOf } from "../../wire/spans.ts";
+import { joinPartial } from "./partial.ts";
 
 const NAMES_SHOWN_MAX = 10;
 
-export interface AllKeyspaces {
+export interface AllKeyspaces extends PartialAnswer {
   readonly header: Header;
   readonly keyspaces: readonly KeyspaceRecord[];
 }
 
+/** Only `withCounts` asks the shards, and a dead one leaves its keyspaces uncounted (law 41). */
+type ListOptions = CallOptions & { readonly withCounts?: boolean };
+
 export async function listAllKeyspaces(
   client: Client,
-  options: CallOptions,
+  { withCounts = false, ...options }: ListOptions,
 ): Promise<AllKeyspaces> {
-  const first = await client.keyspaces.listKeyspaces({}, options);
-  const keyspaces = [...first.keyspaces];
+  const detail = withCounts ? { allowPartial: true } : { skipCounts: true };
+  const first = await client.keyspaces.listKeyspaces(detail, options);
+  const pages = [first];
   let pageToken = first.nextPageToken;
   while (pageToken !== "") {
-    const page = await client.keyspaces.listKeyspaces({ pageToken }, options);
-    keyspaces.push(...page.keyspaces);
+    const page = await client.keyspaces.listKeyspaces({ ...detail, pageToken }, options);
+    pages.push(page);
     pageToken = page.nextPageToken;
   }
-  return { header: first.header, keyspaces };
+  const keyspaces = pages.flatMap((page) => page.keyspaces);
+  return { header: first.header, keyspaces, ...joinPartial(pages) };
 }
 
 /** The keyspace of this name; undefined means the only one. */
 export async function findKeyspace(
   client: Client,
   name: string | undefined,
-  options: CallOptions,
+  options: ListOptions,
 ): Promise<KeyspaceRecord> {
   const { keyspaces } = await listAllKeyspaces(client, options);
   const [only, ...others] = keyspaces;
@@ -85,9 +91,8 @@ export async function listShardGroups(
   keyspace?: string,
 ): Promise<readonly GroupId[]> {
   if (keyspace === undefined) {
-    return (
-      (await client.keyspaces.listKeyspaces({ pageSize: 1 }, call)).shardGroups ?? [FIRST_SHARD]
-    );
+    const page = await client.keyspaces.listKeyspaces({ pageSize: 1, skipCounts: true }, call);
+    return page.shardGroups ?? [FIRST_SHARD];
   }
   return spansOf(await findKeyspace(client, keyspace, call)).map(({ group }) => group);
 }

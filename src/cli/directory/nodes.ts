@@ -5,7 +5,7 @@ import type { CallOptions } from "../../client/call.ts";
 import type { Client } from "../../client/client.ts";
 import { CoordinationError } from "../../client/errors.ts";
 import { nearMiss } from "../../server/config/near-miss.ts";
-import type { Header, NodeRecord } from "../../wire/api.ts";
+import type { Header, NodeRecord, PartialAnswer } from "../../wire/api.ts";
 import { EXIT } from "../../wire/errors.ts";
 import {
   LABEL_VALUE_CHARS_MAX,
@@ -15,22 +15,28 @@ import {
 } from "../../wire/limits.ts";
 import { CliError, usageError } from "../failure.ts";
 import { isName, parseNames } from "./options.ts";
+import { joinPartial } from "./partial.ts";
 
-export interface AllNodes {
+export interface AllNodes extends PartialAnswer {
   readonly header: Header;
   readonly nodes: readonly NodeRecord[];
 }
 
+/** Sessions and counts cover the shards that answered (law 41). */
 export async function listAllNodes(client: Client, options: CallOptions): Promise<AllNodes> {
-  const first = await client.directory.listNodes({}, options);
-  const nodes = [...first.nodes];
+  const first = await client.directory.listNodes({ allowPartial: true }, options);
+  const pages = [first];
   let pageToken = first.nextPageToken;
   while (pageToken !== "") {
-    const page = await client.directory.listNodes({ pageToken }, options);
-    nodes.push(...page.nodes);
+    const page = await client.directory.listNodes({ pageToken, allowPartial: true }, options);
+    pages.push(page);
     pageToken = page.nextPageToken;
   }
-  return { header: first.header, nodes };
+  return {
+    header: first.header,
+    nodes: pages.flatMap((page) => page.nodes),
+    ...joinPartial(pages),
+  };
 }
 
 /** Returns each node's state by its id. Routers and older servers tell none. */

@@ -51,16 +51,13 @@ async function deleteKeyspace(
   { force = false, purgeData = false, yes = false }: DeleteOptions,
 ): Promise<void> {
   await withConnection(world, context, async ({ client }, call) => {
-    const { deleting, keyspaceId, rangeCount, unownedCount } = await findKeyspace(
-      client,
-      name,
-      call,
-    );
+    const found = await findKeyspace(client, name, { ...call, withCounts: !yes });
+    const { deleting, keyspaceId, rangeCount, uncounted, unownedCount } = found;
     // Purging is confirmed even if the deletion itself is under way.
     if (!yes && (deleting !== true || purgeData)) {
       const owned = rangeCount - unownedCount;
       const inUse = owned === 0 ? "" : `, ${owned} of them in use`;
-      const ranges = countText(rangeCount, "range");
+      const ranges = uncounted ? "all its ranges" : countText(rangeCount, "range");
       const purge = purgeData ? ", and erases its data on the storage nodes for good" : "";
       throw new CliError({
         message: `this deletes keyspace ${name} with ${ranges}${inUse}${purge}`,

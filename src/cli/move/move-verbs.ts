@@ -6,11 +6,12 @@ import { printableLine } from "../../base/printable.ts";
 import type { CallOptions } from "../../client/call.ts";
 import type { Client } from "../../client/client.ts";
 import { expectedOf } from "../../client/expected-range.ts";
-import type { Header, Move } from "../../wire/api.ts";
+import type { Header, Move, PartialAnswer } from "../../wire/api.ts";
 import { EXIT } from "../../wire/errors.ts";
 import { findRange } from "../bounds/find-range.ts";
 import type { CliContext } from "../context.ts";
 import { KeyspaceKinds } from "../directory/keyspace-kinds.ts";
+import { notePartial, unavailableText } from "../directory/partial.ts";
 import type { KeyOptions } from "../directory/positions.ts";
 import { CliError } from "../failure.ts";
 import { durationToText } from "../render/duration.ts";
@@ -111,7 +112,10 @@ export class MoveVerbs {
     const context = this.#context;
     await withConnection(this.#world, context, async ({ client }, call) => {
       const moves: Move[] = [];
+      const { unavailableGroups } =
+        (shard ?? keyspace) === undefined ? await askShards(client, call) : {};
       for (const group of shard ? [shard] : await listShardGroups(client, call, keyspace)) {
+        if (unavailableGroups?.includes(group)) continue;
         const filter = { keyspace, unfinishedOnly, group };
         let afterMoveId: Revision | undefined;
         do {
@@ -123,12 +127,16 @@ export class MoveVerbs {
       const kinds = new KeyspaceKinds(client, call);
       await kinds.learn(moves.map((move) => move.keyspace));
       context.print({
-        json: () => ({ moves: moves.map((move) => moveJson(move, kinds.kindOf(move.keyspace))) }),
+        json: () => ({
+          moves: moves.map((move) => moveJson(move, kinds.kindOf(move.keyspace))),
+          unavailableGroups,
+        }),
         text: () =>
           moves.length === 0
             ? "No moves."
             : tableLines(MOVE_COLUMNS, moves.map(moveRow), context.options).join("\n"),
       });
+      notePartial(context, { unavailableGroups });
     });
   }
 
@@ -190,6 +198,11 @@ function summary(move: Move): string {
 /** A move's id is a revision of its shard, so two shards can have moves with the same id. */
 async function shardOfMove(client: Client, moveId: Revision, call: CallOptions): Promise<GroupId> {
   const groups = await listShardGroups(client, call);
+  const message = groups.length > 1 ? unavailableText(await askShards(client, call)) : undefined;
+  if (message !== undefined) {
+    const remedy = "add --shard, because each shard numbers its own moves";
+    throw new CliError({ message, remedy, exit: EXIT.unavailable });
+  }
   const found: GroupId[] = [];
   for (const group of groups.length > 1 ? groups : []) {
     try {
@@ -204,4 +217,9 @@ async function shardOfMove(client: Client, moveId: Revision, call: CallOptions):
     remedy: "add --shard; `cadastre shard list` shows what each shard holds",
     exit: EXIT.usage,
   });
+}
+
+/** Finds out which shards do not answer. */
+function askShards(client: Client, call: CallOptions): Promise<PartialAnswer> {
+  return client.keyspaces.listKeyspaces({ pageSize: 1, allowPartial: true }, call);
 }

@@ -8,6 +8,7 @@ import { EXIT } from "../../wire/errors.ts";
 import type { CliContext } from "../context.ts";
 import { listAllNodes, nodeNamed } from "../directory/nodes.ts";
 import { parseName } from "../directory/options.ts";
+import { notePartial } from "../directory/partial.ts";
 import { CliError } from "../failure.ts";
 import { addExamples } from "../help.ts";
 import { countText } from "../render/table.ts";
@@ -62,7 +63,7 @@ async function drainNode(
     await client.ownership.drainNode({ nodeId }, call);
     const node = waits
       ? await untilDrained(world, client, nodeId, call)
-      : await client.ownership.describeNode({ nodeId }, call);
+      : await client.ownership.describeNode({ nodeId, allowPartial: true }, call);
     const staying = stayingText(node);
     if (waits && staying !== undefined) {
       throw new CliError({
@@ -70,22 +71,27 @@ async function drainNode(
         exit: EXIT.conflict,
       });
     }
+    const { unavailableGroups } = node;
+    const countJson = (count: number): string | null => (unavailableGroups ? null : String(count));
     context.print({
       json: () => ({
         nodeId,
         draining: node.draining,
-        rangesMovable: String(node.rangesMovable),
-        rangesWithoutTarget: String(node.rangesWithoutTarget),
-        rangesLocal: String(node.rangesLocal),
-        rangesManual: String(node.rangesManual),
+        rangesMovable: countJson(node.rangesMovable),
+        rangesWithoutTarget: countJson(node.rangesWithoutTarget),
+        rangesLocal: countJson(node.rangesLocal),
+        rangesManual: countJson(node.rangesManual),
+        unavailableGroups,
       }),
       text: () => {
+        if (unavailableGroups) return `${nodeId} is draining in the shards that answer.`;
         if (node.rangesMovable === 0 && staying === undefined) return `${nodeId} is drained.`;
         const left = countText(node.rangesMovable, "range");
         const moving = `${nodeId} is draining: ${left} to hand over.`;
         return staying === undefined ? moving : `${moving} It keeps ${staying}.`;
       },
     });
+    notePartial(context, node);
   });
 }
 
@@ -97,7 +103,7 @@ async function untilDrained(
   call: CallOptions,
 ): Promise<DescribeNodeAnswer> {
   for (let emptyLooks = 0; ;) {
-    const node = await client.ownership.describeNode({ nodeId }, call);
+    const node = await client.ownership.describeNode({ nodeId, allowPartial: true }, call);
     if (!node.draining) {
       throw new CliError({
         message: `${nodeId} was undrained in the meantime`,
@@ -134,7 +140,7 @@ async function undrainNode(world: VerbWorld, context: CliContext, nodeId: string
   await withConnection(world, context, async ({ client }, call) => {
     nodeNamed((await listAllNodes(client, call)).nodes, nodeId);
     await client.ownership.drainNode({ nodeId, undrain: true }, call);
-    const { draining } = await client.ownership.describeNode({ nodeId }, call);
+    const { draining } = await client.ownership.describeNode({ nodeId, allowPartial: true }, call);
     const when = draining ? " once it is started again; its last process has shut down" : " again";
     context.print({
       json: () => ({ nodeId, draining }),

@@ -9,6 +9,7 @@ import type { CliContext } from "../context.ts";
 import { listAllKeyspaces } from "../directory/keyspaces.ts";
 import { listAllNodes, nodeNamed } from "../directory/nodes.ts";
 import { parseName, parseRangeIds } from "../directory/options.ts";
+import { notePartial } from "../directory/partial.ts";
 import { allRanges } from "../directory/ranges.ts";
 import { CliError } from "../failure.ts";
 import { exitOfReport, incompleteError } from "../grant/grant-report.ts";
@@ -54,7 +55,9 @@ async function reOnboardNode(
   options: ReOnboardOptions,
 ): Promise<void> {
   await withConnection(world, context, async ({ client }, call) => {
-    const node = nodeNamed((await listAllNodes(client, call)).nodes, nodeId);
+    const listed = await listAllNodes(client, call);
+    const node = nodeNamed(listed.nodes, nodeId);
+    if (options.range === undefined) notePartial(context, listed);
     const ranges = await rangesOf(client, node, options, call);
     const count = countText(ranges.length, "range");
     if (ranges.length > 0 && options.yes !== true) {

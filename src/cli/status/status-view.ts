@@ -8,11 +8,13 @@ import type {
   ExplainRangeAnswer,
   KeyspaceRecord,
   NodeRecord,
+  PartialAnswer,
   Problem,
   RestoreStatus,
 } from "../../wire/api.ts";
 import { waitLines } from "../backup/waits.ts";
 import type { JsonValue } from "../context.ts";
+import { countCell, unavailableText } from "../directory/partial.ts";
 import { durationToText } from "../render/duration.ts";
 import { keyspaceJson } from "../render/json.ts";
 import { type Column, countText, groupDigits, tableLines } from "../render/table.ts";
@@ -31,6 +33,7 @@ export type ContentsView =
       readonly unserved: readonly Unserved[];
       /** What grants wait for, if the cluster was restored. */
       readonly restore: RestoreStatus | undefined;
+      readonly unavailableGroups?: PartialAnswer["unavailableGroups"];
     }
   | string;
 
@@ -149,8 +152,9 @@ export function statusJson(
       : null,
     nodeCount: isKnown ? contents.nodes.length : null,
     nodesWithoutSession: isKnown ? contents.nodes.filter((one) => !one.sessionOpen).length : null,
-    rangesUntrusted: isKnown ? String(untrustedCount(contents.nodes)) : null,
-    contentsError: isKnown ? null : contents,
+    rangesUntrusted:
+      isKnown && !contents.unavailableGroups ? String(untrustedCount(contents.nodes)) : null,
+    contentsError: isKnown ? (unavailableText(contents) ?? null) : contents,
   };
 }
 
@@ -258,8 +262,8 @@ function contentsLines(contents: ContentsView, color: boolean): string[] {
   const { keyspaces, nodes } = contents;
   const rows = keyspaces.map((keyspace) => [
     keyspace.name,
-    groupDigits(keyspace.rangeCount),
-    groupDigits(keyspace.unownedCount),
+    countCell(keyspace.rangeCount, keyspace.uncounted),
+    countCell(keyspace.unownedCount, keyspace.uncounted),
   ]);
   const away = nodes.filter((node) => !node.sessionOpen).length;
   const without = away === 0 ? "" : `, ${away} without a session`;

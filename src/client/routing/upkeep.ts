@@ -46,7 +46,10 @@ export class Upkeep {
     await tried(async () => {
       let pageToken = "";
       do {
-        const page = await client.directory.listNodes({ pageToken }, { signal });
+        const page = await client.directory.listNodes(
+          { pageToken, allowPartial: true },
+          { signal },
+        );
         for (const { addresses, incarnation, nodeId } of page.nodes) {
           // The root's revisions are not the shard's: any word of that one is taken for newer.
           const revision = 0 as Revision;
@@ -180,7 +183,7 @@ export async function readTerms(
 ): Promise<Terms & KeyspaceRecord> {
   let pageToken = "";
   do {
-    const page = await client.keyspaces.listKeyspaces({ pageToken }, limits);
+    const page = await client.keyspaces.listKeyspaces({ pageToken, skipCounts: true }, limits);
     const found = page.keyspaces.find(({ name }) => name === keyspace);
     if (found !== undefined) return { ...found, clusterId: page.header.clusterId };
     pageToken = page.nextPageToken;

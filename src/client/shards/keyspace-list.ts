@@ -7,14 +7,16 @@ import type { CallOptions } from "../call.ts";
 import type { Client } from "../client.ts";
 import type { KeyspaceRecord } from "../../wire/api.ts";
 
+/** Only `withCounts` asks the shards, and a dead one leaves its keyspaces uncounted (law 41). */
 export async function keyspacesByName(
   client: Client,
-  options: CallOptions = {},
+  { withCounts = false, ...options }: CallOptions & { readonly withCounts?: boolean } = {},
 ): Promise<ReadonlyMap<string, KeyspaceRecord>> {
   const records = new Map<string, KeyspaceRecord>();
+  const detail = withCounts ? { allowPartial: true } : { skipCounts: true };
   let pageToken = "";
   do {
-    const page = await client.keyspaces.listKeyspaces({ pageToken }, options);
+    const page = await client.keyspaces.listKeyspaces({ pageToken, ...detail }, options);
     for (const record of page.keyspaces) records.set(record.name, record);
     pageToken = page.nextPageToken;
   } while (pageToken !== "");

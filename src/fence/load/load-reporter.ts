@@ -36,7 +36,8 @@ export async function reportLoads(
     const elapsedMs = Math.round(clock.nowMs() - sinceMs);
     sinceMs = clock.nowMs();
     const common = { owner, sequence, elapsedMs, nodeRequests, maxRequestsPerSecond };
-    await Promise.allSettled(
+    // A shard that does not answer must not delay the next report to the others.
+    void Promise.allSettled(
       groups.map(({ keeper: { group } }, at) =>
         send({ ...common, group, ranges: byGroup[at] ?? [] }),
       ),

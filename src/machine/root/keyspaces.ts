@@ -7,7 +7,7 @@
 import type { GroupId, Revision } from "../../base/brands.ts";
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { COPIES_VERSION, MOVES_VERSION, PLACEMENT_VERSION } from "../../base/cluster-version.ts";
-import { bool, brandedUint, oneOf, optional, struct, uint } from "../../base/codec.ts";
+import { bool, brandedUint, list, oneOf, optional, struct, uint } from "../../base/codec.ts";
 import { lastOf, mapTable, table } from "../common/snapshot/table.ts";
 import { RECORD_BYTES, refuse, type RootEvent, type RootResult } from "./commands.ts";
 import { changeCopySettings, COPY_SETTINGS_TABLE } from "./copy-settings.ts";
@@ -52,6 +52,8 @@ export interface CreateKeyspace {
   readonly replicas?: number | undefined;
   /** From cluster version 4. */
   readonly copies?: CopySettings | undefined;
+  /** The machine chooses none of these shards if there is another. From cluster version 4. */
+  readonly avoided?: readonly GroupId[] | undefined;
 }
 
 /** The shard has made the first range. A repeat changes nothing. */
@@ -101,6 +103,11 @@ export interface KeyspaceRecorded {
 export const KEYSPACES_MAX = 1_000;
 
 const creation = { settings: keyspaceSettingsCodec, group: brandedUint<GroupId>() };
+const options = {
+  profile: optional(keyspaceProfileCodec),
+  replicas: optional(uint),
+  shard: optional(brandedUint<GroupId>()),
+};
 const deletion = { keyspaceId: uint, step: oneOf(DELETION_STEPS) };
 const update = { keyspaceId: uint, leaseDurationMs: uint, renewIntervalMs: uint };
 
@@ -186,15 +193,21 @@ export const KEYSPACES: RootFeature<"keyspaces"> = {
           tag: 140,
           version: COPIES_VERSION,
           when: "copies",
+          fields: struct({ ...creation, ...options, copies: copySettingsCodec }),
+        },
+        {
+          tag: 143,
+          version: COPIES_VERSION,
+          when: "avoided",
           fields: struct({
             ...creation,
-            profile: optional(keyspaceProfileCodec),
-            replicas: optional(uint),
-            shard: optional(brandedUint<GroupId>()),
-            copies: copySettingsCodec,
+            ...options,
+            copies: optional(copySettingsCodec),
+            avoided: list(brandedUint<GroupId>()),
           }),
         },
       ],
+      asRequested: (command) => ({ ...command, avoided: undefined }),
       apply: createKeyspace,
     },
     markKeyspaceReady: { tag: 3, fields: struct({ keyspaceId: uint }), apply: markKeyspaceReady },
@@ -255,7 +268,7 @@ export const KEYSPACES: RootFeature<"keyspaces"> = {
 function createKeyspace(
   state: RootState,
   events: RootEvent[],
-  { settings, group: first, shard, profile, replicas, copies }: CreateKeyspace,
+  { settings, group: first, shard, profile, replicas, copies, avoided }: CreateKeyspace,
 ): RootResult {
   if (state.cluster === undefined) return refuse("clusterNotInitialised", settings.name);
   const { shardGroups } = state.cluster;
@@ -267,7 +280,8 @@ function createKeyspace(
   if (state.keyspaceIds.has(settings.name)) return refuse("keyspaceExists", settings.name);
   if (state.keyspaces.size >= KEYSPACES_MAX) return refuse("tooManyKeyspaces", settings.name);
   const home = homeShard(state, settings.name, first);
-  const group = shard ?? home ?? (state.usesAllShards ? emptiestShard(state, shardGroups) : first);
+  const group =
+    shard ?? home ?? (state.usesAllShards ? emptiestShard(state, shardGroups, avoided) : first);
   if (home !== undefined && group !== home) return refuse("nameInOtherShard", String(home));
   rememberShard(state, settings.name, group);
   const keyspaceId = ++state.lastKeyspaceId;

@@ -76,9 +76,14 @@ export function rememberShard(state: RootState, name: string, group: GroupId): v
   if (hasChoice && state.homeShards.size < HOME_SHARDS_MAX) state.homeShards.set(name, group);
 }
 
-/** The shard with the fewest keyspaces; among equals, the first. */
-export function emptiestShard(state: RootState, shards: readonly GroupId[]): GroupId {
+/** The shard with the fewest keyspaces; among equals, the first. Avoided shards come last. */
+export function emptiestShard(
+  state: RootState,
+  shards: readonly GroupId[],
+  avoided: readonly GroupId[] = [],
+): GroupId {
   const held = state.keyspaces.toValues().flatMap(({ spans }) => spans.map(({ group }) => group));
-  const countOf = (shard: GroupId): number => held.filter((group) => group === shard).length;
+  const countOf = (shard: GroupId): number =>
+    avoided.includes(shard) ? Infinity : held.filter((group) => group === shard).length;
   return shards.reduce((best, shard) => (countOf(shard) < countOf(best) ? shard : best));
 }

@@ -1,15 +1,21 @@
 /**
- * A command that every shard must apply, also one that a split makes meanwhile (law 28). A new
- * shard inherits what its parent applied before the fence, and must be told anything later.
+ * Commands and queries for several shards, including one that a split makes meanwhile (law 28). A
+ * new shard inherits what its parent applied before the fence, and must be told anything later.
  */
 
 import type { GroupId } from "../../base/brands.ts";
 import { failed, ok } from "../../base/result.ts";
 import type { ShardCommand } from "../../machine/shard/commands.ts";
-import type { Refusal } from "../../wire/api.ts";
+import type { PartialAnswer, PartialRequest, Refusal } from "../../wire/api.ts";
 import type { CallContext } from "../../wire/api-services.ts";
 import { refusal } from "../../wire/refusal.ts";
-import { type ClusterGroups, isBeingFilled, isElsewhere, pause } from "../groups/cluster-groups.ts";
+import {
+  type ClusterGroups,
+  isBeingFilled,
+  isElsewhere,
+  lacksQuorum,
+  pause,
+} from "../groups/cluster-groups.ts";
 import { countdown } from "../peers/countdown.ts";
 import type { Answered } from "../peers/methods.ts";
 import type { CallHost } from "./call-host.ts";
@@ -24,17 +30,15 @@ export async function tellEveryShard(
   context: CallContext,
 ): Promise<{ readonly error: Refusal; readonly isPartial: boolean } | undefined> {
   const told = new Set<GroupId>();
-  const untold = (): GroupId[] =>
-    groups.rootState.cluster?.shardGroups.filter((group) => !told.has(group)) ?? [];
+  const untold = (): GroupId[] => liveShardsFirst(groups).filter((group) => !told.has(group));
   do {
     for (const group of untold()) {
       const answer = await ask(groups, group, "done", { command }, context);
       if (!answer.ok) return { error: answer.error, isPartial: told.size > 0 };
       told.add(group);
     }
-    const read = await groups.root.read({ kind: "linearizable" }, context.timeoutMs);
-    if (read.kind !== "ready")
-      return { error: refuseUnavailable(groups.root, read), isPartial: true };
+    const error = await readGroups(groups, [], context);
+    if (error !== undefined) return { error, isPartial: true };
   } while (untold().length > 0);
   const { split } = groups.rootState;
   if (split?.phase !== "committed") return undefined;
@@ -42,43 +46,90 @@ export async function tellEveryShard(
   return { error: refusal(reason, text(String(split.parent)), { retryAfterMs }), isPartial: true };
 }
 
-const SPLIT_WAIT_MS = 20;
+/** Work that takes the shards in this order reaches the others before it fails at a dead one. */
+export function liveShardsFirst(groups: ClusterGroups): readonly GroupId[] {
+  const rank = (group: GroupId): number => Number(lacksQuorum(groups, group));
+  return groups.rootState.cluster?.shardGroups.toSorted((a, b) => rank(a) - rank(b)) ?? [];
+}
 
-/** The parts of all shards. A span that a split hands on meanwhile is in exactly one of them. */
+const SPLIT_WAIT_MS = 20;
+/** A partial answer waits out an election, and still fits into one attempt of a client. */
+const PARTIAL_WAIT_MS = 1_500;
+
+interface Survey<Question, Part> extends PartialRequest {
+  readonly query: ShardQuery<Question, Part>;
+  readonly question: Question;
+  /** Only the shards of this keyspace are asked. */
+  readonly keyspaceId?: number | undefined;
+}
+
+/**
+ * Collects a part from each shard. A span that a split hands on meanwhile is in exactly one part.
+ * A partial survey names the shards that did not answer, and fails only if none did (law 41).
+ */
+export async function surveyShards<Question, Part>(
+  groups: CallHost,
+  { allowPartial = false, keyspaceId, query, question }: Survey<Question, Part>,
+  context: CallContext,
+): Answered<PartialAnswer & { readonly parts: readonly Part[] }> {
+  const listed = (): readonly GroupId[] =>
+    keyspaceId === undefined
+      ? (groups.rootState.cluster?.shardGroups ?? [...groups.shards.keys()])
+      : (groups.rootState.keyspaces.get(keyspaceId)?.spans.map(({ group }) => group) ?? []);
+  const isSkipped = (group: GroupId): boolean => allowPartial && lacksQuorum(groups, group);
+  const left = countdown(groups, context);
+  const timeoutMs = Math.min(PARTIAL_WAIT_MS, 0.75 * left.timeoutMs);
+  const patience = allowPartial ? countdown(groups, { timeoutMs }) : left;
+  do {
+    const all = listed();
+    const asked = all.every(isSkipped) ? all : all.filter((group) => !isSkipped(group));
+    const answers = await Promise.all(
+      asked.map((group) => queryShard(groups, { group, query, question }, patience)),
+    );
+    const parts = answers.flatMap((answer) => (answer.ok ? [answer.value] : []));
+    const failure = answers.find((answer) => !answer.ok);
+    if (failure !== undefined && (!allowPartial || parts.length === 0)) return failure;
+    if (groups.rootState.usesAllShards || groups.holders.remote.length > 0) {
+      const unread = await readGroups(groups, [], left);
+      if (unread !== undefined) return failed(unread);
+    }
+    // Between a split's commit and its switch, neither shard answers for the span.
+    const { split } = groups.rootState;
+    const isFenced =
+      split?.phase === "committed" && split.keyspaceId === (keyspaceId ?? split.keyspaceId);
+    const mustWait = isFenced && ![split.parent, split.child].some(isSkipped);
+    if (listed().length === all.length && !mustWait) {
+      const silent = all.filter(
+        (group) => !answers[asked.indexOf(group)]?.ok || (isFenced && group === split.parent),
+      );
+      return ok({ parts, unavailableGroups: silent.length > 0 ? silent : undefined });
+    }
+    await pause(groups, SPLIT_WAIT_MS);
+  } while (patience.timeoutMs > SPLIT_WAIT_MS);
+  return failed(refusal("TRANSIENT", "a shard is in the middle of a split; try again"));
+}
+
+/** Collects the parts of all shards, or fails. A call about keys must not use it (law 41). */
 export async function queryShards<Question, Part>(
   groups: CallHost,
   query: ShardQuery<Question, Part>,
   question: Question,
   context: CallContext,
 ): Answered<readonly Part[]> {
-  const listed = (): readonly GroupId[] =>
-    groups.rootState.cluster?.shardGroups ?? [...groups.shards.keys()];
-  const left = countdown(groups, context);
-  do {
-    const asked = listed();
-    const parts = await Promise.all(
-      asked.map((group) => queryShard(groups, { group, query, question }, left)),
-    );
-    const failure = parts.find((part) => !part.ok);
-    if (failure !== undefined) return failure;
-    if (groups.rootState.usesAllShards || groups.holders.remote.length > 0) {
-      const permission = await groups.root.read({ kind: "linearizable" }, left.timeoutMs);
-      if (permission.kind !== "ready") return failed(refuseUnavailable(groups.root, permission));
-    }
-    const isWhole =
-      listed().length === asked.length && groups.rootState.split?.phase !== "committed";
-    if (isWhole) return ok(parts.flatMap((part) => (part.ok ? [part.value] : [])));
-    await pause(groups, SPLIT_WAIT_MS);
-  } while (left.timeoutMs > SPLIT_WAIT_MS);
-  return failed(refusal("TRANSIENT", "a shard is in the middle of a split; try again"));
+  const survey = await surveyShards(groups, { query, question }, context);
+  return survey.ok ? ok(survey.value.parts) : survey;
 }
 
-/** A linearizable read of the root and then of each shard here. Answers the first error. */
-export async function readAllGroups(
+/** Reads the root linearizably, and then those of the shards that are here. Returns any error. */
+export async function readGroups(
   groups: ClusterGroups,
+  shards: readonly GroupId[],
   context: CallContext,
 ): Promise<Refusal | undefined> {
-  for (const access of [groups.root, ...[...groups.shards.values()].map((s) => s.access)]) {
+  for (const access of [
+    groups.root,
+    ...shards.flatMap((id) => groups.shards.get(id)?.access ?? []),
+  ]) {
     if (isBeingFilled(groups, access.group) || isElsewhere(groups, access.group)) continue;
     const permission = await access.read({ kind: "linearizable" }, context.timeoutMs);
     if (permission.kind !== "ready") return refuseUnavailable(access, permission);

@@ -4,11 +4,11 @@
  */
 
 import type { GroupId } from "../../base/brands.ts";
-import { failed, type Result } from "../../base/result.ts";
+import { failed } from "../../base/result.ts";
 import type { ShardState } from "../../machine/shard/state.ts";
 import type { Refusal } from "../../wire/api.ts";
 import { refusal } from "../../wire/refusal.ts";
-import type { ClusterGroups } from "../groups/cluster-groups.ts";
+import { type ClusterGroups, lacksQuorum } from "../groups/cluster-groups.ts";
 import type { Answered } from "../peers/methods.ts";
 
 /** The revision at which a range was made. */
@@ -26,23 +26,34 @@ export function noSuchRange(rangeId: string, state?: ShardState): Refusal {
 
 /** `ask` calls one shard, which answers {@link noSuchRange} if it lacks the range. */
 export function searchRange<Answer>(
-  { shards }: ClusterGroups,
+  groups: ClusterGroups,
   rangeId: string,
   ask: (group: GroupId) => Answered<Answer>,
 ): Answered<Answer> {
   const search = async (group: GroupId): Answered<Answer> => {
+    // A shard without a quorum cannot name its heirs, so all younger shards are asked first.
+    for (const other of lacksQuorum(groups, group) ? groups.shards.keys() : []) {
+      const found = other > group && !lacksQuorum(groups, other) ? await ask(other) : undefined;
+      if (found?.ok === true) return found;
+    }
     const answer = await ask(group);
     if (answer.ok) return answer;
     // The id names no shard of this cluster.
     if (answer.error.reason === "WRONG_GROUP") return failed(noSuchRange(rangeId));
     const heirs = answer.error.metadata["may_be_in"]?.split(",");
     if (heirs === undefined) return answer;
-    const all = await Promise.all(heirs.map((heir) => search(Number(heir) as GroupId)));
-    const unanswered = all.find((one) => !one.ok && one.error.reason !== "NOT_FOUND");
-    return all.find((one) => one.ok) ?? unanswered ?? (all[0] as Result<Answer, Refusal>);
+    const searches = heirs.map((heir) => search(Number(heir) as GroupId));
+    // The heir that has the range answers without waiting for the others (law 41).
+    const last = Promise.all(searches).then(
+      (all) =>
+        all.find((one) => one.ok) ??
+        all.find((one) => !one.ok && one.error.reason !== "NOT_FOUND") ??
+        failed(noSuchRange(rangeId)),
+    );
+    return Promise.race(searches.map(async (one) => ((await one).ok ? one : last)));
   };
   // Starting at a replica that has it spares the ancestors, which may be unavailable.
-  const holder = [...shards].findLast(([, { state }]) => state.rangesById.has(rangeId))?.[0];
+  const holder = [...groups.shards].findLast(([, { state }]) => state.rangesById.has(rangeId))?.[0];
   const maker = Number(/^(\d{1,9})\./.exec(rangeId)?.[1]) || 1;
   return search(holder ?? (maker as GroupId));
 }

@@ -74,6 +74,7 @@ export interface ClusterGroups {
   readonly shardMap: ShardMapSource;
   /** The highest cluster version that this server supports. */
   readonly supportedVersion: number;
+  readonly isReachable: (server: ServerId) => boolean;
   readonly forwarder: Forwarder;
   readonly clock: Clock;
   readonly timers: Timers;
@@ -127,6 +128,19 @@ export function describeShard(
     serverIds: serversOf(configuration.configuration.voters),
     rangeCount: state.keyspaces.toValues().reduce((sum, { ranges }) => sum + ranges.size, 0),
   };
+}
+
+/**
+ * Whether this server knows no leader of the shard, and reaches too few of its voters for an
+ * election. The shard may work all the same, so this only decides what is worth waiting for.
+ */
+export function lacksQuorum(groups: ClusterGroups, group: GroupId): boolean {
+  const shard = groups.shards.get(group);
+  if (shard === undefined || shard.access.leaderServerId !== undefined) return false;
+  const { serverIds = [] } =
+    describeShard(groups, shard) ?? groups.rootState.shardPlacements.get(group) ?? {};
+  const lost = serverIds.filter((id) => id !== groups.self && !groups.isReachable(id));
+  return lost.length > 0 && 2 * lost.length >= serverIds.length;
 }
 
 /** False in a cluster in which every server holds every shard. */

@@ -105,6 +105,8 @@ export interface GroupsOptions {
   readonly raftBounds?: RaftBounds;
   /** Simulations hold the line up. */
   readonly slices?: ApplySlices;
+  /** Whether a peer can be reached, as far as this server sees. */
+  readonly isReachable: (server: ServerId) => boolean;
   /** Simulations run servers as if they were of an older release. */
   readonly supportedVersion?: number | undefined;
 }
@@ -169,6 +171,7 @@ export function startGroups(options: GroupsOptions): ServerGroups {
     perShard: shards.perShard,
     replacedShards: () => shards.replacedCount,
     supportedVersion: options.supportedVersion ?? SUPPORTED_VERSION,
+    isReachable: options.isReachable,
     forwarder: options.forwarder,
     clock,
     timers,

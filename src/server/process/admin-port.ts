@@ -20,7 +20,12 @@ import type { Abstention, ClusterStatus } from "../../wire/api.ts";
 import type { ApiServices } from "../../wire/api-services.ts";
 import { isReplayed } from "../groups/groups.ts";
 import type { ServerCore } from "./server-core.ts";
-import { isBeingFilled, type RootAccess, type ShardAccess } from "../groups/cluster-groups.ts";
+import {
+  isBeingFilled,
+  lacksQuorum,
+  type RootAccess,
+  type ShardAccess,
+} from "../groups/cluster-groups.ts";
 import { heldAccesses } from "../features/cluster/operated-group.ts";
 
 /** Facts that the composition collects while the server runs. */
@@ -77,10 +82,14 @@ export async function readVerdict({ directory }: ApiServices): Promise<VerdictMe
   return answer.ok ? answer.value : undefined;
 }
 
-function groupHealth({ clock }: AdminPortOptions, access: RootAccess | ShardAccess): GroupHealth {
+function groupHealth(
+  { clock, core }: AdminPortOptions,
+  access: RootAccess | ShardAccess,
+): GroupHealth {
   const { currentAtMs } = access.replica;
   return {
     group: access.group,
+    lacksQuorum: lacksQuorum(core.groups, access.group),
     isReplayed: isReplayed(access),
     awaitsSnapshot: access.replica.snapshots.isAwaited,
     leaderServerId: access.leaderServerId,

@@ -50,8 +50,6 @@ export interface ServerCoreOptions extends Omit<
   readonly productVersion: string;
   /** What one frame of a watch may weigh; simulations draw small ones. */
   readonly watchFrameBytesMax?: number;
-  /** Whether a peer can be reached, as far as this server sees. */
-  readonly isReachable: (server: ServerId) => boolean;
   /** Aborted when the server drains. */
   readonly drain: AbortSignal;
   /** Whether leaders are spread over the servers now; by default always. */

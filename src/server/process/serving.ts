@@ -15,6 +15,7 @@ import type { OpenedLogStore } from "../../storage/log/log-store.ts";
 import type { ClusterStatus } from "../../wire/api.ts";
 import type { ApiServices } from "../../wire/api-services.ts";
 import { inactiveServices } from "../calls/abstention.ts";
+import { lacksQuorum } from "../groups/cluster-groups.ts";
 import { NOT_LEADER } from "../peers/dispatcher.ts";
 import { abstainingAdminPort, adminPort, type AdminPortOptions } from "./admin-port.ts";
 import type { ClusterServers } from "../groups/cluster-servers.ts";
@@ -49,6 +50,7 @@ export function servingGroups(
     proposalDelayMs: () => {
       let longestMs = core.groups.root.queueDelayMs;
       for (const { access } of core.groups.shards.values()) {
+        if (lacksQuorum(core.groups, access.group)) continue;
         longestMs = Math.max(longestMs, access.queueDelayMs);
       }
       return longestMs;

@@ -33,10 +33,13 @@ import { splitKeys } from "./imports.ts";
 import {
   pageFields,
   type PageRequest,
+  type PartialAnswer,
+  type PartialRequest,
   pageRequest,
   pageToken,
   type Staleness,
   staleness,
+  unavailableGroups,
 } from "./reads.ts";
 import type { Span } from "../../base/span.ts";
 
@@ -91,6 +94,8 @@ export interface KeyspaceRecord extends PlacementSettings, CopySettings {
   readonly unownedCount: number;
   /** The number of ranges, present only while the keyspace has its first boundaries. */
   readonly partitions?: number | undefined;
+  /** The counts and `partitions` are unknown, because a shard was not asked or did not answer. */
+  readonly uncounted?: boolean | undefined;
   readonly deleting?: boolean | undefined;
   /** Copies of each range, the owner's included. Absent: one. */
   readonly replicas?: number | undefined;
@@ -154,6 +159,7 @@ const keyspaceRecord: Codec<KeyspaceRecord> = message({
   missingCopies: optional(uint64()),
   spans: optional(list(spanInShard)),
   partitions: optional(uint32()),
+  uncounted: flag,
 });
 
 export interface CreateKeyspaceRequest extends PlacementSettings, CopySettings {
@@ -326,7 +332,12 @@ export const deleteKeyspace: Rpc<"keyspaces", DeleteKeyspaceRequest, DeleteKeysp
   },
 );
 
-export interface ListKeyspacesAnswer {
+export interface ListKeyspacesRequest extends PageRequest, PartialRequest {
+  /** Asks only for the settings, which need no shard. The records may then be `uncounted`. */
+  readonly skipCounts?: boolean | undefined;
+}
+
+export interface ListKeyspacesAnswer extends PartialAnswer {
   readonly header: Header;
   readonly keyspaces: readonly KeyspaceRecord[];
   readonly nextPageToken: string;
@@ -338,9 +349,9 @@ export interface ListKeyspacesAnswer {
 
 export const listKeyspaces: Rpc<
   "keyspaces",
-  PageRequest,
+  ListKeyspacesRequest,
   ListKeyspacesAnswer,
-  Loose<PageRequest>
+  Loose<ListKeyspacesRequest>
 > = unary("keyspaces", "ListKeyspaces", {
   role: "reader",
   scope: () => ({ keyspaces: [] }),
@@ -351,13 +362,14 @@ export const listKeyspaces: Rpc<
   retry: "read",
   group: "root",
   onSplit: "byHandler",
-  request: partOf(pageFields),
+  request: partOf({ ...pageFields, allowPartial: flag, skipCounts: flag }),
   answer: message({
     header,
     keyspaces: list(keyspaceRecord),
     nextPageToken: pageToken,
     staleness,
     shardGroups: optional(numbers({ min: 1 })),
+    unavailableGroups,
   }),
   masks: "keyspaces",
   complete: pageRequest,

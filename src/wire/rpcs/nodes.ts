@@ -24,7 +24,15 @@ import {
   type RequestId,
   requestId,
 } from "./common.ts";
-import { pageFields, type PageRequest, pageRequest, pageToken } from "./reads.ts";
+import {
+  pageFields,
+  type PageRequest,
+  type PartialAnswer,
+  type PartialRequest,
+  pageRequest,
+  pageToken,
+  unavailableGroups,
+} from "./reads.ts";
 
 export interface RegisterRequest {
   readonly requestId: RequestId;
@@ -167,7 +175,9 @@ export interface NodeRecord {
   readonly draining?: boolean | undefined;
 }
 
-export interface ListNodesAnswer {
+export type ListNodesRequest = PageRequest & PartialRequest;
+
+export interface ListNodesAnswer extends PartialAnswer {
   readonly header: Header;
   readonly nodes: readonly NodeRecord[];
   readonly nextPageToken: string;
@@ -188,25 +198,26 @@ const nodeRecord: Codec<NodeRecord> = message({
   draining: flag,
 });
 
-export const listNodes: Rpc<"directory", PageRequest, ListNodesAnswer, Loose<PageRequest>> = unary(
+export const listNodes: Rpc<
   "directory",
-  "ListNodes",
-  {
-    role: "reader",
-    scope: () => ({ keyspaces: [] }),
-    limitTo: (answer, names) => ({
-      ...answer,
-      nodes: answer.nodes.flatMap((node) => serving(node, names)),
-    }),
-    retry: "read",
-    group: "root",
-    onSplit: "byHandler",
-    request: partOf(pageFields),
-    answer: message({ header, nodes: list(nodeRecord), nextPageToken: pageToken }),
-    masks: "nodes",
-    complete: pageRequest,
-  },
-);
+  ListNodesRequest,
+  ListNodesAnswer,
+  Loose<ListNodesRequest>
+> = unary("directory", "ListNodes", {
+  role: "reader",
+  scope: () => ({ keyspaces: [] }),
+  limitTo: (answer, names) => ({
+    ...answer,
+    nodes: answer.nodes.flatMap((node) => serving(node, names)),
+  }),
+  retry: "read",
+  group: "root",
+  onSplit: "byHandler",
+  request: partOf({ ...pageFields, allowPartial: flag }),
+  answer: message({ header, nodes: list(nodeRecord), nextPageToken: pageToken, unavailableGroups }),
+  masks: "nodes",
+  complete: pageRequest,
+});
 
 export interface UpdateNodeRequest {
   readonly requestId: RequestId;
@@ -298,11 +309,11 @@ export const removeNode: Rpc<"ownership", RemoveNodeRequest, HeaderAnswer> = una
   },
 );
 
-export interface DescribeNodeRequest {
+export interface DescribeNodeRequest extends PartialRequest {
   readonly nodeId: string;
 }
 
-export interface DescribeNodeAnswer {
+export interface DescribeNodeAnswer extends PartialAnswer {
   readonly header: Header;
   readonly incarnation: Incarnation;
   readonly draining: boolean;
@@ -323,7 +334,7 @@ export const describeNode: Rpc<"ownership", DescribeNodeRequest, DescribeNodeAns
     group: "any",
     needs: () => [PLACEMENT_VERSION, "draining or removing a node"],
     onSplit: "byHandler",
-    request: message({ nodeId: name }),
+    request: message({ nodeId: name, allowPartial: flag }),
     answer: message({
       header,
       incarnation: uint64({ min: 1 }),
@@ -332,6 +343,7 @@ export const describeNode: Rpc<"ownership", DescribeNodeRequest, DescribeNodeAns
       rangesWithoutTarget: uint64(),
       rangesLocal: uint64(),
       rangesManual: uint64(),
+      unavailableGroups,
     }),
   },
 );

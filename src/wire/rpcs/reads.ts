@@ -6,7 +6,7 @@
 import type { GroupId, Revision } from "../../base/brands.ts";
 import { PAGE_SIZE_DEFAULT, PAGE_SIZE_MAX, PAGE_TOKEN_CHARS_MAX } from "../limits.ts";
 import { type Codec, Flaw, mapped, optional, refined } from "../protobuf/codec.ts";
-import { type Fields, message } from "../protobuf/messages.ts";
+import { type Fields, message, numbers } from "../protobuf/messages.ts";
 import { enumOf, text, uint32, UINT32_MAX, uint64 } from "../protobuf/scalars.ts";
 import type { Loose } from "../rpc.ts";
 import type { Header } from "./common.ts";
@@ -40,6 +40,20 @@ export interface PageRequest {
   readonly pageSize: number;
   readonly pageToken: string;
 }
+
+export interface PartialRequest {
+  /** Asks for an answer even if some metadata shards give none (law 41). */
+  readonly allowPartial?: boolean | undefined;
+}
+
+export interface PartialAnswer {
+  /** The shards that did not answer. It is absent if the answer is whole. */
+  readonly unavailableGroups?: readonly GroupId[] | undefined;
+}
+
+export const unavailableGroups: Codec<readonly GroupId[] | undefined> = optional(
+  numbers({ min: 1 }),
+);
 
 export const LINEARIZABLE: ReadOptions = { kind: "linearizable" };
 
@@ -111,8 +125,8 @@ export const pageFields: Fields<PageRequest> = {
   pageToken,
 };
 
-export function pageRequest({ pageSize = 0, pageToken = "" }: Loose<PageRequest>): PageRequest {
-  return { pageSize, pageToken };
+export function pageRequest<Input extends Loose<PageRequest>>(input: Input): Input & PageRequest {
+  return { ...input, pageSize: input.pageSize ?? 0, pageToken: input.pageToken ?? "" };
 }
 
 export const group: Codec<GroupId | undefined> = optional(uint32());

@@ -16,6 +16,8 @@ export interface ShardRecord {
   readonly group: GroupId;
   readonly spans: readonly { readonly keyspace: string; readonly span: Span }[];
   readonly rangeCount: number;
+  /** None of its servers answers, so `rangeCount` is unknown. */
+  readonly uncounted?: boolean | undefined;
   /** The voters. */
   readonly serverIds: readonly ServerId[];
   readonly leaderServerId: ServerId | undefined;
@@ -73,6 +75,7 @@ const shardRecord: Codec<ShardRecord> = message({
   leaderServerId: optional(uint32()),
   movingToServerIds: optional(numbers({ min: 1 })),
   pinned: flag,
+  uncounted: flag,
 });
 
 const splitRecord: Codec<ShardSplitRecord> = message({

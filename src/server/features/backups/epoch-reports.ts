@@ -15,7 +15,7 @@ import { refusal } from "../../../wire/refusal.ts";
 import type { EpochMark, ReportEpochsRequest } from "../../../wire/rpcs/backups.ts";
 import type { HeaderAnswer } from "../../../wire/rpcs/common.ts";
 import type { OpenSessionRequest } from "../../../wire/rpcs/leases.ts";
-import { readAllGroups } from "../../calls/every-shard.ts";
+import { readGroups } from "../../calls/every-shard.ts";
 import { type ClusterGroups, headerOf } from "../../groups/cluster-groups.ts";
 import { shardOf } from "../../groups/cluster-groups.ts";
 import { refuseUnavailable } from "../../calls/refusals.ts";
@@ -53,7 +53,7 @@ export async function reportEpochs(
   if (!shard.ok) return shard;
   const node = await readRegistration(groups, request.owner, context);
   if (!node.ok) return node;
-  const unavailable = await readAllGroups(groups, context);
+  const unavailable = await readGroups(groups, [group], context);
   if (unavailable !== undefined) return failed(unavailable);
   // The cluster may have servers that cannot read the command.
   if (groups.rootState.generation === 0) return ok({ header: headerOf(groups, group) });

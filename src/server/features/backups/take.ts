@@ -12,7 +12,7 @@ import { failed, ok, type Result } from "../../../base/result.ts";
 import type { Entry } from "../../../raft/types.ts";
 import type { Refusal } from "../../../wire/api.ts";
 import { refusal } from "../../../wire/refusal.ts";
-import { readAllGroups } from "../../calls/every-shard.ts";
+import { readGroups } from "../../calls/every-shard.ts";
 import { type ClusterGroups, isElsewhere, waitUntil } from "../../groups/cluster-groups.ts";
 import { countdown } from "../../peers/countdown.ts";
 import { accessesOf, heldAccesses } from "../cluster/operated-group.ts";
@@ -70,7 +70,7 @@ async function cutWithRemote(
   const before = shape();
   const remote = await openRemoteCuts(groups, context);
   if (!remote.ok) return remote;
-  const unread = await readAllGroups(groups, context);
+  const unread = await readGroups(groups, [...groups.shards.keys()], context);
   if (unread === undefined && shape() === before)
     return ok(cutGroups(source, undefined, remote.value));
   for (const cut of remote.value) cut.close();

@@ -11,7 +11,7 @@ import { nodeProfile } from "../../../machine/root/state.ts";
 import type { NodeRecord } from "../../../machine/root/types.ts";
 import type { CallContext } from "../../../wire/api-services.ts";
 import { refusal } from "../../../wire/refusal.ts";
-import { readAllGroups } from "../../calls/every-shard.ts";
+import { readGroups } from "../../calls/every-shard.ts";
 import { type ClusterGroups, headerOf } from "../../groups/cluster-groups.ts";
 import { costOfRecords } from "../../groups/read-slices.ts";
 import { awaitTurn, presentKeyspace, readableKeyspace, readAnswer } from "../../calls/reading.ts";
@@ -92,10 +92,10 @@ async function listShard(
 /** Storage nodes in the order of their ids, with what the shards know of their sessions. */
 export async function listNodes(
   groups: Serving,
-  request: api.PageRequest,
+  request: api.ListNodesRequest,
   context: CallContext,
 ): Promise<Result<api.ListNodesAnswer, api.Refusal>> {
-  const unread = await readAllGroups(groups, context);
+  const unread = await readGroups(groups, [], context);
   if (unread !== undefined) return failed(unread);
   const limit = pageLimit(request);
   let looks = limit;
@@ -125,8 +125,8 @@ export async function listNodes(
     nodes.push({ ...facts, ...profile });
   }
   const header = headerOf(groups, groups.root.group);
-  const whole = await withSessions(groups, nodes, context);
-  return whole.ok ? ok({ header, nodes: whole.value, nextPageToken }) : whole;
+  const whole = await withSessions(groups, nodes, request, context);
+  return whole.ok ? ok({ header, ...whole.value, nextPageToken }) : whole;
 }
 
 /** What a storage node takes in a page, about. */

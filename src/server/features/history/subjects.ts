@@ -14,6 +14,7 @@ import type { CallContext } from "../../../wire/api-services.ts";
 import type * as api from "../../../wire/api.ts";
 import { refusal } from "../../../wire/refusal.ts";
 import { LINEARIZABLE } from "../../../wire/rpcs/reads.ts";
+import { liveShardsFirst } from "../../calls/every-shard.ts";
 import { headerOf } from "../../groups/cluster-groups.ts";
 import { refuseUnavailable } from "../../calls/refusals.ts";
 import type { Serving } from "../serving.ts";
@@ -91,7 +92,7 @@ async function findRetired(
   const permission = await groups.root.read(LINEARIZABLE, context.timeoutMs);
   if (permission.kind !== "ready") return failed(refuseUnavailable(groups.root, permission));
   const header = headerOf(groups, ROOT_GROUP);
-  for (const group of groups.rootState.cluster?.shardGroups ?? []) {
+  for (const group of liveShardsFirst(groups)) {
     if (group < madeIn) continue;
     let subject: Subject | undefined;
     const take = (record: LedgerRecord): boolean => {

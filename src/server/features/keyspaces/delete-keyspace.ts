@@ -9,7 +9,7 @@ import { keyspaceProfile } from "../../../machine/root/state.ts";
 import type * as api from "../../../wire/api.ts";
 import type { CallContext } from "../../../wire/api-services.ts";
 import { refusal } from "../../../wire/refusal.ts";
-import { queryShards, readAllGroups } from "../../calls/every-shard.ts";
+import { readGroups, surveyShards } from "../../calls/every-shard.ts";
 import { findKeyspace } from "../../calls/open-shard.ts";
 import { headerOf, waitUntil } from "../../groups/cluster-groups.ts";
 import { askRoot } from "../../calls/group-calls.ts";
@@ -24,7 +24,7 @@ export async function deleteKeyspace(
   request: api.DeleteKeyspaceRequest,
   context: CallContext,
 ): Promise<Result<api.DeleteKeyspaceAnswer, api.Refusal>> {
-  const unfit = await readAllGroups(groups, context);
+  const unfit = await readGroups(groups, [], context);
   if (unfit !== undefined) return failed(unfit);
   const answer = (
     keyspaceId: number,
@@ -44,11 +44,13 @@ export async function deleteKeyspace(
     const message = `keyspace "${request.keyspace}" has id ${keyspaceId}; list the keyspaces again`;
     return failed(refusal("INVALID", message, { field: "keyspace_id" }));
   }
+  const use = { query: KEYSPACE_USE, question: keyspaceId, keyspaceId };
   const purgesData = request.purgeData === true || undefined;
   if (!keyspaceProfile(groups.rootState, keyspaceId).isDeleting) {
-    const uses = await queryShards(groups, KEYSPACE_USE, keyspaceId, context);
+    const uses = await surveyShards(groups, use, context);
     if (!uses.ok) return uses;
-    const inUse = request.force === true ? undefined : refuseInUse(request.keyspace, uses.value);
+    const inUse =
+      request.force === true ? undefined : refuseInUse(request.keyspace, uses.value.parts);
     if (inUse !== undefined) return failed(inUse);
     const command = { kind: "deleteKeyspace", keyspaceId, step: "deleting", purgesData } as const;
     const recorded = await askRoot(groups, { command }, context);
@@ -63,8 +65,8 @@ export async function deleteKeyspace(
   const endMs = (groups.clock.nowMs() + Math.min(WAIT_MS, context.timeoutMs / 2)) as MonotonicMs;
   const isGone = (): true | undefined => !groups.rootState.keyspaces.has(keyspaceId) || undefined;
   if (await waitUntil(groups, endMs, isGone)) return answer(keyspaceId, true);
-  const left = await queryShards(groups, KEYSPACE_USE, keyspaceId, context);
-  const waitsMs = left.ok ? left.value.map(({ leasesMs }) => leasesMs) : [];
+  const left = await surveyShards(groups, use, context);
+  const waitsMs = left.ok ? left.value.parts.map(({ leasesMs }) => leasesMs) : [];
   return answer(keyspaceId, false, Math.max(0, ...waitsMs));
 }
 

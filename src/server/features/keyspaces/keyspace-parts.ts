@@ -12,9 +12,9 @@ import { lastPartition } from "../../../machine/shard/ranges/numbering.ts";
 import type { SplitId } from "../../../machine/shard/ranges/store/row-keys.ts";
 import type { ShardState } from "../../../machine/shard/state.ts";
 import type { CallHost } from "../../calls/call-host.ts";
-import { queryShards } from "../../calls/every-shard.ts";
+import { surveyShards } from "../../calls/every-shard.ts";
 import { isElsewhere } from "../../groups/cluster-groups.ts";
-import { queryShard, type ShardQuery, shardQuery } from "../../calls/shard-queries.ts";
+import { type ShardQuery, shardQuery } from "../../calls/shard-queries.ts";
 import type { CallContext } from "../../../wire/api-services.ts";
 import type { Answered } from "../../peers/methods.ts";
 
@@ -103,17 +103,12 @@ export async function partsOf(
   const spans = keyspaces.get(keyspaceId)?.spans ?? [];
   const group = spans[0]?.group;
   if (group === undefined) return ok([]);
-  if (spans.length > 1 || split?.keyspaceId === keyspaceId) {
-    const parts = await queryShards(groups, partsQuery(groups), keyspaceId, context);
-    return parts.ok ? ok(parts.value.flat()) : parts;
-  }
   const shard = isElsewhere(groups, group) ? undefined : groups.shards.get(group);
-  if (shard === undefined)
-    return await queryShard(
-      groups,
-      { group, query: partsQuery(groups), question: keyspaceId },
-      context,
-    );
+  if (shard === undefined || spans.length > 1 || split?.keyspaceId === keyspaceId) {
+    const asked = { query: partsQuery(groups), question: keyspaceId, keyspaceId };
+    const survey = await surveyShards(groups, asked, context);
+    return survey.ok ? ok(survey.value.parts.flat()) : survey;
+  }
   const part = partIn(groups.rootState, shard.state, keyspaceId);
   return ok(part === undefined ? [] : [part]);
 }

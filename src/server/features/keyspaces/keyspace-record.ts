@@ -14,11 +14,11 @@ import type { KeyspacePart } from "./keyspace-parts.ts";
 export function toKeyspaceRecord(
   groups: ClusterGroups,
   keyspace: RootKeyspace,
-  allParts: readonly KeyspacePart[],
+  allParts: readonly KeyspacePart[] | undefined,
 ): KeyspaceRecord {
   const { keyspaceId, settings, state, spans, createdRevision } = keyspace;
   const { group } = defined(spans[0], "a keyspace's spans tile it");
-  const parts = allParts.filter((part) => part.keyspaceId === keyspaceId);
+  const parts = allParts?.filter((part) => part.keyspaceId === keyspaceId) ?? [];
   const sum = (of: (part: KeyspacePart) => number): number =>
     parts.reduce((total, part) => total + of(part), 0);
   const replicas = groups.rootState.keyspaceReplicas.get(keyspaceId);
@@ -40,6 +40,7 @@ export function toKeyspaceRecord(
     group,
     spans: splitSpans(keyspace),
     createdRevision,
+    uncounted: allParts === undefined || undefined,
     rangeCount: sum((part) => part.rangeCount),
     unownedCount: sum((part) => part.unownedCount),
     partitions: parts.length === spans.length ? countPartitions(parts) : undefined,

@@ -3,6 +3,7 @@
  * finished by the root's leader (duties.ts).
  */
 
+import { COPIES_VERSION } from "../../../base/cluster-version.ts";
 import { failed, ok, type Result } from "../../../base/result.ts";
 import type { MonotonicMs } from "../../../base/brands.ts";
 import type {
@@ -14,9 +15,9 @@ import type * as api from "../../../wire/api.ts";
 import type { CallContext } from "../../../wire/api-services.ts";
 import { usesPlacement } from "../../../wire/rpcs/keyspaces.ts";
 import { refusal } from "../../../wire/refusal.ts";
-import { queryShards } from "../../calls/every-shard.ts";
+import { readGroups, surveyShards } from "../../calls/every-shard.ts";
 import { findKeyspace } from "../../calls/open-shard.ts";
-import { headerOf, pause, POLL_MS, waitUntil } from "../../groups/cluster-groups.ts";
+import { headerOf, lacksQuorum, pause, POLL_MS, waitUntil } from "../../groups/cluster-groups.ts";
 import { nameToken, parseNameToken } from "../directory/lists.ts";
 import { costOfRecords } from "../../groups/read-slices.ts";
 import { shardsInUse } from "../../groups/shard-map.ts";
@@ -65,7 +66,9 @@ export async function createKeyspace(
     const unfit = await refuseMinInSync(groups, { keyspace: name, minInSync }, context);
     if (unfit !== undefined) return failed(unfit);
   }
+  const dead = shardsInUse(groups.rootState).filter((shard) => lacksQuorum(groups, shard));
   const options = {
+    avoided: dead.length > 0 && groups.rootState.version >= COPIES_VERSION ? dead : undefined,
     shard: request.shard,
     profile,
     replicas,
@@ -157,12 +160,17 @@ function profileOf(request: api.CreateKeyspaceRequest): KeyspaceProfile | undefi
 
 export async function listKeyspaces(
   groups: Serving,
-  request: api.PageRequest,
+  request: api.ListKeyspacesRequest,
   context: CallContext,
 ): Promise<Result<api.ListKeyspacesAnswer, api.Refusal>> {
-  const read = await queryShards(groups, partsQuery(groups), 0, context);
-  if (!read.ok) return read;
-  const parts = read.value.flat();
+  const { allowPartial, skipCounts } = request;
+  const unread = skipCounts ? await readGroups(groups, [], context) : undefined;
+  if (unread !== undefined) return failed(unread);
+  const asked = { query: partsQuery(groups), question: 0, allowPartial };
+  const survey = skipCounts ? undefined : await surveyShards(groups, asked, context);
+  if (survey?.ok === false) return survey;
+  const parts = survey?.value.parts.flat();
+  const unavailableGroups = survey?.value.unavailableGroups;
   const after = parseNameToken(request.pageToken);
   if (!after.ok) return failed(badPageToken(after.error));
   const limit = pageLimit(request);
@@ -179,10 +187,12 @@ export async function listKeyspaces(
       nextPageToken = nameToken(previous.name);
       break;
     }
-    keyspaces.push(toKeyspaceRecord(groups, record, parts));
+    const lacksPart = record.spans.some(({ group }) => unavailableGroups?.includes(group));
+    keyspaces.push(toKeyspaceRecord(groups, record, lacksPart ? undefined : parts));
   }
   const shardGroups = shardsInUse(groups.rootState);
-  const page = { header: headerOf(groups, groups.root.group), keyspaces, nextPageToken };
+  const header = headerOf(groups, groups.root.group);
+  const page = { header, keyspaces, nextPageToken, unavailableGroups };
   return ok(shardGroups.length > 1 ? { ...page, shardGroups } : page);
 }
 

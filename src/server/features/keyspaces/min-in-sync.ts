@@ -10,7 +10,7 @@ import { hasCopiesProtocol, liveMover } from "../../../machine/shard/moves/in-sy
 import type { Refusal } from "../../../wire/api.ts";
 import type { CallContext } from "../../../wire/api-services.ts";
 import { refusal } from "../../../wire/refusal.ts";
-import { queryShards } from "../../calls/every-shard.ts";
+import { surveyShards } from "../../calls/every-shard.ts";
 import { type ShardQuery, shardQuery } from "../../calls/shard-queries.ts";
 import type { Serving } from "../serving.ts";
 
@@ -67,9 +67,15 @@ export async function refuseMinInSync(
       metadata: { keyspace, replicas: String(replicas) },
     });
   }
-  const parts = await queryShards(groups, OLD_NODES, keyspace, context);
-  if (!parts.ok) return parts.error;
-  const nodes = parts.value.flat();
+  // A new keyspace has no shard yet, and a running node has a session in each that answers.
+  const scope = { keyspaceId, allowPartial: keyspaceId === undefined };
+  const survey = await surveyShards(
+    groups,
+    { query: OLD_NODES, question: keyspace, ...scope },
+    context,
+  );
+  if (!survey.ok) return survey.error;
+  const nodes = survey.value.parts.flat();
   const node = nodes.find(({ cause }) => cause !== "unknown") ?? nodes[0];
   if (node === undefined) return undefined;
   const { cause, nodeId } = node;

@@ -13,7 +13,7 @@ import type { ShardState } from "../../../machine/shard/state.ts";
 import type * as api from "../../../wire/api.ts";
 import type { CallContext } from "../../../wire/api-services.ts";
 import { PROBES_MAX } from "../../../wire/limits.ts";
-import { readAllGroups } from "../../calls/every-shard.ts";
+import { readGroups } from "../../calls/every-shard.ts";
 import { headerOf } from "../../groups/cluster-groups.ts";
 import { ask } from "../../calls/group-calls.ts";
 import type { Serving } from "../serving.ts";
@@ -41,7 +41,7 @@ export async function checkIn(
   if (isKnown && deleted.length === 0 && sameStatus(known, status ?? known)) {
     return ok({ header: headerOf(groups, group), ...ordersOf(shard, request, status) });
   }
-  const unread = isKnown ? undefined : await readAllGroups(groups, context);
+  const unread = isKnown ? undefined : await readGroups(groups, [], context);
   if (unread !== undefined) return failed(unread);
   const { dataUuid = "", zone = "" } = groups.rootState.nodes.get(nodeId) ?? {};
   const mover = { incarnation, dataUuid, address, zone };

@@ -16,7 +16,7 @@ import type * as api from "../../../wire/api.ts";
 import type { CallContext } from "../../../wire/api-services.ts";
 import { ITEMS_MAX } from "../../../wire/limits.ts";
 import { refusal } from "../../../wire/refusal.ts";
-import { queryShards, readAllGroups } from "../../calls/every-shard.ts";
+import { queryShards, readGroups } from "../../calls/every-shard.ts";
 import { headerOf } from "../../groups/cluster-groups.ts";
 import { ask } from "../../calls/group-calls.ts";
 import { refuseByRoot } from "../../calls/refusals.ts";
@@ -51,7 +51,7 @@ export async function canStop(
   request: api.CanStopRequest,
   context: CallContext,
 ): Answer<api.CanStopAnswer> {
-  const unread = await readAllGroups(groups, context);
+  const unread = await readGroups(groups, [], context);
   if (unread !== undefined) return failed(unread);
   const nodeIds = [...new Set(request.nodeIds)];
   const subject = nodeIds.find((nodeId) => !groups.rootState.nodes.has(nodeId));

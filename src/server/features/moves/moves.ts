@@ -22,7 +22,7 @@ import {
 import type * as api from "../../../wire/api.ts";
 import type { CallContext } from "../../../wire/api-services.ts";
 import { refusal } from "../../../wire/refusal.ts";
-import { readAllGroups } from "../../calls/every-shard.ts";
+import { readGroups } from "../../calls/every-shard.ts";
 import { findKeyspace } from "../../calls/open-shard.ts";
 import { headerOf } from "../../groups/cluster-groups.ts";
 import { ask } from "../../calls/group-calls.ts";
@@ -141,7 +141,7 @@ async function start(
   call: Call<StartMove>,
   context: CallContext,
 ): Answer<api.MoveAnswer> {
-  const unread = await readAllGroups(groups, context);
+  const unread = await readGroups(groups, [call.group], context);
   if (unread !== undefined) return failed(unread);
   const source = groups.views.get(call.group)?.();
   const illegal = source && refuseDestination(groups, source, call.command);

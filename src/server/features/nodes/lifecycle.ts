@@ -19,7 +19,7 @@ import { type Phrases, refuseByRoot } from "../../calls/refusals.ts";
 import type { Serving } from "../serving.ts";
 import { drainCounts } from "../../../balancer/copies/explain.ts";
 import { copiesView } from "../../../balancer/copies/view.ts";
-import { queryShards, readAllGroups, tellEveryShard } from "../../calls/every-shard.ts";
+import { queryShards, readGroups, surveyShards, tellEveryShard } from "../../calls/every-shard.ts";
 import { shardQuery, type ShardQuery } from "../../calls/shard-queries.ts";
 import { optional, struct, text, uint } from "../../../base/codec.ts";
 
@@ -33,7 +33,7 @@ export async function drainNode(
   const isDraining = undrain !== true;
   // A process that shuts down goes whether or not another node can take its ranges.
   if (isDraining && incarnation === undefined) {
-    const unread = await readAllGroups(groups, context);
+    const unread = await readGroups(groups, [], context);
     if (unread !== undefined) return failed(unread);
     const isRepeat = nodeProfile(groups.rootState, nodeId).isDrained;
     const stranded = isRepeat ? undefined : await refuseLastNode(groups, nodeId, context);
@@ -63,9 +63,10 @@ async function refuseLastNode(
   nodeId: string,
   context: CallContext,
 ): Promise<api.Refusal | undefined> {
-  const parts = await queryShards(groups, LAST_NODE, nodeId, context);
-  if (!parts.ok) return parts.error;
-  const { keyspace, why } = parts.value.find((part) => part !== undefined) ?? {};
+  const asked = { query: LAST_NODE, question: nodeId, allowPartial: true };
+  const survey = await surveyShards(groups, asked, context);
+  if (!survey.ok) return survey.error;
+  const { keyspace, why } = survey.value.parts.find((part) => part !== undefined) ?? {};
   if (keyspace === undefined) return undefined;
   const message =
     `draining ${nodeId} would leave keyspace ${keyspace} without a node: apart from it, ` +
@@ -106,20 +107,23 @@ export const DRAIN_COUNTS: ShardQuery<string, DrainCounts> = shardQuery(
 
 export async function describeNode(
   groups: Serving,
-  { nodeId }: api.DescribeNodeRequest,
+  { allowPartial, nodeId }: api.DescribeNodeRequest,
   context: CallContext,
 ): Promise<Result<api.DescribeNodeAnswer, api.Refusal>> {
-  const parts = await queryShards(groups, DRAIN_COUNTS, nodeId, context);
-  if (!parts.ok) return parts;
+  const asked = { query: DRAIN_COUNTS, question: nodeId, allowPartial };
+  const survey = await surveyShards(groups, asked, context);
+  if (!survey.ok) return survey;
+  const { parts, unavailableGroups } = survey.value;
   const node = groups.rootState.nodes.get(nodeId);
   if (node === undefined) return failed(noSuchNode(groups, nodeId));
   const counts = { ...NO_RANGES };
-  for (const part of parts.value) {
+  for (const part of parts) {
     for (const name of Object.keys(counts) as (keyof DrainCounts)[]) counts[name] += part[name];
   }
   const { isDrained, isLeaving } = nodeProfile(groups.rootState, nodeId);
   const header = headerOf(groups, groups.root.group);
-  return ok({ header, incarnation: node.incarnation, draining: isDrained || isLeaving, ...counts });
+  const draining = isDrained || isLeaving;
+  return ok({ header, incarnation: node.incarnation, draining, ...counts, unavailableGroups });
 }
 
 /** Adds the node's copies, and the moves that it takes part in until they have been accepted. */
@@ -165,8 +169,9 @@ export async function removeNode(
   context: CallContext,
 ): Changed {
   const { nodeId } = request;
-  const unfit = await readAllGroups(groups, context);
-  if (unfit !== undefined) return failed(unfit);
+  // No shard gives the node's data up while another one is known not to answer.
+  const answering = await queryShards(groups, DRAIN_COUNTS, nodeId, context);
+  if (!answering.ok) return answering;
   const node = groups.rootState.nodes.get(nodeId);
   if (node === undefined) {
     const header = headerOf(groups, groups.root.group);

@@ -6,11 +6,11 @@ import { list, struct, text, uint } from "../../../base/codec.ts";
 import { ok } from "../../../base/result.ts";
 import { countUntrusted } from "../../../machine/shard/grants/untrusted-marks.ts";
 import { sessionRemainingMs } from "../../../machine/shard/sessions/renewals.ts";
-import { queryShards } from "../../calls/every-shard.ts";
+import { surveyShards } from "../../calls/every-shard.ts";
 import type { Answered } from "../../peers/methods.ts";
 import type { Serving } from "../serving.ts";
 import { shardQuery, type ShardQuery } from "../../calls/shard-queries.ts";
-import type { NodeRecord } from "../../../wire/api.ts";
+import type { NodeRecord, PartialAnswer, PartialRequest } from "../../../wire/api.ts";
 import type { CallContext } from "../../../wire/api-services.ts";
 
 interface SessionPart {
@@ -66,18 +66,20 @@ export const NODES_PRESENT: ShardQuery<object, readonly string[]> = shardQuery(
 export async function withSessions(
   groups: Serving,
   nodes: readonly Omit<NodeRecord, keyof SessionFacts>[],
+  { allowPartial }: PartialRequest,
   context: CallContext,
-): Answered<readonly NodeRecord[]> {
-  const shards = await queryShards(
+): Answered<PartialAnswer & { readonly nodes: readonly NodeRecord[] }> {
+  const question = nodes.map(({ nodeId }) => nodeId);
+  const survey = await surveyShards(
     groups,
-    NODE_SESSIONS,
-    nodes.map(({ nodeId }) => nodeId),
+    { query: NODE_SESSIONS, question, allowPartial },
     context,
   );
-  if (!shards.ok) return shards;
-  return ok(
-    nodes.map((node, at) => {
-      const parts = shards.value.flatMap((shard) => shard[at] ?? []);
+  if (!survey.ok) return survey;
+  return ok({
+    unavailableGroups: survey.value.unavailableGroups,
+    nodes: nodes.map((node, at) => {
+      const parts = survey.value.parts.flatMap((shard) => shard[at] ?? []);
       return {
         ...node,
         sessionOpen: parts.some(({ incarnation }) => incarnation === node.incarnation),
@@ -86,5 +88,5 @@ export async function withSessions(
         rangesUntrusted: parts.reduce((sum, part) => sum + part.untrustedCount, 0),
       };
     }),
-  );
+  });
 }

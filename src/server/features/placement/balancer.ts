@@ -15,7 +15,7 @@ import { failed, ok, type Result } from "../../../base/result.ts";
 import { balancingOf, pausedUntilMs } from "../../../machine/root/balancing.ts";
 import type * as api from "../../../wire/api.ts";
 import type { CallContext } from "../../../wire/api-services.ts";
-import { readAllGroups } from "../../calls/every-shard.ts";
+import { readGroups } from "../../calls/every-shard.ts";
 import { refuseNotLeader } from "../cluster/operated-group.ts";
 import { headerOf } from "../../groups/cluster-groups.ts";
 import { changeRoot } from "../../calls/group-calls.ts";
@@ -57,13 +57,13 @@ export async function getBalancer(
   request: api.GetBalancerRequest,
   context: CallContext,
 ): Promise<Result<api.GetBalancerAnswer, api.Refusal>> {
-  const unread = await readAllGroups(groups, context);
-  if (unread !== undefined) return failed(unread);
   await groups.readSlices.turn(SLICE_COST);
   const place = await findPart(groups, request, context);
   if (!place.ok) return place;
   const { keyspaceId, shard } = place.value;
   const { group } = shard.access;
+  const unread = await readGroups(groups, [group], context);
+  if (unread !== undefined) return failed(unread);
   const source = defined(groups.views.get(group), "every shard has a view")();
   const cluster = clusterView(source);
   const view = cluster.keyspaces.find(({ name }) => name === request.keyspace);

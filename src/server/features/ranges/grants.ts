@@ -7,7 +7,7 @@ import { failed, ok, type Result } from "../../../base/result.ts";
 import type { ShardCommand } from "../../../machine/shard/commands.ts";
 import type { CallContext } from "../../../wire/api-services.ts";
 import { refusal } from "../../../wire/refusal.ts";
-import { readAllGroups } from "../../calls/every-shard.ts";
+import { readGroups } from "../../calls/every-shard.ts";
 import { type ClusterGroups, type ShardGroup, shardOf } from "../../groups/cluster-groups.ts";
 import { refuseWithoutData } from "./placement.ts";
 import { recordBytes, toRangeRecord } from "../../calls/records.ts";
@@ -40,7 +40,7 @@ export async function grant(
   if (heavy !== undefined) return failed(heavy);
   if (request.requireData === true && !request.reOnboard) {
     const lacking =
-      (await readAllGroups(groups, context)) ??
+      (await readGroups(groups, [group], context)) ??
       refuseWithoutData(groups.rootState, found.value.state, items);
     if (lacking !== undefined) return failed(lacking);
   }

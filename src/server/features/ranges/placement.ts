@@ -17,7 +17,7 @@ import { knownHolder, type RangeSlot } from "../../../machine/shard/types.ts";
 import type * as api from "../../../wire/api.ts";
 import type { CallContext } from "../../../wire/api-services.ts";
 import { refusal } from "../../../wire/refusal.ts";
-import { readAllGroups } from "../../calls/every-shard.ts";
+import { readGroups } from "../../calls/every-shard.ts";
 import { explainBlock } from "../backups/phrases.ts";
 import { headerOf } from "../../groups/cluster-groups.ts";
 import type { Serving } from "../serving.ts";
@@ -41,7 +41,7 @@ export async function explainRange(
   assert(group !== undefined, "the search names a shard");
   const open = await openShard(groups, group, context);
   if (!open.ok) return open;
-  const unread = await readAllGroups(groups, context);
+  const unread = await readGroups(groups, [group], context);
   if (unread !== undefined) return failed(unread);
   const source = sourceOf(groups, group);
   const slot = source.shard.rangesById.get(rangeId);

@@ -40,6 +40,7 @@ export async function listShards(
         .filter((one) => one.group === group)
         .map(({ keyspace, span }) => ({ keyspace, span })),
       rangeCount: held?.rangeCount ?? 0,
+      uncounted: held === undefined || undefined,
       serverIds: (placement?.isMoving === false ? placement : (held ?? placement))?.serverIds ?? [],
       leaderServerId: shard.access.leaderServerId,
       movingToServerIds: placement?.isMoving ? placement.serverIds : undefined,
