@@ -52,6 +52,8 @@ export interface VirtualClusterOptions {
   readonly onError?: (id: ServerId, event: string) => void;
   /** The cluster version that a server supports when it starts; undefined: the newest. */
   readonly versionOf?: (id: ServerId) => number | undefined;
+  /** A server may run the code of a release. */
+  readonly coreOf?: (id: ServerId) => typeof createServerCore;
   /** A server's own clock, over the cluster's. */
   readonly clockOf?: (id: ServerId, clock: VirtualClock) => Clock & Timers;
 }
@@ -292,7 +294,7 @@ export class VirtualCluster {
       ...(integrity && { integrity }),
     };
     const clock = this.#options.clockOf?.(id, this.clock) ?? this.clock;
-    const core = createServerCore({
+    const core = (this.#options.coreOf?.(id) ?? createServerCore)({
       config,
       loaded: store.loaded(),
       store: this.#timedStore(id, store),

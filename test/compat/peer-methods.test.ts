@@ -1,0 +1,92 @@
+/**
+ * The bytes between servers. Released servers and today's run in one virtual cluster, and one
+ * server needs the others for everything that it is asked.
+ */
+
+import { expect, test } from "vitest";
+import type { ServerId } from "../../src/base/brands.ts";
+import { utf8ToBytes } from "../../src/base/bytes.ts";
+import { WHOLE_SPAN } from "../../src/base/span.ts";
+import * as today from "../../src/server/process/server-core.ts";
+import { backupOf, imageIn } from "../backup/support.ts";
+import { LINEARIZABLE, requestId, Sharded, WAIT } from "../server/shards/sharded.ts";
+import { SHARD } from "../sim/virtual-cluster.ts";
+import { moduleOf } from "./dev-cluster.ts";
+import { releasedBuild } from "./released-build.ts";
+
+const CALLER = 7 as ServerId;
+const PAGE = { pageSize: 0, pageToken: "" };
+const AT = { keyspace: "a", key: utf8ToBytes("x") };
+const CALLERS = ["today's server", "a released server"];
+
+async function mixed(caller: string, options: ConstructorParameters<typeof Sharded>[0] = {}) {
+  const released = moduleOf<typeof today>(await releasedBuild("0.2.0"), "server/server-core.js");
+  const [ofCaller, ofOthers] = caller === CALLERS[0] ? [today, released] : [released, today];
+  const coreOf = (id: ServerId) => (id === CALLER ? ofCaller : ofOthers).createServerCore;
+  const cluster = new Sharded({ count: 7, coreOf, ...options });
+  await cluster.settled();
+  expect([cluster.root.version, cluster.holders(1)]).toEqual([3, [1, 2, 3]]);
+  // These ranges fill several pages of a backup.
+  const splitKeys = Array.from({ length: 400 }, (_, at) => utf8ToBytes(`${100 + at}`.padEnd(600)));
+  for (const keyspace of ["a", "b"]) {
+    await cluster.create(keyspace);
+    const request = { keyspace, splitKeys, requestId: requestId(keyspace) };
+    await cluster.answer(cluster.at(CALLER).keyspaces.defineRanges(request, WAIT));
+  }
+  return { ...cluster.at(CALLER), admin: cluster.at(CALLER).cluster, cluster };
+}
+
+test.each(CALLERS)("%s reads, watches and backs up the other release's shard", async (caller) => {
+  const { admin, cluster, directory, keyspaces, ownership } = await mixed(caller, {
+    integrity: { checkEveryMs: 1_000 },
+  });
+  const load = { keyspace: "a", limit: 0, askLeader: true };
+  const answers = await cluster.result(
+    Promise.all([
+      directory.lookup({ ...AT, read: LINEARIZABLE }, WAIT),
+      directory.getHistory(AT, WAIT),
+      keyspaces.listKeyspaces(PAGE, WAIT),
+      ownership.getLoad(load, WAIT),
+      admin.getStatus({ linearizableGroup: SHARD }, WAIT),
+      directory.lookup({ ...AT, read: { kind: "atLeast", revision: (2 ** 44) as never } }, WAIT),
+    ]),
+  );
+  expect(answers).toMatchObject([
+    { value: { header: { group: 1, serverId: CALLER } } },
+    { value: { keyspace: "a" } },
+    { value: { keyspaces: [{ rangeCount: 401 }, { rangeCount: 401 }] } },
+    { value: { isLeader: true } },
+    { value: { groups: [{ group: 0 }, { group: 1 }] } },
+    { error: { reason: "INVALID" } },
+  ]);
+
+  const watch = { keyspace: "a", span: WHOLE_SPAN, severalShards: true } as never;
+  const frames = directory.watch(watch, {})[Symbol.asyncIterator]();
+  for (let count = 0; count < 5; count++) {
+    expect(await cluster.result(frames.next())).toMatchObject({ value: { ok: true } });
+  }
+  await frames.return?.();
+  await cluster.until(() => cluster.ids.every((id) => cluster.core(id).watches() === 0), 100);
+
+  const image = await imageIn(await backupOf(cluster, CALLER));
+  expect(image.shards.map(({ state }) => state.rangesById.size)).toEqual([802]);
+  expect(cluster.core(CALLER).safetyMetrics().digests[0]?.counts.match).toBeGreaterThan(0);
+});
+
+test.each(CALLERS)("%s recovers a shard from a survivor of the other release", async (caller) => {
+  const rangeCounts: number[] = [];
+  const { admin, cluster } = await mixed(caller, {
+    backupPortsOf: () => ({
+      wallNowMs: () => 0,
+      onDiverged: () => {},
+      replaceStore: async ({ image }) => {
+        rangeCounts.push(...image.shards.map(({ state }) => state.rangesById.size));
+      },
+    }),
+  });
+  for (const id of [2, 3, 4, 5]) cluster.crash(id as ServerId);
+  await cluster.clock.advance(3_000);
+  const request = { apply: true, ownersStopped: true, acceptDataLoss: false, waitForNodes: [] };
+  await cluster.answer(admin.recover(request as never, WAIT));
+  expect(rangeCounts).toEqual([802]);
+});
