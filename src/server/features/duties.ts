@@ -7,7 +7,13 @@ import type { ClusterRecord } from "../../machine/root/types.ts";
 import type { ServerConfig } from "../config/schema.ts";
 import type { ClusterServers } from "../groups/cluster-servers.ts";
 import type { Duty } from "../groups/duty-runner.ts";
-import { addressReporter, clusterFounder, readProbe, versionRaiser } from "./cluster/duties.ts";
+import {
+  addressReporter,
+  clusterFounder,
+  holderPoll,
+  readProbe,
+  versionRaiser,
+} from "./cluster/duties.ts";
 import { keyspaceCreator, keyspaceDeleter, keyspaceUpdater } from "./keyspaces/duties.ts";
 import { nodeExpiry } from "./nodes/node-expiry.ts";
 import type { Serving } from "./serving.ts";
@@ -35,7 +41,7 @@ export function dutiesOf(groups: Serving, options: DutyOptions): readonly Duty[]
     splitStarter(groups, config.splitAboveRanges ?? 0),
     shardPlacer(groups, config.shardReplicas ?? 0),
     shardMover(groups),
-    groups.holders.poller,
+    holderPoll(groups),
     groups.backups.marker,
     addressReporter(groups, options.servers),
     readProbe(groups),

@@ -25,7 +25,7 @@ export interface Duty<Subject = unknown> {
   /** The subject is due early if this value has changed since the last call of `next`. */
   wakesOn?(subject: Subject): unknown;
   /** Starts the next piece of work. It is not called for the subject again until that has ended. */
-  next(subject: Subject, schedule: Schedule): Work;
+  next(subject: Subject, schedule: Schedule): Work | void;
 }
 
 /** The schedule of one subject. A duty may keep it and call it later. */

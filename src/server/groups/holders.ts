@@ -9,9 +9,6 @@ import { ok } from "../../base/result.ts";
 import type { RootState } from "../../machine/root/state.ts";
 import { callPeer, type PeerPorts } from "../peers/failover.ts";
 import { binaryCodecs, peerMethod } from "../peers/methods.ts";
-import type { Duty } from "./duty-runner.ts";
-
-const POLL_MS = 500;
 
 export interface HeldShard {
   readonly group: GroupId;
@@ -71,13 +68,6 @@ export class ShardHolders {
   get remote(): readonly GroupId[] {
     return this.#options.remote();
   }
-
-  /** Polls overlap, so that a frozen server does not delay the news from the others. */
-  readonly poller: Duty = {
-    where: () => (this.remote.length > 0 ? [this] : []),
-    everyMs: POLL_MS,
-    next: () => void this.poll(),
-  };
 
   /** Resolves with the servers that answer, this one included. */
   async poll(): Promise<readonly ServerId[]> {

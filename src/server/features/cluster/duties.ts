@@ -97,3 +97,9 @@ export function readProbe(groups: Serving): Duty<Access> {
     next: (access) => access.read({ kind: "linearizable" }, CALL_TIMEOUT_MS),
   };
 }
+
+/** Polls overlap, so that a frozen server does not delay the news from the others. */
+export function holderPoll({ holders }: Serving): Duty {
+  const where = (): readonly unknown[] => (holders.remote.length > 0 ? everyServer() : []);
+  return { where, everyMs: 500, next: () => void holders.poll() };
+}

@@ -66,7 +66,7 @@ export class LeaderSpreader {
   readonly #handedOverMs = new Map<GroupId, MonotonicMs>();
   #changedMs: MonotonicMs;
   readonly duties: readonly Duty[] = [
-    { where: everyServer, next: () => void this.#look(this.#options.clock.nowMs()) },
+    { where: everyServer, next: () => this.#look(this.#options.clock.nowMs()) },
     { where: everyServer, everyMs: PLAN_EVERY_MS, next: (_, schedule) => this.#spread(schedule) },
   ];
 

@@ -48,7 +48,7 @@ export function placements(groups: ClusterGroups, logger: Logger): Placements {
     }),
     duties: [
       pauseEnder(groups),
-      { where: everyServer, next: () => void shards.forEach((one) => one.controller.tick()) },
+      { where: everyServer, next: () => shards.forEach((one) => one.controller.tick()) },
     ],
     metrics: () =>
       [...shards.values()]

@@ -47,8 +47,7 @@ export function shardPlacer(groups: Serving, replicas: number): Duty {
         .map((one) => one.serverId),
       replicas: replicas || (cluster.servers.length > FULL_COPIES_MAX ? DEFAULT_REPLICAS : 0),
     });
-    if (move === undefined || move.serverIds.length === 0)
-      return void schedule.dueIn(PLAN_EVERY_MS);
+    if (move === undefined || move.serverIds.length === 0) return schedule.dueIn(PLAN_EVERY_MS);
     logger.info("shardMovePlanned", { group: move.group, servers: move.serverIds.join() });
     const command = { kind: "placeShard", ...move, asOf: revision } as const;
     return root.submitOnce({ requestId: undefined, command }, STEP_TIMEOUT_MS);

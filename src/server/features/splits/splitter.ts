@@ -56,7 +56,7 @@ export function splitStarter(groups: Serving, rangesMax: number): Duty {
     const { abandonedSplit, cluster, split, usesAllShards } = groups.rootState;
     if (abandonedSplit?.child !== lastAbandoned) {
       lastAbandoned = abandonedSplit?.child;
-      return void schedule.dueIn(ABANDONED_PAUSE_MS);
+      return schedule.dueIn(ABANDONED_PAUSE_MS);
     }
     const hasRoom = split === undefined && (cluster?.shardGroups.length ?? 0) < SHARDS_MAX;
     if (rangesMax === 0 || !usesAllShards || !hasRoom) return undefined;
