@@ -149,3 +149,12 @@ test("no file names the place where it was written", () => {
   ];
   expect(findings).toEqual([]);
 });
+
+test("no folder of the server or the balancer holds more than 20 files", () => {
+  const folders = sources.flatMap(
+    (one) => /^src\/(?:server|balancer).*\//.exec(one.path)?.[0] ?? [],
+  );
+  const sizeOf = (folder: string): number => folders.filter((one) => one === folder).length;
+  expect(sizeOf("src/server/peers/")).toBeGreaterThan(0);
+  expect([...new Set(folders)].filter((folder) => sizeOf(folder) > 20)).toEqual([]);
+});
