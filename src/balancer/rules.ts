@@ -4,7 +4,13 @@
  */
 
 import { fitnessOf, fittest, isBarred } from "./readiness/rules.ts";
-import type { ClusterView, KeyspaceView, NodeView, RangeView } from "./types.ts";
+import {
+  type ClusterView,
+  type KeyspaceView,
+  type NodeView,
+  type RangeView,
+  TUNING,
+} from "./types.ts";
 
 /** The first three last until somebody changes them; the others may pass by themselves. */
 export type Obstacle =
@@ -63,6 +69,38 @@ export function mayTakeForBalance(owner: NodeView, to: NodeView): boolean {
 
 export function eligibleNodes({ nodes }: ClusterView, keyspace: Rules): NodeView[] {
   return [...nodes.values()].filter((node) => obstacleOf(node, keyspace) === undefined);
+}
+
+/** A flapping node is better than none. */
+export function preferSteady(nodes: readonly NodeView[]): readonly NodeView[] {
+  const steady = nodes.filter(({ isFlapping }) => !isFlapping);
+  return steady.length > 0 ? steady : nodes;
+}
+
+/** Ranges that have failed nowhere share one list of targets, so `Shares` ranks it only once. */
+export function bestTargets(
+  keyspace: Rules,
+  eligible: readonly NodeView[],
+): (range: RangeView) => readonly NodeView[] {
+  const usual = preferSteady(fittest(keyspace, eligible));
+  return (range) => {
+    if (range.failedOn === undefined && range.untrustedNodeId === undefined) return usual;
+    const trusted = eligible.filter(({ nodeId }) => nodeId !== range.untrustedNodeId);
+    return preferSteady(fittest(keyspace, trusted, range));
+  };
+}
+
+export function allowsBalance({ heldBy, policy, unownedCount }: KeyspaceView): boolean {
+  return policy.placement === "auto" && unownedCount === 0 && heldBy === undefined;
+}
+
+/** The matching ranges among as many as one search may look at. */
+export function* some<T>(all: Iterable<T>, matches?: (one: T) => boolean): Generator<T, undefined> {
+  let looks = 0;
+  for (const range of all) {
+    if (looks++ === TUNING.looksMax) return;
+    if (matches?.(range) !== false) yield range;
+  }
 }
 
 export type UnownedVerdict =

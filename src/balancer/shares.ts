@@ -17,7 +17,7 @@ interface Ranked {
 }
 
 export class Shares {
-  readonly #counts = new Map<KeyspaceView, Map<string, number>>();
+  readonly #counts = new Map<string, Map<string, number>>();
   readonly #totals = new Map<string, number>();
   /** Of nodes that state none: the mean of the others. */
   readonly #defaultCapacity: number;
@@ -25,13 +25,10 @@ export class Shares {
   #lightest: Ranked | undefined;
   #heaviest: Ranked | undefined;
 
-  constructor(
-    { keyspaces, nodes }: ClusterView,
-    countsOf: (keyspace: KeyspaceView) => KeyspaceView["counts"] = ({ counts }) => counts,
-  ) {
+  constructor({ keyspaces, nodes }: ClusterView) {
     for (const keyspace of keyspaces) {
-      this.#counts.set(keyspace, new Map());
-      for (const [nodeId, count] of countsOf(keyspace)) this.add(keyspace, nodeId, count);
+      this.#counts.set(keyspace.name, new Map());
+      for (const [nodeId, count] of keyspace.counts) this.add(keyspace, nodeId, count);
     }
     const stated = [...nodes.values()].filter(({ capacity }) => capacity > 0);
     const sum = stated.reduce((total, { capacity }) => total + capacity, 0);
@@ -39,14 +36,19 @@ export class Shares {
   }
 
   count(keyspace: KeyspaceView, nodeId: string): number {
-    return this.#counts.get(keyspace)?.get(nodeId) ?? 0;
+    return this.#counts.get(keyspace.name)?.get(nodeId) ?? 0;
   }
 
   add(keyspace: KeyspaceView, nodeId: string, count: number): void {
-    this.#counts.get(keyspace)?.set(nodeId, this.count(keyspace, nodeId) + count);
+    this.#counts.get(keyspace.name)?.set(nodeId, this.count(keyspace, nodeId) + count);
     this.#totals.set(nodeId, (this.#totals.get(nodeId) ?? 0) + count);
     this.#lightest?.ranking.update(nodeId);
     this.#heaviest?.ranking.update(nodeId);
+  }
+
+  move(keyspace: KeyspaceView, fromNodeId: string | undefined, toNodeId: string): void {
+    if (fromNodeId !== undefined) this.add(keyspace, fromNodeId, -1);
+    this.add(keyspace, toNodeId, 1);
   }
 
   /** Where one more range costs least. Cheap if it is asked again about the same list. */

@@ -1,5 +1,5 @@
 /**
- * What the planner is given and what it answers. The input is a plain picture of one shard and the
+ * What the planner is given, and its limits. The input is a plain picture of one shard and the
  * node registry (view.ts makes it), so that plans can be made and tested without a cluster.
  */
 
@@ -116,13 +116,6 @@ export type MoveReason =
   | "balance"
   | "load";
 
-export interface Move {
-  readonly reason: MoveReason;
-  readonly keyspace: string;
-  readonly range: RangeView;
-  readonly to: NodeView;
-}
-
 /** The stability rules of law 35. */
 export const TUNING = {
   /** Balancing leaves a range alone for so long after any change of owner. */
@@ -147,4 +140,8 @@ export const TUNING = {
   grantsMax: 1_000,
   /** Nodes compared by one plan, which bounds its time: each grant compares them all. */
   comparisonsMax: 200_000,
+  /** What reading one range costs, in comparisons of nodes. */
+  comparisonsPerLook: 20,
+  /** Ranges of one node, or of one keyspace, that a search looks at. */
+  looksMax: 2_000,
 } as const;

@@ -52,7 +52,7 @@ export interface ViewSource {
   readonly logTimeMs: number;
   /** By keyspace id: where the search for unowned ranges goes on. Reading `unowned` moves it. */
   readonly cursors: Map<number, Bytes>;
-  /** The same for the copy planner's searches, by their name and the keyspace id. */
+  /** The same for the searches for copies, by their name and the keyspace id. */
   readonly copyCursors?: Map<string, Bytes>;
   /** What this server knows about the keyspaces that are balanced by load. */
   readonly advisor?: {

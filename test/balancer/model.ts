@@ -1,13 +1,9 @@
 // A cluster as plain data, for the planner: moves take effect at once, and time is set by the test.
 import { plan } from "../../src/balancer/planner.ts";
-import type {
-  ClusterView,
-  KeyspaceView,
-  Move,
-  NodeView,
-  RangeView,
-} from "../../src/balancer/types.ts";
+import { type Grant, isGrant } from "../../src/balancer/step.ts";
+import type { ClusterView, KeyspaceView, NodeView, RangeView } from "../../src/balancer/types.ts";
 import type { Epoch, Incarnation, Revision } from "../../src/base/brands.ts";
+import { there } from "../there.ts";
 
 const LONG_AGO_MS = 1e6;
 
@@ -15,6 +11,10 @@ type Writable<T> = { -readonly [Name in keyof T]: T[Name] };
 
 export interface ModelKeyspace extends Pick<KeyspaceView, "name" | "policy" | "hasLocalData"> {
   readonly ranges: Writable<RangeView>[];
+}
+
+export function grantsOf(view: ClusterView, number = 0): Grant[] {
+  return plan(view, { number }).steps.filter(isGrant);
 }
 
 export class Model {
@@ -103,25 +103,33 @@ export class Model {
     };
   }
 
+  find(rangeId: string): { keyspace: ModelKeyspace; range: Writable<RangeView> } {
+    const [name, at] = rangeId.split(".");
+    const keyspace = there(this.keyspaces.find((one) => one.name === name));
+    return { keyspace, range: there(keyspace.ranges[Number(at)]) };
+  }
+
   /** One plan, carried out. */
-  step(): readonly Move[] {
-    const moves = plan(this.view(), this.#round++);
-    for (const { keyspace, range, to } of moves) {
+  step(): readonly Grant[] {
+    const moves = grantsOf(this.view(), this.#round++);
+    for (const { rangeId, toNodeId } of moves) {
+      const { keyspace, range } = this.find(rangeId);
+      const to = there(this.nodes.get(toNodeId));
       Object.assign(range, {
         ownerId: to.nodeId,
         epoch: range.epoch + 1,
         isAccepted: true,
         ageMs: 0,
         holder: { nodeId: to.nodeId, dataUuid: to.dataUuid },
-        isPinned: this.keyspaces.find(({ name }) => name === keyspace)?.hasLocalData,
+        isPinned: keyspace.hasLocalData,
       });
     }
     return moves;
   }
 
   /** Plans, with all waits over, until no move is left. Returns all the moves. */
-  settle(): Move[] {
-    const all: Move[] = [];
+  settle(): Grant[] {
+    const all: Grant[] = [];
     for (let round = 0; round < 1_000; round++) {
       this.age(LONG_AGO_MS);
       const moves = this.step();

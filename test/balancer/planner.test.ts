@@ -2,10 +2,9 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { explain } from "../../src/balancer/explain.ts";
 import { Observations } from "../../src/balancer/observations.ts";
-import { plan } from "../../src/balancer/planner.ts";
 import { TUNING } from "../../src/balancer/types.ts";
 import type { Revision } from "../../src/base/brands.ts";
-import { Model } from "./model.ts";
+import { grantsOf, Model } from "./model.ts";
 import { there } from "../there.ts";
 
 const named = (count: number): string[] => Array.from({ length: count }, (_, at) => `n${at}`);
@@ -36,7 +35,7 @@ test("counts differ by at most one, and a joining node causes no more moves than
       expect(spread(model.counts())).toBeLessThanOrEqual(1);
       model.node("new");
       const moves = model.settle();
-      expect(moves.every(({ to }) => to.nodeId === "new")).toBe(true);
+      expect(moves.every(({ toNodeId }) => toNodeId === "new")).toBe(true);
       expect(moves).toHaveLength(Math.floor(rangeCount / (nodeCount + 1)));
       expect(spread(model.counts())).toBeLessThanOrEqual(1);
       expect(reasonOf(model, there(there(model.keyspaces[0]).ranges[0]).ownerId)).toBe("balanced");
@@ -96,15 +95,15 @@ test("hand-overs under way count as done, and limit new ones", () => {
   const model = settled(1, 200);
   model.node("new");
   const begin = (): number => {
-    const moves = plan(model.view());
-    for (const { range, to } of moves) Object.assign(range, { successorId: to.nodeId });
+    const moves = grantsOf(model.view());
+    for (const { rangeId, toNodeId } of moves) model.find(rangeId).range.successorId = toNodeId;
     return moves.length;
   };
   expect([begin(), begin()]).toEqual([TUNING.balanceMovesMax, 0]);
   const small = settled(1, 10);
   small.node("new");
   for (const range of there(small.keyspaces[0]).ranges.slice(0, 5)) range.successorId = "new";
-  expect(plan(small.view())).toEqual([]);
+  expect(grantsOf(small.view())).toEqual([]);
   expect(reasonOf(small, "n0")).toBe("moving");
 });
 
@@ -163,7 +162,7 @@ test("a range waits for its last owner, and returns only to the same data direct
   model.age(999);
   expect([model.step(), reasonOf(model)]).toEqual([[], "awaitingOwner"]);
   model.node("a", { health: "up", upMs: 0 });
-  expect(model.step().map(({ reason, to }) => `${reason} ${to.nodeId}`)).toEqual([
+  expect(model.step().map(({ reason, toNodeId }) => `${reason} ${toNodeId}`)).toEqual([
     "return a",
     "return a",
   ]);
@@ -172,7 +171,7 @@ test("a range waits for its last owner, and returns only to the same data direct
   expect(model.step().map(({ reason }) => reason)).toEqual(["failover", "failover"]);
   model.kill("a");
   model.age(1_000);
-  expect(model.step().map(({ to }) => to.nodeId)).toEqual(["b", "b"]);
+  expect(model.step().map(({ toNodeId }) => toNodeId)).toEqual(["b", "b"]);
 });
 
 test("local data is never failed over, balanced or drained", () => {

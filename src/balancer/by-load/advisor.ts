@@ -16,6 +16,7 @@ import { type CopiedRange, COPY_TUNING } from "../copies/types.ts";
 import { copiesView, type LiveCopiesView } from "../copies/view.ts";
 import { fitnessOf, suitsBalance, takesShare } from "../readiness/rules.ts";
 import { eligibleNodes, mayTakeForBalance } from "../rules.ts";
+import type { Step } from "../step.ts";
 import { type ClusterView, type KeyspaceView, TUNING } from "../types.ts";
 import type { ViewSource } from "../view.ts";
 import { Parking } from "./parking.ts";
@@ -36,6 +37,7 @@ export interface LoadReader {
 /** How long an owner has to answer a request to split or merge, and how long its refusal counts. */
 const ANSWER_MS = 30_000;
 const REFUSAL_MS = 600_000;
+const SPLIT_WITHIN_MS = 30_000;
 
 interface Tenure {
   readonly epoch: Epoch;
@@ -48,6 +50,8 @@ export class LoadAdvisor {
   readonly #loads: LoadReader;
   /** By keyspace id, then by range id. */
   readonly #tenures = new Map<number, ReadonlyMap<string, Tenure>>();
+  /** A command splits at one key, so the other keys of a split wait here for the owner's answer. */
+  #splits: { keyspace: string; keys: readonly Bytes[]; untilMs: number }[] = [];
 
   constructor(loads: LoadReader) {
     this.#loads = loads;
@@ -59,6 +63,7 @@ export class LoadAdvisor {
     const earlier = new Map(this.#tenures);
     this.#tenures.clear();
     this.parking.expire(nowMs);
+    this.#splits = this.#splits.filter(({ untilMs }) => nowMs < untilMs);
     for (const { ranges, terms } of keyspaces) {
       const tenures = new Map<string, Tenure>();
       let previous: Tenure | undefined;
@@ -81,6 +86,25 @@ export class LoadAdvisor {
       }
       this.#tenures.set(terms.keyspaceId, tenures);
     }
+  }
+
+  noteSplit(keyspace: string, keys: readonly Bytes[], nowMs: number): void {
+    this.#splits.push({ keyspace, keys, untilMs: nowMs + SPLIT_WITHIN_MS });
+  }
+
+  /** Each range that still contains pending keys is split at the middle one. */
+  nextSplits({ ranges, terms }: Keyspace): Step[] {
+    const byRange = new Map<string, Bytes[]>();
+    for (const key of this.#splits.flatMap((one) =>
+      one.keyspace === terms.name ? one.keys : [],
+    )) {
+      const record = ranges.containing(key)?.record;
+      if (!record?.owner || record.owner.wish || bytesEqual(record.startKey, key)) continue;
+      byRange.set(record.rangeId, [...(byRange.get(record.rangeId) ?? []), key]);
+    }
+    return [...byRange].map(([rangeId, keys]) => {
+      return { kind: "split", reason: "rest", rangeId, keys: keys.slice(keys.length >> 1) };
+    });
   }
 
   /** Changes nothing, so it also serves as the dry run. */
@@ -173,6 +197,7 @@ function withCopies(
   return {
     ...range,
     nodeId: isLeaving ? move.toNodeId : range.nodeId,
+    needsCopy: !hasReplicas,
     copyBytes: hasReplicas ? 0 : range.bytes,
     isBusy: range.isBusy || hasFailed || move !== undefined,
     // The shard merges only ranges whose copies are on the same nodes.

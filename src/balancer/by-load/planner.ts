@@ -4,6 +4,7 @@
  * range only when moves are not enough.
  */
 
+import type { Step } from "../step.ts";
 import { Scales, type Weighed } from "./scales.ts";
 import {
   type Finding,
@@ -12,23 +13,22 @@ import {
   type LoadPicture,
   type LoadPlan,
   type LoadState,
-  type Step,
 } from "./types.ts";
 
 export function planByLoad(picture: LoadPicture): LoadPlan {
   const scales = new Scales(picture);
-  const draft = new Draft(picture, scales);
+  const search = new Search(picture, scales);
   const before = new Map(scales.nodes.map((node) => [node, scales.level(node)]));
   const overloaded = scales.nodes.filter((node) => scales.lastingLevel(node) > TUNING.startAbove);
-  draft.shed(overloaded);
+  search.shed(overloaded);
   const remaining = overloaded.filter((node) => scales.level(node) > TUNING.startAbove);
-  for (const node of remaining) draft.splitByLoad(node);
-  draft.splitBySize();
+  for (const node of remaining) search.splitByLoad(node);
+  search.splitBySize();
   const isComplete = scales.nodes.length === picture.nodes.length;
-  if (isComplete && overloaded.length === 0 && !scales.isIdle) draft.merge();
+  if (isComplete && overloaded.length === 0 && !scales.isIdle) search.merge();
   const state = (): LoadState => {
-    if (draft.steps.length > 0) return "balancing";
-    if (remaining.some((node) => draft.mustWait(node))) return "waiting";
+    if (search.steps.length > 0) return "balancing";
+    if (remaining.some((node) => search.mustWait(node))) return "waiting";
     if (!isComplete) return "collecting";
     if (remaining.length > 0) return "stuck";
     if (picture.movesUnderWay > 0) return "balancing";
@@ -37,7 +37,7 @@ export function planByLoad(picture: LoadPicture): LoadPlan {
   const nodes = [...before].map(([node, level]) => {
     return { nodeId: node.nodeId, before: level, after: scales.level(node) };
   });
-  return { state: state(), steps: draft.steps, findings: draft.findings, nodes };
+  return { state: state(), steps: search.steps, findings: search.findings, nodes };
 }
 
 interface Candidate {
@@ -46,7 +46,7 @@ interface Candidate {
   readonly worth: number;
 }
 
-class Draft {
+class Search {
   readonly steps: Step[] = [];
   readonly findings: Finding[] = [];
   readonly #picture: LoadPicture;
@@ -77,7 +77,12 @@ class Draft {
         continue;
       }
       const { range, to } = best;
-      this.steps.push({ kind: "move", range, toNodeId: to.nodeId });
+      const { needsCopy, nodeId: ownerId, rangeId } = range;
+      const step = { reason: "load", rangeId, fromNodeId: ownerId, toNodeId: to.nodeId } as const;
+      this.steps.push({
+        ...step,
+        ...(needsCopy ? { kind: "move", ownerId } : { kind: "handOver" }),
+      });
       this.#planned.add(range);
       this.#takenCounts.set(to.nodeId, (this.#takenCounts.get(to.nodeId) ?? 0) + 1);
       this.#moveCount++;
@@ -129,13 +134,14 @@ class Draft {
       if (!isOld || !this.#isFree(range) || !this.#isFree(right)) continue;
       const size = this.#scales.size(node, range) + this.#scales.size(node, right);
       if (size >= TUNING.mergeBelow || bytesOf(range) + bytesOf(right) > bytesMax) continue;
-      this.steps.push({ kind: "merge", range, right });
+      const pair = { rangeId: range.rangeId, rightId: right.rangeId };
+      this.steps.push({ kind: "merge", reason: "load", ...pair });
       this.#planned.add(range).add(right);
       this.#reshapeCount++;
     }
   }
 
-  #split(range: LoadedRange, cause: "load" | "size", parts: number): boolean {
+  #split(range: LoadedRange, reason: "load" | "size", parts: number): boolean {
     const known = range.load?.splitKeys ?? [];
     const count = Math.min(known.length + 1, Math.max(2, Math.ceil(parts)));
     const places = Array.from({ length: count - 1 }, (_, at) =>
@@ -145,7 +151,7 @@ class Draft {
     const isFull = this.#picture.ranges.length + this.#reshapeCount >= TUNING.rangesMax;
     if (keys.length === 0 || isFull || !this.#isFree(range)) return false;
     if (this.#reshapeCount >= TUNING.splitsMax) return false;
-    this.steps.push({ kind: "split", range, keys, cause });
+    this.steps.push({ kind: "split", reason, rangeId: range.rangeId, keys });
     this.#planned.add(range);
     this.#reshapeCount++;
     return true;

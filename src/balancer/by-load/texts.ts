@@ -2,7 +2,8 @@
  * The load planner's states, steps and findings as lines for operators.
  */
 
-import type { Finding, LoadState, Step } from "./types.ts";
+import type { Step } from "../step.ts";
+import type { Finding, LoadState } from "./types.ts";
 
 export const STATE_TEXTS: Readonly<Record<LoadState, string>> = {
   collecting: "the load windows of some nodes are not full yet",
@@ -26,7 +27,8 @@ export const FINDING_TEXTS: Readonly<Record<Finding["kind"], string>> = {
 };
 
 export function stepText(step: Step): string {
-  if (step.kind === "move") return `from ${step.range.nodeId} to ${step.toNodeId}`;
-  if (step.kind === "merge") return `with ${step.right.rangeId}`;
-  return `into ${step.keys.length + 1} ranges, for its ${step.cause}`;
+  if (step.kind === "merge") return `with ${step.rightId}`;
+  if (step.kind === "split") return `into ${step.keys.length + 1} ranges, for its ${step.reason}`;
+  const { fromNodeId, toNodeId } = step;
+  return `${fromNodeId === undefined ? "a new copy" : `from ${fromNodeId}`} to ${toNodeId}`;
 }

@@ -4,6 +4,7 @@
  */
 
 import type { Bytes } from "../../base/bytes.ts";
+import type { Step } from "../step.ts";
 
 /** One number for each resource, in the same order everywhere. The first is requests per second. */
 export type Vector = readonly number[];
@@ -29,6 +30,8 @@ export interface LoadedRange {
   readonly load: Measured | undefined;
   /** 0: not reported. */
   readonly bytes: number;
+  /** A change of owner has to copy its data. */
+  readonly needsCopy?: boolean;
   /** What a move would copy. 0 for a hand-over. */
   readonly copyBytes: number;
   /** Since its owner last changed. */
@@ -65,17 +68,6 @@ export interface LoadPicture {
   /** 0: no splits by size. */
   readonly splitBytes: number;
 }
-
-export type Step =
-  | { readonly kind: "move"; readonly range: LoadedRange; readonly toNodeId: string }
-  | {
-      readonly kind: "split";
-      readonly range: LoadedRange;
-      /** Ascending, and at least one. */
-      readonly keys: readonly Bytes[];
-      readonly cause: "load" | "size";
-    }
-  | { readonly kind: "merge"; readonly range: LoadedRange; readonly right: LoadedRange };
 
 /** A problem that balancing cannot solve. */
 export interface Finding {

@@ -1,9 +1,9 @@
 /**
- * The picture of the keyspaces whose ranges move with their data, and the plans made from it.
+ * The picture of the keyspaces whose ranges move with their data.
  */
 
-import type { MoveCause, MoveRecord } from "../../machine/shard/moves/records.ts";
-import type { ClusterView, KeyspaceView, NodeView, RangeView } from "../types.ts";
+import type { MoveRecord } from "../../machine/shard/moves/records.ts";
+import type { ClusterView, KeyspaceView, RangeView } from "../types.ts";
 
 export interface CopiedRange extends RangeView {
   /** The nodes that have an in-sync copy, the owner included. */
@@ -63,28 +63,14 @@ export interface CopiesView {
   readonly failedTargetIds: ReadonlySet<string>;
 }
 
-/** A move to start. */
-export interface Transfer {
-  readonly cause: MoveCause;
-  readonly keyspace: string;
-  readonly range: RangeView;
-  /** undefined: a copy is added. */
-  readonly fromNodeId: string | undefined;
-  readonly to: NodeView;
-}
-
 export const COPY_TUNING = {
   /** How long a range is left alone after its move was aborted. */
   retryMs: 2_000,
   balanceRetryMs: 600_000,
   /** How long a range waits for an intended replica to start, before another node stands in. */
   intendedWaitMs: 300_000,
-  /** Ranges of one node, or of one keyspace, that a search looks at. */
-  looksMax: 2_000,
   /** After so many copies that may go nowhere, balancing turns to the next node. */
   illegalMax: 32,
   /** After so many ranges whose best target has no free slot, a repair waits for the next plan. */
   crowdedMax: 8,
-  /** What reading one range costs, in comparisons of nodes. */
-  comparisonsPerLook: 20,
 } as const;

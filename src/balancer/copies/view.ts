@@ -1,5 +1,5 @@
 /**
- * The copy planner's picture. Like the main one, it reads ranges only when they are asked for.
+ * The picture of local data. Like the main one, it reads ranges only when they are asked for.
  */
 
 import { defined } from "../../base/assert.ts";
@@ -10,7 +10,7 @@ import { isStalled } from "../../machine/shard/moves/in-sync.ts";
 import { isBeforeCutover, type MoveRecord, movesOwner } from "../../machine/shard/moves/records.ts";
 import type { Keyspace } from "../../machine/shard/state.ts";
 import type { RangeSlot, RangeStatus } from "../../machine/shard/types.ts";
-import type { ClusterView, KeyspaceView, RangeView } from "../types.ts";
+import { type ClusterView, type KeyspaceView, type RangeView, TUNING } from "../types.ts";
 import { clusterView, rangeView, type ViewSource } from "../view.ts";
 import { isUsable } from "./repair.ts";
 import { type CopiedKeyspace, type CopiedRange, type CopiesView, COPY_TUNING } from "./types.ts";
@@ -185,7 +185,7 @@ class Ranges {
     const cursors = this.#source.copyCursors;
     const name = `${search} ${keyspace.terms.keyspaceId}`;
     const { ranges } = keyspace;
-    let looks = search === "all" ? ranges.size : Math.min(ranges.size, COPY_TUNING.looksMax);
+    let looks = search === "all" ? ranges.size : Math.min(ranges.size, TUNING.looksMax);
     for (const from of [cursors?.get(name) ?? EMPTY_BYTES, EMPTY_BYTES]) {
       for (const slot of ranges.valuesFrom(from)) {
         const { status } = slot;

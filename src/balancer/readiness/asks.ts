@@ -6,12 +6,15 @@
 import type { Epoch } from "../../base/brands.ts";
 import type { Bytes } from "../../base/bytes.ts";
 import type { Owner, RangeRecord } from "../../machine/shard/types.ts";
-import type { Move, MoveReason } from "../types.ts";
+import type { Step } from "../step.ts";
+import type { MoveReason } from "../types.ts";
 import { READINESS_TUNING as TUNING, type Report } from "./types.ts";
 
 const ASKS_PER_TERM = 2 ** 28;
 /** One ask is often followed by another, so the node keeps reporting quickly for so long. */
 const LINGER_MS = 1_000;
+/** After a withdrawn hand-over, the range is served for so long before its owner is asked again. */
+const WITHDRAWN_MS = 2_000;
 
 export interface Ask {
   readonly askId: number;
@@ -39,13 +42,15 @@ interface PutOff extends Pick<Ask, "epoch" | "keyspaceId"> {
   readonly untilMs: number;
 }
 
-export function isOptional({ reason }: { readonly reason: MoveReason }): boolean {
+export function isOptional({ reason }: Pick<Step, "reason">): boolean {
   return reason === "balance" || reason === "load";
 }
 
 export class Asks {
   /** By range id. */
   readonly standing: Map<string, Ask> = new Map();
+  /** By range id: when its recorded successor was found withdrawn. */
+  readonly withdrawnAtMs: Map<string, number> = new Map();
   readonly #putOff = new Map<string, PutOff>();
   /** By node: when an answer last listed an ask. */
   readonly #listedAtMs = new Map<string, number>();
@@ -56,15 +61,16 @@ export class Asks {
   }
 
   /** An ask that stands for the range keeps its id, so that the owner does not start again. */
-  add({ range, reason, to }: Move, record: RangeRecord, nowMs: number): void {
-    const { endKey, epoch, keyspaceId, rangeId } = record;
+  add(record: RangeRecord, reason: MoveReason, to: Owner, nowMs: number): void {
+    const { endKey, epoch, keyspaceId, owner, rangeId } = record;
+    if (this.withdrawnAtMs.has(rangeId)) return;
     const known = this.standing.get(rangeId) ?? {
       askId: ++this.#lastId,
       state: "waiting" as const,
       heardAtMs: nowMs,
       refusalCount: 0,
     };
-    const subject = { rangeId, keyspaceId, epoch, endKey, ownerId: range.ownerId ?? "" };
+    const subject = { rangeId, keyspaceId, epoch, endKey, ownerId: owner?.nodeId ?? "" };
     this.standing.set(rangeId, {
       ...known,
       ...subject,
@@ -126,6 +132,9 @@ export class Asks {
   }
 
   prune(nowMs: number): void {
+    for (const [rangeId, atMs] of this.withdrawnAtMs) {
+      if (nowMs - atMs >= WITHDRAWN_MS) this.withdrawnAtMs.delete(rangeId);
+    }
     for (const [rangeId, { untilMs }] of this.#putOff) {
       if (nowMs - untilMs > TUNING.memoryMs) this.#putOff.delete(rangeId);
     }

@@ -1,16 +1,10 @@
 /**
- * Where ranges may go, given the nodes' readiness (law 39). All planners and `explain` share these
+ * Where ranges may go, given the nodes' readiness (law 39). All policies and `explain` share these
  * rules. Sickness is not an obstacle in the sense of ../rules.ts, because a sick node still keeps
  * copies, and is a better owner than none.
  */
 
-import {
-  type ClusterView,
-  type KeyspaceView,
-  type NodeView,
-  type RangeView,
-  TUNING as LIMITS,
-} from "../types.ts";
+import type { KeyspaceView, NodeView, RangeView } from "../types.ts";
 import {
   type Failure,
   type Fitness,
@@ -18,7 +12,7 @@ import {
   READINESS_TUNING as TUNING,
 } from "./types.ts";
 
-type Keyspace = Pick<KeyspaceView, "fitnessOf">;
+type Keyspace = Pick<KeyspaceView, "name" | "fitnessOf">;
 type Node = Pick<NodeView, "nodeId">;
 
 const FIT: Fitness = { state: "ready", room: Infinity, isServing: true, reportAgeMs: 0, why: "" };
@@ -69,27 +63,17 @@ export function rescueInMs({ earlierCount, forMs, isSlow, isTrial }: Failure): n
   return Math.max(0, Math.min(TUNING.unreadyMsMax, TUNING.unreadyMs * 4 ** earlierCount) - forMs);
 }
 
-/**
- * The number of hand-overs under way at which the node is made to start no more. Asks can stand for
- * minutes, so those of other nodes do not use up the limit.
- */
-export function mandatoryMax({ askCounts }: ClusterView, nodeId: string): number {
-  let limit: number = LIMITS.drainMovesMax;
-  for (const [id, count] of askCounts ?? []) if (id !== nodeId) limit += count;
-  return limit;
-}
-
 /** The ranges that one plan gives to each node, against the room that the node has. */
 export class Intake {
-  readonly #taken = new Map<Keyspace, Map<string, number>>();
+  readonly #taken = new Map<string, Map<string, number>>();
 
   take(keyspace: Keyspace, { nodeId }: Node): void {
-    const taken = this.#taken.get(keyspace) ?? new Map<string, number>();
-    this.#taken.set(keyspace, taken.set(nodeId, (taken.get(nodeId) ?? 0) + 1));
+    const taken = this.#taken.get(keyspace.name) ?? new Map<string, number>();
+    this.#taken.set(keyspace.name, taken.set(nodeId, (taken.get(nodeId) ?? 0) + 1));
   }
 
   hasRoom(keyspace: Keyspace, node: Node): boolean {
-    return fitnessOf(keyspace, node).room > (this.#taken.get(keyspace)?.get(node.nodeId) ?? 0);
+    return fitnessOf(keyspace, node).room > (this.#taken.get(keyspace.name)?.get(node.nodeId) ?? 0);
   }
 
   /**

@@ -50,7 +50,7 @@ function picture(ids: string, ranges: LoadedRange[], more: Partial<LoadPicture> 
 
 function stepsOf(given: LoadPicture): string[] {
   return planByLoad(given).steps.map(
-    (step) => `${step.range.rangeId} ${step.kind === "move" ? step.toNodeId : step.kind}`,
+    (step) => `${step.rangeId} ${"toNodeId" in step ? step.toNodeId : step.kind}`,
   );
 }
 
@@ -212,16 +212,18 @@ describe("one plan", () => {
         }),
       );
       const plan = planByLoad(picture("", ranges, { nodes, movesUnderWay }));
-      const moves = plan.steps.filter((step) => step.kind === "move");
+      const moves = plan.steps.filter((step) => "toNodeId" in step);
+      const rangeOf = (rangeId: string) => there(ranges[Number(rangeId)]);
       moveCount += moves.length;
-      for (const { range: moved, toNodeId } of moves) {
+      for (const { rangeId, toNodeId } of moves) {
+        const moved = rangeOf(rangeId);
         expect(moved.mayGoTo(toNodeId) && !moved.isBusy).toBe(true);
         expect(nodes.find(({ nodeId }) => nodeId === toNodeId)?.isSteady).toBe(true);
         expect(moved.residentMs).toBeGreaterThanOrEqual(LOAD_TUNING.residenceMs);
       }
-      expect(new Set(plan.steps.map((step) => step.range)).size).toBe(plan.steps.length);
+      expect(new Set(plan.steps.map((step) => step.rangeId)).size).toBe(plan.steps.length);
       expect(moves.length + movesUnderWay).toBeLessThanOrEqual(LOAD_TUNING.movesMax);
-      expect(sum(moves.map((move) => move.range.copyBytes))).toBeLessThanOrEqual(GIB);
+      expect(sum(moves.map((move) => rangeOf(move.rangeId).copyBytes))).toBeLessThanOrEqual(GIB);
       const peak = (when: "before" | "after") => Math.max(...plan.nodes.map((node) => node[when]));
       expect(peak("after")).toBeLessThanOrEqual(peak("before"));
     });

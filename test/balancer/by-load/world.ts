@@ -6,8 +6,8 @@ import type {
   LoadPicture,
   LoadPlan,
   Measured,
-  Step,
 } from "../../../src/balancer/by-load/types.ts";
+import type { Step } from "../../../src/balancer/step.ts";
 import { there } from "../../there.ts";
 
 export const WINDOW_S = 60;
@@ -139,8 +139,8 @@ export class World {
   }
 
   #carryOut(step: Step): void {
-    const range = there(this.ranges.find(({ rangeId }) => rangeId === step.range.rangeId));
-    if (step.kind === "move") {
+    const range = there(this.ranges.find(({ rangeId }) => rangeId === step.rangeId));
+    if ("toNodeId" in step) {
       const { nodeId: from, rangeId } = range;
       range.moving = { to: step.toNodeId, until: this.second + MOVE_S };
       this.moves.push({ second: this.second, rangeId, from, to: step.toNodeId });

@@ -81,7 +81,9 @@ const greedy: Policy = ({ nodes, ranges }) => {
   loads.sort((a, b) => b.load - a.load);
   const [from, to] = [there(loads[0]), there(loads.at(-1))];
   const [range] = from.own.filter(({ isBusy }) => !isBusy).toSorted((a, b) => rate(b) - rate(a));
-  return range && from.load > 1.1 * to.load ? [{ kind: "move", range, toNodeId: to.nodeId }] : [];
+  if (!range || from.load <= 1.1 * to.load) return [];
+  const { nodeId: fromNodeId, rangeId } = range;
+  return [{ kind: "handOver", reason: "load", rangeId, fromNodeId, toNodeId: to.nodeId }];
 };
 
 function ringOwners(nodeIds: readonly string[]): string[] {

@@ -4,9 +4,8 @@
  * is one slice of the server's event loop. Moves take effect at once and are not timed.
  */
 
-import { plan } from "../../../src/balancer/planner.ts";
 import type { RangeView } from "../../../src/balancer/types.ts";
-import { Model } from "../../balancer/model.ts";
+import { grantsOf, Model } from "../../balancer/model.ts";
 import { there } from "../../there.ts";
 import { type Finding, findingOf, type Scenario, type Setting } from "../bench.ts";
 import { atMost } from "../report/results.ts";
@@ -81,16 +80,16 @@ function rebalance(ranges: number): Reading {
   const reading = { totalMs: 0, longestMs: 0, moves: 0 };
   for (let round = 0; ; round++) {
     const startedAtMs = performance.now();
-    const moves = plan({ ...view, keyspaces: [keyspace] }, round);
+    const moves = grantsOf({ ...view, keyspaces: [keyspace] }, round);
     const tookMs = performance.now() - startedAtMs;
     reading.totalMs += tookMs;
     reading.longestMs = Math.max(reading.longestMs, tookMs);
     reading.moves += moves.length;
     if (moves.length === 0) break;
-    for (const { range: moved, to } of moves) {
-      const from = there(moved.ownerId);
+    for (const { fromNodeId, toNodeId } of moves) {
+      const from = there(fromNodeId);
       counts.set(from, there(counts.get(from)) - 1);
-      counts.set(to.nodeId, there(counts.get(to.nodeId)) + 1);
+      counts.set(toNodeId, there(counts.get(toNodeId)) + 1);
     }
   }
   const least = Math.min(...counts.values());

@@ -1,10 +1,10 @@
 // The repair of a keyspace that has more ranges than one plan looks at.
 import { expect, test } from "vitest";
-import { COPY_TUNING } from "../../../src/balancer/copies/types.ts";
+import { TUNING } from "../../../src/balancer/types.ts";
 import { Movers } from "./movers.ts";
 
 test("copies are built and replaced without waiting for ticks", async () => {
-  const count = COPY_TUNING.looksMax + 100;
+  const count = TUNING.looksMax + 100;
   const movers = new Movers();
   await movers.start("a");
   const options = `--kind hash --partitions ${count} --replicas 2`;

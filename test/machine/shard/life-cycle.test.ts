@@ -1,7 +1,7 @@
 // Cluster version 2 in a shard: which node has a range's data, removed nodes, deleted keyspaces.
 import { expect, test } from "vitest";
 import { Observations } from "../../../src/balancer/observations.ts";
-import { plan } from "../../../src/balancer/planner.ts";
+import { grantsOf } from "../../balancer/model.ts";
 import { clusterView } from "../../../src/balancer/view.ts";
 import type { Incarnation, Revision } from "../../../src/base/brands.ts";
 import { Prng } from "../../../src/base/prng.ts";
@@ -47,7 +47,7 @@ function planned({ machine, timeMs }: ShardHarness): string[] {
   root.keyspaceProfiles.set(1, { policy, splitKeys: [], isDeleting: false });
   const times = { observations: new Observations(), nowMs: 0, logTimeMs: timeMs };
   const view = clusterView({ root, shard: machine.state, ...times, cursors: new Map() });
-  return plan(view).map(({ to }) => to.nodeId);
+  return grantsOf(view).map(({ toNodeId }) => toNodeId);
 }
 
 function imported(): ShardHarness {

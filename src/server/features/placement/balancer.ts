@@ -3,16 +3,17 @@
  */
 
 import { FINDING_TEXTS, STATE_TEXTS, stepText } from "../../../balancer/by-load/texts.ts";
-import { planCopies } from "../../../balancer/copies/planner.ts";
 import { copiesView } from "../../../balancer/copies/view.ts";
 import { plan } from "../../../balancer/planner.ts";
 import { unfitText } from "../../../balancer/readiness/explain.ts";
 import { eligibleNodes, isMassLoss } from "../../../balancer/rules.ts";
+import { shownKind, type Step } from "../../../balancer/step.ts";
 import type { ClusterView, KeyspaceView } from "../../../balancer/types.ts";
-import { clusterView, type ViewSource } from "../../../balancer/view.ts";
+import { automaticKeyspaces, clusterView, type ViewSource } from "../../../balancer/view.ts";
 import { defined } from "../../../base/assert.ts";
 import { failed, ok, type Result } from "../../../base/result.ts";
 import { balancingOf, pausedUntilMs } from "../../../machine/root/balancing.ts";
+import { keyspaceOf } from "../../../machine/shard/ranges/ranges.ts";
 import type * as api from "../../../wire/api.ts";
 import type { CallContext } from "../../../wire/api-services.ts";
 import { readGroups } from "../../calls/every-shard.ts";
@@ -108,9 +109,7 @@ function dryRun(
     nodes: nodes.map(({ after, before, nodeId }) => {
       return { nodeId, beforePercent: percent(before), afterPercent: percent(after) };
     }),
-    steps: steps.map((step) => {
-      return { kind: step.kind, rangeId: step.range.rangeId, message: stepText(step) };
-    }),
+    steps: steps.map(shownStep),
     findings: findings
       .slice(0, FINDINGS_MAX)
       .map((finding) => ({ ...finding, message: FINDING_TEXTS[finding.kind] })),
@@ -137,18 +136,27 @@ function readinessNotes(
 /** Plans as if nothing held the balancer back. */
 function byCount(source: ViewSource, cluster: ClusterView, view: KeyspaceView): DryRun {
   const free = { ...source, ignoresHolds: true };
-  const copies = planCopies(copiesView(free), true);
-  const steps = [...plan(clusterView(free)), ...copies.grants, ...copies.transfers]
-    .filter(({ keyspace, range }) => keyspace === view.name && range.ownerId !== undefined)
-    .map((move) => {
-      const from = "fromNodeId" in move ? move.fromNodeId : move.range.ownerId;
-      const message = `${from === undefined ? "a new copy" : `from ${from}`} to ${move.to.nodeId}`;
-      return { kind: "move", rangeId: move.range.rangeId, message };
-    });
+  const copies = view.hasLocalData ? copiesView(free) : undefined;
+  // Keyspaces without local data are balanced first, and would use up the budget of this round.
+  const shown = automaticKeyspaces(source.root, source.shard).filter(
+    ({ terms }) => !view.hasLocalData || terms.dataKind === "local",
+  );
+  const planned = plan(clusterView(free, shown), { source: free, copies }).steps;
+  const own = planned.filter(({ rangeId }) => {
+    const slot = source.shard.rangesById.get(rangeId);
+    return slot !== undefined && keyspaceOf(source.shard, slot).terms.name === view.name;
+  });
+  const steps = ["handOver", "move"]
+    .flatMap((kind) => own.filter((step) => step.kind === kind))
+    .map(shownStep);
   const counts = `${view.counts.size} of ${cluster.nodes.size} nodes own its ranges`;
   return steps.length > 0
     ? { ...NOTHING, steps, state: "balancing", message: `${counts}, and moves are planned` }
     : { ...NOTHING, state: "resting", message: `${counts}, and no move is planned now` };
+}
+
+function shownStep(step: Step): DryRun["steps"][number] {
+  return { kind: shownKind(step), rangeId: step.rangeId, message: stepText(step) };
 }
 
 function percent(level: number): number {

@@ -8,11 +8,11 @@ import { clusterView } from "../../../balancer/view.ts";
 import { pausedUntilMs } from "../../../machine/root/balancing.ts";
 import type { Logger } from "../../../replica/ports.ts";
 import type { ClusterGroups } from "../../groups/cluster-groups.ts";
-import { type Duty, everyServer, rootLeader } from "../../groups/duty-runner.ts";
+import { type Duty, rootLeader, STEP_TIMEOUT_MS } from "../../groups/duty-runner.ts";
 import type { Serving } from "../serving.ts";
 import { loadMetrics } from "../load/shard-loads.ts";
 import { PlacementController } from "./controller.ts";
-import { copyMetrics } from "./copy-duties.ts";
+import { copyMetrics } from "./move-upkeep.ts";
 import { defined } from "../../../base/assert.ts";
 
 export interface Placements {
@@ -21,7 +21,8 @@ export interface Placements {
   metrics(): readonly PlacementMetrics[];
 }
 
-const STEP_TIMEOUT_MS = 2_000;
+/** Waits and residence times run out, so rounds go on while no range or registration changes. */
+const IDLE_MS = 250;
 
 /** The root's leader ends a pause by an entry, so that all servers agree on whether it is over. */
 function pauseEnder(groups: ClusterGroups): Duty {
@@ -37,30 +38,34 @@ function pauseEnder(groups: ClusterGroups): Duty {
 }
 
 export function placements(groups: ClusterGroups, logger: Logger): Placements {
-  const shards = groups.perShard((shard) => {
-    const { group } = shard.access;
-    return { group, shard, controller: new PlacementController(groups, shard, logger) };
-  });
+  const controllers = groups.perShard((shard) => new PlacementController(groups, shard, logger));
+  const where = (): PlacementController[] => [...controllers.values()];
+  const ages: Duty<PlacementController> = { where, next: (one) => one.noteRevision() };
+  const rounds: Duty<PlacementController> = {
+    where,
+    everyMs: IDLE_MS,
+    wakesOn: ({ shard: { history } }) =>
+      `${history.lastEventAt(history.revision)} ${groups.rootState.revision}`,
+    next: (one, schedule) => one.runRound(schedule),
+  };
   return {
     views: groups.perShard(({ access }) => {
-      const { controller } = defined(shards.get(access.group), "the controller was made first");
+      const controller = defined(controllers.get(access.group), "the controller was made first");
       return () => controller.source();
     }),
-    duties: [
-      pauseEnder(groups),
-      { where: everyServer, next: () => shards.forEach((one) => one.controller.tick()) },
-    ],
+    duties: [pauseEnder(groups), ages, rounds],
     metrics: () =>
-      [...shards.values()]
+      where()
         .filter(({ shard }) => !shard.isPlaceholder)
-        .map(({ controller, group, shard }) => {
+        .map((controller) => {
+          const { executor, shard } = controller;
           const source = controller.source();
           const cluster = clusterView(source);
           const automatic = new Set(cluster.keyspaces.map(({ name }) => name));
           const nodes = { up: 0, silent: 0, down: 0 };
           for (const { health } of cluster.nodes.values()) nodes[health]++;
           return {
-            group,
+            group: shard.access.group,
             keyspaces: source.shard.keyspaces.toValues().map(({ ranges, terms, unownedCount }) => ({
               name: terms.name,
               placement: automatic.has(terms.name) ? "auto" : "manual",
@@ -70,7 +75,7 @@ export function placements(groups: ClusterGroups, logger: Logger): Placements {
             nodes,
             leaseExpiries: shard.counts.leaseExpiries,
             ownerChanges: { ...shard.counts.ownerChanges },
-            moves: { ...controller.moveCounts },
+            moves: { ...executor.moveCounts },
             copies: copyMetrics(source),
             load: loadMetrics(groups, shard),
           };

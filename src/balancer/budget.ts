@@ -1,0 +1,108 @@
+/**
+ * The budget of one round of planning, which all policies share (laws 35 and 36). It starts from
+ * the work that is under way, and every step passes through `take`.
+ */
+
+import { roomOf } from "../machine/shard/grants/pacing.ts";
+import { MoveSlots } from "../machine/shard/moves/moves.ts";
+import { blockedKeyspaces } from "../machine/shard/restore/gate.ts";
+import { isOptional } from "./readiness/asks.ts";
+import { Intake } from "./readiness/rules.ts";
+import { causeOf, type Grant, type Move, type Step } from "./step.ts";
+import { type ClusterView, type KeyspaceView, TUNING } from "./types.ts";
+import type { ViewSource } from "./view.ts";
+
+export class Budget {
+  /** The names of the keyspaces in which a restore holds grants back. */
+  readonly blocked: ReadonlySet<string>;
+  readonly slots: MoveSlots;
+  readonly intake: Intake = new Intake();
+  /** How many more unowned ranges may be granted. */
+  grantsLeft: number;
+  readonly #cluster: ClusterView;
+  readonly #source: ViewSource | undefined;
+  readonly #rangeIds = new Set<string>();
+  readonly #grantsByNode = new Map<string, number>();
+  #handOverCount: number;
+  #comparisons = 0;
+
+  constructor(cluster: ClusterView, source?: ViewSource) {
+    this.#cluster = cluster;
+    this.#source = source;
+    this.#handOverCount = cluster.movesUnderWay;
+    this.blocked = source ? blockedKeyspaces(source.shard, source.logTimeMs) : new Set();
+    this.slots = new MoveSlots(source?.shard.moves.active.values() ?? []);
+    this.grantsLeft = Math.min(TUNING.grantsMax, TUNING.comparisonsMax / cluster.nodes.size);
+  }
+
+  /** A "paced" step is counted, but must wait until its node has seen its earlier grants. */
+  take(keyspace: KeyspaceView, step: Step): "taken" | "paced" | "refused" {
+    if (this.hasStep(step.rangeId) || !this.#admits(keyspace, step)) return "refused";
+    this.#rangeIds.add(step.rangeId);
+    if (step.kind === "merge") this.#rangeIds.add(step.rightId);
+    if (step.kind === "merge" || step.kind === "split") return "taken";
+    const { toNodeId } = step;
+    if (changesOwner(step)) this.intake.take(keyspace, { nodeId: toNodeId });
+    if (step.kind === "move") this.slots.take({ senderId: step.ownerId, toNodeId });
+    else if (step.kind === "grant") this.grantsLeft--;
+    else this.#handOverCount++;
+    return step.kind === "move" || this.#keepsPace(toNodeId) ? "taken" : "paced";
+  }
+
+  hasStep(rangeId: string): boolean {
+    return this.#rangeIds.has(rangeId);
+  }
+
+  /**
+   * Whether the node may be made to start another mandatory hand-over. Asks can stand for minutes,
+   * so those of other nodes do not use up the limit.
+   */
+  mayTakeFrom(nodeId: string | undefined): boolean {
+    let limit: number = TUNING.drainMovesMax;
+    for (const [id, count] of this.#cluster.askCounts ?? []) if (id !== nodeId) limit += count;
+    return this.#handOverCount < limit;
+  }
+
+  /** Whether balancing by count may start another hand-over, or another chain of them. */
+  mayBalance(nodeCount = 0): boolean {
+    const scaled = Math.floor(nodeCount / TUNING.nodesPerBalanceMove);
+    return this.#handOverCount < Math.max(TUNING.balanceMovesMax, scaled);
+  }
+
+  /** Whether the search may still compare so many nodes and read so many ranges. */
+  spend(comparisons: number, looks = 1): boolean {
+    this.#comparisons += comparisons + looks * TUNING.comparisonsPerLook;
+    return this.#comparisons <= TUNING.comparisonsMax;
+  }
+
+  /** Each search has its own time, so that one that is blocked cannot starve the next. */
+  startSearch(): void {
+    this.#comparisons = 0;
+  }
+
+  #admits(keyspace: KeyspaceView, step: Step): boolean {
+    if (step.kind === "split") return true;
+    if (step.kind === "merge") return !this.hasStep(step.rightId);
+    const needsRoom = isOptional(step) && changesOwner(step);
+    if (needsRoom && !this.intake.hasRoom(keyspace, { nodeId: step.toNodeId })) return false;
+    if (step.kind === "move")
+      return this.slots.full(causeOf(step), step.ownerId, step.toNodeId) === undefined;
+    if (this.blocked.has(keyspace.name)) return false;
+    if (step.kind === "handOver") return isOptional(step) || this.mayTakeFrom(step.fromNodeId);
+    const isParked = this.#source?.advisor?.parking.isParked(step.rangeId) === true;
+    return this.grantsLeft > 0 && !isParked;
+  }
+
+  #keepsPace(nodeId: string): boolean {
+    const source = this.#source;
+    const session = source?.shard.sessions.get(nodeId);
+    if (!source || !session || source.ignoresHolds === true) return true;
+    const count = this.#grantsByNode.get(nodeId) ?? 0;
+    this.#grantsByNode.set(nodeId, count + 1);
+    return count < roomOf(source.shard, session);
+  }
+}
+
+function changesOwner(step: Grant | Move): boolean {
+  return step.kind !== "move" || step.fromNodeId === step.ownerId;
+}

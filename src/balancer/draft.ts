@@ -1,0 +1,115 @@
+/**
+ * The draft of one round's plan, which the policies fill in turn. Its counts include the steps so
+ * far, so each policy sees the cluster as the earlier ones will leave it.
+ */
+
+import type { LoadAdvisor } from "./by-load/advisor.ts";
+import { Budget } from "./budget.ts";
+import type { CopiedKeyspace, CopiesView } from "./copies/types.ts";
+import { isOptional } from "./readiness/asks.ts";
+import { isMassLoss } from "./rules.ts";
+import { Shares } from "./shares.ts";
+import type { Grant, Step } from "./step.ts";
+import {
+  type ClusterView,
+  type KeyspaceView,
+  type NodeView,
+  type RangeView,
+  TUNING,
+} from "./types.ts";
+import type { ViewSource } from "./view.ts";
+
+/** What a round knows besides the cluster. A policy does nothing without the part that it needs. */
+export interface Round {
+  /** This counts the caller's rounds. */
+  readonly number?: number;
+  readonly source?: ViewSource;
+  readonly copies?: CopiesView | undefined;
+  readonly advisor?: LoadAdvisor;
+}
+
+const NO_COPIES = {
+  keyspaces: [],
+  active: [],
+  zones: new Map(),
+  failedTargetIds: new Set<string>(),
+};
+/** Hand-overs that one plan counts as made although they have to wait. */
+const DEFERRED_MAX = 4_000;
+
+export class Draft {
+  readonly steps: Step[] = [];
+  readonly round: Round;
+  readonly budget: Budget;
+  /** This leaves out the keyspaces that a restore holds back. */
+  readonly cluster: ClusterView;
+  readonly copies: CopiesView;
+  readonly owners: Shares;
+  readonly copyShares: Shares;
+  /** The keyspaces in which a repair waits for a node to take its copy back. */
+  readonly delayed: Set<CopiedKeyspace> = new Set();
+  /** Whether the steps so far concern keyspaces with local data, the others, or both. */
+  readonly busy: Set<Data> = new Set();
+  /** Some steps were left out, because their nodes have yet to see many earlier grants. */
+  isPaced = false;
+  deferredCount = 0;
+  readonly #urgent = new Set<Data>();
+
+  constructor(cluster: ClusterView, round: Round) {
+    this.round = round;
+    this.budget = new Budget(cluster, round.source);
+    const keyspaces = cluster.keyspaces.filter(({ name }) => !this.budget.blocked.has(name));
+    this.cluster = { ...cluster, keyspaces };
+    this.copies = round.copies ?? { ...NO_COPIES, cluster };
+    this.owners = new Shares(this.cluster);
+    const copied = this.copies.keyspaces.map((one) => ({ ...one.view, counts: one.copyCounts }));
+    this.copyShares = new Shares({ ...cluster, keyspaces: copied });
+  }
+
+  /** Returns whether the budget has admitted the step. */
+  propose(keyspace: KeyspaceView, step: Step): boolean {
+    const verdict = this.budget.take(keyspace, step);
+    if (verdict === "refused") return false;
+    if (verdict === "paced") this.isPaced = true;
+    else this.steps.push(step);
+    if (step.kind === "split" || step.kind === "merge") return true;
+    const data = keyspace.hasLocalData ? "local" : "other";
+    this.busy.add(data);
+    if (!isOptional(step)) this.#urgent.add(data);
+    const shares = step.kind === "move" ? this.copyShares : this.owners;
+    shares.move(keyspace, step.kind === "grant" ? undefined : step.fromNodeId, step.toNodeId);
+    return true;
+  }
+
+  /** Proposes a change of owner that copies no data. */
+  grant(keyspace: KeyspaceView, reason: Grant["reason"], range: RangeView, to: NodeView): boolean {
+    const { holder, ownerId, rangeId } = range;
+    const kind = ownerId === undefined ? "grant" : "handOver";
+    const fromNodeId = ownerId ?? holder?.nodeId;
+    return this.propose(keyspace, { kind, reason, rangeId, fromNodeId, toNodeId: to.nodeId });
+  }
+
+  /**
+   * Counts a hand-over that has to wait as if it were made. A slow or busy node then holds up no
+   * other, and no other is given its share. Returns false once the plan has done enough of this.
+   */
+  defer(keyspace: KeyspaceView, from: NodeView, to: NodeView): boolean {
+    this.owners.move(keyspace, from.nodeId, to.nodeId);
+    return ++this.deferredCount < DEFERRED_MAX;
+  }
+
+  /** Balancing waits for mandatory steps, but a long repair holds up only other local data. */
+  isCalm(data: Data): boolean {
+    return !this.#urgent.has(data) && !isMassLoss(this.cluster);
+  }
+
+  /** The keyspaces that match. Where one round cannot look at all of them, they take turns. */
+  inTurn(matches: (keyspace: KeyspaceView) => boolean): readonly KeyspaceView[] {
+    const all = this.cluster.keyspaces.filter(matches);
+    const size = Math.ceil(TUNING.comparisonsMax / 4 / Math.max(1, this.cluster.nodes.size));
+    const start = ((this.round.number ?? 0) % Math.max(1, Math.ceil(all.length / size))) * size;
+    return all.slice(start, start + size);
+  }
+}
+
+type Data = "local" | "other";

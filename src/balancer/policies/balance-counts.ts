@@ -1,0 +1,74 @@
+/**
+ * The policy that evens out the number of ranges in keyspaces without local data (law 35).
+ */
+
+import type { Draft } from "../draft.ts";
+import { isAtRest, suitsBalance, takesShare } from "../readiness/rules.ts";
+import { allowsBalance, eligibleNodes, some } from "../rules.ts";
+import { type KeyspaceView, type NodeView, type RangeView, TUNING } from "../types.ts";
+
+export function balanceCounts(draft: Draft): void {
+  if (!draft.isCalm("other")) return;
+  const whole = draft
+    .inTurn(({ hasLocalData }) => !hasLocalData)
+    .filter((view) => allowsBalance(view) && !view.isByLoad);
+  const areEven = whole.map((keyspace) => balance(draft, keyspace, "keyspace"));
+  // Evening out the totals any sooner would move ranges that have to move back.
+  if (draft.busy.size > 0 || !areEven.every(Boolean)) return;
+  for (const keyspace of whole) balance(draft, keyspace, "total");
+}
+
+/**
+ * Moves ranges from the heaviest node to the lightest, and answers whether that has reached its
+ * end. If either must be left alone for now, it waits: any other move might have to be undone.
+ */
+function balance(draft: Draft, keyspace: KeyspaceView, goal: "keyspace" | "total"): boolean {
+  const eligible = eligibleNodes(draft.cluster, keyspace);
+  const steady = eligible.filter((node) => !node.isFlapping && takesShare(keyspace, node));
+  const sources = new Map<NodeView, Offers>();
+  const deferredBefore = draft.deferredCount;
+  for (;;) {
+    const from = draft.owners.heaviest(keyspace, eligible);
+    const to = draft.owners.lightest(keyspace, steady);
+    if (from === undefined || to === undefined) return true;
+    const gain = draft.owners.gain(keyspace, from, to);
+    if (gain !== "keyspace" && gain !== goal) return draft.deferredCount === deferredBefore;
+    if (to.upMs < TUNING.settleMs || !draft.budget.mayBalance(steady.length)) return false;
+    const offers = sources.get(from) ?? new Offers(keyspace, from);
+    sources.set(from, offers);
+    const hasRoom = draft.budget.intake.hasRoom(keyspace, to);
+    const range = hasRoom ? offers.take(to) : undefined;
+    if (range !== undefined) draft.grant(keyspace, "balance", range, to);
+    else if ((hasRoom && offers.passed.length === 0) || !draft.defer(keyspace, from, to))
+      return false;
+  }
+}
+
+/** The ranges that balancing may take from one node, read only as far as they are needed. */
+class Offers {
+  /** Those that were read and passed over. */
+  readonly passed: RangeView[] = [];
+  /** The nodes that none of the remaining ranges suits. */
+  readonly #unsuited = new Set<NodeView>();
+  readonly #unread: Iterator<RangeView, undefined>;
+
+  constructor(keyspace: KeyspaceView, { nodeId }: NodeView) {
+    this.#unread = some(
+      keyspace.rangesOf(nodeId),
+      (range) => isAtRest(range) && range.ageMs >= TUNING.residenceMs,
+    );
+  }
+
+  /** A range that has been put off, or has failed on the target, comes after all the others. */
+  take(to: NodeView): RangeView | undefined {
+    if (this.#unsuited.has(to)) return undefined;
+    for (let range = this.#unread.next().value; range; range = this.#unread.next().value) {
+      const isUntried = range.putOffMs === undefined && range.failedOn?.has(to.nodeId) !== true;
+      if (isUntried && suitsBalance(range, to)) return range;
+      this.passed.push(range);
+    }
+    const at = this.passed.findIndex((range) => suitsBalance(range, to));
+    if (at < 0) this.#unsuited.add(to);
+    return at < 0 ? undefined : this.passed.splice(at, 1)[0];
+  }
+}

@@ -1,0 +1,64 @@
+/**
+ * The policy that evens out the ownership among each range's in-sync copies, which moves no data.
+ */
+
+import { isIdle, restMs } from "../copies/moves.ts";
+import { heirsOf, receivers } from "../copies/rules.ts";
+import type { CopiedKeyspace, CopiedRange } from "../copies/types.ts";
+import type { Draft } from "../draft.ts";
+import { suitsBalance, takesShare } from "../readiness/rules.ts";
+import { allowsBalance, mayTakeForBalance, some } from "../rules.ts";
+import { type NodeView, TUNING } from "../types.ts";
+
+interface Link {
+  readonly range: CopiedRange;
+  readonly to: NodeView;
+}
+
+export function balanceOwners(draft: Draft): number {
+  for (const keyspace of draft.isCalm("local") ? draft.copies.keyspaces : []) {
+    const { copyCount, view } = keyspace;
+    if (copyCount > 1 && allowsBalance(view) && !view.isByLoad) balance(draft, keyspace);
+  }
+  return restMs(draft);
+}
+
+function balance(draft: Draft, keyspace: CopiedKeyspace): void {
+  const { view } = keyspace;
+  const nodes = receivers(draft.copies, view);
+  const sources = new Set(nodes);
+  const takers = nodes.filter((node) => takesShare(view, node));
+  while (draft.budget.spend(2 * nodes.length) && draft.budget.mayBalance()) {
+    const from = draft.owners.heaviest(view, [...sources]);
+    const to = draft.owners.lightest(view, takers);
+    if (!from || !to || draft.owners.gain(view, from, to) !== "keyspace") return;
+    const chain = chainFrom(draft, keyspace, from);
+    const hasRoom = chain.every((link) => draft.budget.intake.hasRoom(view, link.to));
+    if (chain.length === 0 || !hasRoom) sources.delete(from);
+    else for (const link of chain) draft.grant(view, "balance", link.range, link.to);
+  }
+}
+
+/**
+ * The shortest chain of hand-overs that takes one range from the node and gives one to a lighter
+ * node. Two nodes of one zone share no range, so a third must pass one on between them.
+ */
+function chainFrom(draft: Draft, keyspace: CopiedKeyspace, from: NodeView): readonly Link[] {
+  const { view } = keyspace;
+  const chains = new Map<NodeView, readonly Link[]>([[from, []]]);
+  for (const [node, chain] of chains) {
+    for (const range of some(keyspace.ownedBy(node.nodeId))) {
+      if (!draft.budget.spend(0)) return [];
+      if (range.ageMs < TUNING.residenceMs || !isIdle(draft, range)) continue;
+      for (const to of heirsOf(draft.copies, view, range)) {
+        if (chains.has(to) || to.isFlapping || to.upMs < TUNING.settleMs) continue;
+        if (!mayTakeForBalance(node, to) || !takesShare(view, to) || !suitsBalance(range, to))
+          continue;
+        const longer = [...chain, { range, to }];
+        if (draft.owners.gain(view, from, to) === "keyspace") return longer;
+        chains.set(to, longer);
+      }
+    }
+  }
+  return [];
+}

@@ -1,0 +1,59 @@
+/**
+ * The policy that takes ranges and copies from nodes that are draining, or that break a keyspace's
+ * rules (law 35).
+ */
+
+import { isIdle, moveToBest } from "../copies/moves.ts";
+import { heirsOf, receivers } from "../copies/rules.ts";
+import type { CopiedKeyspace } from "../copies/types.ts";
+import type { Draft } from "../draft.ts";
+import { fittest, isAtRest } from "../readiness/rules.ts";
+import { bestTargets, eligibleNodes, ruleAgainst, some } from "../rules.ts";
+import type { KeyspaceView } from "../types.ts";
+
+export function drain(draft: Draft): void {
+  for (const keyspace of draft.inTurn(({ hasLocalData }) => !hasLocalData)) vacate(draft, keyspace);
+  for (const keyspace of draft.copies.keyspaces) vacateCopies(draft, keyspace);
+}
+
+function vacate(draft: Draft, keyspace: KeyspaceView): void {
+  let targetsOf: ReturnType<typeof bestTargets> | undefined;
+  for (const nodeId of keyspace.counts.keys()) {
+    const node = draft.cluster.nodes.get(nodeId);
+    const rule = node && ruleAgainst(node, keyspace);
+    if (node === undefined || rule === undefined) continue;
+    targetsOf ??= bestTargets(keyspace, eligibleNodes(draft.cluster, keyspace));
+    for (const range of some(keyspace.rangesOf(nodeId), isAtRest)) {
+      const to = draft.owners.lightest(keyspace, targetsOf(range));
+      if (to === undefined || !draft.budget.mayTakeFrom(nodeId)) break;
+      if (draft.budget.intake.admitsDrain(keyspace, range, node, to)) {
+        draft.grant(keyspace, rule === "draining" ? "drain" : "rules", range, to);
+      } else if (!draft.defer(keyspace, node, to)) break;
+    }
+  }
+}
+
+/** A node that is only shutting down will be back, so its data stays where it is. */
+function vacateCopies(draft: Draft, keyspace: CopiedKeyspace): void {
+  const { copyCounts, view } = keyspace;
+  for (const nodeId of copyCounts.keys()) {
+    const node = draft.copies.cluster.nodes.get(nodeId);
+    const rule = node?.hasMover === true ? ruleAgainst(node, view) : undefined;
+    if (node === undefined || rule === undefined) continue;
+    const cause = rule === "draining" ? "drain" : "rules";
+    const targets = node.isLeaving === true ? [] : receivers(draft.copies, view);
+    const isAutomatic = view.policy.placement === "auto";
+    for (const range of isAutomatic ? some(keyspace.ownedBy(nodeId)) : []) {
+      const heirs = fittest(view, heirsOf(draft.copies, view, range), range);
+      const heir = draft.owners.lightest(view, heirs);
+      if (heir === undefined) {
+        moveToBest(draft, keyspace, { cause, range, fromNodeId: nodeId }, targets);
+      } else if (isIdle(draft, range) && draft.budget.intake.admitsDrain(view, range, node, heir)) {
+        draft.grant(view, cause, range, heir);
+      }
+    }
+    for (const range of some(keyspace.replicatedOn(nodeId))) {
+      moveToBest(draft, keyspace, { cause, range, fromNodeId: nodeId }, targets);
+    }
+  }
+}

@@ -1,0 +1,54 @@
+/**
+ * The policies for ranges without an owner (law 34).
+ */
+
+import type { Draft } from "../draft.ts";
+import { bestTargets, eligibleNodes, judgeUnowned, preferSteady } from "../rules.ts";
+import { Shares } from "../shares.ts";
+import type { KeyspaceView, RangeView } from "../types.ts";
+
+export function placeUnowned(draft: Draft): void {
+  for (const keyspace of draft.inTurn(({ unownedCount }) => unownedCount > 0))
+    place(draft, keyspace);
+}
+
+function place(draft: Draft, keyspace: KeyspaceView): void {
+  const eligible = eligibleNodes(draft.cluster, keyspace);
+  if (eligible.length === 0 && !keyspace.hasLocalData) return;
+  const free: RangeView[] = [];
+  for (const range of keyspace.unowned) {
+    if (free.length >= draft.budget.grantsLeft) break;
+    const verdict = judgeUnowned(draft.cluster, keyspace, range);
+    if (verdict.kind === "return") draft.grant(keyspace, "return", range, verdict.node);
+    else if (verdict.kind === "anywhere") free.push(range);
+    else if (verdict.kind === "failover") {
+      const to = draft.owners.lightest(keyspace, preferSteady(verdict.nodes));
+      if (to !== undefined) draft.grant(keyspace, "failover", range, to);
+    }
+  }
+  const targetsOf = bestTargets(keyspace, eligible);
+  for (const range of free) {
+    const { epoch } = range;
+    const to = draft.owners.lightest(keyspace, targetsOf(range));
+    if (to !== undefined) draft.grant(keyspace, epoch === 0 ? "assign" : "failover", range, to);
+  }
+}
+
+/** In a manual keyspace, only a range with replicas or one in mid-cutover is granted again. */
+export function failOverManual(draft: Draft): void {
+  const { cluster, keyspaces } = draft.copies;
+  let owners: Shares | undefined;
+  for (const { copyCount, unowned, view } of keyspaces) {
+    if (view.policy.placement === "auto" || view.unownedCount === 0) continue;
+    // The draft counts the owners of automatic keyspaces only.
+    owners ??= new Shares(cluster);
+    for (const range of unowned) {
+      if (draft.budget.grantsLeft <= 0) return;
+      if (!range.isPinned || (copyCount === 1 && range.move?.step !== "cutover")) continue;
+      const verdict = judgeUnowned(cluster, view, range);
+      if (verdict.kind !== "return" && verdict.kind !== "failover") continue;
+      const to = verdict.kind === "return" ? verdict.node : owners.lightest(view, verdict.nodes);
+      if (to && draft.grant(view, verdict.kind, range, to)) owners.add(view, to.nodeId, 1);
+    }
+  }
+}
