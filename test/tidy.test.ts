@@ -151,7 +151,7 @@ test("no file names the place where it was written", () => {
 });
 
 test("no folder of the server or the balancer holds more than 20 files", () => {
-  const folders = sources.flatMap(
+  const folders = source.flatMap(
     (one) => /^src\/(?:server|balancer).*\//.exec(one.path)?.[0] ?? [],
   );
   const sizeOf = (folder: string): number => folders.filter((one) => one === folder).length;
