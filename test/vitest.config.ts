@@ -46,6 +46,7 @@ const LONG_UNIT = tests(
   "fence/leases/{lease,renewal}-property",
   "importers/import-map",
   "server/shards/{any-server,moves}",
+  "server/shards/alone/*",
   "machine/shard/{lease-model,ledger,many-leases,random-entries,snapshot,snapshot-form}",
   "storage/{crash-points,entry-ring,log-store}",
   "testing/virtual-disk",

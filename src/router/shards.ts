@@ -126,7 +126,9 @@ export class RouterShards {
         const isTold = relays.some(({ mirror }) =>
           mirror?.handedOn.some((one) => one.group === group),
         );
-        if (isTold || !keyspaces.isChild(group) || clock.nowMs() - atMs > CUT_OFF_MS)
+        // The parent may be a dead shard, which tells of nothing.
+        const waitMs = keyspaces.unavailable.length > 0 ? MOMENT_MS : CUT_OFF_MS;
+        if (isTold || !keyspaces.isChild(group) || clock.nowMs() - atMs > waitMs)
           this.#start(group);
       }
       await sleep(timers, MOMENT_MS, signal);

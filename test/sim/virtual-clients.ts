@@ -99,6 +99,7 @@ export class VirtualClients {
       };
       clock.after(ONE_WAY_MS, () => {
         if (!isUp()) return end(refuse("UNCERTAIN", "the connection was lost"));
+        if (this.#cluster.isFrozen(server)) return;
         const core = this.#cluster.core(server);
         const methods = core.services[name] as unknown as Record<string, Method>;
         const timeoutMs = context.timeoutMs - 2 * ONE_WAY_MS;

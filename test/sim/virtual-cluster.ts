@@ -110,6 +110,7 @@ export class VirtualCluster {
   readonly #stalled = new Set<string>();
   /** Servers that are heard by the others, and hear nothing of them. */
   readonly #deaf = new Set<ServerId>();
+  readonly #frozen = new Set<ServerId>();
 
   constructor(options: VirtualClusterOptions = {}) {
     const { count = 3 } = options;
@@ -236,6 +237,19 @@ export class VirtualCluster {
     this.#deaf.delete(id);
   }
 
+  /** The server keeps its connections, takes messages and calls, and answers none. */
+  freeze(id: ServerId): void {
+    this.#frozen.add(id);
+  }
+
+  thaw(id: ServerId): void {
+    this.#frozen.delete(id);
+  }
+
+  isFrozen(id: ServerId): boolean {
+    return this.#frozen.has(id);
+  }
+
   /** Every synced write of this server takes so long from now on. */
   setSyncMs(id: ServerId, syncMs: number): void {
     this.#syncMs.set(id, syncMs);
@@ -271,6 +285,7 @@ export class VirtualCluster {
       self: id,
       events: {
         onEnvelope: (from, envelope) => {
+          if (this.isFrozen(id) || this.isFrozen(from)) return;
           if (this.#deaf.has(id) || this.#isStalledFor(id, envelope)) return;
           hosted.core?.host.onEnvelope(from, envelope);
         },
@@ -278,6 +293,7 @@ export class VirtualCluster {
         onPeerReachable: () => {},
       },
       onForward: (from, call) => {
+        if (this.isFrozen(id)) return new Promise(() => {});
         this.forwards.push({ from, to: id, group: call.group });
         const refused = { kind: "failed", outcome: "notApplied", reason: "notLeader" } as const;
         return hosted.core?.onForward(call) ?? Promise.resolve(refused);

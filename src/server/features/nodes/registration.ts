@@ -126,7 +126,8 @@ export async function setAddresses(
 /** What may pass must not say that nothing was changed. */
 function halfDone(cause: api.Refusal): api.Refusal {
   if (reasonRow(cause.reason).retry === "never") return cause;
-  const message = "not all groups have the new addresses yet; repeat the same request";
+  const { group = "0" } = cause.metadata;
+  const message = `group ${group} may not have the new addresses yet; repeat the same request`;
   return { ...cause, reason: "UNCERTAIN", message };
 }
 

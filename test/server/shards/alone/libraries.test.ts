@@ -1,0 +1,133 @@
+/** Storage nodes, workers, route caches, routers and readiness while a shard is dead (law 41). */
+
+import { expect, test } from "vitest";
+import { isReady } from "../../../../src/admin/checks.ts";
+import type { ServerId } from "../../../../src/base/brands.ts";
+import { ok } from "../../../../src/base/result.ts";
+import { RouterShards } from "../../../../src/router/shards.ts";
+import { routerSurface } from "../../../../src/router/surface.ts";
+import { adminPort, type AdminPortOptions } from "../../../../src/server/process/admin-port.ts";
+import { there } from "../../../there.ts";
+import { grantItem } from "../../services/harness.ts";
+import { requestId, WAIT } from "../sharded.ts";
+import { DEAD, FAULTS, Outage } from "./outage.ts";
+
+const NEVER = new AbortController().signal;
+const PAGE = { pageSize: 0, pageToken: "" };
+
+test.each(FAULTS)("nodes fail over, join and leave, and routes open, with $name", async (fault) => {
+  const outage = await Outage.start(fault);
+  const { placed } = outage;
+  await placed.kill("a");
+  await placed.until({ b: 12 }, 11_000);
+  const joined = await outage.timed(() =>
+    placed.cadastre.join({ id: "c", address: "c:1", dataDir: "c" }),
+  );
+  placed.nodes.set("c", joined.value);
+  expect(joined.tookMs).toBeLessThan(fault.limitMs);
+  const opened = await outage.timed(() => outage.client().routes({ keyspace: "kv" }));
+  expect(opened.tookMs).toBeLessThan(fault.limitMs);
+  const left = await outage.timed(() => there(placed.nodes.get("b")).leave());
+  expect(left.tookMs).toBeLessThan(fault.limitMs + 2_000);
+  await placed.until({ c: 12 }, 1_000);
+});
+
+test("a route cache serves the healthy half of a split keyspace", async () => {
+  const outage = await Outage.start(DEAD);
+  const { placed } = outage;
+  const { value: routes } = await outage.timed(() => outage.client().routes({ keyspace: "wide" }));
+  const range = await outage.range("wide", "x");
+  const items = [grantItem(range, { nodeId: "a" })];
+  await placed.run(
+    placed.client.ownership.grant({ group: range.group, items, onlyUnowned: false }),
+  );
+  await placed.pass(500);
+  const { tookMs } = await outage.timed(() => routes.withOwner("x", () => Promise.resolve(ok(1))));
+  expect(tookMs).toBeLessThan(DEAD.limitMs);
+  expect(routes.peek("x")).toBeDefined();
+});
+
+test("a worker gets its partition numbers, and a new keyspace avoids the dead shard", async () => {
+  const { cluster, placed } = await Outage.start(DEAD, (one) => one.cluster.create("more", 3));
+  for (const id of ["a", "b"]) await placed.run(there(placed.nodes.get(id)).leave());
+  await placed.create({ partitions: 3 }, "jobs");
+  const seen = new Set<number | undefined>();
+  await placed.run(
+    placed.cadastre.work("jobs", ({ partition }) => void seen.add(partition), { id: "w" }));
+  await cluster.until(() => seen.size === 3);
+  expect(seen).toEqual(new Set([0, 1, 2]));
+});
+
+test("a creation is a repeat of itself after the dead shard has returned", async () => {
+  const { cluster, placed } = await Outage.start(DEAD);
+  const request = {
+    requestId: requestId("twice", cluster.root.revision),
+    name: "twice",
+    kind: "range",
+    hashFunction: undefined,
+    leaseMode: "exclusive",
+    dataKind: "none",
+    leaseDurationMs: 3_000,
+    renewIntervalMs: 1_000,
+  } as const;
+  const create = () => cluster.answer(cluster.at(7).keyspaces.createKeyspace(request, WAIT));
+  await create();
+  cluster.restart(5 as ServerId);
+  await placed.pass(3_000);
+  expect(await create()).toMatchObject({ replayed: true });
+});
+
+test("routers stay ready, and give a partial list only to those who ask for one", async () => {
+  const routers: RouterShards[] = [];
+  const add = (outage: Outage): Promise<void> => {
+    const { clock } = outage.cluster;
+    const { signal } = new AbortController();
+    const router = new RouterShards({ client: outage.client(), clock, timers: clock, signal });
+    routers.push(router);
+    void router.run();
+    return clock.advance(2_000);
+  };
+  const outage = await Outage.start(DEAD, add);
+  await add(outage);
+  const { cluster } = outage;
+  const whole = [];
+  for (const shards of routers) {
+    const checks = routerSurface({ shards, maxStalenessMs: 2_000, signal: NEVER }).readiness();
+    expect(checks.flatMap(({ problem }) => problem ?? [])).toEqual([]);
+    const { listKeyspaces, lookup } = shards.reads;
+    const read = { kind: "local", maxStalenessMs: 2_000 } as const;
+    for (const keyspace of ["map", "wide"])
+      await cluster.answer(lookup({ keyspace, key: Buffer.from("x"), read }, WAIT));
+    expect(shards.lookups).toEqual({ cache: 2, directory: 0 });
+    expect(
+      await cluster.answer(listKeyspaces({ ...PAGE, allowPartial: true }, WAIT)),
+    ).toMatchObject({ unavailableGroups: [1], staleness: undefined });
+    whole.push(await cluster.result(listKeyspaces(PAGE, WAIT)));
+  }
+  expect(whole).toMatchObject([
+    { value: { unavailableGroups: undefined, staleness: { revisions: 0 } } },
+    { error: { message: "shard 1 does not answer; retry, or set allow_partial" } },
+  ]);
+});
+
+test("the last server of a dead shard is ready until it loses the root", async () => {
+  const { cluster, placed } = await Outage.start(DEAD);
+  const core = cluster.core(4 as ServerId);
+  const options = { core, clock: cluster.clock, drain: NEVER, facts: {} };
+  const port = adminPort(options as unknown as AdminPortOptions);
+  expect(isReady(port.health())).toBe(true);
+  cluster.cutOff(4 as ServerId);
+  await placed.pass(4_000);
+  expect(isReady(port.health())).toBe(false);
+});
+
+test("a partial listing names a shard whose servers hang, within one attempt", async () => {
+  const outage = await Outage.start({ ...DEAD, isDead: false });
+  const { cluster } = outage;
+  for (const id of cluster.holders(1)) cluster.freeze(id);
+  const { listKeyspaces } = outage.client().keyspaces;
+  await cluster.result(listKeyspaces({ skipCounts: true }, { deadlineMs: 50 }));
+  expect(
+    await cluster.result(listKeyspaces({ allowPartial: true }, { deadlineMs: 2_000 })),
+  ).toMatchObject({ unavailableGroups: [1] });
+});
