@@ -38,7 +38,10 @@ const LOADERS: Readonly<Record<string, (world: VerbWorld) => Promise<CommandModu
  * Loads the commands that this command line needs. If it names no known command, that is all of
  * them: help and spelling suggestions list every command. Completion walks them all as well.
  */
-export function loadCommands(argv: readonly string[], world: VerbWorld = PROCESS_WORLD): Promise<CommandModule[]> {
+export function loadCommands(
+  argv: readonly string[],
+  world: VerbWorld = PROCESS_WORLD,
+): Promise<CommandModule[]> {
   const [named = ""] = commandWords(argv);
   // In `cadastre --help status`, the help is that of the whole program.
   const asksForHelp = argv.includes("--help") || argv.includes("-h");

@@ -13,6 +13,8 @@ export interface History {
   readonly attempts: Attempt[];
   mayBeApplied: boolean;
   lastRefusal: Refusal | undefined;
+  /** The last shard that a refusal was about. The last attempt may just meet a dead server. */
+  failedShard: string | undefined;
 }
 
 /** Called when no attempt is open any more, because only then is the outcome known. */
@@ -36,13 +38,15 @@ export function deadlineEnded(history: History): CoordinationError {
   const remedy = mayBeApplied
     ? `it may have been applied: ${repeatAdvice(requestId)}`
     : "nothing was changed: try again later, or check that the servers are running and reachable";
+  const shard = last?.metadata["group"] === undefined ? history.failedShard : undefined;
+  const earlier = shard === undefined ? "" : `; shard ${shard} was unavailable`;
   const lastReason = lastAttempt?.reason ?? "TRANSIENT";
   const settled = lastReason === "UNCERTAIN" ? "TRANSIENT" : lastReason;
   return new CoordinationError({
     refusal: localRefusal(
       mayBeApplied ? "UNCERTAIN" : settled,
       `${name} did not succeed within ${Math.round(deadlineMs)} ms, after ${tried};` +
-        ` ${remedy}${lastWords}`,
+        ` ${remedy}${earlier}${lastWords}`,
       {
         metadata: last?.metadata ?? {},
         retryAfterMs: last?.retryAfterMs,

@@ -182,6 +182,7 @@ export class Caller {
       firstRound: true,
       mayBeApplied: false,
       lastRefusal: undefined,
+      failedShard: undefined,
       stayAt: undefined,
       silentAt: undefined,
       final: undefined,
@@ -278,6 +279,7 @@ export class Caller {
     if (reason === "OVERLOADED" || isFinal(refusal)) servers.noteHeard(address);
     progress.attempts.push({ address, reason, message, elapsedMs: clock.nowMs() - sent.sentMs });
     progress.lastRefusal = refusal;
+    if (Number(refusal.metadata["group"]) > 0) progress.failedShard = refusal.metadata["group"];
     // What answers for another cluster or an older generation has done there what it was asked.
     const mayBeApplied = result.ok || reasonRow(reason).outcome === "unknown";
     if (effect === "mutation" && mayBeApplied) progress.mayBeApplied = true;

@@ -133,7 +133,7 @@ test("a watch of one shard stays there, and hears of a split at once whatever it
 
 test("a released library's watch is denied before it passes the split", async () => {
   const { cluster, router, run, split } = await splittable();
-  await cluster.until(() => router.hasMap);
+  await cluster.until(() => router.liveShards.hasMap);
   const leader = await cluster.leader(SHARD);
   const flags = {
     failIfCompacted: false,

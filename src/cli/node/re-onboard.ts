@@ -57,7 +57,6 @@ async function reOnboardNode(
   await withConnection(world, context, async ({ client }, call) => {
     const listed = await listAllNodes(client, call);
     const node = nodeNamed(listed.nodes, nodeId);
-    if (options.range === undefined) notePartial(context, listed);
     const ranges = await rangesOf(client, node, options, call);
     const count = countText(ranges.length, "range");
     if (ranges.length > 0 && options.yes !== true) {
@@ -86,6 +85,7 @@ async function reOnboardNode(
       text: () => `${nodeId} starts over with ${countText(rangeIds.length, "range")}.`,
     });
     context.setExitCode(exitOfReport(report));
+    if (options.range === undefined) notePartial(context, listed);
     const error = incompleteError(report);
     if (error !== undefined) throw error;
   });

@@ -53,7 +53,8 @@ test("a worker gets its partition numbers, and a new keyspace avoids the dead sh
   await placed.create({ partitions: 3 }, "jobs");
   const seen = new Set<number | undefined>();
   await placed.run(
-    placed.cadastre.work("jobs", ({ partition }) => void seen.add(partition), { id: "w" }));
+    placed.cadastre.work("jobs", ({ partition }) => void seen.add(partition), { id: "w" }),
+  );
   await cluster.until(() => seen.size === 3);
   expect(seen).toEqual(new Set([0, 1, 2]));
 });
@@ -130,4 +131,27 @@ test("a partial listing names a shard whose servers hang, within one attempt", a
   expect(
     await cluster.result(listKeyspaces({ allowPartial: true }, { deadlineMs: 2_000 })),
   ).toMatchObject({ unavailableGroups: [1] });
+});
+
+test("an error names the dead shard, also if the last attempt reached no server", async () => {
+  const outage = await Outage.start(DEAD);
+  const { cluster, placed } = outage;
+  cluster.clock.after(3_000, () => cluster.crash(7 as ServerId));
+  const { message } = await placed.error(outage.client().ownership.removeNode({ nodeId: "a" }));
+  expect(message).toContain("shard 1 was unavailable");
+});
+
+test("a worker waits for its partition number while half of its keyspace is dead", async () => {
+  const { cluster, placed } = await Outage.start(DEAD, ({ placed: { client }, cluster: all }) =>
+    all.result(client.keyspaces.updateKeyspace({ keyspace: "wide", placement: "auto" })),
+  );
+  for (const id of ["a", "b"]) await placed.kill(id);
+  const seen = new Set<number | undefined>();
+  await placed.run(
+    placed.cadastre.work("wide", ({ partition }) => void seen.add(partition), { id: "w" }),
+  );
+  await placed.pass(15_000);
+  cluster.restart(5 as ServerId);
+  await cluster.until(() => seen.has(0) && seen.has(1));
+  expect(seen).toEqual(new Set([0, 1, 2, 3]));
 });

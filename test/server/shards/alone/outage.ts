@@ -59,8 +59,8 @@ export class Outage {
     for (const group of [1, 2, 3]) {
       const serverIds = (group === 1 ? [4, 5, 6] : [1, 2, 3]) as ServerId[];
       await cluster.settled();
-const move = { group: group as GroupId, serverIds };
-await cluster.answer(cluster.at().keyspaces.moveShard(move, WAIT));
+      const move = { group: group as GroupId, serverIds };
+      await cluster.answer(cluster.at().keyspaces.moveShard(move, WAIT));
     }
     await cluster.settled();
     const admin = cluster.at(await cluster.leader(ROOT)).cluster;

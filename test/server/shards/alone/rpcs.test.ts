@@ -36,7 +36,13 @@ const NEW = { kind: "range", leaseMode: "exclusive", dataKind: "local", ...TERMS
 const IMPORT = { keyspace: "new", importId: "i" };
 const NODE = { dataUuid: "ab".repeat(16), addresses: ["x:1"], zone: "", labels: {}, capacity: 0 };
 const WAITS = { ownersStopped: true, acceptDataLoss: false };
-const LOAD = { sequence: 1, elapsedMs: 1_000, nodeRequests: 0, maxRequestsPerSecond: 0, ranges: [] };
+const LOAD = {
+  sequence: 1,
+  elapsedMs: 1_000,
+  nodeRequests: 0,
+  maxRequestsPerSecond: 0,
+  ranges: [],
+};
 const MEMBERS = { addServerIds: [], promoteServerIds: [], removeServerIds: [3], dryRun: true };
 
 const own =
@@ -104,7 +110,17 @@ const ROWS: readonly Row[] = [
     }),
   ],
   ["accept", held],
-  ["renew", ({ left, owner }) => ({ owner, group, asOf: left.epoch, except: [], pair: { sequence: 1, nonce: 1 }, known: [] })],
+  [
+    "renew",
+    ({ left, owner }) => ({
+      owner,
+      group,
+      asOf: left.epoch,
+      except: [],
+      pair: { sequence: 1, nonce: 1 },
+      known: [],
+    }),
+  ],
   ["reportEpochs", own({ marks: [], isLast: true })],
   ["reportLoad", own(LOAD)],
   ["reportReadiness", own({ sequence: 1, keyspaces: [], unready: [], handOvers: [] })],
@@ -122,10 +138,7 @@ const ROWS: readonly Row[] = [
   ["startCheck", { group }],
   ["getCheck", { group }],
   ["reportHoldings", own({ checkId: 1, holdings: [] })],
-  [
-    "startMove",
-    ({ left }) => ({ group, ...expected(left), toNodeId: "a" }),
-  ],
+  ["startMove", ({ left }) => ({ group, ...expected(left), toNodeId: "a" })],
   ["getMove", { group, moveId: 1 }, NOT_FOUND],
   ["abortMove", { group, moveId: 1 }, NOT_FOUND],
   ["reverseMove", { group, moveId: 1 }, NOT_FOUND],
