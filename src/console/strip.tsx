@@ -70,6 +70,7 @@ export function Strip({ cluster, keyspace, start, end, nodeId }: Props): VNode {
   const isSampled = buckets.some((bucket) => bucket.sampledCount < Number(bucket.rangeCount));
   const total = buckets.reduce((sum, bucket) => sum + Number(bucket.rangeCount), 0);
   const hint = isSampled ? "Colours show a sample; zoom in for all." : "Select a block to open it.";
+  const caption = summary.value === undefined ? "" : `${count(total, "range")}. ${hint}`;
   return (
     <div>
       <LoadBars cluster={cluster} keyspace={keyspace} buckets={buckets} />
@@ -118,9 +119,7 @@ export function Strip({ cluster, keyspace, start, end, nodeId }: Props): VNode {
           </span>
         ))}
       </p>
-      <p class="quiet">
-        {current === undefined ? `${count(total, "range")}. ${hint}` : describe(current, hashed)}
-      </p>
+      <p class="quiet">{current === undefined ? caption : describe(current, hashed)}</p>
       <Failure of={summary} />
     </div>
   );
@@ -132,7 +131,7 @@ function Shards({
   cluster,
   keyspace,
 }: Props & { buckets: readonly Bucket[] }): VNode | null {
-  if (shardsOf(cluster).length < 2) return null;
+  if (shardsOf(cluster).length + cluster.unavailableGroups.length < 2) return null;
   const spans = cluster.keyspaces.filter(({ name }) => name === keyspace).flatMap(spansOf);
   // Keys in hex sort like their bytes.
   const homes = buckets.map((bucket) =>
