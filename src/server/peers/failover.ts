@@ -76,11 +76,10 @@ export async function callPeer<Request, Answer>(
     if (next !== undefined) pending.set(next, send(next));
     const [oldest] = pending.keys();
     if (oldest === undefined) break;
-    const reply = await firstReply(ports, pending.values());
+    const reply = await (retry === "never" ? pending.get(oldest) : firstReply(ports, pending));
     if (reply === undefined) {
-      if (retry === "ifNotApplied" && ports.holders.isSilent(oldest)) {
-        return failed(uncertain(group, oldest));
-      }
+      if (![...pending.keys()].every((server) => ports.holders.isSilent(server))) continue;
+      if (retry === "ifNotApplied") return failed(uncertain(group, oldest));
       // A frozen server must not hold back the error that the others have given.
       if (result !== undefined && unasked.length === 0) break;
       continue;
@@ -138,11 +137,11 @@ function senderOf<Request, Answer>(
 /** Resolves with undefined if no reply comes within the patience. */
 function firstReply<T>(
   { timers }: PeerPorts,
-  replies: Iterable<Promise<T>>,
+  replies: ReadonlyMap<ServerId, Promise<T>>,
 ): Promise<T | undefined> {
   return new Promise((resolve, reject) => {
     const cancel = timers.after(PATIENCE_MS, () => resolve(undefined));
-    Promise.race(replies).finally(cancel).then(resolve, reject);
+    Promise.race(replies.values()).finally(cancel).then(resolve, reject);
   });
 }
 

@@ -1,6 +1,6 @@
 /** The failover loop against scripted servers: who is asked when, and whose answer is final. */
 
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import type { GroupId, ServerId } from "../../../src/base/brands.ts";
 import { text } from "../../../src/base/codec.ts";
 import { failed, ok, type Result } from "../../../src/base/result.ts";
@@ -78,7 +78,7 @@ function serversWith(...scripts: readonly Script[]) {
     await clock.advance(2 * DEADLINE_MS);
     return { ...(await ended), asked: asked.splice(0) };
   };
-  return { call, discarded };
+  return { call, clock, discarded };
 }
 
 test.each([
@@ -100,6 +100,7 @@ test.each([
     PATIENCE_MS,
     [2, 3],
   ],
+  ["waits for a slow server although another is behind", [SLOW, BEHIND], "slow", 3_000, [2, 3]],
   ["ends at its deadline", [FROZEN, FROZEN], "TRANSIENT", DEADLINE_MS, [2, 3]],
 ])("a read %s", async (_what, scripts, said, ms, asked) => {
   expect(await serversWith(...scripts).call({})).toEqual({ said, ms, asked });
@@ -142,4 +143,11 @@ test("a call that is abandoned, or too large for a message, is not sent", async 
   const unsent = { said: "TRANSIENT", ms: 0, asked: [] };
   expect(await call({}, "", true)).toEqual(unsent);
   expect(await call({}, "x".repeat(8 << 20))).toEqual(unsent);
+});
+
+test("a call that is never retried, like the pull of a quiet watch, sets no timers", async () => {
+  const { call, clock } = serversWith(SLOW);
+  const after = vi.spyOn(clock, "after");
+  expect(await call({ retry: "never" })).toMatchObject({ said: "slow" });
+  expect(after.mock.calls.filter(([ms]) => ms === PATIENCE_MS)).toHaveLength(0);
 });
