@@ -17,8 +17,8 @@ export class Budget {
   readonly blocked: ReadonlySet<string>;
   readonly slots: MoveSlots;
   readonly intake: Intake = new Intake();
-  /** How many more unowned ranges may be granted. */
-  grantsLeft: number;
+  /** How many more unowned ranges the present search may grant. */
+  grantsLeft = 0;
   readonly #cluster: ClusterView;
   readonly #source: ViewSource | undefined;
   readonly #rangeIds = new Set<string>();
@@ -32,7 +32,7 @@ export class Budget {
     this.#handOverCount = cluster.movesUnderWay;
     this.blocked = source ? blockedKeyspaces(source.shard, source.logTimeMs) : new Set();
     this.slots = new MoveSlots(source?.shard.moves.active.values() ?? []);
-    this.grantsLeft = Math.min(TUNING.grantsMax, TUNING.comparisonsMax / cluster.nodes.size);
+    this.startSearch();
   }
 
   /** A "paced" step is counted, but must wait until its node has seen its earlier grants. */
@@ -75,9 +75,10 @@ export class Budget {
     return this.#comparisons <= TUNING.comparisonsMax;
   }
 
-  /** Each search has its own time, so that one that is blocked cannot starve the next. */
+  /** Each search has its own time and grants, so that a long one cannot starve the next. */
   startSearch(): void {
     this.#comparisons = 0;
+    this.grantsLeft = Math.min(TUNING.grantsMax, TUNING.comparisonsMax / this.#cluster.nodes.size);
   }
 
   #admits(keyspace: KeyspaceView, step: Step): boolean {

@@ -115,3 +115,25 @@ test("keyspaces with and without local data drain within one limit", () => {
   const copies = { ...new Draft(cluster, {}).copies, keyspaces: [local] };
   expect(plan(cluster, { copies }).steps).toHaveLength(TUNING.drainMovesMax);
 });
+
+test("a manual keyspace fails over while a large automatic one is being assigned", () => {
+  const model = new Model("b");
+  model.node("b", { hasMover: true });
+  model.keyspace("large", 2 * TUNING.grantsMax);
+  const { ranges } = model.keyspace("manual", 1, { hasLocalData: true, placement: "manual" });
+  const all = model.view();
+  const view = there(all.keyspaces[1]);
+  const lost = { ...ranges[0], isPinned: true, holder: { nodeId: "a" }, inSyncIds: ["a", "b"] };
+  const manual = {
+    view,
+    copyCount: 2,
+    copyCounts: view.counts,
+    unowned: [lost],
+    unready: [],
+    withStandIns: [],
+    damaged: () => [],
+  } as unknown as CopiedKeyspace;
+  const copies = { ...new Draft(all, {}).copies, keyspaces: [manual] };
+  const { steps } = plan({ ...all, keyspaces: all.keyspaces.slice(0, 1) }, { copies });
+  expect(steps.slice(TUNING.grantsMax)).toMatchObject([{ rangeId: "manual.0", toNodeId: "b" }]);
+});
