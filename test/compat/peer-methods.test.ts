@@ -19,10 +19,14 @@ const PAGE = { pageSize: 0, pageToken: "" };
 const AT = { keyspace: "a", key: utf8ToBytes("x") };
 const CALLERS = ["today's server", "a released server"];
 
-async function mixed(caller: string, options: ConstructorParameters<typeof Sharded>[0] = {}) {
+async function coresFor(caller: string, callerId: ServerId) {
   const released = moduleOf<typeof today>(await releasedBuild("0.2.0"), "server/server-core.js");
   const [ofCaller, ofOthers] = caller === CALLERS[0] ? [today, released] : [released, today];
-  const coreOf = (id: ServerId) => (id === CALLER ? ofCaller : ofOthers).createServerCore;
+  return (id: ServerId) => (id === callerId ? ofCaller : ofOthers).createServerCore;
+}
+
+async function mixed(caller: string, options: ConstructorParameters<typeof Sharded>[0] = {}) {
+  const coreOf = await coresFor(caller, CALLER);
   const cluster = new Sharded({ count: 7, coreOf, ...options });
   await cluster.settled();
   expect([cluster.root.version, cluster.holders(1)]).toEqual([3, [1, 2, 3]]);
@@ -89,4 +93,26 @@ test.each(CALLERS)("%s recovers a shard from a survivor of the other release", a
   const request = { apply: true, ownersStopped: true, acceptDataLoss: false, waitForNodes: [] };
   await cluster.answer(admin.recover(request as never, WAIT));
   expect(rangeCounts).toEqual([802]);
+});
+
+test.each(CALLERS)("%s relays reads of an unplaced shard that it has left", async (caller) => {
+  const gone = 3 as ServerId;
+  const cluster = new Sharded({ count: 3, coreOf: await coresFor(caller, gone) });
+  await cluster.create("a");
+  const change = { addServerIds: [], promoteServerIds: [], removeServerIds: [gone] };
+  const request = { ...change, group: SHARD, asOf: 0, dryRun: false };
+  const leader = cluster.at(await cluster.leader(SHARD));
+  await cluster.answer(leader.cluster.changeMembers(request, WAIT));
+  const { shards } = cluster.core(gone).groups;
+  await cluster.until(() => shards.get(SHARD)?.access.replica.core.isPast === true);
+  expect(cluster.root.shardPlacements.size).toBe(0);
+  const { directory } = cluster.at(gone);
+  const answers = Promise.all([
+    directory.lookup({ ...AT, read: LINEARIZABLE }, WAIT),
+    directory.getRange({ rangeId: "1.999.0", read: LINEARIZABLE }, WAIT),
+  ]);
+  expect(await cluster.result(answers)).toMatchObject([
+    { value: { header: { group: 1, serverId: gone }, route: {} } },
+    { error: { reason: "NOT_FOUND", field: "range_id" } },
+  ]);
 });
