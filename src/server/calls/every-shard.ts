@@ -9,18 +9,12 @@ import type { ShardCommand } from "../../machine/shard/commands.ts";
 import type { PartialAnswer, PartialRequest, Refusal } from "../../wire/api.ts";
 import type { CallContext } from "../../wire/api-services.ts";
 import { refusal } from "../../wire/refusal.ts";
-import {
-  type ClusterGroups,
-  isBeingFilled,
-  isElsewhere,
-  lacksQuorum,
-  pause,
-} from "../groups/cluster-groups.ts";
+import { type ClusterGroups, lacksQuorum, pause } from "../groups/cluster-groups.ts";
 import { countdown } from "../peers/countdown.ts";
 import type { Answered } from "../peers/methods.ts";
 import type { CallHost } from "./call-host.ts";
 import { ask } from "./group-calls.ts";
-import { refuseUnavailable } from "./refusals.ts";
+import { readBarrier } from "./read-barrier.ts";
 import { queryShard, type ShardQuery } from "./shard-queries.ts";
 
 /** The command must be idempotent. Returns the first error, and whether a shard applied it. */
@@ -37,7 +31,7 @@ export async function tellEveryShard(
       if (!answer.ok) return { error: answer.error, isPartial: told.size > 0 };
       told.add(group);
     }
-    const error = await readGroups(groups, [], context);
+    const error = await readBarrier(groups.root, context);
     if (error !== undefined) return { error, isPartial: true };
   } while (untold().length > 0);
   const { split } = groups.rootState;
@@ -90,7 +84,7 @@ export async function surveyShards<Question, Part>(
     const failure = answers.find((answer) => !answer.ok);
     if (failure !== undefined && (!allowPartial || parts.length === 0)) return failure;
     if (groups.rootState.usesAllShards || groups.holders.remote.length > 0) {
-      const unread = await readGroups(groups, [], left);
+      const unread = await readBarrier(groups.root, left);
       if (unread !== undefined) return failed(unread);
     }
     // Between a split's commit and its switch, neither shard answers for the span.
@@ -118,21 +112,4 @@ export async function queryShards<Question, Part>(
 ): Answered<readonly Part[]> {
   const survey = await surveyShards(groups, { query, question }, context);
   return survey.ok ? ok(survey.value.parts) : survey;
-}
-
-/** Reads the root linearizably, and then those of the shards that are here. Returns any error. */
-export async function readGroups(
-  groups: ClusterGroups,
-  shards: readonly GroupId[],
-  context: CallContext,
-): Promise<Refusal | undefined> {
-  for (const access of [
-    groups.root,
-    ...shards.flatMap((id) => groups.shards.get(id)?.access ?? []),
-  ]) {
-    if (isBeingFilled(groups, access.group) || isElsewhere(groups, access.group)) continue;
-    const permission = await access.read({ kind: "linearizable" }, context.timeoutMs);
-    if (permission.kind !== "ready") return refuseUnavailable(access, permission);
-  }
-  return undefined;
 }

@@ -10,9 +10,9 @@ import type * as api from "../../wire/api.ts";
 import type { CallContext } from "../../wire/api-services.ts";
 import { refusal } from "../../wire/refusal.ts";
 import type { ClusterGroups, KeyspacePlace, ShardGroup } from "../groups/cluster-groups.ts";
+import { findPart } from "./find-keyspace.ts";
 import { shardHeader } from "./records.ts";
 import { refuseUnavailable } from "./refusals.ts";
-import { findPart } from "./open-shard.ts";
 
 const OVERLOAD_RETRY_MS = 200;
 const LOOK_EVERY_MS = 500;

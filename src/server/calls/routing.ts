@@ -13,7 +13,8 @@ import { countdown } from "../peers/countdown.ts";
 import { callPeer, lacksReplica } from "../peers/failover.ts";
 import { type PeerMethod, peerMethod } from "../peers/methods.ts";
 import type { CallHost, Run, Stage, UnaryRpc } from "./call-host.ts";
-import { findPart, refuseElsewhere } from "./open-shard.ts";
+import { findPart } from "./find-keyspace.ts";
+import { refuseElsewhere } from "./open-shard.ts";
 
 type Relay = PeerMethod<unknown, unknown>;
 

@@ -16,9 +16,9 @@ import {
 import { callPeer } from "../peers/failover.ts";
 import { type Answered, binaryCodecs, type PeerMethod, peerMethod } from "../peers/methods.ts";
 import type { CallHost } from "./call-host.ts";
-import { refuseUnavailable } from "./refusals.ts";
 import { openShard, refuseElsewhere } from "./open-shard.ts";
 import type { CallContext } from "../../wire/api-services.ts";
+import { readBarrier } from "./read-barrier.ts";
 
 export interface ShardQuery<Question, Part> extends PeerMethod<Question, Part> {
   run(source: ViewSource, question: Question, shard: ShardGroup, host: CallHost): Part;
@@ -55,12 +55,12 @@ export async function readHeldShard(
   context: CallContext,
 ): Answered<ShardGroup> {
   if (isElsewhere(groups, group)) return failed(refuseElsewhere(groups, group));
-  const ofRoot = await groups.root.read({ kind: "linearizable" }, context.timeoutMs);
-  if (ofRoot.kind !== "ready") return failed(refuseUnavailable(groups.root, ofRoot));
+  const rootUnread = await readBarrier(groups.root, context);
+  if (rootUnread !== undefined) return failed(rootUnread);
   const shard = shardOf(groups, group);
   if (!shard.ok) return shard;
-  const ofShard = await shard.value.access.read({ kind: "linearizable" }, context.timeoutMs);
-  if (ofShard.kind !== "ready") return failed(refuseUnavailable(shard.value.access, ofShard));
+  const shardUnread = await readBarrier(shard.value.access, context);
+  if (shardUnread !== undefined) return failed(shardUnread);
   const open = await openShard(groups, group, context);
   return open.ok ? shard : open;
 }

@@ -19,7 +19,7 @@ import { type ClusterGroups, waitUntil } from "../groups/cluster-groups.ts";
 import { callPeer } from "../peers/failover.ts";
 import { binaryCodecs, peerMethod } from "../peers/methods.ts";
 import type { Stage } from "./call-host.ts";
-import { refuseUnavailable } from "./refusals.ts";
+import { readBarrier } from "./read-barrier.ts";
 
 const VERSION_CALL = { timeoutMs: 1_000 };
 const SUPPORTED = peerMethod({
@@ -67,8 +67,8 @@ export async function requireVersion(
   const waitMs = Math.min(VERSION_WAIT_MS, context.timeoutMs / 2);
   if (await waitUntil(groups, (groups.clock.nowMs() + waitMs) as MonotonicMs, has))
     return undefined;
-  const permission = await groups.root.read({ kind: "linearizable" }, context.timeoutMs);
-  if (permission.kind !== "ready") return refuseUnavailable(groups.root, permission);
+  const unread = await readBarrier(groups.root, context);
+  if (unread !== undefined) return unread;
   if (has()) return undefined;
   const { version } = groups.rootState;
   const metadata = { cause: "clusterVersion", feature, cluster_version: String(version) };

@@ -4,7 +4,6 @@
  * without a handler, and a machine's reason without a text.
  */
 
-import type { Served } from "../../wire/api-services.ts";
 import type { Rpcs } from "../../wire/methods.ts";
 import { RESTORE_PHRASES } from "./backups/phrases.ts";
 import * as backups from "./backups/backups.ts";
@@ -20,6 +19,7 @@ import * as balancer from "./placement/balancer.ts";
 import * as deletion from "./keyspaces/delete-keyspace.ts";
 import * as imports from "./keyspaces/imports.ts";
 import * as keyspaces from "./keyspaces/keyspaces.ts";
+import type { Handler } from "./serving.ts";
 import * as shardMoves from "./shards/move-shard.ts";
 import * as shards from "./shards/shards.ts";
 import * as splits from "./splits/splits.ts";
@@ -34,7 +34,6 @@ import * as bounds from "./ranges/bounds.ts";
 import * as grants from "./ranges/grants.ts";
 import * as placement from "./ranges/placement.ts";
 import { type ErrorTexts, REQUEST_ID_ERRORS } from "../calls/refusals.ts";
-import type { Serving } from "./serving.ts";
 import { MOVE_PHRASES } from "./moves/errors.ts";
 import { checkIn } from "./moves/check-in.ts";
 import * as copies from "./moves/copies.ts";
@@ -43,13 +42,7 @@ import * as checks from "./moves/checks.ts";
 import { listEvents } from "./history/recent.ts";
 import { getVerdict } from "./problems/verdict.ts";
 
-type Handler<Method> = Method extends (request: infer Request, context: infer Context) => infer Out
-  ? (groups: Serving, request: Request, context: Context) => Out
-  : never;
-
-type Handlers = { readonly [Name in keyof Rpcs]: Handler<Served<Rpcs[Name]>> };
-
-export const HANDLERS: Handlers = {
+export const HANDLERS: { readonly [Name in keyof Rpcs]: Handler<Name> } = {
   ...backups,
   reportEpochs,
   ...members,

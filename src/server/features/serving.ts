@@ -5,7 +5,9 @@
 
 import type { GroupId } from "../../base/brands.ts";
 import type { Logger } from "../../replica/ports.ts";
+import type { Served } from "../../wire/api-services.ts";
 import type * as api from "../../wire/api.ts";
+import type { Rpcs } from "../../wire/methods.ts";
 import type { CallHost } from "../calls/call-host.ts";
 import type { BackupDuties } from "./backups/duties.ts";
 import type { RenewalBatcher } from "./leases/renewal-batcher.ts";
@@ -30,3 +32,9 @@ export interface ClusterFacts {
   readonly abstention: () => api.Abstention | undefined;
   readonly storeUuid: string;
 }
+
+/** The last stage of an RPC's pipeline. Its request and answer follow from the declaration. */
+export type Handler<Name extends keyof Rpcs> =
+  Served<Rpcs[Name]> extends (request: infer Request, context: infer Context) => infer Out
+    ? (groups: Serving, request: Request, context: Context) => Out
+    : never;

@@ -46,10 +46,6 @@ export function rootLeader<Subject>(
   return () => (root.replica.core.isLeaderReady ? subjects() : []);
 }
 
-export function everyShard({ shards }: ClusterGroups): () => readonly ShardGroup[] {
-  return () => [...shards.values()];
-}
-
 export function shardLeader({ shards }: ClusterGroups): () => readonly ShardGroup[] {
   return () => [...shards.values()].filter(({ access }) => access.replica.core.isLeaderReady);
 }

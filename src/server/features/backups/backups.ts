@@ -1,45 +1,32 @@
 /**
- * The operator's calls for backups and recovery, and for the waits that follow a restore. The work
- * itself is in server/backup.
+ * The operator's calls for backups and recovery, and for the waits that follow a restore.
  */
 
 import { ROOT_GROUP } from "../../../base/brands.ts";
 import { compareStrings } from "../../../base/ordered-map.ts";
 import { ok, type Result } from "../../../base/result.ts";
 import type * as api from "../../../wire/api.ts";
-import type { CallContext } from "../../../wire/api-services.ts";
 import { queryShards } from "../../calls/every-shard.ts";
 import { generationUsedText } from "./phrases.ts";
 import { RESTORE_WAITS } from "./waits.ts";
 import { headerOf } from "../../groups/cluster-groups.ts";
 import { ask } from "../../calls/group-calls.ts";
-import type { Serving } from "../serving.ts";
+import type { Handler, Serving } from "../serving.ts";
 
 type Answer<T> = Result<T & api.HeaderAnswer, api.Refusal>;
 
-export async function readBackup(
-  groups: Serving,
-  request: api.ReadBackupRequest,
-  { timeoutMs }: CallContext,
-): Promise<Answer<api.BackupPage>> {
+export const readBackup: Handler<"readBackup"> = async (groups, request, { timeoutMs }) => {
   const page = await groups.backups.read(request, timeoutMs);
   if (!page.ok) return page;
   const { bytes, id, isLast } = page.value;
   return withHeader(groups, ok({ backupId: id, bytes, isLast }));
-}
+};
 
-export async function recover(
-  groups: Serving,
-  request: api.RecoverRequest,
-): Promise<Answer<api.RecoveryPlan>> {
+export const recover: Handler<"recover"> = async (groups, request) => {
   return withHeader(groups, await groups.backups.recovery.recover(request));
-}
+};
 
-export async function getRestoreStatus(
-  groups: Serving,
-  _request: object,
-  context: CallContext,
-): Promise<Answer<api.RestoreStatus>> {
+export const getRestoreStatus: Handler<"getRestoreStatus"> = async (groups, _request, context) => {
   const read = await queryShards(groups, RESTORE_WAITS, {}, context);
   if (!read.ok) return read;
   const waits = read.value;
@@ -52,13 +39,13 @@ export async function getRestoreStatus(
     awaitedNodeIds: [...new Set(waits.flatMap(({ awaited }) => awaited))].toSorted(compareStrings),
     conflict: worst ? generationUsedText(`storage node ${worst.nodeId}`, worst.epoch) : "",
   });
-}
+};
 
-export async function resumeGrants(
-  groups: Serving,
-  { acceptDataLoss, ownersStopped }: api.ResumeGrantsRequest,
-  context: CallContext,
-): Promise<Answer<api.RestoreStatus>> {
+export const resumeGrants: Handler<"resumeGrants"> = async (
+  groups,
+  { acceptDataLoss, ownersStopped },
+  context,
+) => {
   const before = await getRestoreStatus(groups, {}, context);
   // A cluster that was never restored may have servers that cannot read the command.
   if (!before.ok || before.value.header.generation === 0) return before;
@@ -69,7 +56,7 @@ export async function resumeGrants(
   }
   groups.logger.warn("grantsResumed", { acceptDataLoss, ownersStopped });
   return getRestoreStatus(groups, {}, context);
-}
+};
 
 function withHeader<T>(groups: Serving, answer: Result<T, api.Refusal>): Answer<T> {
   return answer.ok ? ok({ ...answer.value, header: headerOf(groups, ROOT_GROUP) }) : answer;

@@ -12,16 +12,14 @@ import type { Mark } from "../../../machine/shard/restore/reports.ts";
 import type { Refusal } from "../../../wire/api.ts";
 import type { CallContext } from "../../../wire/api-services.ts";
 import { refusal } from "../../../wire/refusal.ts";
-import type { EpochMark, ReportEpochsRequest } from "../../../wire/rpcs/backups.ts";
-import type { HeaderAnswer } from "../../../wire/rpcs/common.ts";
+import type { EpochMark } from "../../../wire/rpcs/backups.ts";
 import type { OpenSessionRequest } from "../../../wire/rpcs/leases.ts";
-import { readGroups } from "../../calls/every-shard.ts";
+import { readBarrier, readGroups } from "../../calls/read-barrier.ts";
 import { type ClusterGroups, headerOf } from "../../groups/cluster-groups.ts";
 import { shardOf } from "../../groups/cluster-groups.ts";
-import { refuseUnavailable } from "../../calls/refusals.ts";
 import { ask } from "../../calls/group-calls.ts";
-import type { Serving } from "../serving.ts";
 import { readRegistration } from "../nodes/registration.ts";
+import type { Handler } from "../serving.ts";
 import { highestForeignEpoch } from "./foreign-epochs.ts";
 
 /** Whether a node that asks for a session has to report first. To be asked after a root read. */
@@ -32,8 +30,8 @@ export async function needsReport(
 ): Promise<Result<boolean, Refusal>> {
   const shard = groups.shards.get(group);
   if (groups.rootState.generation === 0 || canReportEpochs !== true || !shard) return ok(false);
-  const permission = await shard.access.read({ kind: "linearizable" }, context.timeoutMs);
-  if (permission.kind !== "ready") return failed(refuseUnavailable(shard.access, permission));
+  const unread = await readBarrier(shard.access, context);
+  if (unread !== undefined) return failed(unread);
   // A removal leaves a record that was never renewed. Whoever takes the id next has not reported.
   const known = shard.state.incarnations.get(owner.nodeId);
   const isUnknown =
@@ -43,11 +41,7 @@ export async function needsReport(
   return ok(isNew || gateOf(shard.state).awaited.has(owner.nodeId));
 }
 
-export async function reportEpochs(
-  groups: Serving,
-  request: ReportEpochsRequest,
-  context: CallContext,
-): Promise<Result<HeaderAnswer, Refusal>> {
+export const reportEpochs: Handler<"reportEpochs"> = async (groups, request, context) => {
   const { group, isLast } = request;
   const shard = shardOf(groups, group);
   if (!shard.ok) return shard;
@@ -88,7 +82,7 @@ export async function reportEpochs(
       : ({ kind: "reportClaims", ...part, claims } as const);
   const answered = await ask(groups, group, "done", { command }, context);
   return answered.ok ? ok({ header: answered.value.header }) : answered;
-}
+};
 
 function markToClaim(mark: EpochMark): Pick<Claim, "kind" | "epoch" | "epochFloor" | "position"> {
   const { epoch, epochFloor = 0 as Epoch, holds, isCopy = false, position } = mark;

@@ -20,7 +20,7 @@ import type { Keyspace } from "../../../machine/shard/state.ts";
 import { queryShards } from "../../calls/every-shard.ts";
 import type { Answered } from "../../peers/methods.ts";
 import type { Serving } from "../serving.ts";
-import { type ShardQuery, shardQuery } from "../../calls/shard-queries.ts";
+import { shardQuery } from "../../calls/shard-queries.ts";
 import type { EpochMark } from "../../../wire/api.ts";
 import type { CallContext } from "../../../wire/api-services.ts";
 
@@ -29,27 +29,26 @@ type Suspect = Pick<EpochMark, "keyspace" | "span" | "epoch">;
 /** "unknown": the shard neither has the keyspace, nor had it at that epoch. */
 const VERDICTS = ["plausible", "above", "unknown"] as const;
 
-export const MARK_VERDICTS: ShardQuery<readonly Suspect[], readonly (typeof VERDICTS)[number][]> =
-  shardQuery(
-    "MarkVerdicts",
-    list(
-      struct<Suspect>({
-        keyspace: text,
-        span: struct<Span>({ startKey: byteString, endKey: optional(byteString) }),
-        epoch: brandedUint<Epoch>(),
-      }),
-    ),
-    list(oneOf(VERDICTS)),
-    ({ shard }, marks) => {
-      const keyspaces = new Map(shard.keyspaces.toValues().map((one) => [one.terms.name, one]));
-      return marks.map((mark) => {
-        const keyspace = keyspaces.get(mark.keyspace);
-        if (keyspace !== undefined) return isAboveRanges(keyspace, mark) ? "above" : "plausible";
-        const wasHere = shard.deletedKeyspaces.some(({ name }) => name === mark.keyspace);
-        return wasHere && mark.epoch <= shard.revision ? "plausible" : "unknown";
-      });
-    },
-  );
+const MARK_VERDICTS = shardQuery(
+  "MarkVerdicts",
+  list(
+    struct<Suspect>({
+      keyspace: text,
+      span: struct<Span>({ startKey: byteString, endKey: optional(byteString) }),
+      epoch: brandedUint<Epoch>(),
+    }),
+  ),
+  list(oneOf(VERDICTS)),
+  ({ shard }, marks) => {
+    const keyspaces = new Map(shard.keyspaces.toValues().map((one) => [one.terms.name, one]));
+    return marks.map((mark) => {
+      const keyspace = keyspaces.get(mark.keyspace);
+      if (keyspace !== undefined) return isAboveRanges(keyspace, mark) ? "above" : "plausible";
+      const wasHere = shard.deletedKeyspaces.some(({ name }) => name === mark.keyspace);
+      return wasHere && mark.epoch <= shard.revision ? "plausible" : "unknown";
+    });
+  },
+);
 
 /** 0: there is none. */
 export async function highestForeignEpoch(

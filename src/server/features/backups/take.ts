@@ -12,11 +12,10 @@ import { failed, ok, type Result } from "../../../base/result.ts";
 import type { Entry } from "../../../raft/types.ts";
 import type { Refusal } from "../../../wire/api.ts";
 import { refusal } from "../../../wire/refusal.ts";
-import { readGroups } from "../../calls/every-shard.ts";
+import { readBarrier, readGroups } from "../../calls/read-barrier.ts";
 import { type ClusterGroups, isElsewhere, waitUntil } from "../../groups/cluster-groups.ts";
 import { countdown } from "../../peers/countdown.ts";
 import { accessesOf, heldAccesses } from "../cluster/operated-group.ts";
-import { refuseUnavailable } from "../../calls/refusals.ts";
 import type { SnapshotCut } from "../../../machine/group.ts";
 import { inSlices, piecesOf } from "./slices.ts";
 import { openRemoteCuts, type RemoteCut, remotePieces } from "./remote-cuts.ts";
@@ -37,10 +36,7 @@ export async function openBackup(
   const { groups } = source;
   const deadlineMs = (groups.clock.nowMs() + timeoutMs) as MonotonicMs;
   const refusals = await Promise.all(
-    heldAccesses(groups).map(async (access) => {
-      const permission = await access.read({ kind: "linearizable" }, timeoutMs);
-      return permission.kind === "ready" ? undefined : refuseUnavailable(access, permission);
-    }),
+    heldAccesses(groups).map((access) => readBarrier(access, { timeoutMs })),
   );
   const refused = refusals.find((one) => one !== undefined);
   if (refused !== undefined) return failed(refused);

@@ -20,10 +20,7 @@ import type {
   ChangeMembersAnswer,
   ChangeMembersRequest,
   Membership,
-  PutServerRequest,
   Refusal,
-  RemoveServerRequest,
-  ServersAnswer,
 } from "../../../wire/api.ts";
 import type { CallContext } from "../../../wire/api-services.ts";
 import { refusal } from "../../../wire/refusal.ts";
@@ -43,15 +40,11 @@ import {
 import { askVersion } from "../../calls/versions.ts";
 import { changeRoot } from "../../calls/group-calls.ts";
 import type { Phrases } from "../../calls/refusals.ts";
-import type { Serving } from "../serving.ts";
-import { queryShard, shardQuery, type ShardQuery } from "../../calls/shard-queries.ts";
+import type { Handler, Serving } from "../serving.ts";
+import { queryShard, shardQuery } from "../../calls/shard-queries.ts";
 import { brandedUint, list, optional, struct } from "../../../base/codec.ts";
 
-export async function changeMembers(
-  groups: Serving,
-  request: ChangeMembersRequest,
-  context: CallContext,
-): Promise<Result<ChangeMembersAnswer, Refusal>> {
+export const changeMembers: Handler<"changeMembers"> = async (groups, request, context) => {
   const answer = await change(groups, request, context);
   // Other errors are temporary, or concern only their caller.
   if (!answer.ok && !request.dryRun && answer.error.metadata["cause"] === "wouldLoseQuorum") {
@@ -59,7 +52,7 @@ export async function changeMembers(
     groups.logger.warn("membersChangeRefused", fields);
   }
   return answer;
-}
+};
 
 async function change(
   groups: ClusterGroups,
@@ -148,19 +141,15 @@ async function refuseOutdated(
   return refusal("MEMBERS_STAY", message, { metadata });
 }
 
-export async function putServer(
-  groups: Serving,
-  { storeUuid, ...server }: PutServerRequest,
-  context: CallContext,
-): Promise<Result<ServersAnswer, Refusal>> {
+export const putServer: Handler<"putServer"> = async (
+  groups,
+  { storeUuid, ...server },
+  context,
+) => {
   return await changeRoot(groups, { command: { kind: "addServer", server, storeUuid } }, context);
-}
+};
 
-export async function removeServer(
-  groups: Serving,
-  { serverId }: RemoveServerRequest,
-  context: CallContext,
-): Promise<Result<ServersAnswer, Refusal>> {
+export const removeServer: Handler<"removeServer"> = async (groups, { serverId }, context) => {
   const inGroup = await findInGroups(groups, serverId, context);
   if (inGroup !== undefined) return failed(inGroup);
   // From here on no group takes it in; one that did in between is found by the second look.
@@ -170,7 +159,7 @@ export async function removeServer(
   const meanwhile = await findInGroups(groups, serverId, context);
   if (meanwhile !== undefined) return failed(meanwhile);
   return await changeRoot(groups, { command: { ...command, step: "removed" } }, context);
-}
+};
 
 /** Why the server cannot leave the cluster yet; undefined: no group has it. */
 async function findInGroups(
@@ -188,7 +177,7 @@ async function findInGroups(
 
 type Members = readonly ServerId[] | undefined;
 
-export const SHARD_MEMBERS: ShardQuery<object, Members> = shardQuery(
+const SHARD_MEMBERS = shardQuery(
   "ShardMembers",
   struct({}),
   optional(list(brandedUint<ServerId>())),

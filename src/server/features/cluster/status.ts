@@ -5,11 +5,11 @@
 
 import { type Revision, ROOT_GROUP, type ServerId, type Term } from "../../../base/brands.ts";
 import { SUPPORTED_VERSION } from "../../../base/cluster-version.ts";
-import { failed, ok, type Result } from "../../../base/result.ts";
+import { failed, ok } from "../../../base/result.ts";
 import { serverOf } from "../../../replica/host.ts";
 import type * as api from "../../../wire/api.ts";
-import type { CallContext } from "../../../wire/api-services.ts";
 import { refuseElsewhere } from "../../calls/open-shard.ts";
+import { readBarrier } from "../../calls/read-barrier.ts";
 import {
   type ClusterGroups,
   headerOf,
@@ -21,8 +21,7 @@ import { callPeer } from "../../peers/failover.ts";
 import { type PeerMethod, peerMethod } from "../../peers/methods.ts";
 import { membershipOf } from "./members.ts";
 import { accessOf, heldAccesses } from "./operated-group.ts";
-import { refuseUnavailable } from "../../calls/refusals.ts";
-import type { ClusterFacts, Serving } from "../serving.ts";
+import type { ClusterFacts, Handler, Serving } from "../serving.ts";
 import { METHODS } from "../../../wire/methods.ts";
 
 export const PEER_STATUS: PeerMethod<api.GetStatusRequest, api.ClusterStatus> = peerMethod({
@@ -37,11 +36,11 @@ export const PEER_STATUS: PeerMethod<api.GetStatusRequest, api.ClusterStatus> = 
       : getStatus(groups, request, context),
 });
 
-export async function getStatus(
-  groups: Serving,
-  { linearizableGroup: group }: api.GetStatusRequest,
-  { timeoutMs }: CallContext,
-): Promise<Result<api.ClusterStatus, api.Refusal>> {
+export const getStatus: Handler<"getStatus"> = async (
+  groups,
+  { linearizableGroup: group },
+  { timeoutMs },
+) => {
   if (group !== undefined && isElsewhere(groups, group)) {
     // The client needs a recent revision of that group for its request ids.
     const told = await callPeer(
@@ -59,15 +58,15 @@ export async function getStatus(
   }
   const access = group === undefined ? undefined : accessOf(groups, group);
   if (access !== undefined) {
-    const permission = await access.read({ kind: "linearizable" }, timeoutMs);
-    if (permission.kind !== "ready") return failed(refuseUnavailable(access, permission));
+    const unread = await readBarrier(access, { timeoutMs });
+    if (unread !== undefined) return failed(unread);
   }
   return ok(clusterStatus(groups, groups.facts));
-}
+};
 
-export function listWatches(groups: Serving): Promise<Result<api.WatchesAnswer, api.Refusal>> {
+export const listWatches: Handler<"listWatches"> = (groups) => {
   return groups.watches.open.list(groups);
-}
+};
 
 export function clusterStatus(groups: ClusterGroups, facts: ClusterFacts): api.ClusterStatus {
   return {

@@ -5,21 +5,21 @@
  */
 
 import type { ServerId } from "../../../base/brands.ts";
-import { failed, ok, type Result } from "../../../base/result.ts";
+import { failed, ok } from "../../../base/result.ts";
 import { memberOn, serverOf } from "../../../replica/host.ts";
 import type { Timers } from "../../../replica/ports.ts";
-import type { Refusal, TransferLeaderAnswer, TransferLeaderRequest } from "../../../wire/api.ts";
-import type { CallContext } from "../../../wire/api-services.ts";
+import type { Refusal } from "../../../wire/api.ts";
 import { refusal } from "../../../wire/refusal.ts";
 import { type ClusterGroups, headerOf } from "../../groups/cluster-groups.ts";
 import { countdown } from "../../peers/countdown.ts";
+import type { Handler } from "../serving.ts";
 import { type Access, accessOf, refuseGroup, refuseNotLeader } from "./operated-group.ts";
 
-export async function transferLeader(
-  groups: ClusterGroups,
-  { group, toServerId }: TransferLeaderRequest,
-  context: CallContext,
-): Promise<Result<TransferLeaderAnswer, Refusal>> {
+export const transferLeader: Handler<"transferLeader"> = async (
+  groups,
+  { group, toServerId },
+  context,
+) => {
   const access = accessOf(groups, group);
   if (access === undefined) return failed(refuseGroup(groups, group));
   const unfit = refuseRequest(groups, access, toServerId);
@@ -49,7 +49,7 @@ export async function transferLeader(
     leaderServerId: access.leaderServerId,
     elapsedMs: Math.round(groups.clock.nowMs() - startMs),
   });
-}
+};
 
 function inTime<T>(timers: Timers, timeoutMs: number, work: Promise<T>): Promise<T | "late"> {
   return new Promise((resolve, reject) => {

@@ -8,7 +8,6 @@ import { failed, ok, type Result } from "../../../base/result.ts";
 import type { RangeSlot } from "../../../machine/shard/types.ts";
 import { remainingMs } from "../../../machine/shard/leases/leases.ts";
 import type * as api from "../../../wire/api.ts";
-import type { CallContext } from "../../../wire/api-services.ts";
 import { refusal } from "../../../wire/refusal.ts";
 import { addressesOf, type KeyspacePlace } from "../../groups/cluster-groups.ts";
 import { answerBatch, answerLookup, type LookupSource } from "./lookups.ts";
@@ -22,59 +21,35 @@ import {
 } from "../../calls/reading.ts";
 import { toRangeRecord } from "../../calls/records.ts";
 import { refuseUnavailable } from "../../calls/refusals.ts";
-import type { Serving } from "../serving.ts";
+import type { Handler, Serving } from "../serving.ts";
 import { lookupAcross, batchAcross } from "./spanning-reads.ts";
-import { topLevelOf } from "./top-level.ts";
 import { heldSpan } from "./held-span.ts";
 import { openShard } from "../../calls/open-shard.ts";
 import { birthOf, noSuchRange } from "../../calls/range-search.ts";
+import { spanning } from "./top-level.ts";
 
-export function lookup(
-  groups: Serving,
-  request: api.LookupRequest,
-  context: CallContext,
-): Promise<Result<api.LookupAnswer, api.Refusal>> {
-  return lookupAcross(topLevelOf(groups, request.keyspace), request, (part) =>
-    part.group === request.group
-      ? lookupInShard(groups, part, context)
-      : groups.services().directory.lookup(part, context),
-  );
-}
-
-async function lookupInShard(
-  groups: Serving,
-  request: api.LookupRequest,
-  context: CallContext,
-): Promise<Result<api.LookupAnswer, api.Refusal>> {
+const lookupInShard: Handler<"lookup"> = async (groups, request, context) => {
   const place = await readableKeyspace(groups, request, context, 1);
   if (!place.ok) return place;
   const source = sourceOf(groups, place.value, request.read, request.hashKey);
   return source.ok ? answerLookup(source.value, request) : source;
-}
+};
 
-export function lookupBatch(
-  groups: Serving,
-  request: api.LookupBatchRequest,
-  context: CallContext,
-): Promise<Result<api.LookupBatchAnswer, api.Refusal>> {
-  return batchAcross(topLevelOf(groups, request.keyspace), request, (part) =>
-    part.group === request.group
-      ? batchInShard(groups, part, context)
-      : groups.services().directory.lookupBatch(part, context),
-  );
-}
+export const lookup: Handler<"lookup"> = spanning("lookup", lookupAcross, lookupInShard);
 
-async function batchInShard(
-  groups: Serving,
-  request: api.LookupBatchRequest,
-  context: CallContext,
-): Promise<Result<api.LookupBatchAnswer, api.Refusal>> {
+const batchInShard: Handler<"lookupBatch"> = async (groups, request, context) => {
   const cost = costOfRecords(request.keys.length);
   const place = await readableKeyspace(groups, request, context, cost);
   if (!place.ok) return place;
   const source = sourceOf(groups, place.value, request.read, request.hashKeys);
   return source.ok ? answerBatch(source.value, request) : source;
-}
+};
+
+export const lookupBatch: Handler<"lookupBatch"> = spanning(
+  "lookupBatch",
+  batchAcross,
+  batchInShard,
+);
 
 function sourceOf(
   groups: Serving,
@@ -101,11 +76,7 @@ function sourceOf(
   });
 }
 
-export async function getRange(
-  groups: Serving,
-  request: api.GetRangeRequest,
-  context: CallContext,
-): Promise<Result<api.GetRangeAnswer, api.Refusal>> {
+export const getRange: Handler<"getRange"> = async (groups, request, context) => {
   const { rangeId } = request;
   if (!/^\d{1,9}\.\d+\.\d+$/.test(rangeId)) {
     const message = `"${rangeId}" is not a range id; an id looks like 1.42.0`;
@@ -139,4 +110,4 @@ export async function getRange(
     leaseRemainingMs: remainingMs(state, slot),
     addresses: addressesOf(state, slot.record.owner),
   });
-}
+};

@@ -9,16 +9,15 @@ import { decode, encode, text } from "../../../base/codec.ts";
 import { failed, ok, type Result } from "../../../base/result.ts";
 import { nodeProfile } from "../../../machine/root/state.ts";
 import type { NodeRecord } from "../../../machine/root/types.ts";
-import type { CallContext } from "../../../wire/api-services.ts";
 import { refusal } from "../../../wire/refusal.ts";
-import { readGroups } from "../../calls/every-shard.ts";
-import { type ClusterGroups, headerOf } from "../../groups/cluster-groups.ts";
+import { readBarrier } from "../../calls/read-barrier.ts";
+import { headerOf } from "../../groups/cluster-groups.ts";
 import { costOfRecords } from "../../groups/read-slices.ts";
 import { awaitTurn, presentKeyspace, readableKeyspace, readAnswer } from "../../calls/reading.ts";
 import { fromLabels, shardHeader, toRangeRecord } from "../../calls/records.ts";
 import type * as api from "../../../wire/api.ts";
 import { refuseUnavailable } from "../../calls/refusals.ts";
-import type { Serving } from "../serving.ts";
+import type { Handler } from "../serving.ts";
 import {
   badPageToken,
   costOfPage,
@@ -30,30 +29,14 @@ import {
   pageStart,
 } from "./range-pages.ts";
 import { listAcross } from "./spanning-reads.ts";
-import { topLevelOf } from "./top-level.ts";
 import { heldSpan, refuseForeign } from "./held-span.ts";
 import { type SessionFacts, withSessions } from "../nodes/node-sessions.ts";
+import { spanning } from "./top-level.ts";
 
 /** What a storage node takes beside its addresses and labels, about. */
 const NODE_OVERHEAD_BYTES = 200;
 
-export function listRanges(
-  groups: Serving,
-  request: api.ListRangesRequest,
-  context: CallContext,
-): Promise<Result<api.ListRangesAnswer, api.Refusal>> {
-  return listAcross(topLevelOf(groups, request.keyspace), request, (part) =>
-    part.group === request.group
-      ? listShard(groups, part, context)
-      : groups.services().directory.listRanges(part, context),
-  );
-}
-
-async function listShard(
-  groups: ClusterGroups,
-  request: api.ListRangesRequest,
-  context: CallContext,
-): Promise<Result<api.ListRangesAnswer, api.Refusal>> {
+const listShard: Handler<"listRanges"> = async (groups, request, context) => {
   const place = await readableKeyspace(groups, request, context, costOfPage(request));
   if (!place.ok) return place;
   const { keyspaceId, shard } = place.value;
@@ -87,15 +70,13 @@ async function listShard(
     ranges: records.map((record) => toRangeRecord(shard.state, record)),
     nextPageToken,
   });
-}
+};
+
+export const listRanges: Handler<"listRanges"> = spanning("listRanges", listAcross, listShard);
 
 /** Storage nodes in the order of their ids, with what the shards know of their sessions. */
-export async function listNodes(
-  groups: Serving,
-  request: api.ListNodesRequest,
-  context: CallContext,
-): Promise<Result<api.ListNodesAnswer, api.Refusal>> {
-  const unread = await readGroups(groups, [], context);
+export const listNodes: Handler<"listNodes"> = async (groups, request, context) => {
+  const unread = await readBarrier(groups.root, context);
   if (unread !== undefined) return failed(unread);
   const limit = pageLimit(request);
   let looks = limit;
@@ -127,7 +108,7 @@ export async function listNodes(
   const header = headerOf(groups, groups.root.group);
   const whole = await withSessions(groups, nodes, request, context);
   return whole.ok ? ok({ header, ...whole.value, nextPageToken }) : whole;
-}
+};
 
 /** What a storage node takes in a page, about. */
 function nodeBytes({ addresses, labels }: NodeRecord): number {

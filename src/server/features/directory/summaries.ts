@@ -5,38 +5,20 @@
 
 import { defined } from "../../../base/assert.ts";
 import { compareStrings } from "../../../base/ordered-map.ts";
-import { ok, type Result, failed } from "../../../base/result.ts";
+import { ok, failed } from "../../../base/result.ts";
 import type { RangeSlot } from "../../../machine/shard/types.ts";
-import type { CallContext } from "../../../wire/api-services.ts";
 import type * as api from "../../../wire/api.ts";
-import type { ClusterGroups } from "../../groups/cluster-groups.ts";
 import { costOfRecords } from "../../groups/read-slices.ts";
 import { presentKeyspace, readableKeyspace, readAnswer } from "../../calls/reading.ts";
+import type { Handler } from "../serving.ts";
 import { summarizeAcross } from "./spanning-reads.ts";
-import { topLevelOf } from "./top-level.ts";
-import type { Serving } from "../serving.ts";
 import { heldSpan, refuseForeign } from "./held-span.ts";
+import { spanning } from "./top-level.ts";
 
 const SAMPLES_PER_BUCKET = 16;
 const GOLDEN_RATIO = 0.618_033_988_75;
 
-export function summarizeRanges(
-  groups: Serving,
-  request: api.SummarizeRangesRequest,
-  context: CallContext,
-): Promise<Result<api.SummarizeRangesAnswer, api.Refusal>> {
-  return summarizeAcross(topLevelOf(groups, request.keyspace), request, (part) =>
-    part.group === request.group
-      ? summarizeShard(groups, part, context)
-      : groups.services().directory.summarizeRanges(part, context),
-  );
-}
-
-async function summarizeShard(
-  groups: ClusterGroups,
-  request: api.SummarizeRangesRequest,
-  context: CallContext,
-): Promise<Result<api.SummarizeRangesAnswer, api.Refusal>> {
+const summarizeShard: Handler<"summarizeRanges"> = async (groups, request, context) => {
   const cost = costOfRecords(request.buckets * SAMPLES_PER_BUCKET);
   const place = await readableKeyspace(groups, request, context, cost);
   if (!place.ok) return place;
@@ -52,7 +34,13 @@ async function summarizeShard(
     bucketOf(at, boundary(bucket), boundary(bucket + 1)),
   );
   return ok({ ...readAnswer(groups, place.value.shard, request.read), buckets });
-}
+};
+
+export const summarizeRanges: Handler<"summarizeRanges"> = spanning(
+  "summarizeRanges",
+  summarizeAcross,
+  summarizeShard,
+);
 
 function bucketOf(at: (index: number) => RangeSlot, from: number, to: number): api.RangeBucket {
   const rangeCount = to - from;

@@ -3,8 +3,11 @@
  */
 
 import type { KeyspaceRecord as RootKeyspace } from "../../../machine/root/types.ts";
+import type { CallContext, DirectoryService } from "../../../wire/api-services.ts";
 import type { KeyspaceRecord } from "../../../wire/api.ts";
+import type { ShardChoice } from "../../../wire/rpcs/reads.ts";
 import type { ClusterGroups } from "../../groups/cluster-groups.ts";
+import type { Serving } from "../serving.ts";
 import { toSpanInShard } from "./held-span.ts";
 
 /** Asked again after a wait, because it may then know more. */
@@ -24,4 +27,18 @@ export function topLevelOf(groups: ClusterGroups, name: string): TopLevel {
 /** undefined: it lies in one shard. */
 export function splitSpans({ spans }: RootKeyspace): KeyspaceRecord["spans"] {
   return spans.length > 1 ? spans.map(toSpanInShard) : undefined;
+}
+
+/** Builds the handler of a read by key. Parts for other shards pass the pipeline, to be routed. */
+export function spanning<Request extends ShardChoice & { readonly keyspace: string }, Answer>(
+  name: keyof DirectoryService,
+  across: (top: TopLevel, request: Request, ask: (part: Request) => Answer) => Answer,
+  inShard: (groups: Serving, request: Request, context: CallContext) => Answer,
+): typeof inShard {
+  return (groups, request, context) =>
+    across(topLevelOf(groups, request.keyspace), request, (part) =>
+      part.group === request.group
+        ? inShard(groups, part, context)
+        : (groups.services().directory[name](part as never, context as never) as Answer),
+    );
 }

@@ -3,7 +3,7 @@
  * from a linearizable read, and undo the changes in the ledger.
  */
 
-import { failed, ok, type Result } from "../../../base/result.ts";
+import { failed, ok } from "../../../base/result.ts";
 import {
   type MomentAnswer,
   MomentQuery,
@@ -11,19 +11,14 @@ import {
 } from "../../../machine/shard/ledger/queries.ts";
 import type { PastRange } from "../../../machine/shard/ledger/records.ts";
 import type { Change } from "../../../machine/shard/ledger/rewind.ts";
-import type { CallContext } from "../../../wire/api-services.ts";
 import type * as api from "../../../wire/api.ts";
 import { HISTORY_PAGE_MAX } from "../../../wire/limits.ts";
 import { refusal } from "../../../wire/refusal.ts";
-import type { Serving } from "../serving.ts";
+import type { Handler } from "../serving.ts";
 import { scanLineage } from "./scan.ts";
 import { findKey, findRange } from "./subjects.ts";
 
-export async function getHistory(
-  groups: Serving,
-  request: api.GetHistoryRequest,
-  context: CallContext,
-): Promise<Result<api.GetHistoryAnswer, api.Refusal>> {
+export const getHistory: Handler<"getHistory"> = async (groups, request, context) => {
   const { rangeId, pageSize, pageToken } = request;
   const token = pageToken ? /^(\d{1,16})-(\d{1,9})$/.exec(pageToken) : undefined;
   if (token === null) {
@@ -47,13 +42,9 @@ export async function getHistory(
     nextPageToken: next === undefined ? "" : `${next.revision}-${next.skipCount}`,
     compactedRevision: next === undefined ? floor.value.revision || undefined : undefined,
   });
-}
+};
 
-export async function lookupAt(
-  groups: Serving,
-  request: api.LookupAtRequest,
-  context: CallContext,
-): Promise<Result<api.LookupAtAnswer, api.Refusal>> {
+export const lookupAt: Handler<"lookupAt"> = async (groups, request, context) => {
   const { revision, timeMs = 0 } = request;
   const subject = await findKey(groups, request, context);
   if (!subject.ok) return subject;
@@ -77,7 +68,7 @@ export async function lookupAt(
     since: since && toEvent(since),
     until: until && toEvent(until),
   });
-}
+};
 
 function unanswerable({ kind, limit }: Exclude<MomentAnswer, { kind: "found" }>): api.Refusal {
   const time = limit.wallMs === 0 ? "" : ` (${new Date(limit.wallMs).toISOString()})`;

@@ -11,7 +11,7 @@ import { type Position, positionCodec } from "../../../machine/shard/ledger/reco
 import { type Origin, originCodec } from "../../../machine/shard/split/records.ts";
 import { revisionCodec } from "../../../machine/shard/types.ts";
 import type { CallContext } from "../../../wire/api-services.ts";
-import { refuseUnavailable } from "../../calls/refusals.ts";
+import { readBarrier } from "../../calls/read-barrier.ts";
 import { type ClusterGroups, shardOf } from "../../groups/cluster-groups.ts";
 import { callPeer } from "../../peers/failover.ts";
 import { type Answered, binaryCodecs, peerMethod } from "../../peers/methods.ts";
@@ -82,8 +82,8 @@ async function localPage(
   if (!found.ok) return found;
   const shard = found.value;
   if (shard.state.revision < (revision ?? Infinity)) {
-    const permission = await shard.access.read({ kind: "linearizable" }, context.timeoutMs);
-    if (permission.kind !== "ready") return failed(refuseUnavailable(shard.access, permission));
+    const unread = await readBarrier(shard.access, context);
+    if (unread !== undefined) return failed(unread);
   }
   const { ledger, origin } = shard.state;
   const floor = ledger?.floor ?? { revision: shard.state.revision, wallMs: 0 };

@@ -8,11 +8,10 @@ import { ok } from "../../../base/result.ts";
 import { type Heading, readRows, recordsIn } from "../../../machine/shard/ledger/records.ts";
 import type { ShardState } from "../../../machine/shard/state.ts";
 import type * as api from "../../../wire/api.ts";
-import type { CallContext } from "../../../wire/api-services.ts";
-import { type ClusterGroups, headerOf } from "../../groups/cluster-groups.ts";
+import { headerOf } from "../../groups/cluster-groups.ts";
 import { SLICE_COST } from "../../groups/read-slices.ts";
 import { openShard } from "../../calls/open-shard.ts";
-import type { Answered } from "../../peers/methods.ts";
+import type { Handler } from "../serving.ts";
 
 const EVENTS_MAX = 20;
 const NAMED_MAX = 8;
@@ -34,16 +33,12 @@ interface Gathered extends Change {
   count: number;
 }
 
-export async function listEvents(
-  groups: ClusterGroups,
-  { group }: api.ListEventsRequest,
-  context: CallContext,
-): Answered<api.ListEventsAnswer> {
+export const listEvents: Handler<"listEvents"> = async (groups, { group }, context) => {
   await groups.readSlices.turn(SLICE_COST);
   const shard = await openShard(groups, group, context);
   if (!shard.ok) return shard;
   return ok({ header: headerOf(groups, group), events: recentEvents(shard.value.state) });
-}
+};
 
 function recentEvents(state: ShardState): api.RecentEvent[] {
   const { changes, isCut } = recentChanges(state);

@@ -15,8 +15,8 @@ import type * as api from "../../../wire/api.ts";
 import { refusal } from "../../../wire/refusal.ts";
 import { LINEARIZABLE } from "../../../wire/rpcs/reads.ts";
 import { liveShardsFirst } from "../../calls/every-shard.ts";
+import { readBarrier } from "../../calls/read-barrier.ts";
 import { headerOf } from "../../groups/cluster-groups.ts";
-import { refuseUnavailable } from "../../calls/refusals.ts";
 import type { Serving } from "../serving.ts";
 import { lookup } from "../directory/directory.ts";
 import { scanShard } from "./scan.ts";
@@ -89,8 +89,8 @@ async function findRetired(
   context: CallContext,
 ): Promise<Found | undefined> {
   const [madeIn = 0, madeAt = 0] = rangeId.split(".").map(Number);
-  const permission = await groups.root.read(LINEARIZABLE, context.timeoutMs);
-  if (permission.kind !== "ready") return failed(refuseUnavailable(groups.root, permission));
+  const unread = await readBarrier(groups.root, context);
+  if (unread !== undefined) return failed(unread);
   const header = headerOf(groups, ROOT_GROUP);
   for (const group of liveShardsFirst(groups)) {
     if (group < madeIn) continue;

@@ -7,24 +7,20 @@ import type { MonotonicMs } from "../../../base/brands.ts";
 import { failed, ok, type Result } from "../../../base/result.ts";
 import { keyspaceProfile } from "../../../machine/root/state.ts";
 import type * as api from "../../../wire/api.ts";
-import type { CallContext } from "../../../wire/api-services.ts";
 import { refusal } from "../../../wire/refusal.ts";
-import { readGroups, surveyShards } from "../../calls/every-shard.ts";
-import { findKeyspace } from "../../calls/open-shard.ts";
+import { surveyShards } from "../../calls/every-shard.ts";
+import { findKeyspace } from "../../calls/find-keyspace.ts";
+import { readBarrier } from "../../calls/read-barrier.ts";
 import { headerOf, waitUntil } from "../../groups/cluster-groups.ts";
 import { askRoot } from "../../calls/group-calls.ts";
-import type { Serving } from "../serving.ts";
+import type { Handler } from "../serving.ts";
 import { KEYSPACE_USE, type KeyspaceUse, OWNERS_NAMED_MAX } from "./keyspace-parts.ts";
 
 /** How long one call waits for the end. */
 const WAIT_MS = 500;
 
-export async function deleteKeyspace(
-  groups: Serving,
-  request: api.DeleteKeyspaceRequest,
-  context: CallContext,
-): Promise<Result<api.DeleteKeyspaceAnswer, api.Refusal>> {
-  const unfit = await readGroups(groups, [], context);
+export const deleteKeyspace: Handler<"deleteKeyspace"> = async (groups, request, context) => {
+  const unfit = await readBarrier(groups.root, context);
   if (unfit !== undefined) return failed(unfit);
   const answer = (
     keyspaceId: number,
@@ -68,7 +64,7 @@ export async function deleteKeyspace(
   const left = await surveyShards(groups, use, context);
   const waitsMs = left.ok ? left.value.parts.map(({ leasesMs }) => leasesMs) : [];
   return answer(keyspaceId, false, Math.max(0, ...waitsMs));
-}
+};
 
 function refuseInUse(name: string, uses: readonly KeyspaceUse[]): api.Refusal | undefined {
   const owned = uses.reduce((sum, { ownedCount }) => sum + ownedCount, 0);

@@ -8,16 +8,12 @@ import type { ShardCommand } from "../../../machine/shard/commands.ts";
 import type * as api from "../../../wire/api.ts";
 import type { CallContext } from "../../../wire/api-services.ts";
 import { hasReplicas } from "../../../wire/rpcs/imports.ts";
+import { findPart } from "../../calls/find-keyspace.ts";
 import { type ShardAnswered, ask } from "../../calls/group-calls.ts";
 import type { Phrases } from "../../calls/refusals.ts";
-import type { Serving } from "../serving.ts";
-import { findPart } from "../../calls/open-shard.ts";
+import type { Handler, Serving } from "../serving.ts";
 
-export async function defineRanges(
-  groups: Serving,
-  request: api.DefineRangesRequest,
-  context: CallContext,
-): Promise<Result<api.DefineRangesAnswer, api.Refusal>> {
+export const defineRanges: Handler<"defineRanges"> = async (groups, request, context) => {
   const { keyspace, requestId, splitKeys } = request;
   const call = { keyspace, requestId, kind: "rangesDefined" } as const;
   const answered = await askKeyspace(groups, call, context, (keyspaceId) => ({
@@ -28,13 +24,9 @@ export async function defineRanges(
   if (!answered.ok) return answered;
   const { header, replayed, result } = answered.value;
   return ok({ header, rangeCount: result.rangeCount, replayed });
-}
+};
 
-export async function stageImport(
-  groups: Serving,
-  request: api.StageImportRequest,
-  context: CallContext,
-): Promise<Result<api.StageImportAnswer, api.Refusal>> {
+export const stageImport: Handler<"stageImport"> = async (groups, request, context) => {
   const { keyspace, importId, part, rows } = request;
   const call = { keyspace, kind: "importStaged" } as const;
   const answered = await askKeyspace(groups, call, context, (keyspaceId) => ({
@@ -48,13 +40,9 @@ export async function stageImport(
   if (!answered.ok) return answered;
   const { stagedRows, expiresInMs } = answered.value.result;
   return ok({ header: answered.value.header, stagedRows, expiresInMs });
-}
+};
 
-export async function commitImport(
-  groups: Serving,
-  request: api.CommitImportRequest,
-  context: CallContext,
-): Promise<Result<api.CommitImportAnswer, api.Refusal>> {
+export const commitImport: Handler<"commitImport"> = async (groups, request, context) => {
   const { keyspace, importId, rowCount } = request;
   const call = { keyspace, kind: "importCommitted" } as const;
   const answered = await askKeyspace(groups, call, context, (keyspaceId) => ({
@@ -66,13 +54,9 @@ export async function commitImport(
   if (!answered.ok) return answered;
   const { rangeCount, grantedCount } = answered.value.result;
   return ok({ header: answered.value.header, rangeCount, grantedCount });
-}
+};
 
-export async function abortImport(
-  groups: Serving,
-  request: api.AbortImportRequest,
-  context: CallContext,
-): Promise<Result<api.HeaderAnswer, api.Refusal>> {
+export const abortImport: Handler<"abortImport"> = async (groups, request, context) => {
   const { keyspace, importId } = request;
   const call = { keyspace, kind: "done" } as const;
   const answered = await askKeyspace(groups, call, context, (keyspaceId) => ({
@@ -81,7 +65,7 @@ export async function abortImport(
     keyspaceId,
   }));
   return answered.ok ? ok({ header: answered.value.header }) : answered;
-}
+};
 
 /** Asks the shard of a keyspace, which the command names by its id. */
 async function askKeyspace<K extends ShardResult["kind"]>(

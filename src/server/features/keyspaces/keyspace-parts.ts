@@ -53,14 +53,14 @@ const PART_FIELDS = {
 const partsIn: PartsQuery["run"] = ({ root, shard }, id) =>
   (id === 0 ? [...shard.keyspaces.keys()] : [id]).flatMap((one) => partIn(root, shard, one) ?? []);
 
-export const KEYSPACE_PARTS: PartsQuery = shardQuery(
+const KEYSPACE_PARTS: PartsQuery = shardQuery(
   "KeyspaceParts",
   uint,
   list(struct<Omit<KeyspacePart, "lastPartition">>(PART_FIELDS)),
   partsIn,
 );
 
-export const NUMBERED_PARTS: PartsQuery = shardQuery(
+const NUMBERED_PARTS: PartsQuery = shardQuery(
   "NumberedParts",
   uint,
   list(

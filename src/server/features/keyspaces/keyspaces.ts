@@ -4,7 +4,7 @@
  */
 
 import { COPIES_VERSION } from "../../../base/cluster-version.ts";
-import { failed, ok, type Result } from "../../../base/result.ts";
+import { failed, ok } from "../../../base/result.ts";
 import type { MonotonicMs } from "../../../base/brands.ts";
 import type {
   CopySettings,
@@ -15,8 +15,9 @@ import type * as api from "../../../wire/api.ts";
 import type { CallContext } from "../../../wire/api-services.ts";
 import { usesPlacement } from "../../../wire/rpcs/keyspaces.ts";
 import { refusal } from "../../../wire/refusal.ts";
-import { readGroups, surveyShards } from "../../calls/every-shard.ts";
-import { findKeyspace } from "../../calls/open-shard.ts";
+import { surveyShards } from "../../calls/every-shard.ts";
+import { findKeyspace } from "../../calls/find-keyspace.ts";
+import { readBarrier } from "../../calls/read-barrier.ts";
 import { headerOf, lacksQuorum, pause, POLL_MS, waitUntil } from "../../groups/cluster-groups.ts";
 import { nameToken, parseNameToken } from "../directory/lists.ts";
 import { costOfRecords } from "../../groups/read-slices.ts";
@@ -25,7 +26,7 @@ import { awaitTurn } from "../../calls/reading.ts";
 import { toLabels } from "../../calls/records.ts";
 import { askRoot, unexpected } from "../../calls/group-calls.ts";
 import type { Phrases } from "../../calls/refusals.ts";
-import type { Serving } from "../serving.ts";
+import type { Handler, Serving } from "../serving.ts";
 import { badPageToken, pageLimit } from "../directory/range-pages.ts";
 import { partsOf, partsQuery } from "./keyspace-parts.ts";
 import { toKeyspaceRecord } from "./keyspace-record.ts";
@@ -35,11 +36,7 @@ import { refuseMinInSync } from "./min-in-sync.ts";
  * Records the keyspace at the root, then waits until it is ready: the root's leader has the shard
  * make its first range (duties.ts), whoever leads by then.
  */
-export async function createKeyspace(
-  groups: Serving,
-  request: api.CreateKeyspaceRequest,
-  context: CallContext,
-): Promise<Result<api.CreateKeyspaceAnswer, api.Refusal>> {
+export const createKeyspace: Handler<"createKeyspace"> = async (groups, request, context) => {
   const { requestId, name, kind, hashFunction, leaseMode, dataKind } = request;
   const { leaseDurationMs, renewIntervalMs } = request;
   const settings = {
@@ -93,14 +90,10 @@ export async function createKeyspace(
     return failed(refusal("UNCERTAIN", message, more));
   }
   return ok({ header, keyspace: toKeyspaceRecord(groups, ready, parts.value), replayed });
-}
+};
 
 /** As a creation: recorded at the root, and waited for until it is in force in every span. */
-export async function updateKeyspace(
-  groups: Serving,
-  request: api.UpdateKeyspaceRequest,
-  context: CallContext,
-): Promise<Result<api.UpdateKeyspaceAnswer, api.Refusal>> {
+export const updateKeyspace: Handler<"updateKeyspace"> = async (groups, request, context) => {
   const { requestId, keyspace: name, leaseDurationMs, renewIntervalMs } = request;
   const policy = request.placement === undefined ? undefined : policyOf(request);
   const place = await findKeyspace(groups, name, context.timeoutMs);
@@ -121,7 +114,7 @@ export async function updateKeyspace(
     return failed(refusal("UNCERTAIN", message, more));
   }
   return ok({ header, keyspace: updated, replayed });
-}
+};
 
 async function whenInForce(
   groups: Serving,
@@ -158,13 +151,9 @@ function profileOf(request: api.CreateKeyspaceRequest): KeyspaceProfile | undefi
   return isPlain ? undefined : { policy: policyOf(request), splitKeys, isDeleting: false };
 }
 
-export async function listKeyspaces(
-  groups: Serving,
-  request: api.ListKeyspacesRequest,
-  context: CallContext,
-): Promise<Result<api.ListKeyspacesAnswer, api.Refusal>> {
+export const listKeyspaces: Handler<"listKeyspaces"> = async (groups, request, context) => {
   const { allowPartial, skipCounts } = request;
-  const unread = skipCounts ? await readGroups(groups, [], context) : undefined;
+  const unread = skipCounts ? await readBarrier(groups.root, context) : undefined;
   if (unread !== undefined) return failed(unread);
   const asked = { query: partsQuery(groups), question: 0, allowPartial };
   const survey = skipCounts ? undefined : await surveyShards(groups, asked, context);
@@ -194,7 +183,7 @@ export async function listKeyspaces(
   const header = headerOf(groups, groups.root.group);
   const page = { header, keyspaces, nextPageToken, unavailableGroups };
   return ok(shardGroups.length > 1 ? { ...page, shardGroups } : page);
-}
+};
 
 export const SHARD_ERRORS: Phrases<"keyspaceNotFound" | "keyspaceClosed"> = {
   keyspaceNotFound: { reason: "NOT_FOUND", text: (id) => `the shard has no keyspace ${id}` },

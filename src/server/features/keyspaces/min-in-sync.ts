@@ -11,7 +11,7 @@ import type { Refusal } from "../../../wire/api.ts";
 import type { CallContext } from "../../../wire/api-services.ts";
 import { refusal } from "../../../wire/refusal.ts";
 import { surveyShards } from "../../calls/every-shard.ts";
-import { type ShardQuery, shardQuery } from "../../calls/shard-queries.ts";
+import { shardQuery } from "../../calls/shard-queries.ts";
 import type { Serving } from "../serving.ts";
 
 /** unknown: its last check-in was before cluster version 4, so its protocol is not on record. */
@@ -24,7 +24,7 @@ interface OldNode {
 }
 
 /** The running nodes that stand in the way, for the keyspace with this name. */
-export const OLD_NODES: ShardQuery<string, readonly OldNode[]> = shardQuery(
+const OLD_NODES = shardQuery(
   "OldNodes",
   text,
   list(struct<OldNode>({ nodeId: text, cause: oneOf(CAUSES) })),

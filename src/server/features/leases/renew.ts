@@ -15,20 +15,16 @@ import type { ShardState } from "../../../machine/shard/state.ts";
 import type { CallContext } from "../../../wire/api-services.ts";
 import { BULK_BYTES_MAX } from "../../../wire/limits.ts";
 import { refusal } from "../../../wire/refusal.ts";
-import { findKeyspace } from "../../calls/open-shard.ts";
+import { findKeyspace } from "../../calls/find-keyspace.ts";
 import { type ClusterGroups, type ShardGroup, shardOf } from "../../groups/cluster-groups.ts";
 import { shardHeader, toRangeRecord } from "../../calls/records.ts";
 import { refuseSubmit } from "../../calls/refusals.ts";
 import { exceptBytes } from "./renewal-batcher.ts";
 import { catchUp, unexpected } from "../../calls/group-calls.ts";
 import type * as api from "../../../wire/api.ts";
-import type { Serving } from "../serving.ts";
+import type { Handler, Serving } from "../serving.ts";
 
-export async function renew(
-  groups: Serving,
-  request: api.RenewRequest,
-  context: CallContext,
-): Promise<Result<api.RenewAnswer, api.Refusal>> {
+export const renew: Handler<"renew"> = async (groups, request, context) => {
   const found = shardOf(groups, request.group);
   if (!found.ok) return found;
   const shard = found.value;
@@ -57,7 +53,7 @@ export async function renew(
       range: toRangeRecord(shard.state, range),
     })),
   });
-}
+};
 
 /**
  * Its keys become part of an entry, whose size is bounded. Joined, because the group looks at every

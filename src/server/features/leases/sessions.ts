@@ -16,16 +16,12 @@ import { needsReport } from "../backups/epoch-reports.ts";
 import { headerOf } from "../../groups/cluster-groups.ts";
 import { ask } from "../../calls/group-calls.ts";
 import type { Phrases } from "../../calls/refusals.ts";
-import type { Serving } from "../serving.ts";
+import type { Handler, Serving } from "../serving.ts";
 
 const UNSTATED = 0 as Revision;
 
 /** The root's record of the registration, which the session goes by, is read first (law 13). */
-export async function openSession(
-  groups: Serving,
-  request: api.OpenSessionRequest,
-  context: CallContext,
-): Promise<Result<api.OpenSessionAnswer, api.Refusal>> {
+export const openSession: Handler<"openSession"> = async (groups, request, context) => {
   const { nodeId, incarnation } = request.owner;
   const registered = await readRegistration(groups, request.owner, context);
   if (!registered.ok) return registered;
@@ -45,24 +41,20 @@ export async function openSession(
   const { header, result, shard } = answered.value;
   const durations = result.durations.map((term) => toLeaseDuration(groups, shard.state, term));
   return ok({ header, alreadyOpen: result.alreadyOpen, durations });
-}
+};
 
-export function accept(
-  groups: Serving,
-  { owner, group, ranges }: api.AcceptRequest,
-  context: CallContext,
-): Promise<Result<api.RangeEpochsAnswer, api.Refusal>> {
+export const accept: Handler<"accept"> = (groups, { owner, group, ranges }, context) => {
   const taken = ranges.map(({ rangeId, epoch, descriptorRevision = UNSTATED }) => {
     return { rangeId, epoch, descriptorRevision };
   });
   return judgeRanges(groups, group, { kind: "takeOver", ...owner, ranges: taken }, context);
-}
+};
 
-export function release(
-  groups: Serving,
-  { owner, group, ranges, untrusted }: api.ReleaseRequest,
-  context: CallContext,
-): Promise<Result<api.RangeEpochsAnswer, api.Refusal>> {
+export const release: Handler<"release"> = (
+  groups,
+  { owner, group, ranges, untrusted },
+  context,
+) => {
   if (untrusted) {
     const given = ranges.map(({ rangeId, epoch }) => ({ rangeId, epoch }));
     const report = { kind: "reportUntrusted", ...owner, ranges: given } as const;
@@ -75,7 +67,7 @@ export function release(
     descriptorRevision: descriptorRevision ?? UNSTATED,
   }));
   return judgeRanges(groups, group, { kind: "giveUp", ...owner, ranges: givenUp }, context);
-}
+};
 
 async function judgeRanges(
   groups: Serving,

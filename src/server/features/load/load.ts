@@ -5,7 +5,7 @@
 
 import { LOAD_WINDOW_MS } from "../../../balancer/load/loads.ts";
 import { tenantLoads } from "../../../balancer/load/tenants.ts";
-import { failed, ok, type Result } from "../../../base/result.ts";
+import { failed, ok } from "../../../base/result.ts";
 import {
   isAmount,
   REPORT_KEYS_MAX,
@@ -14,23 +14,19 @@ import {
   type Usage,
 } from "../../../base/usage.ts";
 import type * as api from "../../../wire/api.ts";
-import type { CallContext } from "../../../wire/api-services.ts";
 import { refusal } from "../../../wire/refusal.ts";
+import { findPart } from "../../calls/find-keyspace.ts";
 import { headerOf, shardOf } from "../../groups/cluster-groups.ts";
 import { SLICE_COST } from "../../groups/read-slices.ts";
-import type { Serving } from "../serving.ts";
+import type { Handler } from "../serving.ts";
 import { busyNodes, loadsOf, shardLoads } from "./shard-loads.ts";
-import { findPart } from "../../calls/open-shard.ts";
 
 const ELAPSED_MS_MIN = 1_000;
 const SHOWN_BY_DEFAULT = 20;
 /** Hot keys and tenants are looked for in this many of the busiest ranges. */
 const ANALYZED_RANGES = 200;
 
-export async function reportLoad(
-  groups: Serving,
-  report: api.ReportLoadRequest,
-): Promise<Result<api.ReportLoadAnswer, api.Refusal>> {
+export const reportLoad: Handler<"reportLoad"> = async (groups, report) => {
   const { group, owner, sequence } = report;
   const found = shardOf(groups, group);
   if (!found.ok) return found;
@@ -61,7 +57,7 @@ export async function reportLoad(
     if (loads.windows.isWarm()) loads.trend.observe(groups.clock.nowMs(), demand);
   }
   return ok({ header: headerOf(groups, group), isLeader });
-}
+};
 
 function flawOf(report: api.ReportLoadRequest): string | undefined {
   const { elapsedMs, maxRequestsPerSecond, nodeRequests, ranges } = report;
@@ -83,11 +79,7 @@ function flawOf(report: api.ReportLoadRequest): string | undefined {
   return keyCount > REPORT_KEYS_MAX ? `send at most ${REPORT_KEYS_MAX} keys` : undefined;
 }
 
-export async function getLoad(
-  groups: Serving,
-  request: api.GetLoadRequest,
-  context: CallContext,
-): Promise<Result<api.GetLoadAnswer, api.Refusal>> {
+export const getLoad: Handler<"getLoad"> = async (groups, request, context) => {
   const { group, keyspace, limit, tenantSeparator } = request;
   await groups.readSlices.turn(SLICE_COST);
   const place = await findPart(groups, { keyspace, group }, context);
@@ -135,7 +127,7 @@ export async function getLoad(
     forecastPercent: growth === undefined ? undefined : Math.round(100 * growth),
     nodes: busyNodes(groups, shard, keyspace),
   });
-}
+};
 
 function rounded(rates: Usage): Usage {
   const whole = { ...rates };

@@ -11,21 +11,16 @@ import { liveMover } from "../../../machine/shard/moves/in-sync.ts";
 import { type MoverStatus, moverStatusCodec } from "../../../machine/shard/moves/records.ts";
 import type { ShardState } from "../../../machine/shard/state.ts";
 import type * as api from "../../../wire/api.ts";
-import type { CallContext } from "../../../wire/api-services.ts";
 import { PROBES_MAX } from "../../../wire/limits.ts";
-import { readGroups } from "../../calls/every-shard.ts";
+import { readBarrier } from "../../calls/read-barrier.ts";
 import { headerOf } from "../../groups/cluster-groups.ts";
 import { ask } from "../../calls/group-calls.ts";
-import type { Serving } from "../serving.ts";
+import type { Handler } from "../serving.ts";
 import { deletionsFor, handedOnDeletions } from "./deletions.ts";
-import { addressOf, type Answer, hasCopiesVersion, readShard, sourceOf } from "./reading.ts";
+import { addressOf, hasCopiesVersion, readShard, sourceOf } from "./reading.ts";
 
 /** Only a read, unless the node is new, has changed, or has deleted something. */
-export async function checkIn(
-  groups: Serving,
-  request: api.CheckInRequest,
-  context: CallContext,
-): Answer<api.CheckInAnswer> {
+export const checkIn: Handler<"checkIn"> = async (groups, request, context) => {
   const { address, group, owner } = request;
   const { incarnation, nodeId } = owner;
   const read = await readShard(groups, group, context);
@@ -41,7 +36,7 @@ export async function checkIn(
   if (isKnown && deleted.length === 0 && sameStatus(known, status ?? known)) {
     return ok({ header: headerOf(groups, group), ...ordersOf(shard, request, status) });
   }
-  const unread = isKnown ? undefined : await readGroups(groups, [], context);
+  const unread = isKnown ? undefined : await readBarrier(groups.root, context);
   if (unread !== undefined) return failed(unread);
   const { dataUuid = "", zone = "" } = groups.rootState.nodes.get(nodeId) ?? {};
   const mover = { incarnation, dataUuid, address, zone };
@@ -50,7 +45,7 @@ export async function checkIn(
   if (!answered.ok) return answered;
   const orders = ordersOf(sourceOf(groups, group).shard, request, status);
   return ok({ header: answered.value.header, ...orders });
-}
+};
 
 /** The lists are sorted, so that their order is no change to log. */
 function statusOf({

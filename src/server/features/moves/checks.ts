@@ -16,13 +16,15 @@ import type * as api from "../../../wire/api.ts";
 import type { CallContext } from "../../../wire/api-services.ts";
 import { ITEMS_MAX } from "../../../wire/limits.ts";
 import { refusal } from "../../../wire/refusal.ts";
-import { queryShards, readGroups } from "../../calls/every-shard.ts";
+import { queryShards } from "../../calls/every-shard.ts";
+import { readBarrier } from "../../calls/read-barrier.ts";
 import { headerOf } from "../../groups/cluster-groups.ts";
 import { ask } from "../../calls/group-calls.ts";
 import { refuseByRoot } from "../../calls/refusals.ts";
-import type { Serving } from "../serving.ts";
+import type { Answered } from "../../peers/methods.ts";
+import type { Handler, Serving } from "../serving.ts";
 import { dataFindings, FINDINGS_PER_NODE } from "./data-findings.ts";
-import { type Answer, readShard } from "./reading.ts";
+import { readShard } from "./reading.ts";
 import { FIRST_SHARD } from "../../../base/brands.ts";
 import { shardQuery, type ShardQuery } from "../../calls/shard-queries.ts";
 import { list, struct, text, uint } from "../../../base/codec.ts";
@@ -46,12 +48,8 @@ export const STOP_OBSTACLES: ShardQuery<readonly string[], readonly api.StopObst
     (source, nodeIds) => stopObstacles(source, nodeIds).slice(0, ITEMS_MAX),
   );
 
-export async function canStop(
-  groups: Serving,
-  request: api.CanStopRequest,
-  context: CallContext,
-): Answer<api.CanStopAnswer> {
-  const unread = await readGroups(groups, [], context);
+export const canStop: Handler<"canStop"> = async (groups, request, context) => {
+  const unread = await readBarrier(groups.root, context);
   if (unread !== undefined) return failed(unread);
   const nodeIds = [...new Set(request.nodeIds)];
   const subject = nodeIds.find((nodeId) => !groups.rootState.nodes.has(nodeId));
@@ -68,14 +66,14 @@ export async function canStop(
     header: headerOf(groups, groups.root.group),
     obstacles: all.value.slice(0, ITEMS_MAX),
   });
-}
+};
 
 /** The keyspaces that would be left to unready or unreachable nodes, as the verdict lists them. */
 async function obstaclesBySickness(
   groups: Serving,
   nodeIds: readonly string[],
   context: CallContext,
-): Answer<api.CanStopAnswer["obstacles"]> {
+): Answered<api.CanStopAnswer["obstacles"]> {
   const verdict = await groups.services().directory.getVerdict({}, context);
   if (!verdict.ok) return verdict;
   const { problems } = verdict.value;
@@ -106,21 +104,13 @@ async function obstaclesBySickness(
   return ok(found);
 }
 
-export async function startCheck(
-  groups: Serving,
-  request: api.StartCheckRequest,
-  context: CallContext,
-): Answer<api.CheckAnswer> {
+export const startCheck: Handler<"startCheck"> = async (groups, request, context) => {
   const command = { kind: "startCheck", checksData: request.data === true || undefined } as const;
   const answered = await ask(groups, request.group, "done", { command }, context);
   return answered.ok ? await getCheck(groups, request, context) : answered;
-}
+};
 
-export async function getCheck(
-  groups: Serving,
-  { group }: api.CheckRequest,
-  context: CallContext,
-): Answer<api.CheckAnswer> {
+export const getCheck: Handler<"getCheck"> = async (groups, { group }, context) => {
   const read = await readShard(groups, group, context);
   if (!read.ok) return read;
   const { root, shard } = read.value;
@@ -142,7 +132,7 @@ export async function getCheck(
     return { nodeId, state: stateOf(shard, nodeId), findings, findingCount };
   });
   return ok({ header: headerOf(groups, group), nodes });
-}
+};
 
 function stateOf({ moves, sessions }: ShardState, nodeId: string): string {
   const check = moves.checks.get(nodeId);
@@ -151,11 +141,7 @@ function stateOf({ moves, sessions }: ShardState, nodeId: string): string {
   return moves.movers.has(nodeId) && !sessions.has(nodeId) ? "unreachable" : "unsupported";
 }
 
-export async function reportHoldings(
-  groups: Serving,
-  request: api.ReportHoldingsRequest,
-  context: CallContext,
-): Answer<api.HeaderAnswer> {
+export const reportHoldings: Handler<"reportHoldings"> = async (groups, request, context) => {
   const { checkId, group, holdings, owner } = request;
   if (overlap(holdings)) {
     const message = "two holdings overlap; report each key once";
@@ -183,7 +169,7 @@ export async function reportHoldings(
   const command = { kind: "recordFindings", ...owner, check, found } as const;
   const answered = await ask(groups, group, "done", { command }, context);
   return answered.ok ? ok({ header: answered.value.header }) : answered;
-}
+};
 
 function overlap(holdings: readonly api.Holding[]): boolean {
   const sorted = holdings.toSorted(

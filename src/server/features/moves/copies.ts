@@ -9,14 +9,12 @@ import { keepsMinimum } from "../../../machine/shard/moves/in-sync.ts";
 import { moverSession } from "../../../machine/shard/moves/moves.ts";
 import { movesOwner } from "../../../machine/shard/moves/records.ts";
 import { ownerOf } from "../../../machine/shard/ranges/ranges.ts";
-import type * as api from "../../../wire/api.ts";
-import type { CallContext } from "../../../wire/api-services.ts";
 import { refusal } from "../../../wire/refusal.ts";
 import { headerOf } from "../../groups/cluster-groups.ts";
 import { ask } from "../../calls/group-calls.ts";
 import { toRangeRecord } from "../../calls/records.ts";
-import type { Serving } from "../serving.ts";
-import { type Answer, hasCopiesVersion, readShard } from "./reading.ts";
+import type { Handler } from "../serving.ts";
+import { hasCopiesVersion, readShard } from "./reading.ts";
 
 const REFUSALS = {
   notFound: "NOT_FOUND",
@@ -27,11 +25,11 @@ const REFUSALS = {
   noSuccessor: "NO_SUCCESSOR",
 } as const;
 
-export async function getCopy(
-  groups: Serving,
-  { copyId, group, nodeId, rangeId }: api.GetCopyRequest,
-  context: CallContext,
-): Answer<api.GetCopyAnswer> {
+export const getCopy: Handler<"getCopy"> = async (
+  groups,
+  { copyId, group, nodeId, rangeId },
+  context,
+) => {
   const read = await readShard(groups, group, context);
   if (!read.ok) return read;
   const { shard } = read.value;
@@ -60,13 +58,9 @@ export async function getCopy(
     maxBytesPerSecond: move?.moveId === copyId ? move.options.maxBytesPerSecond : 0,
     ...(isHandedOver && { handOverCause: move.cause }),
   });
-}
+};
 
-export async function reportCopies(
-  groups: Serving,
-  request: api.ReportCopiesRequest,
-  context: CallContext,
-): Answer<api.ReportCopiesAnswer> {
+export const reportCopies: Handler<"reportCopies"> = async (groups, request, context) => {
   const reports = request.reports.map(({ position, progress, ...report }) => ({
     ...report,
     position,
@@ -83,4 +77,4 @@ export async function reportCopies(
     header,
     refused: result.outcomes.map(({ refused }) => refused && REFUSALS[refused]),
   });
-}
+};

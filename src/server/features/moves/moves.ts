@@ -22,23 +22,20 @@ import {
 import type * as api from "../../../wire/api.ts";
 import type { CallContext } from "../../../wire/api-services.ts";
 import { refusal } from "../../../wire/refusal.ts";
-import { readGroups } from "../../calls/every-shard.ts";
-import { findKeyspace } from "../../calls/open-shard.ts";
+import { findKeyspace } from "../../calls/find-keyspace.ts";
+import { readGroups } from "../../calls/read-barrier.ts";
 import { headerOf } from "../../groups/cluster-groups.ts";
 import { ask } from "../../calls/group-calls.ts";
 import { toDescriptor } from "../../calls/records.ts";
 import { refuseByRoot, refuseByShard } from "../../calls/refusals.ts";
-import type { Serving } from "../serving.ts";
-import { type Answer, readShard, sourceOf } from "./reading.ts";
+import type { Answered } from "../../peers/methods.ts";
+import type { Handler, Serving } from "../serving.ts";
+import { readShard, sourceOf } from "./reading.ts";
 
 /** Each may carry two keys of 4 KiB, and a page must fit one message. */
 const PAGE_MOVES = 200;
 
-export function startMove(
-  groups: Serving,
-  request: api.StartMoveRequest,
-  context: CallContext,
-): Answer<api.MoveAnswer> {
+export const startMove: Handler<"startMove"> = (groups, request, context) => {
   const { expectedDescriptorRevision, expectedEpoch, fromNodeId, rangeId, toNodeId } = request;
   const options = {
     maxBytesPerSecond: request.maxBytesPerSecond ?? 0,
@@ -50,13 +47,9 @@ export function startMove(
   const way = { toNodeId, fromNodeId, addsCopy: false, cause: "operator" } as const;
   const command = { kind: "startMove", ...range, ...way, options } as const;
   return start(groups, { ...request, command }, context);
-}
+};
 
-export async function reverseMove(
-  groups: Serving,
-  { group, moveId }: api.MoveRequest,
-  context: CallContext,
-): Answer<api.MoveAnswer> {
+export const reverseMove: Handler<"reverseMove"> = async (groups, { group, moveId }, context) => {
   const read = await readShard(groups, group, context);
   if (!read.ok) return read;
   const { moves, rangesById } = read.value.shard;
@@ -88,33 +81,25 @@ export async function reverseMove(
     options,
   } as const;
   return await start(groups, { group, command }, context);
-}
+};
 
-export function abortMove(
-  groups: Serving,
-  { group, moveId }: api.MoveRequest,
-  context: CallContext,
-): Answer<api.MoveAnswer> {
+export const abortMove: Handler<"abortMove"> = (groups, { group, moveId }, context) => {
   return submit(groups, { group, command: { kind: "abortMove", moveId } }, context);
-}
+};
 
-export async function getMove(
-  groups: Serving,
-  { group, moveId }: api.MoveRequest,
-  context: CallContext,
-): Answer<api.MoveAnswer> {
+export const getMove: Handler<"getMove"> = async (groups, { group, moveId }, context) => {
   const read = await readShard(groups, group, context);
   if (!read.ok) return read;
   const move = read.value.shard.moves.find(moveId);
   if (move === undefined) return failed(noSuchMove(groups, read.value, moveId));
   return ok({ header: headerOf(groups, group), move: toMove(read.value, move), replayed: false });
-}
+};
 
-export async function listMoves(
-  groups: Serving,
-  { afterMoveId, group, keyspace, unfinishedOnly }: api.ListMovesRequest,
-  context: CallContext,
-): Answer<api.ListMovesAnswer> {
+export const listMoves: Handler<"listMoves"> = async (
+  groups,
+  { afterMoveId, group, keyspace, unfinishedOnly },
+  context,
+) => {
   const place =
     keyspace === undefined ? keyspace : await findKeyspace(groups, keyspace, context.timeoutMs);
   if (place?.ok === false) return place;
@@ -127,7 +112,7 @@ export async function listMoves(
   });
   const moves = matching.slice(0, PAGE_MOVES).map((move) => toMove(read.value, move));
   return ok({ header: headerOf(groups, group), moves, hasMore: matching.length > PAGE_MOVES });
-}
+};
 
 interface Call<Command> {
   readonly group: GroupId;
@@ -140,7 +125,7 @@ async function start(
   groups: Serving,
   call: Call<StartMove>,
   context: CallContext,
-): Answer<api.MoveAnswer> {
+): Answered<api.MoveAnswer> {
   const unread = await readGroups(groups, [call.group], context);
   if (unread !== undefined) return failed(unread);
   const source = groups.views.get(call.group)?.();
@@ -178,7 +163,7 @@ async function submit(
   groups: Serving,
   call: Call<StartMove | AbortMove>,
   context: CallContext,
-): Answer<api.MoveAnswer> {
+): Answered<api.MoveAnswer> {
   const answered = await ask(groups, call.group, "moveAnswered", call, context);
   if (!answered.ok) {
     const { error } = answered;

@@ -6,28 +6,27 @@ import type { ViewSource } from "../../../balancer/view.ts";
 import { defined } from "../../../base/assert.ts";
 import type { GroupId } from "../../../base/brands.ts";
 import { COPIES_VERSION } from "../../../base/cluster-version.ts";
-import { failed, ok, type Result } from "../../../base/result.ts";
+import { failed, ok } from "../../../base/result.ts";
 import { liveMover } from "../../../machine/shard/moves/in-sync.ts";
 import type { ShardState } from "../../../machine/shard/state.ts";
 import type * as api from "../../../wire/api.ts";
 import type { CallContext } from "../../../wire/api-services.ts";
-import { refuseUnavailable } from "../../calls/refusals.ts";
+import { readBarrier } from "../../calls/read-barrier.ts";
+import type { Answered } from "../../peers/methods.ts";
 import type { Serving } from "../serving.ts";
 import { openShard } from "../../calls/open-shard.ts";
-
-export type Answer<T> = Promise<Result<T, api.Refusal>>;
 
 /** The shard's state is current, and the root's may be older. Both hold until the next await. */
 export async function readShard(
   groups: Serving,
   group: GroupId,
   context: CallContext,
-): Answer<ViewSource> {
+): Answered<ViewSource> {
   const found = await openShard(groups, group, context);
   if (!found.ok) return found;
   const { access } = found.value;
-  const permission = await access.read({ kind: "linearizable" }, context.timeoutMs);
-  if (permission.kind !== "ready") return failed(refuseUnavailable(access, permission));
+  const unread = await readBarrier(access, context);
+  if (unread !== undefined) return failed(unread);
   return ok(sourceOf(groups, group));
 }
 

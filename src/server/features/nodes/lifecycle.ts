@@ -3,7 +3,7 @@
  * removal. The draining itself is the planner's work.
  */
 
-import { failed, ok, type Result } from "../../../base/result.ts";
+import { failed, ok } from "../../../base/result.ts";
 import { noEligibleNodeText } from "../../../balancer/explain.ts";
 import { obstacleOf } from "../../../balancer/rules.ts";
 import type { ClusterView, KeyspaceView } from "../../../balancer/types.ts";
@@ -13,27 +13,26 @@ import type { ShardState } from "../../../machine/shard/state.ts";
 import type * as api from "../../../wire/api.ts";
 import type { CallContext } from "../../../wire/api-services.ts";
 import { refusal } from "../../../wire/refusal.ts";
+import { readBarrier } from "../../calls/read-barrier.ts";
 import { headerOf } from "../../groups/cluster-groups.ts";
 import { changeRoot } from "../../calls/group-calls.ts";
 import { type Phrases, refuseByRoot } from "../../calls/refusals.ts";
-import type { Serving } from "../serving.ts";
+import type { Handler, Serving } from "../serving.ts";
 import { drainCounts } from "../../../balancer/copies/explain.ts";
 import { copiesView } from "../../../balancer/copies/view.ts";
-import { queryShards, readGroups, surveyShards, tellEveryShard } from "../../calls/every-shard.ts";
-import { shardQuery, type ShardQuery } from "../../calls/shard-queries.ts";
+import { queryShards, surveyShards, tellEveryShard } from "../../calls/every-shard.ts";
+import { shardQuery } from "../../calls/shard-queries.ts";
 import { optional, struct, text, uint } from "../../../base/codec.ts";
 
-type Changed = Promise<Result<api.HeaderAnswer, api.Refusal>>;
-
-export async function drainNode(
-  groups: Serving,
-  { incarnation, nodeId, requestId, undrain }: api.DrainNodeRequest,
-  context: CallContext,
-): Changed {
+export const drainNode: Handler<"drainNode"> = async (
+  groups,
+  { incarnation, nodeId, requestId, undrain },
+  context,
+) => {
   const isDraining = undrain !== true;
   // A process that shuts down goes whether or not another node can take its ranges.
   if (isDraining && incarnation === undefined) {
-    const unread = await readGroups(groups, [], context);
+    const unread = await readBarrier(groups.root, context);
     if (unread !== undefined) return failed(unread);
     const isRepeat = nodeProfile(groups.rootState, nodeId).isDrained;
     const stranded = isRepeat ? undefined : await refuseLastNode(groups, nodeId, context);
@@ -41,22 +40,21 @@ export async function drainNode(
   }
   const command = { kind: "drainNode", nodeId, incarnation, isDraining } as const;
   return await changeRoot(groups, { requestId, command }, context);
-}
+};
 
 /** A keyspace for which the node is the last eligible one, and why the others are not. */
-export const LAST_NODE: ShardQuery<string, Record<"keyspace" | "why", string> | undefined> =
-  shardQuery(
-    "LastNode",
-    text,
-    optional(struct({ keyspace: text, why: text })),
-    (source, nodeId) => {
-      const cluster = clusterView(source);
-      const last = cluster.keyspaces.find(
-        (one) => !one.hasLocalData && one.counts.get(nodeId) && !hasOtherNode(cluster, one, nodeId),
-      );
-      return last && { keyspace: last.name, why: noEligibleNodeText(cluster, last, nodeId) };
-    },
-  );
+const LAST_NODE = shardQuery(
+  "LastNode",
+  text,
+  optional(struct({ keyspace: text, why: text })),
+  (source, nodeId) => {
+    const cluster = clusterView(source);
+    const last = cluster.keyspaces.find(
+      (one) => !one.hasLocalData && one.counts.get(nodeId) && !hasOtherNode(cluster, one, nodeId),
+    );
+    return last && { keyspace: last.name, why: noEligibleNodeText(cluster, last, nodeId) };
+  },
+);
 
 async function refuseLastNode(
   groups: Serving,
@@ -85,7 +83,7 @@ type DrainCounts = Record<`ranges${"Movable" | "WithoutTarget" | "Local" | "Manu
 
 const NO_RANGES = { rangesMovable: 0, rangesWithoutTarget: 0, rangesLocal: 0, rangesManual: 0 };
 
-export const DRAIN_COUNTS: ShardQuery<string, DrainCounts> = shardQuery(
+const DRAIN_COUNTS = shardQuery(
   "DrainCounts",
   text,
   struct({ rangesMovable: uint, rangesWithoutTarget: uint, rangesLocal: uint, rangesManual: uint }),
@@ -105,11 +103,11 @@ export const DRAIN_COUNTS: ShardQuery<string, DrainCounts> = shardQuery(
   },
 );
 
-export async function describeNode(
-  groups: Serving,
-  { allowPartial, nodeId }: api.DescribeNodeRequest,
-  context: CallContext,
-): Promise<Result<api.DescribeNodeAnswer, api.Refusal>> {
+export const describeNode: Handler<"describeNode"> = async (
+  groups,
+  { allowPartial, nodeId },
+  context,
+) => {
   const asked = { query: DRAIN_COUNTS, question: nodeId, allowPartial };
   const survey = await surveyShards(groups, asked, context);
   if (!survey.ok) return survey;
@@ -124,7 +122,7 @@ export async function describeNode(
   const header = headerOf(groups, groups.root.group);
   const draining = isDrained || isLeaving;
   return ok({ header, incarnation: node.incarnation, draining, ...counts, unavailableGroups });
-}
+};
 
 /** Adds the node's copies, and the moves that it takes part in until they have been accepted. */
 function countCopies(
@@ -163,11 +161,7 @@ function countByKeyspace(state: ShardState, nodeId: string): Map<string, number>
  * Every shard fences the node before the root frees its id. If the call ends in between, the node
  * is still registered and can register again, and a repeat finishes the removal.
  */
-export async function removeNode(
-  groups: Serving,
-  request: api.RemoveNodeRequest,
-  context: CallContext,
-): Changed {
+export const removeNode: Handler<"removeNode"> = async (groups, request, context) => {
   const { nodeId } = request;
   // No shard gives the node's data up while another one is known not to answer.
   const answering = await queryShards(groups, DRAIN_COUNTS, nodeId, context);
@@ -188,7 +182,7 @@ export async function removeNode(
   if (unfenced !== undefined) return failed(unfenced.error);
   const removal = { kind: "removeNode", nodeId, incarnation } as const;
   return await changeRoot(groups, { requestId: undefined, command: removal }, context);
-}
+};
 
 function noSuchNode(groups: Serving, nodeId: string): api.Refusal {
   const missing = { kind: "refused", reason: "nodeNotFound", subject: nodeId } as const;

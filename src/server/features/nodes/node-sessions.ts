@@ -27,7 +27,7 @@ export type SessionFacts = Pick<
 >;
 
 /** One part for each node id, in their order. */
-export const NODE_SESSIONS: ShardQuery<readonly string[], readonly SessionPart[]> = shardQuery(
+const NODE_SESSIONS = shardQuery(
   "NodeSessions",
   list(text),
   list(

@@ -5,19 +5,15 @@
 
 import { isOptional } from "../../../balancer/readiness/asks.ts";
 import { reportEveryMs } from "../../../balancer/readiness/types.ts";
-import { ok, type Result } from "../../../base/result.ts";
-import type * as api from "../../../wire/api.ts";
+import { ok } from "../../../base/result.ts";
 import { ITEMS_MAX, UNREADY_RANGES_MAX } from "../../../wire/limits.ts";
 import { headerOf, shardOf } from "../../groups/cluster-groups.ts";
-import type { Serving } from "../serving.ts";
 import { sourceOf } from "../moves/reading.ts";
+import type { Handler } from "../serving.ts";
 
 const BUSY_REPORT_MS = 100;
 
-export async function reportReadiness(
-  groups: Serving,
-  report: api.ReportReadinessRequest,
-): Promise<Result<api.ReportReadinessAnswer, api.Refusal>> {
+export const reportReadiness: Handler<"reportReadiness"> = async (groups, report) => {
   const found = shardOf(groups, report.group);
   if (!found.ok) return found;
   const source = sourceOf(groups, report.group);
@@ -40,4 +36,4 @@ export async function reportReadiness(
       return { askId, rangeId, epoch, isOptional: isOptional(ask) };
     }),
   });
-}
+};

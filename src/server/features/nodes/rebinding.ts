@@ -18,11 +18,11 @@ import {
   rebindingObstacle,
   type RebindingObstacle,
 } from "../../../machine/shard/sessions/rebinding.ts";
-import { type Holder, holderCodec } from "../../../machine/shard/types.ts";
+import { holderCodec } from "../../../machine/shard/types.ts";
 import type { Refusal } from "../../../wire/api.ts";
 import type { CallContext } from "../../../wire/api-services.ts";
 import { refusal } from "../../../wire/refusal.ts";
-import { shardQuery, type ShardQuery } from "../../calls/shard-queries.ts";
+import { shardQuery } from "../../calls/shard-queries.ts";
 import { queryShards, tellEveryShard } from "../../calls/every-shard.ts";
 import { askRoot, unexpected } from "../../calls/group-calls.ts";
 import type { Serving } from "../serving.ts";
@@ -39,7 +39,7 @@ interface BindingPart {
   readonly isAwaited: boolean;
 }
 
-export const NODE_BINDING: ShardQuery<Holder, BindingPart> = shardQuery(
+const NODE_BINDING = shardQuery(
   "NodeBinding",
   holderCodec,
   struct<BindingPart>({

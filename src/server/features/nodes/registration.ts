@@ -12,26 +12,18 @@ import type { CallContext } from "../../../wire/api-services.ts";
 import { reasonRow } from "../../../wire/errors.ts";
 import { LABELS_MAX } from "../../../wire/limits.ts";
 import { refusal } from "../../../wire/refusal.ts";
+import { readBarrier } from "../../calls/read-barrier.ts";
 import { headerOf } from "../../groups/cluster-groups.ts";
 import { fromLabels, toLabels } from "../../calls/records.ts";
 import type * as api from "../../../wire/api.ts";
 import { askRoot, unexpected } from "../../calls/group-calls.ts";
-import {
-  type Phrases,
-  refuseByRoot,
-  refuseSubmit,
-  refuseUnavailable,
-} from "../../calls/refusals.ts";
-import type { Serving } from "../serving.ts";
+import { type Phrases, refuseByRoot, refuseSubmit } from "../../calls/refusals.ts";
+import type { Handler, Serving } from "../serving.ts";
 import { tellEveryShard } from "../../calls/every-shard.ts";
 import { requireVersion } from "../../calls/versions.ts";
 import { explainRace, prepareRebinding } from "./rebinding.ts";
 
-export async function register(
-  groups: Serving,
-  request: api.RegisterRequest,
-  context: CallContext,
-): Promise<Result<api.RegisterAnswer, api.Refusal>> {
+export const register: Handler<"register"> = async (groups, request, context) => {
   const { nodeId, dataUuid, addresses, zone, capacity } = request;
   const keyspaces = request.keyspaces?.length === 0 ? undefined : request.keyspaces;
   const command = {
@@ -69,7 +61,7 @@ export async function register(
     shardGroups: groups.rootState.cluster?.shardGroups ?? [...groups.shards.keys()],
     replayed,
   });
-}
+};
 
 /** Adds to the command what depends on the cluster's version and on the id's present binding. */
 async function submitRegistration(
@@ -80,8 +72,8 @@ async function submitRegistration(
 ): ReturnType<typeof askRoot> {
   // A new cluster is about to leave version 1. If it stays there, the flag is dropped below.
   if (reportsReadiness === true) await requireVersion(groups, "readiness reports", context);
-  const permission = await groups.root.read({ kind: "linearizable" }, context.timeoutMs);
-  if (permission.kind !== "ready") return failed(refuseUnavailable(groups.root, permission));
+  const unread = await readBarrier(groups.root, context);
+  if (unread !== undefined) return failed(unread);
   if (groups.rootState.version < COPIES_VERSION)
     return await askRoot(groups, { requestId, command: stated }, context);
   const known = groups.rootState.nodes.get(stated.nodeId);
@@ -108,11 +100,11 @@ function provableStart(start: api.ProcessStart | undefined): NodeRecord["start"]
  * The shards come first. So a session that is opened meanwhile never brings from the root what its
  * shard has yet to hear of, and a late, older change would overwrite there.
  */
-export async function setAddresses(
-  groups: Serving,
-  { addresses, owner, sequence }: api.SetAddressesRequest,
-  context: CallContext,
-): Promise<Result<api.HeaderAnswer, api.Refusal>> {
+export const setAddresses: Handler<"setAddresses"> = async (
+  groups,
+  { addresses, owner, sequence },
+  context,
+) => {
   const registered = await readRegistration(groups, owner, context);
   if (!registered.ok) return registered;
   const command = { kind: "setAddresses", ...owner, sequence, addresses } as const;
@@ -121,7 +113,7 @@ export async function setAddresses(
   const outcome = await groups.root.submit({ requestId: undefined, command }, context.timeoutMs);
   if (outcome.kind === "failed") return failed(halfDone(refuseSubmit(groups.root, outcome)));
   return ok({ header: headerOf(groups, groups.root.group, outcome.answer.revision) });
-}
+};
 
 /** What may pass must not say that nothing was changed. */
 function halfDone(cause: api.Refusal): api.Refusal {
@@ -131,11 +123,11 @@ function halfDone(cause: api.Refusal): api.Refusal {
   return { ...cause, reason: "UNCERTAIN", message };
 }
 
-export async function updateNode(
-  groups: Serving,
-  { requestId, nodeId, capacity, ...request }: api.UpdateNodeRequest,
-  context: CallContext,
-): Promise<Result<api.UpdateNodeAnswer, api.Refusal>> {
+export const updateNode: Handler<"updateNode"> = async (
+  groups,
+  { requestId, nodeId, capacity, ...request },
+  context,
+) => {
   const { setLabels = {}, removeLabels = [], reset = false } = request;
   const changes = { setLabels: toLabels(setLabels), removeLabels, capacity, reset };
   const command = { kind: "updateNode", nodeId, ...changes } as const;
@@ -148,7 +140,7 @@ export async function updateNode(
   }
   if (result.kind !== "nodeUpdated") return failed(unexpected(result.kind));
   return ok({ header, labels: fromLabels(result.node.labels), capacity: result.node.capacity });
-}
+};
 
 /** The caller is alive, so this also cancels a rebinding of its id, which the shards rely on. */
 export async function readRegistration(
@@ -156,8 +148,8 @@ export async function readRegistration(
   owner: api.Owner,
   context: CallContext,
 ): Promise<Result<NodeRecord & { readonly readRevision: Revision }, api.Refusal>> {
-  const permission = await groups.root.read({ kind: "linearizable" }, context.timeoutMs);
-  if (permission.kind !== "ready") return failed(refuseUnavailable(groups.root, permission));
+  const unread = await readBarrier(groups.root, context);
+  if (unread !== undefined) return failed(unread);
   const node = groups.rootState.nodes.get(owner.nodeId);
   const metadata = { node_id: owner.nodeId, incarnation: String(owner.incarnation) };
   if (node === undefined && owner.incarnation < groups.rootState.nodeRemovedRevision) {

@@ -11,18 +11,17 @@ import { shownKind, type Step } from "../../../balancer/step.ts";
 import type { ClusterView, KeyspaceView } from "../../../balancer/types.ts";
 import { automaticKeyspaces, clusterView, type ViewSource } from "../../../balancer/view.ts";
 import { defined } from "../../../base/assert.ts";
-import { failed, ok, type Result } from "../../../base/result.ts";
+import { failed, ok } from "../../../base/result.ts";
 import { balancingOf, pausedUntilMs } from "../../../machine/root/balancing.ts";
 import { keyspaceOf } from "../../../machine/shard/ranges/ranges.ts";
 import type * as api from "../../../wire/api.ts";
-import type { CallContext } from "../../../wire/api-services.ts";
-import { readGroups } from "../../calls/every-shard.ts";
+import { findKeyspace, findPart } from "../../calls/find-keyspace.ts";
+import { readGroups } from "../../calls/read-barrier.ts";
 import { refuseNotLeader } from "../cluster/operated-group.ts";
 import { headerOf } from "../../groups/cluster-groups.ts";
 import { changeRoot } from "../../calls/group-calls.ts";
 import { SLICE_COST } from "../../groups/read-slices.ts";
-import type { Serving } from "../serving.ts";
-import { findKeyspace, findPart } from "../../calls/open-shard.ts";
+import type { Handler, Serving } from "../serving.ts";
 
 type DryRun = Pick<api.GetBalancerAnswer, "state" | "message" | "nodes" | "steps" | "findings">;
 
@@ -33,31 +32,27 @@ const FINDINGS_MAX = 100;
 /** Unfit nodes that one message names. */
 const NAMED_MAX = 5;
 
-export async function updateBalancing(
-  groups: Serving,
-  { requestId, keyspace, balanceBy, adviseOnly, splitBytes }: api.UpdateBalancingRequest,
-  context: CallContext,
-): Promise<Result<api.HeaderAnswer, api.Refusal>> {
+export const updateBalancing: Handler<"updateBalancing"> = async (
+  groups,
+  { requestId, keyspace, balanceBy, adviseOnly, splitBytes },
+  context,
+) => {
   const place = await findKeyspace(groups, keyspace, context.timeoutMs);
   if (!place.ok) return place;
   const settings = { keyspaceId: place.value.keyspaceId, balanceBy, adviseOnly, splitBytes };
   const command = { kind: "updateBalancing", ...settings } as const;
   return changeRoot(groups, { requestId, command }, context);
-}
+};
 
-export function pauseBalancer(
-  groups: Serving,
-  { requestId, durationMs }: api.PauseBalancerRequest,
-  context: CallContext,
-): Promise<Result<api.HeaderAnswer, api.Refusal>> {
+export const pauseBalancer: Handler<"pauseBalancer"> = (
+  groups,
+  { requestId, durationMs },
+  context,
+) => {
   return changeRoot(groups, { requestId, command: { kind: "pauseBalancer", durationMs } }, context);
-}
+};
 
-export async function getBalancer(
-  groups: Serving,
-  request: api.GetBalancerRequest,
-  context: CallContext,
-): Promise<Result<api.GetBalancerAnswer, api.Refusal>> {
+export const getBalancer: Handler<"getBalancer"> = async (groups, request, context) => {
   await groups.readSlices.turn(SLICE_COST);
   const place = await findPart(groups, request, context);
   if (!place.ok) return place;
@@ -78,7 +73,7 @@ export async function getBalancer(
     pausedMs: untilMs === undefined ? 0 : Math.max(1, Math.ceil(untilMs - rootTimeMs(groups))),
     ...dryRun(source, cluster, keyspaceId, view),
   });
-}
+};
 
 /** A follower knows only the time of the last entry. */
 function rootTimeMs({ root, rootState }: Serving): number {

@@ -6,13 +6,8 @@
 import type { Revision } from "../../../base/brands.ts";
 import { ok } from "../../../base/result.ts";
 import type * as api from "../../../wire/api.ts";
-import {
-  type ClusterGroups,
-  headerOf,
-  type ShardGroup,
-  shardOf,
-} from "../../groups/cluster-groups.ts";
-import type { Answered } from "../../peers/methods.ts";
+import { headerOf, type ShardGroup, shardOf } from "../../groups/cluster-groups.ts";
+import type { Handler } from "../serving.ts";
 
 /** Clients repeat a report about every 10 s, so one lost report does not end the problem. */
 const REPORT_LIFE_MS = 25_000;
@@ -25,10 +20,7 @@ interface Report extends api.ReportUnreachableRequest {
 
 const BY_SHARD = new WeakMap<ShardGroup, Map<string, Report>>();
 
-export async function reportUnreachable(
-  groups: ClusterGroups,
-  report: api.ReportUnreachableRequest,
-): Answered<api.ReportUnreachableAnswer> {
+export const reportUnreachable: Handler<"reportUnreachable"> = async (groups, report) => {
   const shard = shardOf(groups, report.group);
   if (!shard.ok) return shard;
   const { isLeader } = shard.value.access;
@@ -39,7 +31,7 @@ export async function reportUnreachable(
     standingReports(shard.value, atMs).set(report.nodeId, { ...report, openedRevision, atMs });
   }
   return ok({ header: headerOf(groups, report.group), isLeader });
-}
+};
 
 /** Returns the reports by node, after dropping those that have expired or are outdated. */
 export function standingReports(shard: ShardGroup, nowMs: number): Map<string, Report> {

@@ -20,22 +20,17 @@ import { ITEMS_MAX } from "../../../wire/limits.ts";
 import { queryShard } from "../../calls/shard-queries.ts";
 import { countdown } from "../../peers/countdown.ts";
 import { callPeer } from "../../peers/failover.ts";
-import type { Answered } from "../../peers/methods.ts";
 import { clusterStatus, PEER_STATUS } from "../cluster/status.ts";
 import { headerOf, isElsewhere } from "../../groups/cluster-groups.ts";
 import { SLICE_COST } from "../../groups/read-slices.ts";
-import type { Serving } from "../serving.ts";
+import type { Handler, Serving } from "../serving.ts";
 import { NODE_STATES, nodeHealths } from "./node-findings.ts";
 import { FINDINGS, type ShardFindings } from "./shard-findings.ts";
 
 /** The servers get this long to answer, and then the shards do. */
 const STEP_MS = 1_500;
 
-export async function getVerdict(
-  groups: Serving,
-  _request: object,
-  context: CallContext,
-): Answered<api.GetVerdictAnswer> {
+export const getVerdict: Handler<"getVerdict"> = async (groups, _request, context) => {
   await groups.readSlices.turn(SLICE_COST);
   const step = { timeoutMs: Math.min(STEP_MS, context.timeoutMs / 3) };
   const health = clusterHealth(await askServers(groups, step));
@@ -65,7 +60,7 @@ export async function getVerdict(
       quorum,
     })),
   });
-}
+};
 
 /** Older servers are not asked (law 37), so during an upgrade a connection counts as an answer. */
 function askServers(groups: Serving, step: CallContext): Promise<ServerAnswer[]> {

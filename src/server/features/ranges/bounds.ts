@@ -10,35 +10,35 @@ import type { CallContext } from "../../../wire/api-services.ts";
 import { toRangeRecord } from "../../calls/records.ts";
 import { ask } from "../../calls/group-calls.ts";
 import type { Phrases } from "../../calls/refusals.ts";
-import type { Serving } from "../serving.ts";
+import type { Handler, Serving } from "../serving.ts";
 
-export function splitRange(
-  groups: Serving,
-  { requestId, group, range, splitKey, atOnce, reason }: api.SplitRangeRequest,
-  context: CallContext,
-): Promise<Result<api.BoundsAnswer, api.Refusal>> {
+export const splitRange: Handler<"splitRange"> = (
+  groups,
+  { requestId, group, range, splitKey, atOnce, reason },
+  context,
+) => {
   const command = { kind: "splitRange", ...range, splitKey, atOnce } as const;
   return changeBounds(groups, group, { requestId, command, reason }, context);
-}
+};
 
-export function mergeRanges(
-  groups: Serving,
-  { requestId, group, left, right, atOnce, reason }: api.MergeRangesRequest,
-  context: CallContext,
-): Promise<Result<api.BoundsAnswer, api.Refusal>> {
+export const mergeRanges: Handler<"mergeRanges"> = (
+  groups,
+  { requestId, group, left, right, atOnce, reason },
+  context,
+) => {
   const command = { kind: "mergeRanges", left, right, atOnce } as const;
   return changeBounds(groups, group, { requestId, command, reason }, context);
-}
+};
 
-export async function refuseBounds(
-  groups: Serving,
-  { owner, group, rangeId, epoch, wishRevision, why }: api.RefuseBoundsRequest,
-  context: CallContext,
-): Promise<Result<api.HeaderAnswer, api.Refusal>> {
+export const refuseBounds: Handler<"refuseBounds"> = async (
+  groups,
+  { owner, group, rangeId, epoch, wishRevision, why },
+  context,
+) => {
   const command = { kind: "refuseWish", ...owner, rangeId, epoch, wishRevision, why } as const;
   const answered = await ask(groups, group, "done", { command }, context);
   return answered.ok ? ok({ header: answered.value.header }) : answered;
-}
+};
 
 async function changeBounds(
   groups: Serving,

@@ -3,29 +3,24 @@
  */
 
 import { type GroupId, ROOT_GROUP } from "../../../base/brands.ts";
-import { failed, ok, type Result } from "../../../base/result.ts";
+import { failed, ok } from "../../../base/result.ts";
 import type { ShardCommand } from "../../../machine/shard/commands.ts";
-import type { CallContext } from "../../../wire/api-services.ts";
 import { refusal } from "../../../wire/refusal.ts";
-import { readGroups } from "../../calls/every-shard.ts";
+import { readBarrier, readGroups } from "../../calls/read-barrier.ts";
 import { type ClusterGroups, type ShardGroup, shardOf } from "../../groups/cluster-groups.ts";
+import type { Handler } from "../serving.ts";
 import { refuseWithoutData } from "./placement.ts";
 import { recordBytes, toRangeRecord } from "../../calls/records.ts";
 import type * as api from "../../../wire/api.ts";
 import { ask } from "../../calls/group-calls.ts";
-import { type Phrases, refuseUnavailable } from "../../calls/refusals.ts";
-import type { Serving } from "../serving.ts";
+import type { Phrases } from "../../calls/refusals.ts";
 
 /** Records in the answer to one grant, about: below what peers accept as a forwarded result. */
 const GRANT_RECORDS_BYTES_MAX = 768 * 1024;
 /** Fewer ranges than this stay below that even with the longest keys. */
 const ITEMS_ALWAYS_LIGHT = 90;
 
-export async function grant(
-  groups: Serving,
-  request: api.ReceivedGrant,
-  context: CallContext,
-): Promise<Result<api.GrantAnswer, api.Refusal>> {
+export const grant: Handler<"grant"> = async (groups, request, context) => {
   const { requestId, items, reason } = request;
   const group = request.group === ROOT_GROUP ? groupOfRange(groups, items[0]) : request.group;
   const found = shardOf(groups, group);
@@ -33,8 +28,8 @@ export async function grant(
   const { access, state } = found.value;
   // A range that is not known here is looked for first, so that its weight can be judged.
   if (items.some(({ rangeId }) => !state.rangesById.has(rangeId))) {
-    const permission = await access.read({ kind: "linearizable" }, context.timeoutMs);
-    if (permission.kind !== "ready") return failed(refuseUnavailable(access, permission));
+    const unread = await readBarrier(access, context);
+    if (unread !== undefined) return failed(unread);
   }
   const heavy = items.length < ITEMS_ALWAYS_LIGHT ? undefined : refuseHeavy(found.value, items);
   if (heavy !== undefined) return failed(heavy);
@@ -56,7 +51,7 @@ export async function grant(
     return { rangeId: range.rangeId, kind, range: told, leaseDurationMs, waitMs };
   });
   return ok({ header, outcomes, replayed });
-}
+};
 
 /** A range id begins with the group that made it. Any shard can say that there is no such range. */
 function groupOfRange({ shards }: ClusterGroups, item: api.GrantItem | undefined): GroupId {
@@ -86,11 +81,7 @@ function refuseHeavy(
   return refusal("INVALID", message, { metadata: { bytes: String(bytes) }, field: "items" });
 }
 
-export async function withdrawSuccessor(
-  groups: Serving,
-  request: api.WithdrawSuccessorRequest,
-  context: CallContext,
-): Promise<Result<api.WithdrawSuccessorAnswer, api.Refusal>> {
+export const withdrawSuccessor: Handler<"withdrawSuccessor"> = async (groups, request, context) => {
   const { requestId, group, rangeId, expectedEpoch, expectedDescriptorRevision } = request;
   const command: ShardCommand = {
     kind: "withdrawSuccessor",
@@ -103,7 +94,7 @@ export async function withdrawSuccessor(
   if (!answered.ok) return answered;
   const { shard, header, replayed, result } = answered.value;
   return ok({ header, range: toRangeRecord(shard.state, result.range), replayed });
-}
+};
 
 export const SHARD_ERRORS: Phrases<
   | "rangeNotFound"

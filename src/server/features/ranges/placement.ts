@@ -4,7 +4,7 @@
  */
 
 import { assert } from "../../../base/assert.ts";
-import { failed, ok, type Result } from "../../../base/result.ts";
+import { failed, ok } from "../../../base/result.ts";
 import { FINDING_TEXTS } from "../../../balancer/by-load/texts.ts";
 import { explain } from "../../../balancer/explain.ts";
 import { verdicts } from "../../../balancer/verdicts.ts";
@@ -15,17 +15,16 @@ import { restoreBlock } from "../../../machine/shard/restore/gate.ts";
 import type { ShardState } from "../../../machine/shard/state.ts";
 import { knownHolder, type RangeSlot } from "../../../machine/shard/types.ts";
 import type * as api from "../../../wire/api.ts";
-import type { CallContext } from "../../../wire/api-services.ts";
 import { refusal } from "../../../wire/refusal.ts";
-import { readGroups } from "../../calls/every-shard.ts";
+import { readGroups } from "../../calls/read-barrier.ts";
 import { explainBlock } from "../backups/phrases.ts";
 import { headerOf } from "../../groups/cluster-groups.ts";
-import type { Serving } from "../serving.ts";
 import { explainCopies } from "../../../balancer/copies/explain.ts";
 import { copiesView } from "../../../balancer/copies/view.ts";
 import { openShard } from "../../calls/open-shard.ts";
 import { noSuchRange } from "../../calls/range-search.ts";
 import { sourceOf } from "../moves/reading.ts";
+import type { Handler } from "../serving.ts";
 
 const MANUAL = {
   reason: "manual",
@@ -33,11 +32,11 @@ const MANUAL = {
 };
 const DELETING = { reason: "deleting", message: "its keyspace is being deleted" };
 
-export async function explainRange(
-  groups: Serving,
-  { group, rangeId }: api.ExplainRangeRequest,
-  context: CallContext,
-): Promise<Result<api.ExplainRangeAnswer, api.Refusal>> {
+export const explainRange: Handler<"explainRange"> = async (
+  groups,
+  { group, rangeId },
+  context,
+) => {
   assert(group !== undefined, "the search names a shard");
   const open = await openShard(groups, group, context);
   if (!open.ok) return open;
@@ -47,7 +46,7 @@ export async function explainRange(
   const slot = source.shard.rangesById.get(rangeId);
   if (slot === undefined) return failed(noSuchRange(rangeId, source.shard));
   return ok({ header: headerOf(groups, group), ...explanationOf(source, slot) });
-}
+};
 
 export function explanationOf(
   source: ViewSource,

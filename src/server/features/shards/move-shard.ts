@@ -6,24 +6,23 @@
 import { type GroupId, ROOT_GROUP, type ServerId } from "../../../base/brands.ts";
 import { failed, ok } from "../../../base/result.ts";
 import { quorumSize } from "../../../raft/quorum.ts";
+import { readBarrier } from "../../calls/read-barrier.ts";
 import { describeShard, headerOf } from "../../groups/cluster-groups.ts";
 import { changeRoot } from "../../calls/group-calls.ts";
-import { type Phrases, refuseUnavailable } from "../../calls/refusals.ts";
-import type { Answered } from "../../peers/methods.ts";
-import type { Serving } from "../serving.ts";
+import type { Phrases } from "../../calls/refusals.ts";
+import type { Handler } from "../serving.ts";
 import { eligibleServers } from "./shard-placer.ts";
-import type { HeaderAnswer, MoveShardRequest, Refusal } from "../../../wire/api.ts";
-import type { CallContext } from "../../../wire/api-services.ts";
+import type { Refusal } from "../../../wire/api.ts";
 import { refusal } from "../../../wire/refusal.ts";
 
-export async function moveShard(
-  groups: Serving,
-  { group, serverIds: named }: MoveShardRequest,
-  context: CallContext,
-): Answered<HeaderAnswer> {
+export const moveShard: Handler<"moveShard"> = async (
+  groups,
+  { group, serverIds: named },
+  context,
+) => {
   const up = await groups.holders.poll();
-  const permission = await groups.root.read({ kind: "linearizable" }, context.timeoutMs);
-  if (permission.kind !== "ready") return failed(refuseUnavailable(groups.root, permission));
+  const unread = await readBarrier(groups.root, context);
+  if (unread !== undefined) return failed(unread);
   const shard = groups.shards.get(group);
   if (shard === undefined) {
     const phrase = groups.errors.root.shardNotFound;
@@ -47,7 +46,7 @@ export async function moveShard(
     { command: { kind: "placeShard", group, serverIds, isPinned, asOf } },
     context,
   );
-}
+};
 
 function refuseServers(
   named: readonly ServerId[],

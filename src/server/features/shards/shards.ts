@@ -4,23 +4,19 @@
 
 import { defined } from "../../../base/assert.ts";
 import type { MonotonicMs } from "../../../base/brands.ts";
-import { failed, ok, type Result } from "../../../base/result.ts";
+import { failed, ok } from "../../../base/result.ts";
 import type { RootState } from "../../../machine/root/state.ts";
 import type * as api from "../../../wire/api.ts";
-import type { CallContext } from "../../../wire/api-services.ts";
+import { changeRoot } from "../../calls/group-calls.ts";
+import { readBarrier } from "../../calls/read-barrier.ts";
 import { describeShard, headerOf, pause, waitUntil } from "../../groups/cluster-groups.ts";
-import { askRoot } from "../../calls/group-calls.ts";
-import { type Phrases, refuseUnavailable } from "../../calls/refusals.ts";
-import type { Serving } from "../serving.ts";
+import type { Phrases } from "../../calls/refusals.ts";
+import type { Handler } from "../serving.ts";
 
 /** Only the root is read through its leader, so that a shard without one is listed too. */
-export async function listShards(
-  groups: Serving,
-  _request: object,
-  { timeoutMs }: CallContext,
-): Promise<Result<api.ListShardsAnswer, api.Refusal>> {
-  const permission = await groups.root.read({ kind: "linearizable" }, timeoutMs);
-  if (permission.kind !== "ready") return failed(refuseUnavailable(groups.root, permission));
+export const listShards: Handler<"listShards"> = async (groups, _request, { timeoutMs }) => {
+  const unread = await readBarrier(groups.root, { timeoutMs });
+  if (unread !== undefined) return failed(unread);
   if (groups.holders.remote.length > 0)
     await Promise.race([groups.holders.poll(), pause(groups, timeoutMs / 4)]);
   const { keyspaces, shardPlacements, usesAllShards } = groups.rootState;
@@ -53,7 +49,7 @@ export async function listShards(
     enabled: usesAllShards,
     ...splitsOf(groups.rootState),
   });
-}
+};
 
 function splitsOf({
   abandonedSplit,
@@ -67,16 +63,11 @@ function splitsOf({
   return { abandoned, split: { parent, group, keyspace, span: { startKey, endKey }, phase } };
 }
 
-export async function enableShards(
-  groups: Serving,
-  _request: object,
-  context: CallContext,
-): Promise<Result<api.HeaderAnswer, api.Refusal>> {
+export const enableShards: Handler<"enableShards"> = async (groups, _request, context) => {
   const deadlineMs = (groups.clock.nowMs() + context.timeoutMs) as MonotonicMs;
   await waitUntil(groups, deadlineMs, () => groups.rootState.cluster);
-  const answered = await askRoot(groups, { command: { kind: "enableShards" } }, context);
-  return answered.ok ? ok({ header: answered.value.header }) : answered;
-}
+  return await changeRoot(groups, { command: { kind: "enableShards" } }, context);
+};
 
 export const ROOT_ERRORS: Phrases<"shardNotFound" | "shardsNotEnabled" | "nameInOtherShard"> = {
   nameInOtherShard: {

@@ -1,30 +1,29 @@
 /**
  * Starting and abandoning a shard split. The root records it, and the leader of the shard carries
- * it out (server/split) whether or not the caller waits.
+ * it out (run.ts) whether or not the caller waits.
  */
 
 import { bytesEqual } from "../../../base/bytes.ts";
-import { failed, ok, type Result } from "../../../base/result.ts";
+import { failed, ok } from "../../../base/result.ts";
 import { spanContains } from "../../../base/span.ts";
 import { judgeSplit } from "../../../machine/shard/split/seal.ts";
-import type * as api from "../../../wire/api.ts";
-import type { CallContext } from "../../../wire/api-services.ts";
 import { refusal } from "../../../wire/refusal.ts";
+import { readBarrier } from "../../calls/read-barrier.ts";
+import type { Handler } from "../serving.ts";
 import { planOf } from "./plan.ts";
 import { headerOf } from "../../groups/cluster-groups.ts";
 import { askRoot, changeRoot, unexpected } from "../../calls/group-calls.ts";
 import { toDescriptor } from "../../calls/records.ts";
-import { type Phrases, refuseByShard, refuseUnavailable } from "../../calls/refusals.ts";
-import type { Serving } from "../serving.ts";
+import { type Phrases, refuseByShard } from "../../calls/refusals.ts";
 import { openShard } from "../../calls/open-shard.ts";
 
-export async function splitShard(
-  groups: Serving,
-  { enable, key: startKey, keyspace }: api.SplitShardRequest,
-  context: CallContext,
-): Promise<Result<api.SplitShardAnswer, api.Refusal>> {
-  const ofRoot = await groups.root.read({ kind: "linearizable" }, context.timeoutMs);
-  if (ofRoot.kind !== "ready") return failed(refuseUnavailable(groups.root, ofRoot));
+export const splitShard: Handler<"splitShard"> = async (
+  groups,
+  { enable, key: startKey, keyspace },
+  context,
+) => {
+  const rootUnread = await readBarrier(groups.root, context);
+  if (rootUnread !== undefined) return failed(rootUnread);
   const { keyspaceIds, keyspaces, split, usesAllShards } = groups.rootState;
   const keyspaceId = keyspaceIds.get(keyspace) ?? 0;
   const span = keyspaces.get(keyspaceId)?.spans.find((one) => spanContains(one, startKey));
@@ -40,8 +39,8 @@ export async function splitShard(
   const parent = await openShard(groups, span.group, context);
   if (!parent.ok) return parent;
   const { access } = parent.value;
-  const ofShard = await access.read({ kind: "linearizable" }, context.timeoutMs);
-  if (ofShard.kind !== "ready") return failed(refuseUnavailable(access, ofShard));
+  const shardUnread = await readBarrier(access, context);
+  if (shardUnread !== undefined) return failed(shardUnread);
   const { state } = parent.value;
   const cut = { keyspaceId, startKey };
   const unfit = judgeSplit(state, cut);
@@ -61,16 +60,12 @@ export async function splitShard(
   const { result } = planned.value;
   if (result.kind !== "splitPlanned") return failed(unexpected(result.kind));
   return ok({ header: planned.value.header, group: result.child });
-}
+};
 
-export function abandonShardSplit(
-  groups: Serving,
-  { group }: api.AbandonShardSplitRequest,
-  context: CallContext,
-): Promise<Result<api.HeaderAnswer, api.Refusal>> {
+export const abandonShardSplit: Handler<"abandonShardSplit"> = (groups, { group }, context) => {
   const command = { kind: "abandonSplit", child: group, why: "an operator abandoned it" } as const;
   return changeRoot(groups, { command }, context);
-}
+};
 
 export const SHARD_ERRORS: Phrases<
   | "shardSplitting"

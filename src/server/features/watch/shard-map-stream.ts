@@ -7,10 +7,10 @@ import { ROOT_GROUP } from "../../../base/brands.ts";
 import { failed, ok, type Result } from "../../../base/result.ts";
 import type { Refusal, ShardMap, ShardMapFrame } from "../../../wire/api.ts";
 import type { KeyspacesService } from "../../../wire/api-services.ts";
+import { readBarrier } from "../../calls/read-barrier.ts";
 import { type ClusterGroups, headerOf } from "../../groups/cluster-groups.ts";
 import { costOfRecords } from "../../groups/read-slices.ts";
 import { awaitTurn } from "../../calls/reading.ts";
-import { refuseUnavailable } from "../../calls/refusals.ts";
 import { cutOff, draining } from "./endings.ts";
 import { closingNews, News } from "./news.ts";
 import { PROGRESS_MS, type WatchOptions } from "./stream.ts";
@@ -56,8 +56,8 @@ export function shardMapService(
 }
 
 async function start(groups: ClusterGroups, timeoutMs: number): Promise<Refusal | undefined> {
-  const permission = await groups.root.read({ kind: "linearizable" }, timeoutMs);
-  if (permission.kind !== "ready") return refuseUnavailable(groups.root, permission);
+  const unread = await readBarrier(groups.root, { timeoutMs });
+  if (unread !== undefined) return unread;
   return awaitTurn(groups, costOfRecords(groups.rootState.keyspaces.size), { timeoutMs });
 }
 
