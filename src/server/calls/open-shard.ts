@@ -3,7 +3,7 @@
  * before this server has started it, and is always before it opens.
  */
 
-import { type GroupId, type MonotonicMs, FIRST_SHARD } from "../../base/brands.ts";
+import { type GroupId, FIRST_SHARD } from "../../base/brands.ts";
 import { failed, type Result } from "../../base/result.ts";
 import type { Refusal } from "../../wire/api.ts";
 import type { CallContext } from "../../wire/api-services.ts";
@@ -36,10 +36,10 @@ export async function openShard(
     const exists = split?.child === group || cluster?.shardGroups.includes(group);
     if (!exists) return shardOf(groups, group);
   }
-  const endMs = groups.clock.nowMs() + Math.min(OPENING_MS, context.timeoutMs / 2);
+  const timeoutMs = Math.min(OPENING_MS, context.timeoutMs / 2);
   const open = await waitUntil(
     groups,
-    endMs as MonotonicMs,
+    { timeoutMs },
     () => isOpen(groups, group) || isElsewhere(groups, group) || undefined,
   );
   return open ? openShard(groups, group, context) : failed(notOpen(group));

@@ -81,6 +81,7 @@ export const askLeader: Stage = (next, { row }, host) => {
       if (!place.ok) return place;
       ({ group } = place.value.shard.access);
     }
+    if (host.holders.candidates(group, "leader").length === 0) return next(request, context);
     const half = { caller: context.caller, timeoutMs: context.timeoutMs / 2 };
     const answer = await callPeer(host, { group, method, request }, half);
     return answer.ok ? ok(asOwn(host.self, answer.value)) : next(request, context);

@@ -67,13 +67,10 @@ export async function readHeldShard(
 
 export async function queryShard<Question, Part>(
   groups: CallHost,
-  {
-    group,
-    query,
-    question,
-  }: { group: GroupId; query: ShardQuery<Question, Part>; question: Question },
+  asked: { group: GroupId; query: ShardQuery<Question, Part>; question: Question },
   context: CallContext,
 ): Answered<Part> {
+  const { group, query, question } = asked;
   const own = await query.serve(groups as never, question, context, group);
   if (own.ok || !isElsewhere(groups, group)) return own;
   return await callPeer(groups, { group, method: query, request: question }, context);

@@ -3,7 +3,7 @@
  * until the cluster has their version.
  */
 
-import type { MonotonicMs, ServerId } from "../../base/brands.ts";
+import type { ServerId } from "../../base/brands.ts";
 import {
   FIRST_VERSION,
   PLACEMENT_VERSION,
@@ -17,16 +17,14 @@ import type { CallContext } from "../../wire/api-services.ts";
 import { refusal } from "../../wire/refusal.ts";
 import { type ClusterGroups, waitUntil } from "../groups/cluster-groups.ts";
 import { callPeer } from "../peers/failover.ts";
-import { binaryCodecs, peerMethod } from "../peers/methods.ts";
+import { binaryCodecs, peerMethod, PLAIN_QUESTION } from "../peers/methods.ts";
 import type { Stage } from "./call-host.ts";
 import { readBarrier } from "./read-barrier.ts";
 
 const VERSION_CALL = { timeoutMs: 1_000 };
 const SUPPORTED = peerMethod({
   name: "SupportedVersion",
-  framing: "plain",
-  target: "server",
-  retry: "never",
+  ...PLAIN_QUESTION,
   codecs: binaryCodecs(struct({}), uint),
   ifUnknown: FIRST_VERSION,
   whileInactive: true,
@@ -64,9 +62,8 @@ export async function requireVersion(
 ): Promise<Refusal | undefined> {
   const has = (): true | undefined => groups.rootState.version >= needed || undefined;
   if (has()) return undefined;
-  const waitMs = Math.min(VERSION_WAIT_MS, context.timeoutMs / 2);
-  if (await waitUntil(groups, (groups.clock.nowMs() + waitMs) as MonotonicMs, has))
-    return undefined;
+  const timeoutMs = Math.min(VERSION_WAIT_MS, context.timeoutMs / 2);
+  if (await waitUntil(groups, { timeoutMs }, has)) return undefined;
   const unread = await readBarrier(groups.root, context);
   if (unread !== undefined) return unread;
   if (has()) return undefined;

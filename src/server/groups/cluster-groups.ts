@@ -3,13 +3,7 @@
  * is, and the look-ups from names to groups and from groups to headers.
  */
 
-import {
-  type GroupId,
-  type MonotonicMs,
-  ROOT_GROUP,
-  type Revision,
-  type ServerId,
-} from "../../base/brands.ts";
+import { type GroupId, ROOT_GROUP, type Revision, type ServerId } from "../../base/brands.ts";
 import { failed, ok, type Result } from "../../base/result.ts";
 import type { EventHistory } from "../../fanout/history.ts";
 import type { RootAnswer, RootEvent, RootRequest } from "../../machine/root/commands.ts";
@@ -22,6 +16,7 @@ import type { Owner } from "../../machine/shard/types.ts";
 import type { Clock, Forwarder, Timers } from "../../replica/ports.ts";
 import type { GroupAccess } from "../../replica/requests/group-access.ts";
 import { generationOf } from "../../base/brands.ts";
+import type { CallContext } from "../../wire/api-services.ts";
 import type { Header, Refusal } from "../../wire/api.ts";
 import { refusal } from "../../wire/refusal.ts";
 import type { OwnershipCounts } from "./ownership-counts.ts";
@@ -91,12 +86,13 @@ export interface KeyspacePlace {
 /** How often a state is looked at while a call waits for it. */
 export const POLL_MS = 5;
 
-/** Looks until there is something, or the deadline has passed. */
+/** Looks until there is something, or the time is over. */
 export async function waitUntil<T>(
   groups: ClusterGroups,
-  deadlineMs: MonotonicMs,
+  { timeoutMs }: CallContext,
   look: () => T | undefined,
 ): Promise<T | undefined> {
+  const deadlineMs = groups.clock.nowMs() + timeoutMs;
   for (;;) {
     const found = look();
     if (found !== undefined || groups.clock.nowMs() >= deadlineMs) return found;

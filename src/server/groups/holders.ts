@@ -8,7 +8,7 @@ import { bool, brandedUint, list, struct, uint } from "../../base/codec.ts";
 import { ok } from "../../base/result.ts";
 import type { RootState } from "../../machine/root/state.ts";
 import { callPeer, type PeerPorts } from "../peers/failover.ts";
-import { binaryCodecs, peerMethod } from "../peers/methods.ts";
+import { binaryCodecs, peerMethod, PLAIN_QUESTION } from "../peers/methods.ts";
 
 export interface HeldShard {
   readonly group: GroupId;
@@ -20,9 +20,7 @@ export interface HeldShard {
 
 const HELD_SHARDS = peerMethod({
   name: "HeldShards",
-  framing: "plain",
-  target: "server",
-  retry: "never",
+  ...PLAIN_QUESTION,
   codecs: binaryCodecs(
     struct({}),
     list(

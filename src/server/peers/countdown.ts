@@ -3,7 +3,7 @@
  * that the whole answers before the caller's time has run out.
  */
 
-import type { Clock } from "../../replica/ports.ts";
+import type { Clock, Timers } from "../../replica/ports.ts";
 import type { CallContext } from "../../wire/api-services.ts";
 
 export function countdown({ clock }: { readonly clock: Clock }, context: CallContext): CallContext {
@@ -37,4 +37,16 @@ class Countdown implements CallContext {
   get isAbandoned(): CallContext["isAbandoned"] {
     return this.#context.isAbandoned;
   }
+}
+
+/** The work goes on if it is late. */
+export function inTime<T>(
+  timers: Timers,
+  timeoutMs: number,
+  work: Promise<T>,
+): Promise<T | "late"> {
+  return new Promise((resolve, reject) => {
+    const cancel = timers.after(timeoutMs, () => resolve("late"));
+    void work.then(resolve, reject).finally(cancel);
+  });
 }

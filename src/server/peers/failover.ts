@@ -14,7 +14,7 @@ import type { Refusal } from "../../wire/api.ts";
 import { ENTRY_PAYLOAD_BYTES_MAX } from "../../wire/peer/packed-entries.ts";
 import { bytesToOutcome } from "../../wire/proxied-read.ts";
 import { refusal } from "../../wire/refusal.ts";
-import { countdown } from "./countdown.ts";
+import { countdown, inTime } from "./countdown.ts";
 import { type Answered, FRAMINGS, type PeerMethod, WITH_CALLER } from "./methods.ts";
 
 /** An attempt that takes longer than this is hedged, or checked against the poll of the holders. */
@@ -76,8 +76,9 @@ export async function callPeer<Request, Answer>(
     if (next !== undefined) pending.set(next, send(next));
     const [oldest] = pending.keys();
     if (oldest === undefined) break;
-    const reply = await (retry === "never" ? pending.get(oldest) : firstReply(ports, pending));
-    if (reply === undefined) {
+    const first = Promise.race(pending.values());
+    const reply = await (retry === "never" ? first : inTime(ports.timers, PATIENCE_MS, first));
+    if (reply === "late") {
       if (![...pending.keys()].every((server) => ports.holders.isSilent(server))) continue;
       if (retry === "ifNotApplied") return failed(uncertain(group, oldest));
       // A frozen server must not hold back the error that the others have given.
@@ -132,17 +133,6 @@ function senderOf<Request, Answer>(
     else if (ifUnknown !== undefined) return { server, outcome: ok(ifUnknown) };
     return { server, outcome: reply.outcome };
   };
-}
-
-/** Resolves with undefined if no reply comes within the patience. */
-function firstReply<T>(
-  { timers }: PeerPorts,
-  replies: ReadonlyMap<ServerId, Promise<T>>,
-): Promise<T | undefined> {
-  return new Promise((resolve, reject) => {
-    const cancel = timers.after(PATIENCE_MS, () => resolve(undefined));
-    Promise.race(replies.values()).finally(cancel).then(resolve, reject);
-  });
 }
 
 function unanswered(group: GroupId, servers: readonly ServerId[], problem: string): Refusal {

@@ -67,6 +67,9 @@ export const FRAMINGS = {
   held: { prefix: "/held/", carriesCaller: true, carriesErrors: true },
 } as const;
 
+/** The methods in the "plain" form mostly ask one server about itself. */
+export const PLAIN_QUESTION = { framing: "plain", target: "server", retry: "never" } as const;
+
 /** The first server has checked the caller's permissions. The identity travels for the ledger. */
 export const WITH_CALLER: Codec<{ request: Bytes; caller: Caller | undefined }> = struct({
   request: byteString,

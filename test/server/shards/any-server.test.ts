@@ -209,3 +209,27 @@ test("a backup of many pages is whole, or fails by name if its holder is lost", 
     "stopped sending shard 1",
   );
 });
+
+test.each(["return", "abort", "drain"])(
+  "a relayed watch that waits ends at once on %s",
+  async (how) => {
+    const cluster = new Sharded({ count: 7 });
+    await cluster.settled();
+    await cluster.create("users");
+    const caller = new AbortController();
+    const request = { keyspace: "users", span: WHOLE_SPAN } as never;
+    const frames = cluster.at(EMPTY).directory.watch(request, caller)[Symbol.asyncIterator]();
+    await cluster.result(frames.next());
+    const waiting = frames.next();
+    await cluster.clock.advance(10);
+    const watches = () => cluster.ids.reduce((sum, id) => sum + cluster.core(id).watches(), 0);
+    expect(watches()).toBe(1);
+    const startMs = cluster.clock.nowMs();
+    if (how === "return") void frames.return?.();
+    else if (how === "abort") caller.abort();
+    else cluster.drain(EMPTY);
+    const last = how === "drain" ? { value: { error: { reason: "TRANSIENT" } } } : { done: true };
+    expect(await cluster.result(waiting)).toMatchObject(last);
+    expect([cluster.clock.nowMs() - startMs, watches()]).toEqual([0, 0]);
+  },
+);

@@ -27,7 +27,7 @@ import {
 } from "../../groups/cluster-groups.ts";
 import { type Schedule, STEP_TIMEOUT_MS, type Work } from "../../groups/duty-runner.ts";
 import { callPeer } from "../../peers/failover.ts";
-import { binaryCodecs, peerMethod } from "../../peers/methods.ts";
+import { binaryCodecs, peerMethod, PLAIN_QUESTION } from "../../peers/methods.ts";
 import { inSlices, piecesOf } from "./slices.ts";
 
 const ASK_EVERY_MS = 500;
@@ -38,9 +38,7 @@ const DIGESTS_KEPT = 8;
 const DIGEST_CALL = { timeoutMs: 1_000 };
 const DIGEST = peerMethod({
   name: "Digest",
-  framing: "plain",
-  target: "server",
-  retry: "never",
+  ...PLAIN_QUESTION,
   codecs: binaryCodecs(
     struct({ group: brandedUint<GroupId>(), revision: brandedUint<Revision>() }),
     text,

@@ -26,7 +26,7 @@ import type { GroupSource, RecoverRequest, RecoveryPlan } from "../../../wire/rp
 import type { ClusterServers } from "../../groups/cluster-servers.ts";
 import type { CursorPage, CursorPosition, Cursors } from "../../peers/cursors.ts";
 import { callPeer } from "../../peers/failover.ts";
-import { type Answered, binaryCodecs, peerMethod } from "../../peers/methods.ts";
+import { type Answered, binaryCodecs, peerMethod, PLAIN_QUESTION } from "../../peers/methods.ts";
 import { accessesOf } from "../cluster/operated-group.ts";
 import { firstPage } from "./readers.ts";
 import { type BackupSource, openSurvivingGroup } from "./take.ts";
@@ -48,9 +48,7 @@ const REPORT_CALL = { timeoutMs: 2_000 };
 const PAGE_CALL = { timeoutMs: 10_000 };
 const REPORT = peerMethod({
   name: "SurvivorReport",
-  framing: "plain",
-  target: "server",
-  retry: "never",
+  ...PLAIN_QUESTION,
   codecs: binaryCodecs(
     struct({}),
     struct<SurvivorReport>({
@@ -70,9 +68,7 @@ const REPORT = peerMethod({
 });
 const PAGE = peerMethod({
   name: "SurvivingGroup",
-  framing: "plain",
-  target: "server",
-  retry: "never",
+  ...PLAIN_QUESTION,
   codecs: binaryCodecs(
     struct<PageQuestion>({ group: brandedUint<GroupId>(), id: text, number: uint }),
     struct({ id: text, bytes: byteString, isLast: bool }),

@@ -6,7 +6,7 @@
 
 import { BackupEncoder, type BackupHeader } from "../../../backup/format.ts";
 import { differsFromMap } from "../../../backup/splits.ts";
-import type { GroupId, LogIndex, MonotonicMs } from "../../../base/brands.ts";
+import type { GroupId, LogIndex } from "../../../base/brands.ts";
 import type { Bytes } from "../../../base/bytes.ts";
 import { failed, ok, type Result } from "../../../base/result.ts";
 import type { Entry } from "../../../raft/types.ts";
@@ -34,19 +34,16 @@ export async function openBackup(
   timeoutMs: number,
 ): Promise<Result<OpenBackup, Refusal>> {
   const { groups } = source;
-  const deadlineMs = (groups.clock.nowMs() + timeoutMs) as MonotonicMs;
+  const left = countdown(groups, { timeoutMs });
   const refusals = await Promise.all(
     heldAccesses(groups).map((access) => readBarrier(access, { timeoutMs })),
   );
   const refused = refusals.find((one) => one !== undefined);
   if (refused !== undefined) return failed(refused);
-  const opened = await waitUntil(groups, deadlineMs, () => {
+  const opened = await waitUntil(groups, left, () => {
     if (openStep(groups) !== undefined) return undefined;
     if (groups.holders.remote.length === 0) return ok(cutGroups(source, undefined));
-    return cutWithRemote(
-      source,
-      countdown(groups, { timeoutMs: deadlineMs - groups.clock.nowMs() }),
-    );
+    return cutWithRemote(source, left);
   });
   if (opened !== undefined) return opened;
   return failed(refusal("TRANSIENT", `${openStep(groups) ?? "the cluster was busy"}; try again`));

@@ -7,11 +7,10 @@
 import type { ServerId } from "../../../base/brands.ts";
 import { failed, ok } from "../../../base/result.ts";
 import { memberOn, serverOf } from "../../../replica/host.ts";
-import type { Timers } from "../../../replica/ports.ts";
 import type { Refusal } from "../../../wire/api.ts";
 import { refusal } from "../../../wire/refusal.ts";
 import { type ClusterGroups, headerOf } from "../../groups/cluster-groups.ts";
-import { countdown } from "../../peers/countdown.ts";
+import { countdown, inTime } from "../../peers/countdown.ts";
 import type { Handler } from "../serving.ts";
 import { type Access, accessOf, refuseGroup, refuseNotLeader } from "./operated-group.ts";
 
@@ -50,13 +49,6 @@ export const transferLeader: Handler<"transferLeader"> = async (
     elapsedMs: Math.round(groups.clock.nowMs() - startMs),
   });
 };
-
-function inTime<T>(timers: Timers, timeoutMs: number, work: Promise<T>): Promise<T | "late"> {
-  return new Promise((resolve, reject) => {
-    const cancel = timers.after(timeoutMs, () => resolve("late"));
-    void work.then(resolve, reject).finally(cancel);
-  });
-}
 
 /** What is plain before anything is begun. */
 function refuseRequest(

@@ -3,7 +3,6 @@
  * whether or not the caller waits.
  */
 
-import type { MonotonicMs } from "../../../base/brands.ts";
 import { failed, ok, type Result } from "../../../base/result.ts";
 import { keyspaceProfile } from "../../../machine/root/state.ts";
 import type * as api from "../../../wire/api.ts";
@@ -58,9 +57,9 @@ export const deleteKeyspace: Handler<"deleteKeyspace"> = async (groups, request,
       "delete its data on the storage nodes yourself";
     return failed(refusal("INVALID", message, { field: "purge_data" }));
   }
-  const endMs = (groups.clock.nowMs() + Math.min(WAIT_MS, context.timeoutMs / 2)) as MonotonicMs;
+  const timeoutMs = Math.min(WAIT_MS, context.timeoutMs / 2);
   const isGone = (): true | undefined => !groups.rootState.keyspaces.has(keyspaceId) || undefined;
-  if (await waitUntil(groups, endMs, isGone)) return answer(keyspaceId, true);
+  if (await waitUntil(groups, { timeoutMs }, isGone)) return answer(keyspaceId, true);
   const left = await surveyShards(groups, use, context);
   const waitsMs = left.ok ? left.value.parts.map(({ leasesMs }) => leasesMs) : [];
   return answer(keyspaceId, false, Math.max(0, ...waitsMs));

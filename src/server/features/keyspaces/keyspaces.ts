@@ -5,7 +5,6 @@
 
 import { COPIES_VERSION } from "../../../base/cluster-version.ts";
 import { failed, ok } from "../../../base/result.ts";
-import type { MonotonicMs } from "../../../base/brands.ts";
 import type {
   CopySettings,
   KeyspaceProfile,
@@ -49,9 +48,8 @@ export const createKeyspace: Handler<"createKeyspace"> = async (groups, request,
     renewIntervalMs,
   };
   const profile = profileOf(request);
-  const deadlineMs = (groups.clock.nowMs() + context.timeoutMs) as MonotonicMs;
   // A refusal would be remembered for the request id, so what will pass is waited for here.
-  await waitUntil(groups, deadlineMs, () => groups.rootState.cluster);
+  await waitUntil(groups, context, () => groups.rootState.cluster);
   const group = groups.rootState.cluster?.shardGroups[0];
   if (group === undefined) {
     const message = "the cluster is being initialised; try again";
@@ -77,7 +75,7 @@ export const createKeyspace: Handler<"createKeyspace"> = async (groups, request,
   const { header, replayed, result } = answered.value;
   if (result.kind !== "keyspaceRecorded") return failed(unexpected(result.kind));
   const { keyspaceId } = result.keyspace;
-  const ready = await waitUntil(groups, deadlineMs, () => {
+  const ready = await waitUntil(groups, context, () => {
     const keyspace = groups.rootState.keyspaces.get(keyspaceId);
     const isDeleted = keyspace === undefined && keyspaceId <= groups.rootState.lastKeyspaceId;
     if (isDeleted) return { ...result.keyspace, state: "ready" } as const;

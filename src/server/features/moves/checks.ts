@@ -20,8 +20,8 @@ import { queryShards } from "../../calls/every-shard.ts";
 import { readBarrier } from "../../calls/read-barrier.ts";
 import { headerOf } from "../../groups/cluster-groups.ts";
 import { ask } from "../../calls/group-calls.ts";
-import { refuseByRoot } from "../../calls/refusals.ts";
 import type { Answered } from "../../peers/methods.ts";
+import { noSuchNode } from "../nodes/lifecycle.ts";
 import type { Handler, Serving } from "../serving.ts";
 import { dataFindings, FINDINGS_PER_NODE } from "./data-findings.ts";
 import { readShard } from "./reading.ts";
@@ -53,10 +53,7 @@ export const canStop: Handler<"canStop"> = async (groups, request, context) => {
   if (unread !== undefined) return failed(unread);
   const nodeIds = [...new Set(request.nodeIds)];
   const subject = nodeIds.find((nodeId) => !groups.rootState.nodes.has(nodeId));
-  if (subject !== undefined) {
-    const missing = { kind: "refused", reason: "nodeNotFound", subject } as const;
-    return failed(refuseByRoot(groups.errors, missing, groups.rootState.revision));
-  }
+  if (subject !== undefined) return failed(noSuchNode(groups, subject));
   const parts = await queryShards(groups, STOP_OBSTACLES, nodeIds, context);
   if (!parts.ok) return parts;
   const known = parts.value.flat();

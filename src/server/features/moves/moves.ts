@@ -27,8 +27,9 @@ import { readGroups } from "../../calls/read-barrier.ts";
 import { headerOf } from "../../groups/cluster-groups.ts";
 import { ask } from "../../calls/group-calls.ts";
 import { toDescriptor } from "../../calls/records.ts";
-import { refuseByRoot, refuseByShard } from "../../calls/refusals.ts";
+import { refuseByShard } from "../../calls/refusals.ts";
 import type { Answered } from "../../peers/methods.ts";
+import { noSuchNode } from "../nodes/lifecycle.ts";
 import type { Handler, Serving } from "../serving.ts";
 import { readShard, sourceOf } from "./reading.ts";
 
@@ -144,10 +145,7 @@ function refuseDestination(
   if (record?.descriptorRevision !== expectedDescriptorRevision) return undefined;
   if (shard.moves.active.has(rangeId) || record.owner?.nodeId === toNodeId) return undefined;
   const node = clusterView(source, []).nodes.get(toNodeId);
-  if (node === undefined) {
-    const missing = { kind: "refused", reason: "nodeNotFound", subject: toNodeId } as const;
-    return refuseByRoot(groups.errors, missing, root.revision);
-  }
+  if (node === undefined) return noSuchNode(groups, toNodeId);
   const name = termsOf(shard, record.keyspaceId)?.name ?? "";
   const rule = ruleAgainst(node, { name, policy: keyspaceProfile(root, record.keyspaceId).policy });
   if (rule === undefined) return undefined;

@@ -184,7 +184,7 @@ export const removeNode: Handler<"removeNode"> = async (groups, request, context
   return await changeRoot(groups, { requestId: undefined, command: removal }, context);
 };
 
-function noSuchNode(groups: Serving, nodeId: string): api.Refusal {
+export function noSuchNode(groups: Serving, nodeId: string): api.Refusal {
   const missing = { kind: "refused", reason: "nodeNotFound", subject: nodeId } as const;
   return refuseByRoot(groups.errors, missing, groups.rootState.revision);
 }

@@ -3,7 +3,6 @@
  */
 
 import { defined } from "../../../base/assert.ts";
-import type { MonotonicMs } from "../../../base/brands.ts";
 import { failed, ok } from "../../../base/result.ts";
 import type { RootState } from "../../../machine/root/state.ts";
 import type * as api from "../../../wire/api.ts";
@@ -64,8 +63,7 @@ function splitsOf({
 }
 
 export const enableShards: Handler<"enableShards"> = async (groups, _request, context) => {
-  const deadlineMs = (groups.clock.nowMs() + context.timeoutMs) as MonotonicMs;
-  await waitUntil(groups, deadlineMs, () => groups.rootState.cluster);
+  await waitUntil(groups, context, () => groups.rootState.cluster);
   return await changeRoot(groups, { command: { kind: "enableShards" } }, context);
 };
 

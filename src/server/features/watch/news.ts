@@ -50,8 +50,8 @@ export class News {
     return this.#isClosed || this.#signal?.aborted === true;
   }
 
-  listen(feed: Pick<Feed<unknown>, "onNews">): void {
-    this.#stops = [feed.onNews(this.#wake), this.#drain.onBegin(this.#wake)];
+  listen(feed?: Pick<Feed<unknown>, "onNews">): void {
+    this.#stops = [...(feed ? [feed.onNews(this.#wake)] : []), this.#drain.onBegin(this.#wake)];
     this.#signal?.addEventListener("abort", this.#wake);
   }
 
@@ -65,6 +65,14 @@ export class News {
       };
       const cancelTimer = this.#timers.after(timeoutMs, end);
       this.#onNews = end;
+    });
+  }
+
+  /** Resolves with the work's result, or with undefined if news comes first. */
+  race<T>(work: Promise<T>): Promise<T | undefined> {
+    return new Promise((resolve, reject) => {
+      this.#onNews = () => resolve(undefined);
+      work.then(resolve, reject);
     });
   }
 

@@ -4,14 +4,13 @@
  * never repeated: if it fails, the watch ends and the client resumes with its token.
  */
 
-import { type GroupId, ROOT_GROUP, type ServerId } from "../../../base/brands.ts";
+import type { GroupId, ServerId } from "../../../base/brands.ts";
 import { bool, brandedUint, byteString, struct, text } from "../../../base/codec.ts";
 import { failed, ok } from "../../../base/result.ts";
 import { asOwn } from "../../calls/routing.ts";
 import { type ClusterGroups, mayBeElsewhere } from "../../groups/cluster-groups.ts";
 import {
   AT_CURSOR,
-  type CursorPage,
   type CursorPosition,
   type CursorRules,
   type Cursors,
@@ -22,15 +21,16 @@ import {
 } from "../../peers/cursors.ts";
 import { lacksReplica } from "../../peers/failover.ts";
 import { type Answered, binaryCodecs, peerMethod } from "../../peers/methods.ts";
+import { type Drain, News } from "./news.ts";
 import type { Frame } from "./shard-streams.ts";
 import { draining } from "./endings.ts";
-import type { Refusal, WatchFrame, WatchRequest } from "../../../wire/api.ts";
-import type { DirectoryService, StreamContext } from "../../../wire/api-services.ts";
+import type { Refusal } from "../../../wire/api.ts";
+import type { DirectoryService } from "../../../wire/api-services.ts";
 import { METHODS } from "../../../wire/methods.ts";
 import { refusal } from "../../../wire/refusal.ts";
 
 /** This is more than the start of a watch, or its next progress frame, may take. */
-const PULL_MS = 6_000;
+const PULL = { timeoutMs: 6_000 };
 const IDLE_MS = 60_000;
 /** The most watches that this server runs for servers without a replica of the shard. */
 const RELAYED_WATCHES_MAX = 50_000;
@@ -81,7 +81,7 @@ const WATCH = {
     codecs: binaryCodecs(text, bool),
     serve: ({ watches }: Holder, id) => ok(watches.hosted.close(id)),
   }),
-  pageTimeoutMs: PULL_MS,
+  pageTimeoutMs: PULL.timeoutMs,
 };
 
 /** `bootId` differs from process to process, so that no id names a cursor of an earlier one. */
@@ -96,107 +96,49 @@ export function hostedWatchRules(self: ServerId, bootId: number): CursorRules {
   };
 }
 
-/** A watch that is relayed if `local` finds no replica for it. */
-export function relayWatches(groups: ClusterGroups, local: Watch, drain: AbortSignal): Watch {
-  const open = new Set<RelayedWatch>();
-  drain.addEventListener("abort", () => open.forEach((watch) => watch.end(draining())), {
-    once: true,
-  });
+/** Returns a watch that is relayed if `local` finds no replica for it. */
+export function relayWatches(groups: ClusterGroups, local: Watch, drain: Drain): Watch {
   return (request, context) => {
-    const own = local(request, context);
-    if (!mayBeElsewhere(groups) || drain.aborted) return own;
-    return new RelayedWatch({ groups, request, context, open, own: own[Symbol.asyncIterator]() });
+    if (!mayBeElsewhere(groups)) return local(request, context);
+    let frames = local(request, context)[Symbol.asyncIterator]();
+    let readCount = 0;
+    const news = new News(groups.timers, drain, context.signal);
+    const begin = async (): Promise<IteratorResult<Frame>> => {
+      const first = await frames.next();
+      if (first.done || first.value.ok || !lacksReplica(first.value.error)) return first;
+      const group = Number(first.value.error.metadata["group"]) as GroupId;
+      const sent = { request: ROW.encodeRequest(request), peer: context.peer ?? "" };
+      const opening = openRemoteCursor(groups, WATCH, { group, request: sent }, PULL);
+      return (frames = pulledFrames(opening, news)).next();
+    };
+    const close = async (): Promise<IteratorResult<Frame>> => {
+      news.close();
+      return (await frames.return?.()) ?? { done: true, value: undefined };
+    };
+    const next = (): ReturnType<typeof begin> => (readCount++ === 0 ? begin() : frames.next());
+    return { [Symbol.asyncIterator]: () => ({ next, return: close }) };
   };
-}
 
-interface RelayOptions {
-  readonly groups: ClusterGroups;
-  readonly request: WatchRequest;
-  readonly context: StreamContext;
-  readonly own: AsyncIterator<Frame>;
-  readonly open: Set<RelayedWatch>;
-}
-
-class RelayedWatch implements AsyncIterableIterator<Frame> {
-  readonly #options: RelayOptions;
-  #state: "new" | "local" | "relayed" | "ended" = "new";
-  #group = ROOT_GROUP;
-  #cursor: RemoteCursor<Pulled> | undefined;
-  #lastError: Refusal | undefined;
-  #interrupt: (() => void) | undefined;
-  readonly #onAbort = (): void => this.end();
-
-  constructor(options: RelayOptions) {
-    this.#options = options;
-  }
-
-  next(): Promise<IteratorResult<Frame>> {
-    if (this.#state === "local") return this.#options.own.next();
-    return this.#state === "new" ? this.#begin() : this.#relay();
-  }
-
-  async return(): Promise<IteratorResult<Frame>> {
-    this.end();
-    await this.#options.own.return?.();
-    return { done: true, value: undefined };
-  }
-
-  [Symbol.asyncIterator](): this {
-    return this;
-  }
-
-  /** Also while a pull waits. The error is the last frame. */
-  end(error?: Refusal): void {
-    const { context, open } = this.#options;
-    this.#state = "ended";
-    this.#lastError ??= error;
-    open.delete(this);
-    context.signal?.removeEventListener("abort", this.#onAbort);
-    this.#interrupt?.();
-    this.#cursor?.close();
-    this.#cursor = undefined;
-  }
-
-  async #begin(): Promise<IteratorResult<Frame>> {
-    const { context, open, own } = this.#options;
-    this.#state = "local";
-    const first = await own.next();
-    if (first.done === true || first.value.ok || !lacksReplica(first.value.error)) return first;
-    this.#group = Number(first.value.error.metadata["group"]) as GroupId;
-    if (this.#state !== "local" || context.signal?.aborted === true) return first;
-    this.#state = "relayed";
-    open.add(this);
-    context.signal?.addEventListener("abort", this.#onAbort);
-    return await this.#relay();
-  }
-
-  async #relay(): Promise<IteratorResult<Frame>> {
-    const frame = await new Promise<WatchFrame | undefined>((resolve, reject) => {
-      this.#interrupt = () => resolve(undefined);
-      if (this.#state === "ended") resolve(undefined);
-      else this.#pull().then(resolve, reject);
-    });
-    if (frame !== undefined) return { value: ok(frame) };
-    const error = this.#lastError;
-    this.#lastError = undefined;
-    return error === undefined ? { done: true, value: undefined } : { value: failed(error) };
-  }
-
-  async #open(): Answered<CursorPage> {
-    const { context, groups, request } = this.#options;
-    const sent = { request: ROW.encodeRequest(request), peer: context.peer ?? "" };
-    const call = { group: this.#group, request: sent };
-    const opened = await openRemoteCursor(groups, WATCH, call, { timeoutMs: PULL_MS });
-    return opened.ok ? (this.#cursor = opened.value).next() : opened;
-  }
-
-  async #pull(): Promise<WatchFrame | undefined> {
-    const { groups } = this.#options;
-    const page = await (this.#cursor?.next() ?? this.#open());
-    const frame = page.ok ? ROW.decodeAnswer(page.value.bytes) : page;
-    const isEnded = this.#state === "ended";
-    if (frame.ok && !isEnded) return asOwn(groups.self, frame.value);
-    this.end(frame.ok || isEnded ? undefined : frame.error);
-    return undefined;
+  /** A pull may wait for seconds. The end of the caller or of this server does not wait for it. */
+  async function* pulledFrames(
+    opening: Answered<RemoteCursor<Pulled>>,
+    news: News,
+  ): AsyncGenerator<Frame> {
+    let ending: Refusal | undefined;
+    news.listen();
+    try {
+      while (ending === undefined && !news.isClosed) {
+        const pull = opening.then((cursor) => (cursor.ok ? cursor.value.next() : cursor));
+        const page = (!drain.hasBegun && (await news.race(pull))) || failed(draining());
+        const frame = page.ok ? ROW.decodeAnswer(page.value.bytes) : page;
+        if (news.isClosed) return;
+        if (frame.ok) yield ok(asOwn(groups.self, frame.value));
+        else ending = frame.error;
+      }
+    } finally {
+      news.close();
+      void opening.then((cursor) => cursor.ok && cursor.value.close());
+    }
+    if (ending !== undefined) yield failed(ending);
   }
 }

@@ -52,7 +52,7 @@ export function startWatches(
     ...limits,
   });
   const watch = acrossShards({
-    watchOne: relayWatches(groups, local, drain),
+    watchOne: relayWatches(groups, local, limits.drain),
     shardsInUse: inUse,
     spansOf: (name) => watchedSpans(groups, name, START_TIMEOUT_MS),
   });
