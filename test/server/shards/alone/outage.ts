@@ -88,12 +88,17 @@ export class Outage {
   }
 
   /** The holder freezes anew for each call, so that no server has learnt to avoid it. */
-  async timed<T>(call: () => Promise<T>): Promise<{ value: T; tookMs: number }> {
+  async timed<T>(
+    call: () => Promise<T> & { loaded?: Promise<void> },
+  ): Promise<{ value: T; tookMs: number }> {
     const { cluster } = this;
     const frozen = this.fault.isDead ? undefined : await cluster.leader(HEALTHY);
     if (frozen !== undefined) cluster.freeze(frozen);
     const startMs = cluster.clock.nowMs();
-    const value = await cluster.result(call());
+    const running = call();
+    // Some verbs load modules before they connect. Virtual time must not run on meanwhile.
+    await Promise.race([running.loaded, running]);
+    const value = await cluster.result(running);
     const tookMs = cluster.clock.nowMs() - startMs;
     if (frozen !== undefined) cluster.thaw(frozen);
     await cluster.clock.advance(frozen !== undefined && tookMs > 100 ? 1_500 : 100);

@@ -163,13 +163,16 @@ async function cliOf(outage: Outage): Promise<(line: string) => Promise<CliRun>>
   const cwd = mkdtempSync(join(tmpdir(), "cadastre-verbs-"));
   onTestFinished(() => rmSync(cwd, { recursive: true }));
   const endpoints = [`server-${outage.fault.entry}:1`];
+  let onConnect = (): void => {};
   const world: VerbWorld = {
-    connect: () =>
-      Promise.resolve({
+    connect: () => {
+      onConnect();
+      return Promise.resolve({
         client: outage.client(),
         endpoints,
         channels: (address) => outage.clients.channel(address),
-      }),
+      });
+    },
     catchInterrupt: () => {
       const interrupt = new AbortController();
       return {
@@ -185,6 +188,7 @@ async function cliOf(outage: Outage): Promise<(line: string) => Promise<CliRun>>
   let interruptMs = 0;
   return (line) => {
     interruptMs = line.startsWith("watch") ? WATCH_MS : 60_000;
-    return run(line.split(" "), commands, { cwd });
+    const loaded = new Promise<void>((resolve) => (onConnect = resolve));
+    return Object.assign(run(line.split(" "), commands, { cwd }), { loaded });
   };
 }
