@@ -46,6 +46,8 @@ export interface Open {
   readonly holdings: readonly SharedHolding[];
   /** Rises with each such request, so that a late duplicate ends no session. 0.2.0 sends none. */
   readonly serial?: number | undefined;
+  /** The range's shard, which after a shard split is not the one in its id. 0.2.0 sends none. */
+  readonly group?: number | undefined;
 }
 
 interface InSession {
@@ -202,8 +204,14 @@ const catchUp = optional(
 const REQUESTS: { readonly [One in Request as One["kind"]]: Variant<One> } = {
   open: {
     tag: 1,
-    fields: struct<Omit<Open, "kind" | "serial">>(open),
-    later: [{ tag: 5, when: "serial", fields: struct({ ...open, serial: optional(uint) }) }],
+    fields: struct<Omit<Open, "kind" | "serial" | "group">>(open),
+    later: [
+      {
+        tag: 5,
+        when: "serial",
+        fields: struct({ ...open, serial: optional(uint), group: optional(uint) }),
+      },
+    ],
   },
   reset: { tag: 2, fields: struct(inSession) },
   batch: {

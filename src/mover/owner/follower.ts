@@ -7,7 +7,7 @@
  * up. And none is acknowledged without it, even after it has failed, while the record lists it.
  */
 
-import type { Incarnation } from "../../base/brands.ts";
+import type { GroupId, Incarnation } from "../../base/brands.ts";
 import { TokenBucket } from "../../base/token-bucket.ts";
 import { CoordinationError } from "../../client/errors.ts";
 import { sleep, Waker } from "../../client/wait.ts";
@@ -87,6 +87,10 @@ export class Follower implements Rider {
   /** Requests wait for this copy. */
   get isAwaited(): boolean {
     return this.isMember || this.#caughtUpAt !== undefined;
+  }
+
+  get group(): GroupId {
+    return this.#of.descriptor.group;
   }
 
   get hasEnded(): boolean {
@@ -252,6 +256,7 @@ export class Follower implements Rider {
     const sender = {
       ownerId: this.#with.owner.nodeId,
       serial: isOld ? undefined : ++this.#with.links.openCount,
+      group: isOld ? undefined : descriptor.group,
     };
     const open = { kind: "open", ...this.name, ...sender, epoch, span, holdings } as const;
     const opened = expectReply("opened", await this.#call(open));
@@ -262,7 +267,8 @@ export class Follower implements Rider {
   }
 
   async #readCopy(): Promise<GetCopyAnswer> {
-    const copy = await this.#with.client.moves.getCopy(this.name, { signal: this.#ending.signal });
+    const request = { ...this.name, group: this.group };
+    const copy = await this.#with.client.moves.getCopy(request, { signal: this.#ending.signal });
     this.#handOverCause = copy.handOverCause;
     return copy;
   }

@@ -3,7 +3,7 @@
  * bundle at a time, and one heartbeat. A range that nobody writes costs it nothing.
  */
 
-import type { Incarnation } from "../../base/brands.ts";
+import type { GroupId, Incarnation } from "../../base/brands.ts";
 import { Waker } from "../../client/wait.ts";
 import type { CopyRef } from "../../wire/api.ts";
 import { exchange, expectReply, OldPeer } from "../exchange.ts";
@@ -29,6 +29,8 @@ const SLOWNESS_MAX = 16;
 /** A copy that is fed through a link. */
 export interface Rider {
   readonly name: CopyRef;
+  /** The shard that has its range now. */
+  readonly group: GroupId;
   /** Its next live batch, with at least one change if it has any. undefined: it is not live. */
   take(maxBytes: number): Parcel | undefined;
   /** The other node now runs this process, so a session with another one is over. */
@@ -173,15 +175,23 @@ export class Link {
   async #locate(): Promise<void> {
     const { client, copyTimeoutMs, stopped: signal } = this.#with;
     const [rider] = this.#riders;
+    if (rider === undefined) return;
+    const { group, name } = rider;
     const options = {
       signal,
       deadlineMs: this.address === undefined ? undefined : copyTimeoutMs / 4,
     };
-    const copy = rider && (await client.moves.getCopy(rider.name, options).catch(ignoreRefusal));
-    if (copy?.holder !== undefined) {
+    const copy = await client.moves.getCopy({ ...name, group }, options).catch(ignoreRefusal);
+    if (copy === undefined) {
+      // The shard may be dead, so its riders go last and another shard is asked next (law 41).
+      for (const one of [...this.#riders].filter((other) => other.group === group)) {
+        this.#riders.delete(one);
+        this.#riders.add(one);
+      }
+    } else if (copy.holder !== undefined) {
       this.address = copy.address;
       if (copy.holder.incarnation > this.#leftIncarnation) this.isGone = false;
-    } else if (copy !== undefined && this.address === undefined) {
+    } else if (this.address === undefined) {
       this.isGone = true;
       this.#onDown("the node is down");
     }

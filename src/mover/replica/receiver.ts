@@ -4,7 +4,7 @@
  * only what is durable.
  */
 
-import type { Epoch, Revision } from "../../base/brands.ts";
+import type { Epoch, GroupId, Revision } from "../../base/brands.ts";
 import { type Span, spanContains, spanCovers, spansEqual } from "../../base/span.ts";
 import type { Descriptor } from "../../wire/api.ts";
 import { asBypassed, type HeldRange, type Holding, isComplete } from "../holding.ts";
@@ -118,8 +118,9 @@ export class Receiver {
   /** A node with a full disk still tells its data position, which a restarted owner may need. */
   async open(open: Open): Promise<Reply> {
     const { client, clock, copyTimeoutMs, epochs, holdings, isBusy, owner, stopped } = this.#with;
+    const group = open.group as GroupId | undefined;
     const { range: record } = await client.moves.getCopy(
-      { rangeId: open.rangeId, nodeId: owner.nodeId, copyId: open.copyId as Revision },
+      { group, rangeId: open.rangeId, nodeId: owner.nodeId, copyId: open.copyId as Revision },
       { deadlineMs: copyTimeoutMs, signal: stopped },
     );
     const { descriptor, epochFloor } = record;
