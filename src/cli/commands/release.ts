@@ -5,14 +5,14 @@ import type { Command } from "commander";
 import { Option } from "commander";
 import type { CallOptions } from "../../client/call.ts";
 import type { Client } from "../../client/client.ts";
-import type { ItemOutcome, NodeRecord, RangeRecord } from "../../wire/api.ts";
+import type { ItemOutcome, RangeRecord } from "../../wire/api.ts";
 import { EXIT } from "../../wire/errors.ts";
 import { ITEMS_MAX } from "../../wire/limits.ts";
 import type { CliContext, CommandModule } from "../context.ts";
-import { listAllKeyspaces } from "../directory/keyspaces.ts";
 import { type AllNodes, listAllNodes, nodeNamed } from "../directory/nodes.ts";
 import { parseName, parseRangeIds } from "../directory/options.ts";
-import { allRanges } from "../directory/ranges.ts";
+import { notePartial } from "../directory/partial.ts";
+import { availableRanges } from "../directory/ranges.ts";
 import { CliError, usageError } from "../failure.ts";
 import { addExamples } from "../help.ts";
 import { incarnationText } from "../render/owner.ts";
@@ -68,7 +68,7 @@ async function releaseRanges(
   checkOptions(options);
   await withConnection(world, context, async ({ client }, call) => {
     const listed = await listAllNodes(client, call);
-    const ranges = await rangesToRelease(client, listed.nodes, options, call);
+    const ranges = await rangesToRelease(client, listed, options, call);
     requireConsent(context, ranges, listed, options);
     const outcomes: ItemOutcome[] = [];
     for (const request of requestsOf(ranges)) {
@@ -82,6 +82,7 @@ async function releaseRanges(
       }
     }
     const refused = outcomes.filter((outcome) => outcome.refused !== undefined);
+    const unavailableGroups = options.node === undefined ? undefined : listed.unavailableGroups;
     context.print({
       json: () => ({
         outcomes: outcomes.map((outcome) => ({
@@ -89,10 +90,12 @@ async function releaseRanges(
           refused: outcome.refused ?? null,
           currentEpoch: String(outcome.currentEpoch),
         })),
+        unavailableGroups,
       }),
       text: () => outcomeLines(outcomes, refused).join("\n"),
     });
     if (refused.length > 0) context.setExitCode(EXIT.conflict);
+    notePartial(context, { unavailableGroups });
   });
 }
 
@@ -107,7 +110,7 @@ function checkOptions(options: ReleaseOptions): void {
 
 async function rangesToRelease(
   client: Client,
-  nodes: readonly NodeRecord[],
+  listed: AllNodes,
   options: ReleaseOptions,
   call: CallOptions,
 ): Promise<RangeRecord[]> {
@@ -120,12 +123,9 @@ async function rangesToRelease(
     ranges.push(range);
   }
   if (options.node !== undefined) {
-    const { nodeId } = nodeNamed(nodes, options.node);
-    const { keyspaces } = await listAllKeyspaces(client, call);
-    for (const { name } of keyspaces) {
-      const found = await allRanges(client, { keyspace: name, nodeId }, call);
-      for (const range of found) if (range.descriptor.owner?.nodeId === nodeId) ranges.push(range);
-    }
+    const { nodeId } = nodeNamed(listed.nodes, options.node);
+    const found = await availableRanges(client, { nodeId }, listed, call);
+    for (const range of found) if (range.descriptor.owner?.nodeId === nodeId) ranges.push(range);
   }
   return ranges;
 }

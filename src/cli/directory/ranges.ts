@@ -4,9 +4,16 @@ import type { Span } from "../../base/span.ts";
 import type { CallOptions } from "../../client/call.ts";
 import type { Client } from "../../client/client.ts";
 import type { ListRangesInput } from "../../client/requests.ts";
-import type { KeyspaceRecord, ListRangesAnswer, RangeRecord } from "../../wire/api.ts";
+import type {
+  KeyspaceRecord,
+  ListRangesAnswer,
+  PartialAnswer,
+  RangeRecord,
+} from "../../wire/api.ts";
 import { EXIT } from "../../wire/errors.ts";
+import { spansOf } from "../../wire/spans.ts";
 import { CliError } from "../failure.ts";
+import { listAllKeyspaces } from "./keyspaces.ts";
 
 /** Every page from the one that is asked for, all of one revision. */
 export async function* rangePages(
@@ -62,4 +69,21 @@ export async function allRanges(
   const ranges: RangeRecord[] = [];
   for await (const page of rangePages(client, input, options)) ranges.push(...page.ranges);
   return ranges;
+}
+
+/** Lists the matching ranges of all keyspaces, but for those in the unavailable shards (law 41). */
+export async function availableRanges(
+  client: Client,
+  filter: Pick<ListRangesInput, "nodeId" | "unownedOnly">,
+  { unavailableGroups = [] }: PartialAnswer,
+  options: CallOptions,
+): Promise<RangeRecord[]> {
+  const lists: RangeRecord[][] = [];
+  for (const keyspace of (await listAllKeyspaces(client, options)).keyspaces) {
+    for (const { group, span } of spansOf(keyspace)) {
+      if (unavailableGroups.includes(group)) continue;
+      lists.push(await allRanges(client, { ...filter, keyspace: keyspace.name, span }, options));
+    }
+  }
+  return lists.flat();
 }

@@ -6,11 +6,10 @@ import type { Client } from "../../client/client.ts";
 import type { NodeRecord, RangeRecord } from "../../wire/api.ts";
 import { EXIT } from "../../wire/errors.ts";
 import type { CliContext } from "../context.ts";
-import { listAllKeyspaces } from "../directory/keyspaces.ts";
-import { listAllNodes, nodeNamed } from "../directory/nodes.ts";
+import { type AllNodes, listAllNodes, nodeNamed } from "../directory/nodes.ts";
 import { parseName, parseRangeIds } from "../directory/options.ts";
 import { notePartial } from "../directory/partial.ts";
-import { allRanges } from "../directory/ranges.ts";
+import { availableRanges } from "../directory/ranges.ts";
 import { CliError } from "../failure.ts";
 import { exitOfReport, incompleteError } from "../grant/grant-report.ts";
 import { sendGrants } from "../grant/send-grants.ts";
@@ -57,7 +56,7 @@ async function reOnboardNode(
   await withConnection(world, context, async ({ client }, call) => {
     const listed = await listAllNodes(client, call);
     const node = nodeNamed(listed.nodes, nodeId);
-    const ranges = await rangesOf(client, node, options, call);
+    const ranges = await rangesOf(client, { node, listed }, options, call);
     const count = countText(ranges.length, "range");
     if (ranges.length > 0 && options.yes !== true) {
       throw new CliError({
@@ -93,7 +92,7 @@ async function reOnboardNode(
 
 async function rangesOf(
   client: Client,
-  { nodeId, rangesUntrusted }: NodeRecord,
+  { node, listed }: { readonly node: NodeRecord; readonly listed: AllNodes },
   { range: rangeIds }: ReOnboardOptions,
   call: CallOptions,
 ): Promise<readonly RangeRecord[]> {
@@ -101,11 +100,7 @@ async function rangesOf(
   for (const rangeId of rangeIds ?? []) {
     ranges.push((await client.directory.getRange({ rangeId }, call)).range);
   }
-  if (rangeIds !== undefined || rangesUntrusted === 0) return ranges;
-  const { keyspaces } = await listAllKeyspaces(client, call);
-  for (const { name } of keyspaces) {
-    const unowned = await allRanges(client, { keyspace: name, unownedOnly: true }, call);
-    for (const range of unowned) if (range.untrustedNodeId === nodeId) ranges.push(range);
-  }
-  return ranges;
+  if (rangeIds !== undefined || node.rangesUntrusted === 0) return ranges;
+  const unowned = await availableRanges(client, { unownedOnly: true }, listed, call);
+  return unowned.filter((range) => range.untrustedNodeId === node.nodeId);
 }

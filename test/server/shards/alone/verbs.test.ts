@@ -158,6 +158,21 @@ test("counts that are unknown are not shown as zeros", async () => {
   expect(await text("node drain a --wait")).toBe("a is draining in the shards that answer.\n");
 });
 
+test("a node's ranges in healthy shards are released, also in half of a keyspace", async () => {
+  const outage = await Outage.start(DEAD);
+  const cli = await cliOf(outage);
+  const { rangeId } = await outage.range("wide", "x");
+  await outage.timed(() => cli(`grant --range ${rangeId} --to a`));
+  await outage.placed.kill("a");
+  const { value } = await outage.timed(() => cli("release --node a --all --yes -o json"));
+  expect(value.stdout).toContain(rangeId);
+  expect(JSON.parse(value.stdout)).toMatchObject({
+    outcomes: Array.from({ length: 7 }, () => ({ refused: null })),
+    unavailableGroups: [1],
+  });
+  expect(value.exitCode).toBe(5);
+});
+
 async function cliOf(outage: Outage): Promise<(line: string) => Promise<CliRun>> {
   const { clock } = outage.cluster;
   const cwd = mkdtempSync(join(tmpdir(), "cadastre-verbs-"));
