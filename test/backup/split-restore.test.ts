@@ -1,5 +1,5 @@
 // Restores of a cluster whose shards split before or after the backup, on virtual time.
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import {
   type Epoch,
   generationOf,
@@ -133,6 +133,32 @@ test("epochs that a new shard issued after the restore are not taken for foreign
   await placed.pass(1_000);
   await placed.join("a");
   await untilServed(placed, 12, 1);
+  expect((await status(placed)).conflict).toBe("");
+});
+
+test("a report of epochs needs only the shards of its keys", async () => {
+  const placed = await Placed.with(["a"]);
+  const { cluster } = placed;
+  await splitShard(placed, 6);
+  await restore(cluster, await backupOf(cluster), STOPPED);
+  await untilServed(placed, 12, 1);
+  const ranges = await placed.ranges();
+  const silences = cluster.ids.map((id) =>
+    vi
+      .spyOn(there(cluster.core(id).groups.shards.get(CHILD)).access, "read")
+      .mockResolvedValue({ kind: "unavailable", reason: "noLeader" }),
+  );
+  const report = (at: number, keyspace = "kv") => {
+    const { epoch, owner, span } = there(ranges[at]).descriptor;
+    const marks = [{ keyspace, span, epoch }];
+    const request = { owner: there(owner), group: SHARD, marks, isLast: true };
+    return placed.client.ownership.reportEpochs(request);
+  };
+  await placed.run(report(0));
+  // Only the silent shard can tell whether it has issued these epochs.
+  await placed.error(report(11));
+  await placed.error(report(11, "deleted"));
+  for (const silence of silences) silence.mockRestore();
   expect((await status(placed)).conflict).toBe("");
 });
 

@@ -3,7 +3,7 @@
  * later one. The epochs of a key only rise (law 3), so one that it issued is never above the key's.
  */
 
-import { type Epoch, generationOf, type Revision } from "../../../base/brands.ts";
+import { type Epoch, generationOf, type GroupId, type Revision } from "../../../base/brands.ts";
 import { compareBytes } from "../../../base/bytes.ts";
 import {
   brandedUint,
@@ -14,15 +14,16 @@ import {
   struct,
   text,
 } from "../../../base/codec.ts";
-import { ok } from "../../../base/result.ts";
+import { failed, ok } from "../../../base/result.ts";
 import { type Span, spansOverlap } from "../../../base/span.ts";
 import type { Keyspace } from "../../../machine/shard/state.ts";
-import { queryShards } from "../../calls/every-shard.ts";
+import { surveyShards } from "../../calls/every-shard.ts";
 import type { Answered } from "../../peers/methods.ts";
 import type { Serving } from "../serving.ts";
 import { shardQuery } from "../../calls/shard-queries.ts";
 import type { EpochMark } from "../../../wire/api.ts";
 import type { CallContext } from "../../../wire/api-services.ts";
+import { refusal } from "../../../wire/refusal.ts";
 
 type Suspect = Pick<EpochMark, "keyspace" | "span" | "epoch">;
 
@@ -61,13 +62,28 @@ export async function highestForeignEpoch(
     ({ epoch }) => generationOf(epoch as number as Revision) >= generation,
   );
   if (suspects.length === 0) return ok(0 as Epoch);
-  const shards = await queryShards(groups, MARK_VERDICTS, suspects, context);
+  const survey = { query: MARK_VERDICTS, question: suspects, allowPartial: true };
+  const shards = await surveyShards(groups, survey, context);
   if (!shards.ok) return shards;
   const foreign = suspects.filter((_mark, at) => {
-    const verdicts = shards.value.map((shard) => shard[at]);
+    const verdicts = shards.value.parts.map((shard) => shard[at]);
     return verdicts.includes("above") || !verdicts.includes("plausible");
   });
+  // A silent shard is needed for its own keys, and may have issued an epoch that looks foreign.
+  const needed = shards.value.unavailableGroups?.find(
+    (group) => foreign.length > 0 || suspects.some((mark) => holdsKeysOf(groups, group, mark)),
+  );
+  if (needed !== undefined) {
+    const message = `shard ${needed} must check this node's epochs, but does not answer; try again`;
+    return failed(refusal("TRANSIENT", message, { metadata: { group: String(needed) } }));
+  }
   return ok(Math.max(0, ...foreign.map(({ epoch }) => epoch)) as Epoch);
+}
+
+function holdsKeysOf({ rootState }: Serving, group: GroupId, mark: Suspect): boolean {
+  const { spans = [] } =
+    rootState.keyspaces.get(rootState.keyspaceIds.get(mark.keyspace) ?? 0) ?? {};
+  return spans.some((span) => span.group === group && spansOverlap(span, mark.span));
 }
 
 /** A shard judges only the keys that it holds: other shards have other revisions. */
