@@ -201,8 +201,8 @@ export class Client {
   /**
    * Opens a cache of a keyspace's routes. With a saved map it resolves at once, even if the cluster
    * is unavailable. Otherwise it reads the keyspace, which can throw like any call, and waits for
-   * the watch's snapshot until the deadline. Keys that have not arrived by then are looked up on
-   * demand.
+   * the watch's snapshot until the deadline, or until a part of a split keyspace turns out to be
+   * unavailable. Keys that have not arrived by then are looked up on demand.
    */
   routes(options: RouteCacheOptions, limits: CallOptions = {}): Promise<RouteCache> {
     const { clock, timers, prng, defaultDeadlineMs = DEFAULT_DEADLINE_MS } = this.#options;

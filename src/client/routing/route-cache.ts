@@ -26,6 +26,9 @@ import type {
 } from "./types.ts";
 import { readTerms, restoreMap, Upkeep } from "./upkeep.ts";
 
+/** After this wait for its first snapshot, a cache asks whether a dead shard holds it up. */
+const SNAPSHOT_PATIENCE_MS = 1_000;
+
 /** A cache of one keyspace's routes, opened by `client.routes()`. Share it across the process. */
 export class RouteCache {
   readonly keyspace: string;
@@ -151,7 +154,11 @@ export class RouteCache {
     const linked = linkAborts(closed, signal);
     const waker = new Waker();
     const forget = this.#known.listen(() => waker.wake());
+    const cancel = timers.after(SNAPSHOT_PATIENCE_MS, () => {
+      void this.#routing.upkeep.watchesDeadShard(linked.signal).then((is) => is && waker.wake());
+    });
     await waker.pause(timers, Math.max(0, endMs - clock.nowMs()), linked.signal);
+    cancel();
     forget();
     linked.release();
   }

@@ -6,6 +6,7 @@
 import { generationOf, type Revision } from "../../base/brands.ts";
 import type { Bytes } from "../../base/bytes.ts";
 import { Backoff } from "../../base/backoff.ts";
+import { spansOverlap } from "../../base/span.ts";
 import type { CallOptions } from "../call.ts";
 import { asCoordinationError, noSuchKeyspace } from "../errors.ts";
 import { sleep } from "../wait.ts";
@@ -60,6 +61,22 @@ export class Upkeep {
     });
     await this.#pause(NODES_PAUSE_MS);
     this.#isListingNodes = false;
+  }
+
+  /** Whether the watch covers a dead shard besides healthy ones, whose keys can be looked up. */
+  async watchesDeadShard(signal: AbortSignal): Promise<boolean> {
+    const { options, watchedSpan, world } = this.#known;
+    let isPartlyDead = false;
+    await tried(async () => {
+      const spans = spansOf(await readTerms(world, options.keyspace, { signal }));
+      const watched = spans.filter(({ span }) => watchedSpan && spansOverlap(span, watchedSpan));
+      if (watched.length < 2) return;
+      const request = { pageSize: 1, allowPartial: true };
+      const page = await world.client.keyspaces.listKeyspaces(request, { signal });
+      const dead = watched.filter(({ group }) => page.unavailableGroups?.includes(group));
+      isPartlyDead = dead.length > 0 && dead.length < watched.length;
+    });
+    return isPartlyDead;
   }
 
   async #keepCurrent(): Promise<void> {

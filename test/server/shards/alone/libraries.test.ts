@@ -1,18 +1,30 @@
 /** Storage nodes, workers, route caches, routers and readiness while a shard is dead (law 41). */
 
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { isReady } from "../../../../src/admin/checks.ts";
 import type { ServerId } from "../../../../src/base/brands.ts";
 import { ok } from "../../../../src/base/result.ts";
+import { expectedOf } from "../../../../src/client/expected-range.ts";
 import { RouterShards } from "../../../../src/router/shards.ts";
 import { routerSurface } from "../../../../src/router/surface.ts";
 import { adminPort, type AdminPortOptions } from "../../../../src/server/process/admin-port.ts";
+import { servingGroups } from "../../../../src/server/process/serving.ts";
+import { MemoryStore } from "../../../../src/testing/index.ts";
+import { SHARD } from "../../../sim/virtual-cluster.ts";
 import { there } from "../../../there.ts";
 import { grantItem } from "../../services/harness.ts";
 import { requestId, WAIT } from "../sharded.ts";
 import { DEAD, FAULTS, Outage } from "./outage.ts";
 
 const NEVER = new AbortController().signal;
+const SETTINGS = {
+  kind: "range",
+  hashFunction: undefined,
+  leaseMode: "exclusive",
+  dataKind: "none",
+  leaseDurationMs: 3_000,
+  renewIntervalMs: 1_000,
+} as const;
 const PAGE = { pageSize: 0, pageToken: "" };
 
 test.each(FAULTS)("nodes fail over, join and leave, and routes open, with $name", async (fault) => {
@@ -35,7 +47,9 @@ test.each(FAULTS)("nodes fail over, join and leave, and routes open, with $name"
 test("a route cache serves the healthy half of a split keyspace", async () => {
   const outage = await Outage.start(DEAD);
   const { placed } = outage;
-  const { value: routes } = await outage.timed(() => outage.client().routes({ keyspace: "wide" }));
+  const opened = await outage.timed(() => outage.client().routes({ keyspace: "wide" }));
+  expect(opened.tookMs).toBeLessThan(1_000 + DEAD.limitMs);
+  const routes = opened.value;
   const range = await outage.range("wide", "x");
   const items = [grantItem(range, { nodeId: "a" })];
   await placed.run(
@@ -45,6 +59,60 @@ test("a route cache serves the healthy half of a split keyspace", async () => {
   const { tookMs } = await outage.timed(() => routes.withOwner("x", () => Promise.resolve(ok(1))));
   expect(tookMs).toBeLessThan(DEAD.limitMs);
   expect(routes.peek("x")).toBeDefined();
+});
+
+function startStore({ placed }: Outage, id: string): Promise<unknown> {
+  return placed.join(id, { mover: new MemoryStore(), keyspaces: ["copied"] });
+}
+
+/** Node c owns both ranges of "copied", and d has their copies. The upper one has left shard 1. */
+async function copyAndSplit(outage: Outage): Promise<void> {
+  const { cluster, placed } = outage;
+  const { keyspaces, ownership } = placed.client;
+  for (const id of "ab") await placed.run(there(placed.nodes.get(id)).leave());
+  const settings = { ...SETTINGS, dataKind: "local", replicas: 2, placement: "auto" } as const;
+  await placed.run(keyspaces.createKeyspace({ ...settings, name: "copied", shard: SHARD }));
+  const range = expectedOf(await outage.range("copied", "x"));
+  await placed.run(ownership.splitRange({ group: SHARD, range, splitKey: Buffer.from("m") }));
+  await startStore(outage, "c");
+  await placed.pass(5_000);
+  await placed.run(placed.client.keyspaces.pauseBalancer({ durationMs: 600_000 }));
+  await startStore(outage, "d");
+  await placed.pass(10_000);
+  await cluster.split("copied", "m");
+  await cluster.settled();
+  await cluster.move(4, [1, 2, 3]);
+  await cluster.settled();
+}
+
+test("replicas fail over and are repaired while the shard that made their range is dead", async () => {
+  const outage = await Outage.start(DEAD, copyAndSplit);
+  await outage.placed.kill("c");
+  await startStore(outage, "e");
+  await outage.placed.pass(40_000);
+  const { replicas } = await outage.range("copied", "x");
+  expect(replicas).toMatchObject(["d", "e"].map((nodeId) => ({ nodeId, inSync: true })));
+});
+
+test("an owner asks a healthy shard where an unreachable replica is", async () => {
+  const { placed } = await Outage.start(DEAD, copyAndSplit);
+  await placed.kill("d");
+  await placed.pass(4_000);
+  const getCopy = vi.spyOn(placed.client.moves, "getCopy");
+  await placed.pass(3_000);
+  expect(new Set(getCopy.mock.calls.map(([{ group }]) => group))).toEqual(new Set([4]));
+});
+
+test("commands that wait for a dead shard do not count as overload", async () => {
+  const { cluster } = await Outage.start(DEAD);
+  const core = cluster.core(4 as ServerId);
+  const serving = servingGroups(core, { clock: cluster.clock } as unknown as AdminPortOptions);
+  const { access } = there(core.groups.shards.get(SHARD));
+  vi.spyOn(access, "queueDelayMs", "get").mockReturnValue(2_000);
+  expect(serving.proposalDelayMs()).toBeLessThan(100);
+  cluster.restart(5 as ServerId);
+  await cluster.leader(SHARD);
+  expect(serving.proposalDelayMs()).toBe(2_000);
 });
 
 test("a worker gets its partition numbers, and a new keyspace avoids the dead shard", async () => {
@@ -64,12 +132,7 @@ test("a creation is a repeat of itself after the dead shard has returned", async
   const request = {
     requestId: requestId("twice", cluster.root.revision),
     name: "twice",
-    kind: "range",
-    hashFunction: undefined,
-    leaseMode: "exclusive",
-    dataKind: "none",
-    leaseDurationMs: 3_000,
-    renewIntervalMs: 1_000,
+    ...SETTINGS,
   } as const;
   const create = () => cluster.answer(cluster.at(7).keyspaces.createKeyspace(request, WAIT));
   await create();
