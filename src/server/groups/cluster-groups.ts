@@ -170,6 +170,13 @@ export function headerOf(groups: ClusterGroups, group: GroupId, revision?: Revis
 export function shardOf(groups: ClusterGroups, group: GroupId): Result<ShardGroup, Refusal> {
   const shard = groups.shards.get(group);
   if (shard !== undefined) return ok(shard);
+  // A server learns of the shards that it lacks from the root, so after a restart it may know none.
+  const isListed = groups.rootState.cluster?.shardGroups.includes(group) === true;
+  if (isListed || (group !== ROOT_GROUP && groups.root.replica.currentAtMs === undefined)) {
+    return failed(
+      refusal("TRANSIENT", `this server does not know shard ${group} yet; try another`),
+    );
+  }
   const known = [...groups.shards.keys()].join(", ");
   return failed(
     refusal("WRONG_GROUP", `group ${group} is not a metadata shard; the shards are: ${known}`, {
