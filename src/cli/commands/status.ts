@@ -1,7 +1,6 @@
 // `cadastre status`: the cluster on one screen. Every server is asked for itself, so it works with
 // dead servers and without a quorum; then it ends with exit 7.
 import type { Command } from "commander";
-import { ROOT_GROUP } from "../../base/brands.ts";
 import { type Verdict, verdictOf } from "../../base/verdict.ts";
 import type { Client } from "../../client/client.ts";
 import type { CallOptions } from "../../client/call.ts";
@@ -16,8 +15,14 @@ import { placementOfRange } from "../directory/placement.ts";
 import { addExamples } from "../help.ts";
 import { askServers } from "../status/ask-servers.ts";
 import { allProblems, askProblems } from "../status/problem-list.ts";
-import { clusterHealth, type ClusterHealth } from "../../verdict/cluster-health.ts";
-import { type ContentsView, statusJson, statusText, type Unserved } from "../status/status-view.ts";
+import { clusterHealth } from "../../verdict/cluster-health.ts";
+import {
+  type ContentsView,
+  hasLiveShard,
+  statusJson,
+  statusText,
+  type Unserved,
+} from "../status/status-view.ts";
 import { type VerbWorld, withConnection } from "../verb-world.ts";
 
 /** Keyspaces with unowned ranges for which the reason is looked up. */
@@ -49,7 +54,7 @@ async function showStatus(world: VerbWorld, context: CliContext): Promise<void> 
     const ofServers = clusterHealth(answers);
     const [listed, contents] = await Promise.all([
       askProblems(connection, answers, ofServers, timeoutMs),
-      servesSomeKeys(ofServers)
+      serves(ofServers.verdict) || hasLiveShard(ofServers)
         ? contentsOf(connection.client, call)
         : "the cluster is unavailable",
     ]);
@@ -68,14 +73,6 @@ async function showStatus(world: VerbWorld, context: CliContext): Promise<void> 
 
 function serves(verdict: Verdict): boolean {
   return verdict === "healthy" || verdict === "degraded";
-}
-
-/** The root and one shard are enough for a partial listing (law 41). */
-function servesSomeKeys({ groups, verdict }: ClusterHealth): boolean {
-  const live = groups.filter(
-    (one) => one.leaderServerId !== undefined && one.aliveReplicas >= one.quorum,
-  );
-  return serves(verdict) || (live.length > 1 && live.some(({ group }) => group === ROOT_GROUP));
 }
 
 /** The directory's own answers, which need a quorum; or why they are not known. */

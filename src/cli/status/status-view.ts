@@ -1,6 +1,7 @@
 // The status screen: the verdict first, then groups, servers, keyspaces and storage nodes; and the
 // same as JSON.
 import { styleText } from "node:util";
+import { ROOT_GROUP } from "../../base/brands.ts";
 import { printableLine } from "../../base/printable.ts";
 import type { Verdict } from "../../base/verdict.ts";
 import type {
@@ -168,14 +169,14 @@ function headLines(
   cluster: ClusterStatus | undefined,
   color: boolean,
 ): string[] {
-  const { verdict, answering, serverCount, canLose } = health;
+  const { verdict, answering, serverCount } = health;
   const word = VERDICT_TEXT[verdict];
   const shown = color
     ? styleText([VERDICT_COLOR[verdict], "bold"], word, { validateStream: false })
     : word;
   const verdictLine = `${shown}: ${answering} of ${countText(serverCount, "server")} ${
     answering === 1 ? "answers" : "answer"
-  }; ${consequence(verdict, canLose)}`;
+  }; ${consequence(health)}`;
   if (cluster === undefined) return [verdictLine];
   const { clusterName, productVersion, header } = cluster;
   return [
@@ -213,8 +214,18 @@ function versionText({ clusterVersion, servers }: ClusterHealth): string {
   return `cluster version ${clusterVersion}${next}`;
 }
 
-function consequence(verdict: Verdict, canLose: number): string {
-  if (verdict === "noQuorum") return "only local reads work until more servers are back";
+/** The root and one shard are enough to serve that shard's keys (law 41). */
+export function hasLiveShard({ groups }: ClusterHealth): boolean {
+  const live = groups.filter(
+    (one) => one.leaderServerId !== undefined && one.aliveReplicas >= one.quorum,
+  );
+  return live.length > 1 && live.some(({ group }) => group === ROOT_GROUP);
+}
+
+function consequence(health: ClusterHealth): string {
+  const { canLose, verdict } = health;
+  const working = hasLiveShard(health) ? "the shards with a quorum" : "local reads";
+  if (verdict === "noQuorum") return `only ${working} work until more servers are back`;
   if (verdict === "noLeader") return "an election is in progress";
   return canLose === 0
     ? "it cannot lose another server"

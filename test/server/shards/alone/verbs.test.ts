@@ -155,6 +155,7 @@ test("counts that are unknown are not shown as zeros", async () => {
   expect(await json("node list")).toMatchObject({ nodes: [{ rangesOwned: null }, {}] });
   expect(await text("keyspace list")).toMatch(/lost +range +\? +\?/);
   expect(await text("status")).toMatch(/lost +\? +\?/);
+  expect(await text("status")).toContain("; only the shards with a quorum work");
   expect(await text("node drain a --wait")).toBe("a is draining in the shards that answer.\n");
 });
 
