@@ -358,7 +358,7 @@ export class Operation<Value> {
 
   /** The last attempt may have gone to a node, while the cause is that no route can be repaired. */
   #timedOut(): RouteError {
-    const { outage } = this.#with.refresher;
+    const outage = this.#with.refresher.outageAt(this.#position);
     if (outage !== undefined) {
       const last = this.#last ?? NOTHING_TRIED;
       const cause = outage === last.message ? "" : ` (${outage})`;

@@ -5,6 +5,9 @@
  *
  * After some failures in a row the breaker is open: nobody waits and nothing is sent, until one
  * call may try again.
+ *
+ * Each shard of a split keyspace has its own calls and its own breaker, so that a dead one holds up
+ * no other (law 41). All share the rate limit.
  */
 
 import type { Revision } from "../../base/brands.ts";
@@ -60,6 +63,43 @@ interface Want {
 }
 
 export class Refresher {
+  readonly #known: Knowledge;
+  readonly #bucket: TokenBucket;
+  readonly #shards = new Map<number, ShardRefresher>();
+
+  constructor(known: Knowledge) {
+    this.#known = known;
+    const { burst, perSecond } = known.options.lookupRate ?? DEFAULT_RATE;
+    this.#bucket = new TokenBucket({ perSecond, burst, nowMs: known.world.clock.nowMs() });
+  }
+
+  get lookups(): number {
+    return [...this.#shards.values()].reduce((sum, { lookups }) => sum + lookups, 0);
+  }
+
+  get isBreakerOpen(): boolean {
+    return [...this.#shards.values()].some(({ isBreakerOpen }) => isBreakerOpen);
+  }
+
+  outageAt(position: Bytes): string | undefined {
+    return this.#shardOf(position).outage;
+  }
+
+  refresh(position: Bytes, floor?: Revision): Promise<Refusal | undefined> {
+    return this.#shardOf(position).refresh(position, floor);
+  }
+
+  /** The terms may predate a split. That only makes two shards share their calls for a while. */
+  #shardOf(position: Bytes): ShardRefresher {
+    const { spans = [] } = this.#known.terms;
+    const group = spans.find(({ span }) => spanContains(span, position))?.group ?? 0;
+    const shard = this.#shards.get(group) ?? new ShardRefresher(this.#known, this.#bucket);
+    this.#shards.set(group, shard);
+    return shard;
+  }
+}
+
+class ShardRefresher {
   /** Keys that were asked for. */
   lookups = 0;
   readonly #known: Knowledge;
@@ -75,10 +115,9 @@ export class Refresher {
   #failure: { readonly atMs: number; readonly refusal: Refusal } | undefined;
   #breaker: { readonly untilMs: number; readonly refusal: Refusal } | undefined;
 
-  constructor(known: Knowledge) {
+  constructor(known: Knowledge, bucket: TokenBucket) {
     this.#known = known;
-    const { burst, perSecond } = known.options.lookupRate ?? DEFAULT_RATE;
-    this.#bucket = new TokenBucket({ perSecond, burst, nowMs: known.world.clock.nowMs() });
+    this.#bucket = bucket;
   }
 
   get isBreakerOpen(): boolean {

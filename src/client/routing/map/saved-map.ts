@@ -35,6 +35,8 @@ export interface Terms extends Pick<
   "name" | "hashFunction" | "leaseDurationMs" | "createdRevision"
 > {
   readonly clusterId: string;
+  /** The shards of a split keyspace. They are not saved. */
+  readonly spans?: KeyspaceRecord["spans"];
 }
 
 export interface SavedMap {
@@ -53,7 +55,7 @@ const revision = brandedUint<Revision>();
 const owner = struct<Owner>({ nodeId: text, incarnation: brandedUint<Incarnation>() });
 const told = struct<NodeAddresses>({ owner, addresses: list(text), revision });
 const head = struct<Head>({
-  terms: struct<Terms>({
+  terms: struct<Omit<Terms, "spans">>({
     clusterId: text,
     name: text,
     createdRevision: revision,

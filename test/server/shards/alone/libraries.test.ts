@@ -56,6 +56,8 @@ test("a route cache serves the healthy half of a split keyspace", async () => {
     placed.client.ownership.grant({ group: range.group, items, onlyUnowned: false }),
   );
   await placed.pass(500);
+  // A key of the dead half must not share a lookup with it.
+  routes.withOwner("a", () => Promise.resolve(ok(1))).catch(() => {});
   const { tookMs } = await outage.timed(() => routes.withOwner("x", () => Promise.resolve(ok(1))));
   expect(tookMs).toBeLessThan(DEAD.limitMs);
   expect(routes.peek("x")).toBeDefined();
@@ -113,6 +115,17 @@ test("commands that wait for a dead shard do not count as overload", async () =>
   cluster.restart(5 as ServerId);
   await cluster.leader(SHARD);
   expect(serving.proposalDelayMs()).toBe(2_000);
+});
+
+test("a server that returns does not deny a shard that it has yet to hear of", async () => {
+  const outage = await Outage.start(DEAD);
+  const { cluster } = outage;
+  const { group, owner } = await outage.range("kv", "position");
+  cluster.cutOff(5 as ServerId);
+  cluster.restart(5 as ServerId);
+  const report = { owner: there(owner), group, marks: [], isLast: true };
+  const answer = await cluster.result(cluster.at(5).ownership.reportEpochs(report, WAIT));
+  expect(answer).toMatchObject({ error: { reason: "TRANSIENT" } });
 });
 
 test("a worker gets its partition numbers, and a new keyspace avoids the dead shard", async () => {
