@@ -213,9 +213,9 @@ test("can-stop does not approve if the quorum is lost while it checks a sick nod
   expect(verdict.problems).toMatchObject([{ kind: "nodeUnready" }]);
   const { moves } = services(cluster, follower);
   // The first read knows nothing of sickness, and finds no obstacle.
-  vi.spyOn(STOP_OBSTACLES, "run").mockImplementationOnce(() => {
+  vi.spyOn(STOP_OBSTACLES, "serve").mockImplementationOnce(async () => {
     for (const id of cluster.runningIds) if (id !== follower) cluster.crash(id);
-    return [];
+    return { ok: true, value: [] };
   });
   const answer = await placed.run(moves.canStop({ nodeIds: ["a"] }, WAIT));
   expect(answer).toMatchObject({ ok: false, error: { reason: "TRANSIENT" } });
