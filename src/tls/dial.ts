@@ -79,17 +79,23 @@ class ReloadingCredentials extends ChannelCredentials {
     const { files } = this.#options;
     const { tokenFile } = files.paths;
     const perCall = tokenFile === undefined ? CallCredentials.createEmpty() : bearer(tokenFile);
+    // grpc-js leaves a handshake open when its channel closes. With a frozen server, that socket
+    // would keep the process alive.
+    const closed = new AbortController();
     return {
       // Files that are being replaced leave the previous ones in use.
       waitForReady: () => files.reload().then(ignore, ignore),
-      connect: async (raw) => ({ socket: await handshake(raw, this.#options), secure: true }),
+      connect: async (raw) => ({
+        socket: await handshake(raw, this.#options, closed.signal),
+        secure: true,
+      }),
       getCallCredentials: () => perCall,
-      destroy: ignore,
+      destroy: () => closed.abort(),
     };
   }
 }
 
-function handshake(raw: Socket, options: DialOptions): Promise<TLSSocket> {
+function handshake(raw: Socket, options: DialOptions, closed: AbortSignal): Promise<TLSSocket> {
   const material = options.files.current;
   const host = options.address.replace(/:\d+$/, "").replace(/^\[(.*)\]$/, "$1");
   return new Promise((resolve, reject) => {
@@ -103,7 +109,13 @@ function handshake(raw: Socket, options: DialOptions): Promise<TLSSocket> {
       rejectUnauthorized: true,
       checkServerIdentity: identityCheck(options.expected),
     });
+    const abandon = (): void => void socket.destroy();
+    const forget = (): void => closed.removeEventListener("abort", abandon);
+    if (closed.aborted) abandon();
+    closed.addEventListener("abort", abandon);
+    socket.once("close", forget);
     socket.once("secureConnect", () => {
+      forget();
       const problem = options.onConnected?.(socket, material);
       if (problem === undefined) resolve(socket);
       else socket.destroy(new TlsError(problem));
