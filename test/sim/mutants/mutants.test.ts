@@ -1,3 +1,5 @@
+import { existsSync } from "node:fs";
+import { dirname, join } from "node:path";
 import { expect, test } from "vitest";
 import { parseMutant, patchedTexts, readMutants } from "./mutant.ts";
 import { tableWith, unwrittenRows } from "./table.ts";
@@ -9,6 +11,16 @@ const SMALL = parseMutant("07-small.patch", `${HEAD}@@ src/a.ts\n one\n-two\n+$&
 
 test.each(MUTANTS)("the patch of row $id applies to the source as it is", (mutant) => {
   expect(() => patchedTexts(mutant)).not.toThrow();
+});
+
+test("the files that patches import exist", () => {
+  const imported = MUTANTS.flatMap(({ hunks }) => hunks).flatMap(({ after, file }) =>
+    (after.match(/(?<=from ")\.[^"]+/g) ?? []).map((path) => join(dirname(file), path)),
+  );
+  expect(imported).not.toEqual([]);
+  expect(
+    imported.filter((path) => !existsSync(new URL(`../../../${path}`, import.meta.url))),
+  ).toEqual([]);
 });
 
 test("every row is there once, and at most ten do not apply", () => {
