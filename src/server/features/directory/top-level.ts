@@ -6,8 +6,8 @@ import type { KeyspaceRecord as RootKeyspace } from "../../../machine/root/types
 import type { CallContext, DirectoryService } from "../../../wire/api-services.ts";
 import type { KeyspaceRecord } from "../../../wire/api.ts";
 import type { ShardChoice } from "../../../wire/rpcs/reads.ts";
+import type { CallHost } from "../../calls/call-host.ts";
 import type { ClusterGroups } from "../../groups/cluster-groups.ts";
-import type { Serving } from "../serving.ts";
 import { toSpanInShard } from "./held-span.ts";
 
 /** Asked again after a wait, because it may then know more. */
@@ -30,10 +30,14 @@ export function splitSpans({ spans }: RootKeyspace): KeyspaceRecord["spans"] {
 }
 
 /** Builds the handler of a read by key. Parts for other shards pass the pipeline, to be routed. */
-export function spanning<Request extends ShardChoice & { readonly keyspace: string }, Answer>(
+export function spanning<
+  Host extends CallHost,
+  Request extends ShardChoice & { readonly keyspace: string },
+  Answer,
+>(
   name: keyof DirectoryService,
   across: (top: TopLevel, request: Request, ask: (part: Request) => Answer) => Answer,
-  inShard: (groups: Serving, request: Request, context: CallContext) => Answer,
+  inShard: (groups: Host, request: Request, context: CallContext) => Answer,
 ): typeof inShard {
   return (groups, request, context) =>
     across(topLevelOf(groups, request.keyspace), request, (part) =>
