@@ -12,7 +12,8 @@ test.each(Array.from({ length: 16 }, (_, seed) => seed))(
   120_000,
 );
 
-test.each([0, 1, 2, 3])(
+// In the last seed, a shard leaves a server while that server reads it for its status.
+test.each([0, 1, 2, 3, 4_300_011])(
   "the same while shards move among seven servers: seed %i",
   async (seed) => {
     expect(await runDataSeed("shard-moves", seed)).toHaveProperty("coverage.split");

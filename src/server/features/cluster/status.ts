@@ -60,6 +60,8 @@ export const getStatus: Handler<"getStatus"> = async (
   if (access !== undefined) {
     const unread = await readBarrier(access, { timeoutMs });
     if (unread !== undefined) return failed(unread);
+    // If the shard has left during the read, the status would lack the group that was asked for.
+    if (isElsewhere(groups, access.group)) return failed(refuseElsewhere(groups, access.group));
   }
   return ok(clusterStatus(groups, groups.facts));
 };
