@@ -3,6 +3,7 @@
  * It never changes an existing keyspace, so a restarting node cannot undo an operator's settings.
  */
 
+import { commandLine } from "../base/command-line.ts";
 import { type Bytes, compareBytes, EMPTY_BYTES } from "../base/bytes.ts";
 import { type Key, keyToBytes } from "../base/key.ts";
 import { CoordinationError } from "../client/errors.ts";
@@ -144,11 +145,12 @@ function checked(record: KeyspaceRecord, options: KeyspaceOptions): KeyspaceReco
     );
   }
   const { minInSync = 1, name } = record;
-  if (minInSync >= (options.minInSync ?? 1)) return record;
+  const wanted = options.minInSync ?? 1;
+  if (minInSync >= wanted) return record;
   throw localError(
     "ALREADY_EXISTS",
     `keyspace ${name} exists with minInSync ${minInSync}; raise it with ` +
-      `\`cadastre keyspace update ${name} --min-in-sync ${options.minInSync}\``,
+      `\`${commandLine("keyspace update", [name], { "min-in-sync": wanted })}\``,
   );
 }
 

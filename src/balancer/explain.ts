@@ -3,6 +3,7 @@
  * people. It reads the same picture by the same rules as the planner.
  */
 
+import { commandLine, optionText } from "../base/command-line.ts";
 import { explainReadiness, putOffText, unfitText } from "./readiness/explain.ts";
 import { fittest, Intake, isBarred, takesShare } from "./readiness/rules.ts";
 import {
@@ -108,7 +109,7 @@ function explainUnowned(
       return say(
         "dataUntrusted",
         `${verdict.nodeId} had its data but no longer has all of it; restore the data, or accept ` +
-          `the loss with \`cadastre node re-onboard ${verdict.nodeId}\``,
+          `the loss with \`${commandLine("node re-onboard", [verdict.nodeId])}\``,
       );
     case "anywhere": {
       const eligible = eligibleNodes(cluster, keyspace);
@@ -131,12 +132,12 @@ function awaitDataText(
   const waits = `it waits for ${nodeId}, which has its data and`;
   if (obstacle === undefined) return `${waits} is not registered; start it with that data`;
   const remedies: Readonly<Record<Obstacle, string>> = {
-    otherKeyspaces: `start it with --keyspace ${keyspace.name}`,
+    otherKeyspaces: `start it with ${optionText("keyspace", keyspace.name)}`,
     labels: "start it with the label",
-    draining: `undrain it with \`cadastre node undrain ${nodeId}\`, or start it again`,
+    draining: `undrain it with \`${commandLine("node undrain", [nodeId])}\`, or start it again`,
     down:
       "start it, or accept the loss with " +
-      `\`cadastre node remove ${nodeId} --accept-data-loss --yes\``,
+      `\`${commandLine("node remove", [nodeId], { "accept-data-loss": true, yes: true })}\``,
     silent: "check that it runs",
     storeFails: "free or replace its disk",
     tooOld: "upgrade it, or lower --min-in-sync",

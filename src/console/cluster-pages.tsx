@@ -60,7 +60,7 @@ export function MovesPage({ cluster }: { cluster: Cluster }): VNode {
           ])}
       />
       {answer.value?.hasMore === true && <p class="quiet">This command lists the others too.</p>}
-      <Command words={["move", "list"]} />
+      <Command line="cadastre move list" />
     </section>
   );
 }
@@ -89,7 +89,7 @@ export function ServersPage({
             httpAddress,
           ])}
         />
-        <Command words={["status"]} />
+        <Command line="cadastre status" />
       </section>
       <section>
         <h2>Raft groups</h2>

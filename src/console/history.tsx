@@ -2,6 +2,7 @@
 // A server scans its ledger to answer, so the page asks again only when the range has changed.
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
+import { commandLine } from "../base/command-line.ts";
 import { changeText } from "../base/change-text.ts";
 import { printableLine } from "../base/printable.ts";
 import { useRead } from "./api.tsx";
@@ -63,7 +64,7 @@ export function History(props: { cluster: Cluster; rangeId: string; version: str
             <button onClick={() => setPageToken(nextPageToken)}>Earlier</button>
           )}
         </p>
-        <Command words={["range", "history", rangeId]} />
+        <Command line={commandLine("range history", [rangeId])} />
       </section>
       <section>
         <h2>Lineage</h2>

@@ -1,6 +1,7 @@
 // The table of storage nodes, and the page of one node.
 // A node's page shows the map with the other owners dimmed.
 import type { VNode } from "preact";
+import { commandLine } from "../base/command-line.ts";
 import { printableLine } from "../base/printable.ts";
 import { Command, Facts, healthOf, NodeLink, Table, troubleOf } from "./parts.tsx";
 import type { Cluster, StorageNode } from "./records.tsx";
@@ -100,8 +101,10 @@ export function NodePage({ cluster, nodeId }: { cluster: Cluster; nodeId: string
             Labels: labelsOf(node),
           }}
         />
-        <Command words={["node", "can-stop", nodeId]} />
-        <Command words={["node", node.draining === true ? "undrain" : "drain", nodeId]} />
+        <Command line={commandLine("node can-stop", [nodeId])} />
+        <Command
+          line={commandLine(node.draining === true ? "node undrain" : "node drain", [nodeId])}
+        />
       </section>
       {cluster.keyspaces.slice(0, STRIPS_MAX).map(({ name }) => (
         <section key={name}>

@@ -141,10 +141,9 @@ function printable(child: ComponentChildren): ComponentChildren {
   return typeof child === "string" ? printableLine(child) : child;
 }
 
-/** A command to copy. Its words are quoted for a POSIX shell. */
-export function Command({ words }: { words: readonly string[] }): VNode {
+/** A command to copy. Build it with `commandLine` if it holds a name. */
+export function Command({ line }: { line: string }): VNode {
   const [copied, setCopied] = useState("");
-  const line = ["cadastre", ...words.map(shellWord)].join(" ");
   const copy = async (code: Element | null): Promise<void> => {
     try {
       await navigator.clipboard.writeText(line);
@@ -162,8 +161,4 @@ export function Command({ words }: { words: readonly string[] }): VNode {
       </button>
     </div>
   );
-}
-
-function shellWord(word: string): string {
-  return /^[\w.,:/-]+$/.test(word) ? word : `'${printableLine(word).replaceAll("'", `'\\''`)}'`;
 }

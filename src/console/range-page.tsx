@@ -1,6 +1,7 @@
 // The page of one range: its owner and why, its lease, replicas, load and history.
 // The command that it offers for a grant is a dry run.
 import type { VNode } from "preact";
+import { commandLine } from "../base/command-line.ts";
 import { printableLine } from "../base/printable.ts";
 import { usePolled } from "./api.tsx";
 import { History } from "./history.tsx";
@@ -74,9 +75,11 @@ function Present(props: { cluster: Cluster; rangeId: string; answer: RangeAnswer
           <strong>Why:</strong> {printableLine(why.value.message)}
         </p>
       )}
-      <Command words={["explain", "range", rangeId]} />
+      <Command line={commandLine("explain range", [rangeId])} />
       {other !== undefined && (
-        <Command words={["grant", "--range", rangeId, "--to", other.nodeId, "--dry-run"]} />
+        <Command
+          line={commandLine("grant", [], { range: rangeId, to: other.nodeId, "dry-run": true })}
+        />
       )}
     </section>
   );

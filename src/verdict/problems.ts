@@ -3,6 +3,7 @@
  * console, the metrics and the alerts all show what {@link problemsOf} returns.
  */
 
+import { commandLine } from "../base/command-line.ts";
 import { compareStrings } from "../base/ordered-map.ts";
 import type { Problem } from "../wire/api.ts";
 
@@ -63,7 +64,8 @@ const WORDS: Readonly<Record<ProblemKind, Words>> = {
   rangesUnowned: ({ count, subject, total }) => [
     "critical",
     `keyspace ${subject}: no owner for ${digits(count)} of ${counted(total, "range")}`,
-    `if this lasts, see \`cadastre range list ${subject} --unowned\` and \`explain range\``,
+    `if this lasts, see \`${commandLine("range list", [subject], { unowned: true })}\` ` +
+      "and `explain range`",
   ],
   writesRefused: ({ count, subject }) => [
     "critical",
@@ -74,7 +76,7 @@ const WORDS: Readonly<Record<ProblemKind, Words>> = {
     "critical",
     `node ${subject} is unreachable`,
     "correct the address that it advertises or the network, or move its ranges with " +
-      `\`cadastre node drain ${subject}\``,
+      `\`${commandLine("node drain", [subject])}\``,
   ],
   nodeUnready: ({ count, keyspace, subject }) => [
     "warning",
@@ -114,7 +116,7 @@ const WORDS: Readonly<Record<ProblemKind, Words>> = {
   nodeDown: ({ subject }) => [
     "notice",
     `node ${subject} is down`,
-    `start it, or run \`cadastre node remove ${subject}\` if it is gone for good`,
+    `start it, or run \`${commandLine("node remove", [subject])}\` if it is gone for good`,
   ],
   shardUnchecked: ({ subject }) => [
     "notice",

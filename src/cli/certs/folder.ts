@@ -2,6 +2,7 @@
 // `NAME-key.pem` for each certificate that the authority has issued.
 import { existsSync, mkdirSync, renameSync, writeFileSync } from "node:fs";
 import path from "node:path";
+import { commandLine } from "../../base/command-line.ts";
 import type { Identity } from "../../tls/identity.ts";
 import { createAuthority, issueCertificate, type KeyPair, type Validity } from "../../tls/issue.ts";
 import { expiryMsOf, TlsFiles } from "../../tls/tls-files.ts";
@@ -79,7 +80,7 @@ function authorityIn(folder: string): KeyPair {
   if (!existsSync(paths.cert) || !existsSync(paths.key)) {
     throw new CliError({
       message: `${folder} holds no ca.pem with its ca-key.pem`,
-      remedy: `create them with \`cadastre certs init --dir ${folder}\``,
+      remedy: `create them with \`${commandLine("certs init", [], { dir: folder })}\``,
       exit: EXIT.notFound,
     });
   }

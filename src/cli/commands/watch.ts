@@ -1,6 +1,7 @@
 // `cadastre watch`: every change of ownership as it happens, one line each, until Ctrl-C; then the
 // token with which a later watch goes on without missing anything.
 import type { Command } from "commander";
+import { optionText } from "../../base/command-line.ts";
 import type { Bytes } from "../../base/bytes.ts";
 import type { Span } from "../../base/span.ts";
 import type { CallOptions } from "../../client/call.ts";
@@ -109,7 +110,7 @@ async function watchChanges(
       token ??= resumeToken;
     } finally {
       interrupt.dispose();
-      if (token !== undefined) context.note(`resume with --from ${tokenText(token)}`);
+      if (token !== undefined) context.note(`resume with ${optionText("from", tokenText(token))}`);
     }
   });
 }

@@ -2,6 +2,7 @@
 // that can be copied as they stand.
 import { existsSync } from "node:fs";
 import path from "node:path";
+import { shellWord } from "../../base/command-line.ts";
 import { findLocalCluster, PACKAGE_ROOT } from "../local-cluster.ts";
 import type { ClusterServerEntry } from "./cluster-file.ts";
 
@@ -39,7 +40,7 @@ export function readyWords(args: {
 function adminExports(folder: string): readonly string[] {
   const files = { CA: "ca.pem", CERT: "admin.pem", KEY: "admin-key.pem" };
   return Object.entries(files).map(
-    ([name, file]) => `  export CADASTRE_TLS_${name}=${quoted(path.join(folder, file))}`,
+    ([name, file]) => `  export CADASTRE_TLS_${name}=${shellWord(path.join(folder, file))}`,
   );
 }
 
@@ -59,9 +60,5 @@ export function commandWords(args: { readonly script: string; readonly cwd: stri
   if (inside || existsSync(path.join(args.cwd, "node_modules/.bin/cadastre")))
     return "npx cadastre";
   if (path.basename(args.script) === "cadastre") return "cadastre";
-  return `node ${quoted(path.join(PACKAGE_ROOT, "src/cli/cadastre.cjs"))}`;
-}
-
-export function quoted(text: string): string {
-  return /^[\w./-]+$/.test(text) ? text : `'${text.replaceAll("'", `'\\''`)}'`;
+  return `node ${shellWord(path.join(PACKAGE_ROOT, "src/cli/cadastre.cjs"))}`;
 }

@@ -2,6 +2,7 @@
 // cluster.json, and ends everything on a signal. What fails leaves no process and no lock behind.
 import { mkdirSync } from "node:fs";
 import path from "node:path";
+import { optionText } from "../../base/command-line.ts";
 import { SETTINGS } from "../../server/config/settings.ts";
 import { explained } from "../backup/restore-options.ts";
 import type { CliContext } from "../context.ts";
@@ -28,7 +29,7 @@ import { Launcher } from "./launcher.ts";
 import { lockFolder } from "./lock.ts";
 import { checkPortsFree, serverAddresses } from "./ports.ts";
 import { processRef } from "./processes.ts";
-import { commandWords, isFoundFrom, quoted, readyWords, serverCount } from "./ready-words.ts";
+import { commandWords, isFoundFrom, readyWords, serverCount } from "./ready-words.ts";
 import type { DevRestore } from "./restore.ts";
 import { createVoice, type Voice } from "./voice.ts";
 
@@ -192,7 +193,7 @@ function sayReady(prepared: Prepared, launcher: Launcher, startedAtMs: number): 
   const { folder, context, marker, voice } = prepared;
   const servers = launcher.entries();
   const { cwd } = context;
-  const endpoints = ` --endpoints ${servers.map(({ grpc }) => grpc).join(",")}`;
+  const endpoints = ` ${optionText("endpoints", servers.map(({ grpc }) => grpc).join(","))}`;
   const words = readyWords({
     name: marker.name,
     folder,
@@ -206,7 +207,7 @@ function sayReady(prepared: Prepared, launcher: Launcher, startedAtMs: number): 
 }
 
 function restartCommand(id: number, folder: string, cwd: string): string {
-  const where = isFoundFrom(cwd, folder) ? "" : ` --data-dir ${quoted(folder)}`;
+  const where = isFoundFrom(cwd, folder) ? "" : ` ${optionText("data-dir", folder)}`;
   return `${ownCommand(cwd)} dev restart ${id}${where}`;
 }
 

@@ -1,5 +1,6 @@
 // The keyspaces as the verbs need them: all pages, one by its name with a hint when it is
 // misspelt, and the only one when none is named.
+import { commandLine } from "../../base/command-line.ts";
 import type { CallOptions } from "../../client/call.ts";
 import type { Client } from "../../client/client.ts";
 import { nearMiss } from "../../server/config/near-miss.ts";
@@ -73,7 +74,8 @@ function noSuchKeyspace(name: string, keyspaces: readonly KeyspaceRecord[]): Cli
     meant === undefined ? `there are: ${namesText(keyspaces)}` : `did you mean ${meant}?`;
   return new CliError({
     message: `there is no keyspace "${name}"`,
-    remedy: keyspaces.length === 0 ? `create it: cadastre keyspace create ${name}` : remedy,
+    remedy:
+      keyspaces.length === 0 ? `create it: \`${commandLine("keyspace create", [name])}\`` : remedy,
     exit: EXIT.notFound,
   });
 }

@@ -1,6 +1,7 @@
 // `cadastre explain route` and `explain range`: what the directory's record of a range means, in
 // sentences: who owns it and since when, how long that may last, who comes next, or what an unowned
 // range waits for; and the command to type next.
+import { commandLine } from "../../base/command-line.ts";
 import type {
   ExplainRangeAnswer,
   GetRangeAnswer,
@@ -95,7 +96,7 @@ function nextForOwned(facts: RangeFacts, { nodeId }: Owner): Next {
   if (facts.keyspace.placement === "auto") {
     return {
       purpose: `To move all ranges off ${nodeId}`,
-      command: `cadastre node drain ${nodeId}`,
+      command: commandLine("node drain", [nodeId]),
     };
   }
   return { purpose: "To move it now", command: `${grantTo(facts, "NODE")} --hand-over` };
@@ -212,7 +213,7 @@ function awaitData(facts: RangeFacts, nodeId: string): Explanation {
     `It waits for a grant to a storage node that has the data. ${nodeId} gets it again only ` +
       "if you re-onboard that node, which accepts the loss of the missing data.",
   ];
-  const command = `cadastre node re-onboard ${nodeId} --range ${rangeIdOf(facts)} --yes`;
+  const command = commandLine("node re-onboard", [nodeId], { range: rangeIdOf(facts), yes: true });
   return { sentences, next: { purpose: `To re-onboard ${nodeId}`, command } };
 }
 
@@ -288,7 +289,7 @@ function awaitNode(facts: RangeFacts, nodeId: string): Explanation {
 
 function grantTo(facts: RangeFacts, nodeId: string): string {
   const { name } = facts.keyspace;
-  return `cadastre grant --keyspace ${name} --range ${rangeIdOf(facts)} --to ${nodeId}`;
+  return commandLine("grant", [], { keyspace: name, range: rangeIdOf(facts), to: nodeId });
 }
 
 function rangeIdOf(facts: RangeFacts): string {

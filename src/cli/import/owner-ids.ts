@@ -1,5 +1,6 @@
 // Checks that a map's owners and replicas are valid storage node ids, and not too many. The dry run
 // and --apply share these checks, so that a map which passes the one does not fail the other.
+import { optionText } from "../../base/command-line.ts";
 import { type ImportedMap, nodeNamesOf, withError } from "../../importers/imported-map.ts";
 import { EXIT } from "../../wire/errors.ts";
 import { NAME_CHARS_MAX, REPLICAS_MAX } from "../../wire/limits.ts";
@@ -37,7 +38,7 @@ export function ownerIdError(map: ImportedMap): CliError | undefined {
     message:
       `${countText(unfit.length, "owner")} cannot be storage nodes, whose ids have 1 to ` +
       `${NAME_CHARS_MAX} of A-Z a-z 0-9 _ . -: ${shown}${more}`,
-    remedy: `name the storage node of each: --as '${first}=NODE'`,
+    remedy: `name the storage node of each: ${optionText("as", `${first}=NODE`)}`,
     exit: EXIT.usage,
   });
 }

@@ -1,5 +1,6 @@
 // Brings a map into a keyspace: stages its parts, which no reader sees, and switches them in with
 // one commit. Whatever goes wrong before the commit leaves the keyspace as it was.
+import { commandLine } from "../../base/command-line.ts";
 import type { CallOptions } from "../../client/call.ts";
 import type { Client } from "../../client/client.ts";
 import { CoordinationError } from "../../client/errors.ts";
@@ -133,7 +134,7 @@ async function commit(
     }
     throw new CliError({
       message: `${error.message}; the map was imported either completely or not at all`,
-      remedy: `check with: cadastre range list ${keyspace} --limit 5`,
+      remedy: `check with: \`${commandLine("range list", [keyspace], { limit: 5 })}\``,
       exit: failureOf(error).exit,
       reason: error.reason,
       cause: error,

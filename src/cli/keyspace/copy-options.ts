@@ -1,6 +1,7 @@
 // The options of `keyspace create` and `keyspace update` that say how many copies a range has, how
 // many a write needs, and when a lost one is rebuilt.
 import { type Command, Option } from "commander";
+import { commandLine } from "../../base/command-line.ts";
 import type { KeyspaceRecord } from "../../wire/api.ts";
 import { REPAIR_AFTER_MS_MAX, REPLICAS_MAX } from "../../wire/limits.ts";
 import { parseWholeNumber } from "../arguments.ts";
@@ -64,7 +65,7 @@ export function advice({ name, replicas = 1 }: KeyspaceRecord, options: Options)
   if (replicas < 3 || options.minInSync !== undefined) return [];
   return [
     "An owner that loses its replicas acknowledges writes with one copy. " +
-      `To require two: cadastre keyspace update ${name} --min-in-sync 2`,
+      `To require two: ${commandLine("keyspace update", [name], { "min-in-sync": 2 })}`,
   ];
 }
 

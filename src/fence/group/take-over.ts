@@ -7,6 +7,7 @@
  * whose epoch is below what was used here, because the node's own memory outranks the directory.
  */
 
+import { commandLine } from "../../base/command-line.ts";
 import type { Revision } from "../../base/brands.ts";
 import { Backoff } from "../../base/backoff.ts";
 import { asCoordinationError } from "../../client/errors.ts";
@@ -94,7 +95,7 @@ export class TakeOver {
     const remedy = hasReplica
       ? "an in-sync replica takes it over, so make sure that one is running"
       : "grant it to a node that has its data, or accept the loss with " +
-        `\`cadastre node re-onboard ${owner.nodeId}\``;
+        `\`${commandLine("node re-onboard", [owner.nodeId])}\``;
     return (
       `range ${rangeId} was served under epoch ${record.mustHoldEpoch} before, and this node ` +
       `${known}: ${remedy}`

@@ -3,6 +3,7 @@
  * released clients know, and on which a storage node keeps trying to open its session.
  */
 
+import { commandLine } from "../../../base/command-line.ts";
 import { generationOf, type Revision } from "../../../base/brands.ts";
 import type { Blocked } from "../../../machine/shard/restore/gate.ts";
 
@@ -25,7 +26,7 @@ export const RESTORE_PHRASES = {
     reason: "UNTRUSTED",
     text: (id: string): string =>
       `after the restore, node ${id} may have the newest data; start it, ` +
-      `or if lost, run \`cadastre node remove ${id} --accept-data-loss\``,
+      `or if lost, run \`${commandLine("node remove", [id], { "accept-data-loss": true })}\``,
   },
   generationUsed: {
     reason: "UNTRUSTED",

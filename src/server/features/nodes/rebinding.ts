@@ -8,6 +8,7 @@
  *   4. The root registers the new directory, unless the rebinding has ended meanwhile.
  */
 
+import { commandLine } from "../../../base/command-line.ts";
 import type { Revision } from "../../../base/brands.ts";
 import { bool, oneOf, optional, struct, uint } from "../../../base/codec.ts";
 import { failed, ok, type Result } from "../../../base/result.ts";
@@ -107,8 +108,7 @@ const CAUSES = {
 
 function refuseTaken(groups: Serving, nodeId: string, cause: keyof typeof CAUSES): Refusal {
   const mayPass = cause !== "data" && cause !== "report";
-  const flag = cause === "report" ? " --accept-data-loss" : "";
-  const removal = `cadastre node remove ${nodeId}${flag}`;
+  const removal = commandLine("node remove", [nodeId], { "accept-data-loss": cause === "report" });
   const remedy = mayPass
     ? "the id becomes free by itself if that process has stopped, so try again, or use another id"
     : `use that one or another id, or if it is gone, free the id with \`${removal}\``;

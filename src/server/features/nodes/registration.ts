@@ -2,6 +2,7 @@
  * Registering a storage node, and changing what the registry says about it.
  */
 
+import { commandLine } from "../../../base/command-line.ts";
 import { REVISION_INDEX_LIMIT, type Revision } from "../../../base/brands.ts";
 import { COPIES_VERSION, PLACEMENT_VERSION } from "../../../base/cluster-version.ts";
 import { failed, ok, type Result } from "../../../base/result.ts";
@@ -190,7 +191,7 @@ export const ROOT_ERRORS: Phrases<"clusterNotInitialised" | "nodeIdTaken" | "reg
     reason: "NODE_ID_TAKEN",
     text: (id) =>
       `storage node id ${id} is bound to another data directory; use that one or another id, ` +
-      `or free the id with \`cadastre node remove ${id}\``,
+      `or free the id with \`${commandLine("node remove", [id])}\``,
     field: "node_id",
   },
   registryFull: {
