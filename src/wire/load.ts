@@ -1,18 +1,14 @@
 /**
- * The one place where proto files are read and where the options of the loader are spelt out. The
+ * The one place where proto files are parsed and where the options of the loader are spelt out. The
  * types in generated/ are made with the same options (test/wire/generated.test.ts compares them).
- *
- * The proto files lie beside src/ and beside dist/, two levels above this file in both.
  */
 
-import { fileURLToPath } from "node:url";
-import { loadSync, type Options, type PackageDefinition } from "@grpc/proto-loader";
-
-/** Every proto path is relative to this folder. */
-export const PROTO_ROOT: string = fileURLToPath(new URL("../../proto", import.meta.url));
+import { fromJSON, type Options, type PackageDefinition } from "@grpc/proto-loader";
+import protobuf from "protobufjs";
+import { defined } from "../base/assert.ts";
+import { PROTO_TEXTS } from "./package-files.ts";
 
 export const LOADER_OPTIONS: Readonly<Options> = {
-  includeDirs: [PROTO_ROOT],
   /** Fields are camelCase in the program, whatever the proto says. */
   keepCase: false,
   /** As strings 64-bit numbers arrive whole; as numbers they would be rounded before any check. */
@@ -26,7 +22,35 @@ export const LOADER_OPTIONS: Readonly<Options> = {
   oneofs: true,
 };
 
+const parsedFiles = new WeakMap<PackageDefinition, protobuf.Root>();
+
 /** The definitions of proto files, such as "cadastre/peer/v1/peer.proto". */
 export function loadProto(...paths: readonly string[]): PackageDefinition {
-  return loadSync([...paths], LOADER_OPTIONS);
+  return loadProtoWith(LOADER_OPTIONS, paths);
+}
+
+export function loadProtoWith(options: Options, paths: readonly string[]): PackageDefinition {
+  const root = new protobuf.Root();
+  const files = new Set(paths);
+  for (const file of files) {
+    for (const imported of protobuf.parse(protoText(file), root).imports ?? []) files.add(imported);
+  }
+  const loaded = fromJSON(root.toJSON(), options);
+  parsedFiles.set(loaded, root);
+  return loaded;
+}
+
+export function protoText(path: string): string {
+  return defined(PROTO_TEXTS[path], `${path} is one of the proto files`);
+}
+
+/**
+ * Returns the field numbers in each oneof of a message. The loader's descriptors cannot tell them,
+ * because a field outside any oneof has the index 0 there, like a member of the first.
+ */
+export function oneofsIn(loaded: PackageDefinition, message: string): readonly number[][] {
+  const type = defined(parsedFiles.get(loaded), "the files were loaded here").lookup(`.${message}`);
+  // The parser has no type for the entries of a map.
+  if (!(type instanceof protobuf.Type)) return [];
+  return type.oneofsArray.map(({ fieldsArray }) => fieldsArray.map(({ id }) => id));
 }

@@ -50,7 +50,7 @@ const TYPE_PREFIX = "type.googleapis.com/";
 const ANY_BYTES_MAX = 80;
 
 interface PackedAny {
-  readonly type_url: string;
+  readonly typeUrl: string;
   readonly value: Uint8Array;
 }
 
@@ -71,7 +71,7 @@ const integer = varint<number>(["TYPE_INT32", "TYPE_INT64"], Number, Number);
 const rpcStatus: Codec<RpcStatus> = message({
   code: integer,
   message: string,
-  details: list(message({ type_url: string, value: bytes(Infinity) })),
+  details: list(message({ typeUrl: string, value: bytes(Infinity) })),
 });
 
 interface Detail<T> extends Serializer<T> {
@@ -164,7 +164,7 @@ function refusalToRpcStatus(refusal: Refusal): RpcStatus {
 }
 
 function anyOf<T>({ encode, url }: Detail<T>, value: T): PackedAny {
-  return { type_url: url, value: encode(value) };
+  return { typeUrl: url, value: encode(value) };
 }
 
 function retryDelayMs({ reason, retryAfterMs }: Refusal): number | undefined {
@@ -244,7 +244,7 @@ export function checkedDescriptor(value: Descriptor): Descriptor | undefined {
 }
 
 function part<T>(details: readonly PackedAny[], { decode, url }: Detail<T>): T | undefined {
-  const packed = details.findLast((one) => one.type_url === url);
+  const packed = details.findLast((one) => one.typeUrl === url);
   const value = packed && decode(packed.value);
   return value instanceof Flaw ? undefined : value;
 }

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterAll, expect, test } from "vitest";
-import { loadProto, PROTO_ROOT } from "../../src/wire/load.ts";
+import { loadProto } from "../../src/wire/load.ts";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 const directory = mkdtempSync(join(tmpdir(), "cadastre-generated-"));
@@ -28,7 +28,7 @@ test("the committed types are those that the proto files give (test/wire/generat
 });
 
 test("every proto file loads with the options of the product", () => {
-  for (const path of filesIn(PROTO_ROOT, ".proto")) {
+  for (const path of filesIn(join(ROOT, "proto"), ".proto")) {
     expect(Object.keys(loadProto(path)).length, path).toBeGreaterThan(0);
   }
 });

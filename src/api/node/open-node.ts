@@ -49,7 +49,7 @@ export async function openNode<Node>(
     world,
   );
   const data = await host.openNodeData(dataDirOf(options, records, hooks.isWorker));
-  const renewals = options.renewalThread === true ? host.startRenewalThread() : undefined;
+  let renewals: ReturnType<typeof host.startRenewalThread>;
   const stopping = new AbortController();
   const stopped = stopping.signal;
   let attachment: MoverAttachment | undefined;
@@ -60,7 +60,6 @@ export async function openNode<Node>(
     await data.close();
     hooks.onStopped();
   };
-
   const keyspaces = new KnownKeyspaces(host, records, { stopped, withCounts: hooks.isWorker });
   const life: RangeLife = new RangeLife({
     ...world,
@@ -73,6 +72,7 @@ export async function openNode<Node>(
   const observer = new NodeObserver(host, options.id, () => life.ranges.list());
   let seat: Seat | undefined;
   try {
+    if (options.renewalThread === true) renewals = host.startRenewalThread();
     const epochs = options.epochs ?? data;
     attachment = await attachMover(options, { host, epochs, keyspaces, life, stopped });
     seat = await takeSeat({

@@ -4,6 +4,7 @@
  * between the two: renewal-stand-in.ts there, remote-sender.ts here.
  */
 
+import { existsSync } from "node:fs";
 import {
   MessageChannel,
   type MessagePort,
@@ -41,9 +42,7 @@ export function startRenewalThread(
 ): RenewalThread {
   const { port1: port, port2 } = new MessageChannel();
   const start: ThreadStart = { endpoints, tls, port: port2 };
-  // As this file itself is run: compiled, or as it was written.
-  const file = import.meta.url.endsWith(".ts") ? "renewal-worker.ts" : "renewal-worker.js";
-  const worker = new Worker(new URL(file, import.meta.url), {
+  const worker = new Worker(workerFile(), {
     workerData: start,
     transferList: [port2],
   });
@@ -57,6 +56,16 @@ export function startRenewalThread(
       await worker.terminate();
     },
   };
+}
+
+/** The worker is run as this file is: compiled, or as it was written. */
+function workerFile(): URL {
+  // A CommonJS bundle may have no URL.
+  const own = import.meta.url as string | undefined;
+  const name = own?.endsWith(".ts") === true ? "renewal-worker.ts" : "renewal-worker.js";
+  const file = own === undefined ? undefined : new URL(name, own);
+  if (file !== undefined && existsSync(file)) return file;
+  throw new Error('a renewal thread cannot start from a bundle; mark "cadastre" as external');
 }
 
 /** Those of one thread, by the numbers of their sessions. */

@@ -11,12 +11,13 @@
 import { randomUUID } from "node:crypto";
 import { mkdir, readdir, stat } from "node:fs/promises";
 import path from "node:path";
-import { Level } from "level";
+import type { Level } from "level";
 import type { Epoch } from "../../base/brands.ts";
 import { crc32c } from "../../base/crc32c.ts";
 import type { Span } from "../../base/span.ts";
 import { type DirectoryLock, lockDirectory } from "../../storage/directory-lock.ts";
 import { findManifestDamage } from "../../storage/level/level-files.ts";
+import { loadLevel } from "../../storage/level/load-level.ts";
 import { readBytesIfPresent } from "../../storage/paths.ts";
 import { findWalDamage } from "../../storage/level/wal-check.ts";
 import { EpochMap, spanKey } from "../epochs/epoch-map.ts";
@@ -66,6 +67,7 @@ export interface NodeData extends EpochMemory {
  * "unusable" if it cannot be opened at all (permissions, disk).
  */
 export async function openNodeData(dataDir: string): Promise<NodeData> {
+  const Store = await loadLevel();
   const folder = path.join(dataDir, STORE_FOLDER);
   const claim = await claimFolder(folder);
   let store: Level<string, string>;
@@ -76,7 +78,7 @@ export async function openNodeData(dataDir: string): Promise<NodeData> {
     if (attempt.kind === "held") lock = attempt;
     await checkFiles(folder);
     // It begins to open by itself once it is made. A compressed table could not be verified.
-    store = new Level(folder, { keyEncoding: "utf8", valueEncoding: "utf8", compression: false });
+    store = new Store(folder, { keyEncoding: "utf8", valueEncoding: "utf8", compression: false });
     await store.open();
   } catch (error) {
     lock?.release();

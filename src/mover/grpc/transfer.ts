@@ -6,7 +6,6 @@
 
 import { once } from "node:events";
 import { type AddressInfo, createServer, type Socket } from "node:net";
-import { fileURLToPath } from "node:url";
 import {
   Client,
   credentials,
@@ -16,7 +15,7 @@ import {
   ServerCredentials,
   type ServiceDefinition,
 } from "@grpc/grpc-js";
-import { loadSync } from "@grpc/proto-loader";
+import { loadProtoWith } from "../../wire/load.ts";
 import { TlsAcceptor } from "../../tls/acceptor.ts";
 import { channelCredentials } from "../../tls/dial.ts";
 import { type Identity, identityInNames } from "../../tls/identity.ts";
@@ -91,8 +90,7 @@ export async function openTransfer(
 }
 
 function loadService(): ServiceDefinition {
-  const includeDirs = [fileURLToPath(new URL("../../../proto", import.meta.url))];
-  const loaded = loadSync("cadastre/transfer/v1/transfer.proto", { includeDirs, defaults: true });
+  const loaded = loadProtoWith({ defaults: true }, ["cadastre/transfer/v1/transfer.proto"]);
   return loaded["cadastre.transfer.v1.Transfer"] as ServiceDefinition;
 }
 

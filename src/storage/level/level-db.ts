@@ -12,9 +12,10 @@
  */
 
 import { mkdir, stat } from "node:fs/promises";
-import { Level } from "level";
+import type { Level } from "level";
 import type { Bytes } from "../../base/bytes.ts";
 import { fromLevelError, StorageError } from "../errors.ts";
+import { loadLevel } from "./load-level.ts";
 
 export interface KeyValue {
   readonly key: Bytes;
@@ -69,13 +70,14 @@ export async function openLevelDb(
   location: string,
   mode: "createNew" | "openExisting",
 ): Promise<KeyValueStore> {
+  const Store = await loadLevel();
   const folder = await identifyFolder(location, mode);
   if (openFolders.has(folder)) {
     const what = `${location} is in use by this process`;
     throw new StorageError("dataDirInUse", { dir: location, what });
   }
   openFolders.add(folder);
-  const db = new Level<Bytes, Bytes>(location, {
+  const db = new Store<Bytes, Bytes>(location, {
     keyEncoding: "view",
     valueEncoding: "view",
     compression: false,

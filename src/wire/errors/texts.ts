@@ -4,11 +4,9 @@
  * form of its comments; a test holds every one of them against the table in ../errors.ts.
  */
 
-import { readFileSync } from "node:fs";
-import path from "node:path";
 import { assert } from "../../base/assert.ts";
 import { REASON_NAMES, type Reason } from "../errors.ts";
-import { PROTO_ROOT } from "../load.ts";
+import { protoText } from "../load.ts";
 
 export interface ReasonText {
   /** The name of the gRPC status. */
@@ -23,7 +21,7 @@ const COMMENTED_VALUE = /((?: +\/\/.*\n)+) +([A-Z_]+) = \d+;/g;
 const FORM = /^([A-Z_]+)(?:, with RetryInfo)?\. (.+) Client: (.+)$/;
 
 export function readReasonTexts(): ReadonlyMap<Reason, ReasonText> {
-  const proto = readFileSync(path.join(PROTO_ROOT, "cadastre/v1/errors.proto"), "utf8");
+  const proto = protoText("cadastre/v1/errors.proto");
   const comments = new Map<string, string>();
   for (const [, lines = "", name = ""] of proto.matchAll(COMMENTED_VALUE)) {
     comments.set(name, lines.replaceAll(/\s*\/\/\s*/g, " ").trim());

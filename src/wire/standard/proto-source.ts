@@ -3,11 +3,9 @@
  * file declares what and which options are whose. (The loader merges all files of a package.)
  */
 
-import { readFileSync } from "node:fs";
-import path from "node:path";
 import protobuf from "protobufjs";
 import { defined } from "../../base/assert.ts";
-import { PROTO_ROOT } from "../load.ts";
+import { protoText } from "../load.ts";
 
 /** One proto file. Its types are not resolved: they stand as the file spells them. */
 export interface ProtoSource {
@@ -25,7 +23,7 @@ export function readProtoSources(names: readonly string[]): readonly ProtoSource
   const sources = new Map<string, ProtoSource>();
   const read = (name: string): void => {
     if (sources.has(name)) return;
-    const source = parseProtoSource(name, readFileSync(path.join(PROTO_ROOT, name), "utf8"));
+    const source = parseProtoSource(name, protoText(name));
     for (const imported of source.imports) read(imported);
     sources.set(name, source);
   };
