@@ -16,6 +16,9 @@ export type Fields<T> = { readonly [Name in keyof Required<T>]: Codec<T[Name]> }
 const MISSING = new Flaw("is missing");
 const NOT_A_MESSAGE = new Flaw("is not a message of this method");
 
+/** Marks a message field that occurred more than once. Its parts are merged in a second pass. */
+const IN_PARTS = Symbol("in parts");
+
 /** The field number given to an outermost message, which has no tag and no length. */
 const OUTERMOST = 0;
 
@@ -70,40 +73,62 @@ interface Body<T> {
   readonly read: (reader: Reader) => T | Flaw;
 }
 
-/** Fields are written by ascending number, and checked in the order of their declaration. */
+/**
+ * Fields are written by ascending number, and checked in the order of their declaration. Of the
+ * members of a oneof, the last one on the wire holds.
+ */
 function bodyOf<T>(type: ProtoType, codecs: Fields<T>): Body<T> {
-  const { fields } = type;
+  const { fields, oneofs } = type;
   const slots = Object.entries<(field: ProtoField) => object>(codecs).map(([name, codec], at) => {
     const found = fields.find((one) => one.name === name);
     const field = defined(found, `${type.fullName} has a field ${name}`);
-    return { name, number: field.number, f: `f${at}`, v: `v${at}`, bound: codec(field) };
+    const { number } = field;
+    const rivals =
+      oneofs.find((all) => all.includes(number))?.filter((one) => one !== number) ?? [];
+    const merges = field.type === "TYPE_MESSAGE" && !field.isRepeated;
+    return { name, number, rivals, merges, f: `f${at}`, v: `v${at}`, bound: codec(field) };
   });
   const each = (code: (slot: (typeof slots)[number]) => string, all = slots): string =>
     all.map(code).join("\n");
   const ascending = slots.toSorted((a, b) => a.number - b.number);
-  const reads = each(
-    ({ f, number, v }) => `case ${number}: ${v} = ${f}.read(reader, tag, ${v}); break;`,
-  );
+  const reads = fields.map(({ number }) => {
+    const replaced = slots.filter(({ rivals }) => rivals.includes(number));
+    const start = `case ${number}: ${each(({ v }) => `${v} = undefined;`, replaced)}`;
+    const slot = slots.find((one) => one.number === number);
+    if (slot === undefined) return `${start} reader.skip(tag); break;`;
+    const { f, merges, v } = slot;
+    const again = merges ? `${v} !== undefined ? (parts = skipPart(reader, tag)) :` : "";
+    return `${start} ${v} = ${again} ${f}.read(reader, tag, ${v}); break;`;
+  });
+  const nested = slots.filter(({ merges }) => merges);
+  const merging = each(({ f, number, rivals, v }) => {
+    const tag = number * 8 + LENGTH_DELIMITED;
+    const whole = `reader.merged(start, ${tag}, [${rivals.join()}])`;
+    return `if (${v} === IN_PARTS) ${v} = ${f}.read(${whole}, ${tag}, undefined);`;
+  }, nested);
   const checks = each(
     ({ f, name, v }) =>
       `${v} = ${f}.finish(${v});
       if (${v} instanceof Flaw) return ${v}.within("${toSnakeCase(name)}");`,
   );
   return compile(
-    { Flaw, ...Object.fromEntries(slots.map(({ bound, f }) => [f, bound])) },
+    { Flaw, IN_PARTS, skipPart, ...Object.fromEntries(slots.map(({ bound, f }) => [f, bound])) },
     `{
       write(writer, value) {
         ${each(({ f, name }) => `${f}.write(writer, value.${name});`, ascending)}
       },
       read(reader) {
         ${each(({ v }) => `let ${v};`)}
+        const start = reader.position;
+        let parts;
         while (reader.hasMore) {
           const tag = reader.tag();
           switch (tag >>> 3) {
-            ${reads}
+            ${reads.join("\n")}
             default: reader.skip(tag);
           }
         }
+        if (parts !== undefined) { ${merging} }
         ${checks}
         return { ${each(({ name, v }) => `${name}: ${v},`)} };
       },
@@ -111,9 +136,15 @@ function bodyOf<T>(type: ProtoType, codecs: Fields<T>): Body<T> {
   );
 }
 
+function skipPart(reader: Reader, tag: number): symbol {
+  if ((tag & 7) !== LENGTH_DELIMITED) throw MALFORMED;
+  reader.skip(tag);
+  return IN_PARTS;
+}
+
 export function list<T>(codec: Codec<T>, bounds: Bounds = {}): Codec<readonly T[]> {
   const { min = 0, max = Infinity } = bounds;
-  return (field): Field<readonly T[], unknown[]> => {
+  return (field): Field<readonly T[], unknown[] | undefined> => {
     assert(field.isRepeated, `${field.fullName} is repeated, as its codec says`);
     const item = codec({ ...field, isRepeated: false });
     const varintTag = field.number * 8 + VARINT;
@@ -128,6 +159,7 @@ export function list<T>(codec: Codec<T>, bounds: Bounds = {}): Codec<readonly T[
           const outerEnd = reader.enter();
           while (reader.hasMore) raws.push(item.read(reader, varintTag, undefined));
           reader.leave(outerEnd);
+          if (raws.length === 0) return undefined;
         } else if (raws.length < max) raws.push(item.read(reader, tag, undefined));
         else {
           // Only counted: a megabyte holds 500,000 empty items, and the list is rejected anyway.

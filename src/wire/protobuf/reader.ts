@@ -16,6 +16,8 @@ const SHORT_TEXT_BYTES = 64;
 /** Seven bytes hold 49 bits, which a number adds up exactly. */
 const SAFE_VARINT_SCALE = 2 ** 49;
 const VARINT_BITS_MAX = 70n;
+/** A varint that is padded to this size holds any length. */
+const LENGTH_BYTES = 5;
 
 /** One instance, because building a stack trace would make garbage expensive to reject. */
 export const MALFORMED: Error = new Error("the bytes are not a protobuf message");
@@ -35,6 +37,10 @@ export class Reader {
 
   get hasMore(): boolean {
     return this.#at < this.#end;
+  }
+
+  get position(): number {
+    return this.#at;
   }
 
   /** A bigint only if the value is not a safe integer. */
@@ -102,6 +108,33 @@ export class Reader {
     const start = this.#at;
     this.skip(tag);
     return this.#buffer.subarray(start, this.#at);
+  }
+
+  /**
+   * Returns a reader of one nested message that holds the fields of all occurrences of `tag`, which
+   * is how protobuf merges them. Call it at the end of the message that began at `start`. A field
+   * in `rivals`, the rest of the oneof, discards the occurrences before it.
+   */
+  merged(start: number, tag: number, rivals: readonly number[]): Reader {
+    const whole = Buffer.allocUnsafe(LENGTH_BYTES + this.#end - start);
+    let length = 0;
+    for (this.#at = start; this.hasMore;) {
+      const next = this.tag();
+      if (next !== tag) {
+        if (rivals.includes(next >>> 3)) length = 0;
+        this.skip(next);
+        continue;
+      }
+      const outerEnd = this.enter();
+      length += this.#buffer.copy(whole, LENGTH_BYTES + length, this.#at, this.#end);
+      // Each occurrence must end where one of its fields ends.
+      while (this.hasMore) this.skip(this.tag());
+      this.leave(outerEnd);
+    }
+    for (let at = 0; at < LENGTH_BYTES; at++) {
+      whole[at] = ((length >>> (7 * at)) & 0x7f) | (at < LENGTH_BYTES - 1 ? 0x80 : 0);
+    }
+    return new Reader(whole.subarray(0, LENGTH_BYTES + length));
   }
 
   #byte(): number {

@@ -5,6 +5,7 @@
 
 import type { PackageDefinition } from "@grpc/proto-loader";
 import { assert, defined } from "../../base/assert.ts";
+import { oneofsIn } from "../load.ts";
 
 /** The parts of the loader's descriptors that are used here. */
 interface Descriptor {
@@ -73,6 +74,11 @@ export class ProtoType {
       isRepeated: label === "LABEL_REPEATED",
       target: () => ProtoType.find(this.#loaded, typeName, this.fullName),
     }));
+  }
+
+  /** The field numbers in each oneof. */
+  get oneofs(): readonly (readonly number[])[] {
+    return oneofsIn(this.#loaded, this.fullName);
   }
 
   /** An enum's values by name. */
