@@ -39,7 +39,7 @@ const LONG_UNIT = tests(
   "chaos/host/instruments",
   "fence/stores/node-data",
   // Of great sizes or of many random histories.
-  "backup/{copies,split-recover}",
+  "backup/{copies,placed-recover,split-recover}",
   "cli/commands/grant",
   "cli/move/large-repair",
   "client/routing/route-map",

@@ -15,7 +15,7 @@ import { type Configuration, configurationOf } from "../raft/configuration.ts";
 import type { LogPosition } from "../raft/types.ts";
 import { replicaOf } from "../replica/host.ts";
 import type { DurableStep, SnapshotStore, Timers } from "../replica/ports.ts";
-import { fromLevelError } from "../storage/errors.ts";
+import { fromLevelError, StorageError } from "../storage/errors.ts";
 import { publishWhole } from "../storage/files.ts";
 import { createLogStore, openLogStore } from "../storage/log/log-store.ts";
 import { NodeFileStore } from "../storage/node-files.ts";
@@ -27,6 +27,7 @@ const BUILDING = "next-generation.partial";
 const COMMITTED = "next-generation";
 const INSTALLING = "next-generation.installing";
 const LINEAGE = "generation";
+const FENCE = "recovering";
 /** What a server keeps in its data directory. Anything else there is not ours to move. */
 const STORE_NAMES: ReadonlySet<string> = new Set([
   "raft",
@@ -36,6 +37,7 @@ const STORE_NAMES: ReadonlySet<string> = new Set([
   "disowned",
   "servers",
   LINEAGE,
+  FENCE,
 ]);
 
 /** Every group of a new generation begins with a snapshot here, and an empty log. */
@@ -52,6 +54,12 @@ export interface NewStore {
   readonly lineage: string;
   readonly serverId: ServerId;
   readonly voters: readonly ServerId[];
+}
+
+/** This names the recovery that has stopped a server: who runs it, and for which generation. */
+export interface FenceRecord {
+  readonly serverId: ServerId;
+  readonly generation: number;
 }
 
 export async function holdsStore(dataDir: string): Promise<boolean> {
@@ -102,6 +110,20 @@ export async function readLineage(dataDir: string): Promise<string> {
 
 export function writeLineage(dataDir: string, lineage: string): Promise<void> {
   return publishWhole(new NodeFileStore(dataDir), LINEAGE, utf8ToBytes(`${lineage}\n`));
+}
+
+/** A fence that cannot be read is damage, which keeps the server out of its groups too. */
+export async function readFence(dataDir: string): Promise<FenceRecord | undefined> {
+  const text = await readIfPresent(join(dataDir, FENCE));
+  if (text === undefined) return undefined;
+  const found = /^server (\d{1,10}), generation (\d{1,3})\n$/.exec(text);
+  if (found) return { serverId: Number(found[1]) as ServerId, generation: Number(found[2]) };
+  throw new StorageError("damaged", { dir: dataDir, what: `the file "${FENCE}" cannot be read` });
+}
+
+export function writeFence(dataDir: string, { generation, serverId }: FenceRecord): Promise<void> {
+  const text = `server ${serverId}, generation ${generation}\n`;
+  return publishWhole(new NodeFileStore(dataDir), FENCE, utf8ToBytes(text));
 }
 
 /** Writes the snapshot of every group, at {@link FIRST_POSITION}. */

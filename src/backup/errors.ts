@@ -17,6 +17,14 @@ export function damagedBackup(found: string): BackupError {
   return new BackupError(`the backup is damaged: ${found}`, "use another copy or an older backup");
 }
 
-export function noSurvivingCopy(group: number): BackupError {
-  return new BackupError(`no surviving server has a copy of group ${group}`, "restore a backup");
+export class NoSurvivingCopy extends BackupError {
+  readonly group: number;
+
+  constructor(group: number) {
+    super(
+      `no surviving server has a copy of group ${group}`,
+      "start one that has, or stop all servers and restore a backup",
+    );
+    this.group = group;
+  }
 }

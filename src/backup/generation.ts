@@ -14,6 +14,7 @@ import {
   type Revision,
 } from "../base/brands.ts";
 import { SUPPORTED_VERSION } from "../base/cluster-version.ts";
+import { GROUPS_PER_GENERATION } from "../machine/root/splits.ts";
 import { keyspaceProfile, type RootState } from "../machine/root/state.ts";
 import type { ServerRecord } from "../machine/root/types.ts";
 import type { ShardMachine } from "../machine/shard/machine.ts";
@@ -23,12 +24,6 @@ import { LEASE_MS_MAX } from "../wire/limits.ts";
 import { BackupError } from "./errors.ts";
 import type { ClusterImage } from "./load.ts";
 import { isBeingDeleted } from "./splits.ts";
-
-/**
- * Each generation numbers its new shards from a multiple of this. A running storage node may know a
- * shard that the saved state does not, and would ignore a split that used the id again.
- */
-const GROUPS_PER_GENERATION = 1_000;
 
 /** What the operator states. */
 export interface RestoreChoices {
@@ -43,6 +38,8 @@ export interface RestoreChoices {
 export interface NewGeneration extends RestoreChoices {
   readonly generation: number;
   readonly clusterId: string;
+  /** Old leases are known to run for this long, whatever the operator states. */
+  readonly runningLeasesMs?: number;
   /** Default: as before. */
   readonly name?: string;
   readonly servers: readonly ServerRecord[];
@@ -108,6 +105,19 @@ export function beginGeneration({ root, shards }: ClusterImage, next: NewGenerat
   return lost.map(({ terms }) => terms.name);
 }
 
+/** The longest time for which an owner may serve after the last entries of these shards. */
+export function longestLeaseMs(shards: readonly ShardMachine[]): number {
+  let longestMs = 0;
+  for (const { state } of shards) {
+    for (const { standings } of state.sessions.values()) {
+      for (const { deadlineMs } of standings.values()) {
+        longestMs = Math.max(longestMs, Math.ceil(deadlineMs - state.timeMs));
+      }
+    }
+  }
+  return longestMs;
+}
+
 /** A keyspace that any shard has closed is deleted. One that none has is created again. */
 function followShards(root: RootState, shards: readonly ShardMachine[]): void {
   for (const keyspace of root.keyspaces.toValues()) {
@@ -133,7 +143,7 @@ function resetOf(
     fromRevision: shard.revision,
     lastKeyspaceId: root.lastKeyspaceId,
     // The keyspaces' durations may have been raised since the backup.
-    grantsAtMs: next.ownersStopped ? 0 : LEASE_MS_MAX,
+    grantsAtMs: next.ownersStopped ? (next.runningLeasesMs ?? 0) : LEASE_MS_MAX,
     awaitedNodeIds: next.acceptDataLoss ? [] : nodeIds,
     acceptsLoss: next.acceptDataLoss,
     lostKeyspaceIds,

@@ -21,7 +21,7 @@ import { changedRanges } from "../machine/shard/split/frozen-span.ts";
 import { fenceSpan } from "../machine/shard/split/parent.ts";
 import type { Outbound } from "../machine/shard/split/records.ts";
 import { EntryScope, type ShardState } from "../machine/shard/state.ts";
-import { BackupError, noSurvivingCopy } from "./errors.ts";
+import { BackupError, NoSurvivingCopy } from "./errors.ts";
 
 type Shards = Map<GroupId, ShardMachine>;
 
@@ -50,7 +50,7 @@ export function endSplits(root: RootState, found: readonly ShardMachine[]): Shar
   const known = [...children, ...found.map(({ group }) => group)];
   for (const group of [...cluster.shardGroups, ...children]) {
     if (shards.has(group)) continue;
-    if (!known.includes(group)) throw noSurvivingCopy(group);
+    if (!known.includes(group)) throw new NoSurvivingCopy(group);
     // Its span was of a keyspace that is gone.
     shards.set(group, new ShardMachine(group, root.generation));
   }

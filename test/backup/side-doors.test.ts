@@ -95,7 +95,7 @@ test("a working cluster is not recovered, even if its other servers are too old 
   );
   const choices = { generation: undefined, acceptDataLoss: false, waitForNodes: [], ...STOPPED };
   const planned = cluster.answer(services.cluster.recover({ ...choices, apply: false }, CALL));
-  await expect(planned).rejects.toThrow("every group has a quorum");
+  await expect(planned).rejects.toThrow("has a quorum, with servers that do not answer");
 });
 
 test("a node that is limited to keyspaces cannot claim the data of another", () => {

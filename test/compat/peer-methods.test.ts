@@ -95,6 +95,17 @@ test.each(CALLERS)("%s recovers a shard from a survivor of the other release", a
   expect(rangeCounts).toEqual([802]);
 });
 
+test("no recovery begins while released servers, which have no fence, are a quorum", async () => {
+  const { admin, cluster } = await mixed("today's server");
+  for (const id of [2, 3]) cluster.crash(id as ServerId);
+  await cluster.clock.advance(3_000);
+  const request = { apply: true, ownersStopped: true, acceptDataLoss: false, waitForNodes: [] };
+  await expect(cluster.answer(admin.recover(request as never, WAIT))).rejects.toThrow(
+    "older release (1, 4, 5, 6); upgrade",
+  );
+  expect(cluster.core(CALLER).clusterFacts.abstention()).toBeUndefined();
+});
+
 test.each(CALLERS)("%s relays reads of an unplaced shard that it has left", async (caller) => {
   const gone = 3 as ServerId;
   const cluster = new Sharded({ count: 3, coreOf: await coresFor(caller, gone) });

@@ -1,8 +1,9 @@
 // `cadastre cluster recover`: has one surviving server plan a recovery from a lost quorum, and with
-// --yes apply it. The servers check that no majority answers them, and the CLI that none answers
-// it.
+// --yes apply it. That server checks which groups have a quorum among the servers that answer it.
+// The CLI may reach more servers, so it checks again.
+import type { GroupId, ServerId } from "../../base/brands.ts";
 import type { Result } from "../../base/result.ts";
-import type { ClusterStatus, Refusal } from "../../wire/api.ts";
+import type { ClusterStatus, GroupStatus, Refusal } from "../../wire/api.ts";
 import { EXIT } from "../../wire/errors.ts";
 import { DEADLINE_MS_MAX } from "../../wire/limits.ts";
 import type { RecoverRequest, RecoveryPlan } from "../../wire/rpcs/backups.ts";
@@ -25,6 +26,8 @@ const POLL_MS = 100;
 interface Survivor {
   readonly address: string;
   readonly status: ClusterStatus;
+  /** These are the members of its cluster that answer the CLI, itself included. */
+  readonly reached: readonly ClusterStatus[];
 }
 
 export async function recover(
@@ -33,7 +36,7 @@ export async function recover(
   flags: RecoverFlags,
 ): Promise<void> {
   await withConnection(world, context, async (connection) => {
-    const { address, status } = await chooseSurvivor(world, context, connection, flags);
+    const { address, status, reached } = await chooseSurvivor(world, context, connection, flags);
     const { isOldClusterDead: _, ...choices } = choicesOf(flags);
     const apply = flags.yes === true;
     const ask = (request: RecoverRequest): Promise<Result<RecoveryPlan, Refusal>> => {
@@ -42,7 +45,9 @@ export async function recover(
       return asked.finally(() => channel.close());
     };
     const planned = await ask({ ...choices, apply: false });
+    checkNeeded(reached, planned);
     if (!planned.ok) throw refusedError(address, planned.error);
+    checkLost(reached, planned.value, status);
     const answer = apply ? await ask({ ...choices, apply }) : planned;
     // The server goes on with a recovery that outlasts the call.
     if (!answer.ok && answer.error.reason !== "UNCERTAIN")
@@ -75,9 +80,18 @@ async function chooseSurvivor(
   const answers = await askServers(connection, { timeoutMs, nowMs });
   if (answers.every(({ status }) => status === undefined)) throw nobodyAnswers(answers);
   const survivors = answers.flatMap(({ address, status }) =>
-    status === undefined || status.abstention !== undefined ? [] : [{ address, status }],
+    status === undefined || (status.abstention !== undefined && !isFenced(status))
+      ? []
+      : [{ address, status }],
   );
-  const chosen = survivors.find(
+  // After a recovery that finished, the servers of earlier generations are no members.
+  const members = survivors.filter(({ status: { header } }) =>
+    survivors.every(
+      ({ status: { header: other } }) =>
+        other.clusterId !== header.clusterId || other.generation <= header.generation,
+    ),
+  );
+  const chosen = members.find(
     ({ status }) => (server ?? status.header.serverId) === status.header.serverId,
   );
   if (chosen === undefined) {
@@ -88,24 +102,72 @@ async function chooseSurvivor(
       exit: EXIT.unavailable,
     });
   }
-  const ours = survivors.filter(
-    ({ status }) => status.header.clusterId === chosen.status.header.clusterId,
-  );
-  const ids = [...new Set(ours.map(({ status }) => status.header.serverId))].toSorted(
-    (a, b) => a - b,
-  );
-  const hasQuorum = ours.some(({ status }) =>
-    status.groups.every(
-      ({ membership: { voterServerIds: voters } }) =>
-        2 * voters.filter((id) => ids.includes(id)).length > voters.length,
-    ),
-  );
-  if (!hasQuorum) return chosen;
+  const reached = members
+    .map(({ status }) => status)
+    .filter(({ header }) => header.clusterId === chosen.status.header.clusterId);
+  return { ...chosen, reached };
+}
+
+function isFenced({ abstention }: ClusterStatus): boolean {
+  return abstention?.reason === "recovering";
+}
+
+/** A status lists only the groups that its server holds, so the plan may name others. */
+function checkNeeded(
+  reached: readonly ClusterStatus[],
+  planned: Result<RecoveryPlan, Refusal>,
+): void {
+  const named = planned.ok
+    ? planned.value.sources.map(({ group }) => group)
+    : [Number(planned.error.metadata["group"] ?? 0) as GroupId];
+  const quorums = quorumsAmong(reached);
+  const isWhole = [...named, ...quorums.keys()].every((group) => quorums.get(group) === true);
+  if (!isWhole || reached.some(isFenced)) return;
   throw new CliError({
-    message: `a majority of the servers answers (${ids.join(", ")})`,
+    message: `a majority of the servers answers (${idsOf(reached).join(", ")})`,
     remedy: "there is nothing to recover; replace a lost server with `cadastre cluster replace`",
     exit: EXIT.conflict,
   });
+}
+
+/** The recovery cannot fence servers that it takes for lost, so they must be no quorum. */
+function checkLost(
+  reached: readonly ClusterStatus[],
+  { survivorIds }: RecoveryPlan,
+  chosen: ClusterStatus,
+): void {
+  const running = reached.filter(
+    (one) => !survivorIds.includes(one.header.serverId) && !isFenced(one),
+  );
+  const [group] = [...quorumsAmong(running)].find(([, hasQuorum]) => hasQuorum) ?? [];
+  if (group === undefined) return;
+  throw new CliError({
+    message:
+      `group ${group} has a quorum among servers ${idsOf(running).join(", ")}, ` +
+      `which do not answer server ${chosen.header.serverId}`,
+    remedy: "reconnect or stop them, or choose another server with --server",
+    exit: EXIT.conflict,
+  });
+}
+
+/** Tells for each group that these servers hold whether they are a quorum of its newest members. */
+function quorumsAmong(servers: readonly ClusterStatus[]): Map<GroupId, boolean> {
+  const ids = idsOf(servers);
+  const isMajority = (voters: readonly ServerId[]): boolean =>
+    2 * voters.filter((id) => ids.includes(id)).length > voters.length;
+  const isQuorum = ({
+    outgoingServerIds: old,
+    voterServerIds,
+  }: GroupStatus["membership"]): boolean =>
+    isMajority(voterServerIds) && (old.length === 0 || isMajority(old));
+  const oldestFirst = servers
+    .flatMap(({ groups }) => groups)
+    .toSorted((a, b) => a.membership.changeCount - b.membership.changeCount);
+  return new Map(oldestFirst.map(({ group, membership }) => [group, isQuorum(membership)]));
+}
+
+function idsOf(servers: readonly ClusterStatus[]): ServerId[] {
+  return [...new Set(servers.map(({ header }) => header.serverId))].toSorted((a, b) => a - b);
 }
 
 /** The server restarts inside its process. */
@@ -132,7 +194,7 @@ async function untilLeading(
 
 function planLines({ lostIds, sources, survivorIds }: RecoveryPlan): string[] {
   return [
-    `Surviving servers: ${survivorIds.join(", ")}. Lost: ${lostIds.join(", ")}.`,
+    `Surviving servers: ${survivorIds.join(", ")}. Lost: ${lostIds.join(", ") || "none"}.`,
     ...sources.map(
       ({ group, lastIndex, serverId }) =>
         `Group ${group}: the log of server ${serverId}, up to index ${lastIndex}.`,
@@ -148,6 +210,7 @@ function closingLines(
   if (flags.yes === true) {
     return [
       `Recovered. Server ${serverId} is now the only server, in generation ${generation}.`,
+      "Stop the other old servers that still run: they take no part any more.",
       "Add new servers with `cadastre cluster add`, under new ids and with empty data directories.",
       grantsText(flags),
     ];
@@ -155,6 +218,7 @@ function closingLines(
   return [
     `Server ${serverId} would become the only server, in generation ${generation}. All others ` +
       "would be removed for good. Changes that only the lost servers had would be gone.",
+    "Every lease would end, also in shards that still work.",
     "Nothing was changed. If the lost servers will never run again, repeat this with --yes.",
   ];
 }

@@ -101,8 +101,9 @@ export function registerRecover(cluster: Command, context: CliContext, world: Ve
   const command = cluster
     .command("recover")
     .description(
-      "Recover from the permanent loss of a majority: one surviving server continues alone, in a " +
-        "new generation, with the best of the survivors' logs. Shows the plan unless given --yes.",
+      "Recover from the permanent loss of a majority of the root or of a shard: one surviving " +
+        "server continues alone, in a new generation, with the best of the survivors' logs. " +
+        "Shows the plan unless given --yes.",
     )
     .option(
       "--server <id>",

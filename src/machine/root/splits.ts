@@ -6,7 +6,7 @@
 import { defined } from "../../base/assert.ts";
 import type { GroupId, Revision, ServerId } from "../../base/brands.ts";
 import { bytesEqual } from "../../base/bytes.ts";
-import { MOVES_VERSION as version } from "../../base/cluster-version.ts";
+import { COPIES_VERSION, MOVES_VERSION as version } from "../../base/cluster-version.ts";
 import {
   brandedUint,
   byteString,
@@ -59,8 +59,20 @@ export interface SplitPlanned {
 
 export const SHARDS_MAX = 64;
 
-/** Abandoned splits use ids too, and a handshake between servers names at most 10,000 groups. */
-const GROUP_ID_MAX = 9_999;
+/**
+ * Each generation numbers its new shards from a multiple of this. A running storage node may know a
+ * shard that the saved state does not, and would ignore a split that used the id again.
+ */
+export const GROUPS_PER_GENERATION = 1_000;
+
+/**
+ * Abandoned splits use ids too, and a handshake between servers names at most 10,000 groups. A new
+ * generation starts with new stores, so only its own splits and the restored shards count.
+ */
+const SPLITS_PER_GENERATION_MAX = 9_000;
+
+/** Before cluster version 4 this was the limit in every generation, and old logs replay with it. */
+const OLD_GROUP_ID_MAX = 9_999;
 
 const DONE: RootResult = { kind: "done" };
 const child = brandedUint<GroupId>();
@@ -118,6 +130,11 @@ export const SPLITS: RootFeature<"splits"> = {
   tables: [splitsTable],
 };
 
+function groupIdMax({ generation, version: clusterVersion }: RootState): number {
+  if (clusterVersion < COPIES_VERSION || generation === 0) return OLD_GROUP_ID_MAX;
+  return generation * GROUPS_PER_GENERATION + SPLITS_PER_GENERATION_MAX;
+}
+
 function planSplit(state: RootState, _events: RootEvent[], command: PlanSplit): RootResult {
   const { kind: _, ...planned } = command;
   const { keyspaceId, startKey } = planned;
@@ -138,7 +155,8 @@ function planSplit(state: RootState, _events: RootEvent[], command: PlanSplit): 
     return refuse("splitUnderWay", String(split?.parent ?? planned.parent));
   }
   if (cluster.shardGroups.length >= SHARDS_MAX) return refuse("tooManyShards", String(SHARDS_MAX));
-  if (state.lastGroup >= GROUP_ID_MAX) return refuse("tooManyShards", String(GROUP_ID_MAX));
+  if (state.lastGroup >= groupIdMax(state))
+    return refuse("tooManyShards", String(groupIdMax(state)));
   const placement = state.shardPlacements.get(planned.parent);
   if (placement?.isMoving) return refuse("shardMoving", String(planned.parent));
   // A move may have ended since the plan was made.

@@ -22,12 +22,16 @@ export function refuseAbstaining({ reason, details }: Abstention): Refusal {
 
 type Member = Pick<CallHost, "abstention">;
 
-/** The status is answered in any case, unless the caller needs a current revision from it. */
+/**
+ * The status is answered in any case, unless the caller needs a current revision from it. A server
+ * that a recovery has fenced can still finish that recovery.
+ */
 export function refuseWhileInactive(next: Run, { method }: NamedRow, { abstention }: Member): Run {
   return (request, context) => {
     const abstains = abstention();
     const isExempt =
-      method === "getStatus" && (request as GetStatusRequest).linearizableGroup === undefined;
+      (method === "getStatus" && (request as GetStatusRequest).linearizableGroup === undefined) ||
+      (method === "recover" && abstains?.reason === "recovering");
     if (abstains === undefined || isExempt) return next(request, context);
     return Promise.resolve(failed(refuseAbstaining(abstains)));
   };

@@ -28,7 +28,9 @@ export async function dispatch(
   { command, group, isAbandoned, method: path = "", timeoutMs }: ForwardCall,
 ): Promise<ForwardAnswer> {
   const method = PEER_METHODS.get(path);
-  if (method === undefined || (server.abstention() && !method.whileInactive)) return NOT_LEADER;
+  if (method === undefined) return NOT_LEADER;
+  const reason = method.whileInactive ? undefined : server.abstention()?.reason;
+  if (reason !== undefined && !(reason === "recovering" && method.whileFenced)) return NOT_LEADER;
   const { carriesCaller, carriesErrors } = FRAMINGS[method.framing];
   const sent = carriesCaller
     ? readMessage(WITH_CALLER, command)

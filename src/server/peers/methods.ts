@@ -51,6 +51,8 @@ export interface PeerMethod<Request, Answer> {
   readonly ifUnknown?: Answer;
   /** A server answers this method even while it is quarantined or not yet admitted. */
   readonly whileInactive?: boolean;
+  /** A server answers this method even after a recovery has fenced it. */
+  readonly whileFenced?: boolean;
   /** The first argument is the called server. Each handler names the parts of it that it needs. */
   readonly serve: (
     server: never,

@@ -3,7 +3,7 @@
  * and the folder of scheduled backups.
  */
 
-import { stageStore } from "../../backup/data-dir.ts";
+import { type FenceRecord, stageStore, writeFence } from "../../backup/data-dir.ts";
 import type { Logger } from "../../replica/ports.ts";
 import { StorageError } from "../../storage/errors.ts";
 import type { ServerConfig } from "../config/schema.ts";
@@ -24,9 +24,11 @@ export function backupPorts(
   { server: { dataDir } }: ServerConfig,
   participation: Participation,
   restart: () => void,
+  stored: FenceRecord | undefined,
 ): BackupPorts {
   return {
     wallNowMs: Date.now,
+    fenceStore: { stored, write: (record) => writeFence(dataDir, record) },
     replaceStore: async (store) => {
       await stageStore(dataDir, store, systemTimers);
       systemTimers.after(RESTART_DELAY_MS, restart);

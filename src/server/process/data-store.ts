@@ -4,7 +4,7 @@
  */
 
 import { randomUUID } from "node:crypto";
-import { installStagedStore } from "../../backup/data-dir.ts";
+import { type FenceRecord, installStagedStore, readFence } from "../../backup/data-dir.ts";
 import type { GroupId, ServerId } from "../../base/brands.ts";
 import { ROOT_GROUP } from "../../base/brands.ts";
 import { replicaOf } from "../../replica/host.ts";
@@ -22,6 +22,7 @@ import { systemTimers } from "../transport/system.ts";
 
 export interface OpenedDataStore extends OpenedLogStore {
   readonly snapshots: SnapshotStore;
+  readonly fence: FenceRecord | undefined;
 }
 
 /**
@@ -41,6 +42,7 @@ export async function openDataStore(
   const expect = { clusterId: config.cluster.id, serverId };
   await installStagedStore(dataDir);
   const found = await inspectDataDir(dataDir);
+  const fence = await readFence(dataDir);
   if (found !== "initialised") {
     const voters = config.cluster.servers.map(({ id }) => replicaOf(id as ServerId));
     const groups = [ROOT_GROUP, ...shardGroups(config)];
@@ -61,7 +63,7 @@ export async function openDataStore(
     await opened.store.close();
     throw error;
   }
-  return { ...opened, snapshots };
+  return { ...opened, snapshots, fence };
 }
 
 /** Shards are groups 1, 2, ... */

@@ -13,6 +13,7 @@ import type { Abstention, ServerStatus } from "../../wire/api.ts";
 import type { ApiServices } from "../../wire/api-services.ts";
 import { composePipelines } from "../calls/pipeline.ts";
 import { BackupDuties, type BackupPorts } from "../features/backups/duties.ts";
+import { RecoveryFence } from "../features/backups/recovery-fence.ts";
 import { startWatches } from "../features/watch/watches.ts";
 import { ClusterServers } from "../groups/cluster-servers.ts";
 import { CONFIG_DEFAULTS, type ServerConfig } from "../config/schema.ts";
@@ -80,14 +81,17 @@ export function createServerCore(options: ServerCoreOptions): ServerCore {
   const servers = options.servers ?? new ClusterServers(config);
   const onRootApplied = (): void => runner.onRootApplied();
   const onDigestMark = (group: GroupId): void => backups.onDigestMark(group);
-  const started = startGroups({ ...options, servers, onRootApplied, onDigestMark });
+  const fence = new RecoveryFence(options.backupPorts?.fenceStore);
+  const stopped = (): Abstention | undefined => options.abstention?.() ?? fence.abstention;
+  const own = { ...options, servers, fence, abstention: stopped };
+  const started = startGroups({ ...own, onRootApplied, onDigestMark });
   const { groups, host } = started;
   const renewals = renewalBatchers(groups);
   const placement = placements(groups, logger);
-  const backups = backupDuties({ ...options, servers }, groups, placement.views);
+  const backups = backupDuties(own, groups, placement.views);
   const clusterFacts = clusterFactsOf({ ...options, servers, abstention: () => abstention() });
   const abstention = (): Abstention | undefined =>
-    options.abstention?.() ?? (isRemoved(groups) ? REMOVED : undefined);
+    stopped() ?? (isRemoved(groups) ? REMOVED : undefined);
   const takesPart = (): boolean => abstention() === undefined;
   const serving: Serving = {
     ...groups,
@@ -137,7 +141,7 @@ export function createServerCore(options: ServerCoreOptions): ServerCore {
 }
 
 function backupDuties(
-  options: ServerCoreOptions & { readonly servers: ClusterServers },
+  options: ServerCoreOptions & { readonly servers: ClusterServers; readonly fence: RecoveryFence },
   groups: ClusterGroups,
   views: Serving["views"],
 ): BackupDuties {

@@ -13,6 +13,7 @@ import { type Access, accessesOf } from "../cluster/operated-group.ts";
 import { IntegrityCheck, type IntegrityOptions } from "./integrity.ts";
 import { BACKUP_IDLE_MS, BACKUP_READERS_MAX, backupRules, firstPage } from "./readers.ts";
 import { Recovery, type RecoveryOptions } from "./recover.ts";
+import type { FenceStore } from "./recovery-fence.ts";
 import { CUT_RULES } from "./remote-cuts.ts";
 import { openBackup } from "./take.ts";
 import { waitsOf } from "./waits.ts";
@@ -22,7 +23,10 @@ export interface BackupDutiesOptions extends Omit<RecoveryOptions, "readers">, I
 }
 
 /** What the process around the groups does for these duties. */
-export type BackupPorts = Pick<BackupDutiesOptions, "wallNowMs" | "replaceStore" | "onDiverged">;
+export type BackupPorts = Pick<BackupDutiesOptions, "wallNowMs" | "replaceStore" | "onDiverged"> & {
+  /** Without it, a recovery fence lasts only as long as the process. */
+  readonly fenceStore?: FenceStore;
+};
 
 export class BackupDuties {
   readonly recovery: Recovery;

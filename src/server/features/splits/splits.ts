@@ -6,6 +6,7 @@
 import { bytesEqual } from "../../../base/bytes.ts";
 import { failed, ok } from "../../../base/result.ts";
 import { spanContains } from "../../../base/span.ts";
+import { SHARDS_MAX } from "../../../machine/root/splits.ts";
 import { judgeSplit } from "../../../machine/shard/split/seal.ts";
 import { refusal } from "../../../wire/refusal.ts";
 import { readBarrier } from "../../calls/read-barrier.ts";
@@ -122,6 +123,10 @@ export const ROOT_ERRORS: Phrases<
   },
   tooManyShards: {
     reason: "BOUNDS_STAY",
-    text: (limit) => `a cluster has at most ${limit} metadata shards; use another cluster`,
+    text: (limit) =>
+      limit === String(SHARDS_MAX)
+        ? `a cluster has at most ${limit} metadata shards; use another cluster`
+        : `shard ids end at ${limit}; upgrade the servers to 0.3.0, ` +
+          "or if they run it, save and restore a backup",
   },
 };

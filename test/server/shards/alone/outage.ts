@@ -5,19 +5,20 @@
  * below "m". Shard 2 has "kv" and "map", shard 3 has the rest of "wide", and both are on 1 to 3.
  */
 
-import type { GroupId, ServerId } from "../../../../src/base/brands.ts";
+import { GENERATION_LIMIT, type GroupId, type ServerId } from "../../../../src/base/brands.ts";
 import { utf8ToBytes } from "../../../../src/base/bytes.ts";
 import { Prng } from "../../../../src/base/prng.ts";
 import type { ServerChannel } from "../../../../src/client/channel.ts";
 import { Client } from "../../../../src/client/client.ts";
 import type { Descriptor } from "../../../../src/wire/api.ts";
+import { backupOf, restore } from "../../../backup/support.ts";
 import { VirtualClients } from "../../../sim/virtual-clients.ts";
 import { ROOT } from "../../../sim/virtual-cluster.ts";
 import { Placed } from "../../placement/placed.ts";
 import { Sharded, WAIT } from "../sharded.ts";
 
 export const HEALTHY = 2 as GroupId;
-export const NAMES_DEAD_SHARD = /(shard|group) 1\b/;
+export const NAMES_DEAD_SHARD = /(shard|group) 1\b/i;
 const NO_REPLICA = 7 as ServerId;
 
 export interface Fault {
@@ -27,12 +28,19 @@ export interface Fault {
   readonly entry: number;
   /** The time that a call may take. With a frozen leader, it is the default deadline. */
   readonly limitMs: number;
+  /** The cluster is restored into this generation before anything is created. */
+  readonly generation?: number;
 }
 
 export const DEAD: Fault = { name: "a dead shard", isDead: true, entry: NO_REPLICA, limitMs: 100 };
 export const FAULTS: readonly Fault[] = [
   DEAD,
-  { ...DEAD, name: "a dead shard, at its last server", entry: 4 },
+  {
+    ...DEAD,
+    name: "a dead shard, at its last server, in a late generation",
+    entry: 4,
+    generation: GENERATION_LIMIT - 2,
+  },
   { name: "a frozen holder", isDead: false, entry: NO_REPLICA, limitMs: 5_000 },
 ];
 
@@ -51,12 +59,17 @@ export class Outage {
   static async start(fault: Fault, prepare?: (one: Outage) => Promise<unknown>): Promise<Outage> {
     const outage = new Outage(fault);
     const { cluster, placed } = outage;
+    const { generation } = fault;
+    if (generation !== undefined) {
+      await cluster.settled();
+      await restore(cluster, await backupOf(cluster), { generation, ownersStopped: true });
+    }
     for (const name of ["lost", "wide"]) await cluster.create(name, 1);
     await cluster.create("map", HEALTHY);
     await placed.create({ leaseMs: 10_000 });
     await cluster.settled();
-    await cluster.split("wide", "m");
-    for (const group of [1, 2, 3]) {
+    const child = await cluster.split("wide", "m");
+    for (const group of [1, 2, child]) {
       const serverIds = (group === 1 ? [4, 5, 6] : [1, 2, 3]) as ServerId[];
       await cluster.settled();
       const move = { group: group as GroupId, serverIds };

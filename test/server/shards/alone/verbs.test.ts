@@ -86,7 +86,7 @@ const ROWS: readonly (readonly [string, Expected?])[] = [
   ["backup status", ALL],
   ["backup resume --owners-stopped", ALL],
   ["cluster transfer-leader --group 0 --to 7", CONFLICT],
-  ["cluster recover", CONFLICT],
+  ["cluster recover", { ...CONFLICT, dead: 0, waitsMs: 2_000 }],
   ["cluster add server-8:1", { ...ALL, ...CONFLICT }],
   ["cluster promote 8", { ...ALL, ...NOT_FOUND }],
   ["cluster remove 8", { ...ALL, ...NOT_FOUND }],
