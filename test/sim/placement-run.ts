@@ -3,6 +3,7 @@
  * last, and then required to come to rest (property 30).
  */
 
+import { READINESS_TUNING } from "../../src/balancer/readiness/types.ts";
 import { TUNING } from "../../src/balancer/types.ts";
 import { AUTO } from "./actors/keyspaces.ts";
 import type { Healed } from "./healing.ts";
@@ -10,7 +11,7 @@ import { must } from "./must.ts";
 import type { World } from "./world.ts";
 
 const ACT_EVERY_MS = 700;
-/** Longer than anything that balancing waits for. */
+/** Longer than anything that balancing waits for, except a sick node's trial. */
 const QUIET_MS = TUNING.residenceMs + 2_000;
 const REST_WITHIN_MS = 40_000;
 
@@ -49,6 +50,20 @@ export class PlacementRun {
   async demandRest(): Promise<void> {
     const { clock, shardOracle } = this.#world;
     if (!this.#isOn) return;
+    await this.#untilRest();
+    if (!this.#world.steward.hasKeyspace) return;
+    const { placement } = shardOracle;
+    const keyspaceId = shardOracle.keyspaceIds.get(AUTO) ?? 0;
+    const isTried = (): boolean => !placement.awaitsTrial(shardOracle.shard.state, keyspaceId);
+    if (!isTried()) {
+      await this.#world.runUntil(clock.nowMs() + READINESS_TUNING.trialMsMax, isTried);
+      await this.#untilRest();
+    }
+    placement.checkEven(shardOracle.shard.state, keyspaceId);
+  }
+
+  async #untilRest(): Promise<void> {
+    const { clock, shardOracle } = this.#world;
     const { placement } = shardOracle;
     let [seenCount, sinceMs] = [placement.moveCount, clock.nowMs()];
     const rests = await this.#world.runUntil(clock.nowMs() + REST_WITHIN_MS, () => {
@@ -59,7 +74,5 @@ export class PlacementRun {
       return clock.nowMs() - sinceMs >= QUIET_MS;
     });
     must(rests, 30, "the planner does not come to rest");
-    if (!this.#world.steward.hasKeyspace) return;
-    placement.checkEven(shardOracle.shard.state, shardOracle.keyspaceIds.get(AUTO) ?? 0);
   }
 }

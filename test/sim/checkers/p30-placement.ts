@@ -18,6 +18,8 @@ export class PlacementChecker {
   /** By range id, in keyspaces with local data. */
   readonly #acceptors = new Map<string, string>();
   readonly #openings = new Map<string, Set<number>>();
+  /** Nodes that lost a lease while their session lived on. The planner may hold them for sick. */
+  readonly #lapsed = new Set<string>();
 
   /** `planned`: the entry's command, if the servers made it themselves and it took effect. */
   onApplied(
@@ -30,7 +32,9 @@ export class PlacementChecker {
     }
     must(planned?.kind !== "grantNow", 30, "the planner takes a range from its owner at once");
     if (planned?.kind === "grant") this.moveCount += planned.items.length;
-    for (const { after, cause, keyspaceId } of seen?.changes ?? []) {
+    for (const { after, before, cause, keyspaceId } of seen?.changes ?? []) {
+      const loser = cause === "expired" ? before?.owner?.nodeId : undefined;
+      if (loser !== undefined && state.sessions.get(loser)) this.#lapsed.add(loser);
       const isLocal = state.keyspaces.get(keyspaceId)?.terms.dataKind === "local";
       const nodeId = after?.successor?.nodeId ?? after?.owner?.nodeId;
       if (!isLocal || after === undefined || nodeId === undefined) continue;
@@ -44,20 +48,28 @@ export class PlacementChecker {
     }
   }
 
+  /** Whether the counts are uneven only because nodes wait for their trial (law 39). */
+  awaitsTrial(state: ShardState, keyspaceId: number): boolean {
+    const short = this.#shortNodes(state, keyspaceId);
+    return short.length > 0 && short.every(({ nodeId }) => this.#lapsed.has(nodeId));
+  }
+
   /** In a cluster whose nodes are all up, and whose planner rests. */
   checkEven(state: ShardState, keyspaceId: number): void {
+    for (const { count, most, nodeId } of this.#shortNodes(state, keyspaceId)) {
+      must(false, 30, `${nodeId} rests with ${count} ranges, another with ${most}`);
+    }
+  }
+
+  #shortNodes(state: ShardState, keyspaceId: number) {
     const counts = state.sessions.toValues().map(({ held, nodeId }) => ({
       nodeId,
       count: held.get(keyspaceId)?.size ?? 0,
     }));
     const most = Math.max(...counts.map(({ count }) => count));
-    for (const { count, nodeId } of counts) {
+    return counts.flatMap(({ count, nodeId }) => {
       const mayFlap = (this.#openings.get(nodeId)?.size ?? 0) >= FLAP_COUNT;
-      must(
-        mayFlap || most - count <= 1,
-        30,
-        `${nodeId} rests with ${count} ranges, another with ${most}`,
-      );
-    }
+      return mayFlap || most - count <= 1 ? [] : [{ count, most, nodeId }];
+    });
   }
 }
