@@ -62,7 +62,8 @@ export function connect(
     agent: new Agent({ keepAlive: true, timeout: IDLE_CONNECTION_MS }),
     tls: tls && tlsFilesOf(tls),
     openNodeData,
-    openTransfer: (address, serve) => openTransfer(address, serve, tls && tlsFilesOf(tls)),
+    openTransfer: (address, serve, bound) =>
+      openTransfer(address, serve, tls && tlsFilesOf(tls), bound),
     startRenewalThread: () => startRenewalThread(servers, { tls }),
     onSignals,
     onHttpListener: () => {},

@@ -2,6 +2,7 @@
 // variables. The files are checked before anything is sent, so that a mistake is reported at once.
 import path from "node:path";
 import { expandHome, variableOf } from "../server/config/expand.ts";
+import { expiryMsOf, periodOf } from "../tls/chain.ts";
 import type { TlsOptions } from "../tls/tls-files.ts";
 import { EXIT } from "../wire/errors.ts";
 import type { CliContext } from "./context.ts";
@@ -30,12 +31,15 @@ export function tlsOptionsOf({ options, env, cwd }: CliContext): TlsOptions | un
 
 /** Throws a TlsError for a file that cannot be used, and exits 6 for an expired credential. */
 export async function checkCredentials(tls: TlsOptions): Promise<void> {
-  const { expiryMsOf, TlsFiles } = await import("../tls/tls-files.ts");
+  const { ownPath, TlsFiles } = await import("../tls/tls-files.ts");
   const { readTextSync, tokenIn } = await import("../tls/read-text.ts");
-  const { certificate } = new TlsFiles(tls).current;
+  const { current } = new TlsFiles(tls);
   if (tls.tokenFile !== undefined) {
     checkExpiry(tls.tokenFile, tokenExpiryMs(tokenIn(readTextSync(tls.tokenFile), tls.tokenFile)));
-  } else if (certificate !== undefined) checkExpiry(tls.cert ?? "", expiryMsOf(certificate));
+  } else if (current.certificate !== undefined) {
+    checkExpiry(tls.cert ?? "", expiryMsOf(current.certificate));
+    checkExpiry(`an issuer of ${tls.cert}`, periodOf(ownPath(current, Date.now())).expiryMs);
+  }
 }
 
 function checkExpiry(file: string, expiryMs: number): void {

@@ -71,12 +71,27 @@ export function failureJson(failure: Failure): string {
   return JSON.stringify({ error: failure });
 }
 
+/**
+ * Whether a server has rejected the credential. The library retries with one that has expired or
+ * is not valid yet, and so reports it as TRANSIENT.
+ */
+export function isDenial({
+  reason,
+  metadata,
+}: {
+  readonly reason: unknown;
+  readonly metadata?: Readonly<Record<string, string>>;
+}): boolean {
+  const cause = metadata?.["cause"];
+  return reason === "DENIED" ? cause !== undefined : reason === "TRANSIENT" && cause === "expired";
+}
+
 /** A CoordinationError of client/, known by its shape so that local verbs load no client. */
 function refusalOf(error: unknown): Failure | undefined {
   if (!(error instanceof Error) || !("refusal" in error)) return undefined;
   const { refusal } = error;
   if (typeof refusal !== "object" || refusal === null || !("reason" in refusal)) return undefined;
-  const { reason } = refusal;
+  const reason = isDenial(refusal) ? "DENIED" : refusal.reason;
   if (typeof reason !== "string" || !isReason(reason)) return undefined;
   const row = reasonRow(reason);
   const outcome = "outcome" in error && error.outcome === "unknown" ? "unknown" : row.outcome;

@@ -31,6 +31,7 @@ export async function httpCall(args: {
         headers: { ...args.headers },
         agent: false,
         ca,
+        allowPartialTrustChain: true,
         signal: AbortSignal.timeout(Math.min(args.timeoutMs, TIMER_MS_MAX)),
       },
       (answer) => {

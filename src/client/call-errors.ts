@@ -15,6 +15,17 @@ export interface History {
   lastRefusal: Refusal | undefined;
   /** The last shard that a refusal was about. The last attempt may just meet a dead server. */
   failedShard: string | undefined;
+  /** The last answer of any server, if it said that the credential is not valid at this time. */
+  denial: Refusal | undefined;
+}
+
+export function noteRefusal(history: History, refusal: Refusal): void {
+  const { address, cause, group } = refusal.metadata;
+  history.lastRefusal = refusal;
+  if (Number(group) > 0) history.failedShard = group;
+  if (cause === "expired") history.denial = refusal;
+  // Only an attempt that got no answer names an address.
+  else if (address === undefined) history.denial = undefined;
 }
 
 /** Called when no attempt is open any more, because only then is the outcome known. */
@@ -30,6 +41,7 @@ export function refused(refusal: Refusal): Ending {
 /** The deadline is over, or the stated delay would outlast it. */
 export function deadlineEnded(history: History): CoordinationError {
   const { attempts, deadlineMs, lastRefusal: last, mayBeApplied, name, requestId } = history;
+  if (history.denial !== undefined && !mayBeApplied) return refused(history.denial)(history);
   const servers = new Set(attempts.map((attempt) => attempt.address)).size;
   const tried = `${attempts.length} attempt(s) at ${servers} server(s)`;
   const lastAttempt = attempts.at(-1);

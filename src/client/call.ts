@@ -20,7 +20,14 @@ import type { Header, Refusal, RequestId } from "../wire/api.ts";
 import { CallScope } from "../wire/call-scope.ts";
 import { reasonRow } from "../wire/errors.ts";
 import { Backoff } from "../base/backoff.ts";
-import { cancelled, deadlineEnded, type Ending, type History, refused } from "./call-errors.ts";
+import {
+  cancelled,
+  deadlineEnded,
+  type Ending,
+  type History,
+  noteRefusal,
+  refused,
+} from "./call-errors.ts";
 import { localRefusal } from "./errors.ts";
 import type { Clock, Timers } from "./ports.ts";
 import type { SeenRevisions } from "./seen-revisions.ts";
@@ -183,6 +190,7 @@ export class Caller {
       mayBeApplied: false,
       lastRefusal: undefined,
       failedShard: undefined,
+      denial: undefined,
       stayAt: undefined,
       silentAt: undefined,
       final: undefined,
@@ -278,8 +286,7 @@ export class Caller {
     const { reason, message } = refusal;
     if (reason === "OVERLOADED" || isFinal(refusal)) servers.noteHeard(address);
     progress.attempts.push({ address, reason, message, elapsedMs: clock.nowMs() - sent.sentMs });
-    progress.lastRefusal = refusal;
-    if (Number(refusal.metadata["group"]) > 0) progress.failedShard = refusal.metadata["group"];
+    noteRefusal(progress, refusal);
     // What answers for another cluster or an older generation has done there what it was asked.
     const mayBeApplied = result.ok || reasonRow(reason).outcome === "unknown";
     if (effect === "mutation" && mayBeApplied) progress.mayBeApplied = true;
@@ -343,7 +350,7 @@ function isFinal({ reason }: Refusal): boolean {
 
 function noAnswer({ address, limitMs }: Sent<unknown>, why: "timedOut" | "aborted"): Refusal {
   const when = why === "timedOut" ? `within ${Math.round(limitMs)} ms` : "in time";
-  return localRefusal("UNCERTAIN", `${address} did not answer ${when}`);
+  return localRefusal("UNCERTAIN", `${address} did not answer ${when}`, { metadata: { address } });
 }
 
 /** It said so again after the delay that it had asked for: another server may have room. */

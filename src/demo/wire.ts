@@ -12,7 +12,7 @@ import {
 } from "@grpc/grpc-js";
 import { loadSync } from "@grpc/proto-loader";
 import { fileURLToPath } from "node:url";
-import { callNode, processClock, processTimers } from "../client/grpc/index.ts";
+import { callNode, CHANNEL_OPTIONS, processClock, processTimers } from "../client/grpc/index.ts";
 import {
   type Bytes,
   failed,
@@ -119,13 +119,7 @@ export class KeyValueStub {
 
   constructor(address: string) {
     this.#address = address;
-    this.#client = new KeyValue(address, credentials.createInsecure(), {
-      "grpc.enable_retries": 0,
-      // Otherwise grpc-js sends every call to the proxy in http_proxy or https_proxy.
-      "grpc.enable_http_proxy": 0,
-      "grpc.initial_reconnect_backoff_ms": 100,
-      "grpc.max_reconnect_backoff_ms": 1_000,
-    });
+    this.#client = new KeyValue(address, credentials.createInsecure(), CHANNEL_OPTIONS);
   }
 
   async get(

@@ -35,8 +35,12 @@ export interface TransferEndpoint {
 /** Never rejects. `callerId` is the node that the transport has authenticated, if it does that. */
 export type ServeTransfer = (frame: Frame, callerId: string | undefined) => Promise<Frame>;
 
-/** Port 0 in `address` picks a free port. */
-export type OpenTransfer = (address: string, serve: ServeTransfer) => Promise<TransferEndpoint>;
+/** Others dial `address`, in which port 0 stands for the port of `bound`, or else a free one. */
+export type OpenTransfer = (
+  address: string,
+  serve: ServeTransfer,
+  bound?: string,
+) => Promise<TransferEndpoint>;
 
 export interface MoverContext {
   readonly client: Client;

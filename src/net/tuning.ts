@@ -94,19 +94,14 @@ export function serverOptions(tuning: PeerTuning): ChannelOptions {
 }
 
 /**
- * Every channel has a connection of its own (local subchannel pool), never goes through a proxy
- * from the environment, and never retries. With a retry buffer grpc-js confirms a write at once
- * instead of when it has left, and the one-frame-at-a-time rule of the streams would be void.
+ * With a retry buffer, grpc-js confirms a write at once instead of when it has left, which would
+ * void the streams' rule of one frame at a time.
  */
 export function channelOptions(tuning: PeerTuning): ChannelOptions {
   return {
     ...MESSAGE_LIMITS,
-    "grpc.use_local_subchannel_pool": 1,
-    "grpc.enable_http_proxy": 0,
-    "grpc.enable_retries": 0,
     "grpc.retry_buffer_size": 0,
     "grpc.per_rpc_retry_buffer_size": 0,
-    "grpc.service_config_disable_resolution": 1,
     "grpc.initial_reconnect_backoff_ms": tuning.backoffMsMin,
     "grpc.max_reconnect_backoff_ms": tuning.backoffMsMax,
     "grpc.keepalive_time_ms": tuning.silenceMsMax,

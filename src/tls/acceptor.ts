@@ -6,7 +6,7 @@
 
 import { constants } from "node:crypto";
 import type { Socket } from "node:net";
-import { createServer, type Server, type TLSSocket } from "node:tls";
+import { createSecureContext, createServer, type Server, type TLSSocket } from "node:tls";
 import type { TlsFiles, TlsMaterial } from "./tls-files.ts";
 
 export const HANDSHAKE_MS_MAX = 10_000;
@@ -60,6 +60,8 @@ export class TlsAcceptor {
       rejectUnauthorized: false,
       // A resumed session would skip the verification of the client's certificate.
       secureOptions: constants.SSL_OP_NO_TICKET,
+      sessionIdContext: "cadastre",
+      honorCipherOrder: true,
     };
     const tls = createServer(options, (socket) => {
       socket.disableRenegotiation();
@@ -68,6 +70,9 @@ export class TlsAcceptor {
       if (done === undefined) socket.destroy();
       else done(socket, material);
     });
+    // Node's server drops `allowPartialTrustChain` and has no option that takes a context. If Node
+    // renames this field, intermediate authorities are rejected, and test/tls/chains.test.ts fails.
+    Object.assign(tls, { _sharedCreds: createSecureContext(options) });
     this.#server = { material, tls };
     return tls;
   }

@@ -23,6 +23,8 @@ export interface Expected {
   readonly text: string;
   /** `identity` is undefined for a certificate that has none, such as a proxy's. */
   matches(identity: Identity | undefined): boolean;
+  /** The identity is proof enough, so the certificate need not name the host. */
+  readonly isOnAnyHost?: boolean;
 }
 
 export interface DialOptions {
@@ -47,7 +49,7 @@ export function identityCheck(expected: Expected): typeof checkServerIdentity {
   return (host: string, certificate: PeerCertificate) => {
     const identity = identityInNames(certificate.subjectaltname);
     if (identity.ok && expected.matches(identity.value)) {
-      return checkServerIdentity(host, certificate);
+      return expected.isOnAnyHost === true ? undefined : checkServerIdentity(host, certificate);
     }
     const found =
       identity.ok && identity.value ? identityText(identity.value) : "no valid identity";
@@ -126,6 +128,9 @@ function handshake(raw: Socket, options: DialOptions, closed: AbortSignal): Prom
 }
 
 function handshakeError({ code, message }: NodeJS.ErrnoException): TlsError {
+  if (code === "CERT_NOT_YET_VALID" || code === "CERT_HAS_EXPIRED") {
+    return new TlsError(`TLS handshake failed: ${message}; check its chain and this clock`);
+  }
   const isPlain =
     code === "ERR_SSL_WRONG_VERSION_NUMBER" || code === "ERR_SSL_PACKET_LENGTH_TOO_LONG";
   return new TlsError(isPlain ? "the port does not use TLS" : `TLS handshake failed: ${message}`);

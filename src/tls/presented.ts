@@ -2,11 +2,13 @@
  * What the other side of a connection has proved about itself in the handshake.
  */
 
+import { X509Certificate } from "node:crypto";
 import type { Socket } from "node:net";
-import { TLSSocket } from "node:tls";
+import { type DetailedPeerCertificate, TLSSocket } from "node:tls";
+import { CHAIN_LENGTH_MAX, isValid, pathOf, periodOf } from "./chain.ts";
 import { type Identity, identityInNames } from "./identity.ts";
 import { serialEntry } from "./revocations.ts";
-import { expiryMsOf } from "./tls-files.ts";
+import type { TlsMaterial } from "./tls-files.ts";
 
 /** A verified certificate or token. */
 export interface Credential {
@@ -20,6 +22,7 @@ export interface Unproved {
   readonly cause:
     | "plaintext"
     | "noCredential"
+    // This also means "not valid yet", because released libraries retry only after this cause.
     | "expired"
     | "untrusted"
     | "noIdentity"
@@ -32,12 +35,13 @@ export interface Unproved {
 export type Presented = Credential | Unproved;
 
 /** Parses the certificate, so call it once per connection. */
-export function presentedOn(socket: Socket): Presented {
+export function presentedOn(socket: Socket, material: TlsMaterial, nowMs: number): Presented {
   if (!(socket instanceof TLSSocket)) {
     const message = "this port requires TLS; give a CA file, and a certificate or a token";
     return { cause: "plaintext", message };
   }
-  const certificate = socket.getPeerX509Certificate();
+  const chain = chainOn(socket);
+  const [certificate] = chain;
   if (certificate === undefined) {
     return { cause: "noCredential", message: "no credential; give a certificate or a token" };
   }
@@ -46,14 +50,33 @@ export function presentedOn(socket: Socket): Presented {
     if (code === "CERT_HAS_EXPIRED") {
       return { cause: "expired", message: "the certificate or its CA has expired; renew it" };
     }
+    if (code === "CERT_NOT_YET_VALID") {
+      const message = "the certificate or its CA is not valid yet; wait, or check the clocks";
+      return { cause: "expired", message };
+    }
     const message = `the certificate is not trusted (${code}); use one from this cluster's CA`;
     return { cause: "untrusted", message };
   }
   const identity = identityInNames(certificate.subjectAltName);
   if (identity.ok && identity.value !== undefined) {
-    const expiresAtMs = expiryMsOf(certificate);
+    // OpenSSL has just verified the chain, so it did not use an issuer that is invalid now.
+    const path = pathOf(chain, material.authorities, nowMs).filter((one) => isValid([one], nowMs));
+    const expiresAtMs = periodOf([certificate, ...path]).expiryMs;
     return { identity: identity.value, expiresAtMs, serial: serialEntry(certificate.serialNumber) };
   }
   const problem = identity.ok ? "it needs a URI name cadastre://ROLE/NAME" : identity.error;
   return { cause: "noIdentity", message: `the certificate has no identity: ${problem}` };
+}
+
+/** The other side's certificate, followed by its issuers if it was verified. */
+function chainOn(socket: TLSSocket): readonly X509Certificate[] {
+  const chain: X509Certificate[] = [];
+  let next: Partial<DetailedPeerCertificate> | undefined = socket.getPeerCertificate(
+    socket.authorized,
+  );
+  while (next?.raw !== undefined && chain.length < CHAIN_LENGTH_MAX) {
+    chain.push(new X509Certificate(next.raw));
+    next = next.issuerCertificate === next ? undefined : next.issuerCertificate;
+  }
+  return chain;
 }

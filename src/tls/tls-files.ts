@@ -1,17 +1,18 @@
 /**
  * TLS files: the trusted authorities, and this process's certificate and key. They are checked
  * together and replaced together, so a rotation that has written one file of a pair changes
- * nothing until the other is there too.
+ * nothing until the other is there too. A valid certificate is never replaced by one that is not.
  */
 
 import { createPrivateKey, type KeyObject, X509Certificate } from "node:crypto";
 import { createSecureContext, type SecureContext, type SecureContextOptions } from "node:tls";
+import { isValid, pathOf, periodOf } from "./chain.ts";
 import { type Identity, identityInNames } from "./identity.ts";
 import { readText, readTextSync, TlsError } from "./read-text.ts";
 
 /** Paths of PEM files. They are read again for new connections, so rotation needs no restart. */
 export interface TlsOptions {
-  /** The certificate authorities to trust. */
+  /** The certificate authorities to trust. Each may be a root or an intermediate. */
   readonly ca: string;
   /** This process's certificate, followed by any intermediate ones. */
   readonly cert?: string | undefined;
@@ -28,6 +29,8 @@ export interface TlsMaterial {
   readonly context: SecureContext;
   readonly authorities: readonly X509Certificate[];
   readonly certificate: X509Certificate | undefined;
+  /** Everything in the certificate's file. */
+  readonly chain: readonly X509Certificate[];
   readonly identity: Identity | undefined;
 }
 
@@ -55,13 +58,32 @@ export class TlsFiles {
     return this.#current;
   }
 
-  /** Returns whether anything changed. Rejects with a TlsError, and then keeps what it had. */
-  async reload(): Promise<boolean> {
+  /**
+   * Returns whether anything changed. Rejects with a TlsError, and then keeps the certificate that
+   * it had. Files that are not valid yet are taken by the first call after they have become valid.
+   */
+  async reload(wallMs: () => number = Date.now): Promise<boolean> {
     const texts = await Promise.all(this.#files.map(readText));
     if (texts.every((text, at) => text === this.#texts[at])) return false;
-    this.#current = this.#parse(texts);
+    const [next, nowMs] = [this.#parse(texts), wallMs()];
+    if (!hasValidAuthority(next, nowMs) && hasValidAuthority(this.#current, nowMs)) {
+      throw new TlsError(`${this.paths.ca} ${invalidText(next.authorities, nowMs)}`);
+    }
+    const path = ownPath(next, nowMs);
+    const previous = pathOf(this.#current.chain, next.authorities, nowMs);
+    if (isValid(path, nowMs) || !isValid(previous, nowMs)) {
+      this.#use(texts, next);
+      return true;
+    }
+    // A certificate that has to wait must not delay the removal of an authority.
+    const kept = this.#texts.with(0, texts[0] ?? "");
+    if (kept[0] !== this.#texts[0]) this.#use(kept, this.#parse(kept));
+    throw new TlsError(`${this.paths.cert} or one of its issuers ${invalidText(path, nowMs)}`);
+  }
+
+  #use(texts: readonly string[], material: TlsMaterial): void {
     this.#texts = texts;
-    return true;
+    this.#current = material;
   }
 
   get #files(): readonly string[] {
@@ -80,9 +102,22 @@ export class TlsFiles {
     const identity = identityInNames(certificate?.subjectAltName);
     if (!identity.ok) throw new TlsError(`${certPath} has a bad identity: ${identity.error}`);
     const ca = authorities.map(String);
-    const options = { ca, cert: chain?.join(""), key, minVersion: "TLSv1.2" } as const;
+    const options = {
+      ca,
+      cert: chain?.join(""),
+      key,
+      minVersion: "TLSv1.2",
+      allowPartialTrustChain: true,
+    } as const;
     const context = parsed(() => createSecureContext(options), `${certPath} cannot be used`);
-    const material = { options, context, authorities, certificate, identity: identity.value };
+    const material = {
+      options,
+      context,
+      authorities,
+      certificate,
+      chain: chain ?? [],
+      identity: identity.value,
+    };
     this.#check(material);
     return material;
   }
@@ -97,8 +132,22 @@ export function tlsFilesOf(options: TlsOptions): TlsFiles {
   return files;
 }
 
-export function expiryMsOf(certificate: X509Certificate): number {
-  return Date.parse(certificate.validTo);
+/** This process's certificate and its issuers, up to the authority. Empty if it has none. */
+export function ownPath(
+  { chain, authorities }: TlsMaterial,
+  nowMs: number,
+): readonly X509Certificate[] {
+  return pathOf(chain, authorities, nowMs);
+}
+
+function hasValidAuthority({ authorities }: TlsMaterial, nowMs: number): boolean {
+  return authorities.some((one) => isValid([one], nowMs));
+}
+
+function invalidText(certificates: readonly X509Certificate[], nowMs: number): string {
+  const { startMs, expiryMs } = periodOf(certificates);
+  if (nowMs >= expiryMs) return `expired at ${new Date(expiryMs).toISOString()}; renew it`;
+  return `is not valid before ${new Date(startMs).toISOString()}; it will be used from then on`;
 }
 
 function certificatesIn(text: string, path: string): readonly X509Certificate[] {
@@ -108,7 +157,11 @@ function certificatesIn(text: string, path: string): readonly X509Certificate[] 
   if (blocks.length !== text.split("-----BEGIN CERTIFICATE").length - 1) {
     throw new TlsError(`${path} holds an incomplete certificate; copy the whole file`);
   }
-  return parsed(() => blocks.map((block) => new X509Certificate(block)), `${path} is damaged`);
+  const read = (): X509Certificate[] => blocks.map((block) => new X509Certificate(block));
+  const certificates = parsed(read, `${path} is damaged`);
+  const { startMs, expiryMs } = periodOf(certificates);
+  if (Number.isNaN(startMs + expiryMs)) throw new TlsError(`${path} is damaged (bad dates)`);
+  return certificates;
 }
 
 function keyIn(text: string, path: string): KeyObject {

@@ -47,7 +47,7 @@ export class Trust {
 
   /** Watches a connection whose handshake is done, and returns what its other side presented. */
   track(socket: Socket, material: TlsMaterial): Presented {
-    const proved = presentedOn(socket);
+    const proved = presentedOn(socket, material, this.#options.wallMs());
     const presented = "cause" in proved ? proved : (this.lapseOf(proved) ?? proved);
     this.#connections.set(socket, { presented, material, sinceMs: this.#options.wallMs() });
     socket.once("close", () => this.#connections.delete(socket));

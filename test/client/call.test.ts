@@ -311,3 +311,15 @@ test("a deadline of NaN ends a call instead of retrying it for ever", async () =
   const call = network.client(["a:1"]).cluster.getStatus({}, { deadlineMs: Number.NaN });
   expect(await errorOf(call)).toMatchObject({ reason: "TRANSIENT", attempts: [] });
 });
+
+test.each([
+  ["dead servers do not hide it", { address: "b:1" }, /^not valid yet$/],
+  ["a server that has accepted it does", {}, /did not succeed/],
+])("a credential is not valid yet, and %s", async (_name, metadata, message) => {
+  const network = new FakeNetwork();
+  const first = [refuse("TRANSIENT", { message: "not valid yet", metadata: { cause: "expired" } })];
+  network.serve(ADDRESSES, () => first.pop() ?? refuse("TRANSIENT", { metadata }));
+  const failing = errorOf(lookup(network.client(ADDRESSES)));
+  await network.clock.advance(60_000);
+  expect((await failing).refusal.message).toMatch(message);
+});

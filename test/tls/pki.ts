@@ -1,12 +1,15 @@
 /** A certificate authority and a token issuer in a temporary folder, for tests. */
 
+import { createPrivateKey, KeyObject, randomUUID, webcrypto } from "node:crypto";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { type CryptoKey, exportJWK, generateKeyPair, type JWTPayload, SignJWT } from "jose";
 import { LOOPBACK_HOSTS } from "../../src/cli/certs/folder.ts";
 import { identityInNames } from "../../src/tls/identity.ts";
-import { createAuthority, issueCertificate, type KeyPair } from "../../src/tls/issue.ts";
+import { issueCertificate, type KeyPair } from "../../src/tls/issue.ts";
+// This comes after issue.ts, which loads its polyfill.
+import * as x509 from "@peculiar/x509";
 import { there } from "../there.ts";
 
 const HOUR_MS = 3_600_000;
@@ -16,6 +19,10 @@ export type CertificateFiles = Readonly<Record<"ca" | "cert" | "key", string>>;
 export interface CertificateOptions {
   /** Negative: it has expired. */
   readonly forMs?: number;
+  /** Positive: it is not valid yet. */
+  readonly inMs?: number;
+  /** Appended to the certificate's file. */
+  readonly issuers?: readonly Pki[];
   /** Replaces these files. */
   readonly over?: CertificateFiles;
   readonly by?: Pki;
@@ -37,22 +44,23 @@ export class Pki {
     this.keySet = this.write(keySet);
   }
 
-  static async create(): Promise<Pki> {
+  /** With `by`, the authority is an intermediate. */
+  static async create(options: CertificateOptions = {}): Promise<Pki> {
     const { privateKey, publicKey } = await generateKeyPair("ES256");
     const keySet = JSON.stringify({ keys: [await exportJWK(publicKey)] });
-    return new Pki(await createAuthority(validity(HOUR_MS)), privateKey, keySet);
+    return new Pki(await authorityOf(options), privateKey, keySet);
   }
 
   /** `who` is an identity's URI without its scheme: `node/a?keyspace=kv`. */
   async issue(who: string, options: CertificateOptions = {}): Promise<CertificateFiles> {
-    const { forMs = HOUR_MS, over, by = this, hosts = LOOPBACK_HOSTS } = options;
+    const { issuers = [], over, by = this, hosts = LOOPBACK_HOSTS } = options;
     const parsed = identityInNames(`URI:cadastre://${who}`);
     const identity = there(parsed.ok ? parsed.value : undefined);
-    const pair = await issueCertificate(by.authority, { identity, hosts, ...validity(forMs) });
+    const pair = await issueCertificate(by.authority, { identity, hosts, ...validity(options) });
     return {
       ca: this.ca,
       key: this.write(pair.key, over?.key),
-      cert: this.write(pair.cert, over?.cert),
+      cert: this.write(pair.cert + pemOf(...issuers), over?.cert),
     };
   }
 
@@ -79,6 +87,33 @@ export class Pki {
   }
 }
 
-function validity(forMs: number): { notBefore: Date; notAfter: Date } {
-  return { notBefore: new Date(Date.now() - 2 * HOUR_MS), notAfter: new Date(Date.now() + forMs) };
+export function pemOf(...all: readonly Pki[]): string {
+  return all.map(({ authority }) => authority.cert).join("");
+}
+
+function validity({ inMs = -2 * HOUR_MS, forMs = HOUR_MS }: CertificateOptions) {
+  return { notBefore: new Date(Date.now() + inMs), notAfter: new Date(Date.now() + forMs) };
+}
+
+async function authorityOf(options: CertificateOptions): Promise<KeyPair> {
+  const algorithm = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" };
+  const keys = await webcrypto.subtle.generateKey(algorithm, true, ["sign", "verify"]);
+  const key = String(KeyObject.from(keys.privateKey).export({ type: "pkcs8", format: "pem" }));
+  const parent = options.by?.authority;
+  const der = createPrivateKey(parent?.key ?? key).export({ type: "pkcs8", format: "der" });
+  const subject = `CN=${randomUUID()}`;
+  const certificate = await x509.X509CertificateGenerator.create({
+    ...validity(options),
+    subject,
+    issuer: parent === undefined ? subject : new x509.X509Certificate(parent.cert).subjectName,
+    publicKey: keys.publicKey,
+    signingKey: await webcrypto.subtle.importKey("pkcs8", der, algorithm, false, ["sign"]),
+    signingAlgorithm: algorithm,
+    extensions: [
+      new x509.BasicConstraintsExtension(true, undefined, true),
+      new x509.KeyUsagesExtension(x509.KeyUsageFlags.keyCertSign, true),
+      await x509.SubjectKeyIdentifierExtension.create(keys.publicKey),
+    ],
+  });
+  return { cert: `${certificate.toString("pem")}\n`, key };
 }

@@ -46,6 +46,12 @@ export interface JoinOptions extends Pick<SeatOptions, PassedToSeat>, WaitOption
   readonly mover?: RangeMover | SelfReplicatingStore | undefined;
   /** Where the mover listens for other nodes. Default: the host of `address`, and a free port. */
   readonly transferAddress?: string | undefined;
+  /**
+   * Where other nodes dial the mover, if a NAT or a mapped port is in between. Port 0 stands for
+   * the port on which it listens. Default: `transferAddress`, with the host of `address` in place
+   * of `0.0.0.0` or `[::]`.
+   */
+  readonly advertisedTransferAddress?: string | undefined;
   /** How long requests wait for a silent replica before it is removed. Default: 2,000 ms. */
   readonly copyTimeoutMs?: number | undefined;
   /**
@@ -99,10 +105,11 @@ export function checkJoinOptions(options: JoinOptions, isWorker: boolean): void 
   checkMover(options);
 }
 
-function checkMover({ copyTimeoutMs, mover, transferAddress }: JoinOptions): void {
+function checkMover({ copyTimeoutMs, mover, ...options }: JoinOptions): void {
   checkLimits({ copyTimeoutMs });
-  if (transferAddress !== undefined && !isAddress(transferAddress)) {
-    throw new TypeError(`transferAddress is ${JSON.stringify(transferAddress)}; give host:port`);
+  for (const name of ["transferAddress", "advertisedTransferAddress"] as const) {
+    if (options[name] === undefined || isAddress(options[name])) continue;
+    throw new TypeError(`${name} is ${JSON.stringify(options[name])}; give host:port`);
   }
   if (mover === undefined) return;
   const store = Object(mover) as typeof mover;

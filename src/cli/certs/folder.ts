@@ -3,9 +3,10 @@
 import { existsSync, mkdirSync, renameSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { commandLine } from "../../base/command-line.ts";
+import { expiryMsOf } from "../../tls/chain.ts";
 import type { Identity } from "../../tls/identity.ts";
 import { createAuthority, issueCertificate, type KeyPair, type Validity } from "../../tls/issue.ts";
-import { expiryMsOf, TlsFiles } from "../../tls/tls-files.ts";
+import { TlsFiles } from "../../tls/tls-files.ts";
 import { EXIT } from "../../wire/errors.ts";
 import { CliError } from "../failure.ts";
 

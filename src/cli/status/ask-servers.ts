@@ -2,7 +2,7 @@
 // row and not the answer: first the endpoints, then the servers that their answers name.
 import type { ServerChannel } from "../../client/channel.ts";
 import { EXIT } from "../../wire/errors.ts";
-import { CliError } from "../failure.ts";
+import { CliError, isDenial } from "../failure.ts";
 import type { Connection } from "../verb-world.ts";
 import { type ServerAnswer, unaskedAddresses } from "../../verdict/cluster-health.ts";
 
@@ -56,7 +56,7 @@ async function ask(
     const result = await services.cluster.getStatus({}, { timeoutMs });
     const elapsedMs = Math.round(options.nowMs() - sentMs);
     // A router denies this call to everybody, and gives no cause.
-    if (!result.ok && result.error.reason === "DENIED" && "cause" in result.error.metadata) {
+    if (!result.ok && isDenial(result.error)) {
       denials.push(result.error.message);
     }
     return result.ok

@@ -13,6 +13,7 @@ import {
   status,
 } from "@grpc/grpc-js";
 import { failed, ok, type Result } from "../../base/result.ts";
+import type { Connection } from "../../channel/connection.ts";
 import type { TlsOptions } from "../../tls/tls-files.ts";
 import type { Refusal, WatchFrame } from "../../wire/api.ts";
 import type {
@@ -33,7 +34,7 @@ import { fromGrpcError } from "../../wire/status-details.ts";
 import { WATCH_MANY } from "../../wire/watch-many.ts";
 import type { ServerChannel } from "../channel.ts";
 import { cancelStream } from "./cancel.ts";
-import { Connection } from "./connection.ts";
+import { connectionTo } from "./connection.ts";
 import { LookupBatches } from "./lookup-batches.ts";
 import { BURSTS, MutationPipeline, RENEWALS, type StreamTiming } from "./mutation-pipeline.ts";
 import { ResetBudget } from "./reset-budget.ts";
@@ -83,7 +84,7 @@ class GrpcChannel implements ServerChannel {
   constructor(address: string, options: GrpcChannelOptions) {
     const { connectTimeoutMs = CONNECT_TIMEOUT_MS_DEFAULT, gathersLookups = true } = options;
     this.address = address;
-    this.#connection = new Connection(address, connectTimeoutMs, options.tls);
+    this.#connection = connectionTo(address, connectTimeoutMs, options.tls);
     if (options.pipelinesMutations !== false) {
       const pipeline = (timing: StreamTiming): MutationPipeline =>
         new MutationPipeline({

@@ -3,6 +3,7 @@
  * storage nodes by a gRPC service of their own.
  */
 
+export { CHANNEL_OPTIONS } from "../../channel/channel.ts";
 export { TlsError } from "../../tls/read-text.ts";
 export type { TlsOptions } from "../../tls/tls-files.ts";
 export { resolveEndpoints } from "./bootstrap.ts";

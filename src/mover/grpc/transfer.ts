@@ -7,8 +7,6 @@
 import { once } from "node:events";
 import { type AddressInfo, createServer, type Socket } from "node:net";
 import {
-  Client,
-  credentials,
   type handleUnaryCall,
   type MethodDefinition,
   Server,
@@ -16,11 +14,12 @@ import {
   type ServiceDefinition,
 } from "@grpc/grpc-js";
 import { loadProtoWith } from "../../wire/load.ts";
+import { Connection } from "../../channel/connection.ts";
 import { TlsAcceptor } from "../../tls/acceptor.ts";
 import { channelCredentials } from "../../tls/dial.ts";
 import { type Identity, identityInNames } from "../../tls/identity.ts";
 import { presentedOn } from "../../tls/presented.ts";
-import type { TlsFiles } from "../../tls/tls-files.ts";
+import type { TlsFiles, TlsMaterial } from "../../tls/tls-files.ts";
 import type { Frame } from "../messages.ts";
 import type { Peer, ServeTransfer, TransferEndpoint } from "../ports.ts";
 
@@ -31,29 +30,26 @@ const SIZES = {
   "grpc.max_send_message_length": FRAME_BYTES_MAX,
   "grpc.enable_channelz": 0,
 };
-const CHANNEL_OPTIONS = {
+const OPTIONS = {
   ...SIZES,
-  "grpc.enable_retries": 0,
-  // Otherwise the channels for live writes and for bulk copies would share one connection.
-  "grpc.use_local_subchannel_pool": 1,
-  // Otherwise grpc-js sends every call to the proxy in http_proxy or https_proxy.
-  "grpc.enable_http_proxy": 0,
-  "grpc.initial_reconnect_backoff_ms": 100,
   "grpc.max_reconnect_backoff_ms": 500,
   // A peer that vanishes without closing its socket would otherwise keep the channel forever.
-  "grpc.keepalive_time_ms": 10_000,
+  "grpc.keepalive_time_ms": 2_000,
   "grpc.keepalive_timeout_ms": 5_000,
 };
+/** The old address of a restarted pod may drop packets. A new channel resolves the name again. */
+const CONNECT_TIMEOUT_MS = 3_000;
 /** Certificates are checked in the handshake only, so connections are renewed. */
 const CONNECTION_AGE_MS = 3_600_000;
 
 type Exchange = MethodDefinition<Frame, Frame>;
 
-/** Rejects if the address cannot be bound. */
+/** Advertises `address`, and listens on `bound`. Rejects if that cannot be bound. */
 export async function openTransfer(
   address: string,
   serve: ServeTransfer,
   tls: TlsFiles | undefined,
+  bound: string = address,
 ): Promise<TransferEndpoint> {
   if (tls !== undefined && tls.current.identity?.role !== "node") {
     throw new TypeError("with TLS, a node that moves data needs a certificate with the role node");
@@ -73,12 +69,18 @@ export async function openTransfer(
     admit(socket);
   });
   listener.maxConnections = CONNECTIONS_MAX;
-  const host = address.replace(/:\d+$/, "");
-  const port = Number(address.slice(host.length + 1));
-  await once(listener.listen(port, host.replace(/^\[(.*)\]$/, "$1")), "listening");
+  const host = bound.replace(/:\d+$/, "");
+  const port = Number(bound.slice(host.length + 1));
+  await once(listener.listen(port, host.replace(/^\[(.*)\]$/, "$1")), "listening").catch(
+    (error: Error) => {
+      server.forceShutdown();
+      error.message += "; give the mover a free transferAddress, such as 0.0.0.0:0";
+      throw error;
+    },
+  );
   const channels = new Channels(service["Exchange"] as Exchange, tls);
   return {
-    address: `${host}:${(listener.address() as AddressInfo).port}`,
+    address: address.replace(/:0+$/, `:${(listener.address() as AddressInfo).port}`),
     send: (peer, frame, timeoutMs) => channels.send(peer, frame, timeoutMs),
     close: async () => {
       channels.close();
@@ -100,8 +102,8 @@ function admitter(
 ): (socket: Socket) => void {
   if (tls === undefined) return onAdmitted;
   const acceptor = new TlsAcceptor(tls, "h2");
-  const check = (socket: Socket): void => {
-    const presented = presentedOn(socket);
+  const check = (socket: Socket, material: TlsMaterial): void => {
+    const presented = presentedOn(socket, material, Date.now());
     if ("identity" in presented && presented.identity.role === "node") onAdmitted(socket);
     else socket.destroy();
   };
@@ -122,7 +124,7 @@ function nameIn(subjectAltNames: string | undefined): string {
 class Channels {
   readonly #method: Exchange;
   readonly #tls: TlsFiles | undefined;
-  readonly #clients = new Map<string, { readonly address: string; readonly client: Client }>();
+  readonly #connections = new Map<string, Connection>();
 
   constructor(method: Exchange, tls: TlsFiles | undefined) {
     this.#method = method;
@@ -133,7 +135,9 @@ class Channels {
     const { path, requestSerialize: write, responseDeserialize: read } = this.#method;
     const options = { deadline: Date.now() + timeoutMs };
     return new Promise((resolve, reject) => {
-      this.#clientOf(peer).makeUnaryRequest(path, write, read, frame, options, (error, reply) => {
+      const client = this.#connectionTo(peer).client();
+      if (client === undefined) throw new Error(`${peer.address} is not host:port`);
+      client.makeUnaryRequest(path, write, read, frame, options, (error, reply) => {
         if (reply === undefined) reject(new Error(`${peer.address}: ${error?.details}`));
         else resolve(reply);
       });
@@ -141,23 +145,28 @@ class Channels {
   }
 
   close(): void {
-    for (const { client } of this.#clients.values()) client.close();
-    this.#clients.clear();
+    for (const connection of this.#connections.values()) connection.close();
+    this.#connections.clear();
   }
 
-  #clientOf({ address, isBulk, nodeId }: Peer): Client {
+  #connectionTo({ address, isBulk, nodeId }: Peer): Connection {
     const name = isBulk === true ? `${nodeId}/bulk` : nodeId;
-    const known = this.#clients.get(name);
-    if (known?.address === address) return known.client;
-    known?.client.close();
+    const known = this.#connections.get(name);
+    if (known?.target.address === address) return known;
+    known?.close();
     const expected = {
       text: `storage node ${nodeId}`,
       matches: (identity?: Identity) => identity?.role === "node" && identity.name === nodeId,
+      // The id names exactly one node, whose address may be newer than its certificate.
+      isOnAnyHost: true,
     };
     const files = this.#tls;
-    const secure = files && channelCredentials({ files, address, expected });
-    const client = new Client(address, secure ?? credentials.createInsecure(), CHANNEL_OPTIONS);
-    this.#clients.set(name, { address, client });
-    return client;
+    const credentials = files && channelCredentials({ files, address, expected });
+    const connection = new Connection(
+      { address, credentials, options: OPTIONS },
+      CONNECT_TIMEOUT_MS,
+    );
+    this.#connections.set(name, connection);
+    return connection;
   }
 }

@@ -14,7 +14,9 @@ import { untilSaid, Verbs, WAIT_MS } from "../support/verbs.ts";
 
 // The built library, because a renewal thread cannot load TypeScript.
 const { connect } = (await import(path.join(ROOT, "dist/index.js"))) as typeof library;
-const [pki, next] = [await Pki.create(), await Pki.create()];
+// The cluster trusts one of two sibling intermediates, and never their root.
+const root = await Pki.create();
+const [pki, next] = [await Pki.create({ by: root }), await Pki.create({ by: root })];
 const revoked = pki.write("");
 const [adminFiles, readerFiles] = [await pki.issue("admin/root"), await pki.issue("reader/r")];
 const serverFiles = await Promise.all([1, 2, 3].map((id) => pki.issue(`peer/${id}`)));
@@ -36,7 +38,7 @@ afterAll(async () => {
   await admin.close();
   await cleanUp();
   await cluster.stop();
-  for (const one of [pki, next]) one.remove();
+  for (const one of [root, pki, next]) one.remove();
 });
 
 function eventually(condition: () => boolean | Promise<boolean>, what: string): Promise<void> {
@@ -193,12 +195,14 @@ test("an identity that is limited to a keyspace sees and changes no other, also 
 });
 
 test("the CLI exits with 6 and says why, for each kind of missing permission", async () => {
+  const early = [...flags(await pki.issue("admin/x", { inMs: 600_000 })), "--timeout", "8s"];
   const cases: [string[], string][] = [
     [[], "requires TLS"],
     [["--tls-ca", pki.ca], "no credential"],
     [flags(readerFiles), "needs the role operator"],
     [flags(await pki.issue("admin/x", { forMs: -5_000 })), "expired"],
-    [flags(await pki.issue("admin/x", { by: next })), "not trusted"],
+    [flags(await pki.issue("admin/x", { by: next, issuers: [next, root] })), "not trusted"],
+    [early, "not valid yet"],
     [["--tls-ca", pki.ca, "--token-file", pki.write(await next.token())], "token is not valid"],
   ];
   for (const [words, why] of cases) {
@@ -206,6 +210,7 @@ test("the CLI exits with 6 and says why, for each kind of missing permission", a
     expect({ exit, stderr }).toEqual({ exit: 6, stderr: expect.stringContaining(why) as string });
   }
   expect((await verbs.run("status")).exit).toBe(6);
+  expect((await verbs.run("status", ...early)).exit).toBe(6);
   const tokenFile = pki.write(`${await pki.token({ cadastre_role: "operator" })}\n`);
   await verbs.must("keyspace create allowed", "--tls-ca", pki.ca, "--token-file", tokenFile);
   await eventually(
@@ -248,27 +253,37 @@ test("a watch gets nothing while its credential has expired, and resumes with a 
   );
 });
 
+test("a watch waits for a certificate or a token that is not valid yet", async () => {
+  const tokenFile = pki.write(await pki.token({ nbf: Date.now() / 1_000 + 600 }));
+  const watches = [await pki.issue("reader/early", { inMs: 5_000 }), { ca: pki.ca, tokenFile }].map(
+    (tls) => follow(open(tls).client),
+  );
+  await eventually(() => there(watches[0]).frames > 0, "the certificate is accepted");
+  expect(there(watches[1]).frames).toBe(0);
+  pki.write(await pki.token(), tokenFile);
+  await eventually(() => there(watches[1]).frames > 0, "the next token is accepted");
+});
+
 test("the cluster and a storage node heal by themselves when expired certificates are replaced", async () => {
   await admin.ensureKeyspace("healed", { partitions: 2, data: "none" });
-  const files = await pki.issue("node/c");
+  const files = await pki.issue("node/c", { forMs: 20_000 });
   const { node } = await join("c", "healed", files);
-  const holders = [
-    ...serverFiles.map((over, at) => [`peer/${at + 1}`, over] as const),
-    ["node/c", files] as const,
-  ];
-  const serials = holders.map(
-    ([, over]) => `serial ${new TlsFiles(over).current.certificate?.serialNumber}`,
-  );
-  for (const [who, over] of holders) await pki.issue(who, { over, forMs: -5_000 });
+  const holders = serverFiles.map((over, at) => [`peer/${at + 1}`, over] as const);
+  const serials = () =>
+    serverFiles.map((one) => new TlsFiles(one).current.certificate?.serialNumber);
+  const before = serials();
+  for (const [who, over] of holders) await pki.issue(who, { over, forMs: 10_000 });
+  const expiryMs = Date.now() + 10_000;
   await eventually(
-    () => cluster.output.join("").split("certificate expired").length > 3,
+    () => serials().every((serial) => cluster.output.join("").includes(there(serial))),
     "all have loaded them",
   );
   // Ends the connections that the previous certificates have made.
-  pki.write(serials.join("\n"), revoked);
+  pki.write(before.map((serial) => `serial ${serial}\n`).join(""), revoked);
+  await eventually(() => Date.now() > expiryMs, "the servers' certificates have expired");
   await eventually(() => node.ranges().length === 0, "the node has lost its leases");
 
-  for (const [who, over] of holders.slice(0, 3)) await pki.issue(who, { over });
+  for (const [who, over] of holders) await pki.issue(who, { over });
   await cluster.waitReady();
   await eventually(
     () => /denied .*Ownership.*certificate or its CA has expired/.test(cluster.output.join("")),

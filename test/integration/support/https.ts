@@ -12,7 +12,7 @@ export function httpsGet(url: string, tls: TlsOptions): Promise<Response> {
   const headers = token === undefined ? {} : { authorization: `Bearer ${token}` };
   const options = { ca, cert, key, headers, agent: false, signal: AbortSignal.timeout(10_000) };
   return new Promise((resolve, reject) => {
-    get(url, options, (answer) => {
+    get(url, { ...options, allowPartialTrustChain: true }, (answer) => {
       const status = answer.statusCode ?? 0;
       text(answer).then((body) => resolve(new Response(body, { status })), reject);
     }).on("error", reject);

@@ -25,7 +25,11 @@ export class Verbs {
 
   /** `line` is split at spaces; `more` are further words, such as paths. */
   spawn(line: string, ...more: string[]): Running {
-    const words = [...line.split(" "), ...more, "--timeout", "30s"];
+    const words = [
+      ...line.split(" "),
+      ...more,
+      ...(more.includes("--timeout") ? [] : ["--timeout", "30s"]),
+    ];
     return start(this.#binary, words, { env: { CADASTRE_ENDPOINTS: this.endpoints.join() } });
   }
 

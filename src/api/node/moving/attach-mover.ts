@@ -13,11 +13,13 @@ import { REPLY, toFrame } from "../../../mover/messages.ts";
 import { Mover } from "../../../mover/mover.ts";
 import { openStore } from "../../../mover/store/open-store.ts";
 import { provenEpoch, withCopies } from "../../../mover/store/vouching.ts";
+import { TlsError } from "../../../tls/read-text.ts";
 import type { Host } from "../../host.ts";
 import type { JoinOptions } from "../join-options.ts";
 import type { KnownKeyspaces } from "../known-keyspaces.ts";
 import type { RangeLife } from "../life/range-life.ts";
 import { MovingRanges } from "./moving-ranges.ts";
+import { certificateProblem, transferAddressesOf } from "./transfer-port.ts";
 
 const COPY_TIMEOUT_MS = 2_000;
 
@@ -50,17 +52,19 @@ export async function attachMover(
   options: JoinOptions,
   { epochs, host, keyspaces, life, stopped }: Parts,
 ): Promise<MoverAttachment | undefined> {
-  const { address, copyTimeoutMs = COPY_TIMEOUT_MS, id, mover: store } = options;
+  const { copyTimeoutMs = COPY_TIMEOUT_MS, id, mover: store } = options;
   if (store === undefined) return undefined;
   const { client, clock, timers } = host;
+  const { advertised, bound } = transferAddressesOf(options);
   const opened = await openStore(store, epochs, id);
   const ranges = new MovingRanges(host, id);
   let mover: Mover | undefined;
   let groups: readonly GroupId[] = [];
   const endpoint = await host.openTransfer(
-    options.transferAddress ?? address.replace(/\d+$/, "0"),
+    advertised,
     async (frame, callerId) =>
       mover?.serve(frame, callerId) ?? toFrame(REPLY, { kind: "refused", why: "it is starting" }),
+    bound,
   );
   return {
     seatOptions: {
@@ -89,6 +93,8 @@ export async function attachMover(
       ranges.onEvent(event);
     },
     start: (seat, warn) => {
+      const problem = host.tls && certificateProblem(host.tls, id);
+      if (problem !== undefined) warn(new TlsError(problem));
       const world = {
         client,
         clock,

@@ -103,7 +103,7 @@ export const SECURITY_SERIES: readonly Series<SecurityMetrics>[] = [
   {
     name: "cadastre_certificate_expiry_timestamp_seconds",
     type: "gauge",
-    help: "When this process's certificate (own) and the first of its authorities (ca) expire.",
+    help: "When this process's certificate chain (own) and the first of its CAs (ca) expire.",
     samples: ({ expirySeconds }) => byLabel("certificate", expirySeconds, {}),
   },
   {

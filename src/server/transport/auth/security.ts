@@ -6,11 +6,12 @@
 
 import { LogLimit } from "../../../net/log-limit.ts";
 import type { Logger } from "../../../replica/ports.ts";
+import { issuerOf, periodOf } from "../../../tls/chain.ts";
 import { identityText, type Role } from "../../../tls/identity.ts";
 import type { Presented } from "../../../tls/presented.ts";
 import { readText, TlsError } from "../../../tls/read-text.ts";
 import { Revocations } from "../../../tls/revocations.ts";
-import { expiryMsOf, TlsFiles, type TlsMaterial } from "../../../tls/tls-files.ts";
+import { ownPath, TlsFiles, type TlsMaterial } from "../../../tls/tls-files.ts";
 import { Trust } from "../../../tls/trust.ts";
 import type { SecuritySettings } from "../../config/security.ts";
 import { systemClock } from "../system.ts";
@@ -114,9 +115,9 @@ export class Security {
   }
 
   metrics(): SecurityMetrics {
-    const { certificate, authorities } = this.trust.files.current;
-    const own = (certificate === undefined ? 0 : expiryMsOf(certificate)) / 1_000;
-    const ca = Math.min(...authorities.map(expiryMsOf)) / 1_000;
+    const { current } = this.trust.files;
+    const own = periodOf(ownPath(current, Date.now())).expiryMs / 1_000;
+    const ca = periodOf(current.authorities).expiryMs / 1_000;
     const isReloadOk = this.#problems.length === 0;
     return { expirySeconds: { own, ca }, isReloadOk, denials: this.#denials };
   }
@@ -138,7 +139,7 @@ export class Security {
 
   async #reload(): Promise<void> {
     const results = await Promise.allSettled([
-      this.trust.files.reload().then(() => this.#logCertificate()),
+      this.trust.files.reload().finally(() => this.#logCertificate()),
       this.#reloadKeySet(),
       this.#reloadRevocations(),
     ]);
@@ -185,14 +186,29 @@ export class Security {
     if (this.#logged === this.trust.files.current) return;
     this.#logged = this.trust.files.current;
     const { certificate, authorities } = this.#logged;
-    const expiresMs = this.metrics().expirySeconds.own * 1_000;
+    const nowMs = Date.now();
+    const path = ownPath(this.#logged, nowMs);
+    const { startMs, expiryMs } = periodOf(path);
     const fields = {
       serial: certificate?.serialNumber,
-      expires: new Date(expiresMs).toISOString(),
+      expires: new Date(expiryMs).toISOString(),
       authorities: authorities.length,
     };
-    if (expiresMs > Date.now()) this.logger.info("certificateLoaded", fields);
-    else this.logger.error("certificateExpired", { ...fields, remedy: "replace the files" });
+    if (expiryMs <= nowMs) {
+      this.logger.error("certificateExpired", { ...fields, remedy: "replace the files" });
+    } else this.logger.info("certificateLoaded", fields);
+    if (startMs > nowMs) {
+      const starts = new Date(startMs).toISOString();
+      this.logger.warn("certificateNotYetValid", { starts, remedy: "wait, or check the clocks" });
+    }
+    const [, issuer] = path;
+    if (issuer === undefined || issuer.checkIssued(issuer)) return;
+    if (path.length > 2 || issuerOf(issuer, authorities, nowMs) !== undefined) {
+      this.logger.warn("parentAuthorityTrusted", {
+        effect: "every other CA under the same parent can issue admins for this cluster",
+        remedy: "put only this cluster's intermediate CA into tls.ca",
+      });
+    }
   }
 }
 

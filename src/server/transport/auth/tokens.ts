@@ -132,6 +132,10 @@ function unprovedOf(error: unknown): Unproved {
     return { cause: "expired", message: "the token has expired; renew it" };
   }
   if (error instanceof errors.JWTClaimValidationFailed) {
+    if (error.claim === "nbf" && error.reason === "check_failed") {
+      const message = "the token is not valid yet by its claim nbf; wait, or check the clocks";
+      return { cause: "expired", message };
+    }
     return untrusted(`its claim ${error.claim} is missing or wrong`);
   }
   return untrusted(error instanceof errors.JOSEError ? error.code : "its key cannot be used");

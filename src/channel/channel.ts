@@ -1,0 +1,110 @@
+/**
+ * The one place that makes gRPC channels: between servers, from clients, and between movers.
+ *
+ * grpc-js has no timer for a listener that accepts and stays silent, and closing the channel does
+ * not close such a connection: it would be left over at every attempt. So the socket is noted where
+ * the channel's credentials get to see it (SecureConnector), and destroyed here. The version of
+ * grpc-js is pinned; test/integration/net/broken-connections.test.ts fails if this stops working.
+ */
+
+import type { Socket } from "node:net";
+import {
+  type ChannelCredentials,
+  type ChannelOptions,
+  type Client,
+  credentials,
+  type experimental,
+} from "@grpc/grpc-js";
+
+/**
+ * The options of every gRPC channel that Cadastre makes. Give them to your own stubs for storage
+ * nodes too: they turn off hidden retries and proxies, and follow a host name to its new address.
+ *
+ * @example
+ * const stub = new KeyValue(address, credentials.createInsecure(), CHANNEL_OPTIONS);
+ */
+export const CHANNEL_OPTIONS: Readonly<ChannelOptions> = Object.freeze({
+  // Whether a call was sent is known only for a first attempt, so the caller does the retrying.
+  "grpc.enable_retries": 0,
+  // Otherwise grpc-js sends every call to the proxy in http_proxy or https_proxy.
+  "grpc.enable_http_proxy": 0,
+  // Each channel has its own connection, so one that hangs or is busy holds up no other.
+  "grpc.use_local_subchannel_pool": 1,
+  // A restarted pod keeps its name and gets a new address. The default is 30 s.
+  "grpc.dns_min_time_between_resolutions_ms": 500,
+  "grpc.service_config_disable_resolution": 1,
+  "grpc.initial_reconnect_backoff_ms": 100,
+  "grpc.max_reconnect_backoff_ms": 1_000,
+  "grpc.enable_channelz": 0,
+});
+
+export interface ChannelTarget {
+  readonly address: string;
+  /** Undefined without TLS. */
+  readonly credentials: ChannelCredentials | undefined;
+  /** Added to {@link CHANNEL_OPTIONS}. */
+  readonly options: ChannelOptions;
+}
+
+export interface OpenChannel<Stub extends Client> {
+  readonly client: Stub;
+  /** Closes the channel. Calls that were already sent may finish. */
+  close(): void;
+  /** Closes the channel and destroys its connections, whatever state they are in. Idempotent. */
+  cut(): void;
+}
+
+/** A client with a channel of its own. Nothing is sent before its first call. */
+export function openChannel<Stub extends Client>(
+  Service: new (...args: ConstructorParameters<typeof Client>) => Stub,
+  target: ChannelTarget,
+): OpenChannel<Stub> {
+  const sockets = new Sockets();
+  const secured = sockets.wrap(target.credentials ?? credentials.createInsecure());
+  const client = new Service(target.address, secured, { ...CHANNEL_OPTIONS, ...target.options });
+  const end = (isDoomed: (socket: Socket) => boolean): void => {
+    client.close();
+    sockets.destroy(isDoomed);
+  };
+  return {
+    client,
+    close: () => end((socket) => socket.bytesRead === 0),
+    cut: () => end(() => true),
+  };
+}
+
+/** The sockets of one channel. After destroy() a socket that connects late is destroyed, too. */
+class Sockets {
+  readonly #open = new Set<Socket>();
+  #isDestroyed = false;
+
+  destroy(isDoomed: (socket: Socket) => boolean): void {
+    this.#isDestroyed = true;
+    for (const socket of this.#open) if (isDoomed(socket)) socket.destroy();
+  }
+
+  /** The same credentials, whose connectors show their sockets here first. */
+  wrap(inner: ChannelCredentials): ChannelCredentials {
+    const connector: ChannelCredentials["_createSecureConnector"] = (...args) =>
+      this.#wrapConnector(inner._createSecureConnector(...args));
+    return Object.create(inner, { _createSecureConnector: { value: connector } }) as typeof inner;
+  }
+
+  #wrapConnector(inner: experimental.SecureConnector): experimental.SecureConnector {
+    return {
+      connect: (socket) => {
+        this.#note(socket);
+        return inner.connect(socket);
+      },
+      waitForReady: () => inner.waitForReady(),
+      getCallCredentials: () => inner.getCallCredentials(),
+      destroy: () => inner.destroy(),
+    };
+  }
+
+  #note(socket: Socket): void {
+    this.#open.add(socket);
+    socket.once("close", () => this.#open.delete(socket));
+    if (this.#isDestroyed) socket.destroy();
+  }
+}
