@@ -56,6 +56,10 @@ test("reads and totals cover the shards of other servers", async () => {
   expect(await cluster.answer(ownership.describeNode({ nodeId: "a" }, WAIT))).toMatchObject({
     rangesMovable: 6,
   });
+  for (const keyspace of [undefined, "kv"]) {
+    const listed = await cluster.answer(moves.listMoves({ group: ROOT, keyspace }, WAIT));
+    expect(listed).toMatchObject({ moves: [], hasMore: false });
+  }
   const { obstacles } = await cluster.answer(moves.canStop({ nodeIds: ["a", "b"] }, WAIT));
   expect(obstacles.reduce((sum, { rangeCount }) => sum + rangeCount, 0)).toBe(12);
   const status = await cluster.answer(

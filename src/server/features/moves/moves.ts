@@ -5,7 +5,7 @@
 
 import { ruleAgainst } from "../../../balancer/rules.ts";
 import { clusterView, type ViewSource } from "../../../balancer/view.ts";
-import type { GroupId, Revision } from "../../../base/brands.ts";
+import { type GroupId, type Revision, ROOT_GROUP } from "../../../base/brands.ts";
 import { failed, ok } from "../../../base/result.ts";
 import { keyspaceProfile } from "../../../machine/root/state.ts";
 import { refused } from "../../../machine/shard/answers.ts";
@@ -23,7 +23,7 @@ import type * as api from "../../../wire/api.ts";
 import type { CallContext } from "../../../wire/api-services.ts";
 import { refusal } from "../../../wire/refusal.ts";
 import { findKeyspace } from "../../calls/find-keyspace.ts";
-import { readGroups } from "../../calls/read-barrier.ts";
+import { readBarrier, readGroups } from "../../calls/read-barrier.ts";
 import { headerOf } from "../../groups/cluster-groups.ts";
 import { ask } from "../../calls/group-calls.ts";
 import { toDescriptor } from "../../calls/records.ts";
@@ -96,11 +96,9 @@ export const getMove: Handler<"getMove"> = async (groups, { group, moveId }, con
   return ok({ header: headerOf(groups, group), move: toMove(read.value, move), replayed: false });
 };
 
-export const listMoves: Handler<"listMoves"> = async (
-  groups,
-  { afterMoveId, group, keyspace, unfinishedOnly },
-  context,
-) => {
+export const listMoves: Handler<"listMoves"> = async (groups, request, context) => {
+  const { afterMoveId, group, keyspace, unfinishedOnly } = request;
+  if (group === ROOT_GROUP) return listInAllShards(groups, request, context);
   const place =
     keyspace === undefined ? keyspace : await findKeyspace(groups, keyspace, context.timeoutMs);
   if (place?.ok === false) return place;
@@ -114,6 +112,41 @@ export const listMoves: Handler<"listMoves"> = async (
   const moves = matching.slice(0, PAGE_MOVES).map((move) => toMove(read.value, move));
   return ok({ header: headerOf(groups, group), moves, hasMore: matching.length > PAGE_MOVES });
 };
+
+/** With a keyspace, only its shards are asked, so that no other shard can fail the call. */
+async function listInAllShards(
+  groups: Serving,
+  request: api.ListMovesRequest,
+  context: CallContext,
+): Answered<api.ListMovesAnswer> {
+  const unread = await readBarrier(groups.root, context);
+  if (unread !== undefined) return failed(unread);
+  let shards = groups.rootState.cluster?.shardGroups;
+  if (request.keyspace !== undefined) {
+    const place = await findKeyspace(groups, request.keyspace, context.timeoutMs);
+    if (!place.ok) return place;
+    shards = groups.rootState.keyspaces
+      .get(place.value.keyspaceId)
+      ?.spans.map(({ group }) => group);
+  }
+  const { moves: service } = groups.services();
+  const answers = await Promise.all(
+    [...new Set(shards)].map((group) => service.listMoves({ ...request, group }, context)),
+  );
+  const pages = answers.flatMap((answer) => (answer.ok ? [answer.value] : []));
+  const failure = answers.find((answer) => !answer.ok);
+  return failure ?? ok({ header: headerOf(groups, ROOT_GROUP), ...mergePages(pages) });
+}
+
+type MovesPage = Omit<api.ListMovesAnswer, "header">;
+
+/** Two shards can have a move of one id. A page keeps both, since the next starts after that id. */
+export function mergePages(pages: readonly MovesPage[]): MovesPage {
+  const all = pages.flatMap(({ moves }) => moves).toSorted((a, b) => a.moveId - b.moveId);
+  const lastId = all[PAGE_MOVES - 1]?.moveId ?? Infinity;
+  const moves = all.filter(({ moveId }) => moveId <= lastId);
+  return { moves, hasMore: moves.length < all.length || pages.some(({ hasMore }) => hasMore) };
+}
 
 interface Call<Command> {
   readonly group: GroupId;

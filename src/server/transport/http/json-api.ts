@@ -28,8 +28,15 @@ import { productVersion } from "../../config/version.ts";
 import { openApiDocument } from "./openapi.ts";
 import { messageToJson, type Plain } from "./proto-json.ts";
 import { parametersOf, queryToMessage } from "./query.ts";
-import { sendEvent, sendJson, sendRefusal } from "./responses.ts";
-import { type ApiRoute, apiRoutes } from "./routes.ts";
+import {
+  EVENT_ID,
+  refuseWatch,
+  sendEvent,
+  sendJson,
+  sendRefusal,
+  sendStreamHead,
+} from "./responses.ts";
+import { type ApiRoute, apiRoutes, withShard } from "./routes.ts";
 
 export interface JsonApiOptions extends BugReports {
   readonly services: ApiServices;
@@ -86,13 +93,14 @@ class JsonApi {
 
   #handler(
     path: string,
-    rule: MethodRule,
+    rule: MethodRule & { readonly kind?: string },
     serve: (exchange: Exchange) => Promise<void> | void,
   ): readonly [string, ApiHandler] {
+    const refuse = rule.kind === "serverStream" ? refuseWatch : sendRefusal;
     const handler: ApiHandler = async (request, response) => {
       try {
         const caller = await this.#callerOf(request, path, rule);
-        if (!caller.ok) sendRefusal(response, caller.error);
+        if (!caller.ok) refuse(response, caller.error);
         else if (!response.destroyed) await serve({ request, response, caller: caller.value });
       } catch (error) {
         sendRefusal(response, bugToRefusal(error, path, this.#options));
@@ -128,7 +136,7 @@ class JsonApi {
     response.once("close", () => scope.cancel());
     const method = {
       row: route.row,
-      service: methodOf(this.#services, route),
+      service: withShard(route, methodOf(this.#services, route)),
       admission: this.#admission,
       admissionClass: "other",
       reports: this.#options,
@@ -142,7 +150,7 @@ class JsonApi {
   async #watch(route: ApiRoute, message: Plain, exchange: Exchange): Promise<void> {
     const { request, response } = exchange;
     const lastId = String(request.headers["last-event-id"] ?? "");
-    if (!/^([0-9a-f]{2})*$/.test(lastId)) {
+    if (!EVENT_ID.test(lastId)) {
       const why = "Last-Event-ID is not the id of an event; leave it out to start with a snapshot";
       return sendRefusal(response, refusal("INVALID", why));
     }
@@ -160,7 +168,7 @@ class JsonApi {
       return sendRefusal(response, refusal("INVALID", why));
     }
     const full = this.#admission.enter("watch");
-    if (full !== undefined) return sendRefusal(response, full);
+    if (full !== undefined) return refuseWatch(response, full);
     const ended = new AbortController();
     const recheck = async (): Promise<void> => {
       const caller = await this.#callerOf(request, route.path, route.row);
@@ -187,13 +195,14 @@ class JsonApi {
     const peer = `${request.socket.remoteAddress}:${request.socket.remotePort}`;
     for await (const frame of open(watch, { caller, signal, peer })) {
       if (signal.aborted) return;
-      if (!frame.ok) return sendRefusal(response, frame.error);
+      if (!frame.ok) return refuseWatch(response, frame.error);
+      if (request.method === "HEAD") return sendStreamHead(response);
       const { resumeToken } = frame.value as WatchFrame;
       const id = resumeToken && Buffer.from(resumeToken).toString("hex");
       const data = answerToJson(route, route.row.encodeAnswer(frame.value));
       await sendEvent(response, { id, data }, signal);
     }
-    sendRefusal(response, refusal("TRANSIENT", "the stream ended; resume it at another server"));
+    refuseWatch(response, refusal("TRANSIENT", "the stream ended; resume it at another server"));
   }
 }
 

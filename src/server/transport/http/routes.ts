@@ -5,9 +5,12 @@
  */
 
 import { defined } from "../../../base/assert.ts";
+import { ROOT_GROUP } from "../../../base/brands.ts";
+import type { Unary } from "../../../wire/api-services.ts";
 import { methodRows, type NamedRow, serviceOfPath } from "../../../wire/methods.ts";
 import { ProtoType } from "../../../wire/protobuf/schema.ts";
 import { type LoadedMethod, PUBLIC_PROTOS, serviceOf } from "../../../wire/public-protos.ts";
+import { inDefaultShard } from "../../../wire/rpcs/copies.ts";
 
 export interface ApiRoute extends NamedRow {
   /** `/v1/directory/lookup` */
@@ -19,6 +22,20 @@ export interface ApiRoute extends NamedRow {
 
 export function apiRoutes(): readonly ApiRoute[] {
   return methodRows().filter(isOffered).map(routeOf);
+}
+
+type Service = Unary<unknown, unknown>;
+
+/** Where an RPC needs a shard and the query names none, chooses it as the client library does. */
+export function withShard({ method, row }: ApiRoute, service: Service): Service {
+  const group = row.kind === "unary" ? row.group : undefined;
+  // Without a shard, ListMoves covers them all.
+  if (typeof group !== "function" || method === "listMoves") return service;
+  return (request, context) => {
+    const given = request as object;
+    const isUnset = group(given) === ROOT_GROUP;
+    return service(isUnset ? inDefaultShard({ ...given, group: undefined }) : given, context);
+  };
 }
 
 function isOffered({ method, row }: NamedRow): boolean {

@@ -1,0 +1,97 @@
+// Every HTTP route and curl command in the manual, found by reading its pages, and every route of
+// the OpenAPI document, against a real server.
+import { spawn } from "node:child_process";
+import { readdirSync, readFileSync } from "node:fs";
+import path from "node:path";
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { ROUTE_ROLES } from "../../../src/admin/server.ts";
+import { apiRoutes } from "../../../src/server/transport/http/routes.ts";
+import { there } from "../../there.ts";
+import { cleanUp } from "../cli/processes.ts";
+import { BINARY, freePorts, RealCluster, ROOT } from "../support/real-cluster.ts";
+import { untilSaid, Verbs, WAIT_MS } from "../support/verbs.ts";
+
+const PAGES = ["../README.md", ...readdirSync(path.join(ROOT, "docs"))]
+  .filter((name) => name.endsWith(".md"))
+  .map((name) => [name, readFileSync(path.join(ROOT, "docs", name), "utf8")] as const);
+
+function mentions(pattern: RegExp): (readonly [text: string, page: string])[] {
+  return PAGES.flatMap(([name, text]) =>
+    [...new Set(text.match(pattern))].map((found) => [found, name] as const),
+  );
+}
+
+const ROUTES = mentions(/(?<=`(?:GET )?|:\d+)\/(?:v1\/[a-z]|livez|readyz|metrics)[^`\s")]*/g);
+const COMMANDS = mentions(/(?<=^ *|`|\$ )curl (?:\\\n|[^`\n])+/gm);
+
+let cluster: RealCluster;
+let server: string;
+let router: string;
+/** Ids in the manual are examples, and stand for these. */
+let ids: Readonly<Record<string, string>>;
+
+beforeAll(async () => {
+  cluster = await RealCluster.start(1);
+  server = there(cluster.servers[0]).http;
+  const verbs = new Verbs(BINARY, cluster.endpoints);
+  await verbs.must("keyspace create users --placement manual");
+  await verbs.startNode("node run n1", path.join(cluster.dir, "n1"));
+  const [grpc, http] = await freePorts(2);
+  router = `127.0.0.1:${http}`;
+  await untilSaid(verbs.spawn(`router --listen 127.0.0.1:${grpc} --http ${router}`), "relaying");
+  const found = await fetch(`http://${server}/v1/directory/lookup?keyspace=users`);
+  const { header, route } = (await found.json()) as {
+    header: { revision: string };
+    route: { descriptor: { rangeId: string } };
+  };
+  ids = { revision: header.revision, rangeId: route.descriptor.rangeId };
+});
+
+afterAll(async () => {
+  await cleanUp();
+  await cluster.stop();
+});
+
+test("the manual's routes are found, and include those outside the JSON API", () => {
+  const wanted = [...Object.keys(ROUTE_ROLES), "/v1/openapi.json", "/v1/moves/listMoves"];
+  expect(ROUTES.map(([route]) => route)).toEqual(expect.arrayContaining(wanted));
+  expect(COMMANDS.length).toBeGreaterThan(1);
+});
+
+test.each(ROUTES)("%s in %s answers GET and HEAD", async (route, page) => {
+  const isRouters = page === "routing.md" && !/^\/v1\/\w+\//.test(route);
+  const url = new URL(route, `http://${isRouters ? router : server}`);
+  for (const [name, id] of Object.entries(ids)) {
+    if (url.searchParams.has(name)) url.searchParams.set(name, id);
+  }
+  const [got, head] = [await fetch(url), await fetch(url, { method: "HEAD" })];
+  expect([got.status, head.status], got.ok ? "" : await got.text()).toEqual([200, 200]);
+  expect(head.headers.get("content-type")).toBe(got.headers.get("content-type"));
+  await got.body?.cancel();
+});
+
+test.each(COMMANDS)("%s in %s succeeds", async (command) => {
+  expect(command, "an example calls the server at $HTTP_ADDRESS").toContain("//$HTTP_ADDRESS/");
+  const env = { PATH: process.env["PATH"], HTTP_ADDRESS: server };
+  const child = spawn("sh", ["-c", command.replace("curl", "exec curl -si")], { env });
+  onTestFinished(() => void child.kill());
+  let output = "";
+  child.stdout.on("data", (chunk: Buffer) => (output += chunk.toString()));
+  await expect.poll(() => output, { timeout: WAIT_MS }).toMatch(/\r\n\r\n./);
+  expect(output).toMatch(/^HTTP\/1.1 200/);
+});
+
+test.each(apiRoutes())("$path answers without a shard in its query", async (route) => {
+  const known = { ...ids, keyspace: "users", keys: "a", nodeId: "n1", nodeIds: "n1" };
+  const given = Object.entries({ ...known, moveId: "1", copyId: "1" }).filter(([name]) =>
+    route.requestType.fields.some((field) => field.name === name),
+  );
+  const query = new URLSearchParams(given);
+  if (query.has("keyspace")) query.delete("rangeId");
+  const url = `http://${server}${route.path}?${query.toString()}`;
+  const [got, head] = [await fetch(url), await fetch(url, { method: "HEAD" })];
+  // Nothing has moved in this cluster.
+  const status = ["getMove", "getCopy"].includes(route.method) ? 404 : 200;
+  expect([got.status, head.status], got.ok ? "" : await got.text()).toEqual([status, status]);
+  if (got.ok) await got.body?.cancel();
+});
