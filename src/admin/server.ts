@@ -1,12 +1,21 @@
 // The HTTP surface of a server: liveness, readiness, metrics and status. Only the verdict in the
 // metrics needs other servers. Errors are JSON, with the reasons and statuses of wire/errors.
-import type { IncomingMessage, RequestListener, Server, ServerResponse } from "node:http";
+import {
+  type IncomingMessage,
+  maxHeaderSize,
+  type RequestListener,
+  type Server,
+  type ServerResponse,
+  STATUS_CODES,
+} from "node:http";
+import type { Socket } from "node:net";
 import fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest } from "fastify";
 import { collectDefaultMetrics, Registry } from "prom-client";
 import { assert, InvariantError } from "../base/assert.ts";
 import { reasonRow, type Reason } from "../wire/errors.ts";
 import { livenessChecks, readinessChecks, type HealthCheck } from "./checks.ts";
 import { addConsoleRoutes, CONSOLE_ROUTES } from "./console.ts";
+import { isHostAllowed } from "./hosts.ts";
 import { listenErrorOf } from "./listen-error.ts";
 import { metricsText } from "./metrics.ts";
 import type { AdminPort, VerdictMetrics } from "./port.ts";
@@ -21,6 +30,8 @@ export interface AdminServerOptions {
   readonly verdict?: () => Promise<VerdictMetrics | undefined>;
   /** Absent: plain HTTP, open to everybody. */
   readonly guard?: HttpGuard | undefined;
+  /** Without this list, the port answers to every host name. */
+  readonly allowedHosts?: readonly string[] | undefined;
   /** The JSON API, by path. */
   readonly api?: ReadonlyMap<string, ApiHandler> | undefined;
   /** Told of what failed inside a request, for the log; the answer says nothing of it. */
@@ -103,13 +114,15 @@ export async function serveSurface(
     forceCloseConnections: true,
     requestTimeout: REQUEST_TIMEOUT_MS,
     return503OnClosing: false,
+    clientErrorHandler: answerUnparsed,
     frameworkErrors: (error, _request, reply) => {
       void sendError(reply, "INVALID", error.message);
     },
   });
+  addHostCheck(app, options);
   addRoleCheck(app, options);
   for (const [path, serve] of options.api ?? []) {
-    app.get(path, { exposeHeadRoute: false }, (request, reply) => {
+    app.get(path, (request, reply) => {
       void serve(request.raw, reply.hijack().raw);
     });
   }
@@ -136,6 +149,18 @@ function hostPort(host: string, port: number): string {
 
 function roleOf(route: string): RouteRole | undefined {
   return Object.hasOwn(CONSOLE_ROUTES, route) ? "anyone" : ROUTE_ROLES[route];
+}
+
+function addHostCheck(app: FastifyInstance, { allowedHosts, listen }: SurfaceOptions): void {
+  if (allowedHosts === undefined) return;
+  const allowed = [...allowedHosts, listen.host];
+  app.addHook("onRequest", async ({ headers, routeOptions }, reply) => {
+    // A load balancer probes under a name of its own choice, and learns nothing of the map.
+    const isProbe = ROUTE_ROLES[routeOptions.url ?? ""] === "anyone";
+    if (isProbe || isHostAllowed(headers.host, allowed)) return undefined;
+    const remedy = "add it to --allowed-hosts (http.allowedHosts), or use an IP address";
+    return sendError(reply, "DENIED", `this host name is not allowed; ${remedy}`);
+  });
 }
 
 function addRoleCheck(app: FastifyInstance, { api, guard }: SurfaceOptions): void {
@@ -233,6 +258,29 @@ function addErrorHandlers(app: FastifyInstance, { api, onError }: SurfaceOptions
     else onError(error);
     return sendError(reply, "INTERNAL", "the server could not answer");
   });
+}
+
+const UNPARSED: Readonly<Record<string, readonly [status: number, message: string]>> = {
+  HPE_HEADER_OVERFLOW: [
+    431,
+    `the URL and headers exceed ${maxHeaderSize} bytes; send less at once`,
+  ],
+  ERR_HTTP_REQUEST_TIMEOUT: [408, "the request did not arrive in time; send it without pauses"],
+};
+const NOT_HTTP = [400, "the request is not valid HTTP/1.1; percent-encode its URL"] as const;
+
+/** Answers what Node's parser has rejected, for which there is no request object. */
+function answerUnparsed({ code }: { readonly code: string }, socket: Socket): void {
+  const [status, message] = UNPARSED[code] ?? NOT_HTTP;
+  const body = JSON.stringify({ error: { reason: "INVALID", message } });
+  const head = [
+    `HTTP/1.1 ${status} ${STATUS_CODES[status]}`,
+    "content-type: application/json; charset=utf-8",
+    `content-length: ${body.length}`,
+    "connection: close",
+  ];
+  if (socket.writable) socket.write([...head, "", body].join("\r\n"));
+  socket.destroy();
 }
 
 function raise(error: Error): never {

@@ -20,6 +20,7 @@ import { SharedStore } from "./shared-store.ts";
 import type { Store } from "./store.ts";
 
 const VALUE_BYTES_MAX = 64 * 1024;
+const LOOPBACK = /^(?:localhost|127(?:\.\d+){3}|\[::1\])(?::\d+)?$/i;
 
 export interface HttpNodeOptions extends Pick<JoinOptions, "wait" | "onWait" | "signal"> {
   readonly id: string;
@@ -36,11 +37,18 @@ export async function startHttpNode(
 ): Promise<StorageNode> {
   const node = await cadastre.join({ ...options, id, address, keyspaces: [keyspace] });
   const store = new SharedStore(storeAddress, id);
-  const server = createServer(
-    node.http((context, { method }) => answer(store, context, method), {
-      maxBodyBytes: VALUE_BYTES_MAX,
-    }),
-  );
+  const serve = node.http((context, { method }) => answer(store, context, method), {
+    maxBodyBytes: VALUE_BYTES_MAX,
+  });
+  const server = createServer((request, response) => {
+    // A web page can reach a loopback port by DNS rebinding, but only under its own host name.
+    if (!LOOPBACK.test(address) || LOOPBACK.test(request.headers.host ?? address)) {
+      serve(request, response);
+      return;
+    }
+    const error = { reason: "DENIED", message: `this host name is not allowed; use ${address}` };
+    response.writeHead(403, { "content-type": "application/json" }).end(JSON.stringify({ error }));
+  });
   node.once("stopped", () => {
     server.close();
     void store.close();

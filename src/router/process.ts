@@ -31,6 +31,7 @@ export interface RouterOptions {
   readonly listen: string;
   /** host:port of health and metrics; undefined: none. */
   readonly http: string | undefined;
+  readonly allowedHosts?: readonly string[];
   /** With an older copy it is not ready, and answers all the same. */
   readonly maxStalenessMs: number;
   readonly limits?: ClientLimits;
@@ -85,6 +86,7 @@ export async function runRouter(options: RouterOptions): Promise<void> {
       admin = await serveSurface(surface, {
         listen: splitAddress(http),
         setting: "--http",
+        allowedHosts: options.allowedHosts,
         guard: security && httpGuard(security),
         onError,
       });

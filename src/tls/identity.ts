@@ -16,11 +16,15 @@ export interface Identity {
   readonly name: string;
   /** Undefined: all keyspaces. */
   readonly keyspaces: readonly string[] | undefined;
+  /** The token's subject, where the configuration has mapped it to a node id. */
+  readonly subject?: string;
 }
 
 export const IDENTITY_KEYSPACES_MAX = 64;
 /** Wide enough for an e-mail address or a Kubernetes service account. */
 const NAME = /^[\w.@:|+-]{1,128}$/;
+/** OpenID Connect limits a subject to 255 characters. It must be printable and trimmed. */
+export const SUBJECT: RegExp = /^(?!\s)[^\p{C}\p{Zl}\p{Zp}]{1,255}(?<!\s)$/u;
 const KEYSPACE = /^[\w.-]{1,64}$/;
 const SERVER_ID = /^[1-9]\d{0,9}$/;
 const URI = /^cadastre:\/\/([^/?]*)\/([^/?]*)(?:\?(.*))?$/s;
@@ -37,6 +41,15 @@ export function toIdentity(
   if (typeof name !== "string" || !NAME.test(name)) {
     return failed("the name must be 1 to 128 letters, digits or characters of _.@:|+-");
   }
+  return withKeyspaces(known, name, keyspaces);
+}
+
+/** Completes an identity whose name the caller has checked. */
+export function withKeyspaces(
+  known: Role,
+  name: string,
+  keyspaces: unknown,
+): Result<Identity, string> {
   if (known === "peer" && !SERVER_ID.test(name)) {
     return failed("the name of a peer must be its server id");
   }
@@ -57,6 +70,11 @@ function isKeyspaceList(value: unknown): value is readonly string[] {
 /** As logs and the revocation file spell it: `node/store-7`. */
 export function identityText({ role, name }: Identity): string {
   return `${role}/${name}`;
+}
+
+/** The name for the ledger, which is `store-7 (SUBJECT)` for a node with a mapped subject. */
+export function recordedName({ name, subject }: Identity): string {
+  return subject === undefined ? name : `${name} (${subject})`;
 }
 
 export function identityToUri(identity: Identity): string {

@@ -1,10 +1,10 @@
 /**
  * The revocation file: credentials that are refused although they are signed and have not expired.
- * Each line is an identity (`node/store-7`), `serial HEX` for one certificate, or `token JTI` for
- * one token. `#` starts a comment.
+ * Each line is an identity (`node/store-7`), `serial HEX` for one certificate, `token JTI` for one
+ * token, or `subject SUB` for a subject in any role. `#` starts a comment.
  */
 
-import { type Identity, identityText, toIdentity } from "./identity.ts";
+import { type Identity, identityText, ROLES, SUBJECT, toIdentity } from "./identity.ts";
 
 import { TlsError } from "./read-text.ts";
 
@@ -16,15 +16,17 @@ export class Revocations {
     const entries = text.split(/\r\n?|\n/).flatMap((raw, at) => {
       const line = raw.replace(/#.*/, "").trim();
       if (line === "") return [];
-      const entry = entryOf(line);
+      const entry = entryOf(line) ?? subjectEntryOf(raw.replace(/\s#.*/, "").trim());
       if (entry !== undefined) return [entry];
-      throw new TlsError(`${path}:${at + 1}: write ROLE/NAME, "serial HEX" or "token JTI"`);
+      const forms = 'ROLE/NAME, "serial HEX", "token JTI" or "subject SUB"';
+      throw new TlsError(`${path}:${at + 1}: write ${forms}`);
     });
     this.#entries = new Set(entries);
   }
 
   includes({ identity, serial }: { identity: Identity; serial: string | undefined }): boolean {
     if (this.#entries.size === 0) return false;
+    if (this.#entries.has(`subject ${identity.subject ?? identity.name}`)) return true;
     return this.#entries.has(identityText(identity)) || this.#entries.has(serial ?? "");
   }
 }
@@ -41,4 +43,14 @@ function entryOf(line: string): string | undefined {
   if (jti !== undefined) return `token ${jti}`;
   const [, role, name] = /^([^/]*)\/(.*)$/.exec(line) ?? [];
   return toIdentity(role, name, undefined).ok ? line : undefined;
+}
+
+/** A subject may contain `#`, so a comment behind one needs a space before it. */
+function subjectEntryOf(line: string): string | undefined {
+  const [, subject = ""] = /^subject\s+(.*)$/.exec(line) ?? [];
+  if (SUBJECT.test(subject)) return `subject ${subject}`;
+  const [, role, name = ""] = /^([^/]*)\/(\S*)$/.exec(line) ?? [];
+  return ROLES.some((one) => one === role && one !== "peer") && SUBJECT.test(name)
+    ? line
+    : undefined;
 }

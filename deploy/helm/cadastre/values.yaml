@@ -25,6 +25,7 @@ tls:
 
 # Further settings, as in docs/configuration.md. The Secret is mounted at /etc/cadastre/tls:
 #   auth: {keySet: /etc/cadastre/tls/jwks.json, revoked: /etc/cadastre/tls/revoked}
+# Add auth.subjects to give roles to service accounts, and http.allowedHosts (docs/security.md).
 config: {}
 
 storage:

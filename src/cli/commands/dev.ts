@@ -58,6 +58,7 @@ function registerDev(program: Command, context: CliContext, command: ServerComma
       parseWholeNumber(text, { min: 1, max: SHARDS_MAX, what: "a number of shards" }),
     )
     .option("--tls <dir>", "require TLS, with the certificates that `certs init` created there")
+    .option("--allowed-hosts <names>", "host names for the HTTP ports, besides localhost")
     .option("--fresh", "delete the existing cluster data first")
     .addOption(
       new Option("--log <format>", "format of the servers' logs").choices(["pretty", "json"]),
@@ -87,6 +88,7 @@ interface DevFlags extends RestoreFlags {
   readonly shards?: number;
   readonly fresh?: boolean;
   readonly tls?: string;
+  readonly allowedHosts?: string;
   readonly log?: "pretty" | "json";
 }
 
@@ -100,6 +102,9 @@ async function runDevVerb(
   if (restore === undefined && forRestore !== undefined) {
     throw usageError("an option of a restore was given without a backup", "add --restore FILE");
   }
+  const { loadHttp } = await import("../../server/config/load.ts");
+  const http = loadHttp(context.env, flags.allowedHosts);
+  if (!http.ok) throw usageError(http.error.join("; "));
   const { runDev } = await import("../dev/run-dev.ts");
   await runDev(
     {
@@ -107,6 +112,7 @@ async function runDevVerb(
       basePort: flags.basePort,
       servers: flags.servers === undefined ? undefined : Number(flags.servers),
       shards: flags.shards,
+      allowedHosts: http.value.allowedHosts ?? [],
       fresh: flags.fresh === true,
       restore:
         restore === undefined ? undefined : { ...flags, file: path.resolve(context.cwd, restore) },

@@ -18,6 +18,7 @@ const STALENESS_MS = 10_000;
 interface RouterFlags {
   readonly listen: string;
   readonly http?: string;
+  readonly allowedHosts?: string;
   readonly maxStaleness: number;
 }
 
@@ -31,6 +32,7 @@ export function routerCommand(world: VerbWorld): CommandModule {
         )
         .requiredOption("--listen <host:port>", "address to listen on for clients", parseAddress)
         .option("--http <host:port>", "address for /livez, /readyz and /metrics", parseAddress)
+        .option("--allowed-hosts <names>", "host names that --http answers to (default: any)")
         .addOption(
           new Option(
             "--max-staleness <duration>",
@@ -61,9 +63,11 @@ async function serve(world: VerbWorld, context: CliContext, flags: RouterFlags):
   const { http, listen, maxStaleness: maxStalenessMs } = flags;
   const { runRouter } = await import("../../router/process.ts");
   const { createServerLog } = await import("../../server/process/logging.ts");
-  const { loadLimits } = await import("../../server/config/load.ts");
+  const { loadHttp, loadLimits } = await import("../../server/config/load.ts");
   const limits = loadLimits(context.env);
   if (!limits.ok) throw usageError(limits.error.join("; "));
+  const hosts = loadHttp(context.env, flags.allowedHosts);
+  if (!hosts.ok) throw usageError(hosts.error.join("; "));
   const format = context.options.output === "json" ? "json" : "pretty";
   const logger = createServerLog({ serverName: "router", level: "info", format });
   const security = await openSecurity(context, logger);
@@ -71,7 +75,7 @@ async function serve(world: VerbWorld, context: CliContext, flags: RouterFlags):
     const interrupt = world.catchInterrupt();
     try {
       const settings = { listen, http, maxStalenessMs, limits: limits.value, security };
-      await runRouter({ ...settings, client, logger, signal: interrupt.signal });
+      await runRouter({ ...settings, ...hosts.value, client, logger, signal: interrupt.signal });
     } catch (error) {
       const name = error instanceof Error ? error.name : undefined;
       if (name !== "BindError" && name !== "ListenError") throw error;

@@ -130,6 +130,7 @@ export function writeServerConfigs(
   marker: Marker,
   format: "json" | "pretty",
   tls: readonly ServerTls[] = [],
+  allowedHosts: readonly string[] = [],
 ): readonly string[] {
   const servers = serverAddresses(marker);
   return servers.map((server) => {
@@ -140,6 +141,7 @@ export function writeServerConfigs(
       server: { id, dataDir },
       listen: { grpc, peer, http },
       cluster: { name: marker.name, id: marker.clusterId, servers },
+      http: { allowedHosts },
       shards: marker.shards,
       log: { level: "info", format },
       tls: files && { ca: literal(files.ca), cert: literal(files.cert), key: literal(files.key) },

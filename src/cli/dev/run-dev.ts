@@ -43,6 +43,7 @@ export interface DevOptions {
   readonly restore?: DevRestore | undefined;
   /** The absolute path of a folder of certificates. */
   readonly tls?: string | undefined;
+  readonly allowedHosts: readonly string[];
   readonly log: "json" | "pretty";
 }
 
@@ -124,7 +125,7 @@ async function runCluster(prepared: Prepared): Promise<void> {
   const count = serverCount(marker.servers);
   voice.say("starting", `starting ${count}, data in ${folder}`, { folder });
   const tls = options.tls === undefined ? undefined : await devTls(options.tls, marker.servers);
-  const files = writeServerConfigs(folder, marker, options.log, tls);
+  const files = writeServerConfigs(folder, marker, options.log, tls, options.allowedHosts);
   const servers = serverAddresses(marker).map((server, index) => {
     mkdirSync(path.join(folder, `s${server.id}`), { recursive: true });
     return { ...server, configFile: files[index] ?? "" };

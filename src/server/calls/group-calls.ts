@@ -9,7 +9,7 @@ import type { RootAnswer, RootRequest } from "../../machine/root/commands.ts";
 import type { ShardResult } from "../../machine/shard/answers.ts";
 import type { ShardCommand, ShardRequest } from "../../machine/shard/commands.ts";
 import type { RangeRecord } from "../../machine/shard/types.ts";
-import { identityText } from "../../tls/identity.ts";
+import { recordedName } from "../../tls/identity.ts";
 import type * as api from "../../wire/api.ts";
 import type { CallContext } from "../../wire/api-services.ts";
 import { refusal } from "../../wire/refusal.ts";
@@ -42,7 +42,8 @@ export async function ask<K extends ShardResult["kind"]>(
   if (!found.ok) return found;
   const shard = found.value;
   const { requestId, command, reason } = call;
-  const actor = context.caller && identityText(context.caller.identity);
+  const identity = context.caller?.identity;
+  const actor = identity && `${identity.role}/${recordedName(identity)}`;
   const request: ShardRequest = { requestId, command, actor, reason };
   const outcome = await shard.access.submit(request, context.timeoutMs, context);
   if (outcome.kind === "failed") return failed(refuseSubmit(shard.access, outcome));

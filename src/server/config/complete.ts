@@ -65,6 +65,7 @@ export function completeConfig(merged: MergedConfig): Result<CompletedConfig, re
     shards: merged.shards,
     shardReplicas: merged.shardReplicas,
     splitAboveRanges: merged.splitAboveRanges,
+    ...httpOf(merged, [http, own?.http ?? http]),
     limits: merged.limits,
     nodes: merged.nodes,
     backup: merged.backup,
@@ -86,6 +87,13 @@ function listenOf(
     peer: merged.listen.peer ?? own?.peer,
     http: merged.listen.http ?? own?.http,
   };
+}
+
+/** A server answers to the names in its own addresses, which `status` and the console show. */
+function httpOf({ http }: MergedConfig, addresses: readonly string[]): Pick<ServerConfig, "http"> {
+  if (http.allowedHosts === undefined) return {};
+  const own = addresses.map((address) => splitAddress(address).host);
+  return { http: { allowedHosts: [...new Set([...http.allowedHosts, ...own])] } };
 }
 
 /** Nothing else says which cluster it is, and where. */

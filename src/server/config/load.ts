@@ -2,7 +2,7 @@
 // that over the defaults, key by key. Every problem is one line that names the key's path and,
 // where it came from outside the file, its source. Reads nothing; the caller brings the texts.
 import { parse, parseDocument } from "yaml";
-import { z } from "zod";
+import type { z } from "zod";
 import { failed, ok, type Result } from "../../base/result.ts";
 import { completeConfig } from "./complete.ts";
 import { expandHome, expandVariables, hideBraces, restoreBraces, variableOf } from "./expand.ts";
@@ -11,17 +11,14 @@ import {
   type ClientLimits,
   CONFIG_DEFAULTS,
   configSchema,
+  httpSchema,
+  type HttpSettings,
   knownKeysAt,
   limitsSchema,
   type MergedConfig,
   type ServerConfig,
 } from "./schema.ts";
-import {
-  type AuthSection,
-  securityOf,
-  type SecuritySettings,
-  type TlsSection,
-} from "./security.ts";
+import { authSchema, securityOf, type SecuritySettings, tlsSchema } from "./security.ts";
 import { SETTINGS, type Setting } from "./settings.ts";
 import { respell } from "./spelling.ts";
 
@@ -68,21 +65,39 @@ export function loadConfig(sources: ConfigSources): Result<LoadedConfig, readonl
 
 /** The `limits` section alone, from the environment: a router has no configuration file. */
 export function loadLimits(env: ConfigSources["env"]): Result<ClientLimits, readonly string[]> {
-  const tree: Tree = { limits: {} };
-  const origins = applySettings(tree, { env, flags: {} });
-  const limits = mapTexts(tree["limits"], ["limits"], respell);
-  const parsed = z.object({ limits: limitsSchema }).safeParse({ limits });
-  if (parsed.success) return ok(parsed.data.limits);
-  return failed(parsed.error.issues.flatMap((issue) => problemsOf(issue, { limits }, origins)));
+  return loadSection("limits", limitsSchema, { env, flags: {} });
+}
+
+/** The `http` section of a router or of `dev`, from `--allowed-hosts` or the environment. */
+export function loadHttp(
+  env: ConfigSources["env"],
+  allowedHosts: string | undefined,
+): Result<HttpSettings, readonly string[]> {
+  return loadSection("http", httpSchema, { env, flags: { "allowed-hosts": allowedHosts } });
 }
 
 /** A router's `tls` and `auth` sections, from its flags and the environment. */
 export function loadSecurity(
   sources: ConfigSources,
 ): Result<SecuritySettings | undefined, readonly string[]> {
-  const tree: Tree = { tls: {}, auth: {} };
-  applySettings(tree, sources);
-  return securityOf(tree["tls"] as TlsSection, tree["auth"] as AuthSection);
+  const tls = loadSection("tls", tlsSchema, sources);
+  if (!tls.ok) return tls;
+  const auth = loadSection("auth", authSchema, sources);
+  return auth.ok ? securityOf(tls.value, auth.value) : auth;
+}
+
+function loadSection<Section>(
+  name: string,
+  schema: z.ZodType<Section>,
+  sources: ConfigSources,
+): Result<Section, readonly string[]> {
+  const tree: Tree = { [name]: {} };
+  const origins = applySettings(tree, sources);
+  tree[name] = mapTexts(tree[name], [name], respell);
+  const parsed = schema.safeParse(tree[name]);
+  if (parsed.success) return ok(parsed.data);
+  const issues = parsed.error.issues.map((issue) => ({ ...issue, path: [name, ...issue.path] }));
+  return failed(issues.flatMap((issue) => problemsOf(issue, tree, origins)));
 }
 
 type Tree = { [key: string]: unknown };
@@ -164,8 +179,8 @@ interface Notes {
   readonly warnings: string[];
 }
 
-/** No setting lies deeper than `cluster.servers[0].id`. */
-const DEPTH_MAX = 4;
+/** No setting lies deeper than `auth.subjects[0].keyspaces[0]`. */
+const DEPTH_MAX = 5;
 
 function mapTexts(
   value: unknown,
@@ -231,16 +246,18 @@ function problemsOf(
       return `${path === "" ? key : `${path}.${key}`}: unknown key; ${hint}`;
     });
   }
-  const origin = origins.get(path);
+  const origin = origins.get(pathText(issue.path.slice(0, 2)));
   const value = valueAt(tree, issue.path);
   if (value === undefined) {
+    if (issue.code === "custom") return [`${path}: is missing; ${issue.message}`];
     const setting = SETTINGS.find((one) => one.path === path);
     const flag = setting?.flag === undefined ? "" : `--${setting.flag} or `;
     const how = setting === undefined ? "" : `; give it in the file, by ${flag}${setting.variable}`;
     return [`${path}: is missing${how}`];
   }
   const source = origin === undefined ? "" : ` (${origin})`;
-  return [`${path}${source}: ${demandOf(issue)}, not ${nameOf(value)}`];
+  const found = issue.code === "custom" && Array.isArray(value) ? "" : `, not ${nameOf(value)}`;
+  return [`${path}${source}: ${demandOf(issue)}${found}`];
 }
 
 function demandOf(issue: z.core.$ZodIssue): string {

@@ -40,6 +40,12 @@ export interface MergedConfig {
   readonly integrity: IntegritySettings;
   readonly tls: TlsSection;
   readonly auth: AuthSection;
+  readonly http: HttpSettings;
+}
+
+export interface HttpSettings {
+  /** Without this list, the HTTP port answers to every host name. */
+  readonly allowedHosts?: readonly string[];
 }
 
 export interface NodeSettings {
@@ -124,6 +130,7 @@ export interface ServerConfig {
   readonly splitAboveRanges?: number;
   /** Servers for each shard. 0: by the size of the cluster at its first start. */
   readonly shardReplicas?: number;
+  readonly http?: HttpSettings;
   readonly limits?: ClientLimits;
   readonly nodes?: NodeSettings;
   readonly backup?: BackupSettings;
@@ -167,6 +174,7 @@ export const CONFIG_DEFAULTS = {
   integrity: { checkEveryMs: 600_000 },
   tls: {},
   auth: {},
+  http: {},
 } as const;
 
 const QUOTE_IT = "must be text; YAML reads bare digits as a number, so put it in quotes";
@@ -196,6 +204,15 @@ export const limitsSchema: z.ZodType<ClientLimits> = z.strictObject({
   watchesPerConnectionMax: countSchema,
   bufferedBytesMax: bufferSchema,
   bufferedBytesPerConnectionMax: bufferSchema,
+});
+
+const hostSchema = z
+  .string()
+  .max(253)
+  .regex(/^(?:\*|[\w-]+)(?:\.[\w-]+)*\.?$/, "must be a host name or *.DOMAIN, without a port");
+
+export const httpSchema: z.ZodType<HttpSettings> = z.strictObject({
+  allowedHosts: z.array(hostSchema).max(256).exactOptional(),
 });
 
 const schema = z.strictObject({
@@ -249,6 +266,7 @@ const schema = z.strictObject({
   limits: limitsSchema,
   tls: tlsSchema,
   auth: authSchema,
+  http: httpSchema,
   nodes: z.strictObject({ expireAfterMs: z.int().min(0).exactOptional() }),
   backup: z.strictObject({
     dir: z.string().min(1).exactOptional(),

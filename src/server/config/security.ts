@@ -2,6 +2,7 @@
 // files; server/transport/auth reads them.
 import { z } from "zod";
 import { failed, ok, type Result } from "../../base/result.ts";
+import { type SubjectRule, subjectsSchema } from "./subjects.ts";
 
 export interface TlsSection {
   readonly ca?: string | undefined;
@@ -14,6 +15,7 @@ export interface AuthSection {
   readonly issuer?: string | undefined;
   readonly audience?: string | undefined;
   readonly revoked?: string | undefined;
+  readonly subjects?: readonly SubjectRule[] | undefined;
 }
 
 /** With these, every port requires TLS and every call needs a role. */
@@ -31,6 +33,7 @@ export const authSchema: z.ZodType<AuthSection> = z.strictObject({
   issuer: text,
   audience: text,
   revoked: text,
+  subjects: subjectsSchema.optional(),
 });
 
 /** Undefined: security is off. A partial section is an error, never a reason to run without TLS. */
@@ -39,6 +42,9 @@ export function securityOf(
   auth: AuthSection,
 ): Result<SecuritySettings | undefined, readonly string[]> {
   const { ca, cert, key } = tls;
+  if ((auth.subjects?.length ?? 0) > 0 && auth.keySet === undefined) {
+    return failed(["auth.keySet: must be given too; auth.subjects applies only to tokens"]);
+  }
   if (ca !== undefined && cert !== undefined && key !== undefined) {
     return ok({ tls: { ca, cert, key }, auth: { ...auth, audience: auth.audience ?? "cadastre" } });
   }

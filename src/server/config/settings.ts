@@ -34,6 +34,8 @@ export const SETTINGS: readonly Setting[] = [
   setting("auth.issuer", "text", "the `iss` that tokens must have"),
   setting("auth.audience", "text", "the `aud` that tokens must have"),
   setting("auth.revoked", "text", "file of revoked identities, certificates and tokens"),
+  setting("auth.subjects", "yaml", "rules that give roles to the subjects of tokens, as a list"),
+  setting("http.allowedHosts", "yaml", "host names that the HTTP port answers to", "allowed-hosts"),
   setting("log.level", "text", "debug, info, warn or error", "log-level"),
   setting("log.format", "text", "pretty or json", "log"),
   setting("raft.tickMs", "number", "length of a tick in ms"),

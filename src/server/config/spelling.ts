@@ -23,6 +23,9 @@ export function respell(text: string, path: readonly PropertyKey[]): unknown {
     return NUMBER.test(word) ? Number(word.replaceAll("_", "")) : text;
   if (type instanceof z.ZodBoolean) return BOOLEANS.get(word) ?? text;
   if (type instanceof z.ZodEnum) return type.safeParse(word).success ? word : text;
+  if (type instanceof z.ZodArray && type.element instanceof z.ZodString) {
+    return text.split(",").map((item) => item.trim());
+  }
   // A text that is valid with its spaces, like the name of a folder, keeps them.
   return type.safeParse(text).success ? text : trimmed;
 }

@@ -18,7 +18,7 @@ import {
   text,
 } from "../../base/codec.ts";
 import { failed, type Result } from "../../base/result.ts";
-import type { Identity } from "../../tls/identity.ts";
+import { type Identity, recordedName } from "../../tls/identity.ts";
 import type { CallContext, Caller } from "../../wire/api-services.ts";
 import type { Refusal } from "../../wire/api.ts";
 import { refusal } from "../../wire/refusal.ts";
@@ -72,16 +72,22 @@ export const FRAMINGS = {
 /** The methods in the "plain" form mostly ask one server about itself. */
 export const PLAIN_QUESTION = { framing: "plain", target: "server", retry: "never" } as const;
 
+const IDENTITY: Codec<Omit<Identity, "subject">> = struct({
+  role: text as Codec<Identity["role"]>,
+  name: text,
+  keyspaces: optional(list(text)),
+});
+
 /** The first server has checked the caller's permissions. The identity travels for the ledger. */
 export const WITH_CALLER: Codec<{ request: Bytes; caller: Caller | undefined }> = struct({
   request: byteString,
   caller: optional(
     struct<Caller>({
-      identity: struct<Identity>({
-        role: text as Codec<Identity["role"]>,
-        name: text,
-        keyspaces: optional(list(text)),
-      }),
+      identity: {
+        read: (reader) => IDENTITY.read(reader),
+        // The released form has no field for a subject, so it travels within the name.
+        write: (writer, one) => IDENTITY.write(writer, { ...one, name: recordedName(one) }),
+      },
       remote: text,
     }),
   ),

@@ -370,6 +370,7 @@ class ServerProcess implements RunningServer {
       port: serving.admin,
       verdict: () => readVerdict(serving.services),
       guard: auth?.guard,
+      allowedHosts: this.#config.http?.allowedHosts,
       api: jsonApi({ services: serving.services, auth, ...reports }),
       onError: (error) => this.#logger.error("adminRequestFailed", { error }),
     });

@@ -22,6 +22,8 @@ const DERIVED: Readonly<Record<string, string>> = {
   "auth.issuer": "any",
   "auth.audience": "`cadastre`",
   "auth.revoked": "none",
+  "auth.subjects": "none",
+  "http.allowedHosts": "any",
   "server.id": "required",
   "server.dataDir": "required",
   "listen.grpc": "from `cluster.servers`",

@@ -77,6 +77,29 @@ test("serves and documents every read, and nothing else", async () => {
   }
 });
 
+test.each([
+  ["GET /v1/directory/lookup?key=a b HTTP/1.1", 400],
+  [`GET /v1/directory/lookup?key=${"k".repeat(17_000)} HTTP/1.1`, 431],
+  ["GET /%zz HTTP/1.1", 400],
+  ["POST /v1/directory/lookup HTTP/1.1", 404],
+  ["PURGE / HTTP/1.1", 404],
+  ["POST / HTTP/1.1\r\ncontent-type: application/json\r\ncontent-length: 9999", 400],
+])("bad request %# gets an error in the documented shape", async (head, status) => {
+  const { hostname, port } = new URL(`http://${there(cluster.servers[0]).http}`);
+  const socket = connect(Number(port), hostname);
+  onTestFinished(() => void socket.destroy());
+  socket.write(`${head}\r\nhost: cadastre\r\n\r\n`);
+  const answer = String(await once(socket, "data"));
+  expect(answer).toContain(`HTTP/1.1 ${status} `);
+  expect(answer).toMatch(/\r\n\{"error":\{"reason":"[A-Z_]+","message":".*"\}\}$/);
+});
+
+test("HEAD on a watch leaves no slot taken", async () => {
+  for (let count = 0; count <= HTTP_WATCHES_MAX; count++) {
+    expect((await get("directory/watch", { method: "HEAD" })).status).toBe(200);
+  }
+});
+
 test("a watch resumes after its last event, without a second snapshot", async () => {
   const { id } = await watchUntil('"snapshot":{');
   await verbs.must("split t --keyspace users --at t");
@@ -103,6 +126,8 @@ test("watches are limited, and a closed one frees its slot", async () => {
   const watch = (): Promise<Response> => get("directory/watch", { signal: open.signal });
   const answers = await Promise.all(Array.from({ length: HTTP_WATCHES_MAX + 1 }, watch));
   expect(await answers.find(({ ok }) => !ok)?.text()).toContain("OVERLOADED");
+  const source = await get("directory/watch", { headers: { accept: "text/event-stream" } });
+  expect(await source.text()).toMatch(/^retry: \d+\nevent: failure\ndata: .*OVERLOADED/);
   await answers.find(({ ok }) => ok)?.body?.cancel();
   await expect.poll(async () => (await watch()).status, { timeout: 20_000 }).toBe(200);
 }, 60_000);

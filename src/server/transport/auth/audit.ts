@@ -21,6 +21,7 @@ export function auditFields(
   const header = answer?.ok === true ? (answer.value as { header?: Header }).header : undefined;
   return {
     identity: caller && identityText(caller.identity),
+    ...(caller?.identity.subject !== undefined && { subject: caller.identity.subject }),
     remote: caller?.remote,
     method: path,
     result: answer?.ok === false ? answer.error.reason : "OK",

@@ -1,13 +1,13 @@
 /**
- * Bearer tokens: JWTs signed with a key of the key-set file. A token's identity is in its claims
- * `sub`, `cadastre_role` and `cadastre_keyspaces`. Verified tokens are cached, because a signature
- * check costs more than most calls.
+ * Bearer tokens: JWTs signed with a key of the key-set file. Verified tokens are cached, because a
+ * signature check costs more than most calls.
  */
 
 import { createLocalJWKSet, errors, type JSONWebKeySet, jwtVerify, type JWTPayload } from "jose";
-import { toIdentity } from "../../../tls/identity.ts";
 import type { Credential, Presented, Unproved } from "../../../tls/presented.ts";
 import { TlsError } from "../../../tls/read-text.ts";
+import type { SubjectRule } from "../../config/subjects.ts";
+import { claimsToIdentity } from "./claims.ts";
 
 export const TOKEN_CHARS_MAX = 8_192;
 const CACHED_MAX = 16_384;
@@ -35,6 +35,7 @@ export interface TokenRules {
   /** Undefined: any. */
   readonly issuer?: string | undefined;
   readonly audience: string;
+  readonly subjects?: readonly SubjectRule[] | undefined;
 }
 
 /** The verifier for one version of the key-set file. */
@@ -83,9 +84,9 @@ export class TokenVerifier {
     } catch (error) {
       return unprovedOf(error);
     }
-    const identity = toIdentity(claims["cadastre_role"], claims.sub, claims["cadastre_keyspaces"]);
+    const identity = claimsToIdentity(claims, this.#rules.subjects ?? []);
     if (!identity.ok) {
-      const message = `the token has no identity in sub and cadastre_role: ${identity.error}`;
+      const message = `the token has no identity: ${identity.error}`;
       return { cause: "noIdentity", message };
     }
     const serial = typeof claims.jti === "string" ? `token ${claims.jti}` : undefined;
