@@ -15,6 +15,12 @@ import {
 import type { RootResult } from "./commands.ts";
 import { registryBytesOf } from "./nodes.ts";
 import { rebindingsOf } from "./rebinding.ts";
+import {
+  checkShards,
+  checkShardsDelta,
+  pictureOfShards,
+  type ShardsPicture,
+} from "./shard-invariants.ts";
 import { keyspaceProfile, type RootState } from "./state.ts";
 import type {
   CopySettings,
@@ -25,12 +31,11 @@ import type {
 } from "./types.ts";
 
 /** What the delta checks compare with: a picture of the state before an entry. */
-export interface RootPicture {
+export interface RootPicture extends ShardsPicture {
   readonly revision: number;
   readonly timeMs: number;
   readonly version: number;
   readonly deletingIds: readonly number[];
-  readonly keyspaces: readonly KeyspaceRecord[];
   readonly updates: ReadonlyMap<number, Revision>;
   readonly copies: ReadonlyMap<number, CopySettings>;
   readonly nodes: readonly NodeRecord[];
@@ -45,7 +50,7 @@ export function pictureOfRoot(state: RootState): RootPicture {
     timeMs: state.timeMs,
     version: state.version,
     deletingIds: [...state.keyspaces.keys()].filter((id) => keyspaceProfile(state, id).isDeleting),
-    keyspaces: [...state.keyspaces.values()],
+    ...pictureOfShards(state),
     updates: new Map(state.keyspaceUpdates.entries()),
     copies: new Map(state.keyspaceCopies.entries()),
     nodes: [...state.nodes.values()],
@@ -68,6 +73,7 @@ export function checkRoot(state: RootState): void {
     assert(predecessor < incarnation, "MR3: a predecessor registered before");
     assert(provenSince <= incarnation && provenSince > 0, "MR3: a chain of proofs has a beginning");
   }
+  checkShards(state);
   let bytes = 0;
   for (const node of state.nodes.values()) {
     bytes += registryBytesOf(state, node.nodeId);
@@ -101,6 +107,7 @@ export function checkRootDelta(before: RootPicture, state: RootState): void {
   assert(state.revision === before.revision + 1, "MR4: the revision goes up by one");
   assert(state.timeMs >= before.timeMs, "MR4: log time never goes back");
   assert(state.version >= before.version, "MR4: the cluster version never goes back");
+  checkShardsDelta(before, state);
   const loss = lossOfMemory(before.requests, state.requests);
   assert(loss === undefined, `MR9: ${loss}`);
   for (const earlier of before.keyspaces) {

@@ -19,6 +19,7 @@ import type { RecordChange, ShardEvent } from "./events.ts";
 import { nextDueMs } from "./leases/due.ts";
 import { effectiveMs, type Grace, outlasts } from "./leases/grace.ts";
 import { deadlineMs, latestOf, sessionOf } from "./leases/leases.ts";
+import { checkLedgerDelta, type LedgerEnd, ledgerEnd } from "./ledger/invariants.ts";
 import { keepsMinimum } from "./moves/in-sync.ts";
 import { checkMoves } from "./moves/invariants.ts";
 import { checkTiling } from "./ranges/invariants.ts";
@@ -26,6 +27,7 @@ import { isClosed } from "./ranges/ranges.ts";
 import { compareSlots } from "./ranges/slots.ts";
 import { sameRecord } from "./ranges/store/statuses.ts";
 import { checkIncarnations } from "./sessions/invariants.ts";
+import { checkSplits } from "./split/invariants.ts";
 import type { Keyspace, NewestIncarnation, Overlap, Session, ShardState } from "./state.ts";
 import { type Owner, type RangeRecord, type RangeSlot, sameOwner } from "./types.ts";
 
@@ -34,6 +36,7 @@ export interface ShardPicture {
   readonly revision: number;
   readonly timeMs: number;
   readonly grace: Grace;
+  readonly ledger: LedgerEnd | undefined;
   readonly requests: MemoryPicture<ShardResult>;
   /** By range id. */
   readonly ranges: ReadonlyMap<string, RangePicture>;
@@ -66,7 +69,8 @@ export function pictureOfShard(state: ShardState): ShardPicture {
   const incarnations = new Map(state.incarnations.entries());
   const requests = pictureOfMemory(state.requests);
   const overlaps = new Map(state.overlaps.entries());
-  return { revision, timeMs, grace, requests, ranges, incarnations, overlaps };
+  const ledger = ledgerEnd(state);
+  return { revision, timeMs, grace, requests, ranges, incarnations, overlaps, ledger };
 }
 
 function leasePicture(state: ShardState, slot: RangeSlot): LeasePicture {
@@ -94,6 +98,7 @@ export function checkShard(state: ShardState): void {
   }
   for (const session of state.sessions.values()) checkSession(state, session);
   checkMoves(state);
+  checkSplits(state);
   for (const staging of state.imports.values()) {
     assert(staging.deadlineMs > state.timeMs, "MS5: no staged import is overdue");
   }
@@ -241,6 +246,7 @@ export function checkShardDelta(
   }
   checkKeys(before, state);
   checkIncarnations(before.incarnations, state);
+  checkLedgerDelta(before, state);
 }
 
 function wasClosed(before: ShardPicture, owner: Owner | undefined): boolean {
