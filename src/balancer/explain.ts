@@ -188,7 +188,8 @@ function explainBalance(
   const steady = gains.filter((node) => !node.isFlapping && takesShare(keyspace, node));
   const to = shares.lightest(keyspace, steady.length > 0 ? steady : gains);
   const count = shares.count(keyspace, owner.nodeId);
-  const has = `${owner.nodeId} has ${count} of the keyspace's ranges`;
+  const where = keyspace.partInShard === undefined ? "" : ` in shard ${keyspace.partInShard}`;
+  const has = `${owner.nodeId} has ${count} of the keyspace's ranges${where}`;
   if (to === undefined) return say("balanced", `${has}, which is within its share`);
   const over = `${has}, more than its share`;
   const waits = (why: string): Explanation =>

@@ -72,6 +72,8 @@ export interface KeyspaceView {
   readonly hasWorkers?: boolean;
   /** In-sync copies that a write needs. Default: 1. */
   readonly minInSync?: number;
+  /** This is set if other shards hold parts of the keyspace, which the counts leave out. */
+  readonly partInShard?: number | undefined;
   /** The planner in by-load/ balances its owners. */
   readonly isByLoad?: boolean;
   /** An operator has stopped its balancing. Failover, repair and drains go on. */

@@ -4,6 +4,7 @@
  * valid until the next entry is applied.
  */
 
+import { spansEqual, WHOLE_SPAN } from "../base/span.ts";
 import { type Bytes, EMPTY_BYTES } from "../base/bytes.ts";
 import { balancingOf, pausedUntilMs } from "../machine/root/balancing.ts";
 import { keyspaceProfile, nodeProfile, type RootState } from "../machine/root/state.ts";
@@ -239,6 +240,7 @@ function keyspaceView(
   const heldBy = pausedUntilMs(source.root) === undefined ? own : "pause";
   return {
     name,
+    partInShard: spansEqual(keyspace.ranges.span, WHOLE_SPAN) ? undefined : source.shard.group,
     isByLoad: balanceBy === "load" && rangesByLoad(source) <= LOAD_TUNING.rangesMax,
     heldBy: source.ignoresHolds === true ? undefined : heldBy,
     policy: keyspaceProfile(source.root, keyspaceId).policy,

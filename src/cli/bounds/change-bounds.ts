@@ -9,6 +9,7 @@ import { EXIT } from "../../wire/errors.ts";
 import { parseDurationMs } from "../arguments.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../failure.ts";
+import { afterChange, poll } from "../follow-up.ts";
 import { durationToText } from "../render/duration.ts";
 import type { VerbWorld } from "../verb-world.ts";
 import { reasonOption } from "../history/options.ts";
@@ -72,8 +73,11 @@ export async function changeBounds(
     if (isWished) context.note(`Asked ${ownerOf(first)}, which owns the range.`);
     return { range: first, isWished };
   };
+  const done = `the owner of range ${left.rangeId} was asked, and may still agree`;
   const look = async (): Promise<RangeRecord> => {
-    return (await client.directory.getRange({ rangeId: left.rangeId }, call)).range;
+    return (
+      await poll(context, done, () => client.directory.getRange({ rangeId: left.rangeId }, call))
+    ).range;
   };
   let asked = await ask(left);
   let waitedMs = 0;
@@ -93,7 +97,7 @@ export async function changeBounds(
       context.note(
         `${ownerOf(range)} did not answer within ${waited}; continuing without its approval.`,
       );
-      const { ranges } = await send(range.descriptor, true);
+      const { ranges } = await afterChange(done, send(range.descriptor, true));
       return { left: ranges[0] ?? range, owner: "silent" };
     }
   }

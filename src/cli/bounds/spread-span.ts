@@ -15,6 +15,7 @@ import { parseKey, parseName, parseNames, parseSpan, valueOfKind } from "../dire
 import { allRanges } from "../directory/ranges.ts";
 import { resolveTidbForm } from "../directory/tidb-keys.ts";
 import { usageError } from "../failure.ts";
+import { afterChange } from "../follow-up.ts";
 import { addExamples } from "../help.ts";
 import { MoveVerbs } from "../move/move-verbs.ts";
 import { type EitherKind, keyText } from "../render/keys.ts";
@@ -66,6 +67,23 @@ async function spread(spreading: Spreading): Promise<void> {
   const { call, client, context, keyspace, options } = spreading;
   const { span, keys } = await readPoints(spreading);
   await requireSessions(client, options.to, call);
+  const ranges = await afterChange("the span may be partly spread", deal(spreading, span, keys));
+  const nodes = countText(Math.min(ranges.length, options.to.length), "node");
+  context.print({
+    json: () => ({ keyspace: keyspace.name, ranges }),
+    text: () => `Dealt ${countText(ranges.length, "range")} to ${nodes}.`,
+  });
+  if (keyspace.placement === "auto") {
+    context.note("The balancer may move them again, unless `cadastre balancer pause` holds it.");
+  }
+}
+
+async function deal(
+  spreading: Spreading,
+  span: Span,
+  keys: readonly Bytes[],
+): Promise<{ rangeId: string; nodeId: string }[]> {
+  const { call, client, keyspace, options } = spreading;
   for (const key of [span.startKey, ...keys, span.endKey]) {
     if (key !== undefined) await splitAt(spreading, key);
   }
@@ -76,14 +94,7 @@ async function spread(spreading: Spreading): Promise<void> {
     nodeId: defined(options.to[at % options.to.length], "--to names a node"),
   }));
   for (const { nodeId, rangeId } of ranges) await assign(spreading, rangeId, nodeId);
-  const nodes = countText(Math.min(ranges.length, options.to.length), "node");
-  context.print({
-    json: () => ({ keyspace: keyspace.name, ranges }),
-    text: () => `Dealt ${countText(ranges.length, "range")} to ${nodes}.`,
-  });
-  if (keyspace.placement === "auto") {
-    context.note("The balancer may move them again, unless `cadastre balancer pause` holds it.");
-  }
+  return ranges;
 }
 
 async function readPoints(spreading: Spreading): Promise<{ span: Span; keys: Bytes[] }> {

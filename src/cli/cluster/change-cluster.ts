@@ -241,9 +241,10 @@ async function inEveryGroup(
     const { group, isPlaced, membership } = view;
     // A placed shard follows the root's voters by itself. Only a removal waits for that.
     if (isPlaced && wish.remove === undefined) continue;
-    const changed = await (onlyGroup === undefined
+    const answered = await (onlyGroup === undefined
       ? changeGroup(cluster, view, wish, dryRun)
       : cluster.change(group, wish, dryRun));
+    const changed = answered ?? (dryRun ? undefined : await changedSince(cluster, view));
     changes.push({
       group,
       membership: changed ?? membership,
@@ -252,6 +253,15 @@ async function inEveryGroup(
     if (changed !== undefined && !dryRun) onStep(membershipText(group, changed));
   }
   return changes;
+}
+
+/** A placed shard changes its members by itself, and the answer to any change may be lost. */
+async function changedSince(
+  cluster: OperatedCluster,
+  before: GroupView,
+): Promise<Membership | undefined> {
+  const now = (await cluster.groups()).find(({ group }) => group === before.group)?.membership;
+  return now?.changeCount === before.membership.changeCount ? undefined : now;
 }
 
 /** Ascending, with the shards that splits create meanwhile. */

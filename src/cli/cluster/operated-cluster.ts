@@ -7,6 +7,7 @@ import type { ServerChannel } from "../../client/channel.ts";
 import type { ChangeMembersAnswer, ClusterStatus, Membership, Refusal } from "../../wire/api.ts";
 import { EXIT } from "../../wire/errors.ts";
 import { CliError } from "../failure.ts";
+import { failedAfter, ofOneCall } from "../follow-up.ts";
 import { askServers, nobodyAnswers } from "../status/ask-servers.ts";
 import { groupText } from "../../verdict/cluster-health.ts";
 import type { Connection } from "../verb-world.ts";
@@ -56,6 +57,7 @@ export class OperatedCluster {
   #seen: ClusterView | undefined;
   /** Of leaders that see too little. One that answers may be unfit to lead all the same. */
   #moves = 0;
+  #hasChanged = false;
   #movedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(connection: Connection, options: OperatedOptions) {
@@ -80,7 +82,10 @@ export class OperatedCluster {
     const endMs = nowMs() + LEADERLESS_MS_MAX;
     return await this.#retry(async () => {
       const answers = await askServers(this.#connection, this.#options);
-      if (answers.every(({ status }) => status === undefined)) throw nobodyAnswers(answers);
+      if (answers.every(({ status }) => status === undefined)) {
+        if (this.#hasChanged) return new Later("no server answers");
+        throw nobodyAnswers(answers);
+      }
       const view = clusterView(answers);
       if (typeof view !== "string") return view;
       if (nowMs() < endMs) return new Later(view);
@@ -123,6 +128,7 @@ export class OperatedCluster {
         services.cluster.changeMembers(request, { timeoutMs: this.#callMs() }),
       );
       if (!dryRun) this.#seen = undefined;
+      this.#hasChanged ||= !dryRun && result.ok;
       return this.#judge(result, wish.isPatient === true);
     });
   }
@@ -141,6 +147,7 @@ export class OperatedCluster {
         ask(channel, Math.min(ROOT_CALL_MS, this.#callMs())),
       );
       this.#seen = undefined;
+      this.#hasChanged ||= result.ok;
       if (result.ok) return undefined;
       // What it is asked may be done twice.
       const isOpen = passes(result.error) || result.error.reason === "UNCERTAIN";
@@ -196,7 +203,9 @@ export class OperatedCluster {
     const { nowMs, sleep, timeoutMs, onWait } = this.#options;
     let toldAtMs = nowMs();
     for (;;) {
-      const given = await attempt();
+      const given = await attempt().catch((error: unknown) => {
+        throw this.#hasChanged ? failedAfter("the first steps are done", error) : error;
+      });
       if (!(given instanceof Later)) return given;
       this.#seen = undefined;
       if (nowMs() + RETRY_MS >= this.#endMs) throw tooLate(timeoutMs, given);
@@ -233,7 +242,7 @@ class Later {
 
 function tooLate(timeoutMs: number, { reason }: Later): CliError {
   return new CliError({
-    message: `not done within ${timeoutMs} ms: ${reason}`,
+    message: `not done within ${timeoutMs} ms: ${ofOneCall(reason)}`,
     remedy: "check `cadastre cluster members`, then run the same command again to resume",
     exit: EXIT.unavailable,
   });

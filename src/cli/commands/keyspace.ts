@@ -21,6 +21,7 @@ import type { CliContext, CommandModule } from "../context.ts";
 import { keyspaceAction } from "../directory/keyspace-argument.ts";
 import { findKeyspace, listAllKeyspaces } from "../directory/keyspaces.ts";
 import { usageError } from "../failure.ts";
+import { afterChange, failedAfter } from "../follow-up.ts";
 import { parseLease } from "../keyspace/lease-options.ts";
 import { listKeyspaces } from "../keyspace/list.ts";
 import * as balancing from "../keyspace/balancing-options.ts";
@@ -218,7 +219,9 @@ async function updateKeyspace(
     const balanced = await balancing.update(client, { ...before, ...placement }, options, call);
     const { keyspace } =
       (terms ?? placement ?? copying)
-        ? await client.keyspaces.updateKeyspace(request, call)
+        ? await client.keyspaces.updateKeyspace(request, call).catch((error: unknown) => {
+            throw balanced.length > 0 ? failedAfter("the balancing is updated", error) : error;
+          })
         : { keyspace: before };
     const leases =
       `Keyspace ${name}: leases of ${durationToText(keyspace.leaseDurationMs)} renewed every ` +
@@ -256,7 +259,10 @@ async function createKeyspace(
     // Not the count in the answer: that server may not have applied the first range yet.
     let rangeCount = splitKeys.length + 1;
     if (!isAuto && splitKeys.length > 0) {
-      const defined = await client.keyspaces.defineRanges({ keyspace: name, splitKeys }, call);
+      const defined = await afterChange(
+        `keyspace ${name} was created with one range`,
+        client.keyspaces.defineRanges({ keyspace: name, splitKeys }, call),
+      );
       ({ rangeCount } = defined);
     }
     const made = { ...keyspace, rangeCount, unownedCount: rangeCount };

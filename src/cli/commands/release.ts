@@ -14,6 +14,7 @@ import { parseName, parseRangeIds } from "../directory/options.ts";
 import { notePartial } from "../directory/partial.ts";
 import { availableRanges } from "../directory/ranges.ts";
 import { CliError, usageError } from "../failure.ts";
+import { failedAfter } from "../follow-up.ts";
 import { addExamples } from "../help.ts";
 import { incarnationText } from "../render/owner.ts";
 import { countText } from "../render/table.ts";
@@ -78,7 +79,8 @@ async function releaseRanges(
         context.note(
           `${released(outcomes)} of ${countText(ranges.length, "range")} released so far`,
         );
-        throw error;
+        const count = released(outcomes);
+        throw count === 0 ? error : failedAfter(`released ${countText(count, "range")}`, error);
       }
     }
     const refused = outcomes.filter((outcome) => outcome.refused !== undefined);

@@ -13,6 +13,7 @@ import { addExamples } from "../help.ts";
 import { rangeJson } from "../render/json.ts";
 import { type EitherKind, spanText } from "../render/keys.ts";
 import { type VerbWorld, withConnection } from "../verb-world.ts";
+import { afterChange } from "../follow-up.ts";
 
 interface SplitOptions extends BoundsOptions, KeyOptions {
   readonly at: EitherKind<Bytes>;
@@ -75,13 +76,13 @@ async function splitRange(
       call,
     );
     const { rangeId, span } = left.descriptor;
-    const { route } = await client.directory.lookup(
-      { keyspace, key: span.endKey ?? splitKey },
-      call,
-    );
-    const { range: right } = await client.directory.getRange(
-      { rangeId: route.descriptor.rangeId },
-      call,
+    const { range: right } = await afterChange(
+      `range ${rangeId} is split`,
+      client.directory
+        .lookup({ keyspace, key: span.endKey ?? splitKey }, call)
+        .then(({ route }) =>
+          client.directory.getRange({ rangeId: route.descriptor.rangeId }, call),
+        ),
     );
     context.print({
       json: () => ({ owner, left: rangeJson(left, kind), right: rangeJson(right, kind) }),

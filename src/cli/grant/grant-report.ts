@@ -7,6 +7,7 @@ import type { KeyspaceKind } from "../../wire/api.ts";
 import { EXIT } from "../../wire/errors.ts";
 import type { Answer } from "../context.ts";
 import { CliError, failureOf } from "../failure.ts";
+import { ofOneCall } from "../follow-up.ts";
 import type { DoneGrant, GrantReport, RangeAssignment } from "./send-grants.ts";
 
 const SKIPPED_SHOWN_MAX = 10;
@@ -65,7 +66,7 @@ export function incompleteError(report: GrantReport): CliError | undefined {
   }
   const { exit, reason, message, remedy } = failureOf(error);
   return new CliError({
-    message: `${parts.join(", ")}; ${message}`,
+    message: `${parts.join(", ")}; ${ofOneCall(message)}`,
     remedy: isUnknown
       ? "run it again with --only-unowned, which skips what was granted"
       : (remedy ?? "correct the cause and run it again with --only-unowned to do the rest"),

@@ -10,6 +10,7 @@ import { EXIT } from "../../wire/errors.ts";
 import { LEASE_MS_DEFAULT, RENEWALS_PER_LEASE } from "../../wire/limits.ts";
 import { listAllKeyspaces } from "../directory/keyspaces.ts";
 import { CliError, failureOf } from "../failure.ts";
+import { ofOneCall } from "../follow-up.ts";
 import { countText, groupDigits } from "../render/table.ts";
 import { importParts } from "./import-parts.ts";
 
@@ -157,7 +158,7 @@ async function givenUp(
     ? "what was staged is dropped"
     : "what was staged is invisible and expires by itself in 10 min";
   return new CliError({
-    message: `${message}; ${stateOf(options.keyspace, isNew)}, ${rest}`,
+    message: `${ofOneCall(message)}; ${stateOf(options.keyspace, isNew)}, ${rest}`,
     ...(remedy === undefined ? {} : { remedy }),
     exit,
     reason,

@@ -1,11 +1,13 @@
 // `cadastre keyspace delete`: removes a keyspace and its ranges once their leases have ended. The
 // cluster finishes a deletion by itself, so the command can be interrupted and repeated.
 import type { Command } from "commander";
+import type { DeleteKeyspaceAnswer } from "../../wire/api.ts";
 import { EXIT } from "../../wire/errors.ts";
 import type { CliContext } from "../context.ts";
 import { keyspaceAction } from "../directory/keyspace-argument.ts";
 import { findKeyspace } from "../directory/keyspaces.ts";
 import { CliError } from "../failure.ts";
+import { poll } from "../follow-up.ts";
 import { addExamples } from "../help.ts";
 import { durationToText } from "../render/duration.ts";
 import { countText } from "../render/table.ts";
@@ -66,9 +68,13 @@ async function deleteKeyspace(
         exit: EXIT.conflict,
       });
     }
-    for (let isTold = false; ;) {
+    for (let isTold = false, hasBegun = false; ; hasBegun = true) {
       const request = { keyspace: name, keyspaceId, force, ...(purgeData && { purgeData }) };
-      const { deleted, waitMs } = await client.keyspaces.deleteKeyspace(request, call);
+      const send = (): Promise<DeleteKeyspaceAnswer> =>
+        client.keyspaces.deleteKeyspace(request, call);
+      const { deleted, waitMs } = await (hasBegun
+        ? poll(context, `keyspace ${name} is being deleted`, send)
+        : send());
       if (deleted) break;
       if (isTold || waitMs === 0) continue;
       context.note(`waiting about ${durationToText(waitMs)} for its leases to expire`);

@@ -13,6 +13,7 @@ import { spanJson, spanText } from "../render/keys.ts";
 import { countText, tableLines } from "../render/table.ts";
 import { type VerbWorld, withConnection } from "../verb-world.ts";
 import { listShardGroups } from "../directory/keyspaces.ts";
+import { poll } from "../follow-up.ts";
 
 const POLL_MS = 200;
 /** Comparing data reads all of it. A node that dies meanwhile is not waited for. */
@@ -110,7 +111,9 @@ async function collect(
   const groups = await listShardGroups(client, call);
   await Promise.all(groups.map((group) => client.moves.startCheck({ group, data }, call)));
   for (let waitedMs = 0; ; waitedMs += POLL_MS) {
-    const checks = await Promise.all(groups.map((group) => client.moves.getCheck({ group }, call)));
+    const checks = await poll(context, "the check has begun", () =>
+      Promise.all(groups.map((group) => client.moves.getCheck({ group }, call))),
+    );
     const nodes = byNode(checks.flatMap((check) => check.nodes));
     const awaitedCount = nodes.filter(({ state }) => state === "awaited").length;
     if (waitedMs >= waitMs || awaitedCount === 0) return nodes;

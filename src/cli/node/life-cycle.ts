@@ -1,8 +1,6 @@
 // `cadastre node drain | undrain | remove`: taking a storage node out of service, for a while or
 // for good.
 import type { Command } from "commander";
-import type { CallOptions } from "../../client/call.ts";
-import type { Client } from "../../client/client.ts";
 import type { DescribeNodeAnswer } from "../../wire/api.ts";
 import { EXIT } from "../../wire/errors.ts";
 import type { CliContext } from "../context.ts";
@@ -10,6 +8,7 @@ import { listAllNodes, nodeNamed } from "../directory/nodes.ts";
 import { parseName } from "../directory/options.ts";
 import { notePartial } from "../directory/partial.ts";
 import { CliError } from "../failure.ts";
+import { afterChange, poll } from "../follow-up.ts";
 import { addExamples } from "../help.ts";
 import { countText } from "../render/table.ts";
 import { type VerbWorld, withConnection } from "../verb-world.ts";
@@ -61,9 +60,12 @@ async function drainNode(
   await withConnection(world, context, async ({ client }, call) => {
     nodeNamed((await listAllNodes(client, call)).nodes, nodeId);
     await client.ownership.drainNode({ nodeId }, call);
+    const done = `${nodeId} is draining`;
+    const describe = (): Promise<DescribeNodeAnswer> =>
+      client.ownership.describeNode({ nodeId, allowPartial: true }, call);
     const node = waits
-      ? await untilDrained(world, client, nodeId, call)
-      : await client.ownership.describeNode({ nodeId, allowPartial: true }, call);
+      ? await untilDrained(world, nodeId, () => poll(context, done, describe))
+      : await afterChange(done, describe());
     const staying = stayingText(node);
     if (waits && staying !== undefined) {
       throw new CliError({
@@ -98,12 +100,11 @@ async function drainNode(
 /** Two looks in a row: a plan that was made before the drain may still grant the node a range. */
 async function untilDrained(
   world: VerbWorld,
-  client: Client,
   nodeId: string,
-  call: CallOptions,
+  describe: () => Promise<DescribeNodeAnswer>,
 ): Promise<DescribeNodeAnswer> {
   for (let emptyLooks = 0; ;) {
-    const node = await client.ownership.describeNode({ nodeId, allowPartial: true }, call);
+    const node = await describe();
     if (!node.draining) {
       throw new CliError({
         message: `${nodeId} was undrained in the meantime`,
@@ -140,7 +141,10 @@ async function undrainNode(world: VerbWorld, context: CliContext, nodeId: string
   await withConnection(world, context, async ({ client }, call) => {
     nodeNamed((await listAllNodes(client, call)).nodes, nodeId);
     await client.ownership.drainNode({ nodeId, undrain: true }, call);
-    const { draining } = await client.ownership.describeNode({ nodeId, allowPartial: true }, call);
+    const { draining } = await afterChange(
+      `${nodeId} is undrained`,
+      client.ownership.describeNode({ nodeId, allowPartial: true }, call),
+    );
     const when = draining ? " once it is started again; its last process has shut down" : " again";
     context.print({
       json: () => ({ nodeId, draining }),

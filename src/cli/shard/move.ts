@@ -2,11 +2,12 @@
 // and interrupting it stops nothing.
 import { type Command, Option } from "commander";
 import type { GroupId, ServerId } from "../../base/brands.ts";
-import type { ShardRecord } from "../../wire/api.ts";
+import type { ListShardsAnswer, ShardRecord } from "../../wire/api.ts";
 import { EXIT } from "../../wire/errors.ts";
 import { parseServerId, parseWholeNumber } from "../arguments.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../failure.ts";
+import { afterChange, poll } from "../follow-up.ts";
 import { addExamples } from "../help.ts";
 import { headerJson } from "../render/json.ts";
 import { type VerbWorld, withConnection } from "../verb-world.ts";
@@ -61,9 +62,11 @@ async function moveShard(
   }
   await withConnection(world, context, async ({ client }, call) => {
     const { header } = await client.keyspaces.moveShard({ group, serverIds: to }, call);
+    const begun = `the move of shard ${group} has begun`;
+    const list = (): Promise<ListShardsAnswer> => client.keyspaces.listShards({}, call);
     const look = async (): Promise<boolean> => {
       for (;;) {
-        const { shards } = await client.keyspaces.listShards({}, call);
+        const { shards } = await (wait ? poll(context, begun, list) : afterChange(begun, list()));
         const isDone = hasArrived(
           shards.find((one) => one.group === group),
           to,

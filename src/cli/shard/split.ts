@@ -9,6 +9,7 @@ import { findKeyspace } from "../directory/keyspaces.ts";
 import { parseKey, parseName, valueOfKind } from "../directory/options.ts";
 import { resolveTidbForm } from "../directory/tidb-keys.ts";
 import { CliError } from "../failure.ts";
+import { afterChange, poll } from "../follow-up.ts";
 import { addExamples } from "../help.ts";
 import { headerJson } from "../render/json.ts";
 import { keyText } from "../render/keys.ts";
@@ -62,14 +63,22 @@ async function splitShard(
       "--at",
     );
     const { group, header } = await client.keyspaces.splitShard({ keyspace, key, enable }, call);
-    let done = isDone(await client.keyspaces.listShards({}, call), group);
+    const begun = `the split into shard ${group} has begun`;
+    const list = (): Promise<ListShardsAnswer> => client.keyspaces.listShards({}, call);
+    let listed = await (wait ? poll(context, begun, list) : afterChange(begun, list()));
+    let done = isDone(listed, group);
     if (wait && !done) context.note(`Copying the ranges to shard ${group}.`);
     while (!done) {
       if (!wait) break;
       await world.sleep(LOOK_EVERY_MS);
-      done = isDone(await client.keyspaces.listShards({}, call), group);
+      listed = await poll(context, begun, list);
+      done = isDone(listed, group);
     }
-    const span = `${keyspace} from ${keyText(key, kind)} on`;
+    const held = listed.shards.find((one) => one.group === group)?.spans;
+    const endKey = (done ? held?.find((one) => one.keyspace === keyspace) : listed.split)?.span
+      .endKey;
+    const end = endKey === undefined ? "on" : `up to ${keyText(endKey, kind)}`;
+    const span = `${keyspace} from ${keyText(key, kind)} ${end}`;
     context.print({
       json: () => ({ header: headerJson(header), group, done }),
       text: () =>
@@ -83,7 +92,8 @@ async function splitShard(
 /** Throws if the split was abandoned. */
 function isDone({ abandoned, shards, split }: ListShardsAnswer, group: GroupId): boolean {
   if (split?.group === group) return false;
-  if (shards.some((shard) => shard.group === group)) return true;
+  // A server lists the group of an abandoned split until it has deleted its replica.
+  if (abandoned?.group !== group && shards.some((shard) => shard.group === group)) return true;
   throw new CliError({
     message: `the split was abandoned${abandoned?.group === group ? `: ${abandoned.why}` : ""}`,
     remedy: "no range has changed shards, so you can run the command again",

@@ -4,8 +4,9 @@
 
 import { ROOT_GROUP } from "../../../base/brands.ts";
 import { compareStrings } from "../../../base/ordered-map.ts";
-import { ok, type Result } from "../../../base/result.ts";
+import { failed, ok, type Result } from "../../../base/result.ts";
 import type * as api from "../../../wire/api.ts";
+import { refusal } from "../../../wire/refusal.ts";
 import { queryShards } from "../../calls/every-shard.ts";
 import { generationUsedText } from "./phrases.ts";
 import { RESTORE_WAITS } from "./waits.ts";
@@ -50,13 +51,20 @@ export const resumeGrants: Handler<"resumeGrants"> = async (
   // A cluster that was never restored may have servers that cannot read the command.
   if (!before.ok || before.value.header.generation === 0) return before;
   const command = { kind: "resumeGrants", acceptDataLoss, ownersStopped } as const;
-  for (const group of groups.shards.keys()) {
+  for (const [at, group] of [...groups.shards.keys()].entries()) {
     const told = await ask(groups, group, "done", { command }, context);
-    if (!told.ok) return told;
+    if (!told.ok) return at === 0 ? told : partlyResumed(told.error);
   }
   groups.logger.warn("grantsResumed", { acceptDataLoss, ownersStopped });
-  return getRestoreStatus(groups, {}, context);
+  const after = await getRestoreStatus(groups, {}, context);
+  return after.ok ? after : partlyResumed(after.error);
 };
+
+/** Some shards have applied the command, so the error must not say that nothing was applied. */
+function partlyResumed({ metadata }: api.Refusal): Result<never, api.Refusal> {
+  const message = "some shards have resumed, but not all have answered; repeat the request";
+  return failed(refusal("UNCERTAIN", message, { metadata, retryAfterMs: 100 }));
+}
 
 function withHeader<T>(groups: Serving, answer: Result<T, api.Refusal>): Answer<T> {
   return answer.ok ? ok({ ...answer.value, header: headerOf(groups, ROOT_GROUP) }) : answer;
