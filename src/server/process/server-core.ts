@@ -14,6 +14,7 @@ import type { ApiServices } from "../../wire/api-services.ts";
 import { composePipelines } from "../calls/pipeline.ts";
 import { BackupDuties, type BackupPorts } from "../features/backups/duties.ts";
 import { RecoveryFence } from "../features/backups/recovery-fence.ts";
+import { PEER_STATUS } from "../features/cluster/status.ts";
 import { startWatches } from "../features/watch/watches.ts";
 import { ClusterServers } from "../groups/cluster-servers.ts";
 import { CONFIG_DEFAULTS, type ServerConfig } from "../config/schema.ts";
@@ -152,7 +153,14 @@ function backupDuties(
     onDiverged: options.onHalt,
   };
   const { checkEveryMs } = options.config.integrity ?? CONFIG_DEFAULTS.integrity;
-  return new BackupDuties({ ...options, ...ports, groups, views, checkEveryMs });
+  return new BackupDuties({
+    ...options,
+    ...ports,
+    groups,
+    views,
+    checkEveryMs,
+    peerStatus: PEER_STATUS,
+  });
 }
 
 function renewalBatchers({ clock, perShard, timers }: ClusterGroups): Serving["renewals"] {

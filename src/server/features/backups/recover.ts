@@ -30,16 +30,21 @@ import { failed, ok, type Result } from "../../../base/result.ts";
 import { serverOf } from "../../../replica/host.ts";
 import type { Logger } from "../../../replica/ports.ts";
 import { StorageError } from "../../../storage/errors.ts";
-import type { Refusal } from "../../../wire/api.ts";
+import type { ClusterStatus, GetStatusRequest, Refusal } from "../../../wire/api.ts";
 import { refusal } from "../../../wire/refusal.ts";
 import type { GroupSource, RecoverRequest, RecoveryPlan } from "../../../wire/rpcs/backups.ts";
 import { readBarrier } from "../../calls/read-barrier.ts";
 import type { ClusterServers } from "../../groups/cluster-servers.ts";
 import type { CursorPage, CursorPosition, Cursors } from "../../peers/cursors.ts";
 import { callPeer } from "../../peers/failover.ts";
-import { type Answered, binaryCodecs, peerMethod, PLAIN_QUESTION } from "../../peers/methods.ts";
+import {
+  type Answered,
+  binaryCodecs,
+  type PeerMethod,
+  peerMethod,
+  PLAIN_QUESTION,
+} from "../../peers/methods.ts";
 import { accessesOf, accessOf } from "../cluster/operated-group.ts";
-import { PEER_STATUS } from "../cluster/status.ts";
 import { firstPage } from "./readers.ts";
 import type { RecoveryFence } from "./recovery-fence.ts";
 import { type BackupSource, openSurvivingGroup } from "./take.ts";
@@ -121,6 +126,8 @@ const RAISE_FENCE = peerMethod({
 
 export interface RecoveryOptions extends BackupSource {
   readonly fence: RecoveryFence;
+  /** It is passed in because its handler depends on the whole server, this class included. */
+  readonly peerStatus: PeerMethod<GetStatusRequest, ClusterStatus>;
   readonly servers: ClusterServers;
   readonly readers: Cursors;
   readonly logger: Logger;
@@ -195,11 +202,11 @@ export class Recovery {
    * cut off from this server only. So every surviving holder tries a linearizable read.
    */
   async #checkStopped(group: GroupId, survivors: readonly Survivor[]): Promise<void> {
-    const { groups } = this.#options;
+    const { groups, peerStatus } = this.#options;
     const canRead = async ({ fence, replicas, serverId: server }: Survivor): Promise<boolean> => {
       if (fence || !replicas.some((one) => one.group === group && one.lastIndex > 0)) return false;
       if (server !== groups.self) {
-        const call = { server, group, method: PEER_STATUS, request: { linearizableGroup: group } };
+        const call = { server, group, method: peerStatus, request: { linearizableGroup: group } };
         return (await callPeer(groups, call, REPORT_CALL)).ok;
       }
       const access = accessOf(groups, group);
