@@ -12,6 +12,7 @@ const SNIFFED_CHARS = 64 * 1024;
 /** The first match wins. JSON field names come first, because a key can hold anything. */
 const SIGNATURES: readonly (readonly [MapFormat, RegExp])[] = [
   ["jsonl", /(?<!\\)"(?:start|end|owner)"\s*:|^\s*\{\}\s*$/],
+  ["cockroach-ranges", /"(?:range_id|lease_holder|start_pretty)"\s*:|"start_key"\s*:\s*"[./<N]/],
   ["tikv-regions", /"(?:regions|start_key)"\s*:|\bREGION[ _]ID\b/i],
   ["cockroach-ranges", /\b(?:start[ _](?:key|pretty)|range[ _]id)\b/i],
   ["cassandra-ring", /\bTokenRange\(|^ *Address\s.*\bToken *$|(?:Up|Down) +Normal\b/m],

@@ -18,9 +18,32 @@ const csv = (cell: string): string =>
   /[",]/.test(cell) ? `"${cell.replaceAll('"', '""')}"` : cell;
 const PLAIN = lines((cells) => `  ${cells.join(" | ")}`);
 const TABLE = `${PLAIN.replace("\n", "\n---+---\n")}(3 rows)\n`;
+const OBJECTS = ROWS.map((cells) => Object.fromEntries(NAMES.map((name, at) => [name, cells[at]])));
+const NDJSON = OBJECTS.map((row) => `${JSON.stringify(row)}\n`).join("");
+
+/** Every range holds a part of two tables or indexes, and the rows are ordered by those. */
+const repeatedBy = (column: string): string =>
+  [[...NAMES, column], ...["bins", "lids"].flatMap((name) => ROWS.map((row) => row.concat(name)))]
+    .map((cells) => `${cells.join(" | ")}\n`)
+    .join("");
 
 test.each([
   ["a table", TABLE],
+  ["psql's table", TABLE.replaceAll("NULL", "")],
+  ["psql's unaligned table", lines((cells) => cells.join("|")).replaceAll("NULL", "")],
+  ["psql's CSV", lines((cells) => cells.map(csv).join(",")).replaceAll("NULL", "")],
+  ["NDJSON", NDJSON],
+  ["NDJSON in a session", `Our ranges\nroot@db:26257/shop> SHOW RANGES;\n${NDJSON}\nTime: 3ms\n`],
+  ["JSON", JSON.stringify(OBJECTS, undefined, 2)],
+  ["a driver's result", JSON.stringify({ rowCount: 3, rows: OBJECTS })],
+  [
+    "JSON with types",
+    NDJSON.replaceAll('"NULL"', "null")
+      .replaceAll(/"\{(.*?)\}"/g, "[$1]")
+      .replaceAll(/"(\d+)"/g, "$1"),
+  ],
+  ["WITH TABLES", `${repeatedBy("table_name")}(6 rows)\n`],
+  ["WITH INDEXES", repeatedBy("index_name")],
   ["a session", `Our ranges\nroot@db:26257/shop> SHOW RANGES FROM TABLE t;\n${TABLE}\nTime: 3ms\n`],
   ["a box", `+---+\n${lines((cells) => `| ${cells.join(" | ")} |`)}+---+\n`],
   ["CSV", lines((cells) => cells.map(csv).join(","))],
@@ -85,4 +108,15 @@ test.each([
 test("the reader itself drops the replicas if only owners are wanted", () => {
   const { ranges } = importMap("cockroach-ranges", TABLE, { ownersOnly: true });
   expect(ranges.map(({ replicas }) => replicas)).toEqual([undefined, undefined, undefined]);
+});
+
+test.each([
+  ["contradiction", "different nodes", repeatedBy("table_id").replace("2 | lids", "3 | lids")],
+  ["overlap", "/8", repeatedBy("table_id").replace("| /9", "| /8")],
+  ["otherFormat", "WITH INDEXES", repeatedBy("index_id").replace("| /9", "| …/<IndexMax>")],
+  ["truncated", "inside its JSON", NDJSON.slice(0, -5)],
+  ["malformedLine", "not valid JSON", NDJSON.replace('"41"', "x")],
+  ["malformedLine", "whole keys", NDJSON.replace('"/9"', "{}")],
+] as const)("a repeated or JSON row is reported as %s: %s", (kind, words, text) => {
+  expect(findingsOf(importDetected(text), kind)[0]?.message).toContain(words);
 });

@@ -3,23 +3,26 @@
  * owner, and the voting replicas become the intended replicas.
  */
 
-import { type Bytes, EMPTY_BYTES } from "../../base/bytes.ts";
+import { type Bytes, bytesToHex, compareBytes, EMPTY_BYTES } from "../../base/bytes.ts";
 import { failed, ok, type Result } from "../../base/result.ts";
 import { isValidSpan } from "../../base/span.ts";
 import { cockroachKey } from "../../keys/cockroach.ts";
 import type { ParsedMap } from "../assemble.ts";
-import { type FindingList, linesToText } from "../findings.ts";
+import { type FindingList, linesToText, MapRejected } from "../findings.ts";
 import { type ImportedRange, replicasPerRange, sharingStart } from "../imported-map.ts";
 import { MapSize } from "../limits.ts";
 import { linesOf, type TextInput } from "../lines.ts";
 import { invertedText } from "../span-name.ts";
-import { readRows, type Row } from "./table.ts";
+import { readListing } from "./json.ts";
+import type { Row } from "./table.ts";
 
-/** Bounds at or beyond the ends of what was listed. */
+/** Bounds at or beyond the ends of what was listed. `psql` prints NULL as an empty cell. */
 const OPEN = {
-  start: /^(?:NULL|\/Min|<before:.*>|\/<?(?:Table|Index)Min>?)$/,
-  end: /^(?:NULL|\/Max|<after:.*>|\/<?(?:Table|Index)Max>?)$/,
+  start: /^(?:NULL|\/Min|<before:.*>|\/<?(?:Table|Index)Min>?)?$/,
+  end: /^(?:NULL|\/Max|<after:.*>|\/<?(?:Table|Index)Max>?)?$/,
 } as const;
+const INDEX_EDGE = /\/<?Index(?:Min|Max)>?$/;
+const PER_OBJECT = ["table_name", "table_id", "index_name", "index_id"];
 const NODE_ID = /^[1-9]\d{0,9}$/;
 
 /** An owner waits for every in-sync copy on each write, which CockroachDB never does for these. */
@@ -32,7 +35,9 @@ export function parseCockroachRanges(
 ): ParsedMap {
   const ranges: ImportedRange[] = [];
   const size = new MapSize();
-  for (const row of readRows(linesOf(text), findings)) {
+  const byStart = new Map<string, ImportedRange>();
+  for (const row of readListing(linesOf(text), findings)) {
+    checkIndexBounds(row);
     const read = readRange(row, ranges.at(-1)?.span.endKey);
     if (!read.ok) {
       findings.unreadable(row.line, read.error);
@@ -40,6 +45,7 @@ export function parseCockroachRanges(
     }
     const range = ownersOnly ? { ...read.value, replicas: undefined } : read.value;
     const { line } = range.source;
+    if (isRepeat(row, range, byStart, findings)) continue;
     size.add(line, range.span, range.replicas);
     if (!isValidSpan(range.span)) {
       const message = `${invertedText(range.span)}; descending columns cannot be imported`;
@@ -54,6 +60,42 @@ export function parseCockroachRanges(
   }
   if (ranges.length > 0) summarize(ranges, findings);
   return { format: "cockroach-ranges", ranges, sourceRanges: ranges.length, findings };
+}
+
+/** In a listing of several indexes, the edge of one is neither a key nor an end of the listing. */
+function checkIndexBounds({ cells, line: { number } }: Row): void {
+  if (!cells.has("index_name") && !cells.has("index_id")) return;
+  if (!["start_key", "end_key"].some((key) => INDEX_EDGE.test(cells.get(key) ?? ""))) return;
+  const what = "this listing WITH INDEXES has an index's edge in place of a key";
+  const remedy = "run SHOW RANGES FROM TABLE ... WITH DETAILS, without INDEXES";
+  throw new MapRejected("otherFormat", number, `line ${number}: ${what}; ${remedy}`);
+}
+
+/**
+ * WITH TABLES and WITH INDEXES repeat a range for each table or index in it, in any order. Rows
+ * that differ in their bounds are both kept, so that the overlap is reported.
+ */
+function isRepeat(
+  row: Row,
+  range: ImportedRange,
+  byStart: Map<string, ImportedRange>,
+  findings: FindingList,
+): boolean {
+  if (!PER_OBJECT.some((column) => row.cells.has(column))) return false;
+  const start = bytesToHex(range.span.startKey);
+  const first = byStart.get(start);
+  if (first === undefined) {
+    byStart.set(start, range);
+    return false;
+  }
+  if (compareBytes(first.span.endKey ?? EMPTY_BYTES, range.span.endKey ?? EMPTY_BYTES) !== 0)
+    return false;
+  if (first.owner !== range.owner || first.replicas?.join() !== range.replicas?.join()) {
+    const lines = [first.source.line, range.source.line];
+    const message = `${linesToText(lines)} give one range different nodes; list the ranges again`;
+    findings.error("contradiction", lines, message);
+  }
+  return true;
 }
 
 function readRange(row: Row, previousEnd: Bytes | undefined): Result<ImportedRange, string> {
@@ -99,7 +141,7 @@ function valueOf({ cells }: Row, column: string): string | undefined {
 function readBound({ cells }: Row, side: "start" | "end"): Result<Bytes | undefined, string> {
   const cell = cells.get(`${side}_pretty`) ?? cells.get(`${side}_key`);
   if (cell === undefined) return failed(`no column ${side}_key or ${side}_pretty: select one`);
-  const text = cell.replace(/^(?:…|\.{3})/, "");
+  const text = cell.replace(/^(?:…|\.{3})(?=.)/, "");
   if (OPEN[side].test(text)) return ok(undefined);
   const key = cockroachKey(text);
   if (key !== undefined) return ok(key);

@@ -10,11 +10,13 @@ import { type Line, wholeLine } from "../lines.ts";
 import { isNoise, withoutEscapeSequences, withoutMargins } from "../text/terminal.ts";
 
 /** Titles and the statement may take so many lines before the first header. */
-const PREAMBLE_LINES_MAX = 200;
+export const PREAMBLE_LINES_MAX = 200;
 const FIELDS_MAX = 1_000;
 
-const HEADER = /(?:^|[|│\t,;]) *"?(?:start[ _](?:key|pretty)|range[ _]id)"? *(?:$|[|│\t,;])/i;
-const STATEMENT = /^(?:show|select|from|where|order by|cockroach)\s|^(?:Time: |sep=.$)/i;
+export const HEADER: RegExp =
+  /(?:^|[|│\t,;]) *"?(?:start[ _](?:key|pretty)|range[ _]id)"? *(?:$|[|│\t,;])/i;
+const STATEMENT =
+  /^(?:show|select|from|where|order by|cockroach|psql)\s|^(?:(?:Time|NOTICE|HINT): |sep=.$)/i;
 const RULE = /^[-+|:,;\s\u2500-\u257f]*$/;
 const COUNT = /^\((\d+) rows?\)$/;
 const RECORD = /^-\[ RECORD \d+ \]/;
@@ -34,6 +36,12 @@ export function* readRows(lines: Iterable<Line>, findings: FindingList): Generat
   if (reader.record !== undefined) yield reader.record;
 }
 
+/** Whether a trimmed line is blank, a prompt, the statement, or the shell's own remark. */
+export function isChatter(text: string): boolean {
+  // A row that starts with <before:...> or …/<TableMin> would pass for a prompt.
+  return (!/^\S{0,8}</.test(text) && isNoise(text)) || STATEMENT.test(text);
+}
+
 class TableReader {
   /** The record whose fields are being read. */
   record: Row | undefined;
@@ -49,9 +57,7 @@ class TableReader {
   read(line: Line): Row | undefined {
     const text = withoutMargins(withoutEscapeSequences(wholeLine(line)));
     const trimmed = text.trim();
-    // A row that starts with <before:...> or …/<TableMin> would pass for a prompt.
-    const isPrompt = !/^\S{0,4}</.test(trimmed) && isNoise(trimmed);
-    if (isPrompt || RULE.test(trimmed) || STATEMENT.test(trimmed)) return undefined;
+    if (isChatter(trimmed) || RULE.test(trimmed)) return undefined;
     const { record } = this;
     if (RECORD.test(trimmed)) {
       this.record = { line, cells: new Map() };
