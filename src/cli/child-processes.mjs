@@ -10,6 +10,8 @@ import npmParent from "./npm-parent.cjs";
 export const ROOT = path.resolve(path.dirname(fileURLToPath(import.meta.url)), "../..");
 /** A terminal and npm both pass on one Ctrl-C; a signal this much later is a second one. */
 const REPEATED_SIGNAL_MS = 1_000;
+/** Windows has none, and a detached process loses its console there. */
+const HAS_PROCESS_GROUPS = process.platform !== "win32";
 
 /** A step of a script cannot go on; its message says all that there is to say. */
 export class StepFailed extends Error {}
@@ -82,7 +84,7 @@ function exitCodeOf(child) {
 export async function supervise(lifecycleEvent, args) {
   const child = spawn(process.execPath, args, {
     cwd: ROOT,
-    detached: true,
+    detached: HAS_PROCESS_GROUPS,
     stdio: ["ignore", "inherit", "inherit", "ipc"],
   });
   let firstSignalAtMs;
@@ -103,6 +105,7 @@ export async function supervise(lifecycleEvent, args) {
 }
 
 function killGroup(pid) {
+  if (!HAS_PROCESS_GROUPS) return;
   try {
     process.kill(-pid, "SIGKILL");
   } catch (error) {

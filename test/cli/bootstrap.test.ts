@@ -1,5 +1,6 @@
 // What `npm start` and `npm test` do on a fresh clone and on a ready one, and how the binary starts
 // from there: in the small clone of small-clone.ts.
+import { spawn } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
@@ -129,13 +130,36 @@ describe("whoever ends npm ends what it runs", () => {
     expect(clone.has("was-told-to-end")).toBe(true);
   });
 
-  test("npm start, test, bench and sim leave no shell that would keep signals to itself", () => {
-    const { scripts } = z
-      .object({ scripts: z.record(z.string(), z.string()) })
-      .parse(createRequire(import.meta.url)("../../package.json"));
-    for (const name of ["start", "test", "bench", "sim"]) {
-      expect(scripts[name]).toBe(`exec node src/cli/bootstrap.mjs ${name}`);
+  const { scripts } = z
+    .object({ scripts: z.record(z.string(), z.string()) })
+    .parse(createRequire(import.meta.url)("../../package.json"));
+
+  test.each([
+    ["SIGINT", 41],
+    ["SIGTERM", 42],
+  ] as const)(
+    "%s to the real npm start stops the cluster before npm ends",
+    async (signal, code) => {
+      await clone.run("bootstrap.mjs", "build");
+      clone.write("package.json", JSON.stringify({ type: "module", scripts }));
+      const npm = spawn("npm", ["start", "--no-update-notifier", "--", "--wait"], {
+        cwd: clone.root,
+      });
+      const ended = endOf(npm);
+      await hasSaid(npm, "waiting");
+      npm.kill(signal);
+      expect((await ended).exitCode).toBe(code);
+    },
+  );
+
+  test("long scripts leave no shell that keeps signals, and give cmd.exe an exec", () => {
+    const withExec = Object.keys(scripts).filter((name) => scripts[name]?.includes("exec "));
+    for (const name of ["start", "test", "bench", "sim", ...withExec]) {
+      expect(scripts[name]).toBe(
+        `set "PATH=src\\cli;%PATH%" && exec node src/cli/bootstrap.mjs ${name}`,
+      );
     }
+    expect(existsSync(new URL("../../src/cli/exec.cmd", import.meta.url))).toBe(true);
   });
 });
 
