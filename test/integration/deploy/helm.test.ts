@@ -126,7 +126,9 @@ test("pods start with the certificates of the notes, and one that lost its disk 
     },
   };
   const notes = tool("helm", "install", "cadastre", CHART, "-n", "prod", "--dry-run=client");
-  for (const line of notes.match(/cadastre certs .*/g) ?? []) await stage.must(operator, line);
+  const steps = there(notes.match(/^.*cadastre certs .*/gm) ?? undefined);
+  // Helm prints the notes again at every upgrade, so their steps must survive a second run.
+  for (const line of [...steps, ...steps]) await stage.must(operator, ["sh", "-ec", line]);
   const before = render();
   const probes = [0, 1, 2].map((pod) => startPod(stage, before, pod));
   for (const name of ["startupProbe", "livenessProbe", "readinessProbe"] as const) {

@@ -24,7 +24,7 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- end -}}
 
 {{- define "cadastre.secret" -}}
-{{ .Values.tls.secretName | default (printf "%s-tls" (include "cadastre.name" .)) }}
+{{ include "cadastre.text" (list "tls.secretName" .Values.tls.secretName) | default (printf "%s-tls" (include "cadastre.name" .)) }}
 {{- end -}}
 
 {{/* These two take a list of the root context and a pod's ordinal. */}}
@@ -35,4 +35,33 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 
 {{- define "cadastre.serverId" -}}
 {{- get (first .).Values.serverIds (toString (last .)) | default (add1 (last .)) | int -}}
+{{- end -}}
+
+{{/*
+Takes a list of a value's name and the value, and gives it as text. Helm reads every number in a
+values file as a float, which prints as 2.0261228e+07. The text of a fraction or a very long number
+cannot be restored: 1.10 has become 1.1.
+*/}}
+{{- define "cadastre.text" -}}
+{{- $value := last . -}}
+{{- if kindIs "float64" $value -}}
+  {{- if not (regexMatch "^-?[0-9]{1,15}$" (toJson $value)) -}}
+    {{- fail (printf "%s was read as the number %v; put it in quotes" (first .) $value) -}}
+  {{- end -}}
+  {{- int64 $value -}}
+{{- else if not (kindIs "invalid" $value) -}}
+  {{- $value -}}
+{{- end -}}
+{{- end -}}
+
+{{/* The same for each value of a map, as JSON. Nested values and nulls stay as they are. */}}
+{{- define "cadastre.texts" -}}
+{{- $texts := dict -}}
+{{- range $key, $value := last . -}}
+  {{- if has (kindOf $value) (list "float64" "int64" "bool") -}}
+    {{- $value = include "cadastre.text" (list (print (first $) "." $key) $value) -}}
+  {{- end -}}
+  {{- $_ := set $texts $key $value -}}
+{{- end -}}
+{{- toJson $texts -}}
 {{- end -}}

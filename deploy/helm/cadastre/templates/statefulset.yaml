@@ -19,17 +19,22 @@ spec:
       annotations:
         # New settings restart the servers one by one. Adding or replacing a server restarts no other.
         checksum/config: {{ toYaml .Values.config | sha256sum | quote }}
-        {{- with .Values.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
+        {{- with include "cadastre.texts" (list "podAnnotations" .Values.podAnnotations) | fromJson }}{{ toYaml . | nindent 8 }}{{ end }}
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
       terminationGracePeriodSeconds: 30
-      {{- with .Values.priorityClassName }}
-      priorityClassName: {{ . }}
+      {{- with include "cadastre.text" (list "priorityClassName" .Values.priorityClassName) }}
+      priorityClassName: {{ quote . }}
       {{- end }}
-      imagePullSecrets: {{ toJson .Values.image.pullSecrets }}
-      nodeSelector: {{ toJson .Values.nodeSelector }}
-      tolerations: {{ toJson .Values.tolerations }}
+      imagePullSecrets: [{{ range .Values.image.pullSecrets }}{{ include "cadastre.texts" (list "image.pullSecrets" .) }}, {{ end }}]
+      nodeSelector: {{ include "cadastre.texts" (list "nodeSelector" .Values.nodeSelector) }}
+      {{- $tolerations := list }}
+      {{- range .Values.tolerations }}
+        {{- $texts := include "cadastre.texts" (list "tolerations" (omit . "tolerationSeconds")) | fromJson }}
+        {{- $tolerations = append $tolerations (merge (pick . "tolerationSeconds") $texts) }}
+      {{- end }}
+      tolerations: {{ toJson $tolerations }}
       securityContext:
         runAsNonRoot: true
         runAsUser: 65532
@@ -60,13 +65,15 @@ spec:
             matchLabels: {{- include "cadastre.selector" . | nindent 14 }}
       containers:
         - name: cadastre
-          image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
+          image: "{{ include "cadastre.text" (list "image.repository" .Values.image.repository) }}:{{ include "cadastre.text" (list "image.tag" .Values.image.tag) | default .Chart.AppVersion }}"
           imagePullPolicy: {{ .Values.image.pullPolicy }}
           args: [serve, --config, "/etc/cadastre/config/$(POD_NAME).yaml"]
           env:
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
-            {{- with .Values.extraEnv }}{{ toYaml . | nindent 12 }}{{ end }}
+            {{- range .Values.extraEnv }}
+            - {{ include "cadastre.texts" (list "extraEnv" .) }}
+            {{- end }}
           ports:
             - {name: grpc, containerPort: 7400}
             - {name: peer, containerPort: 7401}
@@ -105,15 +112,15 @@ spec:
         {{- if .Values.tls.enabled }}
         - name: tls
           # 0440
-          secret: {secretName: {{ include "cadastre.secret" . }}, defaultMode: 288}
+          secret: {secretName: {{ include "cadastre.secret" . | quote }}, defaultMode: 288}
         {{- end }}
         {{- with .Values.extraVolumes }}{{ toYaml . | nindent 8 }}{{ end }}
   volumeClaimTemplates:
     - metadata: {name: data}
       spec:
         accessModes: [ReadWriteOnce]
-        {{- with .Values.storage.className }}
-        storageClassName: {{ . }}
+        {{- with include "cadastre.text" (list "storage.className" .Values.storage.className) }}
+        storageClassName: {{ quote . }}
         {{- end }}
         resources:
-          requests: {storage: {{ .Values.storage.size }}}
+          requests: {storage: {{ include "cadastre.text" (list "storage.size" .Values.storage.size) | quote }}}
