@@ -82,6 +82,7 @@ services:
         cd /etc/cadastre/tls
         [ -f ca.pem ] || cadastre certs init --dir .
         issue() { cadastre certs issue "$$1" --role "$$2" --host "$$3,127.0.0.1" --dir . --yes; }
+        for role in admin reader; do cadastre certs issue $$role --role $$role --dir . --yes; done
         issue server-1 peer cadastre-1
         issue server-2 peer cadastre-2
         issue server-3 peer cadastre-3
@@ -127,7 +128,7 @@ services:
     depends_on:
       cadastre-1: { condition: service_healthy }
     restart: "no"
-    command: keyspace create demo --kind hash --partitions 12 --placement auto --data shared --timeout 30s
+    command: keyspace create demo --if-not-exists --kind hash --partitions 12 --placement auto --data shared --timeout 30s
     volumes: ["tls:/etc/cadastre/tls:ro"]
     environment: *admin
 

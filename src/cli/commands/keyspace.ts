@@ -22,6 +22,7 @@ import { keyspaceAction } from "../directory/keyspace-argument.ts";
 import { findKeyspace, listAllKeyspaces } from "../directory/keyspaces.ts";
 import { usageError } from "../failure.ts";
 import { afterChange, failedAfter } from "../follow-up.ts";
+import { acceptExisting, type GivenOptions, givenOptions } from "../keyspace/existing.ts";
 import { parseLease } from "../keyspace/lease-options.ts";
 import { listKeyspaces } from "../keyspace/list.ts";
 import * as balancing from "../keyspace/balancing-options.ts";
@@ -57,6 +58,7 @@ interface CreateOptions extends PlacementOptions, copies.Options {
   readonly splitFile?: string;
   readonly replicas?: number;
   readonly shard?: GroupId;
+  readonly ifNotExists?: boolean;
 }
 
 type TermOptions = Pick<CreateOptions, "lease" | "renew">;
@@ -140,13 +142,17 @@ function registerCreate(keyspace: Command, context: CliContext, world: VerbWorld
         "comma-separated split keys, or tokens for hash (write a key's comma as \\x2c)",
       ).conflicts("splitFile"),
     )
-    .option("--split-file <file>", "file of split keys, one per line");
+    .option("--split-file <file>", "file of split keys, one per line")
+    .option(
+      "--if-not-exists",
+      "succeed if the keyspace exists, and leave its settings as they are",
+    );
   copies.addOptions(create.addOption(copies.replicasOption()));
   addPlacementOptions(create.addOption(shardOption()));
   keyspaceAction<CreateOptions>(
     create,
     "keyspace name: 1 to 64 of A-Z a-z 0-9 _ . -",
-    (name, options) => createKeyspace(world, context, name, options),
+    (name, options) => createUnlessPresent(world, context, name, options, givenOptions(create)),
   );
   addExamples(create, [
     {
@@ -240,6 +246,24 @@ async function updateKeyspace(
 
 function parsePartitions(text: string): number {
   return parseWholeNumber(text, { min: 1, max: PARTITIONS_MAX, what: "a number of partitions" });
+}
+
+async function createUnlessPresent(
+  world: VerbWorld,
+  context: CliContext,
+  name: string,
+  options: CreateOptions,
+  given: GivenOptions,
+): Promise<void> {
+  try {
+    return await createKeyspace(world, context, name, options);
+  } catch (error) {
+    const reason = error instanceof CoordinationError ? error.reason : undefined;
+    // A keyspace that was merged into one range looks unfinished, but refuses new boundaries.
+    const exists = reason === "ALREADY_EXISTS" || reason === "ALREADY_GRANTED";
+    if (!exists || options.ifNotExists !== true) throw error;
+  }
+  await acceptExisting(world, context, name, given);
 }
 
 async function createKeyspace(

@@ -5,6 +5,7 @@ import path from "node:path";
 import { expect, test } from "vitest";
 import { bytesToHex } from "../../../src/base/bytes.ts";
 import { failed } from "../../../src/base/result.ts";
+import { Sharded } from "../../server/shards/sharded.ts";
 import { FakeDirectory, refusal } from "./fake-directory.ts";
 import { runVerb } from "./run-verb.ts";
 
@@ -155,4 +156,43 @@ test("the list shows leases and how much is unowned", async () => {
   );
   const empty = await runVerb(new FakeDirectory(), ["keyspace", "list"]);
   expect(empty.err).toContain("cadastre keyspace create NAME");
+});
+
+test.each([
+  ["", 0, "exists; nothing was changed"],
+  ["--kind hash --partitions 3 --lease 1m", 0, "exists; nothing was changed"],
+  ["--placement auto -o json", 0, '"existed"'],
+  ["--kind range", 4, "exists with --kind hash"],
+  ["--kind hash --hash-function given", 4, "exists with --hash-function xxh64"],
+  ["--data none", 4, "exists with --data local"],
+  ["--mode affinity", 4, "exists with --mode exclusive"],
+  ["--replicas 2", 4, "exists with --replicas 3"],
+  ["--replicas 3 --min-in-sync 2", 4, "keyspace update kv --min-in-sync 2"],
+])("a second create --if-not-exists with '%s' exits %d", async (flags, exit, words) => {
+  const cluster = new Sharded();
+  await cluster.create("other");
+  const create = (more: string, seed: number) => {
+    const argv = `keyspace create kv --if-not-exists ${more}`.trim().split(" ");
+    const servers = {
+      "server-1:1": cluster.at(1),
+      "server-2:1": cluster.at(2),
+      "server-3:1": cluster.at(3),
+    };
+    return cluster.result(runVerb(new FakeDirectory(), argv, { servers, seed }));
+  };
+  expect((await create("--kind hash --replicas 3", 1)).out).toContain("kv: 64 ranges");
+  const again = await create(flags, 2);
+  expect(again.out + again.err).toContain(words);
+  expect(again.exit).toBe(exit);
+  expect((await create("-o json", 3)).json()).toMatchObject({ keyspace: { rangeCount: "64" } });
+});
+
+test("--if-not-exists finishes an interrupted creation, unless a range was granted", async () => {
+  const fake = new FakeDirectory();
+  await runVerb(fake, ["keyspace", "create", "kv"]);
+  const create = ["keyspace", "create", "kv", "--if-not-exists", "--split-at", "m"];
+  const defineRanges = () => Promise.resolve(failed(refusal("ALREADY_GRANTED", "granted")));
+  const granted = { ...fake.services, keyspaces: { ...fake.services.keyspaces, defineRanges } };
+  expect((await runVerb(fake, create, { servers: { "s1:1": granted } })).out).toContain("exists");
+  expect((await runVerb(fake, create)).out).toContain("Created keyspace kv: 2 ranges");
 });

@@ -13,6 +13,7 @@ const WAIT_MS = 90_000;
 
 interface Service {
   readonly image?: string;
+  readonly restart: string;
   readonly entrypoint: readonly string[] | null;
   readonly command: readonly string[];
   readonly environment?: Readonly<Record<string, string>>;
@@ -30,6 +31,11 @@ function machineOf(services: Services, host: string): Machine {
   return { host: host === "prometheus" ? "monitor" : host, mounts: all, env: environment };
 }
 
+function commandOf(service: Service): string[] {
+  const program = service.entrypoint ?? [service.image === undefined ? "cadastre" : "prometheus"];
+  return [...program, ...service.command].map((word) => word.replaceAll("$$", "$"));
+}
+
 /** Starts each service when its `depends_on` allows. */
 async function up(stage: Stage, services: Services): Promise<void> {
   const exits = new Map<string, number | null>();
@@ -43,8 +49,7 @@ async function up(stage: Stage, services: Services): Promise<void> {
       if (other !== "certs") await until(() => exits.has("certs"), "certs has run", WAIT_MS);
       await until(() => isMet(other, condition), `${other} is ${condition}`, WAIT_MS);
     }
-    const program = service.entrypoint ?? [service.image === undefined ? "cadastre" : "prometheus"];
-    const words = [...program, ...service.command].map((word) => word.replaceAll("$$", "$"));
+    const words = commandOf(service);
     void stage.run(machineOf(services, name), words).then(({ exit }) => exits.set(name, exit));
   });
   await Promise.all(starts);
@@ -68,6 +73,10 @@ test("the services serve keys, and Prometheus has data for every panel", async (
 
   const shell = machineOf(services, "cadastre-1");
   await stage.must(shell, "cadastre demo put apple red --keyspace demo --timeout 60s");
+  // A second `docker compose up` runs the one-shot services again.
+  for (const [name, service] of Object.entries(services)) {
+    if (service.restart === "no") await stage.must(machineOf(services, name), commandOf(service));
+  }
   expect(await stage.must(shell, "cadastre demo get apple --keyspace demo")).toContain("red");
   const route = "cadastre route apple --keyspace demo --endpoints router-1:7700";
   expect(await stage.must(shell, route)).toMatch(/\bn[123]\b/);

@@ -46,6 +46,7 @@ const ROWS: readonly (readonly [string, Expected?])[] = [
   ["route x --keyspace kv"],
   ["route x --keyspace wide", CONFLICT],
   ["route x --keyspace lost", { ...ALL, ...CONFLICT }],
+  ["keyspace create map --if-not-exists"],
   ["range list map"],
   ["range get RANGE"],
   ["range get SPLIT_OFF"],
