@@ -3,6 +3,7 @@
 // Quick projects need only Node and npm. Unit tests run first, on two workers. Tests with real
 // servers follow, two at a time because they mostly wait, and then one at a time those that keep
 // the processors busy. projects.test.ts checks that every file is in exactly one project.
+import { spawnSync } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { defineConfig } from "vitest/config";
 import { ENGINE_FLAGS } from "./engine.ts";
@@ -19,12 +20,15 @@ const BUSY = tests(
 );
 /** The short forms of `npm run explore` and `npm run mutants`. */
 const VERIFY_UNIT = tests("sim/explore/*", "sim/mutants/verdicts");
+/** Debian has no Helm. Without it, the tests of the chart's values are left to `npm run verify`. */
+const hasHelm = spawnSync("sh", ["-c", "command -v helm"]).status === 0;
 /** The short forms of `npm run bench`, `npm run chaos` and `npm run disks`, and deployments. */
 const VERIFY_PROCESSES = tests(
   "integration/demo/{balance,large-move}",
   "integration/bench/{every-scenario,harness,short}",
   "integration/chaos/{harness,short}",
-  "integration/deploy/*",
+  "integration/deploy/{compose,helm,systemd}",
+  ...(hasHelm ? [] : ["integration/deploy/chart-values"]),
   "integration/soak/routed-chaos",
   "integration/storage/real-disks",
 );

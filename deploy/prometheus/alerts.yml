@@ -10,12 +10,42 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} does not answer."
           runbook: docs/runbook.md#cadastreprocessdown
+      - alert: CadastreNoTargets
+        # A target that service discovery drops has no `up` series, so it is never "down".
+        expr: absent(up{job="cadastre"})
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "Prometheus has no server to scrape, so the other alerts cannot fire."
+          runbook: docs/runbook.md#cadastrenotargets
+      - alert: CadastreServersNotScraped
+        # A removed or cut-off server has an old list of members, so the newest replica counts.
+        expr: >-
+          max by (job) (cadastre_servers
+          and on (job, instance) topk by (job) (1, cadastre_applied_index{group="0"}))
+          - count by (job) (up) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} servers of the cluster are not among Prometheus's targets."
+          runbook: docs/runbook.md#cadastreserversnotscraped
+      - alert: CadastreRoutersVanished
+        expr: group by (job) (max_over_time(up{job="cadastre-router"}[1d])) unless on (job) up
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "All routers have vanished from Prometheus's targets."
+          runbook: docs/runbook.md#cadastreroutersvanished
       - alert: CadastreQuorumLost
-        expr: sum by (job) (up{job="cadastre"}) <= count by (job) (up{job="cadastre"}) / 2
+        # A placed shard loses its quorum with fewer servers. Then every server that is left says so.
+        expr: >-
+          sum by (job) (up{job="cadastre"}) <= count by (job) (up{job="cadastre"}) / 2
+          or on (job) count by (job, subject) (cadastre_problems{kind="noQuorum"})
+          == on (job) group_left count by (job) (cadastre_verdict{verdict="noQuorum"})
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "Half of the servers or more do not answer."
+          summary: "Half or more of the servers{{ with $labels.subject }} of group {{ . }}{{ end }} do not answer."
           runbook: docs/runbook.md#cadastrequorumlost
       - alert: CadastreNoLeader
         expr: cadastre_has_leader == 0
@@ -130,10 +160,10 @@ groups:
   - name: cadastre-problems
     rules:
       - alert: CadastreServerImpaired
-        # A server that is cut off blames all the others.
+        # A server that is cut off from the root group blames all the others.
         expr: >-
           max by (job, subject) (cadastre_problems{kind=~"serverDown|serverBehind"}
-          unless on (job, instance) cadastre_problems{kind="noQuorum"})
+          unless on (job, instance) cadastre_problems{kind="noQuorum", subject="0"})
         for: 5m
         labels: {severity: warning}
         annotations:

@@ -152,11 +152,19 @@ const OWNERSHIP_SERIES: readonly Series[] = [
     help: "The cluster version that this server has applied.",
     samples: ({ clusterVersion: value }) => (value === undefined ? [] : [{ labels: {}, value }]),
   },
-  ofShards("ranges", "Ranges of the keyspace.", (shard) => byKeyspace(shard, "rangeCount")),
+  {
+    name: "cadastre_servers",
+    type: "gauge",
+    help: "Servers that are members of the cluster, running or not.",
+    samples: ({ serverCount: value }) => (value === undefined ? [] : [{ labels: {}, value }]),
+  },
+  ofShards("ranges", "Ranges of the keyspace in the shard.", (shard) =>
+    byKeyspace(shard, "rangeCount"),
+  ),
   ofShards("unowned_ranges", "Ranges without an owner.", (shard) =>
     byKeyspace(shard, "unownedCount"),
   ),
-  ofShards("nodes", "Registered storage nodes by state.", (shard) =>
+  ofShards("nodes", "Registered storage nodes by their state in the shard.", (shard) =>
     byLabel("state", shard.nodes, groupLabel(shard)),
   ),
   ofShards("lease_expiries_total", "Leases that have expired.", (shard) => [

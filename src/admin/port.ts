@@ -16,6 +16,7 @@ export interface VerdictMetrics {
     readonly subject: string;
     readonly count: number;
   }[];
+  readonly nodes?: readonly { readonly state: string }[];
 }
 
 /** What /livez and /readyz are judged by (checks.ts). */
@@ -66,6 +67,7 @@ export interface MetricsSnapshot {
   };
   /** These are absent on a server without groups. */
   readonly clusterVersion?: number;
+  readonly serverCount?: number;
   readonly placement?: readonly PlacementMetrics[];
   readonly rpcs?: readonly RpcMetrics[];
   readonly safety?: SafetyMetrics;

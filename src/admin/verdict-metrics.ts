@@ -34,6 +34,17 @@ export const VERDICT_SERIES: readonly Series[] = [
       return [...samples.values()];
     },
   },
+  {
+    name: "cadastre_node_states",
+    type: "gauge",
+    help: "Registered storage nodes by their state over all shards.",
+    samples: ({ verdict }) => {
+      if (verdict === undefined) return [];
+      const counts = new Map([["up", 0]]);
+      for (const { state } of verdict.nodes ?? []) counts.set(state, (counts.get(state) ?? 0) + 1);
+      return [...counts].map(([state, value]) => ({ labels: { state }, value }));
+    },
+  },
 ];
 
 type Reader = () => Promise<VerdictMetrics | undefined>;

@@ -17,8 +17,13 @@ export function alertRules(): AlertRule[] {
   return (parse(text) as { groups: { rules: AlertRule[] }[] }).groups.flatMap(({ rules }) => rules);
 }
 
-export function dashboardQueries(): string[] {
+/** The queries of the panel with this title, or of all panels. */
+export function dashboardQueries(title?: string): string[] {
   const text = readRepositoryFile("deploy/grafana/dashboard.json");
-  const { panels } = JSON.parse(text) as { panels: { targets: { expr: string }[] }[] };
-  return panels.flatMap(({ targets }) => targets.map(({ expr }) => expr));
+  const { panels } = JSON.parse(text) as {
+    panels: { title: string; targets: { expr: string }[] }[];
+  };
+  return panels
+    .filter((panel) => panel.title === (title ?? panel.title))
+    .flatMap(({ targets }) => targets.map(({ expr }) => expr));
 }

@@ -143,10 +143,7 @@ function registerCreate(keyspace: Command, context: CliContext, world: VerbWorld
       ).conflicts("splitFile"),
     )
     .option("--split-file <file>", "file of split keys, one per line")
-    .option(
-      "--if-not-exists",
-      "succeed if the keyspace exists, and leave its settings as they are",
-    );
+    .option("--if-not-exists", "succeed if the keyspace exists, and keep its settings");
   copies.addOptions(create.addOption(copies.replicasOption()));
   addPlacementOptions(create.addOption(shardOption()));
   keyspaceAction<CreateOptions>(
@@ -155,10 +152,7 @@ function registerCreate(keyspace: Command, context: CliContext, world: VerbWorld
     (name, options) => createUnlessPresent(world, context, name, options, givenOptions(create)),
   );
   addExamples(create, [
-    {
-      run: "npx cadastre keyspace create demo --split-at g,m,t",
-      does: "four ranges of ordered keys",
-    },
+    { run: "npx cadastre keyspace create demo --split-at g,m,t", does: "four ordered ranges" },
     {
       run: "npx cadastre keyspace create ring --kind hash --lease 30s",
       does: "hashed keys, longer leases",

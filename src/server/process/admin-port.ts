@@ -68,6 +68,7 @@ export function adminPort(options: AdminPortOptions): AdminPort {
       logSync: syncHistogram(),
       snapshotSends: options.snapshotSends(),
       clusterVersion: core.groups.rootState.version,
+      serverCount: groups.rootState.servers.toValues().filter((one) => !one.isRemoved).length,
       placement: core.placementMetrics(),
       rpcs: core.rpcMetrics(),
       safety: { ...core.safetyMetrics(), backups: options.backups?.() },

@@ -28,6 +28,7 @@ export function serverMetrics(): string {
   };
   const snapshot = {
     ...new FakePort().metrics(),
+    serverCount: 3,
     clusterVersion: 2,
     verdict: {
       verdict: "healthy",

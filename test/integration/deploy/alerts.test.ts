@@ -1,19 +1,20 @@
 // The alert rules, evaluated by promtool: none fires for a healthy cluster, and each fires for the
 // fault that it is about.
-import { writeFileSync } from "node:fs";
-import path from "node:path";
 import { afterAll, expect, test } from "vitest";
 import type { ProblemKind } from "../../../src/verdict/problems.ts";
 import { alertRules } from "../../deploy/monitoring.ts";
-import { cleanUp, freshFolder } from "../cli/processes.ts";
-import { ROOT } from "../support/real-cluster.ts";
-import { tool } from "./stage.ts";
+import { cleanUp } from "../cli/processes.ts";
+import { alertNames, evaluate, firing, type Samples } from "./promtool.ts";
 
-/** In promtool's notation, one sample a minute. `S` stands for the labels of server 1. */
-type Samples = Readonly<Record<string, string>>;
-
+/** `S` stands for the labels of server 1. */
 const HEALTHY: Samples = {
   "up{S}": "1x30",
+  // A fourth server was removed, and a router was replaced.
+  "cadastre_servers{S}": "4x5 3x25",
+  'cadastre_applied_index{S,group="0"}': "1x30",
+  'up{job="cadastre",instance="4"}': "1x5 stale",
+  'up{job="cadastre-router",instance="old"}': "1x5 stale",
+  'up{job="cadastre-router",instance="new"}': "_x6 1x25",
   'up{job="cadastre",instance="2"}': "1x30",
   'up{job="cadastre",instance="3"}': "1x30",
   'cadastre_has_leader{S,group="1"}': "1x30",
@@ -42,6 +43,16 @@ const FAULTS: readonly (readonly [string, Samples])[] = [
   ["", {}],
   ["ProcessDown", { "up{S}": "0x30" }],
   ["ProcessDown QuorumLost", { "up{S}": "0x30", 'up{job="cadastre",instance="2"}': "0x30" }],
+  ["ServersNotScraped", { 'up{job="cadastre",instance="3"}': "1 stale" }],
+  ["RoutersVanished", { 'up{job="cadastre-router",instance="new"}': "1 stale" }],
+  [
+    "NoTargets",
+    {
+      "up{S}": "1 stale",
+      'up{job="cadastre",instance="2"}': "1 stale",
+      'up{job="cadastre",instance="3"}': "1 stale",
+    },
+  ],
   ["NoLeader", { 'cadastre_has_leader{S,group="1"}': "0x30" }],
   ["ServerInactive", { 'cadastre_has_leader{S,group="1"}': "1 stale" }],
   ["FrequentElections", { 'cadastre_leader_changes_total{S,group="1"}': "0+1x30" }],
@@ -61,7 +72,7 @@ const FAULTS: readonly (readonly [string, Samples])[] = [
   ["WritesRefused", problem("writesRefused")],
   ["MoveStuck", problem("moveStuck")],
   ["RestoreWaits", problem("restoreWaits")],
-  ["", { ...problem("serverDown"), ...problem("noQuorum") }],
+  ["", { ...problem("serverDown"), ...problem("noQuorum", "0") }],
   ["LeasesExpiring", { 'cadastre_lease_expiries_total{S,group="1"}': "0+1x30" }],
   [
     "CertificateExpiring",
@@ -77,31 +88,17 @@ const FAULTS: readonly (readonly [string, Samples])[] = [
 afterAll(cleanUp);
 
 test("every alert has a fault here", () => {
-  const covered = new Set(FAULTS.flatMap(([names]) => namesOf(names)));
+  const covered = new Set(FAULTS.flatMap(([names]) => alertNames(names)));
   expect(covered).toEqual(new Set(alertRules().map(({ alert }) => alert)));
 });
 
 test.each(FAULTS)("exactly these alerts fire: [%s]", (names, fault) => {
-  const series = Object.entries({ ...HEALTHY, ...fault }).map(([name, values]) => ({
-    series: name.replace("{S", '{job="cadastre",instance="1"'),
-    values,
-  }));
-  const check = {
-    expr: 'group by (alertname) (ALERTS{alertstate="firing"})',
-    eval_time: "30m",
-    exp_samples: namesOf(names).map((name) => ({ labels: `{alertname="${name}"}`, value: 1 })),
-  };
-  const file = path.join(freshFolder(), "test.json");
-  const tests = [{ interval: "1m", input_series: series, promql_expr_test: [check] }];
-  const rules = path.join(ROOT, "deploy/prometheus/alerts.yml");
-  writeFileSync(file, JSON.stringify({ rule_files: [rules], tests }));
-  expect(tool("promtool", "test", "rules", file)).toContain("SUCCESS");
+  const series = Object.entries({ ...HEALTHY, ...fault }).map(
+    ([name, values]) => [name.replace("{S", '{job="cadastre",instance="1"'), values] as const,
+  );
+  evaluate(Object.fromEntries(series), [firing(names)]);
 });
 
-function problem(kind: ProblemKind): Samples {
-  return { [`cadastre_problems{S,kind="${kind}",subject="a"}`]: "1x30" };
-}
-
-function namesOf(names: string): string[] {
-  return (names.match(/\w+/g) ?? []).map((name) => `Cadastre${name}`);
+function problem(kind: ProblemKind, subject = "a"): Samples {
+  return { [`cadastre_problems{S,kind="${kind}",subject="${subject}"}`]: "1x30" };
 }
