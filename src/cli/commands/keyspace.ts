@@ -20,7 +20,7 @@ import { parseDurationMs, parseWholeNumber } from "../arguments.ts";
 import type { CliContext, CommandModule } from "../context.ts";
 import { keyspaceAction } from "../directory/keyspace-argument.ts";
 import { findKeyspace, listAllKeyspaces } from "../directory/keyspaces.ts";
-import { usageError } from "../failure.ts";
+import { failureOf, usageError } from "../failure.ts";
 import { afterChange, failedAfter } from "../follow-up.ts";
 import { acceptExisting, type GivenOptions, givenOptions } from "../keyspace/existing.ts";
 import { parseLease } from "../keyspace/lease-options.ts";
@@ -252,7 +252,7 @@ async function createUnlessPresent(
   try {
     return await createKeyspace(world, context, name, options);
   } catch (error) {
-    const reason = error instanceof CoordinationError ? error.reason : undefined;
+    const { reason } = failureOf(error);
     // A keyspace that was merged into one range looks unfinished, but refuses new boundaries.
     const exists = reason === "ALREADY_EXISTS" || reason === "ALREADY_GRANTED";
     if (!exists || options.ifNotExists !== true) throw error;
