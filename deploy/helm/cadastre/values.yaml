@@ -1,7 +1,7 @@
 image:
   # No image is published. Build one with deploy/Dockerfile and push it to your registry.
   repository: cadastre
-  # Default: the chart's appVersion. Quote a tag such as 1.0 or 007, which YAML reads as 1 or 7.
+  # Default: the chart's appVersion. Quote a tag such as 1.10 or 007, which YAML reads as 1.1 or 7.
   tag: ""
   pullPolicy: IfNotPresent
   pullSecrets: []

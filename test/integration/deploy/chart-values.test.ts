@@ -64,7 +64,12 @@ test("numbers from --set become text too", () => {
   expect(rendered).toMatch(/"rack":"7".*"cadastre:20261228"/);
 });
 
-test.each(["1.10", "1234e56", "20261228235959123"])("the bare tag %s is refused", (tag) => {
+test("a bare fraction works as a tag, as in released charts, and nowhere else", () => {
+  expect(render("image: {tag: 0.2}")).toContain('"cadastre:0.2"');
+  expect(() => render("nodeSelector: {rack: 1.10}")).toThrow(/rack was read as .* in quotes/);
+});
+
+test.each(["1234e56", "20261228235959123"])("the bare tag %s is refused", (tag) => {
   expect(() => render(`image: {tag: ${tag}}`)).toThrow(/image\.tag was read as .* in quotes/);
 });
 

@@ -40,15 +40,17 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{/*
 Takes a list of a value's name and the value, and gives it as text. Helm reads every number in a
 values file as a float, which prints as 2.0261228e+07. The text of a fraction or a very long number
-cannot be restored: 1.10 has become 1.1.
+cannot be restored: 1.10 has become 1.1. A tag such as 0.2 is accepted all the same, because
+released charts accept it.
 */}}
 {{- define "cadastre.text" -}}
 {{- $value := last . -}}
 {{- if kindIs "float64" $value -}}
-  {{- if not (regexMatch "^-?[0-9]{1,15}$" (toJson $value)) -}}
+  {{- $fraction := ternary "([.][0-9]+)?" "" (eq (first .) "image.tag") -}}
+  {{- if not (regexMatch (print "^-?[0-9]{1,15}" $fraction "$") (toJson $value)) -}}
     {{- fail (printf "%s was read as the number %v; put it in quotes" (first .) $value) -}}
   {{- end -}}
-  {{- int64 $value -}}
+  {{- toJson $value -}}
 {{- else if not (kindIs "invalid" $value) -}}
   {{- $value -}}
 {{- end -}}
