@@ -90,7 +90,7 @@ test("the pages use only commands, options, scripts and metrics that exist", () 
   const { scripts } = JSON.parse(read("package.json")) as { scripts: object };
   const metrics = new Set(read("docs/metrics.md").match(/(?<=^\| `)cadastre_\w+(?=` \| [cgh])/gm));
   // The claims of a bearer token have the same prefix as metrics.
-  const tokens = read("src/server/transport/auth/tokens.ts");
+  const tokens = read("src/server/transport/auth/claims.ts");
   const unknown = findings(pages, (text) => [
     ...unknownWords(text, program),
     ...(text.match(/(?<=npm run )[\w:]+/g) ?? []).filter((name) => !Object.hasOwn(scripts, name)),
