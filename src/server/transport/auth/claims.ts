@@ -16,17 +16,17 @@ export function claimsToIdentity(
   claims: Claims,
   rules: readonly SubjectRule[],
 ): Result<Identity, string> {
-  const { sub, cadastre_role: claimed, cadastre_keyspaces: keyspaces } = claims;
+  const { sub } = claims;
   if (typeof sub !== "string" || !SUBJECT.test(sub)) {
     return failed("sub must be 1 to 255 printable characters");
   }
   // A provider's list of roles also holds those of other applications.
-  const roles = [claimed].flat();
+  const roles = [claims["cadastre_role"]].flat();
   const role = WIDEST_FIRST.find((one) => roles.includes(one));
   if (role === "operator" && roles.includes("node")) {
     return failed("cadastre_role has both node and operator; give one of them");
   }
-  if (role !== undefined) return withKeyspaces(role, sub, keyspaces);
+  if (role !== undefined) return withKeyspaces(role, sub, claims["cadastre_keyspaces"]);
   for (const rule of rules) {
     const starred = match(rule.subject, sub);
     if (starred !== undefined) return byRule(rule, { claims, sub, starred });
