@@ -157,6 +157,9 @@ test("counts that are unknown are not shown as zeros", async () => {
   expect(await text("keyspace list")).toMatch(/lost +range +\? +\?/);
   expect(await text("status")).toMatch(/lost +\? +\?/);
   expect(await text("status")).toContain("; only the shards with a quorum work");
+  expect((await outage.timed(() => cli("cluster recover --yes"))).value.stderr).toContain(
+    "no surviving server has a copy of group 1",
+  );
   expect(await text("node drain a --wait")).toBe("a is draining in the shards that answer.\n");
 });
 
