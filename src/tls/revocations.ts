@@ -16,8 +16,10 @@ export class Revocations {
     const entries = text.split(/\r\n?|\n/).flatMap((raw, at) => {
       const line = raw.replace(/#.*/, "").trim();
       if (line === "") return [];
-      const entry = entryOf(line) ?? subjectEntryOf(raw.replace(/\s#.*/, "").trim());
-      if (entry !== undefined) return [entry];
+      // In `reader/a#b`, the `#` may start a comment or belong to a subject. Both are revoked.
+      const readings = [entryOf(line), subjectEntryOf(raw.replace(/\s#.*/, "").trim())];
+      const found = readings.filter((entry) => entry !== undefined);
+      if (found.length > 0) return found;
       const forms = 'ROLE/NAME, "serial HEX", "token JTI" or "subject SUB"';
       throw new TlsError(`${path}:${at + 1}: write ${forms}`);
     });

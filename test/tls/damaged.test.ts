@@ -192,3 +192,10 @@ test("a revocation file with a bad line changes nothing", () => {
     expect(revocations.includes(credential)).toBe(false);
   }
 });
+
+test.each(["ann", "ann#EXT#"])("a revocation with a bare # covers the name %s", (name) => {
+  const revocations = new Revocations();
+  revocations.replace("reader/ann#EXT#\n", "revoked");
+  const identity = { role: "reader", name, keyspaces: undefined } as const;
+  expect(revocations.includes({ identity, serial: undefined })).toBe(true);
+});
