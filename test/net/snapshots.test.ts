@@ -3,6 +3,8 @@
 import { afterEach, expect, test } from "vitest";
 import type { SnapshotFile, SnapshotName, SnapshotSource } from "../../src/replica/ports.ts";
 import { MemorySnapshotStore } from "../../src/testing/memory-snapshots.ts";
+import { VirtualClock } from "../../src/testing/virtual-clock.ts";
+import { SNAPSHOT_CHUNK_BYTES_MAX } from "../../src/wire/peer/peer-snapshot.ts";
 import {
   collect,
   nameAt,
@@ -13,12 +15,15 @@ import {
 } from "../conformance/snapshot-source.ts";
 import {
   closeAll,
+  closeWithin,
   id,
   type Proxy,
+  settled,
   startProxy,
   startServer,
   type StartOptions,
   type TestServer,
+  timedBy,
   until,
 } from "../integration/net/support.ts";
 
@@ -107,13 +112,28 @@ test("a receiver that asks again for a group's snapshot has given up its earlier
 });
 
 test("snapshots leave at the configured rate, whatever the link could carry", async () => {
-  const { two, store, sources } = await start({ snapshotBytesPerSecond: 1_000_000 });
+  const clock = new VirtualClock();
+  const { two, store, sources } = await start({
+    ...timedBy(clock),
+    snapshotBytesPerSecond: 1_000_000,
+  });
   await publishBytes(store, nameAt(9), 3_000_000);
-  const startedAtMs = performance.now();
-  await collect(sourceAt(sources, 0), TWO, nameAt(9));
-  // A megabyte leaves at once, and the rest takes two seconds at the least.
-  expect(performance.now() - startedAtMs).toBeGreaterThan(1_900);
-  expect(two.network.snapshotStats().sentBytes).toBe(3_000_004);
+  const sent = (): number => two.network.snapshotStats().sentBytes;
+  const fetched = collect(sourceAt(sources, 0), TWO, nameAt(9));
+  // Four chunks leave at once, and then as many whole chunks as the rate has paid for.
+  for (const [ms, chunks] of [
+    [0, 4],
+    [1_000, 7],
+    [900, 11],
+  ] as const) {
+    await clock.advance(ms);
+    await until(`${chunks} chunks have left`, () => sent() >= chunks * SNAPSHOT_CHUNK_BYTES_MAX);
+    await settled(sent);
+    expect(sent()).toBe(chunks * SNAPSHOT_CHUNK_BYTES_MAX);
+  }
+  await clock.advance(100);
+  await fetched;
+  expect(sent()).toBe(3_000_004);
 });
 
 test("a server of another cluster is refused by name", async () => {
@@ -196,7 +216,11 @@ test("however a send ends, its file is closed", async () => {
 });
 
 test("a close ends the sends and fetches that are under way, within its time", async () => {
-  const { two, store, sources } = await start({ snapshotBytesPerSecond: 300_000 });
+  const clock = new VirtualClock();
+  const { two, store, sources } = await start({
+    ...timedBy(clock),
+    snapshotBytesPerSecond: 300_000,
+  });
   await publishBytes(store, nameAt(9), 8_000_000);
   const asked = collect(sourceAt(sources, 0), TWO, nameAt(9));
   const outcome = asked.then(
@@ -204,9 +228,7 @@ test("a close ends the sends and fetches that are under way, within its time", a
     () => "failed",
   );
   await until("it is sent", () => two.network.snapshotStats().active === 1);
-  const startedAtMs = performance.now();
-  await two.network.close();
-  expect(performance.now() - startedAtMs).toBeLessThan(2_000);
+  await closeWithin(1_000, clock, two);
   expect(await outcome).toBe("failed");
   expect(two.network.snapshotStats().active).toBe(0);
 });

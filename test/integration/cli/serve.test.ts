@@ -40,17 +40,17 @@ test("two signals at once are one request, a later one ends the process at once"
   const server = await serving("slow stop");
   server.child.kill("SIGINT");
   server.child.kill("SIGTERM");
-  const { value, ms } = await timed(server.ended);
-  expect(value).toEqual({ code: 0, signal: null });
-  expect(ms).toBeGreaterThan(1_800);
+  expect(await server.ended).toEqual({ code: 0, signal: null });
+  expect(server.output()).toMatch(/"draining".*"stopped"/s);
 
   const impatient = await serving("stuck");
   impatient.child.kill("SIGINT");
+  await impatient.says("draining");
   await new Promise((resolve) => setTimeout(resolve, 1_100));
   impatient.child.kill("SIGINT");
-  const again = await timed(impatient.ended);
-  expect(again.value).toEqual({ code: 130, signal: null });
-  expect(again.ms).toBeLessThan(1_000);
+  // A stop that had run into its own time limit would say so, and exit with 1.
+  expect(await impatient.ended).toEqual({ code: 130, signal: null });
+  expect(impatient.stderr()).not.toContain("did not stop");
 });
 
 test("a stop that hangs ends within three seconds, and says so", async () => {

@@ -75,14 +75,19 @@ test("a listener that accepts and never speaks: calls end by the watchdog as not
     if (number > 1) relay(socket, server.address);
   });
   const { keyspaces, directory } = openChannel(hole.address, { connectTimeoutMs: 200 }).services;
-  const startMs = Date.now();
+  // This call starts first, on a channel with the default watchdog of 2 s, and must end last.
+  const patient = openChannel((await trap(() => {})).address).services.keyspaces;
+  let hasPatientEnded = false;
+  void patient
+    .commitImport(COMMIT_IMPORT, { timeoutMs: 10_000 })
+    .then(() => (hasPatientEnded = true));
   const [call, watch] = await Promise.all([
     keyspaces.commitImport(COMMIT_IMPORT, { timeoutMs: 10_000 }),
     directory.watch(WATCH, {})[Symbol.asyncIterator]().next(),
   ]);
   expect(call).toMatchObject(NOT_SENT);
   expect(watch.value).toMatchObject(NOT_SENT);
-  expect(Date.now() - startMs).toBeLessThan(2_000);
+  expect(hasPatientEnded).toBe(false);
   expect(await keyspaces.commitImport(COMMIT_IMPORT, { timeoutMs: 5_000 })).toEqual(ok(commit));
   expect(hole.sockets).toHaveLength(2);
 });

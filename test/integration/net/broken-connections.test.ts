@@ -1,16 +1,20 @@
 import { afterEach, expect, test, vi } from "vitest";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
+import { VirtualClock } from "../../../src/testing/virtual-clock.ts";
 import {
   closeAll,
+  closeWithin,
   connected,
   heartbeat,
   id,
   peerList,
   type Proxy,
+  realTimers,
   settled,
   startPair,
   startProxy,
   startServer,
+  timedBy,
   until,
 } from "./support.ts";
 
@@ -29,14 +33,18 @@ async function proxyTo(target: string | undefined): Promise<Proxy> {
 }
 
 test("a peer that restarts on its address is found again within two seconds", async () => {
-  const { one, two } = await startPair();
+  const clock = new VirtualClock();
+  const two = await startServer({ self: 2, peers: { 1: "127.0.0.1:1" } });
+  const one = await startServer({ ...timedBy(clock), self: 1, peers: { 2: two.network.address } });
+  await connected(one, two);
   const { address } = two.network;
   await two.network.close();
   await until("the break is seen", () => one.told.at(-1) === "unreachable 2");
   expect(one.told).toEqual(["reachable 2", "unreachable 2"]);
 
   const again = await startServer({ self: 2, listen: address, peers: { 1: "127.0.0.1:1" } });
-  await until("it is back", () => one.told.at(-1) === "reachable 2", 2_000);
+  await clock.advance(1_999);
+  await until("it is back", () => one.told.at(-1) === "reachable 2");
   expect(one.told).toEqual(["reachable 2", "unreachable 2", "reachable 2"]);
   one.network.transport.send(id.server(2), heartbeat(1));
   await until("messages arrive", () => again.received.length === 1);
@@ -83,22 +91,34 @@ test("a refused connection for a command is not tried again without a call", asy
   refusing.close();
 });
 
-test("a connection that goes silent without closing is torn down and made anew", async () => {
-  const two = await startServer({ self: 2, peers: { 1: "127.0.0.1:1" } });
+/** Two connected servers on virtual time, with a proxy between them that has just gone silent. */
+async function frozenPair() {
+  const clock = new VirtualClock();
+  const two = await startServer({ ...timedBy(clock), self: 2, peers: { 1: "127.0.0.1:1" } });
   const proxy = await proxyTo(two.network.address);
-  const one = await startServer({ self: 1, peers: { 2: proxy.address } });
+  const one = await startServer({ ...timedBy(clock), self: 1, peers: { 2: proxy.address } });
   await connected(one, two);
-
-  const startMs = performance.now();
   proxy.freeze();
-  await until("both notice", () =>
-    [one, two].every(({ told }) => told.at(-1)?.startsWith("unreachable") === true),
-  );
-  const noticedMs = performance.now() - startMs;
-  expect(noticedMs).toBeGreaterThan(1_400);
-  expect(noticedMs).toBeLessThan(3_500);
+  return { clock, one, proxy, two };
+}
+
+test("a connection that goes silent without closing is torn down and made anew", async () => {
+  const { clock, one, proxy, two } = await frozenPair();
+  const toldAfter = async (ms: number): Promise<string[]> => {
+    await clock.advance(ms);
+    await new Promise<void>((resolve) => realTimers.afterReading(resolve));
+    return [...one.told, ...two.told];
+  };
+  expect(await toldAfter(1_999)).toEqual(["reachable 2", "reachable 1"]);
+  expect(await toldAfter(1)).toEqual([
+    "reachable 2",
+    "unreachable 2",
+    "reachable 1",
+    "unreachable 1",
+  ]);
 
   proxy.thaw();
+  await clock.advance(1_000);
   await connected(one, two);
   expect(one.told).toEqual(["reachable 2", "unreachable 2", "reachable 2"]);
   expect(two.told).toEqual(["reachable 1", "unreachable 1", "reachable 1"]);
@@ -139,28 +159,22 @@ test("closing takes less than a second and leaves no socket and no timer", async
   const count = (): number =>
     process.getActiveResourcesInfo().filter((name) => /TCP|Timeout|HTTP/.test(name)).length;
   const before = count();
-  const { one, two } = await startPair();
+  const clock = new VirtualClock();
+  const { one, two } = await startPair(timedBy(clock));
   await one.network.forwarder.forward(id.server(2), {
     group: id.group(1),
     command: new Uint8Array(3),
     timeoutMs: 1_000,
   });
   expect(count()).toBeGreaterThan(before);
-  const startMs = performance.now();
-  await Promise.all([one.network.close(), two.network.close()]);
-  expect(performance.now() - startMs).toBeLessThan(1_000);
+  await closeWithin(1_000, clock, one, two);
+  expect(clock.pendingCount).toBe(0);
   await until("all handles are gone", () => count() <= before + 1, 2_000);
 });
 
 test("closing in front of a peer that does not read takes less than a second, too", async () => {
-  const two = await startServer({ self: 2, peers: { 1: "127.0.0.1:1" } });
-  const proxy = await proxyTo(two.network.address);
-  const one = await startServer({ self: 1, peers: { 2: proxy.address } });
-  await connected(one, two);
-  proxy.freeze();
-  const startMs = performance.now();
-  await Promise.all([one.network.close(), two.network.close()]);
-  expect(performance.now() - startMs).toBeLessThan(1_000);
+  const { clock, one, two } = await frozenPair();
+  await expect(closeWithin(1_000, clock, one, two)).resolves.toBeUndefined();
 });
 
 test("a caller whose HTTP/2 breaks down, or who says nothing, is cut off in time and leaves no socket", async () => {

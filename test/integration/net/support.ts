@@ -15,10 +15,14 @@ import type { ServerId, Term } from "../../../src/base/brands.ts";
 import { createPeerNetwork, type PeerNetwork } from "../../../src/net/peer-network.ts";
 import type { PeerNetworkOptions } from "../../../src/net/peer-network.ts";
 import { type Standing, volatileStanding } from "../../../src/net/connect/standing.ts";
+import { DEFAULT_TUNING } from "../../../src/net/tuning.ts";
 import type { AppendEntries, Envelope, Message } from "../../../src/raft/messages.ts";
 import type { Clock, ForwardAnswer, Logger, Timers } from "../../../src/replica/ports.ts";
+import type { VirtualClock } from "../../../src/testing/virtual-clock.ts";
 
 export const CLUSTER = "cluster-a";
+
+const virtualClocks = new Set<VirtualClock>();
 
 export const realClock: Clock = { nowMs: () => performance.now() as MonotonicMs };
 
@@ -34,6 +38,12 @@ export const realTimers: Timers = {
     setImmediate(run);
   },
 };
+
+/** Options for a server with real sockets whose timers fire only when the test advances `clock`. */
+export function timedBy(clock: VirtualClock): { clock: Clock; timers: Timers } {
+  virtualClocks.add(clock);
+  return { clock, timers: { ...realTimers, after: (delayMs, run) => clock.after(delayMs, run) } };
+}
 
 export interface LogLine {
   readonly level: keyof Logger;
@@ -159,8 +169,22 @@ export async function connected(one: TestServer, two: TestServer): Promise<void>
 }
 
 export async function closeAll(): Promise<void> {
-  await Promise.all([...running].map((network) => network.close()));
+  const closed = Promise.all([...running].map((network) => network.close()));
+  for (const clock of virtualClocks) await clock.advance(DEFAULT_TUNING.drainMs);
+  await closed;
+  virtualClocks.clear();
   running.clear();
+}
+
+/** Never resolves if closing takes `ms` of virtual time or more. */
+export async function closeWithin(
+  ms: number,
+  clock: VirtualClock,
+  ...servers: TestServer[]
+): Promise<void> {
+  const closed = Promise.all(servers.map(({ network }) => network.close()));
+  await clock.advance(ms - 1);
+  await closed;
 }
 
 export const id = {
