@@ -18,8 +18,8 @@ const BUSY = tests(
   "integration/{history,leaders,soak,stop,watchers}/*",
   "integration/{chaos/one-minute,members/growth}",
 );
-/** The short forms of `npm run explore` and `npm run mutants`. */
-const VERIFY_UNIT = tests("sim/explore/*", "sim/mutants/verdicts");
+/** The short forms of `npm run explore`, `npm run mutants` and the manual's simulations. */
+const VERIFY_UNIT = tests("sim/explore/*", "sim/mutants/verdicts", "docs/commands/simulations");
 /** Debian has no Helm. Without it, the tests of the chart's values are left to `npm run verify`. */
 const hasHelm = spawnSync("sh", ["-c", "command -v helm"]).status === 0;
 /** The short forms of `npm run bench`, `npm run chaos` and `npm run disks`, and deployments. */
@@ -47,6 +47,7 @@ const LONG_UNIT = tests(
   "cli/commands/grant",
   "cli/move/large-repair",
   "client/routing/route-map",
+  "docs/commands/commands",
   "fence/leases/{lease,renewal}-property",
   "importers/import-map",
   "server/shards/{any-server,moves}",

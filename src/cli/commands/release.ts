@@ -51,7 +51,7 @@ export function releaseCommand(world: VerbWorld): CommandModule {
         .option("--yes", "confirm that the owner has stopped serving, although its session is open")
         .action((options: ReleaseOptions) => releaseRanges(world, context, options));
       addExamples(release, [
-        { run: "npx cadastre release --range 1.12.0", does: "release one range" },
+        { run: "npx cadastre release --range 1.12.0 --yes", does: "one range of a stopped node" },
         {
           run: "npx cadastre release --node n3 --all --yes",
           does: "release all ranges of a stopped node",

@@ -1,0 +1,38 @@
+// The manual's command lines that do not start `cadastre`. Most need root, another system or half
+// an hour, so each kind names the test that comes nearest to running it.
+
+import { existsSync } from "node:fs";
+import { fileURLToPath } from "node:url";
+import { expect, test } from "vitest";
+import { filesUnder } from "../../tidy/source.ts";
+import { documentedLines } from "./lines.ts";
+
+const NEAREST: readonly (readonly [RegExp, string])[] = [
+  [/^npm run sim /, "docs/commands/simulations"],
+  [/^npm run bench |^node .* test\/bench\//, "integration/bench/every-scenario"],
+  [/^(\w+=\d+ )?npm (test|run fix|run check)/, "cli/bootstrap"],
+  [/^npm install /, "integration/api/install"],
+  [/^docker /, "integration/deploy/compose"],
+  [/^helm /, "integration/deploy/helm"],
+  [/^(useradd|install|cp|systemctl) /, "integration/deploy/systemd"],
+  [/^curl /, "integration/http/json-api"],
+  [/^grpcurl /, "integration/foreign/reflection"],
+  [/^redis-cli /, "importers/redis-cluster"],
+  [/^cockroach /, "importers/cockroach-ranges"],
+];
+
+const lines = documentedLines("otherProgram");
+
+test("every other program's command line has a nearest test", () => {
+  const present = NEAREST.filter(([, name]) =>
+    existsSync(new URL(`../../${name}.test.ts`, import.meta.url)),
+  );
+  expect(lines.filter(({ text }) => !present.some(([kind]) => kind.test(text)))).toEqual([]);
+});
+
+test("every path that the manual passes to npm test selects a test", () => {
+  const files = filesUnder(fileURLToPath(new URL("../../..", import.meta.url)), "test");
+  const filters = lines.flatMap(({ text }) => text.match(/(?<=npm test .*)test\/\S+/g) ?? []);
+  expect(filters.length).toBeGreaterThan(0);
+  expect(filters.filter((filter) => !files.some((file) => file.startsWith(filter)))).toEqual([]);
+});
