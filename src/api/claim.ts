@@ -14,6 +14,7 @@ import type { Refusal } from "../wire/api.ts";
 import { KEY_BYTES_MAX, NAME_CHARS_MAX } from "../wire/limits.ts";
 import { traceHeaders } from "./observe/tracing.ts";
 
+/** What a client sends with a request, so that the node can check its route. */
 export interface Claim {
   readonly keyspace: string;
   /** At most 4,096 bytes. The node hashes it if the keyspace is hashed. */

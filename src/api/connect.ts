@@ -19,6 +19,7 @@ import { onSignals } from "./signals.ts";
 /** Below the 5 s after which Node's HTTP server closes an idle connection. */
 const IDLE_CONNECTION_MS = 4_000;
 
+/** The options of `connect`. */
 export interface ConnectOptions {
   /** How long one call to the cluster may take, with its retries. Default: 10,000 ms. */
   readonly timeoutMs?: number | undefined;

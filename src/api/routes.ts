@@ -30,11 +30,13 @@ import type { RouteObserver } from "./observe/route-observer.ts";
 /** Twice the default lease, so that a request outlasts a failover. */
 const DEADLINE_MS = 20_000;
 
+/** The options of `cadastre.routes`. */
 export interface RoutesOptions extends Omit<RouteCacheOptions, "keyspace"> {
   /** The largest response body that `fetch` accepts, before and after decoding. Default: 64 MiB. */
   readonly maxResponseBytes?: number | undefined;
 }
 
+/** The options of one routed request. */
 export interface SendOptions extends Pick<RouteOptions, "attemptMs" | "hopsMax"> {
   /** Deadline for all attempts together. Default: 20,000 ms. */
   readonly deadlineMs?: number | undefined;
@@ -156,6 +158,7 @@ export class Routes {
     return this.withOwner(key, send, options);
   }
 
+  /** Returns the counters of the route cache. */
   stats(): RouteStats {
     return this.#cache.stats();
   }

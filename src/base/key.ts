@@ -5,6 +5,7 @@
 
 import { type Bytes, utf8ToBytes } from "./bytes.ts";
 
+/** A key as bytes, or as a string that stands for its UTF-8 bytes. */
 export type Key = Bytes | string;
 
 /** Bytes are returned as they are, not copied. */

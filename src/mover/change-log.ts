@@ -29,6 +29,7 @@ export interface LogEdit {
   commit(): void;
 }
 
+/** A change log in memory for a `RangeMover` without one. The store persists its edits. */
 export class ChangeLog {
   readonly #maxBytes: number;
   /** Positions have no gaps, and the newest record always stays, so it marks the end on disk. */
@@ -93,6 +94,7 @@ export class ChangeLog {
     return this.#edit([...kept.values()], []);
   }
 
+  /** Answers `RangeMover.changes`. */
   changes(range: DataRange, after: number, maxBytes: number): ChangePage {
     const changes: LoggedChange[] = [];
     const isInside = (key: Bytes): boolean => spanContains(range.span, key);
@@ -112,6 +114,7 @@ export class ChangeLog {
     return { changes, position, backlogBytes, isTruncated: after + 1 < this.#first };
   }
 
+  /** Answers `RangeMover.receipt`. */
   receipt(id: string): Receipt | undefined {
     return this.#receipts.get(id)?.receipt;
   }

@@ -16,6 +16,7 @@ export interface DataRange {
   readonly span: Span;
 }
 
+/** A stored key and its value. */
 export interface Entry {
   /** Compared bytewise with spans. In a hash keyspace it must begin with the key's position. */
   readonly key: Bytes;
@@ -23,7 +24,7 @@ export interface Entry {
   readonly value: Bytes | undefined;
 }
 
-/** Proof that an operation was applied, with its result. `context.receipt` makes one. */
+/** Proof that an operation was applied, with its result. `receiptOf` makes one. */
 export interface Receipt {
   readonly id: string;
   /** The receipt belongs to the range that contains this key. */
@@ -38,11 +39,13 @@ export interface Change {
   readonly receipt?: Receipt | undefined;
 }
 
+/** A change with its position in the store's log. */
 export interface LoggedChange extends Change {
   /** From one counter for the whole store, which starts above 0 and never goes back. */
   readonly position: number;
 }
 
+/** One page of `RangeMover.snapshot`. */
 export interface SnapshotPage {
   /** In key order. */
   readonly entries: readonly Entry[];
@@ -50,6 +53,7 @@ export interface SnapshotPage {
   readonly nextKey: Bytes | undefined;
 }
 
+/** One page of `RangeMover.changes`. */
 export interface ChangePage {
   /** In log order, without the entries and receipts that lie outside the range. */
   readonly changes: readonly LoggedChange[];
@@ -87,6 +91,7 @@ export interface RangeMover {
   sizeBytes?(range: DataRange): Promise<number>;
 }
 
+/** A span of one keyspace. */
 export interface KeyRange {
   readonly keyspace: string;
   readonly span: Span;

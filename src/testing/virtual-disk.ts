@@ -1,6 +1,6 @@
 /**
  * The disk of one simulated server as LevelDB 1.20 uses it, under the real log store (the seam
- * KeyValueStore of storage/level-db.ts). It outlives the processes that open it.
+ * KeyValueStore of storage/level/level-db.ts). It outlives the processes that open it.
  * - A batch is one record of the present write-ahead segment: there as a whole or not at all.
  * - A sync makes the present segment durable and no other: what an earlier segment holds beyond its
  *   own last sync can vanish while a later one survives, until the segment was made a table.

@@ -10,6 +10,12 @@ export function citedNumbers(text: string, prefix: string): number[] {
   return [...joined.matchAll(list)].flatMap(([, numbers = ""]) => numbers.split(/\D+/).map(Number));
 }
 
+/** The files that a text cites by a path or a name, without any leading "./" or "../". */
+export function citedFiles(text: string): string[] {
+  const cited = text.match(/(?<![\w/.*}>$:-])[\w/.-]*\w\.(?:tsx?|md|proto|cjs|mjs)\b/g) ?? [];
+  return cited.map((file) => file.replace(/^(\.\.?\/)+/, ""));
+}
+
 /** The subcommands and options in a page's command lines that the program does not have. */
 export function unknownWords(page: string, program: Command): string[] {
   const inBlocks = codeBlocks(page)

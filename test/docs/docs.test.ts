@@ -4,10 +4,11 @@ import { execFileSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 import path from "node:path";
 import { fileURLToPath } from "node:url";
+import { parseSync } from "vite";
 import { expect, test } from "vitest";
 import { loadConfig } from "../../src/server/config/load.ts";
 import { filesUnder } from "../tidy/source.ts";
-import { citedNumbers, unknownWords } from "./checks.ts";
+import { citedFiles, citedNumbers, unknownWords } from "./checks.ts";
 import { anchors, codeBlocks, linkTargets } from "./markdown.ts";
 import { commandTree } from "./reference/cli.ts";
 import { GENERATED_PAGES, regenerated } from "./reference/pages.ts";
@@ -16,9 +17,11 @@ const root = fileURLToPath(new URL("../..", import.meta.url));
 const read = (file: string): string => readFileSync(path.join(root, file), "utf8");
 const exists = (file: string): boolean => existsSync(path.join(root, file));
 
-const files = ["README.md", "CHANGELOG.md", "docs", "proto", "src", "test"]
-  .flatMap((top) => filesUnder(root, top))
-  .filter((file) => /\.(md|proto|ts|mjs|cjs|txt)$/.test(file))
+const everyFile = ["README.md", "CHANGELOG.md", "deploy", "docs", "proto", "src", "test"].flatMap(
+  (top) => filesUnder(root, top),
+);
+const files = everyFile
+  .filter((file) => /\.(md|proto|tsx?|mjs|cjs|txt)$/.test(file))
   .filter((file) => !/^test\/(fixtures|docs)\/|\/generated\//.test(file));
 const pages = files.filter((file) => file.endsWith(".md"));
 const decisions = pages.filter((page) => /^docs\/decisions\/\d/.test(page));
@@ -51,12 +54,25 @@ test("the README lists every page, and the index every decision record", () => {
   expect(pages.filter((page) => page.startsWith("docs/") && !listed.includes(page))).toEqual([]);
 });
 
-test("every source file and page that a page or comment names by its path exists", () => {
-  const named = /(?<![\w/.-])(?:docs|src|test)\/[\w/.-]+\.(?:md|ts|mjs|cjs)\b/g;
-  const prose = files.filter((file) => !/^test\/.*\.ts$/.test(file));
-  const missing = findings(prose, (text) => (text.match(named) ?? []).filter((to) => !exists(to)));
-  const map = read("docs/architecture.md").match(/(?<=`)(?!test\/)[\w/-]+\.(?:ts|md)(?=`)/g) ?? [];
-  expect([...missing, ...map.filter((file) => !exists(`src/${file}`))]).toEqual([]);
+/** Other projects' specifications, package imports, and files that a reader or a test makes. */
+const NOT_OURS = /^(design\/|doc\/|table_format|cadastre\/proto\/|FILE\.|f\.proto|[\w-]+\.[cm]js)/;
+
+/** The comments of a program, or all of any other file. */
+function proseOf(text: string, file: string): string {
+  if (!/\.(tsx?|mjs|cjs)$/.test(file)) return text;
+  return parseSync(file, text)
+    .comments.map(({ value }) => value)
+    .join("\n");
+}
+
+test("every file that a page or a comment cites exists, under the folders that it names", () => {
+  const endings = new Set(
+    everyFile.flatMap((file) => file.split("/").map((_, at, parts) => parts.slice(at).join("/"))),
+  );
+  const missing = findings(files, (text, file) => {
+    return citedFiles(proseOf(text, file)).filter((to) => !endings.has(to) && !NOT_OURS.test(to));
+  });
+  expect(missing).toEqual([]);
 });
 
 const specs = read("src/raft/SPEC.md") + read("src/machine/SPEC.md");
@@ -95,7 +111,7 @@ test("the pages use only commands, options, scripts and metrics that exist", () 
     ...unknownWords(text, program),
     ...(text.match(/(?<=npm run )[\w:]+/g) ?? []).filter((name) => !Object.hasOwn(scripts, name)),
     ...(text.match(/\bcadastre_\w+/g) ?? []).filter(
-      (name) => !metrics.has(name.replace(/_bucket$/, "")) && !tokens.includes(`claims["${name}"]`),
+      (name) => !metrics.has(name.replace(/_bucket$/, "")) && !tokens.includes(`${name}: `),
     ),
   ]);
   expect(unknown).toEqual([]);

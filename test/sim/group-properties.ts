@@ -37,7 +37,7 @@ export interface GroupPropertiesOptions<Request, Answer, Event> {
   readonly onConfiguration: (before: Configuration, after: Configuration) => void;
 }
 
-/** Some elections more than a leader gives its disk (raft/leadership.ts). */
+/** Some elections more than a leader gives its disk (raft/leader/leadership.ts). */
 const STALLED_TICKS_MAX = 72;
 
 export class GroupProperties<Request, Answer, Event> {

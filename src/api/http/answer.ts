@@ -28,6 +28,7 @@ export const TIMEOUT_HEADER = "cadastre-timeout";
 const TIMEOUT_MS_MAX = 2 ** 30;
 const BODY_BYTES_MAX = 1024 * 1024;
 
+/** What an HTTP handler is told about an admitted request. */
 export interface HttpContext extends RequestContext {
   /** The whole request body; empty if there is none. */
   readonly body: Buffer;
@@ -39,6 +40,7 @@ export type HttpHandler<Request, Answer extends HttpResult = HttpAnswer> = (
   request: Request,
 ) => Answer | Promise<Answer>;
 
+/** The options of `node.http` and `node.fastify`. */
 export interface HttpOptions extends Pick<RunOptions, "serial"> {
   /** A larger request body gets status 413. Default: 1 MiB. */
   readonly maxBodyBytes?: number | undefined;

@@ -20,6 +20,7 @@ export const STATUSES_WITHOUT_BODY: ReadonlySet<number> = new Set([204, 205, 304
 
 type HeaderValue = string | number | string[];
 
+/** An HTTP handler's response, as a plain object. */
 export interface HttpAnswer {
   /** 200 to 599. Default: 200. */
   readonly status?: number | undefined;

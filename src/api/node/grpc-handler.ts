@@ -21,6 +21,7 @@ export type GrpcHandler<Request, Answer> = (
   call: ServerUnaryCall<Request, Answer>,
 ) => Answer | Promise<Answer>;
 
+/** The options of `node.grpc`. */
 export interface GrpcOptions<Request, Answer> extends Pick<RunOptions, "readOnly" | "serial"> {
   /** Calls the same method at the new owner after a move, as for `routes.grpc`. */
   readonly forward?:

@@ -24,6 +24,7 @@ const LEAVE_MS = 20_000;
 
 type PassedToSeat = "zone" | "labels" | "capacity" | "decideBounds";
 
+/** The options of `cadastre.join`. */
 export interface JoinOptions extends Pick<SeatOptions, PassedToSeat>, WaitOptions {
   /** 1 to 64 characters of [A-Za-z0-9_.-]. The first join binds it to the data directory. */
   readonly id: string;

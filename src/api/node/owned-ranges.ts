@@ -18,6 +18,7 @@ const LISTENER_RETRY_MS = 1_000;
 /** The ranges that a stopping node reports as lost in one turn of the event loop. */
 const LOSSES_PER_TURN = 2_000;
 
+/** The events of a storage node, each with the arguments of its listeners. */
 export interface NodeEvents {
   /**
    * This node owns the range now. Requests for it wait until the promises that the listeners

@@ -45,6 +45,7 @@ export function overwrite(object: object, name: string, value: unknown): void {
   Object.defineProperty(object, name, { ...plain, value });
 }
 
+/** The options of `node.run` and `node.runAll`. */
 export interface RunOptions<Value = never> {
   /** The operation changes nothing, so its result is not kept for repeats. Default: false. */
   readonly readOnly?: boolean | undefined;
@@ -63,6 +64,7 @@ export interface RunOptions<Value = never> {
 
 export type Forward<Value> = (to: ForwardTarget) => Promise<Result<Value, Refusal | Signal>>;
 
+/** The new owner to which a `forward` function sends a request after a move. */
 export interface ForwardTarget extends Omit<Destination, "operationId"> {
   readonly claim: CheckedClaim;
 }

@@ -34,6 +34,7 @@ export interface WorkContext {
   readonly signal: AbortSignal;
 }
 
+/** The function that a worker runs for each range that it owns. Its promise is awaited. */
 export type WorkFunction = (context: WorkContext) => unknown;
 
 export interface RunsParts {

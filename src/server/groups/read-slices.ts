@@ -9,8 +9,8 @@ import type { Timers } from "../../replica/ports.ts";
 
 /**
  * A look-up costs 1: some tens of microseconds with all that belongs to it. A slice is about as
- * long as one of applying (replica/apply-slices.ts), and holds as many look-ups as a busy client
- * has under way.
+ * long as one of applying (replica/apply/apply-slices.ts), and holds as many look-ups as a busy
+ * client has under way.
  */
 export const SLICE_COST = 256;
 /** What lists and batches cost by record. */

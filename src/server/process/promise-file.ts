@@ -1,5 +1,5 @@
 /**
- * How long this server's promises to leaders last (raft/read-lease.ts), in a file of its data
+ * How long this server's promises to leaders last (raft/reads/read-lease.ts), in a file of its data
  * directory. A core that starts keeps those of its predecessor only as far as its own settings tell
  * of them; this is for the restart that shortens the timeouts or turns lease reads off.
  */

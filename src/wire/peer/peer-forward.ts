@@ -1,6 +1,6 @@
 /**
  * Forwarded commands and the Hello of peer streams: to cadastre.peer.v1 and back, total in both
- * directions. Who may talk to whom is decided in net/handshake.ts, on the values made here.
+ * directions. Who may talk to whom is decided in net/connect/handshake.ts, on the values made here.
  */
 
 import type { GroupId, LogIndex, ServerId, Term } from "../../base/brands.ts";

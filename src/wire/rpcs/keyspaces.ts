@@ -77,6 +77,7 @@ export interface CopySettings {
   readonly repairAfterMs?: number | undefined;
 }
 
+/** A keyspace's settings and range counts, as the cluster reports them. */
 export interface KeyspaceRecord extends PlacementSettings, CopySettings {
   readonly name: string;
   readonly keyspaceId: number;

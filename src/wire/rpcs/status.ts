@@ -70,7 +70,7 @@ export interface GroupStatus {
 
 /** Why a server neither votes, acknowledges, leads nor answers reads. */
 export interface Abstention {
-  /** "notAdmitted" passes; all others are a quarantine, which ends only with the server. */
+  /** One of the reasons in docs/operations.md. A quarantine or a removal is final. */
   readonly reason: string;
   /** One line: cause and remedy. */
   readonly details: string;

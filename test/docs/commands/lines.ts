@@ -23,7 +23,9 @@ const DOCS = new URL("../../../docs/", import.meta.url);
 const CADASTRE = /(?:^|\| )(?:npx )?cadastre ([^|>]*)/;
 /** These open ports, write files, or restart a server. */
 const NEEDS_PROCESS =
-  /^(dev|serve|router|demo|node run|backup (save|verify|restore)|certs|cluster recover)\b|--tls|:77\d\d\b/;
+  /^(dev|serve|router|demo|node run|backup (save|verify|restore)|certs|cluster recover)\b/;
+/** Any verb needs a real server for TLS, or to go through a router. */
+const NEEDS_SOCKET = /--tls|:77\d\d\b/;
 
 /** Every distinct command line of the pages in docs/. */
 export function documentedLines(runner: Line["runner"]): Line[] {
@@ -70,7 +72,8 @@ function linesOfBlock(page: string, block: readonly string[]): Line[] {
     const line = { page, exitCode, shown, env: { ...env } };
     const text = CADASTRE.exec(typed)?.[1]?.trim();
     if (text === undefined) return [{ ...line, text: typed, runner: "otherProgram" }];
-    const isReal = NEEDS_PROCESS.test(text) || Object.keys(env).length > 0;
+    const isReal =
+      NEEDS_PROCESS.test(text) || NEEDS_SOCKET.test(text) || Object.keys(env).length > 0;
     return [{ ...line, text, runner: isReal ? "process" : "memory" }];
   });
 }

@@ -14,7 +14,7 @@ const NEAREST: readonly (readonly [RegExp, string])[] = [
   [/^npm install /, "integration/api/install"],
   [/^docker /, "integration/deploy/compose"],
   [/^helm /, "integration/deploy/helm"],
-  [/^(useradd|install|cp|systemctl) /, "integration/deploy/systemd"],
+  [/(^|\|\| )(useradd|install|cp|systemctl) /, "integration/deploy/systemd"],
   [/^curl /, "integration/http/json-api"],
   [/^grpcurl /, "integration/foreign/reflection"],
   [/^redis-cli /, "importers/redis-cluster"],

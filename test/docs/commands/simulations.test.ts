@@ -17,7 +17,7 @@ test.each(lines.filter((text) => text.startsWith(SCRIPT)))(
   { timeout: 300_000 },
   async (text) => {
     const words = wordsOf(text.slice(SCRIPT.length).replace(/--(seeds|minutes) \d+/, ""));
-    if (!words.includes("--seed")) words.push("--seeds", "1");
+    if (!words.includes("--seed")) words.push("--seed", "1");
     const args = ["--import", TYPESCRIPT, MAIN, ...words];
     const { stdout } = await promisify(execFile)(process.execPath, args, { maxBuffer: 2 ** 28 });
     expect(stdout).not.toBe("");

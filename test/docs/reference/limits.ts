@@ -54,7 +54,10 @@ export function apiLimits(): string {
       "ranges with missing copies that `status` examines",
       `${count(EXAMINED_MAX)} per keyspace and shard`,
     ],
-    ["moves at a time", `${MOVE_LIMITS.cluster}, and ${MOVE_LIMITS.node} per storage node`],
+    [
+      "moves at a time in a shard",
+      `${MOVE_LIMITS.cluster}, and ${MOVE_LIMITS.node} per storage node`,
+    ],
     ["settling time of a move", duration(api.MOVE_SETTLE_MS_MAX)],
     ["timeout of a move", duration(api.MOVE_TIMEOUT_MS_MAX)],
     ["spans in a storage node's report of its data", count(api.HOLDINGS_MAX)],

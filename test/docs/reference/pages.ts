@@ -1,5 +1,6 @@
 // The pages of docs/ that have generated parts. Each part stands between two comments that name it.
 
+import { apiReference } from "./api.ts";
 import { cliReference } from "./cli.ts";
 import { errorReference } from "./errors.ts";
 import { apiLimits } from "./limits.ts";
@@ -7,6 +8,7 @@ import { routerMetrics, securityMetrics, serverMetrics } from "./metrics.ts";
 import { settingReference } from "./settings.ts";
 
 const PARTS: Readonly<Record<string, Readonly<Record<string, () => string>>>> = {
+  "docs/api.md": { exports: apiReference },
   "docs/cli.md": { commands: cliReference },
   "docs/configuration.md": { settings: settingReference },
   "docs/errors.md": { reasons: errorReference },

@@ -19,10 +19,10 @@ const ONE_SERVER = "dev --servers 1";
 /** The verbs that run until Ctrl-C, and what each prints once it works. */
 const DAEMONS: readonly (readonly [RegExp, RegExp])[] = [
   [/^dev($| --)/, /Ctrl-C stops the cluster/],
-  [/^serve/, /serverStarted/],
+  [/^serve/, /server ?started/i],
   [/^router/, /relaying/],
-  [/^demo (node|http-node|store)/, / ready at /],
-  [/^node run/, /incarnation/],
+  [/^demo (http-node|store)/, / ready at /],
+  [/^(node run|demo node)/, /incarnation/],
   [/^watch/, /demo/],
 ];
 
@@ -53,7 +53,7 @@ const lines = documentedLines("process").filter(({ text }) => text !== "demo tou
 const groups = new Map<string, Line[]>();
 for (const line of lines) {
   const before = commandsBefore(line).join();
-  const key = before === "" || /^dev|--yes/.test(line.text) ? line.text : `after ${before}`;
+  const key = before === "" || /^dev|^certs|--yes/.test(line.text) ? line.text : `after ${before}`;
   groups.set(key, [...(groups.get(key) ?? []), line]);
 }
 

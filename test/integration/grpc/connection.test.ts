@@ -75,8 +75,9 @@ test("a listener that accepts and never speaks: calls end by the watchdog as not
     if (number > 1) relay(socket, server.address);
   });
   const { keyspaces, directory } = openChannel(hole.address, { connectTimeoutMs: 200 }).services;
-  // This call starts first, on a channel with the default watchdog of 2 s, and must end last.
-  const patient = openChannel((await trap(() => {})).address).services.keyspaces;
+  // This call starts first, on a channel with a slower watchdog, and must end last.
+  const silent = await trap(() => {});
+  const patient = openChannel(silent.address, { connectTimeoutMs: 1_500 }).services.keyspaces;
   let hasPatientEnded = false;
   void patient
     .commitImport(COMMIT_IMPORT, { timeoutMs: 10_000 })

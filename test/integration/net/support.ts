@@ -176,7 +176,7 @@ export async function closeAll(): Promise<void> {
   running.clear();
 }
 
-/** Never resolves if closing takes `ms` of virtual time or more. */
+/** Closes the servers, and gives their timers less than `ms` of virtual time for it. */
 export async function closeWithin(
   ms: number,
   clock: VirtualClock,

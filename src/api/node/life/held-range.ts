@@ -11,6 +11,7 @@ import type { EventRange } from "../../../fence/seat-events.ts";
 import { overwrite } from "../request.ts";
 import { RunningRequests } from "./running-requests.ts";
 
+/** A range that a storage node or a worker owns. */
 export interface OwnedRange {
   readonly keyspace: string;
   readonly rangeId: string;

@@ -1,7 +1,7 @@
 /**
  * An operator moves the leadership of a group: the server that leads hands its office over, waits
  * until somebody leads and is ready, and says who that is (Ongaro §3.10; what moves it is
- * raft/transfer.ts).
+ * raft/leader/transfer.ts).
  */
 
 import type { ServerId } from "../../../base/brands.ts";

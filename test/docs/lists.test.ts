@@ -1,0 +1,76 @@
+// The manual's hand-written lists against the code's: each must name every member.
+
+import { readdirSync, readFileSync } from "node:fs";
+import { fileURLToPath } from "node:url";
+import { expect, test } from "vitest";
+import { SUPPORTED_VERSION } from "../../src/base/cluster-version.ts";
+import { isDistrust, STORAGE_ERROR_CODES, type StorageError } from "../../src/storage/errors.ts";
+import { filesUnder } from "../tidy/source.ts";
+import { publicDeclarations } from "./reference/api.ts";
+
+const ROOT = new URL("../../", import.meta.url);
+const read = (file: string): string => readFileSync(new URL(file, ROOT), "utf8");
+
+/** The words in the first column of the table whose head begins with this cell. */
+function firstColumn(page: string, head: string): Set<string> {
+  const table = read(page)
+    .split("\n\n")
+    .find((part) => part.startsWith(`| ${head} |`));
+  const rows = table?.trim().split("\n").slice(2) ?? [];
+  return new Set(rows.flatMap((row) => row.split("|")[1]?.match(/[\w/*]+/g) ?? []));
+}
+
+test("the upgrade table has every cluster version", () => {
+  const versions = Array.from({ length: SUPPORTED_VERSION }, (_, at) => String(at + 1));
+  expect(firstColumn("docs/operations.md", "Cluster version")).toEqual(new Set(versions));
+});
+
+test("every reason for which a server is inactive has a remedy", () => {
+  const quarantines = STORAGE_ERROR_CODES.filter((code) => isDistrust({ code } as StorageError));
+  const others = filesUnder(fileURLToPath(ROOT), "src/server")
+    .map(read)
+    .filter((text) => /\bAbstention\b/.test(text))
+    .flatMap((text) => text.match(/(?<=reason: ")\w+(?=",\s+details)/g) ?? []);
+  expect(firstColumn("docs/operations.md", "Reason")).toEqual(new Set([...quarantines, ...others]));
+});
+
+test("the library reference says whom each entry point is for", () => {
+  const { exports } = JSON.parse(read("package.json")) as { exports: object };
+  const entries = Object.keys(exports).filter((entry) => entry !== "./package.json");
+  const names = entries.map((entry) => entry.replace(".", "cadastre"));
+  expect(firstColumn("docs/api.md", "Entry point")).toEqual(new Set(names));
+});
+
+test("every export of cadastre, and each of its methods, has TSDoc for the reference", () => {
+  const all = publicDeclarations().flatMap((one) => [
+    one,
+    ...one.members.filter(({ isMethod, name }) => isMethod && name !== "constructor"),
+  ]);
+  expect(all.filter(({ doc }) => doc === "").map(({ name }) => name)).toEqual([]);
+});
+
+test("the testing page names every Debian package that CI installs", () => {
+  const packages = /python3-grpcio( [a-z][\w-]+)+/.exec(read(".ci/run"))?.[0];
+  expect(read("docs/testing.md")).toContain(`\`${packages}\``);
+});
+
+test("the guarantees call a law partly built exactly if it says what is not built", () => {
+  const [opening = "", ...laws] = read("docs/guarantees.md").split(/^### Law /m);
+  const partial = laws
+    .filter((law) => law.includes("*Not built:*"))
+    .map((law) => /\d+/.exec(law)?.[0]);
+  expect(/Laws?\s[^.]*built only in part/.exec(opening)?.[0].match(/\d+/g) ?? []).toEqual(partial);
+});
+
+test("the index of decisions agrees with the records on what has been replaced", () => {
+  const statusOf = (text = ""): string | undefined =>
+    /(Partly replaced|Replaced|Superseded) by \D{0,10}(\d{4})/.exec(text)?.slice(1).join(" by ");
+  const rows = read("docs/decisions/README.md").split("\n");
+  const records = readdirSync(new URL("docs/decisions/", ROOT)).filter((file) => /^\d/.test(file));
+  const differing = records.filter(
+    (file) =>
+      statusOf(read(`docs/decisions/${file}`)) !==
+      statusOf(rows.find((row) => row.includes(`(${file}) |`))),
+  );
+  expect(differing).toEqual([]);
+});
