@@ -16,7 +16,7 @@ const PROCESSES = tests("{integration,compat}/**/*");
 const QUICK_PROCESSES = tests("integration/demo/tour", "integration/grpc/{unary,watch}");
 const BUSY = tests(
   "integration/{history,leaders,soak,stop,watchers}/*",
-  "integration/{chaos/one-minute,members/growth}",
+  "integration/{chaos/one-minute,cli/manual,members/growth}",
 );
 /** The short forms of `npm run explore`, `npm run mutants` and the manual's simulations. */
 const VERIFY_UNIT = tests("sim/explore/*", "sim/mutants/verdicts", "docs/commands/simulations");

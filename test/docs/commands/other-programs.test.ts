@@ -15,7 +15,7 @@ const NEAREST: readonly (readonly [RegExp, string])[] = [
   [/^docker /, "integration/deploy/compose"],
   [/^helm /, "integration/deploy/helm"],
   [/(^|\|\| )(useradd|install|cp|systemctl) /, "integration/deploy/systemd"],
-  [/^curl /, "integration/http/json-api"],
+  [/^curl /, "integration/http/documented"],
   [/^grpcurl /, "integration/foreign/reflection"],
   [/^redis-cli /, "importers/redis-cluster"],
   [/^cockroach /, "importers/cockroach-ranges"],
