@@ -14,7 +14,7 @@ import { KeyspaceKinds } from "../directory/keyspace-kinds.ts";
 import { notePartial, unavailableText } from "../directory/partial.ts";
 import type { KeyOptions } from "../directory/positions.ts";
 import { CliError } from "../failure.ts";
-import { afterChange, poll } from "../follow-up.ts";
+import { poll } from "../follow-up.ts";
 import { durationToText } from "../render/duration.ts";
 import { tableLines } from "../render/table.ts";
 import { type VerbWorld, withConnection } from "../verb-world.ts";
@@ -146,10 +146,7 @@ export class MoveVerbs {
       const first = await ask(client, call);
       const move = waits ? await this.untilTakenOver(client, first, call) : first.move;
       const kinds = new KeyspaceKinds(client, call);
-      await afterChange(
-        `move ${move.moveId} is at the step ${move.step}`,
-        kinds.learn([move.keyspace]),
-      );
+      await kinds.learn([move.keyspace]);
       const kind = kinds.kindOf(move.keyspace);
       this.#context.print({
         json: () => moveJson(move, kind),

@@ -1,5 +1,6 @@
 // What verbs print after a change in a cluster with several shards, and when a later call fails.
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
+import type { GroupId } from "../../../src/base/brands.ts";
 import { failed } from "../../../src/base/result.ts";
 import { Prng } from "../../../src/base/prng.ts";
 import { loadCommands } from "../../../src/cli/command-loaders.ts";
@@ -8,8 +9,9 @@ import { Client } from "../../../src/client/client.ts";
 import type { AnyMethod } from "../../../src/wire/api-services.ts";
 import { byMethod } from "../../../src/wire/methods.ts";
 import { refusal } from "../../../src/wire/refusal.ts";
+import { backupOf, restore } from "../../backup/support.ts";
 import { Placed } from "../../server/placement/placed.ts";
-import { Sharded } from "../../server/shards/sharded.ts";
+import { Sharded, WAIT } from "../../server/shards/sharded.ts";
 import { VirtualClients } from "../../sim/virtual-clients.ts";
 import { there } from "../../there.ts";
 import { type CliRun, run } from "../run-cli.ts";
@@ -31,7 +33,8 @@ async function start(after = "", outageMs = 0) {
       return (async (...call: unknown[]) => {
         if (clock.nowMs() < (backAtMs ?? 0)) return failed(refusal("TRANSIENT", "no leader"));
         const answer = await real(...call);
-        if (answer.ok && method === after) backAtMs ??= clock.nowMs() + outageMs;
+        const { dryRun: isDryRun = false } = call[0] as { dryRun?: boolean };
+        if (answer.ok && method === after && !isDryRun) backAtMs ??= clock.nowMs() + outageMs;
         return answer;
       }) as unknown as AnyMethod;
     });
@@ -49,7 +52,7 @@ async function start(after = "", outageMs = 0) {
       };
     },
     catchInterrupt: () => ({ signal: new AbortController().signal, dispose() {} }),
-    readInput: () => [],
+    readInput: () => [Buffer.from('{"start":"","end":null}\n')],
     wallNow: () => new Date(clock.nowMs()),
     sleep: (ms) => new Promise((resolve) => void clock.after(ms, resolve)),
   });
@@ -68,6 +71,7 @@ const WAITS = [
   ["shard move --group 1 --to 1,2,3 --wait", "moveShard", "the move of shard 1 has begun"],
   ["node drain a --wait", "drainNode", "a is draining"],
   ["keyspace delete kv --yes --force", "deleteKeyspace", "keyspace kv is being deleted"],
+  ["range check", "startCheck", "the check has begun"],
   ["split RANGE --token --at 9000000000000000000", "splitRange", "may still agree"],
 ];
 
@@ -93,6 +97,62 @@ test.each([
   expect(stderr).toContain(`${done}, but a later call failed`);
   expect(stderr).not.toMatch(/nothing was changed|notApplied/);
   expect(exitCode).toBe(5);
+});
+
+const SPLIT = "shard split --keyspace map --at m --wait";
+const IMPORT = "import map.jsonl --keyspace new --apply";
+
+test.each([
+  ["release --node a --all --yes", "release", /released \d+ ranges, but a later call failed/],
+  ["grant --keyspace map --all --to a", "grant", /2 ranges done, 2 ranges .* had no effect/],
+  [IMPORT, "createKeyspace", /had no effect.* keyspace new /],
+  [IMPORT, "stageImport", /had no effect.* what was staged is invisible/],
+  ["move start RANGE --to OTHER --wait", "startMove", /move \d+ has begun, but a later call/],
+])("%s admits its first steps when the cluster goes away after %s", async (line, rpc, said) => {
+  const { cli, placed } = await start(rpc, Infinity);
+  await cli(SPLIT);
+  await placed.pass(2_000);
+  if (rpc === "release") await cli("grant --keyspace map --all --to a");
+  const other = (await placed.ranges()).at(-1)?.descriptor.owner?.nodeId === "a" ? "b" : "a";
+  const { exitCode, stderr } = await cli(`${line.replace("OTHER", other)} --timeout 3s -o json`);
+  expect(stderr).toMatch(said);
+  expect(stderr).not.toMatch(/nothing was changed|notApplied/);
+  expect(exitCode).toBe(5);
+});
+
+test("cluster remove outlasts an outage between two groups", async () => {
+  const { cli } = await start("changeMembers", 2_500);
+  expect(await cli("cluster remove 5")).toMatchObject({ exitCode: 0 });
+});
+
+test("backup resume has an unknown outcome when only the first shard takes it", async () => {
+  const { cli, cluster, placed } = await start();
+  await cli(SPLIT);
+  await restore(cluster, await backupOf(cluster));
+  await placed.pass(3_000);
+  for (const id of cluster.ids) {
+    const { access } = there(cluster.core(id).groups.shards.get(2 as GroupId));
+    const failure = { kind: "failed", reason: "noLeader", outcome: "notApplied" } as const;
+    vi.spyOn(access, "submit").mockResolvedValue(failure);
+  }
+  const { exitCode, stderr } = await cli("backup resume --owners-stopped --timeout 1s -o json");
+  expect(stderr).toMatch(/some shards have resumed.*"outcome":"unknown"/);
+  expect(exitCode).toBe(5);
+});
+
+test("an abandoned split is not done, even while a server still has its group", async () => {
+  const { cli, cluster } = await start();
+  const group = 2 as GroupId;
+  const abandon = (): void => {
+    if (cluster.holders(group).length < 5) return void cluster.clock.after(1, abandon);
+    for (const id of cluster.ids)
+      vi.spyOn(cluster.core(id).lifecycle, "reconcile").mockReturnValue();
+    void cluster.at().keyspaces.abandonShardSplit({ group }, WAIT);
+  };
+  abandon();
+  const { exitCode, stderr } = await cli(SPLIT);
+  expect(stderr).toContain("the split was abandoned");
+  expect(exitCode).not.toBe(0);
 });
 
 test("cluster remove prints the new voters of a placed shard", async () => {
