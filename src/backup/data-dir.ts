@@ -76,7 +76,11 @@ export async function stageStore(dataDir: string, store: NewStore, timers: Timer
     await rm(dir, { recursive: true, force: true });
     await writeStore(dir, store, timers);
     await rename(dir, join(dataDir, COMMITTED));
-    await syncPath(dataDir);
+    await syncPath(dataDir).catch(async (error: unknown) => {
+      // The operator may now recover on another server, so a restart must not install this store.
+      await rename(join(dataDir, COMMITTED), dir);
+      throw error;
+    });
   } catch (error) {
     await rm(dir, { recursive: true, force: true }).catch(() => {});
     throw fromLevelError(error, dataDir);

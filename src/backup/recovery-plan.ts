@@ -39,8 +39,8 @@ export interface PlannedGroups {
 /**
  * Takes for each group the log that would win an election, because it holds every committed entry
  * that any survivor has. Ties go to the survivor that is listed first. Throws a BackupError while
- * every group has a quorum, unless a recovery has begun. `root` is the caller's copy, which may
- * have missed splits.
+ * every group has a quorum of unfenced servers, unless a recovery may have finished elsewhere.
+ * `root` is the caller's copy, which may have missed splits.
  */
 export function planRecovery(root: RootState, survivors: readonly Survivor[]): PlannedGroups {
   const best = survivors
@@ -49,7 +49,12 @@ export function planRecovery(root: RootState, survivors: readonly Survivor[]): P
     .toSorted((a, b) => a.group - b.group || b.lastTerm - a.lastTerm || b.lastIndex - a.lastIndex)
     .filter(({ group }, at, all) => all[at - 1]?.group !== group);
   const lostGroups = best.filter((copy) => !isQuorum(survivors, copy)).map(({ group }) => group);
-  const isNeeded = lostGroups.length > 0 || survivors.some(({ fence }) => fence !== undefined);
+  const running = survivors.filter(({ fence }) => fence === undefined);
+  const fenced = survivors.filter(({ fence }) => fence !== undefined);
+  const mayHaveFinished = fenced.some(({ fence }) =>
+    survivors.every(({ serverId }) => serverId !== fence?.serverId),
+  );
+  const isNeeded = mayHaveFinished || best.some((copy) => !isQuorum(running, copy));
   // The parent's copy may still have the span of a shard that a split made.
   const mayBeRebuilt = isNeeded
     ? root.keyspaces.toValues().flatMap(({ spans }) => spans.slice(1))
@@ -59,6 +64,12 @@ export function planRecovery(root: RootState, survivors: readonly Survivor[]): P
     (group) => !found.has(group),
   );
   if (missing !== undefined) throw new NoSurvivingCopy(missing);
+  if (!isNeeded && fenced.length > 0) {
+    throw new BackupError(
+      `every group has a quorum without the fenced servers (${idsText(fenced)})`,
+      "replace them with `cadastre cluster replace`",
+    );
+  }
   if (!isNeeded) {
     throw new BackupError(
       `a majority of the servers answers (${idsText(survivors)})`,

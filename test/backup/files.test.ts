@@ -1,9 +1,10 @@
 // Backup files, the folder of scheduled backups, and data directories, on the real file system.
 import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, renameSync } from "node:fs";
 import { rmSync, statSync, writeFileSync } from "node:fs";
+import { type FileHandle, open } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { installStagedStore, readLineage, stageStore } from "../../src/backup/data-dir.ts";
 import { saveBackup } from "../../src/backup/file.ts";
 import { beginGeneration } from "../../src/backup/generation.ts";
@@ -124,6 +125,24 @@ test("a crash between any two renames of an installation ends in the new store",
     await expectOpens(dir);
   }
 }, 60_000);
+
+test("a store whose commit was reported as failed is not installed by a restart", async () => {
+  const dir = freshDir();
+  const { lineage } = await restoreInto(dir);
+  const image = await imageIn(backup);
+  beginGeneration(image, nextOf(image, { generation: 2 }));
+  const store = { image, clusterId: CLUSTER_ID, lineage: "2-x", serverId: ONE, voters: [ONE] };
+  const handle = await open(file);
+  await handle.close();
+  const sync = vi.spyOn(Object.getPrototypeOf(handle) as FileHandle, "sync");
+  sync.mockImplementation(async () => {
+    if (namesIn(dir).includes("next-generation")) throw new Error("the sync failed");
+  });
+  const staging = stageStore(dir, store, systemTimers).finally(() => sync.mockRestore());
+  await expect(staging).rejects.toThrow("the sync failed");
+  await installStagedStore(dir);
+  expect(await readLineage(dir)).toBe(lineage);
+});
 
 class Scheduled {
   readonly clock = new VirtualClock();

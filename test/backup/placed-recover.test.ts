@@ -117,20 +117,61 @@ test.each([
   await scene.expectService();
 });
 
-test("lost servers that return as a quorum of their shard get no node back", async () => {
+test.each([
+  ["their shard", [2, 3], false],
+  ["the root too, after the node has restarted", [2, 3, 4, 5], true],
+])("lost servers that return as a quorum of %s do not affect a node", async (_, lost, isNew) => {
   const scene = await Scene.start();
-  await scene.lose(2, 3);
+  const { cluster, placed } = scene;
+  await scene.lose(...lost);
   await scene.ask(1);
   await scene.startRecovered();
   await scene.expectService();
-  for (const id of [2, 3]) scene.cluster.restart(id as ServerId);
-  scene.cluster.cutOff(1 as ServerId);
-  await scene.placed.pass(5_000);
+  if (isNew) await placed.kill("a").then(() => placed.join("a"));
+  await scene.expectService();
+  for (const id of lost) cluster.restart(id as ServerId);
+  cluster.cutOff(1 as ServerId);
+  await placed.pass(5_000);
   await scene.lose(1);
   for (let second = 0; second < 15; second++) {
-    await scene.placed.pass(1_000);
-    expect(servedEpochs(scene.placed).filter((epoch) => epoch < REVISION_INDEX_LIMIT)).toEqual([]);
+    await placed.pass(1_000);
+    expect(servedEpochs(placed).filter((epoch) => epoch < REVISION_INDEX_LIMIT)).toEqual([]);
   }
+  cluster.restart(1 as ServerId);
+  cluster.cutOff(1 as ServerId);
+  await scene.expectService();
+});
+
+test("a cluster that works without its fenced servers is not recovered", async () => {
+  const scene = await Scene.start();
+  await scene.lose(2, 3, 6, 7);
+  scene.beforeFence = async (id) => id === 5 && Promise.reject(new Error("read-only"));
+  await expect(scene.ask(4)).rejects.toThrow("server 5 could not be fenced");
+  scene.beforeFence = async () => {};
+  for (const id of [2, 3, 6, 7]) scene.cluster.restart(id as ServerId);
+  await scene.placed.pass(2 * LEASE_MS);
+  await scene.placed.until({ a: 12 });
+  for (const id of [2, 4]) await expect(scene.ask(id)).rejects.toThrow("servers (1, 4); replace");
+  expect([...scene.fences.keys()]).toEqual([1, 4]);
+  // A silent server may have finished, and then only a later generation gets the nodes back.
+  await scene.lose(4);
+  expect(await scene.ask(2, { generation: 2 })).toMatchObject({ lostIds: [4] });
+});
+
+test("slow servers that wake up during the fence only cost a second run", async () => {
+  const scene = await Scene.start();
+  const { cluster } = scene;
+  const child = await cluster.split("map", "m");
+  const slow = [6, 7] as ServerId[];
+  for (const id of slow) cluster.freeze(id);
+  scene.beforeFence = async (id) => id === 5 && slow.forEach((one) => cluster.thaw(one));
+  await expect(scene.ask(4)).rejects.toThrow("came or went");
+  cluster.restartAll();
+  await scene.placed.pass(2_000);
+  const { lostIds, sources } = await scene.ask(4);
+  expect([lostIds, sources.map(({ group }) => group)]).toEqual([[], [0, 1, 2, child]]);
+  await scene.startRecovered();
+  await scene.expectService();
 });
 
 test("a change that is acknowledged just before the fence is kept", async () => {

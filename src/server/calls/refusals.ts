@@ -24,6 +24,11 @@ const OVERLOAD_RETRY_MS = 100;
 /** Room comes from clients that acknowledge with their next request, or with the time. */
 const MEMORY_FULL_RETRY_MS = 1_000;
 
+/** The caller has seen a later generation, so this server must not judge its session. */
+export function refuseSuperseded(): Refusal {
+  return refusal("TRANSIENT", "this server is from before a restore or recovery; try another");
+}
+
 /** A read that this replica may not answer. */
 export function refuseUnavailable(
   group: FailingGroup,

@@ -3,7 +3,7 @@
  * Its size is judged here, before it becomes part of an entry.
  */
 
-import type { Revision } from "../../../base/brands.ts";
+import { generationOf, type Revision } from "../../../base/brands.ts";
 import { failed, ok, type Result } from "../../../base/result.ts";
 import { joinSpans, type Span } from "../../../base/span.ts";
 import type {
@@ -18,7 +18,7 @@ import { refusal } from "../../../wire/refusal.ts";
 import { findKeyspace } from "../../calls/find-keyspace.ts";
 import { type ClusterGroups, type ShardGroup, shardOf } from "../../groups/cluster-groups.ts";
 import { shardHeader, toRangeRecord } from "../../calls/records.ts";
-import { refuseSubmit } from "../../calls/refusals.ts";
+import { refuseSubmit, refuseSuperseded } from "../../calls/refusals.ts";
 import { exceptBytes } from "./renewal-batcher.ts";
 import { catchUp, unexpected } from "../../calls/group-calls.ts";
 import type * as api from "../../../wire/api.ts";
@@ -28,6 +28,7 @@ export const renew: Handler<"renew"> = async (groups, request, context) => {
   const found = shardOf(groups, request.group);
   if (!found.ok) return found;
   const shard = found.value;
+  if (isSuperseded(groups, shard, request)) return failed(refuseSuperseded());
   const except = await findExcepted(groups, shard, request, context);
   if (!except.ok) return except;
   const { nodeId, incarnation } = request.owner;
@@ -54,6 +55,20 @@ export const renew: Handler<"renew"> = async (groups, request, context) => {
     })),
   });
 };
+
+/**
+ * A shard of an earlier generation has missed the node's renewals, and would take it for a copy.
+ * But a restore may also have chosen too low a generation. So a restored shard that has not met
+ * the node lets it open a session, and learns of the mistake from its epoch report.
+ */
+function isSuperseded(
+  { rootState: { generation } }: ClusterGroups,
+  { state }: ShardGroup,
+  { asOf, owner }: api.RenewRequest,
+): boolean {
+  if (generationOf(asOf) <= generation) return false;
+  return generation === 0 || state.incarnations.has(owner.nodeId);
+}
 
 /**
  * Its keys become part of an entry, whose size is bounded. Joined, because the group looks at every

@@ -18,7 +18,12 @@ import { headerOf } from "../../groups/cluster-groups.ts";
 import { fromLabels, toLabels } from "../../calls/records.ts";
 import type * as api from "../../../wire/api.ts";
 import { askRoot, unexpected } from "../../calls/group-calls.ts";
-import { type Phrases, refuseByRoot, refuseSubmit } from "../../calls/refusals.ts";
+import {
+  type Phrases,
+  refuseByRoot,
+  refuseSubmit,
+  refuseSuperseded,
+} from "../../calls/refusals.ts";
 import type { Handler, Serving } from "../serving.ts";
 import { tellEveryShard } from "../../calls/every-shard.ts";
 import { requireVersion } from "../../calls/versions.ts";
@@ -159,6 +164,7 @@ export async function readRegistration(
   }
   if (node === undefined || node.incarnation < owner.incarnation) {
     if (Math.floor(owner.incarnation / REVISION_INDEX_LIMIT) !== groups.rootState.generation) {
+      if (groups.rootState.generation === 0) return failed(refuseSuperseded());
       const message =
         "the cluster was restored to a state that does not know this process of storage node " +
         `${owner.nodeId}; restart it`;
