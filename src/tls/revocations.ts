@@ -8,6 +8,9 @@ import { type Identity, identityText, ROLES, SUBJECT, toIdentity } from "./ident
 
 import { TlsError } from "./read-text.ts";
 
+/** What may follow `ROLE/`. Other punctuation is likelier a slip, which would revoke nobody. */
+const PLAIN_SUBJECT = /^(?![/#])[\p{L}\p{N}_.@:|+/#=~%-]+(?<!\/)$/u;
+
 export class Revocations {
   #entries: ReadonlySet<string> = new Set();
 
@@ -16,9 +19,12 @@ export class Revocations {
     const entries = text.split(/\r\n?|\n/).flatMap((raw, at) => {
       const line = raw.replace(/#.*/, "").trim();
       if (line === "") return [];
+      if (/^subject\s.*[*\ufffd]/.test(line)) {
+        throw new TlsError(`${path}:${at + 1}: write each subject in full, in UTF-8 and without *`);
+      }
       // In `reader/a#b`, the `#` may start a comment or belong to a subject. Both are revoked.
-      const readings = [entryOf(line), subjectEntryOf(raw.replace(/\s#.*/, "").trim())];
-      const found = readings.filter((entry) => entry !== undefined);
+      const subjects = [line, raw.replace(/\s#.*/, "").trim()].flatMap(subjectEntriesOf);
+      const found = [entryOf(line), ...subjects].filter((entry) => entry !== undefined);
       if (found.length > 0) return found;
       const forms = 'ROLE/NAME, "serial HEX", "token JTI" or "subject SUB"';
       throw new TlsError(`${path}:${at + 1}: write ${forms}`);
@@ -28,7 +34,9 @@ export class Revocations {
 
   includes({ identity, serial }: { identity: Identity; serial: string | undefined }): boolean {
     if (this.#entries.size === 0) return false;
-    if (this.#entries.has(`subject ${identity.subject ?? identity.name}`)) return true;
+    const { role, name, subject = name } = identity;
+    if (this.#entries.has(`subject ${subject}`)) return true;
+    if (this.#entries.has(`${role}/${subject}`)) return true;
     return this.#entries.has(identityText(identity)) || this.#entries.has(serial ?? "");
   }
 }
@@ -47,12 +55,13 @@ function entryOf(line: string): string | undefined {
   return toIdentity(role, name, undefined).ok ? line : undefined;
 }
 
-/** A subject may contain `#`, so a comment behind one needs a space before it. */
-function subjectEntryOf(line: string): string | undefined {
+function subjectEntriesOf(line: string): readonly string[] {
   const [, subject = ""] = /^subject\s+(.*)$/.exec(line) ?? [];
-  if (SUBJECT.test(subject)) return `subject ${subject}`;
-  const [, role, name = ""] = /^([^/]*)\/(\S*)$/.exec(line) ?? [];
-  return ROLES.some((one) => one === role && one !== "peer") && SUBJECT.test(name)
-    ? line
-    : undefined;
+  if (SUBJECT.test(subject)) {
+    // A subject that was copied from YAML or JSON brings its quotes along.
+    return [subject, subject.replace(/^(["'])(.+)\1$/, "$2")].map((one) => `subject ${one}`);
+  }
+  const [, role, name = ""] = /^([^/]*)\/(.*)$/.exec(line) ?? [];
+  const isRole = ROLES.some((one) => one === role && one !== "peer");
+  return isRole && SUBJECT.test(name) && PLAIN_SUBJECT.test(name) ? [line] : [];
 }

@@ -199,3 +199,32 @@ test.each(["ann", "ann#EXT#"])("a revocation with a bare # covers the name %s", 
   const identity = { role: "reader", name, keyspaces: undefined } as const;
   expect(revocations.includes({ identity, serial: undefined })).toBe(true);
 });
+
+test.each([
+  "node/a,",
+  "node/a,node/b",
+  "node/a?keyspace=kv",
+  "node/*",
+  'admin/"ann"',
+  "admin/ann;",
+  "admin/ann/",
+  "admin//ann",
+  "admin/#ann",
+  "subject system:serviceaccount:shop:*",
+  "subject Z\ufffdrich",
+])("the revocation %s is rejected, because it would revoke nobody", (line) => {
+  expect(() => new Revocations().replace(line, "revoked")).toThrow("revoked:1:");
+});
+
+test.each([
+  'subject "repo:a/b"',
+  "subject 'repo:a/b' # left",
+  "subject repo:a/b# left",
+  "node/repo:a/b#left",
+  "node/repo:a/b",
+])("the revocation %s covers a node with that subject", (line) => {
+  const revocations = new Revocations();
+  revocations.replace(line, "revoked");
+  const identity = { role: "node", name: "n", subject: "repo:a/b", keyspaces: undefined } as const;
+  expect(revocations.includes({ identity, serial: undefined })).toBe(true);
+});
