@@ -29,10 +29,13 @@ test.each([
   expect([allowed, ["*"]].map((list) => isHostAllowed(host, list))).toEqual([false, true]),
 );
 
-test.each(["a.test:80", "http://a.test", "*a.test", "a,,b"])("the list %s is refused", (list) => {
-  const line: unknown = expect.stringContaining("(--allowed-hosts): must be a host name");
-  expect(loadHttp({}, list)).toHaveProperty("error", [line]);
-});
+test.each(["a.test:80", "http://a.test", "*a.test", "*.", "a,,b"])(
+  "the list %s is refused",
+  (list) => {
+    const line: unknown = expect.stringContaining("(--allowed-hosts): must be a host name");
+    expect(loadHttp({}, list)).toHaveProperty("error", [line]);
+  },
+);
 
 test("a flag can allow every name, or none", () => {
   expect(loadHttp({}, "*")).toHaveProperty("value.allowedHosts", ["*"]);

@@ -209,7 +209,10 @@ export const limitsSchema: z.ZodType<ClientLimits> = z.strictObject({
 const hostSchema = z
   .string()
   .max(253)
-  .regex(/^(?:\*|[\w-]+)(?:\.[\w-]+)*\.?$/, "must be a host name or *.DOMAIN, without a port");
+  .regex(
+    /^(?:\*|(?:\*\.)?[\w-]+(?:\.[\w-]+)*\.?)$/,
+    "must be a host name or *.DOMAIN, without a port",
+  );
 
 export const httpSchema: z.ZodType<HttpSettings> = z.strictObject({
   allowedHosts: z.array(hostSchema).max(256).exactOptional(),
