@@ -120,3 +120,24 @@ test.each([
 ] as const)("a repeated or JSON row is reported as %s: %s", (kind, words, text) => {
   expect(findingsOf(importDetected(text), kind)[0]?.message).toContain(words);
 });
+
+test.each([
+  "range_id,start_key,end_key\n1,,/9\n2,/9,",
+  "-[ RECORD 1 ]\nstart_key | NULL\nend_key | ",
+])("a listing that breaks off before an end key does not end at +inf: %j", (text) => {
+  expect(kindsOf(importDetected(text), "error")).toContain("truncated");
+  expect(kindsOf(importDetected(`${text}\n`), "error")).toEqual([]);
+});
+
+test("two tables' own ranges with the same relative bounds are not one range", () => {
+  const text = "table_name,start_key,end_key,range_id\nbins,NULL,NULL,4\nlids,NULL,NULL,5\n";
+  expect(kindsOf(importDetected(text), "error")).toEqual(["duplicate"]);
+});
+
+test.each([
+  "start_key,end_key,index_name\n…/<IndexMin>,…/5,pk\n…/5,…/<IndexMax>,pk\n",
+  `{"level":"info"}\n${TABLE}`,
+  `SELECT * FROM\n[\nSHOW RANGES FROM TABLE t];\n${TABLE}`,
+])("listing %#, which 0.2.0 imports, is still imported", (text) => {
+  expect(kindsOf(importDetected(text), "error")).toEqual([]);
+});

@@ -9,19 +9,23 @@ import { jsonObjects, parseFields } from "../text/json-objects.ts";
 import { JSON_START, withoutEscapeSequences, withoutMargins } from "../text/terminal.ts";
 import { HEADER, isChatter, PREAMBLE_LINES_MAX, readRows, type Row } from "./table.ts";
 
-/** Reads the listing as JSON if that starts before any table does. */
+const FIELD = /"start_(?:key|pretty)"\s*:/;
+
+/** A table's header decides against JSON, because a statement or a log line can start like it. */
 export function readListing(lines: Iterable<Line>, findings: FindingList): Iterable<Row> {
   const startsJson = (line: Line): boolean => JSON_START.test(plainText(line).trim());
+  const isHeader = (line: Line): boolean =>
+    HEADER.test(line.text) && !line.text.includes('":') && !isChatter(plainText(line).trim());
   const { head, all } = peek(
     lines,
     (line) =>
-      startsJson(line) ||
       line.isFragment === true ||
       line.number > PREAMBLE_LINES_MAX ||
-      (HEADER.test(line.text) && !isChatter(plainText(line).trim())),
+      FIELD.test(line.text) ||
+      isHeader(line),
   );
-  const first = head.at(-1);
-  if (first === undefined || !startsJson(first)) return readRows(all, findings);
+  const first = head.find(startsJson);
+  if (first === undefined || head.some(isHeader)) return readRows(all, findings);
   return readJsonRows(jsonLines(all, first.number, findings), findings);
 }
 

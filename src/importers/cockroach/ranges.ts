@@ -36,8 +36,9 @@ export function parseCockroachRanges(
   const ranges: ImportedRange[] = [];
   const size = new MapSize();
   const byStart = new Map<string, ImportedRange>();
+  const indexes: SeenIndexes = { areSeveral: false };
   for (const row of readListing(linesOf(text), findings)) {
-    checkIndexBounds(row);
+    checkIndexBounds(row, indexes);
     const read = readRange(row, ranges.at(-1)?.span.endKey);
     if (!read.ok) {
       findings.unreadable(row.line, read.error);
@@ -62,10 +63,22 @@ export function parseCockroachRanges(
   return { format: "cockroach-ranges", ranges, sourceRanges: ranges.length, findings };
 }
 
+interface SeenIndexes {
+  first?: string | undefined;
+  areSeveral: boolean;
+  edgeLine?: number;
+}
+
 /** In a listing of several indexes, the edge of one is neither a key nor an end of the listing. */
-function checkIndexBounds({ cells, line: { number } }: Row): void {
-  if (!cells.has("index_name") && !cells.has("index_id")) return;
-  if (!["start_key", "end_key"].some((key) => INDEX_EDGE.test(cells.get(key) ?? ""))) return;
+function checkIndexBounds({ cells, line }: Row, seen: SeenIndexes): void {
+  const index = cells.get("index_name") ?? cells.get("index_id");
+  seen.first ??= index;
+  seen.areSeveral ||= index !== seen.first;
+  if (["start_key", "end_key"].some((key) => INDEX_EDGE.test(cells.get(key) ?? ""))) {
+    seen.edgeLine ??= line.number;
+  }
+  const { areSeveral, edgeLine: number } = seen;
+  if (!areSeveral || number === undefined) return;
   const what = "this listing WITH INDEXES has an index's edge in place of a key";
   const remedy = "run SHOW RANGES FROM TABLE ... WITH DETAILS, without INDEXES";
   throw new MapRejected("otherFormat", number, `line ${number}: ${what}; ${remedy}`);
@@ -73,7 +86,7 @@ function checkIndexBounds({ cells, line: { number } }: Row): void {
 
 /**
  * WITH TABLES and WITH INDEXES repeat a range for each table or index in it, in any order. Rows
- * that differ in their bounds are both kept, so that the overlap is reported.
+ * that differ in their ids or bounds are both kept, so that the overlap is reported.
  */
 function isRepeat(
   row: Row,
@@ -82,7 +95,7 @@ function isRepeat(
   findings: FindingList,
 ): boolean {
   if (!PER_OBJECT.some((column) => row.cells.has(column))) return false;
-  const start = bytesToHex(range.span.startKey);
+  const start = `${Number(row.cells.get("range_id"))} ${bytesToHex(range.span.startKey)}`;
   const first = byStart.get(start);
   if (first === undefined) {
     byStart.set(start, range);

@@ -18,6 +18,7 @@ export const HEADER: RegExp =
 const STATEMENT =
   /^(?:show|select|from|where|order by|cockroach|psql)\s|^(?:(?:Time|NOTICE|HINT): |sep=.$)/i;
 const RULE = /^[-+|:,;\s\u2500-\u257f]*$/;
+const BOUND = /^(?:start|end)_(?:key|pretty)$/;
 const COUNT = /^\((\d+) rows?\)$/;
 const RECORD = /^-\[ RECORD \d+ \]/;
 
@@ -87,6 +88,13 @@ class TableReader {
     } else if (cells.set(name, value).size > FIELDS_MAX) {
       throw limitExceeded(line.number, "too many fields", FIELDS_MAX, "select fewer columns");
     }
+    this.#checkLastCell(name, value, line);
+  }
+
+  /** An empty key is an open bound, unless the text breaks off just before the key. */
+  #checkLastCell(name: string | undefined, cell: string | undefined, line: Line): void {
+    if (line.isEnded || cell !== "" || !BOUND.test(name ?? "")) return;
+    this.#findings.unreadable(line, `${name} is empty; if it is NULL, end the line with a newline`);
   }
 
   #readHeader(text: string, line: number): void {
@@ -116,6 +124,7 @@ class TableReader {
     }
     const { delimiter, names } = this.#header;
     const cells = splitCells(text, delimiter);
+    if (cells.length === names.length) this.#checkLastCell(names.at(-1), cells.at(-1), line);
     this.#rowCount++;
     if (cells.length >= names.length && cells.slice(names.length).every((cell) => cell === "")) {
       return { line, cells: new Map(names.map((name, at) => [name, cells[at] ?? ""])) };
