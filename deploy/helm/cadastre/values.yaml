@@ -31,6 +31,7 @@ config: {}
 storage:
   size: 8Gi
   # Default: the cluster's default class. Every write waits for this disk, so choose SSDs.
+  # For volumes without a class, write '""'.
   className: ""
 
 # There is no CPU limit, because throttling delays heartbeats and renewals.

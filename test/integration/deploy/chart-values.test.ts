@@ -50,6 +50,7 @@ test.each(["20261228", "20261228235959", "0", '"1.10"', '"007"', '"1e3"', '"no"'
 
 test.each([
   ["storage: {size: 10000000000}", '"storage":"10000000000"'],
+  [`storage: {className: '""'}`, '"storageClassName":"",'],
   ["config: {storage: {logTrailingBytes: 16777216}}", "logTrailingBytes: 16777216"],
   ["serverIds: {1: 20261228}", "server-20261228.pem"],
   ["podAnnotations: {scrape: true}", '"scrape":"true"'],

@@ -120,7 +120,7 @@ spec:
       spec:
         accessModes: [ReadWriteOnce]
         {{- with include "cadastre.text" (list "storage.className" .Values.storage.className) }}
-        storageClassName: {{ quote . }}
+        storageClassName: {{ trimAll `"'` . | quote }}
         {{- end }}
         resources:
           requests: {storage: {{ include "cadastre.text" (list "storage.size" .Values.storage.size) | quote }}}
