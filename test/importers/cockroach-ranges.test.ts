@@ -141,3 +141,8 @@ test.each([
 ])("listing %#, which 0.2.0 imports, is still imported", (text) => {
   expect(kindsOf(importDetected(text), "error")).toEqual([]);
 });
+
+test("an index's edge within a key is reported only as WITH INDEXES", () => {
+  const text = repeatedBy("index_id").replace("| /9", "| …/…/<IndexMax>");
+  expect(kindsOf(importDetected(text), "error")).toEqual(["otherFormat"]);
+});

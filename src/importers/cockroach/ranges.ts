@@ -74,8 +74,11 @@ function checkIndexBounds({ cells, line }: Row, seen: SeenIndexes): void {
   const index = cells.get("index_name") ?? cells.get("index_id");
   seen.first ??= index;
   seen.areSeveral ||= index !== seen.first;
-  if (["start_key", "end_key"].some((key) => INDEX_EDGE.test(cells.get(key) ?? ""))) {
+  for (const side of ["start", "end"] as const) {
+    if (!INDEX_EDGE.test(cells.get(`${side}_key`) ?? "")) continue;
     seen.edgeLine ??= line.number;
+    // One index's own listing has its edges only as open bounds.
+    seen.areSeveral ||= !readBound({ cells, line }, side).ok;
   }
   const { areSeveral, edgeLine: number } = seen;
   if (!areSeveral || number === undefined) return;
