@@ -111,7 +111,7 @@ test("the pages use only commands, options, scripts and metrics that exist", () 
     ...unknownWords(text, program),
     ...(text.match(/(?<=npm run )[\w:]+/g) ?? []).filter((name) => !Object.hasOwn(scripts, name)),
     ...(text.match(/\bcadastre_\w+/g) ?? []).filter(
-      (name) => !metrics.has(name.replace(/_bucket$/, "")) && !tokens.includes(`${name}: `),
+      (name) => !metrics.has(name.replace(/_bucket$/, "")) && !tokens.includes(`"${name}"`),
     ),
   ]);
   expect(unknown).toEqual([]);
