@@ -55,16 +55,20 @@ export function connect(
   }
   checkLimits({ timeoutMs });
   const clock = new OwnerClock();
+  const log = openLog(logger, clock, processTimers);
+  const files = tls && tlsFilesOf(tls);
+  if (files !== undefined && log !== undefined) {
+    files.onProblem = ({ message }) => log.write("warn", "TLS reload failed", { problem: message });
+  }
   return new Cadastre({
-    log: openLog(logger, clock, processTimers),
+    log,
     client: connectClient(servers, { defaultDeadlineMs: timeoutMs, tls }),
     clock,
     timers: processTimers,
     agent: new Agent({ keepAlive: true, timeout: IDLE_CONNECTION_MS }),
-    tls: tls && tlsFilesOf(tls),
+    tls: files,
     openNodeData,
-    openTransfer: (address, serve, bound) =>
-      openTransfer(address, serve, tls && tlsFilesOf(tls), bound),
+    openTransfer: (address, serve, bound) => openTransfer(address, serve, files, bound),
     startRenewalThread: () => startRenewalThread(servers, { tls }),
     onSignals,
     onHttpListener: () => {},

@@ -36,6 +36,14 @@ export function pathOf(
   return path.slice(0, 2);
 }
 
+/** Whether a path from {@link pathOf} has reached an authority, or is one itself. */
+export function isAnchored(
+  path: readonly X509Certificate[],
+  authorities: readonly X509Certificate[],
+): boolean {
+  return authorities.some((one) => one.fingerprint256 === path.at(-1)?.fingerprint256);
+}
+
 /** A renewed CA keeps its name and key, so several can match. Prefers one that is valid now. */
 export function issuerOf(
   certificate: X509Certificate,

@@ -85,8 +85,7 @@ class ReloadingCredentials extends ChannelCredentials {
     // would keep the process alive.
     const closed = new AbortController();
     return {
-      // Files that are being replaced leave the previous ones in use.
-      waitForReady: () => files.reload().then(ignore, ignore),
+      waitForReady: () => files.refresh(),
       connect: async (raw) => ({
         socket: await handshake(raw, this.#options, closed.signal),
         secure: true,
@@ -153,5 +152,3 @@ function bearer(tokenFile: string): CallCredentials {
     );
   });
 }
-
-function ignore(): void {}

@@ -6,7 +6,7 @@
 
 import { createPrivateKey, type KeyObject, X509Certificate } from "node:crypto";
 import { createSecureContext, type SecureContext, type SecureContextOptions } from "node:tls";
-import { isValid, pathOf, periodOf } from "./chain.ts";
+import { isAnchored, isValid, pathOf, periodOf } from "./chain.ts";
 import { type Identity, identityInNames } from "./identity.ts";
 import { readText, readTextSync, TlsError } from "./read-text.ts";
 
@@ -38,9 +38,12 @@ const PEM_CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE---
 
 export class TlsFiles {
   readonly paths: TlsOptions;
+  /** Told once of each problem that {@link refresh} meets. */
+  onProblem: ((error: Error) => void) | undefined;
   readonly #check: (material: TlsMaterial) => void;
   #texts: readonly string[];
   #current: TlsMaterial;
+  #problem: string | undefined;
 
   /** Reads the files. Throws a TlsError, as may `check`, which every new version must pass too. */
   constructor(paths: TlsOptions, check: (material: TlsMaterial) => void = () => {}) {
@@ -69,16 +72,25 @@ export class TlsFiles {
     if (!hasValidAuthority(next, nowMs) && hasValidAuthority(this.#current, nowMs)) {
       throw new TlsError(`${this.paths.ca} ${invalidText(next.authorities, nowMs)}`);
     }
-    const path = ownPath(next, nowMs);
-    const previous = pathOf(this.#current.chain, next.authorities, nowMs);
-    if (isValid(path, nowMs) || !isValid(previous, nowMs)) {
+    const problem = whyKeep(this.#current.chain, next, nowMs);
+    if (problem === undefined) {
       this.#use(texts, next);
       return true;
     }
     // A certificate that has to wait must not delay the removal of an authority.
     const kept = this.#texts.with(0, texts[0] ?? "");
     if (kept[0] !== this.#texts[0]) this.#use(kept, this.#parse(kept));
-    throw new TlsError(`${this.paths.cert} or one of its issuers ${invalidText(path, nowMs)}`);
+    throw new TlsError(`${this.paths.cert} ${problem}`);
+  }
+
+  /** Reloads for a new connection, which goes ahead with the previous files if that fails. */
+  async refresh(): Promise<void> {
+    const error = await this.reload().then(
+      () => undefined,
+      (thrown: Error) => thrown,
+    );
+    if (error !== undefined && error.message !== this.#problem) this.onProblem?.(error);
+    this.#problem = error?.message;
   }
 
   #use(texts: readonly string[], material: TlsMaterial): void {
@@ -128,6 +140,7 @@ const OPENED = new WeakMap<TlsOptions, TlsFiles>();
 /** One instance for everything that is given the same options object. Throws a TlsError. */
 export function tlsFilesOf(options: TlsOptions): TlsFiles {
   const files = OPENED.get(options) ?? new TlsFiles(options);
+  files.onProblem ??= (error) => process.emitWarning(error);
   OPENED.set(options, files);
   return files;
 }
@@ -138,6 +151,22 @@ export function ownPath(
   nowMs: number,
 ): readonly X509Certificate[] {
   return pathOf(chain, authorities, nowMs);
+}
+
+/** What makes the next certificate worse than the one in use; undefined if nothing does. */
+function whyKeep(
+  inUse: readonly X509Certificate[],
+  next: TlsMaterial,
+  nowMs: number,
+): string | undefined {
+  const { authorities, identity } = next;
+  const [previous, path] = [pathOf(inUse, authorities, nowMs), ownPath(next, nowMs)];
+  if (!isValid(previous, nowMs)) return undefined;
+  if (!isValid(path, nowMs)) return `or one of its issuers ${invalidText(path, nowMs)}`;
+  // Servers verify each other by the same CAs. Any other process may have an issuer of its own.
+  const isCutOff = isAnchored(previous, authorities) && !isAnchored(path, authorities);
+  if (identity?.role !== "peer" || !isCutOff) return undefined;
+  return "leads to no CA in tls.ca; append its issuers to it, or add its CA to tls.ca";
 }
 
 function hasValidAuthority({ authorities }: TlsMaterial, nowMs: number): boolean {

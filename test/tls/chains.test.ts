@@ -5,10 +5,11 @@ import { once } from "node:events";
 import { type AddressInfo, createServer, type Socket } from "node:net";
 import { connect } from "node:tls";
 import { afterAll, expect, onTestFinished, test } from "vitest";
+import { connect as connectLibrary } from "../../src/index.ts";
 import { Security } from "../../src/server/transport/auth/security.ts";
 import type { Presented } from "../../src/tls/presented.ts";
 import { Revocations } from "../../src/tls/revocations.ts";
-import { TlsFiles, type TlsOptions } from "../../src/tls/tls-files.ts";
+import { TlsFiles, tlsFilesOf, type TlsOptions } from "../../src/tls/tls-files.ts";
 import { Trust } from "../../src/tls/trust.ts";
 import { type CertificateOptions, pemOf, Pki } from "./pki.ts";
 
@@ -122,4 +123,31 @@ test.each([
   const security = await Security.open(settings as never, { role: "peer" }, logger as never);
   security.close();
   expect([security.metrics().expirySeconds.own, warned]).toEqual([briefEndMs / 1_000, warnings]);
+});
+
+test.each([
+  ["is a sibling's", { by: sibling, issuers: [sibling, root] }],
+  ["lacks its issuer", { by: brief }],
+])("a server's certificate stays while its replacement %s", async (_name, options) => {
+  const paths = { ...(await ours.issue("peer/1")), ca: ours.write(pemOf(ours)) };
+  const files = new TlsFiles(paths);
+  const before = files.current;
+  await ours.issue("peer/1", { ...options, over: paths });
+  await expect(files.reload()).rejects.toThrow("leads to no CA");
+  expect(files.current).toBe(before);
+  ours.write(pemOf(ours, options.by), paths.ca);
+  expect(await files.reload()).toBe(true);
+});
+
+test("the library logs a replacement that it cannot take, once", async () => {
+  const tls = await ours.issue("node/a");
+  const lines: string[] = [];
+  const write = (fields: object) => lines.push(JSON.stringify(fields));
+  const logger = { debug: write, info: write, warn: write, error: write };
+  const cadastre = connectLibrary("127.0.0.1:1", { tls, logger });
+  onTestFinished(() => cadastre.close());
+  await ours.issue("node/a", { forMs: -MINUTE_MS, over: tls });
+  await tlsFilesOf(tls).refresh();
+  await tlsFilesOf(tls).refresh();
+  expect(lines).toEqual([expect.stringContaining("expired at")]);
 });

@@ -107,11 +107,7 @@ function admitter(
     if ("identity" in presented && presented.identity.role === "node") onAdmitted(socket);
     else socket.destroy();
   };
-  return (raw) => {
-    // Files that are being replaced leave the previous ones in use.
-    const reloaded = tls.reload().catch(() => false);
-    void reloaded.then(() => acceptor.accept(raw, check));
-  };
+  return (raw) => void tls.refresh().then(() => acceptor.accept(raw, check));
 }
 
 /** "" matches no node. */
