@@ -130,6 +130,12 @@ function* groupFindings(groups: readonly GroupHealth[]): Generator<Finding> {
 function serverFindings(server: ServerHealth): Finding[] {
   const { abstention, address, appliedLag = 0, error, serverId } = server;
   const subject = String(serverId ?? address);
+  // grpc-js passes the error of a handshake on only as text.
+  const [, rejected] = /TLS handshake failed: ([\w '/-]+)/.exec(error ?? "") ?? [];
+  if (rejected?.includes("certificate") === true) {
+    const remedy = "check its certificate and its issuers, and the CA file and the clock here";
+    return [{ kind: "serverDown", subject, cause: `${rejected.trim()} (${address})`, remedy }];
+  }
   const cause = error === undefined ? abstention : `it does not answer (${address})`;
   if (cause !== undefined) return [{ kind: "serverDown", subject, cause }];
   if (appliedLag <= LAG_MAX) return [];

@@ -178,3 +178,11 @@ test("a server that takes no part is named, and counts for no group (law 30)", (
     appliedLag: 0,
   });
 });
+
+test("a server whose certificate is rejected is not said to need a start", () => {
+  const error = "no connection. Last error: TLS handshake failed: certificate has expired; check";
+  const rejected = { ...answer(3), status: undefined, error };
+  const leader = answer(1, { role: "leader", leader: 1 });
+  const [problem] = clusterHealth([leader, answer(2, { leader: 1 }), rejected]).problems;
+  expect(`${problem?.cause}; ${problem?.remedy}`).toMatch(/has expired.*check its certificate/);
+});

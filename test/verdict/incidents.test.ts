@@ -64,6 +64,24 @@ test("a slow move is no problem, and a stalled one is, also between its attempts
   expect(await status(operator)).toEqual(["healthy"]);
 });
 
+test("a node to which balancing cannot copy anything is listed", async () => {
+  const movers = await cluster("--data local --kind hash --partitions 6");
+  const { operator } = movers;
+  await operator.wait(60_000);
+  const progress = { totalBytes: 1e9, copiedBytes: 0, changedBytes: 0, appliedBytes: 0 };
+  movers.slow = () => ({ event: "copying", progress });
+  await movers.start("c");
+  const seen: string[] = [];
+  for (let turn = 0; turn < 30; turn++) {
+    await operator.wait(5_000);
+    seen.push(await operator.must("status"));
+  }
+  expect(seen.join("")).toContain("copies to c keep failing");
+  movers.slow = undefined;
+  await operator.wait(60_000);
+  expect(await status(operator)).toEqual(["healthy"]);
+});
+
 test("an unready node is listed with its own error until it recovers", async () => {
   const world = new World();
   await world.keyspace({ kind: "range", placement: "auto" });

@@ -197,10 +197,11 @@ test("a restarted node does not inherit a report", async () => {
 });
 
 test("a restored cluster lists what it waits for", async () => {
-  const { cluster } = await Placed.with([]);
+  const { cluster } = await Placed.with(["a"]);
   await restore(cluster, await backupOf(cluster));
   await cluster.clock.advance(5_000);
   await expectEverywhere(cluster, "restoreWaits", [{ subject: "leases" }]);
+  await expectEverywhere(cluster, "nodeDown", []);
 });
 
 test("can-stop does not approve if the quorum is lost while it checks a sick node", async () => {

@@ -72,7 +72,9 @@ export function refusalOf(
     return { code: FAILED_PRECONDITION, reason: "protocolMismatch", details };
   }
   if (ids.clusterId !== local.clusterId) {
-    const details = `cluster mismatch: this server belongs to cluster "${local.clusterId}"`;
+    const details =
+      `cluster mismatch: this server belongs to cluster "${local.clusterId}", ` +
+      "and the caller to another cluster, restore or recovery";
     return { code: FAILED_PRECONDITION, reason: "clusterMismatch", details };
   }
   if (ids.to !== local.self) {

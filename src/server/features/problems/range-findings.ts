@@ -90,6 +90,10 @@ function* stuckMoves({ logTimeMs, shard }: ViewSource): Generator<Finding> {
       ]);
     } else failedIds.add(rangeId);
   }
+  for (const move of repeatedCopyFailures(shard.moves.finished.values())) {
+    if (logTimeMs - move.untilMs >= FAILURES_COUNT_MS) continue;
+    stuck.set(move.rangeId, [move, `copies to ${move.toNodeId} keep failing: ${move.reason}`]);
+  }
   for (const move of shard.moves.active.values()) {
     const idleMs = logTimeMs - progressedAtMs(move);
     if (idleMs < STUCK_MS) continue;
@@ -100,6 +104,23 @@ function* stuckMoves({ logTimeMs, shard }: ViewSource): Generator<Finding> {
     const name = shard.keyspaces.get(keyspaceId)?.terms.name;
     if (name !== undefined) yield { kind: "moveStuck", ...about(name), count: 1, cause };
   }
+}
+
+/**
+ * For each destination, the last move for balance that failed in its copy after an earlier one had.
+ * Balancing picks another range each time, so these failures are counted by node.
+ */
+function repeatedCopyFailures(finished: Iterable<MoveRecord>): MoveRecord[] {
+  const runs = new Map<string, { readonly first: MoveRecord; readonly last: MoveRecord }>();
+  for (const last of finished) {
+    const { catchUpStartedMs, cause, step, toNodeId } = last;
+    if (step !== "aborted" || catchUpStartedMs !== undefined) runs.delete(toNodeId);
+    else if (cause === "balance")
+      runs.set(toNodeId, { first: runs.get(toNodeId)?.first ?? last, last });
+  }
+  return [...runs.values()].flatMap(({ first, last }) =>
+    last.startedMs > first.untilMs ? [last] : [],
+  );
 }
 
 /** Progress renews the deadline of a step, unless the move's own timeout comes first. */

@@ -40,7 +40,9 @@ export const getVerdict: Handler<"getVerdict"> = async (groups, _request, contex
   const root = groups.rootState;
   const findings = withTotals(root, parts);
   const present = parts.flatMap((part) => part.present);
-  const nodes = nodeHealths(root, { present, isWhole: parts.length === answers.length });
+  // While a restore keeps sessions from opening, a node without one need not be down.
+  const isShut = findings.some((one) => one.kind === "restoreWaits" && one.subject !== "reports");
+  const nodes = nodeHealths(root, { present, isWhole: parts.length === answers.length && !isShut });
   for (const answer of answers) if (!answer.ok) findings.push(...answer.error);
   for (const { nodeId: subject, state } of nodes) {
     const cause = "it has no session, and did not announce that it was leaving";
