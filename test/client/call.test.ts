@@ -321,5 +321,5 @@ test.each([
   network.serve(ADDRESSES, () => first.pop() ?? refuse("TRANSIENT", { metadata }));
   const failing = errorOf(lookup(network.client(ADDRESSES)));
   await network.clock.advance(60_000);
-  expect((await failing).refusal.message).toMatch(message);
+  expect(await failing).toHaveProperty("refusal.message", expect.stringMatching(message));
 });
