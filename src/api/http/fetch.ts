@@ -4,7 +4,7 @@
  * from another program that took over the address is never read as "no such key".
  */
 
-import { type Agent, type IncomingMessage, request as httpRequest, STATUS_CODES } from "node:http";
+import { type Agent, type IncomingMessage, STATUS_CODES } from "node:http";
 import { failed, ok, type Result } from "../../base/result.ts";
 import { localRefusal } from "../../client/errors.ts";
 import { httpToSignal } from "../../client/http-signals.ts";
@@ -15,6 +15,7 @@ import { type CheckedClaim, claimToHeaders } from "../claim.ts";
 import { isReadMethod, TIMEOUT_HEADER } from "./answer.ts";
 import { readBody } from "./body.ts";
 import { decodeResponse } from "./decode.ts";
+import { requestNode, whenConnected } from "./dial.ts";
 import { ANSWERED_HEADER, FRAMING_HEADERS, STATUSES_WITHOUT_BODY } from "./response.ts";
 
 /**
@@ -47,6 +48,14 @@ interface Transport {
 }
 
 type Attempt = Result<Response, Signal>;
+type Failure = Result<never, Signal>;
+
+interface Sent {
+  readonly address: string;
+  readonly method: string;
+  /** The failure for a request that got no response from a node. */
+  fail(why: string, metadata?: object): Failure;
+}
 
 /** Throws a TypeError where the global `fetch` would. */
 export async function prepareRequest(options: FetchOptions): Promise<PreparedRequest> {
@@ -72,17 +81,20 @@ export function sendRequest(
   { body, headers, method, path }: PreparedRequest,
   control?: AttemptControl,
 ): Promise<Attempt> {
-  const url = `http://${address}${path}`;
-  if (!URL.canParse(url)) return Promise.resolve(unanswered("TRANSIENT", address, "not host:port"));
   return new Promise((resolve) => {
     const length = body && { "content-length": body.length };
-    const request = httpRequest(url, {
-      agent: transport.agent,
-      method,
-      headers: { ...headers, ...length, ...claimToHeaders(claim), [TIMEOUT_HEADER]: timeoutMs },
-    });
+    const request = requestNode(
+      transport.agent,
+      { address, nodeId: claim.nodeId },
+      {
+        method,
+        path,
+        headers: { ...headers, ...length, ...claimToHeaders(claim), [TIMEOUT_HEADER]: timeoutMs },
+      },
+    );
+    if (request === undefined) return resolve(unanswered("TRANSIENT", address, "not host:port"));
     let isConnected = false;
-    const fail = (why: string, metadata = {}): Attempt => {
+    const fail = (why: string, metadata = {}): Failure => {
       if (!isConnected) return unanswered("TRANSIENT", address, why, { connected: "false" });
       return unanswered(isReadMethod(method) ? "TRANSIENT" : "UNCERTAIN", address, why, metadata);
     };
@@ -91,10 +103,7 @@ export function sendRequest(
       clearTimeout(timer);
       resolve(attempt);
     };
-    request.once("socket", (socket) => {
-      isConnected = !socket.connecting;
-      if (!isConnected) socket.once("connect", () => (isConnected = true));
-    });
+    whenConnected(request, () => (isConnected = true));
     request.on("error", (error) => end(fail(error.message)));
     request.once("response", (response) => {
       response.on("data", () => control?.noteProgress());
@@ -109,11 +118,7 @@ export function sendRequest(
 
 async function readResponse(
   response: IncomingMessage,
-  context: Transport & {
-    address: string;
-    method: string;
-    fail(why: string, metadata?: object): Attempt;
-  },
+  context: Transport & Sent,
 ): Promise<Attempt> {
   const { address, maxResponseBytes, method } = context;
   const { headers, statusCode: status = 0, statusMessage: statusText = "" } = response;
@@ -145,6 +150,16 @@ async function readResponse(
       },
     );
   }
+  return failureOf(response, body, context);
+}
+
+/** What a response without the `cadastre-answered` header means. */
+export function failureOf(
+  { headers, statusCode: status = 0 }: IncomingMessage,
+  body: Buffer,
+  context: Sent,
+): Failure {
+  const { address, method } = context;
   // The reason is repeated in a header, for HEAD and for a body that middleware has compressed.
   const reason = headers["cadastre-reason"];
   const isReadable = method !== "HEAD" && headers["content-encoding"] === undefined;
@@ -167,7 +182,12 @@ function rejected(reason: Reason, message: string): Attempt {
   return failed({ refusal: localRefusal(reason, message), isAnswered: true });
 }
 
-function unanswered(reason: Reason, address: string, why: string, metadata = {}): Attempt {
+export function unanswered(
+  reason: Reason,
+  address: string,
+  why: string,
+  metadata: object = {},
+): Failure {
   const refusal = localRefusal(reason, `${address}: ${why}`, {
     metadata: { address, ...metadata },
   });
