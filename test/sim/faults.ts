@@ -502,7 +502,7 @@ export class Faults {
     if (seat === undefined) return;
     trace.count("ownerCloses");
     owner.isClosing = true;
-    const closed = this.#shape.placement === true ? seat.leave() : seat.close({ release: true });
+    const closed = this.#shape.placement === true ? owner.leave() : seat.close({ release: true });
     closed.then(() => {
       if (owner.isDead) return;
       this.#world.endOwner(owner);

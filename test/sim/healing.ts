@@ -79,7 +79,10 @@ function healOwners(
     if (!world.ownersAreBound) owner.clock.setRate(1);
   }
   for (const { nodeId } of world.nodes) {
-    const running = world.processes.filter((owner) => owner.nodeId === nodeId && !owner.isClosing);
+    // Only a new registration ends the drain of an incarnation that leaves, so its clones go too.
+    const running = world.processes.filter(
+      (owner) => owner.nodeId === nodeId && !owner.isClosing && !owner.isLeaving,
+    );
     // An older process that renews would keep a newer one waiting for as long as it runs.
     const kept = running.find(isLatest) ?? running.findLast(({ seat }) => seat === undefined);
     for (const owner of world.processes) {

@@ -73,6 +73,8 @@ export class OwnerProcess extends Party implements Guarding {
   registered: RegisterAnswer | undefined;
   /** A renewal was answered since this was last set to false. */
   isRenewed = false;
+  /** Kept by the original, for its copies too. */
+  #isLeaving = false;
   readonly #options: OwnerOptions;
   /** Ranges that it has been asked to hand over. */
   readonly #asked = new Set<string>();
@@ -100,6 +102,17 @@ export class OwnerProcess extends Party implements Guarding {
 
   get isCopy(): boolean {
     return this.original !== undefined;
+  }
+
+  /** Some process of its incarnation has begun to leave, which drains them all. */
+  get isLeaving(): boolean {
+    return (this.original ?? this).#isLeaving;
+  }
+
+  leave(): Promise<void> {
+    if (this.seat === undefined) return Promise.resolve();
+    (this.original ?? this).#isLeaving = true;
+    return this.seat.leave();
   }
 
   admitted(onlyRangeId?: string): Admitted[] {
