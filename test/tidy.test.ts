@@ -38,6 +38,7 @@ const ENTRY_POINTS: Record<string, string> = {
   "src/fence/grpc/index.ts": "the public entry point cadastre/fence/grpc",
   "src/fence/grpc/renewal-worker.ts": "the thread that renewal-thread.ts starts",
   "src/keys/index.ts": "the public entry point cadastre/keys",
+  "src/postgres/index.ts": "the public entry point cadastre/postgres",
   "src/level/index.ts": "the public entry point cadastre/level",
   "src/testing/index.ts": "the public entry point cadastre/testing",
   "src/raft/inspect/invariants.ts": "run after every step by tests and the simulator",

@@ -128,11 +128,15 @@ export function operationIdToText(id: string | OperationId): string {
   return id.sequence === 0 ? id.clientId : `${id.clientId}/${id.sequence}`;
 }
 
-export function claimToHeaders(claim: CheckedClaim): Record<string, string> {
-  const { clusterId, hops, maxStalenessMs, nodeId, operationId } = claim;
-  const key = Buffer.from(claim.key)
+export function keyToHeader(key: Uint8Array): string {
+  return Buffer.from(key)
     .toString("latin1")
     .replace(/[^\w.~-]/g, (byte) => `%${byte.charCodeAt(0).toString(16).padStart(2, "0")}`);
+}
+
+export function claimToHeaders(claim: CheckedClaim): Record<string, string> {
+  const { clusterId, hops, maxStalenessMs, nodeId, operationId } = claim;
+  const key = keyToHeader(claim.key);
   return {
     "cadastre-keyspace": claim.keyspace,
     "cadastre-key": key,

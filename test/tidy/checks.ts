@@ -19,6 +19,7 @@ const PUBLIC_ENTRY_POINTS = [
   "src/fence/grpc/index.ts",
   "src/keys/index.ts",
   "src/level/index.ts",
+  "src/postgres/index.ts",
   "src/testing/index.ts",
 ];
 

@@ -17,6 +17,7 @@ const NEAREST: readonly (readonly [RegExp, string])[] = [
   [/(^|\|\| )(useradd|install|cp|systemctl) /, "integration/deploy/systemd"],
   [/^curl /, "integration/http/documented"],
   [/^grpcurl /, "integration/foreign/reflection"],
+  [/\| psql /, "integration/postgres/documented"],
   [/^redis-cli /, "importers/redis-cluster"],
   [/^cockroach /, "importers/cockroach-ranges"],
 ];

@@ -1,0 +1,77 @@
+// A PostgreSQL server for one test file, with an unprivileged role, and hand-made contexts.
+import { randomUUID } from "node:crypto";
+import pg from "pg";
+import { afterAll, beforeEach, onTestFinished } from "vitest";
+import type { Epoch } from "../../../src/base/brands.ts";
+import { Rejection } from "../../../src/index.ts";
+import type { FencedContext, PostgresFence } from "../../../src/postgres/index.ts";
+import { startPostgres } from "../../postgres/server.ts";
+import { until } from "../cli/processes.ts";
+
+export const server = await startPostgres();
+export const admin = new pg.Client(server.url);
+await admin.connect();
+await admin.query(`CREATE ROLE app LOGIN; GRANT CREATE ON DATABASE postgres TO app;
+  CREATE TABLE counters (key text PRIMARY KEY, count integer); GRANT ALL ON counters TO PUBLIC`);
+beforeEach(() => admin.query("DROP SCHEMA IF EXISTS cadastre CASCADE; TRUNCATE counters"));
+afterAll(() => admin.end().then(() => server.stop()));
+
+export function newPool(config: pg.PoolConfig = {}): pg.Pool {
+  const own = { host: "127.0.0.1", port: server.port, user: "app", database: "postgres" };
+  const pool = new pg.Pool({ ...own, ...config });
+  onTestFinished(() => pool.end());
+  return pool;
+}
+
+/** `bounds` is written as "a-m", with nothing for an open end. */
+export function range(bounds: string, epoch: number, more: object = {}): FencedContext {
+  const [start = "", end] = bounds.split("-");
+  const span = { startKey: Buffer.from(start), endKey: end ? Buffer.from(end) : undefined };
+  return { fenceToken: { keyspace: "kv", span, epoch: epoch as Epoch, ...more } };
+}
+
+export function request(of: FencedContext, key = "k", id: string = randomUUID()): FencedContext {
+  const bytes = Buffer.from(key);
+  return { ...of, rangeId: "1.1.0", key, keyBytes: bytes, position: bytes, operationId: id };
+}
+
+export async function increment(client: pg.ClientBase, key = "k"): Promise<number | undefined> {
+  const text = `INSERT INTO counters VALUES ($1, 1)
+    ON CONFLICT (key) DO UPDATE SET count = counters.count + 1 RETURNING count`;
+  return (await client.query<{ count: number }>(text, [key])).rows[0]?.count;
+}
+
+export async function countOf(rows: string): Promise<number> {
+  return Number(
+    (await admin.query<{ count: string }>(`SELECT count(*) FROM ${rows}`)).rows[0]?.count,
+  );
+}
+
+export function untilBackends(count: number, where: string): Promise<void> {
+  return until(async () => (await countOf(`pg_stat_activity WHERE ${where}`)) >= count, where);
+}
+
+/** The value, the reason of a rejection, or the text of another error. */
+export function outcome(promise: Promise<unknown>): Promise<unknown> {
+  return promise.catch((error: unknown) =>
+    error instanceof Rejection ? error.refusal.reason : String(error),
+  );
+}
+
+/** Increments the context's key, and leaves the transaction open until the result is called. */
+export async function hold(
+  fence: PostgresFence<pg.PoolClient>,
+  context: FencedContext,
+): Promise<() => Promise<unknown>> {
+  let resume: (() => void) | undefined;
+  const ended = outcome(
+    fence.transaction(context, async (client) => {
+      const count = await increment(client, context.key);
+      if (resume === undefined) await new Promise<void>((resolve) => (resume = resolve));
+      return count;
+    }),
+  );
+  onTestFinished(() => resume?.());
+  await until(() => resume !== undefined, "the transaction is open");
+  return () => (resume?.(), ended);
+}

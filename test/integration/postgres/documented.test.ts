@@ -1,0 +1,77 @@
+// The code blocks of docs/postgres.md, run as they are written.
+import { spawnSync } from "node:child_process";
+import { readFileSync } from "node:fs";
+import path from "node:path";
+import { beforeEach, expect, test } from "vitest";
+import { postgresFence } from "../../../src/postgres/index.ts";
+import { codeBlocks } from "../../docs/markdown.ts";
+import { postgresProgram } from "../../postgres/server.ts";
+import { ROOT } from "../support/real-cluster.ts";
+import { admin, increment, newPool, range, request, server } from "./database.ts";
+
+const page = readFileSync(path.join(ROOT, "docs/postgres.md"), "utf8");
+const [library = "", install = "", grants = "", protocol = ""] = codeBlocks(page).map(
+  ({ body }) => body,
+);
+const HEADERS = {
+  keyspace: "kv",
+  key: "k%2f",
+  position: "6b2f",
+  span: "61-",
+  epoch: "5",
+  operation: "x",
+};
+
+function run(program: string, args: string[], input: string, PGUSER = "app"): string {
+  const PATH = `${path.dirname(postgresProgram("psql"))}:${process.env["PATH"]}`;
+  const env = { ...server.env, PATH, PGUSER };
+  const { stderr, stdout } = spawnSync(program, args, { cwd: ROOT, env, input, encoding: "utf8" });
+  return (stdout + stderr).trim();
+}
+
+function psql(changes: object, result = "1", sql = protocol): string {
+  const entries = Object.entries({ ...HEADERS, ...changes });
+  const headers = Object.fromEntries(entries.map(([name, value]) => [`cadastre-${name}`, value]));
+  const variables = [
+    `headers=${JSON.stringify(headers)}`,
+    `result=${result}`,
+    "ON_ERROR_STOP=1",
+    "VERBOSITY=verbose",
+  ];
+  return run("psql", ["-XqAt", "-Pnull=NULL", ...variables.map((one) => `-v${one}`)], sql);
+}
+
+beforeEach(async () => {
+  expect(run("sh", [], install, "postgres")).toBe("DO");
+  await admin.query(`${grants} REVOKE CREATE ON DATABASE postgres FROM app`);
+});
+
+test("the SQL shares its results and its marks with the library", async () => {
+  expect([psql({}, "41"), psql({}, "42")]).toEqual(["NULL", "41"]);
+  const fence = postgresFence(newPool());
+  expect(await fence.transaction(request(range("-", 9), "k/", "x"), increment)).toBe(41);
+  expect(psql({})).toContain("YC001: epoch 5 of keyspace kv is stale");
+});
+
+test("the SQL names a missing step or a bad header", () => {
+  expect(psql({}, "1", protocol.replace(/^CALL.*/, ""))).toContain("has not been raised");
+  const bad = {
+    keyspace: undefined,
+    key: undefined,
+    epoch: "x",
+    span: "62-61",
+    position: "60",
+    operation: "a b",
+  };
+  for (const [name, value] of Object.entries(bad)) {
+    expect(psql({ [name]: value })).toContain(`22023: cadastre-${name} is`);
+  }
+});
+
+test("the library's example counts", () => {
+  const program = `${library}
+    const fenceToken = { keyspace: "kv", epoch: 1, span: { startKey: Buffer.of() } };
+    console.log(await increment({ fenceToken, key: "k" }), await increment({ fenceToken, key: "k" }));
+    process.exit();`;
+  expect(run(process.execPath, ["--input-type=module"], program)).toBe("1 2");
+});
