@@ -71,7 +71,8 @@ test("the SQL names a missing step or a bad header", () => {
 test("the library's example counts", () => {
   const program = `${library}
     const fenceToken = { keyspace: "kv", epoch: 1, span: { startKey: Buffer.of() } };
-    console.log(await increment({ fenceToken, key: "k" }), await increment({ fenceToken, key: "k" }));
+    const context = { fenceToken, key: "k" };
+    console.log(await increment(context), await increment(context));
     process.exit();`;
   expect(run(process.execPath, ["--input-type=module"], program)).toBe("1 2");
 });
