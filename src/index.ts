@@ -24,6 +24,15 @@ export {
 } from "./api/node/request.ts";
 export type { StorageNode } from "./api/node/storage-node.ts";
 export type { Logger } from "./api/observe/log.ts";
+export type { KeySource } from "./api/proxy/key/reader.ts";
+export type {
+  Middleware,
+  ProxyControls,
+  ProxyListener,
+  ProxyOptions,
+  ProxyStats,
+  ShardingOptions,
+} from "./api/proxy/options.ts";
 export type { GrpcTarget, Routes, RoutesOptions, SendOptions, Target } from "./api/routes.ts";
 export type { WorkContext, WorkFunction } from "./api/work/runs.ts";
 export type { Worker, WorkOptions } from "./api/work/worker.ts";

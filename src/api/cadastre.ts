@@ -8,11 +8,13 @@ import { untilAvailable, type WaitOptions } from "../client/until-available.ts";
 import { linkAborts } from "../client/wait.ts";
 import type { KeyspaceRecord } from "../wire/api.ts";
 import { ensureKeyspace, type KeyspaceOptions } from "./ensure-keyspace.ts";
-import { checkLimits, localError } from "./errors.ts";
+import { localError, toError } from "./errors.ts";
 import type { Host } from "./host.ts";
 import type { JoinOptions } from "./node/join-options.ts";
 import { StorageNode } from "./node/storage-node.ts";
-import { RouteObserver } from "./observe/route-observer.ts";
+import { Front } from "./proxy/front.ts";
+import { proxyListener } from "./proxy/listeners.ts";
+import type { ProxyListener, ShardingOptions } from "./proxy/options.ts";
 import { Routes, type RoutesOptions } from "./routes.ts";
 import type { WorkFunction } from "./work/runs.ts";
 import { Worker, type WorkOptions } from "./work/worker.ts";
@@ -96,12 +98,23 @@ export class Cadastre {
   /** Opens a cache of the keyspace's routes, which a watch keeps current. */
   async routes(keyspace: string, options: RoutesOptions = {}): Promise<Routes> {
     this.#checkOpen();
-    const { maxResponseBytes, ...cacheOptions } = options;
-    checkLimits({ maxResponseBytes });
-    const observer = new RouteObserver(this.#host, keyspace);
-    const onEvent = observer.listener(options.onEvent);
-    const cache = await this.client.routes({ ...cacheOptions, keyspace, onEvent });
-    return new Routes(cache, observer, this.#host.agent, maxResponseBytes);
+    return Routes.open(this.#host, keyspace, options);
+  }
+
+  /**
+   * A request listener that passes plain HTTP requests to the owners of their keys, as
+   * `cadastre gateway` does. A request without a key gets status 400.
+   *
+   * @example http.createServer(cadastre.gateway({ keyspace: "tenants", key: "/tenants/:key" }));
+   */
+  gateway(options: ShardingOptions): ProxyListener {
+    this.#checkOpen();
+    const { log } = this.#host;
+    const warn = (error: unknown): void =>
+      log
+        ? log.write("warn", "gateway warning", { err: error })
+        : process.emitWarning(toError(error));
+    return proxyListener(new Front({ host: this.#host, warn }, options));
   }
 
   /** Lets the remaining nodes leave, then closes all routes and connections. Never rejects. */

@@ -3,7 +3,7 @@
  * and `createTestCluster` supplies in-memory stand-ins.
  */
 
-import type { Agent, RequestListener } from "node:http";
+import type { Agent, RequestListener, Server } from "node:http";
 import type { Client } from "../client/client.ts";
 import type { Clock, Timers } from "../client/ports.ts";
 import type { RenewalThread } from "../fence/grpc/renewal-thread.ts";
@@ -32,5 +32,5 @@ export interface Host {
   /** Calls `leave` when one of the signals arrives. The returned function unsubscribes. */
   onSignals(signals: readonly NodeJS.Signals[], leave: () => Promise<void>): () => void;
   /** Reports that the node at this address has an HTTP handler. */
-  onHttpListener(address: string, listener: RequestListener): void;
+  onHttpListener(address: string, listener: RequestListener | Server): void;
 }

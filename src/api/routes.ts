@@ -23,12 +23,13 @@ import type { Signal } from "../client/signals.ts";
 import type { Refusal } from "../wire/api.ts";
 import { type CheckedClaim, checkClaim, claimToHeaders } from "./claim.ts";
 import { checkLimits } from "./errors.ts";
+import type { Host } from "./host.ts";
 import { type FetchOptions, prepareRequest, sendRequest } from "./http/fetch.ts";
 import { RESPONSE_BYTES_MAX } from "./http/response.ts";
-import type { RouteObserver } from "./observe/route-observer.ts";
+import { RouteObserver } from "./observe/route-observer.ts";
 
 /** Twice the default lease, so that a request outlasts a failover. */
-const DEADLINE_MS = 20_000;
+export const DEADLINE_MS = 20_000;
 
 /** The options of `cadastre.routes`. */
 export interface RoutesOptions extends Omit<RouteCacheOptions, "keyspace"> {
@@ -81,6 +82,16 @@ export class Routes {
     this.#observer = observer;
     this.#agent = agent;
     this.#maxResponseBytes = maxResponseBytes;
+  }
+
+  /** See `Cadastre.routes`. */
+  static async open(host: Host, keyspace: string, options: RoutesOptions): Promise<Routes> {
+    const { maxResponseBytes, ...cacheOptions } = options;
+    checkLimits({ maxResponseBytes });
+    const observer = new RouteObserver(host, keyspace);
+    const onEvent = observer.listener(options.onEvent);
+    const cache = await host.client.routes({ ...cacheOptions, keyspace, onEvent });
+    return new Routes(cache, observer, host.agent, maxResponseBytes);
   }
 
   /** The cached route of a key, or undefined. Never waits. */

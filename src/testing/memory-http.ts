@@ -16,9 +16,12 @@ export class MemoryHttp {
   readonly #servers = new Map<string, Server>();
 
   /** Replaces whatever was serving at this `host:port`. */
-  serve(address: string, listener: RequestListener): void {
+  serve(address: string, listener: RequestListener | Server): void {
     const { hostname, port } = new URL(`http://${address}`);
-    this.#servers.set(`${hostname.replace(/^\[|\]$/g, "")}:${port || 80}`, createServer(listener));
+    this.#servers.set(
+      `${hostname.replace(/^\[|\]$/g, "")}:${port || 80}`,
+      typeof listener === "function" ? createServer(listener) : listener,
+    );
   }
 
   /** An agent whose connections reach these servers and nothing else. */

@@ -21,6 +21,7 @@ import { type CheckedClaim, foreignClaim, operationIdToText } from "../claim.ts"
 import { toError } from "../errors.ts";
 import type { Arrival, NodeObserver } from "../observe/node-observer.ts";
 import { type Admitted, Admitter, type AdmitterParts } from "./admitter.ts";
+import { Passage } from "./life/passage.ts";
 import { runWithReceipt } from "./moving/receipts.ts";
 import { ReplicaReads } from "./moving/replica-reads.ts";
 import type { Keeping, Operation } from "./operations.ts";
@@ -118,6 +119,28 @@ export class Gate {
       return moving.ranges.forward(claim, key, admitted.error, options.forward);
     }
     return this.#runOnce(admitted.value, handler, options, claim.operationId !== undefined);
+  }
+
+  /** Admits a request whose response is streamed, and so can be neither repeated nor replicated. */
+  openPassage(claim: CheckedClaim, readOnly: boolean): Result<Passage, Refusal> {
+    const { host, keyspaces } = this.#parts;
+    const refusal = foreignClaim(claim, host.client);
+    if (refusal !== undefined) return failed(refusal);
+    if (keyspaces.get(claim.keyspace)?.dataKind === "local") {
+      return failed(
+        localRefusal(
+          "INVALID",
+          `keyspace ${claim.keyspace} has local data; serve it with node.http`,
+        ),
+      );
+    }
+    // No handler runs in this scope, so the request cannot enter a paused range as a repeat.
+    const admitted = this.#admitter.admit([claim], { readOnly, scope: "\0passage" });
+    if (!admitted.ok) return admitted;
+    const { admission, contexts, ranges, request } = admitted.value;
+    const passage = new Passage(contexts[0], admission, request, host.clock);
+    ranges[0]?.addPassage(passage);
+    return ok(passage);
   }
 
   async #work<T>(

@@ -22,6 +22,15 @@ import type { HttpHandler, HttpNode, HttpOptions } from "../http/answer.ts";
 import type { HttpResult } from "../http/response.ts";
 import { httpForwarder } from "../http/forward.ts";
 import { fastifyPlugin, httpListener } from "../http/listeners.ts";
+import { shardingPlugin } from "../proxy/listeners.ts";
+import { NodeFronts } from "../proxy/node-fronts.ts";
+import type {
+  Middleware,
+  ProxyControls,
+  ProxyListener,
+  ProxyOptions,
+  ShardingOptions,
+} from "../proxy/options.ts";
 import { Gate } from "./gate.ts";
 import { type GrpcHandler, grpcHandler, type GrpcOptions } from "./grpc-handler.ts";
 import { drainTimesOf, type JoinOptions } from "./join-options.ts";
@@ -50,6 +59,7 @@ export class StorageNode extends EventEmitter<NodeEvents> {
   readonly #parts: NodeParts;
   readonly #gate: Gate;
   readonly #http: HttpNode;
+  readonly #fronts: NodeFronts;
   readonly #unsubscribe: () => void;
   /** The `releasing` listeners that have succeeded, and must not flush again when another fails. */
   readonly #flushers = new WeakMap<OwnedRange, Set<unknown>>();
@@ -79,6 +89,11 @@ export class StorageNode extends EventEmitter<NodeEvents> {
       forward: httpForwarder(host.agent),
       warn: (error) => this.#warn(error),
     };
+    this.#fronts = new NodeFronts({
+      ...parts,
+      gate: this.#gate,
+      warn: (error) => this.#warn(error),
+    });
     this.#unsubscribe = host.onSignals(leaveOnSignals || [], () => this.leave());
   }
 
@@ -150,6 +165,35 @@ export class StorageNode extends EventEmitter<NodeEvents> {
     return fastifyPlugin(this.#http, handler, options, (listener) =>
       this.#parts.host.onHttpListener(this.address, listener),
     );
+  }
+
+  /**
+   * Shards an Express, Connect or plain `http` application. Any instance takes any plain request, and
+   * the key's owner runs it, with `request.cadastre` set. Mount it before any body parser.
+   *
+   * @example app.use(node.middleware({ keyspace: "tenants", key: "/tenants/:key" }));
+   */
+  middleware(options: ShardingOptions): Middleware {
+    return this.#fronts.middleware(options);
+  }
+
+  /**
+   * `middleware` as a Fastify plugin, which attaches itself to the server.
+   *
+   * @example app.register(node.fastifyPlugin({ keyspace: "tenants", key: "/tenants/:key" }));
+   */
+  fastifyPlugin(options: ShardingOptions): FastifyPluginCallback & ProxyControls {
+    return shardingPlugin(this.middleware(options));
+  }
+
+  /**
+   * A request listener that shards the HTTP service of another process. `cadastre sidecar` is this
+   * with health checks and hooks.
+   *
+   * @example node.proxy({ keyspace: "tenants", key: "/tenants/:key", upstream: "127.0.0.1:3001" });
+   */
+  proxy(options: ProxyOptions): ProxyListener {
+    return this.#fronts.proxy(options);
   }
 
   /** A unary method for a grpc-js server that serves the calls of `routes.grpc`. */
@@ -260,7 +304,8 @@ export class StorageNode extends EventEmitter<NodeEvents> {
     // The directory lock proves to the next process that this one serves nothing, so the seat must
     // be closed before the lock is released, even if leaving failed.
     await this.seat.close({ release: false }).catch(warn);
-    await limited(life.ranges.whenIdle().then(this.#whenWorkEnds), host.timers, LAST_LISTENERS_MS);
+    const last = [life.ranges.whenIdle().then(this.#whenWorkEnds), ...this.#fronts.drains()];
+    await limited(Promise.all(last), host.timers, LAST_LISTENERS_MS);
     await release().catch(warn);
     this.#unsubscribe();
     if (this.#failure !== undefined && this.listenerCount("stopped") === 0) warn(this.#failure);

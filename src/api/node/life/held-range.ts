@@ -5,10 +5,11 @@
 
 import { setMaxListeners } from "node:events";
 import type { Epoch } from "../../../base/brands.ts";
-import type { Span } from "../../../base/span.ts";
+import { type Span, spanContains } from "../../../base/span.ts";
 import type { FenceToken } from "../../../fence/guard/admission.ts";
 import type { EventRange } from "../../../fence/seat-events.ts";
 import { overwrite } from "../request.ts";
+import type { Passage } from "./passage.ts";
 import { RunningRequests } from "./running-requests.ts";
 
 /** A range that a storage node or a worker owns. */
@@ -126,6 +127,7 @@ export class HeldRange {
   /** Those of the ranges that this one was split or merged from. */
   #earlier: readonly LeaseSignal[] | undefined;
   #requests: RunningRequests | undefined;
+  #passages: Set<Passage> | undefined;
 
   constructor(facts: RangeFacts, parts?: readonly HeldRange[]) {
     this.range = new Range(facts, this);
@@ -133,7 +135,14 @@ export class HeldRange {
     const inUse = parts.flatMap((part) =>
       part
         .#leases()
-        .filter((one) => one === part.#lease || one.isWatched || !part.isIdle || !part.isReady),
+        .filter(
+          (one) =>
+            one === part.#lease ||
+            one.isWatched ||
+            !part.isIdle ||
+            part.hasPassages ||
+            !part.isReady,
+        ),
     );
     this.#earlier = [...new Set(inUse)].filter(({ isLost }) => !isLost);
     for (const lease of this.#earlier) {
@@ -142,6 +151,13 @@ export class HeldRange {
     }
     this.requests.adopt(parts.map(({ requests }) => requests));
     this.isPrepared = parts.some(({ isPrepared }) => isPrepared);
+    for (const passage of parts.flatMap((part) => [...(part.#passages ?? [])])) {
+      const { fenceToken, position } = passage.context;
+      if (!spanContains(facts.span, position)) continue;
+      // A service keeps the epoch that it was told, which its store rejects once a merge raises it.
+      if (fenceToken.epoch === facts.epoch) this.addPassage(passage);
+      else passage.cut();
+    }
   }
 
   get requests(): RunningRequests {
@@ -162,7 +178,20 @@ export class HeldRange {
     return this.#lease.signal;
   }
 
+  get hasPassages(): boolean {
+    return (this.#passages?.size ?? 0) > 0;
+  }
+
+  addPassage(passage: Passage): void {
+    passage.listIn((this.#passages ??= new Set()));
+  }
+
+  cutPassages(): void {
+    for (const passage of this.#passages ?? []) passage.cut();
+  }
+
   loseLease(): void {
+    this.cutPassages();
     for (const lease of this.#leases()) lease.lose();
   }
 

@@ -1,0 +1,147 @@
+/**
+ * One request of a caller, from its arrival until its response has ended. It is sent in one or more
+ * legs, one at a time, and remembers what they mean for sending it again.
+ */
+
+import type { IncomingMessage, ServerResponse } from "node:http";
+import type { Duplex } from "node:stream";
+import type { Signal } from "../../../client/signals.ts";
+import { reasonRow } from "../../../wire/errors.ts";
+import { ANSWERED_HEADER } from "../../http/response.ts";
+import { hasBody, OWNER_HEADER } from "../headers.ts";
+import { ReplayBody, type ReplayBudget } from "./replay-body.ts";
+import { Reply } from "./reply.ts";
+
+/** A request that makes its service crash must not be carried to every owner in turn. */
+export const REPEATS_MAX = 3;
+/** RFC 9110 §9.2.2. */
+const IDEMPOTENT_METHODS: ReadonlySet<string> = new Set([
+  "GET",
+  "HEAD",
+  "OPTIONS",
+  "TRACE",
+  "PUT",
+  "DELETE",
+]);
+
+export interface Incoming {
+  readonly request: IncomingMessage;
+  readonly response: ServerResponse;
+  /** The connection of a WebSocket handshake. */
+  readonly socket?: Duplex | undefined;
+  /** Runs the application in this process. For a WebSocket it takes the socket to use. */
+  readonly next?: ((socket?: Duplex) => unknown) | undefined;
+}
+
+/** What a call and its proxy can ask of the leg that is under way. */
+export interface OpenLeg {
+  readonly isStream: boolean;
+  /** Called ten times a second, in place of a timer for each request. */
+  look(): void;
+  onCallerGone(): void;
+  cut(why: string, isPlanned?: boolean): void;
+}
+
+export class Call {
+  readonly request: IncomingMessage;
+  readonly reply: Reply;
+  readonly socket: Duplex | undefined;
+  readonly url: string;
+  readonly method: string;
+  readonly body: ReplayBody | undefined;
+  /** It is cleared when it has been used, because an application takes a request only once. */
+  next: Incoming["next"];
+  /** Another proxy and `routes.fetch` have chosen this node, and repeat the request themselves. */
+  from: "outside" | "proxy" | "routes" = "outside";
+  /** The node that the present leg goes to, if the request has a key. */
+  ownerId: string | undefined;
+  leg: OpenLeg | undefined;
+  /** Called when the present leg ends. */
+  afterLeg: (() => void) | undefined;
+  /** The response has ended, or the caller has disconnected. */
+  isClosed = false;
+  /** A leg has failed after it may have reached a service. */
+  mayHaveRun = false;
+  failure: Signal | undefined;
+  /** Sends the rejection with which middleware in front of the owner has answered the last leg. */
+  passRejection: (() => void) | undefined;
+  readonly #onEnded: (call: Call) => void;
+  #brokenRuns = 0;
+  #hopeless: AbortController | undefined;
+
+  constructor(
+    { next, request, response, socket }: Incoming,
+    budget: ReplayBudget,
+    onEnded: (call: Call) => void,
+  ) {
+    this.request = request;
+    this.reply = new Reply(response);
+    this.socket = socket;
+    this.next = next;
+    this.url = urlOf(request);
+    this.method = request.method ?? "GET";
+    this.body = hasBody(request) ? new ReplayBody(request, budget) : undefined;
+    this.#onEnded = onEnded;
+    response.on("close", () => this.close());
+  }
+
+  get isIdempotent(): boolean {
+    return IDEMPOTENT_METHODS.has(this.method);
+  }
+
+  get maySend(): boolean {
+    if (this.isClosed || this.body?.isReplayable === false) return false;
+    return !this.mayHaveRun || (this.isIdempotent && this.#brokenRuns <= REPEATS_MAX);
+  }
+
+  /** Aborts as soon as no further leg may be sent. */
+  get signal(): AbortSignal {
+    return (this.#hopeless ??= new AbortController()).signal;
+  }
+
+  /** Stops `signal` from aborting, which costs as much as throwing an error. */
+  dropSignal(): void {
+    this.#hopeless = undefined;
+  }
+
+  /** Adds our headers to those of a service's response. */
+  mark(headers: string[]): string[] {
+    if (this.ownerId !== undefined) headers.push(OWNER_HEADER, this.ownerId);
+    if (this.from !== "outside") headers.push(ANSWERED_HEADER, "1");
+    return headers;
+  }
+
+  noteFailure(signal: Signal): void {
+    this.failure = signal;
+    if (reasonRow(signal.refusal.reason).outcome === "unknown") {
+      this.mayHaveRun = true;
+      if (signal.isAnswered) this.#brokenRuns++;
+    }
+    if (!this.maySend) this.#hopeless?.abort();
+  }
+
+  onLegEnded(): void {
+    this.leg = undefined;
+    this.afterLeg?.();
+    this.body?.stop();
+    if (this.isClosed) this.#end();
+  }
+
+  close(): void {
+    if (this.isClosed) return;
+    this.isClosed = true;
+    this.#hopeless?.abort();
+    if (this.leg === undefined) this.#end();
+    else this.leg.onCallerGone();
+  }
+
+  #end(): void {
+    this.body?.discard();
+    this.#onEnded(this);
+  }
+}
+
+/** Express and Connect cut a mount point off `url`, and Fastify may rewrite it. */
+export function urlOf(request: IncomingMessage & { readonly originalUrl?: string }): string {
+  return request.originalUrl ?? request.url ?? "/";
+}

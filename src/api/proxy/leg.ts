@@ -1,0 +1,160 @@
+/**
+ * One attempt to have a call answered: by another node, by this node's service, or by the application
+ * in this process. A leg passes three points, and what a failure means depends on the last one:
+ *
+ *   1. reached: bytes may have arrived, so the outcome of a failure is unknown;
+ *   2. accepted: the owner has admitted the request, so the deadline no longer applies;
+ *   3. committed: the caller has the response's headers, so a failure breaks its connection.
+ */
+
+import { failed, ok, type Result } from "../../base/result.ts";
+import { localRefusal } from "../../client/errors.ts";
+import type { Signal } from "../../client/signals.ts";
+import { isReadMethod } from "../http/answer.ts";
+import type { Passage } from "../node/life/passage.ts";
+import type { Call, OpenLeg } from "./caller/call.ts";
+import { LOOK_MS } from "./caller/open-calls.ts";
+
+/** A hand-over waits so long for a write whose caller has left, because the service is still at it. */
+const ORPHAN_MS = 10_000;
+const DOWN_RETRY_MS = 100;
+const LEFT = "the key's range left its owner during the request";
+
+export type Outcome = Result<undefined, Signal>;
+
+export interface LegOptions {
+  /** The admission, if the leg goes to this node's service with a key. */
+  readonly passage?: Passage | undefined;
+  readonly onAccepted?: (() => void) | undefined;
+}
+
+export abstract class Leg implements OpenLeg {
+  /** Resolves when the leg is committed, or has failed before that. */
+  readonly outcome: Promise<Outcome>;
+  isStream = false;
+  protected readonly call: Call;
+  protected isReached = false;
+  protected isAccepted = false;
+  protected isCommitted = false;
+  protected isOver = false;
+  /** It is counted in looks, so a stall of this process does not time anything out. */
+  protected ageMs = 0;
+  readonly #options: LegOptions;
+  #resolve: ((outcome: Outcome) => void) | undefined;
+  #isAnnounced = false;
+  #orphanedAtMs = Infinity;
+
+  constructor(call: Call, options: LegOptions) {
+    this.call = call;
+    this.#options = options;
+    this.outcome = new Promise((resolve) => (this.#resolve = resolve));
+    call.leg = this;
+    call.passRejection = undefined;
+    if (options.passage) options.passage.onCut = (isPlanned) => this.cut(LEFT, isPlanned);
+  }
+
+  look(): void {
+    this.ageMs += LOOK_MS;
+    if (this.ageMs - this.#orphanedAtMs > ORPHAN_MS) return this.cut("the caller has left");
+    if (this.mayWrite() && this.isAccepted && this.ageMs > LOOK_MS) this.#announce();
+  }
+
+  onCallerGone(): void {
+    const { method, request } = this.call;
+    const isWorking = this.isReached && !this.isCommitted && request.complete;
+    if (isWorking && this.#options.passage && !isReadMethod(method))
+      this.#orphanedAtMs = this.ageMs;
+    else this.cut("the caller has left");
+  }
+
+  cut(why: string, isPlanned = false): void {
+    if (this.isOver) return;
+    if (!this.isCommitted) return this.fail(this.signalOf(why));
+    this.isOver = true;
+    this.abort();
+    this.closeResponse(isPlanned);
+    this.end();
+  }
+
+  /** Stops the receiver. */
+  protected abstract abort(): void;
+
+  /** The still-held check (law 15), which comes before every write in either direction. */
+  protected mayWrite(): boolean {
+    if (!this.isOver && this.#options.passage?.isHeld === false) this.cut(LEFT);
+    return !this.isOver;
+  }
+
+  protected signalOf(why: string): Signal {
+    const refusal = this.isReached
+      ? localRefusal("UNCERTAIN", why)
+      : localRefusal("TRANSIENT", why, {
+          retryAfterMs: DOWN_RETRY_MS,
+          metadata: { cause: "unready" },
+        });
+    return { refusal, isAnswered: true };
+  }
+
+  /** An EventSource reconnects after a clean end. Any other caller could take one for success. */
+  protected closeResponse(isPlanned: boolean): void {
+    const { method, reply } = this.call;
+    if (isPlanned && this.isStream && method === "GET") reply.writers.end();
+    else reply.break();
+  }
+
+  protected accept(): void {
+    if (this.isAccepted || this.isOver) return;
+    const { body, from, isIdempotent, request } = this.call;
+    this.isAccepted = true;
+    if (!isIdempotent || from !== "outside") body?.forget();
+    body?.accept();
+    if (
+      body !== undefined &&
+      !(Number(request.headers["content-length"]) < request.readableHighWaterMark)
+    )
+      this.#announce();
+    this.#options.onAccepted?.();
+  }
+
+  protected commit(isStream: boolean): void {
+    this.isCommitted = true;
+    this.isStream = isStream;
+    this.accept();
+    this.call.body?.forget();
+    if (isStream) this.#options.passage?.yieldToHandOver();
+    this.#resolve?.(ok(undefined));
+  }
+
+  protected fail(signal: Signal): void {
+    this.isOver = true;
+    this.abort();
+    this.end();
+    this.call.noteFailure(signal);
+    this.#resolve?.(failed(signal));
+  }
+
+  protected end(): void {
+    this.isOver = true;
+    this.#options.passage?.end();
+    this.call.onLegEnded();
+  }
+
+  /** Tells the forwarding proxy, with status 102, that a slow or large request is accepted. */
+  #announce(): void {
+    const {
+      from,
+      isClosed,
+      reply: { response },
+    } = this.call;
+    if (
+      from !== "proxy" ||
+      this.#isAnnounced ||
+      this.isCommitted ||
+      isClosed ||
+      response.headersSent
+    )
+      return;
+    this.#isAnnounced = true;
+    response.writeProcessing();
+  }
+}

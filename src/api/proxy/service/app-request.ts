@@ -1,0 +1,40 @@
+/**
+ * Rewrites a request for the application in this process, so that it sees the same headers of ours as
+ * a service behind a sidecar does, and none that a caller has sent.
+ */
+
+import type { IncomingHttpHeaders, IncomingMessage } from "node:http";
+import type { RequestContext } from "../../node/request.ts";
+import { contextHeaders, OUR_HEADER, pairsOf } from "../headers.ts";
+
+const removed = new WeakMap<IncomingMessage, IncomingHttpHeaders>();
+
+/** The headers as they came, also for a middleware that follows one of another keyspace. */
+export function sentHeaders(request: IncomingMessage): IncomingHttpHeaders {
+  return removed.get(request) ?? request.headers;
+}
+
+export function presentRequest(
+  request: IncomingMessage,
+  context: RequestContext | undefined,
+): void {
+  const { headers, headersDistinct = {} } = request;
+  const sent = Object.keys(headers).filter((name) => OUR_HEADER.test(name));
+  if (sent.length > 0) {
+    if (context === undefined) removed.set(request, { ...headers });
+    request.rawHeaders = pairsOf(request.rawHeaders)
+      .filter(([name]) => !OUR_HEADER.test(name))
+      .flat();
+    for (const name of sent) {
+      delete headers[name];
+      delete headersDistinct[name];
+    }
+  }
+  if (context === undefined) return;
+  request.cadastre = context;
+  for (const [name, value] of Object.entries(contextHeaders(context))) {
+    request.rawHeaders.push(name, value);
+    headers[name] = value;
+    headersDistinct[name] = [value];
+  }
+}

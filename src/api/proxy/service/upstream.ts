@@ -1,0 +1,49 @@
+/**
+ * The service of `node.proxy`: an HTTP server at a fixed address, usually on the same machine.
+ */
+
+import { Agent, request as httpRequest } from "node:http";
+import { urlToHttpOptions } from "node:url";
+import { isAddress } from "../../claim.ts";
+import { contextHeaders, requestHeaders } from "../headers.ts";
+import type { ProxyOptions } from "../options.ts";
+import { Relay } from "../relay.ts";
+import type { Service } from "./service.ts";
+
+/**
+ * A request on a connection that the service is just closing has an unknown outcome. So we close
+ * first: Gunicorn's 2 s are the shortest common default.
+ */
+const IDLE_CONNECTION_MS = 1_000;
+const RESPONSE_HEADER_BYTES_MAX = 64 * 1024;
+
+export function upstreamService({ onUpstreamError: onError, upstream }: ProxyOptions): Service {
+  if (!isAddress(upstream) || !URL.canParse(`http://${upstream}`)) {
+    throw new TypeError(
+      `upstream is ${JSON.stringify(upstream)}; give host:port, as in 127.0.0.1:3000`,
+    );
+  }
+  const { hostname: host, port } = urlToHttpOptions(new URL(`http://${upstream}`));
+  const agent = new Agent({ keepAlive: true, timeout: IDLE_CONNECTION_MS });
+  return {
+    canTake: () => true,
+    send: (call, { onAccepted, passage }) => {
+      const { method, request, socket, url: path } = call;
+      const headers = requestHeaders(
+        request,
+        passage ? contextHeaders(passage.context) : {},
+        socket !== undefined,
+      );
+      const outgoing = httpRequest({
+        agent,
+        host,
+        port,
+        method,
+        path,
+        headers,
+        maxHeaderSize: RESPONSE_HEADER_BYTES_MAX,
+      });
+      return new Relay(call, outgoing, { onAccepted, onError, passage });
+    },
+  };
+}
