@@ -129,7 +129,7 @@ export abstract class Leg implements OpenLeg {
     this.isOver = true;
     this.abort();
     this.end();
-    this.call.noteFailure(signal);
+    this.call.noteFailure(signal, this.isAccepted);
     this.#resolve?.(failed(signal));
   }
 

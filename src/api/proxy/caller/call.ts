@@ -111,11 +111,12 @@ export class Call {
     return headers;
   }
 
-  noteFailure(signal: Signal): void {
+  /** A mesh may accept connections for a dead node and then reset them, which is no run. */
+  noteFailure(signal: Signal, wasAccepted: boolean): void {
     this.failure = signal;
     if (reasonRow(signal.refusal.reason).outcome === "unknown") {
       this.mayHaveRun = true;
-      if (signal.isAnswered) this.#brokenRuns++;
+      if (signal.isAnswered || wasAccepted) this.#brokenRuns++;
     }
     if (!this.maySend) this.#hopeless?.abort();
   }

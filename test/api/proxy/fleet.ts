@@ -1,0 +1,97 @@
+// Nodes that shard a plain HTTP application over real sockets, in a cluster on virtual time.
+import { once } from "node:events";
+import http from "node:http";
+import { text } from "node:stream/consumers";
+import { onTestFinished, vi } from "vitest";
+import { WebSocket, WebSocketServer } from "ws";
+import { ProxyRequest } from "../../../src/api/proxy/upgrade.ts";
+import { MemoryHttp } from "../../../src/testing/memory-http.ts";
+import { Application } from "../application.ts";
+
+export const OPTIONS = { keyspace: "kv", key: "/t/:key" };
+export const FACES = ["proxy", "middleware"];
+/** Node a owns everything at first, so a request to b is forwarded. */
+export const PATHS = FACES.flatMap((face) => [
+  [face, "a"],
+  [face, "b"],
+]);
+
+export async function listen(server = http.createServer()) {
+  const sockets = new Set();
+  server.on("connection", (socket) => sockets.add(socket));
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  const kill = () => {
+    server.close();
+    for (const socket of sockets) socket.destroy();
+  };
+  onTestFinished(kill);
+  return { server, kill, sockets, address: `127.0.0.1:${server.address().port}` };
+}
+
+export async function realWorld() {
+  const agent = vi
+    .spyOn(MemoryHttp.prototype, "agent")
+    .mockImplementation(() => new http.Agent({ keepAlive: true }));
+  const world = new Application();
+  agent.mockRestore();
+  await world.keyspace();
+  return world;
+}
+
+/** `handle(request, response, id)` is the application. Its WebSockets echo. */
+export async function fleet(
+  face,
+  handle = (_request, response, id) => response.end(id),
+  options = {},
+) {
+  const world = await realWorld();
+  const [seen, warnings] = [[], []];
+  const start = async (id) => {
+    const port = await listen(http.createServer({ IncomingMessage: ProxyRequest }));
+    const node = await world.join(id, { address: port.address, drainMs: 1_000 });
+    node.on("warning", ({ message }) => warnings.push(message));
+    const app = (request, response) => {
+      seen.push({ id, request, response });
+      return handle(request, response, id);
+    };
+    const service = face === "proxy" ? await listen(http.createServer(app)) : port;
+    const front = node[face]({ ...OPTIONS, upstream: service.address, ...options });
+    front.attach(port.server);
+    port.server.on("request", (request, response) =>
+      front(request, response, () => app(request, response)),
+    );
+    const rooms = new WebSocketServer({ server: service.server });
+    rooms.on("connection", (socket) => socket.on("message", (data) => socket.send(data)));
+    return { ...port, node, front, service, rooms };
+  };
+  const [a, b] = [await start("a"), await start("b")];
+  await world.grant(a.node);
+  return { world, a, b, seen, warnings };
+}
+
+/** Resolves with the response's head. */
+export function open({ address }, path = "/t/apple", { body, ...options } = {}) {
+  return new Promise((resolve, reject) => {
+    const request = http
+      .request(`http://${address}`, { path, agent: false, ...options }, resolve)
+      .on("error", reject);
+    if (body?.pipe) body.pipe(request);
+    else request.end(body);
+  });
+}
+
+export async function send(to, path, options) {
+  const response = await open(to, path, options);
+  return { status: response.statusCode, headers: response.headers, body: await text(response) };
+}
+
+export async function webSocket({ address }, path = "/t/apple") {
+  const socket = new WebSocket(`ws://${address}${path}`);
+  const closed = new Promise((resolve) => socket.on("close", resolve));
+  await once(socket, "open");
+  const echo = async (data) => {
+    socket.send(data);
+    return (await once(socket, "message"))[0];
+  };
+  return { socket, closed, echo };
+}

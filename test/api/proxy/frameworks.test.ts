@@ -1,0 +1,88 @@
+// The middleware inside Express, Fastify and a plain server.
+import http from "node:http";
+import express from "express";
+import { fastify } from "fastify";
+import { expect, test } from "vitest";
+import { latch, World } from "../world.ts";
+import { fleet, listen, OPTIONS, realWorld, send } from "./fleet.ts";
+
+const POST = { method: "POST", headers: { "content-type": "application/json" }, body: '{"n":1}' };
+const FRAMEWORKS = {
+  Express: (node, server, answer) => {
+    const app = express().use("/t", node.middleware(OPTIONS)).use(express.json());
+    server.on(
+      "request",
+      app.all("/t/:id", async (request, response) => response.json(await answer(request))),
+    );
+  },
+  Fastify: async (node, server, answer) => {
+    const app = fastify({ serverFactory: (handler) => server.on("request", handler) });
+    await app.register(node.fastifyPlugin(OPTIONS)).all("/t/:id", answer).ready();
+  },
+};
+
+test.each(Object.keys(FRAMEWORKS))(
+  "%s keeps its routes, and survives losing a response",
+  async (name) => {
+    const world = await realWorld();
+    const [slow, nodes] = [latch(), []];
+    let stuck = 0;
+    for (const id of ["a", "b"]) {
+      const { address, server } = await listen();
+      const node = await world.join(id, { address });
+      await FRAMEWORKS[name](node, server, async ({ body, cadastre: { key } }) => {
+        if (key === "slow" && id === "a") await (stuck++, slow.opened);
+        return { id, key, body };
+      });
+      nodes.push({ address, node });
+    }
+    const [a, b] = nodes;
+    await world.grant(a.node);
+    for (const entry of nodes) {
+      const { body, headers } = await send(entry, "/t/apple", POST);
+      expect(JSON.parse(body)).toEqual({ id: "a", key: "apple", body: { n: 1 } });
+      expect(headers["x-powered-by"] ?? "Express").toBe("Express");
+      expect((await send(entry, "/t/apple/none")).status).toBe(404);
+    }
+    const sent = [send(a, "/t/slow"), send(a, "/t/slow", POST)];
+    await world.until(() => stuck === 2);
+    a.node.on("lost", slow.open);
+    await world.grant(b.node, "a test");
+    expect(await Promise.all(sent)).toMatchObject([
+      { status: 200, body: '{"id":"b","key":"slow"}' },
+      { status: 502 },
+    ]);
+  },
+);
+
+test("a body parser in front is reported, also at the owner", async () => {
+  const { node } = await World.withNode();
+  const warnings = [];
+  node.on("warning", ({ message }) => warnings.push(message));
+  const port = await listen(
+    http.createServer(express().use(express.json(), node.middleware(OPTIONS))),
+  );
+  expect((await send(port, undefined, POST)).status).toBe(500);
+  expect(warnings).toEqual([expect.stringContaining("before any body parser")]);
+});
+
+test.each(["a", "b"])(
+  "a handler that throws gives status 500 at %s, and runs once",
+  async (entry) => {
+    const it = await fleet("middleware", () => Promise.reject(new Error("oops")));
+    expect([(await send(it[entry])).status, it.warnings]).toEqual([500, ["oops"]]);
+  },
+);
+
+test("in a test cluster, attached servers reach each other without ports", async () => {
+  const { world, node } = await World.withNode();
+  const sharded = node.middleware(OPTIONS);
+  sharded.attach(
+    http.createServer(
+      express().use(sharded, (request, response) => response.send(request.cadastre.key)),
+    ),
+  );
+  expect((await send(await listen(http.createServer(world.cadastre.gateway(OPTIONS))))).body).toBe(
+    "apple",
+  );
+});
