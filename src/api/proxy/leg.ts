@@ -106,6 +106,7 @@ export abstract class Leg implements OpenLeg {
     if (this.isAccepted || this.isOver) return;
     const { body, from, isIdempotent, request } = this.call;
     this.isAccepted = true;
+    this.call.dropSignal();
     if (!isIdempotent || from !== "outside") body?.forget();
     body?.accept();
     if (

@@ -99,7 +99,7 @@ export class Call {
     return (this.#hopeless ??= new AbortController()).signal;
   }
 
-  /** Stops `signal` from aborting, which costs as much as throwing an error. */
+  /** Stops `signal` from aborting. A quick response can end before the route cache hears of it. */
   dropSignal(): void {
     this.#hopeless = undefined;
   }
