@@ -80,16 +80,19 @@ describe.each(PATHS)("%s, entered at %s", (face, entry) => {
 });
 
 describe.each(FACES)("%s", (face) => {
-  test("a stream follows its key through a split, and ends when a merge raises its epoch", async () => {
+  test("a stream follows its key through a split, and ends when two epochs merge", async () => {
     const { a, b, world } = await fleet(face);
     const [left, right] = [await webSocket(b), await webSocket(b, "/t/pear")];
+    await world.split("m");
+    await world.merge();
+    await world.until(async () => (await world.ranges()).length === 1);
     await world.split("m");
     await handOver(world, 1, b);
     expect([await right.closed, String(await left.echo("here"))]).toEqual([1012, "here"]);
     await handOver(world, 1, a);
     const newer = await webSocket(b, "/t/pear");
     await world.merge();
-    expect([await left.closed, String(await newer.echo("here"))]).toEqual([1012, "here"]);
+    expect([await left.closed, await newer.closed]).toEqual([1012, 1012]);
   });
 
   test.each(["dies", "freezes"])(

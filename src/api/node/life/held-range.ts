@@ -152,11 +152,7 @@ export class HeldRange {
     this.requests.adopt(parts.map(({ requests }) => requests));
     this.isPrepared = parts.some(({ isPrepared }) => isPrepared);
     for (const passage of parts.flatMap((part) => [...(part.#passages ?? [])])) {
-      const { fenceToken, position } = passage.context;
-      if (!spanContains(facts.span, position)) continue;
-      // A service keeps the epoch that it was told, which its store rejects once a merge raises it.
-      if (fenceToken.epoch === facts.epoch) this.addPassage(passage);
-      else passage.cut();
+      if (spanContains(facts.span, passage.context.position)) this.addPassage(passage);
     }
   }
 
