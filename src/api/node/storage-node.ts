@@ -168,8 +168,8 @@ export class StorageNode extends EventEmitter<NodeEvents> {
   }
 
   /**
-   * Shards an Express, Connect or plain `http` application. Any instance takes any plain request, and
-   * the key's owner runs it, with `request.cadastre` set. Mount it before any body parser.
+   * Shards an Express, Connect or plain `http` application. Any instance takes any plain request,
+   * and the key's owner runs it, with `request.cadastre` set. Mount it before any body parser.
    *
    * @example app.use(node.middleware({ keyspace: "tenants", key: "/tenants/:key" }));
    */

@@ -1,6 +1,7 @@
 /**
- * Brings an outside caller's request to the owner of its key. The route cache decides where each leg
- * goes and how long to wait, until an owner accepts. The call decides whether it may be sent again.
+ * Brings an outside caller's request to the owner of its key. The route cache decides where each
+ * leg goes and how long to wait, until an owner accepts. The call decides whether it may be sent
+ * again.
  */
 
 import type { Bytes } from "../../base/bytes.ts";

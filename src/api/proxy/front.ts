@@ -1,8 +1,8 @@
 /**
  * The entrance of every request to a middleware, a proxy or a gateway (decision 0060). Callers and
  * other nodes use the same port, so no header is trusted: each hop reads the key from the request
- * itself, and the service gets the epoch of this node's lease. A request that names a node is served
- * here or sent back, so nothing is forwarded twice.
+ * itself, and the service gets the epoch of this node's lease. A request that names a node is
+ * served here or sent back, so nothing is forwarded twice.
  */
 
 import { randomUUID } from "node:crypto";
@@ -171,7 +171,8 @@ export class Front {
     }
     if (key === undefined || !this.#isSame(claim.keyspace, claim.key, key)) {
       const message =
-        "the request was routed by another key than this node reads in it; use the same key option everywhere";
+        "the request was routed by another key than this node reads in it; " +
+        "use the same key option everywhere";
       return failed(localRefusal("INVALID", message));
     }
     call.from = claim.hops === undefined ? "routes" : "proxy";

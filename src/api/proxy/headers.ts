@@ -1,6 +1,6 @@
 /**
- * The headers that a proxy drops, keeps and adds. They stay in Node's raw form, a flat list of names
- * and values, which preserves their order, letter case and repeats.
+ * The headers that a proxy drops, keeps and adds. They stay in Node's raw form, a flat list of
+ * names and values, which preserves their order, letter case and repeats.
  */
 
 import type { IncomingMessage } from "node:http";

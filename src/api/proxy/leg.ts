@@ -1,6 +1,7 @@
 /**
- * One attempt to have a call answered: by another node, by this node's service, or by the application
- * in this process. A leg passes three points, and what a failure means depends on the last one:
+ * One attempt to have a call answered: by another node, by this node's service, or by the
+ * application in this process. A leg passes three points, and what a failure means depends on the
+ * last one:
  *
  *   1. reached: bytes may have arrived, so the outcome of a failure is unknown;
  *   2. accepted: the owner has admitted the request, so the deadline no longer applies;
@@ -15,7 +16,9 @@ import type { Passage } from "../node/life/passage.ts";
 import type { Call, OpenLeg } from "./caller/call.ts";
 import { LOOK_MS } from "./caller/open-calls.ts";
 
-/** A hand-over waits so long for a write whose caller has left, because the service is still at it. */
+/**
+ * A hand-over waits so long for a write whose caller has left, because the service is still at it.
+ */
 const ORPHAN_MS = 10_000;
 const DOWN_RETRY_MS = 100;
 const LEFT = "the key's range left its owner during the request";

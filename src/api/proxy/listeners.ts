@@ -55,7 +55,9 @@ export function middleware(front: Front, onAttach: (server: Server) => void): Mi
   return Object.assign(handle, controlsOf(front, attach));
 }
 
-/** The plugin is not encapsulated, so its hook covers the routes of the instance that registers it. */
+/**
+ * The plugin is not encapsulated, so its hook covers the routes of the instance that registers it.
+ */
 export function shardingPlugin(handle: Middleware): FastifyPluginCallback & ProxyControls {
   const plugin: FastifyPluginCallback = (app, _options, done) => {
     handle.attach(app.server);
@@ -77,7 +79,9 @@ function controlsOf(front: Front, attach: ProxyControls["attach"]): ProxyControl
   return { attach, drain: () => front.calls.drain(), stats: () => front.stats() };
 }
 
-/** A listener could not keep the event from the others, which WebSocket libraries add themselves. */
+/**
+ * A listener could not keep the event from the others, which WebSocket libraries add themselves.
+ */
 function interceptUpgrades(front: Front, server: Server): void {
   const emit = server.emit.bind(server) as (name: string, ...args: unknown[]) => boolean;
   server.emit = (name: string, ...args: unknown[]): boolean => {

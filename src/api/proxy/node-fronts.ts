@@ -60,7 +60,7 @@ export class NodeFronts {
     }
     if (keyspaces.get(keyspace)?.dataKind === "local") {
       throw new TypeError(
-        `keyspace ${keyspace} has local data; create it with data "none" or "shared", or use node.http`,
+        `keyspace ${keyspace} has local data; use node.http, or data "none" or "shared"`,
       );
     }
     const owner = new Owner({ nodeId, gate, clock: host.clock }, service);

@@ -1,6 +1,6 @@
 /**
- * A leg to another node. It speaks the protocol of `routes.fetch`, so only a response with our mark is
- * the service's. The node may freeze with the connection open, so the leg also watches the map.
+ * A leg to another node. It speaks the protocol of `routes.fetch`, so only a response with our mark
+ * is the service's. The node may freeze with the connection open, so the leg also watches the map.
  */
 
 import type { ClientRequest, IncomingMessage } from "node:http";
@@ -18,7 +18,9 @@ import { Relay } from "./relay.ts";
 
 const PROCESSING = 102;
 const REFUSAL_BYTES_MAX = 256 * 1024;
-/** `node.http` sends no status 102 and reads the whole body first, so it gets it after this time. */
+/**
+ * `node.http` sends no status 102 and reads the whole body first, so it gets it after this time.
+ */
 const ACCEPT_WAIT_MS = 2_000;
 /** A former owner is left after one whole period of this length in which nothing came from it. */
 const QUIET_MS = 500;

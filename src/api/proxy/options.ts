@@ -15,7 +15,10 @@ export interface ShardingOptions {
   readonly keyspace: string;
   /** Where a request has its key, such as "/tenants/:key". Give every instance the same. */
   readonly key: KeySource;
-  /** How long a request may wait for an owner. The service's time is not counted. Default: 20,000 ms. */
+  /**
+   * How long a request may wait for an owner. The service's time is not counted. Default: 20,000
+   * ms.
+   */
   readonly deadlineMs?: number | undefined;
   /** Requests that may wait for one owner. Further ones get status 503. Default: 4,096. */
   readonly maxWaiting?: number | undefined;

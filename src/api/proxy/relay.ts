@@ -81,7 +81,8 @@ export class Relay extends Leg {
   }
 
   protected describe({ code, message }: NodeJS.ErrnoException): string {
-    return `the service ${this.isReached ? "did not answer" : "cannot be reached"} (${code ?? message})`;
+    const what = this.isReached ? "did not answer" : "cannot be reached";
+    return `the service ${what} (${code ?? message})`;
   }
 
   protected onResponse(incoming: IncomingMessage): void {

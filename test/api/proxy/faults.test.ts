@@ -1,9 +1,12 @@
 // Requests through a proxy or a middleware while ranges move and owners fail.
 import { randomBytes } from "node:crypto";
+import type { Writable } from "node:stream";
 import { buffer, text } from "node:stream/consumers";
 import { describe, expect, test } from "vitest";
+import type { Admission } from "../../../src/fence/index.ts";
+import type { StorageNode } from "../../../src/index.ts";
 import { latch } from "../world.ts";
-import { FACES, fleet, open, PATHS, send } from "./fleet.ts";
+import { FACES, fleet, type Handler, open, PATHS, send } from "./fleet.ts";
 
 const UNKNOWN = { status: 502, headers: { "cadastre-outcome": "unknown" } };
 const NOT_APPLIED = {
@@ -11,14 +14,14 @@ const NOT_APPLIED = {
   headers: { "cadastre-outcome": "not-applied", "retry-after": "1" },
 };
 /** Node a's application leaves its requests to the test. */
-const stuckAtA = async (request, response, id) => {
+const stuckAtA: Handler = async (request, response, id) => {
   const { length } = await buffer(request);
   if (id !== "a") response.end(`${id} ${length}`);
 };
 
 /** The lease ends as after a pause of the process: no timer or event has told anybody yet. */
-function silentExpiry({ seat }) {
-  const [guard, admissions] = [seat.guard.bind(seat), []];
+function silentExpiry({ seat }: StorageNode) {
+  const [guard, admissions] = [seat.guard.bind(seat), [] as Admission[]];
   seat.guard = (request) => {
     const admitted = guard(request);
     if (admitted.ok) admissions.push(admitted.value);
@@ -38,7 +41,7 @@ describe.each(PATHS)("%s, entered at %s", (face, entry) => {
         response.end(`${body.equals(await buffer(request))}`),
       );
       const [releasing, flushed] = [latch(), latch()];
-      it.a.node.on("releasing", () => (releasing.open(), flushed.opened));
+      it.a.node.on("releasing", (): unknown => (releasing.open(), flushed.opened));
       await it.world.ask(it.b.node);
       await releasing.opened;
       const sent = send(it[entry], undefined, { method: "POST", body });
@@ -99,9 +102,9 @@ describe.each(PATHS)("%s, entered at %s", (face, entry) => {
     [
       "the last bytes of a known length",
       { "content-length": 2 },
-      (response) => response.write("2"),
+      (response: Writable) => response.write("2"),
     ],
-    ["the end of a chunked body", {}, (response) => response.end()],
+    ["the end of a chunked body", {}, (response: Writable) => response.end()],
   ])("without the lease, the caller never gets %s", async (_name, headers, finish) => {
     const it = await fleet(face, (_request, response) =>
       response.writeHead(200, headers).write("1"),
@@ -170,16 +173,18 @@ describe.each(FACES)("%s", (face) => {
   });
 
   test("a request that breaks its service is repeated three times", async () => {
-    const { b, seen, world } = await fleet(face, ({ socket }) => world.pass(500).then(() => socket.destroy()));
+    const { b, seen, world } = await fleet(face, ({ socket }): unknown =>
+      world.pass(500).then(() => socket.destroy()),
+    );
     expect(await send(b)).toMatchObject(UNKNOWN);
     expect(seen).toHaveLength(4);
   });
 });
 
-test.each(["a", "b"])(
+test.each(["a", "b"] as const)(
   "a large POST at %s waits while the owner's service is down",
   async (entry) => {
-    const errors = [];
+    const errors: unknown[] = [];
     const it = await fleet("proxy", stuckAtA, { onUpstreamError: ({ code }) => errors.push(code) });
     it.a.service.kill();
     const sent = send(it[entry], undefined, { method: "POST", body: Buffer.alloc(3_000_000) });

@@ -1,23 +1,37 @@
 // Nodes that shard a plain HTTP application over real sockets, in a cluster on virtual time.
 import { once } from "node:events";
 import http from "node:http";
+import type { AddressInfo, Socket } from "node:net";
+import { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
 import { onTestFinished, vi } from "vitest";
 import { WebSocket, WebSocketServer } from "ws";
 import { ProxyRequest } from "../../../src/api/proxy/upgrade.ts";
+import type { Middleware, ProxyOptions } from "../../../src/index.ts";
 import { MemoryHttp } from "../../../src/testing/memory-http.ts";
 import { Application } from "../application.ts";
 
+export type Handler = (
+  request: http.IncomingMessage,
+  response: http.ServerResponse,
+  id: string,
+) => unknown;
+type Port = { address: string };
+type Sending = http.RequestOptions & { body?: unknown };
+
 export const OPTIONS = { keyspace: "kv", key: "/t/:key" };
-export const FACES = ["proxy", "middleware"];
+export const FACES = ["proxy", "middleware"] as const;
 /** Node a owns everything at first, so a request to b is forwarded. */
-export const PATHS = FACES.flatMap((face) => [
-  [face, "a"],
-  [face, "b"],
-]);
+export const PATHS = FACES.flatMap(
+  (face) =>
+    [
+      [face, "a"],
+      [face, "b"],
+    ] as const,
+);
 
 export async function listen(server = http.createServer()) {
-  const sockets = new Set();
+  const sockets = new Set<Socket>();
   server.on("connection", (socket) => sockets.add(socket));
   await once(server.listen(0, "127.0.0.1"), "listening");
   const kill = () => {
@@ -25,7 +39,7 @@ export async function listen(server = http.createServer()) {
     for (const socket of sockets) socket.destroy();
   };
   onTestFinished(kill);
-  return { server, kill, sockets, address: `127.0.0.1:${server.address().port}` };
+  return { server, kill, sockets, address: `127.0.0.1:${(server.address() as AddressInfo).port}` };
 }
 
 export async function realWorld() {
@@ -40,22 +54,23 @@ export async function realWorld() {
 
 /** `handle(request, response, id)` is the application. Its WebSockets echo. */
 export async function fleet(
-  face,
-  handle = (_request, response, id) => response.end(id),
-  options = {},
+  face: (typeof FACES)[number],
+  handle: Handler = (_request, response, id) => response.end(id),
+  options: Partial<ProxyOptions> = {},
 ) {
   const world = await realWorld();
-  const [seen, warnings] = [[], []];
-  const start = async (id) => {
+  const seen: { id: string; request: http.IncomingMessage; response: http.ServerResponse }[] = [];
+  const warnings: string[] = [];
+  const start = async (id: string) => {
     const port = await listen(http.createServer({ IncomingMessage: ProxyRequest }));
     const node = await world.join(id, { address: port.address, drainMs: 1_000 });
     node.on("warning", ({ message }) => warnings.push(message));
-    const app = (request, response) => {
+    const app: http.RequestListener = (request, response) => {
       seen.push({ id, request, response });
       return handle(request, response, id);
     };
     const service = face === "proxy" ? await listen(http.createServer(app)) : port;
-    const front = node[face]({ ...OPTIONS, upstream: service.address, ...options });
+    const front: Middleware = node[face]({ ...OPTIONS, upstream: service.address, ...options });
     front.attach(port.server);
     port.server.on("request", (request, response) =>
       front(request, response, () => app(request, response)),
@@ -70,28 +85,28 @@ export async function fleet(
 }
 
 /** Resolves with the response's head. */
-export function open({ address }, path = "/t/apple", { body, ...options } = {}) {
-  return new Promise((resolve, reject) => {
+export function open({ address }: Port, path = "/t/apple", { body, ...options }: Sending = {}) {
+  return new Promise<http.IncomingMessage>((resolve, reject) => {
     const request = http
       .request(`http://${address}`, { path, agent: false, ...options }, resolve)
       .on("error", reject);
-    if (body?.pipe) body.pipe(request);
+    if (body instanceof Readable) body.pipe(request);
     else request.end(body);
   });
 }
 
-export async function send(to, path, options) {
+export async function send(to: Port, path?: string, options?: Sending) {
   const response = await open(to, path, options);
   return { status: response.statusCode, headers: response.headers, body: await text(response) };
 }
 
-export async function webSocket({ address }, path = "/t/apple") {
+export async function webSocket({ address }: Port, path = "/t/apple") {
   const socket = new WebSocket(`ws://${address}${path}`);
   const closed = new Promise((resolve) => socket.on("close", resolve));
   await once(socket, "open");
-  const echo = async (data) => {
+  const echo = async (data: string | Buffer) => {
     socket.send(data);
-    return (await once(socket, "message"))[0];
+    return (await once(socket, "message"))[0] as Buffer;
   };
   return { socket, closed, echo };
 }

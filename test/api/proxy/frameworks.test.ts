@@ -3,11 +3,16 @@ import http from "node:http";
 import express from "express";
 import { fastify } from "fastify";
 import { expect, test } from "vitest";
+import type { StorageNode } from "../../../src/index.ts";
 import { latch, World } from "../world.ts";
 import { fleet, listen, OPTIONS, realWorld, send } from "./fleet.ts";
 
 const POST = { method: "POST", headers: { "content-type": "application/json" }, body: '{"n":1}' };
-const FRAMEWORKS = {
+type Answer = (request: { body: unknown; cadastre: { key: string } }) => Promise<unknown>;
+const FRAMEWORKS: Record<
+  string,
+  (node: StorageNode, server: http.Server, answer: Answer) => unknown
+> = {
   Express: (node, server, answer) => {
     const app = express().use("/t", node.middleware(OPTIONS)).use(express.json());
     server.on(
@@ -25,7 +30,7 @@ test.each(Object.keys(FRAMEWORKS))(
   "%s keeps its routes, and survives losing a response",
   async (name) => {
     const world = await realWorld();
-    const [slow, nodes] = [latch(), []];
+    const [slow, nodes] = [latch(), [] as { address: string; node: StorageNode }[]];
     let stuck = 0;
     for (const id of ["a", "b"]) {
       const { address, server } = await listen();
@@ -57,7 +62,7 @@ test.each(Object.keys(FRAMEWORKS))(
 
 test("a body parser in front is reported, also at the owner", async () => {
   const { node } = await World.withNode();
-  const warnings = [];
+  const warnings: string[] = [];
   node.on("warning", ({ message }) => warnings.push(message));
   const port = await listen(
     http.createServer(express().use(express.json(), node.middleware(OPTIONS))),
@@ -66,7 +71,7 @@ test("a body parser in front is reported, also at the owner", async () => {
   expect(warnings).toEqual([expect.stringContaining("before any body parser")]);
 });
 
-test.each(["a", "b"])(
+test.each(["a", "b"] as const)(
   "a handler that throws gives status 500 at %s, and runs once",
   async (entry) => {
     const it = await fleet("middleware", () => Promise.reject(new Error("oops")));

@@ -41,7 +41,7 @@ describe.each(PATHS)("%s, entered at %s", (face, entry) => {
     expect(it.seen.map(({ id, request }) => [id, request.method, request.url])).toEqual([
       ["a", "PATCH", "/t/%61pple/x?y=%2f"],
     ]);
-    const [{ request }] = it.seen;
+    const request = it.seen[0]?.request;
     expect({ ...request.headersDistinct }).toMatchObject({
       host: ["shop.test"],
       "x-twice": ["1", "2"],
@@ -71,13 +71,15 @@ describe.each(PATHS)("%s, entered at %s", (face, entry) => {
       last = body.writableLength;
     expect(body.writableLength).toBeGreaterThan(8 << 20);
     body.end();
-    expect((await buffer(response)).equals(Buffer.concat(Array(96).fill(block)))).toBe(true);
+    expect((await buffer(response)).equals(Buffer.concat(Array<Buffer>(96).fill(block)))).toBe(
+      true,
+    );
   });
 
   test("a slow POST runs once, and the deadline does not count its time", async () => {
     const it = await fleet(
       face,
-      (_request, response) => it.world.pass(8_000).then(() => response.end("late")),
+      (_request, response): unknown => it.world.pass(8_000).then(() => response.end("late")),
       { deadlineMs: 2_000 },
     );
     expect((await send(it[entry], undefined, { method: "POST" })).body).toBe("late");
@@ -128,7 +130,7 @@ describe.each(FACES)("%s", (face) => {
       [a, "/t/apple", { "cadastre-cluster": "other" }],
       [b, "/t/apple", {}],
       [b, "/t/apple", { "cadastre-node": "b" }],
-    ]) {
+    ] as const) {
       expect((await send(to, path, { headers: { ...claim, ...change } })).headers).toHaveProperty(
         "cadastre-reason",
       );
@@ -138,7 +140,7 @@ describe.each(FACES)("%s", (face) => {
   });
 
   test("the repeats of routes.fetch do not reach the service", async () => {
-    const { seen, world } = await fleet(face, (_request, response) =>
+    const { seen, world } = await fleet(face, (_request, response): unknown =>
       world.pass(6_000).then(() => response.end("once")),
     );
     const routes = await world.cadastre.routes("kv");

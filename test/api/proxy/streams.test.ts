@@ -7,12 +7,14 @@ import { describe, expect, test } from "vitest";
 import { Sender } from "ws";
 import { FrameScanner } from "../../../src/api/proxy/websocket/frames.ts";
 import { expectedOf } from "../../../src/client/expected-range.ts";
-import { FACES, fleet, open, PATHS, webSocket } from "./fleet.ts";
+import type { StorageNode } from "../../../src/index.ts";
+import type { World } from "../world.ts";
+import { FACES, fleet, type Handler, open, PATHS, webSocket } from "./fleet.ts";
 
-const events = (_request, response) =>
+const events: Handler = (_request, response) =>
   response.writeHead(200, { "Content-Type": "text/event-stream" }).flushHeaders();
 
-async function handOver(world, at, { node }) {
+async function handOver(world: World, at: number, { node }: { node: StorageNode }) {
   const range = (await world.ranges())[at];
   const items = [{ ...expectedOf(range), nodeId: node.id }];
   await world.cadastre.client.ownership.grant({
@@ -52,7 +54,9 @@ describe.each(PATHS)("%s, entered at %s", (face, entry) => {
   test("a lost lease breaks an event stream, and gives code 1012 even inside a frame", async () => {
     const it = await fleet(face, events);
     const [stream, room] = [await open(it[entry]), await webSocket(it[entry])];
-    Reflect.get([...it.a.rooms.clients][0], "_socket").write(Uint8Array.of(0x82, 100, 1, 2));
+    (Reflect.get([...it.a.rooms.clients][0], "_socket") as NodeJS.WritableStream).write(
+      Uint8Array.of(0x82, 100, 1, 2),
+    );
     await it.world.pass(200);
     void it.a.node.abandon();
     await expect(text(stream)).rejects.toThrow("aborted");
@@ -115,7 +119,12 @@ test("frame boundaries are found however the bytes are cut", () => {
   fc.assert(
     fc.property(fc.array(frame), fc.constantFrom(3, 7, 130, 70_000), (shapes, step) => {
       const frames = shapes.map(([bytes, mask]) =>
-        Buffer.concat(Sender.frame(Buffer.alloc(bytes, 0x88), { fin: true, opcode: 2, mask })),
+        Buffer.concat(
+          (Sender as { frame(data: Buffer, options: object): Buffer[] }).frame(
+            Buffer.alloc(bytes, 0x88),
+            { fin: true, opcode: 2, mask },
+          ),
+        ),
       );
       let total = 0;
       const ends = frames.map(({ length }) => (total += length));

@@ -1,5 +1,6 @@
 /**
- * The calls that a proxy has open. One timer looks after them all, and runs only while there are any.
+ * The calls that a proxy has open. One timer looks after them all, and runs only while there are
+ * any.
  */
 
 import type { Timers } from "../../../client/ports.ts";

@@ -1,6 +1,6 @@
 /**
- * Rewrites a request for the application in this process, so that it sees the same headers of ours as
- * a service behind a sidecar does, and none that a caller has sent.
+ * Rewrites a request for the application in this process, so that it sees the same headers of ours
+ * as a service behind a sidecar does, and none that a caller has sent.
  */
 
 import type { IncomingHttpHeaders, IncomingMessage } from "node:http";
@@ -18,7 +18,9 @@ export function presentRequest(
   request: IncomingMessage,
   context: RequestContext | undefined,
 ): void {
-  const { headers, headersDistinct = {} } = request;
+  const { headers } = request;
+  // The requests of Fastify's `inject` lack this view.
+  const { headersDistinct = {} }: Partial<IncomingMessage> = request;
   const sent = Object.keys(headers).filter((name) => OUR_HEADER.test(name));
   if (sent.length > 0) {
     if (context === undefined) removed.set(request, { ...headers });

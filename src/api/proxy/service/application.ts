@@ -1,7 +1,7 @@
 /**
- * The service of `node.middleware`: the application writes its own response, through methods that we
- * wrap with the still-held check. When the check fails, the response is taken from it. Its handler
- * cannot be stopped, so from then on its calls are ignored, and throw nothing.
+ * The service of `node.middleware`: the application writes its own response, through methods that
+ * we wrap with the still-held check. When the check fails, the response is taken from it. Its
+ * handler cannot be stopped, so from then on its calls are ignored, and throw nothing.
  */
 
 import type { Duplex } from "node:stream";

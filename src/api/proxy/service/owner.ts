@@ -2,7 +2,8 @@
  * A proxy's own node: admits a call and passes it to the service.
  *
  * `routes.fetch` sends a repeat beside any attempt that is slow, and expects the node to run the
- * operation once. We keep no responses, so we turn such repeats away, and the first attempt answers.
+ * operation once. We keep no responses, so we turn such repeats away, and the first attempt
+ * answers.
  */
 
 import { createHash } from "node:crypto";

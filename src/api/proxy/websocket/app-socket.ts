@@ -1,7 +1,7 @@
 /**
- * The socket that an application's `upgrade` listeners get in place of the caller's. Its other end is
- * an ordinary HTTP request, so a WebSocket in this process passes the same relay and the same lease
- * checks as one behind a sidecar.
+ * The socket that an application's `upgrade` listeners get in place of the caller's. Its other end
+ * is an ordinary HTTP request, so a WebSocket in this process passes the same relay and the same
+ * lease checks as one behind a sidecar.
  */
 
 import { type ClientRequest, request as httpRequest } from "node:http";

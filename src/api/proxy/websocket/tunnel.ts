@@ -1,6 +1,6 @@
 /**
- * An open WebSocket between a caller (near) and a receiver (far). Frames to the caller are passed on
- * whole, so that it can be sent close code 1012 at any moment.
+ * An open WebSocket between a caller (near) and a receiver (far). Frames to the caller are passed
+ * on whole, so that it can be sent close code 1012 at any moment.
  */
 
 import type { Duplex } from "node:stream";
