@@ -1,0 +1,61 @@
+// The fence behind the middleware, and its SQL behind the proxy that a sidecar runs.
+import { once } from "node:events";
+import { createServer, type RequestListener } from "node:http";
+import express from "express";
+import { expect, onTestFinished, test } from "vitest";
+import { connect, type RequestContext } from "../../../src/index.ts";
+import { postgresFence } from "../../../src/postgres/index.ts";
+import { cleanUp, freshFolder } from "../cli/processes.ts";
+import { freePorts, RealCluster } from "../support/real-cluster.ts";
+import { increment, newPool, range } from "./database.ts";
+
+async function serve(port: number, listener: RequestListener): Promise<void> {
+  const server = createServer(listener).listen(port, "127.0.0.1");
+  onTestFinished(() => server.close().closeAllConnections());
+  await once(server, "listening");
+}
+
+test("the middleware's context and the proxy's headers name the same operation and mark", async () => {
+  const cluster = await RealCluster.start(1);
+  const cadastre = connect(cluster.endpoints);
+  onTestFinished(async () => {
+    await cadastre.close();
+    await Promise.all([cluster.stop(), cleanUp()]);
+  });
+  const [app = 0, proxy = 0, service = 0] = await freePorts(3);
+  await cadastre.ensureKeyspace("kv", { partitions: 2, data: "shared" });
+  const node = await cadastre.join({
+    id: "a",
+    address: `127.0.0.1:${app}`,
+    keyspaces: ["kv"],
+    dataDir: freshFolder(),
+    leaveOnSignals: false,
+  });
+  const [fence, connection] = [postgresFence(newPool()), newPool({ max: 1 })];
+  const options = { keyspace: "kv", key: "/counters/:key" };
+  const withLibrary = express().use(node.middleware(options), async (request, response) => {
+    response.json(await fence.transaction(request.cadastre as RequestContext, increment));
+  });
+  const withSql = express().use(async ({ headers }, response) => {
+    await connection.query("CALL cadastre.raise_epoch($1)", [headers]);
+    await connection.query("BEGIN");
+    const { rows } = await connection.query("SELECT cadastre.enter($1) AS stored", [headers]);
+    await connection.query("SELECT cadastre.finish('77'); COMMIT");
+    response.json(rows[0]);
+  });
+  await serve(app, withLibrary);
+  await serve(service, withSql);
+  await serve(proxy, node.proxy({ ...options, upstream: `127.0.0.1:${service}` }));
+  const send = async (port: number, id: string, method = "POST"): Promise<unknown> => {
+    const init = { method, headers: { "cadastre-operation": id } };
+    const response = await fetch(`http://127.0.0.1:${port}/counters/%C3%A9`, init);
+    return response.ok ? response.json() : response.status;
+  };
+
+  expect([await send(app, "x"), await send(app, "x")]).toEqual([1, 1]);
+  expect(await send(proxy, "x")).toEqual({ stored: "1" });
+  expect([await send(proxy, "y"), await send(app, "y")]).toEqual([{ stored: null }, 77]);
+  expect(await send(app, "a-write-in-a-read", "GET")).toBe(500);
+  await fence.transaction(range("-", 2 ** 44), increment);
+  expect(await send(app, "z")).toBe(503);
+});
