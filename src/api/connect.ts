@@ -3,7 +3,6 @@
  * each node's data directory, and the process's own clocks and signals.
  */
 
-import { Agent } from "node:http";
 import { connect as connectClient, processTimers } from "../client/grpc/process-client.ts";
 import { startRenewalThread } from "../fence/grpc/renewal-thread.ts";
 import { openNodeData } from "../fence/stores/node-data.ts";
@@ -13,6 +12,7 @@ import { tlsFilesOf, type TlsOptions } from "../tls/tls-files.ts";
 import { Cadastre } from "./cadastre.ts";
 import { isAddress } from "./claim.ts";
 import { checkLimits } from "./errors.ts";
+import { NodeAgent } from "./http/node-agent.ts";
 import { type Logger, openLog } from "./observe/log.ts";
 import { onSignals } from "./signals.ts";
 
@@ -65,7 +65,7 @@ export function connect(
     client: connectClient(servers, { defaultDeadlineMs: timeoutMs, tls }),
     clock,
     timers: processTimers,
-    agent: new Agent({ keepAlive: true, timeout: IDLE_CONNECTION_MS }),
+    agent: new NodeAgent({ keepAlive: true, timeout: IDLE_CONNECTION_MS }, files),
     tls: files,
     openNodeData,
     openTransfer: (address, serve, bound) => openTransfer(address, serve, files, bound),

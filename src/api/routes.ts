@@ -24,6 +24,7 @@ import type { Refusal } from "../wire/api.ts";
 import { type CheckedClaim, checkClaim, claimToHeaders } from "./claim.ts";
 import { checkLimits } from "./errors.ts";
 import type { Host } from "./host.ts";
+import { hasTls, withoutScheme } from "./http/address.ts";
 import { type FetchOptions, prepareRequest, sendRequest } from "./http/fetch.ts";
 import { RESPONSE_BYTES_MAX } from "./http/response.ts";
 import { RouteObserver } from "./observe/route-observer.ts";
@@ -59,6 +60,8 @@ export interface Target extends Destination {
 /** The arguments for one call of a grpc-js stub. */
 export interface GrpcTarget {
   readonly address: string;
+  /** The node joined with `https://` before this address, so the stub needs TLS credentials. */
+  readonly isTls?: true;
   readonly metadata: Metadata;
   readonly deadline: number;
 }
@@ -187,7 +190,12 @@ export function callTarget<Answer>(
   control?: AttemptControl,
 ): Promise<Result<Answer, Signal>> {
   const metadata = Metadata.fromHttp2Headers(claimToHeaders(claim));
-  const to = { address, metadata, deadline: Date.now() + timeoutMs };
+  const to = {
+    address: withoutScheme(address),
+    metadata,
+    deadline: Date.now() + timeoutMs,
+    ...(hasTls(address) && { isTls: true as const }),
+  };
   return callNode({ address, mutates: true }, (done) => {
     const call = start(to, done);
     control?.onAbandoned(() => call.cancel());

@@ -4,20 +4,22 @@
  */
 
 import {
-  Agent,
+  type Agent,
   type ClientRequestArgs,
   createServer,
   type RequestListener,
   type Server,
 } from "node:http";
 import { Duplex } from "node:stream";
+import { withoutScheme } from "../api/http/address.ts";
+import { NodeAgent } from "../api/http/node-agent.ts";
 
 export class MemoryHttp {
   readonly #servers = new Map<string, Server>();
 
-  /** Replaces whatever was serving at this `host:port`. */
+  /** Replaces whatever was serving at this `host:port`. An address with TLS is served without. */
   serve(address: string, listener: RequestListener | Server): void {
-    const { hostname, port } = new URL(`http://${address}`);
+    const { hostname, port } = new URL(`http://${withoutScheme(address)}`);
     this.#servers.set(
       `${hostname.replace(/^\[|\]$/g, "")}:${port || 80}`,
       typeof listener === "function" ? createServer(listener) : listener,
@@ -26,7 +28,7 @@ export class MemoryHttp {
 
   /** An agent whose connections reach these servers and nothing else. */
   agent(): Agent {
-    return Object.assign(new Agent(), {
+    return Object.assign(new NodeAgent(), {
       createConnection: (
         { host, port }: ClientRequestArgs,
         done: (error: Error) => void,

@@ -64,6 +64,13 @@ export class Pki {
     };
   }
 
+  /** A web server's certificate, which has no Cadastre identity. */
+  async issueForHost(host: string): Promise<CertificateFiles> {
+    const names = new x509.SubjectAlternativeNameExtension([{ type: "dns", value: host }]);
+    const { cert, key } = await pairOf({ by: this }, [names]);
+    return { ca: this.ca, cert: this.write(cert), key: this.write(key) };
+  }
+
   /** By default, for the reader `alice`, for an hour. */
   token(claims: Readonly<Record<string, unknown>> = {}): Promise<string> {
     const exp = (Date.now() + HOUR_MS) / 1_000;
@@ -95,7 +102,14 @@ function validity({ inMs = -2 * HOUR_MS, forMs = HOUR_MS }: CertificateOptions) 
   return { notBefore: new Date(Date.now() + inMs), notAfter: new Date(Date.now() + forMs) };
 }
 
-async function authorityOf(options: CertificateOptions): Promise<KeyPair> {
+function authorityOf(options: CertificateOptions): Promise<KeyPair> {
+  return pairOf(options, [
+    new x509.BasicConstraintsExtension(true, undefined, true),
+    new x509.KeyUsagesExtension(x509.KeyUsageFlags.keyCertSign, true),
+  ]);
+}
+
+async function pairOf(options: CertificateOptions, extensions: x509.Extension[]): Promise<KeyPair> {
   const algorithm = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" };
   const keys = await webcrypto.subtle.generateKey(algorithm, true, ["sign", "verify"]);
   const key = String(KeyObject.from(keys.privateKey).export({ type: "pkcs8", format: "pem" }));
@@ -109,11 +123,7 @@ async function authorityOf(options: CertificateOptions): Promise<KeyPair> {
     publicKey: keys.publicKey,
     signingKey: await webcrypto.subtle.importKey("pkcs8", der, algorithm, false, ["sign"]),
     signingAlgorithm: algorithm,
-    extensions: [
-      new x509.BasicConstraintsExtension(true, undefined, true),
-      new x509.KeyUsagesExtension(x509.KeyUsageFlags.keyCertSign, true),
-      await x509.SubjectKeyIdentifierExtension.create(keys.publicKey),
-    ],
+    extensions: [...extensions, await x509.SubjectKeyIdentifierExtension.create(keys.publicKey)],
   });
   return { cert: `${certificate.toString("pem")}\n`, key };
 }

@@ -9,26 +9,60 @@ import {
   request as httpRequest,
   type RequestOptions,
 } from "node:http";
+import { TLSSocket } from "node:tls";
+import { urlToHttpOptions } from "node:url";
+import { hasTls } from "./address.ts";
+import { NodeAgent, type NodeRequestArgs } from "./node-agent.ts";
 
 export interface NodeAddress {
   readonly address: string;
   readonly nodeId?: string | undefined;
 }
 
-/** The path is sent as it is. undefined: the address is not one that HTTP can use. */
+type Endpoint = Pick<RequestOptions, "auth" | "host" | "port"> & { readonly isTls: boolean };
+
+/** Parsed addresses. The cache is emptied when it is full. */
+const ENDPOINTS = new Map<string, Endpoint>();
+const ENDPOINTS_MAX = 16_384;
+
+/**
+ * The path is sent as it is. undefined: the address is not one that HTTP can use, or it has TLS and
+ * the agent is not a NodeAgent.
+ */
 export function requestNode(
   agent: Agent,
-  { address }: NodeAddress,
+  { address, nodeId = "" }: NodeAddress,
   { headers, method, path }: Pick<RequestOptions, "headers" | "method" | "path">,
 ): ClientRequest | undefined {
-  const url = `http://${address}`;
-  return URL.canParse(url) ? httpRequest(url, { agent, headers, method, path }) : undefined;
+  const endpoint = ENDPOINTS.get(address) ?? parseEndpoint(address);
+  if (endpoint === undefined) return undefined;
+  const { auth, host, isTls, port } = endpoint;
+  const options = { agent, auth, headers, host, method, path, port };
+  if (!isTls) return httpRequest(options);
+  const secure: NodeRequestArgs = { ...options, defaultPort: 443, tlsNodeId: nodeId };
+  return agent instanceof NodeAgent ? httpRequest(secure) : undefined;
 }
 
-/** Calls `run` at the first moment at which bytes of the request can reach the other side. */
+/**
+ * Calls `run` at the first moment at which bytes of the request can reach the other side. With TLS,
+ * that is when the other side's certificate has been verified.
+ */
 export function whenConnected(request: ClientRequest, run: () => void): void {
   request.once("socket", (socket) => {
-    if (socket.connecting) socket.prependOnceListener("connect", run);
+    const isUnverified = socket instanceof TLSSocket && !socket.authorized;
+    if (isUnverified) socket.prependOnceListener("secureConnect", run);
+    else if (socket.connecting) socket.prependOnceListener("connect", run);
     else run();
   });
+}
+
+function parseEndpoint(address: string): Endpoint | undefined {
+  const isTls = hasTls(address);
+  const url = isTls ? address : `http://${address}`;
+  if (!URL.canParse(url)) return undefined;
+  const { auth, hostname: host, port } = urlToHttpOptions(new URL(url));
+  const endpoint = { auth, host, isTls, port };
+  if (ENDPOINTS.size >= ENDPOINTS_MAX) ENDPOINTS.clear();
+  ENDPOINTS.set(address, endpoint);
+  return endpoint;
 }

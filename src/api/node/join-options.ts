@@ -16,6 +16,7 @@ import {
 import type { KeyspaceRecord } from "../../wire/api.ts";
 import { isAddress, isName } from "../claim.ts";
 import { checkLimits } from "../errors.ts";
+import { isNodeAddress } from "../http/address.ts";
 import type { DeduplicationLimits } from "./operations.ts";
 
 const RELEASE_MS = 15_000;
@@ -28,7 +29,7 @@ type PassedToSeat = "zone" | "labels" | "capacity" | "decideBounds";
 export interface JoinOptions extends Pick<SeatOptions, PassedToSeat>, WaitOptions {
   /** 1 to 64 characters of [A-Za-z0-9_.-]. The first join binds it to the data directory. */
   readonly id: string;
-  /** Where clients reach this node, as `host:port`. You do the listening. */
+  /** Where clients reach this node, as `host:port` or `https://host:port`. You do the listening. */
   readonly address: string;
   /** The keyspaces that this node serves, which must exist. Default: all, future ones too. */
   readonly keyspaces?: readonly string[] | undefined;
@@ -91,9 +92,10 @@ export function checkJoinOptions(options: JoinOptions, isWorker: boolean): void 
   if (!isName(id)) {
     throw new TypeError(`id is ${JSON.stringify(id)}; use 1 to 64 of A-Z a-z 0-9 _ . -`);
   }
-  if (!isWorker && !isAddress(address)) {
+  if (!isWorker && !isNodeAddress(address)) {
     throw new TypeError(
-      `address is ${JSON.stringify(address)}; give host:port, or [::1]:80 for IPv6`,
+      `address is ${JSON.stringify(address)}; give host:port, or [::1]:80 for IPv6, ` +
+        "or https://host:port for TLS",
     );
   }
   if (keyspaces !== undefined && !(Array.isArray(keyspaces) && keyspaces.every(isName))) {

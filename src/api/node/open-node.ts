@@ -8,6 +8,7 @@ import { freshNonce } from "../../fence/process/fresh-nonce.ts";
 import { type Seat, takeSeat } from "../../fence/seat.ts";
 import type { SeatEvent } from "../../fence/seat-events.ts";
 import type { Host } from "../host.ts";
+import { registeredAddress } from "../http/address.ts";
 import { keyspacesByName } from "../../client/shards/keyspace-list.ts";
 import { NodeObserver } from "../observe/node-observer.ts";
 import { checkJoinOptions, dataDirOf, drainTimesOf, type JoinOptions } from "./join-options.ts";
@@ -82,7 +83,7 @@ export async function openNode<Node>(
       start: data.start,
       nodeId: options.id,
       reportLoad: options.reportLoad ?? true,
-      addresses: hooks.isWorker ? [] : [options.address],
+      addresses: hooks.isWorker ? [] : [registeredAddress(options.address)],
       epochs,
       users: life,
       isHealthy: life.health?.isRenewed,

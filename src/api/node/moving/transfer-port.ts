@@ -4,6 +4,7 @@
 
 import { identityText } from "../../../tls/identity.ts";
 import type { TlsFiles } from "../../../tls/tls-files.ts";
+import { withoutScheme } from "../../http/address.ts";
 import type { JoinOptions } from "../join-options.ts";
 
 const WILDCARD = /^(?:0\.0\.0\.0|\[[0:]+\])$/;
@@ -11,7 +12,8 @@ const KEY_USAGES = { serverAuth: "1.3.6.1.5.5.7.3.1", clientAuth: "1.3.6.1.5.5.7
 
 /** Port 0 in `advertised` stands for the port that is bound. Throws a TypeError. */
 export function transferAddressesOf(options: JoinOptions): Record<"bound" | "advertised", string> {
-  const { address, transferAddress, advertisedTransferAddress: given } = options;
+  const { transferAddress, advertisedTransferAddress: given } = options;
+  const address = withoutScheme(options.address);
   const bound = transferAddress ?? `${hostOf(address)}:${given === undefined ? 0 : portOf(given)}`;
   if (given === undefined) {
     const host = hostOf(WILDCARD.test(hostOf(bound)) ? address : bound);

@@ -1,0 +1,29 @@
+/**
+ * Node addresses with TLS. Users write `https://host:port`, and the cluster records
+ * `https:host:port`. Clients of release 0.2 put `http://` before an address, so with the slashes they
+ * would send the request in plain text to a host named "https". Without them, they reject it.
+ */
+
+import { isAddress } from "../claim.ts";
+
+/** `https:80` is port 80 of a host named "https". */
+const TLS_PREFIX = /^https:(?:\/\/|(?=.*:))/i;
+
+/** Takes either spelling. */
+export function hasTls(address: string): boolean {
+  return TLS_PREFIX.test(address);
+}
+
+/** The `host:port` of an address with or without TLS. */
+export function withoutScheme(address: string): string {
+  return address.replace(TLS_PREFIX, "");
+}
+
+export function registeredAddress(address: string): string {
+  return address.replace(TLS_PREFIX, "https:");
+}
+
+export function isNodeAddress(text: unknown): text is string {
+  if (typeof text !== "string") return false;
+  return isAddress(withoutScheme(text)) && (!hasTls(text) || URL.canParse(text));
+}
