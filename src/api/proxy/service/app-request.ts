@@ -20,7 +20,7 @@ export function presentRequest(
 ): void {
   const { headers } = request;
   // The requests of Fastify's `inject` lack this view.
-  const { headersDistinct = {} }: Partial<IncomingMessage> = request;
+  const headersDistinct = request.headersDistinct ?? {};
   const sent = Object.keys(headers).filter((name) => OUR_HEADER.test(name));
   if (sent.length > 0) {
     if (context === undefined) removed.set(request, { ...headers });
