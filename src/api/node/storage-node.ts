@@ -142,6 +142,12 @@ export class StorageNode extends EventEmitter<NodeEvents> {
     );
   }
 
+  /** Runs `isHealthy` for every range now, so that no request slips in before the next check. */
+  checkHealth(): void {
+    const { health, ranges } = this.#parts.life;
+    for (const held of ranges.all()) health?.probe(held);
+  }
+
   /** The ranges that are being served now. */
   ranges(): OwnedRange[] {
     return this.#parts.life.ranges.list();

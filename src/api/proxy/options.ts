@@ -34,6 +34,8 @@ export interface ProxyOptions extends ShardingOptions {
   readonly privatePath?: string | undefined;
   /** Called when a connection to the service fails or breaks. It must not throw. */
   readonly onUpstreamError?: ((error: Error) => void) | undefined;
+  /** Called when the service begins a response, which shows that it is alive. It must not throw. */
+  readonly onUpstreamResponse?: (() => void) | undefined;
 }
 
 /** What a proxy is doing now, and from `local` on, what it has done since its start. */

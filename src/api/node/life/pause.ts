@@ -13,6 +13,8 @@ import type { HeldRange } from "./held-range.ts";
 /** A request of which nothing is known is expected to end within this time. */
 const QUICK_MS = 250;
 const LOOK_MS = 50;
+/** A frozen service never answers, so its proxied requests get only this much of the drain time. */
+const SICK_MS = 2_000;
 
 export interface PauseParts {
   readonly clock: Clock;
@@ -62,7 +64,10 @@ export class Pause {
       const restMs = this.untilMs - clock.nowMs();
       this.#set(!this.isOptional || this.#ranges.every((range) => this.#endsSoon(range)));
       if (isIdle() || restMs <= 0 || signal.aborted) break;
-      await this.#waker.pause(timers, this.isOptional ? Math.min(LOOK_MS, restMs) : restMs, signal);
+      const mustLook = this.isOptional || this.#ranges.some(({ hasPassages }) => hasPassages);
+      await this.#waker.pause(timers, mustLook ? Math.min(LOOK_MS, restMs) : restMs, signal);
+      if (this.isOptional || this.#parts.drainMs - restMs < SICK_MS) continue;
+      for (const range of this.#ranges) if (range.sickness !== undefined) range.cutPassages();
     }
     for (const { onIdle } of lists) onIdle.delete(wake);
     return isIdle();

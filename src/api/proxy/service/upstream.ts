@@ -17,7 +17,8 @@ import type { Service } from "./service.ts";
 const IDLE_CONNECTION_MS = 1_000;
 const RESPONSE_HEADER_BYTES_MAX = 64 * 1024;
 
-export function upstreamService({ onUpstreamError: onError, upstream }: ProxyOptions): Service {
+export function upstreamService(options: ProxyOptions): Service {
+  const { onUpstreamError: onError, onUpstreamResponse, upstream } = options;
   if (!isAddress(upstream) || !URL.canParse(`http://${upstream}`)) {
     throw new TypeError(
       `upstream is ${JSON.stringify(upstream)}; give host:port, as in 127.0.0.1:3000`,
@@ -43,6 +44,7 @@ export function upstreamService({ onUpstreamError: onError, upstream }: ProxyOpt
         headers,
         maxHeaderSize: RESPONSE_HEADER_BYTES_MAX,
       });
+      if (onUpstreamResponse) outgoing.on("response", onUpstreamResponse);
       return new Relay(call, outgoing, { onAccepted, onError, passage });
     },
   };
