@@ -34,6 +34,8 @@ export interface CliWorld {
 const SERVICE_VERBS: readonly string[] = [
   "serve",
   "router",
+  "sidecar",
+  "gateway",
   "dev",
   "node run",
   "demo node",

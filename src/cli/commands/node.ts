@@ -189,7 +189,7 @@ function gatherLabelNames(text: string, before: readonly string[] = []): readonl
   return [...before, parseName(text)];
 }
 
-function parseCapacity(text: string): number {
+export function parseCapacity(text: string): number {
   try {
     return parseWholeNumber(text, { min: 0, max: 1e15 - 1, what: "a capacity" });
   } catch {

@@ -195,6 +195,6 @@ function openListenWarnings(listen: ServerAddresses): readonly string[] {
   return [`${which}: open to the network without TLS; keep it on a network that you trust`];
 }
 
-function isLoopback(host: string): boolean {
+export function isLoopback(host: string): boolean {
   return host === "localhost" || host === "::1" || /^127(\.\d{1,3}){3}$/.test(host);
 }

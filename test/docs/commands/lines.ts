@@ -24,8 +24,8 @@ const CADASTRE = /(?:^|\| )(?:npx )?cadastre ([^|>]*)/;
 /** These open ports, write files, or restart a server. */
 const NEEDS_PROCESS =
   /^(dev|serve|router|demo|node run|backup (save|verify|restore)|certs|cluster recover)\b/;
-/** Any verb needs a real server for TLS, or to go through a router. */
-const NEEDS_SOCKET = /--tls|:77\d\d\b/;
+/** Any verb needs a real server for TLS, to listen, or to go through a router. */
+const NEEDS_SOCKET = /--tls|--listen|:77\d\d\b/;
 
 /** Every distinct command line of the pages in docs/. */
 export function documentedLines(runner: Line["runner"]): Line[] {
