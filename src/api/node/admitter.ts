@@ -43,6 +43,11 @@ export interface AdmitterParts extends Pick<NodeParts, "host" | "keyspaces" | "l
   readonly moving?: Moving | undefined;
 }
 
+interface AdmitOptions extends RunOptions<unknown> {
+  /** The proxy streams the response, so the request is no operation that another could repeat. */
+  readonly isPassage?: boolean;
+}
+
 export class Admitter {
   readonly #parts: AdmitterParts;
 
@@ -55,7 +60,7 @@ export class Admitter {
     return { keyspace, position: isPosition === true ? key : positionOf(hashFunction, key) };
   }
 
-  admit(claims: Some<CheckedClaim>, options: RunOptions<unknown>): Result<Admitted, Refusal> {
+  admit(claims: Some<CheckedClaim>, options: AdmitOptions): Result<Admitted, Refusal> {
     const { host, keyspaces, life, moving, seat } = this.#parts;
     const operationId = claims[0].operationId ?? randomUUID();
     const admissions: Admission[] = [];
@@ -99,7 +104,7 @@ export class Admitter {
       const fenceToken = admitted.value.fenceToken();
       const readOnly = options.readOnly === true || undefined;
       const facts = { position, rangeId, fenceToken, operationId, readOnly, signal: held.signal };
-      contexts.push(contextOf(claim, facts, request));
+      contexts.push(contextOf(claim, facts, options.isPassage ? undefined : request));
       ranges.push(held);
       return undefined;
     };
@@ -157,13 +162,13 @@ export class Admitter {
   /** A repeat starts nothing, and must get its result before the range leaves. */
   #enter(
     { admission, contexts, ranges, request }: Omit<Admitted, "epoch" | "id">,
-    { scope = "" }: RunOptions<unknown>,
+    { isPassage, scope = "" }: AdmitOptions,
   ): Result<Admitted, Refusal> {
     const { operations } = this.#parts;
     const epoch = Math.max(...contexts.map(({ fenceToken }) => fenceToken.epoch)) as Epoch;
     const [{ epochFloor, keyspace, operationId }] = contexts;
     const keys = contexts.map(({ key }) => key);
-    const id = nameOf({ keyspace, epochFloor, operationId }, scope, keys);
+    const id = isPassage ? "" : nameOf({ keyspace, epochFloor, operationId }, scope, keys);
     const objection = this.objection(ranges);
     if (objection !== undefined && operations.find(id, epoch) === undefined) {
       admission.finish();
@@ -196,18 +201,18 @@ function nameOf(
 
 export function contextOf(
   { key, keyspace }: CheckedClaim,
-  { signal, ...facts }: Omit<RequestContext, "keyspace" | "epochFloor" | "key" | "keyBytes">,
+  facts: Omit<RequestContext, "keyspace" | "epochFloor" | "key" | "keyBytes">,
   request?: RunningRequest,
 ): RequestContext {
   const epochFloor = facts.fenceToken.epochFloor ?? 0;
+  const names = { keyspace, epochFloor, key: keyToText(key), keyBytes: key };
+  if (request === undefined) return Object.assign(names, facts);
+  const { signal, ...others } = facts;
   return {
-    keyspace,
-    epochFloor,
-    key: keyToText(key),
-    keyBytes: key,
-    ...facts,
+    ...names,
+    ...others,
     get signal() {
-      if (request !== undefined) request.isWatching = true;
+      request.isWatching = true;
       return signal;
     },
     set signal(own) {

@@ -134,8 +134,7 @@ export class Gate {
         ),
       );
     }
-    // No handler runs in this scope, so the request cannot enter a paused range as a repeat.
-    const admitted = this.#admitter.admit([claim], { readOnly, scope: "\0passage" });
+    const admitted = this.#admitter.admit([claim], { readOnly, isPassage: true });
     if (!admitted.ok) return admitted;
     const { admission, contexts, ranges, request } = admitted.value;
     const passage = new Passage(contexts[0], admission, request, host.clock);

@@ -56,6 +56,12 @@ export class NodeRelay extends Relay {
     this.#bytesAtLoss = bytes;
   }
 
+  /** The route cache must not count an impatient caller as a failure of the node. */
+  override onCallerGone(): void {
+    if (this.isReached) this.accept();
+    super.onCallerGone();
+  }
+
   /** A node may still send the request back. */
   protected override onSent(): void {}
 

@@ -88,17 +88,13 @@ export class Relay extends Leg {
   protected onResponse(incoming: IncomingMessage): void {
     const { reply } = this.call;
     this.#incoming = incoming;
-    incoming.on("data", (chunk: Buffer) => this.#pass(incoming, chunk));
-    incoming.on("close", () => this.#onBroken());
-    incoming.on("end", () => {
-      if (!this.#mayPass(incoming)) return;
-      if (incoming.rawTrailers.length > 0)
-        reply.response.addTrailers(pairsOf(incoming.rawTrailers));
-      reply.writers.end();
-      // The receiver has answered without the whole body, so its connection cannot be used again.
-      if (!this.outgoing.writableEnded) this.outgoing.destroy();
-      this.end();
+    incoming.on("data", (chunk: Buffer) => {
+      // Ending with the last chunk saves a system call.
+      if (incoming.complete && incoming.readableLength === 0) this.#finish(incoming, chunk);
+      else this.#pass(incoming, chunk);
     });
+    incoming.on("close", () => this.#onBroken());
+    incoming.on("end", () => this.#finish(incoming));
     reply.response.on("drain", () => incoming.resume());
     if (isEndless(incoming)) this.#pass(incoming, EMPTY_BYTES);
   }
@@ -147,6 +143,16 @@ export class Relay extends Leg {
     if (!writers.write(chunk)) incoming.pause();
     // Compressing middleware adds this method, and holds events back until it is called.
     if (this.isStream) (response as { flush?: () => void }).flush?.();
+  }
+
+  #finish(incoming: IncomingMessage, last?: Uint8Array): void {
+    if (!this.#mayPass(incoming)) return;
+    const { response, writers } = this.call.reply;
+    if (incoming.rawTrailers.length > 0) response.addTrailers(pairsOf(incoming.rawTrailers));
+    writers.end(last);
+    // The receiver has answered without the whole body, so its connection cannot be used again.
+    if (!this.outgoing.writableEnded) this.outgoing.destroy();
+    this.end();
   }
 
   #mayPass(incoming: IncomingMessage): boolean {

@@ -42,12 +42,18 @@ export async function listen(server = http.createServer()) {
   return { server, kill, sockets, address: `127.0.0.1:${(server.address() as AddressInfo).port}` };
 }
 
-export async function realWorld() {
+/** Connections to the test cluster that `make` opens reach nodes over TCP. */
+export function withSockets<Made>(make: () => Made) {
   const agent = vi
     .spyOn(MemoryHttp.prototype, "agent")
     .mockImplementation(() => new http.Agent({ keepAlive: true }));
-  const world = new Application();
+  const made = make();
   agent.mockRestore();
+  return made;
+}
+
+export async function realWorld() {
+  const world = withSockets(() => new Application());
   await world.keyspace();
   return world;
 }

@@ -3,8 +3,18 @@ import { randomBytes } from "node:crypto";
 import http from "node:http";
 import { PassThrough } from "node:stream";
 import { buffer } from "node:stream/consumers";
-import { describe, expect, test } from "vitest";
-import { FACES, fleet, listen, open, OPTIONS, PATHS, realWorld, send } from "./fleet.ts";
+import { describe, expect, test, vi } from "vitest";
+import {
+  FACES,
+  fleet,
+  listen,
+  open,
+  OPTIONS,
+  PATHS,
+  realWorld,
+  send,
+  withSockets,
+} from "./fleet.ts";
 
 const FORGED = {
   "cadastre-key": "evil",
@@ -159,6 +169,18 @@ describe.each(FACES)("%s", (face) => {
     expect(() => node[face](options)).toThrow(/does not serve/);
     expect(() => node[face]({ ...options, keyspace: "disk" })).toThrow(/local data/);
   });
+});
+
+test("a caller who leaves is not logged as a failure of the owner", async () => {
+  const caller = new AbortController();
+  const { world } = await fleet("proxy", () => caller.abort());
+  const logger = { debug: vi.fn(), info: vi.fn(), warn: vi.fn(), error: vi.fn() };
+  const gateway = withSockets(() => world.cluster.connect({ logger })).gateway(OPTIONS);
+  await expect(
+    send(await listen(http.createServer(gateway)), undefined, { signal: caller.signal }),
+  ).rejects.toThrow("aborted");
+  await world.pass(1_000);
+  expect([logger.warn.mock.calls, gateway.stats().open]).toEqual([[], 0]);
 });
 
 test("callers cannot reach a private path", async () => {

@@ -131,9 +131,9 @@ export class Call {
   close(): void {
     if (this.isClosed) return;
     this.isClosed = true;
-    this.#hopeless?.abort();
     if (this.leg === undefined) this.#end();
     else this.leg.onCallerGone();
+    this.#hopeless?.abort();
   }
 
   #end(): void {
