@@ -6,7 +6,7 @@
 import { failed } from "../../../base/result.ts";
 import { decodeKey, decodeLoosely, foldCase, type KeyReading, NO_KEY } from "./text.ts";
 
-const SIMPLE_NAME = /^[a-z\d_-]*$/;
+const SIMPLE_NAME = /^[\w-]*$/;
 
 export function queryReader(name: string): (url: string) => KeyReading {
   const where = `the query parameter ${name}`;
@@ -83,7 +83,8 @@ function resemblance(name: string): (given: string) => boolean {
       .replaceAll("][", "[");
   const wanted = flatten(tidy(name).replace(/\]$/, ""));
   return (given) => {
-    if (SIMPLE_NAME.test(given)) return given === wanted;
+    if (given.length < wanted.length) return false;
+    if (SIMPLE_NAME.test(given)) return given.toLowerCase() === wanted;
     const text = tidy(given);
     const rest = text.slice(wanted.length);
     return flatten(text).startsWith(wanted) && /^(?:\s*$|[[\]\p{Cc}\uFFFD])/u.test(rest);

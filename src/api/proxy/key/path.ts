@@ -18,6 +18,9 @@ const SIMPLE_SEGMENT = "[\\w~@-][\\w.~@+:=-]*";
 const SIMPLE_START = /^\/([\w-]+)(?:[/?]|$)/;
 /** PHP frameworks serve `/index.php/x` as `/x`. */
 const FRONT_CONTROLLER = /\.php$/i;
+/** Bounds the work for a path that is not simple. */
+const SEGMENTS_MAX = 256;
+const TOO_DEEP = failed(`the path has over ${SEGMENTS_MAX} segments; shorten it`);
 const AMBIGUOUS = failed(
   "services could read different keys from this path; spell it plainly up to the key's end, " +
     "without dot segments, doubled or encoded slashes, backslashes or semicolons",
@@ -39,6 +42,7 @@ export function pathReader(text: string): (url: string) => KeyReading {
     const key = simple.exec(url)?.[1];
     if (key !== undefined && !MAY_CLIMB.test(url)) return decodeKey(key, "the path");
     const segments = segmentsOf(url);
+    if (segments.length > SEGMENTS_MAX) return TOO_DEEP;
     const agreed = agreedCount(segments);
     const isMatch = (literal: string | undefined, index: number): boolean =>
       literal === undefined || literal === foldCase(decodeLoosely(segments[index] ?? ""));
@@ -57,6 +61,7 @@ export function mayBeUnder(prefix: string): (url: string) => boolean {
     const isElsewhere = first !== undefined && first !== (pattern[0] ?? first);
     if (isElsewhere && !MAY_CLIMB.test(url)) return false;
     const segments = segmentsOf(url);
+    if (segments.length > SEGMENTS_MAX) return true;
     return mayMatch(pattern, segments, url.startsWith("/") ? agreedCount(segments) : 0);
   };
 }

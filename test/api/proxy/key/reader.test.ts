@@ -78,6 +78,12 @@ test.each([4_096, 4_097])("the limit applies to a key of %i decoded bytes", (len
   expect(new Set(keys)).toEqual(new Set([length === 4_096 ? key : "400"]));
 });
 
+test("a path that is too deep to examine is rejected, and counts as private", () => {
+  const urls = [256, 257].map((count) => "/%61".repeat(count));
+  expect(urls.map((url) => read(PATH, url))).toEqual(["none", "400"]);
+  expect(urls.map(mayBeUnder("/hooks"))).toEqual([false, true]);
+});
+
 test("a key function returns a key or nothing, and anything else is an error", () => {
   const keysOf = (...all: unknown[]) => all.map((value) => read(() => value as never, "/"));
   expect(keysOf("é", Uint8Array.of(97))).toEqual(["é", "a"]);
