@@ -1,6 +1,6 @@
 /**
  * Node addresses with TLS. Users write `https://host:port`, and the cluster records
- * `https:host:port`. Clients of release 0.2 put `http://` before an address, so with the slashes they
+ * `https:host:port`. Clients of release 0.2 put `http://` before an address, so with slashes they
  * would send the request in plain text to a host named "https". Without them, they reject it.
  */
 

@@ -1,5 +1,5 @@
 /**
- * Opens HTTP requests to storage nodes, for `routes.fetch` and for the proxy. Both must know whether
+ * Opens HTTP requests to storage nodes, for `routes.fetch` and the proxy. Both must know whether
  * a request that failed can have left this process.
  */
 

@@ -1,6 +1,6 @@
 /**
  * Keys in query parameters and cookies. Some services take the first of two values and some the
- * last, and many accept other spellings of a name. So the name must occur once, in its own spelling.
+ * last, and many accept other spellings of a name. So it must occur once, in its own spelling.
  */
 
 import { failed } from "../../../base/result.ts";
