@@ -6,6 +6,7 @@
 import {
   type Agent,
   type ClientRequest,
+  maxHeaderSize as processHeaderBytes,
   request as httpRequest,
   type RequestOptions,
 } from "node:http";
@@ -21,6 +22,7 @@ export interface NodeAddress {
 
 type Endpoint = Pick<RequestOptions, "auth" | "host" | "port"> & { readonly isTls: boolean };
 
+export const RESPONSE_HEADER_BYTES_MAX: number = Math.max(64 * 1024, processHeaderBytes);
 /** Parsed addresses. The cache is emptied when it is full. */
 const ENDPOINTS = new Map<string, Endpoint>();
 const ENDPOINTS_MAX = 16_384;
@@ -37,7 +39,9 @@ export function requestNode(
   const endpoint = ENDPOINTS.get(address) ?? parseEndpoint(address);
   if (endpoint === undefined) return undefined;
   const { auth, host, isTls, port } = endpoint;
-  const options = { agent, auth, headers, host, method, path, port };
+  // A proxy adds a few headers to those of its service.
+  const maxHeaderSize = RESPONSE_HEADER_BYTES_MAX + 1_024;
+  const options = { agent, auth, headers, host, method, path, port, maxHeaderSize };
   if (!isTls) return httpRequest(options);
   const secure: NodeRequestArgs = { ...options, defaultPort: 443, tlsNodeId: nodeId };
   return agent instanceof NodeAgent ? httpRequest(secure) : undefined;

@@ -205,11 +205,14 @@ export function contextOf(
   request?: RunningRequest,
 ): RequestContext {
   const epochFloor = facts.fenceToken.epochFloor ?? 0;
-  const names = { keyspace, epochFloor, key: keyToText(key), keyBytes: key };
-  if (request === undefined) return Object.assign(names, facts);
+  const text = keyToText(key);
+  if (request === undefined) return { keyspace, epochFloor, key: text, keyBytes: key, ...facts };
   const { signal, ...others } = facts;
   return {
-    ...names,
+    keyspace,
+    epochFloor,
+    key: text,
+    keyBytes: key,
     ...others,
     get signal() {
       request.isWatching = true;

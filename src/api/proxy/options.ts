@@ -71,6 +71,7 @@ export interface ProxyControls {
    * request is open. It has no time limit.
    */
   drain(): Promise<void>;
+  /** Returns the proxy's counters. */
   stats(): ProxyStats;
 }
 

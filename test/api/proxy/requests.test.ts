@@ -109,6 +109,20 @@ describe.each(PATHS)("%s, entered at %s", (face, entry) => {
     );
   });
 
+  test("large response headers and trailers pass", async () => {
+    const it = await fleet(face, (_request, response) => {
+      response.setHeader("x-large", "x".repeat(60_000)).write("a");
+      response.addTrailers({ "x-sum": "1" });
+      response.end();
+    });
+    const response = await open(it[entry], undefined, { maxHeaderSize: 1 << 17 });
+    await buffer(response);
+    expect([response.headers["x-large"]?.length, response.trailers]).toEqual([
+      60_000,
+      { "x-sum": "1" },
+    ]);
+  });
+
   test("the service sees its caller leave", async () => {
     const it = await fleet(face, () => {});
     const caller = new AbortController();

@@ -5,6 +5,7 @@
 import { Agent, request as httpRequest } from "node:http";
 import { urlToHttpOptions } from "node:url";
 import { isAddress } from "../../claim.ts";
+import { RESPONSE_HEADER_BYTES_MAX } from "../../http/dial.ts";
 import { contextHeaders, requestHeaders } from "../headers.ts";
 import type { ProxyOptions } from "../options.ts";
 import { Relay } from "../relay.ts";
@@ -15,7 +16,6 @@ import type { Service } from "./service.ts";
  * first: Gunicorn's 2 s are the shortest common default.
  */
 const IDLE_CONNECTION_MS = 1_000;
-const RESPONSE_HEADER_BYTES_MAX = 64 * 1024;
 
 export function upstreamService(options: ProxyOptions): Service {
   const { onUpstreamError: onError, onUpstreamResponse, upstream } = options;
