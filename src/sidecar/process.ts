@@ -14,7 +14,7 @@ import { splitAddress } from "../server/config/schema.ts";
 import { limitHttpConnections } from "../server/transport/connection-limit.ts";
 import { systemClock } from "../server/transport/system.ts";
 import { checkPort, Listener, type ListenerOptions } from "./listener.ts";
-import { PortTls, type PortTlsOptions } from "./port-tls.ts";
+import { PortTls, type PortTlsOptions, type TlsMode } from "./port-tls.ts";
 import { type FrontFacts, frontSurface, type ServiceFacts } from "./surface.ts";
 
 export interface FrontOptions extends ListenerOptions {
@@ -62,7 +62,9 @@ export async function runFront(options: FrontOptions, backend: Backend): Promise
     if (proxy === undefined) return;
     listener = new Listener(proxy, options, tls);
     await listener.open((why) => log.warn("connectionRefused", why, { why }));
-    warnIfOpen(options);
+    for (const warning of openPortWarnings(options, options.tls?.mode)) {
+      logger.warn("configWarning", { warning });
+    }
     logger.info("listening", { address: listen, keyspace, tls: options.tls?.mode ?? "off" });
     failure = await untilStop(signal, backend);
     logger.info("stopping");
@@ -95,16 +97,16 @@ async function openAdmin(
   return { close: () => admin.close().finally(endLimit) };
 }
 
-/** Law 32. */
-function warnIfOpen({ http, listen, logger, tls }: FrontOptions): void {
-  if (tls !== undefined && tls.mode !== "optional") return;
-  for (const address of [listen, http]) {
-    if (address === undefined || isLoopback(splitAddress(address).host)) continue;
-    const remedy = "give --listen-tls required, or keep it on a network that you trust";
-    logger.warn("configWarning", {
-      warning: `${address}: open to the network without TLS; ${remedy}`,
-    });
-  }
+/** One warning for each port that accepts plain HTTP from beyond this machine (law 32). */
+export function openPortWarnings(
+  { http, listen }: Pick<FrontOptions, "http" | "listen">,
+  mode: TlsMode | undefined,
+): string[] {
+  if (mode === "required" || mode === "mutual") return [];
+  const remedy = "give --listen-tls required, or keep it on a network that you trust";
+  return [listen, http]
+    .filter((address) => address !== undefined && !isLoopback(splitAddress(address).host))
+    .map((address) => `${address}: open to the network without TLS; ${remedy}`);
 }
 
 function untilStop(signal: AbortSignal, { failed }: Backend): Promise<Error | undefined> {

@@ -56,6 +56,9 @@ export function checkSidecarFlags(flags: SidecarFlags): void {
       "give the service and the sidecar different ports",
     );
   }
+  if (/[?#]/.test(hooksPath ?? "")) {
+    throw usageError(`--hooks-path ${hooksPath} is more than a path`, "give it without ? or #");
+  }
   if (hooksPath !== undefined && mayBeUnder(hooksPath)(flags.keyPath ?? "/")) {
     throw usageError(
       `--hooks-path ${hooksPath} is closed to callers, and would cover all requests with a key`,

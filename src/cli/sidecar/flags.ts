@@ -109,6 +109,6 @@ function parseTimeMs(text: string): number {
 
 function parseReplay(text: string): number {
   const bytes = parseSize(text);
-  if (bytes <= REPLAY_BYTES_MAX) return bytes;
-  throw new InvalidArgumentError("Give at most 128MiB, which all requests share.");
+  if (bytes >= 1 && bytes <= REPLAY_BYTES_MAX) return bytes;
+  throw new InvalidArgumentError("Give a size from 1B to 128MiB.");
 }

@@ -3,6 +3,7 @@
 import { metricsText, seriesText } from "../../../src/admin/metrics.ts";
 import { type RouterFacts, routerSurface } from "../../../src/router/surface.ts";
 import { SECURITY_SERIES } from "../../../src/server/transport/auth/http-guard.ts";
+import { type FrontFacts, frontSurface } from "../../../src/sidecar/surface.ts";
 import { FakePort } from "../../admin/fake-port.ts";
 import { code, table } from "./table.ts";
 
@@ -44,6 +45,11 @@ export function serverMetrics(): string {
 export function routerMetrics(): string {
   const facts = { shards: { first: {}, stalenessMs: 0, lookups: { cache: 0 } } };
   return seriesTable(routerSurface(facts as unknown as RouterFacts).metricsText());
+}
+
+export function sidecarMetrics(): string {
+  const facts = { service: { ranges: () => [], hooks: { ok: 0 } } };
+  return seriesTable(frontSurface(() => facts as unknown as FrontFacts).metricsText());
 }
 
 export function securityMetrics(): string {

@@ -4,7 +4,7 @@ import { apiReference } from "./api.ts";
 import { cliReference } from "./cli.ts";
 import { errorReference } from "./errors.ts";
 import { apiLimits } from "./limits.ts";
-import { routerMetrics, securityMetrics, serverMetrics } from "./metrics.ts";
+import { routerMetrics, securityMetrics, serverMetrics, sidecarMetrics } from "./metrics.ts";
 import { settingReference } from "./settings.ts";
 
 const PARTS: Readonly<Record<string, Readonly<Record<string, () => string>>>> = {
@@ -16,6 +16,7 @@ const PARTS: Readonly<Record<string, Readonly<Record<string, () => string>>>> = 
   "docs/metrics.md": {
     "server metrics": serverMetrics,
     "router metrics": routerMetrics,
+    "sidecar metrics": sidecarMetrics,
     "security metrics": securityMetrics,
   },
 };

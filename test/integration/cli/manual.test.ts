@@ -6,6 +6,7 @@ import path from "node:path";
 import { afterEach, expect, test } from "vitest";
 import { freeBasePort } from "../../bench/ports.ts";
 import { documentedLines, type Line, wordsOf } from "../../docs/commands/lines.ts";
+import { Service } from "../../sidecar/support.ts";
 import { there } from "../../there.ts";
 import { BINARY, freePorts } from "../support/real-cluster.ts";
 import { cleanUp, freshFolder, type Running, start, until } from "./processes.ts";
@@ -21,6 +22,7 @@ const DAEMONS: readonly (readonly [RegExp, RegExp])[] = [
   [/^dev($| --)/, /Ctrl-C stops the cluster/],
   [/^serve/, /server ?started/i],
   [/^router/, /relaying/],
+  [/^(sidecar|gateway)/, /listening/],
   [/^demo (http-node|store)/, / ready at /],
   [/^(node run|demo node)/, /incarnation/],
   [/^watch/, /demo/],
@@ -37,6 +39,7 @@ const BEFORE: readonly (readonly [RegExp, ...string[]])[] = [
   [/^(backup|router|watch|node run|demo (?!store))|restore /, ONE_SERVER],
   [/restore |^backup verify/, "backup save today.backup"],
   [/--endpoints \S+:7700/, "router --listen 127.0.0.1:7700"],
+  [/^(sidecar|gateway)/, ONE_SERVER, "keyspace create tenants --data none --placement auto"],
   [/--store /, STORE],
   [/^demo http-node/, "keyspace create kv --data shared"],
   [/^(demo (put|get|load|node)|watch|keyspace delete)/, "keyspace create demo --placement auto"],
@@ -99,6 +102,7 @@ class Folder {
     const words = wordsOf(text.replace(/ --base-port \d+/, "").replace(/ --duration \S+/, ""));
     for (const [at, word] of words.entries()) {
       if (/:\d+$/.test(word)) words[at] = await this.#addressFor(word);
+      if (words[at - 1] === "--upstream") words[at] = (await Service.start()).address;
       if (words[at - 1] === "--config") words[at] = await this.#writeConfig();
     }
     if (/^dev($| --)/.test(text)) words.push("--base-port", String(await freeBasePort(OFFSETS)));

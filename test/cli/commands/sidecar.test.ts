@@ -1,0 +1,38 @@
+// The mistakes in a sidecar's or gateway's flags, which are reported before anything is opened.
+
+import { expect, test } from "vitest";
+import { loadCommands } from "../../../src/cli/command-loaders.ts";
+import { PROCESS_WORLD } from "../../../src/cli/connect.ts";
+import { run } from "../run-cli.ts";
+
+const GATEWAY = "gateway --keyspace t --listen 127.0.0.1:8000";
+const SIDECAR =
+  "sidecar a --keyspace t --key-path /t/:key --listen 127.0.0.1:8001 --upstream 127.0.0.1:3001";
+const WORLD = { ...PROCESS_WORLD, connect: () => Promise.reject(new Error("it has connected")) };
+
+test.each([
+  [GATEWAY, "Give one of --key-path"],
+  [`${GATEWAY} --key-path /t`, "--key-path: "],
+  [`${GATEWAY} --key-header cadastre-key`, "--key-header: "],
+  [`${SIDECAR} --key-query k`, "more than one flag"],
+  [`${SIDECAR} --listen 0.0.0.0:8001`, "Give --advertise"],
+  [`${SIDECAR} --advertise [::]:8001`, "cannot dial [::]:8001"],
+  [`${SIDECAR} --upstream localhost:8001`, "own --listen"],
+  [`${SIDECAR} --http 0.0.0.0:3001`, "own --http"],
+  [`${SIDECAR} --upstream http://localhost:3001`, "without a scheme"],
+  [`${SIDECAR} --upstream a@localhost:3001`, "a host name or an IP address"],
+  [`${SIDECAR} --listen-tls required`, "needs a certificate"],
+  [`${SIDECAR} --health-path healthz`, "begins with /"],
+  [`${SIDECAR} --hooks-path /`, "a path of their own"],
+  [`${SIDECAR} --hooks-path /t`, "a path of their own"],
+  [`${SIDECAR} --hooks-path /hooks?a=1`, "without ? or #"],
+  [`${SIDECAR} --max-connections 0`, "from 1 to"],
+  [`${SIDECAR} --max-replay 1GiB`, "128MiB"],
+  [`${SIDECAR} --max-replay 0B`, "--max-replay"],
+  [`${SIDECAR} --drain 25h`, "24h"],
+])("%s exits 2 with one line", async (line, said) => {
+  const words = line.split(" ");
+  const { exitCode, stderr } = await run(words, await loadCommands(words, WORLD));
+  expect(stderr.trimEnd().split("\n")).toEqual([expect.stringContaining(said)]);
+  expect(exitCode).toBe(2);
+});

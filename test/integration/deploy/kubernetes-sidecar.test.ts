@@ -1,0 +1,81 @@
+// Runs the set-up commands, arguments and probes of deploy/kubernetes/sidecar.yaml as local
+// processes, against a cluster with TLS. Every port becomes a free one on loopback.
+
+import { readFileSync } from "node:fs";
+import path from "node:path";
+import { afterEach, expect, test } from "vitest";
+import { parseAllDocuments } from "yaml";
+import { eventually, freeAddress, Service } from "../../sidecar/support.ts";
+import { there } from "../../there.ts";
+import { cleanUp, freeClusterPort, freshFolder, start } from "../cli/processes.ts";
+import { httpsGet } from "../support/https.ts";
+import { BINARY, ROOT } from "../support/real-cluster.ts";
+import { untilSaid } from "../support/verbs.ts";
+
+type Probe = { httpGet: Record<"scheme" | "port" | "path", string> };
+interface Container extends Record<"readinessProbe" | "livenessProbe", Probe> {
+  args: string[];
+  ports: { name: string; containerPort: number }[];
+}
+type StatefulSet = { spec: { template: { spec: { containers: [Container] } } } };
+
+const MANIFEST = readFileSync(path.join(ROOT, "deploy/kubernetes/sidecar.yaml"), "utf8");
+const { spec } = there(parseAllDocuments(MANIFEST).at(-1)).toJS() as StatefulSet;
+const [CONTAINER] = spec.template.spec.containers;
+const ADMIN = "--tls-ca certs/ca.pem --tls-cert certs/admin.pem --tls-key certs/admin-key.pem";
+
+afterEach(cleanUp);
+
+test("the manifest's pods route over TLS, and a new pod takes over its node id", async () => {
+  const [cwd, basePort] = [freshFolder(), await freeClusterPort()];
+  const must = async (line: string): Promise<void> => {
+    const running = start(BINARY, line.split(" "), { cwd });
+    expect((await running.ended).code, running.output()).toBe(0);
+  };
+  await must("certs init --dir certs");
+  const dev = `dev --servers 1 --tls certs --base-port ${basePort}`;
+  await untilSaid(start(BINARY, dev.split(" "), { cwd }), "Ctrl-C stops");
+  const [create, issue] = there(MANIFEST.match(/(?<=^# +cadastre ).*/gm) ?? undefined);
+  await must(`${create} ${ADMIN}`);
+  for (const n of "01") await must(there(issue).replace("$n", n).replace(/\S+$/, "127.0.0.1"));
+
+  const first = await startPod("tenants-0", cwd, basePort);
+  expect(await first.owner()).toBe("tenants-0");
+  const second = await startPod("tenants-1", cwd, basePort);
+  await eventually(async () => expect(await second.owner()).toBe(await first.owner()));
+  expect((await fetch(`http://${second.address}/tenants/acme`)).status).toBe(403);
+  first.child.kill("SIGTERM");
+  expect(await first.ended).toMatchObject({ code: 0 });
+  expect(await second.owner()).toBe("tenants-1");
+  const replacement = await startPod("tenants-0", cwd, basePort);
+  expect(await replacement.owner()).toMatch(/^tenants-/);
+});
+
+async function startPod(name: string, cwd: string, clusterPort: number) {
+  const addresses = new Map([
+    ["7400", `127.0.0.1:${clusterPort}`],
+    ["3000", (await Service.start()).address],
+  ]);
+  for (const port of CONTAINER.ports) {
+    const address = await freeAddress();
+    addresses.set(port.name, address).set(String(port.containerPort), address);
+  }
+  const args = CONTAINER.args.map((arg) =>
+    arg
+      .replace(/=.*:(\d+)$/, (_, port: string) => `=${there(addresses.get(port))}`)
+      .replace("$(POD_NAME)", name)
+      .replace("/etc/cadastre/tls", "certs")
+      .replace("/var/lib/cadastre", () => freshFolder()),
+  );
+  const running = start(BINARY, args, { cwd });
+  await untilSaid(running, '"event":"listening"');
+  const tls = { ca: path.join(cwd, "certs/ca.pem") };
+  for (const { httpGet } of [CONTAINER.livenessProbe, CONTAINER.readinessProbe]) {
+    const url = `${httpGet.scheme}://${addresses.get(httpGet.port)}${httpGet.path}`;
+    await eventually(async () => expect((await httpsGet(url, tls)).status).toBe(200));
+  }
+  const address = there(addresses.get("https"));
+  const owner = async (): Promise<string | null> =>
+    (await httpsGet(`https://${address}/tenants/acme`, tls)).headers.get("cadastre-owner");
+  return { ...running, address, owner };
+}

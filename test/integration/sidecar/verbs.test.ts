@@ -1,0 +1,112 @@
+// `cadastre sidecar` and `cadastre gateway` as real processes: their start, two hops, and failover.
+
+import { connect } from "node:net";
+import { text } from "node:stream/consumers";
+import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
+import { splitAddress } from "../../../src/server/config/schema.ts";
+import { eventually, freeAddress, Service } from "../../sidecar/support.ts";
+import { cleanUp, freshFolder, start } from "../cli/processes.ts";
+import { BINARY, RealCluster } from "../support/real-cluster.ts";
+import { untilSaid, Verbs } from "../support/verbs.ts";
+
+const SUITABLE = "--kind hash --partitions 2 --data none --placement auto";
+let cluster: RealCluster;
+let verbs: Verbs;
+
+beforeAll(async () => {
+  cluster = await RealCluster.start(1);
+  verbs = new Verbs(
+    BINARY,
+    cluster.servers.map(({ grpc }) => grpc),
+  );
+});
+afterEach(cleanUp);
+afterAll(() => cluster.stop());
+
+async function spawn(line: string, given?: string) {
+  const listen = given ?? (await freeAddress());
+  const words = `${line} --key-path /t/:key --listen ${listen}`.split(" ");
+  const env = { CADASTRE_ENDPOINTS: verbs.endpoints.join() };
+  return { ...start(BINARY, words, { cwd: freshFolder(), env }), listen };
+}
+
+async function ownerAt({ listen }: { listen: string }): Promise<string | null> {
+  const response = await fetch(`http://${listen}/t/k`);
+  expect(response.status, await response.text()).toBe(200);
+  return response.headers.get("cadastre-owner");
+}
+
+test("an unsuitable keyspace or a used port is one line, and no node registers", async () => {
+  await verbs.must("keyspace create local");
+  await verbs.must("keyspace create manual --data none");
+  const used = await Service.start();
+  const sidecar = `sidecar mistaken --upstream ${await freeAddress()} --keyspace`;
+  for (const [line, code, said, listen] of [
+    ["gateway --keyspace missing", 3, "keyspace create missing --kind hash --data none"],
+    [`${sidecar} local`, 2, "keyspace create NAME"],
+    [`${sidecar} manual`, 2, "keyspace update manual --placement auto"],
+    [`${sidecar} manual`, 1, "another port in --listen", used.address],
+  ] as const) {
+    const running = await spawn(line, listen);
+    expect(await running.ended).toMatchObject({ code });
+    expect(running.output().trimEnd().split("\n")).toEqual([expect.stringContaining(said)]);
+  }
+  expect(await verbs.must("node list")).not.toContain("mistaken");
+});
+
+test("a gateway waits for its cluster, is not ready meanwhile, and can be stopped", async () => {
+  const [http, silent] = [await freeAddress(), await freeAddress()];
+  const gateway = await spawn(
+    `gateway --keyspace t --http ${http} --endpoints ${silent} --timeout 1s`,
+  );
+  await untilSaid(gateway, "waiting for the cluster");
+  expect((await fetch(`http://${http}/readyz`)).status).toBe(503);
+  gateway.child.kill("SIGTERM");
+  expect(await gateway.ended).toMatchObject({ code: 0 });
+});
+
+test("a sidecar joins once its service answers, and the largest head passes two hops", async () => {
+  await verbs.must(`keyspace create late ${SUITABLE}`);
+  const service = new Service(await freeAddress());
+  const sidecar = await spawn(
+    `sidecar late --keyspace late --upstream ${service.address} --zone z9`,
+  );
+  const gateway = await spawn("gateway --keyspace late");
+  await untilSaid(sidecar, "waiting for service");
+  expect(await verbs.must("node list")).not.toContain("z9");
+  await service.listen();
+  for (const one of [sidecar, gateway]) await untilSaid(one, "listening");
+  expect(await verbs.must("node list")).toContain("z9");
+
+  // Each ! takes three bytes in the header cadastre-key.
+  const url = `/t/${"!".repeat(4_096)}`;
+  const lines = ["host:a", "connection:close", ...Array.from({ length: 253 }, (_, n) => `h${n}:b`)];
+  const last = "x".repeat(32_768 - `${url}${lines.join("")}last`.replaceAll(":", "").length);
+  const socket = connect(splitAddress(gateway.listen));
+  socket.write([`GET ${url} HTTP/1.1`, ...lines, `last:${last}`, "", ""].join("\r\n"));
+  expect(await text(socket)).toContain(`"h252":"b","last":"${last}"`);
+
+  for (const { child } of [sidecar, gateway]) child.kill("SIGTERM");
+  for (const { ended } of [sidecar, gateway]) expect(await ended).toMatchObject({ code: 0 });
+});
+
+test("keys leave a frozen service without waiting for a drain, and come back to it", async () => {
+  await verbs.must(`keyspace create t ${SUITABLE}`);
+  const [first, second] = [await Service.start(), await Service.start()];
+  const flags = "--keyspace t --health-path /healthz --hooks-path /hooks --drain 1h --deadline 1m";
+  const a = await spawn(`sidecar a ${flags} --upstream ${first.address} --health-timeout 2s`);
+  await untilSaid(a, "listening");
+  expect(await ownerAt(a)).toBe("a");
+  const thaw = first.freeze();
+  const stuck = ownerAt(a);
+  await untilSaid(a, "answered nothing");
+  const b = await spawn(`sidecar b ${flags} --upstream ${second.address}`);
+  expect(await stuck).toBe("b");
+
+  thaw();
+  await eventually(() => expect(first.heard).toContain("lost"));
+  expect(first.heard).not.toContain("releasing");
+  await eventually(() => expect(first.heard.at(-1)).toBe("acquired"));
+  second.stop();
+  expect(await ownerAt(b)).toBe("a");
+});

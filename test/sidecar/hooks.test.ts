@@ -1,0 +1,128 @@
+// What a service hears from its sidecar, through failures of the service and changes of ranges.
+
+import { expect, onTestFinished, test } from "vitest";
+import { type HookRange, Hooks } from "../../src/sidecar/hooks.ts";
+import { SpanQueue } from "../../src/sidecar/span-queue.ts";
+import { eventually, Service } from "./support.ts";
+
+function range(rangeId: string, start: number, end: number): HookRange {
+  const span = { startKey: Uint8Array.of(start), endKey: Uint8Array.of(end) };
+  return { rangeId, span, epoch: 7, epochFloor: 0 };
+}
+
+const [WHOLE, LEFT, RIGHT] = [range("l", 1, 3), range("l", 1, 2), range("r", 2, 3)];
+
+async function setUp(hookTimeoutMs = 60_000) {
+  const service = await Service.start();
+  const warnings: string[] = [];
+  const hooks = new Hooks({
+    id: "a",
+    keyspace: "t",
+    upstream: service.address,
+    hooksPath: "/hooks",
+    hookTimeoutMs,
+    health: { onAnswer: () => {}, onError: () => {} },
+    warn: (error) => void warnings.push(String(error)),
+  });
+  hooks.onService("ready");
+  onTestFinished(() => hooks.onService("gone"));
+  return { hooks, service, warnings };
+}
+
+test("a service hears reset first, and then each event with its range", async () => {
+  const { hooks, service } = await setUp();
+  for (const event of [hooks.acquired, hooks.releasing, hooks.lost]) await event(WHOLE);
+  const common = { node: "a", keyspace: "t", epochFloor: "0" };
+  const facts = { ...common, range: "l", span: "01-03", epoch: "7" };
+  expect(service.hooks).toEqual([
+    { ...common, event: "reset", range: "", span: "-", epoch: "0" },
+    ...["acquired", "releasing", "lost"].map((event) => ({ ...facts, event })),
+  ]);
+});
+
+test("a service that fails an unknown event still acquires, but a failed flush throws", async () => {
+  const { hooks, service, warnings } = await setUp();
+  service.handle = (what, response) => (response.statusCode = what === "acquired" ? 200 : 500);
+  await hooks.acquired(WHOLE);
+  expect(service.heard).toEqual(["reset", "reset", "reset", "acquired"]);
+  expect(warnings).toEqual([expect.stringContaining("the reset hook at /hooks failed")]);
+  await expect(hooks.releasing(WHOLE)).rejects.toThrow("answered 500");
+});
+
+test("a hook has a time limit", async () => {
+  const { hooks, service } = await setUp(50);
+  service.freeze("acquired");
+  await expect(hooks.acquired(WHOLE)).rejects.toThrow("no answer within 50 ms");
+});
+
+test("a frozen service delays no hand-over, and hears of its loss afterwards", async () => {
+  const { hooks, service } = await setUp();
+  await hooks.acquired(WHOLE);
+  const thaw = service.freeze();
+  const releasing = hooks.releasing(WHOLE);
+  await eventually(() => expect(service.heard).toContain("releasing"));
+  hooks.onService("silent");
+  await releasing;
+  await hooks.lost(WHOLE);
+  await expect(hooks.acquired(WHOLE)).rejects.toThrow("does not answer");
+  thaw();
+  hooks.onService("ready");
+  await hooks.acquired(WHOLE);
+  expect(service.heard).toEqual(["reset", "acquired", "releasing", "lost", "acquired"]);
+});
+
+test("a service that only fails its health check may still flush", async () => {
+  const { hooks, service } = await setUp();
+  await hooks.acquired(WHOLE);
+  hooks.onService("unready");
+  await hooks.releasing(WHOLE);
+  expect(service.heard.at(-1)).toBe("releasing");
+});
+
+test("a flush that is still queued when its range is lost is never sent", async () => {
+  const { hooks, service } = await setUp();
+  await hooks.acquired(WHOLE);
+  const split = hooks.reshaped({ before: [WHOLE], after: [LEFT, RIGHT] });
+  await Promise.all([split, hooks.releasing(LEFT), hooks.lost(LEFT)]);
+  expect(service.heard.slice(2)).toEqual(["reshaped", "lost"]);
+});
+
+test("a restarted service hears only what is owned now, as it is split now", async () => {
+  const { hooks, service } = await setUp();
+  await hooks.acquired(WHOLE);
+  hooks.onService("gone");
+  await hooks.reshaped({ before: [WHOLE], after: [LEFT, RIGHT] });
+  await hooks.releasing(LEFT);
+  await hooks.lost(LEFT);
+  hooks.onService("ready");
+  expect(hooks.isUnheard("r")).toBe(true);
+  await eventually(() => expect(hooks.isUnheard("r")).toBe(false));
+  expect(service.hooks.slice(2)).toMatchObject([{ event: "reset" }, { span: "02-03" }]);
+});
+
+test("a merge names the ranges before and after, and the merged range is flushed", async () => {
+  const { hooks, service } = await setUp();
+  await Promise.all([LEFT, RIGHT].map(hooks.acquired));
+  await hooks.reshaped({ before: [LEFT, RIGHT], after: [WHOLE] });
+  await hooks.releasing(WHOLE);
+  expect(service.hooks.slice(3)).toMatchObject([
+    { span: "01-03", before: [{ range: "l" }, { range: "r" }], after: [{ span: "01-03" }] },
+    { event: "releasing", span: "01-03" },
+  ]);
+});
+
+test.each([
+  ["different keys run four", 1, 4],
+  ["the same keys run one", 0, 1],
+])("hooks for %s at a time", async (_what, step, expected) => {
+  const queue = new SpanQueue();
+  let [running, most] = [0, 0];
+  const work = async (): Promise<void> => {
+    most = Math.max(most, ++running);
+    await Promise.resolve();
+    running--;
+  };
+  const ranges = Array.from({ length: 9 }, (_, at) => range("", at * step, at * step + 1));
+  await Promise.all(ranges.map(({ span }) => queue.run(span, work)));
+  expect(most).toBe(expected);
+});

@@ -1,0 +1,216 @@
+// The ports of a sidecar, on real sockets and a cluster in memory: limits, TLS, probes and the stop.
+
+import { once } from "node:events";
+import { readFileSync } from "node:fs";
+import { connect, type Socket } from "node:net";
+import { text } from "node:stream/consumers";
+import { connect as connectTls } from "node:tls";
+import { expect, onTestFinished, test } from "vitest";
+import type { StorageNode } from "../../src/index.ts";
+import { splitAddress } from "../../src/server/config/schema.ts";
+import { type FrontOptions, openPortWarnings, runFront } from "../../src/sidecar/process.ts";
+import { ServiceNode } from "../../src/sidecar/service-node.ts";
+import { createTestCluster } from "../../src/testing/index.ts";
+import { TlsFiles, type TlsOptions } from "../../src/tls/tls-files.ts";
+import { there } from "../there.ts";
+import { Pki } from "../tls/pki.ts";
+import { eventually, freeAddress, Service } from "./support.ts";
+
+async function setUp(options: Partial<FrontOptions> = {}) {
+  const [cluster, stop] = [createTestCluster(), new AbortController()];
+  const service = await Service.start();
+  const [listen, http] = [await freeAddress(), await freeAddress()];
+  const cadastre = cluster.connect();
+  await cadastre.ensureKeyspace("t", { kind: "hash", partitions: 1, data: "none" });
+  const events: string[] = [];
+  const log = (event: string): void => void events.push(event);
+  const shared = { logger: { debug: log, info: log, warn: log, error: log }, signal: stop.signal };
+  let node: StorageNode | undefined;
+  const backend = new ServiceNode({
+    ...shared,
+    id: "a",
+    routing: { keyspace: "t", key: "/t/:key" },
+    upstream: service.address,
+    hooksPath: "/hooks",
+    healthTimeoutMs: 60_000,
+    hookTimeoutMs: 60_000,
+    check: async () => {},
+    join: async (own) => (node = await cadastre.join({ ...own, address: listen })),
+  });
+  const limits = { maxConnections: 99, headerTimeoutMs: 60_000, keepAliveMs: 60_000, drainMs: 20 };
+  const ended = runFront(
+    { ...shared, ...limits, keyspace: "t", listen, http, ...options },
+    backend,
+  );
+  onTestFinished(async () => {
+    stop.abort();
+    await ended.catch(() => {});
+    await cluster.close();
+  });
+  await eventually(() => expect(events).toContain("listening"));
+  return { ended, events, http, listen, node: there(node), service, stop };
+}
+
+function dial(address: string, tls?: TlsOptions): Socket {
+  if (tls === undefined) return connect(splitAddress(address));
+  const [ca, cert, key] = [tls.ca, tls.cert, tls.key].map((file) => file && readFileSync(file));
+  return connectTls({ ...splitAddress(address), ca, cert, key });
+}
+
+/** The whole response as text. */
+function get(socket: Socket, path: string, headers = "connection: close\r\n"): Promise<string> {
+  socket.write(`GET ${path} HTTP/1.1\r\nhost: a\r\n${headers}\r\n`);
+  return text(socket);
+}
+
+async function status(...args: Parameters<typeof get>): Promise<number> {
+  return Number((await get(...args)).split(" ")[1]);
+}
+
+async function createPki(): Promise<Pki> {
+  const pki = await Pki.create();
+  onTestFinished(() => pki.remove());
+  return pki;
+}
+
+test("probes and metrics have their own port, and callers cannot reach the hooks", async () => {
+  const { http, listen, service } = await setUp();
+  for (const path of ["/t/k", "/metrics"]) await get(dial(listen), path);
+  expect(await status(dial(listen), "/hooks")).toBe(403);
+  expect(service.heard).toEqual(["reset", "acquired", "/t/k", "/metrics"]);
+  expect(await status(dial(http), "/readyz")).toBe(200);
+  expect(await get(dial(http), "/v1/status")).toContain(`"range":"${service.hooks[1]?.range}"`);
+  expect((await get(dial(http), "/metrics")).split("\n")).toEqual(
+    expect.arrayContaining([
+      'cadastre_proxy_requests_total{route="local"} 1',
+      'cadastre_proxy_failures_total{outcome="refused"} 1',
+      'cadastre_sidecar_hooks_total{result="ok"} 2',
+      "cadastre_sidecar_ranges 1",
+    ]),
+  );
+});
+
+test("a restarted service gets no request until it has acquired the range again", async () => {
+  const { events, http, listen, service } = await setUp();
+  await get(dial(listen), "/t/k");
+  service.stop();
+  await eventually(() => expect(events).toContain("waitingForService"));
+  expect(await get(dial(http), "/readyz")).toContain("service failed: nothing listens");
+  expect(await status(dial(http), "/livez")).toBe(200);
+  const thaw = service.freeze("acquired");
+  await service.listen();
+  const answer = status(dial(listen), "/t/k");
+  await eventually(() => expect(service.hooks).toHaveLength(4));
+  expect(service.heard.slice(3)).toEqual(["reset", "acquired"]);
+  thaw();
+  expect(await answer).toBe(200);
+});
+
+test("too many or too large headers get 431, also in a WebSocket's handshake", async () => {
+  const { listen } = await setUp();
+  const many = "a: b\r\n".repeat(256);
+  const upgrade = `connection: upgrade\r\nupgrade: websocket\r\n${many}`;
+  for (const headers of [many, upgrade, `a: ${"b".repeat(32_768)}\r\n`]) {
+    expect(await status(dial(listen), "/t/k", headers)).toBe(431);
+  }
+});
+
+test("slow headers time out, and a slower body does not", async () => {
+  const { listen } = await setUp({ headerTimeoutMs: 500 });
+  const upload = dial(listen);
+  const answer = get(upload, "/", "connection: close\r\ncontent-length: 1\r\n");
+  await once(upload, "connect");
+  const slow = dial(listen);
+  slow.write("GET / HTTP/1.1\r\n");
+  expect(await text(slow)).toContain(" 408 ");
+  upload.write("x");
+  expect(await answer).toContain('"length":1');
+});
+
+test("a connection beyond the limit is closed, logged and counted", async () => {
+  const { events, http, listen } = await setUp({ maxConnections: 1 });
+  const first = dial(listen);
+  await once(first, "connect");
+  expect(await text(dial(listen))).toBe("");
+  expect(await status(first, "/")).toBe(200);
+  expect(events).toContain("connectionRefused");
+  expect(await get(dial(http), "/metrics")).toContain("dropped_connections_total 1");
+});
+
+test("a stop answers running requests, and one on a connection that was idle", async () => {
+  const { ended, http, listen, service, stop } = await setUp({ drainMs: 60_000 });
+  const idle = dial(listen);
+  idle.write("HEAD /t/k HTTP/1.1\r\nhost: a\r\n\r\n");
+  await once(idle, "readable");
+  idle.read();
+  const thaw = service.freeze("/slow");
+  const running = status(dial(listen), "/slow");
+  await eventually(() => expect(service.heard).toContain("/slow"));
+  stop.abort();
+  expect(await get(dial(http), "/readyz")).toContain("not-draining failed");
+  await eventually(() => expect(text(dial(listen).end())).rejects.toThrow("ECONNREFUSED"));
+  expect(await get(idle, "/late", "")).toMatch(/ 200 .*connection: close/is);
+  thaw();
+  expect(await running).toBe(200);
+  await ended;
+  expect(service.heard.slice(-3)).toEqual(["releasing", "lost", "/late"]);
+});
+
+test("a request that never ends does not hold up a stop", async () => {
+  const { ended, events, listen, service, stop } = await setUp();
+  service.freeze("/slow");
+  const running = get(dial(listen), "/slow");
+  await eventually(() => expect(service.heard).toContain("/slow"));
+  stop.abort();
+  await ended;
+  expect(await running).toBe("");
+  expect(events).toContain("requestsCutOff");
+});
+
+test("a node that stops with an error ends the process with it", async () => {
+  const { ended, node } = await setUp();
+  node.emit("stopped", new Error("replaced"));
+  await expect(ended).rejects.toThrow("replaced");
+});
+
+test.each([
+  ["optional", [200, 200, 200, 200, 200]],
+  ["required", [403, 200, 200, 200, 200]],
+  ["mutual", [403, 403, 403, 403, 200]],
+] as const)("TLS that is %s admits the callers that it should", async (mode, expected) => {
+  const pki = await createPki();
+  const files = new TlsFiles(await pki.issue("node/a"));
+  const { http, listen } = await setUp({ tls: { mode, files } });
+  const callers = [
+    undefined,
+    { ca: pki.ca },
+    await pki.issue("reader/r", { by: await createPki() }),
+    await pki.issue("reader/r?keyspace=other"),
+    await pki.issue("reader/r?keyspace=t"),
+  ];
+  for (const address of [listen, http]) {
+    const statuses = callers.map((tls) => status(dial(address, tls), "/metrics"));
+    expect(await Promise.all(statuses)).toEqual(expected);
+  }
+  expect(await status(dial(http, { ca: pki.ca }), "/livez")).toBe(200);
+});
+
+test("optional TLS passes a large plain upload, and takes a new certificate", async () => {
+  const [pki, next] = [await createPki(), await createPki()];
+  const over = await pki.issue("node/a");
+  const { listen } = await setUp({ tls: { mode: "optional", files: new TlsFiles(over) } });
+  const upload = dial(listen);
+  const answer = get(upload, "/", "connection: close\r\ncontent-length: 4000000\r\n");
+  upload.write("x".repeat(4e6));
+  expect(await answer).toContain('"length":4000000');
+  await pki.issue("node/a", { over, by: next });
+  await eventually(async () => expect(await status(dial(listen, { ca: next.ca }), "/")).toBe(200));
+});
+
+test("plain HTTP beyond loopback gets a warning (law 32)", () => {
+  const ports = { listen: "0.0.0.0:8001", http: "127.0.0.1:8002" };
+  const counts = ([undefined, "optional", "required"] as const).map(
+    (mode) => openPortWarnings(ports, mode).length,
+  );
+  expect(counts).toEqual([1, 1, 0]);
+});
