@@ -128,11 +128,12 @@ export class Listener {
     return false;
   }
 
+  /** Quiet is counted in looks, so that a stall of this process does not pass for it. */
   async #untilQuiet(untilMs: number, isDone: () => boolean): Promise<void> {
-    let [count, sinceMs] = [this.#requestCount, performance.now()];
-    while (!isDone() && performance.now() < Math.min(untilMs, sinceMs + QUIET_MS)) {
+    for (let quietMs = 0; quietMs < QUIET_MS && !isDone() && performance.now() < untilMs;) {
+      const count = this.#requestCount;
       await delay(LOOK_MS);
-      if (count !== this.#requestCount) [count, sinceMs] = [this.#requestCount, performance.now()];
+      quietMs = count === this.#requestCount ? quietMs + LOOK_MS : 0;
     }
   }
 

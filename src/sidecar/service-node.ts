@@ -82,8 +82,10 @@ export class ServiceNode implements Backend {
     if (hooks !== undefined) {
       // Not before the join: a sidecar started twice by mistake must not reset the service.
       hooks.onService(health.state ?? "gone");
-      node.on("acquired", hooks.acquired).on("releasing", hooks.releasing);
-      node.on("lost", hooks.lost).on("reshaped", hooks.reshaped);
+      for (const event of ["acquired", "releasing", "lost"] as const) {
+        node.on(event, (range): unknown => hooks[event](range));
+      }
+      node.on("reshaped", (change): unknown => hooks.reshaped(change));
     }
     return node.proxy({
       ...routing,

@@ -75,7 +75,10 @@ async function startPod(name: string, cwd: string, clusterPort: number) {
     await eventually(async () => expect((await httpsGet(url, tls)).status).toBe(200));
   }
   const address = there(addresses.get("https"));
-  const owner = async (): Promise<string | null> =>
-    (await httpsGet(`https://${address}/tenants/acme`, tls)).headers.get("cadastre-owner");
+  const owner = async (): Promise<string | null> => {
+    const response = await httpsGet(`https://${address}/tenants/acme`, tls);
+    expect(response.status).toBe(200);
+    return response.headers.get("cadastre-owner");
+  };
   return { ...running, address, owner };
 }

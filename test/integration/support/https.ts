@@ -14,7 +14,8 @@ export function httpsGet(url: string, tls: TlsOptions): Promise<Response> {
   return new Promise((resolve, reject) => {
     get(url, { ...options, allowPartialTrustChain: true }, (answer) => {
       const status = answer.statusCode ?? 0;
-      text(answer).then((body) => resolve(new Response(body, { status })), reject);
+      const init = { status, headers: answer.headers as Record<string, string> };
+      text(answer).then((body) => resolve(new Response(body, init)), reject);
     }).on("error", reject);
   });
 }
