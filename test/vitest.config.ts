@@ -42,8 +42,6 @@ const LONG_UNIT = tests(
   // These need Linux, with libfaketime and the flock program.
   "chaos/host/instruments",
   "fence/stores/node-data",
-  // This waits in real time, for stops and for certificates to be read again.
-  "sidecar/process",
   // Of great sizes or of many random histories.
   "backup/{copies,placed-recover,split-recover}",
   "cli/commands/grant",

@@ -2,6 +2,7 @@
 // other, and a keyspace that it could not serve.
 import { mayBeUnder } from "../../api/proxy/key/path.ts";
 import { keyReader, type KeySource } from "../../api/proxy/key/reader.ts";
+import { commandLine } from "../../base/command-line.ts";
 import { isLoopback } from "../../server/config/complete.ts";
 import { splitAddress } from "../../server/config/schema.ts";
 import type { TlsMode } from "../../sidecar/port-tls.ts";
@@ -87,13 +88,14 @@ export function checkServable({ dataKind, name, placement }: KeyspaceRecord): vo
   if (placement !== "auto") {
     throw usageError(
       `keyspace ${name} has manual placement, so its ranges would not be assigned or fail over`,
-      `run \`cadastre keyspace update ${name} --placement auto\``,
+      `run \`${commandLine("keyspace update", [name], { placement: "auto" })}\``,
     );
   }
 }
 
 function createCommand(name: string): string {
-  return `\`cadastre keyspace create ${name} --kind hash --data none --placement auto\``;
+  const options = { kind: "hash", data: "none", placement: "auto" };
+  return `\`${commandLine("keyspace create", [name], options)}\``;
 }
 
 function isWildcard(address: string): boolean {

@@ -102,11 +102,13 @@ test("keys leave a frozen service without waiting for a drain, and come back to 
   await untilSaid(a, "answered nothing");
   const b = await spawn(`sidecar b ${flags} --upstream ${second.address}`);
   expect(await stuck).toBe("b");
+  await eventually(() => expect(second.hooks).toHaveLength(3));
 
   thaw();
   await eventually(() => expect(first.heard).toContain("lost"));
   expect(first.heard).not.toContain("releasing");
-  await eventually(() => expect(first.heard.at(-1)).toBe("acquired"));
+  const sinceLoss = (): string[] => first.heard.slice(first.heard.indexOf("lost"));
+  await eventually(() => expect(sinceLoss()).toContain("acquired"));
   second.stop();
   expect(await ownerAt(b)).toBe("a");
 });

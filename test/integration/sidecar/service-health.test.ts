@@ -3,8 +3,8 @@
 import { once } from "node:events";
 import { setTimeout as delay } from "node:timers/promises";
 import { expect, onTestFinished, test } from "vitest";
-import { ServiceHealth, type ServiceHealthOptions } from "../../src/sidecar/service-health.ts";
-import { eventually, Service } from "./support.ts";
+import { ServiceHealth, type ServiceHealthOptions } from "../../../src/sidecar/service-health.ts";
+import { eventually, Service } from "../../sidecar/support.ts";
 
 function watch({ address: upstream }: Service, options: Partial<ServiceHealthOptions> = {}) {
   const stop = new AbortController();

@@ -1,4 +1,4 @@
-// The ports of a sidecar, on real sockets and a cluster in memory: limits, TLS, probes and the stop.
+// A sidecar's ports, on real sockets and a cluster in memory: limits, TLS, probes and the stop.
 
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
@@ -6,15 +6,15 @@ import { connect, type Socket } from "node:net";
 import { text } from "node:stream/consumers";
 import { connect as connectTls } from "node:tls";
 import { expect, onTestFinished, test } from "vitest";
-import type { StorageNode } from "../../src/index.ts";
-import { splitAddress } from "../../src/server/config/schema.ts";
-import { type FrontOptions, openPortWarnings, runFront } from "../../src/sidecar/process.ts";
-import { ServiceNode } from "../../src/sidecar/service-node.ts";
-import { createTestCluster } from "../../src/testing/index.ts";
-import { TlsFiles, type TlsOptions } from "../../src/tls/tls-files.ts";
-import { there } from "../there.ts";
-import { Pki } from "../tls/pki.ts";
-import { eventually, freeAddress, Service } from "./support.ts";
+import type { StorageNode } from "../../../src/index.ts";
+import { splitAddress } from "../../../src/server/config/schema.ts";
+import { type FrontOptions, openPortWarnings, runFront } from "../../../src/sidecar/process.ts";
+import { ServiceNode } from "../../../src/sidecar/service-node.ts";
+import { createTestCluster } from "../../../src/testing/index.ts";
+import { TlsFiles, type TlsOptions } from "../../../src/tls/tls-files.ts";
+import { there } from "../../there.ts";
+import { Pki } from "../../tls/pki.ts";
+import { eventually, freeAddress, Service } from "../../sidecar/support.ts";
 
 async function setUp(options: Partial<FrontOptions> = {}) {
   const [cluster, stop] = [createTestCluster(), new AbortController()];
