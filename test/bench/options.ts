@@ -22,6 +22,7 @@ import { largeNode } from "./scale/large-node.ts";
 import { millionRanges } from "./scale/million-ranges.ts";
 import { rebalancePlan } from "./scale/rebalance-plan.ts";
 import { shards } from "./scale/shards.ts";
+import { sidecar } from "./sidecar/scenario.ts";
 import { OVERLOAD_SCENARIOS } from "./writes/overload.ts";
 import { tlsCost } from "./writes/tls-cost.ts";
 
@@ -42,6 +43,7 @@ export const SCENARIOS: readonly Scenario[] = [
   guardCheck,
   routeCached,
   stampede,
+  sidecar,
   nodeFailover,
   nodeDrain,
   movePause,

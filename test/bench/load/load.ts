@@ -29,7 +29,7 @@ export interface LoadOptions extends LoopOptions<Buffer, Buffer> {
   readonly connections: number;
 }
 
-interface Caller<Request, Answer> {
+export interface Caller<Request, Answer> {
   readonly call: (
     request: Request,
     done: (error: Error | undefined, answer: Answer) => void,
@@ -68,6 +68,14 @@ export function runCalls<Request>(
       (error: Error) => done(error, undefined),
     );
   return new Loop([{ call }], options).run();
+}
+
+/** The same loop over connections that the scenario has opened itself. */
+export function runCallers<Request, Answer>(
+  callers: readonly Caller<Request, Answer>[],
+  options: LoopOptions<Request, Answer>,
+): Promise<LoadReading> {
+  return new Loop(callers, options).run();
 }
 
 class Loop<Request, Answer> {

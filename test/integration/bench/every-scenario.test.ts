@@ -7,7 +7,7 @@ import { expectMeasured } from "./measured.ts";
 afterAll(cleanUp);
 
 const SLOW = SCENARIOS.filter(({ name }) =>
-  /^(shards|balance|replicated-.*|rolling-restart)$/.test(name),
+  /^(shards|sidecar|balance|replicated-.*|rolling-restart)$/.test(name),
 );
 
 test("every scenario is measured without a failed call, and nothing is left behind", async () => {

@@ -1,0 +1,138 @@
+/**
+ * What a sidecar costs: small requests through `cadastre sidecar` to a service, beside the same
+ * requests through as many bare node:http proxies to the same service.
+ */
+
+import { execFile } from "node:child_process";
+import { fileURLToPath } from "node:url";
+import { promisify } from "node:util";
+import { connect } from "../../../src/index.ts";
+import { type Bench, cpuText, type Finding, findingOf, type Scenario } from "../bench.ts";
+import { freeBasePort } from "../ports.ts";
+import { eventually, startProcess, temporaryFolder } from "../processes.ts";
+import { atLeast } from "../report/results.ts";
+import { runHttpLoad } from "./http-load.ts";
+
+const BINARY = fileURLToPath(new URL("../../../src/cli/cadastre.cjs", import.meta.url));
+const BARE = fileURLToPath(new URL("bare-http.mjs", import.meta.url));
+const KEYSPACE = "sidecar";
+const CONNECTIONS = 64;
+const WAIT_MS = 60_000;
+const FROM_SERVICE = /^HTTP\/1.1 200 .*\{"ok":true\}$/s;
+const FROM_OWNER = /^HTTP\/1.1 200 .*cadastre-owner: sidecar-owner\r.*\{"ok":true\}$/s;
+
+export const sidecar: Scenario = {
+  name: "sidecar",
+  rows: [
+    {
+      name: "sidecar",
+      what: `small GETs on ${CONNECTIONS} connections, through a sidecar to its own service`,
+      unit: "requests/s",
+      against: "a bare `node:http` proxy",
+      floor: atLeast(0.7, "peer"),
+      aim: atLeast(0.9, "peer"),
+    },
+    {
+      name: "sidecar-forwarded",
+      what: "the same through another sidecar, which forwards them to the owner",
+      unit: "requests/s",
+      against: "two such proxies in a row",
+    },
+  ],
+  run: measure,
+};
+
+interface Listener {
+  readonly port: number;
+  readonly pid: number;
+  readonly stop: () => Promise<void>;
+}
+
+/** The processes that a request passes. */
+type Chain = Readonly<{ front?: Listener; proxy: Listener; service: Listener }>;
+
+async function measure(bench: Bench): Promise<readonly Finding[]> {
+  const cadastre = connect(bench.ours.servers.map(({ grpc }) => grpc));
+  const close = bench.cleanups.add(() => cadastre.close());
+  await cadastre.ensureKeyspace(KEYSPACE, { partitions: 64, data: "none" });
+  await close();
+
+  const service = await listen(bench, (port) => [BARE, `${port}`]);
+  const bare = await listen(bench, (port) => [BARE, `${port}`, `${service.port}`]);
+  const bareFront = await listen(bench, (port) => [BARE, `${port}`, `${bare.port}`]);
+  const owner = await startSidecar(bench, "sidecar-owner", service);
+  const [ours, theirs] = [
+    { proxy: owner, service },
+    { proxy: bare, service },
+  ];
+  const local = await compare(bench, "sidecar", { ours, theirs });
+
+  // A drained sidecar is given no range, so it forwards every request.
+  const front = await startSidecar(bench, "sidecar-front", service);
+  await promisify(execFile)(process.execPath, verb(bench, "node drain sidecar-front --wait"));
+  const forwarded = await compare(bench, "sidecar-forwarded", {
+    ours: { front, ...ours },
+    theirs: { front: bareFront, ...theirs },
+  });
+  for (const one of [front, owner, bareFront, bare, service]) await one.stop();
+  return [local, forwarded];
+}
+
+async function compare(
+  bench: Bench,
+  what: string,
+  chains: Readonly<Record<"ours" | "theirs", Chain>>,
+): Promise<Finding> {
+  const paths = Array.from({ length: 1_000 }, (_, at) => `/tenants/tenant-${at}/profile`);
+  const roundOf = (chain: Chain, expected: RegExp) => () => {
+    const { port } = chain.front ?? chain.proxy;
+    const watched = Object.fromEntries(pidsOf(chain).map(([name, pid]) => [name, [pid]]));
+    return runHttpLoad({ ...bench.sizes, inFlight: CONNECTIONS, port, paths, expected, watched });
+  };
+  const bareRound = roundOf(chains.theirs, FROM_SERVICE);
+  // A contestant beside ours joins only the last warm-up round, but this one has a compiler too.
+  for (let done = 1; done < bench.sizes.warmUpRounds; done++) await bareRound();
+  const { ours, beside } = await bench.takeTurns({
+    what,
+    show: (reading) => `${reading.perSecond.toFixed(0)} /s; CPU ${cpuText([reading])}`,
+    profiled: Object.fromEntries(pidsOf(chains.ours)),
+    ours: roundOf(chains.ours, FROM_OWNER),
+    peer: undefined,
+    beside: { name: "bare", run: bareRound },
+  });
+  const note = `CPU time per request: ${cpuText(ours)}; bare: ${cpuText(beside)}`;
+  return findingOf({ ours, peer: beside }, ({ perSecond }) => perSecond, note);
+}
+
+function pidsOf(chain: Chain): [string, number][] {
+  return Object.entries(chain).map(([name, { pid }]) => [name, pid]);
+}
+
+function startSidecar(bench: Bench, id: string, service: Listener): Promise<Listener> {
+  return listen(bench, (port) => [
+    ...verb(bench, `sidecar ${id} --keyspace ${KEYSPACE} --key-path /tenants/:key`),
+    `--listen=127.0.0.1:${port}`,
+    `--upstream=127.0.0.1:${service.port}`,
+    `--data-dir=${temporaryFolder(id, bench.cleanups)}`,
+  ]);
+}
+
+function verb({ ours }: Bench, line: string): string[] {
+  return [BINARY, ...line.split(" "), `--endpoints=${ours.servers.map(({ grpc }) => grpc).join()}`];
+}
+
+/** Starts a Node program on a free port, and waits until a request through it succeeds. */
+async function listen(bench: Bench, argsOf: (port: number) => string[]): Promise<Listener> {
+  const { cleanups, profiles } = bench;
+  const port = await freeBasePort([0]);
+  const args = argsOf(port);
+  const env = { NODE_OPTIONS: profiles.nodeOptions.join(" ") };
+  const started = startProcess({ file: process.execPath, args, cleanups, env, ipc: true });
+  await eventually(`${args.join(" ")} answers`, WAIT_MS, async () => {
+    if (!started.isRunning()) throw new Error(`${args.join(" ")} ended: ${started.lastWords()}`);
+    const response = await fetch(`http://127.0.0.1:${port}/tenants/first`).catch(() => undefined);
+    await response?.arrayBuffer();
+    return response?.ok === true ? true : undefined;
+  });
+  return { port, pid: started.pid, stop: started.stop };
+}
