@@ -1,0 +1,164 @@
+// The programs of docs/examples, installed from the tarball into an empty project and started by
+// the commands of their page, on other ports. npm needs its registry or a warm cache.
+import { exec } from "node:child_process";
+import { once } from "node:events";
+import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import path from "node:path";
+import { promisify } from "node:util";
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { WebSocket } from "ws";
+import { codeBlocks } from "../../docs/markdown.ts";
+import { startPostgres } from "../../postgres/server.ts";
+import { there } from "../../there.ts";
+import { cleanUp, freshFolder, isAlive, type Running, start, until } from "../cli/processes.ts";
+import { call } from "../sidecar-load/callers.ts";
+import { BINARY, freePorts, RealCluster, ROOT } from "../support/real-cluster.ts";
+import { untilSaid, Verbs, WAIT_MS } from "../support/verbs.ts";
+
+const INSTALL_TIMEOUT_MS = 600_000;
+const read = (file: string): string => readFileSync(path.resolve(ROOT, file), "utf8");
+const [SETUP = "", ...BLOCKS] = codeBlocks(read("docs/examples/README.md")).map(({ body }) => body);
+
+/** As in a user's shell, without what the npm that runs the tests has exported. */
+async function shell(cwd: string, script: string): Promise<string> {
+  const own = Object.entries(process.env).filter(([name]) => !/^(npm_|NODE_E)/.test(name));
+  const env = { ...Object.fromEntries(own), npm_config_prefer_offline: "true" };
+  return (await promisify(exec)(`set -e\n${script}`, { cwd, env })).stdout.trim();
+}
+
+let cluster: RealCluster;
+let folder: string;
+beforeAll(async () => {
+  cluster = await RealCluster.start(1);
+  const app = freshFolder();
+  const tarball = await shell(ROOT, `npm pack --silent --pack-destination "${app}"`);
+  writeFileSync(path.join(app, "package.json"), "{}");
+  const pins = JSON.parse(read("package.json")) as { devDependencies: Record<string, string> };
+  const setup = SETUP.replace(/\b(express|ws|pg)\b/g, (it) => `${it}@${pins.devDependencies[it]}`);
+  folder = await shell(app, `{ npm install ./${tarball}\n${setup}\n} >&2\npwd`);
+}, INSTALL_TIMEOUT_MS);
+afterAll(() => Promise.all([cleanUp(), cluster.stop()]));
+
+interface Instance extends Running {
+  /** The port or the id that ends its command. */
+  readonly argument: string;
+}
+
+/** The page's commands for an example. They start two instances, and may call the second. */
+async function commandsOf(file: string): Promise<[first: string, second: string, curl: string]> {
+  const ports = await freePorts(2);
+  const [first = "", second = "", curl = ""] = there(BLOCKS.find((body) => body.includes(file)))
+    .replace(/\b80\d([12])\b/g, (_, digit) => String(ports[Number(digit) - 1]))
+    .split("\n");
+  return [first, second, curl];
+}
+
+/** Runs a command in a process group of its own, as a terminal does. */
+function type(command: string, env: Record<string, string> = {}): Instance {
+  const running = start("", [], {
+    by: ["sh", "-c", `exec ${command}`],
+    cwd: folder,
+    detached: true,
+    env: { CADASTRE_ENDPOINTS: cluster.endpoints.join(), ...env },
+  });
+  onTestFinished(() => void (isAlive(-running.pid) && process.kill(-running.pid, "SIGKILL")));
+  return { ...running, argument: there(command.split(" ").at(-1)) };
+}
+
+async function serve(command: string): Promise<Instance> {
+  const instance = type(command);
+  const isUp = async (): Promise<boolean> => {
+    expect(instance.child.exitCode, instance.output()).toBeNull();
+    return /^(200|404)$/.test((await call(`http://127.0.0.1:${instance.argument}/`)).outcome);
+  };
+  await until(isUp, `${command} answers`, WAIT_MS);
+  return instance;
+}
+
+/** Ctrl-C goes to the whole group, and SIGTERM to one process. Neither may leave one behind. */
+async function stop(instance: Instance, how: "SIGINT" | "SIGTERM"): Promise<unknown> {
+  process.kill(how === "SIGINT" ? -instance.pid : instance.pid, how);
+  const { code, signal } = await instance.ended;
+  expect(isAlive(-instance.pid)).toBe(false);
+  expect(instance.stderr()).not.toMatch(/Error|Warning/);
+  return code ?? signal;
+}
+
+test("the tarball has the examples of the page, each under 60 lines", () => {
+  const files = readdirSync(folder).filter((file) => /\.(mjs|py)$/.test(file));
+  expect(new Set(files)).toEqual(new Set(BLOCKS.map((body) => body.split(" ")[1])));
+  const linesOf = (file: string) => read(path.join(folder, file)).trimEnd().split("\n").length;
+  expect(files.filter((file) => linesOf(file) >= 60)).toEqual([]);
+});
+
+test.each([
+  { file: "express-tenants.mjs", answers: [1, 2].map((visits) => ({ tenant: "acme", visits })) },
+  { file: "python-service.py", answers: [{ user: "ada" }, { user: "ada" }] },
+])("$file answers on both ports, and through a hand-over", async ({ file, answers }) => {
+  const [first, second, curl] = await commandsOf(file);
+  const ask = async ({ argument }: Instance) => {
+    const line = `${curl.replace(/:\d+/, `:${argument}`)} --fail-with-body --noproxy '*'`;
+    return JSON.parse(await shell(folder, line)) as { servedBy: string; epoch: number };
+  };
+  const a = await serve(first);
+  const before = await ask(a);
+  expect([before, await ask(a)]).toMatchObject(answers);
+  expect(before.servedBy).toContain(a.argument);
+
+  const b = await serve(second);
+  await until(async () => (await ask(a)).servedBy === (await ask(b)).servedBy, "both agree");
+  const stopped = stop(a, "SIGINT");
+  while (isAlive(a.pid)) await ask(b);
+  expect(await stopped).toBe(0);
+  const after = await ask(b);
+  expect(after.servedBy).toContain(b.argument);
+  expect(after.epoch).toBeGreaterThan(before.epoch);
+  expect(await stop(b, "SIGTERM")).toBe(0);
+});
+
+async function enterLobby({ argument }: Instance) {
+  const socket = new WebSocket(`ws://127.0.0.1:${argument}/rooms/lobby`);
+  const next = async (): Promise<string> => String((await once(socket, "message"))[0]);
+  const closed = new Promise<number>((resolve) => void socket.once("close", resolve));
+  return { socket, next, closed, welcome: await next() };
+}
+
+test("websocket-rooms.mjs joins members from both ports, and moves their room", async () => {
+  // Otherwise balancing could move the room in the middle of the conversation.
+  const verbs = new Verbs(BINARY, cluster.endpoints);
+  await verbs.must("balancer pause --for 30m");
+  onTestFinished(async () => void (await verbs.must("balancer resume")));
+  const [first, second] = await commandsOf("websocket-rooms.mjs");
+  const a = await serve(first);
+  const ada = await enterLobby(a);
+  const b = await serve(second);
+  const bob = await enterLobby(b);
+  expect(bob.welcome).toBe(`welcome to lobby on rooms-${a.argument}`);
+  bob.socket.send("hello");
+  expect(await Promise.all([ada.next(), bob.next()])).toEqual(["hello", "hello"]);
+
+  expect(await stop(a, "SIGINT")).toBe(0);
+  expect([await ada.closed, await bob.closed]).toEqual([1012, 1012]);
+  const again = await enterLobby(b);
+  expect(again.welcome).toBe(`welcome to lobby on rooms-${b.argument}`);
+  expect(await stop(b, "SIGTERM")).toBe(0);
+  expect(await again.closed).toBe(1012);
+});
+
+test("postgres-workers.mjs counts without a gap or a repeat across hand-overs", async () => {
+  const postgres = await startPostgres();
+  onTestFinished(() => postgres.stop());
+  const [first, second] = await commandsOf("postgres-workers.mjs");
+  const partitions = [0, 1, 2, 3].map((partition) => `partition ${partition} is at `);
+  const a = type(first, { DATABASE_URL: postgres.url });
+  for (const words of partitions) await untilSaid(a, words);
+  const b = type(second, { DATABASE_URL: postgres.url });
+  await untilSaid(b, " is at ");
+  expect(await stop(a, "SIGINT")).toBe("SIGINT");
+  for (const words of partitions) await untilSaid(b, words);
+  expect(await stop(b, "SIGTERM")).toBe("SIGTERM");
+  for (const words of partitions) {
+    const counts = (a.output() + b.output()).match(new RegExp(`(?<=${words})\\d+`, "g")) ?? [];
+    expect(counts.map(Number)).toEqual(counts.map((_, at) => at + 1));
+  }
+});
