@@ -20,7 +20,7 @@ import { requestNode } from "../http/dial.ts";
 import { unanswered } from "../http/fetch.ts";
 import { DEADLINE_MS, Routes, type Target } from "../routes.ts";
 import type { Call } from "./caller/call.ts";
-import { requestHeaders } from "./headers.ts";
+import { REPEAT_HEADER, requestHeaders } from "./headers.ts";
 import { NodeRelay } from "./node-relay.ts";
 import { type ShardingOptions, WAITING_MAX } from "./options.ts";
 import type { Owner, Waiter } from "./service/owner.ts";
@@ -161,6 +161,7 @@ export class Dispatcher {
       "cadastre-hops": "1",
       [TIMEOUT_HEADER]: String(timeoutMs),
     });
+    if (call.mayHaveRun) added[REPEAT_HEADER] = "1";
     const headers = requestHeaders(call.request, added, call.socket !== undefined);
     const outgoing = requestNode(this.#host.agent, to, {
       method: call.method,

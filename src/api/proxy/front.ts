@@ -17,6 +17,7 @@ import type { Host } from "../host.ts";
 import { type Call, type Incoming, urlOf } from "./caller/call.ts";
 import { OpenCalls } from "./caller/open-calls.ts";
 import { Dispatcher } from "./dispatch.ts";
+import { REPEAT_HEADER } from "./headers.ts";
 import { mayBeUnder } from "./key/path.ts";
 import { keyReader, type KeyReader } from "./key/reader.ts";
 import {
@@ -29,6 +30,8 @@ import { presentRequest, sentHeaders } from "./service/app-request.ts";
 import type { Owner } from "./service/owner.ts";
 import { isWebSocket } from "./upgrade.ts";
 
+/** A Node server silently drops the headers after its 1,000th, and ours and the length go last. */
+const HEADERS_MAX = 900;
 const RETRY_MS = 1_000;
 const STATUSES: Partial<Record<Refusal["reason"], number>> = {
   INVALID: 400,
@@ -150,6 +153,8 @@ export class Front {
       throw new Error("two middlewares found different keys in one request; let only one match it");
     }
     if (request.httpVersionMajor > 1) throw new Error("HTTP/2 is not supported; serve HTTP/1.1");
+    if (request.rawHeaders.length > 2 * HEADERS_MAX)
+      return localRefusal("INVALID", `the request has over ${HEADERS_MAX} headers; send fewer`);
     if (this.#isPrivate?.(url) === true)
       return localRefusal("DENIED", "this path is not open to callers");
     if (socket === undefined || isWebSocket(request)) return undefined;
@@ -176,6 +181,7 @@ export class Front {
       return failed(localRefusal("INVALID", message));
     }
     call.from = claim.hops === undefined ? "routes" : "proxy";
+    call.isRepeat = REPEAT_HEADER in sentHeaders(call.request);
     return call.from === "routes" && claim.operationId !== undefined
       ? owner.serveOnce(call, claim)
       : owner.serve(call, claim);

@@ -12,6 +12,8 @@ import type { RequestContext } from "../node/request.ts";
 export type AddedHeaders = Readonly<Record<string, string>>;
 
 export const OWNER_HEADER = "cadastre-owner";
+/** Asks the owner for status 102 before its service runs, so that every run can be counted. */
+export const REPEAT_HEADER = "cadastre-repeat";
 /** CGI, WSGI and PHP read other punctuation in a name as a hyphen. */
 export const OUR_HEADER: RegExp = /^cadastre[^a-z\d]/i;
 /** These describe one connection or the framing on it (RFC 9110 §7.6.1). */

@@ -107,16 +107,15 @@ export abstract class Leg implements OpenLeg {
 
   protected accept(): void {
     if (this.isAccepted || this.isOver) return;
-    const { body, from, isIdempotent, request } = this.call;
+    const { body, from, isIdempotent, isRepeat, request } = this.call;
     this.isAccepted = true;
     this.call.dropSignal();
     if (!isIdempotent || from !== "outside") body?.forget();
     body?.accept();
-    if (
+    const isLarge =
       body !== undefined &&
-      !(Number(request.headers["content-length"]) < request.readableHighWaterMark)
-    )
-      this.#announce();
+      !(Number(request.headers["content-length"]) < request.readableHighWaterMark);
+    if (isLarge || isRepeat) this.#announce();
     this.#options.onAccepted?.();
   }
 
@@ -143,22 +142,18 @@ export abstract class Leg implements OpenLeg {
     this.call.onLegEnded();
   }
 
-  /** Tells the forwarding proxy, with status 102, that a slow or large request is accepted. */
+  /** Tells the forwarding proxy, with status 102, that the request is accepted. */
   #announce(): void {
-    const {
-      from,
-      isClosed,
-      reply: { response },
-    } = this.call;
-    if (
-      from !== "proxy" ||
-      this.#isAnnounced ||
-      this.isCommitted ||
-      isClosed ||
-      response.headersSent
-    )
-      return;
+    const { from, isClosed, reply } = this.call;
+    if (from !== "proxy" || this.#isAnnounced || isClosed) return;
+    const { response } = reply;
     this.#isAnnounced = true;
-    response.writeProcessing();
+    if (!response.headersSent) {
+      if (!this.isCommitted) response.writeProcessing();
+    } else if (Reflect.get(response, "_headerSent") === false) {
+      // After `writeHead`, Node holds the headers until the body begins. Sending them instead would
+      // complete a response without a body before its handler has finished.
+      response.socket?.write("HTTP/1.1 102 Processing\r\n\r\n");
+    }
   }
 }

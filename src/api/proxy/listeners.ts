@@ -69,6 +69,8 @@ export function shardingPlugin(handle: Middleware): FastifyPluginCallback & Prox
       });
     }
     app.addHook("onRequest", (request, reply, next) => handle(request.raw, reply.raw, next));
+    // A forwarded stream is unknown to the application, and would keep its server open.
+    app.addHook("preClose", async () => void handle.drain());
     done();
   };
   const controls: ProxyControls = handle;
@@ -87,6 +89,9 @@ function interceptUpgrades(front: Front, server: Server): void {
   server.emit = (name: string, ...args: unknown[]): boolean => {
     if (name !== "upgrade") return emit(name, ...args);
     const [request, socket, head] = args as [IncomingMessage, Socket, Buffer];
+    // The requests of Fastify's `injectWS` lack these two.
+    request.socket ??= socket;
+    request.rawHeaders ??= Object.entries(request.headers).flat().map(String);
     const key = front.keyOf(request);
     if (front.letsPass(request, key)) return emit(name, ...args);
     const response = responseOn(request, socket, head);

@@ -10,6 +10,7 @@ import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { toError } from "../errors.ts";
 import { whenConnected } from "../http/dial.ts";
 import type { Call } from "./caller/call.ts";
+import { keepEarlyResponse } from "./early-response.ts";
 import { isEventStream, pairsOf, responseHeaders } from "./headers.ts";
 import { Leg, type LegOptions } from "./leg.ts";
 import { Tunnel } from "./websocket/tunnel.ts";
@@ -95,7 +96,7 @@ export class Relay extends Leg {
     });
     incoming.on("close", () => this.#onBroken());
     incoming.on("end", () => this.#finish(incoming));
-    reply.response.on("drain", () => incoming.resume());
+    reply.writers.on("drain", () => incoming.resume());
     if (isEndless(incoming)) this.#pass(incoming, EMPTY_BYTES);
   }
 
@@ -133,7 +134,10 @@ export class Relay extends Leg {
     const { body } = this.call;
     this.isReached = true;
     if (body === undefined) this.outgoing.end();
-    else body.sendTo(this.outgoing, () => this.mayWrite());
+    else {
+      keepEarlyResponse(this.outgoing.socket);
+      body.sendTo(this.outgoing, () => this.mayWrite());
+    }
     this.onSent();
   }
 

@@ -95,7 +95,9 @@ export function open({ address }: Port, path = "/t/apple", { body, ...options }:
   return new Promise<http.IncomingMessage>((resolve, reject) => {
     const request = http
       .request(`http://${address}`, { path, agent: false, ...options }, resolve)
-      .on("error", reject);
+      .on("error", reject)
+      // Node leaves a socket without a listener if an upload fails after its response has ended.
+      .on("socket", (socket) => socket.on("error", reject));
     if (body instanceof Readable) body.pipe(request);
     else request.end(body);
   });

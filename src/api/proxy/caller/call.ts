@@ -53,6 +53,8 @@ export class Call {
   next: Incoming["next"];
   /** Another proxy and `routes.fetch` have chosen this node, and repeat the request themselves. */
   from: "outside" | "proxy" | "routes" = "outside";
+  /** The proxy that has forwarded the request has sent it before. */
+  isRepeat = false;
   /** The node that the present leg goes to, if the request has a key. */
   ownerId: string | undefined;
   leg: OpenLeg | undefined;
@@ -115,8 +117,9 @@ export class Call {
   noteFailure(signal: Signal, wasAccepted: boolean): void {
     this.failure = signal;
     if (reasonRow(signal.refusal.reason).outcome === "unknown") {
+      // An owner announces only repeats at once, so the first failure always counts.
+      if (signal.isAnswered || wasAccepted || !this.mayHaveRun) this.#brokenRuns++;
       this.mayHaveRun = true;
-      if (signal.isAnswered || wasAccepted) this.#brokenRuns++;
     }
     if (!this.maySend) this.#hopeless?.abort();
   }

@@ -92,7 +92,8 @@ export class ReplayBody {
   #regulate(): void {
     if (this.#receiver === undefined) return;
     const { bodyBytesMax, usedBytes } = this.#budget;
-    const isFull = this.#keptBytes > bodyBytesMax || usedBytes > REPLAY_TOTAL_BYTES_MAX;
+    // The first chunk always goes, because it carries the headers and is often the whole body.
+    const isFull = this.#keptBytes > (usedBytes > REPLAY_TOTAL_BYTES_MAX ? 0 : bodyBytesMax);
     if (isFull && this.#isAccepted) this.forget();
     if ((isFull && !this.#isAccepted) || this.#receiver.sink.writableNeedDrain)
       this.#source.pause();

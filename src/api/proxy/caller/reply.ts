@@ -12,6 +12,7 @@ export interface Writers {
   writeHead(status: number, message: string, headers?: string[]): unknown;
   write(chunk: Uint8Array): boolean;
   end(chunk?: Uint8Array): unknown;
+  on(event: "drain", listener: () => void): unknown;
 }
 
 export type Status = Pick<IncomingMessage, "statusCode" | "statusMessage">;

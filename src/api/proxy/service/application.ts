@@ -73,6 +73,7 @@ class AppLeg extends Leg {
       writeHead: response.writeHead.bind(response),
       write: response.write.bind(response),
       end: response.end.bind(response),
+      on: response.on.bind(response),
     };
     for (const name of WRITERS) {
       const method = Reflect.get(response, name) as Method;
@@ -127,13 +128,7 @@ class AppLeg extends Leg {
     let result: unknown;
     this.#isInWriter = true;
     try {
-      // Once a header is set, Node's `writeHead` no longer takes a list of pairs.
-      result = method.apply(
-        response,
-        name === "writeHead"
-          ? args.map((one) => (Array.isArray(one) && Array.isArray(one[0]) ? one.flat() : one))
-          : args,
-      );
+      result = method.apply(response, name === "writeHead" ? args.map(listToHeaders) : args);
     } finally {
       this.#isInWriter = wasInWriter;
     }
@@ -145,4 +140,15 @@ class AppLeg extends Leg {
     if (name === "end") this.end();
     return result;
   }
+}
+
+/** Once a header is set, `writeHead` takes no list of pairs, and Node 20 drops repeated names. */
+function listToHeaders(given: unknown): unknown {
+  if (!Array.isArray(given)) return given;
+  const headers = new Map<string, [name: string, value: string | string[]]>();
+  for (const [name, value] of pairsOf(Array.isArray(given[0]) ? given.flat() : given)) {
+    const earlier = headers.get(name.toLowerCase());
+    headers.set(name.toLowerCase(), [name, earlier ? [earlier[1], value].flat() : value]);
+  }
+  return Object.fromEntries(headers.values());
 }
