@@ -13,6 +13,8 @@ const prepared = new WeakSet<Socket>();
 export function keepEarlyResponse(socket: unknown): void {
   if (!(socket instanceof Socket) || prepared.has(socket)) return;
   prepared.add(socket);
+  // Node leaves a socket without a listener if an upload fails after its response has ended.
+  socket.on("error", () => {});
   for (const name of ["_write", "_writev"]) {
     const write = Reflect.get(socket, name) as (...args: unknown[]) => void;
     Reflect.set(socket, name, (...args: unknown[]) => {
