@@ -60,7 +60,7 @@ test("adding, draining and restarting sidecars fails no request and repeats no P
     await load.untilServedBy(b, c);
   }
   await load.stop();
-  expect(load.failed).toEqual([]);
+  expect(load.failed.slice(0, 10)).toEqual([]);
   expectConsistent(fleet, load);
 });
 
@@ -98,7 +98,7 @@ test.each<Fault>([
     const others = load.failed.filter(
       (one) => `${one.method} ${one.outcome}` !== "POST 502 unknown",
     );
-    expect(others).toEqual([]);
+    expect(others.slice(0, 10)).toEqual([]);
     expectConsistent(fleet, load);
   },
 );
