@@ -27,6 +27,9 @@ const ATTEMPTS_MAX = 10;
 /** One message, so that a process which freezes cannot keep the installation's lock. */
 const INSTALL = `BEGIN ISOLATION LEVEL READ COMMITTED; ${FENCE_SQL} COMMIT`;
 
+/** All fences of a pool share its stored results. */
+const writingByPool = new WeakMap<PostgresPool, WeakSet<FencedContext>>();
+
 /** What `postgresFence` returns. */
 export interface PostgresFence<Client extends PostgresClient = PostgresClient> {
   /**
@@ -72,7 +75,8 @@ export function postgresFence<Client extends PostgresClient>(
     ));
   // A node makes a context for each attempt. A second write under one of them is therefore new
   // work, which would be skipped silently as a repeat of the first.
-  const writing = new WeakSet<FencedContext>();
+  const writing = writingByPool.get(pool) ?? new WeakSet();
+  writingByPool.set(pool, writing);
   return {
     async transaction(context, work, options = {}) {
       const plan = planOf(context, options, defaults);

@@ -186,6 +186,13 @@ describe("operations", () => {
     expect(await fence.transaction(context, () => "read", { readOnly: true })).toBe("read");
   });
 
+  test("it also needs one through another fence of the same pool", async () => {
+    const [pool, context] = [newPool(), request(OLD)];
+    const write = () => postgresFence(pool).transaction(context, increment);
+    await write();
+    await expect(write()).rejects.toThrow("already has a transaction");
+  });
+
   test("results keep the types of pg's rows", async () => {
     const fence = postgresFence(newPool());
     const row = { at: new Date(7), bytes: Buffer.of(0, 255), more: [2n ** 70n, NaN, "\0i1\ud800"] };
