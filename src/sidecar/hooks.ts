@@ -68,7 +68,8 @@ export class Hooks {
       this.#process.abort();
       for (const rangeId of this.#held.keys()) this.#unheard.add(rangeId);
     }
-    if (state !== "ready") return;
+    const isKnownToAnswer = state === "unready" && !this.#process.signal.aborted;
+    if (state !== "ready" && !isKnownToAnswer) return;
     if (this.#contact.signal.aborted) this.#contact = new AbortController();
     if (!this.#process.signal.aborted) return;
     this.#process = new AbortController();
@@ -91,14 +92,20 @@ export class Hooks {
   };
 
   /** Rejects if the service fails, but does not wait for one that is dead or frozen. */
-  readonly releasing = (range: HookRange): Promise<void> =>
-    this.#whileInContact(
+  readonly releasing = async (range: HookRange): Promise<void> => {
+    const { signal } = this.#contact;
+    await this.#whileInContact(
       this.#queue.run(range.span, async () => {
         // Once the range is lost, a flush could overwrite the next owner's data.
         if (!this.#isHeld(range) || this.isUnheard(range.rangeId)) return;
         if (!this.#contact.signal.aborted) await this.#post("releasing", range);
       }),
     );
+    if (!signal.aborted || this.#process.signal.aborted) return;
+    const what = `range ${range.rangeId} is handed over without a finished releasing hook`;
+    const remedy = "if it is only busy, raise --health-timeout";
+    this.#options.warn(new Error(`${what}, because the service does not answer; ${remedy}`));
+  };
 
   readonly lost = (range: HookRange): Promise<void> => {
     const held = this.#held.get(range.rangeId);

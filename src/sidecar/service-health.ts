@@ -110,7 +110,12 @@ export class ServiceHealth extends EventEmitter<{ change: [state: ServiceState] 
       this.#become("silent", `the service has answered nothing for ${healthTimeoutMs} ms`);
     } catch (error) {
       if (this.#noteAbsence(error)) return;
-      this.#become("silent", `GET ${path} failed: ${toError(error).message}`);
+      // Some servers close the connection when a handler throws. They can still flush.
+      const isSilent = performance.now() - this.#answeredAtMs >= healthTimeoutMs;
+      this.#become(
+        isSilent ? "silent" : "unready",
+        `GET ${path} failed: ${toError(error).message}`,
+      );
     } finally {
       probe.abort();
       probe.release();
@@ -120,6 +125,7 @@ export class ServiceHealth extends EventEmitter<{ change: [state: ServiceState] 
   #judge(status: number, instance: string | undefined = this.#instance): void {
     if ((this.#instance ?? instance) !== instance) this.#become("gone", "the service restarted");
     this.#instance = instance;
+    this.onAnswer();
     if (status < 400) this.#become("ready");
     else this.#become("unready", `GET ${this.#options.healthPath} answered ${status}`);
   }

@@ -79,6 +79,24 @@ test("a service that only fails its health check may still flush", async () => {
   expect(service.heard.at(-1)).toBe("releasing");
 });
 
+test("so may one that was frozen before it failed the check", async () => {
+  const { hooks, service } = await setUp();
+  await hooks.acquired(WHOLE);
+  hooks.onService("silent");
+  hooks.onService("unready");
+  await hooks.releasing(WHOLE);
+  expect(service.heard.at(-1)).toBe("releasing");
+});
+
+test("a hand-over without a flush is logged", async () => {
+  const { hooks, warnings } = await setUp();
+  await Promise.all([LEFT, RIGHT].map(hooks.acquired));
+  await hooks.releasing(LEFT);
+  hooks.onService("silent");
+  await hooks.releasing(RIGHT);
+  expect(warnings).toEqual([expect.stringContaining("range r is handed over without")]);
+});
+
 test("a flush that is still queued when its range is lost is never sent", async () => {
   const { hooks, service } = await setUp();
   await hooks.acquired(WHOLE);
@@ -125,4 +143,13 @@ test.each([
   const ranges = Array.from({ length: 9 }, (_, at) => range("", at * step, at * step + 1));
   await Promise.all(ranges.map(({ span }) => queue.run(span, work)));
   expect(most).toBe(expected);
+});
+
+test("a stuck hook delays only the hooks that must follow it", () => {
+  const queue = new SpanQueue();
+  const started: string[] = [];
+  for (const { rangeId, span } of [LEFT, WHOLE, RIGHT, range("other", 3, 4)]) {
+    void queue.run(span, () => new Promise(() => void started.push(rangeId)));
+  }
+  expect(started).toEqual(["l", "other"]);
 });

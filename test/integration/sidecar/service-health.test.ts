@@ -59,3 +59,14 @@ test("a health check may wait for as long as the service answers other requests"
   expect(states).toEqual([]);
   expect(await once(health, "change")).toEqual(["silent"]);
 });
+
+test.each([
+  [60_000, "unready"],
+  [900, "silent"],
+])("with a timeout of %i ms, health checks that break end as %s", async (healthTimeoutMs, end) => {
+  const service = await Service.start();
+  const { health, states } = watch(service, { healthPath: "/healthz", healthTimeoutMs });
+  await eventually(() => expect(health.state).toBe("ready"));
+  service.handle = (_, response) => response.destroy();
+  await eventually(() => expect(states.at(-1)).toBe(end));
+});
