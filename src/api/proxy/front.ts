@@ -113,9 +113,9 @@ export class Front {
     const { all } = this.calls;
     return {
       isReady: this.#dispatcher.routes() !== undefined,
-      open: all.size,
+      open: all.length,
       waiting: [...this.#dispatcher.waiting.values()].reduce((sum, count) => sum + count, 0),
-      streams: [...all].filter(({ leg }) => leg?.isStream).length,
+      streams: all.filter(({ leg }) => leg?.isStream).length,
       ...this.#totals,
     };
   }

@@ -17,6 +17,7 @@ import { CliError, usageError } from "../failure.ts";
 import { NodeStart } from "../node/node-start.ts";
 import { dataFailure } from "../node/run-node.ts";
 import type { VerbWorld } from "../verb-world.ts";
+import { tuneForProxying } from "./engine.ts";
 import {
   checkServable,
   checkSidecarFlags,
@@ -94,6 +95,7 @@ async function run(
     try {
       const { signal } = interrupt;
       const shared = { logger, signal, tls: mode && tls && { mode, files: tlsFilesOf(tls) } };
+      tuneForProxying();
       await runFront({ ...ports, ...shared }, backendOf({ ...shared, cadastre, start, routing }));
     } catch (error) {
       throw error instanceof ListenError ? new CliError(error) : (dataFailure(error) ?? error);

@@ -1,5 +1,6 @@
 // The command lines of the manual, sorted by the test that runs them. The README's and the
-// tutorial's code blocks are left to test/integration/tour, which types them into a shell.
+// tutorial's and the middleware page's code blocks are left to test/integration/tour, which types
+// them into a shell.
 
 import { readdirSync, readFileSync } from "node:fs";
 import type { Command } from "commander";
@@ -39,7 +40,8 @@ export function documentedLines(runner: Line["runner"]): Line[] {
 }
 
 export function linesOf(page: string, text: string, program: Command): Line[] {
-  const blocks = (page === "tutorial.md" ? [] : codeBlocks(text)).flatMap(({ body, info }) => {
+  const isToured = page === "tutorial.md" || page === "middleware.md";
+  const blocks = (isToured ? [] : codeBlocks(text)).flatMap(({ body, info }) => {
     const joined = body.replaceAll(/\s*\\\n\s*/g, " ");
     if (info === "console") return [joined.split(/^ *\$ /m).slice(1)];
     return /^(sh|bash|shell)$/.test(info) ? [joined.split("\n")] : [];

@@ -48,10 +48,18 @@ test.each(["README.md", "docs/tutorial.md"])(
   async (name) => {
     const steps = stepsOf(await withFreePorts(readFileSync(path.join(ROOT, name), "utf8")));
     expect(steps.length).toBeGreaterThan(5);
-    for (const step of steps) {
-      if (step.kind === "save") writeFileSync(path.join(folder, step.name), step.text);
-      else await follow(step.command, step.shown);
-    }
+    await followAll(steps);
+  },
+  PAGE_TIMEOUT_MS,
+);
+
+test(
+  "the program of docs/middleware.md does what the page shows",
+  async () => {
+    const page = readFileSync(path.join(ROOT, "docs/middleware.md"), "utf8");
+    const steps = stepsOf(await withFreePorts(`\`\`\`sh\nnpm start\n\`\`\`\n${page}`));
+    expect(steps).toHaveLength(3);
+    await followAll(steps);
   },
   PAGE_TIMEOUT_MS,
 );
@@ -187,4 +195,11 @@ function expectWhole(lines: readonly WatchLine[], after: readonly RangeLine[]): 
   expect(revisions).toEqual(revisions.toSorted((a, b) => a - b));
   const told = JSON.stringify(lines);
   for (const { epoch } of after) expect(told).toContain(`"epoch":"${epoch}"`);
+}
+
+async function followAll(steps: ReturnType<typeof stepsOf>) {
+  for (const step of steps) {
+    if (step.kind === "save") writeFileSync(path.join(folder, step.name), step.text);
+    else await follow(step.command, step.shown);
+  }
 }

@@ -57,6 +57,8 @@ export class Call {
   isRepeat = false;
   /** The node that the present leg goes to, if the request has a key. */
   ownerId: string | undefined;
+  /** Its index in the list of open calls. */
+  slot = -1;
   leg: OpenLeg | undefined;
   /** Called when the present leg ends. */
   afterLeg: (() => void) | undefined;

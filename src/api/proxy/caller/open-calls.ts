@@ -10,7 +10,11 @@ import type { ReplayBudget } from "./replay-body.ts";
 export const LOOK_MS = 100;
 
 export class OpenCalls {
-  readonly all: Set<Call> = new Set();
+  /**
+   * A Set would keep ended calls alive through its outgrown tables, so that every request's objects
+   * would reach the old generation of the heap.
+   */
+  readonly all: Call[] = [];
   isDraining = false;
   readonly #timers: Timers;
   readonly #budget: ReplayBudget;
@@ -24,27 +28,29 @@ export class OpenCalls {
 
   open(incoming: Incoming): Call {
     const call = new Call(incoming, this.#budget, this.#onEnded);
-    this.all.add(call);
+    call.slot = this.all.push(call) - 1;
     if (!this.#isLooking) this.#lookLater();
     return call;
   }
 
   async drain(): Promise<void> {
     this.isDraining = true;
-    for (const call of this.all) windDown(call);
-    if (this.all.size > 0) await new Promise<void>((resolve) => this.#onIdle.push(resolve));
+    for (const call of this.all.slice()) windDown(call);
+    if (this.all.length > 0) await new Promise<void>((resolve) => this.#onIdle.push(resolve));
   }
 
   readonly #onEnded = (call: Call): void => {
-    this.all.delete(call);
-    while (this.all.size === 0 && this.#onIdle.length > 0) this.#onIdle.pop()?.();
+    if (this.all[call.slot] !== call) return;
+    const last = this.all.pop();
+    if (last !== undefined && last !== call) this.all[(last.slot = call.slot)] = last;
+    while (this.all.length === 0 && this.#onIdle.length > 0) this.#onIdle.pop()?.();
   };
 
   #lookLater(): void {
-    this.#isLooking = this.all.size > 0;
+    this.#isLooking = this.all.length > 0;
     if (!this.#isLooking) return;
     this.#timers.after(LOOK_MS, () => {
-      for (const call of this.all) {
+      for (const call of this.all.slice()) {
         // A pipelined response that has not had its turn emits no event when the connection closes.
         if (call.request.socket?.destroyed) call.close();
         call.leg?.look();
