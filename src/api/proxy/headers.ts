@@ -91,6 +91,9 @@ export function requestHeaders(
 export function responseHeaders(response: IncomingMessage): string[] {
   const list = copy(response, [], (name) => name === ANSWERED_HEADER || name === OWNER_HEADER);
   const length = response.headers["content-length"];
+  const { "transfer-encoding": coding = "" } = response.headers;
+  // Node removes only the last coding, which is "chunked".
+  if (coding.includes(",")) list.push("Transfer-Encoding", coding);
   // It goes last, because Node re-encodes a Content-Disposition that follows it.
   if (length !== undefined) list.push("Content-Length", length);
   return list;

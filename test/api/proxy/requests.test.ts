@@ -123,6 +123,12 @@ describe.each(PATHS)("%s, entered at %s", (face, entry) => {
     ]);
   });
 
+  test("a transfer coding stays on its body", async () => {
+    const headers = { "transfer-encoding": "gzip, chunked" };
+    const it = await fleet(face, (_request, response) => response.writeHead(200, headers).end("z"));
+    expect(await send(it[entry])).toMatchObject({ headers, body: "z" });
+  });
+
   test("the service sees its caller leave", async () => {
     const it = await fleet(face, () => {});
     const caller = new AbortController();
