@@ -42,6 +42,8 @@ export interface HooksOptions {
 
 export class Hooks {
   readonly counts: Record<"ok" | "failed", number> = { ok: 0, failed: 0 };
+  /** The `releasing` hooks that the service has been sent and has not answered. */
+  flushCount = 0;
   readonly #options: HooksOptions;
   readonly #queue = new SpanQueue();
   /** By id: the owned ranges for which `acquired` has succeeded at some time. */
@@ -98,7 +100,9 @@ export class Hooks {
       this.#queue.run(range.span, async () => {
         // Once the range is lost, a flush could overwrite the next owner's data.
         if (!this.#isHeld(range) || this.isUnheard(range.rangeId)) return;
-        if (!this.#contact.signal.aborted) await this.#post("releasing", range);
+        if (this.#contact.signal.aborted) return;
+        this.flushCount++;
+        await this.#post("releasing", range).finally(() => this.flushCount--);
       }),
     );
     if (!signal.aborted || this.#process.signal.aborted) return;

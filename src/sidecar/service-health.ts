@@ -26,6 +26,8 @@ export interface ServiceHealthOptions {
   readonly upstream: string;
   readonly healthPath?: string | undefined;
   readonly healthTimeoutMs: number;
+  /** A longer timeout for the moment. A single-threaded service is silent while it flushes. */
+  readonly patienceMs?: () => number;
   /** Probes the port as often as it may, so that even a quick restart is noticed. */
   readonly watchesRestarts: boolean;
   readonly signal: AbortSignal;
@@ -105,7 +107,8 @@ export class ServiceHealth extends EventEmitter<{ change: [state: ServiceState] 
           const { headers, statusCode = 0 } = ended.value;
           return this.#judge(statusCode, headers["cadastre-instance"]?.toString());
         }
-        restMs = this.#answeredAtMs + healthTimeoutMs - performance.now();
+        const timeoutMs = Math.max(healthTimeoutMs, this.#options.patienceMs?.() ?? 0);
+        restMs = this.#answeredAtMs + timeoutMs - performance.now();
       }
       this.#become("silent", `the service has answered nothing for ${healthTimeoutMs} ms`);
     } catch (error) {

@@ -22,6 +22,7 @@ export interface ServiceNodeOptions {
   readonly healthTimeoutMs: number;
   readonly hooksPath?: string | undefined;
   readonly hookTimeoutMs: number;
+  readonly drainMs: number;
   readonly logger: Logger;
   /** Ends the wait for the service. */
   readonly signal: AbortSignal;
@@ -43,7 +44,13 @@ export class ServiceNode implements Backend {
   constructor(options: ServiceNodeOptions) {
     const { hooksPath, logger, routing, upstream } = options;
     const watchesRestarts = hooksPath !== undefined;
-    const health = new ServiceHealth({ ...options, watchesRestarts, signal: this.#left.signal });
+    const patienceMs = (): number => (this.#hooks?.flushCount ? options.drainMs : 0);
+    const health = new ServiceHealth({
+      ...options,
+      patienceMs,
+      watchesRestarts,
+      signal: this.#left.signal,
+    });
     const log = new LogLimit(logger, systemClock);
     const warn = (error: unknown): void =>
       log.warn("hookFailed", "", { problem: toError(error).message });

@@ -64,6 +64,7 @@ export function runSidecar(
       ...flags,
       ...parts,
       healthTimeoutMs: flags.healthTimeout,
+      drainMs: flags.drain,
       hookTimeoutMs: flags.hookTimeout,
       check: () => readKeyspace(parts).then((record) => record && checkServable(record)),
       join: (own) => start.register(signal, (wait) => cadastre.join({ ...node, ...own, ...wait })),

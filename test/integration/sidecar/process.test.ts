@@ -4,6 +4,7 @@ import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { connect, type Socket } from "node:net";
 import { text } from "node:stream/consumers";
+import { setTimeout as delay } from "node:timers/promises";
 import { connect as connectTls } from "node:tls";
 import { expect, onTestFinished, test } from "vitest";
 import type { StorageNode } from "../../../src/index.ts";
@@ -16,7 +17,7 @@ import { there } from "../../there.ts";
 import { Pki } from "../../tls/pki.ts";
 import { eventually, freeAddress, Service } from "../../sidecar/support.ts";
 
-async function setUp(options: Partial<FrontOptions> = {}) {
+async function setUp(options: Partial<FrontOptions> = {}, health = {}) {
   const [cluster, stop] = [createTestCluster(), new AbortController()];
   const service = await Service.start();
   const [listen, http] = [await freeAddress(), await freeAddress()];
@@ -34,6 +35,8 @@ async function setUp(options: Partial<FrontOptions> = {}) {
     hooksPath: "/hooks",
     healthTimeoutMs: 60_000,
     hookTimeoutMs: 60_000,
+    drainMs: 60_000,
+    ...health,
     check: async () => {},
     join: async (own) => (node = await cadastre.join({ ...own, address: listen })),
   });
@@ -104,6 +107,24 @@ test("a restarted service gets no request until it has acquired the range again"
   expect(service.heard.slice(3)).toEqual(["reset", "acquired"]);
   thaw();
   expect(await answer).toBe(200);
+});
+
+test("a flush that keeps the service from its health checks is waited for", async () => {
+  const { listen, node, service } = await setUp(
+    {},
+    { healthPath: "/healthz", healthTimeoutMs: 1_000 },
+  );
+  await get(dial(listen), "/t/k");
+  const thawHook = service.freeze("releasing");
+  const left = node.leave();
+  await eventually(() => expect(service.heard).toContain("releasing"));
+  const thaw = service.freeze();
+  await delay(3_000);
+  const owned = node.ranges();
+  thawHook();
+  thaw();
+  await left;
+  expect(owned).toHaveLength(1);
 });
 
 test("too many or too large headers get 431, also in a WebSocket's handshake", async () => {
