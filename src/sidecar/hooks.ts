@@ -35,6 +35,7 @@ export interface HooksOptions {
   readonly upstream: string;
   readonly hooksPath: string;
   readonly hookTimeoutMs: number;
+  readonly hookConcurrency?: number | undefined;
   readonly health: Pick<ServiceHealth, "onAnswer" | "onError">;
   /** Gets the failures that are not thrown to the node. */
   readonly warn: (error: unknown) => void;
@@ -45,7 +46,7 @@ export class Hooks {
   /** The `releasing` hooks that the service has been sent and has not answered. */
   flushCount = 0;
   readonly #options: HooksOptions;
-  readonly #queue = new SpanQueue();
+  readonly #queue: SpanQueue;
   /** By id: the owned ranges for which `acquired` has succeeded at some time. */
   readonly #held = new Map<string, HookRange>();
   /** The ids of those that the service's present process has yet to hear of. */
@@ -57,6 +58,7 @@ export class Hooks {
 
   constructor(options: HooksOptions) {
     this.#options = options;
+    this.#queue = new SpanQueue(options.hookConcurrency);
   }
 
   /** Whether the range's requests must wait, because a restarted service has not loaded it. */
@@ -96,15 +98,15 @@ export class Hooks {
   /** Rejects if the service fails, but does not wait for one that is dead or frozen. */
   readonly releasing = async (range: HookRange): Promise<void> => {
     const { signal } = this.#contact;
-    await this.#whileInContact(
-      this.#queue.run(range.span, async () => {
-        // Once the range is lost, a flush could overwrite the next owner's data.
-        if (!this.#isHeld(range) || this.isUnheard(range.rangeId)) return;
-        if (this.#contact.signal.aborted) return;
-        this.flushCount++;
-        await this.#post("releasing", range).finally(() => this.flushCount--);
-      }),
-    );
+    const flush = async (): Promise<void> => {
+      // Once the range is lost, a flush could overwrite the next owner's data.
+      if (!this.#isHeld(range) || this.isUnheard(range.rangeId)) return;
+      if (this.#contact.signal.aborted) return;
+      this.flushCount++;
+      await this.#post("releasing", range).finally(() => this.flushCount--);
+    };
+    // Only a flush has a deadline, after which state is lost.
+    await this.#whileInContact(this.#queue.run(range.span, flush, true));
     if (!signal.aborted || this.#process.signal.aborted) return;
     const what = `range ${range.rangeId} is handed over without a finished releasing hook`;
     const remedy = "if it is only busy, raise --health-timeout";

@@ -17,6 +17,8 @@ import { checkPort, Listener, type ListenerOptions } from "./listener.ts";
 import { PortTls, type PortTlsOptions, type TlsMode } from "./port-tls.ts";
 import { type FrontFacts, frontSurface, type ServiceFacts } from "./surface.ts";
 
+const SERVER_AUTH = "1.3.6.1.5.5.7.3.1";
+
 export interface FrontOptions extends ListenerOptions {
   readonly keyspace: string;
   /** host:port of probes and metrics. */
@@ -28,13 +30,13 @@ export interface FrontOptions extends ListenerOptions {
   readonly signal: AbortSignal;
 }
 
-/** What stands behind the port. A gateway has only `start`. */
+/** What stands behind the port. A gateway has no service. */
 export interface Backend {
   /** Resolves to undefined if the process was asked to stop first. */
   start(): Promise<ProxyListener | undefined>;
   facts?(): ServiceFacts;
-  /** Resolves if the cluster stops the node. */
-  readonly failed?: Promise<Error>;
+  /** Resolves if the cluster stops the node, or has been replaced. */
+  readonly failed?: Promise<Error | undefined>;
   leave?(): Promise<void>;
 }
 
@@ -63,6 +65,10 @@ export async function runFront(options: FrontOptions, backend: Backend): Promise
     listener = new Listener(proxy, options, tls);
     await listener.open((why) => log.warn("connectionRefused", why, { why }));
     for (const warning of openPortWarnings(options, options.tls?.mode)) {
+      logger.warn("configWarning", { warning });
+    }
+    if (options.tls?.files.current.certificate?.keyUsage?.includes(SERVER_AUTH) === false) {
+      const warning = "TLS callers will reject this certificate; issue one with --host";
       logger.warn("configWarning", { warning });
     }
     logger.info("listening", { address: listen, keyspace, tls: options.tls?.mode ?? "off" });

@@ -22,6 +22,7 @@ export interface ServiceNodeOptions {
   readonly healthTimeoutMs: number;
   readonly hooksPath?: string | undefined;
   readonly hookTimeoutMs: number;
+  readonly hookConcurrency?: number | undefined;
   readonly drainMs: number;
   readonly logger: Logger;
   /** Ends the wait for the service. */

@@ -153,3 +153,31 @@ test("a stuck hook delays only the hooks that must follow it", () => {
   }
   expect(started).toEqual(["l", "other"]);
 });
+
+test("a flush does not wait for other ranges to load", async () => {
+  const { hooks, service } = await setUp();
+  await hooks.acquired(WHOLE);
+  const thaw = service.freeze("acquired");
+  const loads = Array.from({ length: 99 }, (_, at) =>
+    hooks.acquired(range(`${at}`, at + 3, at + 4)),
+  );
+  await hooks.releasing(WHOLE);
+  expect(service.heard).toContain("releasing");
+  thaw();
+  await Promise.all(loads);
+});
+
+test("urgent hooks go first, but never before an earlier one for their keys", async () => {
+  const [queue, started] = [new SpanQueue(1), [] as string[]];
+  const run = (name: string, at: number, isUrgent = false) =>
+    queue.run(range("", at, at + 1).span, async () => void started.push(name), isUrgent);
+  await Promise.all([
+    run("a", 1),
+    run("b", 2),
+    run("B", 2, true),
+    run("C", 3, true),
+    run("D", 4, true),
+    run("d", 4),
+  ]);
+  expect(started.join("")).toBe("aCDbBd");
+});

@@ -45,7 +45,7 @@ export const certsCommand: CommandModule = {
       .option("--keyspace <names>", "limit the role to these keyspaces; repeatable", addWords)
       .option(
         "--host <hosts>",
-        "DNS names and IP addresses of a peer, router or node; repeatable (default: loopback)",
+        "DNS names and IP addresses; repeatable (default for a peer, router or node: loopback)",
         addWords,
       )
       .option("--valid-for <duration>", "lifetime, such as 90d or 12h (default: 365d)", parseLife)
@@ -97,7 +97,9 @@ async function runIssue(name: string, flags: IssueFlags, context: CliContext): P
 }
 
 function checkHosts(hosts: readonly string[], role: Role): void {
-  if (!LISTENERS.includes(role)) throw usageError(`the role ${role} takes no --host`, "omit it");
+  // A gateway is a reader that listens.
+  if (role !== "reader" && !LISTENERS.includes(role))
+    throw usageError(`the role ${role} takes no --host`, "omit it");
   if (hosts.length > HOSTS_MAX) throw usageError(`--host: at most ${HOSTS_MAX} are allowed`);
   const bad = hosts.find((host) => isIP(host) === 0 && !HOST_NAME.test(host));
   if (bad === undefined) return;

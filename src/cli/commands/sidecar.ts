@@ -56,6 +56,7 @@ function addNodeFlags(sidecar: Command): Command {
     .addOption(timeOption("--health-timeout", "silence that fails that check", HEALTH_TIMEOUT_MS))
     .option("--hooks-path <path>", "where to POST acquired, releasing and lost", parsePath)
     .addOption(timeOption("--hook-timeout", "how long a hook may take", HOOK_TIMEOUT_MS))
+    .option("--hook-concurrency <n>", "hooks that run at a time (default: 4)", parseCount)
     .option("--max-in-flight <n>", "keyed requests at the service (default: 1024)", parseCount)
     .option("--zone <name>", "zone that the node runs in", parseName)
     .option("--label <name=value>", "node label; repeatable", gatherPairs)

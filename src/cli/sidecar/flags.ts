@@ -43,6 +43,7 @@ export interface SidecarFlags extends FrontFlags {
   readonly healthTimeout: number;
   readonly hooksPath?: string;
   readonly hookTimeout: number;
+  readonly hookConcurrency?: number;
   readonly maxInFlight?: number;
   readonly zone?: string;
   readonly label?: Readonly<Record<string, string>>;

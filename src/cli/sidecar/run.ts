@@ -17,6 +17,7 @@ import { CliError, usageError } from "../failure.ts";
 import { NodeStart } from "../node/node-start.ts";
 import { dataFailure } from "../node/run-node.ts";
 import type { VerbWorld } from "../verb-world.ts";
+import { whenReplaced } from "./replaced-cluster.ts";
 import { tuneForProxying } from "./engine.ts";
 import {
   checkServable,
@@ -40,6 +41,10 @@ export function runGateway(
 ): Promise<void> {
   return run(world, context, { ...flags, id: "gateway" }, (parts) => ({
     start: async () => (await readKeyspace(parts)) && parts.cadastre.gateway(parts.routing),
+    // This is read once the port is open, so that a failed start leaves no timer behind.
+    get failed() {
+      return whenReplaced(parts.cadastre.client, parts.signal);
+    },
   }));
 }
 

@@ -4,6 +4,7 @@ import { connect } from "node:net";
 import { text } from "node:stream/consumers";
 import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
 import { splitAddress } from "../../../src/server/config/schema.ts";
+import { freeBasePort } from "../../bench/ports.ts";
 import { eventually, freeAddress, Service } from "../../sidecar/support.ts";
 import { cleanUp, freshFolder, start } from "../cli/processes.ts";
 import { BINARY, RealCluster } from "../support/real-cluster.ts";
@@ -111,4 +112,26 @@ test("keys leave a frozen service without waiting for a drain, and come back to 
   await eventually(() => expect(sinceLoss()).toContain("acquired"));
   second.stop();
   expect(await ownerAt(b)).toBe("a");
+});
+
+test("a gateway ends when its endpoints answer for another cluster", async () => {
+  const port = await freeBasePort([0, 1, 2]);
+  const dev = async () => {
+    const running = start(BINARY, `dev --servers 1 --data-dir d --base-port ${port}`.split(" "), {
+      cwd: freshFolder(),
+    });
+    await untilSaid(running, `127.0.0.1:${port}`);
+    return running;
+  };
+  const first = await dev();
+  await new Verbs(BINARY, [`127.0.0.1:${port}`]).must(
+    `keyspace create t ${SUITABLE} --timeout 60s`,
+  );
+  const gateway = await spawn(`gateway --keyspace t --endpoints 127.0.0.1:${port}`);
+  await untilSaid(gateway, "listening");
+  first.child.kill("SIGTERM");
+  await first.ended;
+  await dev();
+  expect(await gateway.ended).toMatchObject({ code: 1 });
+  expect(gateway.output()).toContain("restart the gateway");
 });
