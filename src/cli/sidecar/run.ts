@@ -130,7 +130,11 @@ function readKeyspace(parts: Parts): Promise<KeyspaceRecord | undefined> {
 function libraryLogger(log: ServerLog): Logger {
   const at = (level: keyof Logger) => (fields: object, message: string) => {
     const event = message.replaceAll(/ (\w)/g, (_, letter: string) => letter.toUpperCase());
-    log[level](event, { ...fields });
+    // A RouteError's advice is for callers of `routes`, whose repeats are deduplicated.
+    log[level](
+      event,
+      Object.fromEntries(Object.entries(fields).filter(([name]) => name !== "advice")),
+    );
   };
   return { debug: at("debug"), info: at("info"), warn: at("warn"), error: at("error") };
 }

@@ -49,6 +49,11 @@ test("issue signs the identity and the hosts, and replaces files only with --yes
   expect(loaded("n").certificate?.serialNumber).not.toBe(certificate?.serialNumber);
 });
 
+test("a reader may have hosts, because a gateway listens", async () => {
+  await cadastre("certs issue gateway --dir D --role reader --host h.example");
+  expect(loaded("gateway").certificate?.checkHost("h.example")).toBe("h.example");
+});
+
 test.each([
   ["certs init --dir D", 4, "exists"],
   ["certs issue ca --dir D --role admin --yes", 2, "not ca"],
