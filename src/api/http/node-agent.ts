@@ -12,6 +12,8 @@ import { identityCheck } from "../../tls/dial.ts";
 import { identityInNames } from "../../tls/identity.ts";
 import type { TlsFiles } from "../../tls/tls-files.ts";
 
+const KEEP_ALIVE_DELAY_MS = 1_000;
+
 export interface NodeRequestArgs extends ClientRequestArgs {
   /** Asks for TLS, and names the node that must answer. */
   readonly tlsNodeId?: string | undefined;
@@ -58,7 +60,7 @@ export class NodeAgent extends Agent {
     const [files, host] = [this.#files, options.host ?? ""];
     await files?.refresh();
     if (this.#isDestroyed) throw new Error("the handle is closed");
-    return connect({
+    const socket = connect({
       host,
       port: Number(options.port),
       timeout: options.timeout,
@@ -70,7 +72,9 @@ export class NodeAgent extends Agent {
         secureContext: files.current.context,
         checkServerIdentity: nodeCheck(options.tlsNodeId),
       }),
-    }).setNoDelay();
+    });
+    // As for plain connections. Only TCP keep-alive ends an accepted request on a dead link.
+    return socket.setNoDelay().setKeepAlive(true, KEEP_ALIVE_DELAY_MS);
   }
 }
 
