@@ -6,11 +6,12 @@ import type { OurCluster } from "./clusters/our-cluster.ts";
 import type { Profiles } from "./clusters/profiles.ts";
 import type { LoadReading } from "./load/load.ts";
 import { type Measured, overRounds, type RowHead } from "./report/results.ts";
+import { warmUp } from "./run/warm-up.ts";
 import { median } from "./statistics.ts";
 import { GrantPool } from "./writes/grant-pool.ts";
 
 export interface Sizes {
-  /** Rounds that are not recorded. The others join only the last: they have no compiler to warm. */
+  /** Unrecorded rounds, where there is no rate to watch. With 0, nothing is warmed up. */
   readonly warmUpRounds: number;
   readonly rounds: number;
   readonly warmUpMs: number;
@@ -68,7 +69,7 @@ export interface Setting {
   readonly sizes: Sizes;
   /** Whether etcd is wanted and installed. */
   readonly withPeer: boolean;
-  /** Whether the libraries are compared with the first release. */
+  /** Whether the libraries are compared with the last release. */
   readonly withRelease: boolean;
   readonly profiles: Profiles;
   readonly cleanups: Cleanups;
@@ -79,6 +80,7 @@ export interface Turns<T> {
   readonly what: string;
   /** Fewer than the run has, for a scenario whose rounds are long. */
   readonly rounds?: number;
+  /** A fixed warm-up. By default it lasts until the `perSecond` of the results is steady. */
   readonly warmUpRounds?: number;
   /** Before each of our rounds, outside of the CPU profile. */
   readonly prepare?: () => Promise<void>;
@@ -123,27 +125,52 @@ export class Bench {
 
   /** Ours, theirs, ours, theirs. Our last round is the one that is profiled. */
   async takeTurns<T>(turns: Turns<T>): Promise<Rounds<T>> {
-    const { what, beside, show } = turns;
-    const { rounds = this.sizes.rounds, warmUpRounds = this.sizes.warmUpRounds } = turns;
-    const results: Rounds<T> = { ours: [], peer: [], beside: [] };
-    for (let round = 1 - warmUpRounds; round <= rounds; round++) {
-      const label = round < 1 ? "warm-up" : `round ${round} of ${rounds}`;
-      const note = (name: string, all: T[], result: T): void => {
-        this.say(`${what}: ${label}: ${name} ${show(result)}`);
-        if (round >= 1) all.push(result);
-      };
+    const { what, beside, peer, rounds = this.sizes.rounds } = turns;
+    const etcd = this.peer;
+    const ours = async (isLast: boolean): Promise<T> => {
       await turns.prepare?.();
-      const mine =
-        round === rounds
-          ? this.profiles.during(what, this.ours, turns.ours, turns.profiled)
-          : turns.ours();
-      note("Cadastre", results.ours, await mine);
-      if (round < 0) continue;
-      if (this.peer && turns.peer) note("etcd", results.peer, await turns.peer(this.peer));
-      if (beside) note(beside.name, results.beside, await beside.run());
+      if (!isLast) return turns.ours();
+      return this.profiles.during(what, this.ours, turns.ours, turns.profiled);
+    };
+    const sides: Side<T>[] = [{ key: "ours", name: "Cadastre", run: ours }];
+    if (etcd && peer) sides.push({ key: "peer", name: "etcd", run: () => peer(etcd) });
+    if (beside) sides.push({ key: "beside", name: beside.name, run: () => beside.run() });
+    await this.#warmUp(turns, sides);
+    const results: Rounds<T> = { ours: [], peer: [], beside: [] };
+    for (let round = 1; round <= rounds; round++) {
+      for (const { key, name, run } of sides) {
+        const result = await run(round === rounds);
+        this.say(`${what}: round ${round} of ${rounds}: ${name} ${turns.show(result)}`);
+        results[key].push(result);
+      }
     }
     return results;
   }
+
+  async #warmUp<T>(turns: Turns<T>, sides: readonly Side<T>[]): Promise<void> {
+    const contestants = sides.map(({ key, name, run }) => {
+      const round = async (): Promise<number> => {
+        const result = await run(false);
+        this.say(`${turns.what}: warm-up: ${name} ${turns.show(result)}`);
+        return (result as Partial<Rate>).perSecond ?? 0;
+      };
+      return { name, round, isPrecompiled: key === "peer" };
+    });
+    if (turns.warmUpRounds === undefined && this.sizes.warmUpRounds > 0) {
+      for (const name of await warmUp(contestants)) {
+        this.say(`${turns.what}: the rate of ${name} is NOT STEADY after the longest warm-up`);
+      }
+    }
+    for (let left = turns.warmUpRounds ?? 0; left > 0; left--) {
+      for (const { round } of contestants) await round();
+    }
+  }
+}
+
+interface Side<T> {
+  readonly key: keyof Rounds<T>;
+  readonly name: string;
+  readonly run: (isLast: boolean) => Promise<T>;
 }
 
 /** One figure of each round, for both contestants. */

@@ -108,10 +108,14 @@ const SHORT: Sizes = {
   replicatedRanges: 5,
 };
 
+const TIMEOUT_S = 600;
+/** A timer cannot wait for much longer. */
+const TIMEOUT_S_MAX = 2_000_000;
+
 export const USAGE: string = [
   "usage: npm run bench -- [SCENARIO ...] [--vs etcd] [--json FILE] [--results FILE]",
   "                        [--rounds N] [--seconds N] [--kills N] [--nodes N] [--ranges N]",
-  "                        [--large N] [--quick | --short] [--profile FOLDER]",
+  "                        [--large N] [--quick | --short] [--profile FOLDER] [--timeout N]",
   "       npm run bench -- --page FILE [--page FILE ...]",
   "",
   `scenarios: ${SCENARIOS.map(({ name }) => name).join(" ")} (all of them if none is named)`,
@@ -124,6 +128,7 @@ export const USAGE: string = [
   "--nodes N       storage nodes that renew, watchers, and clients that route (1000)",
   "--ranges N      of each storage node that renews (100)",
   "--large N       ranges of the scenarios with a million (1000000)",
+  `--timeout N     seconds after which a scenario counts as failed (${TIMEOUT_S})`,
   "--quick         smaller and shorter, for tuning: about 20 s a scenario",
   "--profile DIR   CPU profiles of servers and nodes in the last round, which they slow down",
   "--page FILE     runs nothing: rewrites docs/performance.md from the JSON of a run",
@@ -138,6 +143,8 @@ export interface BenchOptions {
   readonly resultsFile: string | undefined;
   readonly profileFolder: string | undefined;
   readonly pageFiles: readonly string[];
+  /** For each scenario. */
+  readonly timeoutMs: number;
   readonly sizes: Sizes;
 }
 
@@ -171,6 +178,7 @@ export function parseOptions(args: readonly string[]): BenchOptions {
     resultsFile: values.results,
     profileFolder: values.profile,
     pageFiles: values.page ?? [],
+    timeoutMs: 1_000 * Math.min(count("timeout", values.timeout) ?? TIMEOUT_S, TIMEOUT_S_MAX),
     sizes,
   };
 }
@@ -191,6 +199,7 @@ function parse(args: readonly string[]) {
         nodes: text,
         ranges: text,
         large: text,
+        timeout: text,
         profile: text,
         page: { type: "string", multiple: true },
         quick: { type: "boolean" },

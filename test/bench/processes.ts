@@ -4,7 +4,7 @@
  */
 
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import type { Cleanups } from "./cleanups.ts";
@@ -71,9 +71,17 @@ export function startProcess({ file, args, cleanups, ipc = false, env }: StartOp
 
 /** A folder of our own under the system's folder for such, gone at the end. */
 export function temporaryFolder(name: string, cleanups: Cleanups): string {
-  const folder = mkdtempSync(path.join(tmpdir(), `cadastre-bench-${name}-`));
+  const folder = mkdtempSync(path.join(tmpdir(), `cadastre-bench-${process.pid}-${name}-`));
   cleanups.add(() => rmSync(folder, { recursive: true, force: true }));
   return folder;
+}
+
+/** Removes the temporary folders of a process that could not do so itself. */
+export function removeFoldersOf(pid: number): void {
+  for (const name of readdirSync(tmpdir())) {
+    if (!name.startsWith(`cadastre-bench-${pid}-`)) continue;
+    rmSync(path.join(tmpdir(), name), { recursive: true, force: true, maxRetries: 5 });
+  }
 }
 
 /** The first line that a program prints when asked for its version; undefined: it is not here. */

@@ -1,5 +1,5 @@
 /**
- * Runs one measuring program on this build and on the first release, each in a process of its own
+ * Runs one measuring program on this build and on the last release, each in a process of its own
  * so that neither disturbs the other's compiled code. The program gets the build's folder, loads
  * the public libraries from there, and answers one named step at a time.
  */
@@ -14,7 +14,7 @@ import type { Steps } from "./build-program.ts";
 
 const ROOT = fileURLToPath(new URL("../../..", import.meta.url));
 
-export const RELEASE: string = `0.1.0 (${COMMITS["0.1.0"]})`;
+export const RELEASE: string = `0.2.0 (${COMMITS["0.2.0"]})`;
 
 export interface Programs<S> {
   readonly ours: S;
@@ -27,7 +27,7 @@ export async function startPrograms<S extends Steps<S>>(
   setting: Setting,
 ): Promise<Programs<S>> {
   const build = setting.withRelease
-    ? await releasedBuild("0.1.0").catch((error: Error) => {
+    ? await releasedBuild("0.2.0").catch((error: Error) => {
         setting.say(`the release is SKIPPED: ${error.message}`);
       })
     : undefined;

@@ -1,5 +1,5 @@
 /**
- * What a storage node pays for each request, beside the first release: the guard admits it, and is
+ * What a storage node pays for each request, beside the last release: the guard admits it, and is
  * asked again before the result leaves. The servers only grant and renew the ranges.
  */
 

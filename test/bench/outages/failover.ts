@@ -27,7 +27,7 @@ const ROWS: readonly RowHead[] = [
     unit: "s",
     against: "etcd Put",
     floor: atMost(0.3, "peer"),
-    aim: atMost(0.1, "peer"),
+    aim: atMost(0.05, "peer"),
   },
   {
     name: "failover-p99",
@@ -42,7 +42,7 @@ const ROWS: readonly RowHead[] = [
     unit: "s",
     against: "etcd Put",
     floor: atMost(1, "peer"),
-    aim: atMost(0.7, "peer"),
+    aim: atMost(0.4, "peer"),
   },
   { name: "failover-paused-p99", what: "the same, p99", unit: "s", against: "etcd Put" },
   {

@@ -45,6 +45,8 @@ export const lookupStream: Scenario = {
       what: "the same, against batched reads",
       unit: "keys/s",
       against: `etcd Txn of ${TXN_OPERATIONS} Ranges`,
+      floor: atLeast(1, "peer"),
+      aim: atLeast(3, "peer"),
     },
     {
       name: "lookup-stream-core",

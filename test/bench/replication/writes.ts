@@ -67,8 +67,6 @@ async function measure(setting: Setting, cluster: OurCluster): Promise<Finding[]
       next: () => keys[sent++ % keys.length],
       watched: { nodes: Object.values(fleet.pids), servers: cluster.pids },
     });
-  // A third contestant joins only the last warm-up round, but this one has a compiler to warm.
-  for (let round = 1; round < sizes.warmUpRounds; round++) await write(one);
   const turns = await bench.takeTurns({
     what: "replicated-writes",
     show: (reading) => `${reading.perSecond.toFixed(0)} writes/s; CPU ${cpuText([reading])}`,

@@ -1,5 +1,5 @@
 /**
- * A client's route cache with a million ranges, beside the first release: how fast it is read, how
+ * A client's route cache with a million ranges, beside the last release: how fast it is read, how
  * large it is, and how long a change and a whole new snapshot keep its readers waiting.
  */
 

@@ -90,8 +90,6 @@ async function compare(
     return runHttpLoad({ ...bench.sizes, inFlight: CONNECTIONS, port, paths, expected, watched });
   };
   const bareRound = roundOf(chains.theirs, FROM_SERVICE);
-  // A contestant beside ours joins only the last warm-up round, but this one has a compiler too.
-  for (let done = 1; done < bench.sizes.warmUpRounds; done++) await bareRound();
   const { ours, beside } = await bench.takeTurns({
     what,
     show: (reading) => `${reading.perSecond.toFixed(0)} /s; CPU ${cpuText([reading])}`,

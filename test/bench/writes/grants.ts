@@ -54,7 +54,7 @@ export const GRANT_SCENARIOS: readonly Scenario[] = [
     {
       name: "grants-client",
       what: "256 concurrent single grants through `cadastre/client`; etcd from raw HTTP/2",
-      ...rate(1, 3),
+      ...rate(1.2, 3),
     },
   ),
   scenario(

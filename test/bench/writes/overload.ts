@@ -89,15 +89,16 @@ async function measure(bench: Bench, name: string, pipe: PipeKind): Promise<read
 
 /** The rate with 256 calls in flight. */
 async function capacityOf(bench: Bench, pool: GrantPool, pipe: PipeKind): Promise<number> {
-  const { warmUpRounds, rounds } = bench.sizes;
   const grants = new GrantRounds(bench, pool, { ...RAW_GRANTS, pipe });
-  const rates: number[] = [];
-  for (let round = 0; round < warmUpRounds + Math.min(3, rounds); round++) {
-    await grants.prepare();
-    rates.push((await grants.run()).perSecond);
-  }
-  bench.say(`overload: capacity ${rates.map((rate) => rate.toFixed(0)).join(", ")} grants/s`);
-  return median(rates.slice(warmUpRounds));
+  const { ours } = await bench.takeTurns({
+    what: "capacity",
+    rounds: Math.min(3, bench.sizes.rounds),
+    prepare: () => grants.prepare(),
+    ours: () => grants.run(),
+    peer: undefined,
+    show: ({ perSecond }) => `${perSecond.toFixed(0)} grants/s`,
+  });
+  return median(ours.map(({ perSecond }) => perSecond));
 }
 
 async function offer(

@@ -51,19 +51,13 @@ async function measure(setting: Setting): Promise<readonly Finding[]> {
       show: (reading) => `${reading.perSecond.toFixed(0)} /s; CPU ${cpuText([reading])}`,
       ours: await roundOf(secured),
       peer: undefined,
-      beside: { name: AGAINST, run: await warmedUp(await roundOf(plain), setting) },
+      beside: { name: AGAINST, run: await roundOf(plain) },
     });
     const note = `CPU time per operation: ${cpuText(ours)}; ${AGAINST}: ${cpuText(beside)}`;
     findings.push(findingOf({ ours, peer: beside }, ({ perSecond }) => perSecond, note));
   }
   await Promise.all([secured.ours.stop(), plain.ours.stop()]);
   return findings;
-}
-
-/** A contestant beside ours joins only the last warm-up round, but this one has a compiler too. */
-async function warmedUp(round: Round, { sizes }: Setting): Promise<Round> {
-  for (let done = 1; done < sizes.warmUpRounds; done++) await round();
-  return round;
 }
 
 async function grants(bench: Bench): Promise<Round> {

@@ -1,5 +1,5 @@
 // What the benchmark's command says and leaves behind when it is not understood or stopped.
-import { readdirSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
 import { afterAll, expect, test } from "vitest";
 import { cleanUp, freshFolder, scriptPath, start } from "../cli/processes.ts";
 
@@ -17,6 +17,20 @@ test("a signal in the middle of it ends the servers and leaves nothing behind", 
   await bench.says("grants-256: starting");
   bench.child.kill("SIGINT");
   expect((await bench.ended).code).toBe(130);
+  expect(readdirSync(temporary)).toEqual([]);
+});
+
+test("a scenario that overruns is saved as failed, and the next one still starts", async () => {
+  const [temporary, jsonFile] = [freshFolder(), `${freshFolder()}/run.json`];
+  const flags = ["--seconds", "100", "--timeout", "2", "--json", jsonFile];
+  const bench = run(temporary, "grants-256", "grant-1", ...flags);
+  expect((await bench.ended).code).toBe(1);
+  const failure = { value: null, note: "FAILED: it did not finish within 2 s (see --timeout)" };
+  expect(JSON.parse(readFileSync(jsonFile, "utf8"))).toMatchObject([
+    { name: "grants-256", ...failure },
+    { name: "grant-1", ...failure },
+  ]);
+  expect(bench.stderr()).toMatch(/grant-1: took \d+ s and FAILED/);
   expect(readdirSync(temporary)).toEqual([]);
 });
 

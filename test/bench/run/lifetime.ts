@@ -1,0 +1,24 @@
+/** Progress lines and signal handling, for the benchmark's main process and its workers. */
+
+import os from "node:os";
+import type { Cleanups } from "../cleanups.ts";
+
+/** The time is that since this process started. */
+export function say(line: string): void {
+  const seconds = (performance.now() / 1_000).toFixed(1);
+  process.stderr.write(`bench: ${seconds} s: ${line}\n`);
+}
+
+/** A signal, or the end of the parent, undoes everything first. Returns whether that has begun. */
+export function endOnSignals(cleanups: Cleanups): () => boolean {
+  let isStopping = false;
+  const end = (signal: "SIGINT" | "SIGTERM" | "SIGHUP"): void => {
+    if (!isStopping) say(`stopping (${signal})`);
+    isStopping = true;
+    void cleanups.run().finally(() => process.exit(128 + os.constants.signals[signal]));
+  };
+  for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) process.on(signal, end);
+  process.once("disconnect", () => end("SIGTERM"));
+  process.channel?.unref();
+  return () => isStopping;
+}

@@ -1,0 +1,62 @@
+/** The process that runs scenarios for worker.ts. It gets the benchmark's own command line. */
+
+import { there } from "../../there.ts";
+import { Bench, type Finding, type Setting } from "../bench.ts";
+import { Cleanups } from "../cleanups.ts";
+import { EtcdCluster, etcdVersion } from "../clusters/etcd-cluster.ts";
+import { OurCluster } from "../clusters/our-cluster.ts";
+import { Profiles } from "../clusters/profiles.ts";
+import { parseOptions } from "../options.ts";
+import { endOnSignals, say } from "./lifetime.ts";
+import type { Answer, Order } from "./worker.ts";
+
+const cleanups = new Cleanups();
+const isStopping = endOnSignals(cleanups);
+const options = parseOptions(process.argv.slice(2));
+const setting: Setting = {
+  sizes: options.sizes,
+  withPeer: options.withPeer && etcdVersion() !== undefined,
+  withRelease: !options.isShort,
+  profiles: new Profiles(options.profileFolder, say),
+  cleanups,
+  say,
+};
+let pair: Promise<Bench> | undefined;
+let isEnding = false;
+
+process.channel?.ref();
+process.on("message", (order: Order) => {
+  if (order.kind === "end") {
+    isEnding = true;
+    void cleanups.run().then(() => process.exit());
+    return;
+  }
+  run(order.name).then(
+    (findings) => answer({ ok: true, value: findings }),
+    (error: Error) => {
+      // A scenario whose servers were ended has not failed by itself.
+      if (isEnding || isStopping()) return;
+      say(`${order.name}: ${error.stack}`);
+      answer({ ok: false, error: error.message });
+    },
+  );
+});
+
+function answer(message: Answer): void {
+  process.send?.(message);
+}
+
+async function run(name: string): Promise<readonly Finding[]> {
+  const scenario = there(options.scenarios.find((one) => one.name === name));
+  if ("run" in scenario) await (pair ??= startPair());
+  say(`${name}: starting`);
+  return "run" in scenario ? scenario.run(await there(pair)) : scenario.runAlone(setting);
+}
+
+async function startPair(): Promise<Bench> {
+  const [ours, peer] = await Promise.all([
+    OurCluster.start(cleanups, setting.profiles.nodeOptions),
+    setting.withPeer ? EtcdCluster.start(cleanups) : undefined,
+  ]);
+  return new Bench(setting, ours, peer);
+}
