@@ -61,7 +61,7 @@ export class OurCluster {
   static async start(
     cleanups: Cleanups,
     nodeOptions: readonly string[] = [],
-    { withTls = false, shards = 1 } = {},
+    { withTls = false, shards = 1, binary = BINARY as string } = {},
   ): Promise<OurCluster> {
     const folder = temporaryFolder("cadastre", cleanups);
     const port = await freeBasePort(PORT_OFFSETS);
@@ -76,7 +76,7 @@ export class OurCluster {
     }
     const launcher = startProcess({
       file: process.execPath,
-      args: [BINARY, ...dev, "--servers", String(SERVERS)],
+      args: [binary, ...dev, "--servers", String(SERVERS)],
       cleanups,
       ipc: true,
       env: { NODE_OPTIONS: [process.env["NODE_OPTIONS"] ?? "", ...nodeOptions].join(" ") },

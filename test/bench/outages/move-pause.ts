@@ -3,16 +3,15 @@
  * back and forth. One client writes without a pause, so a request meets the whole of each cutover.
  */
 
-import { LocalFleet } from "../../../src/cli/demo/tour/local-fleet.ts";
-import type { KeyValues } from "../../../src/cli/demo/tour/writers.ts";
 import { expectedOf } from "../../../src/client/expected-range.ts";
-import { type Cadastre, connect } from "../../../src/index.ts";
+import type { Cadastre } from "../../../src/index.ts";
+import { there } from "../../there.ts";
 import type { Finding, Scenario } from "../bench.ts";
-import { OurCluster } from "../clusters/our-cluster.ts";
+import type { Cleanups } from "../cleanups.ts";
 import { freeBasePort } from "../ports.ts";
 import { delay, temporaryFolder } from "../processes.ts";
-import { atMost } from "../report/results.ts";
-import { percentile, spreadOf } from "../statistics.ts";
+import { atMost, overRounds } from "../report/results.ts";
+import { type Contestant, PAUSE_ROW, pauseFinding, withContestants } from "./contestants.ts";
 
 const KEYSPACE = "kv";
 const MOVES_PER_ROUND = 4;
@@ -33,57 +32,65 @@ export const movePause: Scenario = {
     {
       name: "move-pause",
       what: "the same: the longest write during a move, p99 over the moves",
-      unit: "ms",
-      aim: atMost(50),
+      ...PAUSE_ROW,
     },
   ],
-  runAlone: async ({ sizes, cleanups }) => {
-    const cluster = await OurCluster.start(cleanups);
-    const endpoints = cluster.servers.map(({ grpc }) => grpc);
-    const cadastre = connect(endpoints);
-    const folder = temporaryFolder(KEYSPACE, cleanups);
-    const fleet = new LocalFleet({ endpoints, keyspace: KEYSPACE, folder });
-    const close = cleanups.add(() => cadastre.close().then(() => fleet.close()));
-    try {
-      await cadastre.ensureKeyspace(KEYSPACE, { kind: "range", data: "local" });
-      const port = await freeBasePort([0, 1]);
-      await Promise.all([fleet.start("a", port), fleet.start("b", port + 1)]);
-      const values = fleet.keyValues(await cadastre.client.routes({ keyspace: KEYSPACE }));
-      return await measure(cadastre, values, MOVES_PER_ROUND * sizes.rounds);
-    } finally {
-      await close();
-      await cluster.stop();
-    }
-  },
+  runAlone: (setting) =>
+    withContestants(
+      setting,
+      (contestant) => prepare(contestant, setting.cleanups),
+      (rigs) => measure(rigs, MOVES_PER_ROUND * setting.sizes.rounds),
+    ),
 };
 
-async function measure(cadastre: Cadastre, values: KeyValues, moves: number): Promise<Finding[]> {
-  let [sequence, failures] = [0, 0];
+interface Rig {
+  readonly cadastre: Cadastre;
+  readonly counts: { writes: number; failures: number };
+  /** Resolves with the time that the write took, in ms. */
+  readonly write: () => Promise<number>;
+}
+
+async function prepare(
+  { connect, endpoints, LocalFleet, onEnd }: Contestant,
+  cleanups: Cleanups,
+): Promise<Rig> {
+  const cadastre = connect(endpoints);
+  const folder = temporaryFolder(KEYSPACE, cleanups);
+  const fleet = new LocalFleet({ endpoints, keyspace: KEYSPACE, folder });
+  onEnd(() => cadastre.close().then(() => fleet.close()));
+  await cadastre.ensureKeyspace(KEYSPACE, { kind: "range", data: "local" });
+  const port = await freeBasePort([0, 1]);
+  await Promise.all([fleet.start("a", port), fleet.start("b", port + 1)]);
+  const values = fleet.keyValues(await cadastre.client.routes({ keyspace: KEYSPACE }));
+  const counts = { writes: 0, failures: 0 };
   const write = async (): Promise<number> => {
     const startMs = performance.now();
-    const operationId = { clientId: "writer", sequence: ++sequence };
-    await values.put(`key-${sequence % KEYS}`, "value", operationId).catch(() => failures++);
+    const operationId = { clientId: "writer", sequence: ++counts.writes };
+    await values
+      .put(`key-${counts.writes % KEYS}`, "value", operationId)
+      .catch(() => counts.failures++);
     return performance.now() - startMs;
   };
-  while (sequence < KEYS) await write();
-  const pausesMs: number[] = [];
+  while (counts.writes < KEYS) await write();
+  return { cadastre, counts, write };
+}
+
+async function measure(rigs: readonly Rig[], moves: number): Promise<Finding[]> {
+  const pausesMs = rigs.map((): number[] => []);
   for (let count = -WARM_UP_MOVES; count < moves; count++) {
-    const state = { isMoving: true, longestMs: 0 };
-    const writing = (async () => {
-      while (state.isMoving) state.longestMs = Math.max(state.longestMs, await write());
-    })();
-    await moveOnce(cadastre).finally(() => (state.isMoving = false));
-    await writing;
-    if (count >= 0) pausesMs.push(state.longestMs);
+    for (const [at, { cadastre, write }] of rigs.entries()) {
+      const state = { isMoving: true, longestMs: 0 };
+      const writing = (async () => {
+        while (state.isMoving) state.longestMs = Math.max(state.longestMs, await write());
+      })();
+      await moveOnce(cadastre).finally(() => (state.isMoving = false));
+      await writing;
+      if (count >= 0) pausesMs[at]?.push(state.longestMs);
+    }
   }
-  const note =
-    `${moves} moves between 2 node processes on LevelDB, ${sequence} synced writes; median ` +
-    `${percentile(pausesMs, 0.5).toFixed(0)} ms; p99 of so few is the longest`;
-  const pause = { value: percentile(pausesMs, 0.99), spread: spreadOf(pausesMs) };
-  return [
-    { ours: { value: failures, spread: spreadOf([failures]) }, peer: undefined, note },
-    { ours: pause, peer: undefined, note },
-  ];
+  const { failures, writes } = there(rigs[0]).counts;
+  const note = `2 node processes on LevelDB, ${writes} synced writes`;
+  return [{ ours: overRounds([failures]), peer: undefined, note }, pauseFinding(pausesMs, note)];
 }
 
 async function moveOnce({ client }: Cadastre): Promise<void> {

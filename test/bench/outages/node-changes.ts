@@ -4,15 +4,15 @@
  * change of owner delays a request that is measured.
  */
 
-import { Fleet } from "../../../src/cli/demo/tour/fleet.ts";
-import { type Cadastre, connect, type Routes } from "../../../src/index.ts";
-import type { Finding, Scenario, Sizes } from "../bench.ts";
-import type { Cleanups } from "../cleanups.ts";
-import { OurCluster } from "../clusters/our-cluster.ts";
+import type { Fleet } from "../../../src/cli/demo/tour/fleet.ts";
+import type { Cadastre, Routes } from "../../../src/index.ts";
+import { there } from "../../there.ts";
+import type { Finding, Scenario, Setting, Sizes } from "../bench.ts";
 import { freeBasePort } from "../ports.ts";
 import { delay, eventually, temporaryFolder } from "../processes.ts";
 import { atMost, overRounds } from "../report/results.ts";
-import { percentile, spreadOf } from "../statistics.ts";
+import { spreadOf } from "../statistics.ts";
+import { type Contestant, PAUSE_ROW, pauseFinding, withContestants } from "./contestants.ts";
 
 const RANGES = 24;
 /** With 24 probers, at most 240 requests a second. */
@@ -30,7 +30,12 @@ export const nodeFailover: Scenario = {
       aim: atMost(0.3),
     },
   ],
-  runAlone: ({ sizes, cleanups }) => withRig(sizes, cleanups, measureFailover),
+  runAlone: (setting) =>
+    withContestants(
+      { ...setting, withRelease: false },
+      (one) => prepare(one, setting),
+      ([ours]) => measureFailover(there(ours)),
+    ),
 };
 
 export const nodeDrain: Scenario = {
@@ -45,11 +50,10 @@ export const nodeDrain: Scenario = {
     {
       name: "node-drain-pause",
       what: "the same: the longest request to a range while it moved, p99 over the ranges",
-      unit: "ms",
-      aim: atMost(50),
+      ...PAUSE_ROW,
     },
   ],
-  runAlone: ({ sizes, cleanups }) => withRig(sizes, cleanups, measureDrain),
+  runAlone: (setting) => withContestants(setting, (one) => prepare(one, setting), measureDrain),
 };
 
 interface Rig {
@@ -95,35 +99,30 @@ async function measureFailover(rig: Rig): Promise<readonly Finding[]> {
   return [{ ours, peer: undefined, note }];
 }
 
-async function measureDrain(rig: Rig): Promise<readonly Finding[]> {
-  const { cadastre, fleet, ids, sizes } = rig;
-  const { ownership } = cadastre.client;
-  const rounds = Math.min(sizes.rounds, ids.length);
+async function measureDrain(rigs: readonly Rig[]): Promise<readonly Finding[]> {
+  const ours = there(rigs[0]);
+  const drained = ours.ids.slice(0, ours.sizes.rounds);
   const failures: number[] = [];
-  const pausesMs: number[] = [];
+  const pausesMs = rigs.map((): number[] => []);
   let requests = 0;
-  for (let round = 0; round < rounds; round++) {
-    const nodeId = ids[round % ids.length] ?? "";
-    const { all, moved } = await probeWhile(rig, nodeId, () => ownership.drainNode({ nodeId }));
-    requests += all.length;
-    failures.push(all.filter(({ isServed }) => !isServed).length);
-    pausesMs.push(...moved.map(slowest).map(({ endMs, startMs }) => endMs - startMs));
-    await ownership.drainNode({ nodeId, undrain: true });
-    if (round + 1 < rounds) await fleet.balanced(ids);
+  for (const nodeId of drained) {
+    for (const [at, rig] of rigs.entries()) {
+      const { ownership } = rig.cadastre.client;
+      const { all, moved } = await probeWhile(rig, nodeId, () => ownership.drainNode({ nodeId }));
+      pausesMs[at]?.push(...moved.map(slowest).map(({ endMs, startMs }) => endMs - startMs));
+      if (rig !== ours) continue;
+      requests += all.length;
+      failures.push(all.filter(({ isServed }) => !isServed).length);
+    }
+    if (nodeId === drained.at(-1)) break;
+    for (const { cadastre } of rigs)
+      await cadastre.client.ownership.drainNode({ nodeId, undrain: true });
+    for (const { fleet, ids } of rigs) await fleet.balanced(ids);
   }
   const failed = { ...overRounds(failures), value: failures.reduce((sum, count) => sum + count) };
-  const pause = { value: percentile(pausesMs, 0.99), spread: spreadOf(pausesMs) };
-  const pauseNote =
-    `${pausesMs.length} moves, p99 of so few is the longest; a range is asked every ` +
-    `${PROBE_PAUSE_MS} ms, so a request meets only part of its pause`;
-  return [
-    {
-      ours: failed,
-      peer: undefined,
-      note: `${methodOf(rig)}; ${rounds} drains, ${requests} reads`,
-    },
-    { ours: pause, peer: undefined, note: pauseNote },
-  ];
+  const note = `${methodOf(ours)}; ${drained.length} drains, ${requests} reads`;
+  const method = `a range is asked every ${PROBE_PAUSE_MS} ms, so a request meets only part of its pause`;
+  return [{ ours: failed, peer: undefined, note }, pauseFinding(pausesMs, method)];
 }
 
 /** Probes every range, from before `act` until others serve all that the node had. */
@@ -172,34 +171,29 @@ function methodOf({ sizes }: Rig): string {
   );
 }
 
-/** On a cluster of its own: the nodes that other scenarios leave behind would be given ranges. */
-async function withRig(
-  sizes: Sizes,
-  cleanups: Cleanups,
-  measure: (rig: Rig) => Promise<readonly Finding[]>,
-): Promise<readonly Finding[]> {
+async function prepare(contestant: Contestant, { cleanups, sizes }: Setting): Promise<Rig> {
+  const { connect, endpoints, onEnd } = contestant;
   const keyspace = "kv";
-  const cluster = await OurCluster.start(cleanups);
-  const endpoints = cluster.servers.map(({ grpc }) => grpc);
   const cadastre = connect(endpoints);
   const folder = temporaryFolder(keyspace, cleanups);
   const firstPort = await freeBasePort([0, 1, 2, 3]);
-  const fleet = new Fleet({ client: cadastre.client, endpoints, keyspace, folder, firstPort });
-  const close = cleanups.add(() => cadastre.close().then(() => fleet.close()));
-  try {
-    const leaseMs = sizes.ownerLeaseMs;
-    await cadastre.ensureKeyspace(keyspace, { partitions: RANGES, data: "shared", leaseMs });
-    const ids = ["a", "b", "c"];
-    await fleet.start(...ids);
-    await fleet.balanced(ids);
-    const routes = await cadastre.routes(keyspace);
-    const byRange = new Map<string | undefined, string>();
-    for (let at = 0; at < 100 * RANGES; at++) {
-      byRange.set(routes.peek(`key-${at}`)?.descriptor.rangeId, `key-${at}`);
-    }
-    return await measure({ sizes, cadastre, fleet, routes, ids, keys: [...byRange.values()] });
-  } finally {
-    await close();
-    await cluster.stop();
+  const fleet = new contestant.Fleet({
+    client: cadastre.client,
+    endpoints,
+    keyspace,
+    folder,
+    firstPort,
+  });
+  onEnd(() => cadastre.close().then(() => fleet.close()));
+  const leaseMs = sizes.ownerLeaseMs;
+  await cadastre.ensureKeyspace(keyspace, { partitions: RANGES, data: "shared", leaseMs });
+  const ids = ["a", "b", "c"];
+  await fleet.start(...ids);
+  await fleet.balanced(ids);
+  const routes = await cadastre.routes(keyspace);
+  const byRange = new Map<string | undefined, string>();
+  for (let at = 0; at < 100 * RANGES; at++) {
+    byRange.set(routes.peek(`key-${at}`)?.descriptor.rangeId, `key-${at}`);
   }
+  return { sizes, cadastre, fleet, routes, ids, keys: [...byRange.values()] };
 }
