@@ -9,14 +9,15 @@ import { z } from "zod";
 import type { Scenario } from "./bench.ts";
 import { Cleanups } from "./cleanups.ts";
 import { etcdVersion } from "./clusters/etcd-cluster.ts";
-import { type BenchOptions, parseOptions, USAGE, UsageError } from "./options.ts";
+import { type BenchOptions, parseOptions, SCENARIOS, USAGE, UsageError } from "./options.ts";
 import { machineFacts } from "./report/machine.ts";
+import { pagesOf } from "./report/pages.ts";
 import { JsonRow, type Row, rowsToJson } from "./report/results.ts";
-import { toReport, withResults } from "./report/tables.ts";
+import { toReport } from "./report/tables.ts";
 import { endOnSignals, say } from "./run/lifetime.ts";
 import { type Answer, Worker } from "./run/worker.ts";
 
-const PAGE = new URL("../../docs/performance.md", import.meta.url);
+const ROOT = new URL("../../", import.meta.url);
 
 const cleanups = new Cleanups();
 const isStopping = endOnSignals(cleanups);
@@ -73,8 +74,11 @@ function writePage(jsonFiles: readonly string[]): void {
       throw new UsageError(`--page ${file}: give a file that a run with --json has written`);
     }
   });
-  writeFileSync(PAGE, withResults(readFileSync(PAGE, "utf8"), rows));
-  say("docs/performance.md is rewritten");
+  const pages = pagesOf(rows, SCENARIOS, (file) => readFileSync(new URL(file, ROOT), "utf8"));
+  for (const [file, text] of Object.entries(pages)) {
+    writeFileSync(new URL(file, ROOT), text);
+    say(`${file} is rewritten`);
+  }
 }
 
 function rowsOf({ rows }: Scenario, answer: Answer): Row[] {

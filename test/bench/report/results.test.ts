@@ -1,10 +1,9 @@
 // How results are judged and written: a missed floor is shown and is no failure, and what could not
 // be measured is never called good.
-import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { there } from "../../there.ts";
 import { atLeast, atMost, type Bound, type Outcome, type Row, rowsToJson } from "./results.ts";
-import { toReport, withResults } from "./tables.ts";
+import { toReport } from "./tables.ts";
 
 const FAILED: Outcome = { kind: "failed", why: "it broke" };
 const RATIO = atLeast(1.5, "peer");
@@ -72,16 +71,7 @@ test("a peer that took no time at all gives no ratio", () => {
   expect(jsonOf(row(RATIO, measured(1, 0))).ratio).toBeNull();
 });
 
-test("the page keeps its text and its losing rows, and a later run replaces a row", () => {
-  const page = readFileSync(new URL("../../../docs/performance.md", import.meta.url), "utf8");
-  const lost = jsonOf(row(RATIO, measured(14.04, 1_200)));
-  const stale = jsonOf(row(RATIO, FAILED, { name: "other" }));
-  const fresh = jsonOf(row(RATIO, measured(30, 10), { name: "other" }));
-  const written = withResults(page, [lost, stale, fresh]);
-  expect(written).toContain("| 14 s (13 to 15) | etcd: 1,200 | 0.0117 | >= 1.5 x peer |");
-  expect(written).toContain("1 of 2 floors hold. These do not: `some`.");
-  expect(written).not.toContain("**FAILED** |");
-  expect(written.slice(0, 200)).toBe(page.slice(0, 200));
-  expect(written.slice(-200)).toBe(page.slice(-200));
-  expect(withResults(written, [lost, fresh])).toBe(written);
+test("a figure has three digits, and its spread if that shows in them", () => {
+  const report = toReport([jsonOf(row(RATIO, measured(14.04, 1_200)))]);
+  expect(report).toContain("| 14 s (13 to 15) | etcd: 1,200 | 0.0117 | >= 1.5 x peer |");
 });

@@ -5,9 +5,6 @@
 
 import type { JsonRow } from "./results.ts";
 
-const BEGIN = "<!-- begin results: written by npm run bench -- --page -->";
-const END = "<!-- end results -->";
-
 /** Everything that a run has found. */
 export function toReport(rows: readonly JsonRow[]): string {
   const notes = rows.filter(({ note }) => note !== "");
@@ -21,27 +18,18 @@ export function toReport(rows: readonly JsonRow[]): string {
   ].join("\n");
 }
 
-/** The page with new results between its markers. Of rows with one name, the last counts. */
-export function withResults(page: string, all: readonly JsonRow[]): string {
-  const [from, to] = [page.indexOf(BEGIN), page.indexOf(END)];
-  if (from === -1 || to < from) throw new Error(`the page needs the lines ${BEGIN} and ${END}`);
-  const rows = [...new Map(all.map((row) => [row.name, row])).values()];
-  const judged = rows.filter(({ ok }) => ok !== null);
-  const lost = judged.filter(({ ok }) => !ok).map(({ name }) => `\`${name}\``);
-  const held = `${judged.length - lost.length} of ${judged.length} floors hold.`;
-  const summary = lost.length === 0 ? held : `${held} These do not: ${lost.join(", ")}.`;
-  const lines = [BEGIN, "", ...runLines(rows), "", summary, "", ...resultTable(rows), "", ""];
-  return page.slice(0, from) + lines.join("\n") + page.slice(to);
-}
-
-function runLines(rows: readonly JsonRow[]): string[] {
+export function runLines(rows: readonly JsonRow[]): string[] {
   return [...new Set(rows.map(({ run }) => `Measured on ${run}.`))];
 }
 
-function resultTable(rows: readonly JsonRow[]): string[] {
+export function resultTable(rows: readonly JsonRow[]): string[] {
   const head = ["Row", "What", "Cadastre", "Peer", "Ratio", "Floor", "Aim", "Verdict"];
+  return table(head, rows.map(cellsOf));
+}
+
+export function table(head: readonly string[], rows: readonly (readonly string[])[]): string[] {
   const line = (cells: readonly string[]): string => `| ${cells.join(" | ")} |`;
-  return [line(head), line(head.map(() => "---")), ...rows.map(cellsOf).map(line)];
+  return [line(head), line(head.map(() => "---")), ...rows.map(line)];
 }
 
 function cellsOf(row: JsonRow): readonly string[] {
@@ -58,7 +46,7 @@ function cellsOf(row: JsonRow): readonly string[] {
   ];
 }
 
-function verdictOf({ value, ok, aimMet }: JsonRow): string {
+export function verdictOf({ value, ok, aimMet }: JsonRow): string {
   if (value === null) return "**FAILED**";
   if (ok === false) return "**below floor**";
   if (aimMet === true) return "meets aim";
@@ -71,6 +59,6 @@ function spreadText(spread: JsonRow["spread"]): string {
   return ` (${short(spread.min)} to ${short(spread.max)})`;
 }
 
-function short(value: number): string {
+export function short(value: number): string {
   return value.toLocaleString("en-US", { maximumSignificantDigits: 3 });
 }

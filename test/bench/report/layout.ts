@@ -1,0 +1,51 @@
+/** The layout of docs/performance.md: its headline rows, and the topics of all other rows. */
+
+/** A row's name, a label for the chart and the README, and what a reader must know beside it. */
+type Headline = readonly [name: string, label: string, detail: string];
+
+export const HEADLINES: readonly Headline[] = [
+  ["routed-request", "CPU time of a routed request", "client and storage node together"],
+  ["sidecar", "Requests through a sidecar", "small GETs to its own service"],
+  ["replicated-writes", "Writes to three replicas", "256 writers on `cadastre/level`"],
+  ["grants-client", "Grants through the library", "one range each, 256 at a time"],
+  ["grants-batch", "Grants in batches", "128 ranges a call"],
+  ["grants-256-raw", "Grants as unary calls", "256 at a time"],
+  ["grant-1", "Latency of one grant", "on an idle cluster, p50"],
+  ["lookup-stream-txn", "Lookups in batches", "linearizable, 256 keys each, on streams"],
+  ["lookups-256", "Lookups as unary calls", "linearizable, 256 at a time"],
+  ["watch-fanout", "Delay to 1,000 watchers", "at 500 changes a second, p99"],
+  ["failover", "Outage if the leader is killed", "until the next grant, p50"],
+  ["failover-paused", "Outage if the leader freezes", "until the next grant, p50"],
+  ["million-ranges", "Memory for a million ranges", "resident on the largest server"],
+  ["node-drain-pause", "Pause of a range in a drain", "its longest request, p99 over the ranges"],
+  ["overload", "Goodput under overload", "unary grants offered at three times the capacity"],
+];
+
+/** The worst row takes the place of the last one, unless it is among them. */
+export const README_ROWS: readonly string[] = [
+  "routed-request",
+  "replicated-writes",
+  "grants-client",
+  "lookup-stream-txn",
+  "watch-fanout",
+  "failover",
+  "million-ranges",
+  "overload",
+];
+
+/** Former names of other rows. They stay in the JSON, for scripts. */
+export const ALIASES: ReadonlySet<string> = new Set(["renewals-per-node"]);
+
+/** Each heading with the names of its scenarios. Other pages link to these headings. */
+export const TOPICS: Readonly<Record<string, RegExp>> = {
+  "Requests and routing": /^(route|sidecar|guard|stampede)/,
+  Grants: /^grant/,
+  "Lookups and watches": /^(lookup|watch)/,
+  Overload: /^overload/,
+  TLS: /^tls/,
+  "Failover and hand-overs": /^(failover|node-|move-)/,
+  Leases: /^(renewals|mass-expiry)/,
+  "Replicated data": /^(replicated|rolling-restart)/,
+  "Large maps": /^(million-ranges|large-node|shards)/,
+  Balancing: /^(re)?balance/,
+};

@@ -1,0 +1,77 @@
+// The performance page, its chart and the README's table, for good, bad and missing results.
+import { readFileSync } from "node:fs";
+import { expect, test } from "vitest";
+import { anchors } from "../../docs/markdown.ts";
+import { SCENARIOS } from "../options.ts";
+import { ALIASES, HEADLINES, README_ROWS } from "./layout.ts";
+import { CHART, PAGE, pagesOf, README } from "./pages.ts";
+import { type JsonRow, type Outcome, overRounds, rowsToJson } from "./results.ts";
+
+const HEADS = SCENARIOS.flatMap(({ rows }) => rows);
+const read = (file: string) => readFileSync(new URL(`../../../${file}`, import.meta.url), "utf8");
+const write = (rows: readonly JsonRow[]) => pagesOf(rows, SCENARIOS, read);
+
+/** Every figure is 100 unless it is given. Null stands for a failure. */
+function runWith(values: Readonly<Record<string, number | null>> = {}): JsonRow[] {
+  const outcomeOf = (value: number | null = 100): Outcome =>
+    value === null
+      ? { kind: "failed", why: "it broke" }
+      : { kind: "measured", ours: overRounds([value]), peer: overRounds([100]) };
+  const rows = HEADS.map((head) => ({ ...head, outcome: outcomeOf(values[head.name]), note: "" }));
+  return rowsToJson(rows, "a machine");
+}
+
+test("every row is on the page once, and a former name is not", () => {
+  const shown = write(runWith())[PAGE].split("<!-- end")[0]?.match(/(?<=^\| `|\(`)[\w-]+/gm);
+  const names = HEADS.map(({ name }) => name).filter((name) => !ALIASES.has(name));
+  expect(shown?.toSorted()).toEqual(names.toSorted());
+});
+
+test("a row is placed by its scenario, and an unknown one is not lost", () => {
+  const limit = runWith().filter(({ name }) => name === "limit");
+  const page = write([...limit, ...limit.map((row) => ({ ...row, name: "new" }))])[PAGE];
+  expect(page).toMatch(/### Lookups and watches[^#]*\| `limit` /);
+  expect(page).toMatch(/### Other[^#]*\| `new` /);
+});
+
+test.each([
+  [{ "grants-batch": 25, "grant-1": 300 }, "Grants in batches | 25 grants/s | 4 x worse than etcd"],
+  [{ "grants-batch": 25, "grant-1": 500 }, "Latency of one grant | 500 ms | 5 x worse than etcd"],
+  [{ "tls-grants": 1, failover: 200 }, "Outage if the leader is killed | 200 s | 2 x worse"],
+  [{ "grant-1-raw": 200 }, "One grant alone, p50, from raw HTTP/2 | 200 ms"],
+  [{ "grants-batch": 25, "watch-fanout": null }, "Delay to 1,000 watchers | the run failed"],
+])("with %j the README shows the worst row once, in a table of a fixed size", (values, line) => {
+  const section = write(runWith(values))[README].match(/## Performance[^]*?\n## /)?.[0] ?? "";
+  expect(section).toContain(`| **Worst:** ${line}`);
+  expect(section.split(line)).toHaveLength(2);
+  expect(section.match(/^\|/gm)).toHaveLength(2 + README_ROWS.length);
+});
+
+test("losses and failures are listed, and a later run replaces a row", () => {
+  const first = runWith({ "grants-batch": 50, "grant-1": null, "grants-256": null });
+  const second = runWith().filter(({ name }) => name === "grants-256");
+  const page = write([...first.filter(({ value }) => value !== 100), ...second])[PAGE];
+  expect(page).toContain("1 of 3 floors hold.\nThese do not: `grants-batch`.");
+  expect(page).toContain("These could not be measured: `grant-1`.");
+  expect(page).not.toContain("it broke");
+});
+
+test("the headings and the text around the results outlast a run without rows", () => {
+  const [empty, full] = [write([]), write(runWith())];
+  expect(anchors(empty[PAGE])).toEqual(anchors(read(PAGE)).filter((one) => one !== "other"));
+  expect(pagesOf(runWith(), SCENARIOS, (file) => empty[file as typeof PAGE])).toEqual(full);
+});
+
+test("a bar goes right for a win and left for a loss, and a figure of zero has none", () => {
+  const rows = runWith({ "grants-batch": 50, "grant-1": 25, failover: 0 });
+  const chart = write(rows.filter(({ value }) => value !== 100))[CHART];
+  const bars = [...chart.matchAll(/"(better|worse)" d="M(\d+) \d+H(\d+)/g)];
+  expect(bars.map(([, kind, from, to]) => [kind, Number(to) - Number(from)])).toEqual([
+    ["better", 227],
+    ["worse", -113],
+  ]);
+});
+
+test("the README takes its rows from the headlines", () => {
+  expect(HEADLINES.map(([name]) => name)).toEqual(expect.arrayContaining([...README_ROWS]));
+});

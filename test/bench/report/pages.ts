@@ -1,0 +1,121 @@
+/**
+ * What `--page` writes from the rows of a run: the results in docs/performance.md, its chart, and
+ * the README's table. Notes stay out, because that of a failure can hold any text.
+ */
+
+import type { Scenario } from "../bench.ts";
+import { chartOf } from "./chart.ts";
+import { comparisonOf, comparisonsOf, comparisonText, labelOf } from "./comparison.ts";
+import { ALIASES, HEADLINES, README_ROWS, TOPICS } from "./layout.ts";
+import type { JsonRow } from "./results.ts";
+import { resultTable, runLines, short, table, verdictOf } from "./tables.ts";
+
+export const PAGE = "docs/performance.md";
+export const CHART = "docs/performance.svg";
+export const README = "README.md";
+
+const RESULTS = /(?<=<!-- begin results.* -->\n)[^]*(?=<!-- end results -->)/;
+const README_TABLE = /(?<=\n## Performance\n[^|]*\n)(?:\|.*\n)+/;
+const OTHER_TOPIC = "Other";
+const HOW_TO_READ = [
+  "Figures are medians over the rounds, with the lowest and the highest in brackets. The ratio is",
+  "Cadastre's figure divided by the peer's, so for times and sizes a small ratio is good. The floor",
+  '"no worse than peer" holds if our median is no worse than the worst round of the peer.',
+];
+
+type Files = Readonly<Record<typeof PAGE | typeof CHART | typeof README, string>>;
+
+/** The new text of each file. Of rows with one name, the last counts. */
+export function pagesOf(
+  all: readonly JsonRow[],
+  scenarios: readonly Scenario[],
+  read: (file: string) => string,
+): Files {
+  const latest = new Map(all.map((row) => [row.name, row]));
+  const rows = [...latest.values()].filter(({ name }) => !ALIASES.has(name));
+  const headlines = HEADLINES.flatMap(([name]) => latest.get(name) ?? []);
+  const others = rows.filter((row) => !headlines.includes(row));
+  const blocks = [
+    ["![The headline results as bars, from the best comparison to the worst](performance.svg)"],
+    headlineTable(latest),
+    summary(rows),
+    runLines(rows),
+    ["## Further results"],
+    HOW_TO_READ,
+    ...topicBlocks(others, scenarios),
+  ];
+  const replaced = (file: string, place: RegExp, text: string): string => {
+    if (!place.test(read(file))) throw new Error(`${file} needs a part that matches ${place}`);
+    return read(file).replace(place, () => text);
+  };
+  return {
+    [PAGE]: replaced(PAGE, RESULTS, `\n${blocks.map((one) => one.join("\n")).join("\n\n")}\n\n`),
+    [CHART]: chartOf(comparisonsOf(headlines)),
+    [README]: replaced(README, README_TABLE, `${readmeTable(rows).join("\n")}\n`),
+  };
+}
+
+function headlineTable(rows: ReadonlyMap<string, JsonRow>): string[] {
+  const lines = HEADLINES.flatMap(([name, label, detail]) => {
+    const row = rows.get(name);
+    if (row === undefined) return [];
+    const { against, aim, budget, peer, ratio } = row;
+    const cells = [
+      `**${label}:** ${detail} (\`${name}\`)`,
+      valueText(row),
+      peer === null ? "" : `${against}: ${short(peer)}`,
+      ratio === null ? "" : short(ratio),
+      `${budget ?? "none"}; ${aim ?? "none"}`,
+      verdictOf(row),
+    ];
+    return [cells];
+  });
+  return table(["What", "Cadastre", "Peer", "Ratio", "Floor; aim", "Verdict"], lines);
+}
+
+function summary(rows: readonly JsonRow[]): string[] {
+  const listed = (words: string, some: readonly JsonRow[]): string[] =>
+    some.length === 0 ? [] : [`${words}: ${some.map(({ name }) => `\`${name}\``).join(", ")}.`];
+  const failed = rows.filter(({ value }) => value === null);
+  const [held, lost] = [rows.filter(({ ok }) => ok), rows.filter(({ ok }) => ok === false)];
+  const count = held.length + lost.length + failed.filter(({ budget }) => budget !== null).length;
+  const worst = comparisonsOf(rows).slice(-1);
+  return [
+    `On this page, ${held.length} of ${count} floors hold.`,
+    ...listed("These do not", lost),
+    ...listed("These could not be measured", failed),
+    ...worst.map((one) => `The worst comparison is \`${one.row.name}\`: ${comparisonText(one)}.`),
+  ];
+}
+
+/** A topic keeps its heading without rows, so that links to it hold after any run. */
+function topicBlocks(rows: readonly JsonRow[], scenarios: readonly Scenario[]): string[][] {
+  const topicOf = ({ name }: JsonRow): string => {
+    const scenario = scenarios.find((one) => one.rows.some((head) => head.name === name));
+    const found = Object.entries(TOPICS).find(([, names]) => names.test(scenario?.name ?? name));
+    return found?.[0] ?? OTHER_TOPIC;
+  };
+  return [...new Set([...Object.keys(TOPICS), ...rows.map(topicOf)])].flatMap((topic) => {
+    const some = rows.filter((row) => topicOf(row) === topic);
+    return [[`### ${topic}`], some.length === 0 ? ["This run has no rows here."] : resultTable(some)];
+  });
+}
+
+/** A row that could not be measured is worse than any that could. */
+function readmeTable(rows: readonly JsonRow[]): string[] {
+  const worst = rows.find(({ value }) => value === null) ?? comparisonsOf(rows).at(-1)?.row;
+  const lines = README_ROWS.flatMap((name) => rows.find((row) => row.name === name) ?? [])
+    .filter((row) => row !== worst)
+    .slice(0, README_ROWS.length - 1)
+    .concat(worst ?? [])
+    .map((row) => {
+      const comparison = comparisonOf(row);
+      const label = row === worst ? `**Worst:** ${labelOf(row)}` : labelOf(row);
+      return [label, valueText(row), comparison ? comparisonText(comparison) : ""];
+    });
+  return table(["", "Cadastre", "Compared"], lines);
+}
+
+function valueText({ value, unit }: JsonRow): string {
+  return value === null ? "the run failed" : `${short(value)} ${unit}`;
+}
