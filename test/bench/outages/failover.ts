@@ -31,7 +31,7 @@ const ROWS: readonly RowHead[] = [
   },
   {
     name: "failover-p99",
-    what: "the same, p99",
+    what: "leader killed, until the next grant, p99",
     unit: "s",
     against: "etcd Put",
     floor: atMost(1.5),
@@ -44,7 +44,12 @@ const ROWS: readonly RowHead[] = [
     floor: atMost(1, "peer"),
     aim: atMost(0.4, "peer"),
   },
-  { name: "failover-paused-p99", what: "the same, p99", unit: "s", against: "etcd Put" },
+  {
+    name: "failover-paused-p99",
+    what: "leader frozen, until the next grant, p99",
+    unit: "s",
+    against: "etcd Put",
+  },
   {
     name: "failover-planned",
     what: "leadership moved on request, and the next grant acknowledged, p50",

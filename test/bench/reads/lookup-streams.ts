@@ -42,7 +42,7 @@ export const lookupStream: Scenario = {
     },
     {
       name: "lookup-stream-txn",
-      what: "the same, against batched reads",
+      what: "linearizable lookups on streams, against batched reads",
       unit: "keys/s",
       against: `etcd Txn of ${TXN_OPERATIONS} Ranges`,
       floor: atLeast(1, "peer"),
@@ -50,7 +50,7 @@ export const lookupStream: Scenario = {
     },
     {
       name: "lookup-stream-core",
-      what: "the same, by what the leader takes of the processors",
+      what: "lookups on streams, divided by the leader's CPU time",
       unit: "keys/s per core",
       floor: atLeast(100_000),
     },

@@ -48,7 +48,7 @@ export const LOOKUP_SCENARIOS: readonly Scenario[] = [
       },
       {
         name: "limit",
-        what: "the same load on a grpc-js server that only echoes",
+        what: "the load of `lookups-256` on a grpc-js server that only echoes",
         unit: "calls/s",
       },
     ],

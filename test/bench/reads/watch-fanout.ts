@@ -38,7 +38,7 @@ export const watchFanout: Scenario = {
     },
     {
       name: "watch-deliveries",
-      what: "the same: changes told, over all watchers",
+      what: "changes delivered to 1,000 watchers",
       unit: "deliveries/s",
       against: "etcd Watch",
     },

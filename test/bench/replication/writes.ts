@@ -37,7 +37,7 @@ export const replicatedWrites: Scenario = {
     },
     {
       name: "replicated-writes-cost",
-      what: "the same, against nodes that do not replicate",
+      what: "writes to three replicas, against nodes that do not replicate",
       unit: "writes/s",
       against: "one replica",
     },

@@ -11,7 +11,7 @@ const TOP = 76;
 const ROW_HEIGHT = 28;
 const BARS = { left: 250, right: 590 };
 const TITLE = "Cadastre beside etcd and bare Node, on the same machine";
-const STYLE = `
+const CSS = `
 text { font: 13px system-ui, sans-serif; fill: #1f2328 }
 .title { font-size: 15px; font-weight: 600 } .tick { font-size: 12px; fill: #59636e }
 .paper { fill: #fff } .grid { stroke: #d8dee4 } .level { stroke: #59636e }
@@ -48,7 +48,7 @@ export function chartOf(comparisons: readonly Comparison[]): string {
   return [
     `<svg xmlns="http://www.w3.org/2000/svg" ${size} viewBox="0 0 ${WIDTH} ${bottom + 36}">`,
     `<title>${TITLE}</title>`,
-    `<style>${STYLE}</style>`,
+    `<style>${CSS}</style>`,
     `<rect class="paper" ${size} rx="6"/>`,
     `<text class="title" x="${MARGIN}" y="30">${TITLE}</text>`,
     tick(xOf(0) - 10, TOP - 14, "end", "← Cadastre is worse"),

@@ -12,7 +12,7 @@ export const HEADLINES: readonly Headline[] = [
   ["grants-256-raw", "Grants as unary calls", "256 at a time"],
   ["grant-1", "Latency of one grant", "on an idle cluster, p50"],
   ["lookup-stream-txn", "Lookups in batches", "linearizable, 256 keys each, on streams"],
-  ["lookups-256", "Lookups as unary calls", "linearizable, 256 at a time"],
+  ["lookups-256", "Lookups as unary calls", "256 at a time; the limit is a grpc-js echo server"],
   ["watch-fanout", "Delay to 1,000 watchers", "at 500 changes a second, p99"],
   ["failover", "Outage if the leader is killed", "until the next grant, p50"],
   ["failover-paused", "Outage if the leader freezes", "until the next grant, p50"],

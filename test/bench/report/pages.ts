@@ -8,7 +8,7 @@ import { chartOf } from "./chart.ts";
 import { comparisonOf, comparisonsOf, comparisonText, labelOf } from "./comparison.ts";
 import { ALIASES, HEADLINES, README_ROWS, TOPICS } from "./layout.ts";
 import type { JsonRow } from "./results.ts";
-import { resultTable, runLines, short, table, verdictOf } from "./tables.ts";
+import { cellsOf, COLUMNS, resultTable, runLines, short, table } from "./tables.ts";
 
 export const PAGE = "docs/performance.md";
 export const CHART = "docs/performance.svg";
@@ -38,10 +38,10 @@ export function pagesOf(
   const blocks = [
     ["![The headline results as bars, from the best comparison to the worst](performance.svg)"],
     headlineTable(latest),
+    HOW_TO_READ,
     summary(rows),
     runLines(rows),
     ["## Further results"],
-    HOW_TO_READ,
     ...topicBlocks(others, scenarios),
   ];
   const replaced = (file: string, place: RegExp, text: string): string => {
@@ -59,18 +59,9 @@ function headlineTable(rows: ReadonlyMap<string, JsonRow>): string[] {
   const lines = HEADLINES.flatMap(([name, label, detail]) => {
     const row = rows.get(name);
     if (row === undefined) return [];
-    const { against, aim, budget, peer, ratio } = row;
-    const cells = [
-      `**${label}:** ${detail} (\`${name}\`)`,
-      valueText(row),
-      peer === null ? "" : `${against}: ${short(peer)}`,
-      ratio === null ? "" : short(ratio),
-      `${budget ?? "none"}; ${aim ?? "none"}`,
-      verdictOf(row),
-    ];
-    return [cells];
+    return [[`**${label}:** ${detail} (\`${name}\`)`, ...cellsOf(row).slice(2)]];
   });
-  return table(["What", "Cadastre", "Peer", "Ratio", "Floor; aim", "Verdict"], lines);
+  return table(COLUMNS.slice(1), lines);
 }
 
 function summary(rows: readonly JsonRow[]): string[] {
@@ -97,7 +88,10 @@ function topicBlocks(rows: readonly JsonRow[], scenarios: readonly Scenario[]): 
   };
   return [...new Set([...Object.keys(TOPICS), ...rows.map(topicOf)])].flatMap((topic) => {
     const some = rows.filter((row) => topicOf(row) === topic);
-    return [[`### ${topic}`], some.length === 0 ? ["This run has no rows here."] : resultTable(some)];
+    return [
+      [`### ${topic}`],
+      some.length === 0 ? ["This run has no rows here."] : resultTable(some),
+    ];
   });
 }
 

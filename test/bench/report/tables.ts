@@ -5,6 +5,17 @@
 
 import type { JsonRow } from "./results.ts";
 
+export const COLUMNS: readonly string[] = [
+  "Row",
+  "What",
+  "Cadastre",
+  "Peer",
+  "Ratio",
+  "Floor",
+  "Aim",
+  "Verdict",
+];
+
 /** Everything that a run has found. */
 export function toReport(rows: readonly JsonRow[]): string {
   const notes = rows.filter(({ note }) => note !== "");
@@ -18,13 +29,16 @@ export function toReport(rows: readonly JsonRow[]): string {
   ].join("\n");
 }
 
+/** Rows that are not from the first run are named. */
 export function runLines(rows: readonly JsonRow[]): string[] {
-  return [...new Set(rows.map(({ run }) => `Measured on ${run}.`))];
+  return [...new Set(rows.map(({ run }) => run))].map((run, at) => {
+    const names = rows.filter((row) => row.run === run).map(({ name }) => `\`${name}\``);
+    return at === 0 ? `Measured on ${run}.` : `- ${names.join(", ")}: measured on ${run}.`;
+  });
 }
 
 export function resultTable(rows: readonly JsonRow[]): string[] {
-  const head = ["Row", "What", "Cadastre", "Peer", "Ratio", "Floor", "Aim", "Verdict"];
-  return table(head, rows.map(cellsOf));
+  return table(COLUMNS, rows.map(cellsOf));
 }
 
 export function table(head: readonly string[], rows: readonly (readonly string[])[]): string[] {
@@ -32,7 +46,7 @@ export function table(head: readonly string[], rows: readonly (readonly string[]
   return [line(head), line(head.map(() => "---")), ...rows.map(line)];
 }
 
-function cellsOf(row: JsonRow): readonly string[] {
+export function cellsOf(row: JsonRow): readonly string[] {
   const { value, peer, ratio, unit } = row;
   return [
     `\`${row.name}\``,

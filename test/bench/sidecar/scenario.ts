@@ -34,9 +34,9 @@ export const sidecar: Scenario = {
     },
     {
       name: "sidecar-forwarded",
-      what: "the same through another sidecar, which forwards them to the owner",
+      what: "small GETs through a sidecar that forwards them to the owner",
       unit: "requests/s",
-      against: "two such proxies in a row",
+      against: "two bare proxies in a row",
     },
   ],
   run: measure,

@@ -48,11 +48,16 @@ function scenario(name: string, pipe: PipeKind, what: string): Scenario {
     },
     {
       name: `${name}-lapses`,
-      what: "meanwhile: time in which an owner with 10 s leases could not serve",
+      what: `overload by ${what}: time in which an owner with 10 s leases could not serve`,
       unit: "s",
       floor: atMost(0),
     },
-    { name: `${name}-elections`, what: "meanwhile", unit: "elections", floor: atMost(0) },
+    {
+      name: `${name}-elections`,
+      what: `overload by ${what}: elections`,
+      unit: "elections",
+      floor: atMost(0),
+    },
   ];
   return { name, rows, run: (bench) => measure(bench, name, pipe) };
 }
