@@ -8,7 +8,9 @@ import type { Revision, ServerId } from "../../../src/base/brands.ts";
 import { utf8ToBytes } from "../../../src/base/bytes.ts";
 import { decodeToken, encodeToken, type WatchToken } from "../../../src/fanout/tokens.ts";
 import type { RangeRecord } from "../../../src/wire/api.ts";
+import { collectGarbage } from "../../collect-garbage.ts";
 import { SHARD, type VirtualCluster } from "../../sim/virtual-cluster.ts";
+import { there } from "../../there.ts";
 import {
   addKeyspace,
   clusterWith,
@@ -273,6 +275,32 @@ test("a frame is made once for all that are to get the same, and for nobody else
   expect(same).toBe(one);
   expect(other).not.toBe(one);
   expect(other?.kind).toBe("changes");
+});
+
+test.each([
+  { what: "a lone watch's frame is not kept", watches: 1, quietFrames: 0 },
+  { what: "a shared frame is dropped when the watches are quiet", watches: 2, quietFrames: 2 },
+])("$what", async ({ quietFrames, watches }) => {
+  const cluster = await clusterWith(LETTERS);
+  const { follower, leader } = await followerAndLeader(cluster);
+  const owner = await join(cluster, leader, "n1");
+  // A watch that has ended does not count.
+  await tokenOf(cluster, follower);
+  const streams = Array.from({ length: watches }, () => open(cluster, follower));
+  const pullAll = async () => {
+    const [frame] = await Promise.all(streams.map((stream) => pull(cluster, stream)));
+    return new WeakRef(there(frame));
+  };
+  await pullAll();
+  await grant(cluster, leader, [3], owner);
+  const first = await pullAll();
+  expect(first.deref()?.kind).toBe("changes");
+  await grant(cluster, leader, [4], owner);
+  for (let count = 0; count <= quietFrames; count++) await pullAll();
+  await cluster.clock.settle();
+  collectGarbage();
+  expect(first.deref()).toBeUndefined();
+  expect(cluster.core(follower).watches()).toBe(watches);
 });
 
 test("an operator sees who watches, and how far behind", async () => {

@@ -88,7 +88,8 @@ export function watchService<R extends Watched>(
 ): DirectoryService["watch"] {
   const sharedSnapshots = new SharedSnapshots<R>(options.timers);
   const snapshotBudget = new SnapshotBudget(options.snapshotRecordsMax);
-  const watches = { ...options, sharedFrames: new SharedFrames(), sharedSnapshots, snapshotBudget };
+  const sharedFrames = new SharedFrames(options.timers);
+  const watches = { ...options, sharedFrames, sharedSnapshots, snapshotBudget };
   return (request, context) => watch(watches, request, context);
 }
 
@@ -116,6 +117,7 @@ async function* frames<R extends Watched>(
   const openedAtMs = options.clock.nowMs();
   const open = { peer, request, history: feed.history, cursor, openedAtMs, frames: 0 };
   options.openWatches?.add(open);
+  const stopSharing = options.sharedFrames.join(started.value.watcher);
   news.listen(request.promptProgress ? { onNews: (run) => feed.onProgress(run) } : feed);
   try {
     for await (const frame of changes(options, started.value, news)) {
@@ -137,6 +139,7 @@ async function* frames<R extends Watched>(
     }
   } finally {
     news.close();
+    stopSharing();
     options.snapshotBudget.release(open);
     options.openWatches?.remove(open);
   }
@@ -238,8 +241,8 @@ function nextFrame<R extends Watched>(
   const partPlace = part && `${watcher} ${part}`;
   const same = partPlace && sharedFrames.find(partPlace);
   const frame = same || toWatchFrame(feed, fingerprint, next);
-  if (partPlace) sharedFrames.keep(partPlace, frame);
-  else if (place && !isCoalesced(next)) sharedFrames.keep(place, frame);
+  if (partPlace) sharedFrames.keep(watcher, partPlace, frame);
+  else if (place && !isCoalesced(next)) sharedFrames.keep(watcher, place, frame);
   return ok(frame);
 }
 
