@@ -33,7 +33,7 @@ import {
   writeRecords,
 } from "./level-harness.ts";
 
-const WRITE_BUFFER_BYTES = 32 * 2 ** 20;
+const WRITE_BUFFER_BYTES = 8 * 2 ** 20;
 
 test("an opened store says whose it is and what it holds", async () => {
   await withUsedStore(async (dir) => {

@@ -48,8 +48,11 @@ export interface KeyValueStore {
   close(): Promise<void>;
 }
 
-/** Two write buffers may be in memory at once; a larger one means fewer stalls by flushes. */
-const WRITE_BUFFER_BYTES = 32 * 2 ** 20;
+/**
+ * A larger buffer means fewer flushes, but stays resident several times over: two may exist at
+ * once, and the allocator keeps what they took in the arena of each thread that wrote.
+ */
+const WRITE_BUFFER_BYTES = 8 * 2 ** 20;
 const SCAN_PORTION_ENTRIES = 1000;
 const SCAN_PORTION_BYTES = 2 ** 20;
 
