@@ -79,11 +79,11 @@ export function bytesToUtf8(bytes: Bytes): string | undefined {
   }
 }
 
-const HEX_DIGITS = "0123456789abcdef";
+const HEX_PAIRS = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(2, "0"));
 
 export function bytesToHex(bytes: Bytes): string {
   let hex = "";
-  for (const byte of bytes) hex += HEX_DIGITS.charAt(byte >> 4) + HEX_DIGITS.charAt(byte & 15);
+  for (const byte of bytes) hex += HEX_PAIRS[byte] as string;
   return hex;
 }
 

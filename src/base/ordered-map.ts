@@ -149,6 +149,7 @@ export class OrderedMap<K, V> {
 
   /** Entries in key order, from the first key >= from (or > from) on. */
   *entriesFrom(from: K, bound: "inclusive" | "exclusive" = "inclusive"): Generator<[K, V]> {
+    if (this.#isAboveAll(from)) return;
     let chunkIndex = this.#chunkFor(from);
     let at = this.#lowerBound((this.#chunks[chunkIndex] as Chunk<K, V>).keys, from);
     for (; chunkIndex < this.#chunks.length; chunkIndex++, at = 0) {

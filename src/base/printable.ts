@@ -6,6 +6,7 @@
 
 /** C0 and C1 controls, DEL, the Unicode line and paragraph separators, and bidi controls. */
 const CONTROL = /[\p{Cc}\p{Zl}\p{Zp}\p{Bidi_Control}]/gu;
+const NOT_PLAIN = /[^ -~\n\t]/;
 const SHORT_ESCAPES: Readonly<Record<string, string>> = { "\n": "\\n", "\r": "\\r", "\t": "\\t" };
 
 /** The text as one line, with every control character escaped. */
@@ -15,6 +16,7 @@ export function printableLine(text: string): string {
 
 /** The same for text that is laid out already: line feeds and tabs stay. */
 export function printableLines(text: string): string {
+  if (!NOT_PLAIN.test(text)) return text;
   return text.replaceAll(CONTROL, (control) =>
     control === "\n" || control === "\t" ? control : escapeControl(control),
   );

@@ -24,8 +24,8 @@ export function endKeyToText(endKey: Bytes | undefined, show: KeyToText = keyToT
 
 /** `[start, end)`, with `-inf` and `+inf` for open bounds. */
 export function spanToText(span: Span, show: KeyToText = keyToText): string {
-  const bounds = [startKeyToText(span.startKey, show), endKeyToText(span.endKey, show)];
-  return `[${bounds.map((bound) => bound.replaceAll(", ", String.raw`\x2c `)).join(", ")})`;
+  const start = escapeCommas(startKeyToText(span.startKey, show));
+  return `[${start}, ${escapeCommas(endKeyToText(span.endKey, show))})`;
 }
 
 /** The `A..B` that {@link textToSpan} reads as this span. */
@@ -54,6 +54,10 @@ export function textToSpan(text: string): Result<Span, string> {
   if (isValidSpan(span)) return ok(span);
   const order = compareBytes(span.startKey, span.endKey) === 0 ? "equals" : "is above";
   return failed(`the span's start ${order} its end: it holds no key`);
+}
+
+function escapeCommas(text: string): string {
+  return text.includes(",") ? text.replaceAll(", ", String.raw`\x2c `) : text;
 }
 
 function escapeDots(text: string): string {

@@ -17,6 +17,7 @@ import {
   bytesToHex,
   bytesToUtf8,
   hexToBytes,
+  shortAscii,
   utf8ToBytes,
 } from "../base/bytes.ts";
 import { failed, ok, type Result } from "../base/result.ts";
@@ -29,6 +30,8 @@ export interface KeyJson {
 
 const BACKSLASH = 0x5c;
 const SPACE = 0x20;
+/** V8 keeps such arrays in its heap. A decoder would move each one out, for as long as it lives. */
+const SHORT_BYTES_MAX = 64;
 
 const PLAIN_ASCII = /^[!-[\]-~]+$/;
 const UNPRINTABLE = /^(?:\p{C}|\p{Z}|\p{Default_Ignorable_Code_Point})$/u;
@@ -40,7 +43,7 @@ const LONE_SURROGATE = /[\ud800-\udfff]/u;
 
 /** The one text form of a key. {@link textToKey} gives the same bytes back. */
 export function keyToText(key: Bytes): string {
-  const whole = bytesToUtf8(key);
+  const whole = key.length <= SHORT_BYTES_MAX ? shortAscii(key, 0, key.length) : bytesToUtf8(key);
   const text = whole !== undefined && PLAIN_ASCII.test(whole) ? whole : escapeKey(key);
   return OTHER_FORM.test(text) ? escapeByte(key[0] as number) + text.slice(1) : text;
 }

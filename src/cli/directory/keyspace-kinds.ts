@@ -20,6 +20,10 @@ export class KeyspaceKinds {
 
   readonly kindOf: KindOf = (keyspace) => this.#kinds.get(keyspace) ?? "range";
 
+  has(keyspace: string): boolean {
+    return this.#kinds.has(keyspace);
+  }
+
   /** Afterwards kindOf knows these, unless the directory does not or did not answer. */
   async learn(names: Iterable<string>): Promise<void> {
     const unknown = [...names].filter((name) => !this.#kinds.has(name));

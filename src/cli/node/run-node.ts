@@ -153,7 +153,7 @@ export async function printEvents(
     const refusal = event.kind === "refused" ? `${event.what} ${event.reason}` : undefined;
     if (refusal !== undefined && refusal === lastRefusal) continue;
     lastRefusal = refusal;
-    if (isRangeEvent(event)) await kinds.learn([event.keyspace]);
+    if (isRangeEvent(event) && !kinds.has(event.keyspace)) await kinds.learn([event.keyspace]);
     context.stdout.write(
       context.options.output === "json"
         ? `${toJsonText(seatEventJson(event, at, kinds.kindOf))}\n`
