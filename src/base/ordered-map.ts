@@ -137,6 +137,17 @@ export class OrderedMap<K, V> {
     return at < 0 ? undefined : chunk.values[at];
   }
 
+  /** Where `floorValue` is, or -1. Places rise with the keys, and hold until the map changes. */
+  floorPlace(key: K): number {
+    const chunkIndex = this.#chunkFor(key);
+    const { keys } = this.#chunks[chunkIndex] as Chunk<K, V>;
+    return chunkIndex * CHUNK_ENTRIES_MAX + this.#findFloor(keys, key);
+  }
+
+  valueAt(place: number): V | undefined {
+    return this.#chunks[Math.floor(place / CHUNK_ENTRIES_MAX)]?.values[place % CHUNK_ENTRIES_MAX];
+  }
+
   first(): readonly [K, V] | undefined {
     const chunk = defined(this.#chunks[0], "an ordered map has a chunk");
     return chunk.keys.length === 0 ? undefined : entryAt(chunk, 0);

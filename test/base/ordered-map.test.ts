@@ -42,6 +42,7 @@ function expectSameAround(map: OrderedMap<number, number>, model: Model, key: nu
   expect(map.get(key)).toBe(model.values.get(key));
   expect(map.has(key)).toBe(model.values.has(key));
   expect(map.floor(key)).toEqual(model.entries().findLast(([at]) => at <= key));
+  expect(map.valueAt(map.floorPlace(key))).toBe(map.floor(key)?.[1]);
   const from = [...map.entriesFrom(key)].slice(0, 3);
   expect(from).toEqual(model.entries(key).slice(0, 3));
   const above = [...map.entriesFrom(key, "exclusive")].slice(0, 3);

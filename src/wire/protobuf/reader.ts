@@ -3,7 +3,7 @@
  * which the decoder of the outermost message turns into a value.
  */
 
-import { shortAscii } from "../../base/bytes.ts";
+import { copyOfBytes, shortAscii } from "../../base/bytes.ts";
 
 export const VARINT = 0;
 export const LENGTH_DELIMITED = 2;
@@ -79,6 +79,11 @@ export class Reader {
   bytes(): Uint8Array {
     const start = this.#take(this.#length());
     return this.#buffer.subarray(start, this.#at);
+  }
+
+  copiedBytes(): Uint8Array {
+    const start = this.#take(this.#length());
+    return copyOfBytes(this.#buffer, start, this.#at);
   }
 
   /** Enters a nested message or packed list. Read it to its end, then `leave` with the result. */

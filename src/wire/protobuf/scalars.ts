@@ -6,6 +6,7 @@ import { defined } from "../../base/assert.ts";
 import { type Bytes, EMPTY_BYTES } from "../../base/bytes.ts";
 import { type Codec, type Field, Flaw, mapped, optional, refined, tagOf } from "./codec.ts";
 import { LENGTH_DELIMITED, MALFORMED, VARINT } from "./reader.ts";
+import type { ProtoField } from "./schema.ts";
 
 export interface Bounds {
   readonly min?: number;
@@ -160,7 +161,9 @@ export function word<const Word extends string>(...words: readonly Word[]): Code
 }
 
 /** Bytes without a copy. They keep the whole received message in memory. */
-export const view: Codec<Bytes> = (field): Field<Bytes, Bytes> => {
+export const view: Codec<Bytes> = (field) => bytesField(field, false);
+
+function bytesField(field: ProtoField, isCopied: boolean): Field<Bytes, Bytes> {
   const scalarTag = tagOf(field, LENGTH_DELIMITED, "TYPE_BYTES");
   return {
     scalarTag,
@@ -170,17 +173,18 @@ export const view: Codec<Bytes> = (field): Field<Bytes, Bytes> => {
     },
     read: (reader, tag) => {
       if (tag !== scalarTag) throw MALFORMED;
-      return reader.bytes();
+      return isCopied ? reader.copiedBytes() : reader.bytes();
     },
     finish: (value = EMPTY_BYTES) => value,
   };
-};
+}
 
 /** A copy of the received bytes. */
 export function bytes(bytesMax: number): Codec<Bytes> {
-  return refined(view, (value) =>
+  const copied: Codec<Bytes> = (field) => bytesField(field, true);
+  return refined(copied, (value) =>
     value.length > bytesMax
       ? new Flaw(`has ${value.length} bytes, at most ${bytesMax} allowed`)
-      : new Uint8Array(value),
+      : value,
   );
 }

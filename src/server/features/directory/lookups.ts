@@ -19,7 +19,6 @@ import { type HeldSpan, refuseForeign } from "./held-span.ts";
 const ROUTES_BYTES_MAX: number = ANSWER_BYTES_MAX / 2;
 
 interface Started {
-  readonly rangeId: string;
   readonly startKey: Bytes;
 }
 
@@ -27,7 +26,7 @@ interface Started {
 export interface LookupSource<R extends Started> {
   readonly stamp: api.ReadAnswer;
   readonly hashFunction: api.HashFunction | undefined;
-  readonly ranges: Pick<OrderedMap<Bytes, { readonly record: R }>, "floorValue">;
+  readonly ranges: Pick<OrderedMap<Bytes, { readonly record: R }>, "floorPlace" | "valueAt">;
   readonly held: HeldSpan;
   readonly toRoute: (record: R) => api.Route;
 }
@@ -41,10 +40,11 @@ export function answerLookup<R extends Started>(
   const position = hashKey ? positionOf(hashFunction, key) : key;
   const foreign = refuseForeign(source.held, [position]);
   if (foreign !== undefined) return failed(foreign);
-  const record = recordAt(source, position);
-  if (typeof record === "string") {
-    return failed(noPosition(source, { keyspace, field: "key", flag: "hash_key" }, record));
+  const problem = problemOf(source, position);
+  if (problem !== undefined) {
+    return failed(noPosition(source, { keyspace, field: "key", flag: "hash_key" }, problem));
   }
+  const record = recordAt(source, source.ranges.floorPlace(position));
   return ok({ ...stamp, route: source.toRoute(record), position: hashKey ? position : undefined });
 }
 
@@ -58,40 +58,60 @@ export function answerBatch<R extends Started>(
   const positions = hashKeys ? keys.map((key) => positionOf(hashFunction, key)) : keys;
   const foreign = refuseForeign(source.held, positions);
   if (foreign !== undefined) return failed(foreign);
-  const ofKey: R[] = [];
-  for (const position of positions) {
-    const record = recordAt(source, position);
-    if (typeof record === "string") {
-      const field = `keys[${ofKey.length}]`;
-      return failed(noPosition(source, { keyspace, field, flag: "hash_keys" }, record));
-    }
-    ofKey.push(record);
+  for (let at = 0; at < positions.length; at++) {
+    const problem = problemOf(source, positions[at] as Bytes);
+    if (problem === undefined) continue;
+    const field = `keys[${at}]`;
+    return failed(noPosition(source, { keyspace, field, flag: "hash_keys" }, problem));
   }
-  const distinct = [...new Map(ofKey.map((one) => [one.rangeId, one])).values()].toSorted((a, b) =>
-    compareBytes(a.startKey, b.startKey),
-  );
-  const indexes = new Map(distinct.map((record, at) => [record.rangeId, at]));
-  const routes = distinct.map(source.toRoute);
+  const { routes, routeOfKey } = routesOf(source, positions);
   const heavy = refuseHeavyRoutes(routes);
   if (heavy !== undefined) return failed(heavy);
-  return ok({
-    ...stamp,
-    routes,
-    routeOfKey: ofKey.map((record) =>
-      defined(indexes.get(record.rangeId), "each record is listed"),
-    ),
-    positions: hashKeys ? positions : undefined,
-  });
+  return ok({ ...stamp, routes, routeOfKey, positions: hashKeys ? positions : undefined });
 }
 
 /**
- * The range at a position, or why the bytes are no position. A range's start key is always
- * accepted: clients refresh ranges by it, and routers probe any keyspace with the empty key.
+ * Packs each position's place in the map and its index into one number. Sorting those numbers
+ * orders the ranges and groups their repeats, without comparing or hashing any key again.
  */
-function recordAt<R extends Started>(source: LookupSource<R>, position: Bytes): R | string {
-  const { record } = defined(source.ranges.floorValue(position), "ranges tile the keyspace");
+function routesOf<R extends Started>(
+  source: LookupSource<R>,
+  positions: readonly Bytes[],
+): Pick<api.LookupBatchAnswer, "routes" | "routeOfKey"> {
+  const count = positions.length;
+  const packed = new Float64Array(count);
+  for (let at = 0; at < count; at++) {
+    packed[at] = source.ranges.floorPlace(positions[at] as Bytes) * count + at;
+  }
+  packed.sort();
+  const routes: api.Route[] = [];
+  const routeOfKey = positions.map(() => 0);
+  let lastPlace: number | undefined;
+  for (const one of packed) {
+    const place = Math.floor(one / count);
+    if (place !== lastPlace) routes.push(source.toRoute(recordAt(source, place)));
+    lastPlace = place;
+    routeOfKey[one - place * count] = routes.length - 1;
+  }
+  return { routes, routeOfKey };
+}
+
+function recordAt<R extends Started>(source: LookupSource<R>, place: number): R {
+  return defined(source.ranges.valueAt(place), "ranges tile the keyspace").record;
+}
+
+/**
+ * Why the bytes are no position. A range's start key is always accepted: clients refresh ranges by
+ * it, and routers probe any keyspace with the empty key.
+ */
+function problemOf<R extends Started>(
+  source: LookupSource<R>,
+  position: Bytes,
+): string | undefined {
   const problem = positionProblem(source.hashFunction, position);
-  return problem === undefined || compareBytes(record.startKey, position) === 0 ? record : problem;
+  if (problem === undefined) return undefined;
+  const { startKey } = recordAt(source, source.ranges.floorPlace(position));
+  return compareBytes(startKey, position) === 0 ? undefined : problem;
 }
 
 function noPosition(

@@ -41,7 +41,7 @@ export interface RangeSource<R> {
   readonly keyspaceId: number;
   readonly ranges: Pick<
     OrderedMap<Bytes, { readonly record: R }>,
-    "floor" | "floorValue" | "entriesFrom"
+    "floor" | "floorValue" | "floorPlace" | "valueAt" | "entriesFrom"
   >;
   readonly held: HeldSpan;
   readonly history: EventHistory<R>;

@@ -33,8 +33,18 @@ export class RangeSet {
 
   /** The range with the largest start key <= the given one. */
   floorValue(key: Bytes): RangeSlot | undefined {
-    const [chunk, at] = this.#floor(key);
-    const row = this.#chunks[chunk]?.[at];
+    return this.valueAt(this.floorPlace(key));
+  }
+
+  /** Where `floorValue` is, or -1. Places rise with the keys, and hold until the set changes. */
+  floorPlace(key: Bytes): number {
+    const place = this.#floor(key);
+    return place[0] * CHUNK_ROWS_MAX + place[1];
+  }
+
+  valueAt(place: number): RangeSlot | undefined {
+    if (place < 0) return undefined;
+    const row = this.#chunks[Math.floor(place / CHUNK_ROWS_MAX)]?.[place % CHUNK_ROWS_MAX];
     return row === undefined ? undefined : new LookedUpSlot(this.rows, row);
   }
 
@@ -223,6 +233,7 @@ export class RangeSet {
       else high = middle - 1;
     }
     const rows = chunks[low] ?? [];
+    if (typeof key !== "number") return [low, this.rows.keys.floorIn(rows, key)];
     let at = -1;
     high = rows.length - 1;
     while (at < high) {

@@ -70,6 +70,37 @@ export class RowKeys {
     return ownLength - (to - from);
   }
 
+  /**
+   * The last position whose key is <= the given one, in rows with ascending keys; -1: none. As in
+   * `floorOfBytes`, the prefix that the key shares with both bounds is not compared again.
+   */
+  floorIn(rows: readonly number[], key: Bytes): number {
+    let low = 0;
+    let high = rows.length;
+    let commonBelow = 0;
+    let commonAbove = 0;
+    while (low < high) {
+      const middle = (low + high) >> 1;
+      const row = rows[middle] as number;
+      const block = this.#block(row);
+      const start = this.#cell(row, START);
+      const ownLength = this.#cell(row, END) - start;
+      const length = Math.min(ownLength, key.length);
+      let at = Math.min(commonBelow, commonAbove);
+      while (at < length && block[start + at] === key[at]) at++;
+      const isAbove =
+        at < length ? (block[start + at] as number) > (key[at] as number) : ownLength > key.length;
+      if (isAbove) {
+        high = middle;
+        commonAbove = at;
+      } else {
+        low = middle + 1;
+        commonBelow = at;
+      }
+    }
+    return low - 1;
+  }
+
   compareRows(a: number, b: number): number {
     return a === b ? 0 : this.compare(a, this.#block(b), this.#cell(b, START), this.#cell(b, END));
   }
