@@ -48,17 +48,18 @@ export const SCENARIOS: readonly Scenario[] = [
   nodeDrain,
   movePause,
   replicatedWrites,
-  replicatedIdle,
   rollingRestart,
   rebalancePlan,
   balance,
+  // Last, because building its copies takes longest.
+  replicatedIdle,
 ];
 
 const FULL: Sizes = {
   warmUpRounds: 2,
   rounds: 5,
   warmUpMs: 250,
-  measureMs: 2_000,
+  measureMs: 1_500,
   ranges: 60_000,
   cachedRanges: 1_000_000,
   ownerLeaseMs: 10_000,
@@ -78,7 +79,6 @@ const FULL: Sizes = {
 const QUICK: Sizes = {
   ...FULL,
   rounds: 2,
-  measureMs: 1_500,
   ranges: 30_000,
   kills: 2,
   pauses: 2,
@@ -123,7 +123,7 @@ export const USAGE: string = [
   "--json FILE     the results as JSON",
   "--results FILE  the results as a table",
   "--rounds N      recorded rounds of each contestant (5)",
-  "--seconds N     measured in each round (2)",
+  "--seconds N     measured in each round (1.5)",
   "--kills N       leaders killed (5)",
   "--nodes N       storage nodes that renew, watchers, and clients that route (1000)",
   "--ranges N      of each storage node that renews (100)",

@@ -58,6 +58,7 @@ export class EtcdCluster {
     });
     cleanups.add(() => {
       for (const { client } of members) client.close();
+      return cluster.stop();
     });
     const cluster = new EtcdCluster(members, cleanups);
     await cluster.waitReady();
@@ -103,7 +104,9 @@ export class EtcdCluster {
     await this.waitReady();
   }
 
+  /** On SIGTERM, the leader would wait for a successor among members that are stopping too. */
   async stop(): Promise<void> {
+    for (const { process } of this.members) process.kill("SIGKILL");
     await Promise.all(this.members.map(({ process }) => process.stop()));
   }
 }

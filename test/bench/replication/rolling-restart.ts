@@ -63,8 +63,9 @@ async function measure(setting: Setting, cluster: OurCluster): Promise<Finding[]
       await fleet.untilSettled();
       setting.say(`rolling-restart: ${id} is back in sync`);
       // Whatever the planner copies to even the nodes out again belongs to the restart.
-      await delay(20 * settleMs);
+      await delay(10 * settleMs);
     }
+    await delay(10 * settleMs);
     await fleet.untilSettled();
   } finally {
     await writers.stop();

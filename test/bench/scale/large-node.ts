@@ -1,5 +1,5 @@
 /**
- * One real storage node with half a million ranges and default leases. It joins, renews, is killed
+ * One real storage node with 100,000 ranges and default leases. It joins, renews, is killed
  * and restarted, loses all its leases while it is frozen, and starts to hand its ranges over to
  * another node.
  */
@@ -20,7 +20,7 @@ const POLL_MS = 200;
 const POLLS_PER_LINE = 25;
 
 const ROWS = [
-  ["", "s", "a node joins, until it serves 500,000 ranges"],
+  ["", "s", "a node joins, until it serves 100,000 ranges"],
   ["-renewing", "% of a core", "the node's CPU while it only renews"],
   ["-restart", "s", "it is killed and started, until it serves them again"],
   ["-expiry", "s", "it is frozen for longer than its lease, until it serves them again"],
@@ -33,7 +33,12 @@ export const largeNode: Scenario = {
   name: "large-node",
   rows: [
     ...ROWS.map(([name, unit, what]) => ({ name: `large-node${name}`, unit, what })),
-    { name: "large-node-lapses", what: "of a running node", unit: "leases", floor: atMost(0) },
+    {
+      name: "large-node-lapses",
+      what: "leases that lapsed on a running node",
+      unit: "leases",
+      floor: atMost(0),
+    },
   ],
   runAlone: measure,
 };
@@ -45,7 +50,7 @@ interface Node {
 
 async function measure(setting: Setting): Promise<readonly Finding[]> {
   const { cleanups, sizes, say } = setting;
-  const ranges = Math.ceil(sizes.largeRanges / 2);
+  const ranges = Math.ceil(sizes.largeRanges / 10);
   const leaseDurationMs = Math.min(
     LEASE_MS_DEFAULT,
     ranges < 10_000 ? sizes.ownerLeaseMs : Infinity,
@@ -115,7 +120,7 @@ async function measure(setting: Setting): Promise<readonly Finding[]> {
   const other = await join("b");
   fromMs = performance.now();
   await second.steps.leave(STEP_TIMEOUT_MS);
-  const left = await untilServed("leave", other, fromMs, { served: Math.ceil(ranges / 50) });
+  const left = await untilServed("leave", other, fromMs, { served: Math.ceil(ranges / 10) });
   await read(second);
   await cluster.stop();
 

@@ -1,6 +1,6 @@
 /**
  * Four metadata shards with a keyspace each. While they are small, they take turns with a cluster
- * of one shard, for the cost of an idle shard and of a grant. Then they get 3,000,000 ranges.
+ * of one shard, for the cost of an idle shard and of a grant. Then they get 1,000,000 ranges.
  */
 
 import type { GroupId } from "../../../src/base/brands.ts";
@@ -43,7 +43,11 @@ export const shards: Scenario = {
     },
     { name: "shards-idle", what: "each further idle shard, on one server", unit: "% of a core" },
     { name: "shards-idle-memory", what: "the same: resident memory", unit: "MB" },
-    { name: "shards-load", what: "3,000,000 ranges: import, until all are owned", unit: "s" },
+    {
+      name: "shards-load",
+      what: "1,000,000 ranges in four shards: import, until all are owned",
+      unit: "s",
+    },
     { name: "shards-memory", what: "then: resident memory of the largest server", unit: "MB" },
     { name: "shards-restart", what: "a server is killed, until it has caught up", unit: "s" },
     { name: "shards-lookups", what: "then: checked lookups in all shards", unit: "lookups/s" },
@@ -131,7 +135,7 @@ async function renew({ client }: OurCluster, owner: Owner, groups: GroupId[]): P
 }
 
 async function atScale(setting: Setting, cluster: OurCluster, owner: Owner): Promise<Finding[]> {
-  const ranges = Math.ceil((3 * setting.sizes.largeRanges) / GROUPS.length);
+  const ranges = Math.ceil(setting.sizes.largeRanges / GROUPS.length);
   const caughtUp = (): Promise<void> => inParallel(GROUPS, (group) => cluster.waitCaughtUp(group));
   const loadS = await secondsOf(async () => {
     for (const group of GROUPS) {
