@@ -32,4 +32,10 @@ export class TokenBucket {
     this.#filledAtMs = nowMs;
     return Math.max(0, -this.#level / this.#perMs);
   }
+
+  /** Takes one if it may be used at once. */
+  tryTake(nowMs: MonotonicMs): boolean {
+    this.take(0, nowMs);
+    return this.#level >= 1 && this.take(1, nowMs) === 0;
+  }
 }

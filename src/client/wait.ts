@@ -146,6 +146,11 @@ export class Waker {
     this.#rouse?.();
   }
 
+  /** Forgets the wake-ups so far, because the loop is about to act on all its news. */
+  clear(): void {
+    this.#pending = false;
+  }
+
   /** Waits until woken, aborted, or the delay is over; undefined: no limit of time. */
   pause(timers: Timers, delayMs: number | undefined, signal: AbortSignal): Promise<void> {
     return new Promise((resolve) => {

@@ -22,6 +22,7 @@ import { toError } from "../errors.ts";
 import type { Arrival, NodeObserver } from "../observe/node-observer.ts";
 import { type Admitted, Admitter, type AdmitterParts } from "./admitter.ts";
 import { Passage } from "./life/passage.ts";
+import type { WaitingRoom } from "./life/waiting-room.ts";
 import { runWithReceipt } from "./moving/receipts.ts";
 import { ReplicaReads } from "./moving/replica-reads.ts";
 import type { Keeping, Operation } from "./operations.ts";
@@ -44,12 +45,14 @@ export interface GateParts extends AdmitterParts {
 }
 
 export class Gate {
+  readonly waiting: WaitingRoom;
   readonly #parts: GateParts;
   readonly #admitter: Admitter;
   readonly #replicaReads: ReplicaReads | undefined;
 
   constructor(parts: GateParts) {
     this.#parts = parts;
+    this.waiting = parts.life.waiting;
     this.#admitter = new Admitter(parts);
     this.#replicaReads = parts.moving && new ReplicaReads(parts.moving.mover, parts.host);
   }
@@ -110,7 +113,7 @@ export class Gate {
     const admit = (): Result<Admitted, Refusal> => this.#admitter.admit(claims, options);
     let admitted = admit();
     const isRepeat = !admitted.ok && this.#admitter.isRepeat(claim, admitted.error, options.scope);
-    if (!admitted.ok && moving !== undefined) admitted = await moving.ranges.waitFor(admit);
+    if (!admitted.ok) admitted = await this.waiting.retry(admitted, admit, options);
     if (!admitted.ok) {
       if (moving === undefined || options.forward === undefined) return admitted;
       // Its client may have the result already, and may have written the key again since.

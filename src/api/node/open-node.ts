@@ -94,6 +94,7 @@ export async function openNode<Node>(
       onEvent: (event) => {
         life.ranges.onEvent(event);
         attachment?.onEvent(event);
+        life.waiting.wake();
         if (event.kind === "stopped") stopping.abort();
         hooks.onEvent(event);
         observer.onSeatEvent(event);

@@ -44,6 +44,8 @@ export interface GroupSteps {
   step(input: TimelessLeaseInput, heardMs?: MonotonicMs): readonly LeaseEvent[];
   /** Renews now, instead of when the interval is over. */
   renewSoon(): void;
+  /** The same, unless `isNeedless` is true once the renewal under way has ended. */
+  renewUnless(isNeedless: () => boolean): void;
   /** Whether anything may be given up yet; asked again at every step. */
   mayGiveUp(): boolean;
 }

@@ -35,6 +35,7 @@ export class GroupSeat {
   readonly #steps: GroupSteps = {
     step: (input, heardMs) => this.#step(input, heardMs),
     renewSoon: () => this.session.wake(),
+    renewUnless: (isNeedless) => this.session.wakeUnless(isNeedless),
     mayGiveUp: () => this.session.isRenewed,
   };
   readonly #takeOver: TakeOver;

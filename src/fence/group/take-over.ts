@@ -1,6 +1,7 @@
 /**
  * Taking over what was granted in one group: the epoch is made durable beside the data, then
- * reported with Accept, and the caller renews at once, because only that sets a deadline (law 6).
+ * reported with Accept. Only a renewal sets a deadline, so one is sent meanwhile. The range is
+ * served when both have been answered, in either order (law 6).
  *
  * Before it, the node's memory is compared with the grant (law 17). A range whose data must be here
  * and are not, or are older than what was served elsewhere, is given up as untrusted; and so is one
@@ -17,7 +18,7 @@ import type { Reason } from "../../wire/errors.ts";
 import { ITEMS_MAX } from "../../wire/limits.ts";
 import type { GroupSteps } from "./group-context.ts";
 import type { HandOverContext } from "./hand-over.ts";
-import type { Hold } from "../leases/hold.ts";
+import { type Hold, isServable } from "../leases/hold.ts";
 import type { LeaseKeeper } from "../leases/lease.ts";
 import type { AcceptedHold } from "../leases/lease-steps.ts";
 import { refusedEvent } from "../seat-events.ts";
@@ -53,6 +54,9 @@ export class TakeOver {
         await this.#waker.pause(timers, undefined, stopped);
         continue;
       }
+      // A full batch is part of a large grant, whose pace the renewals after each Accept set.
+      const isEarly = backoff.isFresh && trusted.length > 0 && fresh.length < ITEMS_MAX;
+      if (isEarly) this.#on.renewSoon();
       const isTaken = trusted.length === 0 || (await this.#takeOver(trusted));
       const isReported = untrusted.length === 0 || (await this.#report(untrusted));
       if (isTaken && isReported) backoff.reset();
@@ -201,8 +205,14 @@ export class TakeOver {
       this.#refused(range.rangeId, reason, `${what}; nothing is served under it`);
       this.#on.step({ kind: "refused", range, revision });
     }
-    if (accepted.length > 0) this.#on.renewSoon();
+    if (ranges.length === ITEMS_MAX) this.#on.renewSoon();
+    else this.#on.renewUnless(() => accepted.every(({ rangeId }) => this.#isServed(rangeId)));
     return ranges.every(({ rangeId }) => outcomeOf.has(rangeId));
+  }
+
+  #isServed(rangeId: string): boolean {
+    const hold = this.#keeper.hold(rangeId);
+    return hold !== undefined && isServable(hold, this.#with.clock.nowMs());
   }
 
   #refused(rangeId: string, reason: Reason, message: string): void {

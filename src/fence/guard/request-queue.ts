@@ -16,7 +16,7 @@ import { localRefusal } from "../../client/errors.ts";
 import type { Clock, Timers } from "../../client/ports.ts";
 import type { Refusal } from "../../wire/api.ts";
 
-const IN_FLIGHT_MAX = 1_024;
+export const IN_FLIGHT_MAX = 1_024;
 /** With so few requests in flight, refusing others would not shorten a turn of the event loop. */
 const IN_FLIGHT_MIN = 16;
 /** In a longer turn, handlers use the processor after their start, where slices cannot help. */

@@ -84,6 +84,8 @@ export class GroupSession {
   /** Another process is this incarnation, the group has said in these words. */
   #copied: string | undefined;
   #tooOldAsOf: Revision | undefined;
+  /** The conditions of `wakeUnless` that await the renewal under way; undefined: there is none. */
+  #afterRenewal: (() => boolean)[] | undefined;
 
   constructor(context: SessionContext, keeper: LeaseKeeper, steps: GroupSteps, repair: ViewRepair) {
     this.#with = context;
@@ -117,7 +119,13 @@ export class GroupSession {
     this.#waker.wake();
   }
 
-  /** The same, and says whether the range was extended; undefined: no answer within a lease. */
+  /** The same, unless `isNeedless` is true once the renewal under way has ended. */
+  wakeUnless(isNeedless: () => boolean): void {
+    if (this.#afterRenewal !== undefined) this.#afterRenewal.push(isNeedless);
+    else if (!isNeedless()) this.wake();
+  }
+
+  /** Renews now, and says whether the range was extended; undefined: no answer within a lease. */
   renewNow(keyspace: string, rangeId: string): Promise<boolean | undefined> {
     if (!this.#isAskedFor) this.wake();
     this.#isAskedFor = true;
@@ -203,7 +211,10 @@ export class GroupSession {
     const mayWaitMs = this.#isRoutine ? Math.floor(intervalMs * RENEWAL_WAIT_SHARE) : undefined;
     this.#isRoutine = true;
     const limits = { deadlineMs: intervalMs, attemptMs, intervalMs, mayWaitMs };
+    const conditions: (() => boolean)[] = (this.#afterRenewal = []);
     const failed = await this.#sender.send(sent, { ...limits, patienceMs: this.#patienceMs() });
+    this.#afterRenewal = undefined;
+    for (const isNeedless of conditions) this.wakeUnless(isNeedless);
     if (stopped.aborted) return undefined;
     if (failed !== undefined) {
       // In turns: it may as well be one server that does not answer at all.

@@ -44,8 +44,10 @@ export class Reports {
   }
 
   async #drain(group: GroupId, queue: Queued[]): Promise<void> {
-    const { client, owner, stopped: signal } = this.#with;
+    const { client, owner, stopped: signal, timers } = this.#with;
     this.#queues.set(group, queue);
+    // The ranges of one hand-over are closed together, and none should wait for another's call.
+    await new Promise<void>((resolve) => timers.afterReading(resolve));
     while (queue.length > 0) {
       const some = queue.splice(0, REPORTS_MAX);
       const request = { owner, group, reports: some.map(({ report }) => report) };

@@ -168,7 +168,11 @@ function renewalBatchers({ clock, perShard, timers }: ClusterGroups): Serving["r
     const { access } = shard;
     const intervalMs = RENEWAL_INTERVAL_MS;
     const termsBytes = (): number => shard.state.keyspaces.size * LEASE_TERM_BYTES;
-    return new RenewalBatcher({ access, clock, timers, intervalMs, termsBytes });
+    // A session keeps its changes until a renewal has shown that the node knows them.
+    const has = (nodeId: string): boolean =>
+      shard.state.sessions.get(nodeId)?.changes.some(({ kind }) => kind === "granted") === true;
+    const newGrants = { has, onNews: shard.onNews };
+    return new RenewalBatcher({ access, clock, timers, intervalMs, newGrants, termsBytes });
   });
 }
 

@@ -41,6 +41,8 @@ class World {
   readonly clock = new VirtualClock();
   /** Node ids of each entry, and when and with which timeout it was submitted. */
   readonly entries: { nodeIds: string[]; atMs: number; timeoutMs: number }[] = [];
+  readonly granted = new Set<string>();
+  readonly listeners = new Set<() => void>();
   isLeader = true;
   leaderServerId: number | undefined = 1;
   changes: HoldChange[] = [];
@@ -71,6 +73,10 @@ class World {
       clock: this.clock,
       timers: this.clock,
       intervalMs: INTERVAL_MS,
+      newGrants: {
+        has: (nodeId) => this.granted.has(nodeId),
+        onNews: (run) => (this.listeners.add(run), () => this.listeners.delete(run)),
+      },
     });
   }
 
@@ -125,6 +131,32 @@ test("the first renewal after a quiet interval leaves at once, the next ones gat
   renew("e");
   await clock.settle();
   expect(entries.map(({ atMs }) => atMs)).toEqual([0, 100, 600]);
+});
+
+test("a grant sends its node's renewal at once, also if that is already waiting", async () => {
+  const world = new World();
+  world.granted.add("b");
+  for (const nodeId of ["a", "b", "c"]) {
+    world.renew(nodeId);
+    await world.clock.advance(5);
+  }
+  for (const nodeId of ["d", "c"]) {
+    world.granted.add(nodeId);
+    for (const run of world.listeners) run();
+    await world.clock.advance(5);
+  }
+  expect(world.entries.map(({ atMs }) => atMs)).toEqual([0, 5, 20]);
+  expect(world.listeners.size).toBe(0);
+});
+
+test("a flood of grants adds at most 20 renewal entries a second, after a burst of 8", async () => {
+  const world = new World();
+  world.granted.add("a");
+  for (let count = 0; count < 500; count++) {
+    world.renew("a");
+    await world.clock.advance(2);
+  }
+  expect(world.entries).toHaveLength(28);
 });
 
 test("routine renewals gather for longer, within bounds, and leave with one that cannot wait", async () => {

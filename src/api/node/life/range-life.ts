@@ -16,6 +16,7 @@ import { OwnedRanges, type OwnedRangesParts } from "../owned-ranges.ts";
 import { Health, type HealthParts } from "./health.ts";
 import { Pause } from "./pause.ts";
 import { ReadinessReports } from "./readiness.ts";
+import { WaitingRoom, type WaitingRoomParts } from "./waiting-room.ts";
 
 /** A merge that has not happened by then has failed, and its ranges open again. */
 const MERGE_MS = 2_000;
@@ -26,11 +27,13 @@ const COPIED_DRAIN_MS = 20_000;
 const DEPARTURES_PER_TURN = 2_000;
 
 type Parts = Omit<OwnedRangesParts, "probe" | "onReadiness"> &
+  WaitingRoomParts &
   Pick<JoinOptions, "decideBounds" | "isHealthy"> &
   Pick<HealthParts, "keyspaces" | "onHealth">;
 
 export class RangeLife implements RangeUsers {
   readonly ranges: OwnedRanges;
+  readonly waiting: WaitingRoom;
   readonly health: Health | undefined;
   readonly #parts: Parts;
   #reports: readonly ReadinessReports[] = [];
@@ -41,8 +44,12 @@ export class RangeLife implements RangeUsers {
     this.ranges = new OwnedRanges({
       ...parts,
       probe: (held) => this.health?.probe(held),
-      onReadiness: (rangeId) => this.#reportsOf(rangeId)?.wake(),
+      onReadiness: (rangeId) => {
+        this.waiting.wake();
+        this.#reportsOf(rangeId)?.wake();
+      },
     });
+    this.waiting = new WaitingRoom(parts, this.ranges);
     this.health =
       isHealthy &&
       new Health({

@@ -77,6 +77,7 @@ export class ReadinessReports {
 
   async #send(): Promise<ReportReadinessAnswer | undefined> {
     const { client, group, owner, stopped: signal } = this.#with;
+    this.#waker.clear();
     const handOvers = [...this.#asks]
       .slice(0, LIST_MAX)
       .map(([askId, departure]) => ({ askId, state: departure?.state ?? "ready" }));

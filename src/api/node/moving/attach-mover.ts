@@ -105,7 +105,13 @@ export async function attachMover(
         copyTimeoutMs,
         vacate: life.vacate,
       };
-      mover = new Mover({ ...world, ...opened, seat, keyspaces, onReady: () => ranges.wake() });
+      mover = new Mover({
+        ...world,
+        ...opened,
+        seat,
+        keyspaces,
+        onReady: () => life.waiting.wake(),
+      });
       mover.start(groups);
       return { mover, ranges };
     },

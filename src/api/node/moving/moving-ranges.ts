@@ -1,12 +1,10 @@
 /**
- * What a node with a mover does about requests that meet a move. While a range changes hands, they
- * wait here instead of being rejected. Afterwards the former owner forwards them for a while, so
- * that clients with the old route lose nothing but one hop.
+ * Forwarding after a move. The former owner forwards a range's requests for a while, so that
+ * clients with the old route lose nothing but one hop.
  */
 
 import { spanContains } from "../../../base/span.ts";
 import { failed, type Result } from "../../../base/result.ts";
-import { limited } from "../../../client/wait.ts";
 import type { EventRange, SeatEvent } from "../../../fence/seat-events.ts";
 import type { UsedKey } from "../../../mover/mover.ts";
 import { ignoreRefusal } from "../../../mover/ports.ts";
@@ -17,8 +15,7 @@ import type { Host } from "../../host.ts";
 import type { Forward } from "../request.ts";
 
 /** Half of a client's default attempt, so that the client hears why it got no answer. */
-const WAIT_MS_MAX = 500;
-const LOOK_MS = 25;
+const LOOKUP_MS = 500;
 /** A move's default settling time. */
 const FORWARD_MS = 10_000;
 const FORWARD_TIMEOUT_MS = 1_000;
@@ -32,12 +29,11 @@ interface Departure {
 }
 
 export class MovingRanges {
-  readonly #host: Pick<Host, "client" | "clock" | "timers">;
+  readonly #host: Pick<Host, "client" | "clock">;
   readonly #nodeId: string;
   readonly #departures = new Set<Departure>();
-  #change: { readonly happened: Promise<void>; readonly signal: () => void } | undefined;
 
-  constructor(host: Pick<Host, "client" | "clock" | "timers">, nodeId: string) {
+  constructor(host: Pick<Host, "client" | "clock">, nodeId: string) {
     this.#host = host;
     this.#nodeId = nodeId;
   }
@@ -46,31 +42,6 @@ export class MovingRanges {
     if (event.kind === "ended" && event.why === "handedOver") {
       this.#forgetOld();
       this.#departures.add({ range: event, untilMs: this.#host.clock.nowMs() + FORWARD_MS });
-    }
-    this.wake();
-  }
-
-  /** Something has happened that waiting requests may have been waiting for. */
-  wake(): void {
-    const change = this.#change;
-    this.#change = undefined;
-    // A microtask would overtake the listeners that make a range ready.
-    if (change !== undefined) this.#host.timers.afterReading(change.signal);
-  }
-
-  /** Repeats an admission for a short while, as long as it fails with TRANSIENT. */
-  async waitFor<T>(admit: () => Result<T, Refusal>): Promise<Result<T, Refusal>> {
-    const { clock, timers } = this.#host;
-    const endMs = clock.nowMs() + WAIT_MS_MAX;
-    for (;;) {
-      const admitted = admit();
-      if (admitted.ok || admitted.error.reason !== "TRANSIENT") return admitted;
-      // A fault may last, and its requests would take the slots of healthy ranges.
-      const { cause } = admitted.error.metadata;
-      if (cause === "copies" || cause === "unready" || clock.nowMs() >= endMs) return admitted;
-      let signal = (): void => {};
-      this.#change ??= { happened: new Promise((resolve) => (signal = resolve)), signal };
-      await limited(this.#change.happened, timers, LOOK_MS);
     }
   }
 
@@ -105,7 +76,7 @@ export class MovingRanges {
     });
     if (departure === undefined) return undefined;
     departure.route ??= this.#host.client.directory
-      .lookup({ keyspace, key: position }, { deadlineMs: WAIT_MS_MAX })
+      .lookup({ keyspace, key: position }, { deadlineMs: LOOKUP_MS })
       .then(({ route }) => route, ignoreRefusal);
     const route = await departure.route;
     const isElsewhere = route?.descriptor.owner?.nodeId !== this.#nodeId;

@@ -49,8 +49,11 @@ export class Owner {
   /** Resolves when the response has begun. Until then the call counts toward `maxInFlight`. */
   serve(call: Call, claim: CheckedClaim, waiter?: Waiter): Promise<Result<undefined, Refusal>> {
     const { gate } = this.#parts;
+    const patience = { isAbandoned: () => call.isClosed || waiter?.isAbandoned === true };
     const start = async (): Promise<Result<undefined, Refusal>> => {
-      const admitted = gate.openPassage(claim, isReadMethod(call.method));
+      const admit = () => gate.openPassage(claim, isReadMethod(call.method));
+      let admitted = admit();
+      if (!admitted.ok) admitted = await gate.waiting.retry(admitted, admit, patience);
       if (!admitted.ok) return admitted;
       const passage = admitted.value;
       call.ownerId = this.nodeId;
@@ -67,9 +70,7 @@ export class Owner {
       headers: call.request.headers,
       claim: { keyspace: claim.keyspace, key: claim.key },
     };
-    return gate.limit(arrival, start, {
-      isAbandoned: () => call.isClosed || waiter?.isAbandoned === true,
-    });
+    return gate.limit(arrival, start, patience);
   }
 
   /** As `serve`, for a request of `routes.fetch`. */

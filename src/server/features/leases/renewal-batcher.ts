@@ -3,6 +3,9 @@
  * group (law 8). The first renewal after a quiet interval leaves at once. Routine renewals allow a
  * longer interval, which saves three of four entries on a busy cluster.
  *
+ * A node that has just been granted a range cannot serve it before it has renewed, and it sends one
+ * renewal at a time. So its renewals do not wait, up to a limited rate (decision 0065).
+ *
  * Runs on every server: a follower gathers what its clients send and forwards one command; the
  * leader merges forwarded ones with its own. While nobody leads, renewals wait here, in one batch,
  * and not each in an attempt of its own: the next leader gets one entry, not one per interval.
@@ -10,6 +13,7 @@
 
 import type { Revision } from "../../../base/brands.ts";
 import type { Span } from "../../../base/span.ts";
+import { TokenBucket } from "../../../base/token-bucket.ts";
 import type { Renewal, RenewalAnswer } from "../../../machine/shard/sessions/renewals.ts";
 import type { HoldChange } from "../../../machine/shard/types.ts";
 import type { Clock, Timers } from "../../../replica/ports.ts";
@@ -46,6 +50,16 @@ const TERMS_BYTES_MAX = 384 * 1024;
 /** The longest interval that routine renewals may ask for. */
 const WAIT_MS_MAX = 250;
 
+/** The entries that may leave ahead of their interval. */
+const EARLY_RATE = { perSecond: 20, burst: 8 };
+
+export interface NewGrants {
+  /** Whether the node has a grant that none of its renewals has covered yet. */
+  has(nodeId: string): boolean;
+  /** Calls back when that may have changed. The answer stops it. */
+  onNews(run: () => void): () => void;
+}
+
 interface RenewalCall {
   readonly mayWaitMs?: number | undefined;
   readonly timeoutMs: number;
@@ -76,6 +90,9 @@ export class RenewalBatcher {
   readonly #timers: Timers;
   readonly #intervalMs: number;
   readonly #termsBytes: () => number;
+  readonly #newGrants: NewGrants | undefined;
+  readonly #early: TokenBucket;
+  #stopListening: (() => void) | undefined;
   #waiting: Waiting[] = [];
   #lastSentMs = Number.NEGATIVE_INFINITY;
   /** The next entry, and how long after the last one it is due. */
@@ -88,12 +105,15 @@ export class RenewalBatcher {
     readonly intervalMs: number;
     /** What the lease terms in one renewal's answer take, about. */
     readonly termsBytes?: () => number;
+    readonly newGrants?: NewGrants;
   }) {
     this.#access = options.access;
     this.#clock = options.clock;
     this.#timers = options.timers;
     this.#intervalMs = options.intervalMs;
     this.#termsBytes = options.termsBytes ?? (() => 0);
+    this.#newGrants = options.newGrants;
+    this.#early = new TokenBucket({ ...EARLY_RATE, nowMs: options.clock.nowMs() });
   }
 
   /** Renews sessions in one entry with others. Safe to repeat. Answers within the timeout. */
@@ -122,11 +142,24 @@ export class RenewalBatcher {
       };
       const isFull = this.#waiting.push(waiting) >= BATCH_RENEWALS_MAX;
       this.#plan(isFull ? 0 : Math.min(call.mayWaitMs ?? 0, timeoutMs / 4, WAIT_MS_MAX));
+      this.#hurryFor([waiting]);
+      this.#stopListening ??= this.#newGrants?.onNews(() => this.#hurryFor(this.#waiting));
     });
   }
 
+  #hurryFor(some: readonly Waiting[]): void {
+    const nowMs = this.#clock.nowMs();
+    if (this.#lastSentMs + (this.#planned?.gapMs ?? 0) <= nowMs) return;
+    const isAwaited = ({ nodeId }: Renewal): boolean => this.#newGrants?.has(nodeId) === true;
+    if (!some.some(({ renewals }) => renewals.some(isAwaited))) return;
+    this.#planAfter(this.#early.tryTake(nowMs) ? 0 : this.#intervalMs);
+  }
+
   #plan(mayWaitMs = 0): void {
-    const gapMs = Math.max(this.#intervalMs, mayWaitMs);
+    this.#planAfter(Math.max(this.#intervalMs, mayWaitMs));
+  }
+
+  #planAfter(gapMs: number): void {
     if (gapMs >= (this.#planned?.gapMs ?? Infinity)) return;
     const dueMs = this.#lastSentMs + gapMs;
     const waitMs = dueMs - this.#clock.nowMs();
@@ -134,7 +167,7 @@ export class RenewalBatcher {
       if (this.#planned !== planned) return;
       this.#planned = undefined;
       // A timer counts from the start of its turn of the event loop, and so may be early.
-      if (this.#clock.nowMs() < dueMs) this.#plan(gapMs);
+      if (this.#clock.nowMs() < dueMs) this.#planAfter(gapMs);
       else this.#send();
     };
     const planned = { gapMs };
@@ -144,6 +177,8 @@ export class RenewalBatcher {
   }
 
   #send(): void {
+    this.#stopListening?.();
+    this.#stopListening = undefined;
     this.#waiting = this.#waiting.filter(({ isSettled }) => !isSettled);
     if (!this.#access.isLeader) this.#returnForwarded(this.#waiting);
     if (this.#waiting.length === 0) return;
