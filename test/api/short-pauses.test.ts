@@ -13,7 +13,7 @@ import { latch, World } from "./world.ts";
 const CALL_MS = 10;
 const KEYS = ["apple", "kiwi", "pear", "yam"];
 
-/** Node "a" owns a range for each key, and "b" and "c" have joined. */
+/** Node "a" owns all ranges, and the other nodes own nothing. */
 async function start(keyspace: KeyspaceOptions) {
   const calls: string[] = [];
   const delay = { run: (): unknown => undefined };
@@ -35,8 +35,10 @@ async function start(keyspace: KeyspaceOptions) {
   });
   const app = await Application.start({ splitAt: KEYS.slice(1), ...keyspace });
   const a = await app.add("a");
-  await app.until(() => a.ranges().length === KEYS.length);
-  await Promise.all([app.add("b"), app.add("c")]);
+  const { length } = await app.ranges();
+  await app.until(() => a.ranges().length === length);
+  await app.add("b");
+  if (keyspace.data !== "local") await app.add("c");
   await app.pass(1_300);
   delay.run = () => app.pass(CALL_MS);
   return { app, calls };
@@ -62,7 +64,7 @@ async function pauseOf(app: Application, act: () => Promise<unknown>, isOver: ()
 
 test.each([
   { keyspace: { data: "shared" }, path: ["ready", "release", "accept"] },
-  { keyspace: { data: "local" }, path: ["caught up", "confirmed", "accept"] },
+  { keyspace: { data: "local", splitAt: [] }, path: ["caught up", "confirmed", "accept"] },
   {
     keyspace: { data: "local", replicas: 2 },
     path: ["ready", "confirmed", "accept", "locate the replica", "check the owner"],

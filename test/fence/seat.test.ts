@@ -12,7 +12,7 @@ import { epoch, MemoryEpochs } from "./support.ts";
 const KEY_0 = utf8ToBytes("a");
 const KEY_1 = utf8ToBytes("z");
 
-test("a grant is made durable, accepted, and served after the renewal that follows (law 6)", async () => {
+test("a grant is renewed at once, but served only when it is durable and accepted (law 6)", async () => {
   const directory = new FakeDirectory();
   const order: string[] = [];
   const remember = directory.epochs.remember.bind(directory.epochs);
@@ -33,10 +33,11 @@ test("a grant is made durable, accepted, and served after the renewal that follo
   expect(order).toEqual(["register", "openSession", "renew"]);
   await directory.grant(0);
   expect(seat.holds()).toMatchObject([{ rangeId: "r0", kind: "granted" }]);
-  expect(order.slice(3)).toEqual(["remember"]);
+  expect(order.slice(3)).toEqual(["remember", "renew"]);
+  expect(seat.isHeld("k", KEY_0)).toBe(false);
   durable();
   await directory.clock.settle();
-  expect(order.slice(3)).toEqual(["remember", "accept", "renew"]);
+  expect(order.slice(3)).toEqual(["remember", "renew", "accept"]);
   expect(seat.isHeld("k", KEY_0)).toBe(true);
   expect(seat.isHeld("k", KEY_1)).toBe(false);
   expect(directory.kinds()).toEqual([
@@ -44,9 +45,9 @@ test("a grant is made durable, accepted, and served after the renewal that follo
     "sessionOpened",
     "renewed",
     "granted",
+    "renewed",
     "accepted",
     "held",
-    "renewed",
   ]);
 });
 

@@ -5,15 +5,18 @@
  */
 
 import type { Fleet } from "../../../src/cli/demo/tour/fleet.ts";
+import { expectedOf } from "../../../src/client/expected-range.ts";
 import type { Cadastre, Routes } from "../../../src/index.ts";
 import { there } from "../../there.ts";
 import type { Finding, Scenario, Setting, Sizes } from "../bench.ts";
+import { SHARD } from "../clusters/our-cluster.ts";
 import { freeBasePort } from "../ports.ts";
 import { delay, eventually, temporaryFolder } from "../processes.ts";
 import { atMost, overRounds } from "../report/results.ts";
 import { spreadOf } from "../statistics.ts";
 import { type Contestant, PAUSE_ROW, pauseFinding, withContestants } from "./contestants.ts";
 
+const KEYSPACE = "kv";
 const RANGES = 24;
 /** With 24 probers, at most 240 requests a second. */
 const PROBE_PAUSE_MS = 100;
@@ -101,28 +104,50 @@ async function measureFailover(rig: Rig): Promise<readonly Finding[]> {
 
 async function measureDrain(rigs: readonly Rig[]): Promise<readonly Finding[]> {
   const ours = there(rigs[0]);
-  const drained = ours.ids.slice(0, ours.sizes.rounds);
+  const { ids, sizes } = ours;
   const failures: number[] = [];
   const pausesMs = rigs.map((): number[] => []);
   let requests = 0;
-  for (const nodeId of drained) {
+  for (let round = -sizes.warmUpRounds; round < sizes.rounds; round++) {
+    const nodeId = there(ids.at(round % ids.length));
     for (const [at, rig] of rigs.entries()) {
       const { ownership } = rig.cadastre.client;
       const { all, moved } = await probeWhile(rig, nodeId, () => ownership.drainNode({ nodeId }));
+      await ownership.drainNode({ nodeId, undrain: true });
+      await spread(rig);
+      if (round < 0) continue;
       pausesMs[at]?.push(...moved.map(slowest).map(({ endMs, startMs }) => endMs - startMs));
       if (rig !== ours) continue;
       requests += all.length;
       failures.push(all.filter(({ isServed }) => !isServed).length);
     }
-    if (nodeId === drained.at(-1)) break;
-    for (const { cadastre } of rigs)
-      await cadastre.client.ownership.drainNode({ nodeId, undrain: true });
-    for (const { fleet, ids } of rigs) await fleet.balanced(ids);
   }
   const failed = { ...overRounds(failures), value: failures.reduce((sum, count) => sum + count) };
-  const note = `${methodOf(ours)}; ${drained.length} drains, ${requests} reads`;
+  const note = `${methodOf(ours)}; ${sizes.rounds} drains, ${requests} reads`;
   const method = `a range is asked every ${PROBE_PAUSE_MS} ms, so a request meets only part of its pause`;
   return [{ ours: failed, peer: undefined, note }, pauseFinding(pausesMs, method)];
+}
+
+/** Gives each node the same share. The planner would first wait out the ranges' residence time. */
+async function spread({ cadastre: { client }, ids }: Pick<Rig, "cadastre" | "ids">): Promise<void> {
+  await eventually("the ranges are spread evenly", GIVE_UP_MS, async () => {
+    const { ranges } = await client.directory.listRanges({ keyspace: KEYSPACE });
+    const isSettled = ranges.every(
+      (one) => !one.successor && one.acceptedEpoch === one.descriptor.epoch,
+    );
+    if (!isSettled) return undefined;
+    const items = ranges.flatMap(({ descriptor }, at) => {
+      const nodeId = there(ids[at % ids.length]);
+      if (descriptor.owner?.nodeId === nodeId) return [];
+      return [{ ...expectedOf(descriptor), nodeId, incarnation: undefined }];
+    });
+    if (items.length === 0) return true;
+    // The planner may have been quicker, or a node may have no session yet.
+    await client.ownership
+      .grant({ group: SHARD, items, onlyUnowned: false, handOver: true })
+      .catch(() => {});
+    return undefined;
+  });
 }
 
 /** Probes every range, from before `act` until others serve all that the node had. */
@@ -173,7 +198,7 @@ function methodOf({ sizes }: Rig): string {
 
 async function prepare(contestant: Contestant, { cleanups, sizes }: Setting): Promise<Rig> {
   const { connect, endpoints, onEnd } = contestant;
-  const keyspace = "kv";
+  const keyspace = KEYSPACE;
   const cadastre = connect(endpoints);
   const folder = temporaryFolder(keyspace, cleanups);
   const firstPort = await freeBasePort([0, 1, 2, 3]);
@@ -189,7 +214,7 @@ async function prepare(contestant: Contestant, { cleanups, sizes }: Setting): Pr
   await cadastre.ensureKeyspace(keyspace, { partitions: RANGES, data: "shared", leaseMs });
   const ids = ["a", "b", "c"];
   await fleet.start(...ids);
-  await fleet.balanced(ids);
+  await spread({ cadastre, ids });
   const routes = await cadastre.routes(keyspace);
   const byRange = new Map<string | undefined, string>();
   for (let at = 0; at < 100 * RANGES; at++) {
