@@ -82,12 +82,9 @@ export class Dispatcher {
     const { clock, timers } = this.#host;
     const route = this.#routes?.peek(key);
     if (this.#owner !== undefined && route?.nodeId === this.#owner.nodeId) {
-      const served = await this.#owner.serve(call, {
-        keyspace,
-        key,
-        epoch: route.epoch,
-        operationId,
-      });
+      const claim = { keyspace, key, epoch: route.epoch, operationId };
+      // A call waits only in the loop below, where the deadline and `maxWaiting` apply.
+      const served = await this.#owner.serve(call, claim, undefined, false);
       if (served.ok) return undefined;
     }
     for (let restMs = deadlineMs; call.maySend && restMs >= 1;) {

@@ -4,6 +4,7 @@
  * have a bounded part of the thread that also keeps leases alive (law 22).
  */
 
+import { TokenBucket } from "../../base/token-bucket.ts";
 import type { Clock, Timers } from "../../replica/ports.ts";
 
 /** Told in one turn of the event loop; the sockets are read between two turns. */
@@ -12,17 +13,25 @@ const TURN = 64;
 const REST = 3;
 /** Other work that came between must not count as theirs for long. */
 const REST_MS_MAX = 100;
+/**
+ * A hand-over is a few changes in a row, and its range is closed until the last has been told. So
+ * some short rests are skipped, which gives watches at most 4 % more of the thread.
+ */
+const SKIPS = { perSecond: 5, burst: 8 };
+const SKIPPED_MS_MAX = 24;
 
 export class Beats {
   readonly #clock: Clock;
   readonly #timers: Timers;
   readonly #listeners = new Set<() => void>();
+  readonly #skips: TokenBucket;
   #isResting = false;
   #hasNews = false;
 
   constructor(clock: Clock, timers: Timers) {
     this.#clock = clock;
     this.#timers = timers;
+    this.#skips = new TokenBucket({ ...SKIPS, nowMs: clock.nowMs() });
   }
 
   /** The answer stops it. */
@@ -49,7 +58,8 @@ export class Beats {
     this.#timers.afterReading(() => {
       if (listeners.length > TURN) return this.#tell(listeners.slice(TURN), startMs);
       const restMs = Math.min(REST * (this.#clock.nowMs() - startMs), REST_MS_MAX);
-      if (restMs < 1) this.#goOn();
+      if (restMs < 1 || (restMs <= SKIPPED_MS_MAX && this.#skips.tryTake(this.#clock.nowMs())))
+        this.#goOn();
       else this.#timers.after(restMs, () => this.#goOn());
     });
   }

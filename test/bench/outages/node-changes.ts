@@ -108,7 +108,7 @@ async function measureDrain(rigs: readonly Rig[]): Promise<readonly Finding[]> {
   const failures: number[] = [];
   const pausesMs = rigs.map((): number[] => []);
   let requests = 0;
-  for (let round = -sizes.warmUpRounds; round < sizes.rounds; round++) {
+  for (let round = -Math.min(1, sizes.warmUpRounds); round < sizes.rounds; round++) {
     const nodeId = there(ids.at(round % ids.length));
     for (const [at, rig] of rigs.entries()) {
       const { ownership } = rig.cadastre.client;

@@ -37,6 +37,16 @@ test("when it takes long, news gather, none is lost, and others have three quart
   expect(toldAtMs.length).toBeGreaterThan(2);
 });
 
+test("a few quick beats follow each other without a rest, and a stream of them does not", async () => {
+  const { beats, clock, toldAtMs } = world(4);
+  for (let at = 0; at < 40; at++) {
+    beats.tell();
+    await clock.advance(1);
+  }
+  const gaps = toldAtMs.slice(1).map((atMs, at) => atMs - (toldAtMs[at] ?? 0));
+  expect(gaps.findIndex((gapMs) => gapMs >= 16)).toBe(8);
+});
+
 test("who has stopped listening is not told", () => {
   const { beats, toldAtMs } = world(0);
   let others = 0;

@@ -47,13 +47,18 @@ export class Owner {
   }
 
   /** Resolves when the response has begun. Until then the call counts toward `maxInFlight`. */
-  serve(call: Call, claim: CheckedClaim, waiter?: Waiter): Promise<Result<undefined, Refusal>> {
+  serve(
+    call: Call,
+    claim: CheckedClaim,
+    waiter?: Waiter,
+    mayWait = true,
+  ): Promise<Result<undefined, Refusal>> {
     const { gate } = this.#parts;
     const patience = { isAbandoned: () => call.isClosed || waiter?.isAbandoned === true };
     const start = async (): Promise<Result<undefined, Refusal>> => {
       const admit = () => gate.openPassage(claim, isReadMethod(call.method));
       let admitted = admit();
-      if (!admitted.ok) admitted = await gate.waiting.retry(admitted, admit, patience);
+      if (!admitted.ok && mayWait) admitted = await gate.waiting.retry(admitted, admit, patience);
       if (!admitted.ok) return admitted;
       const passage = admitted.value;
       call.ownerId = this.nodeId;
