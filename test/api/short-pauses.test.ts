@@ -119,7 +119,8 @@ describe("a request for a range that is being prepared", () => {
     const call = async (patience = {}) => {
       const startMs = world.clock.nowMs();
       const result = await node.run(claim, () => "served", patience);
-      return `${result.ok ? result.value : result.error.reason} ${Math.round(world.clock.nowMs() - startMs)}`;
+      const tookMs = Math.round(world.clock.nowMs() - startMs);
+      return `${result.ok ? result.value : result.error.reason} ${tookMs}`;
     };
     return { call, loaded, world };
   }

@@ -124,7 +124,7 @@ async function measureDrain(rigs: readonly Rig[]): Promise<readonly Finding[]> {
   }
   const failed = { ...overRounds(failures), value: failures.reduce((sum, count) => sum + count) };
   const note = `${methodOf(ours)}; ${sizes.rounds} drains, ${requests} reads`;
-  const method = `a range is asked every ${PROBE_PAUSE_MS} ms, so a request meets only part of its pause`;
+  const method = `with one request every ${PROBE_PAUSE_MS} ms, each meets only part of a pause`;
   return [{ ours: failed, peer: undefined, note }, pauseFinding(pausesMs, method)];
 }
 
