@@ -39,7 +39,12 @@ export interface CheckedClaim extends Claim {
   readonly operationId: string | undefined;
 }
 
-const FIELDS = ["keyspace", "key", "epoch", "node", "operation", "staleness", "hops", "cluster"];
+type Writable<T> = { -readonly [Field in keyof T]: T[Field] };
+
+/** How each byte of a key is written in a header. */
+const ESCAPES = Array.from({ length: 256 }, (_, byte) =>
+  String.fromCharCode(byte).replace(/[^\w.~-]/, `%${byte.toString(16).padStart(2, "0")}`),
+);
 const CLAIMS_MAX = 1_000;
 const NAME = new RegExp(`^[\\w.-]{1,${NAME_CHARS_MAX}}$`);
 const OPERATION_ID = /^[!-~]{1,128}$/;
@@ -65,21 +70,15 @@ export function checkClaim(claim: Claim): Result<CheckedClaim, Refusal> {
   if (operationId !== undefined && !OPERATION_ID.test(operationId)) {
     return invalid("operation", "1 to 128 visible ASCII characters");
   }
-  const [maxStalenessMs, hops] = [claim.maxStalenessMs, claim.hops].map((count) =>
-    count === 0 ? undefined : (count ?? undefined),
-  );
+  const maxStalenessMs = claim.maxStalenessMs ?? 0;
+  const hops = claim.hops ?? 0;
   if (!isCount(maxStalenessMs)) return invalid("staleness", "a whole number of milliseconds");
   if (!isCount(hops)) return invalid("hops", "a whole number");
-  const counts = { ...(maxStalenessMs && { maxStalenessMs }), ...(hops && { hops }) };
-  return ok({
-    keyspace,
-    key,
-    epoch,
-    nodeId,
-    operationId,
-    ...counts,
-    ...(clusterId && { clusterId }),
-  });
+  const checked: Writable<CheckedClaim> = { keyspace, key, epoch, nodeId, operationId };
+  if (maxStalenessMs > 0) checked.maxStalenessMs = maxStalenessMs;
+  if (hops > 0) checked.hops = hops;
+  if (clusterId !== undefined) checked.clusterId = clusterId;
+  return ok(checked);
 }
 
 export function checkClaims(
@@ -129,62 +128,69 @@ export function operationIdToText(id: string | OperationId): string {
 }
 
 export function keyToHeader(key: Uint8Array): string {
-  return Buffer.from(key)
-    .toString("latin1")
-    .replace(/[^\w.~-]/g, (byte) => `%${byte.charCodeAt(0).toString(16).padStart(2, "0")}`);
+  let text = "";
+  for (let at = 0; at < key.length; at++) text += ESCAPES[key[at] as number] as string;
+  return text;
 }
 
 export function claimToHeaders(claim: CheckedClaim): Record<string, string> {
   const { clusterId, hops, maxStalenessMs, nodeId, operationId } = claim;
   const key = keyToHeader(claim.key);
-  return {
+  const headers: Record<string, string> = {
     "cadastre-keyspace": claim.keyspace,
     "cadastre-key": key,
     "cadastre-epoch": String(claim.epoch),
-    ...(nodeId !== undefined && { "cadastre-node": nodeId }),
-    ...(clusterId !== undefined && { "cadastre-cluster": clusterId }),
-    ...(operationId !== undefined && { "cadastre-operation": operationId }),
-    ...(maxStalenessMs && { "cadastre-staleness": String(maxStalenessMs) }),
-    ...(hops && { "cadastre-hops": String(hops) }),
-    ...traceHeaders(),
   };
+  if (nodeId !== undefined) headers["cadastre-node"] = nodeId;
+  if (clusterId !== undefined) headers["cadastre-cluster"] = clusterId;
+  if (operationId !== undefined) headers["cadastre-operation"] = operationId;
+  if (maxStalenessMs) headers["cadastre-staleness"] = String(maxStalenessMs);
+  if (hops) headers["cadastre-hops"] = String(hops);
+  return Object.assign(headers, traceHeaders());
 }
 
 export function headersToClaim(
   headers: Readonly<Record<string, unknown>>,
 ): Result<CheckedClaim, Refusal> {
-  const [keyspace, key, epoch, nodeId, operationId, staleness, hops, clusterId] = FIELDS.map(
-    (field) => {
-      const value = headers[`cadastre-${field}`];
-      return typeof value === "string" ? value : undefined;
-    },
-  );
+  const keyspace = textOf(headers["cadastre-keyspace"]);
+  const key = textOf(headers["cadastre-key"]);
+  const epoch = textOf(headers["cadastre-epoch"]);
   if (keyspace === undefined || key === undefined || epoch === undefined) {
     const message =
       "the request lacks the cadastre-keyspace, cadastre-key or cadastre-epoch header; " +
       "send it through cadastre.routes(), or add them";
     return failed(localRefusal("INVALID", message));
   }
-  if (/%(?![\da-f]{2})/i.test(key)) return invalid("key", "a percent-encoded key");
-  const bytes = key.replace(/%(..)/g, (_, hex: string) => String.fromCharCode(parseInt(hex, 16)));
+  const bytes = key.includes("%") ? unescapeKey(key) : key;
+  if (bytes === undefined) return invalid("key", "a percent-encoded key");
   return checkClaim({
     keyspace,
     key: Buffer.from(bytes, "latin1"),
     epoch: toNumber(epoch),
-    nodeId,
-    clusterId,
-    operationId,
-    maxStalenessMs: toNumber(staleness),
-    hops: toNumber(hops),
+    nodeId: textOf(headers["cadastre-node"]),
+    clusterId: textOf(headers["cadastre-cluster"]),
+    operationId: textOf(headers["cadastre-operation"]),
+    maxStalenessMs: toNumber(headers["cadastre-staleness"]),
+    hops: toNumber(headers["cadastre-hops"]),
   });
 }
 
-function toNumber(text = "0"): number {
-  return /^\d+$/.test(text) ? Number(text) : Number.NaN;
+function unescapeKey(key: string): string | undefined {
+  if (/%(?![\da-f]{2})/i.test(key)) return undefined;
+  return key.replace(/%(..)/g, (_, hex: string) => String.fromCharCode(parseInt(hex, 16)));
 }
 
-function isCount(value: number | undefined): boolean {
-  return value === undefined || (Number.isSafeInteger(value) && value > 0);
+function textOf(value: unknown): string | undefined {
+  return typeof value === "string" ? value : undefined;
+}
+
+function toNumber(value: unknown): number {
+  if (typeof value !== "string") return 0;
+  return /^\d+$/.test(value) ? Number(value) : Number.NaN;
+}
+
+function isCount(value: number): boolean {
+  return Number.isSafeInteger(value) && value >= 0;
 }
 
 function invalid(field: string, wanted: string): Result<never, Refusal> {

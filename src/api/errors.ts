@@ -21,7 +21,8 @@ export function localError(reason: Reason, message: string): CoordinationError {
 
 /** Throws a RangeError unless each option is undefined or a whole number from 1 to 2^30. */
 export function checkLimits(options: Readonly<Record<string, number | undefined>>): void {
-  for (const [name, value] of Object.entries(options)) {
+  for (const name in options) {
+    const value = options[name];
     if (value === undefined || (Number.isInteger(value) && value >= 1 && value <= LIMIT_MAX)) {
       continue;
     }

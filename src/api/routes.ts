@@ -18,6 +18,7 @@ import type {
   Routed,
   RouteOptions,
   RouteStats,
+  Send,
 } from "../client/routing/types.ts";
 import type { Signal } from "../client/signals.ts";
 import type { Refusal } from "../wire/api.ts";
@@ -25,7 +26,9 @@ import { type CheckedClaim, checkClaim, claimToHeaders } from "./claim.ts";
 import { checkLimits } from "./errors.ts";
 import type { Host } from "./host.ts";
 import { hasTls, withoutScheme } from "./http/address.ts";
-import { type FetchOptions, prepareRequest, sendRequest } from "./http/fetch.ts";
+import { sendRequest } from "./http/fetch.ts";
+import { type FetchOptions, plainRequest, prepareRequest } from "./http/prepare.ts";
+import { type Presenter, type RoutedResponse, toRoutedResponse, toWebResponse } from "./http/received.ts";
 import { RESPONSE_BYTES_MAX } from "./http/response.ts";
 import { RouteObserver } from "./observe/route-observer.ts";
 
@@ -34,7 +37,7 @@ export const DEADLINE_MS = 20_000;
 
 /** The options of `cadastre.routes`. */
 export interface RoutesOptions extends Omit<RouteCacheOptions, "keyspace"> {
-  /** The largest response body that `fetch` accepts, before and after decoding. Default: 64 MiB. */
+  /** The largest body of an HTTP response, before and after decoding. Default: 64 MiB. */
   readonly maxResponseBytes?: number | undefined;
 }
 
@@ -65,6 +68,8 @@ export interface GrpcTarget {
   readonly metadata: Metadata;
   readonly deadline: number;
 }
+
+type SendTo<Value> = (to: Target, control?: AttemptControl) => Promise<Result<Value, Signal>>;
 
 /** Every method that sends throws a RouteError if no owner has answered by the deadline. */
 export class Routes {
@@ -106,15 +111,20 @@ export class Routes {
    * Sends an HTTP request to the key's owner, which serves it with `node.http` or `node.fastify`.
    * Resolves with the handler's response, whatever its status.
    */
-  async fetch(key: Key, options: FetchOptions & SendOptions = {}): Promise<Response> {
-    const request = await prepareRequest(options);
-    const transport = { agent: this.#agent, maxResponseBytes: this.#maxResponseBytes };
-    const { value } = await this.withOwner(
-      key,
-      (to, control) => sendRequest(transport, to, request, control),
-      options,
-    );
-    return value;
+  fetch(key: Key, options: FetchOptions & SendOptions = {}): Promise<Response> {
+    return this.#sendHttp(key, options, toWebResponse);
+  }
+
+  /**
+   * As `fetch`, with the same options, retries and errors, but resolves with a plain object. It
+   * takes much less processor time, because it builds no Response.
+   *
+   * @example
+   * const { status, body } = await routes.request("apple", { path: "/price" });
+   * if (status === 200) console.log(body.toString());
+   */
+  request(key: Key, options: FetchOptions & SendOptions = {}): Promise<RoutedResponse> {
+    return this.#sendHttp(key, options, toRoutedResponse);
   }
 
   /**
@@ -140,27 +150,13 @@ export class Routes {
     send: (to: Target, control?: AttemptControl) => Promise<Result<Value, Refusal | Signal>>,
     options: SendOptions = {},
   ): Promise<Routed<Value>> {
-    const { attemptMs, deadlineMs = DEADLINE_MS, hopsMax, operationId: given } = options;
-    const { maxStalenessMs = 0 } = options;
-    checkLimits({ attemptMs, deadlineMs, maxStalenessMs: maxStalenessMs || undefined });
-    const bytes = keyToBytes(key);
-    if (!(bytes instanceof Uint8Array)) throw new TypeError("a key is a string or a Uint8Array");
-    const attempt = async (
-      to: Destination,
-      control?: AttemptControl,
-    ): Promise<Result<Value, Signal>> => {
-      const claim = checkClaim({ ...to, keyspace: this.keyspace, key: bytes });
-      const result = claim.ok ? await send({ ...to, claim: claim.value }, control) : claim;
+    const attempt: SendTo<Value> = async (to, control) => {
+      const result = await send(to, control);
       if (result.ok) return result;
       const { error } = result;
       return failed("isAnswered" in error ? error : { refusal: error, isAnswered: true });
     };
-    const operationId = typeof given === "string" ? { clientId: given, sequence: 0 } : given;
-    const signal = options.signal ?? undefined;
-    const limits = { attemptMs, deadlineMs, hopsMax, operationId, signal };
-    return this.#observer.request(attempt, (observed) =>
-      this.#cache.withReplica(bytes, observed, { ...limits, maxStalenessMs }),
-    );
+    return await this.#route(key, attempt, options);
   }
 
   /** As `withOwner`, for a read that a replica may answer. The node must run it as `readOnly`. */
@@ -180,6 +176,37 @@ export class Routes {
   /** Ends the watch and cancels the requests in flight. */
   close(): Promise<void> {
     return this.#cache.close();
+  }
+
+  async #sendHttp<Value>(
+    key: Key,
+    options: FetchOptions & SendOptions,
+    present: Presenter<Value>,
+  ): Promise<Value> {
+    const request = plainRequest(options) ?? (await prepareRequest(options));
+    const transport = { agent: this.#agent, maxResponseBytes: this.#maxResponseBytes, present };
+    const send: SendTo<Value> = (to, control) => sendRequest(transport, to, request, control);
+    return (await this.#route(key, send, options)).value;
+  }
+
+  #route<Value>(given: Key, send: SendTo<Value>, options: SendOptions): Promise<Routed<Value>> {
+    const { attemptMs, deadlineMs = DEADLINE_MS, hopsMax, operationId: id } = options;
+    const { maxStalenessMs = 0 } = options;
+    checkLimits({ attemptMs, deadlineMs, maxStalenessMs: maxStalenessMs || undefined });
+    const key = keyToBytes(given);
+    if (!(key instanceof Uint8Array)) throw new TypeError("a key is a string or a Uint8Array");
+    // In Node 20, a spread is many times slower when new fields follow it than when they lead.
+    const attempt: Send<Value> = (to, control) => {
+      const claim = checkClaim({ keyspace: this.keyspace, key, ...to });
+      if (claim.ok) return send({ claim: claim.value, ...to }, control);
+      return Promise.resolve(failed({ refusal: claim.error, isAnswered: true }));
+    };
+    const operationId = typeof id === "string" ? { clientId: id, sequence: 0 } : id;
+    const signal = options.signal ?? undefined;
+    const limits = { attemptMs, deadlineMs, hopsMax, operationId, signal, maxStalenessMs };
+    return this.#observer.request(attempt, (observed) =>
+      this.#cache.withReplica(key, observed, limits),
+    );
   }
 }
 

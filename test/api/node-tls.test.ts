@@ -9,7 +9,9 @@ import type { TLSSocket } from "node:tls";
 import { afterAll, expect, onTestFinished, test, vi } from "vitest";
 import { hasTls, isNodeAddress, registeredAddress } from "../../src/api/http/address.ts";
 import { requestNode, whenConnected } from "../../src/api/http/dial.ts";
-import { prepareRequest, sendRequest } from "../../src/api/http/fetch.ts";
+import { sendRequest } from "../../src/api/http/fetch.ts";
+import { prepareRequest } from "../../src/api/http/prepare.ts";
+import { toRoutedResponse as present } from "../../src/api/http/received.ts";
 import { httpForwarder } from "../../src/api/http/forward.ts";
 import { NodeAgent } from "../../src/api/http/node-agent.ts";
 import { transferAddressesOf } from "../../src/api/node/moving/transfer-port.ts";
@@ -141,7 +143,7 @@ test("a new connection uses the files as they are then", async () => {
 
 test("a write whose handshake hangs times out as not sent", async () => {
   const address = await listen(createTcpServer((socket) => socket.on("error", () => {}).resume()));
-  const transport = { agent: agentOf({ ca: pki.ca }), maxResponseBytes: 1 };
+  const transport = { agent: agentOf({ ca: pki.ca }), present, maxResponseBytes: 1 };
   const request = await prepareRequest({ method: "POST" });
   expect(await sendRequest(transport, { address, claim, timeoutMs: 100 }, request)).toMatchObject({
     error: { refusal: { reason: "TRANSIENT", metadata: { connected: "false" } } },

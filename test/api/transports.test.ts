@@ -1,7 +1,9 @@
 // What the HTTP and gRPC transports owe to the route cache during one attempt.
 import type { RequestListener } from "node:http";
 import { expect, test, vi } from "vitest";
-import { prepareRequest, sendRequest } from "../../src/api/http/fetch.ts";
+import { sendRequest } from "../../src/api/http/fetch.ts";
+import { prepareRequest } from "../../src/api/http/prepare.ts";
+import { toRoutedResponse as present } from "../../src/api/http/received.ts";
 import { callTarget } from "../../src/api/routes.ts";
 import { Attempt } from "../../src/client/routing/attempts/attempt.ts";
 import { VirtualClock } from "../../src/testing/index.ts";
@@ -14,7 +16,7 @@ const TO = { address: "a:80", timeoutMs: 60_000, claim } as never;
 async function sendTo(listener: RequestListener) {
   const [http, attempt] = [new MemoryHttp(), new Attempt(TO, new VirtualClock())];
   http.serve("a:80", listener);
-  const transport = { agent: http.agent(), maxResponseBytes: 100 };
+  const transport = { agent: http.agent(), present, maxResponseBytes: 100 };
   return { attempt, result: sendRequest(transport, TO, await prepareRequest({}), attempt) };
 }
 

@@ -10,15 +10,34 @@ import { finished, type Readable } from "node:stream";
  * can finish sending and read our answer. Rejects if the connection breaks first.
  */
 export function readBody(stream: Readable, bytesMax: number): Promise<Buffer | undefined> {
-  return new Promise((resolve, reject) => {
-    const chunks: Buffer[] = [];
-    let bytes = 0;
-    stream.on("data", (chunk: Buffer) => {
-      bytes += chunk.length;
-      if (bytes <= bytesMax) return void chunks.push(chunk);
-      chunks.length = 0;
-      resolve(undefined);
-    });
-    finished(stream, (error) => (error ? reject(error) : resolve(Buffer.concat(chunks))));
+  return new Promise((resolve, reject) => collectBody(stream, bytesMax, resolve, reject));
+}
+
+/** As `readBody`, without a promise. It calls one of the two functions, once. */
+export function collectBody(
+  stream: Readable,
+  bytesMax: number,
+  onBody: (body: Buffer | undefined) => void,
+  onBroken: (error: Error) => void,
+): void {
+  let chunks: Buffer[] | undefined = [];
+  let bytes = 0;
+  const end = (error?: Error | null): void => {
+    if (chunks === undefined) return;
+    const all = chunks;
+    chunks = undefined;
+    if (error) onBroken(error);
+    else onBody(bytes > bytesMax ? undefined : Buffer.concat(all));
+  };
+  stream.on("data", (chunk: Buffer) => {
+    bytes += chunk.length;
+    if (bytes > bytesMax) end();
+    else chunks?.push(chunk);
   });
+  // `finished` is costly, so it only judges a stream that is over without our having seen its end.
+  const onOver = (): void => {
+    if (chunks !== undefined) finished(stream, end);
+  };
+  stream.on("end", end).on("error", end).on("close", onOver);
+  if (!stream.readable) onOver();
 }

@@ -1,6 +1,6 @@
 /**
- * Content decoding for `routes.fetch`. As with the global `fetch`, the headers stay as they were
- * sent, and a body with an unknown coding is left alone.
+ * Content decoding for routed requests. As with the global `fetch`, a body with an unknown coding
+ * is left alone.
  */
 
 import { promisify } from "node:util";
@@ -25,13 +25,12 @@ const DECODERS = new Map<string, Decoder>([
 const decoded = new WeakSet<Response>();
 
 /** Resolves undefined if the decoded body exceeds the limit. Rejects if the body is damaged. */
-export async function decodeResponse(
-  body: Buffer | null,
-  init: ResponseInit,
-  { bytesMax, encoding }: { readonly bytesMax: number; readonly encoding: string | undefined },
-): Promise<Response | undefined> {
+export async function decodeBody(
+  body: Buffer,
+  encoding: string,
+  bytesMax: number,
+): Promise<Buffer | undefined> {
   const decoders = decodersOf(encoding);
-  if (body === null || body.length === 0 || decoders.length === 0) return new Response(body, init);
   if (decoders.length > CODINGS_MAX) throw new Error(`more than ${CODINGS_MAX} codings`);
   let plain = body;
   try {
@@ -40,9 +39,12 @@ export async function decodeResponse(
     if ((error as NodeJS.ErrnoException).code === "ERR_BUFFER_TOO_LARGE") return undefined;
     throw error;
   }
-  const response = new Response(plain, init);
+  return plain;
+}
+
+/** As with the global `fetch`, its headers stay as they were sent. */
+export function markDecoded(response: Response): void {
   decoded.add(response);
-  return response;
 }
 
 /** Whether either `fetch` has decoded the body, so that `content-encoding` no longer applies. */

@@ -52,7 +52,7 @@ export function requestNode(
  * that is when the other side's certificate has been verified.
  */
 export function whenConnected(request: ClientRequest, run: () => void): void {
-  request.once("socket", (socket) => {
+  request.on("socket", (socket) => {
     const isUnverified = socket instanceof TLSSocket && !socket.authorized;
     if (isUnverified) socket.prependOnceListener("secureConnect", run);
     else if (socket.connecting) socket.prependOnceListener("connect", run);

@@ -1,5 +1,5 @@
 /**
- * One HTTP attempt of `routes.fetch`. A response counts as the handler's only if it carries the
+ * One HTTP attempt of a routed call. A response counts as the handler's only if it carries the
  * `cadastre-answered` header. So a handler's own 409 is never read as a routing signal, and a 404
  * from another program that took over the address is never read as "no such key".
  */
@@ -13,10 +13,12 @@ import type { Signal } from "../../client/signals.ts";
 import type { Reason } from "../../wire/errors.ts";
 import { type CheckedClaim, claimToHeaders } from "../claim.ts";
 import { isReadMethod, TIMEOUT_HEADER } from "./answer.ts";
-import { readBody } from "./body.ts";
-import { decodeResponse } from "./decode.ts";
+import { collectBody } from "./body.ts";
+import { decodeBody } from "./decode.ts";
 import { requestNode, whenConnected } from "./dial.ts";
-import { ANSWERED_HEADER, FRAMING_HEADERS, STATUSES_WITHOUT_BODY } from "./response.ts";
+import type { PreparedRequest } from "./prepare.ts";
+import type { Presenter } from "./received.ts";
+import { ANSWERED_HEADER, STATUSES_WITHOUT_BODY } from "./response.ts";
 
 /**
  * The server in front of the handler objects to the request itself, so no retry can succeed. 404
@@ -27,27 +29,15 @@ const BAD_REQUESTS: ReadonlySet<number> = new Set([
 ]);
 const TOO_MANY_REQUESTS = 429;
 
-/** As for the global `fetch`. The body is buffered, because it may be sent more than once. */
-export interface FetchOptions extends Pick<RequestInit, "method" | "headers" | "body"> {
-  /** The path and query on the node. Default: "/". */
-  readonly path?: string | undefined;
-}
-
-export interface PreparedRequest {
-  readonly method: string;
-  readonly path: string;
-  readonly headers: Readonly<Record<string, string>>;
-  readonly body: Uint8Array | undefined;
-}
-
-interface Transport {
+export interface Transport<Value> {
+  readonly present: Presenter<Value>;
   readonly agent: Agent;
   readonly maxResponseBytes: number;
   /** Leaves a compressed body as it is, for a response that is passed on. */
   readonly isRaw?: boolean;
 }
 
-type Attempt = Result<Response, Signal>;
+type Attempt<Value> = Result<Value, Signal>;
 type Failure = Result<never, Signal>;
 
 interface Sent {
@@ -57,41 +47,25 @@ interface Sent {
   fail(why: string, metadata?: object): Failure;
 }
 
-/** Throws a TypeError where the global `fetch` would. */
-export async function prepareRequest(options: FetchOptions): Promise<PreparedRequest> {
-  const { body = null, headers = {}, method = "GET", path = "/" } = options;
-  if (!path.startsWith("/")) throw new TypeError(`path is "${path}"; begin it with /`);
-  const request = new Request(`http://node${path}`, { method, headers, body, duplex: "half" });
-  const { pathname, search } = new URL(request.url);
-  return {
-    method: request.method.toUpperCase(),
-    path: pathname + search,
-    headers: Object.fromEntries([...request.headers].filter(([n]) => !FRAMING_HEADERS.has(n))),
-    body: body === null ? undefined : new Uint8Array(await request.arrayBuffer()),
-  };
-}
-
-export function sendRequest(
-  transport: Transport,
+export function sendRequest<Value>(
+  transport: Transport<Value>,
   {
     address,
     claim,
     timeoutMs,
   }: Pick<Destination, "address" | "timeoutMs"> & { claim: CheckedClaim },
-  { body, headers, method, path }: PreparedRequest,
+  { body, headers: given, method, path }: PreparedRequest,
   control?: AttemptControl,
-): Promise<Attempt> {
+): Promise<Attempt<Value>> {
   return new Promise((resolve) => {
-    const length = body && { "content-length": body.length };
-    const request = requestNode(
-      transport.agent,
-      { address, nodeId: claim.nodeId },
-      {
-        method,
-        path,
-        headers: { ...headers, ...length, ...claimToHeaders(claim), [TIMEOUT_HEADER]: timeoutMs },
-      },
-    );
+    const headers = claimToHeaders(claim);
+    headers[TIMEOUT_HEADER] = String(timeoutMs);
+    if (body !== undefined) headers["content-length"] = String(Buffer.byteLength(body));
+    for (const name of Object.keys(given)) {
+      if (!Object.hasOwn(headers, name)) headers[name] = given[name] ?? "";
+    }
+    const to = { address, nodeId: claim.nodeId };
+    const request = requestNode(transport.agent, to, { method, path, headers });
     if (request === undefined) return resolve(unanswered("TRANSIENT", address, "not host:port"));
     let isConnected = false;
     const fail = (why: string, metadata = {}): Failure => {
@@ -99,58 +73,64 @@ export function sendRequest(
       return unanswered(isReadMethod(method) ? "TRANSIENT" : "UNCERTAIN", address, why, metadata);
     };
     const timer = setTimeout(() => request.destroy(new Error("timed out")), timeoutMs);
-    const end = (attempt: Attempt): void => {
+    const end = (attempt: Attempt<Value> | Promise<Attempt<Value>>): void => {
       clearTimeout(timer);
       resolve(attempt);
     };
     whenConnected(request, () => (isConnected = true));
-    request.on("error", (error) => end(fail(error.message)));
-    request.once("response", (response) => {
+    const onBroken = (error: Error): void => end(fail(error.message));
+    request.on("error", onBroken).on("response", (response) => {
+      const onBody = (received: Buffer | undefined): void =>
+        end(outcomeOf(response, received, transport, { address, method, fail }));
       response.on("data", () => control?.noteProgress());
-      readResponse(response, { ...transport, address, method, fail }).then(end, (error: Error) =>
-        end(fail(error.message)),
-      );
+      collectBody(response, transport.maxResponseBytes, onBody, onBroken);
     });
     request.end(body);
     control?.onAbandoned(() => request.destroy(new Error("abandoned")));
   });
 }
 
-async function readResponse(
+/** `body` is undefined if it exceeds the limit. */
+function outcomeOf<Value>(
   response: IncomingMessage,
-  context: Transport & Sent,
-): Promise<Attempt> {
-  const { address, maxResponseBytes, method } = context;
-  const { headers, statusCode: status = 0, statusMessage: statusText = "" } = response;
-  const body = await readBody(response, maxResponseBytes);
-  const tooLarge = (): Attempt =>
-    rejected(
-      "INTERNAL",
-      `${address} answered over ${maxResponseBytes} bytes; raise maxResponseBytes`,
-    );
+  body: Buffer | undefined,
+  { isRaw, maxResponseBytes, present }: Transport<Value>,
+  sent: Sent,
+): Attempt<Value> | Promise<Attempt<Value>> {
+  const { headers, statusCode: status = 0 } = response;
   if (body === undefined) {
     response.destroy();
-    return tooLarge();
+    return tooLarge(sent, maxResponseBytes);
   }
-  if (headers[ANSWERED_HEADER] !== undefined) {
-    const pairs = Object.entries(response.headersDistinct).flatMap(([name, values = []]) =>
-      values.map((value): [string, string] => [name, value]),
-    );
-    const hasBody = method !== "HEAD" && !STATUSES_WITHOUT_BODY.has(status);
-    const init = { status, statusText, headers: pairs };
-    const encoding = context.isRaw ? undefined : headers["content-encoding"];
-    return decodeResponse(hasBody ? body : null, init, {
-      bytesMax: maxResponseBytes,
-      encoding,
-    }).then(
-      (decoded) => (decoded === undefined ? tooLarge() : ok(decoded)),
-      (error: Error) => {
-        const message = `the response of ${address} cannot be decoded (${error.message})`;
-        return rejected("INTERNAL", `${message}; check the handler's content-encoding`);
-      },
-    );
+  if (headers[ANSWERED_HEADER] === undefined) {
+    // An exception must not escape into the stream's event, whatever a foreign server has sent.
+    return Promise.resolve()
+      .then(() => failureOf(response, body, sent))
+      .catch((error: Error) => sent.fail(error.message));
   }
-  return failureOf(response, body, context);
+  const hasBody = sent.method !== "HEAD" && !STATUSES_WITHOUT_BODY.has(status);
+  const encoding = headers["content-encoding"];
+  if (encoding !== undefined && !isRaw && hasBody && body.length > 0) {
+    return decodeBody(body, encoding, maxResponseBytes)
+      .then((plain) =>
+        plain ? ok(present(response, plain, plain !== body)) : tooLarge(sent, maxResponseBytes),
+      )
+      .catch((error: Error) => undecodable(sent, error));
+  }
+  try {
+    return ok(present(response, hasBody ? body : null, false));
+  } catch (error) {
+    return undecodable(sent, error as Error);
+  }
+}
+
+function tooLarge({ address }: Sent, bytesMax: number): Failure {
+  return rejected("INTERNAL", `${address} answered over ${bytesMax} bytes; raise maxResponseBytes`);
+}
+
+function undecodable({ address }: Sent, error: Error): Failure {
+  const message = `the response of ${address} cannot be decoded (${error.message})`;
+  return rejected("INTERNAL", `${message}; check the handler's content-encoding`);
 }
 
 /** What a response without the `cadastre-answered` header means. */
@@ -178,7 +158,7 @@ export function failureOf(
   return context.fail(`status ${status} did not come from a Cadastre handler`, metadata);
 }
 
-function rejected(reason: Reason, message: string): Attempt {
+function rejected(reason: Reason, message: string): Failure {
   return failed({ refusal: localRefusal(reason, message), isAnswered: true });
 }
 

@@ -7,6 +7,7 @@ import type { Agent } from "node:http";
 import { ok } from "../../base/result.ts";
 import type { HttpForwarder } from "./answer.ts";
 import { sendRequest } from "./fetch.ts";
+import { toWebResponse } from "./received.ts";
 import { FRAMING_HEADERS, RESPONSE_BYTES_MAX } from "./response.ts";
 
 /** These describe one connection, and not the message. */
@@ -19,7 +20,7 @@ const HOP_HEADERS: ReadonlySet<string> = new Set([
 ]);
 
 export function httpForwarder(agent: Agent): HttpForwarder {
-  const transport = { agent, maxResponseBytes: RESPONSE_BYTES_MAX, isRaw: true };
+  const transport = { agent, maxResponseBytes: RESPONSE_BYTES_MAX, isRaw: true, present: toWebResponse };
   return async (to, { headers: given, method = "GET", url: path = "/" }, body) => {
     const passed = Object.entries(given).filter(([name]) => !HOP_HEADERS.has(name));
     const headers = Object.fromEntries(passed.map(([name, value]) => [name, String(value)]));

@@ -13,7 +13,7 @@ import { Doubts } from "./doubts.ts";
 import { emptyMap, Knowledge, type RoutingWorld } from "./knowledge.ts";
 import type { CachedRoute } from "./map/packed-route.ts";
 import type { SavedMap } from "./map/saved-map.ts";
-import { Operation, type Routing } from "./operation.ts";
+import { Operation, type Routing, type Task } from "./operation.ts";
 import { TurnQuota } from "./turn-quota.ts";
 import { Refresher } from "./refresher.ts";
 import type {
@@ -112,13 +112,16 @@ export class RouteCache {
     const linked = options.signal && linkAborts(closed, options.signal);
     const { isFirstTry = options.operationId === undefined } = options;
     const task = {
-      ...options,
+      attemptMs: options.attemptMs,
+      deadlineMs: options.deadlineMs,
+      hopsMax: options.hopsMax,
+      maxStalenessMs: options.maxStalenessMs,
       key: keyToBytes(key),
       send,
       operationId,
       isFirstTry,
       signal: linked?.signal ?? closed,
-    };
+    } satisfies Record<keyof Task<Value>, unknown>;
     try {
       return await new Operation(this.#routing, task).run();
     } finally {

@@ -92,7 +92,7 @@ export class Exchange<Value> {
     const { endMs, known, send, target, to } = this.#plan;
     const timeoutMs = Math.ceil(Math.min(limitMs, endMs - this.#nowMs, TIMEOUT_MS_MAX));
     const address = target.address ?? to.address;
-    const attempt = new Attempt({ ...to, address, timeoutMs }, known.world.clock);
+    const attempt = new Attempt({ timeoutMs, ...to, address }, known.world.clock);
     attempt.isSpare = this.#open.size > 0;
     send(attempt.to, attempt)
       .then((answer) => this.#onEnded(attempt, answer))
