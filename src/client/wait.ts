@@ -3,10 +3,11 @@
  * the waiting also removes its timer and its abort listener, so nothing is left behind.
  */
 
+import { LinkedList } from "../base/linked-list.ts";
 import type { Timers } from "./ports.ts";
 
 interface AbortWaiters {
-  readonly runs: Set<() => void>;
+  readonly runs: LinkedList<() => void>;
   readonly runAll: () => void;
 }
 
@@ -18,19 +19,20 @@ const abortWaiters = new WeakMap<AbortSignal, AbortWaiters>();
  */
 export function onAbort(signal: AbortSignal, run: () => void): () => void {
   const { runs, runAll } = abortWaiters.get(signal) ?? waitersOf(signal);
-  const own = (): void => run();
-  runs.add(own);
+  const link = runs.push(run);
   return () => {
-    runs.delete(own);
-    if (runs.size > 0 || abortWaiters.get(signal)?.runs !== runs) return;
+    link.remove();
+    if (!runs.isEmpty || abortWaiters.get(signal)?.runs !== runs) return;
     abortWaiters.delete(signal);
     signal.removeEventListener("abort", runAll);
   };
 }
 
 function waitersOf(signal: AbortSignal): AbortWaiters {
-  const runs = new Set<() => void>();
-  const runAll = (): void => runs.forEach((one) => one());
+  const runs = new LinkedList<() => void>();
+  const runAll = (): void => {
+    while (!runs.isEmpty) runs.shift()?.();
+  };
   const waiters = { runs, runAll };
   abortWaiters.set(signal, waiters);
   signal.addEventListener("abort", runAll);

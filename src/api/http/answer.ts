@@ -3,16 +3,17 @@
  * response to write. The body is read before admission, so a slow upload cannot delay a hand-over.
  */
 
-import type { IncomingHttpHeaders } from "node:http";
+import { type IncomingHttpHeaders, IncomingMessage } from "node:http";
 import type { Readable } from "node:stream";
 import { ok, type Result } from "../../base/result.ts";
 import { refusalToHttp } from "../../client/http-signals.ts";
+import type { Patience } from "../../fence/guard/request-queue.ts";
 import type { Refusal } from "../../wire/api.ts";
 import { headersToClaim } from "../claim.ts";
 import { checkLimits } from "../errors.ts";
 import type { Gate } from "../node/gate.ts";
 import type { Forward, ForwardTarget, RequestContext, RunOptions } from "../node/request.ts";
-import { readBody } from "./body.ts";
+import { collectBody } from "./body.ts";
 import {
   ANSWERED_HEADER,
   type HttpAnswer,
@@ -86,17 +87,18 @@ export function httpResponder<Request extends HttpRequest>(
   const serve = async (
     request: Request,
     stream: Readable,
+    { isAbandoned, timeoutMs }: Patience,
   ): Promise<Result<HttpResponse, Refusal>> => {
     const claim = headersToClaim(request.headers);
     if (!claim.ok) return claim;
     if (stream.readableDidRead) {
       throw new Error("the request body was already read; mount the node before any body parser");
     }
-    const body = await readBody(stream, maxBodyBytes).catch(() => "broken" as const);
+    const body = isBodyless(stream) ? Buffer.alloc(0) : await bodyOf(stream, maxBodyBytes);
     if (body === "broken") return ok({ status: 400, headers: {}, body: "incomplete request" });
     if (body === undefined) return ok(toResponse({ status: 413, body: tooLarge }));
     const { method, url } = request;
-    return gate.run(
+    return await gate.run(
       claim.value,
       async (context) =>
         resultToResponse(
@@ -108,19 +110,19 @@ export function httpResponder<Request extends HttpRequest>(
         scope: `${method} ${url}`,
         readOnly: isReadMethod(method),
         serial,
-        timeoutMs: timeoutOf(request),
-        isAbandoned: () => request.socket?.destroyed === true,
+timeoutMs,
+isAbandoned,
         replay: receiptToResponse,
         forward: (to) =>
-          forward({ ...to, timeoutMs: timeoutOf(request) ?? to.timeoutMs }, request, body),
+          forward({ ...to, timeoutMs: timeoutMs ?? to.timeoutMs }, request, body),
       },
     );
   };
   return async (request, stream) => {
-    const result = await gate.serve({ headers: request.headers }, () => serve(request, stream), {
-      timeoutMs: timeoutOf(request),
-      isAbandoned: () => request.socket?.destroyed === true,
-    });
+    const isAbandoned = (): boolean => request.socket?.destroyed === true;
+    const patience = { timeoutMs: timeoutOf(request), isAbandoned };
+    const arrival = { headers: request.headers };
+    const result = await gate.serve(arrival, () => serve(request, stream, patience), patience);
     if (result.ok) return result.value;
     const { reason } = result.error;
     const response = refusalToHttp(result.error);
@@ -128,6 +130,17 @@ export function httpResponder<Request extends HttpRequest>(
     const final = reason === "INTERNAL" && { [ANSWERED_HEADER]: "1" };
     return { ...response, headers: { ...response.headers, ...final, "cadastre-reason": reason } };
   };
+}
+
+/** In HTTP/1, only these two headers announce a request body (RFC 9112 §6.3). */
+function isBodyless(stream: Readable): boolean {
+  if (!(stream instanceof IncomingMessage) || !isReadMethod(stream.method)) return false;
+  const { headers } = stream;
+  return headers["content-length"] === undefined && headers["transfer-encoding"] === undefined;
+}
+
+function bodyOf(stream: Readable, bytesMax: number): Promise<Buffer | "broken" | undefined> {
+  return new Promise((resolve) => collectBody(stream, bytesMax, resolve, () => resolve("broken")));
 }
 
 function timeoutOf({ headers }: HttpRequest): number | undefined {

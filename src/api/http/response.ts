@@ -17,6 +17,7 @@ export const FRAMING_HEADERS: ReadonlySet<string> = new Set([
 ]);
 export const RESPONSE_BYTES_MAX: number = 64 * 1024 * 1024;
 export const STATUSES_WITHOUT_BODY: ReadonlySet<number> = new Set([204, 205, 304]);
+const TAGS = { Headers: "[object Headers]", Object: "[object Object]", Response: "[object Response]" };
 
 type HeaderValue = string | number | string[];
 
@@ -84,7 +85,7 @@ export function toStorable(result: unknown): unknown {
 
 /** Copies the body, which may be replayed later. */
 export function toResponse(answer: HttpAnswer, method?: string): HttpResponse {
-  const { status = 200, body = null } = answer;
+  const { status = 200, headers: own = null, body = null } = answer;
   if (!Number.isInteger(status) || status < 200 || status > 599) {
     throw new RangeError(`the handler returned status ${status}; return 200 to 599`);
   }
@@ -94,7 +95,7 @@ export function toResponse(answer: HttpAnswer, method?: string): HttpResponse {
   const headers: Record<string, HeaderValue> = { [ANSWERED_HEADER]: "1" };
   if (typeof body === "string") headers["content-type"] = "text/plain; charset=utf-8";
   let stated: string | undefined;
-  for (const [given, value] of Object.entries(toRecord(answer.headers ?? {}))) {
+  for (const [given, value] of own === null ? [] : Object.entries(toRecord(own))) {
     validateHeaderName(given);
     // Node accepts every type of header value here, although its declaration says string.
     validateHeaderValue(given, value as string);
@@ -144,6 +145,6 @@ async function buffer(response: Response): Promise<HttpAnswer> {
   return { status: response.status, headers: toRecord(headers), body };
 }
 
-function hasTag(value: unknown, tag: string): boolean {
-  return Object.prototype.toString.call(value) === `[object ${tag}]`;
+function hasTag(value: unknown, tag: keyof typeof TAGS): boolean {
+  return Object.prototype.toString.call(value) === TAGS[tag];
 }

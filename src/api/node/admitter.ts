@@ -5,7 +5,7 @@
 
 import { randomUUID } from "node:crypto";
 import type { Epoch } from "../../base/brands.ts";
-import { type Bytes, bytesToUtf8 } from "../../base/bytes.ts";
+import { type Bytes, bytesToUtf8, shortAscii } from "../../base/bytes.ts";
 import { failed, ok, type Result } from "../../base/result.ts";
 import { localRefusal } from "../../client/errors.ts";
 import {
@@ -26,6 +26,24 @@ import { overwrite, type RequestContext, type RunOptions, type Some } from "./re
 
 const NOT_READY_RETRY_MS = 20;
 const FAULT_RETRY_MS = 100;
+const SHORT_KEY_BYTES = 64;
+const WATCHED = Symbol("watched");
+/**
+ * An own property, so that spreading a context copies it. All contexts share the two functions,
+ * because V8 turns an object with accessors of its own into a slow dictionary.
+ */
+const WATCHED_SIGNAL: PropertyDescriptor = {
+  configurable: true,
+  enumerable: true,
+  get(this: { [WATCHED]: { request: RunningRequest; signal: AbortSignal } }) {
+    const { request, signal } = this[WATCHED];
+    request.isWatching = true;
+    return signal;
+  },
+  set(own: unknown) {
+    overwrite(this, "signal", own);
+  },
+};
 
 /** The caller must finish `admission` and end `request`. */
 export interface Admitted {
@@ -165,8 +183,8 @@ export class Admitter {
     { isPassage, scope = "" }: AdmitOptions,
   ): Result<Admitted, Refusal> {
     const { operations } = this.#parts;
-    const epoch = Math.max(...contexts.map(({ fenceToken }) => fenceToken.epoch)) as Epoch;
-    const [{ epochFloor, keyspace, operationId }] = contexts;
+    const epoch = contexts.reduce((max, one) => Math.max(max, one.fenceToken.epoch), 0) as Epoch;
+    const { epochFloor, keyspace, operationId } = contexts[0];
     const keys = contexts.map(({ key }) => key);
     const id = isPassage ? "" : nameOf({ keyspace, epochFloor, operationId }, scope, keys);
     const objection = this.objection(ranges);
@@ -204,24 +222,21 @@ export function contextOf(
   facts: Omit<RequestContext, "keyspace" | "epochFloor" | "key" | "keyBytes">,
   request?: RunningRequest,
 ): RequestContext {
-  const epochFloor = facts.fenceToken.epochFloor ?? 0;
-  const text = keyToText(key);
-  if (request === undefined) return { keyspace, epochFloor, key: text, keyBytes: key, ...facts };
-  const { signal, ...others } = facts;
-  return {
+  const { fenceToken, operationId, position, rangeId, readOnly, signal } = facts;
+  const context = {
     keyspace,
-    epochFloor,
-    key: text,
+    epochFloor: fenceToken.epochFloor ?? 0,
+    key: keyToText(key),
     keyBytes: key,
-    ...others,
-    get signal() {
-      request.isWatching = true;
-      return signal;
-    },
-    set signal(own) {
-      overwrite(this, "signal", own);
-    },
+    position,
+    rangeId,
+    fenceToken,
+    operationId,
+    readOnly,
   };
+  if (request === undefined) return Object.assign(context, { signal });
+  Object.defineProperty(context, WATCHED, { value: { request, signal } });
+  return Object.defineProperty(context, "signal", WATCHED_SIGNAL) as RequestContext;
 }
 
 export function notReady(
@@ -235,5 +250,6 @@ export function notReady(
 /** Valid UTF-8 never decodes to a lone surrogate, so escaping with them keeps all keys apart. */
 function keyToText(key: Bytes): string {
   const escape = (byte: number): number => (byte < 0x80 ? byte : 0xdc00 + byte);
-  return bytesToUtf8(key) ?? String.fromCharCode(...Array.from(key, escape));
+  const ascii = key.length <= SHORT_KEY_BYTES ? shortAscii(key, 0, key.length) : undefined;
+  return ascii ?? bytesToUtf8(key) ?? String.fromCharCode(...Array.from(key, escape));
 }

@@ -39,12 +39,14 @@ export class Attempts {
         first.dismiss();
       }
       this.#waiters.push({ untilMs, dismiss: () => resolve(undefined) });
-      void result
-        .then(ok, (error: unknown) => failed({ error }))
-        .then((outcome) => {
-          this.#waiters.length = 0;
-          resolve(outcome);
-        });
+      const settle = (outcome: Outcome): void => {
+        this.#waiters = [];
+        resolve(outcome);
+      };
+      result.then(
+        (value) => settle(ok(value)),
+        (error: unknown) => settle(failed({ error })),
+      );
     });
   }
 

@@ -83,7 +83,7 @@ export class Gate {
   }
 
   /** Rethrows what `handler` throws, unless that is a Rejection or the lease was lost. */
-  async run<T>(
+  run<T>(
     claim: CheckedClaim,
     handler: (context: RequestContext) => T | Promise<T>,
     options: GateOptions<T>,
@@ -95,7 +95,7 @@ export class Gate {
       if (!isOwner && foreignClaim(claim, host.client) === undefined)
         return this.#replicaReads.run(claim, key, options.scope, handler);
     }
-    return this.runAll([claim], ([context]) => handler(context), options);
+    return this.runAll([claim], (contexts) => handler(contexts[0]), options);
   }
 
   /** One operation on several keys: all of them are admitted, or none. */
@@ -109,7 +109,7 @@ export class Gate {
       const refusal = foreignClaim(one, host.client);
       if (refusal !== undefined) return failed(refusal);
     }
-    const [claim] = claims;
+    const claim = claims[0];
     const admit = (): Result<Admitted, Refusal> => this.#admitter.admit(claims, options);
     let admitted = admit();
     const isRepeat = !admitted.ok && this.#admitter.isRepeat(claim, admitted.error, options.scope);
@@ -121,7 +121,7 @@ export class Gate {
       const key = this.#admitter.keyOf(claim, options);
       return moving.ranges.forward(claim, key, admitted.error, options.forward);
     }
-    return this.#runOnce(admitted.value, handler, options, claim.operationId !== undefined);
+    return await this.#runOnce(admitted.value, handler, options, claim.operationId !== undefined);
   }
 
   /** Admits a request whose response is streamed, and so can be neither repeated nor replicated. */

@@ -41,7 +41,7 @@ export class Operations {
   readonly #maxOperations: number;
   readonly #clock: Clock;
   readonly #maxBytes: number;
-  readonly #running = new Map<string, Operation>();
+  #running = new Map<string, Operation>();
   /** Oldest first. */
   readonly #finished = new Map<string, { operation: Operation; bytes: number }>();
   /** Kept between evictions, because a new iterator would step over every deleted entry again. */
@@ -77,18 +77,24 @@ export class Operations {
   }
 
   /** An operation that throws is forgotten, so a repeat runs it again. */
-  start(id: string, epoch: Epoch, work: () => unknown, keeping: Keeping): Operation {
+  start(id: string, epoch: Epoch, work: () => Promise<unknown>, keeping: Keeping): Operation {
     const startMs = this.#clock.nowMs();
-    const run = async (): Promise<unknown> => await work();
-    const result = run()
-      .then((value) => {
+    const working = work();
+    const run = async (): Promise<unknown> => {
+      try {
+        const value = await working;
         const nowMs = this.#clock.nowMs();
         const isSlow = nowMs - startMs >= SLOW_READ_MS || operation.attempts.isRepeated;
         if (keeping === "slow") operation.keptUntilMs = nowMs + READ_KEPT_MS;
         if (keeping === "all" || (keeping === "slow" && isSlow)) this.#keep(id, operation, value);
         return value;
-      })
-      .finally(() => this.#running.delete(id));
+      } finally {
+        this.#running.delete(id);
+        // V8 would keep replacing the table of an old Map in the old generation.
+        if (this.#running.size === 0) this.#running = new Map();
+      }
+    };
+    const result = run();
     const operation: Operation = { epoch, result, isConfirmed: false, attempts: new Attempts() };
     this.#running.set(id, operation);
     return operation;

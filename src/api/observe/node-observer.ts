@@ -121,9 +121,8 @@ export class NodeObserver {
     const startMs = clock.nowMs();
     const keyspace = claim?.keyspace ?? String(headers["cadastre-keyspace"]);
     const known = this.#keyspaces.has(keyspace) ? keyspace : undefined;
-    const parent = parentOf(headers);
-    const options = { kind: SpanKind.SERVER, attributes: this.#labels(known) };
-    const span = startSpan("cadastre.serve", options, parent);
+    const parent = activeTracer() && parentOf(headers);
+    const span = parent && startSpan("cadastre.serve", { kind: SpanKind.SERVER, attributes: this.#labels(known) }, parent);
     let reason: string | undefined = "exception";
     let detail: string | undefined;
     const started: Request<Value> = () => {
@@ -132,7 +131,7 @@ export class NodeObserver {
       return request();
     };
     try {
-      const result = await enqueue(within(span, parent, started));
+      const result = await enqueue(parent ? within(span, parent, started) : started);
       reason = result.ok ? undefined : result.error.reason;
       if (result.ok) return result;
       const fields = { nodeId: this.#nodeId, keyspace: known, reason };

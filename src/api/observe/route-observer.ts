@@ -71,7 +71,7 @@ export class RouteObserver {
       log?.write("warn", "request failed", fields);
       throw error;
     } finally {
-      const labels = { ...attributes, ...(reason && { "error.type": reason }) };
+      const labels = reason === undefined ? attributes : { ...attributes, "error.type": reason };
       activeInstruments()?.sent.record((clock.nowMs() - startMs) / 1_000, labels);
       endSpan(span, reason);
     }

@@ -65,7 +65,7 @@ export class RequestQueue {
   /** Oldest first. */
   readonly #waiting = new Set<{ readonly sinceMs: number }>();
   /** The places in flight that repeats can share, by operation. */
-  readonly #places = new Map<string | undefined, { attempts: number }>();
+  #places = new Map<string | undefined, { attempts: number }>();
   /** When the caller that was refused last will come back, less the shortest delay. */
   #lastRetryAtMs = -Infinity;
 
@@ -109,7 +109,11 @@ export class RequestQueue {
     } finally {
       if (--place.attempts === 0) {
         this.#inFlight--;
-        if (this.#places.get(operation) === place) this.#places.delete(operation);
+        if (this.#places.get(operation) === place) {
+          // V8 would keep replacing the table of an old Map in the old generation.
+          if (this.#places.size === 1) this.#places = new Map();
+          else this.#places.delete(operation);
+        }
       }
       this.#adapt(Math.max(ahead, this.#inFlight));
     }
@@ -123,6 +127,7 @@ export class RequestQueue {
       const cause = this.#inFlight < this.#maxInFlight ? busy : "";
       return `this node has ${this.#inFlight} requests in flight${cause}; back off`;
     }
+    if (this.#waiting.size === 0) return undefined;
     const [oldest] = this.#waiting;
     if (oldest === undefined || nowMs - oldest.sinceMs < WAIT_MS_MAX) return undefined;
     return `this node has ${this.#waiting.size} requests waiting to start; back off`;

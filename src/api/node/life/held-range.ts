@@ -5,6 +5,7 @@
 
 import { setMaxListeners } from "node:events";
 import type { Epoch } from "../../../base/brands.ts";
+import { LinkedList } from "../../../base/linked-list.ts";
 import { type Span, spanContains } from "../../../base/span.ts";
 import type { FenceToken } from "../../../fence/guard/admission.ts";
 import type { EventRange } from "../../../fence/seat-events.ts";
@@ -127,7 +128,7 @@ export class HeldRange {
   /** Those of the ranges that this one was split or merged from. */
   #earlier: readonly LeaseSignal[] | undefined;
   #requests: RunningRequests | undefined;
-  #passages: Set<Passage> | undefined;
+  #passages: LinkedList<Passage> | undefined;
 
   constructor(facts: RangeFacts, parts?: readonly HeldRange[]) {
     this.range = new Range(facts, this);
@@ -151,7 +152,7 @@ export class HeldRange {
     }
     this.requests.adopt(parts.map(({ requests }) => requests));
     this.isPrepared = parts.some(({ isPrepared }) => isPrepared);
-    for (const passage of parts.flatMap((part) => [...(part.#passages ?? [])])) {
+    for (const passage of parts.flatMap((part) => part.#passages?.toArray() ?? [])) {
       if (spanContains(facts.span, passage.context.position)) this.addPassage(passage);
     }
   }
@@ -175,15 +176,15 @@ export class HeldRange {
   }
 
   get hasPassages(): boolean {
-    return (this.#passages?.size ?? 0) > 0;
+    return this.#passages?.isEmpty === false;
   }
 
   addPassage(passage: Passage): void {
-    passage.listIn((this.#passages ??= new Set()));
+    passage.listIn((this.#passages ??= new LinkedList()));
   }
 
   cutPassages(): void {
-    for (const passage of this.#passages ?? []) passage.cut();
+    for (const passage of this.#passages?.toArray() ?? []) passage.cut();
   }
 
   loseLease(): void {

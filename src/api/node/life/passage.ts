@@ -3,6 +3,7 @@
  * its last check, so the proxy asks `isHeld` before every write, and is told when the range leaves.
  */
 
+import type { Link, LinkedList } from "../../../base/linked-list.ts";
 import type { Clock } from "../../../client/ports.ts";
 import type { JointAdmission } from "../../../fence/guard/admission.ts";
 import type { RequestContext } from "../request.ts";
@@ -15,7 +16,7 @@ export class Passage {
   readonly #admission: JointAdmission;
   readonly #clock: Clock;
   #request: RunningRequest | undefined;
-  #list: Set<Passage> | undefined;
+  #link: Link | undefined;
   #isOver = false;
 
   constructor(
@@ -35,9 +36,9 @@ export class Passage {
   }
 
   /** Moves it to the list of the range that contains its key now. */
-  listIn(list: Set<Passage>): void {
-    this.#list?.delete(this);
-    this.#list = list.add(this);
+  listIn(list: LinkedList<Passage>): void {
+    this.#link?.remove();
+    this.#link = list.push(this);
   }
 
   /** From now on a hand-over does not wait for it, and cuts it instead (law 40). */
@@ -50,14 +51,14 @@ export class Passage {
   /** This may run inside a step of the seat, so the proxy hears of it afterwards. */
   cut(): void {
     this.#isOver = true;
-    this.#list?.delete(this);
+    this.#link?.remove();
     queueMicrotask(() => this.onCut?.(this.#admission.assertStillHeld().ok));
   }
 
   end(): void {
     this.#isOver = true;
     this.onCut = undefined;
-    this.#list?.delete(this);
+    this.#link?.remove();
     this.yieldToHandOver();
   }
 }

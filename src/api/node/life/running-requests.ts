@@ -3,6 +3,8 @@
  * them, and uses their times to decide whether waiting is worth a pause (law 40).
  */
 
+import { type Link, LinkedList } from "../../../base/linked-list.ts";
+
 /** For so long the slowest request stands for those to come. */
 const MEMORY_MS = 60_000;
 
@@ -13,14 +15,17 @@ export class RunningRequest {
   /** The handler has read its signal, so it may have returned early because of it. */
   isWatching = false;
   /** A request with several keys, or one whose range was split, runs on several ranges. */
-  readonly lists: RunningRequests[] = [];
+  readonly places: { readonly list: RunningRequests; readonly link: Link }[] = [];
 
   constructor(startMs: number) {
     this.startMs = startMs;
   }
 
   end(nowMs: number): void {
-    for (const list of this.lists) list.remove(this, nowMs);
+    for (const { link, list } of this.places) {
+link.remove();
+list.noteEnd(this, nowMs);
+}
   }
 }
 
@@ -28,23 +33,23 @@ export class RunningRequests {
   /** Called whenever the last request ends. */
   readonly onIdle: Set<() => void> = new Set();
   /** Oldest first. */
-  readonly #running = new Set<RunningRequest>();
+  readonly #running = new LinkedList<RunningRequest>();
   #longestMs = 0;
   #longestAtMs = 0;
 
   /** Takes over the requests of the ranges that this one continues. */
   adopt(earlier: readonly RunningRequests[]): void {
-    const running = earlier.flatMap((list) => [...list.#running]);
+    const running = earlier.flatMap((list) => list.#running.toArray());
     for (const request of running.toSorted((a, b) => a.startMs - b.startMs)) this.add(request);
   }
 
   get isIdle(): boolean {
-    return this.#running.size === 0;
+    return this.#running.isEmpty;
   }
 
   /** The age of the oldest running request, or 0. */
   oldestMs(nowMs: number): number {
-    return nowMs - (this.#running.values().next().value?.startMs ?? nowMs);
+    return nowMs - (this.#running.first?.startMs ?? nowMs);
   }
 
   /** The time of the slowest request that has ended recently, or 0. */
@@ -53,13 +58,11 @@ export class RunningRequests {
   }
 
   add(request: RunningRequest): void {
-    if (this.#running.has(request)) return;
-    this.#running.add(request);
-    request.lists.push(this);
+    if (request.places.some(({ list }) => list === this)) return;
+    request.places.push({ list: this, link: this.#running.push(request) });
   }
 
-  remove(request: RunningRequest, nowMs: number): void {
-    this.#running.delete(request);
+  noteEnd(request: RunningRequest, nowMs: number): void {
     if (nowMs - request.startMs >= this.longestMs(nowMs)) {
       this.#longestMs = nowMs - request.startMs;
       this.#longestAtMs = nowMs;
@@ -68,6 +71,6 @@ export class RunningRequests {
   }
 
   cutOff(): void {
-    for (const request of this.#running) request.isCutOff = true;
+    for (const request of this.#running.toArray()) request.isCutOff = true;
   }
 }
