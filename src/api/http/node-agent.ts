@@ -4,27 +4,26 @@
  * connections and TLS sessions whichever node they were verified for.
  */
 
-import { Agent, type AgentOptions, type ClientRequestArgs } from "node:http";
+import type { ClientRequestArgs } from "node:http";
 import { createConnection, isIP, type NetConnectOpts } from "node:net";
 import type { Duplex } from "node:stream";
 import { checkServerIdentity, connect, type TLSSocket } from "node:tls";
 import { identityCheck } from "../../tls/dial.ts";
 import { identityInNames } from "../../tls/identity.ts";
 import type { TlsFiles } from "../../tls/tls-files.ts";
-
-const KEEP_ALIVE_DELAY_MS = 1_000;
+import { KEEP_ALIVE_DELAY_MS, Pool, type PoolOptions } from "./pool.ts";
 
 export interface NodeRequestArgs extends ClientRequestArgs {
   /** Asks for TLS, and names the node that must answer. */
   readonly tlsNodeId?: string | undefined;
 }
 
-export class NodeAgent extends Agent {
+export class NodeAgent extends Pool {
   readonly #files: TlsFiles | undefined;
   #isDestroyed = false;
 
   /** Without `files`, certificates are checked by host name against Node's default authorities. */
-  constructor(options: AgentOptions = {}, files?: TlsFiles) {
+  constructor(options: PoolOptions = {}, files?: TlsFiles) {
     super(options);
     this.#files = files;
   }
@@ -63,7 +62,6 @@ export class NodeAgent extends Agent {
     const socket = connect({
       host,
       port: Number(options.port),
-      timeout: options.timeout,
       ...(isIP(host) === 0 && { servername: host }),
       ALPNProtocols: ["http/1.1"],
       // Given explicitly, so that NODE_TLS_REJECT_UNAUTHORIZED cannot turn it off.
@@ -73,7 +71,6 @@ export class NodeAgent extends Agent {
         checkServerIdentity: nodeCheck(options.tlsNodeId),
       }),
     });
-    // As for plain connections. Only TCP keep-alive ends an accepted request on a dead link.
     return socket.setNoDelay().setKeepAlive(true, KEEP_ALIVE_DELAY_MS);
   }
 }

@@ -6,6 +6,7 @@ import { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
 import { onTestFinished, vi } from "vitest";
 import { WebSocket, WebSocketServer } from "ws";
+import { Pool } from "../../../src/api/http/pool.ts";
 import { ProxyRequest } from "../../../src/api/proxy/upgrade.ts";
 import type { Middleware, ProxyOptions } from "../../../src/index.ts";
 import { MemoryHttp } from "../../../src/testing/memory-http.ts";
@@ -46,7 +47,7 @@ export async function listen(server = http.createServer()) {
 export function withSockets<Made>(make: () => Made) {
   const agent = vi
     .spyOn(MemoryHttp.prototype, "agent")
-    .mockImplementation(() => new http.Agent({ keepAlive: true }));
+    .mockImplementation(() => new Pool({ keepAlive: true }));
   const made = make();
   agent.mockRestore();
   return made;

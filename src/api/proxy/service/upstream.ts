@@ -2,10 +2,11 @@
  * The service of `node.proxy`: an HTTP server at a fixed address, usually on the same machine.
  */
 
-import { Agent, request as httpRequest } from "node:http";
+import { request as httpRequest } from "node:http";
 import { urlToHttpOptions } from "node:url";
 import { isAddress } from "../../claim.ts";
 import { RESPONSE_HEADER_BYTES_MAX } from "../../http/dial.ts";
+import { Pool } from "../../http/pool.ts";
 import { contextHeaders, requestHeaders } from "../headers.ts";
 import type { ProxyOptions } from "../options.ts";
 import { Relay } from "../relay.ts";
@@ -25,7 +26,7 @@ export function upstreamService(options: ProxyOptions): Service {
     );
   }
   const { hostname: host, port } = urlToHttpOptions(new URL(`http://${upstream}`));
-  const agent = new Agent({ keepAlive: true, timeout: IDLE_CONNECTION_MS });
+  const agent = new Pool({ keepAlive: true, timeout: IDLE_CONNECTION_MS });
   return {
     canTake: () => true,
     send: (call, { onAccepted, passage }) => {

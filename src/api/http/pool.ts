@@ -1,0 +1,135 @@
+/**
+ * Keep-alive connections for `node:http` (decision 0063). Node's own Agent copies all options,
+ * derives a TLS name and restarts a timer for every request. This one only takes the connection
+ * that was used last. It opens as many connections as there are requests, so it has no queue.
+ */
+
+import { Agent, type AgentOptions, type ClientRequest, type ClientRequestArgs, type IncomingMessage } from "node:http";
+import type { Socket } from "node:net";
+import type { Duplex } from "node:stream";
+
+/** Only TCP keep-alive ends an accepted request on a dead link. */
+export const KEEP_ALIVE_DELAY_MS = 1_000;
+/** For each destination, as in Node's Agent. */
+const IDLE_CONNECTIONS_MAX = 256;
+/** We stop using a connection this long before its server has said that it will close it. */
+const MARGIN_MS = 1_000;
+const SWEEP_MS = 100;
+
+/** `timeout` is the longest time for which a connection may be idle. */
+export type PoolOptions = Pick<AgentOptions, "keepAlive" | "timeout">;
+
+/** A request as Node shows it to an agent. */
+type AgentRequest = ClientRequest & {
+  readonly res?: IncomingMessage | null;
+  onSocket(socket: undefined, error: Error): void;
+};
+
+interface Connection {
+  readonly name: string;
+  readonly socket: Socket;
+  /** undefined while the connection is idle. */
+  request: AgentRequest | undefined;
+  usableUntilMs: number;
+}
+
+export class Pool extends Agent {
+  readonly #idleMs: number;
+  readonly #all = new Set<Socket>();
+  /** By destination, with the most recently used last. Closed ones stay until the next sweep. */
+  readonly #idle = new Map<string, Connection[]>();
+  #sweeper: NodeJS.Timeout | undefined;
+
+  constructor({ keepAlive = false, timeout = Infinity }: PoolOptions = {}) {
+    super({ keepAlive });
+    this.#idleMs = keepAlive ? timeout : 0;
+  }
+
+  /** Node calls this for every new request. */
+  addRequest(request: AgentRequest, options: ClientRequestArgs): void {
+    const name = this.getName(options);
+    const idle = this.#idle.get(name);
+    for (let connection = idle?.pop(); connection !== undefined; connection = idle?.pop()) {
+      if (!keepIfUsable(connection, performance.now())) continue;
+      connection.request = request;
+      request.reusedSocket = true;
+      return request.onSocket(connection.socket.ref());
+    }
+    this.#connect(name, request, options);
+  }
+
+  override destroy(): void {
+    for (const socket of this.#all) socket.destroy();
+    this.#sweep();
+  }
+
+  #connect(name: string, request: AgentRequest, options: ClientRequestArgs): void {
+    let isCreated = false;
+    const onCreated = (error: Error | null, socket: Duplex): void => {
+      if (isCreated) return;
+      isCreated = true;
+      if (error) return request.onSocket(undefined, error);
+      request.onSocket(socket as Socket);
+      this.#watch({ name, socket: socket as Socket, request, usableUntilMs: 0 });
+    };
+    const tcp = { noDelay: true, keepAlive: true, keepAliveInitialDelay: KEEP_ALIVE_DELAY_MS };
+    // `net` would take the request's path for that of a Unix socket.
+    const socket = this.createConnection({ ...options, ...tcp, path: null }, onCreated);
+    if (socket) onCreated(null, socket);
+  }
+
+  #watch(connection: Connection): void {
+    const { socket } = connection;
+    // Bytes that no request has asked for must not become the start of the next response.
+    const closeIfIdle = (): void => {
+      if (connection.request === undefined) socket.destroy();
+    };
+    const forget = (): void => {
+      this.#all.delete(socket);
+      socket.off("data", closeIfIdle);
+    };
+    this.#all.add(socket);
+    socket.on("data", closeIfIdle).on("error", closeIfIdle).on("close", forget);
+    // Node emits these two when a response has ended, and when an upgrade takes the socket away.
+    socket.on("free", () => this.#release(connection)).on("agentRemove", forget);
+  }
+
+  #release(connection: Connection): void {
+    const { name, request, socket } = connection;
+    connection.request = undefined;
+    const idleMs = Math.min(this.#idleMs, allowedIdleMs(request));
+    const idle = this.#idle.get(name) ?? [];
+    if (idleMs <= 0 || idle.length >= IDLE_CONNECTIONS_MAX) return void socket.destroy();
+    connection.usableUntilMs = performance.now() + idleMs;
+    // Node leaves this to the agent. The finished request would stay in memory with its body.
+    (socket.unref() as { _httpMessage?: unknown })._httpMessage = null;
+    if (idle.push(connection) === 1) this.#idle.set(name, idle);
+    this.#sweeper ??= setInterval(() => this.#sweep(), SWEEP_MS).unref();
+  }
+
+  #sweep(): void {
+    const nowMs = performance.now();
+    for (const [name, idle] of this.#idle) {
+      const usable = idle.filter((connection) => keepIfUsable(connection, nowMs));
+      if (usable.length > 0) this.#idle.set(name, usable);
+      else this.#idle.delete(name);
+    }
+    if (this.#idle.size > 0) return;
+    clearInterval(this.#sweeper);
+    this.#sweeper = undefined;
+  }
+}
+
+/** Closes an idle connection that cannot be used again. */
+function keepIfUsable({ socket, usableUntilMs }: Connection, nowMs: number): boolean {
+  const isUsable = nowMs < usableUntilMs && socket.writable && socket.readable;
+  if (!isUsable) socket.destroy();
+  return isUsable;
+}
+
+/** For how long the server lets us keep the connection after this request. */
+function allowedIdleMs(request: AgentRequest | undefined): number {
+  if (request?.res?.complete !== true || !request.shouldKeepAlive) return 0;
+  const seconds = /^timeout=(\d+)/.exec(String(request.res.headers["keep-alive"]))?.[1];
+  return seconds === undefined ? Infinity : Number(seconds) * 1_000 - MARGIN_MS;
+}
