@@ -28,7 +28,12 @@ import type { Host } from "./host.ts";
 import { hasTls, withoutScheme } from "./http/address.ts";
 import { sendRequest } from "./http/fetch.ts";
 import { type FetchOptions, plainRequest, prepareRequest } from "./http/prepare.ts";
-import { type Presenter, type RoutedResponse, toRoutedResponse, toWebResponse } from "./http/received.ts";
+import {
+  type Presenter,
+  type RoutedResponse,
+  toRoutedResponse,
+  toWebResponse,
+} from "./http/received.ts";
 import { RESPONSE_BYTES_MAX } from "./http/response.ts";
 import { RouteObserver } from "./observe/route-observer.ts";
 

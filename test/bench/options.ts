@@ -16,6 +16,7 @@ import { replicatedIdle } from "./replication/idle.ts";
 import { rollingRestart } from "./replication/rolling-restart.ts";
 import { replicatedWrites } from "./replication/writes.ts";
 import { routeCached } from "./routing/route-cached.ts";
+import { routedRequest } from "./routing/routed-request.ts";
 import { stampede } from "./routing/stampede.ts";
 import { watchFanout } from "./reads/watch-fanout.ts";
 import { largeNode } from "./scale/large-node.ts";
@@ -43,6 +44,7 @@ export const SCENARIOS: readonly Scenario[] = [
   guardCheck,
   routeCached,
   stampede,
+  routedRequest,
   sidecar,
   nodeFailover,
   nodeDrain,

@@ -110,11 +110,10 @@ export function httpResponder<Request extends HttpRequest>(
         scope: `${method} ${url}`,
         readOnly: isReadMethod(method),
         serial,
-timeoutMs,
-isAbandoned,
+        timeoutMs,
+        isAbandoned,
         replay: receiptToResponse,
-        forward: (to) =>
-          forward({ ...to, timeoutMs: timeoutMs ?? to.timeoutMs }, request, body),
+        forward: (to) => forward({ ...to, timeoutMs: timeoutMs ?? to.timeoutMs }, request, body),
       },
     );
   };

@@ -20,7 +20,12 @@ const HOP_HEADERS: ReadonlySet<string> = new Set([
 ]);
 
 export function httpForwarder(agent: Agent): HttpForwarder {
-  const transport = { agent, maxResponseBytes: RESPONSE_BYTES_MAX, isRaw: true, present: toWebResponse };
+  const transport = {
+    agent,
+    maxResponseBytes: RESPONSE_BYTES_MAX,
+    isRaw: true,
+    present: toWebResponse,
+  };
   return async (to, { headers: given, method = "GET", url: path = "/" }, body) => {
     const passed = Object.entries(given).filter(([name]) => !HOP_HEADERS.has(name));
     const headers = Object.fromEntries(passed.map(([name, value]) => [name, String(value)]));

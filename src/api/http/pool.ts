@@ -4,7 +4,13 @@
  * that was used last. It opens as many connections as there are requests, so it has no queue.
  */
 
-import { Agent, type AgentOptions, type ClientRequest, type ClientRequestArgs, type IncomingMessage } from "node:http";
+import {
+  Agent,
+  type AgentOptions,
+  type ClientRequest,
+  type ClientRequestArgs,
+  type IncomingMessage,
+} from "node:http";
 import type { Socket } from "node:net";
 import type { Duplex } from "node:stream";
 

@@ -17,7 +17,11 @@ export const FRAMING_HEADERS: ReadonlySet<string> = new Set([
 ]);
 export const RESPONSE_BYTES_MAX: number = 64 * 1024 * 1024;
 export const STATUSES_WITHOUT_BODY: ReadonlySet<number> = new Set([204, 205, 304]);
-const TAGS = { Headers: "[object Headers]", Object: "[object Object]", Response: "[object Response]" };
+const TAGS = {
+  Headers: "[object Headers]",
+  Object: "[object Object]",
+  Response: "[object Response]",
+};
 
 type HeaderValue = string | number | string[];
 

@@ -122,7 +122,13 @@ export class NodeObserver {
     const keyspace = claim?.keyspace ?? String(headers["cadastre-keyspace"]);
     const known = this.#keyspaces.has(keyspace) ? keyspace : undefined;
     const parent = activeTracer() && parentOf(headers);
-    const span = parent && startSpan("cadastre.serve", { kind: SpanKind.SERVER, attributes: this.#labels(known) }, parent);
+    const span =
+      parent &&
+      startSpan(
+        "cadastre.serve",
+        { kind: SpanKind.SERVER, attributes: this.#labels(known) },
+        parent,
+      );
     let reason: string | undefined = "exception";
     let detail: string | undefined;
     const started: Request<Value> = () => {

@@ -5,6 +5,7 @@
 
 import type { IncomingMessage } from "node:http";
 import { type Bytes, bytesToHex } from "../../base/bytes.ts";
+import type { Span } from "../../base/span.ts";
 import { keyToHeader } from "../claim.ts";
 import { ANSWERED_HEADER } from "../http/response.ts";
 import type { RequestContext } from "../node/request.ts";
@@ -37,6 +38,8 @@ const BODYLESS_METHODS: ReadonlySet<unknown> = new Set([
   "TRACE",
 ]);
 const PLAIN_CONNECTION = /^(?:keep-alive|close)$/i;
+/** All requests of a range share its span. */
+const SPAN_TEXTS = new WeakMap<Span, string>();
 
 export function hasBody({ headers }: IncomingMessage): boolean {
   return headers["transfer-encoding"] !== undefined || Number(headers["content-length"]) > 0;
@@ -55,7 +58,7 @@ export function contextHeaders(context: RequestContext): AddedHeaders {
     "cadastre-epoch": String(epoch),
     "cadastre-operation": context.operationId,
     "cadastre-position": hex(context.position),
-    "cadastre-span": `${hex(span.startKey)}-${hex(span.endKey)}`,
+    "cadastre-span": SPAN_TEXTS.get(span) ?? spanToText(span),
   };
   if (context.epochFloor > 0) headers["cadastre-epoch-floor"] = String(context.epochFloor);
   return headers;
@@ -129,6 +132,12 @@ function copy(
     list.push(given, rawHeaders[at + 1] ?? "");
   }
   return list;
+}
+
+function spanToText(span: Span): string {
+  const text = `${hex(span.startKey)}-${hex(span.endKey)}`;
+  SPAN_TEXTS.set(span, text);
+  return text;
 }
 
 function hex(bytes: Bytes | undefined): string {

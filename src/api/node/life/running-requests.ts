@@ -23,9 +23,9 @@ export class RunningRequest {
 
   end(nowMs: number): void {
     for (const { link, list } of this.places) {
-link.remove();
-list.noteEnd(this, nowMs);
-}
+      link.remove();
+      list.noteEnd(this, nowMs);
+    }
   }
 }
 

@@ -1,0 +1,85 @@
+// The pool of keep-alive connections, against a server on bare sockets.
+import { once } from "node:events";
+import { get, type IncomingMessage } from "node:http";
+import { type AddressInfo, createServer, type Socket } from "node:net";
+import { text } from "node:stream/consumers";
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { Pool } from "../../../src/api/http/pool.ts";
+
+/** Each response names its connection by number. `/hang` gets none. */
+async function setUp(header = "x: y") {
+  vi.useFakeTimers({ toFake: ["performance", "setInterval", "clearInterval"] });
+  const agent = new Pool({ keepAlive: true, timeout: 4_000 });
+  const accepted: Socket[] = [];
+  const server = createServer((socket) => {
+    const head = `HTTP/1.1 200 OK\r\n${header}\r\ncontent-length: 1\r\n\r\n`;
+    const number = accepted.push(socket);
+    socket.on("error", () => {});
+    socket.on("data", (sent) => sent.includes("/hang") || socket.write(`${head}${number}`));
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  onTestFinished(() => {
+    agent.destroy();
+    server.close();
+    vi.useRealTimers();
+  });
+  const { port } = server.address() as AddressInfo;
+  const used: Socket[] = [];
+  const ask = async (path = "/"): Promise<string> => {
+    const request = get({ agent, host: "127.0.0.1", port, path });
+    request.on("socket", (socket) => used.push(socket));
+    const [response] = (await once(request, "response")) as [IncomingMessage];
+    return nextTurn(await text(response));
+  };
+  return { accepted, agent, ask, used };
+}
+
+test("a connection carries one request at a time, and is used again", async () => {
+  const { ask } = await setUp();
+  expect([await ask(), await ask()]).toEqual(["1", "1"]);
+  expect(await Promise.all([ask(), ask()])).toEqual(["1", "2"]);
+});
+
+test.each(["connection: close", "keep-alive: timeout=1"])("none is kept after %s", async (line) => {
+  const { ask } = await setUp(line);
+  expect([await ask(), await ask()]).toEqual(["1", "2"]);
+});
+
+test.each([
+  ["keep-alive: timeout=60", 4_000],
+  ["keep-alive: timeout=3", 2_000],
+])("after %s, a connection may be idle for %i ms", async (header, idleMs) => {
+  const { ask, used } = await setUp(header);
+  await ask();
+  vi.advanceTimersByTime(idleMs - 1);
+  expect(await ask()).toBe("1");
+  // Its time ends between two sweeps.
+  vi.advanceTimersByTime(idleMs);
+  expect(await ask()).toBe("2");
+  vi.advanceTimersByTime(idleMs + 100);
+  expect([used.every(({ destroyed }) => destroyed), vi.getTimerCount()]).toEqual([true, 0]);
+});
+
+test.each<[string, (socket: Socket) => unknown]>([
+  ["closes", (socket) => socket.end()],
+  ["resets", (socket) => socket.resetAndDestroy()],
+  ["writes to", (socket) => socket.write("HTTP/1.1 408 Request Timeout\r\n")],
+])("an idle connection that the server %s is not used again", async (_, spoil) => {
+  const { accepted, ask, used } = await setUp();
+  await ask();
+  accepted.forEach(spoil);
+  await new Promise((resolve) => used[0]?.on("close", resolve));
+  expect(await ask()).toBe("2");
+});
+
+test("a slow request outlasts the idle time, and ends with the pool", async () => {
+  const { agent, ask, used } = await setUp();
+  await ask();
+  const slow = ask("/hang");
+  await nextTurn();
+  vi.advanceTimersByTime(60_000);
+  expect(used.map(({ destroyed }) => destroyed)).toEqual([false, false]);
+  agent.destroy();
+  await expect(slow).rejects.toThrow("socket hang up");
+});
