@@ -4,7 +4,12 @@ import { gzipSync } from "node:zlib";
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { readBody } from "../../../src/api/http/body.ts";
-import { type FetchOptions, plainRequest, type PreparedRequest, prepareRequest } from "../../../src/api/http/prepare.ts";
+import {
+  type FetchOptions,
+  plainRequest,
+  type PreparedRequest,
+  prepareRequest,
+} from "../../../src/api/http/prepare.ts";
 import { keyToBytes } from "../../../src/base/key.ts";
 import { Rejection } from "../../../src/index.ts";
 import { World } from "../world.ts";
@@ -76,12 +81,22 @@ test("a plain request is what the standard Request makes of its options", async 
   const headers = names.flatMap((name) => values.map((value) => ({ a: "1", [name]: value })));
   const cases = [
     ...paths.map((path) => ({ path })),
-    ...[...headers, null, [["a", "b"]], new Headers({ a: "b" })].map((one) => ({ method: "PUT", body: "", headers: one })),
+    ...[...headers, null, [["a", "b"]], new Headers({ a: "b" })].map((one) => ({
+      method: "PUT",
+      body: "",
+      headers: one,
+    })),
     ...["GET", "HEAD", "put", "DELETE", "TRACE"].flatMap((method) =>
-      [null, "", "\ud800", Uint8Array.of(1, 2).subarray(1), Uint16Array.of(1)].map((body) => ({ method, body })),
+      [null, "", "\ud800", Uint8Array.of(1, 2).subarray(1), Uint16Array.of(1)].map((body) => ({
+        method,
+        body,
+      })),
     ),
   ] as FetchOptions[];
-  const sent = (one?: PreparedRequest) => ({ ...one, body: one?.body === undefined ? undefined : Buffer.from(one.body) });
+  const sent = (one?: PreparedRequest) => ({
+    ...one,
+    body: one?.body === undefined ? undefined : Buffer.from(one.body),
+  });
   const plain = cases.filter((options) => plainRequest(options) !== undefined);
   expect(plain.length).toBeGreaterThan(100);
   for (const options of plain) {
@@ -91,9 +106,11 @@ test("a plain request is what the standard Request makes of its options", async 
 
 test("a key of any length and alphabet stands for its UTF-8 bytes", () => {
   const unit = fc.constantFrom("a", "\x7f", "\x80", "€", "a".repeat(31));
-  fc.assert(fc.property(fc.string({ unit, maxLength: 5 }), (key) => {
-    expect(keyToBytes(key)).toStrictEqual(new TextEncoder().encode(key));
-  }));
+  fc.assert(
+    fc.property(fc.string({ unit, maxLength: 5 }), (key) => {
+      expect(keyToBytes(key)).toStrictEqual(new TextEncoder().encode(key));
+    }),
+  );
 });
 
 test("a body whose stream closes without an error, before or during the read, is broken", async () => {

@@ -74,7 +74,11 @@ async function join(plan: Plan, port: number, dataDir: string): Promise<http.Req
 }
 
 async function routedSender({ endpoints, keyspace, way }: Plan): Promise<Send> {
-  const routes = await (await fromBuild<typeof Library>("index.js")).connect(endpoints).routes(keyspace);
+  const routes = await (
+    await fromBuild<typeof Library>("index.js")
+  )
+    .connect(endpoints)
+    .routes(keyspace);
   if (way === "fetch") return async (key, options) => (await routes.fetch(key, options)).text();
   return async (key, options) => (await routes.request(key, options)).body.toString();
 }

@@ -3,7 +3,14 @@
  * together. Each contestant has two processes of its own, so none pays for another's garbage.
  */
 
-import { type Bench, cpuText, type Finding, findingOf, type Rate, type Scenario } from "../bench.ts";
+import {
+  type Bench,
+  cpuText,
+  type Finding,
+  findingOf,
+  type Rate,
+  type Scenario,
+} from "../bench.ts";
 import { RELEASE, startPrograms } from "../clusters/builds.ts";
 import { temporaryFolder } from "../processes.ts";
 import { atMost } from "../report/results.ts";
