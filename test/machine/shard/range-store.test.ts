@@ -7,10 +7,12 @@ import { expect, test } from "vitest";
 import { type Bytes, compareBytes, EMPTY_BYTES, utf8ToBytes } from "../../../src/base/bytes.ts";
 import { Prng } from "../../../src/base/prng.ts";
 import { spansOverlap } from "../../../src/base/span.ts";
+import { OrdinalRows } from "../../../src/machine/shard/ranges/store/ordinal-rows.ts";
 import type { RangeList } from "../../../src/machine/shard/ranges/store/range-list.ts";
 import { RangeIndex } from "../../../src/machine/shard/ranges/store/range-map.ts";
 import { RangeSet } from "../../../src/machine/shard/ranges/store/range-set.ts";
 import { FIRST_STATUS } from "../../../src/machine/shard/ranges/store/statuses.ts";
+import { collectGarbage } from "../../collect-garbage.ts";
 import { there } from "../../there.ts";
 
 import type { Incarnation } from "../../../src/base/brands.ts";
@@ -147,4 +149,19 @@ test("ranges with the same history share a status, after each step of their life
   });
   shard.advance(60_000);
   expectShared("expiry");
+});
+
+test("ids of consecutive rows take no memory each, and are still found after one is gone", () => {
+  const heapBytes = (): number => {
+    collectGarbage();
+    return process.memoryUsage().heapUsed;
+  };
+  const [count, rows, before] = [500_000, new OrdinalRows(), heapBytes()];
+  for (let ordinal = 0; ordinal < count; ordinal++) rows.set(ordinal, 7 + ordinal);
+  expect((heapBytes() - before) / count).toBeLessThan(2);
+  const found = () => [0, 1, count - 1, count].map((ordinal) => rows.get(ordinal));
+  expect(found()).toEqual([7, 8, count + 6, undefined]);
+  rows.set(1, undefined);
+  rows.set(count, count + 7);
+  expect(found()).toEqual([7, undefined, count + 6, count + 7]);
 });

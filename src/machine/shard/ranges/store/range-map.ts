@@ -2,7 +2,7 @@
  * A keyspace's whole map, and the index that finds the ranges of all published maps by their ids.
  *
  * The ranges that one entry makes have ids with one prefix and ordinals from 0. So the index needs
- * an entry for each prefix and an array by ordinal, and publishing an import does not walk its
+ * an entry for each prefix and its rows by ordinal, and publishing an import does not walk its
  * rows.
  */
 
@@ -17,6 +17,7 @@ import {
   WHOLE_SPAN,
 } from "../../../../base/span.ts";
 import type { RangeSlot, RangeStatus } from "../../types.ts";
+import { OrdinalRows } from "./ordinal-rows.ts";
 import { opened, RangeCaches, RangeRows, Slot } from "./range-rows.ts";
 import { RangeSet } from "./range-set.ts";
 import { splitId, type SplitId } from "./row-keys.ts";
@@ -26,7 +27,7 @@ import { FIRST_STATUS } from "./statuses.ts";
 /** The ranges of one map whose ids have one prefix. */
 interface Run {
   readonly map: RangeRows;
-  readonly rowByOrdinal: (number | undefined)[];
+  readonly rowByOrdinal: OrdinalRows;
   count: number;
   /** The run of another published map with the same prefix. */
   next: Run | undefined;
@@ -59,7 +60,7 @@ export class RangeMap extends RangeSet {
 
   /** Adds a last range to a map that is not published yet. undefined: its id is taken. */
   push(id: SplitId, startKey: Bytes, status: RangeStatus, order = 0): RangeSlot | undefined {
-    if (this.runs.get(id.prefix)?.rowByOrdinal[id.ordinal] !== undefined) return undefined;
+    if (this.runs.get(id.prefix)?.rowByOrdinal.get(id.ordinal) !== undefined) return undefined;
     const [last, row] = [this.lastRow, this.rows.add(id, startKey, status, order)];
     if (last !== undefined) this.rows.ends[last] = row;
     this.append(row);
@@ -114,7 +115,7 @@ export class RangeMap extends RangeSet {
     const floor = spanCovers(span, range) ? this.floorValue(startKey) : undefined;
     if (floor === undefined) return false;
     let { row } = opened(floor);
-    const known = this.runs.get(id.prefix)?.rowByOrdinal[id.ordinal];
+    const known = this.runs.get(id.prefix)?.rowByOrdinal.get(id.ordinal);
     const isSameStart = rows.keys.compare(row, startKey) === 0;
     if (known !== undefined && (known !== row || !isSameStart)) return false;
     let next = rows.ends[row] as number;
@@ -155,7 +156,7 @@ export class RangeMap extends RangeSet {
   #retire(row: number, index: RangeIndex | undefined): number {
     const { prefix, ordinal } = this.rows.keys.splitId(row);
     const run = defined(this.runs.get(prefix), "a range is found by its id");
-    run.rowByOrdinal[ordinal] = undefined;
+    run.rowByOrdinal.set(ordinal, undefined);
     if (--run.count === 0) {
       this.runs.delete(prefix);
       index?.unlink(prefix, run);
@@ -171,10 +172,10 @@ export class RangeMap extends RangeSet {
   #enter({ prefix, ordinal }: SplitId, row: number): Run {
     let run = this.runs.get(prefix);
     if (run === undefined) {
-      run = { map: this.rows, rowByOrdinal: [undefined], count: 0, next: undefined };
+      run = { map: this.rows, rowByOrdinal: new OrdinalRows(), count: 0, next: undefined };
       this.runs.set(prefix, run);
     }
-    run.rowByOrdinal[ordinal] = row;
+    run.rowByOrdinal.set(ordinal, row);
     run.count++;
     return run;
   }
@@ -194,7 +195,7 @@ export class RangeIndex {
     const id = splitId(rangeId);
     if (id === undefined) return undefined;
     for (let run = this.#runs.get(id.prefix); run !== undefined; run = run.next) {
-      const row = run.rowByOrdinal[id.ordinal];
+      const row = run.rowByOrdinal.get(id.ordinal);
       if (row !== undefined) return new Slot(run.map, row);
     }
     return undefined;
@@ -208,9 +209,7 @@ export class RangeIndex {
   collides(map: RangeMap): boolean {
     for (const [prefix, { rowByOrdinal }] of map.runs) {
       if (!this.#runs.has(prefix)) continue;
-      const entries = Object.entries(rowByOrdinal);
-      if (entries.some(([ordinal, row]) => row !== undefined && this.has(prefix + ordinal)))
-        return true;
+      for (const [ordinal] of rowByOrdinal.entries()) if (this.has(prefix + ordinal)) return true;
     }
     return false;
   }
@@ -244,9 +243,7 @@ export class RangeIndex {
   *values(): Generator<RangeSlot> {
     for (const first of this.#runs.values()) {
       for (let run: Run | undefined = first; run !== undefined; run = run.next) {
-        for (const row of Object.values(run.rowByOrdinal)) {
-          if (row !== undefined) yield new Slot(run.map, row);
-        }
+        for (const [, row] of run.rowByOrdinal.entries()) yield new Slot(run.map, row);
       }
     }
   }
