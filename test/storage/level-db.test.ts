@@ -84,6 +84,22 @@ test("the space of deleted records is given back by a compaction of their keys",
   });
 });
 
+test("a write buffer leaves memory for a table before it holds 10 MiB", async () => {
+  await withTempDir(async (dir) => {
+    const db = await openLevelDb(dir, "createNew");
+    // LevelDB begins a write-ahead file with each buffer.
+    const walFiles = () => readdirSync(dir).filter((name) => name.endsWith(".log"));
+    const first = walFiles();
+    for (let key = 0; key < 10; key++) {
+      const batch = db.openBatch();
+      batch.put(Uint8Array.of(key), new Uint8Array(2 ** 20));
+      await batch.write();
+    }
+    await db.close();
+    expect(walFiles()).not.toEqual(first);
+  });
+});
+
 async function spyOnWrites(dir: string) {
   const probe = new Level(join(dir, "probe"));
   await probe.open();
