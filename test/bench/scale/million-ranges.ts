@@ -1,7 +1,8 @@
 /**
- * A million owned ranges on servers with a 512 MB heap limit: memory and restart time against etcd
- * with as many keys, and the growth of each large operation from a map of a tenth the size. Two
- * nodes own half of the ranges each. They renew default leases, and keep no view of their ranges.
+ * A million owned ranges: memory and restart time against etcd with as many keys, and the growth of
+ * each large operation from a map of a tenth the size. Memory is measured with real storage nodes.
+ * For the rest, servers have a 512 MB heap limit, and two simulated nodes own half of the ranges
+ * each. They renew default leases, and keep no view of their ranges.
  */
 
 import { LEASE_MS_DEFAULT, renewMsMax } from "../../../src/wire/limits.ts";
@@ -14,6 +15,7 @@ import { delay, eventually, memoryMbOf, secondsOf } from "../processes.ts";
 import { atMost, overRounds, type RowHead } from "../report/results.ts";
 import { inParallel, makeKeyspace } from "../writes/grant-pool.ts";
 import { keyOf } from "../writes/names.ts";
+import { withRealNodes } from "./million-ranges-nodes.ts";
 
 const HEAP_LIMIT = "--max-old-space-size=512";
 const KEYSPACE = "large";
@@ -28,7 +30,8 @@ interface Footprint {
   readonly restartS: number;
 }
 
-interface Reading extends Footprint {
+interface Reading {
+  readonly restartS: number;
   readonly importS: number;
   readonly failoverS: number;
   readonly checkpointS: number;
@@ -38,7 +41,7 @@ interface Reading extends Footprint {
 }
 
 const GROWTH = [
-  ["import", "importS", "s", "import, until every range is owned"],
+  ["import", "importS", "s", "import, until simulated nodes own every range"],
   ["failover", "failoverS", "s", "a node with half of the ranges expires, until all are owned"],
   ["checkpoint", "checkpointS", "s", "one checkpoint"],
   ["restart-growth", "restartS", "s", "restart"],
@@ -54,6 +57,7 @@ const ROWS: readonly RowHead[] = [
     floor: atMost(0.7, "peer"),
     aim: atMost(0.35, "peer"),
   },
+  { name: "million-ranges-nodes", what: "import, until real nodes own every range", unit: "s" },
   {
     name: "million-ranges-restart",
     what: "a follower is killed and started, until it has caught up",
@@ -82,6 +86,7 @@ export const millionRanges: Scenario = { name: "million-ranges", rows: ROWS, run
 
 async function measure(setting: Setting): Promise<readonly Finding[]> {
   const { largeRanges } = setting.sizes;
+  const real = await withRealNodes(setting, largeRanges);
   const small = await onOwnCluster(setting, Math.ceil(largeRanges / 10));
   const large = await onOwnCluster(setting, largeRanges);
   const etcd = setting.withPeer ? await etcdFootprint(setting, largeRanges) : undefined;
@@ -92,13 +97,14 @@ async function measure(setting: Setting): Promise<readonly Finding[]> {
   });
   return [
     {
-      ...finding(large.residentMb, etcd?.residentMb),
-      note: `${largeRanges} ranges, ${HEAP_LIMIT}`,
+      ...finding(real.residentMb, etcd?.residentMb),
+      note: `${largeRanges} ranges, real nodes: ${real.nodeCount}`,
     },
+    finding(real.ownedS),
     finding(large.restartS, etcd?.restartS),
     ...GROWTH.map(([, field]) => finding(large[field], small[field])),
-    finding(small.elections + large.elections),
-    finding(small.lapses + large.lapses),
+    finding(real.elections + small.elections + large.elections),
+    finding(real.lapses + small.lapses + large.lapses),
   ];
 }
 
@@ -113,8 +119,8 @@ async function onOwnCluster(setting: Setting, ranges: number): Promise<Reading> 
   };
   const profiled = (what: string, work: () => Promise<number>): Promise<number> =>
     timed(what, () => profiles.during(`${what}-${ranges}`, cluster, work));
-  const largest = (field: "VmRSS" | "VmHWM"): number =>
-    Math.max(...cluster.pids.map((pid) => memoryMbOf(pid, field)));
+  const largestPeakMb = (): number =>
+    Math.max(...cluster.pids.map((pid) => memoryMbOf(pid, "VmHWM")));
   const termsBefore = await cluster.terms();
   const leader = await cluster.leader();
   const leaseDurationMs = Math.min(LEASE_MS_DEFAULT, sizes.ownerLeaseMs);
@@ -127,19 +133,18 @@ async function onOwnCluster(setting: Setting, ranges: number): Promise<Reading> 
   load.keepUp();
   await cluster.waitCaughtUp();
   await delay(sizes.settleMs);
-  const residentMb = largest("VmRSS");
   const failoverS = await profiled("failover", () => failOver(cluster, load));
-  const peakBeforeMb = largest("VmHWM");
+  const peakBeforeMb = largestPeakMb();
   const restartS = await timed("restart", () => restartFollower(cluster));
   const checkpointS = await profiled("checkpoint", () => checkpoint(cluster));
 
   const expiries = (await cluster.metrics(leader))("cadastre_lease_expiries_total", SHARD_LABEL);
   const lapses = expiries - shape.rangesPerNode;
   const elections = (await cluster.terms()) - termsBefore;
-  const peakMb = Math.max(peakBeforeMb, largest("VmHWM"));
+  const peakMb = Math.max(peakBeforeMb, largestPeakMb());
   await close();
   await cluster.stop();
-  return { importS, residentMb, failoverS, restartS, checkpointS, peakMb, elections, lapses };
+  return { importS, failoverS, restartS, checkpointS, peakMb, elections, lapses };
 }
 
 /** From the expiry of one node's leases until the planner has granted them all to the other. */

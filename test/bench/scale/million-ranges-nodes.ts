@@ -1,0 +1,90 @@
+/**
+ * The part of million-ranges.ts with real storage nodes: the planner spreads an imported map over
+ * `cadastre node run` processes, which watch, store, accept and renew every range. The servers and
+ * the leases have their default options.
+ */
+
+import { LEASE_MS_DEFAULT, renewMsMax } from "../../../src/wire/limits.ts";
+import { BINARY } from "../../integration/support/real-cluster.ts";
+import type { Setting } from "../bench.ts";
+import { OurCluster, SHARD } from "../clusters/our-cluster.ts";
+import { importRanges } from "../leases/owned-ranges.ts";
+import {
+  delay,
+  eventually,
+  memoryMbOf,
+  secondsOf,
+  type Started,
+  startProcess,
+  temporaryFolder,
+} from "../processes.ts";
+
+const KEYSPACE = "large";
+const RANGES_PER_NODE = 100_000;
+const TERMS = { leaseDurationMs: LEASE_MS_DEFAULT, renewIntervalMs: renewMsMax(LEASE_MS_DEFAULT) };
+const STEP_TIMEOUT_MS = 600_000;
+const POLL_MS = 500;
+
+export interface NodesReading {
+  readonly nodeCount: number;
+  readonly ownedS: number;
+  readonly residentMb: number;
+  readonly elections: number;
+  readonly lapses: number;
+}
+
+export async function withRealNodes(setting: Setting, ranges: number): Promise<NodesReading> {
+  const { cleanups, profiles, say } = setting;
+  const cluster = await OurCluster.start(cleanups, profiles.nodeOptions);
+  const nodeCount = Math.ceil(ranges / RANGES_PER_NODE);
+  const nodes = startNodes(setting, cluster, nodeCount);
+  const until = (what: string, isDone: () => boolean | Promise<boolean>) =>
+    eventually(what, STEP_TIMEOUT_MS, async () => {
+      await delay(POLL_MS);
+      const ended = nodes.find((node) => !node.isRunning());
+      if (ended !== undefined) throw new Error(`a node has ended: ${ended.lastWords()}`);
+      return (await isDone()) || undefined;
+    });
+  await until("the nodes have sessions", () =>
+    nodes.every((node) => /session open|renewed/.test(node.lastWords())),
+  );
+  const termsBefore = await cluster.terms();
+  const leader = await cluster.leader();
+  const metric = async (name: string) => (await cluster.metrics(leader))(name, `group="${SHARD}"`);
+
+  const ownedS = await profiles.during("nodes", cluster, () =>
+    secondsOf(async () => {
+      await importRanges(cluster, { name: KEYSPACE, nodeIds: [], ranges, ...TERMS });
+      await cluster.client.keyspaces.updateKeyspace({ keyspace: KEYSPACE, placement: "auto" });
+      await until("all are owned", async () => (await metric("cadastre_unowned_ranges")) === 0);
+    }),
+  );
+  await until(
+    "the nodes renew all ranges",
+    () => nodes.reduce((sum, node) => sum + renewedCount(node), 0) >= ranges,
+  );
+  await cluster.waitCaughtUp();
+  const resident = cluster.pids.map((pid) => Math.round(memoryMbOf(pid, "VmRSS")));
+  say(`million-ranges: ${ranges}: real nodes ${ownedS.toFixed(2)} s; ${resident.join(", ")} MB`);
+  const lapses = await metric("cadastre_lease_expiries_total");
+  const elections = (await cluster.terms()) - termsBefore;
+  // After SIGTERM they would hand every range over.
+  for (const node of nodes) node.kill("SIGKILL");
+  await cluster.stop();
+  return { nodeCount, ownedS, residentMb: Math.max(...resident), elections, lapses };
+}
+
+function startNodes({ cleanups }: Setting, cluster: OurCluster, length: number): Started[] {
+  const folder = temporaryFolder("nodes", cleanups);
+  const endpoints = `--endpoints=${cluster.servers.map(({ grpc }) => grpc).join()}`;
+  return Array.from({ length }, (_, at) => {
+    const args = [BINARY, "node", "run", `n${at}`, `--data-dir=${folder}/${at}`, endpoints];
+    return startProcess({ file: process.execPath, args, cleanups, ipc: true });
+  });
+}
+
+/** The ranges of its last renewal, or 0 if it has printed much since. */
+function renewedCount(node: Started): number {
+  const count = [...node.lastWords().matchAll(/renewed +([\d,]+) range/g)].at(-1)?.[1] ?? "0";
+  return Number(count.replaceAll(",", ""));
+}
