@@ -4,7 +4,11 @@
 type Headline = readonly [name: string, label: string, detail: string];
 
 export const HEADLINES: readonly Headline[] = [
-  ["routed-request", "CPU time of a routed request", "client and storage node together"],
+  [
+    "routed-request",
+    "CPU time of routes.request",
+    "a small routed request, client and node together",
+  ],
   ["sidecar", "Requests through a sidecar", "small GETs to its own service"],
   ["replicated-writes", "Writes to three replicas", "256 writers on `cadastre/level`"],
   ["grants-client", "Grants through the library", "one range each, 256 at a time"],

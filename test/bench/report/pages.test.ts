@@ -46,7 +46,7 @@ test.each([
   const section = write(runWith(values))[README].match(/## Performance[^]*?\n## /)?.[0] ?? "";
   expect(section).toContain(`| **Worst:** ${line}`);
   expect(section.split(line)).toHaveLength(2);
-  expect(section.match(/^\|/gm)?.length).toBeLessThanOrEqual(2 + README_ROWS.length);
+  expect(section.match(/^\|/gm)).toHaveLength(2 + README_ROWS.length);
 });
 
 test("losses and failures are listed, and a later run replaces a row", () => {
@@ -74,6 +74,7 @@ test("a bar goes right for a win and left for a loss, and a figure of zero has n
   ]);
 });
 
-test("the README takes its rows from the headlines", () => {
-  expect(HEADLINES.map(([name]) => name)).toEqual(expect.arrayContaining([...README_ROWS]));
+test("the layout names only rows that exist", () => {
+  const named = [...HEADLINES.map(([name]) => name), ...README_ROWS, ...ALIASES];
+  expect(named.filter((name) => !HEADS.some((head) => head.name === name))).toEqual([]);
 });

@@ -44,7 +44,7 @@ const GROWTH = [
   ["import", "importS", "s", "import, until simulated nodes own every range"],
   ["failover", "failoverS", "s", "a node with half of the ranges expires, until all are owned"],
   ["checkpoint", "checkpointS", "s", "one checkpoint"],
-  ["restart-growth", "restartS", "s", "restart"],
+  ["restart-growth", "restartS", "s", "how the restart time grows with the ranges"],
   ["peak", "peakMb", "MB", "largest resident memory of a server at any time"],
 ] as const;
 
@@ -57,10 +57,14 @@ const ROWS: readonly RowHead[] = [
     floor: atMost(0.7, "peer"),
     aim: atMost(0.35, "peer"),
   },
-  { name: "million-ranges-nodes", what: "import, until real nodes own every range", unit: "s" },
+  {
+    name: "million-ranges-nodes",
+    what: "1,000,000 ranges: import, until real nodes own them all",
+    unit: "s",
+  },
   {
     name: "million-ranges-restart",
-    what: "a follower is killed and started, until it has caught up",
+    what: "restart of a follower with 1,000,000 ranges",
     unit: "s",
     against: "etcd with as many keys",
     floor: atMost(1, "peer"),
@@ -75,11 +79,16 @@ const ROWS: readonly RowHead[] = [
   })),
   {
     name: "million-ranges-elections",
-    what: "during all this",
+    what: "elections during the whole scenario",
     unit: "elections",
     floor: atMost(0),
   },
-  { name: "million-ranges-lapses", what: "of live nodes", unit: "leases", floor: atMost(0) },
+  {
+    name: "million-ranges-lapses",
+    what: "leases that lapsed on running nodes",
+    unit: "leases",
+    floor: atMost(0),
+  },
 ];
 
 export const millionRanges: Scenario = { name: "million-ranges", rows: ROWS, runAlone: measure };
