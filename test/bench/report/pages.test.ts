@@ -1,6 +1,7 @@
 // The performance page, its chart and the README's table, for good, bad and missing results.
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
+import { compareStrings } from "../../../src/base/ordered-map.ts";
 import { anchors } from "../../docs/markdown.ts";
 import { SCENARIOS } from "../options.ts";
 import { ALIASES, HEADLINES, README_ROWS } from "./layout.ts";
@@ -26,7 +27,7 @@ test("every row is on the page once, and a former name is not", () => {
     [PAGE].split("<!-- end")[0]
     ?.match(/(?<=^\| `|\(`)[\w-]+/gm);
   const names = HEADS.map(({ name }) => name).filter((name) => !ALIASES.has(name));
-  expect(shown?.toSorted()).toEqual(names.toSorted());
+  expect(shown?.toSorted(compareStrings)).toEqual(names.toSorted(compareStrings));
 });
 
 test("a row is placed by its scenario, and an unknown one is not lost", () => {

@@ -19,8 +19,8 @@ const README_TABLE = /(?<=\n## Performance\n[^|]*\n)(?:\|.*\n)+/;
 const OTHER_TOPIC = "Other";
 const HOW_TO_READ = [
   "Figures are medians over the rounds, with the lowest and the highest in brackets. The ratio is",
-  "Cadastre's figure divided by the peer's, so for times and sizes a small ratio is good. The floor",
-  '"no worse than peer" holds if our median is no worse than the worst round of the peer.',
+  "Cadastre's figure divided by the peer's, so for times and sizes a small ratio is good.",
+  '"No worse than peer" holds if our median is no worse than the worst round of the peer.',
 ];
 
 type Files = Readonly<Record<typeof PAGE | typeof CHART | typeof README, string>>;

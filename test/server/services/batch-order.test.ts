@@ -1,7 +1,7 @@
 // Batched lookups over many chunks of ranges, in a server's map and a router's, against a scan.
 import { expect, test } from "vitest";
 import { compareBytes, utf8ToBytes } from "../../../src/base/bytes.ts";
-import { bytesMap } from "../../../src/base/ordered-map.ts";
+import { bytesMap, compareStrings } from "../../../src/base/ordered-map.ts";
 import { Prng } from "../../../src/base/prng.ts";
 import { WHOLE_SPAN } from "../../../src/base/span.ts";
 import type { RangeRecord, RangeSlot } from "../../../src/machine/shard/types.ts";
@@ -18,7 +18,7 @@ test("each key gets its range, and each range is listed once, in key order", () 
     Array.from({ length }, () => prng.nextInteger(1, 8_000).toString(2));
   const shard = new ShardHarness();
   const keyspaceId = shard.keyspace("demo");
-  shard.split(keyspaceId, ...new Set(randomKeys(2_000).toSorted()));
+  shard.split(keyspaceId, ...new Set(randomKeys(2_000).toSorted(compareStrings)));
   const { state } = shard.machine;
   const ofServer = there(state.keyspaces.get(keyspaceId)).ranges;
   const ofRouter = bytesMap<RangeSlot>();
