@@ -92,9 +92,8 @@ export async function openNode<Node>(
       voidProof: () => data.voidProof(),
       openSender: renewals?.openSender,
       onEvent: (event) => {
-        life.ranges.onEvent(event);
+        life.onEvent(event);
         attachment?.onEvent(event);
-        life.waiting.wake();
         if (event.kind === "stopped") stopping.abort();
         hooks.onEvent(event);
         observer.onSeatEvent(event);

@@ -11,6 +11,7 @@ import type { BoundsDecision, WishedBounds } from "../../../fence/group/wishes.t
 import { isHolding } from "../../../fence/leases/hold.ts";
 import type { LeaseKeeper } from "../../../fence/leases/lease.ts";
 import { DRAIN_MS } from "../../../fence/seat.ts";
+import type { SeatEvent } from "../../../fence/seat-events.ts";
 import type { JoinOptions } from "../join-options.ts";
 import { OwnedRanges, type OwnedRangesParts } from "../owned-ranges.ts";
 import { Health, type HealthParts } from "./health.ts";
@@ -62,6 +63,11 @@ export class RangeLife implements RangeUsers {
             : undefined,
       });
     this.health?.run().catch(warn);
+  }
+
+  onEvent(event: SeatEvent): void {
+    this.ranges.onEvent(event);
+    this.waiting.wake();
   }
 
   async report(context: GroupContext, keeper: LeaseKeeper): Promise<void> {

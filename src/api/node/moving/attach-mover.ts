@@ -105,13 +105,8 @@ export async function attachMover(
         copyTimeoutMs,
         vacate: life.vacate,
       };
-      mover = new Mover({
-        ...world,
-        ...opened,
-        seat,
-        keyspaces,
-        onReady: () => life.waiting.wake(),
-      });
+      const onReady = (): void => life.waiting.wake();
+      mover = new Mover({ ...world, ...opened, seat, keyspaces, onReady });
       mover.start(groups);
       return { mover, ranges };
     },
