@@ -3,9 +3,12 @@ import { once } from "node:events";
 import { get, type IncomingMessage } from "node:http";
 import { type AddressInfo, createServer, type Socket } from "node:net";
 import { text } from "node:stream/consumers";
-import { setImmediate as nextTurn } from "node:timers/promises";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { Pool } from "../../../src/api/http/pool.ts";
+
+function nextTurn(): Promise<void> {
+  return new Promise((resolve) => void setImmediate(resolve));
+}
 
 /** Each response names its connection by number. `/hang` gets none. */
 async function setUp(header = "x: y") {
@@ -30,7 +33,7 @@ async function setUp(header = "x: y") {
     const request = get({ agent, host: "127.0.0.1", port, path });
     request.on("socket", (socket) => used.push(socket));
     const [response] = (await once(request, "response")) as [IncomingMessage];
-    return nextTurn(await text(response));
+    return text(response).finally(nextTurn);
   };
   return { accepted, agent, ask, used };
 }
