@@ -8,12 +8,12 @@ const STEP_MS = 5;
 export class Pacer {
   readonly #count: number;
   readonly #intervalMs: number;
-  readonly #act: (at: number) => void;
+  readonly #act: (at: number, dueAtMs: number) => void;
   #timer: NodeJS.Timeout | undefined;
   #startedAtMs = 0;
   #done = 0;
 
-  constructor(count: number, intervalMs: number, act: (at: number) => void) {
+  constructor(count: number, intervalMs: number, act: (at: number, dueAtMs: number) => void) {
     this.#count = count;
     this.#intervalMs = intervalMs;
     this.#act = act;
@@ -33,6 +33,9 @@ export class Pacer {
     const rounds = (performance.now() - this.#startedAtMs) / this.#intervalMs;
     const due = Math.floor(rounds * this.#count);
     this.#done = Math.max(this.#done, due - this.#count);
-    for (; this.#done < due; this.#done++) this.#act(this.#done % this.#count);
+    for (; this.#done < due; this.#done++) {
+      const dueAtMs = this.#startedAtMs + ((this.#done + 1) * this.#intervalMs) / this.#count;
+      this.#act(this.#done % this.#count, dueAtMs);
+    }
   }
 }

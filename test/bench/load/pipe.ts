@@ -3,8 +3,8 @@
  */
 
 export interface Pipe {
-  /** Calls `done` once, with an error or the answer's bytes. */
-  readonly call: (request: Buffer, done: Done) => void;
+  /** Calls `done` once, with an error or the answer's bytes. A call may have been offered earlier. */
+  readonly call: (request: Buffer, done: Done, offeredAtMs?: number) => void;
   readonly close: () => void;
 }
 

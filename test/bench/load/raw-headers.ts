@@ -9,6 +9,8 @@ const STATIC = { methodPost: 3, schemeHttp: 6, path: 4, authority: 1, contentTyp
 const STATIC_ENTRIES = 61;
 const INDEXED = 0x80;
 const ADD_TO_TABLE = 0x40;
+/** The first byte of a literal that stays out of the table holds an index up to this. */
+const NAME_INDEX_MAX = 15;
 const OTHER_FIELDS = 5;
 
 /** Text fields are shorter than 127 bytes, so that lengths are single bytes. */
@@ -35,6 +37,12 @@ export function laterHeaderBlock(): Buffer {
     (_, at) => STATIC_ENTRIES + OTHER_FIELDS - at,
   );
   return Buffer.from([STATIC.methodPost, STATIC.schemeHttp, ...entries].map((i) => INDEXED | i));
+}
+
+/** A later block whose timeout replaces the table's. That is the youngest entry, and names it. */
+export function headerBlockWith(timeout: string): Buffer {
+  const name = Buffer.of(NAME_INDEX_MAX, STATIC_ENTRIES + 1 - NAME_INDEX_MAX);
+  return Buffer.concat([laterHeaderBlock().subarray(0, -1), name, plain(timeout)]);
 }
 
 function addedField(name: number | string, value: string): Buffer[] {

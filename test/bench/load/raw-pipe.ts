@@ -3,11 +3,14 @@
  * call, and answers of which only the body and the status are looked at. It understands what a gRPC
  * server sends to a well-behaved client, and fails loudly on anything else.
  *
+ * Like a gRPC library, it queues calls beyond the server's limit of streams, tells the server how
+ * much time a call has left, and cancels a call at its deadline.
+ *
  * The server is told to keep no header table, so a status always comes as a literal.
  */
 
 import { connect as connectTcp, type Socket } from "node:net";
-import { firstHeaderBlock, laterHeaderBlock, statusIn } from "./raw-headers.ts";
+import { firstHeaderBlock, headerBlockWith, laterHeaderBlock, statusIn } from "./raw-headers.ts";
 import type { Done, Pipe } from "./pipe.ts";
 
 const FRAME = {
@@ -20,9 +23,20 @@ const FRAME = {
   windowUpdate: 8,
 } as const;
 const FLAG = { endStream: 1, ack: 1, endHeaders: 4, padded: 8 } as const;
-const SETTING = { headerTableSize: 1, enablePush: 2, initialWindowSize: 4 } as const;
+const SETTING = {
+  headerTableSize: 1,
+  enablePush: 2,
+  maxConcurrentStreams: 3,
+  initialWindowSize: 4,
+} as const;
 
 const STATUS_OK = 0;
+const DEADLINE_EXCEEDED = 4;
+const CANCEL = Buffer.of(0, 0, 0, 8);
+/** Deadlines are checked this often. */
+const SWEEP_MS = 20;
+/** Assumed until the server's settings arrive. */
+const STREAMS_AT_FIRST = 100;
 const PREFACE = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 const FRAME_HEADER_BYTES = 9;
 /** Of every message on a gRPC stream: a flag and the length. */
@@ -62,33 +76,41 @@ export async function openRawPipe(
     socket.once("connect", () => resolve());
     socket.once("error", reject);
   });
-  return new RawPipe(socket, { authority: address, path, timeout: `${callTimeoutMs}m` });
+  return new RawPipe(socket, { authority: address, path }, callTimeoutMs);
 }
 
 interface OpenCall {
   readonly done: Done;
+  readonly request: Buffer;
+  readonly offeredAtMs: number;
   body: Buffer;
 }
 
 class RawPipe implements Pipe {
   readonly #socket: Socket;
-  readonly #laterBlock: Buffer;
-  #nextBlock: Buffer;
+  readonly #timeoutMs: number;
+  readonly #sweeper = setInterval(() => this.#cancelOverdue(), SWEEP_MS).unref();
+  readonly #firstBlock: Buffer;
+  /** By the whole milliseconds that a call has waited. */
+  readonly #laterBlocks = [laterHeaderBlock()];
+  /** Most calls end like the one before, and comparing is cheaper than searching for the status. */
+  #lastEnd: { readonly block: Buffer; readonly error: Error | undefined } | undefined;
   readonly #calls = new Map<number, OpenCall>();
+  #streamsMax: number | undefined;
   #nextStreamId = 1;
   #received: Buffer = NOTHING;
   #unacknowledgedBytes = 0;
   /** What may still be sent on the connection; a request waits until all of it may. */
   #windowBytes = DEFAULT_WINDOW_BYTES;
-  #waiting: { readonly request: Buffer; readonly done: Done }[] = [];
+  readonly #waiting: OpenCall[] = [];
   /** Frames of one turn of the event loop leave in one write. */
   #outgoing: Buffer[] = [];
   #broken: Error | undefined;
 
-  constructor(socket: Socket, headers: Parameters<typeof firstHeaderBlock>[0]) {
+  constructor(socket: Socket, target: { authority: string; path: string }, timeoutMs: number) {
     this.#socket = socket;
-    this.#nextBlock = firstHeaderBlock(headers);
-    this.#laterBlock = laterHeaderBlock();
+    this.#timeoutMs = timeoutMs;
+    this.#firstBlock = firstHeaderBlock({ ...target, timeout: `${timeoutMs}m` });
     socket.on("data", (chunk) => this.#receive(chunk));
     socket.on("error", (error) => this.#break(error));
     socket.on("close", () => this.#break(new Error("the server has closed the connection")));
@@ -102,7 +124,7 @@ class RawPipe implements Pipe {
     this.#write(windowUpdate(WINDOW_BYTES_MAX - DEFAULT_WINDOW_BYTES));
   }
 
-  call(request: Buffer, done: Done): void {
+  call(request: Buffer, done: Done, offeredAtMs = performance.now()): void {
     if (request.length > REQUEST_BYTES_MAX) {
       this.#break(new Error(`a request of ${request.length} bytes is too long for this generator`));
     }
@@ -110,7 +132,7 @@ class RawPipe implements Pipe {
       const error = this.#broken;
       setImmediate(() => done(error, NOTHING));
     } else {
-      this.#waiting.push({ request, done });
+      this.#waiting.push({ request, done, offeredAtMs, body: NOTHING });
       this.#sendWaiting();
     }
   }
@@ -120,28 +142,44 @@ class RawPipe implements Pipe {
   }
 
   #sendWaiting(): void {
-    for (;;) {
-      const next = this.#waiting[0];
-      if (next === undefined) return;
-      const bytes = next.request.length + MESSAGE_HEADER_BYTES;
-      if (bytes > this.#windowBytes) return;
-      this.#windowBytes -= bytes;
+    for (let next = this.#waiting[0]; next !== undefined; next = this.#waiting[0]) {
+      const waitedMs = Math.max(0, Math.floor(performance.now() - next.offeredAtMs));
+      const isOverdue = waitedMs >= this.#timeoutMs;
+      const hasRoom =
+        this.#calls.size < (this.#streamsMax ?? STREAMS_AT_FIRST) &&
+        next.request.length + MESSAGE_HEADER_BYTES <= this.#windowBytes;
+      if (!isOverdue && !hasRoom) return;
       this.#waiting.shift();
-      this.#send(next.request, next.done);
+      if (isOverdue) next.done(STATUS_ERRORS[DEADLINE_EXCEEDED], NOTHING);
+      else this.#send(next, waitedMs);
     }
   }
 
-  #send(request: Buffer, done: Done): void {
+  #send(call: OpenCall, waitedMs: number): void {
     const streamId = this.#nextStreamId;
     this.#nextStreamId += 2;
-    this.#calls.set(streamId, { done, body: NOTHING });
-    this.#write(frame(FRAME.headers, FLAG.endHeaders, streamId, this.#nextBlock));
-    this.#nextBlock = this.#laterBlock;
-    const message = Buffer.allocUnsafe(MESSAGE_HEADER_BYTES + request.length);
+    this.#calls.set(streamId, call);
+    const block =
+      streamId === 1
+        ? this.#firstBlock
+        : (this.#laterBlocks[waitedMs] ??= headerBlockWith(`${this.#timeoutMs - waitedMs}m`));
+    this.#write(frame(FRAME.headers, FLAG.endHeaders, streamId, block));
+    const message = Buffer.allocUnsafe(MESSAGE_HEADER_BYTES + call.request.length);
     message[0] = 0;
-    message.writeUInt32BE(request.length, 1);
-    message.set(request, MESSAGE_HEADER_BYTES);
+    message.writeUInt32BE(call.request.length, 1);
+    message.set(call.request, MESSAGE_HEADER_BYTES);
+    this.#windowBytes -= message.length;
     this.#write(frame(FRAME.data, FLAG.endStream, streamId, message));
+  }
+
+  #cancelOverdue(): void {
+    const offeredByMs = performance.now() - this.#timeoutMs;
+    for (const [streamId, { offeredAtMs }] of this.#calls) {
+      if (offeredAtMs > offeredByMs) break;
+      this.#write(frame(FRAME.rstStream, 0, streamId, CANCEL));
+      this.#finish(streamId, STATUS_ERRORS[DEADLINE_EXCEEDED]);
+    }
+    this.#sendWaiting();
   }
 
   #write(bytes: Buffer): void {
@@ -167,6 +205,7 @@ class RawPipe implements Pipe {
       at = end;
     }
     this.#received = at === bytes.length ? NOTHING : Buffer.from(bytes.subarray(at));
+    this.#sendWaiting();
   }
 
   #onFrame(type: number, flags: number, streamId: number, payload: Buffer): void {
@@ -176,19 +215,28 @@ class RawPipe implements Pipe {
       case FRAME.headers:
         return this.#onHeaders(flags, streamId, payload);
       case FRAME.settings:
-        if ((flags & FLAG.ack) === 0) this.#write(frame(FRAME.settings, FLAG.ack, 0, NOTHING));
+        if ((flags & FLAG.ack) === 0) this.#onSettings(payload);
         return;
       case FRAME.ping:
         if ((flags & FLAG.ack) === 0) this.#write(frame(FRAME.ping, FLAG.ack, 0, payload));
         return;
       case FRAME.windowUpdate:
         if (streamId === 0) this.#windowBytes += payload.readUInt32BE(0);
-        return this.#sendWaiting();
+        return;
       case FRAME.goAway:
         return this.#break(new Error("the server has told us to go away"));
       case FRAME.rstStream:
         return this.#finish(streamId, new Error(`reset with code ${payload.readUInt32BE(0)}`));
     }
+  }
+
+  #onSettings(payload: Buffer): void {
+    this.#streamsMax ??= Number.POSITIVE_INFINITY;
+    for (let at = 0; at < payload.length; at += 6) {
+      if (payload.readUInt16BE(at) !== SETTING.maxConcurrentStreams) continue;
+      this.#streamsMax = payload.readUInt32BE(at + 2);
+    }
+    this.#write(frame(FRAME.settings, FLAG.ack, 0, NOTHING));
   }
 
   #onData(flags: number, streamId: number, payload: Buffer): void {
@@ -209,22 +257,26 @@ class RawPipe implements Pipe {
       return this.#break(new Error(`headers with flags ${flags} are not understood`));
     }
     if ((flags & FLAG.endStream) === 0) return;
-    const status = statusIn(block);
-    const error = status === STATUS_OK ? undefined : statusError(status, block);
-    this.#finish(streamId, error);
+    if (this.#lastEnd?.block.equals(block) !== true) {
+      const status = statusIn(block);
+      const error = status === STATUS_OK ? undefined : statusError(status, block);
+      this.#lastEnd = { block, error };
+    }
+    this.#finish(streamId, this.#lastEnd.error);
   }
 
   #finish(streamId: number, error: Error | undefined): void {
     const call = this.#calls.get(streamId);
     if (call === undefined) return;
     this.#calls.delete(streamId);
-    call.done(error, call.body.subarray(MESSAGE_HEADER_BYTES));
+    call.done(error, error === undefined ? call.body.subarray(MESSAGE_HEADER_BYTES) : NOTHING);
   }
 
   /** Fails every call, now and later. */
   #break(error: Error): void {
     if (this.#broken !== undefined) return;
     this.#broken = error;
+    clearInterval(this.#sweeper);
     this.#socket.destroy();
     const waiting = this.#waiting.splice(0);
     for (const streamId of this.#calls.keys()) this.#finish(streamId, error);

@@ -15,6 +15,7 @@ import { holdRanges, isServed } from "../leases/bench-seat.ts";
 import { importRanges } from "../leases/owned-ranges.ts";
 import { coresBetween, readCpu } from "../load/load.ts";
 import { Pacer } from "../load/pacer.ts";
+import type { Done } from "../load/pipe.ts";
 import { openPipe, type PipeKind } from "../load/pipes.ts";
 import { StatusError } from "../load/raw-pipe.ts";
 import { delay } from "../processes.ts";
@@ -26,8 +27,8 @@ import { GrantRounds, RAW_GRANTS } from "./grants.ts";
 const FACTOR = 3;
 const DEADLINE_MS = 1_000;
 const CONNECTIONS = 8;
-/** A server takes 8,192 streams on one connection. A call beyond that counts as timed out. */
-const OPEN_CALLS_MAX = 8_000;
+/** Bounds the memory of the generator. A call beyond so many on a connection counts as failed. */
+const OPEN_CALLS_MAX = 16_000;
 const RESOURCE_EXHAUSTED = 8;
 const PROBE_MS = 20;
 const OWNER_RANGES = 16;
@@ -119,21 +120,21 @@ async function offer(
   const rate = Math.ceil(FACTOR * capacity);
   const requests = new Requests(pool);
   const tally = { offered: 0, refused: 0, late: 0, answers: [] as Buffer[], ms: [] as number[] };
-  const pacer = new Pacer(rate, 1_000, () => {
+  const pacer = new Pacer(rate, 1_000, (_, offeredAtMs) => {
     const lane = lanes[tally.offered++ % CONNECTIONS];
     if (lane === undefined || lane.openCalls >= OPEN_CALLS_MAX) return;
     const request = requests.take();
-    const sentAtMs = performance.now();
     lane.openCalls++;
-    lane.pipe.call(request.bytes, (error, answer) => {
+    const done: Done = (error, answer) => {
       lane.openCalls--;
-      const tookMs = performance.now() - sentAtMs;
+      const tookMs = performance.now() - offeredAtMs;
       const wasRefused = error instanceof StatusError && error.status === RESOURCE_EXHAUSTED;
       request.end(wasRefused);
       if (wasRefused) tally.refused++;
-      else if (error === undefined && tookMs > DEADLINE_MS) tally.late++;
+      else if (tookMs >= DEADLINE_MS) tally.late++;
       else if (error === undefined && tally.answers.push(answer) > 0) tally.ms.push(tookMs);
-    });
+    };
+    lane.pipe.call(request.bytes, done, offeredAtMs);
   });
   const watched = watchedPids(leader.pid, ours.pids);
   const cpuFrom = readCpu(watched);

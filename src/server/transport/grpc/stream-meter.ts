@@ -6,12 +6,12 @@
  * and a large watch frame waits. Small answers are always sent, so renewals never wait for room.
  */
 
-import { constants, type ServerHttp2Stream } from "node:http2";
-import { defined } from "../../../base/assert.ts";
+import { assert } from "../../../base/assert.ts";
 import { failed, type Result } from "../../../base/result.ts";
 import type { Caller } from "../../../wire/api-services.ts";
 import type { Refusal } from "../../../wire/api.ts";
-import { callerOf } from "../auth/gate.ts";
+import { CODE } from "../http2/protocol.ts";
+import type { Stream } from "../http2/stream.ts";
 import { systemClock } from "../system.ts";
 import { overloaded } from "./admission.ts";
 import { refusalToHeaders } from "./early-refusal.ts";
@@ -29,29 +29,28 @@ export interface MeteredConnection {
   addRequestBytes(bytes: number): boolean;
   addAnswerBytes(bytes: number): void;
   hasAnswerRoom(): boolean;
-  onStreamClosed(meter: StreamMeter): void;
+  onStreamClosed(): void;
 }
 
 interface Writable {
   write(bytes: Buffer, onTaken: () => void): unknown;
 }
 
-const meters = new WeakMap<ServerHttp2Stream, StreamMeter>();
-
 /** The meter of the call that a handler was given. */
 export function meterOf(call: object): StreamMeter {
   return meterOfStream(http2StreamOf(call));
 }
 
-export function meterOfStream(stream: ServerHttp2Stream): StreamMeter {
-  return defined(meters.get(stream), "every stream of the client port is metered");
+export function meterOfStream(stream: Stream): StreamMeter {
+  assert(stream.meter instanceof StreamMeter, "every stream of the client port is metered");
+  return stream.meter;
 }
 
 export class StreamMeter {
   /** For the context of every service call that the stream makes. */
   readonly caller: Caller | undefined;
   readonly connection: MeteredConnection;
-  readonly #stream: ServerHttp2Stream;
+  readonly #stream: Stream;
   readonly #requests = new RequestBytes();
   #keptBytes = 0;
   #chargedRequestBytes = 0;
@@ -60,11 +59,10 @@ export class StreamMeter {
   #isClosed = false;
   #wasRefused = false;
 
-  constructor(stream: ServerHttp2Stream, connection: MeteredConnection) {
-    this.caller = callerOf(stream);
+  constructor(stream: Stream, connection: MeteredConnection) {
+    this.caller = stream.caller;
     this.connection = connection;
     this.#stream = stream;
-    meters.set(stream, this);
     stream.on("data", (chunk: Buffer) => {
       // grpc-js discards what arrives after the status was sent.
       if (stream.writableEnded) return;
@@ -75,7 +73,7 @@ export class StreamMeter {
       this.#isClosed = true;
       connection.addRequestBytes(-this.#chargedRequestBytes);
       connection.addAnswerBytes(-this.#answerBytes);
-      connection.onStreamClosed(this);
+      connection.onStreamClosed();
     });
   }
 
@@ -128,7 +126,7 @@ export class StreamMeter {
   resetIfUnread(unreadMsMax: number): boolean {
     if (this.#answerBytes === 0 || this.#stream.closed) return false;
     if (systemClock.nowMs() - this.#readAtMs < unreadMsMax) return false;
-    this.#stream.close(constants.NGHTTP2_ENHANCE_YOUR_CALM);
+    this.#stream.close(CODE.enhanceYourCalm);
     return true;
   }
 
@@ -149,16 +147,10 @@ export class StreamMeter {
   #refuse(): void {
     const stream = this.#stream;
     this.#wasRefused = true;
-    if (stream.closed || stream.destroyed) return;
+    if (stream.closed) return;
     // A stream of requests may have calls under way, whose outcome a status would misstate.
-    if (stream.headersSent) {
-      // Node 20 uses freed memory if a stream is reset from within its own read callback.
-      setImmediate(() => stream.close(constants.NGHTTP2_ENHANCE_YOUR_CALM));
-      return;
-    }
+    if (stream.headersSent) return stream.close(CODE.enhanceYourCalm);
     const full = overloaded("bytes of requests on one connection", this.connection.bytesMax);
     stream.respond(refusalToHeaders(full), { endStream: true });
-    // Tells the client to stop sending.
-    setImmediate(() => stream.close());
   }
 }
