@@ -143,9 +143,10 @@ export class WatchCursor<R extends Watched = RangeRecord> {
 
   /**
    * The next frame with content, or undefined when nothing matching has happened. Scans history up
-   * to its end, so undefined means that the cursor is level with it.
+   * to its end, so undefined means that the cursor is level with it. A frame that has changes up to
+   * `horizon` takes none beyond it, unless it is coalesced.
    */
-  next(): CursorFrame<R> | undefined {
+  next(horizon: number = Infinity): CursorFrame<R> | undefined {
     if (this.#snapshot !== undefined) return this.#nextOfSnapshot(this.#snapshot);
     if (this.#cut !== undefined) return this.#nextOfCut(this.#cut);
     const position = this.#position;
@@ -155,7 +156,7 @@ export class WatchCursor<R extends Watched = RangeRecord> {
       if (failIfCompacted) return { kind: "compacted", oldest: history.floor };
       return this.#nextOfSnapshot(this.#startSnapshot(true));
     }
-    return this.#nextChanges(position);
+    return this.#nextChanges(position, horizon);
   }
 
   /** Says how far the watch is; only when next() has just answered undefined. */
@@ -183,11 +184,12 @@ export class WatchCursor<R extends Watched = RangeRecord> {
     return { kind: "snapshot", revision, records: part, at, first, last, afterCompaction };
   }
 
-  #nextChanges(position: Revision): CursorFrame<R> | undefined {
+  #nextChanges(position: Revision, horizon = Infinity): CursorFrame<R> | undefined {
     const { everyRevision, history, filter, frameBytesMax } = this.#options;
     const revisions: ChangedRevision<R>[] = [];
     let room = frameBytesMax;
     for (const { revision, events } of history.after(position)) {
+      if (revision > horizon && (revisions[0]?.revision ?? Infinity) <= horizon) break;
       const changes: CausedChange<R>[] = [];
       for (const change of matchingChanges(filter, events)) {
         room -= changeBytes(change);

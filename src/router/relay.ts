@@ -244,6 +244,7 @@ export class Relay {
       addresses: mirror.addresses,
       currentAtMs: () => this.#currentAtMs,
       onNews: (run) => this.#beats.listen(run),
+      horizon: () => this.#beats.horizon(mirror.history.revision),
       onProgress: (run) => this.#progress.listen(run),
       reach: async (goal, timeoutMs) => {
         const endMs = this.#options.clock.nowMs() + timeoutMs;

@@ -5,6 +5,7 @@
  */
 
 import { TokenBucket } from "../../base/token-bucket.ts";
+import type { Revision } from "../../base/brands.ts";
 import type { Clock, Timers } from "../../replica/ports.ts";
 
 /** Told in one turn of the event loop; the sockets are read between two turns. */
@@ -27,6 +28,7 @@ export class Beats {
   readonly #skips: TokenBucket;
   #isResting = false;
   #hasNews = false;
+  #horizon: Revision | undefined;
 
   constructor(clock: Clock, timers: Timers) {
     this.#clock = clock;
@@ -45,9 +47,19 @@ export class Beats {
     else if (this.#listeners.size > 0) this.#beat();
   }
 
+  /**
+   * The revision up to which watches should read now. All watches of one beat stop where the first
+   * of them did, so they stay level and share their frames. It is below `newest` only while another
+   * beat is certain to follow.
+   */
+  horizon(newest: Revision): Revision {
+    if (this.#horizon === undefined || !this.#hasNews) this.#horizon = newest;
+    return this.#horizon;
+  }
+
   #beat(): void {
+    this.#horizon = undefined;
     this.#isResting = true;
-    this.#hasNews = false;
     // Telling one may end others.
     this.#tell(Array.from(this.#listeners), this.#clock.nowMs());
   }
@@ -66,6 +78,8 @@ export class Beats {
 
   #goOn(): void {
     this.#isResting = false;
-    if (this.#hasNews) this.tell();
+    if (!this.#hasNews) return;
+    this.#hasNews = false;
+    this.tell();
   }
 }

@@ -46,6 +46,8 @@ export interface ShardGroup {
   readonly onNews: (run: () => void) => () => void;
   /** The same after any entry. */
   readonly onProgress: (run: () => void) => () => void;
+  /** The revision up to which the listeners of `onNews` should read now. */
+  readonly horizon: () => Revision;
   /** Calls back all of those listeners, whether or not there is news. */
   readonly wake: () => void;
 }

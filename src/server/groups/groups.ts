@@ -259,6 +259,7 @@ function startShard(shared: Shared, groups: ClusterGroups, loaded: LoadedReplica
     addresses,
     counts,
     onNews: (run) => news.listen(run),
+    horizon: () => news.horizon(history.revision),
     onProgress: (run) => progress.listen(run),
     wake: () => {
       news.tell();

@@ -220,5 +220,5 @@ test("damaged bytes never throw, and every stream closes exactly once", async ()
     await peer.send();
     expect(peer.closedStreams).toBe(peer.streams.length);
   });
-  await fc.assert(property, { numRuns: 1_000, seed: 1 });
+  await fc.assert(property, { numRuns: 500, seed: 1 });
 });

@@ -29,6 +29,8 @@ export interface Feed<R> {
   onNews(run: () => void): () => void;
   /** The same, and also when only the revision has moved. */
   onProgress(run: () => void): () => void;
+  /** How far watches should read now. If the history goes further, `onNews` will call back. */
+  horizon(): Revision;
   /** Waits until the history holds a revision, or all that was acknowledged by now. */
   reach(goal: Revision | "present", timeoutMs: number): Promise<Refusal | undefined>;
   /** As of the history's revision, in order of keyspace and key. */

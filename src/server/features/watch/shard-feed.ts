@@ -60,6 +60,7 @@ function feedOf(groups: ClusterGroups, shard: ShardGroup): Feed<RangeRecord> {
         ? access.replica.currentAtMs
         : (-Infinity as MonotonicMs),
     onNews: (run) => shard.onNews(run),
+    horizon: shard.horizon,
     onProgress: (run) => shard.onProgress(run),
     reach: async (goal, timeoutMs) => {
       const level: ReadLevel =

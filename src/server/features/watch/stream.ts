@@ -203,7 +203,23 @@ async function* changes<R extends Watched>(
     // Many watches may begin at once, and a frame holds thousands of ranges. Changes are small, and
     // are not held up.
     if (frame?.value.kind === "snapshot") await options.readSlices.turn(SLICE_COST);
+    else if (awaitsBeat(started) && !news.isClosed) await news.wait(PROGRESS_MS);
   }
+}
+
+/**
+ * Whether the watch leaves its next frame to the coming beat. A reader that is slower than the
+ * changes always finds news when it is ready again. If it took them at once, it would have frames
+ * built and encoded for itself alone, outside of the time that beats allow for watches.
+ */
+function awaitsBeat<R extends Watched>(started: StartedWatch<R>): boolean {
+  const { cursor, feed } = started;
+  const isHeld = horizonOf(started) < feed.history.revision;
+  return isHeld && cursor.position !== undefined && !cursor.takesLong;
+}
+
+function horizonOf<R extends Watched>({ feed, promptProgress }: StartedWatch<R>): Revision {
+  return promptProgress ? feed.history.revision : feed.horizon();
 }
 
 function lacksAddresses<R extends Watched>({ addressesToldTo, feed }: StartedWatch<R>): boolean {
@@ -222,19 +238,21 @@ function addressed<R extends Watched>(started: StartedWatch<R>, frame: api.Watch
 /** With content, or the refusal that ends the stream; undefined: there is nothing to tell. */
 function nextFrame<R extends Watched>(
   { sharedFrames }: Watches<R>,
-  { cursor, fingerprint, feed, watcher }: StartedWatch<R>,
+  started: StartedWatch<R>,
 ): Frame | undefined {
+  const { cursor, fingerprint, feed, watcher } = started;
+  const horizon = horizonOf(started);
   const { history } = feed;
   const { position } = cursor;
   const from = position !== undefined && !cursor.startsOver ? position : undefined;
   // Where nothing has happened between two places, the same comes after both.
-  const place = from && `${watcher} ${history.lastEventAt(from)} to ${history.revision}`;
-  const known = place && sharedFrames.find(place);
+  const place = from && `${watcher} ${history.lastEventAt(from)} to ${horizon}`;
+  const known = place && (sharedFrames.find(place) ?? sharedFrames.find(`${place} after ${from}`));
   if (known) {
     cursor.skipTo(known.header.revision);
     return ok(known);
   }
-  const next = cursor.next();
+  const next = cursor.next(horizon);
   if (next === undefined) return undefined;
   if (next.kind === "compacted") return failed(compacted(next.oldest));
   const part = partOf(next);
@@ -242,7 +260,9 @@ function nextFrame<R extends Watched>(
   const same = partPlace && sharedFrames.find(partPlace);
   const frame = same || toWatchFrame(feed, fingerprint, next);
   if (partPlace) sharedFrames.keep(watcher, partPlace, frame);
-  else if (place && !isCoalesced(next)) sharedFrames.keep(watcher, place, frame);
+  else if (place) {
+    sharedFrames.keep(watcher, isCoalesced(next) ? `${place} after ${from}` : place, frame);
+  }
   return ok(frame);
 }
 
