@@ -4,8 +4,8 @@
  * have a bounded part of the thread that also keeps leases alive (law 22).
  */
 
-import { TokenBucket } from "../../base/token-bucket.ts";
 import type { Revision } from "../../base/brands.ts";
+import { TokenBucket } from "../../base/token-bucket.ts";
 import type { Clock, Timers } from "../../replica/ports.ts";
 
 /** Told in one turn of the event loop; the sockets are read between two turns. */
