@@ -3,7 +3,7 @@
  */
 
 export interface Pipe {
-  /** Calls `done` once, with an error or the answer's bytes. A call may have been offered earlier. */
+  /** Calls `done` once, with an error or the answer's bytes. The deadline runs from the offer. */
   readonly call: (request: Buffer, done: Done, offeredAtMs?: number) => void;
   readonly close: () => void;
 }

@@ -1,7 +1,6 @@
 // A session on a socket in memory, and a client that sends it exactly the frames that a test names.
 import type { Socket } from "node:net";
 import { Duplex } from "node:stream";
-import { setImmediate as nextTurn } from "node:timers/promises";
 import { encodeTrailers } from "../../../src/server/transport/http2/header-encoder.ts";
 import {
   FLAG,
@@ -73,7 +72,7 @@ export class Peer {
     for (const chunk of chunks) this.session.socket.push(chunk);
     for (let count = -1; count < this.#received.length;) {
       count = this.#received.length;
-      for (let turn = 0; turn < 3; turn++) await nextTurn();
+      for (let turn = 0; turn < 3; turn++) await new Promise((resolve) => setImmediate(resolve));
     }
   }
 

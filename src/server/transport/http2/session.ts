@@ -60,7 +60,7 @@ export class Session extends EventEmitter implements StreamHost {
   readonly #reader = new FrameReader((frame) => this.#onFrame(frame));
   readonly #decoder = new HeaderDecoder();
   readonly #costlyFrames: TokenBucket;
-  /** Not a Map: the discarded tables of a busy Map keep ended calls alive until a full collection. */
+  /** A busy Map would keep ended calls alive in its discarded tables until a full collection. */
   readonly #streams: Record<number, Stream> = {};
   #streamCount = 0;
   #lastSeenId = 0;

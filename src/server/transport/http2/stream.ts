@@ -120,7 +120,7 @@ export class Stream extends EventEmitter implements Sender {
     this.session.release(this.#id);
   }
 
-  /** Takes a part of the request. Returns an error code if the client was not allowed to send it. */
+  /** Takes a part of the request. Returns an error code if the client broke a rule with it. */
   receive(data: Buffer, windowBytes: number, isLast: boolean): number | undefined {
     if (this.#request !== "open") return CODE.streamClosed;
     this.#receivedBytes += windowBytes;
