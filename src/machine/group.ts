@@ -56,6 +56,15 @@ export interface SnapshotRestore {
   finish(): Result<void, string>;
 }
 
+/** How a leader puts several waiting requests into one entry, and tells their answers apart. */
+export interface Packer<Request, Answer> {
+  /** Starts an entry. The result is asked, request by request, whether the entry takes it. */
+  begin(): (request: Request) => boolean;
+  /** Makes the entry's payload from the encoded requests that it has taken. */
+  join(payloads: readonly Bytes[]): Bytes;
+  answerAt(answer: Answer, position: number): Answer | undefined;
+}
+
 export interface GroupMachine<Request, Answer, Event> {
   readonly group: GroupId;
   /** Revision of the last applied entry; the generation's first revision before any. */

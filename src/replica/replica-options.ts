@@ -3,7 +3,7 @@
  */
 
 import type { ReplicaId } from "../base/brands.ts";
-import type { AppliedEntry, GroupMachine } from "../machine/group.ts";
+import type { AppliedEntry, GroupMachine, Packer } from "../machine/group.ts";
 import type { Message } from "../raft/messages.ts";
 import type { Transition } from "../raft/output.ts";
 import type { RaftConfig } from "../raft/types.ts";
@@ -16,6 +16,8 @@ export interface ReplicaOptions<Request, Answer, Event> {
   /** Group and self come from `loaded`. The seed is fresh for every start. */
   readonly raft: Omit<RaftConfig, "group" | "self">;
   readonly machine: GroupMachine<Request, Answer, Event>;
+  /** Without it, each request is an entry of its own. */
+  readonly packer?: Packer<Request, Answer> | undefined;
   readonly store: LogStore;
   readonly snapshots: SnapshotPorts;
   readonly clock: Clock;

@@ -31,7 +31,7 @@ import {
 import { OutputQueue } from "./output-queue.ts";
 import type { ForwardFailure } from "./ports.ts";
 import type { ReplicaOptions } from "./replica-options.ts";
-import { type Manner, Proposals, type ProposeOutcome } from "./requests/proposals.ts";
+import { type Encoded, type Manner, Proposals, type ProposeOutcome } from "./requests/proposals.ts";
 import { ReadBatches, type ReadFailure } from "./requests/reads.ts";
 import type { FetchedSnapshot } from "./snapshots/snapshot-fetcher.ts";
 import { type TransferOutcome, Transfers } from "./requests/transfers.ts";
@@ -52,7 +52,7 @@ export class Replica<Request, Answer, Event> {
   readonly snapshots: GroupSnapshots;
   readonly #options: ReplicaOptions<Request, Answer, Event>;
   readonly #outputs: OutputQueue;
-  readonly #proposals = new Proposals<Answer>();
+  readonly #proposals: Proposals<Answer, Request>;
   readonly #reads: ReadBatches;
   readonly #transfers = new Transfers();
   readonly #memberships = new Memberships();
@@ -77,6 +77,7 @@ export class Replica<Request, Answer, Event> {
     loaded.entries.length = 0;
     const { hardState, snapshot } = restored;
     this.replayedIndex = hardState.commitIndex;
+    this.#proposals = new Proposals(options.packer);
     this.#reads = new ReadBatches(Prng.fromSeed(raft.seed));
     this.#outputs = new OutputQueue({
       group,
@@ -170,12 +171,15 @@ export class Replica<Request, Answer, Event> {
   proposeEncoded(
     payload: Bytes,
     deadlineMs: MonotonicMs,
-    { isUrgent, isAbandoned }: Manner = {},
+    { isUrgent, isAbandoned, request }: Encoded<Request> = {},
   ): Promise<ProposeOutcome<Answer>> {
     return new Promise((settle) => {
       const reason = this.#refusal();
       if (reason !== undefined) return settle({ kind: "failed", outcome: "notApplied", reason });
-      this.#proposals.add({ payload, deadlineMs, isUrgent, isAbandoned, settle }, this.#now());
+      this.#proposals.add(
+        { payload, request, deadlineMs, isUrgent, isAbandoned, settle },
+        this.#now(),
+      );
       this.#planBatch();
     });
   }

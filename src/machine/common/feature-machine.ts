@@ -16,7 +16,7 @@ import { decode, encode, type Kinded } from "../../base/codec.ts";
 import type { Result as Decoded } from "../../base/result.ts";
 import type { EntryMeta, SnapshotCut, SnapshotRestore } from "../group.ts";
 import type { Catalog, MachineRequest } from "./feature.ts";
-import { answerOnce, type OnceAnswer } from "./requests/answer-once.ts";
+import type { OnceAnswer } from "./requests/answer-once.ts";
 import type { RequestRefusal } from "./requests/request-ids.ts";
 import { RequestMemory } from "./requests/request-memory.ts";
 import { digestOfCut, RecordCut } from "./snapshot/record-cut.ts";
@@ -43,6 +43,7 @@ export abstract class FeatureMachine<
   readonly #catalog: Catalog<State, Scope, Command, Result>;
   readonly #form: SnapshotForm;
   readonly #emptyState: () => State;
+  readonly #refuse = (reason: RequestRefusal, id: string): Result => this.refuse(reason, id);
   #state: State;
 
   constructor(
@@ -143,17 +144,9 @@ export abstract class FeatureMachine<
 
   protected answer(
     scope: Scope,
-    { requestId, command }: MachineRequest<Command>,
+    request: MachineRequest<Command>,
     isPassing?: (result: Result) => boolean,
   ): OnceAnswer<Result> {
-    const state = this.#state;
-    return answerOnce(state.requests, {
-      requestId,
-      revision: state.revision,
-      effect: () => encode(this.#catalog.commandCodec, this.#catalog.asRequested(command)),
-      run: () => this.#catalog.apply(state, scope, command),
-      isPassing,
-      refuse: (reason, clientId) => this.refuse(reason, clientId),
-    });
+    return this.#catalog.answer(this.#state, scope, request, this.#refuse, isPassing);
   }
 }

@@ -13,6 +13,7 @@ import {
   bool,
   brandedUint,
   type Codec,
+  encode,
   type Form,
   formOf,
   type Kinded,
@@ -23,7 +24,8 @@ import {
   uint,
   unionOf,
 } from "../../base/codec.ts";
-import type { OnceAnswer } from "./requests/answer-once.ts";
+import { answerOnce, type OnceAnswer, type OnceRequest } from "./requests/answer-once.ts";
+import type { RequestMemory } from "./requests/request-memory.ts";
 import { type RequestId, requestIdCodec } from "./requests/request-ids.ts";
 import type { Table, TableState } from "./snapshot/table.ts";
 import { type Stamp, STAMP_FIELDS } from "./stamp.ts";
@@ -122,6 +124,24 @@ export class Catalog<
 
   apply(state: State, scope: Scope, command: Command): Result {
     return this.#declarationOf(command).apply(state, scope, command);
+  }
+
+  /** Runs a request at the state's revision, unless its id has an answer already (law 5). */
+  answer(
+    state: State & { readonly revision: Revision; readonly requests: RequestMemory<Result> },
+    scope: Scope,
+    { requestId, command }: MachineRequest<Command>,
+    refuse: OnceRequest<Result>["refuse"],
+    isPassing?: OnceRequest<Result>["isPassing"],
+  ): OnceAnswer<Result> {
+    return answerOnce(state.requests, {
+      requestId,
+      revision: state.revision,
+      effect: () => encode(this.commandCodec, this.asRequested(command)),
+      run: () => this.apply(state, scope, command),
+      isPassing,
+      refuse,
+    });
   }
 
   /** The part of a command that identifies its request. */

@@ -75,6 +75,7 @@ export const REFUSAL_REASONS = [
   "spanHasMove",
   "keyspaceSplit",
   "oldNode",
+  "packConflict",
 ] as const;
 
 export type RefusalReason = (typeof REFUSAL_REASONS)[number];

@@ -21,7 +21,7 @@ import type { AddressChange } from "../common/address-change.ts";
 import type { Feature } from "../common/feature.ts";
 import { RequestMemory } from "../common/requests/request-memory.ts";
 import type { ShardResult } from "./answers.ts";
-import type { ShardFeatures } from "./commands.ts";
+import type { ShardFeatures, ShardRequest } from "./commands.ts";
 import type { RecordChange, ShardEvent } from "./events.ts";
 import type { MapDraft } from "./keyspaces/map-draft.ts";
 import { DueQueue, type GrantReminder, type StandingReminder } from "./leases/due-queue.ts";
@@ -207,6 +207,13 @@ export class EntryScope {
   addressedNodeId: string | undefined;
   /** Of what it has granted so far; for look-ups. */
   grants: Map<Standing, GrantReminder> | undefined;
+  /** In a packed entry: the request behind each event, at the event's position. */
+  readonly askers: (ShardRequest | undefined)[] = [];
+  #asker: ShardRequest | undefined;
+  /** The last event of a packed entry, which the next command's changes may still join. */
+  #open: (Omit<ShardEvent, "changes"> & { readonly changes: RecordChange[] }) | undefined;
+  /** Only a command's first event may join, because an event names each range once. */
+  #mayJoin = false;
 
   constructor(revision: Revision, timeMs: LogTimeMs) {
     this.revision = revision;
@@ -215,7 +222,41 @@ export class EntryScope {
 
   emit(cause: ShardEvent["cause"], keyspaceId: number, changes: readonly RecordChange[]): void {
     if (changes.length === 0) return;
+    const open = this.#open;
+    if (this.#asker === undefined) {
+      this.events.push({ cause, keyspaceId, changes: packChanges(changes) });
+    } else if (open?.cause === cause && open.keyspaceId === keyspaceId && this.#mayJoin) {
+      for (const change of changes) open.changes.push(change);
+    } else {
+      this.#closeEvent();
+      this.#open = { cause, keyspaceId, changes: changes.slice() };
+    }
+    this.#mayJoin = false;
+  }
+
+  /** Neighbours in a pack share their events, unless the history has to tell them apart. */
+  beginPacked(request: ShardRequest): void {
+    const last = this.#asker;
+    const isAlike =
+      last?.command.kind === request.command.kind &&
+      last.actor === request.actor &&
+      last.reason === request.reason;
+    if (!isAlike) this.#closeEvent();
+    this.#asker = request;
+    this.#mayJoin = true;
+  }
+
+  endPacked(): void {
+    this.#closeEvent();
+    this.#asker = undefined;
+  }
+
+  #closeEvent(): void {
+    if (this.#open === undefined) return;
+    const { cause, keyspaceId, changes } = this.#open;
+    this.askers[this.events.length] = this.#asker;
     this.events.push({ cause, keyspaceId, changes: packChanges(changes) });
+    this.#open = undefined;
   }
 }
 

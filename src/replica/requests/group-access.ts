@@ -81,7 +81,7 @@ export interface GroupAccessOptions<Request, Answer, Event> {
   readonly timers: Timers;
 }
 
-type Command = Omit<Proposal<never>, "settle">;
+type Command<Request> = Omit<Proposal<never, Request>, "settle">;
 
 export class GroupAccess<Request, Answer, Event> {
   readonly group: GroupId;
@@ -207,8 +207,9 @@ export class GroupAccess<Request, Answer, Event> {
     return this.#options.clock.nowMs() - (this.replica.currentAtMs ?? -Infinity) <= boundMs;
   }
 
-  #prepare(request: Request, timeoutMs: number, manner?: Manner): Command {
+  #prepare(request: Request, timeoutMs: number, manner?: Manner): Command<Request> {
     return {
+      request,
       payload: this.replica.machine.encodeRequest(request),
       deadlineMs: this.#deadline(timeoutMs),
       isUrgent: manner?.isUrgent ?? this.#options.isUrgent?.(request),
@@ -221,13 +222,13 @@ export class GroupAccess<Request, Answer, Event> {
     return outcome.kind === "applied" ? { kind: "applied", answer: outcome.answer } : outcome;
   }
 
-  #attempt(command: Command): Promise<SubmitOutcome<Answer>> {
+  #attempt(command: Command<Request>): Promise<SubmitOutcome<Answer>> {
     if (!this.isLeader) return this.#attemptElsewhere(command);
     this.#relays.onLeaderReached();
     return this.replica.proposeEncoded(command.payload, command.deadlineMs, command);
   }
 
-  async #attemptElsewhere(command: Command): Promise<SubmitOutcome<Answer>> {
+  async #attemptElsewhere(command: Command<Request>): Promise<SubmitOutcome<Answer>> {
     const { payload, deadlineMs, isUrgent, isAbandoned } = command;
     const { clock } = this.#options;
     const leader = this.leaderServerId;

@@ -3,7 +3,8 @@
  *
  * A proposal first waits in a queue in front of the log. The replica takes whole batches from it,
  * so that one step of the core, one disk write and one message per follower serve many commands.
- * Only a window of entries may be appended and not yet applied. Under overload the backlog
+ * Neighbours in a batch share an entry where the machine's packer allows it (decision 0062).
+ * Only a window of commands may be appended and not yet applied. Under overload the backlog
  * therefore stays in the queue, where a renewal can overtake it, and where a proposal whose caller
  * has given up is dropped at no further cost (law 36).
  */
@@ -11,6 +12,7 @@
 import { defined } from "../../base/assert.ts";
 import type { LogIndex, MonotonicMs, Term } from "../../base/brands.ts";
 import type { Bytes } from "../../base/bytes.ts";
+import type { Packer } from "../../machine/group.ts";
 import type { Output } from "../../raft/output.ts";
 import type { ForwardFailure } from "../ports.ts";
 
@@ -33,7 +35,12 @@ export interface Manner {
   readonly isAbandoned?: (() => boolean) | undefined;
 }
 
-export interface Proposal<Answer> extends Manner {
+export interface Encoded<Request> extends Manner {
+  /** What the payload encodes. Without it, the proposal gets an entry of its own. */
+  readonly request?: Request | undefined;
+}
+
+export interface Proposal<Answer, Request = unknown> extends Encoded<Request> {
   readonly payload: Bytes;
   /** Checked before the append and on ticks, so an answer may be up to a tick late. */
   readonly deadlineMs: MonotonicMs;
@@ -43,31 +50,47 @@ export interface Proposal<Answer> extends Manner {
 
 /**
  * How much may be appended and not yet applied. It is what a renewal can find ahead of it, and it
- * still allows 20,000 entries a second between servers that are 50 ms apart.
+ * still allows 20,000 commands a second between servers that are 50 ms apart.
  */
 export const WINDOW_ENTRIES = 1_024;
 export const WINDOW_BYTES: number = 512 * 1024;
 /** Waiting proposals of each class; more are rejected as overloaded. */
 export const QUEUED_PROPOSALS_MAX = 10_000;
+/** A packed entry takes no further command beyond this size. */
+export const PACK_BYTES_MAX: number = 64 * 1024;
 
-interface Pending<Answer> {
-  readonly proposal: Proposal<Answer>;
+interface Pending<Answer, Request = unknown> {
+  readonly proposal: Proposal<Answer, Request>;
   readonly askedAtMs: MonotonicMs;
-  /** Of its entry, once it is appended. */
-  term: Term | undefined;
+  /** Its place in a packed entry; undefined: it has an entry of its own. */
+  position: number | undefined;
 }
 
-export class Proposals<Answer> {
-  #urgent: Pending<Answer>[] = [];
-  #ordinary: Pending<Answer>[] = [];
-  /** The batch that the core is stepping. */
-  #taken: Pending<Answer>[] = [];
+/** An appended entry, and the proposals in it that still wait for their answers. */
+interface Appended<Answer> {
+  readonly term: Term;
+  readonly count: number;
+  readonly bytes: number;
+  waiting: readonly Pending<Answer>[];
+}
+
+export class Proposals<Answer, Request = unknown> {
+  readonly #packer: Packer<Request, Answer> | undefined;
+  #urgent: Pending<Answer, Request>[] = [];
+  #ordinary: Pending<Answer, Request>[] = [];
+  /** The batch that the core is stepping, by entry. */
+  #taken: Pending<Answer>[][] = [];
   /** In the order of appending, so the oldest comes first. */
-  readonly #appended = new Map<LogIndex, Pending<Answer>>();
+  readonly #appended = new Map<LogIndex, Appended<Answer>>();
+  #appendedCount = 0;
   #appendedBytes = 0;
 
+  constructor(packer?: Packer<Request, Answer>) {
+    this.#packer = packer;
+  }
+
   get size(): number {
-    return this.#urgent.length + this.#ordinary.length + this.#appended.size;
+    return this.#urgent.length + this.#ordinary.length + this.#appendedCount;
   }
 
   get hasQueued(): boolean {
@@ -77,34 +100,36 @@ export class Proposals<Answer> {
   /** How long the oldest proposal has waited that is queued, or appended in this term. */
   delayMs(nowMs: MonotonicMs, term: Term): number {
     const queuedMs = nowMs - (this.#ordinary[0]?.askedAtMs ?? nowMs);
-    for (const pending of this.#appended.values()) {
-      if (pending.term === term) return Math.max(queuedMs, nowMs - pending.askedAtMs);
+    for (const entry of this.#appended.values()) {
+      if (entry.term !== term) continue;
+      return Math.max(queuedMs, nowMs - (entry.waiting[0]?.askedAtMs ?? nowMs));
     }
     return queuedMs;
   }
 
-  add(proposal: Proposal<Answer>, nowMs: MonotonicMs): void {
+  add(proposal: Proposal<Answer, Request>, nowMs: MonotonicMs): void {
     const queue = proposal.isUrgent === true ? this.#urgent : this.#ordinary;
     if (queue.length >= QUEUED_PROPOSALS_MAX) proposal.settle(notApplied("overloaded"));
-    else queue.push({ proposal, askedAtMs: nowMs, term: undefined });
+    else queue.push({ proposal, askedAtMs: nowMs, position: undefined });
   }
 
   /**
-   * The commands to append now. `unapplied` counts the leader's entries that are not applied yet; a
+   * The entries to append now. `unapplied` counts the leader's entries that are not applied yet; a
    * replica that does not lead passes undefined and gets everything, for the core to reject.
    * The caller steps the core and reports the output to {@link stepped}.
    */
   take(nowMs: MonotonicMs, unapplied: number | undefined): Bytes[] {
-    const taken: Pending<Answer>[] = [];
+    const taken: Pending<Answer, Request>[] = [];
     const givenUp: Pending<Answer>[] = [];
     for (const pending of this.#urgent.splice(0)) {
       (hasGivenUp(pending, nowMs) ? givenUp : taken).push(pending);
     }
     // Proposals of an earlier term can wait for entries that are no longer in the log.
     let bytes = unapplied === 0 ? 0 : this.#appendedBytes;
+    const ahead = unapplied ? unapplied + this.#appendedCount - this.#appended.size : 0;
     let count = 0;
     for (const pending of this.#ordinary) {
-      const isFull = bytes >= WINDOW_BYTES || (unapplied ?? 0) + taken.length >= WINDOW_ENTRIES;
+      const isFull = bytes >= WINDOW_BYTES || ahead + taken.length >= WINDOW_ENTRIES;
       if (isFull && unapplied !== undefined) break;
       count++;
       if (hasGivenUp(pending, nowMs)) givenUp.push(pending);
@@ -114,9 +139,10 @@ export class Proposals<Answer> {
       }
     }
     this.#ordinary.splice(0, count);
-    this.#taken = taken;
+    this.#taken = this.#byEntry(taken);
+    const payloads = this.#taken.map((entry) => this.#payloadOf(entry));
     this.#drop(givenUp);
-    return taken.map(({ proposal }) => proposal.payload);
+    return payloads;
   }
 
   /** The core has answered the last batch. Proposal ids are positions in that batch. */
@@ -124,27 +150,30 @@ export class Proposals<Answer> {
     const taken = this.#taken;
     this.#taken = [];
     for (const { proposalId, index, term } of proposed) {
-      const pending = defined(taken[proposalId], "the core answers what was proposed");
+      const waiting = defined(taken[proposalId], "the core answers what was proposed");
       // Our entry of an earlier term stood here and is gone from our log. A server that still has
       // it may win an election and commit it, so its outcome stays unknown.
-      this.#remove(index)?.proposal.settle(unknown("leaderChanged"));
-      pending.term = term;
-      this.#appended.set(index, pending);
-      this.#appendedBytes += pending.proposal.payload.length;
+      settleAll(this.#remove(index)?.waiting, unknown("leaderChanged"));
+      const bytes = waiting.reduce((sum, { proposal }) => sum + proposal.payload.length, 0);
+      this.#appended.set(index, { term, count: waiting.length, bytes, waiting });
+      this.#appendedCount += waiting.length;
+      this.#appendedBytes += bytes;
     }
     for (const { kind, id, reason } of refused) {
-      if (kind === "proposal") taken[id]?.proposal.settle(notApplied(reason));
+      if (kind === "proposal") settleAll(taken[id], notApplied(reason));
     }
   }
 
   /** The entry at `index` was applied. If it is another term's, ours is lost for good. */
   applied(index: LogIndex, term: Term, answer: Answer | undefined): void {
-    const pending = this.#remove(index);
-    if (pending === undefined) return;
-    const isOurs = pending.term === term && answer !== undefined;
-    pending.proposal.settle(
-      isOurs ? { kind: "applied", index, answer } : notApplied("leaderChanged"),
-    );
+    const entry = this.#remove(index);
+    if (entry === undefined) return;
+    const isOurs = entry.term === term && answer !== undefined;
+    if (!isOurs) return settleAll(entry.waiting, notApplied("leaderChanged"));
+    for (const { position, proposal } of entry.waiting) {
+      const own = position === undefined ? answer : this.#packer?.answerAt(answer, position);
+      proposal.settle({ kind: "applied", index, answer: defined(own, "a command has an answer") });
+    }
   }
 
   /** A snapshot covers everything through `lastIndex`. It may or may not include our entries. */
@@ -171,6 +200,34 @@ export class Proposals<Answer> {
     for (const { proposal } of queued) proposal.settle(notApplied(reason));
   }
 
+  /** Only neighbours share an entry, so commands are applied in the order in which they came. */
+  #byEntry(taken: readonly Pending<Answer, Request>[]): Pending<Answer>[][] {
+    const packer = taken.length > 1 ? this.#packer : undefined;
+    const entries: Pending<Answer>[][] = [];
+    let takes: ((request: Request) => boolean) | undefined;
+    let bytes = 0;
+    for (const pending of taken) {
+      const { payload, request } = pending.proposal;
+      bytes += payload.length;
+      if (request !== undefined && bytes <= PACK_BYTES_MAX && takes?.(request) === true) {
+        entries.at(-1)?.push(pending);
+        continue;
+      }
+      entries.push([pending]);
+      bytes = payload.length;
+      takes = packer?.begin();
+      if (request === undefined || takes?.(request) !== true) takes = undefined;
+    }
+    return entries;
+  }
+
+  #payloadOf(entry: readonly Pending<Answer>[]): Bytes {
+    const payloads = entry.map(({ proposal }) => proposal.payload);
+    if (payloads.length === 1) return payloads[0] as Bytes;
+    entry.forEach((pending, position) => (pending.position = position));
+    return defined(this.#packer, "only a packer joins commands").join(payloads);
+  }
+
   #drop(givenUp: readonly Pending<Answer>[]): void {
     for (const { proposal } of givenUp) proposal.settle(notApplied("deadlineExceeded"));
   }
@@ -179,18 +236,30 @@ export class Proposals<Answer> {
     reason: ForwardFailure,
     isOver: (index: LogIndex, proposal: Proposal<Answer>) => boolean,
   ): void {
-    for (const [index, { proposal }] of this.#appended) {
-      if (isOver(index, proposal)) this.#remove(index)?.proposal.settle(unknown(reason));
+    for (const [index, entry] of this.#appended) {
+      const over = entry.waiting.filter(({ proposal }) => isOver(index, proposal));
+      if (over.length === 0) continue;
+      entry.waiting = entry.waiting.filter(({ proposal }) => !isOver(index, proposal));
+      if (entry.waiting.length === 0) this.#remove(index);
+      settleAll(over, unknown(reason));
     }
   }
 
-  #remove(index: LogIndex): Pending<Answer> | undefined {
-    const pending = this.#appended.get(index);
-    if (pending === undefined) return undefined;
+  #remove(index: LogIndex): Appended<Answer> | undefined {
+    const entry = this.#appended.get(index);
+    if (entry === undefined) return undefined;
     this.#appended.delete(index);
-    this.#appendedBytes -= pending.proposal.payload.length;
-    return pending;
+    this.#appendedCount -= entry.count;
+    this.#appendedBytes -= entry.bytes;
+    return entry;
   }
+}
+
+function settleAll<Answer>(
+  all: readonly Pending<Answer>[] | undefined,
+  outcome: ProposeFailed,
+): void {
+  for (const { proposal } of all ?? []) proposal.settle(outcome);
 }
 
 function hasGivenUp<Answer>({ proposal }: Pending<Answer>, nowMs: MonotonicMs): boolean {

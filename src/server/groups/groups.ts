@@ -10,6 +10,7 @@ import { EventHistory, HISTORY, type HistoryBounds } from "../../fanout/history.
 import type { GroupMachine } from "../../machine/group.ts";
 import { RootMachine } from "../../machine/root/machine.ts";
 import type { ShardRequest } from "../../machine/shard/commands.ts";
+import { shardPacker } from "../../machine/shard/grants/packs.ts";
 import type { Transition } from "../../raft/output.ts";
 import type { RaftConfig } from "../../raft/types.ts";
 import { GroupAccess, type GroupAccessOptions } from "../../replica/requests/group-access.ts";
@@ -225,6 +226,7 @@ function startShard(shared: Shared, groups: ClusterGroups, loaded: LoadedReplica
   const counts = new OwnershipCounts();
   const access = startReplica(shared, loaded, machine, {
     isUrgent: keepsLease,
+    packer: shardPacker(() => shared.rootMachine.state.version),
     elsewhere: () =>
       isElsewhere(groups, group) ? { leader: groups.holders.leaderOf(group) } : undefined,
     onApplied: ({ revision, events, addressedNodeId, answer }) => {
@@ -272,7 +274,7 @@ function startReplica<Request, Answer, Event>(
   shared: Shared,
   loaded: LoadedReplica,
   machine: GroupMachine<Request, Answer, Event>,
-  changes: Pick<ReplicaOptions<Request, Answer, Event>, "onApplied" | "onReplaced"> &
+  changes: Pick<ReplicaOptions<Request, Answer, Event>, "onApplied" | "onReplaced" | "packer"> &
     Pick<GroupAccessOptions<Request, Answer, Event>, "isUrgent" | "elsewhere">,
 ): GroupAccess<Request, Answer, Event> {
   const { config, transport, forwarder, clock, timers, logger } = shared;

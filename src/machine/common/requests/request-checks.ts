@@ -38,18 +38,18 @@ export function flawOfMemory<Answer>(
 ): string | undefined {
   const { floor, clients } = pictureOfMemory(memory);
   if (floor > revision) return "the floor is of the past";
-  const revisions = new Set<number>();
+  let count = 0;
   for (const { mark, answers } of clients) {
     if (answers.length === 0) return "a client that is known has an answer";
     for (const one of answers) {
       if (one.sequence < mark) return "what is acknowledged is dropped";
       const isOfThePast = one.seenRevision <= one.revision && one.revision <= revision;
       if (!isOfThePast) return "an answer is of the past, and what its client saw is older";
-      revisions.add(one.revision);
+      count++;
     }
   }
-  const isCounted = memory.answerCount === revisions.size && memory.clientCount === clients.length;
-  if (!isCounted) return "answers have an entry each";
+  const isCounted = memory.answerCount === count && memory.clientCount === clients.length;
+  if (!isCounted) return "answers and clients are counted";
   return memory.answerCount > MEMORY_BOUNDS.answersMax ? "the memory is bounded" : undefined;
 }
 

@@ -38,7 +38,7 @@ export interface StoredAnswer<Answer> {
   /** A digest of the request's effect. */
   readonly fingerprint: number;
   readonly answer: Answer;
-  /** Of the entry that decided it; no two answers have the same. */
+  /** Of the entry that decided it. The answers of a packed entry share it. */
   readonly revision: Revision;
 }
 

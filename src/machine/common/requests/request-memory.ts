@@ -38,7 +38,7 @@ export const MEMORY_BOUNDS: MemoryBounds = {
   answerBytesMax: 64 * 1024 * 1024,
 };
 
-/** Forgotten with one entry, at the most: more than it can add, and too few to be felt. */
+/** Forgotten with one entry: more than one command adds, and too few to be felt. */
 const FORGET_MAX = 32;
 
 interface Client<Answer> {
@@ -64,10 +64,8 @@ export class RequestMemory<Answer> {
   readonly #clients: OrderedMap<string, Client<Answer>> = stringMap();
   #oldest: Kept<Answer> | undefined;
   #newest: Kept<Answer> | undefined;
-  /**
-   * By revision: answers from a snapshot, which lists them by client. The next entry links them.
-   */
-  readonly #restored = new Map<number, Kept<Answer>>();
+  /** Answers from a snapshot, which lists them by client. The next entry links them. */
+  readonly #restored: Kept<Answer>[] = [];
   #answerCount = 0;
   #answerBytes = 0;
 
@@ -105,14 +103,23 @@ export class RequestMemory<Answer> {
    */
   pass(timeMs: LogTimeMs, revision: Revision): void {
     this.#floor.pass(timeMs, revision);
-    if (this.#restored.size > 0) {
-      const restored = [...this.#restored.values()].toSorted((a, b) => a.revision - b.revision);
+    if (this.#restored.length > 0) {
+      const restored = this.#restored.splice(0).toSorted((a, b) => a.revision - b.revision);
       for (const kept of restored) this.#link(kept);
-      this.#restored.clear();
     }
-    for (let count = 0; count < FORGET_MAX; count++) {
+    this.forget(FORGET_MAX);
+  }
+
+  /**
+   * Forgets so many answers below the floor, and the rest of the last one's entry. A snapshot does
+   * not keep the order of an entry's answers, so replicas agree only if they forget them together.
+   */
+  forget(wanted: number): void {
+    let last: Revision | undefined;
+    for (let count = 0; count < wanted || this.#oldest?.revision === last; count++) {
       const oldest = this.#oldest;
       if (oldest === undefined || oldest.revision >= this.floor) return;
+      last = oldest.revision;
       const { answers, clientId } = oldest.client;
       this.#unlink(oldest);
       if (answers[0] === oldest) answers.shift();
@@ -176,8 +183,8 @@ export class RequestMemory<Answer> {
         const lowest = (client.answers.at(-1)?.sequence ?? -1) + 1;
         if (sequence < Math.max(client.mark, lowest)) return "answers are not in order";
         const isOfThePast = seenRevision <= revision && revision <= at.revision;
-        if (!isOfThePast || this.#restored.has(revision)) return "answers have an entry each";
-        this.#restored.set(revision, this.#add(client, stored));
+        if (!isOfThePast) return "answers have an entry each";
+        this.#restored.push(this.#add(client, stored));
         return undefined;
       }
     }

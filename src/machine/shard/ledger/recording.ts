@@ -40,14 +40,15 @@ export function noteStamp(state: ShardState, scope: EntryScope, wallMs: number):
 /** The first `dueCount` events were due anyway: the request did not cause them. */
 export function recordEntry(
   state: ShardState,
-  { events }: EntryScope,
+  { askers, events }: EntryScope,
   dueCount: number,
   request: ShardRequest | undefined,
 ): void {
   const { ledger } = state;
   if (ledger === undefined) return;
   for (let at = 0; at < events.length; at++) {
-    recordEvent(state, ledger, events[at] as ShardEvent, at < dueCount ? undefined : request);
+    const asker = at < dueCount ? undefined : (askers[at] ?? request);
+    recordEvent(state, ledger, events[at] as ShardEvent, asker);
   }
   if (request?.command.kind !== "startMove") return;
   const move = state.moves.active.get(request.command.rangeId);

@@ -33,7 +33,8 @@ export function forwardedHandler(
     const { command } = request.value;
     const batcher = renewals.get(call.group);
     if (command.kind !== "renew" || batcher === undefined) {
-      return propose(groups, shard.access, { ...call, isUrgent: keepsLease(request.value) });
+      const isUrgent = keepsLease(request.value);
+      return propose(groups, shard.access, { ...call, isUrgent, request: request.value });
     }
     return renew(shard.access, batcher, command.renewals, call.timeoutMs);
   };
@@ -57,7 +58,7 @@ async function renew(
 async function propose<Request, Answer, Event>(
   groups: ClusterGroups,
   access: GroupAccess<Request, Answer, Event>,
-  call: ForwardCall,
+  call: ForwardCall & { readonly request?: Request },
 ): Promise<ForwardAnswer> {
   if (!access.isLeader) return NOT_LEADER;
   const { machine } = access.replica;

@@ -106,6 +106,7 @@ export const SHARD_ERRORS: Phrases<
   | "noSuccessor"
   | "repeatedRange"
   | "untrusted"
+  | "packConflict"
 > = {
   rangeNotFound: {
     reason: "NOT_FOUND",
@@ -143,6 +144,10 @@ export const SHARD_ERRORS: Phrases<
     reason: "INVALID",
     text: (id) => `range ${id} occurs twice in the request`,
     field: "range_id",
+  },
+  packConflict: {
+    reason: "TRANSIENT",
+    text: (id) => `shard ${id} could not run the request together with others; try again`,
   },
   untrusted: {
     reason: "UNTRUSTED",
