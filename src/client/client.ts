@@ -219,7 +219,8 @@ export class Client {
   #core(): MethodCore {
     const { clock, timers } = this.#options;
     const defaultDeadlineMs = this.#options.defaultDeadlineMs ?? DEFAULT_DEADLINE_MS;
-    const caller = new Caller({ ...this.#context, defaultDeadlineMs });
+    const onAnswered = (): void => this.#learnLeaderAddresses();
+    const caller = new Caller({ ...this.#context, defaultDeadlineMs, onAnswered });
     const gate = new VersionGate({
       clock,
       timers,
@@ -231,11 +232,7 @@ export class Client {
     });
     return {
       requireVersion: (need, options) => gate.require(need, options),
-      call: async (spec, options) => {
-        const answer = await caller.call(spec, options);
-        this.#learnLeaderAddresses();
-        return answer;
-      },
+      call: (spec, options) => caller.call(spec, options),
       withRequestId: (given, group, options, run) =>
         this.#withRequestId(given, group, options, run),
       groupOfKeyspace: (keyspace, options) => this.#groupOfKeyspace(keyspace, options),
@@ -268,10 +265,7 @@ export class Client {
   ): Promise<Answer> {
     const { clock, defaultDeadlineMs = DEFAULT_DEADLINE_MS } = this.#options;
     const endMs = clock.nowMs() + (options.deadlineMs ?? defaultDeadlineMs);
-    const left = (): CallOptions => ({
-      ...options,
-      deadlineMs: Math.max(0, endMs - clock.nowMs()),
-    });
+    const left = (): CallOptions => Object.assign({}, options, { deadlineMs: Math.max(0, endMs - clock.nowMs()) });
     const send = (to: Destination, onId?: (id: api.RequestId) => void): Promise<Answer> =>
       this.#inGroup(to, left, (id) => {
         onId?.(id);

@@ -83,7 +83,8 @@ function stub(core: MethodCore, named: NamedRow, rules: Rules): Call<AnyRequest,
     // A request id belongs to one group, so here the group is more than a hint.
     const identified = (group: GroupId): Promise<api.HeaderAnswer> =>
       core.withRequestId(input.requestId, group, options, (requestId, left, to) =>
-        call({ ...request, requestId, ...(to !== group && { group: to }) }, to, left),
+        // A spread with a new field would give each request a shape of its own in V8.
+ call(Object.assign({}, request, to === group ? { requestId } : { requestId, group: to }), to, left),
       );
     if (typeof target !== "string") return identified(target);
     return core.groupOfKeyspace(target, options).then(identified);

@@ -30,6 +30,8 @@ export interface AnswerClaim {
 export class SeenRevisions {
   readonly #clock: Clock;
   readonly #groups = new Map<GroupId, Seen>();
+  /** Shared by the calls that are sent until a revision rises. */
+  #floors: Floors | undefined;
   #clusterId: string | undefined;
 
   constructor(clock: Clock) {
@@ -55,7 +57,7 @@ export class SeenRevisions {
 
   /** Taken before a call is sent. Two calls may then overtake each other without harm. */
   floors(): Floors {
-    return new Map([...this.#groups].map(([group, seen]) => [group, seen.revision]));
+    return this.#floors ??= new Map([...this.#groups].map(([group, seen]) => [group, seen.revision]));
   }
 
   /**
@@ -78,6 +80,7 @@ export class SeenRevisions {
   observe(group: GroupId, revision: Revision, isCurrent: boolean): void {
     const seen = this.#groups.get(group);
     if (seen !== undefined && revision < seen.revision) return;
+    if (revision !== seen?.revision) this.#floors = undefined;
     const currentAtMs = isCurrent ? this.#clock.nowMs() : (seen?.currentAtMs ?? -Infinity);
     this.#groups.set(group, { revision, currentAtMs });
   }

@@ -95,6 +95,10 @@ export class Servers {
     /** Any replica will do, so the leader is no better than the others. */
     readonly mayLag?: boolean | undefined;
   }): string | undefined {
+    const leader = options.mayLag ? undefined : this.#leaderAddress(options.group);
+    if (leader !== undefined && options.watch === undefined && !this.#failedAt.has(leader)) {
+      if (!options.exclude.has(leader) && this.addresses.includes(leader)) return leader;
+    }
     const addresses = this.addresses.filter((address) => !options.exclude.has(address));
     const troubles =
       options.watch === undefined ? [this.#failedAt] : [this.#failedAt, this.#silentAt];
@@ -104,7 +108,6 @@ export class Servers {
       const group = String(options.group);
       healthy = addresses.filter((one) => (this.#failedFor.get(one) ?? group) !== group);
     }
-    const leader = options.mayLag ? undefined : this.#leaderAddress(options.group);
     if (leader !== undefined && healthy.includes(leader)) return leader;
     const best = this.#holdersAmong(healthy, options.group);
     const last = best === healthy ? this.#lastGood : this.#lastGoodFor.get(options.group);
@@ -123,7 +126,10 @@ export class Servers {
 
   /** Whether a leader is named whose address nobody has told us. */
   get missesLeaderAddress(): boolean {
-    return [...this.#leaders.values()].some((leader) => this.#addressOf(leader) === undefined);
+    for (const leader of this.#leaders.values()) {
+      if (this.#addressOf(leader) === undefined) return true;
+    }
+    return false;
   }
 
   /** Whether the server has answered no call for so long. */

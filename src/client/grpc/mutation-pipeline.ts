@@ -18,6 +18,7 @@ import { ITEMS_MAX } from "../../wire/limits.ts";
 import { BATCH_BYTES, MUTATION_STREAM, type StreamedCall } from "../../wire/mutation-stream.ts";
 import { refusal } from "../../wire/refusal.ts";
 import type { MethodRow } from "../../wire/rpc.ts";
+import { SentCalls } from "./sent-calls.ts";
 
 /** When a stream is opened, written and closed. */
 export interface StreamTiming {
@@ -68,12 +69,11 @@ interface Call {
 export class MutationPipeline {
   readonly #options: MutationPipelineOptions;
   #unsent: Call[] = [];
-  readonly #sent = new Map<number, Call>();
+  readonly #sent = new SentCalls<Call>();
   #stream: Stream | undefined;
   #isWriting = false;
   #isFlushPlanned = false;
   #hold: NodeJS.Timeout | undefined;
-  #lastId = 0;
   #lastCallMs = -Infinity;
   #unaryUntilMs = -Infinity;
   #timer: NodeJS.Timeout | undefined;
@@ -122,7 +122,7 @@ export class MutationPipeline {
     if (this.#isWriting || this.#unsent.length === 0) return;
     const { holdMs } = this.#options;
     // Older calls may be stuck, in a shard without a quorum, and must not hold up the others.
-    const isAnswerDue = this.#sent.size >= CROWDED_CALLS && this.#sent.has(this.#lastId);
+    const isAnswerDue = this.#sent.size >= CROWDED_CALLS && this.#sent.isLastOpen;
     const mayHold = holdMs > 0 && this.#unsent.length < FULL_BATCH;
     if (!mayHold || !isAnswerDue) return this.#write();
     const soonMs = performance.now() + HOLDS_PER_TIMEOUT * holdMs;
@@ -153,8 +153,7 @@ export class MutationPipeline {
       }
       const { request, row } = call;
       const timeoutMs = Math.ceil(call.endMs - nowMs);
-      calls.push({ id: ++this.#lastId, method: row.path, timeoutMs, request });
-      this.#sent.set(this.#lastId, call);
+      calls.push({ id: this.#sent.add(call), method: row.path, timeoutMs, request });
       bytes += request.length;
     }
     this.#unsent.splice(0, taken);
@@ -204,10 +203,10 @@ export class MutationPipeline {
       return stream.cancel();
     }
     for (const { id, error, response = bytes.subarray(0, 0) } of batch.value.outcomes) {
-      const call = this.#sent.get(id);
-      this.#sent.delete(id);
+      const call = this.#sent.take(id);
       call?.settle(error === undefined ? call.row.decodeAnswer(response) : failed(error));
     }
+    this.#sent.trim();
     this.#planFlush();
     if (this.#sent.size === 0)
       this.#wakeAt(this.#lastCallMs + this.#options.idleMs, performance.now());
@@ -221,8 +220,7 @@ export class MutationPipeline {
     this.#options.onClosed(stream);
     clearTimeout(this.#timer);
     this.#timerDueMs = Infinity;
-    const sent = [...this.#sent.values()];
-    this.#sent.clear();
+    const sent = this.#sent.takeAll();
     for (const call of sent) call.settle(why === "sendAlone" ? this.#alone(call) : failed(why));
     for (const call of this.#unsent.splice(0)) call.settle(this.#alone(call));
   }
@@ -246,13 +244,11 @@ export class MutationPipeline {
     const nowMs = performance.now();
     let nextMs = Infinity;
     let late: Answered | undefined;
-    for (const [id, call] of this.#sent) {
-      if (call.endMs > nowMs) nextMs = Math.min(nextMs, call.endMs);
-      else {
-        this.#sent.delete(id);
-        call.settle((late ??= failed(this.#lost("did not answer in time"))));
-      }
-    }
+    const overdue = this.#sent.takeAll(({ endMs }) => {
+      if (endMs > nowMs) nextMs = Math.min(nextMs, endMs);
+      return endMs <= nowMs;
+    });
+    for (const call of overdue) call.settle((late ??= failed(this.#lost("did not answer in time"))));
     this.#unsent = this.#unsent.filter((call) => {
       if (call.endMs > nowMs) nextMs = Math.min(nextMs, call.endMs);
       else call.settle(this.#notSent());

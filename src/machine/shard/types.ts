@@ -248,6 +248,10 @@ export const EXPECTED_FIELDS: FieldsOf<ExpectedRange> = {
 };
 
 /** The approximate encoded size of a record. */
-export function recordBytes({ startKey, endKey, intendedReplicas }: RangeRecord): number {
-  return 96 + startKey.length + (endKey?.length ?? 0) + (intendedReplicas?.join().length ?? 0);
+export function recordBytes(record: RangeRecord): number {
+  return record.startKey.length + (record.endKey?.length ?? 0) + bytesBesideKeys(record);
+}
+
+export function bytesBesideKeys({ intendedReplicas }: Pick<RangeRecord, "intendedReplicas">): number {
+  return 96 + (intendedReplicas?.join().length ?? 0);
 }

@@ -251,7 +251,10 @@ export class Proposals<Answer, Request = unknown> {
     this.#appended.delete(index);
     this.#appendedCount -= entry.count;
     this.#appendedBytes -= entry.bytes;
-    return entry;
+    // A Map's discarded tables keep their values, and would keep every finished call with them.
+    const removed = { ...entry };
+    entry.waiting = [];
+    return removed;
   }
 }
 

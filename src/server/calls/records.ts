@@ -15,7 +15,9 @@ import { compareStrings } from "../../base/ordered-map.ts";
 import type { Label } from "../../machine/root/types.ts";
 import { termsOf } from "../../machine/shard/keyspaces/deletion.ts";
 import { overlapMs } from "../../machine/shard/grants/overlaps.ts";
-import { type RangeRecord as MachineRange, withoutWish } from "../../machine/shard/types.ts";
+import { keyBytesOf } from "../../machine/shard/ranges/store/range-list.ts";
+import { opened } from "../../machine/shard/ranges/store/range-rows.ts";
+import { type RangeRecord as MachineRange, withoutWish, type RangeSlot } from "../../machine/shard/types.ts";
 import type { ShardState } from "../../machine/shard/state.ts";
 import { untrustedNodeId } from "../../machine/shard/grants/untrusted-marks.ts";
 import type { Descriptor, Header, RangeRecord, Route } from "../../wire/api.ts";
@@ -29,6 +31,13 @@ const RECORD_OVERHEAD_BYTES = 200;
 export function recordBytes(record: Pick<MachineRange, "startKey" | "endKey"> & CopyLists): number {
   const { startKey, endKey } = record;
   return RECORD_OVERHEAD_BYTES + startKey.length + (endKey?.length ?? 0) + copyBytes(record);
+}
+
+/** As {@link recordBytes}, without making the record. */
+export function slotBytes(slot: RangeSlot): number {
+  const { row, rows } = opened(slot);
+  const keyBytes = keyBytesOf(rows.keys, row, rows.ends[row] as number);
+  return RECORD_OVERHEAD_BYTES + keyBytes + copyBytes(slot.status);
 }
 
 export function toDescriptor(state: ShardState, range: MachineRange): Descriptor {

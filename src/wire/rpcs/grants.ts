@@ -120,18 +120,10 @@ export const grant: Rpc<
     conflictingModes,
   ),
   answer: message({ header, outcomes: list(grantOutcome), replayed: bool }),
-  complete: ({ group, items, onlyUnowned, nowWhy, requireData, ...input }) => {
+  complete: (input) => {
+    const { group, items, onlyUnowned, nowWhy, requireData, reason: why } = input;
     const { handOver = false, reOnboard = false } = input;
-    return {
-      group,
-      items,
-      onlyUnowned,
-      handOver,
-      nowWhy,
-      reOnboard,
-      requireData,
-      reason: input.reason,
-    };
+    return { group, items, onlyUnowned, handOver, nowWhy, reOnboard, requireData, reason: why };
   },
 });
 

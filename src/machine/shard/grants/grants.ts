@@ -16,6 +16,7 @@ import {
 import { type Refused, refused, type ShardResult } from "../answers.ts";
 import { deadlineMs, durationOf, remainingMs } from "../leases/leases.ts";
 import { ChangesByKeyspace } from "../ranges/changes-by-keyspace.ts";
+import { FrozenRecord } from "../ranges/lazy-changes.ts";
 import {
   endOwnership,
   grantRange,
@@ -140,7 +141,7 @@ export const GRANTS: ShardFeature<"grants"> = {
     grantsDone: {
       tag: 8,
       fields: struct({ outcomes: list(grantOutcome) }),
-      bytes: ({ outcomes }) => outcomes.reduce((sum, { range }) => sum + recordBytes(range), 0),
+      bytes: ({ outcomes }) => outcomes.reduce((sum, one) => sum + outcomeBytes(one), 0),
     },
     successorWithdrawn: {
       tag: 9,
@@ -206,7 +207,8 @@ function judgeItems(
 ): readonly Plan[] | Refused {
   const plans: Plan[] = [];
   const seen = items.length > 1 ? new Set<string>() : undefined;
-  for (const [position, item] of items.entries()) {
+  for (const item of items) {
+    const position = plans.length;
     if (seen?.has(item.rangeId)) return refused("repeatedRange", item.rangeId, { item: position });
     seen?.add(item.rangeId);
     const plan = judgeItem(state, item, terms);
@@ -233,20 +235,22 @@ function judgeItem(
     const isOld = item.incarnation < session.incarnation;
     return refused(isOld ? "staleIncarnation" : "noSession", item.nodeId);
   }
-  const { owner, successor } = slot.record;
+  const { epoch, owner, replicas, successor } = slot.status;
   const target = ownerOf(session);
   if (owner !== undefined && sameOwner(owner, target)) {
     return { slot, session, kind: "alreadyOwner" };
   }
   if (isClosed(state, session)) return refused("sessionClosed", item.nodeId);
   if (isSuperseded(state, session)) return refused("staleIncarnation", item.nodeId);
-  if (untrustedNodeId(state, slot.record) === item.nodeId) {
+  if (untrustedNodeId(state, { rangeId: item.rangeId, epoch, owner }) === item.nodeId) {
     return refused("untrusted", item.rangeId, { range: slot.record });
   }
   if (isTooOld(state, slot.keyspaceId, item.nodeId))
     return refused("oldNode", item.nodeId, { range: slot.record });
-  const isLagging = acceptsLoss !== true && !mayOwn(slot.record, item.nodeId);
-  if (isLagging || isDeletingCopy(state, slot.record, item.nodeId)) {
+  // Making a record copies its keys, so it is read only where it can matter.
+  const isLagging = acceptsLoss !== true && replicas.length > 0 && !mayOwn(slot.record, item.nodeId);
+  const mayDelete = state.moves.deletions.size > 0;
+  if (isLagging || (mayDelete && isDeletingCopy(state, slot.record, item.nodeId))) {
     return refused(isLagging ? "notInSync" : "copyDeleting", item.nodeId, { range: slot.record });
   }
   if (owner === undefined) return { slot, session, kind: "granted" };
@@ -293,12 +297,30 @@ function carryOut(
   }
   granted.emit(scope, "granted");
   successors.emit(scope, "successorSet");
-  return plans.map(({ slot, kind }) => ({
-    kind: kind === "taken" ? "granted" : kind,
-    range: slot.record,
-    leaseDurationMs: durationOf(state, slot.record.keyspaceId),
-    waitMs: kind === "successorRecorded" ? remainingMs(state, slot) : overlapMs(state, slot.record),
-  }));
+  return plans.map(({ slot, kind }) => {
+    const overlap = state.overlaps.size === 0 ? 0 : overlapMs(state, slot.record);
+    const waitMs = kind === "successorRecorded" ? remainingMs(state, slot) : overlap;
+    const durationMs = durationOf(state, slot.keyspaceId);
+    return new LazyOutcome(kind === "taken" ? "granted" : kind, slot, durationMs, waitMs);
+  });
+}
+
+/** Followers remember every outcome and read none, so its record is made only when it is read. */
+class LazyOutcome extends FrozenRecord implements GrantOutcome {
+  readonly kind: GrantOutcome["kind"];
+  readonly leaseDurationMs: number;
+  readonly waitMs: number;
+
+  constructor(kind: GrantOutcome["kind"], slot: RangeSlot, durationMs: number, waitMs: number) {
+    super(slot);
+    this.kind = kind;
+    this.leaseDurationMs = durationMs;
+    this.waitMs = waitMs;
+  }
+}
+
+function outcomeBytes(outcome: GrantOutcome): number {
+  return outcome instanceof LazyOutcome ? outcome.recordBytes : recordBytes(outcome.range);
 }
 
 /** An owner that was asked to hand over to this successor is not asked again, nor told to wait. */

@@ -11,7 +11,7 @@ import type { RangeRecord } from "../types.ts";
 /** The node that gave the range up as untrusted; undefined: none did, or it was granted since. */
 export function untrustedNodeId(
   state: ShardState,
-  { epoch, owner, rangeId }: RangeRecord,
+  { epoch, owner, rangeId }: Pick<RangeRecord, "epoch" | "owner" | "rangeId">,
 ): string | undefined {
   if (owner !== undefined) return undefined;
   const mark = state.untrusted.get(rangeId);

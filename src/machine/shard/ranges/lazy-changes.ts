@@ -8,8 +8,8 @@ import { defined } from "../../../base/assert.ts";
 import type { Revision } from "../../../base/brands.ts";
 import type { Span } from "../../../base/span.ts";
 import type { Parties, RecordChange, RecordChanges, VisitBefore } from "../events.ts";
-import type { HoldChange, RangeRecord, RangeSlot, RangeStatus } from "../types.ts";
-import { identityOf, ListChanges, rowOverlaps } from "./store/range-list.ts";
+import { bytesBesideKeys, type HoldChange, type RangeRecord, type RangeSlot, type RangeStatus } from "../types.ts";
+import { identityOf, keyBytesOf, ListChanges, rowOverlaps } from "./store/range-list.ts";
 import { opened } from "./store/range-rows.ts";
 import type { RowKeys, SplitId } from "./store/row-keys.ts";
 import { type RangeIdentity, recordOf } from "./store/statuses.ts";
@@ -72,6 +72,10 @@ class FrozenRange {
     return identityOf(this.#keys, this.#keyspaceId, this.#row, this.#end);
   }
 
+  protected keyBytes(): number {
+ return keyBytesOf(this.#keys, this.#row, this.#end);
+}
+
   protected id(): SplitId {
     return this.#keys.splitId(this.#row);
   }
@@ -113,20 +117,31 @@ class OneChange extends FrozenRange implements RecordChanges {
   }
 }
 
-/** The note for a session that it was granted a range. */
-export class GrantedHold extends FrozenRange implements HoldChange {
-  readonly kind = "granted";
-  readonly revision: Revision;
+/** A range as it is now. Its record is made anew at each reading, so that it dies young. */
+export class FrozenRecord extends FrozenRange {
   readonly #status: RangeStatus;
-  #range: RangeRecord | undefined;
 
-  constructor(slot: RangeSlot, revision: Revision) {
+  constructor(slot: RangeSlot) {
     super(slot);
-    this.revision = revision;
     this.#status = slot.status;
   }
 
   get range(): RangeRecord {
-    return (this.#range ??= recordOf(this.identity(), this.#status));
+    return recordOf(this.identity(), this.#status);
+  }
+
+  get recordBytes(): number {
+    return this.keyBytes() + bytesBesideKeys(this.#status);
+  }
+}
+
+/** The note for a session that it was granted a range. */
+export class GrantedHold extends FrozenRecord implements HoldChange {
+  readonly kind = "granted";
+  readonly revision: Revision;
+
+  constructor(slot: RangeSlot, revision: Revision) {
+    super(slot);
+    this.revision = revision;
   }
 }

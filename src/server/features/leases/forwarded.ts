@@ -7,6 +7,7 @@
 import type { GroupId, MonotonicMs } from "../../../base/brands.ts";
 import type { ForwardAnswer, ForwardCall } from "../../../replica/ports.ts";
 import type { GroupAccess, SubmitFailure } from "../../../replica/requests/group-access.ts";
+import type { Encoded } from "../../../replica/requests/proposals.ts";
 import type { Renewal } from "../../../machine/shard/sessions/renewals.ts";
 import type { ClusterGroups, ShardAccess } from "../../groups/cluster-groups.ts";
 import { keepsLease } from "../../groups/groups.ts";
@@ -34,7 +35,7 @@ export function forwardedHandler(
     const batcher = renewals.get(call.group);
     if (command.kind !== "renew" || batcher === undefined) {
       const isUrgent = keepsLease(request.value);
-      return propose(groups, shard.access, { ...call, isUrgent, request: request.value });
+      return propose(groups, shard.access, call, { isUrgent, isAbandoned: call.isAbandoned, request: request.value });
     }
     return renew(shard.access, batcher, command.renewals, call.timeoutMs);
   };
@@ -58,12 +59,13 @@ async function renew(
 async function propose<Request, Answer, Event>(
   groups: ClusterGroups,
   access: GroupAccess<Request, Answer, Event>,
-  call: ForwardCall & { readonly request?: Request },
+  call: ForwardCall,
+  manner: Encoded<Request> = call,
 ): Promise<ForwardAnswer> {
   if (!access.isLeader) return NOT_LEADER;
   const { machine } = access.replica;
   const deadlineMs = (groups.clock.nowMs() + call.timeoutMs) as MonotonicMs;
-  const outcome = await access.replica.proposeEncoded(call.command, deadlineMs, call);
+  const outcome = await access.replica.proposeEncoded(call.command, deadlineMs, manner);
   if (outcome.kind === "failed") return outcome;
   return {
     kind: "applied",

@@ -10,7 +10,7 @@ import { readBarrier, readGroups } from "../../calls/read-barrier.ts";
 import { type ClusterGroups, type ShardGroup, shardOf } from "../../groups/cluster-groups.ts";
 import type { Handler } from "../serving.ts";
 import { refuseWithoutData } from "./placement.ts";
-import { recordBytes, toRangeRecord } from "../../calls/records.ts";
+import { slotBytes, toRangeRecord } from "../../calls/records.ts";
 import type * as api from "../../../wire/api.ts";
 import { ask } from "../../calls/group-calls.ts";
 import type { Phrases } from "../../calls/refusals.ts";
@@ -74,7 +74,7 @@ function refuseHeavy(
   let bytes = 0;
   for (const { rangeId } of items) {
     const slot = state.rangesById.get(rangeId);
-    if (slot !== undefined) bytes += recordBytes(slot.record);
+    if (slot !== undefined) bytes += slotBytes(slot);
   }
   if (bytes <= GRANT_RECORDS_BYTES_MAX) return undefined;
   const message = `the ranges have ${bytes} bytes of keys; grant fewer of them in one request`;

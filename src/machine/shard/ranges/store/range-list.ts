@@ -124,6 +124,11 @@ export function identityOf(
   return { rangeId: keys.id(row), keyspaceId, startKey: keys.key(row), endKey };
 }
 
+/** The length of a range's two keys together. */
+export function keyBytesOf(keys: RowKeys, row: number, end: number): number {
+  return keys.keyLength(row) + (end === NO_ROW ? 0 : keys.keyLength(end));
+}
+
 export function rowOverlaps(keys: RowKeys, row: number, end: number, span: Span): boolean {
   if (span.endKey !== undefined && keys.compare(row, span.endKey) >= 0) return false;
   return end === NO_ROW || keys.compare(end, span.startKey) > 0;

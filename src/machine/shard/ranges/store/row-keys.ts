@@ -47,6 +47,10 @@ export class RowKeys {
     return copyOfBytes(this.#block(row), this.#cell(row, START), this.#cell(row, END));
   }
 
+  keyLength(row: number): number {
+    return this.#cell(row, END) - this.#cell(row, START);
+  }
+
   splitId(row: number): SplitId {
     const prefix = this.#prefixes[this.#cell(row, PREFIX)] as string;
     return { prefix, ordinal: this.#cell(row, ORDINAL) };
