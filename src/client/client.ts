@@ -265,7 +265,8 @@ export class Client {
   ): Promise<Answer> {
     const { clock, defaultDeadlineMs = DEFAULT_DEADLINE_MS } = this.#options;
     const endMs = clock.nowMs() + (options.deadlineMs ?? defaultDeadlineMs);
-    const left = (): CallOptions => Object.assign({}, options, { deadlineMs: Math.max(0, endMs - clock.nowMs()) });
+    const left = (): CallOptions =>
+      Object.assign({}, options, { deadlineMs: Math.max(0, endMs - clock.nowMs()) });
     const send = (to: Destination, onId?: (id: api.RequestId) => void): Promise<Answer> =>
       this.#inGroup(to, left, (id) => {
         onId?.(id);

@@ -84,7 +84,11 @@ function stub(core: MethodCore, named: NamedRow, rules: Rules): Call<AnyRequest,
     const identified = (group: GroupId): Promise<api.HeaderAnswer> =>
       core.withRequestId(input.requestId, group, options, (requestId, left, to) =>
         // A spread with a new field would give each request a shape of its own in V8.
- call(Object.assign({}, request, to === group ? { requestId } : { requestId, group: to }), to, left),
+        call(
+          Object.assign({}, request, to === group ? { requestId } : { requestId, group: to }),
+          to,
+          left,
+        ),
       );
     if (typeof target !== "string") return identified(target);
     return core.groupOfKeyspace(target, options).then(identified);

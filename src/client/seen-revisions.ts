@@ -57,7 +57,9 @@ export class SeenRevisions {
 
   /** Taken before a call is sent. Two calls may then overtake each other without harm. */
   floors(): Floors {
-    return this.#floors ??= new Map([...this.#groups].map(([group, seen]) => [group, seen.revision]));
+    return (this.#floors ??= new Map(
+      [...this.#groups].map(([group, seen]) => [group, seen.revision]),
+    ));
   }
 
   /**

@@ -99,6 +99,7 @@ export interface FaultyChannelsOptions {
 export class FaultyChannels {
   readonly #options: FaultyChannelsOptions;
   #quality: ChannelQuality;
+  #batch: { link: string; sentMs: number; calls: (() => void)[] } | undefined;
   readonly #cuts = new Map<string, CutKind>();
   readonly #streams = new Set<OpenStream>();
 
@@ -147,6 +148,17 @@ export class FaultyChannels {
     return 0.1 + this.#options.prng.nextFraction() ** 3 * this.#quality.delayMsMax;
   }
 
+  /** The grants that a party sends at one instant arrive together, as on the Mutate stream. */
+  #sendInBatch(link: string, deliver: () => void): void {
+    const { world } = this.#options;
+    if (this.#batch?.link !== link || this.#batch.sentMs !== world.nowMs()) {
+      const calls: (() => void)[] = [];
+      this.#batch = { link, sentMs: world.nowMs(), calls };
+      world.after(this.#delayMs(), () => calls.forEach((run) => run()));
+    }
+    this.#batch.calls.push(deliver);
+  }
+
   #isUp(party: ChannelParty, address: string, process: ServingProcess): boolean {
     const isThere = this.#options.serverAt(address) === process && !process.clock.isKilled;
     return isThere && !this.#cuts.has(linkOf(party, address));
@@ -190,7 +202,8 @@ export class FaultyChannels {
       };
       if (cut === "silent") return;
       if (prng.chance(this.#quality.loss)) return onHarm?.("callsLost");
-      world.after(this.#delayMs(), deliver);
+      if (call.method === "grant") this.#sendInBatch(linkOf(party, address), deliver);
+      else world.after(this.#delayMs(), deliver);
       if (!prng.chance(this.#quality.duplication)) return;
       onHarm?.("callsRepeated");
       world.after(10 * this.#delayMs(), deliver);

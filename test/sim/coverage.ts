@@ -93,6 +93,7 @@ const HAPPENED = [
   "unknownOutcomes",
   "outcomesResolved",
   "requestsReplayed",
+  "packedEntries",
   "linearizableReads",
   "followerReads",
   "localReads",

@@ -176,17 +176,18 @@ export class ShardOracle extends Oracle<ShardRequest, ShardAnswer, ShardEvent> {
           for (const change of seen.changes) countChange(change, count);
         }
         sessions.onApplied({ timeMs: entry.timeMs, command, answer, seen });
-        const result = request?.requestId === undefined ? answer?.result : undefined;
-        placement.onApplied(
-          machine.state,
-          seen,
-          result?.kind === "grantsDone" ? command : undefined,
-        );
-        if (command?.kind === "grant" && result?.kind === "grantsDone") {
-          owners.onPlanned?.(command.items, result.outcomes, revision);
+        placement.onApplied(machine.state, seen, undefined);
+        if (command?.kind === "pack") count("packedEntries");
+        for (const [one, own] of unpacked(request, answer)) {
+          const result = one.requestId === undefined ? own.result : undefined;
+          if (result?.kind === "grantsDone") {
+            placement.onApplied(machine.state, undefined, one.command);
+            if (one.command.kind === "grant")
+              owners.onPlanned?.(one.command.items, result.outcomes, revision);
+          }
+          checkOnce(ran, one, own);
+          if (own.replayed) count("requestsReplayed");
         }
-        checkOnce(ran, request, answer);
-        if (answer?.replayed === true) count("requestsReplayed");
       },
     });
     this.shard = machine;
@@ -199,16 +200,28 @@ export class ShardOracle extends Oracle<ShardRequest, ShardAnswer, ShardEvent> {
   }
 }
 
-/** Property 13: the effect of one request id is run once. */
-function checkOnce(
-  ran: Set<string>,
+/** The requests of an entry, each with its answer. */
+function unpacked(
   request: ShardRequest | undefined,
   answer: ShardAnswer | undefined,
-): void {
-  const id = request?.requestId;
-  if (id === undefined || answer === undefined || answer.replayed) return;
-  if (answer.result.kind === "refused") return;
+): (readonly [ShardRequest, ShardAnswer])[] {
+  if (request === undefined || answer === undefined) return [];
+  const [{ command }, { result }] = [request, answer];
+  if (command.kind !== "pack" || result.kind !== "packDone") return [[request, answer]];
+  return command.requests.map((one, at) => {
+    const own = result.answers[at];
+    must(own !== undefined, 13, "a packed request has no answer");
+    return [one, own];
+  });
+}
+
+/** Property 13: the effect of one request id is run once, and its repeats get the first answer. */
+function checkOnce(ran: Set<string>, { requestId: id }: ShardRequest, answer: ShardAnswer): void {
+  if (id === undefined || answer.replayed) return;
   const name = `${id.clientId}/${id.sequence}`;
+  const { result } = answer;
+  // Only a command that ran can have looked at a range.
+  if (result.kind === "refused" && result.range === undefined) return;
   must(!ran.has(name), 13, `request ${name} is run twice`);
   ran.add(name);
 }

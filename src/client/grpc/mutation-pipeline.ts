@@ -248,7 +248,8 @@ export class MutationPipeline {
       if (endMs > nowMs) nextMs = Math.min(nextMs, endMs);
       return endMs <= nowMs;
     });
-    for (const call of overdue) call.settle((late ??= failed(this.#lost("did not answer in time"))));
+    for (const call of overdue)
+      call.settle((late ??= failed(this.#lost("did not answer in time"))));
     this.#unsent = this.#unsent.filter((call) => {
       if (call.endMs > nowMs) nextMs = Math.min(nextMs, call.endMs);
       else call.settle(this.#notSent());

@@ -252,6 +252,8 @@ export function recordBytes(record: RangeRecord): number {
   return record.startKey.length + (record.endKey?.length ?? 0) + bytesBesideKeys(record);
 }
 
-export function bytesBesideKeys({ intendedReplicas }: Pick<RangeRecord, "intendedReplicas">): number {
+export function bytesBesideKeys({
+  intendedReplicas,
+}: Pick<RangeRecord, "intendedReplicas">): number {
   return 96 + (intendedReplicas?.join().length ?? 0);
 }

@@ -17,7 +17,11 @@ import { termsOf } from "../../machine/shard/keyspaces/deletion.ts";
 import { overlapMs } from "../../machine/shard/grants/overlaps.ts";
 import { keyBytesOf } from "../../machine/shard/ranges/store/range-list.ts";
 import { opened } from "../../machine/shard/ranges/store/range-rows.ts";
-import { type RangeRecord as MachineRange, withoutWish, type RangeSlot } from "../../machine/shard/types.ts";
+import {
+  type RangeRecord as MachineRange,
+  withoutWish,
+  type RangeSlot,
+} from "../../machine/shard/types.ts";
 import type { ShardState } from "../../machine/shard/state.ts";
 import { untrustedNodeId } from "../../machine/shard/grants/untrusted-marks.ts";
 import type { Descriptor, Header, RangeRecord, Route } from "../../wire/api.ts";

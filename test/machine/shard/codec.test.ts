@@ -481,7 +481,7 @@ test("the words of the stored forms keep their places", () => {
       "oldLeasesRun epochsAwaited generationUsed " +
       "moveNotFound moveUnderWay moveCutOver rangeUnowned alreadyThere noCopy noMover " +
       "copyDeleting sameZone tooManyMoves notInSync copiesDiffer " +
-      "shardSplitting splitOutdated keyInsideRange spanTooLarge spanHasMove keyspaceSplit oldNode",
+      "shardSplitting splitOutdated keyInsideRange spanTooLarge spanHasMove keyspaceSplit oldNode " + "packConflict",
   );
 });
 

@@ -329,6 +329,10 @@ export function excepted(keyspaceId: number, from: string, to?: string): Excepte
 
 /** What the delta checks must know of a command. */
 export function factsOf(command: ShardCommand): EntryFacts {
+  if (command.kind === "pack") {
+    const ids = command.requests.flatMap((one) => [...factsOf(one.command).releasedRangeIds]);
+    return { ...factsOf({ kind: "expire" }), releasedRangeIds: new Set(ids) };
+  }
   const renewed = command.kind === "renew" ? command.renewals.map(({ nodeId }) => nodeId) : [];
   const grantedNow = command.kind === "grantNow" ? command.items : [];
   const isRelease =

@@ -111,6 +111,7 @@ const BY_SHARD: Record<RefusalReason, readonly [Reason, string | undefined, item
   alreadyThere: ["BOUNDS_STAY", undefined],
   noCopy: ["BOUNDS_STAY", undefined],
   noMover: ["BOUNDS_STAY", undefined],
+  packConflict: ["TRANSIENT", undefined],
   oldNode: ["BOUNDS_STAY", undefined],
   copyDeleting: ["BOUNDS_STAY", undefined],
   sameZone: ["BOUNDS_STAY", undefined],

@@ -18,6 +18,7 @@ import { AUTO, SPLIT_KEYS } from "./keyspaces.ts";
  */
 export type GrantKind = "onlyUnowned" | "wait" | "handOver" | "now";
 
+const BURST_GRANTS = 6;
 const SETUP_RETRY_MS = 200;
 /** An impatient operator meets more unknown outcomes. */
 const IMPATIENT_MS = 150;
@@ -70,7 +71,15 @@ export class Operator extends Administrator {
     if (this.prng.chance(0.05)) return this.#update(range.descriptor.keyspace);
     const kind = this.prng.pick(["wait", "handOver", "wait", "handOver", "now"] as const);
     const present = this.nodeIds.filter((nodeId) => nodeId !== this.absentNodeId);
-    return this.grant(range, this.prng.pick(present), kind);
+    // Grants that reach the leader together share an entry. Some of them name the same range.
+    const length = this.prng.chance(0.2) ? BURST_GRANTS : 0;
+    const burst = Array.from({ length }, () =>
+      this.tolerant(() => {
+        const other = this.prng.pick(this.ranges);
+        return this.grant(other, this.prng.pick(present), this.prng.pick(["wait", "onlyUnowned"] as const));
+      }),
+    );
+    await Promise.all([this.grant(range, this.prng.pick(present), kind), ...burst]);
   }
 
   /** A node hangs: another gets one of its ranges, without waiting for the lease (law 12). */

@@ -248,7 +248,8 @@ function judgeItem(
   if (isTooOld(state, slot.keyspaceId, item.nodeId))
     return refused("oldNode", item.nodeId, { range: slot.record });
   // Making a record copies its keys, so it is read only where it can matter.
-  const isLagging = acceptsLoss !== true && replicas.length > 0 && !mayOwn(slot.record, item.nodeId);
+  const isLagging =
+    acceptsLoss !== true && replicas.length > 0 && !mayOwn(slot.record, item.nodeId);
   const mayDelete = state.moves.deletions.size > 0;
   if (isLagging || (mayDelete && isDeletingCopy(state, slot.record, item.nodeId))) {
     return refused(isLagging ? "notInSync" : "copyDeleting", item.nodeId, { range: slot.record });

@@ -8,7 +8,13 @@ import { defined } from "../../../base/assert.ts";
 import type { Revision } from "../../../base/brands.ts";
 import type { Span } from "../../../base/span.ts";
 import type { Parties, RecordChange, RecordChanges, VisitBefore } from "../events.ts";
-import { bytesBesideKeys, type HoldChange, type RangeRecord, type RangeSlot, type RangeStatus } from "../types.ts";
+import {
+  bytesBesideKeys,
+  type HoldChange,
+  type RangeRecord,
+  type RangeSlot,
+  type RangeStatus,
+} from "../types.ts";
 import { identityOf, keyBytesOf, ListChanges, rowOverlaps } from "./store/range-list.ts";
 import { opened } from "./store/range-rows.ts";
 import type { RowKeys, SplitId } from "./store/row-keys.ts";
@@ -73,8 +79,8 @@ class FrozenRange {
   }
 
   protected keyBytes(): number {
- return keyBytesOf(this.#keys, this.#row, this.#end);
-}
+    return keyBytesOf(this.#keys, this.#row, this.#end);
+  }
 
   protected id(): SplitId {
     return this.#keys.splitId(this.#row);

@@ -35,7 +35,11 @@ export function forwardedHandler(
     const batcher = renewals.get(call.group);
     if (command.kind !== "renew" || batcher === undefined) {
       const isUrgent = keepsLease(request.value);
-      return propose(groups, shard.access, call, { isUrgent, isAbandoned: call.isAbandoned, request: request.value });
+      return propose(groups, shard.access, call, {
+        isUrgent,
+        isAbandoned: call.isAbandoned,
+        request: request.value,
+      });
     }
     return renew(shard.access, batcher, command.renewals, call.timeoutMs);
   };
