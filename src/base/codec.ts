@@ -263,6 +263,7 @@ export function list<T>(inner: Codec<T>): Codec<readonly T[]> {
       const length = reader.uint();
       // Every element takes at least a byte, so a forged length can't reserve memory.
       if (length > reader.remaining) throw new DecodeError("a list ends too early");
+      if (length === 1) return [inner.read(reader)];
       const values: T[] = [];
       for (let i = 0; i < length; i++) values.push(inner.read(reader));
       return values;

@@ -154,7 +154,10 @@ export function list<T>(codec: Codec<T>, bounds: Bounds = {}): Codec<readonly T[
       write: (writer, values) => {
         for (const value of values) item.write(writer, value);
       },
-      read: (reader, tag, raws = []) => {
+      read: (reader, tag, before) => {
+        // Most lists have one item, and a push to an empty array makes room for seventeen.
+        if (before === undefined && tag !== packedTag) return [item.read(reader, tag, undefined)];
+        const raws = before ?? [];
         if (tag === packedTag) {
           const outerEnd = reader.enter();
           while (reader.hasMore) raws.push(item.read(reader, varintTag, undefined));
@@ -171,13 +174,12 @@ export function list<T>(codec: Codec<T>, bounds: Bounds = {}): Codec<readonly T[
       finish: (raws = []) => {
         if (raws.length < min) return new Flaw(`has ${raws.length} items, at least ${min} needed`);
         if (raws.length > max) return new Flaw(`has ${raws.length} items, at most ${max} allowed`);
-        const values: T[] = [];
-        for (const raw of raws) {
-          const value = item.finish(raw);
-          if (value instanceof Flaw) return value.within(`[${values.length}]`);
-          values.push(value);
+        for (let at = 0; at < raws.length; at++) {
+          const value = item.finish(raws[at]);
+          if (value instanceof Flaw) return value.within(`[${at}]`);
+          raws[at] = value;
         }
-        return values;
+        return raws as T[];
       },
     };
   };

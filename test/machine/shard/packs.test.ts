@@ -130,7 +130,9 @@ test("a pack keeps its bytes, and no other command can be read from one", () => 
   const packer = shardPacker(() => 4);
   const requests = [grant(range(0), "a", "x"), report("giveUp", range(1))];
   const joined = packer.join(requests.map((one) => machine.encodeRequest(one)));
-  expect(Buffer.from(joined).toString("hex")).toMatchInlineSnapshot(`"00b402010178010100070105312e322e300002016100000000160161010105312e322e31000000"`);
+  expect(Buffer.from(joined).toString("hex")).toMatchInlineSnapshot(
+    `"00b402010178010100070105312e322e300002016100000000160161010105312e322e31000000"`,
+  );
   const value = { command: { kind: "pack", requests } };
   expect(machine.decodeRequest(joined)).toEqual({ ok: true, value });
   const renewal = { requestId: undefined, command: { kind: "renew", renewals: [] } } as const;

@@ -5,7 +5,17 @@
 import { expect, test } from "vitest";
 import { SHARD, type VirtualClusterOptions } from "../../sim/virtual-cluster.ts";
 import type { GrantRequest } from "../../../src/wire/api.ts";
-import { clusterWith, followerAndLeader, grantItem, grantOf, join, others, ranges, services, WAIT } from "./harness.ts";
+import {
+  clusterWith,
+  followerAndLeader,
+  grantItem,
+  grantOf,
+  join,
+  others,
+  ranges,
+  services,
+  WAIT,
+} from "./harness.ts";
 
 async function setUp(count: number, options: VirtualClusterOptions = {}) {
   const keys = Array.from({ length: count - 1 }, (_, at) => String(10_000 + at));
@@ -48,7 +58,9 @@ test("a hedged copy goes into a later entry, and gets the first answer", async (
 test("long reasons end a pack by its bytes", async () => {
   const { grantAll, requests } = await setUp(200);
   const reason = "語".repeat(200);
-  expect((await grantAll(requests.map((one) => Object.assign(one, { reason })))).entryCount).toBe(2);
+  expect((await grantAll(requests.map((one) => Object.assign(one, { reason })))).entryCount).toBe(
+    2,
+  );
 });
 
 test("each command keeps its own reason in the history", async () => {

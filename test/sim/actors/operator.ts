@@ -76,7 +76,11 @@ export class Operator extends Administrator {
     const burst = Array.from({ length }, () =>
       this.tolerant(() => {
         const other = this.prng.pick(this.ranges);
-        return this.grant(other, this.prng.pick(present), this.prng.pick(["wait", "onlyUnowned"] as const));
+        return this.grant(
+          other,
+          this.prng.pick(present),
+          this.prng.pick(["wait", "onlyUnowned"] as const),
+        );
       }),
     );
     await Promise.all([this.grant(range, this.prng.pick(present), kind), ...burst]);
