@@ -6,7 +6,7 @@ import { createServerLog, type ServerLog } from "../server/process/logging.ts";
 import type { StartServer } from "../server/process/running-server.ts";
 import { within } from "../server/transport/system.ts";
 import type { CliContext } from "./context.ts";
-import { compileEarly } from "./early-compilation.ts";
+import { tuneEngine } from "./engine.ts";
 import { CliError, EXIT_BUG, failureLine, failureOf } from "./failure.ts";
 import { signalExitCode, StopSignals } from "./stop-signals.ts";
 
@@ -31,7 +31,7 @@ export async function runServeProcess(args: {
   const parentGone = parentDisconnected();
   for (const warning of warnings) log.warn("configWarning", { warning });
 
-  compileEarly();
+  tuneEngine();
   const starting = args.startServer(config, log);
   const early = await Promise.race([starting.catch(() => undefined), signals.first, parentGone]);
   if (typeof early === "string") {

@@ -18,7 +18,7 @@ import { NodeStart } from "../node/node-start.ts";
 import { dataFailure } from "../node/run-node.ts";
 import type { VerbWorld } from "../verb-world.ts";
 import { whenReplaced } from "./replaced-cluster.ts";
-import { tuneForProxying } from "./engine.ts";
+import { tuneEngine } from "../engine.ts";
 import {
   checkServable,
   checkSidecarFlags,
@@ -101,7 +101,7 @@ async function run(
     try {
       const { signal } = interrupt;
       const shared = { logger, signal, tls: mode && tls && { mode, files: tlsFilesOf(tls) } };
-      tuneForProxying();
+      tuneEngine();
       await runFront({ ...ports, ...shared }, backendOf({ ...shared, cadastre, start, routing }));
     } catch (error) {
       throw error instanceof ListenError ? new CliError(error) : (dataFailure(error) ?? error);

@@ -178,9 +178,11 @@ function renewalBatchers({ clock, perShard, timers }: ClusterGroups): Serving["r
 
 /** It has a part in no group. Where it was never told of any members, nobody tells it so either. */
 function isRemoved(groups: ClusterGroups): boolean {
-  const cores = accessesOf(groups).map(({ replica }) => replica.core);
-  const hasNoPart = ({ isPast, configuration }: (typeof cores)[number]): boolean =>
+  const hasNoPart = ({ isPast, configuration }: typeof groups.root.replica.core): boolean =>
     isPast || configuration.configuration.voters.length === 0;
+  // Every call asks this, and the root nearly always settles it.
+  if (!hasNoPart(groups.root.replica.core)) return false;
+  const cores = accessesOf(groups).map(({ replica }) => replica.core);
   return cores.some(({ isPast }) => isPast) && cores.every(hasNoPart);
 }
 
