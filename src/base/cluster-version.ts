@@ -5,8 +5,8 @@
  *   1  the first release
  *   2  automatic placement, draining and removing storage nodes, deleting keyspaces
  *   3  moves and range replicas, updating storage nodes, roles, backup and restore
- *   4  a minimum of in-sync copies, owners that step down, data checks, purges, restore by position,
- *      packed entries
+ *   4  a minimum of in-sync copies, owners that step down, data checks, purges,
+ *      restore by position, packed entries
  */
 
 export const FIRST_VERSION = 1;

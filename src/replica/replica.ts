@@ -176,10 +176,8 @@ export class Replica<Request, Answer, Event> {
     return new Promise((settle) => {
       const reason = this.#refusal();
       if (reason !== undefined) return settle({ kind: "failed", outcome: "notApplied", reason });
-      this.#proposals.add(
-        { payload, request, deadlineMs, isUrgent, isAbandoned, settle },
-        this.#now(),
-      );
+      const proposal = { payload, request, deadlineMs, isUrgent, isAbandoned, settle };
+      this.#proposals.add(proposal, this.#now());
       this.#planBatch();
     });
   }
@@ -358,9 +356,7 @@ export class Replica<Request, Answer, Event> {
     if (fetched !== undefined) this.#replace(fetched);
     this.#applier.add(output.committed);
     this.#memberships.look(this.core);
-    for (const { readId, readIndex } of output.readsReady) {
-      this.#reads.confirmed(readId, readIndex);
-    }
+    for (const { readId, readIndex } of output.readsReady) this.#reads.confirmed(readId, readIndex);
   }
 
   #send(messages: readonly Outbound[]): void {

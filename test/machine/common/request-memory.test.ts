@@ -288,7 +288,8 @@ test("records that no memory has are refused", () => {
   const twice = fresh();
   expect(twice.restore({ ...good, revision }, at)).toBeUndefined();
   expect(twice.restore({ ...good, revision }, at)).toEqual(expect.any(String));
-  expect(twice.restore({ ...good, revision, sequence: 5 }, at)).toEqual(expect.any(String));
+  // The answers of a packed entry share its revision.
+  expect(twice.restore({ ...good, revision, sequence: 5 }, at)).toBeUndefined();
   const empty = new RequestMemory<string>(0 as Revision, bytesOf);
   expect(empty.restore({ ...good, revision }, at)).toEqual(expect.any(String));
 });

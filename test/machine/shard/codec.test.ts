@@ -481,8 +481,8 @@ test("the words of the stored forms keep their places", () => {
       "oldLeasesRun epochsAwaited generationUsed " +
       "moveNotFound moveUnderWay moveCutOver rangeUnowned alreadyThere noCopy noMover " +
       "copyDeleting sameZone tooManyMoves notInSync copiesDiffer " +
-      "shardSplitting splitOutdated keyInsideRange spanTooLarge spanHasMove keyspaceSplit oldNode " +
-      "packConflict",
+      "shardSplitting splitOutdated keyInsideRange spanTooLarge spanHasMove keyspaceSplit " +
+      "oldNode packConflict",
   );
 });
 
