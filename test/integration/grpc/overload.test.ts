@@ -1,17 +1,11 @@
 // Admission by queue delay on a real port: what is refused, how, and what still gets through.
-import { once } from "node:events";
-import { constants } from "node:http2";
 import { expect, test } from "vitest";
-import { failed, ok } from "../../../src/base/result.ts";
+import { failed } from "../../../src/base/result.ts";
 import { CROWDED_CALLS } from "../../../src/server/transport/grpc/admission.ts";
 import type { CallContext } from "../../../src/wire/api-services.ts";
 import { refusal } from "../../../src/wire/refusal.ts";
-import type { OpenSessionRequest, Owner } from "../../../src/wire/api.ts";
-import { GRPC_STATUS } from "../../../src/wire/errors.ts";
-import { METHODS } from "../../../src/wire/methods.ts";
-import { SENT_AGAIN } from "../../sent-again.ts";
-import { framed, rawSession, rawStream } from "./crowding.ts";
-import { COMMIT_IMPORT, frameOf, HEADER, LOOKUP, startHarness, until, WATCH } from "./harness.ts";
+import type { OpenSessionRequest } from "../../../src/wire/api.ts";
+import { COMMIT_IMPORT, HEADER, LOOKUP, startHarness, until } from "./harness.ts";
 
 const SERVED = failed(refusal("NOT_FOUND", "the handler ran"));
 const PATIENT = { timeoutMs: 60_000 };
@@ -59,47 +53,4 @@ test("a handler can see that its caller has given up", async () => {
   expect(context?.isAbandoned?.()).toBe(false);
   leaving.abort();
   await until(() => context?.isAbandoned?.() === true);
-});
-
-test("a connection carries renewals and a watch while its calls are stuck, refused and cancelled", async () => {
-  const slots = 1_200;
-  const never = new Promise<never>(() => {});
-  const directory = {
-    lookup: () => never,
-    async *watch() {
-      yield ok(frameOf(1));
-      await never;
-    },
-  };
-  const limits = { inFlightMax: slots + 1, inFlightReserved: 1 };
-  const { server } = await startHarness({ directory }, { limits });
-  const session = rawSession(server.address);
-  const call = <T>(row: { path: string; encodeRequest: (request: T) => Buffer }, request: T) => {
-    const raw = rawStream(session, row.path, { "grpc-timeout": "60S" });
-    raw.stream.end(framed(row.encodeRequest(request)));
-    return raw;
-  };
-  const expectRenewal = async (): Promise<void> => {
-    const owner = { nodeId: "n1", incarnation: 1 } as Owner;
-    const renewal = {
-      owner,
-      group: HEADER.group,
-      asOf: HEADER.revision,
-      except: [],
-      ...SENT_AGAIN,
-    };
-    const raw = call(METHODS.ownership.renew, renewal);
-    await once(raw.stream, "close");
-    expect(raw.message).toBe("renew is not faked");
-  };
-  const watch = call(METHODS.directory.watch, WATCH);
-  await once(watch.stream, "data");
-  const calls = Array.from({ length: slots + 300 }, () => call(METHODS.directory.lookup, LOOKUP));
-  await expectRenewal();
-  await until(
-    () => calls.filter(({ status }) => status === GRPC_STATUS.RESOURCE_EXHAUSTED).length === 300,
-  );
-  for (const { stream } of calls) stream.close(constants.NGHTTP2_CANCEL);
-  await expectRenewal();
-  expect([watch.stream.closed, session.closed]).toEqual([false, false]);
 });

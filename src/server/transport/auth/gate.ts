@@ -5,27 +5,36 @@
  * such a certificate are closed by tls/trust.ts.
  */
 
-import type { OutgoingHttpHeaders } from "node:http2";
-import type { Socket } from "node:net";
+import {
+  constants,
+  type IncomingHttpHeaders,
+  type OutgoingHttpHeaders,
+  type ServerHttp2Session,
+  type ServerHttp2Stream,
+} from "node:http2";
 import { status } from "@grpc/grpc-js";
 import { identityText } from "../../../tls/identity.ts";
 import type { Presented } from "../../../tls/presented.ts";
 import type { Accept } from "../../../tls/trust.ts";
+import type { Caller } from "../../../wire/api-services.ts";
 import { refusal } from "../../../wire/refusal.ts";
 import { refusalToHeaders } from "../grpc/early-refusal.ts";
-import type { RequestHeaders } from "../http2/header-decoder.ts";
-import { CODE } from "../http2/protocol.ts";
-import type { StreamListener } from "../http2/session.ts";
-import type { Stream } from "../http2/stream.ts";
 import { deniedRefusal, methodDenial } from "./policy.ts";
 import type { PathRule } from "./rpc-roles.ts";
 import type { Security } from "./security.ts";
 
 const UNIMPLEMENTED = { "content-type": "application/grpc", "grpc-status": status.UNIMPLEMENTED };
 
+const callers = new WeakMap<ServerHttp2Stream, Caller>();
+
+/** Undefined without TLS. */
+export function callerOf(stream: ServerHttp2Stream): Caller | undefined {
+  return callers.get(stream);
+}
+
 interface Arrival {
-  readonly stream: Stream;
-  readonly headers: RequestHeaders;
+  readonly stream: ServerHttp2Stream;
+  readonly headers: IncomingHttpHeaders;
   readonly connection: Presented;
   readonly remote: string;
 }
@@ -46,23 +55,27 @@ export class Gate {
     });
   }
 
-  /** Returns the listener for a connection's streams. `onPassed` gets those that have passed. */
-  guard(socket: Socket, connection: Presented, onPassed: StreamListener): StreamListener {
-    const remote = `${socket.remoteAddress}:${socket.remotePort}`;
-    return (stream, headers) => {
-      const admit = (caller: Presented): void => {
-        if (this.#admits({ stream, headers, connection, remote }, caller))
-          onPassed(stream, headers);
-      };
-      const caller = this.#security.authenticate(connection, headers["authorization"]);
-      if (caller instanceof Promise) void caller.then(admit);
-      else admit(caller);
+  /** From now on, the session's listeners get only the streams that have passed. */
+  guard(session: ServerHttp2Session, connection: Presented): void {
+    const remote = `${session.socket.remoteAddress}:${session.socket.remotePort}`;
+    const emit: (...event: [string, ...unknown[]]) => boolean = session.emit.bind(session);
+    session.emit = (event: string, ...args: unknown[]): boolean => {
+      if (event !== "stream") return emit(event, ...args);
+      const [stream, headers] = args as [ServerHttp2Stream, IncomingHttpHeaders];
+      const arrival = { stream, headers, connection, remote };
+      const admit = (caller: Presented): boolean =>
+        this.#admits(arrival, caller) && emit(event, ...args);
+      stream.on("error", ignore);
+      const caller = this.#security.authenticate(connection, headers.authorization);
+      if (!(caller instanceof Promise)) return admit(caller);
+      void caller.then(admit);
+      return true;
     };
   }
 
   #admits(arrival: Arrival, caller: Presented): boolean {
     const { stream, headers, remote } = arrival;
-    if (stream.closed) return false;
+    if (stream.closed || stream.destroyed) return false;
     const rule = this.#rules.get(headers[":path"]);
     if (rule === undefined) return answer(stream, UNIMPLEMENTED);
     const identity = "cause" in caller ? undefined : caller.identity;
@@ -76,8 +89,8 @@ export class Gate {
       return answer(stream, refusalToHeaders(deniedRefusal(denied)));
     }
     if (identity === undefined) return true;
-    stream.caller = { identity, remote };
-    if (rule.kind !== "unary" && headers["authorization"] !== undefined) {
+    callers.set(stream, { identity, remote });
+    if (rule.kind !== "unary" && headers.authorization !== undefined) {
       this.#tokenStreams.add(arrival);
       stream.once("close", () => this.#tokenStreams.delete(arrival));
     }
@@ -85,14 +98,20 @@ export class Gate {
   }
 
   async #checkAgain({ stream, headers, connection }: Arrival): Promise<void> {
-    const caller = await this.#security.authenticate(connection, headers["authorization"]);
-    if (!("cause" in caller) || caller.cause === "busy" || stream.closed) return;
+    const caller = await this.#security.authenticate(connection, headers.authorization);
+    if (!("cause" in caller) || caller.cause === "busy" || stream.destroyed) return;
     // Clients see UNAVAILABLE, and resume with the token that they have by then.
-    stream.close(CODE.refusedStream);
+    stream.close(constants.NGHTTP2_REFUSED_STREAM);
   }
 }
 
-function answer(stream: Stream, response: OutgoingHttpHeaders): false {
+/**
+ * Node closes the stream once the response has left. Resetting it from here, while nghttp2 is still
+ * reading its frames, would free memory that nghttp2 goes on to use.
+ */
+function answer(stream: ServerHttp2Stream, response: OutgoingHttpHeaders): false {
   stream.respond(response, { endStream: true });
   return false;
 }
+
+function ignore(): void {}

@@ -7,16 +7,18 @@
  * stream-meter.ts. While they have no room, streams that nobody reads are reset.
  */
 
+import type { Http2Server, ServerHttp2Session } from "node:http2";
 import type { Socket } from "node:net";
+import type { ConnectionInjector } from "@grpc/grpc-js";
 import { LogLimit } from "../../../net/log-limit.ts";
 import type { Logger } from "../../../replica/ports.ts";
+import type { Presented } from "../../../tls/presented.ts";
 import type { Gate } from "../auth/gate.ts";
 import { ConnectionLimit } from "../connection-limit.ts";
-import { Session, type StreamListener } from "../http2/session.ts";
 import { systemClock } from "../system.ts";
+import { Flow, review, REVIEW_MS } from "./backpressure.ts";
 import { Budget } from "./budget.ts";
 import type { EarlyRefusal } from "./early-refusal.ts";
-import type { GrpcEntrance } from "./http2-internals.ts";
 import { type MeteredConnection, StreamMeter } from "./stream-meter.ts";
 import { WaitingFrames } from "./streams/waiting-frames.ts";
 
@@ -49,11 +51,12 @@ const OVERDRAFT = 2;
 
 interface Connection extends MeteredConnection {
   readonly socket: Socket;
-  readonly session: Session;
+  readonly flow: Flow;
+  readonly streams: Set<StreamMeter>;
 }
 
 export class ClientConnections {
-  readonly #entrance: GrpcEntrance;
+  readonly #http2: Http2Server;
   readonly #limit: ConnectionLimit;
   readonly #refuseEarly: EarlyRefusal;
   readonly #log: LogLimit;
@@ -63,15 +66,16 @@ export class ClientConnections {
   readonly #answers: Budget<Connection>;
   readonly #waiting: WaitingFrames;
   readonly #sweeper: NodeJS.Timeout;
+  readonly #reviewer = setInterval(() => this.#review(), REVIEW_MS).unref();
 
   constructor(
-    entrance: GrpcEntrance,
+    http2: Http2Server,
     limits: ConnectionLimits & { readonly connectionsMax: number },
     logger: Logger,
     refuseEarly: EarlyRefusal,
   ) {
     const { connectionsMax, unreadMsMax } = limits;
-    this.#entrance = entrance;
+    this.#http2 = http2;
     this.#refuseEarly = refuseEarly;
     this.#limit = new ConnectionLimit({ port: "grpc", connectionsMax, clock: systemClock, logger });
     this.#log = new LogLimit(logger, systemClock);
@@ -92,49 +96,67 @@ export class ClientConnections {
   /**
    * Hands a new socket to gRPC if there is room for it, after the TLS handshake if there is one.
    */
-  accept(raw: Socket, gate: Gate | undefined): void {
+  accept(raw: Socket, injector: ConnectionInjector, gate: Gate | undefined): void {
     if (!this.#limit.admit(raw)) return;
-    if (gate === undefined) return this.#open(raw, raw, (onStream) => onStream);
-    gate.handshake(raw, (socket, presented) =>
-      this.#open(raw, socket, (onStream) => gate.guard(socket, presented, onStream)),
-    );
+    const inject = (socket: Socket, presented?: Presented): void => {
+      // Node makes the session before `injectConnection` returns.
+      const onSession = (session: ServerHttp2Session): void => {
+        if (presented !== undefined) gate?.guard(session, presented);
+        this.#open(raw, session);
+      };
+      this.#http2.on("session", onSession);
+      injector.injectConnection(socket);
+      this.#http2.off("session", onSession);
+    };
+    if (gate === undefined) inject(raw);
+    else gate.handshake(raw, inject);
   }
 
   close(): void {
     clearInterval(this.#sweeper);
+    clearInterval(this.#reviewer);
   }
 
-  /** With TLS, `decrypted` wraps `socket`. Otherwise the two are the same. */
-  #open(socket: Socket, decrypted: Socket, guard: (inner: StreamListener) => StreamListener): void {
-    const session = new Session(decrypted, {
-      clock: systemClock,
-      streamsMax: this.#streams.eachMax,
-      onStream: guard((stream, headers) => {
-        if (this.#refuseEarly(stream, headers)) return;
-        if (this.#streams.heldBy(connection) === 0) this.#limit.onBusy(socket);
-        stream.meter = new StreamMeter(stream, connection);
-        this.#streams.add(connection, 1);
-        this.#shed(this.#streams, this.#streams.totalMax, "streams");
-        if (!stream.closed) this.#entrance.onStream(stream, headers);
-      }),
-    });
+  #open(socket: Socket, session: ServerHttp2Session): void {
     const connection: Connection = {
       socket,
-      session,
+      flow: new Flow((isLimited) => this.#setLimited(connection, session, isLimited)),
+      streams: new Set(),
       waiting: this.#waiting,
       bytesMax: this.#requests.eachMax,
       addRequestBytes: (bytes) => this.#addRequestBytes(connection, bytes),
       addAnswerBytes: (bytes) => this.#addAnswerBytes(connection, bytes),
       hasAnswerRoom: () => this.#answers.hasRoom(connection),
-      onStreamClosed: () => {
+      onStreamClosed: (meter) => {
+        connection.streams.delete(meter);
         this.#streams.add(connection, -1);
-        if (this.#streams.heldBy(connection) === 0) this.#limit.onIdle(socket);
+        if (connection.streams.size === 0) this.#limit.onIdle(socket);
       },
     };
     this.#all.add(connection);
     for (const budget of [this.#streams, this.#requests, this.#answers]) budget.open(connection);
     session.once("close", () => this.#forget(connection));
-    this.#entrance.onSession(session);
+    // Before grpc-js sees the stream, its headers or its data.
+    session.prependListener("stream", (stream, headers) => {
+      if (this.#refuseEarly(stream, headers, connection.flow)) return;
+      if (connection.streams.size === 0) this.#limit.onBusy(socket);
+      connection.streams.add(new StreamMeter(stream, connection));
+      this.#streams.add(connection, 1);
+      this.#shed(this.#streams, this.#streams.totalMax, "streams");
+    });
+  }
+
+  #review(): void {
+    review(
+      Array.from(this.#all, ({ flow }) => flow),
+      systemClock.nowMs(),
+    );
+  }
+
+  #setLimited(connection: Connection, session: ServerHttp2Session, isLimited: boolean): void {
+    if (session.closed || session.destroyed) return;
+    if (isLimited) this.#log.warn("connectionLimited", "", { client: addressOf(connection) });
+    session.settings({ maxConcurrentStreams: isLimited ? 1 : this.#streams.eachMax });
   }
 
   #addRequestBytes(connection: Connection, bytes: number): boolean {
@@ -158,15 +180,16 @@ export class ClientConnections {
       const fields = { client: addressOf(largest), what, held: budget.heldBy(largest), limit };
       this.#log.warn("largestConnectionClosed", what, fields);
       this.#forget(largest);
-      largest.session.destroy();
+      // Not from within the callbacks of its own session.
+      setImmediate(() => largest.socket.destroy());
     }
   }
 
   #resetUnread(unreadMsMax: number): void {
     for (const connection of this.#all) {
       if (this.#answers.hasRoom(connection)) continue;
-      for (const { meter } of connection.session.streams()) {
-        if (!(meter instanceof StreamMeter) || !meter.resetIfUnread(unreadMsMax)) continue;
+      for (const meter of connection.streams) {
+        if (!meter.resetIfUnread(unreadMsMax)) continue;
         this.#log.warn("unreadStreamReset", "", { client: addressOf(connection), unreadMsMax });
       }
     }

@@ -8,14 +8,12 @@
  * the stream of a call that it gives up.
  */
 
+import type { IncomingHttpHeaders, OutgoingHttpHeaders, ServerHttp2Stream } from "node:http2";
 import { status } from "@grpc/grpc-js";
 import type { Result } from "../../../base/result.ts";
 import type { Refusal } from "../../../wire/api.ts";
 import { REQUEST_BYTES_MAX } from "../../../wire/limits.ts";
 import { CallScope } from "../../../wire/call-scope.ts";
-import type { RequestHeaders } from "../http2/header-decoder.ts";
-import { encodeHeaders, encodeTrailers } from "../http2/header-encoder.ts";
-import type { Stream } from "../http2/stream.ts";
 import { timeLeftMs } from "./call-context.ts";
 import { refusalToHeaders } from "./early-refusal.ts";
 import { timeoutMsOf } from "./http2-internals.ts";
@@ -26,15 +24,16 @@ import { meterOfStream } from "./stream-meter.ts";
 const PREFIX_BYTES = 5;
 
 const CONTENT_TYPE = "application/grpc+proto";
-const OK_HEADERS = encodeHeaders({ "content-type": CONTENT_TYPE });
-const OK_TRAILERS = encodeTrailers({ "grpc-status": status.OK });
-const END_STREAM = { endStream: true };
+const OK_HEADERS = { ":status": 200, "content-type": CONTENT_TYPE };
+const OK_TRAILERS = { "grpc-status": status.OK };
+const WITH_TRAILERS = { waitForTrailers: true, sendDate: false };
+const END_STREAM = { endStream: true, sendDate: false };
 
 /** Returns false if the call is left to grpc-js. */
 export function serveDirectly(
   methods: ReadonlyMap<unknown, UnaryMethod>,
-  stream: Stream,
-  headers: RequestHeaders,
+  stream: ServerHttp2Stream,
+  headers: IncomingHttpHeaders,
 ): boolean {
   const method = methods.get(headers[":path"]);
   if (method === undefined) return false;
@@ -47,6 +46,7 @@ export function serveDirectly(
   const meter = meterOfStream(stream);
   const chunks: Buffer[] = [];
   let length = 0;
+  stream.on("error", ignore);
   stream.on("data", (chunk: Buffer) => {
     if (stream.headersSent) return;
     chunks.push(chunk);
@@ -60,6 +60,8 @@ export function serveDirectly(
     );
   });
   stream.on("end", () => {
+    // Node also ends a stream that the client has reset.
+    if (stream.headersSent || stream.closed || stream.destroyed) return;
     const body = chunks.length === 1 && chunks[0] ? chunks[0] : Buffer.concat(chunks, length);
     chunks.length = 0;
     if (length < PREFIX_BYTES || body[0] !== 0 || body.readUInt32BE(1) !== length - PREFIX_BYTES) {
@@ -73,31 +75,32 @@ export function serveDirectly(
       respond(stream, meter.admitAnswer(method.row, answer));
     });
   });
-  // Under overload many deadlines pass at once. That must not cost renewals their connection.
-  stream.isFreeToCancel = true;
-  stream.resume();
   return true;
 }
 
-function respond(stream: Stream, answer: Result<Buffer, Refusal>): void {
-  if (stream.closed) return;
+function respond(stream: ServerHttp2Stream, answer: Result<Buffer, Refusal>): void {
+  if (stream.headersSent || stream.closed || stream.destroyed) return;
   if (!answer.ok) return stream.respond(refusalToHeaders(answer.error), END_STREAM);
   const framed = Buffer.allocUnsafe(PREFIX_BYTES + answer.value.length);
   framed[0] = 0;
   framed.writeUInt32BE(answer.value.length, 1);
   framed.set(answer.value, PREFIX_BYTES);
-  stream.respond(OK_HEADERS);
+  stream.respond(OK_HEADERS, WITH_TRAILERS);
   stream.on("wantTrailers", sendOk);
-  stream.write(framed);
-  stream.end();
+  stream.end(framed);
 }
 
-function sendOk(this: Stream): void {
-  this.sendTrailers(OK_TRAILERS);
+function sendOk(this: ServerHttp2Stream): void {
+  if (!this.destroyed) this.sendTrailers(OK_TRAILERS);
 }
 
 /** For a request that breaks gRPC's framing, with the status that grpc-js gives it. */
-function fail(stream: Stream, code: status, why: string): void {
-  const failure = { "grpc-status": code, "grpc-message": encodeURI(why) };
-  stream.respond({ "content-type": CONTENT_TYPE, ...failure }, END_STREAM);
+function fail(stream: ServerHttp2Stream, code: status, why: string): void {
+  if (stream.closed || stream.destroyed) return;
+  const failure: OutgoingHttpHeaders = { "grpc-status": code, "grpc-message": encodeURI(why) };
+  stream.respond({ ...OK_HEADERS, ...failure }, END_STREAM);
+  // Tells the client to stop sending. Not from within a read callback: see stream-meter.ts.
+  setImmediate(() => stream.close());
 }
+
+function ignore(): void {}

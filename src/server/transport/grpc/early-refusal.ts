@@ -4,38 +4,45 @@
  * handlers would spend all of its time on that. Here the response is a set of ready-made headers.
  */
 
-import type { OutgoingHttpHeaders } from "node:http2";
+import type { IncomingHttpHeaders, OutgoingHttpHeaders, ServerHttp2Stream } from "node:http2";
 import type { Refusal } from "../../../wire/api.ts";
 import { methodRows } from "../../../wire/methods.ts";
+import { MUTATION_STREAM } from "../../../wire/mutation-stream.ts";
 import { refusalToStatus } from "../../../wire/status-details.ts";
-import type { RequestHeaders } from "../http2/header-decoder.ts";
-import { encodeHeaders } from "../http2/header-encoder.ts";
-import type { Stream } from "../http2/stream.ts";
 import { type Admission, type CallClass, callClassOf } from "./admission.ts";
+import type { Flow } from "./backpressure.ts";
 import { timeoutMsOf } from "./http2-internals.ts";
 
-const END_STREAM = { endStream: true };
+const END_STREAM = { endStream: true, sendDate: false };
 
 /** Answers whether it has refused the call. */
-export type EarlyRefusal = (stream: Stream, headers: RequestHeaders) => boolean;
+export type EarlyRefusal = (
+  stream: ServerHttp2Stream,
+  headers: IncomingHttpHeaders,
+  flow: Flow,
+) => boolean;
 
 export function earlyRefusal(admission: Admission): EarlyRefusal {
   const classes = new Map<unknown, CallClass>();
   for (const { row } of methodRows()) {
     if (row.kind === "unary") classes.set(row.path, callClassOf(row));
   }
-  const responses = new WeakMap<Refusal, Buffer>();
-  return (stream, headers) => {
+  const responses = new WeakMap<Refusal, OutgoingHttpHeaders>();
+  return (stream, headers, flow) => {
+    // The client library sends its renewals on such a stream.
+    if (headers[":path"] === MUTATION_STREAM.path) flow.note("keepsRanges", false);
     const kind = classes.get(headers[":path"]);
-    if (kind === undefined || !admission.isCrowded) return false;
-    const refusal = admission.refusalFor(kind, timeoutMsOf(headers));
+    if (kind === undefined) return false;
+    const refusal = admission.isCrowded
+      ? admission.refusalFor(kind, timeoutMsOf(headers))
+      : undefined;
+    flow.note(kind, refusal !== undefined);
     if (refusal === undefined) return false;
     let response = responses.get(refusal);
-    if (response === undefined) {
-      response = encodeHeaders(refusalToHeaders(refusal));
-      responses.set(refusal, response);
-    }
-    stream.respond(response, END_STREAM);
+    if (response === undefined) responses.set(refusal, (response = refusalToHeaders(refusal)));
+    stream.on("error", ignore);
+    // Node discards the request, and closes the stream when the response has left.
+    if (!stream.closed && !stream.destroyed) stream.respond(response, END_STREAM);
     return true;
   };
 }
@@ -46,3 +53,5 @@ export function refusalToHeaders(refusal: Refusal): OutgoingHttpHeaders {
   const status = { "grpc-status": code, "grpc-message": encodeURI(details) };
   return { "content-type": "application/grpc", ...status, ...metadata.toHttp2Headers() };
 }
+
+function ignore(): void {}

@@ -4,7 +4,12 @@
  * decided here.
  */
 
-import { type MethodDefinition, Server, type UntypedServiceImplementation } from "@grpc/grpc-js";
+import {
+  type MethodDefinition,
+  Server,
+  ServerCredentials,
+  type UntypedServiceImplementation,
+} from "@grpc/grpc-js";
 import { type Listener, BindError, listen } from "../../../net/connect/listener.ts";
 import { type ApiServices, methodOf } from "../../../wire/api-services.ts";
 import { ANSWER_BYTES_MAX, REQUEST_BYTES_MAX } from "../../../wire/limits.ts";
@@ -30,7 +35,7 @@ import {
 } from "./client-connections.ts";
 import { earlyRefusal } from "./early-refusal.ts";
 import { serveDirectly } from "./direct-unary.ts";
-import { entranceOf } from "./http2-internals.ts";
+import { http2ServerOf, interceptStreams } from "./http2-internals.ts";
 import { lookupStreamHandler } from "./streams/lookup-stream-handler.ts";
 import { mutationStreamHandler } from "./streams/mutation-stream-handler.ts";
 import type { UnaryMethod } from "./serve-call.ts";
@@ -99,7 +104,10 @@ export async function startGrpcServer(given: GrpcServerOptions): Promise<GrpcSer
     proposalDelayMs: options.proposalDelayMs,
   });
   const streams = new Set<OpenStream>();
-  const server = new Server(SERVER_OPTIONS);
+  const server = new Server({
+    ...SERVER_OPTIONS,
+    "grpc.max_concurrent_streams": limits.streamsPerConnectionMax,
+  });
   const methods = addMethods(server, options, admission, streams);
   const duplex = { service: options.services.directory, admission, reports: options, streams };
   const bothWays = { requestStream: true, responseStream: true };
@@ -116,21 +124,17 @@ export async function startGrpcServer(given: GrpcServerOptions): Promise<GrpcSer
     },
   );
   addStandardServices(server, { health: options.health, admission, reports: options, streams });
-  const { onSession, onStream } = entranceOf(server);
+  const injector = server.createConnectionInjector(ServerCredentials.createInsecure());
+  interceptStreams(http2ServerOf(server), serveDirectly.bind(undefined, methods));
   const connections = new ClientConnections(
-    {
-      onSession,
-      onStream: (stream, headers) => {
-        if (!serveDirectly(methods, stream, headers)) onStream(stream, headers);
-      },
-    },
+    http2ServerOf(server),
     limits,
     options.logger,
     earlyRefusal(admission),
   );
   const gate = security && new Gate(security, rules);
   const listener = await listenForClients(options.listen, (socket) =>
-    connections.accept(socket, gate),
+    connections.accept(socket, injector, gate),
   ).catch((error: unknown) => {
     connections.close();
     throw error;

@@ -5,19 +5,11 @@
  * if they move.
  */
 
-import type { Http2Server } from "node:http2";
-import { type Server, ServerCredentials } from "@grpc/grpc-js";
+import type { Http2Server, IncomingHttpHeaders, ServerHttp2Stream } from "node:http2";
+import type { Server } from "@grpc/grpc-js";
 import { defined } from "../../../base/assert.ts";
-import type { RequestHeaders } from "../http2/header-decoder.ts";
-import type { Session, StreamListener } from "../http2/session.ts";
-import type { Stream } from "../http2/stream.ts";
 
-/** The way into grpc-js for our own sessions and streams, which it takes for Node's. */
-export interface GrpcEntrance {
-  /** grpc-js pings the session, and closes it when the server shuts down. */
-  readonly onSession: (session: Session) => void;
-  readonly onStream: StreamListener;
-}
+type StreamListener = (stream: ServerHttp2Stream, headers: IncomingHttpHeaders) => void;
 
 const TIMEOUT_HEADER = "grpc-timeout";
 const UNIT_MS: Readonly<Record<string, number>> = {
@@ -31,23 +23,15 @@ const UNIT_MS: Readonly<Record<string, number>> = {
 /** 24 days: the most whole days that fit into 2^31 ms. */
 const TIMEOUT_HOURS_MAX = 24 * 24;
 
-export function entranceOf(server: Server): GrpcEntrance {
-  // This makes an HTTP/2 server that has the listeners of grpc-js. It never gets a socket.
-  server.createConnectionInjector(ServerCredentials.createInsecure());
+/** The HTTP/2 server behind the connection injector that was made last. */
+export function http2ServerOf(server: Server): Http2Server {
   const { http2Servers } = server as unknown as { http2Servers?: Map<Http2Server, unknown> };
-  const http2 = defined([...(http2Servers?.keys() ?? [])].at(-1), "grpc-js keeps its servers");
-  return {
-    onSession: (session) => void http2.emit("session", session),
-    onStream: (stream, headers) => {
-      capTimeout(headers);
-      http2.emit("stream", stream, headers);
-    },
-  };
+  return defined([...(http2Servers?.keys() ?? [])].at(-1), "grpc-js keeps its HTTP/2 servers");
 }
 
 /** The stream behind the call that a handler was given. */
-export function http2StreamOf(call: object): Stream {
-  const { call: base } = call as { call?: { stream?: Stream } };
+export function http2StreamOf(call: object): ServerHttp2Stream {
+  const { call: base } = call as { call?: { stream?: ServerHttp2Stream } };
   return defined(base?.stream, "a grpc-js call keeps its HTTP/2 stream");
 }
 
@@ -55,15 +39,29 @@ export function http2StreamOf(call: object): Stream {
  * Shortens a deadline of more than 24 days. grpc-js truncates the timeout to 32 bits, which turns
  * a longer one into a deadline in the past or an arbitrary short one.
  */
-function capTimeout(headers: RequestHeaders): void {
+function capTimeout(headers: IncomingHttpHeaders): void {
   if ((timeoutMsOf(headers) ?? 0) > TIMEOUT_HOURS_MAX * 3_600_000) {
     headers[TIMEOUT_HEADER] = `${TIMEOUT_HOURS_MAX}H`;
   }
 }
 
 /** Undefined: the call has no deadline, or none that can be read. */
-export function timeoutMsOf(headers: RequestHeaders): number | undefined {
-  const [, count, unit = ""] =
-    /(?<!\d)(\d+)\s*([HMSmun])/.exec(String(headers[TIMEOUT_HEADER])) ?? [];
+export function timeoutMsOf(headers: IncomingHttpHeaders): number | undefined {
+  const [, count, unit = ""] = /(\d+)\s*([HMSmun])/.exec(String(headers[TIMEOUT_HEADER])) ?? [];
   return count === undefined ? undefined : Number(count) * (UNIT_MS[unit] ?? 0);
+}
+
+/** Offers each stream to `serve` first. grpc-js gets those that are neither taken nor answered. */
+export function interceptStreams(
+  http2: Http2Server,
+  serve: (stream: ServerHttp2Stream, headers: IncomingHttpHeaders) => boolean,
+): void {
+  const [listener] = http2.listeners("stream") as StreamListener[];
+  const inner = defined(listener, "grpc-js listens for streams");
+  http2.removeAllListeners("stream");
+  http2.on("stream", (stream, headers) => {
+    if (stream.headersSent || stream.closed || serve(stream, headers)) return;
+    capTimeout(headers);
+    inner(stream, headers);
+  });
 }

@@ -6,12 +6,12 @@
  * and a large watch frame waits. Small answers are always sent, so renewals never wait for room.
  */
 
-import { assert } from "../../../base/assert.ts";
+import { constants, type ServerHttp2Stream } from "node:http2";
+import { defined } from "../../../base/assert.ts";
 import { failed, type Result } from "../../../base/result.ts";
 import type { Caller } from "../../../wire/api-services.ts";
 import type { Refusal } from "../../../wire/api.ts";
-import { CODE } from "../http2/protocol.ts";
-import type { Stream } from "../http2/stream.ts";
+import { callerOf } from "../auth/gate.ts";
 import { systemClock } from "../system.ts";
 import { overloaded } from "./admission.ts";
 import { refusalToHeaders } from "./early-refusal.ts";
@@ -29,28 +29,29 @@ export interface MeteredConnection {
   addRequestBytes(bytes: number): boolean;
   addAnswerBytes(bytes: number): void;
   hasAnswerRoom(): boolean;
-  onStreamClosed(): void;
+  onStreamClosed(meter: StreamMeter): void;
 }
 
 interface Writable {
   write(bytes: Buffer, onTaken: () => void): unknown;
 }
 
+const meters = new WeakMap<ServerHttp2Stream, StreamMeter>();
+
 /** The meter of the call that a handler was given. */
 export function meterOf(call: object): StreamMeter {
   return meterOfStream(http2StreamOf(call));
 }
 
-export function meterOfStream(stream: Stream): StreamMeter {
-  assert(stream.meter instanceof StreamMeter, "every stream of the client port is metered");
-  return stream.meter;
+export function meterOfStream(stream: ServerHttp2Stream): StreamMeter {
+  return defined(meters.get(stream), "every stream of the client port is metered");
 }
 
 export class StreamMeter {
   /** For the context of every service call that the stream makes. */
   readonly caller: Caller | undefined;
   readonly connection: MeteredConnection;
-  readonly #stream: Stream;
+  readonly #stream: ServerHttp2Stream;
   readonly #requests = new RequestBytes();
   #keptBytes = 0;
   #chargedRequestBytes = 0;
@@ -59,10 +60,11 @@ export class StreamMeter {
   #isClosed = false;
   #wasRefused = false;
 
-  constructor(stream: Stream, connection: MeteredConnection) {
-    this.caller = stream.caller;
+  constructor(stream: ServerHttp2Stream, connection: MeteredConnection) {
+    this.caller = callerOf(stream);
     this.connection = connection;
     this.#stream = stream;
+    meters.set(stream, this);
     stream.on("data", (chunk: Buffer) => {
       // grpc-js discards what arrives after the status was sent.
       if (stream.writableEnded) return;
@@ -73,7 +75,7 @@ export class StreamMeter {
       this.#isClosed = true;
       connection.addRequestBytes(-this.#chargedRequestBytes);
       connection.addAnswerBytes(-this.#answerBytes);
-      connection.onStreamClosed();
+      connection.onStreamClosed(this);
     });
   }
 
@@ -126,7 +128,7 @@ export class StreamMeter {
   resetIfUnread(unreadMsMax: number): boolean {
     if (this.#answerBytes === 0 || this.#stream.closed) return false;
     if (systemClock.nowMs() - this.#readAtMs < unreadMsMax) return false;
-    this.#stream.close(CODE.enhanceYourCalm);
+    this.#stream.close(constants.NGHTTP2_ENHANCE_YOUR_CALM);
     return true;
   }
 
@@ -147,10 +149,16 @@ export class StreamMeter {
   #refuse(): void {
     const stream = this.#stream;
     this.#wasRefused = true;
-    if (stream.closed) return;
+    if (stream.closed || stream.destroyed) return;
     // A stream of requests may have calls under way, whose outcome a status would misstate.
-    if (stream.headersSent) return stream.close(CODE.enhanceYourCalm);
+    if (stream.headersSent) {
+      // Node 20 uses freed memory if a stream is reset from within its own read callback.
+      setImmediate(() => stream.close(constants.NGHTTP2_ENHANCE_YOUR_CALM));
+      return;
+    }
     const full = overloaded("bytes of requests on one connection", this.connection.bytesMax);
     stream.respond(refusalToHeaders(full), { endStream: true });
+    // Tells the client to stop sending.
+    setImmediate(() => stream.close());
   }
 }
