@@ -27,7 +27,7 @@ import {
 import { knownHolder, type RangeSlot } from "../machine/shard/types.ts";
 import { untrustedNodeId } from "../machine/shard/grants/untrusted-marks.ts";
 import type { Parking } from "./by-load/parking.ts";
-import { LOAD_TUNING, type LoadPlan } from "./by-load/types.ts";
+import type { LoadPlan } from "./by-load/types.ts";
 import type { Observations } from "./observations.ts";
 import type { Readiness } from "./readiness/readiness.ts";
 import type { Fitness } from "./readiness/types.ts";
@@ -241,7 +241,7 @@ function keyspaceView(
   return {
     name,
     partInShard: spansEqual(keyspace.ranges.span, WHOLE_SPAN) ? undefined : source.shard.group,
-    isByLoad: balanceBy === "load" && rangesByLoad(source) <= LOAD_TUNING.rangesMax,
+    isByLoad: balanceBy === "load",
     heldBy: source.ignoresHolds === true ? undefined : heldBy,
     policy: keyspaceProfile(source.root, keyspaceId).policy,
     hasLocalData: dataKind === "local",
@@ -282,15 +282,6 @@ function readinessView(
       }
     },
   };
-}
-
-/** All of them are planned in one turn of the event loop, so the limit is on their sum (law 36). */
-function rangesByLoad({ root, shard }: ViewSource): number {
-  let count = 0;
-  for (const { terms, ranges } of shard.keyspaces.toValues()) {
-    if (balancingOf(root, terms.keyspaceId).balanceBy === "load") count += ranges.size;
-  }
-  return count;
 }
 
 function* unownedRanges(source: ViewSource, keyspace: Keyspace): Generator<RangeView> {

@@ -39,12 +39,20 @@ export const NO_USAGE: Usage = {
 
 export const REPORT_EVERY_MS = 5_000;
 export const REPORT_RANGES_MAX = 500;
+export const REPORT_KEYSPACES_MAX = 1_000;
 export const REPORT_KEYS_MAX = 256;
 export const SAMPLED_KEY_BYTES_MAX = 512;
 export const REQUESTS_PER_SECOND_MAX = 1e9;
-const AMOUNT_MAX = 1e15;
+export const AMOUNT_MAX = 1e15;
 
 /** False for NaN, and for negative and absurd amounts. */
 export function isAmount(amount: number): boolean {
   return amount >= 0 && amount <= AMOUNT_MAX;
+}
+
+/** Returns the part's share of the whole, for the resource in which that share is largest. */
+export function largestShare(part: Usage, whole: Usage): number {
+  let share = 0;
+  for (const one of RESOURCES) if (part[one] > 0) share = Math.max(share, part[one] / whole[one]);
+  return share;
 }

@@ -9,6 +9,8 @@ export const PARKING = {
   /** Each owner after the first must have died so soon after the one before it. */
   withinMs: 120_000,
   parkMs: 600_000,
+  /** Further ranges of dead nodes are not watched. */
+  suspectsMax: 20_000,
 } as const;
 
 export class Parking {
@@ -17,13 +19,14 @@ export class Parking {
   /** The node stopped renewing while it owned the range. A repeat changes nothing. */
   noteDeath(rangeId: string, nodeId: string, nowMs: number): void {
     const nodeIds = this.#suspects.get(rangeId)?.nodeIds ?? new Set();
-    if (nodeIds.has(nodeId)) return;
+    const isFull = nodeIds.size === 0 && this.#suspects.size >= PARKING.suspectsMax;
+    if (isFull || nodeIds.has(nodeId)) return;
     this.#suspects.set(rangeId, { nodeIds: nodeIds.add(nodeId), atMs: nowMs });
   }
 
   expire(nowMs: number): void {
-    for (const [rangeId, { atMs }] of this.#suspects) {
-      const keepMs = this.isParked(rangeId) ? PARKING.parkMs : PARKING.withinMs;
+    for (const [rangeId, { atMs, nodeIds }] of this.#suspects) {
+      const keepMs = nodeIds.size >= PARKING.deaths ? PARKING.parkMs : PARKING.withinMs;
       if (nowMs - atMs >= keepMs) this.#suspects.delete(rangeId);
     }
   }

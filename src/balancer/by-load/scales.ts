@@ -1,19 +1,23 @@
 /**
- * Each node's load over its fair share, for every resource, as a plan changes it. A node with a
- * range of unknown load is left out: it could be the busiest node, or the idlest.
+ * Each node's load over its fair share, for every resource, as a plan changes it. A node of
+ * unknown load is left out: it could be the busiest node, or the idlest.
  */
 
-import type { LoadedNode, LoadedRange, LoadPicture, Measured, Vector } from "./types.ts";
+import { plus, type Sums, type Vector } from "../load/loads.ts";
+import type { LoadedNode, LoadedRange, LoadPicture } from "./types.ts";
 
 /** Far above any real rate, and far below what could overflow a sum. */
 const RATE_MAX = 1e18;
 
-export interface Weighed extends LoadedNode {
+export interface Weighed {
+  readonly nodeId: string;
+  readonly given: LoadedNode;
   /** Of the capacity of all measured nodes. */
   readonly share: number;
-  readonly ranges: Set<LoadedRange>;
-  readonly mean: number[];
-  readonly floor: number[];
+  mean: Vector;
+  readonly floor: Vector;
+  /** The level as the plan has left it so far. */
+  level: number;
 }
 
 export class Scales {
@@ -22,30 +26,26 @@ export class Scales {
   /** The resources of which some node uses more than noise. */
   readonly #resources: readonly number[];
 
-  constructor({ nodes, noise, ranges }: LoadPicture) {
-    const unknown = new Set(ranges.filter(({ load }) => !isSound(load)).map((one) => one.nodeId));
+  constructor({ nodes, noise }: LoadPicture) {
     const stated = nodes.map(({ capacity }) => capacity).filter((capacity) => capacity > 0);
     const usual = stated.length === 0 ? 1 : sum(stated) / stated.length;
-    const known = nodes.filter(({ nodeId }) => !unknown.has(nodeId));
+    const known = nodes.filter(({ load }) => isSound(load));
     const capacity = sum(known.map((node) => node.capacity || usual));
     this.nodes = known.map((node) => ({
-      ...node,
+      nodeId: node.nodeId,
+      given: node,
       share: (node.capacity || usual) / capacity,
-      ranges: new Set(),
-      mean: noise.map(() => 0),
-      floor: noise.map(() => 0),
+      mean: node.load?.mean ?? [],
+      floor: node.load?.floor ?? [],
+      level: 0,
     }));
-    const byId = new Map(this.nodes.map((node) => [node.nodeId, node]));
-    for (const range of ranges) {
-      const node = byId.get(range.nodeId);
-      if (node !== undefined) add(node, range, 1);
-    }
     const total = (part: "mean" | "floor"): Vector =>
-      noise.map((_, at) => sum(this.nodes.map((node) => node[part][at] ?? 0)));
+      noise.map((_, at) => this.nodes.reduce((all, node) => all + (node[part][at] ?? 0), 0));
     this.#totals = { mean: total("mean"), floor: total("floor") };
     this.#resources = noise.flatMap((least, at) =>
       this.nodes.some(({ mean }) => (mean[at] ?? 0) > least) ? [at] : [],
     );
+    for (const node of this.nodes) node.level = this.level(node);
   }
 
   get isIdle(): boolean {
@@ -73,7 +73,13 @@ export class Scales {
 
   /** What the range alone adds to the node's level. */
   size(node: Weighed, { load }: LoadedRange): number {
-    return Math.max(0, ...this.#resources.map((at) => this.#fair(node, load?.mean[at] ?? 0, at)));
+    return load === undefined ? 0 : this.weigh(node, load.mean);
+  }
+
+  weigh(node: Weighed, load: Vector): number {
+    let size = 0;
+    for (const at of this.#resources) size = Math.max(size, this.#fair(node, load[at] ?? 0, at));
+    return size;
   }
 
   /**
@@ -91,8 +97,9 @@ export class Scales {
   }
 
   move(range: LoadedRange, from: Weighed, to: Weighed): void {
-    add(from, range, -1);
-    add(to, range, 1);
+    from.mean = plus(from.mean, range.load?.mean ?? [], -1);
+    to.mean = plus(to.mean, range.load?.mean ?? []);
+    [from.level, to.level] = [this.level(from), this.level(to)];
   }
 
   #fair(node: Weighed, load: number, at: number): number {
@@ -100,16 +107,7 @@ export class Scales {
   }
 }
 
-function add(node: Weighed, range: LoadedRange, sign: 1 | -1): void {
-  if (sign === 1) node.ranges.add(range);
-  else node.ranges.delete(range);
-  for (let at = 0; at < node.mean.length; at++) {
-    node.mean[at] = (node.mean[at] ?? 0) + sign * (range.load?.mean[at] ?? 0);
-    node.floor[at] = (node.floor[at] ?? 0) + sign * (range.load?.floor[at] ?? 0);
-  }
-}
-
-function isSound(load: Measured | undefined): boolean {
+function isSound(load: Sums | undefined): boolean {
   return load !== undefined && load.mean.every(isRate) && load.floor.every(isRate);
 }
 

@@ -1,19 +1,15 @@
 /**
- * What the load planner is given for one keyspace, and what it answers. The picture is plain data,
- * so plans can be made, tested and benchmarked without a cluster.
+ * What the load planner is given for one keyspace, and what it answers. The picture holds a sum
+ * for each node, and ranges are read only on demand, so a plan's cost does not grow with the map.
  */
 
 import type { Bytes } from "../../base/bytes.ts";
+import type { Sums, Vector } from "../load/loads.ts";
 import type { Step } from "../step.ts";
-
-/** One number for each resource, in the same order everywhere. The first is requests per second. */
-export type Vector = readonly number[];
 
 export interface Measured {
   /** Over the whole window. */
   readonly mean: Vector;
-  /** In the quietest part of the window. A spike does not raise it. */
-  readonly floor: Vector;
   /** Ascending. They divide the range's requests into about equal parts. */
   readonly splitKeys: readonly Bytes[];
   /** Of the range's requests, from 0 to 1. */
@@ -40,8 +36,10 @@ export interface LoadedRange {
   readonly ageMs: number;
   /** It is being moved, split or merged, or an attempt has just failed. */
   readonly isBusy: boolean;
-  /** It begins where the range before it in the picture ends. */
+  /** It begins where the range before it in the stretch ends. */
   readonly followsPrevious: boolean;
+  /** If this is set, no other node can take it. */
+  readonly replicaIds?: readonly string[] | undefined;
   /** The rules that depend on the range: zones, and where its data is. */
   mayGoTo(nodeId: string): boolean;
 }
@@ -54,19 +52,42 @@ export interface LoadedNode {
   readonly isSteady: boolean;
   /** How many ranges it may be given now. Default: any number. */
   readonly room?: number;
+  /** This counts the moves under way as done. undefined: the node's load is not known. */
+  readonly load: Sums | undefined;
+  readonly rangeCount: number;
 }
 
 export interface LoadPicture {
   /** Only the eligible ones. */
   readonly nodes: readonly LoadedNode[];
-  /** Those with an owner, in key order. */
-  readonly ranges: readonly LoadedRange[];
+  readonly rangeCount: number;
+  /** Lists the node's tracked ranges, the largest first. */
+  hottestOf(nodeId: string, sizeOf: (load: Vector) => number): Iterable<LoadedRange>;
+  /** Lists the owned ranges that this plan may merge or split by size, in key order. */
+  stretch(): readonly LoadedRange[];
+  /** Some node reports the sizes of its ranges. */
+  readonly hasSizes: boolean;
+  readonly effort: Effort;
+  readonly progress?: Progress | undefined;
   /** For each resource: a node that uses less is never overloaded. */
   readonly noise: Vector;
   readonly movesUnderWay: number;
   readonly bytesUnderWay: number;
   /** 0: no splits by size. */
   readonly splitBytes: number;
+}
+
+/** The work of a plan so far, in comparisons of nodes. Both the search and its reads add to it. */
+export interface Effort {
+  spent: number;
+}
+
+/** What one plan passes on to the next. */
+export interface Progress {
+  /** These nodes have begun to shed load, and have not yet reached `stopBelow`. */
+  readonly sheddingIds: ReadonlySet<string>;
+  /** These were searched in vain by plans that ran out of effort, so other nodes have their turn. */
+  readonly searchedIds: ReadonlySet<string>;
 }
 
 /** A problem that balancing cannot solve. */
@@ -80,6 +101,7 @@ export type LoadState = "collecting" | "idle" | "balanced" | "balancing" | "wait
 export interface LoadPlan {
   readonly state: LoadState;
   readonly steps: readonly Step[];
+  readonly progress: Progress;
   readonly findings: readonly Finding[];
   /** Each measured node's load over its fair share, before and after the steps. */
   readonly nodes: readonly {
@@ -96,8 +118,15 @@ export const LOAD_TUNING = {
   stopBelow: 1.05,
   /** A move must lower the higher of its two nodes by so much. */
   gainMin: 0.002,
+  /** On a node with many ranges, this much divided by their number is enough. */
+  gainsMin: 0.1,
+  /** Smaller ranges are interchangeable, so the search takes the first that fits. */
+  lightBelow: 0.01,
   residenceMs: 60_000,
   movesMax: 8,
+  /** A large keyspace has lighter ranges, so it may have more moves under way, up to a limit. */
+  rangesPerMove: 2_500,
+  scaledMovesMax: 400,
   bytesMax: 1_073_741_824,
   /** Copying so many bytes costs as much as the change of owner itself. */
   bytesPerHandOver: 67_108_864,
@@ -118,6 +147,11 @@ export const LOAD_TUNING = {
   mergeBytesMax: 268_435_456,
   /** Merges leave so many ranges for each node. */
   rangesPerNodeMin: 16,
-  /** A larger keyspace is balanced by count, because each plan reads all its ranges. */
-  rangesMax: 20_000,
+  /** A keyspace with so many ranges in one shard is not split any further. */
+  rangesMax: 2_000_000,
+  stretchRanges: 1_000,
+  /** The search for moves stops after this effort, and so does that for splits (law 36). */
+  effortMax: 100_000,
+  effortPerRead: 40,
+  effortPerKey: 15,
 } as const;

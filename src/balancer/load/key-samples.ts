@@ -4,7 +4,7 @@
  */
 
 import { type Bytes, bytesToHex, compareBytes } from "../../base/bytes.ts";
-import type { RangeLoad } from "./loads.ts";
+import type { KeyFacts } from "./loads.ts";
 
 /** A key that stands for `weight` requests. */
 export interface KeySample {
@@ -21,9 +21,7 @@ const HOT_HITS_MIN = 3;
 const APPEND_SHARE_MIN = 0.8;
 
 /** `samples` are in the order of their requests. */
-export function analyzeKeys(
-  samples: readonly KeySample[],
-): Pick<RangeLoad, "hotKeys" | "splitKey" | "splitKeys" | "isAppendOnly"> {
+export function analyzeKeys(samples: readonly KeySample[]): KeyFacts {
   const byKey = new Map<string, { key: Bytes; weight: number; hits: number }>();
   let [total, newHighs] = [0, 0];
   let highest: Bytes | undefined;

@@ -4,7 +4,7 @@
  */
 
 import type { Bytes } from "../../base/bytes.ts";
-import type { Usage } from "../../base/usage.ts";
+import { NO_USAGE, RESOURCES, type Usage } from "../../base/usage.ts";
 
 /** Loads are averages over this long. */
 export const LOAD_WINDOW_MS = 60_000;
@@ -16,13 +16,7 @@ export interface HotKey {
   readonly share: number;
 }
 
-export interface RangeLoad {
-  /** Per second, except for `storedBytes` and `compactionDebtBytes`, which are the latest level. */
-  readonly rates: Usage;
-  /** As `rates`, in the quietest sixth of the window, so that a spike does not raise them. */
-  readonly floor: Usage;
-  /** The range has been measured with its present bounds for a whole window. */
-  readonly isFull: boolean;
+export interface KeyFacts {
   /** The hottest first. */
   readonly hotKeys: readonly HotKey[];
   /** Divides the requests most evenly. undefined: too few samples, or all are of one key. */
@@ -40,13 +34,39 @@ export interface NodeLoad {
   readonly maxRequestsPerSecond: number;
 }
 
-export interface Loads {
-  /** This leader has collected reports for a whole window. */
-  isWarm(): boolean;
-  /** The ranges that may have a load. */
-  rangeIds(): Iterable<string>;
-  /** undefined: nothing was reported for the range, with its present bounds, in the window. */
-  ofRange(rangeId: string): RangeLoad | undefined;
-  /** undefined: the node does not report, so its ranges may be busy without showing it. */
-  ofNode(nodeId: string): NodeLoad | undefined;
+/** One number for each resource, in the order of `RESOURCES`. The first is requests. */
+export type Vector = readonly number[];
+
+/** The load of all ranges of one node in one keyspace. */
+export interface Sums {
+  /** The average over the whole window. */
+  readonly mean: Vector;
+  /** The average over the quietest sixth of the window. A spike does not raise it. */
+  readonly floor: Vector;
+}
+
+export const ZERO: Vector = vectorOf(NO_USAGE);
+
+export function vectorOf(usage: Usage): Vector {
+  return [
+    usage.requests,
+    usage.readCpuMicros,
+    usage.writeCpuMicros,
+    usage.logBytes,
+    usage.networkBytes,
+    usage.storedBytes,
+    usage.compactionDebtBytes,
+  ];
+}
+
+export function usageOf(vector: Vector): Usage {
+  const usage = { ...NO_USAGE };
+  for (const [at, resource] of RESOURCES.entries()) usage[resource] = vector[at] ?? 0;
+  return usage;
+}
+
+export function plus(a: Vector, b: Vector, times = 1): Vector {
+  const sum = a.slice();
+  for (let at = 0; at < sum.length; at++) sum[at] = (a[at] ?? 0) + times * (b[at] ?? 0);
+  return sum;
 }

@@ -1,166 +1,216 @@
 /**
- * The load windows of one shard leader in one term. They are kept by range id, so a range's load
- * follows it to its next owner. A split or merge restarts the window, because what was measured
- * under other bounds says little about the range.
+ * The load windows of one shard leader in one term. Each node has an account for each keyspace, and
+ * only its hottest ranges have windows of their own. A range's load follows it to its next owner. A
+ * split or merge restarts its window, because what was measured under other bounds says little.
  */
 
-import type { Bytes } from "../../base/bytes.ts";
-import { type Span, spanContains, spansEqual } from "../../base/span.ts";
-import { FLOWS, LEVELS, NO_USAGE, REPORT_EVERY_MS, type Usage } from "../../base/usage.ts";
-import { analyzeKeys, type KeySample } from "./key-samples.ts";
-import { LOAD_WINDOW_MS, type Loads, type NodeLoad, type RangeLoad } from "./loads.ts";
+import { largest } from "../../base/largest.ts";
+import { spanContains, spansEqual } from "../../base/span.ts";
+import { REPORT_EVERY_MS, REPORT_RANGES_MAX } from "../../base/usage.ts";
+import type { ShardState } from "../../machine/shard/state.ts";
+import type { RangeRecord } from "../../machine/shard/types.ts";
+import { Account, durationOf, type Interval } from "./account.ts";
+import { LOAD_WINDOW_MS, type NodeLoad, plus, type Sums, ZERO } from "./loads.ts";
+import { RangeWindow } from "./range-window.ts";
+import { type Part, partsOf, type Report } from "./report.ts";
 
-/** Further ranges are not tracked until others have been idle for a window. */
-const TRACKED_RANGES_MAX = 50_000;
+/** The most range windows of a shard, which its accounts share equally, and the most accounts. */
+const TRACKED_MAX = 50_000;
+const WINDOWS_PER_ACCOUNT_MAX = 2 * REPORT_RANGES_MAX;
+const IDLE: Part & Sums = { hottest: [], total: ZERO, unlisted: ZERO, mean: ZERO, floor: ZERO };
 
 export interface WindowWorld {
   nowMs(): number;
-  rangeOf(
-    rangeId: string,
-  ): { readonly span: Span; readonly ownerId?: string | undefined } | undefined;
+  shard(): ShardState;
 }
 
-export interface Report {
-  readonly elapsedMs: number;
-  readonly nodeRequests: number;
-  readonly maxRequestsPerSecond: number;
-  readonly ranges: readonly {
-    readonly rangeId: string;
-    readonly usage: Usage;
-    readonly keys: readonly Bytes[];
-  }[];
+interface Reporter {
+  reports: readonly (Interval & { readonly requests: number })[];
+  maxRequestsPerSecond: number;
+  /** By keyspace id. A keyspace without load has none. */
+  readonly accounts: Map<number, Account>;
 }
 
-interface Slice {
-  readonly atMs: number;
-  readonly usage: Usage;
-  readonly keys: readonly Bytes[];
-}
-
-interface Window {
-  readonly sinceMs: number;
-  slices: Slice[];
-}
-
-export class LoadWindows implements Loads {
+export class LoadWindows {
   readonly #world: WindowWorld;
-  readonly #ranges = new Map<string, Window & { readonly span: Span }>();
-  readonly #nodes = new Map<string, Window & { readonly maxRequestsPerSecond: number }>();
+  readonly #trackedMax: number;
+  readonly #ranges = new Map<string, RangeWindow>();
+  readonly #nodes = new Map<string, Reporter>();
+  #accountCount = 0;
   #firstReportMs = Infinity;
   #sweptMs = -Infinity;
 
-  constructor(world: WindowWorld) {
+  constructor(world: WindowWorld, trackedMax: number = TRACKED_MAX) {
     this.#world = world;
+    this.#trackedMax = trackedMax;
   }
 
-  /** Ignores ranges that the node does not own: it may have lost them since it counted. */
   add(nodeId: string, report: Report): void {
-    const atMs = this.#world.nowMs();
-    this.#firstReportMs = Math.min(this.#firstReportMs, atMs);
-    this.#sweep(atMs);
-    const fresh = (): Window => ({ sinceMs: atMs - report.elapsedMs, slices: [] });
-    const { maxRequestsPerSecond, nodeRequests: requests } = report;
-    const node = { ...(this.#nodes.get(nodeId) ?? fresh()), maxRequestsPerSecond };
-    node.slices.push({ atMs, usage: { ...NO_USAGE, requests }, keys: [] });
-    this.#nodes.set(nodeId, node);
-    for (const { keys, rangeId, usage } of report.ranges) {
-      const range = this.#world.rangeOf(rangeId);
-      if (range?.ownerId !== nodeId) continue;
-      const { span } = range;
-      let window = this.#ranges.get(rangeId);
-      if (window === undefined && this.#ranges.size >= TRACKED_RANGES_MAX) continue;
-      if (window === undefined || !spansEqual(window.span, span)) window = { ...fresh(), span };
-      window.slices.push({ atMs, usage, keys: keys.filter((key) => spanContains(span, key)) });
-      this.#ranges.set(rangeId, window);
+    const { elapsedMs, maxRequestsPerSecond, nodeRequests: requests } = report;
+    const interval = { atMs: this.#world.nowMs(), elapsedMs, requests };
+    this.#firstReportMs = Math.min(this.#firstReportMs, interval.atMs);
+    this.#sweep();
+    const node = this.#nodes.get(nodeId) ?? this.#addNode(nodeId);
+    const parts = partsOf(this.#world.shard(), nodeId, report, this.#quota());
+    for (const keyspaceId of parts.keys()) this.#open(node, keyspaceId);
+    for (const [keyspaceId, account] of node.accounts) {
+      const { hottest, total, unlisted } = parts.get(keyspaceId) ?? IDLE;
+      for (const { rangeId } of hottest) this.noteOwner(keyspaceId, rangeId, nodeId);
+      this.#makeRoom(account, new Set(hottest.map(({ rangeId }) => rangeId)));
+      for (const range of hottest) this.#track(nodeId, account, range, interval);
+      account.add(interval, total, unlisted);
+      const isIdle = account.windows.size === 0 && account.sums.mean.every((rate) => rate === 0);
+      if (isIdle) this.#close(node, keyspaceId);
     }
+    node.reports = [...node.reports.filter(({ atMs }) => this.#isRecent(atMs)), interval];
+    node.maxRequestsPerSecond = maxRequestsPerSecond;
   }
 
-  isWarm(): boolean {
-    return this.#world.nowMs() - this.#firstReportMs >= LOAD_WINDOW_MS;
+  /** Returns how many ranges are worth listing in the node's next report. */
+  rangesWanted(nodeId: string): number {
+    const accountCount = this.#nodes.get(nodeId)?.accounts.size || 1;
+    return Math.min(REPORT_RANGES_MAX, accountCount * this.#quota());
   }
 
-  rangeIds(): Iterable<string> {
-    return this.#ranges.keys();
-  }
-
-  /** The `rates` of {@link ofRange}, without the cost of analyzing keys. */
-  ratesOf(rangeId: string): Usage | undefined {
+  noteOwner(keyspaceId: number, rangeId: string, nodeId: string): void {
     const window = this.#ranges.get(rangeId);
-    const span = this.#world.rangeOf(rangeId)?.span;
-    if (window === undefined || span === undefined) return undefined;
-    return spansEqual(window.span, span) ? average(window, this.#world.nowMs()) : undefined;
+    if (window === undefined || window.nodeId === nodeId) return;
+    const [from, node] = [this.accountOf(keyspaceId, window.nodeId), this.#nodes.get(nodeId)];
+    const to = node && this.#open(node, keyspaceId);
+    from?.transfer(window, to ?? new Account([]), this.#world.nowMs());
+    if (to === undefined) this.#ranges.delete(rangeId);
+    [window.nodeId, window.keptUntilMs] = [nodeId, 0];
   }
 
-  ofRange(rangeId: string): RangeLoad | undefined {
-    const [window, rates] = [this.#ranges.get(rangeId), this.ratesOf(rangeId)];
-    if (window === undefined || rates === undefined) return undefined;
-    const samples = this.samplesOf(rangeId);
-    const isFull = this.#world.nowMs() - window.sinceMs >= LOAD_WINDOW_MS;
-    const floor = floorOf(window, rates, this.#world.nowMs());
-    return { rates, floor, isFull, ...analyzeKeys(samples) };
+  /** `rangeIds` are the ranges before and after one split or merge. */
+  noteReshape(keyspaceId: number, rangeIds: readonly string[], nodeId: string): void {
+    const load = rangeIds.reduce((sum, id) => plus(sum, this.#ranges.get(id)?.mean ?? ZERO), ZERO);
+    this.accountOf(keyspaceId, nodeId)?.noteReshape(rangeIds, load, this.#world.nowMs());
   }
 
-  /** In the order of their requests. */
-  samplesOf(rangeId: string): KeySample[] {
-    return (this.#ranges.get(rangeId)?.slices ?? []).flatMap(({ keys, usage }): KeySample[] =>
-      usage.requests > 0 ? keys.map((key) => ({ key, weight: usage.requests / keys.length })) : [],
+  /** Goes on tracking a range that is about to move, so that its load can follow it. */
+  keep(rangeId: string): void {
+    const window = this.#ranges.get(rangeId);
+    if (window !== undefined) window.keptUntilMs = this.#world.nowMs() + LOAD_WINDOW_MS;
+  }
+
+  /** Whether this leader has collected reports for a whole window. */
+  isWarm(): boolean {
+    return !this.#isRecent(this.#firstReportMs);
+  }
+
+  /** Returns undefined unless the range is tracked with its present bounds. */
+  windowOf(record: RangeRecord): RangeWindow | undefined {
+    const window = this.#ranges.get(record.rangeId);
+    return window && spansEqual(window.span, record) ? window : undefined;
+  }
+
+  accountOf(keyspaceId: number, nodeId: string): Account | undefined {
+    return this.#nodes.get(nodeId)?.accounts.get(keyspaceId);
+  }
+
+  accountsOf(keyspaceId: number): Account[] {
+    return [...this.#nodes.values()].flatMap((node) =>
+      this.#isReporting(node) ? (node.accounts.get(keyspaceId) ?? []) : [],
     );
   }
 
-  ofNode(nodeId: string): NodeLoad | undefined {
-    const window = this.#nodes.get(nodeId);
-    const rates = window && average(window, this.#world.nowMs());
-    if (window === undefined || rates === undefined) return undefined;
-    return { requestsPerSecond: rates.requests, maxRequestsPerSecond: window.maxRequestsPerSecond };
+  /** Returns undefined while the node's load in the keyspace is not known well enough to plan. */
+  sumsOf(keyspaceId: number, nodeId: string): Sums | undefined {
+    const node = this.#nodes.get(nodeId);
+    if (node === undefined || !this.#isReporting(node) || !this.isWarm()) return undefined;
+    const account = node.accounts.get(keyspaceId);
+    if (account === undefined) return this.#accountCount < this.#trackedMax ? IDLE : undefined;
+    return this.#world.nowMs() < account.unsettledUntilMs ? undefined : account.sums;
   }
 
-  #sweep(nowMs: number): void {
-    if (nowMs - this.#sweptMs < REPORT_EVERY_MS) return;
-    this.#sweptMs = nowMs;
-    for (const windows of [this.#ranges, this.#nodes]) {
-      for (const [id, window] of windows) {
-        dropOldSlices(window, nowMs);
-        if (window.slices.length === 0) windows.delete(id);
-      }
+  /** undefined: the node does not report, so its ranges may be busy without showing it. */
+  ofNode(nodeId: string): NodeLoad | undefined {
+    const node = this.#nodes.get(nodeId);
+    if (node === undefined || !this.#isReporting(node)) return undefined;
+    const { maxRequestsPerSecond, reports } = node;
+    const count = reports.reduce((sum, { requests }) => sum + requests, 0);
+    return { requestsPerSecond: (1_000 * count) / durationOf(reports), maxRequestsPerSecond };
+  }
+
+  #quota(): number {
+    const sharerCount = Math.max(this.#accountCount, this.#world.shard().sessions.size);
+    return Math.min(WINDOWS_PER_ACCOUNT_MAX, Math.floor(this.#trackedMax / sharerCount));
+  }
+
+  /** Drops the windows of the ranges that have gone unlisted for the longest time. */
+  #makeRoom(account: Account, listedIds: ReadonlySet<string>): void {
+    const nowMs = this.#world.nowMs();
+    const others = [...account.windows].filter(
+      ({ keptUntilMs, rangeId }) => !listedIds.has(rangeId) && keptUntilMs <= nowMs,
+    );
+    const room = Math.max(0, this.#quota() - listedIds.size);
+    const kept = new Set(largest(others, room, ({ reportedAtMs }) => reportedAtMs));
+    for (const window of others) {
+      if (!kept.has(window) || !this.#isRecent(window.reportedAtMs)) this.#drop(account, window);
     }
   }
-}
 
-function dropOldSlices(window: Window, nowMs: number): void {
-  window.slices = window.slices.filter(({ atMs }) => nowMs - atMs < LOAD_WINDOW_MS);
-}
+  #track(
+    nodeId: string,
+    account: Account,
+    { keys, rangeId, span, usage }: Part["hottest"][number],
+    { atMs, elapsedMs }: Interval,
+  ): void {
+    let window = this.#ranges.get(rangeId);
+    if (window === undefined || !spansEqual(window.span, span)) {
+      if (window !== undefined) this.#drop(account, window);
+      if (this.#ranges.size >= this.#trackedMax) return;
+      window = new RangeWindow(rangeId, span, atMs - elapsedMs);
+      window.nodeId = nodeId;
+      this.#ranges.set(rangeId, window);
+      account.windows.add(window);
+    }
+    // Decoded keys may be views that would keep the whole request in memory.
+    const own = keys.filter((key) => spanContains(span, key)).map((key) => new Uint8Array(key));
+    window.add({ atMs, elapsedMs, usage, keys: own });
+  }
 
-/** Each part spans two reports, so that one late report does not leave it empty. */
-function floorOf({ slices }: Window, rates: Usage, nowMs: number): Usage {
-  const partMs = 2 * REPORT_EVERY_MS;
-  const untilMs = Math.max(slices.at(-1)?.atMs ?? 0, nowMs - REPORT_EVERY_MS);
-  // Reports arrive near multiples of their interval, so the parts are cut between those.
-  const partOf = ({ atMs }: Slice): number =>
-    Math.floor((untilMs - atMs + REPORT_EVERY_MS / 2) / partMs);
-  const parts = Array.from({ length: LOAD_WINDOW_MS / partMs }, (_, at) =>
-    slices.filter((slice) => partOf(slice) === at),
-  );
-  const floor = { ...rates };
-  for (const flow of FLOWS) {
-    const sums = parts.map((part) => part.reduce((sum, { usage }) => sum + usage[flow], 0));
-    floor[flow] = (1_000 * Math.min(...sums)) / partMs;
+  #drop(account: Account, window: RangeWindow): void {
+    account.windows.delete(window);
+    this.#ranges.delete(window.rangeId);
   }
-  return floor;
-}
 
-function average(window: Window, nowMs: number): Usage | undefined {
-  dropOldSlices(window, nowMs);
-  const newest = window.slices.at(-1);
-  if (newest === undefined) return undefined;
-  // The time since the last report counts as idle only once the next report is overdue.
-  const untilMs = Math.max(newest.atMs, nowMs - REPORT_EVERY_MS);
-  const seconds = Math.min(LOAD_WINDOW_MS, untilMs - window.sinceMs) / 1_000;
-  const rates = { ...NO_USAGE };
-  for (const flow of FLOWS) {
-    rates[flow] = window.slices.reduce((sum, { usage }) => sum + usage[flow], 0) / seconds;
+  #addNode(nodeId: string): Reporter {
+    const node = { reports: [], maxRequestsPerSecond: 0, accounts: new Map() };
+    this.#nodes.set(nodeId, node);
+    return node;
   }
-  for (const level of LEVELS) {
-    rates[level] = window.slices.findLast(({ usage }) => usage[level] > 0)?.usage[level] ?? 0;
+
+  #open({ accounts, reports }: Reporter, keyspaceId: number): Account | undefined {
+    if (!accounts.has(keyspaceId) && this.#accountCount < this.#trackedMax) {
+      accounts.set(keyspaceId, new Account(reports));
+      this.#accountCount++;
+    }
+    return accounts.get(keyspaceId);
   }
-  return rates;
+
+  #close({ accounts }: Reporter, keyspaceId: number): void {
+    for (const { rangeId } of accounts.get(keyspaceId)?.windows ?? []) this.#ranges.delete(rangeId);
+    accounts.delete(keyspaceId);
+    this.#accountCount--;
+  }
+
+  #sweep(): void {
+    if (this.#world.nowMs() - this.#sweptMs < REPORT_EVERY_MS) return;
+    this.#sweptMs = this.#world.nowMs();
+    for (const [nodeId, node] of this.#nodes) {
+      if (this.#isReporting(node)) continue;
+      for (const keyspaceId of node.accounts.keys()) this.#close(node, keyspaceId);
+      this.#nodes.delete(nodeId);
+    }
+  }
+
+  #isReporting({ reports }: Reporter): boolean {
+    return this.#isRecent(reports.at(-1)?.atMs ?? -Infinity);
+  }
+
+  #isRecent(atMs: number): boolean {
+    return this.#world.nowMs() - atMs < LOAD_WINDOW_MS;
+  }
 }

@@ -3,6 +3,7 @@
  */
 
 import type { Keyspace } from "../../machine/shard/state.ts";
+import { LOAD_TUNING } from "../by-load/types.ts";
 import type { Draft } from "../draft.ts";
 import { isMassLoss } from "../rules.ts";
 import type { ClusterView, KeyspaceView } from "../types.ts";
@@ -11,17 +12,27 @@ import { automaticKeyspaces, type ViewSource } from "../view.ts";
 const EVERY_MS = 1_000;
 
 /** Finds the ranges that kill their owners, which the budget then leaves unowned. */
-export function parkRanges({ cluster, round: { advisor, source } }: Draft): number {
-  if (source) advisor?.observe(source, cluster, [...byLoad(source, cluster).keys()]);
-  return EVERY_MS;
+export function parkRanges({ cluster, round: { advisor, source } }: Draft): void {
+  if (source) advisor?.observe(source, cluster);
 }
 
+/** If one round cannot plan all keyspaces, the next goes on with those that have waited longest. */
 export function balanceLoad(draft: Draft): number {
   const { advisor, source } = draft.round;
   if (!advisor || !source || isMassLoss(draft.cluster)) return EVERY_MS;
-  for (const [keyspace, view] of byLoad(source, draft.cluster)) {
-    if (view.heldBy !== undefined) continue;
-    const { steps } = advisor.plan(source, draft.cluster, keyspace, view);
+  const due = [...byLoad(source, draft.cluster)]
+    .map(([keyspace, view]) => ({
+      keyspace,
+      view,
+      atMs: advisor.plannedAtMs(keyspace) ?? -EVERY_MS,
+    }))
+    .filter(({ atMs, view }) => view.heldBy === undefined && source.nowMs >= atMs + EVERY_MS)
+    .sort((a, b) => a.atMs - b.atMs);
+  let spent = 0;
+  for (const { keyspace, view } of due) {
+    if (spent >= LOAD_TUNING.effortMax) return 0;
+    const { effort, steps } = advisor.advance(source, draft.cluster, keyspace, view);
+    spent += effort;
     for (const step of [...advisor.nextSplits(keyspace), ...steps]) draft.propose(view, step);
   }
   return EVERY_MS;

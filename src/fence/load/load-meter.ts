@@ -1,8 +1,10 @@
 /**
  * Counts a node's admitted requests by range and samples their keys. The guard pays an increment
- * and a decrement per request. A report costs time only for the ranges that were used.
+ * and a decrement per request. A report costs time only for the ranges that were used, and
+ * is made in slices.
  */
 
+import type { GroupId } from "../../base/brands.ts";
 import type { Bytes } from "../../base/bytes.ts";
 import type { Prng } from "../../base/prng.ts";
 import { spansEqual } from "../../base/span.ts";
@@ -12,30 +14,46 @@ import {
   LEVELS,
   NO_USAGE,
   REPORT_KEYS_MAX,
-  REPORT_RANGES_MAX,
   RESOURCES,
   SAMPLED_KEY_BYTES_MAX,
   type Usage,
 } from "../../base/usage.ts";
-import type { RangeUsage } from "../../wire/api.ts";
+import type { ReportLoadRequest } from "../../wire/api.ts";
 import type { GuardedGroup } from "../guard/admission.ts";
 import type { Hold } from "../leases/hold.ts";
+import { KeyspaceTally, rounded, type Tally } from "./keyspace-tally.ts";
 
 /** What a store knows about a range's load. The library counts the requests. */
 export type StoreUsage = Partial<Omit<Usage, "requests">>;
 
-type Tally = { -readonly [Resource in keyof Usage]: number };
+type Listing = Pick<ReportLoadRequest, "ranges" | "rests">;
 
 export interface Measured {
   readonly nodeRequests: number;
-  /** The busiest ranges of each group, in the order of the groups. */
-  readonly byGroup: readonly (readonly RangeUsage[])[];
+  /** Returns the hottest ranges of a group, and the sums of its other ranges. */
+  listing(group: GroupId, rangesMax: number): Listing;
 }
+
+/** What the store has stated about one range. */
+interface Stated {
+  usage: Tally;
+  /** Nothing of it has been reported since the store last added to it. */
+  isNew: boolean;
+  /** For each level, the number of the last report in which it counts. */
+  readonly lastReports: number[];
+  /** The number of the last report that has included the range. */
+  countedIn: number;
+}
+
+/** A level counts in so many reports, which is a minute. */
+const LEVEL_REPORTS = 12;
+const SLICE_RANGES = 4_000;
 
 export class LoadMeter {
   readonly #prng: Prng;
   #used: Hold[] = [];
-  #added = new Map<string, Tally>();
+  readonly #stated = new Map<string, Stated>();
+  #reportCount = 0;
   #samples: { readonly hold: Hold; readonly key: Bytes }[] = [];
   /** On average, one request in this many is sampled. */
   #stride = 1;
@@ -55,59 +73,66 @@ export class LoadMeter {
     const given: Partial<Usage> = { ...usage, requests: 0 };
     const bad = RESOURCES.find((resource) => !isAmount(given[resource] ?? 0));
     if (bad !== undefined) throw new RangeError(`${bad} is ${given[bad]}; give 0 to 1e15`);
-    const tally = this.#tallyOf(rangeId);
-    for (const flow of FLOWS) tally[flow] += given[flow] ?? 0;
-    for (const level of LEVELS) tally[level] = given[level] ?? tally[level];
+    let stated = this.#stated.get(rangeId);
+    if (stated === undefined) {
+      stated = { usage: { ...NO_USAGE }, isNew: true, lastReports: [0, 0], countedIn: 0 };
+      this.#stated.set(rangeId, stated);
+    }
+    stated.isNew = true;
+    for (const flow of FLOWS) stated.usage[flow] += given[flow] ?? 0;
+    for (const [at, level] of LEVELS.entries()) {
+      if (!given[level]) continue;
+      stated.usage[level] = given[level];
+      stated.lastReports[at] = this.#reportCount + LEVEL_REPORTS;
+    }
   }
 
-  /** Returns what was measured since the last call. */
-  take(groups: readonly GuardedGroup[]): Measured {
-    const isCurrent = ({ record: { descriptor } }: Hold): boolean =>
-      groups.some(({ keeper }) => {
-        const span = keeper.hold(descriptor.rangeId)?.record.descriptor.span;
-        return span !== undefined && spansEqual(span, descriptor.span);
-      });
-    // Only the busiest holds are looked up, because a node may have used very many.
-    let room = REPORT_RANGES_MAX * groups.length;
-    const counts = new Float64Array(this.#used.map(({ work }) => work.unreported)).sort();
-    const threshold = counts.at(-room) ?? 0;
-    room -= counts.filter((count) => count > threshold).length;
-    let nodeRequests = 0;
-    for (const hold of this.#used) {
-      const { record, work } = hold;
-      nodeRequests += work.unreported;
-      const isBusy = work.unreported > threshold || (work.unreported === threshold && room-- > 0);
-      // Requests from before a split or merge were for other keys than the range has now.
-      if (isBusy && isCurrent(hold))
-        this.#tallyOf(record.descriptor.rangeId).requests += work.unreported;
-      work.unreported = 0;
-    }
-    const samples = new Map<string, Bytes[]>();
+  /** Returns what was measured since the last call. The caller may pause wherever it yields. */
+  *take(groups: readonly GuardedGroup[]): Generator<undefined, Measured> {
+    const [used, keys] = [this.#used, new Map<string, Bytes[]>()];
     for (const { hold, key } of this.#samples) {
       const { rangeId } = hold.record.descriptor;
-      samples.set(rangeId, [...(samples.get(rangeId) ?? []), key]);
+      keys.set(rangeId, [...(keys.get(rangeId) ?? []), key]);
     }
-    const busiest = [...this.#added].toSorted(
-      ([, a], [, b]) => b.requests - a.requests || b.storedBytes - a.storedBytes,
-    );
-    const byGroup = groups.map(({ keeper }) =>
-      busiest
-        .filter(([rangeId]) => keeper.hold(rangeId) !== undefined)
-        .slice(0, REPORT_RANGES_MAX)
-        .map(([rangeId, usage]) => {
-          for (const resource of RESOURCES) usage[resource] = Math.round(usage[resource]);
-          return { rangeId, usage, keys: samples.get(rangeId) ?? [] };
-        }),
-    );
-    [this.#used, this.#added, this.#samples] = [[], new Map<string, Tally>(), []];
+    [this.#used, this.#samples] = [[], []];
     this.#stride = this.#untilSample = 1;
-    return { nodeRequests, byGroup };
+    this.#reportCount++;
+    const tallies = new Tallies(groups);
+    let [nodeRequests, looks] = [0, 0];
+    for (const { record, work } of used) {
+      if (++looks % SLICE_RANGES === 0) yield;
+      const [{ rangeId, span }, requests] = [record.descriptor, work.unreported];
+      work.unreported = 0;
+      nodeRequests += requests;
+      const found = tallies.find(rangeId);
+      if (found === undefined) continue;
+      // Requests from before a split, a merge or a lapse count only for the node.
+      const { hold, tally } = found;
+      if (hold.work === work && spansEqual(hold.record.descriptor.span, span)) {
+        tally.add({ rangeId, usage: { ...this.#takeStated(rangeId), requests } });
+      } else tally.total.requests += requests;
+    }
+    for (const [rangeId, stated] of this.#stated) {
+      if (++looks % SLICE_RANGES === 0) yield;
+      if (stated.countedIn === this.#reportCount) continue;
+      const [{ isNew }, tally] = [stated, tallies.find(rangeId)?.tally];
+      const usage = this.#takeStated(rangeId);
+      if (tally === undefined) this.#stated.delete(rangeId);
+      else if (isNew) tally.add({ rangeId, usage });
+      else for (const level of LEVELS) tally.total[level] += usage[level];
+    }
+    return { nodeRequests, listing: (group, most) => tallies.listing(group, most, keys) };
   }
 
-  #tallyOf(rangeId: string): Tally {
-    const tally = this.#added.get(rangeId) ?? { ...NO_USAGE };
-    this.#added.set(rangeId, tally);
-    return tally;
+  #takeStated(rangeId: string): Usage {
+    const stated = this.#stated.get(rangeId);
+    if (stated === undefined) return NO_USAGE;
+    const { lastReports, usage } = stated;
+    [stated.usage, stated.isNew, stated.countedIn] = [{ ...NO_USAGE }, false, this.#reportCount];
+    const lasting = LEVELS.filter((_, at) => (lastReports[at] ?? 0) > this.#reportCount);
+    for (const level of lasting) stated.usage[level] = usage[level];
+    if (lasting.length === 0) this.#stated.delete(rangeId);
+    return usage;
   }
 
   /** Gaps and thinning are random, so that a periodic workload cannot hide a key. */
@@ -121,5 +146,50 @@ export class LoadMeter {
       this.#stride *= 2;
     }
     this.#untilSample = this.#prng.nextInteger(1, 2 * this.#stride - 1);
+  }
+}
+
+/** The tallies of one round of reports, by group and keyspace. */
+class Tallies {
+  readonly #groups: readonly {
+    readonly keeper: GuardedGroup["keeper"];
+    readonly byKeyspace: Map<string, KeyspaceTally>;
+  }[];
+
+  constructor(groups: readonly GuardedGroup[]) {
+    this.#groups = groups.map(({ keeper }) => ({ keeper, byKeyspace: new Map() }));
+  }
+
+  /** Returns undefined if the node no longer holds the range. */
+  find(rangeId: string): { readonly hold: Hold; readonly tally: KeyspaceTally } | undefined {
+    for (const { byKeyspace, keeper } of this.#groups) {
+      const hold = keeper.hold(rangeId);
+      if (hold === undefined) continue;
+      const { keyspace } = hold.record.descriptor;
+      let tally = byKeyspace.get(keyspace);
+      if (tally === undefined) byKeyspace.set(keyspace, (tally = new KeyspaceTally()));
+      return { hold, tally };
+    }
+    return undefined;
+  }
+
+  /** Keyspaces share the report equally, and the larger ones get what the smaller ones leave. */
+  listing(group: GroupId, rangesMax: number, keys: ReadonlyMap<string, Bytes[]>): Listing {
+    const own = this.#groups.find(({ keeper }) => keeper.group === group)?.byKeyspace ?? [];
+    let room = rangesMax;
+    const parts = [...own]
+      .map(([keyspace, tally]) => ({ keyspace, tally, hottest: tally.hottest() }))
+      .sort((a, b) => a.hottest.length - b.hottest.length)
+      .map(({ hottest, keyspace, tally }, at, all) => {
+        const listed = hottest.slice(0, Math.floor(room / (all.length - at)));
+        room -= listed.length;
+        return { listed, rest: { keyspace, usage: tally.without(listed) } };
+      });
+    const ranges = parts
+      .flatMap(({ listed }) => listed)
+      .map(({ rangeId, usage }) => {
+        return { rangeId, usage: rounded(usage), keys: keys.get(rangeId) ?? [] };
+      });
+    return { ranges, rests: parts.map(({ rest }) => rest) };
   }
 }

@@ -3,7 +3,7 @@
  * dropped silently, as all are by a cluster that is too old for them.
  */
 
-import { REPORT_EVERY_MS } from "../../base/usage.ts";
+import { REPORT_EVERY_MS, REPORT_RANGES_MAX } from "../../base/usage.ts";
 import { sleep } from "../../client/wait.ts";
 import type { Owner, ReportLoadRequest } from "../../wire/api.ts";
 import type { GuardedGroup } from "../guard/admission.ts";
@@ -22,24 +22,34 @@ export async function reportLoads(
   },
 ): Promise<void> {
   const { groups, meter, owner, stopped: signal } = parts;
+  const wantedByGroup = new Map<number, number>();
   const send = async (report: ReportLoadRequest): Promise<void> => {
     const options = { deadlineMs: DEADLINE_MS, signal };
-    const { isLeader } = await client.ownership.reportLoad(report, options);
+    let answer = await client.ownership.reportLoad(report, options);
     // A follower's answer has told the client who leads.
-    if (!isLeader) await client.ownership.reportLoad(report, options);
+    if (!answer.isLeader) answer = await client.ownership.reportLoad(report, options);
+    wantedByGroup.set(report.group, Math.min(REPORT_RANGES_MAX, answer.rangesWanted ?? Infinity));
   };
   let sinceMs = clock.nowMs();
   for (let sequence = 1; ; sequence++) {
     await sleep(timers, REPORT_EVERY_MS, signal);
     if (signal.aborted) return;
-    const { byGroup, nodeRequests } = meter.take(groups);
     const elapsedMs = Math.round(clock.nowMs() - sinceMs);
     sinceMs = clock.nowMs();
+    const taking = meter.take(groups);
+    let slice = taking.next();
+    for (; slice.done !== true; slice = taking.next()) await sleep(timers, 0, signal);
+    const measured = slice.value;
+    const { nodeRequests } = measured;
     const common = { owner, sequence, elapsedMs, nodeRequests, maxRequestsPerSecond };
     // A shard that does not answer must not delay the next report to the others.
     void Promise.allSettled(
-      groups.map(({ keeper: { group } }, at) =>
-        send({ ...common, group, ranges: byGroup[at] ?? [] }),
+      groups.map(({ keeper: { group } }) =>
+        send({
+          ...common,
+          group,
+          ...measured.listing(group, wantedByGroup.get(group) ?? REPORT_RANGES_MAX),
+        }),
       ),
     );
   }

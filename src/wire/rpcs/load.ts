@@ -9,6 +9,7 @@ import { MOVES_VERSION } from "../../base/cluster-version.ts";
 import type { Span } from "../../base/span.ts";
 import {
   REPORT_KEYS_MAX,
+  REPORT_KEYSPACES_MAX,
   REPORT_RANGES_MAX,
   SAMPLED_KEY_BYTES_MAX,
   type Usage,
@@ -33,11 +34,15 @@ export interface ReportLoadRequest {
   readonly nodeRequests: number;
   readonly maxRequestsPerSecond: number;
   readonly ranges: readonly RangeUsage[];
+  /** For each keyspace, the sum over the ranges that are not listed. */
+  readonly rests?: readonly { readonly keyspace: string; readonly usage: Usage }[] | undefined;
 }
 
 export interface ReportLoadAnswer {
   readonly header: Header;
   readonly isLeader: boolean;
+  /** The next report need not list more ranges than this. */
+  readonly rangesWanted?: number | undefined;
 }
 
 export interface GetLoadRequest {
@@ -74,7 +79,7 @@ export interface BusyNode {
   readonly maxRequestsPerSecond: number;
 }
 
-export interface GetLoadAnswer extends ReportLoadAnswer {
+export interface GetLoadAnswer extends Omit<ReportLoadAnswer, "rangesWanted"> {
   readonly isWarm: boolean;
   readonly requestsPerSecond: number;
   readonly ranges: readonly BusyRange[];
@@ -124,8 +129,9 @@ export const reportLoad: Rpc<"ownership", ReportLoadRequest, ReportLoadAnswer> =
         }),
         { max: REPORT_RANGES_MAX },
       ),
+      rests: optional(list(message({ keyspace: name, usage }), { max: REPORT_KEYSPACES_MAX })),
     }),
-    answer: message({ header, isLeader: bool }),
+    answer: message({ header, isLeader: bool, rangesWanted: optional(uint32()) }),
   },
 );
 

@@ -3,13 +3,19 @@ import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { PARKING, Parking } from "../../../src/balancer/by-load/parking.ts";
 import { planByLoad } from "../../../src/balancer/by-load/planner.ts";
-import {
-  LOAD_TUNING,
-  type LoadedRange,
-  type LoadPicture,
-} from "../../../src/balancer/by-load/types.ts";
+import { LOAD_TUNING, type LoadPicture } from "../../../src/balancer/by-load/types.ts";
 import { there } from "../../there.ts";
-import { cells, dealt, nodesOf, sum, WINDOW_S, World } from "./world.ts";
+import {
+  cells,
+  dealt,
+  type Listed,
+  type ListedRange,
+  nodesOf,
+  pictureOf,
+  sum,
+  WINDOW_S,
+  World,
+} from "./world.ts";
 
 const GIB = 2 ** 30;
 
@@ -17,8 +23,8 @@ function range(
   rangeId: string,
   nodeId: string,
   mean: number[],
-  more: Partial<LoadedRange> = {},
-): LoadedRange {
+  more: Partial<ListedRange> = {},
+): ListedRange {
   const splitKeys = [Uint8Array.of(1)];
   return {
     rangeId,
@@ -35,9 +41,9 @@ function range(
   };
 }
 
-function picture(ids: string, ranges: LoadedRange[], more: Partial<LoadPicture> = {}): LoadPicture {
+function picture(ids: string, ranges: ListedRange[], more: Partial<Listed> = {}): LoadPicture {
   const nodes = ids.split("").map((nodeId) => ({ nodeId, capacity: 0, isSteady: true }));
-  return {
+  return pictureOf({
     nodes,
     ranges,
     noise: [10, 10],
@@ -45,7 +51,7 @@ function picture(ids: string, ranges: LoadedRange[], more: Partial<LoadPicture> 
     bytesUnderWay: 0,
     splitBytes: 0,
     ...more,
-  };
+  });
 }
 
 function stepsOf(given: LoadPicture): string[] {

@@ -2,6 +2,7 @@
 // range is a run of cells. As on a server, loads are averages over a window that a split restarts.
 import { planByLoad } from "../../../src/balancer/by-load/planner.ts";
 import type {
+  LoadedNode,
   LoadedRange,
   LoadPicture,
   LoadPlan,
@@ -16,7 +17,42 @@ const QUANTILES = 32;
 
 /** Requests per second in each cell. */
 export type Demand = (second: number) => readonly number[];
-export type Policy = (picture: LoadPicture) => readonly Step[];
+export type Policy = (picture: Listed) => readonly Step[];
+
+export interface ListedRange extends LoadedRange {
+  readonly load: (Measured & { readonly floor: readonly number[] }) | undefined;
+}
+
+/** A keyspace in which every range is tracked. */
+export interface Listed extends Pick<
+  LoadPicture,
+  "noise" | "movesUnderWay" | "bytesUnderWay" | "splitBytes" | "progress"
+> {
+  readonly nodes: readonly Omit<LoadedNode, "load" | "rangeCount">[];
+  readonly ranges: readonly ListedRange[];
+}
+
+export function pictureOf({ nodes, ranges, ...more }: Listed): LoadPicture {
+  const rangesOf = (nodeId: string) => ranges.filter((range) => range.nodeId === nodeId);
+  return {
+    ...more,
+    nodes: nodes.map((node) => {
+      const own = rangesOf(node.nodeId);
+      const total = (part: "mean" | "floor") =>
+        more.noise.map((_, at) => sum(own.map(({ load }) => load?.[part][at] ?? 0)));
+      const load = own.every((one) => one.load)
+        ? { mean: total("mean"), floor: total("floor") }
+        : undefined;
+      return { ...node, load, rangeCount: own.length };
+    }),
+    rangeCount: ranges.length,
+    hottestOf: (nodeId, sizeOf) =>
+      rangesOf(nodeId).sort((a, b) => sizeOf(there(b.load).mean) - sizeOf(there(a.load).mean)),
+    stretch: () => ranges,
+    hasSizes: ranges.some(({ bytes }) => bytes > 0),
+    effort: { spent: 0 },
+  };
+}
 
 interface Range {
   readonly rangeId: string;
@@ -45,7 +81,7 @@ export class World {
   constructor(nodeIds: string[], owners: readonly string[], demand: Demand, policy?: Policy) {
     this.nodeIds = nodeIds;
     this.#demand = demand;
-    this.#policy = policy ?? ((picture) => (this.plan = planByLoad(picture)).steps);
+    this.#policy = policy ?? ((picture) => (this.plan = planByLoad(pictureOf(picture))).steps);
     this.#cells = demand(0);
     const bound = (at: number): number => Math.round((at * this.#cells.length) / owners.length);
     this.ranges = owners.map((nodeId, at) => {
@@ -91,8 +127,8 @@ export class World {
     return this.#cells.slice(start, end);
   }
 
-  #picture(): LoadPicture {
-    const ranges = this.ranges.map((range): LoadedRange => {
+  #picture(): Listed {
+    const ranges = this.ranges.map((range): ListedRange => {
       const residentMs = 1_000 * (this.second - range.ownedSince);
       return {
         rangeId: range.rangeId,
@@ -111,13 +147,14 @@ export class World {
       nodes: this.nodeIds.map((nodeId) => ({ nodeId, capacity: 0, isSteady: true })),
       ranges,
       noise: [10],
+      progress: this.plan?.progress,
       movesUnderWay: this.ranges.filter(({ moving }) => moving !== undefined).length,
       bytesUnderWay: 0,
       splitBytes: 0,
     };
   }
 
-  #measure(range: Range): Measured {
+  #measure(range: Range): ListedRange["load"] {
     const cells = this.#cellsOf(range);
     const total = sum(cells);
     const splitKeys: Uint8Array[] = [];

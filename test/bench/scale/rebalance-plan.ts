@@ -2,9 +2,12 @@
  * The planner alone, after a tenth of the nodes has joined empty: the time of all its plans until
  * the ranges are even, for a large map against one with a tenth of the ranges and nodes. One plan
  * is one slice of the server's event loop. Moves take effect at once and are not timed.
+ * The rows by load do the same for a tenth of the nodes whose ranges are all somewhat busier.
  */
 
 import type { RangeView } from "../../../src/balancer/types.ts";
+import { Fleet } from "../../balancer/by-load/fleet.ts";
+import { sum, WINDOW_S } from "../../balancer/by-load/world.ts";
 import { grantsOf, Model } from "../../balancer/model.ts";
 import { there } from "../../there.ts";
 import { type Finding, findingOf, type Scenario, type Setting } from "../bench.ts";
@@ -13,6 +16,7 @@ import { atMost } from "../report/results.ts";
 const RANGES_PER_NODE = 1_000;
 const NODES_MIN = 10;
 const ROUNDS_MAX = 3;
+const SECONDS_MAX = 600;
 const AGAINST = "100,000 on 100";
 
 export const rebalancePlan: Scenario = {
@@ -33,8 +37,27 @@ export const rebalancePlan: Scenario = {
       against: AGAINST,
       floor: atMost(50),
     },
+    {
+      name: "rebalance-plan-load",
+      what: "1,000,000 ranges on 1,000 nodes, 100 of them 50 % busier: all plans by load",
+      unit: "s",
+      against: AGAINST,
+      floor: atMost(15, "peer"),
+      aim: atMost(2),
+    },
+    {
+      name: "rebalance-plan-load-slice",
+      what: "the longest of those plans by load",
+      unit: "ms",
+      against: AGAINST,
+      floor: atMost(50),
+    },
   ],
-  runAlone: (setting) => Promise.resolve(measure(setting)),
+  runAlone: (setting) =>
+    Promise.resolve([
+      ...measure(setting, rebalance, ROUNDS_MAX),
+      ...measure(setting, rebalanceLoad, 1),
+    ]),
 };
 
 interface Reading {
@@ -43,12 +66,16 @@ interface Reading {
   readonly moves: number;
 }
 
-function measure({ sizes, say }: Setting): readonly Finding[] {
+function measure(
+  { sizes, say }: Setting,
+  run: (ranges: number) => Reading,
+  roundsMax: number,
+): readonly Finding[] {
   const small = Math.ceil(sizes.largeRanges / 10);
   const turns = { ours: [] as Reading[], peer: [] as Reading[] };
-  rebalance(small);
-  for (let round = 1; round <= Math.min(ROUNDS_MAX, sizes.rounds); round++) {
-    const [ours, peer] = [rebalance(sizes.largeRanges), rebalance(small)];
+  run(small);
+  for (let round = 1; round <= Math.min(roundsMax, sizes.rounds); round++) {
+    const [ours, peer] = [run(sizes.largeRanges), run(small)];
     say(`rebalance-plan: ${ours.totalMs.toFixed(0)} ms, a tenth ${peer.totalMs.toFixed(0)} ms`);
     turns.ours.push(ours);
     turns.peer.push(peer);
@@ -95,4 +122,18 @@ function rebalance(ranges: number): Reading {
   const least = Math.min(...counts.values());
   if (least < (0.8 * ranges) / nodeCount) throw new Error(`a node was left with ${least} ranges`);
   return reading;
+}
+
+/** No range is hot, so each busy node has to shed hundreds, of which few are tracked at a time. */
+function rebalanceLoad(rangeCount: number): Reading {
+  const nodeCount = Math.max(NODES_MIN, Math.round(rangeCount / RANGES_PER_NODE));
+  const demand = (range: number): number => (range < rangeCount / 10 ? 30 : 20);
+  const fleet = new Fleet({ rangeCount, nodeCount, demand });
+  fleet.run(WINDOW_S);
+  for (let moves = -1; moves < fleet.steps.length && fleet.second < SECONDS_MAX; fleet.run(5)) {
+    moves = fleet.steps.length;
+  }
+  const [level, plansMs] = [fleet.imbalance(), fleet.plansMs.slice(WINDOW_S)];
+  if (level > 1.15) throw new Error(`a node was left with ${level} times its share`);
+  return { totalMs: sum(plansMs), longestMs: Math.max(...plansMs), moves: fleet.steps.length };
 }

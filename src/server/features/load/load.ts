@@ -5,6 +5,7 @@
 
 import { LOAD_WINDOW_MS } from "../../../balancer/load/loads.ts";
 import { tenantLoads } from "../../../balancer/load/tenants.ts";
+import { largest } from "../../../base/largest.ts";
 import { failed, ok } from "../../../base/result.ts";
 import {
   isAmount,
@@ -17,7 +18,7 @@ import type * as api from "../../../wire/api.ts";
 import { refusal } from "../../../wire/refusal.ts";
 import { findPart } from "../../calls/find-keyspace.ts";
 import { headerOf, shardOf } from "../../groups/cluster-groups.ts";
-import { SLICE_COST } from "../../groups/read-slices.ts";
+import { costOfRecords, SLICE_COST } from "../../groups/read-slices.ts";
 import type { Handler } from "../serving.ts";
 import { busyNodes, loadsOf, shardLoads } from "./shard-loads.ts";
 
@@ -46,17 +47,13 @@ export const reportLoad: Handler<"reportLoad"> = async (groups, report) => {
   const isTooSoon = newest !== undefined && atMs - newest.atMs < ELAPSED_MS_MIN;
   if (isLeader && hasSession && !isRepeat && !isTooSoon) {
     loads.newest.set(owner.nodeId, { owner, sequence, atMs });
-    // Decoded keys may be views that would keep the whole request in memory.
-    const ranges = report.ranges.map((range) => ({
-      ...range,
-      keys: range.keys.map((key) => new Uint8Array(key)),
-    }));
-    loads.windows.add(owner.nodeId, { ...report, ranges });
+    loads.windows.add(owner.nodeId, report);
     const demand = (): number =>
       busyNodes(groups, shard).reduce((sum, node) => sum + node.requestsPerSecond, 0);
     if (loads.windows.isWarm()) loads.trend.observe(groups.clock.nowMs(), demand);
   }
-  return ok({ header: headerOf(groups, group), isLeader });
+  const rangesWanted = isLeader ? loads.windows.rangesWanted(owner.nodeId) : undefined;
+  return ok({ header: headerOf(groups, group), isLeader, rangesWanted });
 };
 
 function flawOf(report: api.ReportLoadRequest): string | undefined {
@@ -75,6 +72,11 @@ function flawOf(report: api.ReportLoadRequest): string | undefined {
     keyCount += keys.length;
     requests += usage.requests;
   }
+  for (const { keyspace, usage } of report.rests ?? []) {
+    const bad = RESOURCES.find((resource) => !isAmount(usage[resource]));
+    if (bad !== undefined) return `${bad} of keyspace ${keyspace} must be 0 to 10^15`;
+    requests += usage.requests;
+  }
   if (requests > nodeRequests) return "node_requests must include the requests of all its ranges";
   return keyCount > REPORT_KEYS_MAX ? `send at most ${REPORT_KEYS_MAX} keys` : undefined;
 }
@@ -86,19 +88,23 @@ export const getLoad: Handler<"getLoad"> = async (groups, request, context) => {
   if (!place.ok) return place;
   const { keyspaceId, shard } = place.value;
   const loads = loadsOf(groups, shard);
-  const measured = [...loads.rangeIds()].flatMap((rangeId) => {
-    const record = shard.state.rangesById.get(rangeId)?.record;
-    const rates = record?.keyspaceId === keyspaceId ? loads.ratesOf(rangeId) : undefined;
-    return record && rates ? [{ rangeId, record, requests: rates.requests }] : [];
-  });
-  measured.sort((a, b) => b.requests - a.requests);
+  const [accounts, nowMs] = [loads.accountsOf(keyspaceId), groups.clock.nowMs()];
+  const tracked = accounts.flatMap(({ windows }) => [...windows]);
+  const busiest = largest(tracked, ANALYZED_RANGES, ({ mean }) => mean[0] ?? 0).flatMap(
+    (window) => {
+      const record = shard.state.rangesById.get(window.rangeId)?.record;
+      const rates = record && loads.windowOf(record)?.rates(nowMs);
+      return record && rates ? [{ window, record, rates, requests: rates.requests }] : [];
+    },
+  );
+  busiest.sort((a, b) => b.requests - a.requests);
   const ranges: api.BusyRange[] = [];
   const keys: api.BusyKey[] = [];
-  const busiest = measured.slice(0, ANALYZED_RANGES);
-  for (const { rangeId, record, requests } of busiest) {
-    const load = loads.ofRange(rangeId);
-    if (load === undefined) continue;
-    const { hotKeys, rates, ...facts } = load;
+  for (const { rates, record, requests, window } of busiest) {
+    await groups.readSlices.turn(costOfRecords(window.unanalyzedCount));
+    const { hotKeys, isAppendOnly, splitKey } = window.keyFacts();
+    const facts = { isAppendOnly, splitKey, isFull: window.isFull(nowMs) };
+    const { rangeId } = record;
     const nodeId = record.owner?.nodeId ?? "";
     const span = { startKey: record.startKey, endKey: record.endKey };
     ranges.push({ ...facts, rangeId, nodeId, span, rates: rounded(rates) });
@@ -112,7 +118,7 @@ export const getLoad: Handler<"getLoad"> = async (groups, request, context) => {
     separator === undefined
       ? []
       : tenantLoads(
-          busiest.map((one) => ({ ...one, samples: loads.samplesOf(one.rangeId) })),
+          busiest.map((one) => ({ ...one, samples: one.window.samples() })),
           separator,
         );
   const growth = shardLoads(groups, shard).trend.growth();
@@ -120,7 +126,7 @@ export const getLoad: Handler<"getLoad"> = async (groups, request, context) => {
     header: headerOf(groups, shard.access.group),
     isLeader: shard.access.leaderServerId === groups.self,
     isWarm: loads.isWarm(),
-    requestsPerSecond: Math.round(measured.reduce((sum, { requests }) => sum + requests, 0)),
+    requestsPerSecond: Math.round(accounts.reduce((sum, { sums }) => sum + (sums.mean[0] ?? 0), 0)),
     ranges: ranges.slice(0, shown),
     keys: hottest(keys, shown),
     tenants: hottest(tenants, shown),

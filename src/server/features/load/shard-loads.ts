@@ -30,15 +30,7 @@ export function shardLoads({ clock }: ClusterGroups, shard: ShardGroup): ShardLo
   if (known?.term === term) return known;
   const windows = new LoadWindows({
     nowMs: () => clock.nowMs(),
-    rangeOf: (rangeId) => {
-      const record = shard.state.rangesById.get(rangeId)?.record;
-      return (
-        record && {
-          span: { startKey: record.startKey, endKey: record.endKey },
-          ownerId: record.owner?.nodeId,
-        }
-      );
-    },
+    shard: () => shard.state,
   });
   const fresh = {
     term,

@@ -9,7 +9,6 @@ import { copiesView } from "../../../balancer/copies/view.ts";
 import type { Bytes } from "../../../base/bytes.ts";
 import type { Revision } from "../../../base/brands.ts";
 import { LoadAdvisor } from "../../../balancer/by-load/advisor.ts";
-import { loadReader } from "../../../balancer/by-load/reader.ts";
 import { Observations } from "../../../balancer/observations.ts";
 import { plan, type Policy } from "../../../balancer/planner.ts";
 import { Readiness } from "../../../balancer/readiness/readiness.ts";
@@ -58,7 +57,7 @@ export class PlacementController {
     this.shard = shard;
     this.#logger = logger;
     this.#contact = new RootContact(groups, shard, logger);
-    this.#advisor = new LoadAdvisor(loadReader(() => loadsOf(groups, shard)));
+    this.#advisor = new LoadAdvisor(() => loadsOf(groups, shard));
     this.executor = new Executor(shard, this.#advisor, logger);
   }
 
@@ -112,6 +111,7 @@ export class PlacementController {
     for (const { events } of history.after(seenRevision)) {
       for (const event of events) {
         this.#readiness.noteEvent(source, event);
+        if (this.shard.access.isLeader) this.#advisor.noteEvent(source, event);
         this.#observations.crashes.noteEvent(event, source.nowMs);
       }
     }
