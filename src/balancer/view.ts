@@ -168,17 +168,29 @@ export function awayNodeIds(source: ViewSource): string[] {
 function nodeView(source: ViewSource, record: NodeRecord, isFlapping: boolean): NodeView {
   const { nodeId, incarnation, dataUuid, capacity, labels } = record;
   const { isDrained, isLeaving, keyspaces } = nodeProfile(source.root, nodeId);
-  const facts = { nodeId, incarnation, dataUuid, capacity, labels, keyspaces, isFlapping };
-  const awayMs = source.observations.awayMs(nodeId, source.nowMs);
-  const state = { isDraining: isDrained || isLeaving, isDrained, awayMs };
+  // Every round does this for every node, and spreading several objects would take much longer.
+  const down: NodeView = {
+    nodeId,
+    incarnation,
+    dataUuid,
+    capacity,
+    labels,
+    keyspaces,
+    isFlapping,
+    isDraining: isDrained || isLeaving,
+    isDrained,
+    awayMs: source.observations.awayMs(nodeId, source.nowMs),
+    health: "down",
+    upMs: 0,
+  };
   const session = source.shard.sessions.get(nodeId);
   // A later process may have registered and died before it replaced the one that has the session.
   const isOurs = session?.incarnation === incarnation || session?.identity?.dataUuid === dataUuid;
-  if (session === undefined || !isOurs) return { ...facts, ...state, health: "down", upMs: 0 };
+  if (session === undefined || !isOurs) return down;
   const upMs = source.observations.ageMs(session.openedRevision, source.nowMs);
   const health = isSilent(source, session) ? "silent" : "up";
   const process = { incarnation: session.incarnation, isLeaving, health, upMs } as const;
-  return { ...facts, ...state, ...process, ...moverView(source, session) };
+  return Object.assign(down, process, moverView(source, session));
 }
 
 function moverView({ logTimeMs, shard }: ViewSource, session: Session): Partial<NodeView> {

@@ -92,6 +92,9 @@ test("bad reports are rejected, and repeated, hasty or foreign ones change nothi
     await expect(send(node, { nodeRequests: bad })).rejects.toThrow("requests per second");
     await expect(send(node, { elapsedMs: bad })).rejects.toThrow("elapsed_ms");
   }
+  const rests = (requests: number) => [{ keyspace: "kv", usage: { ...NO_USAGE, requests } }];
+  await expect(send(node, { rests: rests(2e15) })).rejects.toThrow("requests of keyspace kv");
+  await expect(send(node, { rests: rests(1) })).rejects.toThrow("node_requests");
   await expect(send(node, { nodeRequests: 499 })).rejects.toThrow("node_requests");
   for (const from of [node, node, other]) await send(from, {});
   for (const sequence of [2, 3]) await send(node, { sequence });
@@ -153,4 +156,7 @@ test("a node with many ranges reports its busiest 500, and the total of all", as
   const [sent] = there(report.mock.calls.find(([one]) => one.nodeRequests > 0));
   expect([sent.nodeRequests, sent.ranges.length]).toEqual([601, 500]);
   expect(sent.ranges[0]?.usage.requests).toBe(2);
+  expect(sent.rests).toMatchObject([{ keyspace: "kv", usage: { requests: 100 } }]);
+  const load = await loadOf(world);
+  expect(load.requestsPerSecond).toBe(load.nodes[0]?.requestsPerSecond);
 });

@@ -162,7 +162,7 @@ export class PictureReader {
     const known = readiness?.ofRange(record, nowMs) ?? {};
     const nextId = successor?.nodeId ?? known.askedForId;
     const untrustedId = untrustedNodeId(shard, record);
-    const lasting = { ...known, putOffMs: undefined };
+    const lasting = { failure: known.failure, failedOn: known.failedOn };
     const range: LoadedRange = {
       rangeId,
       nodeId: nextId ?? nodeId,

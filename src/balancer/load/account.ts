@@ -18,7 +18,7 @@ interface Slice extends Interval {
   readonly unlisted: Vector;
 }
 
-/** A split or merge of a range with a smaller share of its node's load holds nothing up. */
+/** A range is heavy above this share of its node's load. */
 const HEAVY_SHARE = 0.01;
 
 export class Account {
@@ -69,7 +69,9 @@ export class Account {
     );
     const pairs = slices.slice(1).map((_, at) => average(slices.slice(at, at + 2), "total"));
     const floor = mean.map((rate, at) =>
-      at < FLOWS.length ? Math.min(rate, ...pairs.map((pair) => pair[at] ?? 0)) : rate,
+      at < FLOWS.length
+        ? Math.min(this.#steadyPart(at, rate, coveredMs), ...pairs.map((pair) => pair[at] ?? 0))
+        : rate,
     );
     this.#sums = { mean, floor };
   }
@@ -101,6 +103,19 @@ export class Account {
       .sort((a, b) => b.size - a.size)
       .map(({ window }) => window);
     for (const window of this.#ranked) if (this.windows.has(window)) yield window;
+  }
+
+  /** The total hides that one heavy range has cooled as another became hot. Neither has lasted. */
+  #steadyPart(flow: number, total: number, coveredMs: number): number {
+    if (total === 0) return 0;
+    let steady = total;
+    for (const window of this.windows) {
+      const mean = window.mean[flow] ?? 0;
+      const floor =
+        mean > HEAVY_SHARE * total ? window.floor(flow, coveredMs, this.unlisted) : mean;
+      if (floor < mean / 2) steady -= mean - floor;
+    }
+    return Math.max(0, steady);
   }
 }
 

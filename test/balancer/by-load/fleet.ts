@@ -49,7 +49,7 @@ export class Fleet {
   readonly #machine = new ShardMachine(GROUP);
   readonly #observations = new Observations();
   readonly #advisor = new LoadAdvisor(() => this.loads);
-  readonly #rangeIds: string[] = [];
+  readonly rangeIds: string[] = [];
   readonly #held = new Map<string, number[]>();
   #index = 0;
 
@@ -69,7 +69,7 @@ export class Fleet {
       this.#held.set(nodeId, own);
       this.#give(
         nodeId,
-        own.map((range) => there(this.#rangeIds[range])),
+        own.map((range) => there(this.rangeIds[range])),
       );
     }
     const policy = { placement: "auto", reassignAfterMs: 0, requiredLabels: [] } as const;
@@ -122,7 +122,7 @@ export class Fleet {
     }
     this.#apply({ kind: "commitImport", ...common, rowCount: rangeCount });
     const { ranges } = there(this.#machine.state.keyspaces.get(keyspaceId));
-    for (const { record } of ranges.values()) this.#rangeIds.push(record.rangeId);
+    for (const { record } of ranges.values()) this.rangeIds.push(record.rangeId);
   }
 
   #report(nodeId: string): Report {
@@ -132,7 +132,7 @@ export class Fleet {
     const most = isOld?.(nodeId) ? REPORT_RANGES_MAX : this.loads.rangesWanted(nodeId);
     const ranges = largest(counts.keys(), most, (at) => counts[at] || -Infinity).map((at) => {
       const usage = { ...NO_USAGE, requests: there(counts[at]) };
-      return { rangeId: there(this.#rangeIds[there(own[at])]), usage, keys: [] };
+      return { rangeId: there(this.rangeIds[there(own[at])]), usage, keys: [] };
     });
     const nodeRequests = sum(counts);
     const requests = nodeRequests - sum(ranges.map(({ usage }) => usage.requests));

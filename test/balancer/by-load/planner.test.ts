@@ -166,6 +166,19 @@ describe("one plan", () => {
     expect(stepsOf(picture("abcd", ranges, { movesUnderWay: 2 }))).toEqual(["4 c"]);
   });
 
+  test("a plan that runs out of effort leaves the other nodes to the next", () => {
+    const ranges = ["a", "b"].flatMap((id) =>
+      [1, 2].map((at) => range(id + at, id, [id === "a" ? 100 : 80], { isBusy: id === "a" })),
+    );
+    const tired = () => ({
+      ...picture("abcd", ranges),
+      effort: { spent: LOAD_TUNING.effortMax - 1 },
+    });
+    const { progress, steps } = planByLoad(tired());
+    expect(steps.filter(({ kind }) => kind === "handOver")).toEqual([]);
+    expect(stepsOf({ ...tired(), progress })).toEqual(["b1 c"]);
+  });
+
   test.each([NaN, Infinity, -5, 1e308])("a node with a load of %d is left out", (bad) => {
     const ranges = [
       ...["1", "2"].map((id) => range(id, "a", [100])),

@@ -1,0 +1,52 @@
+// What a node with very many ranges puts into its load reports.
+import { expect, test } from "vitest";
+import type { GroupId } from "../../src/base/brands.ts";
+import { Prng } from "../../src/base/prng.ts";
+import { WHOLE_SPAN } from "../../src/base/span.ts";
+import type { Hold } from "../../src/fence/leases/hold.ts";
+import { LoadMeter } from "../../src/fence/load/load-meter.ts";
+
+const group = 1 as GroupId;
+
+function metered() {
+  const [meter, holds] = [new LoadMeter(Prng.fromSeed(1)), new Map<string, Hold>()];
+  const use = (keyspace: string, rangeId: string, requests: number): void => {
+    const descriptor = { keyspace, rangeId, span: WHOLE_SPAN };
+    const hold = { record: { descriptor }, work: { unreported: 0 } } as Hold;
+    holds.set(rangeId, hold);
+    for (let count = 0; count < requests; count++) meter.count(hold, Uint8Array.of(1));
+  };
+  const report = (rangesMax: number) => {
+    const taking = meter.take([
+      { keeper: { group, hold: (id: string) => holds.get(id) } } as never,
+    ]);
+    for (let pauses = 0; ; pauses++) {
+      const { done, value } = taking.next();
+      if (done === true) return { pauses, ...value.listing(group, rangesMax) };
+    }
+  };
+  return { holds, meter, report, use };
+}
+
+test("a report is made in slices, and lists the hottest of every keyspace and resource", () => {
+  const { meter, report, use } = metered();
+  for (let at = 0; at < 10_000; at++) use("large", `r${at}`, at === 7_000 ? 9 : 2);
+  use("small", "quiet", 1);
+  meter.add("r9000", { writeCpuMicros: 50 });
+  const { pauses, ranges, rests } = report(3);
+  expect(pauses).toBe(2);
+  expect(ranges.map(({ rangeId }) => rangeId)).toEqual(["quiet", "r9000", "r7000"]);
+  expect(rests?.map(({ usage }) => usage.requests)).toEqual([0, 2 * 9_998]);
+});
+
+test("a stated size stays in the sum for a minute, unless its range leaves", () => {
+  const { holds, meter, report, use } = metered();
+  for (const rangeId of ["stays", "leaves"]) {
+    use("kv", rangeId, 0);
+    meter.add(rangeId, { storedBytes: 5 });
+  }
+  const bytes = () => report(0).rests?.[0]?.usage.storedBytes;
+  expect(bytes()).toBe(10);
+  holds.delete("leaves");
+  expect(Array.from({ length: 12 }, bytes)).toEqual([...Array<number>(11).fill(5), undefined]);
+});
