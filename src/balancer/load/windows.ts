@@ -15,7 +15,7 @@ import { RangeWindow } from "./range-window.ts";
 import { type Part, partsOf, type Report } from "./report.ts";
 
 /** The most range windows of a shard, which its accounts share equally, and the most accounts. */
-const TRACKED_MAX = 50_000;
+export const TRACKED_MAX = 50_000;
 const WINDOWS_PER_ACCOUNT_MAX = 2 * REPORT_RANGES_MAX;
 const IDLE: Part & Sums = { hottest: [], total: ZERO, unlisted: ZERO, mean: ZERO, floor: ZERO };
 

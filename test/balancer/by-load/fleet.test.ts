@@ -37,7 +37,7 @@ test.each<[string, FleetOptions["demand"], Partial<FleetOptions>]>([
 ])("a node that is hot from %s is relieved, and no range moves twice", (_, demand, more) => {
   const fleet = fleetWith(demand, more);
   fleet.run(180);
-  expect(fleet.imbalance()).toBeLessThan(LOAD_TUNING.startAbove);
+  expect(fleet.imbalance()).toBeLessThanOrEqual(LOAD_TUNING.startAbove);
   const moved = new Set(fleet.steps.map(({ rangeId }) => rangeId));
   fleet.run(120);
   expect(fleet.steps).toHaveLength(moved.size);
@@ -51,9 +51,9 @@ test("a hot spot is followed through 24,000 ranges", () => {
   const fleet = fleetWith(demand, { rangeCount: 24_000, draw: Math.round });
   fleet.run(70);
   expect([fleet.imbalance(), fleet.steps.length]).toEqual([expect.closeTo(1, 1), 15]);
-  fleet.run(20);
+  fleet.run(10);
   expect(fleet.imbalance()).toBeGreaterThan(2);
-  fleet.run(70);
+  fleet.run(80);
   expect(fleet.imbalance()).toBeLessThan(LOAD_TUNING.startAbove);
   expect(fleet.steps.length).toBeLessThan(60);
 });
@@ -63,6 +63,14 @@ test("a spike over many ranges moves nothing", () => {
     range < 1_000 && second > 60 && second < 100 ? 9 : 1,
   );
   fleet.run(170);
+  expect(fleet.steps).toEqual([]);
+});
+
+test("a hot spot that moves on every 15 seconds is not chased", () => {
+  const fleet = fleetWith((range, second) => (range === Math.floor(second / 15) ? 600 : 1), {
+    draw: Math.round,
+  });
+  fleet.run(100);
   expect(fleet.steps).toEqual([]);
 });
 

@@ -1,5 +1,6 @@
 // The limits of the public API, from the constants that enforce them.
 
+import { TRACKED_MAX } from "../../../src/balancer/load/windows.ts";
 import { EXAMINED_MAX } from "../../../src/server/features/problems/range-findings.ts";
 import { BUCKETS_MAX } from "../../../src/keys/composite/buckets.ts";
 import { DEPTH_MAX } from "../../../src/keys/composite/tuple.ts";
@@ -47,6 +48,7 @@ export function apiLimits(): string {
     ],
     ["delay before a range is reassigned", duration(api.REASSIGN_MS_MAX)],
     ["ranges that one shard split takes", count(SPLIT_RANGES_MAX)],
+    ["ranges of a shard whose load is tracked singly; the others are summed", count(TRACKED_MAX)],
     ["copies of a range", count(api.REPLICAS_MAX)],
     ["in-sync copies that a write needs", "1 to the keyspace's number of copies"],
     ["delay before a lost copy is rebuilt", duration(api.REPAIR_AFTER_MS_MAX)],
