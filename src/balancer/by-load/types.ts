@@ -86,7 +86,7 @@ export interface Effort {
 export interface Progress {
   /** These nodes have begun to shed load, and have not yet reached `stopBelow`. */
   readonly sheddingIds: ReadonlySet<string>;
-  /** These were searched in vain by plans that ran out of effort, so other nodes have their turn. */
+  /** These were searched in vain by plans that ran out of effort, so others have their turn. */
   readonly searchedIds: ReadonlySet<string>;
 }
 

@@ -70,7 +70,10 @@ export class Account {
     const pairs = slices.slice(1).map((_, at) => average(slices.slice(at, at + 2), "total"));
     const floor = mean.map((rate, at) =>
       at < FLOWS.length
-        ? Math.min(this.#steadyPart(at, rate, coveredMs), ...pairs.map((pair) => pair[at] ?? 0))
+        ? Math.min(
+            this.#steadyPart(at, rate, atMs, coveredMs),
+            ...pairs.map((pair) => pair[at] ?? 0),
+          )
         : rate,
     );
     this.#sums = { mean, floor };
@@ -96,6 +99,14 @@ export class Account {
     this.unsettledUntilMs = nowMs + LOAD_WINDOW_MS;
   }
 
+  /** Whether the range is heavy, and much heavier than those that could take its place. */
+  standsOut({ mean }: RangeWindow): boolean {
+    const total = this.#sums.mean;
+    return mean.some(
+      (rate, at) => rate > Math.max(HEAVY_SHARE * (total[at] ?? 0), 2 * (this.unlisted[at] ?? 0)),
+    );
+  }
+
   /** Yields the largest first. They are sorted only once for each report. */
   *ranked(sizeOf: (load: Vector) => number): Generator<RangeWindow> {
     this.#ranked ??= [...this.windows]
@@ -106,13 +117,13 @@ export class Account {
   }
 
   /** The total hides that one heavy range has cooled as another became hot. Neither has lasted. */
-  #steadyPart(flow: number, total: number, coveredMs: number): number {
+  #steadyPart(flow: number, total: number, nowMs: number, coveredMs: number): number {
     if (total === 0) return 0;
     let steady = total;
     for (const window of this.windows) {
       const mean = window.mean[flow] ?? 0;
-      const floor =
-        mean > HEAVY_SHARE * total ? window.floor(flow, coveredMs, this.unlisted) : mean;
+      if (Math.max(mean, window.newestRate(flow)) <= HEAVY_SHARE * total) continue;
+      const floor = window.floor(flow, nowMs, coveredMs, this.unlisted);
       if (floor < mean / 2) steady -= mean - floor;
     }
     return Math.max(0, steady);

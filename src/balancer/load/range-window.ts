@@ -73,12 +73,18 @@ export class RangeWindow {
     this.mean = mean;
   }
 
-  /** Returns the lowest rate of one flow over two reports. The arguments are those of `estimate`. */
-  floor(flow: number, coveredMs: number, unlisted: Vector): number {
+  newestRate(flow: number): number {
+    const newest = (column: number): number => this.#rows.at(column - ROW_LENGTH) ?? 0;
+    return (1_000 * newest(AMOUNTS_AT + flow)) / (newest(1) || 1);
+  }
+
+  /** Returns the lowest rate of one flow over any two reports, or in the newest alone. */
+  floor(flow: number, nowMs: number, coveredMs: number, unlisted: Vector): number {
     const pair = (at: number): number => (this.#rows[at] ?? 0) + (this.#rows[at - ROW_LENGTH] ?? 0);
     // A change of owner can cost the range one report.
     const hasGap = coveredMs - this.#sum(1) > 1.5 * REPORT_EVERY_MS;
-    let floor = (hasGap ? unlisted : this.mean)[flow] ?? 0;
+    let floor = this.newestRate(flow);
+    if (hasGap || this.reportedAtMs < nowMs) floor = Math.min(floor, unlisted[flow] ?? 0);
     for (let at = ROW_LENGTH; at < this.#rows.length; at += ROW_LENGTH) {
       floor = Math.min(floor, (1_000 * pair(at + AMOUNTS_AT + flow)) / pair(at + 1));
     }

@@ -31,9 +31,6 @@ export interface Part {
   readonly unlisted: Vector;
 }
 
-/** Among many equal ranges, the listed ones are about so many standard deviations above the mean. */
-const LUCK = 1.5;
-
 /** Returns the parts by keyspace id. Ranges that the node has lost since it counted are ignored. */
 export function partsOf(
   shard: ShardState,
@@ -82,9 +79,15 @@ function inferredRest(report: Report, own: readonly Listed[], heldCount: number)
  */
 function unlistedOf(hottest: readonly Listed[], total: Vector, heldCount: number): Vector {
   if (heldCount <= hottest.length) return ZERO;
-  const rest = plus(total, sumOf(hottest), -1);
+  const listed = sumOf(hottest);
+  const rest = plus(total, listed, -1);
   const fewest = fewestRequests(hottest);
-  const share = (fewest - LUCK * Math.sqrt(fewest)) / (rest[0] || Infinity);
+  // Among equal ranges, the fewer are listed, the more standard deviations they lie above the mean.
+  // Half the log of the odds approximates that quantile of the normal distribution. One request
+  // is taken off besides, because even the most rarely used range needs one to be listed.
+  const odds = (rest[0] ?? 0) / (listed[0] || 1);
+  const luck = Math.log(Math.max(1, odds)) / 2;
+  const share = (fewest - 1 - luck * Math.sqrt(fewest)) / (rest[0] || Infinity);
   return plus(ZERO, rest, Math.min(1, Math.max(share, 1 / (heldCount - hottest.length))));
 }
 

@@ -4,7 +4,6 @@
  * split or merge restarts its window, because what was measured under other bounds says little.
  */
 
-import { largest } from "../../base/largest.ts";
 import { spanContains, spansEqual } from "../../base/span.ts";
 import { REPORT_EVERY_MS, REPORT_RANGES_MAX } from "../../base/usage.ts";
 import type { ShardState } from "../../machine/shard/state.ts";
@@ -56,8 +55,8 @@ export class LoadWindows {
     for (const [keyspaceId, account] of node.accounts) {
       const { hottest, total, unlisted } = parts.get(keyspaceId) ?? IDLE;
       for (const { rangeId } of hottest) this.noteOwner(keyspaceId, rangeId, nodeId);
-      this.#makeRoom(account, new Set(hottest.map(({ rangeId }) => rangeId)));
-      for (const range of hottest) this.#track(nodeId, account, range, interval);
+      for (const range of this.#makeRoom(account, hottest))
+        this.#track(nodeId, account, range, interval);
       account.add(interval, total, unlisted);
       const isIdle = account.windows.size === 0 && account.sums.mean.every((rate) => rate === 0);
       if (isIdle) this.#close(node, keyspaceId);
@@ -138,17 +137,23 @@ export class LoadWindows {
     return Math.min(WINDOWS_PER_ACCOUNT_MAX, Math.floor(this.#trackedMax / sharerCount));
   }
 
-  /** Drops the windows of the ranges that have gone unlisted for the longest time. */
-  #makeRoom(account: Account, listedIds: ReadonlySet<string>): void {
-    const nowMs = this.#world.nowMs();
-    const others = [...account.windows].filter(
-      ({ keptUntilMs, rangeId }) => !listedIds.has(rangeId) && keptUntilMs <= nowMs,
-    );
-    const room = Math.max(0, this.#quota() - listedIds.size);
-    const kept = new Set(largest(others, room, ({ reportedAtMs }) => reportedAtMs));
-    for (const window of others) {
-      if (!kept.has(window) || !this.#isRecent(window.reportedAtMs)) this.#drop(account, window);
+  /**
+   * Drops the windows of the ranges that have gone unlisted for the longest time, and returns the
+   * listed ranges that have room. A heavy range keeps its window through a quiet spell.
+   */
+  #makeRoom(account: Account, hottest: Part["hottest"]): Part["hottest"] {
+    const [nowMs, quota] = [this.#world.nowMs(), this.#quota()];
+    const recent = [...account.windows].filter(({ reportedAtMs }) => this.#isRecent(reportedAtMs));
+    const heavy = recent.filter((window) => account.standsOut(window)).slice(0, quota >> 1);
+    const keptIds = new Set<string>();
+    recent.sort((a, b) => b.reportedAtMs - a.reportedAtMs);
+    for (const { rangeId } of [...heavy, ...hottest, ...recent]) {
+      if (keptIds.size < quota) keptIds.add(rangeId);
     }
+    for (const window of account.windows) {
+      if (!keptIds.has(window.rangeId) && window.keptUntilMs <= nowMs) this.#drop(account, window);
+    }
+    return hottest.filter(({ rangeId }) => keptIds.has(rangeId));
   }
 
   #track(

@@ -37,7 +37,7 @@ test.each<[string, FleetOptions["demand"], Partial<FleetOptions>]>([
 ])("a node that is hot from %s is relieved, and no range moves twice", (_, demand, more) => {
   const fleet = fleetWith(demand, more);
   fleet.run(180);
-  expect(fleet.imbalance()).toBeLessThanOrEqual(LOAD_TUNING.startAbove);
+  expect(fleet.imbalance()).toBeLessThan(LOAD_TUNING.startAbove);
   const moved = new Set(fleet.steps.map(({ rangeId }) => rangeId));
   fleet.run(120);
   expect(fleet.steps).toHaveLength(moved.size);
@@ -51,9 +51,9 @@ test("a hot spot is followed through 24,000 ranges", () => {
   const fleet = fleetWith(demand, { rangeCount: 24_000, draw: Math.round });
   fleet.run(70);
   expect([fleet.imbalance(), fleet.steps.length]).toEqual([expect.closeTo(1, 1), 15]);
-  fleet.run(10);
+  fleet.run(20);
   expect(fleet.imbalance()).toBeGreaterThan(2);
-  fleet.run(80);
+  fleet.run(70);
   expect(fleet.imbalance()).toBeLessThan(LOAD_TUNING.startAbove);
   expect(fleet.steps.length).toBeLessThan(60);
 });
