@@ -58,6 +58,9 @@ export class StatusError extends Error {
   }
 }
 
+/** The call expired in this side's queue. */
+export const NOT_SENT: StatusError = new StatusError(DEADLINE_EXCEEDED);
+
 /** Made once, because a stack trace for each refusal would slow the generator. */
 export const STATUS_ERRORS: readonly StatusError[] = Array.from(
   { length: 17 },
@@ -150,7 +153,7 @@ class RawPipe implements Pipe {
         next.request.length + MESSAGE_HEADER_BYTES <= this.#windowBytes;
       if (!isOverdue && !hasRoom) return;
       this.#waiting.shift();
-      if (isOverdue) next.done(STATUS_ERRORS[DEADLINE_EXCEEDED], NOTHING);
+      if (isOverdue) next.done(NOT_SENT, NOTHING);
       else this.#send(next, waitedMs);
     }
   }

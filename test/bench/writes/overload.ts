@@ -17,7 +17,7 @@ import { coresBetween, readCpu } from "../load/load.ts";
 import { Pacer } from "../load/pacer.ts";
 import type { Done } from "../load/pipe.ts";
 import { openPipe, type PipeKind } from "../load/pipes.ts";
-import { StatusError } from "../load/raw-pipe.ts";
+import { NOT_SENT, StatusError } from "../load/raw-pipe.ts";
 import { delay } from "../processes.ts";
 import { atLeast, atMost, overRounds } from "../report/results.ts";
 import { median, percentile } from "../statistics.ts";
@@ -119,7 +119,14 @@ async function offer(
   const lanes = pipes.map((pipe) => ({ pipe, openCalls: 0 }));
   const rate = Math.ceil(FACTOR * capacity);
   const requests = new Requests(pool);
-  const tally = { offered: 0, refused: 0, late: 0, answers: [] as Buffer[], ms: [] as number[] };
+  const tally = {
+    offered: 0,
+    refused: 0,
+    late: 0,
+    unsent: 0,
+    answers: [] as Buffer[],
+    ms: [] as number[],
+  };
   const pacer = new Pacer(rate, 1_000, (_, offeredAtMs) => {
     const lane = lanes[tally.offered++ % CONNECTIONS];
     if (lane === undefined || lane.openCalls >= OPEN_CALLS_MAX) return;
@@ -129,8 +136,9 @@ async function offer(
       lane.openCalls--;
       const tookMs = performance.now() - offeredAtMs;
       const wasRefused = error instanceof StatusError && error.status === RESOURCE_EXHAUSTED;
-      request.end(wasRefused);
+      request.end(wasRefused || error === NOT_SENT);
       if (wasRefused) tally.refused++;
+      else if (error === NOT_SENT) tally.unsent++;
       else if (tookMs >= DEADLINE_MS) tally.late++;
       else if (error === undefined && tally.answers.push(answer) > 0) tally.ms.push(tookMs);
     };
@@ -142,7 +150,7 @@ async function offer(
   await delay(sizes.overloadMs);
   pacer.stop();
   const cpuUntil = readCpu(watched);
-  const { offered, refused, late } = tally;
+  const { offered, refused, late, unsent } = tally;
   const good = tally.answers.filter((answer) => grantProblem(answer, 1) === undefined).length;
   await delay(DEADLINE_MS);
   for (const pipe of pipes) pipe.close();
@@ -151,7 +159,8 @@ async function offer(
   const [p50, p99] = [0.5, 0.99].map((share) => percentile(tally.ms, share).toFixed(0));
   const note =
     `capacity ${capacity.toFixed(0)}/s; of ${offered} offered, ${good} were granted in time ` +
-    `(p50 ${p50} ms, p99 ${p99} ms), ${late} too late, and ${refused} refused; ` +
+    `(p50 ${p50} ms, p99 ${p99} ms), ${late} too late, ${refused} refused, ` +
+    `and ${unsent} expired in the client; ` +
     `CPU time per grant in time: ${cpu}`;
   return { goodput, note };
 }
