@@ -127,6 +127,10 @@ class RawPipe implements Pipe {
     this.#write(windowUpdate(WINDOW_BYTES_MAX - DEFAULT_WINDOW_BYTES));
   }
 
+  get isBroken(): boolean {
+    return this.#broken !== undefined;
+  }
+
   call(request: Buffer, done: Done, offeredAtMs = performance.now()): void {
     if (request.length > REQUEST_BYTES_MAX) {
       this.#break(new Error(`a request of ${request.length} bytes is too long for this generator`));

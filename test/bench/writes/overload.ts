@@ -15,7 +15,7 @@ import { holdRanges, isServed } from "../leases/bench-seat.ts";
 import { importRanges } from "../leases/owned-ranges.ts";
 import { coresBetween, readCpu } from "../load/load.ts";
 import { Pacer } from "../load/pacer.ts";
-import type { Done } from "../load/pipe.ts";
+import type { Done, Pipe } from "../load/pipe.ts";
 import { openPipe, type PipeKind } from "../load/pipes.ts";
 import { NOT_SENT, StatusError } from "../load/raw-pipe.ts";
 import { delay } from "../processes.ts";
@@ -116,7 +116,7 @@ async function offer(
   const leader = await ours.leader();
   const open = () => openPipe(kind, leader.grpc, METHODS.ownership.grant.path, DEADLINE_MS);
   const pipes = await Promise.all(Array.from({ length: CONNECTIONS }, open));
-  const lanes = pipes.map((pipe) => ({ pipe, openCalls: 0 }));
+  const lanes = pipes.map((pipe) => new Lane(pipe, open));
   const rate = Math.ceil(FACTOR * capacity);
   const requests = new Requests(pool);
   const tally = {
@@ -129,7 +129,7 @@ async function offer(
   };
   const pacer = new Pacer(rate, 1_000, (_, offeredAtMs) => {
     const lane = lanes[tally.offered++ % CONNECTIONS];
-    if (lane === undefined || lane.openCalls >= OPEN_CALLS_MAX) return;
+    if (lane?.hasRoom() !== true) return;
     const request = requests.take();
     lane.openCalls++;
     const done: Done = (error, answer) => {
@@ -153,16 +153,40 @@ async function offer(
   const { offered, refused, late, unsent } = tally;
   const good = tally.answers.filter((answer) => grantProblem(answer, 1) === undefined).length;
   await delay(DEADLINE_MS);
-  for (const pipe of pipes) pipe.close();
+  for (const { pipe } of lanes) pipe.close();
+  const closed = lanes.reduce((sum, lane) => sum + lane.closedCount, 0);
   const goodput = (1_000 * good) / (cpuUntil.atMs - cpuFrom.atMs);
   const cpu = cpuText([{ perSecond: goodput, cores: coresBetween(cpuFrom, cpuUntil) }]);
   const [p50, p99] = [0.5, 0.99].map((share) => percentile(tally.ms, share).toFixed(0));
   const note =
     `capacity ${capacity.toFixed(0)}/s; of ${offered} offered, ${good} were granted in time ` +
     `(p50 ${p50} ms, p99 ${p99} ms), ${late} too late, ${refused} refused, ` +
-    `and ${unsent} expired in the client; ` +
+    `and ${unsent} expired in the client; ${closed} connections were closed; ` +
     `CPU time per grant in time: ${cpu}`;
   return { goodput, note };
+}
+
+/** One connection. Like a gRPC library, it connects again after the server has closed it. */
+class Lane {
+  pipe: Pipe;
+  openCalls = 0;
+  closedCount = 0;
+  readonly #open: () => Promise<Pipe>;
+  #replaced: Pipe | undefined;
+
+  constructor(pipe: Pipe, open: () => Promise<Pipe>) {
+    this.pipe = pipe;
+    this.#open = open;
+  }
+
+  hasRoom(): boolean {
+    if (this.pipe.isBroken !== true) return this.openCalls < OPEN_CALLS_MAX;
+    if (this.#replaced === this.pipe) return false;
+    this.#replaced = this.pipe;
+    this.closedCount++;
+    void this.#open().then((pipe) => (this.pipe = pipe));
+    return false;
+  }
 }
 
 /** A refused grant has changed nothing, so its range is offered again and the pool lasts. */

@@ -47,7 +47,8 @@ function capTimeout(headers: IncomingHttpHeaders): void {
 
 /** Undefined: the call has no deadline, or none that can be read. */
 export function timeoutMsOf(headers: IncomingHttpHeaders): number | undefined {
-  const [, count, unit = ""] = /(\d+)\s*([HMSmun])/.exec(String(headers[TIMEOUT_HEADER])) ?? [];
+  const [, count, unit = ""] =
+    /(?<!\d)(\d+)\s*([HMSmun])/.exec(String(headers[TIMEOUT_HEADER])) ?? [];
   return count === undefined ? undefined : Number(count) * (UNIT_MS[unit] ?? 0);
 }
 
