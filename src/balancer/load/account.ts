@@ -1,6 +1,6 @@
 /**
  * The load account of one node in one keyspace: the sum over all its ranges for each report of the
- * last minute, and the windows of its hottest ranges (decision 0067).
+ * last minute, and the windows of its hottest ranges (decision 0066).
  */
 
 import { FLOWS } from "../../base/usage.ts";

@@ -33,7 +33,11 @@ async function setUp(header = "x: y") {
     const request = get({ agent, host: "127.0.0.1", port, path });
     request.on("socket", (socket) => used.push(socket));
     const [response] = (await once(request, "response")) as [IncomingMessage];
-    return text(response).finally(nextTurn);
+    try {
+      return await text(response);
+    } finally {
+      await nextTurn();
+    }
   };
   return { accepted, agent, ask, used };
 }

@@ -248,6 +248,7 @@ export class LeaseModel {
       case "abortMove":
       case "checkIn":
       case "cleanUp":
+      case "pack":
       case "markDigest":
       case "paceGrants":
       case "recordFindings":
