@@ -30,6 +30,7 @@ import type { RouteCacheOptions } from "./routing/types.ts";
 import { type ScanInput, scanRanges } from "./scan.ts";
 import { SeenRevisions } from "./seen-revisions.ts";
 import { Servers } from "./servers.ts";
+import { type ReadStatus, shareStatusReads } from "./status-reads.ts";
 import { VersionGate } from "./version-gate.ts";
 import { type WatchContext, watchFrames, type WatchOptions } from "./watch.ts";
 import { ShardMapCache } from "./shards/map-cache.ts";
@@ -72,6 +73,7 @@ export class Client {
   readonly cluster: ClientCluster;
   readonly #options: ClientOptions;
   readonly #methods: MethodCore;
+  readonly #readStatus: ReadStatus;
   readonly #servers: Servers;
   readonly #seen: SeenRevisions;
   readonly #ids: RequestIds;
@@ -87,11 +89,14 @@ export class Client {
     this.#seen = new SeenRevisions(options.clock);
     this.#ids = new RequestIds(options.clientId ?? randomClientId(options.prng));
     this.#redirects = new Redirects(this.clientId);
-    const { clock, timers, prng } = options;
+    const { clock, timers, prng, defaultDeadlineMs = DEFAULT_DEADLINE_MS } = options;
     const { signal: closed } = this.#closing;
     this.#context = { servers: this.#servers, seen: this.#seen, clock, timers, prng, closed };
     this.#shardMap = new ShardMapCache(this.#context);
     this.#methods = this.#core();
+    this.#readStatus = shareStatusReads(options, defaultDeadlineMs, (group, limits) =>
+      readStatus(this.#methods, group, limits),
+    );
     const { cluster, directory, keyspaces, moves, ownership } = stubs(this.#methods);
     this.directory = directory;
     this.ownership = ownership;
@@ -141,7 +146,7 @@ export class Client {
   }
 
   async #readRevision(group: GroupId, options: CallOptions): Promise<void> {
-    this.#noteStatus(await readStatus(this.#methods, group, options), group);
+    this.#noteStatus(await this.#readStatus(group, options), group);
   }
 
   #makeRequestId(group: GroupId): api.RequestId {
@@ -226,7 +231,7 @@ export class Client {
       timers,
       closed: this.#closing.signal,
       defaultDeadlineMs,
-      readStatus: (options) => readStatus(this.#methods, ROOT_GROUP, options),
+      readStatus: (options) => this.#readStatus(ROOT_GROUP, options),
       reachQuorum: (options) =>
         this.keyspaces.listKeyspaces({ pageSize: 1, skipCounts: true }, options),
     });
