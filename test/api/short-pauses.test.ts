@@ -144,6 +144,17 @@ describe("a request for a range that is being prepared", () => {
     expect(await Promise.all(calls)).toEqual(["TRANSIENT 7", "TRANSIENT 3"]);
   });
 
+  test("counts once toward the range's load, however long it waits", async () => {
+    const { call, loaded, world } = await preparing();
+    world.clock.after(400, loaded.open);
+    expect(await call()).toBe("served 400");
+    // With these, the first report has five requests in five seconds.
+    await Promise.all([call(), call(), call(), call()]);
+    await world.pass(6_000);
+    const { nodes } = await world.cadastre.client.ownership.getLoad({ keyspace: "kv", limit: 0 });
+    expect(there(nodes[0]).requestsPerSecond).toBe(1);
+  });
+
   test("does not wait for a preparation that has turned out to be slow", async () => {
     const { call } = await preparing();
     expect([await call(), await call()]).toEqual(["TRANSIENT 500", "TRANSIENT 0"]);

@@ -68,6 +68,8 @@ interface AdmitOptions extends RunOptions<unknown> {
 
 export class Admitter {
   readonly #parts: AdmitterParts;
+  /** Claims that were rejected after the guard had counted them. They may wait and come again. */
+  readonly #counted = new WeakSet<CheckedClaim>();
 
   constructor(parts: AdmitterParts) {
     this.#parts = parts;
@@ -79,9 +81,21 @@ export class Admitter {
   }
 
   admit(claims: Some<CheckedClaim>, options: AdmitOptions): Result<Admitted, Refusal> {
+    const admissions: Admission[] = [];
+    const admitted = this.#admit(claims, options, admissions);
+    if (admitted.ok) return admitted;
+    for (const claim of claims.slice(0, admissions.length)) this.#counted.add(claim);
+    return admitted;
+  }
+
+  /** Fills `admissions` with those of the claims that pass the guard. */
+  #admit(
+    claims: Some<CheckedClaim>,
+    options: AdmitOptions,
+    admissions: Admission[],
+  ): Result<Admitted, Refusal> {
     const { host, keyspaces, life, moving, seat } = this.#parts;
     const operationId = claims[0].operationId ?? randomUUID();
-    const admissions: Admission[] = [];
     const contexts: RequestContext[] = [];
     const ranges: HeldRange[] = [];
     const request = new RunningRequest(host.clock.nowMs());
@@ -100,6 +114,7 @@ export class Admitter {
         epoch: claim.epoch as Epoch,
         nodeId,
         isGated: true,
+        isCounted: this.#counted.has(claim),
       });
       if (!admitted.ok) return admitted;
       admissions.push(admitted.value);
@@ -140,10 +155,8 @@ export class Admitter {
         "write; write each range separately, or merge them";
       return failed(localRefusal("INVALID", message));
     }
-    return this.#enter(
-      { admission, request, ranges, contexts: contexts as unknown as Some<RequestContext> },
-      options,
-    );
+    const all = contexts as unknown as Some<RequestContext>;
+    return this.#enter({ admission, request, ranges, contexts: all }, options);
   }
 
   /** Whether a refused claim repeats an operation that has run on a range which is still here. */

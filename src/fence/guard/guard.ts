@@ -41,6 +41,8 @@ export interface GuardRequest {
   readonly nodeId?: string | undefined;
   /** Set by the wrappers of `cadastre.join`, which judge the application's state themselves. */
   readonly isGated?: boolean | undefined;
+  /** The request has passed the guard before, so it does not count as load again. */
+  readonly isCounted?: boolean | undefined;
 }
 
 /** What the guard looks at. */
@@ -92,7 +94,7 @@ export function admit(
       const message = `${rangeOf(hold)} is unhealthy or being handed over; try it again`;
       return failed(behind(message, metadataOf(hold, request)));
     }
-    world.meter?.count(hold, key);
+    if (given.isCounted !== true) world.meter?.count(hold, key);
     const isFree = reuse instanceof GuardAdmission && reuse.isFinished;
     const admission = isFree ? reuse : new GuardAdmission(world, group, hold);
     return admission.begin(group, hold, key).accepted;
