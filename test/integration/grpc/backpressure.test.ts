@@ -6,6 +6,8 @@ import type { MonotonicMs } from "../../../src/base/brands.ts";
 import {
   BUSY_MS_MIN,
   LIMITED_MS_MAX,
+  PACED_CALLS,
+  PACED_MS,
   REVIEW_MS,
 } from "../../../src/server/transport/grpc/backpressure.ts";
 import { systemClock } from "../../../src/server/transport/system.ts";
@@ -83,7 +85,17 @@ test("a first renewal lifts its connection's limit at once", async () => {
   expect(await limited()).toEqual([false, false]);
 });
 
-test("a lone flood is only refused, and a modest caller does not pay for a spared one", async () => {
+test("a flood is paced at once, with room for its open streams, until it is over", async () => {
+  const { first, flood } = await fullServer(2);
+  const usual = first.remoteSettings.maxConcurrentStreams;
+  rawStream(first, METHODS.directory.watch.path);
+  await flood([300, 200]);
+  expect(first.remoteSettings.maxConcurrentStreams).toBe(PACED_CALLS / 2 + 1);
+  await flood([], PACED_MS);
+  expect(first.remoteSettings.maxConcurrentStreams).toBe(usual);
+});
+
+test("a lone flood takes no turns, and a modest caller does not pay for a spared one", async () => {
   const { first, flood } = await fullServer(2);
   await flood([400]);
   expect(await flood([400], BUSY_MS_MIN)).toEqual([false, false]);

@@ -127,7 +127,7 @@ export class Admission {
     return this.#refusedCalls;
   }
 
-  /** While this is false, no call is refused. */
+  /** While this is false, only calls of a connection under backpressure are refused. */
   get isCrowded(): boolean {
     const { inFlightMax, inFlightReserved } = this.#limits;
     return this.#calls >= Math.min(CROWDED_CALLS, inFlightMax - inFlightReserved);
@@ -159,8 +159,12 @@ export class Admission {
   }
 
   /** Decides about a call without taking a slot. A refusal is counted, so it must be sent. */
-  refusalFor(kind: CallClass, timeoutMs: number = DEADLINE_MS_DEFAULT): Refusal | undefined {
-    const refused = this.isCrowded ? this.#judge(kind, timeoutMs) : undefined;
+  refusalFor(
+    kind: CallClass,
+    timeoutMs: number = DEADLINE_MS_DEFAULT,
+    isCrowded: boolean = this.isCrowded,
+  ): Refusal | undefined {
+    const refused = isCrowded ? this.#judge(kind, timeoutMs) : undefined;
     if (refused !== undefined) this.#refusedCalls++;
     return refused;
   }

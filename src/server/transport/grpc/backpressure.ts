@@ -1,7 +1,8 @@
 /**
  * Backpressure for a lasting flood of unary calls (decision 0064). A refusal costs a good part of a
- * served call, so refusing a flood leaves little time to serve any of it. The busiest connections
- * therefore take turns with a stream limit of one, and their calls wait in the clients for free.
+ * served call, so refusing a flood leaves little time to serve any of it. Flooding connections
+ * therefore get a lower stream limit, and their calls wait in the clients for free. All of them are
+ * paced, which keeps turns of the event loop short, and the busiest take turns with one call.
  *
  * A connection that has carried lease traffic is never limited, because a renewal would wait in the
  * same queue (law 36).
@@ -15,26 +16,42 @@ export const REVIEW_MS = 250;
 const FLOOD_REFUSALS = 250;
 /** A connection with fewer calls is no part of a flood. */
 const BUSY_CALLS = 25;
-/** Longer than the default renewal interval, so a connection has shown whether it renews. */
-export const BUSY_MS_MIN = 4_000;
+/** A shorter burst is only paced. Much later, the clients' queues would be full of old calls. */
+export const BUSY_MS_MIN = 500;
 /** Only calls that expire in the client are saved, so a turn must outlast several deadlines. */
 export const LIMITED_MS_MAX = 5_000;
+/** A released connection first sends its queue. The refusals that this causes are no new flood. */
+const CATCH_UP_MS = 900;
 /** One review holds back about this share of the calls, and the next one sees what that did. */
 const STEP_SHARE = 0.25;
 /** A connection is modest if it sends less than this share of what the busiest one sends. */
 const MODEST_SHARE = 0.125;
+/** The calls that paced connections may have open together, and the fewest for one of them. */
+export const PACED_CALLS = 512;
+const PACED_CALLS_MIN = 16;
+/** A connection stays paced for this long after its last refusal in a flood, or its last turn. */
+export const PACED_MS = 2_000;
 
 /** The calls of one connection since the last review. */
 export class Flow {
-  readonly setLimited: (isLimited: boolean) => void;
   calls = 0;
   refused = 0;
+  /** Open watches and other streaming calls, which come on top of any limit. */
+  streams = 0;
   keepsRanges = false;
   busySinceMs: number | undefined;
   limitedSinceMs: number | undefined;
+  releasedAtMs: number = -Infinity;
+  pacedUntilMs: number = -Infinity;
+  readonly #announce: () => void;
+  #streamsMax = Infinity;
 
-  constructor(setLimited: (isLimited: boolean) => void) {
-    this.setLimited = setLimited;
+  constructor(announce: () => void) {
+    this.#announce = announce;
+  }
+
+  get streamsMax(): number {
+    return this.#streamsMax;
   }
 
   note(kind: CallClass, wasRefused: boolean): void {
@@ -42,13 +59,15 @@ export class Flow {
     if (wasRefused) this.refused++;
     if (kind !== "keepsRanges") return;
     this.keepsRanges = true;
-    this.release();
+    this.limitedSinceMs = undefined;
+    this.allow(Infinity);
   }
 
-  release(): void {
-    if (this.limitedSinceMs === undefined) return;
-    this.limitedSinceMs = this.busySinceMs = undefined;
-    this.setLimited(false);
+  allow(callsMax: number): void {
+    const streamsMax = this.keepsRanges ? Infinity : this.streams + callsMax;
+    if (streamsMax === this.#streamsMax) return;
+    this.#streamsMax = streamsMax;
+    this.#announce();
   }
 }
 
@@ -67,35 +86,64 @@ export function review(flows: readonly Flow[], nowMs: number): void {
     refused += flow.refused;
     flow.busySinceMs = flow.calls < BUSY_CALLS ? undefined : (flow.busySinceMs ?? nowMs);
     const isLasting = nowMs - (flow.busySinceMs ?? nowMs) >= BUSY_MS_MIN;
-    if (isLasting && flow.refused > 0 && !flow.keepsRanges) candidates.push(flow);
+    if (isLasting && flow.streamsMax < Infinity && !flow.keepsRanges) candidates.push(flow);
   }
-  releaseSome(limited, refused === 0, nowMs);
-  if (refused >= FLOOD_REFUSALS) limitSome(candidates, { calls, callsMax, refused }, nowMs);
-  for (const flow of flows) flow.calls = flow.refused = 0;
+  // A modest caller does not wait for a far larger one that cannot be limited.
+  const next = candidates
+    .filter((flow) => flow.calls >= callsMax * MODEST_SHARE)
+    .toSorted((a, b) => (a.busySinceMs ?? 0) - (b.busySinceMs ?? 0) || b.calls - a.calls);
+  const endedCount = releaseSome(limited, refused === 0, nowMs);
+  for (const flow of next.splice(0, endedCount)) flow.limitedSinceMs = nowMs;
+  const isCatchingUp = flows.some(({ releasedAtMs }) => nowMs - releasedAtMs < CATCH_UP_MS);
+  if (refused >= FLOOD_REFUSALS && !isCatchingUp) limitSome(next, { calls, refused }, nowMs);
+  pace(flows, refused >= FLOOD_REFUSALS, nowMs);
 }
 
-/** While the server has room, those that have waited longest come back early. */
-function releaseSome(limited: readonly Flow[], hasRoom: boolean, nowMs: number): void {
+/** Announces each connection's limit, and starts its counts afresh. */
+function pace(flows: readonly Flow[], isFlood: boolean, nowMs: number): void {
+  let pacedCount = 0;
+  for (const flow of flows) {
+    if (isFlood && flow.refused >= BUSY_CALLS && !flow.keepsRanges)
+      flow.pacedUntilMs = nowMs + PACED_MS;
+    if (flow.limitedSinceMs === undefined && flow.pacedUntilMs > nowMs) pacedCount++;
+  }
+  const share = Math.max(PACED_CALLS_MIN, Math.floor(PACED_CALLS / pacedCount));
+  for (const flow of flows) {
+    if (flow.limitedSinceMs !== undefined) flow.allow(1);
+    else flow.allow(flow.pacedUntilMs > nowMs ? share : Infinity);
+    flow.calls = flow.refused = 0;
+  }
+}
+
+/**
+ * Returns how many turns have ended, which others have to take over. While the server has room,
+ * those that have waited longest come back early, and nobody takes their place.
+ */
+function releaseSome(limited: readonly Flow[], hasRoom: boolean, nowMs: number): number {
   const waitedMs = (flow: Flow): number => nowMs - (flow.limitedSinceMs ?? nowMs);
   const earlyCount = hasRoom ? Math.max(1, Math.floor(limited.length * STEP_SHARE)) : 0;
-  for (const [at, flow] of limited.toSorted((a, b) => waitedMs(b) - waitedMs(a)).entries()) {
-    if (at < earlyCount || waitedMs(flow) >= LIMITED_MS_MAX) flow.release();
+  const released = limited
+    .toSorted((a, b) => waitedMs(b) - waitedMs(a))
+    .filter((flow, at) => at < earlyCount || waitedMs(flow) >= LIMITED_MS_MAX);
+  for (const flow of released) {
+    flow.limitedSinceMs = flow.busySinceMs = undefined;
+    flow.releasedAtMs = nowMs;
+    // Its whole queue must not arrive in one turn of the event loop.
+    flow.pacedUntilMs = nowMs + PACED_MS;
   }
+  return Math.max(0, released.length - earlyCount);
 }
 
 function limitSome(
-  candidates: readonly Flow[],
-  total: Readonly<Record<"calls" | "callsMax" | "refused", number>>,
+  next: readonly Flow[],
+  total: Pick<Flow, "calls" | "refused">,
   nowMs: number,
 ): void {
   let heldBack = 0;
-  for (const flow of candidates.toSorted((a, b) => b.calls - a.calls)) {
-    // A modest caller does not wait for a far larger one that cannot be limited.
-    if (flow.calls < total.callsMax * MODEST_SHARE) return;
+  for (const flow of next) {
     // The others must still keep the server busy.
     if (heldBack >= total.calls * STEP_SHARE || heldBack + flow.calls >= total.refused) return;
     heldBack += flow.calls;
     flow.limitedSinceMs = nowMs;
-    flow.setLimited(true);
   }
 }

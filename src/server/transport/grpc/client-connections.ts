@@ -52,6 +52,7 @@ const OVERDRAFT = 2;
 interface Connection extends MeteredConnection {
   readonly socket: Socket;
   readonly flow: Flow;
+  isAnnouncing: boolean;
   readonly streams: Set<StreamMeter>;
 }
 
@@ -120,7 +121,8 @@ export class ClientConnections {
   #open(socket: Socket, session: ServerHttp2Session): void {
     const connection: Connection = {
       socket,
-      flow: new Flow((isLimited) => this.#setLimited(connection, session, isLimited)),
+      flow: new Flow(() => this.#announce(connection, session)),
+      isAnnouncing: false,
       streams: new Set(),
       waiting: this.#waiting,
       bytesMax: this.#requests.eachMax,
@@ -153,10 +155,17 @@ export class ClientConnections {
     );
   }
 
-  #setLimited(connection: Connection, session: ServerHttp2Session, isLimited: boolean): void {
-    if (session.closed || session.destroyed) return;
-    if (isLimited) this.#log.warn("connectionLimited", "", { client: addressOf(connection) });
-    session.settings({ maxConcurrentStreams: isLimited ? 1 : this.#streams.eachMax });
+  /** Node closes a session that has ten unacknowledged settings, so one is sent at a time. */
+  #announce(connection: Connection, session: ServerHttp2Session): void {
+    if (session.closed || session.destroyed || connection.isAnnouncing) return;
+    const { streamsMax } = connection.flow;
+    if (streamsMax < Infinity)
+      this.#log.warn("connectionLimited", "", { client: addressOf(connection) });
+    connection.isAnnouncing = true;
+    session.settings({ maxConcurrentStreams: Math.min(streamsMax, this.#streams.eachMax) }, () => {
+      connection.isAnnouncing = false;
+      if (connection.flow.streamsMax !== streamsMax) this.#announce(connection, session);
+    });
   }
 
   #addRequestBytes(connection: Connection, bytes: number): boolean {

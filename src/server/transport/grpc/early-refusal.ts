@@ -32,10 +32,14 @@ export function earlyRefusal(admission: Admission): EarlyRefusal {
     // The client library sends its renewals on such a stream.
     if (headers[":path"] === MUTATION_STREAM.path) flow.note("keepsRanges", false);
     const kind = classes.get(headers[":path"]);
-    if (kind === undefined) return false;
-    const refusal = admission.isCrowded
-      ? admission.refusalFor(kind, timeoutMsOf(headers))
-      : undefined;
+    if (kind === undefined) {
+      flow.streams++;
+      stream.once("close", () => flow.streams--);
+      return false;
+    }
+    // The crowd of a limited connection is in its client, and its calls arrive with little time.
+    const isCrowded = admission.isCrowded || flow.streamsMax < Infinity;
+    const refusal = isCrowded ? admission.refusalFor(kind, timeoutMsOf(headers), true) : undefined;
     flow.note(kind, refusal !== undefined);
     if (refusal === undefined) return false;
     let response = responses.get(refusal);
