@@ -43,7 +43,8 @@ async function fullServer(connectionCount: number) {
   await Promise.all(sessions.map((one) => once(one, "remoteSettings")));
   const limited = async (): Promise<boolean[]> => {
     // The first answer can overtake settings that were about to leave.
-    for (const one of [...sessions, ...sessions]) await new Promise((done) => one.ping(done));
+    for (const one of [...sessions, ...sessions, ...sessions])
+      await new Promise((done) => one.ping(done));
     return sessions.map((one) => one.remoteSettings.maxConcurrentStreams === 1);
   };
   /** Sends so many calls on each connection, and says which are limited after the next review. */

@@ -13,7 +13,7 @@ import type { CallClass } from "./admission.ts";
 /** How often {@link review} is called. The counts below are for that long. */
 export const REVIEW_MS = 250;
 /** Fewer refusals take only a few percent of the thread. */
-const FLOOD_REFUSALS = 250;
+export const FLOOD_REFUSALS = 250;
 /** A connection with fewer calls is no part of a flood. */
 const BUSY_CALLS = 25;
 /** A shorter burst is only paced. Much later, the clients' queues would be full of old calls. */
@@ -27,9 +27,9 @@ const STEP_SHARE = 0.25;
 /** A connection is modest if it sends less than this share of what the busiest one sends. */
 const MODEST_SHARE = 0.125;
 /** The calls that paced connections may have open together, and the fewest for one of them. */
-export const PACED_CALLS = 512;
+export const PACED_CALLS = 1_024;
 const PACED_CALLS_MIN = 16;
-/** A connection stays paced for this long after its last refusal in a flood, or its last turn. */
+/** A connection stays paced for this long after a flood, or after its turn. */
 export const PACED_MS = 2_000;
 
 /** The calls of one connection since the last review. */
@@ -41,6 +41,7 @@ export class Flow {
   keepsRanges = false;
   busySinceMs: number | undefined;
   limitedSinceMs: number | undefined;
+  refusedAtMs: number = -Infinity;
   releasedAtMs: number = -Infinity;
   pacedUntilMs: number = -Infinity;
   readonly #announce: () => void;
@@ -86,7 +87,9 @@ export function review(flows: readonly Flow[], nowMs: number): void {
     refused += flow.refused;
     flow.busySinceMs = flow.calls < BUSY_CALLS ? undefined : (flow.busySinceMs ?? nowMs);
     const isLasting = nowMs - (flow.busySinceMs ?? nowMs) >= BUSY_MS_MIN;
-    if (isLasting && flow.streamsMax < Infinity && !flow.keepsRanges) candidates.push(flow);
+    if (flow.refused > 0) flow.refusedAtMs = nowMs;
+    const isFlooding = flow.streamsMax < Infinity && nowMs - flow.refusedAtMs < LIMITED_MS_MAX;
+    if (isLasting && isFlooding && !flow.keepsRanges) candidates.push(flow);
   }
   // A modest caller does not wait for a far larger one that cannot be limited.
   const next = candidates
@@ -97,13 +100,17 @@ export function review(flows: readonly Flow[], nowMs: number): void {
   const isCatchingUp = flows.some(({ releasedAtMs }) => nowMs - releasedAtMs < CATCH_UP_MS);
   if (refused >= FLOOD_REFUSALS && !isCatchingUp) limitSome(next, { calls, refused }, nowMs);
   pace(flows, refused >= FLOOD_REFUSALS, nowMs);
+  for (const flow of flows) flow.calls = flow.refused = 0;
 }
 
-/** Announces each connection's limit, and starts its counts afresh. */
-function pace(flows: readonly Flow[], isFlood: boolean, nowMs: number): void {
+/**
+ * Announces each connection's limit. Also call it as soon as a flood shows: the turn in which it
+ * begins can be long, and the next one must not be.
+ */
+export function pace(flows: readonly Flow[], isFlood: boolean, nowMs: number): void {
   let pacedCount = 0;
   for (const flow of flows) {
-    if (isFlood && flow.refused >= BUSY_CALLS && !flow.keepsRanges)
+    if (isFlood && flow.calls >= BUSY_CALLS && !flow.keepsRanges)
       flow.pacedUntilMs = nowMs + PACED_MS;
     if (flow.limitedSinceMs === undefined && flow.pacedUntilMs > nowMs) pacedCount++;
   }
@@ -111,7 +118,6 @@ function pace(flows: readonly Flow[], isFlood: boolean, nowMs: number): void {
   for (const flow of flows) {
     if (flow.limitedSinceMs !== undefined) flow.allow(1);
     else flow.allow(flow.pacedUntilMs > nowMs ? share : Infinity);
-    flow.calls = flow.refused = 0;
   }
 }
 

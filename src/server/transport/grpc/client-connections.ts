@@ -16,7 +16,7 @@ import type { Presented } from "../../../tls/presented.ts";
 import type { Gate } from "../auth/gate.ts";
 import { ConnectionLimit } from "../connection-limit.ts";
 import { systemClock } from "../system.ts";
-import { Flow, review, REVIEW_MS } from "./backpressure.ts";
+import { FLOOD_REFUSALS, Flow, pace, review, REVIEW_MS } from "./backpressure.ts";
 import { Budget } from "./budget.ts";
 import type { EarlyRefusal } from "./early-refusal.ts";
 import { type MeteredConnection, StreamMeter } from "./stream-meter.ts";
@@ -68,6 +68,7 @@ export class ClientConnections {
   readonly #waiting: WaitingFrames;
   readonly #sweeper: NodeJS.Timeout;
   readonly #reviewer = setInterval(() => this.#review(), REVIEW_MS).unref();
+  #refusedCount = 0;
 
   constructor(
     http2: Http2Server,
@@ -140,7 +141,7 @@ export class ClientConnections {
     session.once("close", () => this.#forget(connection));
     // Before grpc-js sees the stream, its headers or its data.
     session.prependListener("stream", (stream, headers) => {
-      if (this.#refuseEarly(stream, headers, connection.flow)) return;
+      if (this.#refuseEarly(stream, headers, connection.flow)) return this.#onRefused();
       if (connection.streams.size === 0) this.#limit.onBusy(socket);
       connection.streams.add(new StreamMeter(stream, connection));
       this.#streams.add(connection, 1);
@@ -148,11 +149,17 @@ export class ClientConnections {
     });
   }
 
+  #flows(): Flow[] {
+    return Array.from(this.#all, ({ flow }) => flow);
+  }
+
   #review(): void {
-    review(
-      Array.from(this.#all, ({ flow }) => flow),
-      systemClock.nowMs(),
-    );
+    this.#refusedCount = 0;
+    review(this.#flows(), systemClock.nowMs());
+  }
+
+  #onRefused(): void {
+    if (++this.#refusedCount === FLOOD_REFUSALS) pace(this.#flows(), true, systemClock.nowMs());
   }
 
   /** Node closes a session that has ten unacknowledged settings, so one is sent at a time. */
