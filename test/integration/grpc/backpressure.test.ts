@@ -45,7 +45,7 @@ async function fullServer(connectionCount: number) {
     // The first answer can overtake settings that were about to leave.
     for (const one of [...sessions, ...sessions, ...sessions])
       await new Promise((done) => one.ping(done));
-    return sessions.map((one) => one.remoteSettings.maxConcurrentStreams === 1);
+    return sessions.map((one) => one.remoteSettings.maxConcurrentStreams === 0);
   };
   /** Sends so many calls on each connection, and says which are limited after the next review. */
   const flood = async (counts: readonly number[], passingMs = REVIEW_MS) => {
@@ -56,7 +56,7 @@ async function fullServer(connectionCount: number) {
     vi.advanceTimersByTime(REVIEW_MS);
     return limited();
   };
-  return { first: sessions[0] as ClientHttp2Session, flood, limited };
+  return { first: sessions[0] as ClientHttp2Session, flood, limited, server };
 }
 
 test("connections take turns under a lasting flood, and are free when it is over", async () => {
@@ -64,7 +64,7 @@ test("connections take turns under a lasting flood, and are free when it is over
   expect(await flood([220, 210, 200])).toEqual([false, false, false]);
   expect(await flood([220, 210, 200])).toEqual([false, false, false]);
   expect(await flood([220, 210, 200], BUSY_MS_MIN)).toEqual([true, false, false]);
-  expect(await flood([20, 210, 200], LIMITED_MS_MAX)).toEqual([false, true, false]);
+  expect(await flood([0, 210, 200], LIMITED_MS_MAX)).toEqual([false, true, false]);
   expect(await flood([])).toEqual([false, false, false]);
 });
 
@@ -80,10 +80,25 @@ test.each([RENEW, MUTATION_STREAM.path])(
 
 test("a first renewal lifts its connection's limit at once", async () => {
   const { first, flood, limited } = await fullServer(2);
+  const usual = first.remoteSettings.maxConcurrentStreams;
+  await flood([300, 200]);
+  expect(first.remoteSettings.maxConcurrentStreams).toBe(PACED_CALLS / 2);
+  await call(first, RENEW);
+  await limited();
+  expect(first.remoteSettings.maxConcurrentStreams).toBe(usual);
+});
+
+test("a call waits in its client during its connection's turn, and is sent afterwards", async () => {
+  const { first, flood, server } = await fullServer(2);
   await flood([300, 200]);
   expect(await flood([300, 200], BUSY_MS_MIN)).toEqual([true, false]);
-  await call(first, RENEW);
-  expect(await limited()).toEqual([false, false]);
+  const { refusedCalls } = server.load();
+  const waiting = call(first);
+  await flood([0, 1]);
+  expect(server.load().refusedCalls).toBe(refusedCalls + 1);
+  await flood([]);
+  await waiting;
+  expect(server.load().refusedCalls).toBe(refusedCalls + 2);
 });
 
 test("a flood is paced at once, with room for its open streams, until it is over", async () => {

@@ -2,7 +2,7 @@
  * Backpressure for a lasting flood of unary calls (decision 0064). A refusal costs a good part of a
  * served call, so refusing a flood leaves little time to serve any of it. Flooding connections
  * therefore get a lower stream limit, and their calls wait in the clients for free. All of them are
- * paced, which keeps turns of the event loop short, and the busiest take turns with one call.
+ * paced, which keeps turns of the event loop short, and they take turns at waiting altogether.
  *
  * A connection that has carried lease traffic is never limited, because a renewal would wait in the
  * same queue (law 36).
@@ -27,7 +27,7 @@ const STEP_SHARE = 0.25;
 /** A connection is modest if it sends less than this share of what the busiest one sends. */
 const MODEST_SHARE = 0.125;
 /** The calls that paced connections may have open together, and the fewest for one of them. */
-export const PACED_CALLS = 1_024;
+export const PACED_CALLS = 256;
 const PACED_CALLS_MIN = 16;
 /** A connection stays paced for this long after a flood, or after its turn. */
 export const PACED_MS = 2_000;
@@ -108,15 +108,16 @@ export function review(flows: readonly Flow[], nowMs: number): void {
  * begins can be long, and the next one must not be.
  */
 export function pace(flows: readonly Flow[], isFlood: boolean, nowMs: number): void {
+  const hasLimited = flows.some(({ limitedSinceMs }) => limitedSinceMs !== undefined);
   let pacedCount = 0;
   for (const flow of flows) {
-    if (isFlood && flow.calls >= BUSY_CALLS && !flow.keepsRanges)
+    if ((isFlood || hasLimited) && flow.calls >= BUSY_CALLS && !flow.keepsRanges)
       flow.pacedUntilMs = nowMs + PACED_MS;
     if (flow.limitedSinceMs === undefined && flow.pacedUntilMs > nowMs) pacedCount++;
   }
   const share = Math.max(PACED_CALLS_MIN, Math.floor(PACED_CALLS / pacedCount));
   for (const flow of flows) {
-    if (flow.limitedSinceMs !== undefined) flow.allow(1);
+    if (flow.limitedSinceMs !== undefined) flow.allow(0);
     else flow.allow(flow.pacedUntilMs > nowMs ? share : Infinity);
   }
 }
