@@ -88,7 +88,6 @@ export interface CallDependencies {
   readonly defaultDeadlineMs: number;
   /** Aborted when the client is closed. */
   readonly closed: AbortSignal;
-  readonly onAnswered?: () => void;
 }
 
 /** What the loop remembers between attempts. */
@@ -135,9 +134,8 @@ export class Caller {
     const progress = this.#start(spec, options);
     try {
       const result = await this.#attempts(progress, linked?.signal ?? this.#with.closed);
-      if (!result.ok) throw result.error(progress);
-      this.#with.onAnswered?.();
-      return result.value;
+      if (result.ok) return result.value;
+      throw result.error(progress);
     } finally {
       linked?.release();
     }

@@ -224,8 +224,7 @@ export class Client {
   #core(): MethodCore {
     const { clock, timers } = this.#options;
     const defaultDeadlineMs = this.#options.defaultDeadlineMs ?? DEFAULT_DEADLINE_MS;
-    const onAnswered = (): void => this.#learnLeaderAddresses();
-    const caller = new Caller({ ...this.#context, defaultDeadlineMs, onAnswered });
+    const caller = new Caller({ ...this.#context, defaultDeadlineMs });
     const gate = new VersionGate({
       clock,
       timers,
@@ -237,7 +236,11 @@ export class Client {
     });
     return {
       requireVersion: (need, options) => gate.require(need, options),
-      call: (spec, options) => caller.call(spec, options),
+      call: async (spec, options) => {
+        const answer = await caller.call(spec, options);
+        this.#learnLeaderAddresses();
+        return answer;
+      },
       withRequestId: (given, group, options, run) =>
         this.#withRequestId(given, group, options, run),
       groupOfKeyspace: (keyspace, options) => this.#groupOfKeyspace(keyspace, options),
