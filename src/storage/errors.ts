@@ -3,8 +3,8 @@
  * everything that LevelDB and the file system throw.
  *
  * The message is one line: what happened, where, and what to do about it. Codes decide, texts are
- * for people; LevelDB has one code for all system errors, so a full disk is told by asking the
- * file system and not by reading the text.
+ * for people; LevelDB has one code for all system errors, so those are recognised by the system's
+ * text at the end of its message.
  */
 
 import { statfsSync } from "node:fs";
@@ -175,7 +175,7 @@ export function fromLevelError(error: unknown, dir: string): StorageError {
         cause: error,
       });
     default:
-      if (isFileSystemFull(dir)) return diskFull(error, dir);
+      if (ranOutOfSpace(error) || isFileSystemFull(dir)) return diskFull(error, dir);
       return new StorageError("ioError", {
         dir,
         what: `reading or writing ${dir} failed (${textOf(error)})`,
@@ -189,6 +189,12 @@ function isOutOfDescriptors(error: unknown): boolean {
   const code = codeOf(error) ?? "";
   if (code === "EMFILE" || code === "ENFILE") return true;
   return code.startsWith("LEVEL_") && /Too many open files( in system)?$/.test(textOf(error));
+}
+
+/** LevelDB deletes a table that did not fit, so the file system may have room again by now. */
+function ranOutOfSpace(error: unknown): boolean {
+  if (codeOf(error) !== "LEVEL_IO_ERROR") return false;
+  return /(No space left on device|quota exceeded)$/i.test(textOf(error));
 }
 
 function diskFull(cause: unknown, dir: string): StorageError {

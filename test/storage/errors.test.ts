@@ -34,6 +34,17 @@ test.each<[string, unknown, StorageErrorCode]>([
     }),
     "tooManyFiles",
   ],
+  ...[
+    ["000008.ldb: No space left on device", "diskFull"],
+    ["000008.ldb: Disk quota exceeded", "diskFull"],
+    ["000008.ldb: Disc quota exceeded", "diskFull"],
+    ["000008.ldb: Quota exceeded", "diskFull"],
+    ["No space left on device/000008.ldb: Input/output error", "ioError"],
+  ].map(([text, code]) => [
+    `LevelDB's "${text}"`,
+    Object.assign(new Error(`IO error: ${text}`), { code: "LEVEL_IO_ERROR" }),
+    code,
+  ]),
   ["a string", "broken", "ioError"],
   ["nothing", undefined, "ioError"],
   ["null", null, "ioError"],

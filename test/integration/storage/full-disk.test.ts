@@ -59,6 +59,23 @@ test("a disk that runs full ends the store, and after it was freed all that was 
   });
 });
 
+test("a table that does not fit is reported as a full disk, although LevelDB deletes it", async (context) => {
+  await withSmallDisk(true, async ({ dir, failure, grow }) => {
+    context.skip(failure !== "diskFull", "this user may not mount a file system");
+    await createStore(dir, [replicaOf(0)]);
+    const { store } = await openStore(dir);
+    const entries = [1, 2, 3, 4, 5, 6, 7].map(megabyte);
+    await submitAndWait(store, stepOf({ hardState: hardStateOf(1), entries }));
+    await store.close();
+    // An open copies the write-ahead log into a table, and the disk cannot hold both.
+    await storageErrorOf(openStore(dir), "diskFull");
+    grow();
+    const opened = await openStore(dir);
+    expect(opened.replicas[0]?.entries.length).toBe(entries.length);
+    await opened.store.close();
+  });
+});
+
 test("a snapshot that fills the disk is given up, and the log store goes on", async () => {
   await withSmallDisk(true, async ({ dir, failure }) => {
     await createStore(dir, [replicaOf(0)]);

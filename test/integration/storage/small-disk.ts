@@ -30,10 +30,12 @@ export async function withSmallDisk(
 ): Promise<void> {
   const dir = mkdtempSync(join(tmpdir(), "cadastre-small-disk-"));
   const disk = mounted(dir) ?? limited(dir, isOurs);
+  let hasPassed = false;
   try {
     await run(disk);
+    hasPassed = true;
   } finally {
-    disk.release();
+    disk.release(hasPassed);
     rmSync(dir, { recursive: true, force: true });
   }
 }
@@ -51,7 +53,7 @@ export function fillWithBallast(file: string): void {
   }
 }
 
-type Releasable = SmallDisk & { readonly release: () => void };
+type Releasable = SmallDisk & { readonly release: (hasPassed: boolean) => void };
 
 function mounted(dir: string): Releasable | undefined {
   try {
@@ -64,7 +66,9 @@ function mounted(dir: string): Releasable | undefined {
     failure: "diskFull",
     fill: () => fillWithBallast(join(dir, "ballast")),
     grow: () => void execFileSync("mount", ["-o", `remount,size=${LARGE_MIB}m`, dir], QUIET),
-    release: () => void execFileSync("umount", [dir], QUIET),
+    // A failed test may have left files open, and a failed unmount would hide its error.
+    release: (hasPassed) =>
+      void execFileSync("umount", [...(hasPassed ? [] : ["--lazy"]), dir], QUIET),
   };
 }
 
