@@ -1,11 +1,16 @@
 // Admission by queue delay on a real port: what is refused, how, and what still gets through.
+import { once } from "node:events";
+import { connect } from "node:http2";
 import { expect, test } from "vitest";
 import { failed } from "../../../src/base/result.ts";
 import { CROWDED_CALLS } from "../../../src/server/transport/grpc/admission.ts";
 import type { CallContext } from "../../../src/wire/api-services.ts";
+import { METHODS } from "../../../src/wire/methods.ts";
+import { MUTATION_STREAM } from "../../../src/wire/mutation-stream.ts";
 import { refusal } from "../../../src/wire/refusal.ts";
+import type { MethodRow } from "../../../src/wire/rpc.ts";
 import type { OpenSessionRequest } from "../../../src/wire/api.ts";
-import { COMMIT_IMPORT, HEADER, LOOKUP, startHarness, until } from "./harness.ts";
+import { COMMIT_IMPORT, HEADER, LOOKUP, onCleanup, startHarness, until } from "./harness.ts";
 
 const SERVED = failed(refusal("NOT_FOUND", "the handler ran"));
 const PATIENT = { timeoutMs: 60_000 };
@@ -37,6 +42,77 @@ test("a backlog refuses an impatient mutation with a retry delay, and nothing el
   expect(server.load()).toMatchObject({ calls: CROWDED_CALLS, refusedCalls: 1 });
   for (const answer of waiting) answer();
   await Promise.all(crowd);
+});
+
+type Mutation = [MethodRow<unknown, unknown>, unknown];
+
+/** A Mutate stream on which the server can send nothing until `read` opens the window. */
+async function blockedStream(address: string) {
+  const session = connect(`http://${address}`, { settings: { initialWindowSize: 0 } });
+  onCleanup(() => session.destroy());
+  const headers = { ":method": "POST", "content-type": "application/grpc" };
+  const stream = session.request({ ...headers, ":path": MUTATION_STREAM.path });
+  await once(stream, "response");
+  let id = 0;
+  const send = ([row, request]: Mutation, timeoutMs: number, length = 1) => {
+    const call = { method: row.path, timeoutMs, request: row.encodeRequest(request) };
+    const calls = Array.from({ length }, () => ({ ...call, id: ++id }));
+    const message = MUTATION_STREAM.encodeRequest({ calls });
+    const prefix = Buffer.alloc(5);
+    prefix.writeUInt32BE(message.length, 1);
+    stream.write(Buffer.concat([prefix, message]));
+  };
+  const read = async (count) => {
+    const reasons: unknown[] = [];
+    let rest = Buffer.alloc(0);
+    stream.on("data", (chunk: Buffer) => {
+      rest = Buffer.concat([rest, chunk]);
+      while (rest.length >= 5 && rest.length >= 5 + rest.readUInt32BE(1)) {
+        const end = 5 + rest.readUInt32BE(1);
+        const batch = MUTATION_STREAM.decodeAnswer(rest.subarray(5, end));
+        if (batch.ok) reasons.push(...batch.value.outcomes.map(({ error }) => error?.reason));
+        rest = rest.subarray(end);
+      }
+    });
+    session.settings({ initialWindowSize: 65_535 });
+    await until(() => reasons.length === count);
+    return reasons;
+  };
+  return { send, read };
+}
+
+test("a crowded server starts only lease traffic from a stream whose refusals are unsent", async () => {
+  const waiting: (() => void)[] = [];
+  const wait = () => new Promise((resolve) => void waiting.push(() => resolve(SERVED)));
+  const { server } = await startHarness(
+    { keyspaces: { commitImport: wait }, ownership: { openSession: wait } },
+    { proposalDelayMs: () => 3_000 },
+  );
+  const [flood, other] = [await blockedStream(server.address), await blockedStream(server.address)];
+  const commit: Mutation = [METHODS.keyspaces.commitImport, COMMIT_IMPORT];
+  const session = { owner: { nodeId: "n1", incarnation: 1 }, group: HEADER.group };
+  const starts = async (stream: typeof flood, call: Mutation, timeoutMs = PATIENT.timeoutMs) => {
+    const [started, refused] = [waiting.length, server.load().refusedCalls];
+    stream.send(call, timeoutMs);
+    await until(() => waiting.length > started || server.load().refusedCalls > refused);
+    return waiting.length > started;
+  };
+  other.send(commit, PATIENT.timeoutMs, CROWDED_CALLS);
+  await until(() => waiting.length === CROWDED_CALLS);
+
+  expect(await starts(flood, commit, 20_000)).toBe(false);
+  expect(await starts(flood, commit)).toBe(false);
+  expect(await starts(flood, [METHODS.ownership.openSession, session])).toBe(true);
+
+  for (const answer of waiting.splice(0, 2)) answer();
+  await until(() => server.load().calls === CROWDED_CALLS - 1);
+  expect([await starts(flood, commit), await starts(flood, commit)]).toEqual([true, false]);
+  // The unsent outcomes of this stream are not refusals.
+  expect(await starts(other, commit)).toBe(true);
+
+  expect(await flood.read(3)).toEqual(["OVERLOADED", "OVERLOADED", "OVERLOADED"]);
+  expect(await starts(flood, commit)).toBe(true);
+  for (const answer of waiting) answer();
 });
 
 test("a handler can see that its caller has given up", async () => {

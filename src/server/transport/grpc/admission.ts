@@ -169,6 +169,17 @@ export class Admission {
     return refused;
   }
 
+  /**
+   * Like {@link refusalFor}, for an ordinary mutation on a stream. Its answer would wait behind the
+   * stream's unsent refusals, which drain only while turns of the event loop are short.
+   */
+  refusalOnStream(timeoutMs: number, unsentRefusals: number): Refusal | undefined {
+    const refused = this.refusalFor("mutation", timeoutMs);
+    if (refused !== undefined || unsentRefusals === 0 || !this.isCrowded) return refused;
+    this.#refusedCalls++;
+    return TOO_SLOW;
+  }
+
   leave(kind: AdmissionClass, connection?: object): void {
     if (kind === "probe") return;
     this.#countWatches(kind, connection, -1);

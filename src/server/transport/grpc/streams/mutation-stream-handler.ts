@@ -41,6 +41,7 @@ export interface MutationStreamOptions {
 }
 
 type Call = ServerDuplexStream<Buffer, Buffer>;
+type Outcome = Result<Buffer, Refusal>;
 
 export function mutationStreamHandler(options: MutationStreamOptions): (call: Call) => void {
   return (call) => new MutationStream(call, options).run();
@@ -56,7 +57,9 @@ class MutationStream {
   #open = 0;
   #ready: StreamedOutcome[] = [];
   #readyBytes = 0;
+  #readyRefusals = 0;
   #unsentBytes = 0;
+  #unsentRefusals = 0;
   /** No more calls are started: the stream is to end with OK ("end"), or to fail. */
   #ending: Refusal | "end" | undefined;
 
@@ -88,26 +91,38 @@ class MutationStream {
     let left = calls.length;
     this.#open += left;
     stream.meter.keepRequest(bytes.length);
+    const settle = (id: number, outcome: Outcome): void => {
+      if (--left === 0) stream.meter.keepRequest(-bytes.length);
+      this.#gather(id, outcome);
+    };
     for (const call of calls) {
-      void this.#serve(call).then((outcome) => {
-        if (--left === 0) stream.meter.keepRequest(-bytes.length);
-        this.#gather(call.id, outcome);
-      });
+      const served = this.#serve(call);
+      if (served instanceof Promise) void served.then((outcome) => settle(call.id, outcome));
+      else settle(call.id, served);
     }
   }
 
-  #serve(call: StreamedCall): Promise<Result<Buffer, Refusal>> {
+  /** Most calls of a flood are refused, so a refusal costs no promise. */
+  #serve(call: StreamedCall): Outcome | Promise<Outcome> {
     const method = this.#options.methods.get(call.method);
-    if (method?.row.mutates !== true) return Promise.resolve(failed(NO_SUCH_MUTATION));
+    if (method?.row.mutates !== true) return failed(NO_SUCH_MUTATION);
+    const timeoutMs = Math.min(call.timeoutMs || DEADLINE_MS_DEFAULT, DEADLINE_MS_MAX);
+    if (method.admissionClass === "mutation") {
+      const refused = this.#options.admission.refusalOnStream(timeoutMs, this.#unsentRefusals);
+      if (refused !== undefined) {
+        this.#readyRefusals++;
+        return failed(refused);
+      }
+    }
     return serveCall(method, call.request, {
-      timeoutMs: Math.min(call.timeoutMs || DEADLINE_MS_DEFAULT, DEADLINE_MS_MAX),
+      timeoutMs,
       caller: this.#stream?.meter.caller,
       signal: this.#aborter.signal,
       isAbandoned: this.#isAbandoned,
     });
   }
 
-  #gather(id: number, outcome: Result<Buffer, Refusal>): void {
+  #gather(id: number, outcome: Outcome): void {
     const response = outcome.ok ? outcome.value : undefined;
     const count = this.#ready.push({ id, response, error: outcome.ok ? undefined : outcome.error });
     this.#readyBytes += response?.length ?? ERROR_BYTES;
@@ -118,14 +133,18 @@ class MutationStream {
 
   #flush(): void {
     const outcomes = this.#ready;
+    const refusals = this.#readyRefusals;
     this.#ready = [];
+    this.#readyRefusals = 0;
     this.#readyBytes = 0;
     if (outcomes.length === 0 || this.#stream?.isOver !== false) return;
     const bytes = MUTATION_STREAM.encodeAnswer({ outcomes });
     this.#open -= outcomes.length;
+    this.#unsentRefusals += refusals;
     this.#unsentBytes += bytes.length;
     if (this.#unsentBytes > UNSENT_BYTES_MAX) this.#call.pause();
     this.#stream.write(bytes, () => {
+      this.#unsentRefusals -= refusals;
       this.#unsentBytes -= bytes.length;
       if (this.#unsentBytes <= UNSENT_BYTES_MAX && this.#call.isPaused()) this.#call.resume();
       this.#endIfDone();
