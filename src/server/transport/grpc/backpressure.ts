@@ -2,7 +2,7 @@
  * Backpressure for a lasting flood of unary calls (decision 0064). A refusal costs a good part of a
  * served call, so refusing a flood leaves little time to serve any of it. Flooding connections
  * therefore get a lower stream limit, and their calls wait in the clients for free. All of them are
- * paced, which keeps turns of the event loop short, and they take turns at waiting altogether.
+ * paced, which keeps turns of the event loop short, and they are suspended in rotation.
  *
  * A connection that has carried lease traffic is never limited, because a renewal would wait in the
  * same queue (law 36).
@@ -96,7 +96,9 @@ export function review(flows: readonly Flow[], nowMs: number): void {
     .filter((flow) => flow.calls >= callsMax * MODEST_SHARE)
     .toSorted((a, b) => (a.busySinceMs ?? 0) - (b.busySinceMs ?? 0) || b.calls - a.calls);
   const endedCount = releaseSome(limited, refused === 0, nowMs);
-  for (const flow of next.splice(0, endedCount)) flow.limitedSinceMs = nowMs;
+  // Otherwise a trickle of refusals would keep the turns going for ever.
+  const passedOnCount = refused >= FLOOD_REFUSALS ? endedCount : 0;
+  for (const flow of next.splice(0, passedOnCount)) flow.limitedSinceMs = nowMs;
   const isCatchingUp = flows.some(({ releasedAtMs }) => nowMs - releasedAtMs < CATCH_UP_MS);
   if (refused >= FLOOD_REFUSALS && !isCatchingUp) limitSome(next, { calls, refused }, nowMs);
   pace(flows, refused >= FLOOD_REFUSALS, nowMs);
