@@ -38,6 +38,17 @@ export class Connection {
     );
   }
 
+  /** Calls back when the current attempt to connect ends in any way. False: there is none. */
+  afterConnecting(onEnded: () => void): boolean {
+    const channel = this.#channel?.client.getChannel();
+    if (channel?.getConnectivityState(false) !== connectivityState.CONNECTING) return false;
+    // grpc-js calls its watchers in the middle of a change of state.
+    channel.watchConnectivityState(connectivityState.CONNECTING, Infinity, () =>
+      process.nextTick(onEnded),
+    );
+    return true;
+  }
+
   close(): void {
     this.#isClosed = true;
     this.#discard();

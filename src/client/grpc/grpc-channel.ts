@@ -91,6 +91,7 @@ class GrpcChannel implements ServerChannel {
           ...timing,
           address,
           isConnected: () => this.#connection.isReady,
+          afterConnecting: (onEnded) => this.#connection.afterConnecting(onEnded),
           alone: (row, request, context) => this.#alone(row, request, context),
           ...this.#duplex(MUTATION_STREAM),
         });

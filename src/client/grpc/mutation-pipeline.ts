@@ -51,6 +51,8 @@ type Stream = ClientDuplexStream<Buffer, Buffer>;
 export interface MutationPipelineOptions extends StreamTiming {
   readonly address: string;
   readonly isConnected: () => boolean;
+  /** False: no attempt to connect is under way, and there will be no callback. */
+  readonly afterConnecting: (onEnded: () => void) => boolean;
   readonly open: () => Result<Stream, Refusal>;
   readonly toRefusal: (error: unknown, stream: Stream) => Refusal;
   readonly onClosed: (stream: Stream) => void;
@@ -72,6 +74,9 @@ export class MutationPipeline {
   readonly #sent = new SentCalls<Call>();
   #stream: Stream | undefined;
   #isWriting = false;
+  #isConnecting = false;
+  /** Calls in a row that have followed each other closely. */
+  #burstCalls = 0;
   #isFlushPlanned = false;
   #hold: NodeJS.Timeout | undefined;
   #lastCallMs = -Infinity;
@@ -93,10 +98,12 @@ export class MutationPipeline {
     const nowMs = performance.now();
     const isBusy = nowMs - this.#lastCallMs < this.#options.busyMs;
     this.#lastCallMs = nowMs;
-    // Without a connection, only a unary call can tell later that it was never sent.
+    this.#burstCalls = isBusy ? this.#burstCalls + 1 : 1;
     const mayStream =
       this.#stream !== undefined ||
-      (isBusy && nowMs >= this.#unaryUntilMs && this.#options.isConnected());
+      (isBusy &&
+        nowMs >= this.#unaryUntilMs &&
+        (this.#options.isConnected() || this.#awaitConnection()));
     if (!mayStream || request.length > BATCH_BYTES) return undefined;
     return new Promise((settle) => {
       const endMs = nowMs + timeoutMs;
@@ -104,6 +111,20 @@ export class MutationPipeline {
       this.#planFlush();
       this.#wakeAt(endMs, nowMs);
     });
+  }
+
+  /**
+   * A stream is opened only on a ready connection, because it could not tell later that its calls
+   * were never sent. A large burst waits for one: as unary calls, it would overload both sides.
+   */
+  #awaitConnection(): boolean {
+    if (this.#burstCalls <= CROWDED_CALLS) return false;
+    this.#isConnecting ||= this.#options.afterConnecting(() => {
+      this.#isConnecting = false;
+      if (this.#options.isConnected()) return this.#flush();
+      for (const call of this.#unsent.splice(0)) call.settle(this.#alone(call));
+    });
+    return this.#isConnecting;
   }
 
   #planFlush(): void {
@@ -119,7 +140,7 @@ export class MutationPipeline {
   }
 
   #flush(): void {
-    if (this.#isWriting || this.#unsent.length === 0) return;
+    if (this.#isWriting || this.#isConnecting || this.#unsent.length === 0) return;
     const { holdMs } = this.#options;
     // Older calls may be stuck, in a shard without a quorum, and must not hold up the others.
     const isAnswerDue = this.#sent.size >= CROWDED_CALLS && this.#sent.isLastOpen;

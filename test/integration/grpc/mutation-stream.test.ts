@@ -1,5 +1,7 @@
 // Concurrent mutations share one stream, and each keeps its own outcome, deadline and admission.
+import { once } from "node:events";
 import { connect } from "node:http2";
+import { type AddressInfo, createServer, type Socket } from "node:net";
 import {
   Client,
   credentials,
@@ -90,6 +92,35 @@ test("calls start in order on one stream, and a slow or failed one holds up no o
   release();
   expect(await slow).toEqual(answerTo(100));
 });
+
+test("a burst on a new channel waits for the connection, and then shares a stream", async () => {
+  const { contexts, harness } = await start();
+  const channel = harness.channel();
+  const counts = Array.from({ length: 400 }, (_, at) => 20 + (at % 50));
+  const answers = await Promise.all(counts.map((count) => commit(channel, count)));
+  expect(answers).toEqual(counts.map(answerTo));
+  expect(contexts).toHaveLength(counts.length);
+  // The first 16 are unary calls, and each of those has its own signal.
+  expect(new Set(contexts.map(({ signal }) => signal)).size).toBeLessThan(counts.length / 10);
+});
+
+test.each(["is cut", "is closed", "hangs"])(
+  "a burst whose connection %s before it is ready is known not to be applied",
+  async (fate) => {
+    const silent = createServer((socket) => onCleanup(() => void socket.destroy()));
+    await once(silent.listen(0, "127.0.0.1"), "listening");
+    onCleanup(() => void silent.close());
+    const channel = openChannel(`127.0.0.1:${(silent.address() as AddressInfo).port}`);
+    const timeoutMs = fate === "hangs" ? 1_000 : 60_000;
+    const calls = Array.from({ length: 100 }, () => commit(channel, 1, timeoutMs));
+    const [socket] = (await once(silent, "connection")) as [Socket];
+    if (fate === "is cut") socket.destroy();
+    if (fate === "is closed") channel.close();
+    for (const answer of await Promise.all(calls)) {
+      expect(answer).toMatchObject({ error: { reason: "TRANSIENT" } });
+    }
+  },
+);
 
 test("renewals keep a stream of their own, although they come one at a time", async () => {
   const signals: unknown[] = [];
