@@ -42,6 +42,7 @@ export class Connection {
   afterConnecting(onEnded: () => void): boolean {
     const channel = this.#channel?.client.getChannel();
     if (channel?.getConnectivityState(false) !== connectivityState.CONNECTING) return false;
+    if (this.#watchdog === undefined) this.#watch();
     // grpc-js calls its watchers in the middle of a change of state.
     channel.watchConnectivityState(connectivityState.CONNECTING, Infinity, () =>
       process.nextTick(onEnded),
