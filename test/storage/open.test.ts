@@ -131,7 +131,7 @@ test("a write that the system refuses is not told, and what was told before is k
     const large = { ...entryOf(3, 1), payload: new Uint8Array(WRITE_BUFFER_BYTES + 1) };
     await submitAndWait(store, stepOf({ entries: [large] }));
     store.submit(stepOf({ entries: [entryOf(4, 1)], onDurable: () => expect.unreachable() }));
-    expect((await failure).code).toBe("ioError");
+    expect((await failure).code).toBe("diskFull");
     store.submit(stepOf({ entries: [entryOf(5, 1)], onDurable: () => expect.unreachable() }));
     await store.close();
     for (const link of links) rmSync(link, { force: true });
