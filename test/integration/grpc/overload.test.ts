@@ -1,6 +1,5 @@
 // Admission by queue delay on a real port: what is refused, how, and what still gets through.
 import { once } from "node:events";
-import { connect } from "node:http2";
 import { expect, test } from "vitest";
 import { failed } from "../../../src/base/result.ts";
 import { CROWDED_CALLS } from "../../../src/server/transport/grpc/admission.ts";
@@ -10,7 +9,8 @@ import { MUTATION_STREAM } from "../../../src/wire/mutation-stream.ts";
 import { refusal } from "../../../src/wire/refusal.ts";
 import type { MethodRow } from "../../../src/wire/rpc.ts";
 import type { OpenSessionRequest } from "../../../src/wire/api.ts";
-import { COMMIT_IMPORT, HEADER, LOOKUP, onCleanup, startHarness, until } from "./harness.ts";
+import { framed, rawSession, rawStream } from "./crowding.ts";
+import { COMMIT_IMPORT, HEADER, LOOKUP, startHarness, until } from "./harness.ts";
 
 const SERVED = failed(refusal("NOT_FOUND", "the handler ran"));
 const PATIENT = { timeoutMs: 60_000 };
@@ -48,19 +48,14 @@ type Mutation = [MethodRow<unknown, unknown>, unknown];
 
 /** A Mutate stream on which the server can send nothing until `read` opens the window. */
 async function blockedStream(address: string) {
-  const session = connect(`http://${address}`, { settings: { initialWindowSize: 0 } });
-  onCleanup(() => session.destroy());
-  const headers = { ":method": "POST", "content-type": "application/grpc" };
-  const stream = session.request({ ...headers, ":path": MUTATION_STREAM.path });
+  const session = rawSession(address, 0);
+  const { stream } = rawStream(session, MUTATION_STREAM.path);
   await once(stream, "response");
   let id = 0;
   const send = ([row, request]: Mutation, timeoutMs: number, length = 1) => {
     const call = { method: row.path, timeoutMs, request: row.encodeRequest(request) };
     const calls = Array.from({ length }, () => ({ ...call, id: ++id }));
-    const message = MUTATION_STREAM.encodeRequest({ calls });
-    const prefix = Buffer.alloc(5);
-    prefix.writeUInt32BE(message.length, 1);
-    stream.write(Buffer.concat([prefix, message]));
+    stream.write(framed(MUTATION_STREAM.encodeRequest({ calls })));
   };
   const read = async (count) => {
     const reasons: unknown[] = [];

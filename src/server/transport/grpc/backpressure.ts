@@ -96,12 +96,12 @@ export function review(flows: readonly Flow[], nowMs: number): void {
     .filter((flow) => flow.calls >= callsMax * MODEST_SHARE)
     .toSorted((a, b) => (a.busySinceMs ?? 0) - (b.busySinceMs ?? 0) || b.calls - a.calls);
   const endedCount = releaseSome(limited, refused === 0, nowMs);
-  // Otherwise a trickle of refusals would keep the turns going for ever.
-  const passedOnCount = refused >= FLOOD_REFUSALS ? endedCount : 0;
-  for (const flow of next.splice(0, passedOnCount)) flow.limitedSinceMs = nowMs;
+  const isFlood = refused >= FLOOD_REFUSALS;
+  // Only a flood passes a turn on, or a trickle of refusals would keep the turns going for ever.
+  if (isFlood) for (const flow of next.splice(0, endedCount)) flow.limitedSinceMs = nowMs;
   const isCatchingUp = flows.some(({ releasedAtMs }) => nowMs - releasedAtMs < CATCH_UP_MS);
-  if (refused >= FLOOD_REFUSALS && !isCatchingUp) limitSome(next, { calls, refused }, nowMs);
-  pace(flows, refused >= FLOOD_REFUSALS, nowMs);
+  if (isFlood && !isCatchingUp) limitSome(next, { calls, refused }, nowMs);
+  pace(flows, isFlood, nowMs);
   for (const flow of flows) flow.calls = flow.refused = 0;
 }
 
@@ -125,7 +125,7 @@ export function pace(flows: readonly Flow[], isFlood: boolean, nowMs: number): v
 }
 
 /**
- * Returns how many turns have ended, which others have to take over. While the server has room,
+ * Returns how many turns have ended, which others take over in a flood. While the server has room,
  * those that have waited longest come back early, and nobody takes their place.
  */
 function releaseSome(limited: readonly Flow[], hasRoom: boolean, nowMs: number): number {
