@@ -33,6 +33,12 @@ export interface RequestContext {
   readonly signal: AbortSignal;
   /** The same in every attempt of this operation, at every owner. */
   readonly operationId: string;
+  /** The method and URL, the gRPC path, or the `scope`. An operation id belongs to its route. */
+  readonly route?: string | undefined;
+  /** A digest of an HTTP request's credentials, to store beside its result. It proves nothing. */
+  readonly caller?: string | undefined;
+  /** How long ago the client sent the first attempt that may have run, if this is a repeat. */
+  readonly operationAgeMs?: number | undefined;
   /** The request was declared read-only, so no write of it would be replicated in time. */
   readonly readOnly?: boolean | undefined;
   /** For `receiptOf`. Only a node with a mover sets it. */
