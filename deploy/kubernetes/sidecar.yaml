@@ -55,7 +55,7 @@ spec:
             - { name: PORT, value: "3000" }
       containers:
         - name: cadastre
-          image: REGISTRY/cadastre:0.3.0
+          image: REGISTRY/cadastre:0.4.0
           args:
             - sidecar
             - $(POD_NAME)

@@ -12,11 +12,14 @@ import path from "node:path";
 import { promisify } from "node:util";
 import { ROOT } from "../integration/support/real-cluster.ts";
 
-export const RELEASES = ["0.1.0", "0.2.0"] as const;
+export const RELEASES = ["0.1.0", "0.2.0", "0.3.0"] as const;
 export type Release = (typeof RELEASES)[number];
+/** The release that mixed clusters and benchmarks run beside this build. */
+export const LAST_RELEASE: Release = "0.3.0";
 export const COMMITS: Readonly<Record<Release, string>> = {
   "0.1.0": "87d69fa",
   "0.2.0": "951a730f",
+  "0.3.0": "05d33e7a",
 };
 
 export interface Build {
