@@ -3,7 +3,7 @@
 import path from "node:path";
 import { Option, type Command } from "commander";
 import { EXIT } from "../../wire/errors.ts";
-import { nearMiss } from "../../server/config/near-miss.ts";
+import { nearMiss } from "../../base/near-miss.ts";
 import { SHARDS_MAX } from "../../wire/limits.ts";
 import { parsePort, parseServerId, parseWholeNumber } from "../arguments.ts";
 import { addRestoreOptions, type RestoreFlags } from "../backup/restore-options.ts";

@@ -3,7 +3,7 @@
 import { commandLine } from "../../base/command-line.ts";
 import type { CallOptions } from "../../client/call.ts";
 import type { Client } from "../../client/client.ts";
-import { nearMiss } from "../../server/config/near-miss.ts";
+import { nearMiss } from "../../base/near-miss.ts";
 import type { Header, KeyspaceRecord, PartialAnswer } from "../../wire/api.ts";
 import { EXIT } from "../../wire/errors.ts";
 import { CliError, usageError } from "../failure.ts";

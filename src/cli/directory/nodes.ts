@@ -4,7 +4,7 @@ import { InvalidArgumentError, Option } from "commander";
 import type { CallOptions } from "../../client/call.ts";
 import type { Client } from "../../client/client.ts";
 import { CoordinationError } from "../../client/errors.ts";
-import { nearMiss } from "../../server/config/near-miss.ts";
+import { nearMiss } from "../../base/near-miss.ts";
 import type { Header, NodeRecord, PartialAnswer } from "../../wire/api.ts";
 import { EXIT } from "../../wire/errors.ts";
 import {

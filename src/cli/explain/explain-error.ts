@@ -1,6 +1,6 @@
 // `cadastre explain error`: one reason of the contract in plain words, all of them as a table, and
 // for an unknown code those that are nearest to it. What a reason means stands in wire/ alone.
-import { nearMiss } from "../../server/config/near-miss.ts";
+import { nearMiss } from "../../base/near-miss.ts";
 import {
   EXIT,
   isReason,

@@ -6,7 +6,7 @@ import type { z } from "zod";
 import { failed, ok, type Result } from "../../base/result.ts";
 import { completeConfig } from "./complete.ts";
 import { expandHome, expandVariables, hideBraces, restoreBraces, variableOf } from "./expand.ts";
-import { nearMiss } from "./near-miss.ts";
+import { nearMiss } from "../../base/near-miss.ts";
 import {
   type ClientLimits,
   CONFIG_DEFAULTS,
