@@ -5,7 +5,7 @@
 
 import {
   type Agent,
-  type ClientRequest,
+  ClientRequest,
   maxHeaderSize as processHeaderBytes,
   request as httpRequest,
   type RequestOptions,
@@ -28,6 +28,15 @@ const ENDPOINTS = new Map<string, Endpoint>();
 const ENDPOINTS_MAX = 16_384;
 
 /**
+ * Tracing agents wrap `http.request` and copy its headers as an object, which turns a list into
+ * headers named "0", "1" and so on. Only a list keeps a caller's headers as they came, so such a
+ * request is constructed directly, and must bring its own `traceHeaders`.
+ */
+export function openRequest(options: RequestOptions): ClientRequest {
+  return Array.isArray(options.headers) ? new ClientRequest(options) : httpRequest(options);
+}
+
+/**
  * The path is sent as it is. undefined: the address is not one that HTTP can use, or it has TLS and
  * the agent is not a NodeAgent.
  */
@@ -42,9 +51,9 @@ export function requestNode(
   // A proxy adds a few headers to those of its service.
   const maxHeaderSize = RESPONSE_HEADER_BYTES_MAX + 1_024;
   const options = { agent, auth, headers, host, method, path, port, maxHeaderSize };
-  if (!isTls) return httpRequest(options);
+  if (!isTls) return openRequest(options);
   const secure: NodeRequestArgs = { ...options, defaultPort: 443, tlsNodeId: nodeId };
-  return agent instanceof NodeAgent ? httpRequest(secure) : undefined;
+  return agent instanceof NodeAgent ? openRequest(secure) : undefined;
 }
 
 /**

@@ -2,11 +2,11 @@
  * The service of `node.proxy`: an HTTP server at a fixed address, usually on the same machine.
  */
 
-import { request as httpRequest } from "node:http";
 import { urlToHttpOptions } from "node:url";
 import { isAddress } from "../../claim.ts";
-import { RESPONSE_HEADER_BYTES_MAX } from "../../http/dial.ts";
+import { openRequest, RESPONSE_HEADER_BYTES_MAX } from "../../http/dial.ts";
 import { Pool } from "../../http/pool.ts";
+import { traceHeaders } from "../../observe/tracing.ts";
 import { contextHeaders, requestHeaders } from "../headers.ts";
 import type { ProxyOptions } from "../options.ts";
 import { Relay } from "../relay.ts";
@@ -33,10 +33,10 @@ export function upstreamService(options: ProxyOptions): Service {
       const { method, request, socket, url: path } = call;
       const headers = requestHeaders(
         request,
-        passage ? contextHeaders(passage.context) : {},
+        Object.assign(passage ? contextHeaders(passage.context) : {}, traceHeaders()),
         socket !== undefined,
       );
-      const outgoing = httpRequest({
+      const outgoing = openRequest({
         agent,
         host,
         port,

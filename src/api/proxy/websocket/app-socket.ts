@@ -4,7 +4,7 @@
  * lease checks as one behind a sidecar.
  */
 
-import { type ClientRequest, request as httpRequest } from "node:http";
+import { ClientRequest } from "node:http";
 import type { Socket } from "node:net";
 import { Duplex } from "node:stream";
 
@@ -16,7 +16,8 @@ export function requestApp(real: Socket, onSent: (socket: Duplex) => void): Clie
   theirs.other = ours;
   // The application has the caller's parsed request, so it must not read the text of this one.
   ours.onFirstWrite = () => onSent(theirs);
-  return httpRequest({ createConnection: () => ours as Duplex as Socket });
+  // With `http.request`, a tracing agent would record a call to localhost that never happens.
+  return new ClientRequest({ createConnection: () => ours as Duplex as Socket });
 }
 
 class End extends Duplex {
