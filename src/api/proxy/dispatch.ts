@@ -154,6 +154,7 @@ export class Dispatcher {
         ? served
         : failed((call.failure = { refusal: served.error, isAnswered: true }));
     }
+    if (call.failure && !call.maySendUnder(claim.epoch)) return failed(call.failure);
     const added = Object.assign(claimToHeaders(claim), {
       "cadastre-hops": "1",
       [TIMEOUT_HEADER]: String(timeoutMs),
@@ -172,8 +173,8 @@ export class Dispatcher {
       const { epoch = 0, nodeId: ownerId } = this.#routes?.peek(claim.key) ?? {};
       return epoch > claim.epoch || (epoch === claim.epoch && ownerId !== nodeId);
     };
-    return new NodeRelay(call, outgoing, { address, isDeposed, onAccepted: waiter.onAccepted })
-      .outcome;
+    const options = { address, epoch: claim.epoch, isDeposed, onAccepted: waiter.onAccepted };
+    return new NodeRelay(call, outgoing, options).outcome;
   }
 
   #count(ownerId: string | undefined, change: number): void {

@@ -17,6 +17,8 @@ import type { LegOptions } from "./leg.ts";
 import { Relay } from "./relay.ts";
 
 const PROCESSING = 102;
+/** A mesh or a rate limiter gives these statuses for a node that it has not reached. */
+const INTERMEDIARY_STATUSES: ReadonlySet<unknown> = new Set([429, 502, 503, 504]);
 const REFUSAL_BYTES_MAX = 256 * 1024;
 /**
  * `node.http` sends no status 102 and reads the whole body first, so it gets it after this time.
@@ -27,6 +29,7 @@ const QUIET_MS = 500;
 
 export interface NodeRelayOptions extends LegOptions {
   readonly address: string;
+  readonly epoch: number;
   /** Whether the map shows that the node has lost the key. */
   readonly isDeposed: () => boolean;
 }
@@ -35,6 +38,8 @@ export class NodeRelay extends Relay {
   readonly #options: NodeRelayOptions;
   /** What had been read at the last check, if the node had lost the key by then. */
   #bytesAtLoss: number | undefined;
+  /** A response without our mark has begun. Its body may yet show that it is a node's rejection. */
+  #mayBeStray = false;
 
   constructor(call: Call, outgoing: ClientRequest, options: NodeRelayOptions) {
     super(call, outgoing, options);
@@ -78,6 +83,7 @@ export class NodeRelay extends Relay {
 
   protected override onResponse(incoming: IncomingMessage): void {
     if (incoming.headers[ANSWERED_HEADER] !== undefined) return super.onResponse(incoming);
+    this.#mayBeStray = !INTERMEDIARY_STATUSES.has(incoming.statusCode);
     this.call.body?.stop();
     readBody(incoming, REFUSAL_BYTES_MAX).then(
       (body) => this.#onRefused(incoming, body),
@@ -89,7 +95,13 @@ export class NodeRelay extends Relay {
     if (incoming.headers[ANSWERED_HEADER] !== undefined)
       return super.onUpgrade(incoming, near, far);
     far.destroy();
+    this.#mayBeStray = true;
     this.cut("it accepted a WebSocket without checking its lease; call attach(server) there");
+  }
+
+  protected override fail(signal: Signal): void {
+    if (this.#mayBeStray && !signal.isAnswered) this.call.noteStrayAnswer(this.#options.epoch);
+    super.fail(signal);
   }
 
   #onRefused(incoming: IncomingMessage, body: Buffer | undefined): void {

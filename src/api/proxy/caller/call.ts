@@ -71,6 +71,8 @@ export class Call {
   passRejection: (() => void) | undefined;
   readonly #onEnded: (call: Call) => void;
   #brokenRuns = 0;
+  /** How often the owner of this epoch has answered without a node's mark. */
+  #strays: { readonly epoch: number; readonly count: number } | undefined;
   #hopeless: AbortController | undefined;
 
   constructor(
@@ -124,6 +126,19 @@ export class Call {
       this.mayHaveRun = true;
     }
     if (!this.maySend) this.#hopeless?.abort();
+  }
+
+  /**
+   * A response without a node's mark may come from a handler that the middleware does not cover, so
+   * it counts as a run. It may also come from a program that took a dead owner's address, so the
+   * count is for one epoch, and the call still waits for the next owner.
+   */
+  noteStrayAnswer(epoch: number): void {
+    this.#strays = { epoch, count: this.#strays?.epoch === epoch ? this.#strays.count + 1 : 1 };
+  }
+
+  maySendUnder(epoch: number): boolean {
+    return this.#strays?.epoch !== epoch || this.#strays.count <= REPEATS_MAX;
   }
 
   onLegEnded(): void {
