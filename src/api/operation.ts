@@ -3,11 +3,38 @@
  */
 
 import { hash } from "node:crypto";
+import { localRefusal } from "../client/errors.ts";
+import type { Refusal } from "../wire/api.ts";
 
+/** A caller is one of these prefixes, and then the digest of its credentials. */
+export const OUTSIDE = "outside:";
+export const LIBRARY = "library:";
 /** 132 bits in base64url. */
 const DIGEST_CHARS = 22;
 
 /** A short form of a route or of credentials, which is fit for a header and for storing. */
 export function digestOf(text: string): string {
   return hash("sha256", text, "base64url").slice(0, DIGEST_CHARS);
+}
+
+/**
+ * Whether a repeat may have the result of the first caller. A record of 0.3.0 names none. Programs
+ * that use the library are trusted with each other's ids, and may renew a token between attempts.
+ */
+export function isSameCaller(first: string | undefined, again: string | undefined): boolean {
+  if (first === undefined || again === undefined) return true;
+  return (
+    (first.startsWith(LIBRARY) && again.startsWith(LIBRARY)) || hasSameCredentials(first, again)
+  );
+}
+
+export function hasSameCredentials(first: string | undefined, again: string | undefined): boolean {
+  return first?.slice(first.indexOf(":")) === again?.slice(again.indexOf(":"));
+}
+
+export function otherCaller(): Refusal {
+  const message =
+    "this operation id was used with other credentials; repeat it with those, or check whether " +
+    "it was applied and use a new id";
+  return localRefusal("EXPIRED_ID", message, { metadata: { cause: "credentials" } });
 }

@@ -3,6 +3,7 @@
  */
 
 import { serialize } from "node:v8";
+import { receiptWith } from "../api/node/moving/receipts.ts";
 import { Rejection, type RequestContext } from "../api/node/request.ts";
 import { type Bytes, bytesEqual, compareBytes, concatBytes, prefixEnd } from "../base/bytes.ts";
 import type { Key } from "../base/key.ts";
@@ -73,9 +74,8 @@ export function changeOf(
     }
     return { key, value: value === undefined ? undefined : toBytes("value", value) };
   });
-  const { position: key, receiptId: id } = first;
   const encoded = result === DEFAULT_RESULT ? DEFAULT_RESULT_BYTES : serialize(result);
-  const receipt = id === undefined ? undefined : { id, key, result: encoded };
+  const receipt = receiptWith(first, encoded);
   const change = { namespace: namespaceOf(first), entries, receipt };
   if (changeBytes(change) > WRITE_BYTES_MAX) {
     throw new Rejection("INVALID", "the write exceeds 8 MiB with its keys and result; write less");

@@ -14,6 +14,7 @@ import { checkLimits } from "../errors.ts";
 import type { Gate } from "../node/gate.ts";
 import type { Forward, ForwardTarget, RequestContext, RunOptions } from "../node/request.ts";
 import { collectBody } from "./body.ts";
+import { isDenial, routedCaller } from "./caller.ts";
 import {
   ANSWERED_HEADER,
   type HttpAnswer,
@@ -54,6 +55,9 @@ interface HttpRequest {
   readonly headers: IncomingHttpHeaders;
 }
 
+/** Node's request, or Fastify's around it. */
+type ServedRequest = IncomingMessage | (HttpRequest & { readonly raw: IncomingMessage });
+
 export type HttpForwarder = (
   to: ForwardTarget,
   request: HttpRequest,
@@ -72,7 +76,7 @@ export function isReadMethod(method: string | undefined): boolean {
 }
 
 /** The returned function never rejects. */
-export function httpResponder<Request extends HttpRequest>(
+export function httpResponder<Request extends ServedRequest>(
   { forward, gate, warn }: HttpNode,
   handler: HttpHandler<Request, HttpResult>,
   { maxBodyBytes = BODY_BYTES_MAX, serial }: HttpOptions,
@@ -109,6 +113,8 @@ export function httpResponder<Request extends HttpRequest>(
       {
         scope: `${method} ${url}`,
         readOnly: isReadMethod(method),
+        caller: routedCaller(rawOf(request), claim.value.operationId ?? ""),
+        isDenial: ({ status }) => isDenial(status),
         serial,
         timeoutMs,
         isAbandoned,
@@ -129,6 +135,10 @@ export function httpResponder<Request extends HttpRequest>(
     const final = reason === "INTERNAL" && { [ANSWERED_HEADER]: "1" };
     return { ...response, headers: { ...response.headers, ...final, "cadastre-reason": reason } };
   };
+}
+
+function rawOf(request: ServedRequest): IncomingMessage {
+  return "rawHeaders" in request || !("raw" in request) ? request : request.raw;
 }
 
 /** In HTTP/1, only these two headers announce a request body (RFC 9112 §6.3). */

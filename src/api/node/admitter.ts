@@ -21,7 +21,7 @@ import type { HeldRange } from "./life/held-range.ts";
 import { RunningRequest } from "./life/running-requests.ts";
 import type { Moving } from "./moving/attach-mover.ts";
 import type { NodeParts } from "./open-node.ts";
-import type { Operations } from "./operations.ts";
+import type { Occurrence, Operations } from "./operations.ts";
 import { overwrite, type RequestContext, type RunOptions, type Some } from "./request.ts";
 
 const NOT_READY_RETRY_MS = 20;
@@ -46,13 +46,10 @@ const WATCHED_SIGNAL: PropertyDescriptor = {
 };
 
 /** The caller must finish `admission` and end `request`. */
-export interface Admitted {
+export interface Admitted extends Occurrence {
   readonly admission: JointAdmission;
   readonly request: RunningRequest;
   readonly contexts: Some<RequestContext>;
-  /** The operation's full name, and the largest epoch of its keys. */
-  readonly id: string;
-  readonly epoch: Epoch;
   readonly ranges: readonly HeldRange[];
 }
 
@@ -61,10 +58,17 @@ export interface AdmitterParts extends Pick<NodeParts, "host" | "keyspaces" | "l
   readonly moving?: Moving | undefined;
 }
 
-interface AdmitOptions extends RunOptions<unknown> {
+/** What a transport knows of a request besides its claim. */
+export interface Origin {
+  readonly caller?: string | undefined;
+}
+
+export interface AdmitOptions extends RunOptions<unknown>, Origin {
   /** The proxy streams the response, so the request is no operation that another could repeat. */
   readonly isPassage?: boolean;
 }
+
+type OperationFacts = Pick<RequestContext, "operationId" | "route" | "caller" | "operationAgeMs">;
 
 export class Admitter {
   readonly #parts: AdmitterParts;
@@ -95,7 +99,7 @@ export class Admitter {
     admissions: Admission[],
   ): Result<Admitted, Refusal> {
     const { host, keyspaces, life, moving, seat } = this.#parts;
-    const operationId = claims[0].operationId ?? randomUUID();
+    const operation = this.#operationOf(claims[0], options);
     const contexts: RequestContext[] = [];
     const ranges: HeldRange[] = [];
     const request = new RunningRequest(host.clock.nowMs());
@@ -136,8 +140,8 @@ export class Admitter {
       }
       const fenceToken = admitted.value.fenceToken();
       const readOnly = options.readOnly === true || undefined;
-      const facts = { position, rangeId, fenceToken, operationId, readOnly, signal: held.signal };
-      contexts.push(contextOf(claim, facts, options.isPassage ? undefined : request));
+      const facts = { position, rangeId, fenceToken, readOnly, signal: held.signal };
+      contexts.push(contextOf(claim, facts, operation, options.isPassage ? undefined : request));
       ranges.push(held);
       return undefined;
     };
@@ -157,6 +161,10 @@ export class Admitter {
     }
     const all = contexts as unknown as Some<RequestContext>;
     return this.#enter({ admission, request, ranges, contexts: all }, options);
+  }
+
+  #operationOf(claim: CheckedClaim, { caller, scope }: AdmitOptions): OperationFacts {
+    return { operationId: claim.operationId ?? randomUUID(), route: scope, caller };
   }
 
   /** Whether a refused claim repeats an operation that has run on a range which is still here. */
@@ -192,8 +200,8 @@ export class Admitter {
 
   /** A repeat starts nothing, and must get its result before the range leaves. */
   #enter(
-    { admission, contexts, ranges, request }: Omit<Admitted, "epoch" | "id">,
-    { isPassage, scope = "" }: AdmitOptions,
+    { admission, contexts, ranges, request }: Omit<Admitted, keyof Occurrence>,
+    { caller, isPassage, scope = "" }: AdmitOptions,
   ): Result<Admitted, Refusal> {
     const { operations } = this.#parts;
     const epoch = contexts.reduce((max, one) => Math.max(max, one.fenceToken.epoch), 0) as Epoch;
@@ -201,12 +209,12 @@ export class Admitter {
     const keys = contexts.map(({ key }) => key);
     const id = isPassage ? "" : nameOf({ keyspace, epochFloor, operationId }, scope, keys);
     const objection = this.objection(ranges);
-    if (objection !== undefined && operations.find(id, epoch) === undefined) {
+    if (objection !== undefined && operations.find({ id, epoch, caller }) === undefined) {
       admission.finish();
       return objection;
     }
     for (const { requests } of ranges) requests.add(request);
-    return ok({ admission, request, contexts, id, epoch, ranges });
+    return ok({ admission, request, contexts, id, epoch, caller, ranges });
   }
 
   /** Ranges replicate separately, and a receipt in one would vouch for a half that was lost. */
@@ -232,10 +240,11 @@ function nameOf(
 
 export function contextOf(
   { key, keyspace }: CheckedClaim,
-  facts: Omit<RequestContext, "keyspace" | "epochFloor" | "key" | "keyBytes">,
+  facts: Pick<RequestContext, "position" | "rangeId" | "fenceToken" | "readOnly" | "signal">,
+  { caller, operationAgeMs, operationId, route }: OperationFacts,
   request?: RunningRequest,
 ): RequestContext {
-  const { fenceToken, operationId, position, rangeId, readOnly, signal } = facts;
+  const { fenceToken, position, rangeId, readOnly, signal } = facts;
   const context = {
     keyspace,
     epochFloor: fenceToken.epochFloor ?? 0,
@@ -245,6 +254,9 @@ export function contextOf(
     rangeId,
     fenceToken,
     operationId,
+    route,
+    caller,
+    operationAgeMs,
     readOnly,
   };
   if (request === undefined) return Object.assign(context, { signal });

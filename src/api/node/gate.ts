@@ -20,7 +20,8 @@ import type { Refusal } from "../../wire/api.ts";
 import { type CheckedClaim, foreignClaim, operationIdToText } from "../claim.ts";
 import { toError } from "../errors.ts";
 import type { Arrival, NodeObserver } from "../observe/node-observer.ts";
-import { type Admitted, Admitter, type AdmitterParts } from "./admitter.ts";
+import { isSameCaller, otherCaller } from "../operation.ts";
+import { type Admitted, Admitter, type AdmitterParts, type Origin } from "./admitter.ts";
 import { Passage } from "./life/passage.ts";
 import type { WaitingRoom } from "./life/waiting-room.ts";
 import { runWithReceipt } from "./moving/receipts.ts";
@@ -32,7 +33,9 @@ import type { SerialKeys } from "./serial.ts";
 /** An answer that leaves this close to its timeout may not arrive in time. */
 const TRANSIT_MS = 20;
 
-export interface GateOptions<Value> extends RunOptions<Value>, Patience {
+export interface GateOptions<Value> extends RunOptions<Value>, Patience, Origin {
+  /** Whether a result turns the caller's credentials down. */
+  readonly isDenial?: ((value: Value) => boolean) | undefined;
   /** Turns the result in a receipt into what the handler that was passed here returns. */
   readonly replay?: ((result: unknown) => Value) | undefined;
 }
@@ -189,17 +192,23 @@ export class Gate {
     hasId: boolean,
   ): Promise<Result<T, Refusal>> {
     const { host, operations } = this.#parts;
-    const { admission, epoch, id, request } = admitted;
+    const { admission, caller, request } = admitted;
     const { isAbandoned, readOnly, timeoutMs = Infinity } = options;
     const keeping = !hasId ? "none" : readOnly === true ? "slow" : "all";
     const work = (): Promise<T> => this.#work(admitted, handler, options, keeping);
-    const known = operations.find(id, epoch);
-    const operation = known ?? operations.start(id, epoch, work, keeping);
-    const untilMs = request.startMs + timeoutMs;
     const end = (): void => request.end(host.clock.nowMs());
+    const known = operations.find(admitted);
+    if (!isSameCaller(known?.caller, caller)) {
+      end();
+      admission.finish();
+      return failed(otherCaller());
+    }
+    const operation = known ?? operations.start(admitted, work, keeping);
+    const untilMs = request.startMs + timeoutMs;
     let isUnheard = false;
     try {
       const result = await this.#resultOf<T>(operation, admitted, untilMs, readOnly);
+      if (result.ok && options.isDenial?.(result.value) === true) operation.isDenied = true;
       isUnheard =
         result.ok &&
         hasId &&

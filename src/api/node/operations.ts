@@ -6,6 +6,7 @@
 
 import type { Epoch } from "../../base/brands.ts";
 import type { Clock } from "../../client/ports.ts";
+import { hasSameCredentials } from "../operation.ts";
 import { Attempts } from "./attempts.ts";
 
 /** What an entry costs beside its id and result, roughly. */
@@ -19,10 +20,22 @@ const READ_KEPT_MS = 5_000;
 /** Which results are kept for repeats. */
 export type Keeping = "all" | "slow" | "none";
 
+/** What identifies an attempt of an operation. */
+export interface Occurrence {
+  /** The operation's full name. */
+  readonly id: string;
+  /** The largest epoch of its keys. */
+  readonly epoch: Epoch;
+  readonly caller: string | undefined;
+}
+
 export interface Operation {
   /** The epoch under which the handler was admitted. */
   readonly epoch: Epoch;
+  readonly caller: string | undefined;
   readonly result: Promise<unknown>;
+  /** The result turns the caller's credentials down, so a repeat with others is run. */
+  isDenied?: boolean | undefined;
   /** The lease was checked after the handler had finished, and still held under `epoch`. */
   isConfirmed: boolean;
   /** Set for a read, whose result is repeated only until then, and only under `epoch`. */
@@ -63,10 +76,12 @@ export class Operations {
   }
 
   /** The operation that a request admitted under `epoch` repeats, if there is one. */
-  find(id: string, epoch: Epoch): Operation | undefined {
+  find({ caller, epoch, id }: Occurrence): Operation | undefined {
     const finished = this.#finished.get(id)?.operation;
     if (finished === undefined) return this.#running.get(id);
-    const { isConfirmed, keptUntilMs } = finished;
+    const { isConfirmed, isDenied, keptUntilMs } = finished;
+    if (isDenied === true && !hasSameCredentials(finished.caller, caller))
+      return void this.#forget(id);
     if (keptUntilMs === undefined && isConfirmed) return finished;
     if (finished.epoch === epoch && this.#clock.nowMs() < (keptUntilMs ?? Infinity))
       return finished;
@@ -77,7 +92,11 @@ export class Operations {
   }
 
   /** An operation that throws is forgotten, so a repeat runs it again. */
-  start(id: string, epoch: Epoch, work: () => Promise<unknown>, keeping: Keeping): Operation {
+  start(
+    { caller, epoch, id }: Occurrence,
+    work: () => Promise<unknown>,
+    keeping: Keeping,
+  ): Operation {
     const startMs = this.#clock.nowMs();
     const working = work();
     const run = async (): Promise<unknown> => {
@@ -95,7 +114,13 @@ export class Operations {
       }
     };
     const result = run();
-    const operation: Operation = { epoch, result, isConfirmed: false, attempts: new Attempts() };
+    const operation: Operation = {
+      epoch,
+      caller,
+      result,
+      isConfirmed: false,
+      attempts: new Attempts(),
+    };
     this.#running.set(id, operation);
     return operation;
   }

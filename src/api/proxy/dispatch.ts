@@ -16,6 +16,7 @@ import { claimToHeaders } from "../claim.ts";
 import { toError } from "../errors.ts";
 import type { Host } from "../host.ts";
 import { TIMEOUT_HEADER } from "../http/answer.ts";
+import { CERTIFICATE_HEADER } from "../http/caller.ts";
 import { requestNode } from "../http/dial.ts";
 import { unanswered } from "../http/fetch.ts";
 import { DEADLINE_MS, Routes, type Target } from "../routes.ts";
@@ -159,6 +160,7 @@ export class Dispatcher {
       "cadastre-hops": "1",
       [TIMEOUT_HEADER]: String(timeoutMs),
     });
+    if (call.certificate !== "") added[CERTIFICATE_HEADER] = call.certificate;
     if (call.mayHaveRun) added[REPEAT_HEADER] = "1";
     const headers = requestHeaders(call.request, added, call.socket !== undefined);
     const outgoing = requestNode(this.#host.agent, to, {
@@ -188,5 +190,6 @@ export class Dispatcher {
 function causeOf({ failure, ownerId }: Call): Refusal {
   if (failure === undefined) return localRefusal("TRANSIENT", "no route to the key is known");
   const { message, reason } = failure.refusal;
+  if (reason === "EXPIRED_ID") return failure.refusal;
   return localRefusal(reason, failure.isAnswered ? message : `node ${ownerId} did not answer`);
 }

@@ -206,9 +206,11 @@ export class Front {
     if (!outcome.ok) this.#refuse(call, outcome.error.refusal);
   }
 
-  #refuse(call: Call, { message, reason }: Refusal, operationId?: string): void {
-    const { isClosed, mayHaveRun, passRejection, reply } = call;
+  #refuse(call: Call, refusal: Refusal, operationId?: string): void {
+    const { isClosed, passRejection, reply } = call;
     if (isClosed) return;
+    const { message, reason } = refusal;
+    const mayHaveRun = call.mayHaveRun || reason === "EXPIRED_ID";
     call.passRejection = undefined;
     this.#totals[mayHaveRun ? "unknown" : "refused"]++;
     const [cause, status] = [message.split(";")[0], STATUSES[reason]];
@@ -216,7 +218,8 @@ export class Front {
       "cadastre-outcome": mayHaveRun ? "unknown" : "not-applied",
       ...(operationId && { "cadastre-operation": operationId }),
     };
-    if (mayHaveRun) {
+    if (reason === "EXPIRED_ID") reply.refuse(refusal, undefined, headers);
+    else if (mayHaveRun) {
       const text = `${cause}; the request may have been applied, so check before you repeat it`;
       reply.refuse(localRefusal("UNCERTAIN", text), 502, headers);
     } else if (status === undefined) {

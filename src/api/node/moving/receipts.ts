@@ -2,22 +2,36 @@
  * Receipts: how an operation id travels with the data. A handler stores the receipt in the same
  * atomic write as its change, the mover copies both, and a repeat of the operation at any later
  * owner gets the stored result without running the handler.
+ *
+ * A receipt's `result` is the value in V8's serialization. The caller may follow it, as one byte of
+ * length and ASCII text. Earlier releases read the value and ignore the rest.
  */
 
 import { createHash } from "node:crypto";
-import { deserialize, serialize } from "node:v8";
+import { DefaultDeserializer, serialize } from "node:v8";
+import type { Refusal } from "../../../wire/api.ts";
 import type { Mover } from "../../../mover/mover.ts";
 import type { Receipt } from "../../../mover/range-mover.ts";
 import { toStorable } from "../../http/response.ts";
-import type { RequestContext, Some } from "../request.ts";
+import { isSameCaller, otherCaller } from "../../operation.ts";
+import { Rejection, type RequestContext, type Some } from "../request.ts";
 
 /**
  * The receipt to store with a handler's write. `result` is what the handler is going to return, and
  * must survive `structuredClone`. undefined: the request has no operation id, or is read-only.
  */
 export function receiptOf(context: RequestContext, result: unknown): Receipt | undefined {
-  const { position: key, receiptId: id } = context;
-  return id === undefined ? undefined : { id, key, result: serialize(toStorable(result)) };
+  if (context.receiptId === undefined) return undefined;
+  return receiptWith(context, serialize(toStorable(result)));
+}
+
+/** As `receiptOf`, for a result that is serialized already. */
+export function receiptWith(context: RequestContext, value: Buffer): Receipt | undefined {
+  const { caller, position: key, receiptId: id } = context;
+  if (id === undefined) return undefined;
+  if (caller === undefined) return { id, key, result: value };
+  const trailer = Buffer.from(String.fromCharCode(caller.length) + caller, "latin1");
+  return { id, key, result: Buffer.concat([value, trailer]) };
 }
 
 /** Runs a handler, unless the store has a receipt for the operation, which is its full name. */
@@ -36,9 +50,30 @@ export function runWithReceipt<T>(
   return handlers.run({ ranges, isWrite: first.readOnly !== true, receiptId }, async () => {
     if (receiptId === undefined) return handler(contexts);
     const receipt = await handlers.receipt(receiptId);
-    if (receipt !== undefined) return replay(deserialize(receipt.result));
+    if (receipt !== undefined) return replay(resultFor(first, receipt));
     // Spreading would count as the handler having read its signal.
     for (const context of contexts) Object.assign(context, { receiptId });
     return handler(contexts);
   });
+}
+
+function resultFor({ caller }: RequestContext, { result }: Receipt): unknown {
+  const reader = new DefaultDeserializer(result);
+  reader.readHeader();
+  const value: unknown = reader.readValue();
+  if (!isSameCaller(readCaller(reader), caller)) throw toRejection(otherCaller());
+  return value;
+}
+
+function readCaller(reader: DefaultDeserializer): string | undefined {
+  try {
+    return reader.readRawBytes(reader.readUint32()).toString("latin1");
+  } catch {
+    // The reader has no other way to say that nothing follows the value.
+    return undefined;
+  }
+}
+
+function toRejection({ message, metadata, reason }: Refusal): Rejection {
+  return new Rejection(reason, message, { metadata });
 }

@@ -57,8 +57,8 @@ export class ReplicaReads {
     this.#running.set(name, read);
     try {
       const { signal } = new AbortController();
-      const facts = { position, rangeId, fenceToken, operationId, readOnly: true, signal };
-      const value = await handler(contextOf(claim, facts));
+      const facts = { position, rangeId, fenceToken, readOnly: true, signal };
+      const value = await handler(contextOf(claim, facts, { operationId, route: scope }));
       return read.isValid() ? ok(value) : stale();
     } catch (error) {
       if (error instanceof Rejection) return read.isValid() ? failed(error.refusal) : stale();

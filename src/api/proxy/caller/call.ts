@@ -7,6 +7,7 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Duplex } from "node:stream";
 import type { Signal } from "../../../client/signals.ts";
 import { reasonRow } from "../../../wire/errors.ts";
+import { certificateOf } from "../../http/caller.ts";
 import { ANSWERED_HEADER } from "../../http/response.ts";
 import { hasBody, OWNER_HEADER } from "../headers.ts";
 import { ReplayBody, type ReplayBudget } from "./replay-body.ts";
@@ -48,6 +49,8 @@ export class Call {
   readonly socket: Duplex | undefined;
   readonly url: string;
   readonly method: string;
+  /** The fingerprint of the connection's client certificate, or the empty string. */
+  readonly certificate: string;
   readonly body: ReplayBody | undefined;
   /** It is cleared when it has been used, because an application takes a request only once. */
   next: Incoming["next"];
@@ -86,6 +89,7 @@ export class Call {
     this.next = next;
     this.url = urlOf(request);
     this.method = request.method ?? "GET";
+    this.certificate = certificateOf(request);
     this.body = hasBody(request) ? new ReplayBody(request, budget) : undefined;
     this.#onEnded = onEnded;
     response.on("close", () => this.close());
