@@ -27,6 +27,8 @@ export interface Claim {
   readonly clusterId?: string | undefined;
   /** The same in every attempt: 1 to 128 visible ASCII characters. Without it, no deduplication. */
   readonly operationId?: string | OperationId | undefined;
+  /** Above 0, this is a repeat, and an attempt that may have run was sent so many ms ago. */
+  readonly operationAgeMs?: number | undefined;
   /** Above 0, a read may be answered by a replica whose copy is at most this stale, in ms. */
   readonly maxStalenessMs?: number | undefined;
   /** How many nodes have forwarded the request. */
@@ -41,6 +43,7 @@ export interface CheckedClaim extends Claim {
 
 type Writable<T> = { -readonly [Field in keyof T]: T[Field] };
 
+export const AGE_HEADER = "cadastre-age";
 /** How each byte of a key is written in a header. */
 const ESCAPES = Array.from({ length: 256 }, (_, byte) =>
   String.fromCharCode(byte).replace(/[^\w.~-]/, `%${byte.toString(16).padStart(2, "0")}`),
@@ -72,10 +75,13 @@ export function checkClaim(claim: Claim): Result<CheckedClaim, Refusal> {
   }
   const maxStalenessMs = claim.maxStalenessMs ?? 0;
   const hops = claim.hops ?? 0;
+  const operationAgeMs = claim.operationAgeMs ?? 0;
+  if (!isCount(operationAgeMs)) return invalid("age", "a whole number of milliseconds");
   if (!isCount(maxStalenessMs)) return invalid("staleness", "a whole number of milliseconds");
   if (!isCount(hops)) return invalid("hops", "a whole number");
   const checked: Writable<CheckedClaim> = { keyspace, key, epoch, nodeId, operationId };
   if (maxStalenessMs > 0) checked.maxStalenessMs = maxStalenessMs;
+  if (operationAgeMs > 0) checked.operationAgeMs = operationAgeMs;
   if (hops > 0) checked.hops = hops;
   if (clusterId !== undefined) checked.clusterId = clusterId;
   return ok(checked);
@@ -134,7 +140,7 @@ export function keyToHeader(key: Uint8Array): string {
 }
 
 export function claimToHeaders(claim: CheckedClaim): Record<string, string> {
-  const { clusterId, hops, maxStalenessMs, nodeId, operationId } = claim;
+  const { clusterId, hops, maxStalenessMs, nodeId, operationAgeMs, operationId } = claim;
   const key = keyToHeader(claim.key);
   const headers: Record<string, string> = {
     "cadastre-keyspace": claim.keyspace,
@@ -144,6 +150,7 @@ export function claimToHeaders(claim: CheckedClaim): Record<string, string> {
   if (nodeId !== undefined) headers["cadastre-node"] = nodeId;
   if (clusterId !== undefined) headers["cadastre-cluster"] = clusterId;
   if (operationId !== undefined) headers["cadastre-operation"] = operationId;
+  if (operationAgeMs) headers[AGE_HEADER] = String(operationAgeMs);
   if (maxStalenessMs) headers["cadastre-staleness"] = String(maxStalenessMs);
   if (hops) headers["cadastre-hops"] = String(hops);
   return Object.assign(headers, traceHeaders());
@@ -170,9 +177,15 @@ export function headersToClaim(
     nodeId: textOf(headers["cadastre-node"]),
     clusterId: textOf(headers["cadastre-cluster"]),
     operationId: textOf(headers["cadastre-operation"]),
+    operationAgeMs: ageIn(headers),
     maxStalenessMs: toNumber(headers["cadastre-staleness"]),
     hops: toNumber(headers["cadastre-hops"]),
   });
+}
+
+/** 0: the request states no age. NaN: it is malformed. */
+export function ageIn(headers: Readonly<Record<string, unknown>>): number {
+  return toNumber(headers[AGE_HEADER]);
 }
 
 function unescapeKey(key: string): string | undefined {

@@ -38,3 +38,13 @@ export function otherCaller(): Refusal {
     "it was applied and use a new id";
   return localRefusal("EXPIRED_ID", message, { metadata: { cause: "credentials" } });
 }
+
+export function routeOf({
+  method,
+  url,
+}: {
+  method?: string | undefined;
+  url?: string | undefined;
+}): string {
+  return `${method} ${url}`;
+}

@@ -13,6 +13,7 @@ import { headersToClaim } from "../claim.ts";
 import { checkLimits } from "../errors.ts";
 import type { Gate } from "../node/gate.ts";
 import type { Forward, ForwardTarget, RequestContext, RunOptions } from "../node/request.ts";
+import { routeOf } from "../operation.ts";
 import { collectBody } from "./body.ts";
 import { isDenial, routedCaller } from "./caller.ts";
 import {
@@ -92,6 +93,7 @@ export function httpResponder<Request extends ServedRequest>(
     request: Request,
     stream: Readable,
     { isAbandoned, timeoutMs }: Patience,
+    arrivedAtMs: number,
   ): Promise<Result<HttpResponse, Refusal>> => {
     const claim = headersToClaim(request.headers);
     if (!claim.ok) return claim;
@@ -101,7 +103,7 @@ export function httpResponder<Request extends ServedRequest>(
     const body = isBodyless(stream) ? Buffer.alloc(0) : await bodyOf(stream, maxBodyBytes);
     if (body === "broken") return ok({ status: 400, headers: {}, body: "incomplete request" });
     if (body === undefined) return ok(toResponse({ status: 413, body: tooLarge }));
-    const { method, url } = request;
+    const { method } = request;
     return await gate.run(
       claim.value,
       async (context) =>
@@ -111,10 +113,11 @@ export function httpResponder<Request extends ServedRequest>(
           warnOnce,
         ),
       {
-        scope: `${method} ${url}`,
+        scope: routeOf(request),
         readOnly: isReadMethod(method),
         caller: routedCaller(rawOf(request), claim.value.operationId ?? ""),
         isDenial: ({ status }) => isDenial(status),
+        arrivedAtMs,
         serial,
         timeoutMs,
         isAbandoned,
@@ -126,8 +129,13 @@ export function httpResponder<Request extends ServedRequest>(
   return async (request, stream) => {
     const isAbandoned = (): boolean => request.socket?.destroyed === true;
     const patience = { timeoutMs: timeoutOf(request), isAbandoned };
+    const arrivedAtMs = gate.nowMs();
     const arrival = { headers: request.headers };
-    const result = await gate.serve(arrival, () => serve(request, stream, patience), patience);
+    const result = await gate.serve(
+      arrival,
+      () => serve(request, stream, patience, arrivedAtMs),
+      patience,
+    );
     if (result.ok) return result.value;
     const { reason } = result.error;
     const response = refusalToHttp(result.error);

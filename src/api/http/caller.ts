@@ -9,7 +9,6 @@ import type { TLSSocket } from "node:tls";
 import { compareStrings } from "../../base/ordered-map.ts";
 import { digestOf, LIBRARY, OUTSIDE } from "../operation.ts";
 
-export const CALLER_HEADER = "cadastre-caller";
 /** A client certificate ends at the first proxy, which passes its fingerprint on. */
 export const CERTIFICATE_HEADER = "cadastre-certificate";
 const CREDENTIAL = /^(?:authorization|cookie|x-api-key)$/i;

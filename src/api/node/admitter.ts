@@ -61,6 +61,8 @@ export interface AdmitterParts extends Pick<NodeParts, "host" | "keyspaces" | "l
 /** What a transport knows of a request besides its claim. */
 export interface Origin {
   readonly caller?: string | undefined;
+  /** When the request reached this node, which is when the age in its claim was true. */
+  readonly arrivedAtMs: number;
 }
 
 export interface AdmitOptions extends RunOptions<unknown>, Origin {
@@ -163,8 +165,15 @@ export class Admitter {
     return this.#enter({ admission, request, ranges, contexts: all }, options);
   }
 
-  #operationOf(claim: CheckedClaim, { caller, scope }: AdmitOptions): OperationFacts {
-    return { operationId: claim.operationId ?? randomUUID(), route: scope, caller };
+  /** The age that the claim states, plus the time that the request has waited here. */
+  ageOf({ operationAgeMs }: CheckedClaim, { arrivedAtMs }: Origin): number | undefined {
+    if (!operationAgeMs) return undefined;
+    return Math.ceil(operationAgeMs + this.#parts.host.clock.nowMs() - arrivedAtMs);
+  }
+
+  #operationOf(claim: CheckedClaim, options: AdmitOptions): OperationFacts {
+    const [{ operationId = randomUUID() }, { caller, scope: route }] = [claim, options];
+    return { operationId, route, caller, operationAgeMs: this.ageOf(claim, options) };
   }
 
   /** Whether a refused claim repeats an operation that has run on a range which is still here. */

@@ -21,7 +21,13 @@ import { type CheckedClaim, foreignClaim, operationIdToText } from "../claim.ts"
 import { toError } from "../errors.ts";
 import type { Arrival, NodeObserver } from "../observe/node-observer.ts";
 import { isSameCaller, otherCaller } from "../operation.ts";
-import { type Admitted, Admitter, type AdmitterParts, type Origin } from "./admitter.ts";
+import {
+  type AdmitOptions,
+  type Admitted,
+  Admitter,
+  type AdmitterParts,
+  type Origin,
+} from "./admitter.ts";
 import { Passage } from "./life/passage.ts";
 import type { WaitingRoom } from "./life/waiting-room.ts";
 import { runWithReceipt } from "./moving/receipts.ts";
@@ -58,6 +64,10 @@ export class Gate {
     this.waiting = parts.life.waiting;
     this.#admitter = new Admitter(parts);
     this.#replicaReads = parts.moving && new ReplicaReads(parts.moving.mover, parts.host);
+  }
+
+  nowMs(): number {
+    return this.#parts.host.clock.nowMs();
   }
 
   /** Runs a request in its turn, or rejects it with OVERLOADED. */
@@ -122,13 +132,14 @@ export class Gate {
       // Its client may have the result already, and may have written the key again since.
       if (isRepeat) return admitted;
       const key = this.#admitter.keyOf(claim, options);
-      return moving.ranges.forward(claim, key, admitted.error, options.forward);
+      const aged = { ...claim, operationAgeMs: this.#admitter.ageOf(claim, options) };
+      return moving.ranges.forward(aged, key, admitted.error, options.forward);
     }
     return await this.#runOnce(admitted.value, handler, options, claim.operationId !== undefined);
   }
 
   /** Admits a request whose response is streamed, and so can be neither repeated nor replicated. */
-  openPassage(claim: CheckedClaim, readOnly: boolean): Result<Passage, Refusal> {
+  openPassage(claim: CheckedClaim, options: AdmitOptions): Result<Passage, Refusal> {
     const { host, keyspaces } = this.#parts;
     const refusal = foreignClaim(claim, host.client);
     if (refusal !== undefined) return failed(refusal);
@@ -140,7 +151,7 @@ export class Gate {
         ),
       );
     }
-    const admitted = this.#admitter.admit([claim], { readOnly, isPassage: true });
+    const admitted = this.#admitter.admit([claim], { isPassage: true, ...options });
     if (!admitted.ok) return admitted;
     const { admission, contexts, ranges, request } = admitted.value;
     const passage = new Passage(contexts[0], admission, request, host.clock);

@@ -36,6 +36,7 @@ export function grpcHandler<Request, Answer>(
 ): handleUnaryCall<Request, Answer> {
   return (call, reply) => {
     const headers = call.metadata.getMap();
+    const arrivedAtMs = gate.nowMs();
     const served = gate.serve(
       { headers },
       async () => {
@@ -48,7 +49,14 @@ export function grpcHandler<Request, Answer>(
               { ...to, timeoutMs: patienceOf(call).timeoutMs ?? to.timeoutMs },
               (target, done) => start(target, call.request, done),
             ));
-        const options = { scope: call.getPath(), readOnly, serial, forward, ...patienceOf(call) };
+        const options = {
+          scope: call.getPath(),
+          readOnly,
+          serial,
+          forward,
+          arrivedAtMs,
+          ...patienceOf(call),
+        };
         return gate.run(claim.value, (context) => handler(context, call), options);
       },
       patienceOf(call),

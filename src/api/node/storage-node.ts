@@ -220,11 +220,12 @@ export class StorageNode extends EventEmitter<NodeEvents> {
     handler: (context: RequestContext) => Value | Promise<Value>,
     options: RunOptions<Value> & Patience = {},
   ): Promise<Result<Value, Refusal>> {
+    const arrivedAtMs = this.#gate.nowMs();
     return this.#gate.limit(
       { claim: request },
       async () => {
         const claim = checkClaim(request);
-        return claim.ok ? this.#gate.run(claim.value, handler, options) : claim;
+        return claim.ok ? this.#gate.run(claim.value, handler, { arrivedAtMs, ...options }) : claim;
       },
       options,
     );
@@ -246,6 +247,7 @@ export class StorageNode extends EventEmitter<NodeEvents> {
       ...patience
     }: Omit<RunOptions, "forward"> & Patience = {},
   ): Promise<Result<Value, Refusal>> {
+    const arrivedAtMs = this.#gate.nowMs();
     return this.#gate.limit(
       { claim: requests[0] },
       async () => {
@@ -255,6 +257,7 @@ export class StorageNode extends EventEmitter<NodeEvents> {
           readOnly,
           scope,
           serial,
+          arrivedAtMs,
           timeoutMs: patience.timeoutMs,
           isAbandoned: patience.isAbandoned,
         };

@@ -7,8 +7,9 @@
 import type { Bytes } from "../../base/bytes.ts";
 import { failed, ok, type Result } from "../../base/result.ts";
 import { localRefusal } from "../../client/errors.ts";
+import { noteUncertain } from "../../client/routing/attempts/age.ts";
 import { RouteError } from "../../client/routing/route-error.ts";
-import type { AttemptControl } from "../../client/routing/types.ts";
+import type { AttemptControl, OperationId } from "../../client/routing/types.ts";
 import type { Signal } from "../../client/signals.ts";
 import { sleep } from "../../client/wait.ts";
 import type { Refusal } from "../../wire/api.ts";
@@ -21,7 +22,7 @@ import { requestNode } from "../http/dial.ts";
 import { unanswered } from "../http/fetch.ts";
 import { DEADLINE_MS, Routes, type Target } from "../routes.ts";
 import type { Call } from "./caller/call.ts";
-import { REPEAT_HEADER, requestHeaders } from "./headers.ts";
+import { CHOSEN_HEADER, REPEAT_HEADER, requestHeaders } from "./headers.ts";
 import { NodeRelay } from "./node-relay.ts";
 import { type ShardingOptions, WAITING_MAX } from "./options.ts";
 import type { Owner, Waiter } from "./service/owner.ts";
@@ -39,6 +40,8 @@ export interface Errand {
   readonly call: Call;
   readonly key: Bytes;
   readonly operationId: string;
+  /** What the caller has stated, or 0. */
+  readonly operationAgeMs: number;
 }
 
 export class Dispatcher {
@@ -78,12 +81,14 @@ export class Dispatcher {
 
   /** Resolves when the response has begun, or with the reason why there is none. */
   async deliver(errand: Errand): Promise<Refusal | undefined> {
-    const { call, key, operationId } = errand;
+    const { call, key, operationAgeMs, operationId } = errand;
     const { deadlineMs = DEADLINE_MS, keyspace, maxWaiting = WAITING_MAX } = this.#options;
     const { clock, timers } = this.#host;
+    const id = { clientId: operationId, sequence: 0 };
+    const firstSentMs = clock.nowMs() - operationAgeMs;
     const route = this.#routes?.peek(key);
     if (this.#owner !== undefined && route?.nodeId === this.#owner.nodeId) {
-      const claim = { keyspace, key, epoch: route.epoch, operationId };
+      const claim = { keyspace, key, epoch: route.epoch, operationId, operationAgeMs };
       // A call waits only in the loop below, where the deadline and `maxWaiting` apply.
       const served = await this.#owner.serve(call, claim, undefined, false);
       if (served.ok) return undefined;
@@ -93,13 +98,14 @@ export class Dispatcher {
       if ((this.waiting.get(ownerId) ?? 0) >= maxWaiting) {
         return localRefusal("OVERLOADED", `${maxWaiting} requests are waiting for the key's owner`);
       }
+      if (call.mayHaveRun || operationAgeMs > 0) noteUncertain(id, clock, firstSentMs);
       const endMs = clock.nowMs() + restMs;
       let accepted: Accepted | undefined;
       this.#count(ownerId, 1);
       try {
         // A service that has just broken a connection is probably about to break its others.
         if (call.mayHaveRun || this.routes() === undefined) await sleep(timers, PAUSE_MS);
-        if (call.maySend) accepted = await this.#findOwner(errand, endMs);
+        if (call.maySend) accepted = await this.#findOwner(errand, id, endMs);
       } catch (error) {
         call.leg?.cut("it did not accept the request in time");
         if (!(error instanceof RouteError)) throw error;
@@ -117,7 +123,8 @@ export class Dispatcher {
   }
 
   async #findOwner(
-    { call, key, operationId }: Errand,
+    { call, key }: Errand,
+    operationId: OperationId,
     endMs: number,
   ): Promise<Accepted | undefined> {
     const deadlineMs = Math.max(1, Math.floor(endMs - this.#host.clock.nowMs()));
@@ -153,13 +160,14 @@ export class Dispatcher {
       const served = await this.#owner.serve(call, claim, waiter);
       return served.ok
         ? served
-        : failed((call.failure = { refusal: served.error, isAnswered: true }));
+        : failed(call.noteRefusal({ refusal: served.error, isAnswered: true }));
     }
     if (call.failure && !call.maySendUnder(claim.epoch)) return failed(call.failure);
     const added = Object.assign(claimToHeaders(claim), {
       "cadastre-hops": "1",
       [TIMEOUT_HEADER]: String(timeoutMs),
     });
+    if (call.isIdChosen) added[CHOSEN_HEADER] = "1";
     if (call.certificate !== "") added[CERTIFICATE_HEADER] = call.certificate;
     if (call.mayHaveRun) added[REPEAT_HEADER] = "1";
     const headers = requestHeaders(call.request, added, call.socket !== undefined);

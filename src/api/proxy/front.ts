@@ -11,13 +11,14 @@ import { type Bytes, compareBytes } from "../../base/bytes.ts";
 import { failed, type Result } from "../../base/result.ts";
 import { localRefusal } from "../../client/errors.ts";
 import type { Refusal } from "../../wire/api.ts";
-import { checkClaim, headersToClaim, isName } from "../claim.ts";
+import { ageIn, checkClaim, headersToClaim, isName } from "../claim.ts";
 import { checkLimits } from "../errors.ts";
 import type { Host } from "../host.ts";
+import { outsideCaller, routedCaller } from "../http/caller.ts";
 import { type Call, type Incoming, urlOf } from "./caller/call.ts";
 import { OpenCalls } from "./caller/open-calls.ts";
 import { Dispatcher } from "./dispatch.ts";
-import { REPEAT_HEADER } from "./headers.ts";
+import { CHOSEN_HEADER, REPEAT_HEADER } from "./headers.ts";
 import { mayBeUnder } from "./key/path.ts";
 import { keyReader, type KeyReader } from "./key/reader.ts";
 import {
@@ -131,12 +132,21 @@ export class Front {
     }
     if (key === undefined) return this.#serveKeyless(call);
     const given = sent["cadastre-operation"]?.toString();
+    const operationAgeMs = given === undefined ? 0 : ageIn(sent);
     if (given !== undefined) {
-      const checked = checkClaim({ keyspace: this.#keyspace, key, epoch: 1, operationId: given });
+      const checked = checkClaim({
+        keyspace: this.#keyspace,
+        key,
+        epoch: 1,
+        operationId: given,
+        operationAgeMs,
+      });
       if (!checked.ok) return this.#refuse(call, checked.error);
     }
     const operationId = given ?? randomUUID();
-    const refusal = await this.#dispatcher.deliver({ call, key, operationId });
+    call.isIdChosen = given !== undefined;
+    call.caller = outsideCaller(call.request, operationId, call.certificate);
+    const refusal = await this.#dispatcher.deliver({ call, key, operationId, operationAgeMs });
     if (refusal !== undefined) return this.#refuse(call, refusal, operationId);
     this.#totals[call.ownerId === this.#owner?.nodeId ? "local" : "forwarded"]++;
     if (call.mayHaveRun) this.#totals.repeated++;
@@ -163,7 +173,8 @@ export class Front {
 
   async #serveRouted(call: Call, key: Bytes | undefined): Promise<Result<undefined, Refusal>> {
     const owner = this.#owner;
-    const checked = headersToClaim(sentHeaders(call.request));
+    const sent = sentHeaders(call.request);
+    const checked = headersToClaim(sent);
     if (!checked.ok) return checked;
     const claim = checked.value;
     if (owner === undefined || claim.nodeId !== owner.nodeId) {
@@ -181,10 +192,11 @@ export class Front {
       return failed(localRefusal("INVALID", message));
     }
     call.from = claim.hops === undefined ? "routes" : "proxy";
-    call.isRepeat = REPEAT_HEADER in sentHeaders(call.request);
-    return call.from === "routes" && claim.operationId !== undefined
-      ? owner.serveOnce(call, claim)
-      : owner.serve(call, claim);
+    call.isRepeat = REPEAT_HEADER in sent;
+    call.isIdChosen =
+      call.from === "routes" ? claim.operationId !== undefined : CHOSEN_HEADER in sent;
+    call.caller = routedCaller(call.request, claim.operationId ?? "", sent);
+    return owner.serve(call, claim);
   }
 
   async #serveKeyless(call: Call): Promise<void> {
@@ -210,7 +222,7 @@ export class Front {
     const { isClosed, passRejection, reply } = call;
     if (isClosed) return;
     const { message, reason } = refusal;
-    const mayHaveRun = call.mayHaveRun || reason === "EXPIRED_ID";
+    const mayHaveRun = call.mayHaveRun || call.hasMetEarlier || reason === "EXPIRED_ID";
     call.passRejection = undefined;
     this.#totals[mayHaveRun ? "unknown" : "refused"]++;
     const [cause, status] = [message.split(";")[0], STATUSES[reason]];

@@ -6,15 +6,18 @@
 import type { IncomingMessage } from "node:http";
 import { type Bytes, bytesToHex } from "../../base/bytes.ts";
 import type { Span } from "../../base/span.ts";
-import { keyToHeader } from "../claim.ts";
+import { AGE_HEADER, keyToHeader } from "../claim.ts";
 import { ANSWERED_HEADER } from "../http/response.ts";
 import type { RequestContext } from "../node/request.ts";
+import { digestOf } from "../operation.ts";
 
 export type AddedHeaders = Readonly<Record<string, string>>;
 
 export const OWNER_HEADER = "cadastre-owner";
 /** Asks the owner for status 102 before its service runs, so that every run can be counted. */
 export const REPEAT_HEADER = "cadastre-repeat";
+/** Tells the owner that the caller has chosen the operation id. */
+export const CHOSEN_HEADER = "cadastre-chosen";
 /** CGI, WSGI and PHP read other punctuation in a name as a hyphen. */
 export const OUR_HEADER: RegExp = /^cadastre[^a-z\d]/i;
 /** These describe one connection or the framing on it (RFC 9110 §7.6.1). */
@@ -57,9 +60,12 @@ export function contextHeaders(context: RequestContext): AddedHeaders {
     "cadastre-key": keyToHeader(context.keyBytes),
     "cadastre-epoch": String(epoch),
     "cadastre-operation": context.operationId,
+    "cadastre-route": digestOf(context.route ?? ""),
     "cadastre-position": hex(context.position),
     "cadastre-span": SPAN_TEXTS.get(span) ?? spanToText(span),
   };
+  if (context.caller !== undefined) headers["cadastre-caller"] = context.caller;
+  if (context.operationAgeMs !== undefined) headers[AGE_HEADER] = String(context.operationAgeMs);
   if (context.epochFloor > 0) headers["cadastre-epoch-floor"] = String(context.epochFloor);
   return headers;
 }

@@ -20,12 +20,22 @@ import { LOOK_MS } from "./caller/open-calls.ts";
  * A hand-over waits so long for a write whose caller has left, because the service is still at it.
  */
 const ORPHAN_MS = 10_000;
+/** A write that nobody waits for holds back its repeats so long. It may never show that it ended. */
+export const UNATTENDED_MS = 60_000;
 const DOWN_RETRY_MS = 100;
 const LEFT = "the key's range left its owner during the request";
 
 export type Outcome = Result<undefined, Signal>;
 
+/** What a leg to this node's service records about its operation. */
+export interface RunState {
+  isAnswered: boolean;
+  /** The application in this process has not ended its response, even if the leg is over. */
+  isInHandler: boolean;
+}
+
 export interface LegOptions {
+  readonly run?: RunState | undefined;
   /** The admission, if the leg goes to this node's service with a key. */
   readonly passage?: Passage | undefined;
   readonly onAccepted?: (() => void) | undefined;
@@ -58,7 +68,7 @@ export abstract class Leg implements OpenLeg {
 
   look(): void {
     this.ageMs += LOOK_MS;
-    if (this.ageMs - this.#orphanedAtMs > ORPHAN_MS) return this.cut("the caller has left");
+    if (this.ageMs - this.#orphanedAtMs > ORPHAN_MS) this.#lookAtOrphan();
     if (this.mayWrite() && this.isAccepted && this.ageMs > LOOK_MS) this.#announce();
   }
 
@@ -122,6 +132,7 @@ export abstract class Leg implements OpenLeg {
   protected commit(isStream: boolean): void {
     this.isCommitted = true;
     this.isStream = isStream;
+    if (this.#options.run) this.#options.run.isAnswered = true;
     this.accept();
     this.call.body?.forget();
     if (isStream) this.#options.passage?.yieldToHandOver();
@@ -140,6 +151,14 @@ export abstract class Leg implements OpenLeg {
     this.isOver = true;
     this.#options.passage?.end();
     this.call.onLegEnded();
+  }
+
+  /** If the caller may repeat the write, the connection to a service has to show when it ends. */
+  #lookAtOrphan(): void {
+    const { passage, run } = this.#options;
+    const isWatched = this.call.isIdChosen && run?.isInHandler === false;
+    if (isWatched && this.ageMs - this.#orphanedAtMs <= UNATTENDED_MS) passage?.yieldToHandOver();
+    else this.cut("the caller has left");
   }
 
   /** Tells the forwarding proxy, with status 102, that the request is accepted. */

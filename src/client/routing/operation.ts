@@ -15,6 +15,7 @@ import { Backoff } from "../../base/backoff.ts";
 import { localRefusal } from "../errors.ts";
 import { floorOf, isNewer, type NextStep, nextStep, type Signal } from "../signals.ts";
 import { Waker } from "../wait.ts";
+import { noteUncertain } from "./attempts/age.ts";
 import type { Denials } from "./attempts/denials.ts";
 import { Exchange } from "./attempts/exchange.ts";
 import type { UnreachableOwners } from "./attempts/unreachable.ts";
@@ -346,7 +347,9 @@ export class Operation<Value> {
     sentMs: number,
   ): void {
     const { message, reason } = refusal;
-    this.#failures.push({ ...mapping, reason, message, elapsedMs: this.#nowMs - sentMs });
+    const failure = { ...mapping, reason, message, elapsedMs: this.#nowMs - sentMs };
+    this.#failures.push(failure);
+    if (mayHaveRun(failure)) noteUncertain(this.#task.operationId, this.#known.world.clock, sentMs);
     this.#last = refusal;
     if (MISROUTES.has(reason)) this.#with.misroutes++;
   }
@@ -375,11 +378,12 @@ export class Operation<Value> {
   }
 
   get #mayBeDone(): boolean {
-    if (!this.#task.isFirstTry) return true;
-    return this.#failures.some(({ nodeId, reason }) => {
-      return nodeId !== undefined && reasonRow(reason).outcome === "unknown";
-    });
+    return !this.#task.isFirstTry || this.#failures.some(mayHaveRun);
   }
+}
+
+function mayHaveRun({ nodeId, reason }: RouteAttempt): boolean {
+  return nodeId !== undefined && reasonRow(reason).outcome === "unknown";
 }
 
 function nowhereToSend({ descriptor: { rangeId }, nodeId }: CachedRoute): Refusal {

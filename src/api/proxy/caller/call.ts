@@ -5,6 +5,7 @@
 
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Duplex } from "node:stream";
+import { STILL_RUNNING } from "../../../client/routing/attempts/attempt.ts";
 import type { Signal } from "../../../client/signals.ts";
 import { reasonRow } from "../../../wire/errors.ts";
 import { certificateOf } from "../../http/caller.ts";
@@ -58,6 +59,12 @@ export class Call {
   from: "outside" | "proxy" | "routes" = "outside";
   /** The proxy that has forwarded the request has sent it before. */
   isRepeat = false;
+  /** The caller has chosen the operation id, and so may send it again at any time. */
+  isIdChosen = false;
+  /** Who sent the request, if it has a key (http/caller.ts). */
+  caller: string | undefined;
+  /** Another request with the same operation id was running, so the operation may take effect. */
+  hasMetEarlier = false;
   /** The node that the present leg goes to, if the request has a key. */
   ownerId: string | undefined;
   /** Its index in the list of open calls. */
@@ -121,9 +128,14 @@ export class Call {
     return headers;
   }
 
+  noteRefusal(signal: Signal): Signal {
+    this.hasMetEarlier ||= signal.refusal.metadata["cause"] === STILL_RUNNING;
+    return (this.failure = signal);
+  }
+
   /** A mesh may accept connections for a dead node and then reset them, which is no run. */
   noteFailure(signal: Signal, wasAccepted: boolean): void {
-    this.failure = signal;
+    this.noteRefusal(signal);
     if (reasonRow(signal.refusal.reason).outcome === "unknown") {
       // An owner announces only repeats at once, so the first failure always counts.
       if (signal.isAnswered || wasAccepted || !this.mayHaveRun) this.#brokenRuns++;

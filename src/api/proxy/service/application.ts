@@ -8,7 +8,7 @@ import type { Duplex } from "node:stream";
 import { localRefusal } from "../../../client/errors.ts";
 import type { Call } from "../caller/call.ts";
 import { isEventStream, pairsOf } from "../headers.ts";
-import { Leg, type LegOptions } from "../leg.ts";
+import { Leg, type LegOptions, type RunState } from "../leg.ts";
 import { Relay } from "../relay.ts";
 import { requestApp } from "../websocket/app-socket.ts";
 import { presentRequest } from "./app-request.ts";
@@ -63,6 +63,7 @@ class AppLeg extends Leg {
   /** Node's `write` calls `writeHead`, and could not cope with a cut between the two. */
   #isInWriter = false;
   #isTakenAway = false;
+  readonly #run: RunState | undefined;
 
   constructor(call: Call, options: LegOptions) {
     super(call, options);
@@ -79,12 +80,15 @@ class AppLeg extends Leg {
       const method = Reflect.get(response, name) as Method;
       Reflect.set(response, name, (...args: unknown[]) => this.#write(name, method, args));
     }
+    this.#run = options.run;
+    if (this.#run) this.#run.isInHandler = true;
     this.isReached = true;
     this.accept();
   }
 
   /** A handler that has thrown is an ordinary status 500 to the caller, and is not run again. */
   onThrown(): void {
+    this.#leaveHandler();
     if (this.isCommitted || !this.mayWrite()) return this.cut("the handler failed");
     const refusal = localRefusal("INTERNAL", "the handler failed; see the node's log");
     this.abort();
@@ -96,6 +100,8 @@ class AppLeg extends Leg {
   protected abort(): void {
     const { reply } = this.call;
     const { response } = reply;
+    // A handler that has lost its request's body or its stream often never ends the response.
+    if (this.isStream || !this.call.request.complete) this.#leaveHandler();
     // Without a caller nothing can leave, and the application should see Node's own behaviour.
     if (this.call.isClosed) return;
     this.#isTakenAway = true;
@@ -112,9 +118,14 @@ class AppLeg extends Leg {
     }
   }
 
+  #leaveHandler(): void {
+    if (this.#run) this.#run.isInHandler = false;
+  }
+
   #write(name: (typeof WRITERS)[number], method: Method, args: unknown[]): unknown {
     const { response } = this.call.reply;
     const wasInWriter = this.#isInWriter;
+    if (name === "end") this.#leaveHandler();
     if (!wasInWriter) this.mayWrite();
     if (this.#isTakenAway) {
       const done = args.at(-1);

@@ -1,26 +1,17 @@
 /**
  * A proxy's own node: admits a call and passes it to the service.
- *
- * `routes.fetch` sends a repeat beside any attempt that is slow, and expects the node to run the
- * operation once. We keep no responses, so we turn such repeats away, and the first attempt
- * answers.
  */
 
-import { createHash } from "node:crypto";
-import { Recent } from "../../../base/recent.ts";
 import { failed, type Result } from "../../../base/result.ts";
-import { localRefusal } from "../../../client/errors.ts";
 import type { Clock } from "../../../client/ports.ts";
 import type { Refusal } from "../../../wire/api.ts";
 import type { CheckedClaim } from "../../claim.ts";
 import { isReadMethod } from "../../http/answer.ts";
 import type { Gate } from "../../node/gate.ts";
+import { routeOf } from "../../operation.ts";
 import type { Call } from "../caller/call.ts";
+import { type ServiceRun, ServiceRuns } from "./runs.ts";
 import type { Service } from "./service.ts";
-
-/** This outlasts a repeat that was sent just before the first attempt was answered. */
-const WRITE_KEPT_MS = 10_000;
-const WRITES_KEPT = 100_000;
 
 export interface OwnerParts {
   readonly nodeId: string;
@@ -37,34 +28,65 @@ export class Owner {
   readonly nodeId: string;
   readonly service: Service;
   readonly #parts: OwnerParts;
-  readonly #running = new Set<string>();
-  readonly #writtenAtMs = new Recent<string, number>(WRITES_KEPT);
+  readonly #runs: ServiceRuns;
 
   constructor(parts: OwnerParts, service: Service) {
     this.nodeId = parts.nodeId;
     this.service = service;
     this.#parts = parts;
+    this.#runs = new ServiceRuns(parts.clock);
   }
 
   /** Resolves when the response has begun. Until then the call counts toward `maxInFlight`. */
-  serve(
+  async serve(
     call: Call,
     claim: CheckedClaim,
     waiter?: Waiter,
     mayWait = true,
   ): Promise<Result<undefined, Refusal>> {
+    const begun = this.#runs.begin(call, claim);
+    if (!begun.ok) return begun;
+    const run = begun.value;
+    try {
+      return await this.#pass(call, claim, { mayWait, run, waiter });
+    } finally {
+      // A stream that only reads may stay open for ever, and its caller may open it again.
+      const isOpen = call.leg !== undefined && !(call.leg.isStream && isReadMethod(call.method));
+      if (run?.isAnswered === true && isOpen) call.afterLeg = () => this.#runs.end(call, run);
+      else if (run !== undefined) this.#runs.end(call, run);
+    }
+  }
+
+  #pass(
+    call: Call,
+    claim: CheckedClaim,
+    {
+      mayWait,
+      run,
+      waiter,
+    }: { mayWait: boolean; run: ServiceRun | undefined; waiter: Waiter | undefined },
+  ): Promise<Result<undefined, Refusal>> {
     const { gate } = this.#parts;
     const patience = { isAbandoned: () => call.isClosed || waiter?.isAbandoned === true };
+    const options = {
+      readOnly: isReadMethod(call.method),
+      scope: routeOf(call),
+      caller: call.caller,
+      arrivedAtMs: gate.nowMs(),
+    };
     const start = async (): Promise<Result<undefined, Refusal>> => {
-      const admit = () => gate.openPassage(claim, isReadMethod(call.method));
+      const admit = () => gate.openPassage(claim, options);
       let admitted = admit();
       if (!admitted.ok && mayWait) admitted = await gate.waiting.retry(admitted, admit, patience);
       if (!admitted.ok) return admitted;
       const passage = admitted.value;
       call.ownerId = this.nodeId;
       try {
-        const outcome = await this.service.send(call, { passage, onAccepted: waiter?.onAccepted })
-          .outcome;
+        const outcome = await this.service.send(call, {
+          passage,
+          run,
+          onAccepted: waiter?.onAccepted,
+        }).outcome;
         return outcome.ok ? outcome : failed(outcome.error.refusal);
       } catch (error) {
         passage.end();
@@ -76,38 +98,5 @@ export class Owner {
       claim: { keyspace: claim.keyspace, key: claim.key },
     };
     return gate.limit(arrival, start, patience);
-  }
-
-  /** As `serve`, for a request of `routes.fetch`. */
-  async serveOnce(call: Call, claim: CheckedClaim): Promise<Result<undefined, Refusal>> {
-    const { clock } = this.#parts;
-    const hash = createHash("sha256").update(`${claim.operationId} ${call.method} ${call.url} `);
-    const name = hash.update(claim.key).digest("base64");
-    if (this.#running.has(name)) {
-      return failed(localRefusal("UNCERTAIN", "the operation is still running; repeat it later"));
-    }
-    if (clock.nowMs() - (this.#writtenAtMs.get(name) ?? -Infinity) < WRITE_KEPT_MS) {
-      return failed(
-        localRefusal(
-          "EXPIRED_ID",
-          "the service has had this operation, and a proxy keeps no responses",
-        ),
-      );
-    }
-    this.#running.add(name);
-    let isAnswered = false;
-    const onEnded = (): void => {
-      this.#running.delete(name);
-      const isSpent = isAnswered || (call.mayHaveRun && !call.isIdempotent);
-      if (isSpent && !isReadMethod(call.method)) this.#writtenAtMs.set(name, clock.nowMs());
-    };
-    try {
-      const result = await this.serve(call, claim);
-      isAnswered = result.ok;
-      return result;
-    } finally {
-      if (call.leg === undefined) onEnded();
-      else call.afterLeg = onEnded;
-    }
   }
 }

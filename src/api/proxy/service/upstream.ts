@@ -29,7 +29,7 @@ export function upstreamService(options: ProxyOptions): Service {
   const agent = new Pool({ keepAlive: true, timeout: IDLE_CONNECTION_MS });
   return {
     canTake: () => true,
-    send: (call, { onAccepted, passage }) => {
+    send: (call, { onAccepted, passage, run }) => {
       const { method, request, socket, url: path } = call;
       const headers = requestHeaders(
         request,
@@ -46,7 +46,7 @@ export function upstreamService(options: ProxyOptions): Service {
         maxHeaderSize: RESPONSE_HEADER_BYTES_MAX,
       });
       if (onUpstreamResponse) outgoing.on("response", onUpstreamResponse);
-      return new Relay(call, outgoing, { onAccepted, onError, passage });
+      return new Relay(call, outgoing, { onAccepted, onError, passage, run });
     },
   };
 }

@@ -1,0 +1,25 @@
+/**
+ * The age of an operation: the time since its first attempt that may have run. A repeat states it,
+ * so that a node whose receipts do not reach back so far can refuse to run it again (law 42).
+ */
+
+import type { Clock } from "../../ports.ts";
+import type { OperationId } from "../types.ts";
+
+/** By the id's object, so that a retry with a RouteError's `operationId` goes on counting. */
+const firstAttempts = new WeakMap<
+  OperationId,
+  { readonly clock: Clock; readonly sentMs: number }
+>();
+
+/** Records an attempt that may have run. */
+export function noteUncertain(id: OperationId, clock: Clock, sentMs: number): void {
+  // A program in JavaScript may have passed a string.
+  if (typeof id === "object" && !firstAttempts.has(id)) firstAttempts.set(id, { clock, sentMs });
+}
+
+/** undefined: no attempt of this process can have run. */
+export function ageOf(id: OperationId): number | undefined {
+  const first = firstAttempts.get(id);
+  return first && Math.max(1, Math.ceil(first.clock.nowMs() - first.sentMs));
+}
