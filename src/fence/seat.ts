@@ -108,6 +108,7 @@ export class Seat {
       meter,
       users,
       nodeId,
+      client,
       clock,
       epochs,
       groups: this.#groups,

@@ -260,7 +260,8 @@ export class Mover implements RangeCopies {
     const isValid = (): boolean =>
       this.#receiver.isLive(session) && currentAtMs(session) >= oldestMs;
     const { descriptor, epochFloor, span } = session;
-    const fenceToken = { keyspace, span, epoch: descriptor.epoch, epochFloor };
+    const { clusterId } = this.#context.client;
+    const fenceToken = { keyspace, span, epoch: descriptor.epoch, epochFloor, clusterId };
     return isValid() ? { rangeId: descriptor.rangeId, fenceToken, isValid } : undefined;
   }
 

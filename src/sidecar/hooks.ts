@@ -25,6 +25,7 @@ type HookEvent = Notice | "acquired" | "releasing";
 
 export interface HookRange extends Pick<OwnedRange, "rangeId" | "span" | "epochFloor"> {
   readonly epoch: number;
+  readonly fenceToken?: Pick<OwnedRange["fenceToken"], "clusterId">;
 }
 
 const EVERYTHING: HookRange = { rangeId: "", span: WHOLE_SPAN, epoch: 0, epochFloor: 0 };
@@ -213,13 +214,14 @@ export class Hooks {
 }
 
 /** The span and the epochs are spelt as in the headers of a request. */
-export function rangeToJson({ epoch, epochFloor, rangeId, span }: HookRange): object {
+export function rangeToJson({ epoch, epochFloor, fenceToken, rangeId, span }: HookRange): object {
   const end = span.endKey === undefined ? "" : bytesToHex(span.endKey);
   return {
     range: rangeId,
     span: `${bytesToHex(span.startKey)}-${end}`,
     epoch: String(epoch),
     epochFloor: String(epochFloor),
+    cluster: fenceToken?.clusterId,
   };
 }
 

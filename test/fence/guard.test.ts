@@ -145,7 +145,8 @@ test("an admission has a token for the stores behind it", async () => {
   const [hold] = seat.holds();
   const admitted = seat.guard({ keyspace: "k", key: KEY_0, epoch: hold?.epoch ?? epoch(0) });
   const token = { keyspace: "k", span: span("", "m"), epoch: hold?.epoch };
-  expect(admitted.ok && admitted.value.fenceToken()).toEqual(token);
+  const clusterId: unknown = expect.stringMatching(/./);
+  expect(admitted.ok && admitted.value.fenceToken()).toEqual({ ...token, clusterId });
 });
 
 test("an admission that is finished is used again; one that is not is left alone", async () => {

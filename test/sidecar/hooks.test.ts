@@ -31,9 +31,10 @@ async function setUp(hookTimeoutMs = 60_000) {
 
 test("a service hears reset first, and then each event with its range", async () => {
   const { hooks, service } = await setUp();
-  for (const event of [hooks.acquired, hooks.releasing, hooks.lost]) await event(WHOLE);
+  const owned = { ...WHOLE, fenceToken: { clusterId: "c" } };
+  for (const event of [hooks.acquired, hooks.releasing, hooks.lost]) await event(owned);
   const common = { node: "a", keyspace: "t", epochFloor: "0" };
-  const facts = { ...common, range: "l", span: "01-03", epoch: "7" };
+  const facts = { ...common, range: "l", span: "01-03", epoch: "7", cluster: "c" };
   expect(service.hooks).toEqual([
     { ...common, event: "reset", range: "", span: "-", epoch: "0" },
     ...["acquired", "releasing", "lost"].map((event) => ({ ...facts, event })),

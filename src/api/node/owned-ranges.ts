@@ -46,6 +46,7 @@ export interface NodeEvents {
 }
 
 export interface OwnedRangesParts extends Omit<DeparturesParts, "notify" | "restart"> {
+  readonly client?: { readonly clusterId: string | undefined };
   readonly keyspaces: Pick<KnownKeyspaces, "refresh" | "whenFresh">;
   /** Calls the listeners and waits for them. Returns the error of one that failed. */
   readonly notify: <Name extends keyof NodeEvents>(
@@ -155,7 +156,7 @@ export class OwnedRanges {
     const { keyspaces, stopped } = this.#parts;
     const fresh = keyspaces.whenFresh();
     const earlier = this.#losing.overlapping(range);
-    this.#add(new HeldRange(range), async (entry) => {
+    this.#add(new HeldRange(range, this.#parts.client?.clusterId), async (entry) => {
       await (earlier.length === 0 ? fresh : Promise.all([fresh, ...earlier]));
       if (stopped.aborted || this.isClosing) return false;
       await this.#prepare(entry);
@@ -257,6 +258,7 @@ export class OwnedRanges {
         (heir) =>
           new HeldRange(
             heir,
+            this.#parts.client?.clusterId,
             parts.filter(({ range }) => overlap(range, heir)),
           ),
       );

@@ -54,7 +54,7 @@ export function isEventStream(contentType: unknown): boolean {
 
 /** What a service is told. All of it comes from the admission, except for the operation id. */
 export function contextHeaders(context: RequestContext): AddedHeaders {
-  const { epoch, span } = context.fenceToken;
+  const { clusterId, epoch, span } = context.fenceToken;
   const headers: Record<string, string> = {
     "cadastre-keyspace": context.keyspace,
     "cadastre-key": keyToHeader(context.keyBytes),
@@ -66,6 +66,7 @@ export function contextHeaders(context: RequestContext): AddedHeaders {
   };
   if (context.caller !== undefined) headers["cadastre-caller"] = context.caller;
   if (context.operationAgeMs !== undefined) headers[AGE_HEADER] = String(context.operationAgeMs);
+  if (clusterId !== undefined) headers["cadastre-cluster"] = clusterId;
   if (context.epochFloor > 0) headers["cadastre-epoch-floor"] = String(context.epochFloor);
   return headers;
 }

@@ -43,6 +43,8 @@ export interface FenceToken {
   readonly epoch: Epoch;
   /** Data written under an epoch up to this one belongs to a deleted keyspace of the same name. */
   readonly epochFloor?: Epoch | undefined;
+  /** The cluster that issued the epoch. The epochs of different clusters are unrelated. */
+  readonly clusterId?: string | undefined;
 }
 
 /**
@@ -64,6 +66,7 @@ export interface GuardedGroup {
 /** By what it is judged whether something is still held. */
 export interface HeldWorld {
   readonly clock: Clock;
+  readonly client: Pick<FenceToken, "clusterId">;
   /** False once the seat has stopped: nothing is served any more. */
   isOpen(): boolean;
   /**
@@ -118,7 +121,7 @@ export class GuardAdmission implements Admission {
   fenceToken(): FenceToken {
     const { keyspace, span } = this.descriptor;
     const { epochFloor } = this.#hold.record;
-    const token = { keyspace, span, epoch: this.epoch };
+    const token = { keyspace, span, epoch: this.epoch, clusterId: this.#world.client.clusterId };
     return epochFloor === undefined ? token : { ...token, epochFloor };
   }
 

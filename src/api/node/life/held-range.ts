@@ -75,19 +75,19 @@ class Range implements OwnedRange {
   readonly span: Span;
   readonly epoch: Epoch;
   readonly epochFloor: Epoch;
-  readonly #watch: { watchLease(): AbortSignal };
+  readonly #held: HeldRange;
 
-  constructor(facts: RangeFacts, watch: { watchLease(): AbortSignal }) {
+  constructor(facts: RangeFacts, held: HeldRange) {
     this.keyspace = facts.keyspace;
     this.rangeId = facts.rangeId;
     this.span = facts.span;
     this.epoch = facts.epoch;
     this.epochFloor = facts.epochFloor ?? (0 as Epoch);
-    this.#watch = watch;
+    this.#held = held;
   }
 
   get signal(): AbortSignal {
-    return this.#watch.watchLease();
+    return this.#held.watchLease();
   }
 
   set signal(own: AbortSignal) {
@@ -100,12 +100,14 @@ class Range implements OwnedRange {
 
   get fenceToken(): FenceToken {
     const { epoch, epochFloor, keyspace, span } = this;
-    return { keyspace, span, epoch, ...(epochFloor > 0 && { epochFloor }) };
+    const { clusterId } = this.#held;
+    return { keyspace, span, epoch, clusterId, ...(epochFloor > 0 && { epochFloor }) };
   }
 }
 
 export class HeldRange {
   readonly range: OwnedRange & RangeFacts;
+  readonly clusterId: string | undefined;
   /** Resolves when its listeners are done, with whether they were called. */
   announced: Promise<boolean> = NOT_ANNOUNCED;
   isReady = false;
@@ -130,7 +132,8 @@ export class HeldRange {
   #requests: RunningRequests | undefined;
   #passages: LinkedList<Passage> | undefined;
 
-  constructor(facts: RangeFacts, parts?: readonly HeldRange[]) {
+  constructor(facts: RangeFacts, clusterId: string | undefined, parts?: readonly HeldRange[]) {
+    this.clusterId = clusterId;
     this.range = new Range(facts, this);
     if (parts === undefined) return;
     const inUse = parts.flatMap((part) =>
