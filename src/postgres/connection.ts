@@ -3,7 +3,7 @@
  * the fence uses, so that neither the package nor its types have to be installed.
  */
 
-import { codeOf, explain, transient } from "./failures.ts";
+import { codeOf, explain, SetupError, transient } from "./failures.ts";
 
 /** The part of a `pg.PoolClient` that the fence uses. */
 export interface PostgresClient {
@@ -44,7 +44,9 @@ export async function withConnection<Client extends PostgresClient, T>(
   try {
     return await use(client);
   } catch (error) {
-    await client.query("ROLLBACK").catch(onError);
+    // A pooled connection would stay with the standby after its address has moved on.
+    if (error instanceof SetupError && error.lacks === "primary") onError(error);
+    else await client.query("ROLLBACK").catch(onError);
     throw explain(error, broken);
   } finally {
     client.release(broken !== undefined);
@@ -52,30 +54,13 @@ export async function withConnection<Client extends PostgresClient, T>(
   }
 }
 
-/**
- * Lends the client until `work` settles. A later query, such as one from the surviving branch of a
- * failed `Promise.all`, would run unfenced or inside another caller's transaction.
- */
-export async function lend<Client extends PostgresClient, T>(
-  client: Client,
-  work: (client: Client) => T | Promise<T>,
-): Promise<T> {
-  let isOpen = true;
-  const query: PostgresClient["query"] = (...args) =>
-    isOpen
-      ? client.query(...args)
-      : Promise.reject(new Error("the transaction has ended; await every query inside the work"));
-  const get = (target: Client, name: string | symbol): unknown =>
-    name === "query" ? query : name === "release" ? refuseRelease : Reflect.get(target, name);
-  try {
-    return await work(new Proxy(client, { get }));
-  } finally {
-    isOpen = false;
-  }
-}
-
-function refuseRelease(): never {
-  throw new Error("the fence releases the client; do not call release inside the work");
+/** Sends several statements in one round trip, and merges the first rows of their results. */
+export async function queryAll(
+  client: PostgresClient,
+  statements: string,
+): Promise<Record<string, unknown>> {
+  const results = [await client.query(statements)].flat();
+  return Object.fromEntries(results.flatMap(({ rows }) => Object.entries(rows[0] ?? {})));
 }
 
 function ignore(): void {}

@@ -1,31 +1,28 @@
 /**
- * Fenced transactions on a `pg` pool. The decisions are made by the SQL routines of schema.ts; this
- * file calls them in order, and repeats a transaction that has lost a conflict.
+ * Fenced transactions on a `pg` pool. This file checks the arguments, and repeats an attempt that
+ * has lost a conflict, reached a standby, or found the schema missing.
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
 import {
-  lend,
   type PostgresClient,
   type PostgresPool,
   tolerateIdleErrors,
   withConnection,
 } from "./connection.ts";
-import { explainCommit, isConflict, transient } from "./failures.ts";
+import { isConflict, SetupError, transient } from "./failures.ts";
+import { Installation, type InstalledSchema } from "./installation.ts";
 import {
-  checkOptions,
+  checkDefaults,
   type FencedContext,
-  type Plan,
   planOf,
   type PostgresFenceOptions,
   type TransactionOptions,
 } from "./options.ts";
-import { resultToText, textToResult } from "./results.ts";
-import { FENCE_SQL } from "./schema.ts";
+import { runTransaction } from "./transaction.ts";
 
 const ATTEMPTS_MAX = 10;
-/** One message, so that a process which freezes cannot keep the installation's lock. */
-const INSTALL = `BEGIN ISOLATION LEVEL READ COMMITTED; ${FENCE_SQL} COMMIT`;
+const REPAIRS_MAX = 2;
 
 /** All fences of a pool share its stored results. */
 const writingByPool = new WeakMap<PostgresPool, WeakSet<FencedContext>>();
@@ -48,7 +45,7 @@ export interface PostgresFence<Client extends PostgresClient = PostgresClient> {
 }
 
 /**
- * Fences the transactions of a `pg.Pool`. The first one creates the schema `cadastre` if needed.
+ * Fences the transactions of a `pg.Pool`. The first one creates or migrates the schema `cadastre`.
  *
  * @example
  * const fence = postgresFence(new pg.Pool());
@@ -63,16 +60,9 @@ export function postgresFence<Client extends PostgresClient>(
   if (typeof (pool as PostgresPool | undefined)?.totalCount !== "number") {
     throw new TypeError("postgresFence needs a pool; pass new pg.Pool(), not a client or a URL");
   }
-  checkOptions(defaults);
+  checkDefaults(defaults);
   tolerateIdleErrors(pool);
-  let installed: Promise<unknown> | undefined;
-  const install = (): Promise<unknown> =>
-    (installed ??= withConnection(pool, (client) => client.query(INSTALL)).catch(
-      (error: unknown) => {
-        installed = undefined;
-        throw error;
-      },
-    ));
+  const installation = new Installation(pool);
   // A node makes a context for each attempt. A second write under one of them is therefore new
   // work, which would be skipped silently as a repeat of the first.
   const writing = writingByPool.get(pool) ?? new WeakSet();
@@ -92,8 +82,9 @@ export function postgresFence<Client extends PostgresClient>(
       }
       if (mustBeOnly) writing.add(context);
       try {
-        await install();
-        return await despiteConflicts(() => withConnection(pool, (one) => run(one, plan, work)));
+        return await withRetries(pool, installation, (schema) =>
+          withConnection(pool, (client) => runTransaction(client, schema, plan, work)),
+        );
       } catch (error) {
         if (mustBeOnly) writing.delete(context);
         throw error;
@@ -102,45 +93,25 @@ export function postgresFence<Client extends PostgresClient>(
   };
 }
 
-async function despiteConflicts<T>(attempt: () => Promise<T>): Promise<T> {
-  for (let count = 1; ; count++) {
-    try {
-      return await attempt();
-    } catch (error) {
-      if (!isConflict(error)) throw error;
-      if (count === ATTEMPTS_MAX) throw transient(error);
-    }
-    await sleep(Math.random() * 2 ** count);
-  }
-}
-
-async function run<Client extends PostgresClient, T>(
-  client: Client,
-  plan: Plan,
-  work: (client: Client) => T | Promise<T>,
+async function withRetries<T>(
+  pool: PostgresPool,
+  installation: Installation,
+  attempt: (schema: InstalledSchema) => Promise<T>,
 ): Promise<T> {
-  await client.query("CALL cadastre.raise_epoch($1, $2)", [plan.headers, plan.graceMs]);
-  await client.query(plan.begin);
-  const values = [plan.headers, plan.scope, plan.readOnly, plan.timeoutMs];
-  const { rows } = await client.query("SELECT cadastre.enter($1, $2, $3, $4) AS stored", values);
-  const stored = rows[0]?.["stored"];
-  if (typeof stored === "string") {
-    // The operation has been applied, so a connection that breaks now must not say otherwise.
-    await commit(client);
-    return textToResult(stored) as T;
-  }
-  const result = await lend(client, work);
-  const text = plan.isDeduplicated ? resultToText(result) : "";
-  // This fails if the work has swallowed an error, whereas COMMIT would roll back without one.
-  await client.query("SELECT cadastre.finish($1, $2)", [text, plan.retentionMs]);
-  await commit(client);
-  return plan.isDeduplicated ? (textToResult(text) as T) : result;
-}
-
-async function commit(client: PostgresClient): Promise<void> {
-  try {
-    await client.query("COMMIT");
-  } catch (error) {
-    throw explainCommit(error);
+  // Every pooled connection may lead to a standby, and each attempt discards one of them.
+  let repairsLeft = pool.totalCount + REPAIRS_MAX;
+  for (let conflicts = 0; ;) {
+    try {
+      return await attempt(await installation.ensure());
+    } catch (error) {
+      if (error instanceof SetupError) {
+        if (error.lacks === "schema") installation.forget();
+        if (repairsLeft-- === 0) throw transient(error.cause);
+        continue;
+      }
+      if (!isConflict(error)) throw error;
+      if (++conflicts === ATTEMPTS_MAX) throw transient(error);
+    }
+    await sleep(Math.random() * 2 ** conflicts);
   }
 }

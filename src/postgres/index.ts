@@ -5,4 +5,4 @@
 export type { PostgresClient, PostgresPool } from "./connection.ts";
 export { type PostgresFence, postgresFence } from "./fence.ts";
 export type { FencedContext, PostgresFenceOptions, TransactionOptions } from "./options.ts";
-export { FENCE_SQL } from "./schema.ts";
+export { FENCE_SQL } from "./sql/schema.ts";

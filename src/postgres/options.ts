@@ -5,9 +5,16 @@
 import { keyToHeader } from "../api/claim.ts";
 import { checkLimits } from "../api/errors.ts";
 import type { RequestContext } from "../api/node/request.ts";
+import { digestOf } from "../api/operation.ts";
 import { bytesToHex, EMPTY_BYTES } from "../base/bytes.ts";
+import { optionCheck } from "../base/unknown-options.ts";
 
-const ISOLATION_LEVELS = ["read committed", "repeatable read", "serializable"];
+/** From the weakest to the strictest. */
+export const ISOLATION_LEVELS: readonly string[] = [
+  "read committed",
+  "repeatable read",
+  "serializable",
+];
 const SCOPE_CHARS_MAX = 16_384;
 
 /** A `RequestContext`, which fences its key, or a `WorkContext` or `OwnedRange`: its whole span. */
@@ -38,6 +45,10 @@ export interface TransactionOptions extends PostgresFenceOptions {
 export interface Plan {
   /** A JSON object of the headers that a sidecar would send. */
   readonly headers: string;
+  /** A digest of the fence token. */
+  readonly token: string;
+  /** For a repeat, when its first attempt was sent, on the clock of `performance.now`. */
+  readonly firstSentAtMs: number | undefined;
   readonly begin: string;
   readonly scope: string;
   readonly readOnly: boolean;
@@ -47,7 +58,21 @@ export interface Plan {
   readonly retentionMs: number;
 }
 
-export function checkOptions(options: TransactionOptions): void {
+const SHARED = { isolation: true, timeoutMs: true, graceMs: true, retentionMs: true } as const;
+const warnOfUnknownDefaults = optionCheck<PostgresFenceOptions>("postgresFence", SHARED);
+const warnOfUnknown = optionCheck<TransactionOptions>("fence.transaction", {
+  ...SHARED,
+  readOnly: true,
+  operationId: true,
+  scope: true,
+});
+
+export function checkDefaults(defaults: PostgresFenceOptions): void {
+  warnOfUnknownDefaults(defaults);
+  checkOptions(defaults);
+}
+
+function checkOptions(options: TransactionOptions): void {
   const { graceMs, isolation, operationId, retentionMs, scope = "", timeoutMs } = options;
   checkLimits({ graceMs, retentionMs, timeoutMs });
   if (isolation !== undefined && !ISOLATION_LEVELS.includes(isolation)) {
@@ -72,12 +97,26 @@ export function planOf(
       "the context has no fenceToken; pass that of a request with a key, a worker or a range",
     );
   }
+  warnOfUnknown(options);
   checkOptions(options);
   const isolation = options.isolation ?? defaults.isolation;
   const operationId = options.operationId ?? context.operationId;
   const readOnly = options.readOnly ?? context.readOnly ?? false;
+  // An id that the application has chosen is bound to nothing of the request but its key.
+  const origin: Partial<RequestContext> = operationId === context.operationId ? context : {};
+  const { caller, operationAgeMs, route } = origin;
+  const token = tokenHeaders(context);
   return {
-    headers: headersOf(context, operationId),
+    headers: JSON.stringify({
+      ...token,
+      "cadastre-key": context.keyBytes && keyToHeader(context.keyBytes),
+      "cadastre-position": context.position && bytesToHex(context.position),
+      "cadastre-operation": operationId,
+      "cadastre-route": route === undefined ? undefined : digestOf(route),
+      "cadastre-caller": caller,
+    }),
+    token: digestOf(JSON.stringify(token)),
+    firstSentAtMs: operationAgeMs === undefined ? undefined : performance.now() - operationAgeMs,
     begin: isolation === undefined ? "BEGIN" : `BEGIN ISOLATION LEVEL ${isolation}`,
     scope: options.scope ?? "",
     readOnly,
@@ -88,16 +127,13 @@ export function planOf(
   };
 }
 
-function headersOf(context: FencedContext, operationId: string | undefined): string {
-  const { fenceToken, keyBytes, position } = context;
-  const { epoch, epochFloor, keyspace, span } = fenceToken;
-  return JSON.stringify({
+function tokenHeaders({ fenceToken }: FencedContext): Record<string, unknown> {
+  const { clusterId, epoch, epochFloor, keyspace, span } = fenceToken;
+  return {
+    "cadastre-cluster": clusterId,
     "cadastre-keyspace": keyspace,
     "cadastre-span": `${bytesToHex(span.startKey)}-${bytesToHex(span.endKey ?? EMPTY_BYTES)}`,
     "cadastre-epoch": epoch,
     "cadastre-epoch-floor": epochFloor,
-    "cadastre-key": keyBytes && keyToHeader(keyBytes),
-    "cadastre-position": position && bytesToHex(position),
-    "cadastre-operation": operationId,
-  });
+  };
 }

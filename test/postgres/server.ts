@@ -19,7 +19,8 @@ export interface PostgresServer {
   stop(): Promise<void>;
 }
 
-export async function startPostgres(): Promise<PostgresServer> {
+/** Given a primary, it starts a standby with a copy of that server's data. */
+export async function startPostgres(primary?: PostgresServer): Promise<PostgresServer> {
   const [initdb, postgres] = [postgresProgram("initdb"), postgresProgram("postgres")];
   const dir = mkdtempSync(path.join(os.tmpdir(), "cadastre-postgres-"));
   // PostgreSQL does not run as root.
@@ -27,7 +28,12 @@ export async function startPostgres(): Promise<PostgresServer> {
   if (user !== undefined) chownSync(dir, user.uid, user.gid);
   const options = { ...user, cwd: dir, env: { LC_ALL: "C" } };
   const init = ["-D", dir, "-U", "postgres", "-A", "trust", "-E", "UTF8", "--no-sync"];
-  await promisify(execFile)(initdb, init, options);
+  const run = promisify(execFile);
+  if (primary === undefined) await run(initdb, init, options);
+  else {
+    const copy = ["-D", dir, "-d", primary.url, "-R", "-c", "fast", "--no-sync"];
+    await run(postgresProgram("pg_basebackup"), copy, options);
+  }
   const [port = 0] = await freePorts(1);
   const args = ["-D", dir, "-h", "127.0.0.1", "-p", `${port}`, "-k", "", "-F"];
   const child = spawn(postgres, args, { ...options, stdio: ["ignore", "ignore", "pipe"] });
@@ -43,7 +49,7 @@ export async function startPostgres(): Promise<PostgresServer> {
   let log = "";
   child.stderr.setEncoding("utf8").on("data", (text: string) => (log = log.slice(-4096) + text));
   try {
-    await until(() => log.includes("ready to accept connections"), "PostgreSQL starts");
+    await until(() => log.includes("ready to accept"), "PostgreSQL starts");
   } catch (cause) {
     await stop();
     throw new Error(`PostgreSQL did not start:\n${log}`, { cause });

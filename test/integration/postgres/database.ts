@@ -1,10 +1,14 @@
 // A PostgreSQL server for one test file, with an unprivileged role, and hand-made contexts.
 import { randomUUID } from "node:crypto";
 import pg from "pg";
-import { afterAll, beforeEach, onTestFinished } from "vitest";
+import { afterAll, beforeEach, expect, onTestFinished, vi } from "vitest";
 import type { Epoch } from "../../../src/base/brands.ts";
-import { Rejection } from "../../../src/index.ts";
-import type { FencedContext, PostgresFence } from "../../../src/postgres/index.ts";
+import type { Rejection } from "../../../src/index.ts";
+import {
+  type FencedContext,
+  type PostgresFence,
+  postgresFence,
+} from "../../../src/postgres/index.ts";
 import { startPostgres } from "../../postgres/server.ts";
 import { until } from "../cli/processes.ts";
 
@@ -35,6 +39,20 @@ export function request(of: FencedContext, key = "k", id: string = randomUUID())
   return { ...of, rangeId: "1.1.0", key, keyBytes: bytes, position: bytes, operationId: id };
 }
 
+/** Operation "x" on key "k", with a route, a caller or an age. */
+export function operation(origin: Partial<FencedContext> = {}): FencedContext {
+  return { ...request(range("-", 5), "k", "x"), ...origin };
+}
+
+/** Collects the process's warnings for the rest of the test. */
+export function watchWarnings(): string[] {
+  const warnings: string[] = [];
+  const spy = vi.spyOn(process, "emitWarning");
+  spy.mockImplementation((warning) => void warnings.push(String(warning)));
+  onTestFinished(() => spy.mockRestore());
+  return warnings;
+}
+
 export async function increment(client: pg.ClientBase, key = "k"): Promise<number | undefined> {
   const text = `INSERT INTO counters VALUES ($1, 1)
     ON CONFLICT (key) DO UPDATE SET count = counters.count + 1 RETURNING count`;
@@ -51,11 +69,19 @@ export function untilBackends(count: number, where: string): Promise<void> {
   return until(async () => (await countOf(`pg_stat_activity WHERE ${where}`)) >= count, where);
 }
 
-/** The value, the reason of a rejection, or the text of another error. */
+/** The value, the reason of any release's rejection, or the text of another error. */
 export function outcome(promise: Promise<unknown>): Promise<unknown> {
-  return promise.catch((error: unknown) =>
-    error instanceof Rejection ? error.refusal.reason : String(error),
+  return promise.catch(
+    (error: unknown) => (error as Partial<Rejection>).refusal?.reason ?? String(error),
   );
+}
+
+export async function expectInTurn(...steps: [FencedContext, number | string][]): Promise<void> {
+  const fence = postgresFence(newPool());
+  const outcomes = [];
+  for (const [context] of steps)
+    outcomes.push(await outcome(fence.transaction(context, increment)));
+  expect(outcomes).toEqual(steps.map(([, expected]) => expected));
 }
 
 /** Increments the context's key, and leaves the transaction open until the result is called. */

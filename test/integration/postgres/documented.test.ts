@@ -10,9 +10,10 @@ import { ROOT } from "../support/real-cluster.ts";
 import { admin, increment, newPool, range, request, server } from "./database.ts";
 
 const page = readFileSync(path.join(ROOT, "docs/postgres.md"), "utf8");
-const [library = "", install = "", grants = "", protocol = ""] = codeBlocks(page).map(
-  ({ body }) => body,
-);
+const blocks = codeBlocks(page).map(({ body }) => body);
+const blockWith = (text: string): string => blocks.find((body) => body.includes(text)) ?? "";
+const [install, grants, protocol] = [blockWith("| psql"), blockWith("GRANT"), blockWith(".enter(")];
+const library = blockWith("postgresFence(");
 const HEADERS = {
   keyspace: "kv",
   key: "k%2f",
@@ -62,17 +63,45 @@ test("the SQL names a missing step or a bad header", () => {
     span: "62-61",
     position: "60",
     operation: "a b",
+    cluster: "a b",
+    route: "/pay",
+    caller: "me",
+    age: "-1",
   };
   for (const [name, value] of Object.entries(bad)) {
     expect(psql({ [name]: value })).toContain(`22023: cadastre-${name} is`);
   }
 });
 
-test("the library's example counts", () => {
-  const program = `${library}
+test("the SQL has a code for each refusal, and rebinds a keyspace", () => {
+  expect(psql({ cluster: "a", caller: "outside:none" })).toBe("NULL");
+  expect(psql({ caller: "outside:other" })).toContain("YC003");
+  expect(psql({ operation: "y", age: "3600000" })).toContain("YC004");
+  const stranger = { cluster: "NEW_CLUSTER_ID", epoch: "1", operation: "z" };
+  expect(psql(stranger)).toContain("YC002");
+  expect([psql({}, "", blockWith(".rebind(")), psql(stranger)]).toEqual(["", "NULL"]);
+});
+
+test("the SQL refuses a repeat that is older than the retention given to finish", async () => {
+  await admin.query("UPDATE cadastre.installation SET results_since = '-infinity'");
+  const brief = protocol.replace(":'result'", "$&, retention_ms => 1000");
+  expect(psql({ age: "2000" }, "1", brief)).toContain("YC004");
+  expect(psql({ age: "2000" })).toBe("NULL");
+});
+
+test.each([
+  ["increment", "increment(context)"],
+  ["withDrizzle", "withDrizzle(context, (db) => db.execute(ADD).then(countOf))"],
+  ["withKysely", "withKysely(context, (db) => db.executeQuery(raw(ADD)).then(countOf))"],
+  ["withKnex", "withKnex(context, (db) => db.raw(ADD).then(countOf))"],
+])("the example %s counts", (name, call) => {
+  const program = `${[...new Set([library, blockWith(name)])].join("\n")}
+    const { raw } = (await import("kysely")).CompiledQuery;
+    const ADD = "INSERT INTO counters SELECT count(*), count(*) + 1 FROM counters RETURNING count";
+    const countOf = ({ rows }) => rows[0].count;
     const fenceToken = { keyspace: "kv", epoch: 1, span: { startKey: Buffer.of() } };
     const context = { fenceToken, key: "k" };
-    console.log(await increment(context), await increment(context));
+    console.log(await ${call}, await ${call});
     process.exit();`;
   expect(run(process.execPath, ["--input-type=module"], program)).toBe("1 2");
 });

@@ -3,11 +3,12 @@
 import { randomBytes } from "node:crypto";
 import type pg from "pg";
 import { describe, expect, test } from "vitest";
-import { type FencedContext, postgresFence } from "../../../src/postgres/index.ts";
+import { postgresFence } from "../../../src/postgres/index.ts";
 import { planOf } from "../../../src/postgres/options.ts";
 import {
   admin,
   countOf,
+  expectInTurn,
   hold,
   increment,
   newPool,
@@ -15,20 +16,14 @@ import {
   range,
   request,
   untilBackends,
+  watchWarnings,
 } from "./database.ts";
+import { testRefusals, testRoundTrips, testRoutes } from "./operation-cases.ts";
 
 const NEVER = 2 ** 30;
 const STALE = "STALE_EPOCH";
 const [OLD, NEW] = [range("-", 5), range("-", 9)];
 const socketOf = (client: pg.PoolClient) => (client as unknown as pg.Client).connection.stream;
-
-async function expectInTurn(...steps: [FencedContext, number | string][]): Promise<void> {
-  const fence = postgresFence(newPool());
-  const outcomes = [];
-  for (const [context] of steps)
-    outcomes.push(await outcome(fence.transaction(context, increment)));
-  expect(outcomes).toEqual(steps.map(([, expected]) => expected));
-}
 
 describe("high-water marks", () => {
   test("a split copies the mark, and each side then has its own", () =>
@@ -165,6 +160,10 @@ describe("a stuck owner", () => {
   });
 });
 
+describe("routes", testRoutes);
+describe("refused repeats", testRefusals);
+describe("cost", testRoundTrips);
+
 describe("operations", () => {
   test("a result belongs to one keyspace and key, at every owner", () =>
     expectInTurn(
@@ -275,6 +274,13 @@ describe("failures", () => {
     await expect(increment(client)).rejects.toThrow("the transaction has ended");
     expect((await pool.query(show)).rows).toEqual([{ a: "0", b: "read committed" }]);
     expect(await countOf("pg_locks WHERE locktype = 'advisory'")).toBe(0);
+  });
+
+  test("an unknown option is named, and the transaction runs", async () => {
+    const warnings = watchWarnings();
+    const fence = postgresFence(newPool(), { retention: 5 } as object);
+    expect(await fence.transaction(OLD, increment, { readonly: true } as object)).toBe(1);
+    expect(warnings.join()).toMatch(/did you mean retentionMs.*did you mean readOnly/);
   });
 
   test("bad arguments are named", async () => {

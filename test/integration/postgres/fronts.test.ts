@@ -7,7 +7,7 @@ import { connect, type RequestContext } from "../../../src/index.ts";
 import { postgresFence } from "../../../src/postgres/index.ts";
 import { cleanUp, freshFolder } from "../cli/processes.ts";
 import { freePorts, RealCluster } from "../support/real-cluster.ts";
-import { increment, newPool, range } from "./database.ts";
+import { admin, increment, newPool, range } from "./database.ts";
 
 async function serve(port: number, listener: RequestListener): Promise<void> {
   const server = createServer(listener).listen(port, "127.0.0.1");
@@ -36,7 +36,9 @@ test("the middleware's context and the proxy's headers name the same operation a
   const withLibrary = express().use(node.middleware(options), async (request, response) => {
     response.json(await fence.transaction(request.cadastre as RequestContext, increment));
   });
+  let toldCluster: unknown;
   const withSql = express().use(async ({ headers }, response) => {
+    toldCluster = headers["cadastre-cluster"];
     await connection.query("CALL cadastre.raise_epoch($1)", [headers]);
     await connection.query("BEGIN");
     const { rows } = await connection.query("SELECT cadastre.enter($1) AS stored", [headers]);
@@ -56,6 +58,10 @@ test("the middleware's context and the proxy's headers name the same operation a
   expect(await send(proxy, "x")).toEqual({ stored: "1" });
   expect([await send(proxy, "y"), await send(app, "y")]).toEqual([{ stored: null }, 77]);
   expect(await send(app, "a-write-in-a-read", "GET")).toBe(500);
+  const { clusterId } = cadastre.client;
+  const bound = await admin.query("SELECT cluster FROM cadastre.bindings");
+  expect(bound.rows).toEqual([{ cluster: clusterId }]);
+  expect([toldCluster, node.ranges()[0]?.fenceToken.clusterId]).toEqual([clusterId, clusterId]);
   await fence.transaction(range("-", 2 ** 44), increment);
   expect(await send(app, "z")).toBe(503);
 });

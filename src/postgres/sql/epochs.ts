@@ -1,39 +1,17 @@
 /**
- * The fence's tables and routines, which every language shares (decision 0061). They take a JSON
- * object of the `cadastre-*` headers that a service gets from its sidecar.
+ * The SQL routines that raise and check high-water marks (decision 0061), and that bind each
+ * keyspace to one cluster (decision 0068). An epoch's bits above the lowest 44 are its generation.
  *
  * A transaction locks its own mark in shared mode, and then looks for a higher one. A successor
  * commits its mark, and then looks for the holders of lower ones. So one of them sees the other.
  */
 
-const TABLES = `
-CREATE TYPE cadastre.span AS RANGE (subtype = bytea);
-
--- One row for each fence token in use. A key's high-water mark is the highest epoch among the rows
--- that contain it.
-CREATE TABLE cadastre.marks (
-  id bytea PRIMARY KEY,
-  keyspace text NOT NULL,
-  span cadastre.span NOT NULL,
-  epoch bigint NOT NULL,
-  -- The keyspace and the span, with the bounds shortened to fit into an index.
-  outline cadastre.span NOT NULL,
-  raised_at timestamptz NOT NULL,
-  -- No transaction of a lower epoch is open on these keys any more.
-  is_ready boolean NOT NULL
-);
-CREATE INDEX ON cadastre.marks USING gist (outline);
-
-CREATE TABLE cadastre.operations (
-  id bytea PRIMARY KEY,
-  result text NOT NULL,
-  expires_at timestamptz NOT NULL
-);
-CREATE INDEX ON cadastre.operations (expires_at);`;
+import { SWEEP, SWEEP_CHANCE } from "./operations.ts";
 
 const HELPERS = `
-CREATE FUNCTION cadastre.header(headers jsonb, name text, pattern text, fallback text = NULL)
-RETURNS text LANGUAGE plpgsql IMMUTABLE AS $$
+CREATE OR REPLACE FUNCTION cadastre.header(
+  headers jsonb, name text, pattern text, fallback text = NULL
+) RETURNS text LANGUAGE plpgsql IMMUTABLE AS $$
 DECLARE
   value text := coalesce(headers ->> ('cadastre-' || name), fallback);
 BEGIN
@@ -44,7 +22,7 @@ BEGIN
     'with their names in lower case', name);
 END $$;
 
-CREATE FUNCTION cadastre.mark_of(headers jsonb)
+CREATE OR REPLACE FUNCTION cadastre.mark_of(headers jsonb)
 RETURNS cadastre.marks LANGUAGE plpgsql AS $$
 DECLARE
   mark cadastre.marks;
@@ -69,13 +47,13 @@ BEGIN
   RETURN mark;
 END $$;
 
-CREATE FUNCTION cadastre.lock_of(id bytea) RETURNS bigint LANGUAGE sql STABLE AS $$
+CREATE OR REPLACE FUNCTION cadastre.lock_of(id bytea) RETURNS bigint LANGUAGE sql STABLE AS $$
   SELECT ('x' || encode(substr(id, 1, 8), 'hex'))::bit(64)::bigint
 $$;`;
 
 const EVICT = `
-CREATE FUNCTION cadastre.holders(locks bigint[]) RETURNS TABLE (pid integer, transaction_id text)
-LANGUAGE sql AS $$
+CREATE OR REPLACE FUNCTION cadastre.holders(locks bigint[])
+RETURNS TABLE (pid integer, transaction_id text) LANGUAGE sql AS $$
   SELECT pid, virtualtransaction FROM pg_locks
   WHERE locktype = 'advisory' AND objsubid = 1
     AND (classid::bigint << 32 | objid::bigint) = ANY (locks)
@@ -84,7 +62,7 @@ $$;
 
 -- Waits for the open transactions of lower epochs, and terminates those that outlast the grace.
 -- Timeouts alone would add up in a lock's queue, and miss a backend that is blocked on its socket.
-CREATE FUNCTION cadastre.evict(mine cadastre.marks, grace_ms integer)
+CREATE OR REPLACE FUNCTION cadastre.evict(mine cadastre.marks, grace_ms integer)
 RETURNS void LANGUAGE plpgsql AS $$
 DECLARE
   locks bigint[] := ARRAY(
@@ -115,39 +93,64 @@ BEGIN
   END LOOP;
 END $$;`;
 
+const REFUSE_STRANGER = `
+  SELECT * INTO bound FROM cadastre.bindings WHERE keyspace = mine.keyspace;
+  IF bound.cluster <> my_cluster THEN
+    -- Deleting a keyspace's marks by hand frees it for another cluster.
+    IF my_cluster = ANY (bound.retired) OR (my_generation <= bound.generation
+      AND EXISTS (SELECT FROM cadastre.marks WHERE keyspace = mine.keyspace))
+    THEN
+      RAISE USING
+        ERRCODE = CASE WHEN my_generation < bound.generation THEN 'YC001' ELSE 'YC002' END,
+        MESSAGE = format(
+          'keyspace %1$s belongs to cluster %2$s in this database, not to cluster %3$s; use '
+          'another database or keyspace name, or take it over with '
+          'CALL cadastre.rebind(%1$L, %3$L)',
+          mine.keyspace, bound.cluster, my_cluster);
+    END IF;
+  END IF;`;
+
 const RAISE_EPOCH = `
 -- Commits by itself, so the mark outlives a rollback, and a frozen caller holds no lock.
-CREATE PROCEDURE cadastre.raise_epoch(headers jsonb, grace_ms integer = 1000)
+CREATE OR REPLACE PROCEDURE cadastre.raise_epoch(headers jsonb, grace_ms integer = 1000)
 LANGUAGE plpgsql AS $$
 DECLARE
   mine cadastre.marks := cadastre.mark_of(headers);
   epoch_floor bigint := cadastre.header(headers, 'epoch-floor', '^[0-9]{1,16}$', '0');
   keyspace_lock bigint := cadastre.lock_of(sha256(convert_to(mine.keyspace, 'UTF8')));
+  my_cluster text := nullif(cadastre.header(headers, 'cluster', '^[A-Za-z0-9_.-]*$', ''), '');
+  my_generation integer := mine.epoch >> 44;
+  bound cadastre.bindings;
 BEGIN
   COMMIT;
   SET TRANSACTION ISOLATION LEVEL READ COMMITTED;
-  -- On average, each call can delete ten results, and its transaction adds one.
-  IF random() < 0.01 THEN
-    DELETE FROM cadastre.operations WHERE id = ANY (ARRAY(
-      SELECT id FROM cadastre.operations WHERE expires_at < now()
-      ORDER BY expires_at LIMIT 1000 FOR UPDATE SKIP LOCKED));
+  IF random() < ${SWEEP_CHANCE} THEN
+    ${SWEEP}
     COMMIT AND CHAIN;
   END IF;
-  IF EXISTS (SELECT FROM cadastre.marks WHERE id = mine.id AND is_ready) THEN RETURN; END IF;
+  IF EXISTS (SELECT FROM cadastre.marks WHERE id = mine.id AND is_ready) AND (
+    my_cluster IS NULL OR EXISTS (
+      SELECT FROM cadastre.bindings
+      WHERE keyspace = mine.keyspace AND cluster = my_cluster AND generation >= my_generation)
+  ) THEN RETURN; END IF;
+
+  PERFORM pg_advisory_xact_lock(keyspace_lock);
+  ${REFUSE_STRANGER}
   IF EXISTS (
     SELECT FROM cadastre.marks
     WHERE outline && mine.outline AND span @> mine.span AND epoch > mine.epoch AND is_ready
-  ) THEN RETURN; END IF;
-
-  -- A deleted keyspace of this name may have hashed its keys differently, so fence all of it.
-  IF epoch_floor > 0 THEN
-    CALL cadastre.raise_epoch(jsonb_build_object(
-      'cadastre-keyspace', mine.keyspace, 'cadastre-span', '-', 'cadastre-epoch', epoch_floor + 1
-    ), grace_ms);
+  ) THEN
+    COMMIT AND CHAIN;
+    RETURN;
   END IF;
-
-  PERFORM pg_advisory_xact_lock(keyspace_lock);
   IF current_setting('synchronous_commit') = 'off' THEN SET LOCAL synchronous_commit = on; END IF;
+  IF my_cluster IS NOT NULL THEN
+    IF bound.cluster = my_cluster THEN
+      my_generation := greatest(my_generation, bound.generation);
+    END IF;
+    INSERT INTO cadastre.bindings VALUES (mine.keyspace, my_cluster, my_generation)
+    ON CONFLICT (keyspace) DO UPDATE SET cluster = my_cluster, generation = my_generation;
+  END IF;
   INSERT INTO cadastre.marks SELECT (mine).* ON CONFLICT DO NOTHING;
   IF FOUND THEN
     -- The new row versions tell cadastre.enter that an older snapshot lacks this mark.
@@ -157,24 +160,36 @@ BEGIN
   mine.raised_at := (SELECT raised_at FROM cadastre.marks WHERE id = mine.id);
   COMMIT AND CHAIN;
 
+  -- A deleted keyspace of this name may have hashed its keys differently, so fence all of it.
+  IF epoch_floor > 0 THEN
+    CALL cadastre.raise_epoch(jsonb_build_object(
+      'cadastre-keyspace', mine.keyspace, 'cadastre-span', '-', 'cadastre-epoch', epoch_floor + 1
+    ), grace_ms);
+  END IF;
+
   PERFORM cadastre.evict(mine, grace_ms);
   PERFORM pg_advisory_xact_lock(keyspace_lock);
   UPDATE cadastre.marks SET is_ready = true WHERE id = mine.id AND NOT is_ready;
-  DELETE FROM cadastre.marks
-  WHERE outline && mine.outline AND span <@ mine.span AND epoch < mine.epoch;
+  IF FOUND THEN
+    DELETE FROM cadastre.marks
+    WHERE outline && mine.outline AND span <@ mine.span AND epoch < mine.epoch;
+  END IF;
   COMMIT AND CHAIN;
 END $$;`;
 
 const CHECK_EPOCH = `
-CREATE FUNCTION cadastre.check_epoch(headers jsonb) RETURNS void LANGUAGE plpgsql AS $$
+CREATE OR REPLACE FUNCTION cadastre.check_epoch(headers jsonb) RETURNS void LANGUAGE plpgsql AS $$
 DECLARE
   mine cadastre.marks := cadastre.mark_of(headers);
   used cadastre.span := mine.span;
   point bytea;
   highest bigint;
+  my_cluster text := nullif(headers ->> 'cadastre-cluster', '');
+  bound cadastre.bindings;
 BEGIN
   IF pg_is_in_recovery() THEN
-    RAISE 'a standby may lack the latest epoch; connect to the primary';
+    RAISE read_only_sql_transaction USING
+      MESSAGE = 'a standby may lack the latest epoch; connect to the primary';
   END IF;
   IF headers ->> 'cadastre-position' IS NOT NULL THEN
     point := decode(cadastre.header(headers, 'position', '^(?:[0-9a-f]{2})*$'), 'hex');
@@ -196,82 +211,57 @@ BEGIN
   END IF;
   SELECT max(epoch) FILTER (WHERE span && used), bool_or(id = mine.id AND is_ready)
   INTO highest, mine.is_ready FROM cadastre.marks WHERE outline && mine.outline;
+  IF my_cluster IS NOT NULL THEN
+    SELECT * INTO bound FROM cadastre.bindings WHERE keyspace = mine.keyspace;
+    mine.is_ready := mine.is_ready
+      AND bound.cluster = my_cluster AND bound.generation >= mine.epoch >> 44;
+    -- Another cluster's epochs say nothing. raise_epoch decides which cluster gets the keyspace.
+    IF bound.cluster <> my_cluster AND bound.generation >= mine.epoch >> 44 THEN
+      highest := NULL;
+    END IF;
+  END IF;
   IF highest > mine.epoch THEN
     RAISE SQLSTATE 'YC001' USING MESSAGE = format(
       'epoch %s of keyspace %s is stale, because cadastre.marks has epoch %s; '
       'leave the work to the present owner', mine.epoch, mine.keyspace, highest);
   END IF;
   IF mine.is_ready IS NOT TRUE THEN
-    RAISE 'epoch % has not been raised; CALL cadastre.raise_epoch before BEGIN', mine.epoch;
+    RAISE SQLSTATE 'YC005' USING MESSAGE = format(
+      'epoch %s has not been raised; CALL cadastre.raise_epoch before BEGIN', mine.epoch);
   END IF;
 END $$;`;
 
-const ENTER_AND_FINISH = `
--- Returns NULL if the work has to be done, and otherwise the result that was stored for it.
-CREATE FUNCTION cadastre.enter(
-  headers jsonb, scope text = '', read_only boolean = false, timeout_ms integer = 10000
-) RETURNS text LANGUAGE plpgsql AS $$
+const REBIND = `
+CREATE OR REPLACE PROCEDURE cadastre.rebind(keyspace_name text, cluster_id text)
+LANGUAGE plpgsql AS $$
 DECLARE
-  operation bytea;
-  stored text;
+  -- A mark above every epoch stops and evicts all owners, and then replaces their marks.
+  barrier jsonb := jsonb_build_object(
+    'cadastre-keyspace', keyspace_name, 'cadastre-span', '-', 'cadastre-epoch', 9999999999999999);
+  lowest cadastre.marks;
 BEGIN
-  PERFORM set_config('idle_in_transaction_session_timeout', timeout_ms::text, true),
-    set_config('statement_timeout', timeout_ms::text, true),
-    set_config('lock_timeout', timeout_ms::text, true);
-  PERFORM cadastre.check_epoch(headers);
-  PERFORM set_config('cadastre.operation', 'none', true);
-  IF read_only THEN SET LOCAL transaction_read_only = on; END IF;
-  IF read_only OR headers ->> 'cadastre-operation' IS NULL THEN RETURN NULL; END IF;
-  operation := sha256(convert_to(jsonb_build_array(
-    headers ->> 'cadastre-keyspace',
-    cadastre.header(headers, 'epoch-floor', '^[0-9]{1,16}$', '0'),
-    CASE WHEN headers ?| '{cadastre-key,cadastre-position}'
-      THEN cadastre.header(headers, 'key', '') END,
-    cadastre.header(headers, 'operation', '^[!-~]{1,128}$'),
-    coalesce(scope, '')
-  )::text, 'UTF8'));
-  LOOP
-    -- A concurrent repeat waits here until the first attempt has committed or rolled back.
-    INSERT INTO cadastre.operations VALUES (operation, '', now() + interval '1 day')
-    ON CONFLICT DO NOTHING;
-    EXIT WHEN FOUND;
-    SELECT result INTO stored FROM cadastre.operations WHERE id = operation;
-    IF FOUND THEN RETURN stored; END IF;
-  END LOOP;
-  PERFORM set_config('cadastre.operation', encode(operation, 'hex'), true);
-  RETURN NULL;
-END $$;
-
-CREATE FUNCTION cadastre.finish(result text, retention_ms bigint = 86400000)
-RETURNS void LANGUAGE plpgsql AS $$
-DECLARE
-  operation text := coalesce(current_setting('cadastre.operation', true), '');
-BEGIN
-  IF operation = '' THEN
-    RAISE 'the fenced transaction has ended early; do not COMMIT or ROLLBACK inside the work';
+  IF (cluster_id ~ '^[A-Za-z0-9_.-]{1,64}$') IS NOT TRUE
+    OR NOT EXISTS (SELECT FROM cadastre.marks WHERE keyspace = keyspace_name
+      UNION ALL SELECT FROM cadastre.bindings WHERE keyspace = keyspace_name)
+  THEN
+    RAISE invalid_parameter_value USING MESSAGE =
+      'the keyspace is unknown or the cluster id is malformed; copy both from the refusal';
   END IF;
-  IF operation = 'none' THEN RETURN; END IF;
-  IF octet_length(result) > 1048576 THEN
-    RAISE program_limit_exceeded USING MESSAGE = 'the result exceeds 1 MiB; return less';
+  -- A repeat must not erase the marks that the new cluster has raised since.
+  IF NOT EXISTS (
+    SELECT FROM cadastre.bindings WHERE keyspace = keyspace_name AND cluster = cluster_id
+  ) THEN
+    CALL cadastre.raise_epoch(barrier);
   END IF;
-  -- An UPDATE would read the index, and make unrelated serializable transactions conflict.
-  INSERT INTO cadastre.operations VALUES (
-    decode(operation, 'hex'), coalesce(result, ''),
-    clock_timestamp() + retention_ms * interval '1 ms'
-  ) ON CONFLICT (id) DO UPDATE SET result = excluded.result, expires_at = excluded.expires_at;
+  PERFORM pg_advisory_xact_lock(cadastre.lock_of(sha256(convert_to(keyspace_name, 'UTF8'))));
+  DELETE FROM cadastre.marks WHERE keyspace = keyspace_name AND id = (cadastre.mark_of(barrier)).id;
+  IF NOT FOUND THEN RETURN; END IF;
+  -- Without any mark, the keyspace would be free for a third cluster.
+  lowest := cadastre.mark_of(barrier || '{"cadastre-epoch": 0}');
+  INSERT INTO cadastre.marks SELECT (lowest).* ON CONFLICT DO NOTHING;
+  INSERT INTO cadastre.bindings AS earlier VALUES (keyspace_name, cluster_id, 0)
+  ON CONFLICT (keyspace) DO UPDATE SET cluster = cluster_id, generation = 0,
+    retired = array_remove(earlier.retired || earlier.cluster, cluster_id);
 END $$;`;
 
-/**
- * One SQL statement that creates the schema `cadastre` unless it is installed. `postgresFence` runs
- * it by itself. It is exported for migrations, and for services in other languages.
- */
-export const FENCE_SQL: string = `DO $install$ BEGIN
-PERFORM pg_advisory_xact_lock(hashtextextended('cadastre.install', 0));
-IF EXISTS (SELECT FROM pg_tables WHERE schemaname = 'cadastre' AND tablename = 'marks') THEN
-  RETURN;
-END IF;
-IF NOT EXISTS (SELECT FROM pg_namespace WHERE nspname = 'cadastre') THEN
-  CREATE SCHEMA cadastre;
-END IF;
-${[TABLES, HELPERS, EVICT, RAISE_EPOCH, CHECK_EPOCH, ENTER_AND_FINISH].join("\n")}
-END $install$;`;
+export const EPOCH_ROUTINES: string = [HELPERS, EVICT, RAISE_EPOCH, CHECK_EPOCH, REBIND].join("\n");

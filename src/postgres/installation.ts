@@ -1,0 +1,61 @@
+/**
+ * What one fence believes about its database: the schema's version, and the epochs that are raised.
+ * It only saves round trips. Each transaction is checked in the database, which corrects it.
+ */
+
+import { type PostgresPool, queryAll, withConnection } from "./connection.ts";
+import { throwSetupError } from "./failures.ts";
+import { installSql } from "./sql/schema.ts";
+
+const MIGRATION_RETRY_MS = 60_000;
+/** One message, so that a process which freezes cannot keep the installation's lock. */
+const INSTALL = `BEGIN ISOLATION LEVEL READ COMMITTED; ${installSql(1, "WARNING")}
+SELECT nullif(current_setting('cadastre.obstacle', true), '') AS obstacle; COMMIT`;
+
+export interface InstalledSchema {
+  readonly isOld: boolean;
+  /** The `token` of each plan whose epoch this fence has raised. */
+  readonly raised: Set<string>;
+}
+
+export class Installation {
+  readonly #pool: PostgresPool;
+  #schema: Promise<InstalledSchema> | undefined;
+  #retryAtMs = Infinity;
+  #hasWarned = false;
+
+  constructor(pool: PostgresPool) {
+    this.#pool = pool;
+  }
+
+  ensure(): Promise<InstalledSchema> {
+    if (performance.now() >= this.#retryAtMs) this.forget();
+    return (this.#schema ??= this.#install().catch((error: unknown) => {
+      this.forget();
+      throw error;
+    }));
+  }
+
+  forget(): void {
+    this.#schema = undefined;
+    this.#retryAtMs = Infinity;
+  }
+
+  async #install(): Promise<InstalledSchema> {
+    const { obstacle } = await withConnection(this.#pool, (client) =>
+      queryAll(client, INSTALL).catch(throwSetupError),
+    );
+    const isOld = typeof obstacle === "string";
+    if (isOld) this.#retryAtMs = performance.now() + MIGRATION_RETRY_MS;
+    if (isOld && !this.#hasWarned) {
+      process.emitWarning(
+        `the PostgreSQL schema cadastre was not migrated (${obstacle}), so it does not tell ` +
+          "clusters apart, does not know when its results begin, and checks no route, caller or " +
+          "age for other languages; run FENCE_SQL as the schema's owner",
+        { code: "CADASTRE_OLD_SCHEMA" },
+      );
+    }
+    this.#hasWarned = isOld;
+    return { isOld, raised: new Set() };
+  }
+}

@@ -1,0 +1,121 @@
+/**
+ * The fence's tables, and the statement that installs or migrates them (decision 0068). Running
+ * fences of earlier releases call the same routines, so a migration changes no signature.
+ */
+
+import { EPOCH_ROUTINES } from "./epochs.ts";
+import { OPERATION_ROUTINES } from "./operations.ts";
+
+const VERSION_1 = `
+IF NOT EXISTS (SELECT FROM pg_namespace WHERE nspname = 'cadastre') THEN
+  CREATE SCHEMA cadastre;
+END IF;
+CREATE TYPE cadastre.span AS RANGE (subtype = bytea);
+
+-- One row for each fence token in use. A key's high-water mark is the highest epoch among the rows
+-- that contain it.
+CREATE TABLE cadastre.marks (
+  id bytea PRIMARY KEY,
+  keyspace text NOT NULL,
+  span cadastre.span NOT NULL,
+  epoch bigint NOT NULL,
+  -- The keyspace and the span, with the bounds shortened to fit into an index.
+  outline cadastre.span NOT NULL,
+  raised_at timestamptz NOT NULL,
+  -- No transaction of a lower epoch is open on these keys any more.
+  is_ready boolean NOT NULL
+);
+CREATE INDEX ON cadastre.marks USING gist (outline);
+
+CREATE TABLE cadastre.operations (
+  id bytea PRIMARY KEY,
+  result text NOT NULL,
+  expires_at timestamptz NOT NULL
+);
+CREATE INDEX ON cadastre.operations (expires_at);`;
+
+const VERSION_2 = `
+CREATE TABLE cadastre.installation (
+  version integer PRIMARY KEY,
+  -- Earlier results may have been dropped with an earlier schema.
+  results_since timestamptz NOT NULL
+);
+INSERT INTO cadastre.installation
+VALUES (2, CASE installed WHEN 0 THEN clock_timestamp() ELSE '-infinity' END);
+
+CREATE TABLE cadastre.bindings (
+  keyspace text PRIMARY KEY,
+  cluster text NOT NULL,
+  generation integer NOT NULL,
+  -- The clusters that rebind has replaced. Not even a higher generation brings them back.
+  retired text[] NOT NULL DEFAULT '{}'
+);
+
+-- The route's digest and the caller, with a space between them. Either may be empty.
+ALTER TABLE cadastre.operations ADD COLUMN origin text;`;
+
+/** A change to a routine needs a new entry too, which may be the empty statement `NULL;`. */
+const MIGRATIONS = [VERSION_1, VERSION_2];
+
+const SHARE_GRANTS = `
+-- GRANT ON ALL TABLES does not cover later ones, so they get the owner and the grants of the marks.
+FOR command IN
+  SELECT format('ALTER %s OWNER TO %s', added, relowner::regrole)
+  FROM pg_class, unnest(ARRAY[
+    'TABLE cadastre.installation', 'TABLE cadastre.bindings', 'PROCEDURE cadastre.rebind']) added
+  WHERE oid = 'cadastre.marks'::regclass
+  UNION ALL
+  SELECT format('GRANT %s ON cadastre.installation, cadastre.bindings TO %s', privilege_type,
+    CASE grantee WHEN 0 THEN 'PUBLIC' ELSE grantee::regrole::text END)
+  FROM pg_class, aclexplode(relacl) WHERE oid = 'cadastre.marks'::regclass
+LOOP
+  EXECUTE command;
+END LOOP;`;
+
+/**
+ * Transactions queue behind a migration that waits for its lock, so each attempt waits briefly.
+ * If an older schema has to stay, the setting `cadastre.obstacle` says why.
+ */
+export function installSql(attempts: number, whenBusy: "WARNING" | "EXCEPTION"): string {
+  const steps = MIGRATIONS.map((sql, from) => `IF installed <= ${from} THEN${sql}\nEND IF;`);
+  return `DO $install$
+DECLARE
+  installed integer := 0;
+  command text;
+  own_timeout text := current_setting('lock_timeout');
+BEGIN FOR attempt IN 1..${attempts} LOOP BEGIN
+PERFORM pg_advisory_xact_lock(hashtextextended('cadastre.install', 0));
+-- Version 1 did not record its number.
+SELECT count(*) INTO installed FROM pg_tables
+WHERE schemaname = 'cadastre' AND tablename IN ('marks', 'installation');
+IF installed > 1 THEN SELECT version INTO installed FROM cadastre.installation; END IF;
+IF installed IS NULL THEN
+  -- The tables were truncated, or copied without their rows.
+  INSERT INTO cadastre.installation VALUES (2, clock_timestamp()) RETURNING version INTO installed;
+END IF;
+IF installed >= ${MIGRATIONS.length} THEN RETURN; END IF;
+PERFORM set_config('lock_timeout', (attempt * 500)::text, true);
+${[...steps, EPOCH_ROUTINES, OPERATION_ROUTINES, SHARE_GRANTS].join("\n")}
+UPDATE cadastre.installation SET version = ${MIGRATIONS.length}
+WHERE version < ${MIGRATIONS.length};
+PERFORM set_config('lock_timeout', own_timeout, true);
+RETURN;
+EXCEPTION WHEN insufficient_privilege THEN
+  IF installed = 0 THEN RAISE; END IF;
+  RAISE WARNING 'the schema cadastre was not migrated (%); run this as its owner',
+    set_config('cadastre.obstacle', SQLERRM, true);
+  RETURN;
+WHEN lock_not_available OR deadlock_detected THEN
+  IF installed = 0 THEN RAISE; END IF;
+  IF attempt < ${attempts} THEN PERFORM pg_sleep(1); END IF;
+END; END LOOP;
+RAISE ${whenBusy} 'the schema cadastre was not migrated (%); run this again when that has ended',
+  set_config('cadastre.obstacle', 'a long transaction is using cadastre.operations', true);
+END $install$;`;
+}
+
+/**
+ * One SQL statement that creates the schema `cadastre`, or migrates an older one. `postgresFence`
+ * does that by itself. It is exported for migrations, and for services in other languages.
+ */
+export const FENCE_SQL: string = installSql(6, "EXCEPTION");

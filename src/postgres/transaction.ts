@@ -1,0 +1,87 @@
+/**
+ * One attempt at a fenced transaction. The SQL routines make the decisions; this file calls them in
+ * three round trips. COMMIT travels alone, so that any earlier failure has a certain outcome.
+ */
+
+import { type PostgresClient, queryAll } from "./connection.ts";
+import { explainCommit, throwSetupError } from "./failures.ts";
+import type { InstalledSchema } from "./installation.ts";
+import { lend } from "./lent-client.ts";
+import type { Plan } from "./options.ts";
+import { resultToText, textToResult } from "./results.ts";
+import { claimOnOldSchema, FINISH_ON_OLD_SCHEMA, SWEEP, SWEEP_CHANCE } from "./sql/operations.ts";
+import { literal } from "./sql/text.ts";
+
+const RAISED_TOKENS_MAX = 100_000;
+const FINISH = "SELECT cadastre.finish($1, $2)";
+const ISOLATION = "current_setting('transaction_isolation') AS isolation";
+
+export async function runTransaction<Client extends PostgresClient, T>(
+  client: Client,
+  schema: InstalledSchema,
+  plan: Plan,
+  work: (client: Client) => T | Promise<T>,
+): Promise<T> {
+  const { isolation, stored } = await enter(client, schema, plan).catch((error: unknown) => {
+    schema.raised.delete(plan.token);
+    return throwSetupError(error);
+  });
+  if (typeof stored === "string") {
+    // The operation has been applied, so a connection that breaks now must not say otherwise.
+    await commit(client);
+    return textToResult(stored) as T;
+  }
+  const result = await lend(client, String(isolation), work);
+  const text = plan.isDeduplicated ? resultToText(result) : "";
+  const finish = schema.isOld && plan.isDeduplicated ? FINISH_ON_OLD_SCHEMA : FINISH;
+  // This fails if the work has swallowed an error, whereas COMMIT would roll back without one.
+  await client.query(finish, [text, plan.retentionMs]);
+  await commit(client);
+  return plan.isDeduplicated ? (textToResult(text) as T) : result;
+}
+
+async function enter(
+  client: PostgresClient,
+  { isOld, raised }: InstalledSchema,
+  plan: Plan,
+): Promise<Record<string, unknown>> {
+  if (!raised.has(plan.token)) {
+    await client.query("CALL cadastre.raise_epoch($1, $2)", [plan.headers, plan.graceMs]);
+    if (raised.size >= RAISED_TOKENS_MAX) raised.clear();
+    raised.add(plan.token);
+  }
+  const sweep =
+    Math.random() < SWEEP_CHANCE ? `BEGIN ISOLATION LEVEL READ COMMITTED; ${SWEEP} COMMIT; ` : "";
+  return queryAll(client, `${sweep}${plan.begin}; ${enterSql(plan, isOld)}`);
+}
+
+function enterSql(plan: Plan, isOld: boolean): string {
+  const [headers, scope] = [headersSql(plan), literal(plan.scope)];
+  const rest = `${scope}, ${literal(plan.readOnly)}, ${literal(plan.timeoutMs)}`;
+  if (!isOld) {
+    // The cast fails if the schema was dropped, and a fence of release 0.3.0 has installed its own.
+    return `SELECT cadastre.enter(${headers}, ${rest}) AS stored, ${ISOLATION},
+      'cadastre.installation'::regclass`;
+  }
+  const check = `SELECT cadastre.enter(${headers} - 'cadastre-operation', ${rest}), ${ISOLATION}`;
+  if (!plan.isDeduplicated) return check;
+  return `${check}; DO ${literal(claimOnOldSchema(headers, scope))};
+    SELECT current_setting('cadastre.stored')::jsonb ->> 0 AS stored`;
+}
+
+/** A repeat grows older while it waits for a connection, or for an earlier owner. */
+function headersSql({ firstSentAtMs, headers, retentionMs }: Plan): string {
+  const fixed = `${literal(headers)}::jsonb`;
+  if (firstSentAtMs === undefined) return fixed;
+  const ageMs = Math.floor(performance.now() - firstSentAtMs);
+  const times = { "cadastre-age": ageMs, "cadastre-retention": retentionMs };
+  return `(${fixed} || ${literal(JSON.stringify(times))})`;
+}
+
+async function commit(client: PostgresClient): Promise<void> {
+  try {
+    await client.query("COMMIT");
+  } catch (error) {
+    throw explainCommit(error);
+  }
+}

@@ -1,0 +1,129 @@
+// A fence that the real release 0.3.0 has installed and filled, and goes on using.
+import { pathToFileURL } from "node:url";
+import { beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
+import { FENCE_SQL, postgresFence } from "../../src/postgres/index.ts";
+import { until } from "../integration/cli/processes.ts";
+import {
+  admin,
+  countOf,
+  expectInTurn,
+  hold,
+  increment,
+  newPool,
+  operation,
+  outcome,
+  range,
+  request,
+  untilBackends,
+  watchWarnings,
+} from "../integration/postgres/database.ts";
+import {
+  testRefusals,
+  testRoundTrips,
+  testRoutes,
+} from "../integration/postgres/operation-cases.ts";
+import { releasedBuild } from "./released-build.ts";
+
+const { root } = await releasedBuild("0.3.0");
+const released = (await import(pathToFileURL(`${root}/dist/postgres/index.js`).href)) as {
+  FENCE_SQL: string;
+  postgresFence: typeof postgresFence;
+};
+const OWNER = range("-", 5, { clusterId: "a" });
+const STRANGER = range("-", 5, { clusterId: "b" });
+const pay = (operationId: string, caller = "outside:ann") =>
+  operation({ ...OWNER, operationId, route: "POST /pay", caller });
+const isMigrated = async () => (await countOf("pg_tables WHERE tablename = 'installation'")) === 1;
+
+let warnings: string[] = [];
+beforeEach(() => void (warnings = watchWarnings()));
+
+test("the first transaction migrates, and both releases share results and marks", async () => {
+  const old = released.postgresFence(newPool());
+  await old.transaction(pay("old'\\"), increment);
+  await expectInTurn(
+    [range("-", 4), "STALE_EPOCH"],
+    [pay("old'\\"), 1],
+    [{ ...pay("new"), operationAgeMs: 3_600_000 }, 2],
+    [STRANGER, "CLUSTER_MISMATCH"],
+  );
+  expect(await old.transaction(pay("new"), increment)).toBe(2);
+  expect(await released.postgresFence(newPool()).transaction(range("-", 6), increment)).toBe(3);
+  await expectInTurn([OWNER, "STALE_EPOCH"], [range("-", 7), 4]);
+  expect(await outcome(old.transaction(range("-", 6), increment))).toBe("STALE_EPOCH");
+  expect(warnings).toEqual([]);
+});
+
+test("a frozen owner delays the migration, but not its own eviction", async () => {
+  const commit = await hold(released.postgresFence(newPool(), { timeoutMs: 2 ** 30 }), pay("x"));
+  const fence = postgresFence(newPool(), { graceMs: 1 });
+  expect([await fence.transaction(range("-", 9), increment), await commit()]).toEqual([
+    1,
+    "TRANSIENT",
+  ]);
+  expect(warnings).toEqual([expect.stringContaining("a long transaction")]);
+  const later = vi.spyOn(performance, "now").mockReturnValue(performance.now() + 60_000);
+  onTestFinished(() => later.mockRestore());
+  await fence.transaction(range("-", 9), increment);
+  expect(await isMigrated()).toBe(true);
+});
+
+test("a schema that 0.3.0 has created again is migrated again", async () => {
+  const fence = postgresFence(newPool());
+  await fence.transaction(OWNER, increment);
+  await admin.query("DROP SCHEMA cadastre CASCADE");
+  await released.postgresFence(newPool()).transaction(OWNER, increment);
+  expect([await fence.transaction(OWNER, increment), await isMigrated()]).toEqual([3, true]);
+});
+
+test("the schema's owner keeps its access when a superuser migrates", async () => {
+  await newPool().query(released.FENCE_SQL);
+  await admin.query(FENCE_SQL);
+  await expectInTurn([OWNER, 1], [STRANGER, "CLUSTER_MISMATCH"]);
+});
+
+describe("with only the grants that 0.3.0 asked for", () => {
+  beforeEach(() =>
+    admin.query(`${released.FENCE_SQL} GRANT USAGE ON SCHEMA cadastre TO app;
+      GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA cadastre TO app`),
+  );
+
+  describe("routes", testRoutes);
+  describe("refused repeats", testRefusals);
+  describe("cost", testRoundTrips);
+
+  test("the fence warns once, and what it stores is valid for 0.3.0 and after the migration", async () => {
+    const refund = () => ({ ...pay("x"), route: "POST /refund" });
+    await newPool().query(FENCE_SQL);
+    await expectInTurn([pay("x"), 1], [refund(), 2], [range("-", 4), "STALE_EPOCH"]);
+    expect(await released.postgresFence(newPool()).transaction(pay("x"), increment)).toBe(1);
+    await admin.query(FENCE_SQL);
+    await expectInTurn(
+      [refund(), 2],
+      [pay("x", "outside:bob"), "EXPIRED_ID"],
+      [STRANGER, "CLUSTER_MISMATCH"],
+    );
+    expect(warnings).toEqual([expect.stringMatching(/permission denied.*clusters.*FENCE_SQL/)]);
+  });
+
+  test("no transaction of either release fails during a migration", async () => {
+    const [old, done] = [released.postgresFence(newPool()), new AbortController()];
+    const commit = await hold(old, request(OWNER, "held"));
+    let count = 0;
+    const writers = [old, old, postgresFence(newPool())].map(async (fence, at) => {
+      for (let epoch = 1; !done.signal.aborted; epoch++, count++) {
+        const owner = range("-", epoch, { keyspace: `kv${at}`, clusterId: "a" });
+        await fence.transaction({ ...request(owner), route: "POST /" }, increment);
+      }
+    });
+    await until(() => count > 20, "the writers have begun");
+    const migrated = newPool({ user: "postgres" }).query(FENCE_SQL);
+    await untilBackends(2, "wait_event = 'relation'");
+    expect(await commit()).toBe(1);
+    await migrated;
+    const enough = count + 20;
+    await until(() => count > enough, "the writers go on").finally(() => done.abort());
+    await Promise.all(writers);
+    await expectInTurn([OWNER, count + 1], [STRANGER, "CLUSTER_MISMATCH"]);
+  });
+});
