@@ -54,6 +54,7 @@ export {
   namespaceOf,
   type RangeMover,
   type Receipt,
+  type ReceiptTable,
   type SelfReplicatingStore,
   type SnapshotPage,
 } from "./mover/range-mover.ts";

@@ -56,8 +56,15 @@ export class DemoClient {
     return put;
   }
 
-  #claim({ epoch, maxStalenessMs, nodeId }: Destination): Claim {
-    return { keyspace: this.#routes.keyspace, epoch, nodeId, maxStalenessMs, span: NO_SPAN };
+  #claim({ epoch, maxStalenessMs, nodeId, operationAgeMs }: Destination): Claim {
+    return {
+      keyspace: this.#routes.keyspace,
+      epoch,
+      nodeId,
+      maxStalenessMs,
+      operationAgeMs,
+      span: NO_SPAN,
+    };
   }
 }
 

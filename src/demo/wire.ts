@@ -54,6 +54,7 @@ export interface Claim extends FenceToken {
   readonly nodeId: string;
   readonly maxStalenessMs?: number | undefined;
   readonly hops?: number | undefined;
+  readonly operationAgeMs?: number | undefined;
 }
 
 /** What a server of the service does. */
@@ -102,10 +103,10 @@ function readClaim(claim: Claim__Output | null, key: Bytes): Result<Claim, Refus
   const floor = Number(claim.epochFloor);
   if (floor > epoch) return invalid("epoch_floor", "is above the epoch");
   if (key.length > KEY_BYTES_MAX) return invalid("key", "is too long");
-  const { endKey, hops, keyspace, maxStalenessMs, nodeId, startKey } = claim;
+  const { endKey, hops, keyspace, maxStalenessMs, nodeId, operationAgeMs, startKey } = claim;
   const span = { startKey, endKey: endKey.length === 0 ? undefined : endKey };
   const token = { keyspace, span, epoch: epoch as Epoch, epochFloor: floor as Epoch };
-  return ok({ ...token, nodeId, maxStalenessMs, hops });
+  return ok({ ...token, nodeId, maxStalenessMs, hops, operationAgeMs });
 }
 
 function invalid(field: string, problem: string): Result<never, Refusal> {
@@ -154,5 +155,15 @@ export class KeyValueStub {
 function claimToWire(claim: Claim): WireClaim {
   const { epoch, epochFloor = 0, hops = 0, keyspace, maxStalenessMs = 0, nodeId, span } = claim;
   const { startKey, endKey = NO_BYTES } = span;
-  return { keyspace, epoch, epochFloor, nodeId, startKey, endKey, maxStalenessMs, hops };
+  return {
+    keyspace,
+    epoch,
+    epochFloor,
+    nodeId,
+    startKey,
+    endKey,
+    maxStalenessMs,
+    hops,
+    operationAgeMs: claim.operationAgeMs ?? 0,
+  };
 }

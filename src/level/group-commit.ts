@@ -58,6 +58,8 @@ export class Batch {
 }
 
 export class GroupCommit {
+  /** May add rows to each batch, given the positions that the batch removes from the log. */
+  complete: (batch: Batch, removed: readonly number[]) => void = () => {};
   readonly #database: Database;
   readonly #batchBytes: number;
   #queue: Waiting[] = [];
@@ -103,6 +105,7 @@ export class GroupCommit {
         const { log } = this.#database;
         const drops = jobs[0]?.job.drop && jobs.flatMap(({ job }) => job.drop ?? []);
         const edit = drops ? log.dropAll(drops) : log.append(batch.logged);
+        this.complete(batch, edit.remove);
         await this.#database.write(batch.rows, edit);
         // An update that threw may have seen a write of this batch, so it has waited too.
         for (const { reject, resolve, thrown } of jobs) {

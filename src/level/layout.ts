@@ -4,13 +4,15 @@
  *   value/<namespace>/<key in hex>   a zero byte, then the value
  *   log/<position in 16 digits>      a zero byte, then the change log's record
  *   epoch/<keyspace and span>        a fencing high-water mark, as text
+ *   receipt/<namespace>/<key in hex>/<id>   the table's time in ms as a double, then the result
+ *   receipt-clock                    the table's time and its horizon, as two doubles
  *
  * The demo nodes of 0.1.0 and 0.2.0 used the same names with base64, which never begins with a zero
  * byte. Both forms are read, so there is no migration that a crash could interrupt.
  */
 
 import type { Bytes } from "../base/bytes.ts";
-import type { DataRange } from "../mover/range-mover.ts";
+import type { DataRange, ReceiptName } from "../mover/range-mover.ts";
 
 export interface Bounds {
   readonly gte: string;
@@ -19,6 +21,8 @@ export interface Bounds {
 
 export const LOG_BOUNDS: Bounds = { gte: "log/", lt: "log0" };
 export const EPOCH_BOUNDS: Bounds = { gte: "epoch/", lt: "epoch0" };
+export const RECEIPT_BOUNDS: Bounds = { gte: "receipt/", lt: "receipt0" };
+export const RECEIPT_CLOCK = "receipt-clock";
 
 export function valueName(namespace: string, key: Bytes): string {
   return `value/${namespace}/${Buffer.from(key).toString("hex")}`;
@@ -31,6 +35,21 @@ export function nameToKey(name: string): Buffer {
 export function boundsOf({ namespace, span }: DataRange): Bounds {
   const lt = span.endKey === undefined ? `value/${namespace}0` : valueName(namespace, span.endKey);
   return { gte: valueName(namespace, span.startKey), lt };
+}
+
+/** "/" sorts before every hex digit, so the names are in the order of their keys. */
+export function receiptName(namespace: string, { id, key }: ReceiptName): string {
+  return `receipt/${namespace}/${Buffer.from(key).toString("hex")}/${id}`;
+}
+
+export function nameToReceipt(name: string): ReceiptName {
+  const [, , key = "", ...id] = name.split("/");
+  return { id: id.join("/"), key: Buffer.from(key, "hex") };
+}
+
+export function receiptBoundsOf({ namespace, span: { endKey, startKey } }: DataRange): Bounds {
+  const firstOf = (key: Bytes): string => receiptName(namespace, { id: "", key });
+  return { gte: firstOf(startKey), lt: endKey ? firstOf(endKey) : `receipt/${namespace}0` };
 }
 
 export function logName(position: number): string {

@@ -10,25 +10,41 @@ import {
   entryBytes,
   type RangeMover,
   type Receipt,
+  type ReceiptTable,
   type SnapshotPage,
 } from "../mover/range-mover.ts";
 import { Compactor } from "./compactor.ts";
 import type { Database } from "./database.ts";
 import type { GroupCommit } from "./group-commit.ts";
-import { boundsOf, fromStored, nameToKey, toStored, valueName } from "./layout.ts";
+import {
+  type Bounds,
+  boundsOf,
+  fromStored,
+  nameToKey,
+  receiptBoundsOf,
+  toStored,
+  valueName,
+} from "./layout.ts";
+import type { LevelReceipts } from "./receipts.ts";
 
 const BULK_BYTES = 256 * 1024;
 const DROP_KEYS = 2_000;
 
 export class LevelMover implements RangeMover {
+  readonly #receipts: LevelReceipts;
   readonly #database: Database;
   readonly #commits: GroupCommit;
   readonly #compactor: Compactor;
 
-  constructor(database: Database, commits: GroupCommit) {
+  constructor(database: Database, commits: GroupCommit, receipts: LevelReceipts) {
+    this.#receipts = receipts;
     this.#database = database;
     this.#commits = commits;
     this.#compactor = new Compactor(database, commits);
+  }
+
+  get receiptTable(): ReceiptTable {
+    return this.#receipts;
   }
 
   snapshot(range: DataRange, maxBytes: number): Promise<SnapshotPage> {
@@ -56,23 +72,31 @@ export class LevelMover implements RangeMover {
       addTo: (batch) => {
         names.forEach((name, at) => batch.set(name, values[at]));
         for (const { namespace, receipt } of changes) {
-          if (receipt !== undefined) batch.log({ namespace, entries: [], receipt });
+          if (receipt !== undefined) this.#receipts.receive(batch, namespace, receipt);
         }
       },
     });
   }
 
-  /** LevelDB's own `clear` would write beside the batches, and could tear the log under them. */
   async drop(range: DataRange): Promise<void> {
     await this.#commits.flush();
-    const { gte: first, lt } = boundsOf(range);
+    await this.#clear(boundsOf(range), range);
+    // The table goes last, because until now the log could add to it.
+    await this.#clear(receiptBoundsOf(range));
+  }
+
+  /**
+   * The log forgets `drop` with the last batch. LevelDB's own `clear` would write beside the
+   * batches, and could tear the log under them.
+   */
+  async #clear({ gte: first, lt }: Bounds, drop?: DataRange): Promise<void> {
     for (let from: string | undefined = first; from !== undefined;) {
       const page = { gte: from, lt, limit: DROP_KEYS + 1 };
       const names: string[] = await this.#database.read((db) => db.keys(page).all());
       from = names.length > DROP_KEYS ? names.pop() : undefined;
       await this.#commits.submit({
         names,
-        ...(from === undefined ? { drop: range } : { isBulk: true }),
+        ...(from === undefined ? { drop } : { isBulk: true }),
         addTo: (batch) => names.forEach((name) => batch.set(name, undefined)),
       });
       this.#compactor.add(names);

@@ -5,13 +5,15 @@
 
 import { checkLimits } from "../api/errors.ts";
 import type { RequestContext } from "../api/node/request.ts";
+import { type OptionCheck, optionCheck } from "../base/unknown-options.ts";
 import type { EpochMemory } from "../fence/index.ts";
 import { type Change, isVoid, namespaceOf, voidReceipt } from "../mover/range-mover.ts";
 import { Database } from "./database.ts";
 import { loadEpochs } from "./epochs.ts";
 import { type Batch, GroupCommit } from "./group-commit.ts";
-import { fromStored, toStored, valueName } from "./layout.ts";
+import { fromStored, RECEIPT_CLOCK, toStored, valueName } from "./layout.ts";
 import { LevelMover, readPage } from "./mover.ts";
+import { LevelReceipts } from "./receipts.ts";
 import {
   changeOf,
   DEFAULT_RESULT,
@@ -24,6 +26,7 @@ import {
 } from "./requests.ts";
 
 const LOG_BYTES = 32 * 1024 * 1024;
+const RETENTION_MS = 300_000;
 const BATCH_BYTES = 4 * 1024 * 1024;
 const SCAN_BYTES = 4 * 1024 * 1024;
 const VOIDED_MAX = 10_000;
@@ -40,9 +43,30 @@ export interface WriteOptions<Result> {
 }
 
 export interface LevelStoreOptions {
-  /** The change log's size in memory, up to 1 GiB. It holds the receipts. Default: 32 MiB. */
+  /** The change log's size in memory, up to 1 GiB. Default: 32 MiB. */
   readonly logBytes?: number | undefined;
+  /** A receipt is kept at least this long, whatever else is written. Default: 5 minutes. */
+  readonly retentionMs?: number | undefined;
 }
+
+const checkOpen: OptionCheck = optionCheck<LevelStoreOptions>("openLevelStore", {
+  logBytes: true,
+  retentionMs: true,
+});
+const checkWrite: OptionCheck = optionCheck<WriteOptions<unknown>>("a write to the store", {
+  result: true,
+});
+const checkUpdate: OptionCheck = optionCheck<{ value: unknown; result: unknown }>("store.update", {
+  value: true,
+  result: true,
+});
+const checkScan: OptionCheck = optionCheck<ScanOptions>("store.scan", {
+  startKey: true,
+  endKey: true,
+  prefix: true,
+  limit: true,
+  cursor: true,
+});
 
 /**
  * Opens or creates a store in a directory of its own. Only one store can have it open at a time.
@@ -58,17 +82,21 @@ export interface LevelStoreOptions {
  */
 export async function openLevelStore(
   dir: string,
-  { logBytes = LOG_BYTES }: LevelStoreOptions = {},
+  options: LevelStoreOptions = {},
 ): Promise<LevelStore> {
   if (typeof dir !== "string" || dir === "") {
     throw new TypeError("the store has no directory; pass a path to openLevelStore");
   }
-  checkLimits({ logBytes });
+  checkOpen(options);
+  const { logBytes = LOG_BYTES, retentionMs = RETENTION_MS } = options;
+  checkLimits({ logBytes, retentionMs });
   const database = await Database.open(dir, logBytes);
   // Replicas are fed from the log, so one batch must not push the previous ones out of it.
   const commits = new GroupCommit(database, Math.min(BATCH_BYTES, logBytes / 8));
   try {
-    return new LevelStore(database, commits, await loadEpochs(database, commits));
+    const clock = await database.get(RECEIPT_CLOCK);
+    const receipts = new LevelReceipts(database, commits, retentionMs, clock);
+    return new LevelStore(database, commits, await loadEpochs(database, commits), receipts);
   } catch (error) {
     await database.close();
     throw error;
@@ -87,8 +115,13 @@ export class LevelStore extends LevelMover {
   /** Receipt ids of operations that wrote twice. A third write must not pass for a first one. */
   readonly #voided = new Set<string>();
 
-  constructor(database: Database, commits: GroupCommit, epochs: EpochMemory) {
-    super(database, commits);
+  constructor(
+    database: Database,
+    commits: GroupCommit,
+    epochs: EpochMemory,
+    receipts: LevelReceipts,
+  ) {
+    super(database, commits, receipts);
     this.#database = database;
     this.#commits = commits;
     this.epochs = epochs;
@@ -142,6 +175,7 @@ export class LevelStore extends LevelMover {
     writes: readonly (readonly [context: RequestContext, value: Value | undefined])[],
     options?: WriteOptions<Result>,
   ): Promise<Result> {
+    checkWrite(options);
     const result = resultOf(options);
     await this.write(changeOf(writes, result));
     return result;
@@ -187,6 +221,7 @@ export class LevelStore extends LevelMover {
         Promise.resolve(next).catch(() => {});
         throw new TypeError("the update has no value; return { value } synchronously");
       }
+      checkUpdate(next);
       result = resultOf(next);
       this.#add(batch, changeOf([[context, next.value]], result), [name]);
     };
@@ -201,6 +236,7 @@ export class LevelStore extends LevelMover {
    * const { entries, cursor } = await store.scan(context, { prefix: context.key, limit: 100 });
    */
   async scan(context: RequestContext, options: ScanOptions = {}): Promise<ScanPage> {
+    checkScan(options);
     const { limit, nextRangeKey, span } = planScan(context, options);
     const range = { namespace: namespaceOf(context), span };
     const page = await readPage(this.#database, range, SCAN_BYTES, limit);

@@ -119,6 +119,11 @@ export class ChangeLog {
     return this.#receipts.get(id)?.receipt;
   }
 
+  /** The change at a position, for a store that keeps the receipts of what an edit removes. */
+  at(position: number): LoggedChange | undefined {
+    return this.#records[position - this.#base];
+  }
+
   /** Visits the records after a position that touch the range. */
   #each(range: DataRange, after: number, visit: (change: LoggedChange) => void): void {
     const { namespace, span } = range;

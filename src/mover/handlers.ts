@@ -9,12 +9,14 @@ import { spanContains } from "../base/span.ts";
 import { overlap } from "./holding.ts";
 import {
   type Change,
+  type DataRange,
   isVoid,
   type KeyRange,
   type LoggedChange,
   type Receipt,
   voidReceipt,
 } from "./range-mover.ts";
+import { findReceipt, type StoredKey } from "./store/reading.ts";
 import type { Tail } from "./store/tail.ts";
 
 const SHOWN_KEY_BYTES = 32;
@@ -58,9 +60,14 @@ export class Handlers {
     return [...this.#running].some((one) => one.isWrite && uses(one, range));
   }
 
-  async receipt(id: string): Promise<Receipt | undefined> {
-    const receipt = await this.#tail?.store.receipt(id);
+  async receipt(id: string, keys: readonly StoredKey[]): Promise<Receipt | undefined> {
+    const receipt = this.#tail && (await findReceipt(this.#tail.store, id, keys));
     return isVoid(receipt) ? undefined : receipt;
+  }
+
+  /** For how long the store has had every receipt of the range. */
+  async reachMs(range: DataRange): Promise<number> {
+    return (await this.#tail?.horizon.reachMs(range)) ?? Infinity;
   }
 
   /**

@@ -9,6 +9,9 @@ import type { DataRange, KeyRange } from "./range-mover.ts";
 import type { Quiet, Trail } from "./store/trail.ts";
 import { type Fork, type Version, VERSION } from "./version.ts";
 
+/** Store time (store/horizon.ts) starts here, so that a horizon of 0 lies decades in the past. */
+export const STORE_TIME_START_MS: number = 2 ** 40;
+
 export type HeldRange = KeyRange & DataRange;
 
 /** The part of a holding that other nodes are told. It is also stored format 1. */
@@ -31,6 +34,8 @@ export interface Holding extends SharedHolding {
   /** With `since`: the log has no change to the span after this position. The tail advances it. */
   wroteAt?: number | undefined;
   readonly forks?: readonly Fork[] | undefined;
+  /** Receipts from up to this store time may have been forgotten before the data came here. */
+  readonly horizonMs?: number | undefined;
   /** This field and the ones below are not stored, so they speak only for this process. */
   readonly trail?: Trail | undefined;
   /** With `since`: the stretch before the first write since the last checkpoint. */
@@ -67,6 +72,10 @@ export const HOLDING: Codec<SharedHolding> = struct<SharedHolding>({
 
 export function isComplete({ role }: SharedHolding): boolean {
   return role === "owner" || role === "copy";
+}
+
+export function horizonOf(holdings: readonly Holding[]): number {
+  return holdings.reduce((latest, { horizonMs = 0 }) => Math.max(latest, horizonMs), 0);
 }
 
 /** Whether the holdings, which lie within the span, are a complete copy of all of it. */

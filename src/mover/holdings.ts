@@ -7,15 +7,26 @@
 import { type Bytes, bytesEqual, concatBytes, EMPTY_BYTES, utf8ToBytes } from "../base/bytes.ts";
 import * as codec from "../base/codec.ts";
 import { type Span, spansEqual, WHOLE_SPAN } from "../base/span.ts";
-import { common, FORK, gapsIn, HOLDING, type Holding, hull } from "./holding.ts";
+import {
+  common,
+  FORK,
+  gapsIn,
+  HOLDING,
+  type Holding,
+  hull,
+  STORE_TIME_START_MS,
+} from "./holding.ts";
 import type { Change, DataRange, Entry, RangeMover } from "./range-mover.ts";
 import { SpanIndex } from "./span-index.ts";
 import { entryOf, pagesOf } from "./store/reading.ts";
 import { StoreError } from "./store/watched-store.ts";
 
 const NAMESPACE = "#holdings";
-/** Format 1 was keyed by keyspace, and had neither `wroteAt` nor forks. `load` migrates it. */
-const FORMAT = 2;
+/**
+ * Format 1 was keyed by keyspace, and had neither `wroteAt` nor forks. Format 2 had no horizon, so
+ * any receipt from before the upgrade may be missing. `load` migrates both.
+ */
+const FORMAT = 3;
 const ADDED = codec.struct<Pick<Holding, "wroteAt" | "forks">>({
   wroteAt: codec.optional(codec.uint),
   forks: codec.optional(codec.list(FORK)),
@@ -25,12 +36,14 @@ const STORED: codec.Codec<{ readonly format: number; readonly holding: Holding }
     writer.uint(format);
     HOLDING.write(writer, holding);
     ADDED.write(writer, holding);
+    writer.uint(holding.horizonMs ?? 0);
   },
   read(reader) {
     const format = reader.uint();
     const shared = HOLDING.read(reader);
     const added = format === 1 ? { wroteAt: shared.since?.position } : ADDED.read(reader);
-    return { format, holding: { ...shared, ...added } };
+    const horizonMs = format < 3 ? STORE_TIME_START_MS : reader.uint() || undefined;
+    return { format, holding: { horizonMs, ...shared, ...added } };
   },
 };
 
@@ -64,7 +77,8 @@ export class Holdings {
         }
         const { format, holding } = read.value;
         holdings.#index.add(holding.namespace, holding);
-        if (format < FORMAT) entries.push({ key, value: undefined }, toEntry(holding));
+        if (format === 1) entries.push({ key, value: undefined });
+        if (format < FORMAT) entries.push(toEntry(holding));
       }
     }
     if (entries.length > 0) await store.apply([{ namespace: NAMESPACE, entries }]);

@@ -1,6 +1,7 @@
 /**
  * The messages between storage nodes, and their binary form (SPEC.md). Every frame has a checksum,
- * and a frame that fails it changes nothing. Release 0.2.0 knows the tags 1 to 4 only.
+ * and a frame that fails it changes nothing. Release 0.2.0 knows the tags 1 to 4 only, and 0.3.0
+ * those up to 13.
  */
 
 import type { Bytes } from "../base/bytes.ts";
@@ -28,6 +29,11 @@ import { type Fork, type Version, VERSION } from "./version.ts";
 
 /** How a node begins its answer to a request of a later protocol. */
 export const UNKNOWN_REQUEST = "a frame cannot be read: tag";
+
+/** A node that knows tag 14 ends its session ids so. Earlier owners take an id for any text. */
+export const HORIZON_SUFFIX = "/horizon";
+/** In a copy's list of receipts, lower cursors are positions of its log. These lead into its table. */
+export const TABLE_CURSORS: number = 2 ** 53 - 2 ** 32;
 
 export interface Frame {
   readonly payload: Bytes;
@@ -76,6 +82,8 @@ export interface Batch extends InSession {
   /** The owner had nothing more, and held its lease, after it received the previous reply. */
   readonly isCurrent: boolean;
   readonly catchUp?: CatchUp | undefined;
+  /** With `catchUp`: for how long the owner has had every receipt. Receipts then keep their age. */
+  readonly reachMs?: number | undefined;
 }
 
 /** What a batch says in addition while the copy is being brought level with its owner. */
@@ -97,7 +105,7 @@ export interface Confirm extends InSession {
 /** The live writes of several ranges, which the receiver stores with one sync. */
 export interface Bundle {
   readonly kind: "bundle";
-  readonly batches: readonly Omit<Batch, "kind" | "catchUp">[];
+  readonly batches: readonly Omit<Batch, "kind" | "catchUp" | "reachMs">[];
 }
 
 /** The one heartbeat of a link, whatever the number of its ranges. */
@@ -174,7 +182,9 @@ export type Reply =
 
 export type ReplyOf<Kind> = Extract<Reply, { kind: Kind }>;
 
-const receipt = struct<Receipt>({ id: text, key: byteString, result: byteString });
+const receiptFields = { id: text, key: byteString, result: byteString };
+const receipt = struct<Omit<Receipt, "ageMs">>(receiptFields);
+const agedReceipt = struct<Receipt>({ ...receiptFields, ageMs: optional(uint) });
 
 export const changeFields: { readonly [Name in keyof Change]-?: Codec<Change[Name]> } = {
   namespace: text,
@@ -217,7 +227,19 @@ const REQUESTS: { readonly [One in Request as One["kind"]]: Variant<One> } = {
   batch: {
     tag: 3,
     fields: struct<Bundle["batches"][number]>(batch),
-    later: [{ tag: 6, when: "catchUp", fields: struct({ ...batch, catchUp }) }],
+    later: [
+      { tag: 6, when: "catchUp", fields: struct({ ...batch, catchUp }) },
+      {
+        tag: 14,
+        when: "reachMs",
+        fields: struct({
+          ...batch,
+          changes: list(struct<Change>({ ...changeFields, receipt: optional(agedReceipt) })),
+          catchUp,
+          reachMs: optional(uint),
+        }),
+      },
+    ],
   },
   confirm: { tag: 4, fields: struct({ ...inSession, position: uint }) },
   bundle: { tag: 7, fields: struct({ batches: list(struct(batch)) }) },

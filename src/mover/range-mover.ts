@@ -30,6 +30,28 @@ export interface Receipt {
   /** The receipt belongs to the range that contains this key. */
   readonly key: Bytes;
   readonly result: Bytes;
+  /** Set if it comes from a `ReceiptTable`: how long it has been in one, in whole ms. */
+  readonly ageMs?: number | undefined;
+}
+
+/**
+ * The receipts that have left a store's log. One enters in the same atomic step in which it leaves,
+ * and one with an empty result deletes its namesake. `apply` should put a receipt with an `ageMs`
+ * here directly, unless the log has its id, and `drop` must clear the range here too.
+ */
+export interface ReceiptTable {
+  get(namespace: string, name: Pick<Receipt, "id" | "key">): Promise<Receipt | undefined>;
+  /**
+   * The range's receipts after a given one, by key and then by id. Where the log has a later receipt
+   * with the same id, that one takes its place. An empty page is the last.
+   */
+  page(
+    range: DataRange,
+    after: Pick<Receipt, "id" | "key"> | undefined,
+    maxBytes: number,
+  ): Promise<Receipt[]>;
+  /** Every receipt that the table has let expire is at least this old, in ms. It may be Infinity. */
+  reachMs(): number;
 }
 
 /** One atomic write. Entries hold whole values, so applying one twice does no harm. */
@@ -87,6 +109,8 @@ export interface RangeMover {
   drop(range: DataRange): Promise<void>;
   /** The latest receipt with this id, for as long as it is in the log. */
   receipt(id: string): Promise<Receipt | undefined>;
+  /** Without it, a receipt lasts only until other writes have pushed it out of the log. */
+  readonly receiptTable?: ReceiptTable | undefined;
   /** An estimate of the range's size, for the progress of a move. */
   sizeBytes?(range: DataRange): Promise<number>;
 }

@@ -6,9 +6,10 @@ import { EpochMap } from "../../src/fence/index.ts";
 import { type DeletionParts, deleteData } from "../../src/mover/deletion.ts";
 import type { Holding } from "../../src/mover/holding.ts";
 import { Holdings } from "../../src/mover/holdings.ts";
+import { Horizon } from "../../src/mover/store/horizon.ts";
 import { Tail } from "../../src/mover/store/tail.ts";
 import { provenEpoch } from "../../src/mover/store/vouching.ts";
-import { MemoryStore } from "../../src/testing/index.ts";
+import { MemoryStore, VirtualClock } from "../../src/testing/index.ts";
 
 const KEYS = [0, 1, 2, 3, 4, 5, 6, 7];
 
@@ -80,7 +81,13 @@ test("a late deletion spares what was owned, received or granted since it was or
   const parts: Partial<DeletionParts> = {
     store,
     holdings,
-    tail: new Tail(store, holdings, "a", () => {}),
+    tail: new Tail(
+      store,
+      holdings,
+      await Horizon.load(store, holdings, new VirtualClock()),
+      "a",
+      () => {},
+    ),
     isBusy: () => isBusy,
     isGrantedAfter: ({ span }) => span.startKey[0] === 4,
     retire: () => {},

@@ -67,6 +67,7 @@ export class MoverWorld extends World {
     ids: string,
     keyspace: KeyspaceOptions = {},
     logBytes?: number,
+    Store?: new (options: { logBytes: number | undefined }) => MemoryStore,
   ): Promise<MoverWorld> {
     const world = new MoverWorld();
     world.logBytes = logBytes;
@@ -75,6 +76,7 @@ export class MoverWorld extends World {
       return world.fault(delivery) ?? delivery.deliver();
     };
     await world.keyspace({ kind: "range", data: "local", ...keyspace });
+    if (Store) for (const id of ids) world.stores.set(id, new Store({ logBytes }));
     for (const id of ids) await world.start(id);
     await world.grant(world.node("a"));
     await world.inSync(keyspace.replicas ?? 0);

@@ -168,13 +168,10 @@ export class Gate {
     const { moving, serialKeys } = this.#parts;
     const run = (): T | Promise<T> => {
       if (moving === undefined) return handler(contexts);
-      return runWithReceipt(
-        moving.mover,
-        keeping === "all" ? id : undefined,
-        contexts,
-        handler,
+      return runWithReceipt(moving.mover, keeping === "all" ? id : undefined, contexts, handler, {
         replay,
-      );
+        waitedMs: () => this.nowMs() - request.startMs,
+      });
     };
     const signals = ranges.map(({ signal }) => signal);
     const isInterrupted = (): boolean =>

@@ -115,8 +115,11 @@ function serviceOf(
   };
 }
 
-function onward(claim: Claim, { claim: { hops }, epoch, nodeId }: ForwardTarget): Claim {
-  return { ...claim, epoch, nodeId, hops, maxStalenessMs: 0 };
+function onward(
+  claim: Claim,
+  { claim: { hops, operationAgeMs }, epoch, nodeId }: ForwardTarget,
+): Claim {
+  return { ...claim, epoch, nodeId, hops, operationAgeMs, maxStalenessMs: 0 };
 }
 
 /** Rejects a delayed write whose client has since sent a later one to this process. */

@@ -4,7 +4,14 @@
  */
 
 import { spansOverlap } from "../../base/span.ts";
-import { asBypassed, gapsIn, type HeldRange, type Holding, isComplete } from "../holding.ts";
+import {
+  asBypassed,
+  gapsIn,
+  type HeldRange,
+  type Holding,
+  horizonOf,
+  isComplete,
+} from "../holding.ts";
 import type { MoverContext } from "../ports.ts";
 import { isEmpty } from "../store/reading.ts";
 import { type Fork, isSameState, UNWRITTEN } from "../version.ts";
@@ -75,6 +82,7 @@ export function claimRange(
       version: base?.version,
       wroteAt: isRaised ? position : undefined,
       forks: forksOf(bases, terms),
+      horizonMs: horizonOf(bases),
       trail: base?.trail && trails.keep(base.trail),
     };
     await holdings.write(holding);

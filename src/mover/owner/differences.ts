@@ -6,6 +6,7 @@
 import { type Bytes, bytesEqual, bytesToHex } from "../../base/bytes.ts";
 import { compareEndKeys, spansOverlap } from "../../base/span.ts";
 import { common, type Holding } from "../holding.ts";
+import { TABLE_CURSORS } from "../messages.ts";
 import {
   type DataRange,
   type Entry,
@@ -50,28 +51,32 @@ export async function differenceByTrail(
   return { keys: [...keys.values()], receipts: found.flatMap(({ receipts }) => receipts) };
 }
 
-/** The receipts that only one side has, or that differ. Without a session, the copy has none. */
+/**
+ * The receipts that only one side has in its log, or that differ, and the cursor of the copy's
+ * receipt table. Without a session, the copy has neither.
+ */
 export async function differingReceipts(
   store: RangeMover,
   range: DataRange,
   session: Session | undefined,
-): Promise<Receipt[]> {
-  const ours = await allReceipts((after) => receiptsAfter(store, range, after));
-  const theirs =
-    session && (await allReceipts((after) => session.ask({ kind: "receipts", after }, "receipts")));
-  for (const [id, receipt] of theirs ?? []) {
+): Promise<{ receipts: Receipt[]; tableCursor: number | undefined }> {
+  const { all: ours } = await loggedReceipts((after) => receiptsAfter(store, range, after));
+  const ask = session && ((after: number) => session.ask({ kind: "receipts", after }, "receipts"));
+  const theirs = ask && (await loggedReceipts(ask));
+  for (const [id, receipt] of theirs?.all ?? []) {
     const own = ours.get(id);
     if (own === undefined) ours.set(id, receipt);
     else if (bytesEqual(own.result, receipt.result)) ours.delete(id);
   }
-  return [...ours.values()];
+  return { receipts: [...ours.values()], tableCursor: theirs?.after };
 }
 
-async function allReceipts(
+async function loggedReceipts(
   read: (after: number) => Promise<ReceiptPage>,
-): Promise<Map<string, Receipt>> {
+): Promise<{ all: Map<string, Receipt>; after: number | undefined }> {
   const all = new Map<string, Receipt>();
-  for (let after: number | undefined = 0; after !== undefined;) {
+  let after: number | undefined = 0;
+  while (after !== undefined && after < TABLE_CURSORS) {
     const page: ReceiptPage = await read(after);
     for (const receipt of page.receipts) {
       if (isVoid(receipt)) all.delete(receipt.id);
@@ -79,7 +84,7 @@ async function allReceipts(
     }
     after = page.next;
   }
-  return all;
+  return { all, after };
 }
 
 /**

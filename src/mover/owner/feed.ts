@@ -16,15 +16,17 @@ import {
   bytesOf,
   type Change,
   changeBytes,
+  type Receipt,
   type ReceiptName,
   voidReceipt,
 } from "../range-mover.ts";
-import { entryOf, PAGE_BYTES, remainingKey } from "../store/reading.ts";
+import { entryOf, findReceipt, PAGE_BYTES, remainingKey } from "../store/reading.ts";
 import type { Tail } from "../store/tail.ts";
 import { isSameLog } from "../version.ts";
 import type { Claim } from "./claim.ts";
 import { differenceByTrail, differingEntries, differingReceipts } from "./differences.ts";
 import type { Session } from "./session.ts";
+import { TableCopy } from "./table-copy.ts";
 
 /** Half of the largest frame. A copy that differs by more is partial while it is brought level. */
 const HELD_BACK_BYTES_MAX = 32 * PAGE_BYTES;
@@ -65,7 +67,9 @@ export class Feed {
   /** Where the last write up to there may lie. undefined: this owner has written nothing. */
   wroteAt: number | undefined;
   readonly #with: FeedParts;
-  #receipts: ReceiptName[] = [];
+  /** Those with an age are in the copy's table. */
+  #receipts: (ReceiptName & Pick<Receipt, "ageMs">)[] = [];
+  #table: TableCopy | undefined;
   #keys: Bytes[] = [];
   #nextKey: Bytes | undefined;
   #mode: "log" | "keys" | "compare" | "fresh" = "log";
@@ -80,7 +84,11 @@ export class Feed {
   }
 
   get isCopying(): boolean {
-    return this.#nextKey !== undefined || this.#receipts.length + this.#keys.length > 0;
+    return this.#nextKey !== undefined || this.#hasLists;
+  }
+
+  get #hasLists(): boolean {
+    return this.#receipts.length + this.#keys.length > 0 || this.#table?.isDone === false;
   }
 
   /** Finds the cheapest way to bring the copy level. */
@@ -136,8 +144,7 @@ export class Feed {
     this.#isComplete ||= isLevel;
     if (isLevel || this.#mode === "log" || (!this.#isComplete && changes.length > 0)) {
       // A copy that breaks off before its first page starts over, because its lists are gone.
-      const hasLists = this.#receipts.length + this.#keys.length > 0;
-      await this.#send(hasLists ? range.span.startKey : this.#nextKey, isLevel);
+      await this.#send(this.#hasLists ? range.span.startKey : this.#nextKey, isLevel);
     }
     if (isLevel) this.#mode = "log";
     progress.totalBytes = Math.max(this.isCopying ? progress.totalBytes : 0, progress.copiedBytes);
@@ -147,7 +154,9 @@ export class Feed {
   }
 
   async #send(nextKey: Bytes | undefined, isLevel: boolean): Promise<void> {
-    const { claim, isLeaseHeld, range, session } = this.#with;
+    const { claim, isLeaseHeld, range, session, tail } = this.#with;
+    const isLog = this.#mode === "log";
+    const reachMs = isLog || !session.keepsHorizon ? undefined : await tail.horizon.reachMs(range);
     const { forks = [], version } = claim.holding;
     const changes = this.#heldBack;
     [this.#heldBack, this.#heldBackBytes] = [[], 0];
@@ -161,7 +170,8 @@ export class Feed {
       nextKey,
       isComplete: this.#isComplete,
       isCurrent: isLevel && isLeaseHeld(),
-      catchUp: session.isOld ? undefined : { base, forks, isLog: this.#mode === "log", isLevel },
+      catchUp: session.isOld ? undefined : { base, forks, isLog, isLevel },
+      reachMs,
     });
   }
 
@@ -183,7 +193,9 @@ export class Feed {
     await tail.pull();
     this.#readFrom(tail.position(range.namespace));
     this.#nextKey = range.span.startKey;
-    this.#receipts = await differingReceipts(tail.store, range, isFresh ? undefined : session);
+    const found = await differingReceipts(tail.store, range, isFresh ? undefined : session);
+    this.#receipts = found.receipts;
+    this.#table = new TableCopy(tail.store, range, session, found.tableCursor);
   }
 
   #readFrom(position: number): void {
@@ -196,13 +208,20 @@ export class Feed {
   async #nextPiece(maxBytes: number): Promise<Change[]> {
     const { progress, range, tail } = this.#with;
     const { namespace } = range;
-    if (this.#receipts.length + this.#keys.length === 0) return this.#nextPage(maxBytes);
+    if (this.#receipts.length + this.#keys.length === 0) {
+      const ofTable = await this.#nextOfTable(maxBytes);
+      return ofTable.length > 0 || this.#hasLists ? ofTable : this.#nextPage(maxBytes);
+    }
     const piece: Change[] = [];
     let bytes = 0;
     while (bytes < maxBytes && this.#receipts.length > 0) {
       const names = this.#receipts.slice(0, RECEIPTS_AT_ONCE);
       const read = names.map(
-        async (name) => (await tail.store.receipt(name.id)) ?? voidReceipt(name),
+        async (name) =>
+          (await findReceipt(tail.store, name.id, [{ namespace, key: name.key }])) ?? {
+            ageMs: name.ageMs,
+            ...voidReceipt(name),
+          },
       );
       const before = piece.length;
       for (const receipt of await Promise.all(read)) {
@@ -219,6 +238,16 @@ export class Feed {
       bytes += changeBytes(change);
     }
     progress.copiedBytes += bytes;
+    return piece;
+  }
+
+  async #nextOfTable(maxBytes: number): Promise<Change[]> {
+    if (this.#table?.isDone !== false) return [];
+    const { progress, range } = this.#with;
+    const { missing, surplus } = await this.#table.next(maxBytes);
+    this.#receipts = surplus.map(({ id, key }) => ({ id, key, ageMs: 0 }));
+    const piece = missing.map((receipt) => ({ namespace: range.namespace, entries: [], receipt }));
+    progress.copiedBytes += bytesOf(piece);
     return piece;
   }
 

@@ -5,7 +5,16 @@
 
 import { expectReply } from "../exchange.ts";
 import type { SharedHolding } from "../holding.ts";
-import type { Batch, Confirm, Question, Reply, ReplyOf, Request, Reset } from "../messages.ts";
+import {
+  type Batch,
+  type Confirm,
+  HORIZON_SUFFIX,
+  type Question,
+  type Reply,
+  type ReplyOf,
+  type Request,
+  type Reset,
+} from "../messages.ts";
 
 type Unnumbered<T> = T extends unknown ? Omit<T, "session" | "sequence"> : never;
 type Call = (request: Request) => Promise<Reply>;
@@ -26,6 +35,11 @@ export class Session {
     this.incarnation = opened.incarnation;
     this.isOld = isOld;
     this.#call = call;
+  }
+
+  /** The other node runs release 0.4.0 or later. */
+  get keepsHorizon(): boolean {
+    return !this.isOld && this.id.endsWith(HORIZON_SUFFIX);
   }
 
   nextSequence(): number {

@@ -4,21 +4,32 @@
 
 import { bytesEqual } from "../../base/bytes.ts";
 import { spanCovers } from "../../base/span.ts";
-import type { Question, Reply } from "../messages.ts";
+import { type Question, type Reply, TABLE_CURSORS } from "../messages.ts";
 import type { MoverContext } from "../ports.ts";
-import type { DataRange } from "../range-mover.ts";
-import { digestOf, PAGE_BYTES, receiptsAfter, remainingKey } from "../store/reading.ts";
+import type { DataRange, RangeMover, ReceiptName } from "../range-mover.ts";
+import {
+  digestOf,
+  PAGE_BYTES,
+  type ReceiptPage,
+  receiptsAfter,
+  remainingKey,
+} from "../store/reading.ts";
 import { touchedSince } from "../store/trail.ts";
+
+export interface QuestionedCopy extends DataRange {
+  /** The last receipt of each page of the table that the session has listed. */
+  pageEnds?: ReceiptName[];
+}
 
 export async function answer(
   { holdings, tail }: MoverContext,
-  copy: DataRange,
+  copy: QuestionedCopy,
   question: Question,
 ): Promise<Reply> {
   if (tail === undefined) throw new Error("this node's store replicates by itself");
   const { store } = tail;
   if (question.kind === "receipts") {
-    return { kind: "receipts", ...(await receiptsAfter(store, copy, question.after)) };
+    return { kind: "receipts", ...(await listReceipts(store, copy, question.after)) };
   }
   const range = { namespace: copy.namespace, span: question.span };
   if (!spanCovers(copy.span, range.span)) throw new Error("the span lies outside the range");
@@ -35,4 +46,22 @@ export async function answer(
     ? undefined
     : page.entries.map((one) => ({ key: one.key, digest: digestOf([one]) }));
   return { kind: "compared", keys, nextKey };
+}
+
+/** The log's receipts, and then the table's. So an owner of 0.3.0 also takes back those it lacks. */
+async function listReceipts(
+  store: RangeMover,
+  copy: QuestionedCopy,
+  cursor: number,
+): Promise<ReceiptPage> {
+  const table = store.receiptTable;
+  if (cursor < TABLE_CURSORS || table === undefined) {
+    const { next = table && TABLE_CURSORS, receipts } = await receiptsAfter(store, copy, cursor);
+    return { receipts, next };
+  }
+  const ends = (copy.pageEnds ??= []);
+  const range = { namespace: copy.namespace, span: copy.span };
+  const receipts = await table.page(range, ends[cursor - TABLE_CURSORS - 1], PAGE_BYTES);
+  const last = receipts.at(-1);
+  return { receipts, next: last && TABLE_CURSORS + ends.push({ id: last.id, key: last.key }) };
 }

@@ -7,8 +7,17 @@
 import type { Epoch, GroupId, Revision } from "../../base/brands.ts";
 import { type Span, spanContains, spanCovers, spansEqual } from "../../base/span.ts";
 import type { Descriptor } from "../../wire/api.ts";
-import { asBypassed, type HeldRange, type Holding, isComplete } from "../holding.ts";
-import type { Batch, Bundle, Confirm, Open, Question, Reply, Reset } from "../messages.ts";
+import { asBypassed, type HeldRange, type Holding, horizonOf, isComplete } from "../holding.ts";
+import {
+  type Batch,
+  type Bundle,
+  type Confirm,
+  HORIZON_SUFFIX,
+  type Open,
+  type Question,
+  type Reply,
+  type Reset,
+} from "../messages.ts";
 import { messageOf, type MoverContext } from "../ports.ts";
 import {
   type Change,
@@ -23,13 +32,13 @@ import { keepIfPassedOver } from "../store/kept-copies.ts";
 import { isEmpty } from "../store/reading.ts";
 import { touchedBy } from "../store/trail.ts";
 import { type Fork, isSameState } from "../version.ts";
-import { answer } from "./answers.ts";
+import { answer, type QuestionedCopy } from "./answers.ts";
 import type { Freshness } from "./owners.ts";
 
 const READERS_MS = 10_000;
 
 /** A session with the owner of a range. */
-export interface Inbound extends HeldRange, Freshness {
+export interface Inbound extends HeldRange, Freshness, QuestionedCopy {
   readonly id: string;
   readonly epochFloor: Epoch | undefined;
   readonly descriptor: Descriptor;
@@ -144,7 +153,7 @@ export class Receiver {
       }
       this.end(range);
       const { incarnation } = owner;
-      const id = `${incarnation}.${++this.#sessionCount}`;
+      const id = `${incarnation}.${++this.#sessionCount}${HORIZON_SUFFIX}`;
       const times = { repliedAtMs: clock.nowMs(), currentAtMs: -Infinity };
       const state = { sequence: 0, wasLevel: false, forks: undefined, ...times };
       const session = { id, ...range, epochFloor, descriptor, open, ...state };
@@ -231,6 +240,7 @@ export class Receiver {
       version,
       nextKey,
       forks: session.forks,
+      horizonMs: known === undefined ? this.#horizonAfter(session, batch) : known.horizonMs,
       trail,
       verifiedAt: session.wasLevel ? session.descriptor.descriptorRevision : known?.verifiedAt,
     };
@@ -242,6 +252,16 @@ export class Receiver {
       throw new Error("its store cannot replace a receipt, so it has to be copied afresh");
     }
     if (batch.isCurrent && batch.isComplete) session.currentAtMs = session.repliedAtMs;
+  }
+
+  /**
+   * The owner's log brings every receipt with it. In any other catch-up the copy lacks what its
+   * owner has forgotten, and an owner before 0.4.0 does not say how much that is.
+   */
+  #horizonAfter({ namespace }: Inbound, { catchUp, reachMs = 0, span }: Batch): number {
+    const { holdings, tail } = this.#with;
+    const inheritedMs = catchUp?.isLog === true ? 0 : (tail?.horizon.nowMs() ?? 0) - reachMs;
+    return Math.max(inheritedMs, horizonOf(holdings.overlapping({ namespace, span })));
   }
 
   /** The one complete holding that covers the span, if there is one. */

@@ -7,6 +7,7 @@ import { Holdings } from "../holdings.ts";
 import type { MoverContext } from "../ports.ts";
 import { isRangeMover } from "../range-mover.ts";
 import { Probes } from "./health.ts";
+import { Horizon } from "./horizon.ts";
 import { Tail } from "./tail.ts";
 import { watchedStore } from "./watched-store.ts";
 
@@ -19,11 +20,13 @@ export async function openStore(
   given: MoverContext["store"],
   epochs: EpochMemory,
   nodeId: string,
+  clock: MoverContext["clock"],
 ): Promise<OpenStore> {
   const probes = new Probes();
   const store = isRangeMover(given) ? watchedStore(given, () => probes.suspect()) : undefined;
   const holdings = await Holdings.load(store);
-  const tail = store && new Tail(store, holdings, nodeId, () => probes.wake());
+  const horizon = store && (await Horizon.load(store, holdings, clock));
+  const tail = store && horizon && new Tail(store, holdings, horizon, nodeId, () => probes.wake());
   await tail?.recover();
   for (const one of holdings.all()) {
     one.mayBeBypassed = epochs.highWater(one.keyspace, one.span) > one.epoch;

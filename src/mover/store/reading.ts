@@ -32,6 +32,24 @@ export async function entryOf(store: RangeMover, namespace: string, key: Bytes):
   return (await store.snapshot({ namespace, span }, 1)).entries[0] ?? { key, value: undefined };
 }
 
+export interface StoredKey {
+  readonly namespace: string;
+  readonly key: Bytes;
+}
+
+/** The latest receipt with this id and one of these keys, in the log or else in the table. */
+export async function findReceipt(
+  store: RangeMover,
+  id: string,
+  keys: readonly StoredKey[],
+): Promise<Receipt | undefined> {
+  const [logged, table] = [await store.receipt(id), store.receiptTable];
+  if (logged !== undefined || table === undefined) return logged;
+  return (
+    await Promise.all(keys.map(({ key, namespace }) => table.get(namespace, { id, key })))
+  ).find(Boolean);
+}
+
 export interface ReceiptPage {
   readonly receipts: readonly Receipt[];
   /** The position to go on from. undefined: this is the last page. */

@@ -19,6 +19,7 @@ import {
   type LoggedChange,
   type RangeMover,
 } from "../range-mover.ts";
+import type { Horizon } from "./horizon.ts";
 import { entryOf, PAGE_BYTES, pagesOf } from "./reading.ts";
 
 const NAMESPACE = "#positions";
@@ -34,6 +35,7 @@ export type Listener = (change: LoggedChange | undefined) => void;
 
 export class Tail {
   readonly store: RangeMover;
+  readonly horizon: Horizon;
   /** No mover had used this store when the process started. */
   wasBlank = false;
   /** Sees every change first, and returns what is to be replicated of it. */
@@ -53,8 +55,15 @@ export class Tail {
   #lastPull: Promise<void> = Promise.resolve();
   #isQueued = false;
 
-  constructor(store: RangeMover, holdings: Holdings, nodeId: string, onCheckpointDue: () => void) {
+  constructor(
+    store: RangeMover,
+    holdings: Holdings,
+    horizon: Horizon,
+    nodeId: string,
+    onCheckpointDue: () => void,
+  ) {
     this.store = store;
+    this.horizon = horizon;
     this.#holdings = holdings;
     this.#nodeId = nodeId;
     this.#onCheckpointDue = onCheckpointDue;
@@ -135,6 +144,7 @@ export class Tail {
     this.#isQueued = true;
     const read = async (): Promise<void> => {
       this.#isQueued = false;
+      this.horizon.sample();
       for (const namespace of this.#cursors.keys()) await this.#read(namespace);
     };
     this.#lastPull = this.#lastPull.then(read, read);
@@ -173,7 +183,7 @@ export class Tail {
     const mark = toEntry(CHECKPOINT, cursors.length === 0 ? 0 : smallest(cursors));
     const entries = [...saved.map((one) => toEntry(one, one.wroteAt ?? 0)), mark];
     try {
-      await this.store.apply([{ namespace: NAMESPACE, entries }]);
+      await this.store.apply([{ namespace: NAMESPACE, entries }, this.horizon.toChange()]);
     } catch (error) {
       this.#unsaved = new Set([...saved, ...this.#unsaved]);
       throw error;

@@ -17,7 +17,14 @@ export function watchedStore(store: RangeMover, onError: () => void): RangeMover
       throw new StoreError(`the node's store failed: ${String(cause)}`, { cause });
     }
   };
+  // A store that was written for an earlier release may have a field of this name for itself.
+  const table = typeof store.receiptTable?.reachMs === "function" ? store.receiptTable : undefined;
   return {
+    receiptTable: table && {
+      get: (namespace, name) => watched(() => table.get(namespace, name)),
+      page: (range, after, maxBytes) => watched(() => table.page(range, after, maxBytes)),
+      reachMs: () => table.reachMs(),
+    },
     snapshot: (range, maxBytes) => watched(() => store.snapshot(range, maxBytes)),
     changes: (range, after, maxBytes) => watched(() => store.changes(range, after, maxBytes)),
     apply: (changes) => watched(() => store.apply(changes)),

@@ -9,12 +9,15 @@ import { compareStrings } from "../../base/ordered-map.ts";
 import { Prng } from "../../base/prng.ts";
 import { spanContains, WHOLE_SPAN } from "../../base/span.ts";
 import { messageOf } from "../../mover/ports.ts";
-import type {
-  Change,
-  DataRange,
-  Entry,
-  LoggedChange,
-  RangeMover,
+import {
+  type Change,
+  type DataRange,
+  type Entry,
+  type LoggedChange,
+  type RangeMover,
+  type Receipt,
+  type ReceiptTable,
+  voidReceipt,
 } from "../../mover/range-mover.ts";
 
 export interface MoverUnderTest {
@@ -88,8 +91,7 @@ const CHECKS: Readonly<Record<string, Check>> = {
   },
 
   "changes says when the log no longer reaches back": async (store) => {
-    const entries = [{ key: of(2), value: new Uint8Array(16 * 1024) }];
-    for (let count = 0; count < 32; count++) await store.write({ namespace: "kv", entries });
+    await overrunLog(store);
     const { changes, isTruncated } = await store.mover.changes(ALL, 0, BIG);
     assert.equal(isTruncated, changes.length < 32, `${changes.length} of 32 changes are left`);
   },
@@ -128,6 +130,28 @@ const CHECKS: Readonly<Record<string, Check>> = {
     for (const namespace of OTHER_NAMESPACES) {
       same(await snapshotOf(store, { ...ALL, namespace }, BIG), entriesIn(ALL));
     }
+  },
+
+  "a receipt table takes over from the log, until its range is dropped": async (store) => {
+    const table = store.mover.receiptTable;
+    if (typeof table?.reachMs !== "function") return;
+    const all = KEYS.map((key, at) => ({ id: `r${at}`, key, result: of(at) }));
+    const voided = { id: "voided", key: of(2), result: of(7) };
+    for (const receipt of [...all, voided]) {
+      await store.write({ namespace: "kv", entries: [], receipt });
+    }
+    await store.mover.apply([{ namespace: "kv", entries: [], receipt: voidReceipt(voided) }]);
+    await overrunLog(store);
+    // The log is too large for this check.
+    if ((await store.mover.receipt("voided")) !== undefined) return;
+    const isInside = ({ key }: Receipt): boolean => spanContains(MIDDLE.span, key);
+    for (const one of all) same((await table.get("kv", one))?.result, one.result);
+    same(await receiptsOf(table, MIDDLE), all.filter(isInside));
+    await store.mover.drop(MIDDLE);
+    same(
+      await receiptsOf(table, ALL),
+      all.filter((one) => !isInside(one)),
+    );
   },
 
   "a copy that is made during writes ends up equal": async (source, open) => {
@@ -210,6 +234,21 @@ async function fill(store: MoverUnderTest): Promise<void> {
   for (const namespace of OTHER_NAMESPACES) {
     await store.mover.apply([{ namespace, entries: entriesIn(ALL) }]);
   }
+}
+
+async function overrunLog(store: MoverUnderTest): Promise<void> {
+  const entries = [{ key: of(2), value: new Uint8Array(16 * 1024) }];
+  for (let count = 0; count < 32; count++) await store.write({ namespace: "kv", entries });
+}
+
+async function receiptsOf(table: ReceiptTable, range: DataRange): Promise<Receipt[]> {
+  const all: Receipt[] = [];
+  while (all.length < PAGES_MAX) {
+    const page = await table.page(range, all.at(-1), 1);
+    if (page.length === 0) return all;
+    all.push(...page.map(({ id, key, result }) => ({ id, key, result })));
+  }
+  throw new Error("the table's pages do not advance");
 }
 
 async function snapshotOf(store: MoverUnderTest, range: DataRange, max: number): Promise<Entry[]> {

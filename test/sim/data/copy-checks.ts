@@ -3,6 +3,7 @@
 import { type Span, spanContains } from "../../../src/base/span.ts";
 import type { RangeRecord } from "../../../src/machine/shard/types.ts";
 import type { Entry } from "../../../src/mover/range-mover.ts";
+import { findReceipt } from "../../../src/mover/store/reading.ts";
 import { hashOf } from "../hash.ts";
 import { must } from "../must.ts";
 import { show } from "./events.ts";
@@ -76,7 +77,7 @@ export async function checkAtRest(world: DataWorld, load: Load): Promise<void> {
     );
     for (const range of world.map.rangesOf(load.keyspace.name)) {
       checkEqual(world, load, range);
-      if (world.options.logBytes === undefined) await checkReceipts(world, load, range);
+      if (load.keepsAllReceipts) await checkReceipts(world, load, range);
     }
   }
   load.checkOneWriter();
@@ -98,7 +99,9 @@ function checkEqual(world: DataWorld, load: Load, range: RangeRecord): void {
 async function checkReceipts(world: DataWorld, load: Load, range: RangeRecord): Promise<void> {
   const stores = inSyncOf(range).map((id) => world.diskOf(id).store);
   for (const { id, key } of load.receipts.filter((one) => spanContains(range, one.key))) {
-    const found = await Promise.all(stores.map((store) => store.receipt(id)));
+    const found = await Promise.all(
+      stores.map((store) => findReceipt(store, id, [{ namespace: load.namespace, key }])),
+    );
     if (new Set(found.map((one) => one?.result.join() ?? "")).size <= 1) continue;
     const results = show(found.map((one) => one?.result));
     must(

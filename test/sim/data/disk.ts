@@ -9,6 +9,7 @@ import type { NodeData } from "../../../src/fence/stores/node-data.ts";
 import type { Change, DataRange, RangeMover } from "../../../src/mover/range-mover.ts";
 import { MemoryStore } from "../../../src/testing/mover/memory-store.ts";
 import type { ProcessClock } from "../../../src/testing/process-clock.ts";
+import { TabledStore } from "../../mover/tabled-store.ts";
 import { type Events, show } from "./events.ts";
 
 /**
@@ -23,6 +24,8 @@ export class DiskError extends Error {
 
 export interface DiskOptions {
   readonly logBytes?: number | undefined;
+  /** Receipts that leave the log are kept in a table. */
+  readonly hasTable?: boolean | undefined;
   /** Pages are small, so that a copy takes many. */
   readonly pageBytes?: number | undefined;
 }
@@ -60,7 +63,7 @@ export class Disk {
     this.#id = id;
     this.#world = world;
     this.#options = options;
-    this.store = new MemoryStore(options);
+    this.store = newStore(options);
   }
 
   /** Forgets what was written to these parts from `toMs` on. The node must be stopped. */
@@ -68,7 +71,7 @@ export class Disk {
     this.#journal = this.#journal.filter(({ atMs, part }) => atMs < toMs || !parts.includes(part));
     for (const { atMs, range } of this.#drops)
       if (toMs > 0 && atMs >= toMs) this.revived.push(range);
-    this.store = new MemoryStore(this.#options);
+    this.store = newStore(this.#options);
     this.#epochs = new EpochMap();
     this.#startCount = 0;
     for (const { redo } of this.#journal) redo();
@@ -103,7 +106,13 @@ export class Disk {
       await this.reach(clock);
       return work(this.store);
     };
+    const table = () => (this.store as TabledStore).receiptTable;
     return {
+      receiptTable: table() && {
+        get: (...args) => read(() => table().get(...args)),
+        page: (...args) => read(() => table().page(...args)),
+        reachMs: () => table().reachMs(),
+      },
       snapshot: (range, maxBytes) =>
         read((store) => store.snapshot(range, Math.min(maxBytes, pageBytes))),
       changes: (range, after, maxBytes) =>
@@ -148,4 +157,8 @@ export class Disk {
     this.#world.events.detail(() => `disk ${this.#id} throws`);
     throw new DiskError(`the disk of ${this.#id} is ${this.failure}`);
   }
+}
+
+function newStore(options: DiskOptions): MemoryStore {
+  return options.hasTable ? new TabledStore(options) : new MemoryStore(options);
 }

@@ -11,7 +11,7 @@ export interface Write {
   readonly kind: "append" | "put" | "delete";
   /** Unique, and ends with a comma. */
   readonly mark: string;
-  /** How often it may take effect: at most once, unless its receipt can have left the log. */
+  /** How often it may take effect: once, unless its receipt is gone and its age was not stated. */
   allowed: number;
   /** How often it was seen to take effect. */
   seen: number;

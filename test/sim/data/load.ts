@@ -25,6 +25,8 @@ import { MIN_IN_SYNC, ONE_WRITER } from "./properties.ts";
 import { type DataWorld, inside } from "./world.ts";
 
 const NO_ANSWER_MS = 700;
+/** A repeat passes up to three nodes, and its stated age allows for a second on the way. */
+const DELAY_MS_MAX = 300;
 const DEADLINE_MS = 8_000;
 
 type Answer = Result<string, Refusal>;
@@ -45,6 +47,8 @@ interface Call {
   readonly sequence: number;
   /** undefined: it is a read. */
   readonly write?: Write;
+  firstSentMs?: number;
+  wasDelayed?: boolean;
 }
 
 /** One run of the handler for a write. */
@@ -72,6 +76,11 @@ export class Load {
     this.#world = world;
     this.keyspace = keyspace;
     this.routes = routes;
+  }
+
+  get keepsAllReceipts(): boolean {
+    const { hasTable, logBytes } = this.#world.options;
+    return logBytes === undefined || hasTable === true;
   }
 
   get keys(): readonly string[] {
@@ -145,7 +154,12 @@ export class Load {
     const { events } = this.#world;
     const { sequence, state, write } = call;
     const options = { deadlineMs, operationId: { clientId: "load", sequence } };
-    const send = ({ claim }: { claim: Claim }): Promise<Answer> => this.#send(claim, call);
+    const firstSentMs = (call.firstSentMs ??= this.#world.nowMs);
+    const send = ({ claim }: { claim: Claim }): Promise<Answer> => {
+      // The library knows the age only of the repeats that it makes itself.
+      const operationAgeMs = Math.ceil(this.#world.nowMs - firstSentMs) + 1;
+      return this.#send(what === "repeat" ? { ...claim, operationAgeMs } : claim, call);
+    };
     try {
       const { value } = await this.routes.withOwner(state.key, send, options);
       events.detail(() => `client ${what} ${sequence} of ${state.key} found "${value}"`);
@@ -174,11 +188,15 @@ export class Load {
 
   async #deliver(claim: Claim, call: Call): Promise<Answer> {
     const [world, nodeId, { sequence, state, write }] = [this.#world, claim.nodeId ?? "", call];
+    const sentMs = world.nowMs;
     await world.pass(1);
     const process = world.processes.get(nodeId);
     if (process?.node === undefined) return failed(localRefusal("LOST_AUTHORITY", "it is down"));
     const { clock, disk, node } = process;
     await inside(clock, Promise.resolve());
+    call.wasDelayed ||= world.nowMs - sentMs > DELAY_MS_MAX;
+    const isOnce =
+      this.keepsAllReceipts || (claim.operationAgeMs !== undefined && !call.wasDelayed);
     let run: Run | undefined;
     const handler = async (context: RequestContext): Promise<string> => {
       await disk.reach(clock, 6);
@@ -188,7 +206,7 @@ export class Load {
       if (write === undefined) return found;
       const value = valueAfter(write, found);
       const bytes = value === "" ? undefined : utf8ToBytes(value + "_".repeat(state.padding));
-      write.allowed = world.options.logBytes === undefined ? 1 : write.allowed + 1;
+      write.allowed = isOnce ? Math.max(1, write.allowed) : write.allowed + 1;
       state.lastRun = run = { order: ++this.#runs, nodeId, context, value };
       const entries = [{ key: state.stored, value: bytes }];
       const receipt = there(receiptOf(context, found));

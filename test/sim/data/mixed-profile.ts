@@ -46,6 +46,7 @@ export function mixedProfile(seed: number): Profile {
       logBytes: prng.pick([undefined, undefined, undefined, 8_000, 40_000]),
       pageBytes: prng.pick([200, 600, 2_000]),
       copyTimeoutMs: prng.pick([500, 500, 2_000]),
+      hasTable: prng.chance(0.5),
     },
     run: (world) => new MixedRun(world).run(),
   };

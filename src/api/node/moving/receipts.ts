@@ -11,10 +11,20 @@ import { createHash } from "node:crypto";
 import { DefaultDeserializer, serialize } from "node:v8";
 import type { Refusal } from "../../../wire/api.ts";
 import type { Mover } from "../../../mover/mover.ts";
-import type { Receipt } from "../../../mover/range-mover.ts";
+import { namespaceOf, type Receipt } from "../../../mover/range-mover.ts";
 import { toStorable } from "../../http/response.ts";
 import { isSameCaller, otherCaller } from "../../operation.ts";
 import { Rejection, type RequestContext, type Some } from "../request.ts";
+
+/** Covers a repeat's way to this node, which its stated age leaves out, and the drift of clocks. */
+const AGE_MARGIN_MS = 1_000;
+
+export interface Repeating<T> {
+  /** Turns the result in a receipt into what the handler returns. */
+  readonly replay: (result: unknown) => T;
+  /** The time since the contexts were made. */
+  readonly waitedMs: () => number;
+}
 
 /**
  * The receipt to store with a handler's write. `result` is what the handler is going to return, and
@@ -40,7 +50,7 @@ export function runWithReceipt<T>(
   operation: string | undefined,
   contexts: Some<RequestContext>,
   handler: (contexts: Some<RequestContext>) => T | Promise<T>,
-  replay: (result: unknown) => T,
+  { replay, waitedMs }: Repeating<T>,
 ): Promise<T> {
   // The name includes the keys, which may be kilobytes long.
   const receiptId =
@@ -49,12 +59,29 @@ export function runWithReceipt<T>(
   const ranges = contexts.map(({ fenceToken }) => fenceToken);
   return handlers.run({ ranges, isWrite: first.readOnly !== true, receiptId }, async () => {
     if (receiptId === undefined) return handler(contexts);
-    const receipt = await handlers.receipt(receiptId);
+    const receipt = await handlers.receipt(
+      receiptId,
+      contexts.map((one) => ({ namespace: namespaceOf(one), key: one.position })),
+    );
     if (receipt !== undefined) return replay(resultFor(first, receipt));
+    if (first.operationAgeMs !== undefined) {
+      for (const context of new Map(contexts.map((one) => [one.rangeId, one])).values()) {
+        const range = { namespace: namespaceOf(context), span: context.fenceToken.span };
+        checkAge(await handlers.reachMs(range), first.operationAgeMs + waitedMs());
+      }
+    }
     // Spreading would count as the handler having read its signal.
     for (const context of contexts) Object.assign(context, { receiptId });
     return handler(contexts);
   });
+}
+
+function checkAge(reachMs: number, ageMs: number): void {
+  if (ageMs + AGE_MARGIN_MS <= reachMs) return;
+  const message =
+    `the operation began ${Math.ceil(ageMs)} ms ago, and the range's receipts vouch only for the ` +
+    `last ${Math.max(0, reachMs - AGE_MARGIN_MS)} ms; check whether it was applied, and use a new id`;
+  throw new Rejection("EXPIRED_ID", message, { metadata: { cause: "age" } });
 }
 
 function resultFor({ caller }: RequestContext, { result }: Receipt): unknown {

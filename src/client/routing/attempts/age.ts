@@ -15,11 +15,12 @@ const firstAttempts = new WeakMap<
 /** Records an attempt that may have run. */
 export function noteUncertain(id: OperationId, clock: Clock, sentMs: number): void {
   // A program in JavaScript may have passed a string.
-  if (typeof id === "object" && !firstAttempts.has(id)) firstAttempts.set(id, { clock, sentMs });
+  if (typeof id !== "object") return;
+  if (clock.nowMs() - sentMs >= ageOf(id)) firstAttempts.set(id, { clock, sentMs });
 }
 
-/** undefined: no attempt of this process can have run. */
-export function ageOf(id: OperationId): number | undefined {
+/** 0: no attempt of this process can have run. */
+export function ageOf(id: OperationId): number {
   const first = firstAttempts.get(id);
-  return first && Math.max(1, Math.ceil(first.clock.nowMs() - first.sentMs));
+  return first === undefined ? 0 : Math.max(1, Math.ceil(first.clock.nowMs() - first.sentMs));
 }

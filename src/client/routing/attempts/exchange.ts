@@ -16,7 +16,7 @@ import { onAbort } from "../../wait.ts";
 import type { Knowledge } from "../knowledge.ts";
 import type { Target } from "../map/targets.ts";
 import type { Destination, Send } from "../types.ts";
-import { ageOf, noteUncertain } from "./age.ts";
+import { ageOf } from "./age.ts";
 import { Attempt, isOfNode, noAnswer, STILL_RUNNING } from "./attempt.ts";
 
 /** After this long without a response, a node counts as silent and the first repeat is sent. */
@@ -93,7 +93,9 @@ export class Exchange<Value> {
     const { endMs, known, send, target, to } = this.#plan;
     const timeoutMs = Math.ceil(Math.min(limitMs, endMs - this.#nowMs, TIMEOUT_MS_MAX));
     const address = target.address ?? to.address;
-    const operationAgeMs = ageOf(to.operationId);
+    // An attempt that is still open may be running.
+    const openMs = this.#open.size === 0 ? 0 : Math.ceil(this.#nowMs - this.#first.sentMs);
+    const operationAgeMs = Math.max(ageOf(to.operationId), openMs) || undefined;
     const attempt = new Attempt({ timeoutMs, operationAgeMs, ...to, address }, known.world.clock);
     attempt.isSpare = this.#open.size > 0;
     send(attempt.to, attempt)
@@ -189,7 +191,6 @@ export class Exchange<Value> {
   #sendRepeat(): void {
     this.#repeatAtMs = this.#nowMs + REPEAT_EVERY_MS;
     if (this.#plan.endMs - this.#nowMs < LOOK_MS) return;
-    noteUncertain(this.#first.to.operationId, this.#plan.known.world.clock, this.#first.sentMs);
     try {
       this.#latest = this.#send(REPEAT_TIMEOUT_MS);
     } catch (error) {

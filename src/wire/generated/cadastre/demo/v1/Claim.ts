@@ -11,6 +11,7 @@ export interface Claim {
   'epochFloor'?: (number | string | Long);
   'maxStalenessMs'?: (number);
   'hops'?: (number);
+  'operationAgeMs'?: (number);
 }
 
 export interface Claim__Output {
@@ -22,4 +23,5 @@ export interface Claim__Output {
   'epochFloor': (string);
   'maxStalenessMs': (number);
   'hops': (number);
+  'operationAgeMs': (number);
 }

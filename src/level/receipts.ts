@@ -1,0 +1,178 @@
+/**
+ * The receipt table of a LevelStore. A receipt enters it in the batch that removes its change from
+ * the log, and is deleted when it has been there for the retention time, whatever else is written.
+ *
+ * The table has a clock of its own, which stands still while the store is closed. So neither a long
+ * outage nor a jump of the wall clock costs a receipt.
+ */
+
+import type { Bytes } from "../base/bytes.ts";
+import {
+  type DataRange,
+  isVoid,
+  type Receipt,
+  type ReceiptName,
+  type ReceiptTable,
+} from "../mover/range-mover.ts";
+import type { Database } from "./database.ts";
+import type { Batch, GroupCommit } from "./group-commit.ts";
+import {
+  nameToReceipt,
+  RECEIPT_BOUNDS,
+  RECEIPT_CLOCK,
+  receiptBoundsOf,
+  receiptName,
+} from "./layout.ts";
+
+const TIME_BYTES = 8;
+/** The node adds a margin to the age of a repeat, which must not count against the retention. */
+const SPARE_MS = 2_000;
+const SWEEP_ROWS = 2_000;
+const SWEEP_BYTES = 4 * 1024 * 1024;
+
+export class LevelReceipts implements ReceiptTable {
+  readonly #database: Database;
+  readonly #commits: GroupCommit;
+  readonly #keptMs: number;
+  readonly #offsetMs: number;
+  /** The time of the youngest receipt that has expired. */
+  #horizonMs: number;
+  /** Until the table gets its first row, it costs no read and no write. */
+  #isUsed: boolean;
+  #sweepAtMs = -Infinity;
+
+  /** `clock` is the stored row RECEIPT_CLOCK. */
+  constructor(
+    database: Database,
+    commits: GroupCommit,
+    retentionMs: number,
+    clock: Buffer | undefined,
+  ) {
+    this.#database = database;
+    this.#commits = commits;
+    commits.complete = (batch, removed) => this.#complete(batch, removed);
+    this.#keptMs = retentionMs + SPARE_MS;
+    this.#offsetMs = (clock?.readDoubleBE(0) ?? 0) - performance.now();
+    this.#horizonMs = clock?.readDoubleBE(TIME_BYTES) ?? -Infinity;
+    this.#isUsed = clock !== undefined;
+  }
+
+  async get(namespace: string, { id, key }: ReceiptName): Promise<Receipt | undefined> {
+    if (!this.#isUsed) return undefined;
+    const stored = await this.#database.get(receiptName(namespace, { id, key }));
+    return stored && this.#toReceipt({ id, key }, stored);
+  }
+
+  async page(
+    range: DataRange,
+    after: ReceiptName | undefined,
+    maxBytes: number,
+  ): Promise<Receipt[]> {
+    if (!this.#isUsed) return [];
+    const { gte: first, lt } = receiptBoundsOf(range);
+    const gte = after === undefined ? first : `${receiptName(range.namespace, after)}\0`;
+    const receipts: Receipt[] = [];
+    let bytes = 0;
+    await this.#database.each({ gte, lt }, (name, stored) => {
+      const receipt = this.#toReceipt(nameToReceipt(name), stored);
+      const logged = this.#database.log.receipt(receipt.id);
+      const latest = logged === undefined ? receipt : { ...logged, key: receipt.key };
+      receipts.push(latest);
+      bytes += name.length + latest.result.length;
+      return bytes < maxBytes;
+    });
+    return receipts;
+  }
+
+  reachMs(): number {
+    return this.#nowMs - this.#horizonMs;
+  }
+
+  /** Stores a receipt from another node. Those of its table would flood the log, so they skip it. */
+  receive(batch: Batch, namespace: string, receipt: Receipt): void {
+    const { ageMs, id } = receipt;
+    // A receipt in the log hides the table's, and would replace it later.
+    if (ageMs === undefined || batch.receiptIds.has(id) || this.#database.log.receipt(id)) {
+      batch.log({ namespace, entries: [], receipt });
+    } else this.#put(batch, namespace, receipt);
+  }
+
+  #put(batch: Batch, namespace: string, receipt: Receipt): void {
+    const stored = isVoid(receipt)
+      ? undefined
+      : toRow(this.#nowMs - (receipt.ageMs ?? 0), receipt.result);
+    this.#isUsed = true;
+    batch.set(receiptName(namespace, receipt), stored);
+  }
+
+  /** Completes every batch. `removed` are the positions that it removes from the log. */
+  #complete(batch: Batch, removed: readonly number[]): void {
+    const { log } = this.#database;
+    for (const position of removed) {
+      const change = log.at(position);
+      if (change?.receipt !== undefined) this.#put(batch, change.namespace, change.receipt);
+    }
+    if (!this.#isUsed || batch.bytes === 0) return;
+    const clock = Buffer.allocUnsafe(2 * TIME_BYTES);
+    clock.writeDoubleBE(this.#nowMs);
+    clock.writeDoubleBE(this.#horizonMs, TIME_BYTES);
+    batch.set(RECEIPT_CLOCK, clock);
+    // A node probes its store every few seconds, so an idle store is swept too.
+    if (this.#nowMs < this.#sweepAtMs) return;
+    this.#sweepAtMs = Infinity;
+    // If the store is closed or failing, the next sweep does the rest.
+    void this.#sweep()
+      .catch(() => {})
+      .then(() => (this.#sweepAtMs = this.#nowMs + this.#keptMs / 2));
+  }
+
+  async #sweep(): Promise<void> {
+    let count = 0;
+    for (let gte: string | undefined = RECEIPT_BOUNDS.gte; gte !== undefined;) {
+      const bounds = { ...RECEIPT_BOUNDS, gte };
+      const names: string[] = [];
+      let bytes = 0;
+      gte = undefined;
+      await this.#database.each(bounds, (name, stored) => {
+        if (this.#isExpired(stored)) names.push(name);
+        bytes += stored.length;
+        if (++count % SWEEP_ROWS === 0 || bytes >= SWEEP_BYTES) gte = `${name}\0`;
+        return gte === undefined;
+      });
+      if (names.length > 0) await this.#expire(names);
+    }
+  }
+
+  /** The rows are read again, because one may have been replaced since the sweep saw it. */
+  #expire(names: readonly string[]): Promise<void> {
+    const addTo = (batch: Batch): void => {
+      for (const name of names) {
+        const stored = batch.get(name);
+        if (stored === undefined || !this.#isExpired(stored)) continue;
+        this.#horizonMs = Math.max(this.#horizonMs, stored.readDoubleBE());
+        batch.set(name, undefined);
+      }
+    };
+    return this.#commits.submit({ names, isUpdate: true, isBulk: true, addTo });
+  }
+
+  #isExpired(stored: Buffer): boolean {
+    return this.#nowMs - stored.readDoubleBE() > this.#keptMs;
+  }
+
+  #toReceipt({ id, key }: ReceiptName, stored: Buffer): Receipt {
+    const ageMs = Math.max(0, Math.floor(this.#nowMs - stored.readDoubleBE()));
+    return { id, key, result: stored.subarray(TIME_BYTES), ageMs };
+  }
+
+  get #nowMs(): number {
+    return this.#offsetMs + performance.now();
+  }
+}
+
+function toRow(atMs: number, result: Bytes): Buffer {
+  const row = Buffer.allocUnsafe(TIME_BYTES + result.length);
+  row.writeDoubleBE(Math.ceil(atMs));
+  row.set(result, TIME_BYTES);
+  return row;
+}

@@ -1,0 +1,99 @@
+// The receipt table: receipts last by time, whatever else is written.
+import { expect, onTestFinished, test, vi } from "vitest";
+import type { LevelStore } from "../../src/level/index.ts";
+import { findReceipt } from "../../src/mover/store/reading.ts";
+import { ALL, at, freshFolder, open } from "./stores.ts";
+
+const OPTIONS = { logBytes: 64 * 1024 };
+const MINUTE_MS = 60_000;
+const key = Buffer.from("a");
+
+/** Returns a function that moves the stores' clock on. */
+function controlTime() {
+  let nowMs = performance.now();
+  const spy = vi.spyOn(performance, "now").mockImplementation(() => nowMs);
+  onTestFinished(() => spy.mockRestore());
+  return (ms: number) => (nowMs += ms);
+}
+
+async function overrunLog(store: LevelStore) {
+  for (let count = 0; count < 3; count++) await store.put(at("other"), Buffer.alloc(64 * 1024));
+}
+
+function receive(store: LevelStore, ids: string[], ageMs?: number, result = Buffer.of(1)) {
+  return store.apply(
+    ids.map((id) => ({ namespace: "kv", entries: [], receipt: { id, key, result, ageMs } })),
+  );
+}
+
+/** Writes, because writes start the sweeps, and then lists the table. */
+async function idsIn(store: LevelStore) {
+  await store.put(at("other"), "");
+  return (await store.receiptTable.page(ALL, undefined, Infinity)).map(({ id }) => id);
+}
+
+const swept = (store: LevelStore) => expect.poll(() => idsIn(store), { timeout: 15_000 });
+
+test("a receipt lasts five minutes of the store's time, and the reach tells what has expired", async () => {
+  const [pass, folder] = [controlTime(), freshFolder()];
+  let store = await open(folder, OPTIONS);
+  const reopen = async (afterMs: number) => {
+    await store.put(at("other"), "");
+    await store.close();
+    pass(afterMs);
+    store = await open(folder, OPTIONS);
+  };
+  await store.put(at("a", { receiptId: "young" }), "1");
+  await overrunLog(store);
+  // These take several pages of a sweep, and keep the age that they had at another node.
+  await receive(
+    store,
+    Array.from({ length: 4_500 }, (_, id) => `z${id}`),
+    10_000,
+  );
+  expect([await store.receipt("young"), store.receiptTable.reachMs()]).toEqual([
+    undefined,
+    Infinity,
+  ]);
+  await reopen(600 * MINUTE_MS);
+  pass(5 * MINUTE_MS);
+  await swept(store).toEqual(["young"]);
+  await reopen(600 * MINUTE_MS);
+  expect(store.receiptTable.reachMs()).toBeCloseTo(5 * MINUTE_MS + 10_000, -1);
+  pass(3_000);
+  await swept(store).toEqual([]);
+  expect(store.receiptTable.reachMs()).toBeCloseTo(5 * MINUTE_MS + 3_000, -1);
+});
+
+test("the receipts of another table do not push changes out of the log", async () => {
+  const store = await open(freshFolder(), OPTIONS);
+  await store.put(at("a"), "1");
+  await receive(
+    store,
+    Array.from({ length: 1_000 }, (_, id) => `r/${id}`),
+    0,
+  );
+  expect(await idsIn(store)).toContain("r/999");
+  expect(await store.changes(ALL, 0, 1e6)).toMatchObject({ isTruncated: false, position: 2 });
+});
+
+test.each([
+  [undefined, undefined],
+  [undefined, 0],
+  [0, undefined],
+  [0, 0],
+])("the later receipt of an id counts, with ages %s and then %s", async (first, second) => {
+  const store = await open(freshFolder(), OPTIONS);
+  await receive(store, ["voided"], first);
+  await receive(store, ["voided"], second, Buffer.of());
+  await receive(store, ["redone"], first, Buffer.of());
+  await receive(store, ["redone"], second);
+  const lengthOf = async (id: string) =>
+    (await findReceipt(store, id, [{ namespace: "kv", key }]))?.result.length ?? 0;
+  for (let round = 0; round < 2; round++) {
+    expect([await lengthOf("voided"), await lengthOf("redone")]).toEqual([0, 1]);
+    const listed = await store.receiptTable.page(ALL, undefined, Infinity);
+    expect(listed.filter(({ id, result }) => id === "voided" && result.length > 0)).toEqual([]);
+    await overrunLog(store);
+  }
+});
