@@ -5,11 +5,14 @@
 
 import { type GroupId, ROOT_GROUP } from "../base/brands.ts";
 import { failed, type Result } from "../base/result.ts";
+import { WHOLE_SPAN } from "../base/span.ts";
 import type * as api from "../wire/api.ts";
 import { type AnyMethod, type CallContext, methodOf } from "../wire/api-services.ts";
+import { encodeTyped } from "../wire/exact-request.ts";
 import { byMethod, type NamedRow } from "../wire/methods.ts";
 import type { CallRules, Need } from "../wire/rpc.ts";
 import type { CallOptions, CallSpec } from "./call.ts";
+import { CoordinationError } from "./errors.ts";
 import type { Call, Stubs } from "./requests.ts";
 import type { ShardMapCache } from "./shards/map-cache.ts";
 
@@ -59,23 +62,24 @@ function stub(core: MethodCore, named: NamedRow, rules: Rules): Call<AnyRequest,
   };
   const call = (
     request: AnyRequest,
+    need: Need | undefined,
     group: GroupId | undefined,
     options: CallOptions,
   ): Promise<api.HeaderAnswer> => {
     const spec = specOf(named, rules, request, group);
-    const need = needs?.(request);
     if (need === undefined) return core.call(spec, options);
     return core.requireVersion(need, options).then(() => core.call(spec, options));
   };
-  return (input, options = {}) => {
+  const start = (input: AnyRequest, options: CallOptions): Promise<api.HeaderAnswer> => {
     const request = complete(input);
+    const need = needs?.(request);
     const target = targetOf(request);
     if (retry !== "requestId" || target === undefined) {
-      if (typeof target !== "string") return call(request, target, options);
+      if (typeof target !== "string") return call(request, need, target, options);
       const key = rules.routingKey?.(request);
       const group = core.shardMap.groupOf(target, key);
-      if (key === undefined) return call(request, group, options);
-      return call(request, group, options).then((answer) => {
+      if (key === undefined) return call(request, need, group, options);
+      return call(request, need, group, options).then((answer) => {
         core.shardMap.noteRead(group, answer.header.group);
         return answer;
       });
@@ -86,6 +90,7 @@ function stub(core: MethodCore, named: NamedRow, rules: Rules): Call<AnyRequest,
         // A spread with a new field would give each request a shape of its own in V8.
         call(
           Object.assign({}, request, to === group ? { requestId } : { requestId, group: to }),
+          need,
           to,
           left,
         ),
@@ -93,6 +98,28 @@ function stub(core: MethodCore, named: NamedRow, rules: Rules): Call<AnyRequest,
     if (typeof target !== "string") return identified(target);
     return core.groupOfKeyspace(target, options).then(identified);
   };
+  return (input, options = {}) => {
+    try {
+      return start(input, options);
+    } catch (error) {
+      return Promise.reject(mistypedField(named, input) ?? error);
+    }
+  };
+}
+
+/** The rules read some fields before the encoder does. If they throw, it can name the field. */
+function mistypedField({ row }: NamedRow, input: AnyRequest): CoordinationError | undefined {
+  const given = Object.entries({ ...input }).filter(([, value]) => value !== undefined);
+  const filledLater = { requestId: {}, span: WHOLE_SPAN };
+  const encoded = encodeTyped(row, { ...filledLater, ...Object.fromEntries(given) });
+  if (encoded.ok) return undefined;
+  const refusal = encoded.error;
+  return new CoordinationError({
+    refusal,
+    outcome: "notApplied",
+    attempts: [],
+    requestId: undefined,
+  });
 }
 
 function specOf(

@@ -13,6 +13,7 @@ import { WHOLE_SPAN } from "../base/span.ts";
 import type { Refusal, WatchFrame, WatchRequest } from "../wire/api.ts";
 import { reasonRow } from "../wire/errors.ts";
 import { Backoff } from "../base/backoff.ts";
+import { booleanOf } from "../wire/protobuf/mistyped.ts";
 import { type Attempt, CoordinationError, localRefusal } from "./errors.ts";
 import type { Clock, Timers } from "./ports.ts";
 import type { WatchInput } from "./requests.ts";
@@ -196,7 +197,7 @@ function delivered(frame: WatchFrame, state: WatchState): WatchFrame {
 
 /** Throws what the caller must deal with; otherwise the watch goes on. */
 function decide(ended: Refusal, input: WatchInput, state: WatchState): void {
-  if (ended.reason === "COMPACTED" && input.failIfCompacted !== true) {
+  if (ended.reason === "COMPACTED" && booleanOf(input.failIfCompacted) !== true) {
     state.startsOver = state.token !== undefined;
     state.token = undefined;
     return;

@@ -3,6 +3,7 @@
  * Calls pass through the wire codecs, so they get the same validation as over gRPC.
  */
 
+import { Readable } from "node:stream";
 import { type GroupId, ROOT_GROUP, type ServerId } from "../base/brands.ts";
 import { failed, type Result } from "../base/result.ts";
 import type { ServerChannel } from "../client/channel.ts";
@@ -100,10 +101,18 @@ export class MemoryServer {
     const called = byMethod<ApiServices>((named) => {
       const { row } = named;
       const serve = methodOf(this.#core.services, named);
-      if (row.kind !== "unary") return serve;
-      return async (request: unknown, context: CallContext): Promise<Result<unknown, Refusal>> => {
+      const received = (request: unknown): Result<unknown, Refusal> => {
         const bytes = encodeExactly(row, request);
-        const decoded = bytes.ok ? row.decodeRequest(bytes.value) : bytes;
+        return bytes.ok ? row.decodeRequest(bytes.value) : bytes;
+      };
+      if (row.kind !== "unary") {
+        return (request: unknown, context: CallContext): unknown => {
+          const decoded = received(request);
+          return decoded.ok ? serve(decoded.value, context) : Readable.from([decoded]);
+        };
+      }
+      return async (request: unknown, context: CallContext): Promise<Result<unknown, Refusal>> => {
+        const decoded = received(request);
         // A real call always yields to the event loop, and callers rely on that.
         await new Promise<void>((resolve) => this.#timers.afterReading(resolve));
         if (this.#stopping.signal.aborted) {

@@ -72,9 +72,7 @@ export class LookupBatches {
   /** Always resolves, at the latest when the caller's time is over. */
   lookup(request: LookupRequest, context: CallContext): Promise<Answered> {
     // The server would refuse it, and with it all that is asked for in the same turn.
-    const { key, keyspace } = request;
-    const isTooLong = key.length > KEY_BYTES_MAX || keyspace.length > NAME_CHARS_MAX;
-    if (isTooLong || !hasWholeNumbers(request.read) || request.group !== undefined)
+    if (!hasPlainFields(request) || !hasWholeNumbers(request.read) || request.group !== undefined)
       return this.#options.alone(request, context);
     return new Promise((settle) => {
       if (this.#gathering.length === 0) setImmediate(() => this.#sendAll());
@@ -249,4 +247,10 @@ function hasWholeNumbers(read: ReadOptions): boolean {
 
 function isWhole(value: number): boolean {
   return Number.isSafeInteger(value) && value >= 0;
+}
+
+function hasPlainFields({ hashKey = false, key, keyspace }: LookupRequest): boolean {
+  const isTyped =
+    key instanceof Uint8Array && typeof keyspace === "string" && typeof hashKey === "boolean";
+  return isTyped && key.length <= KEY_BYTES_MAX && keyspace.length <= NAME_CHARS_MAX;
 }

@@ -3,8 +3,8 @@
  * a value's type and bounds. It is bound to a field of the proto files when its module loads, and
  * any disagreement with them fails an assertion then.
  *
- * Decoding checks bounds and returns a {@link Flaw} that names the field. Encoding checks nothing,
- * and never rounds: the receiver rejects what is out of bounds.
+ * Decoding checks bounds and returns a {@link Flaw} that names the field. Encoding checks only the
+ * types in a request, and never rounds: the receiver rejects what is out of bounds.
  */
 
 import { assert } from "../../base/assert.ts";
@@ -48,13 +48,13 @@ export type Codec<T> = (field: ProtoField) => Field<T>;
 export function mapped<T, Wire>(
   codec: Codec<Wire>,
   decode: (wire: Wire) => NoInfer<T> | Flaw,
-  encode: (value: T) => NoInfer<Wire>,
+  encode: (value: T, writer: Writer) => NoInfer<Wire>,
 ): Codec<T> {
   return (field) => {
     const inner = codec(field);
     return {
       ...inner,
-      write: (writer, value) => inner.write(writer, encode(value)),
+      write: (writer, value) => inner.write(writer, encode(value, writer)),
       finish: (raw) => {
         const wire = inner.finish(raw);
         return wire instanceof Flaw ? wire : decode(wire);

@@ -5,6 +5,7 @@
 import { assert, defined } from "../../base/assert.ts";
 import { compile } from "../../base/compile.ts";
 import { type Codec, type Field, Flaw, mapped, tagOf, toSnakeCase } from "./codec.ts";
+import { rejectType, thrownWithin } from "./mistyped.ts";
 import { LENGTH_DELIMITED, MALFORMED, Reader, VARINT } from "./reader.ts";
 import { type Bounds, string, uint32, UINT32_MAX } from "./scalars.ts";
 import type { ProtoField, ProtoType } from "./schema.ts";
@@ -49,6 +50,7 @@ export function partOf<T extends object>(
     return {
       scalarTag: undefined,
       write: (writer, value) => {
+        if (isNested && !isObject(value)) rejectType(writer, value, "an object");
         if (!isNested) return body.write(writer, value);
         writer.varint(ownTag);
         const start = writer.open();
@@ -90,7 +92,6 @@ function bodyOf<T>(type: ProtoType, codecs: Fields<T>): Body<T> {
   });
   const each = (code: (slot: (typeof slots)[number]) => string, all = slots): string =>
     all.map(code).join("\n");
-  const ascending = slots.toSorted((a, b) => a.number - b.number);
   const reads = fields.map(({ number }) => {
     const replaced = slots.filter(({ rivals }) => rivals.includes(number));
     const start = `case ${number}: ${each(({ v }) => `${v} = undefined;`, replaced)}`;
@@ -111,11 +112,17 @@ function bodyOf<T>(type: ProtoType, codecs: Fields<T>): Body<T> {
       `${v} = ${f}.finish(${v});
       if (${v} instanceof Flaw) return ${v}.within("${toSnakeCase(name)}");`,
   );
+  const writes = each(
+    ({ f, name }) => `at = "${toSnakeCase(name)}"; ${f}.write(writer, value.${name});`,
+    slots.toSorted((a, b) => a.number - b.number),
+  );
+  const bound = Object.fromEntries(slots.map((slot) => [slot.f, slot.bound]));
   return compile(
-    { Flaw, IN_PARTS, skipPart, ...Object.fromEntries(slots.map(({ bound, f }) => [f, bound])) },
+    { Flaw, IN_PARTS, skipPart, thrownWithin, ...bound },
     `{
       write(writer, value) {
-        ${each(({ f, name }) => `${f}.write(writer, value.${name});`, ascending)}
+        let at;
+        try { ${writes} } catch (error) { throw thrownWithin(error, at); }
       },
       read(reader) {
         ${each(({ v }) => `let ${v};`)}
@@ -152,7 +159,16 @@ export function list<T>(codec: Codec<T>, bounds: Bounds = {}): Codec<readonly T[
     return {
       scalarTag: undefined,
       write: (writer, values) => {
-        for (const value of values) item.write(writer, value);
+        checkList(writer, values);
+        let at = 0;
+        try {
+          for (const value of values) {
+            item.write(writer, value);
+            at++;
+          }
+        } catch (error) {
+          throw thrownWithin(error, `[${at}]`);
+        }
       },
       read: (reader, tag, before) => {
         // Most lists have one item, and a push to an empty array makes room for seventeen.
@@ -185,16 +201,27 @@ export function list<T>(codec: Codec<T>, bounds: Bounds = {}): Codec<readonly T[
   };
 }
 
+/** A Set will do. A string is iterable too, and would become a list of its characters. */
+function checkList(writer: Writer, values: unknown): void {
+  if (Array.isArray(values) || (isObject(values) && Symbol.iterator in values)) return;
+  if (values !== "") rejectType(writer, values, "a list");
+}
+
+function isObject(value: unknown): value is object {
+  return typeof value === "object" && value !== null;
+}
+
 /** A list of 32-bit numbers, which proto3 writes packed. */
 export function numbers<T extends number>(bounds: Bounds, count?: Bounds): Codec<readonly T[]> {
   return (field) => ({
     ...list(uint32<T>(bounds), count)(field),
     write: (writer, values) => {
+      checkList(writer, values);
       if (values.length === 0) return;
       writer.varint(field.number * 8 + LENGTH_DELIMITED);
       const start = writer.open();
       for (const value of values) {
-        const fits = value === value >>> 0;
+        const fits = typeof value === "number" && value === value >>> 0;
         if (!fits)
           writer.noteUnfit({ name: field.name, value, min: 0, max: UINT32_MAX - 1, ...bounds });
         writer.varint(fits ? value : UINT32_MAX);
@@ -210,7 +237,13 @@ export function mapOf<T>(value: Codec<T>): Codec<Readonly<Record<string, T>>> {
   return mapped(
     entries,
     (all) => Object.fromEntries(all.map((entry) => [entry.key, entry.value])),
-    (map) => Object.entries(map).map(([key, one]) => ({ key, value: one })),
+    (map, writer) => {
+      const given: unknown = map;
+      const isMap = Array.isArray(given) ? given.length === 0 : isObject(given) || given === false;
+      if (!isMap) rejectType(writer, map, "an object of names and values");
+      const pairs = given instanceof Map ? [...(given as Map<string, T>)] : Object.entries(map);
+      return pairs.map(([key, one]) => ({ key, value: one }));
+    },
   );
 }
 

@@ -2,11 +2,14 @@
  * Codecs of numbers, booleans, enums, strings and bytes, each with its bounds.
  */
 
+import { isUint8Array } from "node:util/types";
 import { defined } from "../../base/assert.ts";
 import { type Bytes, EMPTY_BYTES } from "../../base/bytes.ts";
 import { type Codec, type Field, Flaw, mapped, optional, refined, tagOf } from "./codec.ts";
+import { booleanOf, isBlank, rejectType } from "./mistyped.ts";
 import { LENGTH_DELIMITED, MALFORMED, VARINT } from "./reader.ts";
 import type { ProtoField } from "./schema.ts";
+import type { Writer } from "./writer.ts";
 
 export interface Bounds {
   readonly min?: number;
@@ -21,7 +24,7 @@ const UINT64_MAX_BYTES = Uint8Array.of(255, 255, 255, 255, 255, 255, 255, 255, 2
 export function varint<T>(
   types: readonly string[],
   decode: (wire: number | bigint) => T | Flaw,
-  encode: (value: T) => number,
+  encode: (value: T, writer: Writer) => number,
   { min = 0, max = Number.MAX_SAFE_INTEGER }: Bounds = {},
 ): Codec<T> {
   return (field): Field<T, number | bigint> => {
@@ -30,7 +33,7 @@ export function varint<T>(
     return {
       scalarTag,
       write: (writer, value) => {
-        const wire = encode(value);
+        const wire = encode(value, writer);
         writer.varint(scalarTag);
         if (Number.isSafeInteger(wire) && wire >= 0 && (is64 || wire < UINT32_MAX)) {
           return writer.varint(wire);
@@ -84,7 +87,23 @@ export function outOfBounds(value: number, min: number, max: number): Flaw | und
   return undefined;
 }
 
-export const bool: Codec<boolean> = varint<boolean>(["TYPE_BOOL"], (wire) => wire !== 0, Number);
+function booleanOr(omitted: boolean): Codec<boolean> {
+  return varint<boolean>(
+    ["TYPE_BOOL"],
+    (wire) => wire !== 0,
+    (value: unknown, writer) => {
+      const meant = value === undefined ? omitted : booleanOf(value);
+      if (meant === undefined) rejectType(writer, value, "true or false");
+      return meant === true ? 1 : 0;
+    },
+  );
+}
+
+/** It is false if a caller in plain JavaScript leaves it out. */
+export const bool: Codec<boolean> = booleanOr(false);
+
+/** For a field where true is the cautious value, or one that released programs rely on. */
+export const boolOrTrue: Codec<boolean> = booleanOr(true);
 
 /** A boolean that callers may leave out, which is the same as false. */
 export const flag: Codec<boolean | undefined> = optional(bool);
@@ -108,7 +127,13 @@ export function enumOf<Word extends string>(
     return varint<Word>(
       ["TYPE_ENUM"],
       (wire) => words.get(wire) ?? new Flaw(`is ${nameOf(wire)}, which is not valid here`),
-      (word) => numbers.get(word) ?? 0,
+      (word, writer) => {
+        const number = numbers.get(word);
+        if (number !== undefined) return number;
+        const isDefault = isBlank(word) || (zeroMeans !== undefined && word === names[zeroMeans]);
+        if (!isDefault) rejectType(writer, word, `one of ${[...numbers.keys()].join(", ")}`);
+        return 0;
+      },
     )(field);
   };
 }
@@ -119,6 +144,7 @@ export const string: Codec<string> = (field): Field<string, string> => {
   return {
     scalarTag,
     write: (writer, value: unknown) => {
+      if (typeof value !== "string" && !isBlank(value)) rejectType(writer, value, "a string");
       writer.varint(scalarTag);
       // Callers in plain JavaScript leave fields out, and get the receiver's error for that.
       writer.string(typeof value === "string" ? value : "");
@@ -168,6 +194,7 @@ function bytesField(field: ProtoField, isCopied: boolean): Field<Bytes, Bytes> {
   return {
     scalarTag,
     write: (writer, value) => {
+      if (!isBytes(value)) rejectType(writer, value, "a Uint8Array, such as Buffer.from(text)");
       writer.varint(scalarTag);
       writer.bytes(value);
     },
@@ -177,6 +204,15 @@ function bytesField(field: ProtoField, isCopied: boolean): Field<Bytes, Bytes> {
     },
     finish: (value = EMPTY_BYTES) => value,
   };
+}
+
+/** A list of byte values and the empty string are copied exactly too. Other strings are not. */
+function isBytes(value: unknown): boolean {
+  // Under Jest, a Buffer comes from another realm, and only the slower check recognizes it.
+  if (value instanceof Uint8Array || isUint8Array(value) || value === "") return true;
+  return (
+    Array.isArray(value) && value.every((one) => typeof one === "number" && one === (one & 0xff))
+  );
 }
 
 /** A copy of the received bytes. */

@@ -16,6 +16,8 @@ export interface UnfitValue {
 }
 
 export class Writer {
+  /** Set while a caller's request is written. A value of the wrong type then throws. */
+  checksTypes = false;
   /** The first one that was written since {@link takeUnfit}. */
   #unfit: UnfitValue | undefined;
   #buffer: Buffer = Buffer.allocUnsafeSlow(SCRATCH_BYTES);

@@ -9,7 +9,17 @@ import type { Span } from "../../base/span.ts";
 import { ANSWER_BYTES_MAX, ITEMS_MAX, NAME_CHARS_MAX } from "../limits.ts";
 import { type Codec, optional } from "../protobuf/codec.ts";
 import { list, message, numbers } from "../protobuf/messages.ts";
-import { bool, bytes, flag, string, text, uint32, uint64, word } from "../protobuf/scalars.ts";
+import {
+  bool,
+  boolOrTrue,
+  bytes,
+  flag,
+  string,
+  text,
+  uint32,
+  uint64,
+  word,
+} from "../protobuf/scalars.ts";
 import { type Rpc, type ServerRpc, unary } from "../rpc.ts";
 import { type Header, header, type HeaderAnswer, headerAnswer, name } from "./common.ts";
 import { type Owner, owner, spanOrWhole } from "./common.ts";
@@ -187,7 +197,7 @@ export const reportEpochs: Rpc<"ownership", ReportEpochsRequest, HeaderAnswer> =
       owner,
       group: uint32(),
       marks: list(epochMark, { max: ITEMS_MAX }),
-      isLast: bool,
+      isLast: boolOrTrue,
     }),
     answer: headerAnswer,
   },

@@ -24,6 +24,7 @@ import {
 } from "../limits.ts";
 import { type Codec, Flaw, mapped, optional, refined } from "../protobuf/codec.ts";
 import { list, mapOf, message } from "../protobuf/messages.ts";
+import { rejectType } from "../protobuf/mistyped.ts";
 import { bytes, string, text, textFlaw, uint32, uint64 } from "../protobuf/scalars.ts";
 
 /** Where an answer comes from and how new it is (law 19). */
@@ -67,8 +68,19 @@ const NAME_RULES = {
 /** Keyspaces, node ids, range ids, client ids, import ids. */
 export const name: Codec<string> = text(NAME_RULES);
 
+/** For text that only describes, such as a zone: values of these types are sent as their text. */
+export function orTextOf(codec: Codec<string>, ...types: readonly string[]): Codec<string> {
+  return mapped<string, string>(
+    codec,
+    (wire) => wire,
+    (value: unknown) => (types.includes(typeof value) ? String(value) : (value as string)),
+  );
+}
+
 /** Why a caller asks for a change. */
-export const reason: Codec<string | undefined> = optional(text({ max: WHY_CHARS_MAX }));
+export const reason: Codec<string | undefined> = optional(
+  orTextOf(text({ max: WHY_CHARS_MAX }), "number"),
+);
 
 export const key: Codec<Bytes> = bytes(KEY_BYTES_MAX);
 
@@ -106,7 +118,10 @@ export const span: Codec<Span> = message({ startKey: key, endKey: optional(key) 
 export const spanOrWhole: Codec<Span> = mapped(
   optional(span),
   (given) => given ?? WHOLE_SPAN,
-  (value) => (value.startKey.length === 0 && value.endKey === undefined ? undefined : value),
+  (value, writer) => {
+    if (value?.startKey === undefined) rejectType(writer, value, "an object with a startKey");
+    return value.startKey?.length === 0 && value.endKey === undefined ? undefined : value;
+  },
 );
 
 export const owner: Codec<Owner> = message({ nodeId: name, incarnation: uint64({ min: 1 }) });
@@ -122,7 +137,9 @@ export const addresses: Codec<readonly string[]> = list(
   { max: ADDRESSES_MAX },
 );
 
-export const labels: Codec<Labels> = refined(mapOf(string), (all) => {
+const labelValue = orTextOf(string, "number", "boolean");
+
+export const labels: Codec<Labels> = refined(mapOf(labelValue), (all) => {
   const entries = Object.entries(all);
   if (entries.length > LABELS_MAX) {
     return new Flaw(`has ${entries.length} labels, at most ${LABELS_MAX} allowed`);

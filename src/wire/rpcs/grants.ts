@@ -5,10 +5,10 @@
 
 import type { Epoch, GroupId, Incarnation, Revision } from "../../base/brands.ts";
 import { COPIES_VERSION, PLACEMENT_VERSION } from "../../base/cluster-version.ts";
-import { ITEMS_MAX, LINE_CHARS_MAX } from "../limits.ts";
+import { ITEMS_MAX, LINE_CHARS_MAX, WHY_CHARS_MAX } from "../limits.ts";
 import { type Codec, Flaw, optional, refined } from "../protobuf/codec.ts";
 import { list, message } from "../protobuf/messages.ts";
-import { bool, enumOf, flag, text, uint32, uint64 } from "../protobuf/scalars.ts";
+import { bool, boolOrTrue, enumOf, flag, text, uint32, uint64 } from "../protobuf/scalars.ts";
 import { type Loose, onRange, type Rpc, unary } from "../rpc.ts";
 import { type Header, header, name, reason, type RequestId, requestId } from "./common.ts";
 import { type RangeRecord, rangeRecord } from "./records.ts";
@@ -110,9 +110,9 @@ export const grant: Rpc<
       requestId: optional(requestId),
       group: uint32(),
       items: grantItems,
-      onlyUnowned: bool,
+      onlyUnowned: boolOrTrue,
       handOver: bool,
-      nowWhy: reason,
+      nowWhy: optional(text({ max: WHY_CHARS_MAX })),
       reOnboard: bool,
       requireData: flag,
       reason,

@@ -4,10 +4,13 @@
  */
 
 import type { Epoch, GroupId, Revision } from "../../base/brands.ts";
+import { utf8ToBytes } from "../../base/bytes.ts";
+import { crc32c } from "../../base/crc32c.ts";
 import type { Span } from "../../base/span.ts";
 import { EXCEPT_MAX, ITEMS_MAX, KNOWN_PAIRS_MAX } from "../limits.ts";
 import { type Codec, optional } from "../protobuf/codec.ts";
 import { type Fields, list, message } from "../protobuf/messages.ts";
+import { rejectType } from "../protobuf/mistyped.ts";
 import { bool, enumOf, flag, uint32, uint64, varint, word } from "../protobuf/scalars.ts";
 import { type Loose, type Rpc, unary } from "../rpc.ts";
 import { type Header, header, name, type Owner, owner, span } from "./common.ts";
@@ -227,7 +230,13 @@ export interface RenewAnswer {
 const nonce = varint<number>(
   ["TYPE_UINT64"],
   (wire) => (typeof wire === "number" ? wire : Number(BigInt.asUintN(53, wire) ^ (wire >> 53n))),
-  (value) => value,
+  (value, writer) => {
+    if (Number.isSafeInteger(value) && value >= 0) return value;
+    // Random values of other kinds must stay distinct, or a cloned process would go unnoticed.
+    const canDiffer = Number.isFinite(value) || ["string", "bigint"].includes(typeof value);
+    if (!canDiffer) rejectType(writer, value, "a random whole number");
+    return crc32c(utf8ToBytes(String(value)));
+  },
 );
 
 const renewalPair: Codec<RenewalPair> = message({ sequence: uint64({ min: 1 }), nonce });

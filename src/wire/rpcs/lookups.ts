@@ -9,6 +9,7 @@ import { type Span, WHOLE_SPAN } from "../../base/span.ts";
 import { ITEMS_MAX } from "../limits.ts";
 import { cached, type Codec, Flaw, optional, present } from "../protobuf/codec.ts";
 import { list, message, numbers, partOf } from "../protobuf/messages.ts";
+import { booleanOf } from "../protobuf/mistyped.ts";
 import { bool, flag, uint64 } from "../protobuf/scalars.ts";
 import { refusal } from "../refusal.ts";
 import { inKeyspace, type Loose, onRange, type Rpc, unary } from "../rpc.ts";
@@ -51,12 +52,12 @@ export const lookup: Rpc<
   scope: inKeyspace,
   retry: "read",
   group: (request) => request.group ?? request.keyspace,
-  routingKey: (request) => ({ key: request.key, mustHash: request.hashKey }),
+  routingKey: (request) => ({ key: request.key, mustHash: booleanOf(request.hashKey) }),
   onSplit: "byHandler",
   request: message({ keyspace: name, key, read: readOptions, hashKey: flag, group }),
   answer: message({ header, route, staleness, position: present(key) }),
   complete: (input) => ({ ...input, key: keyToBytes(input.key), read: input.read ?? LINEARIZABLE }),
-  verify: (request, answer) => unhashed(request.hashKey, answer.position),
+  verify: (request, answer) => unhashed(booleanOf(request.hashKey), answer.position),
 });
 
 export interface LookupBatchRequest extends ShardChoice {
@@ -110,7 +111,8 @@ export const lookupBatch: Rpc<
   scope: inKeyspace,
   retry: "read",
   group: (request) => request.group ?? request.keyspace,
-  routingKey: ({ keys: [first], hashKeys }) => first && { key: first, mustHash: hashKeys },
+  routingKey: ({ keys: [first], hashKeys }) =>
+    first && { key: first, mustHash: booleanOf(hashKeys) },
   onSplit: "byHandler",
   request: lookupBatchRequest,
   answer: lookupBatchAnswer,
@@ -119,7 +121,7 @@ export const lookupBatch: Rpc<
     keys: input.keys.map(keyToBytes),
     read: input.read ?? LINEARIZABLE,
   }),
-  verify: (request, answer) => unhashed(request.hashKeys, answer.positions),
+  verify: (request, answer) => unhashed(booleanOf(request.hashKeys), answer.positions),
 });
 
 /**

@@ -9,7 +9,7 @@ import { MEMBERS_MAX } from "../../raft/configuration.ts";
 import { ADDRESS_CHARS_MAX, CHANGED_MEMBERS_MAX, NAME_CHARS_MAX } from "../limits.ts";
 import { type Codec, optional } from "../protobuf/codec.ts";
 import { type Fields, message, numbers } from "../protobuf/messages.ts";
-import { bool, text, uint32, uint64 } from "../protobuf/scalars.ts";
+import { boolOrTrue, text, uint32, uint64 } from "../protobuf/scalars.ts";
 import { type ServerRpc, unary } from "../rpc.ts";
 import { type Header, header, type HeaderAnswer, headerAnswer } from "./common.ts";
 
@@ -62,7 +62,7 @@ export const changeMembers: ServerRpc<"cluster", ChangeMembersRequest, ChangeMem
       promoteServerIds: changedIds,
       removeServerIds: changedIds,
       asOf: uint64(),
-      dryRun: bool,
+      dryRun: boolOrTrue,
     }),
     answer: message({ header, membership }),
   },

@@ -23,6 +23,7 @@ import {
   owner,
   type RequestId,
   requestId,
+  orTextOf,
 } from "./common.ts";
 import {
   pageFields,
@@ -89,7 +90,7 @@ const ownAddresses = refined(addresses, (all) =>
 );
 
 const zone: Codec<string> = mapped(
-  optional(name),
+  optional(orTextOf(name, "number")),
   (given) => given ?? "",
   (value) => value,
 );

@@ -7,7 +7,7 @@ import type { Epoch, GroupId } from "../../base/brands.ts";
 import { COPIES_VERSION } from "../../base/cluster-version.ts";
 import { ITEMS_MAX, UNREADY_RANGES_MAX, WHY_CHARS_MAX } from "../limits.ts";
 import { list, message } from "../protobuf/messages.ts";
-import { bool, enumOf, text, uint32, uint64 } from "../protobuf/scalars.ts";
+import { bool, boolOrTrue, enumOf, text, uint32, uint64 } from "../protobuf/scalars.ts";
 import { type Rpc, unary } from "../rpc.ts";
 import { type Header, header, name, type Owner, owner } from "./common.ts";
 
@@ -77,7 +77,7 @@ export const reportReadiness: Rpc<"ownership", ReportReadinessRequest, ReportRea
         message({ keyspace: name, ready: uint32(), preparing: uint32(), unready: uint32() }),
         { max: ITEMS_MAX },
       ),
-      unready: list(message({ ...range, why: text({ max: WHY_CHARS_MAX }), isSlow: bool }), {
+      unready: list(message({ ...range, why: text({ max: WHY_CHARS_MAX }), isSlow: boolOrTrue }), {
         max: UNREADY_RANGES_MAX,
       }),
       handOvers: list(

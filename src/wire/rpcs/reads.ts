@@ -96,10 +96,12 @@ export const readOptions: Codec<ReadOptions> = mapped(
     if (kind !== "atLeast") return { kind };
     return { kind, revision: atLeastRevision ?? (0 as Revision), ...(group && { group }) };
   },
-  (read) => {
+  (given): ReadFields => {
+    const read = given ?? LINEARIZABLE;
     const boundMs = read.kind === "local" ? read.maxStalenessMs : undefined;
     return {
-      consistency: read.kind,
+      // Linearizable satisfies whatever level a caller meant, so a misspelt one is not an error.
+      consistency: read.kind === "local" || read.kind === "atLeast" ? read.kind : "linearizable",
       atLeastRevision: read.kind === "atLeast" ? read.revision : undefined,
       atLeastGroup: read.kind === "atLeast" ? read.group : undefined,
       maxStalenessMs: boundMs,
