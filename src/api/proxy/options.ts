@@ -13,8 +13,11 @@ export const REPLAY_BYTES_MAX: number = 1024 * 1024;
 /** The options of `node.middleware`, `node.fastifyPlugin` and `cadastre.gateway`. */
 export interface ShardingOptions {
   readonly keyspace: string;
-  /** Where a request has its key, such as "/tenants/:key". Give every instance the same. */
-  readonly key: KeySource;
+  /**
+   * Where a request has its key, such as "/tenants/:key", or a list of such places. Give every
+   * instance the same.
+   */
+  readonly key: KeySource | readonly KeySource[];
   /**
    * How long a request may wait for an owner. The service's time is not counted. Default: 20,000
    * ms.

@@ -14,7 +14,7 @@ import { checkLabels } from "../directory/nodes.ts";
 import { CliError, usageError } from "../failure.ts";
 import type { FrontFlags, SidecarFlags } from "./flags.ts";
 
-export function keySourceOf(flags: FrontFlags): KeySource {
+export function keySourceOf(flags: FrontFlags): KeySource[] {
   const { keyPath: path, keyHeader: header, keyQuery: query, keyCookie: cookie } = flags;
   const [first, second] = Object.entries({ path, header, query, cookie }).filter(
     ([, value]) => value !== undefined,
@@ -25,13 +25,14 @@ export function keySourceOf(flags: FrontFlags): KeySource {
       "give one of --key-path, --key-header, --key-query and --key-cookie",
     );
   }
-  const source = Object.fromEntries([first]) as KeySource;
+  const [kind, texts = []] = first;
+  const sources = texts.map((text) => ({ [kind]: text }) as KeySource);
   try {
-    keyReader(source);
+    keyReader(sources);
   } catch (error) {
-    throw error instanceof TypeError ? usageError(`--key-${first[0]}: ${error.message}`) : error;
+    throw error instanceof TypeError ? usageError(`--key-${kind}: ${error.message}`) : error;
   }
-  return source;
+  return sources;
 }
 
 export function tlsModeOf(context: CliContext, { listenTls }: FrontFlags): TlsMode | undefined {
@@ -60,7 +61,7 @@ export function checkSidecarFlags(flags: SidecarFlags): void {
   if (/[?#]/.test(hooksPath ?? "")) {
     throw usageError(`--hooks-path ${hooksPath} is more than a path`, "give it without ? or #");
   }
-  if (hooksPath !== undefined && mayBeUnder(hooksPath)(flags.keyPath ?? "/")) {
+  if (hooksPath !== undefined && (flags.keyPath ?? ["/"]).some(mayBeUnder(hooksPath))) {
     throw usageError(
       `--hooks-path ${hooksPath} is closed to callers, and would cover all requests with a key`,
       "give the hooks a path of their own, such as /_cadastre",

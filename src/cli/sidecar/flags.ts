@@ -19,10 +19,10 @@ const REPLAY_BYTES_MAX = 128 * 2 ** 20;
 export interface FrontFlags {
   readonly keyspace: string;
   readonly listen: string;
-  readonly keyPath?: string;
-  readonly keyHeader?: string;
-  readonly keyQuery?: string;
-  readonly keyCookie?: string;
+  readonly keyPath?: readonly string[];
+  readonly keyHeader?: readonly string[];
+  readonly keyQuery?: readonly string[];
+  readonly keyCookie?: readonly string[];
   readonly listenTls?: TlsMode | "off";
   readonly http?: string;
   readonly allowedHosts?: string;
@@ -54,10 +54,14 @@ export function addRoutingFlags(command: Command): Command {
   return command
     .requiredOption("--keyspace <name>", "keyspace of the requests' keys", parseName)
     .requiredOption("--listen <host:port>", "address to listen on for requests", parseHttpAddress)
-    .option("--key-path <pattern>", "read the key from the path, as in /tenants/:key")
-    .option("--key-header <name>", "read the key from this header")
-    .option("--key-query <name>", "read the key from this query parameter")
-    .option("--key-cookie <name>", "read the key from this cookie");
+    .option(
+      "--key-path <pattern>",
+      "read the key from the path, as in /tenants/:key; repeatable",
+      gather,
+    )
+    .option("--key-header <name>", "read the key from this header; repeatable", gather)
+    .option("--key-query <name>", "read the key from this query parameter; repeatable", gather)
+    .option("--key-cookie <name>", "read the key from this cookie; repeatable", gather);
 }
 
 export function addPortFlags(command: Command): Command {
@@ -112,4 +116,8 @@ function parseReplay(text: string): number {
   const bytes = parseSize(text);
   if (bytes >= 1 && bytes <= REPLAY_BYTES_MAX) return bytes;
   throw new InvalidArgumentError("Give a size from 1B to 128MiB.");
+}
+
+function gather(text: string, before: readonly string[] = []): readonly string[] {
+  return [...before, text];
 }

@@ -53,6 +53,12 @@ export function pathReader(text: string): (url: string) => KeyReading {
   };
 }
 
+/** Sorts specific patterns first: a literal before a `:name`, and either before a pattern's end. */
+export function pathRank(text: string): string {
+  const names = text.split("/").filter((name) => name !== "");
+  return `${names.map((name) => (name.startsWith(":") ? "1" : "0")).join("")}2`;
+}
+
 /** The function says whether any service could read a URL as at or under the path `prefix`. */
 export function mayBeUnder(prefix: string): (url: string) => boolean {
   const pattern = piecesOf(Buffer.from(prefix).toString("latin1")).filter(isSolid);

@@ -4,11 +4,11 @@
  */
 
 import type { IncomingMessage } from "node:http";
-import type { Bytes } from "../../../base/bytes.ts";
+import { type Bytes, compareBytes } from "../../../base/bytes.ts";
 import type { Key } from "../../../base/key.ts";
-import { failed, type Result } from "../../../base/result.ts";
+import { failed, ok, type Result } from "../../../base/result.ts";
 import { cookieReader, notOnce, queryReader } from "./pairs.ts";
-import { pathReader } from "./path.ts";
+import { pathRank, pathReader } from "./path.ts";
 import { type KeyReading, NO_KEY, sizedKey, utf8Key } from "./text.ts";
 
 /**
@@ -36,16 +36,43 @@ const REWRITTEN_HEADER =
   /^(?:cadastre-.*|x-forwarded-(?:for|proto)|content-length|transfer-encoding|expect)$/;
 const NOT_A_PATH = failed("the request's target is not a path; send one that begins with /");
 const FRAGMENT = failed("the request's target has a #; leave the fragment out, or write # as %23");
+const TWO_KEYS = failed("the request has two different keys; send one, or the same in each place");
 const DROPPED = failed(
   "the Connection header names a header that may hold the key; remove that name from it",
 );
 
 /** Throws a TypeError for a bad source. */
-export function keyReader(source: KeySource): KeyReader {
-  const read = readerOf(typeof source === "string" ? { path: source } : source);
+export function keyReader(given: KeySource | readonly KeySource[]): KeyReader {
+  const sources = [given].flat().map((one) => (typeof one === "string" ? { path: one } : one));
+  if (sources.length === 0) throw new TypeError("key is an empty list; give at least one source");
+  const read = agreeingReader(sources);
   return (request, url) => {
     if (!url.startsWith("/")) return url === "*" ? NO_KEY : NOT_A_PATH;
     return url.includes("#") ? FRAGMENT : read(request, url);
+  };
+}
+
+/** Every source that finds a key must find the same, except that a more specific path wins. */
+function agreeingReader(sources: readonly Exclude<KeySource, string>[]): KeyReader {
+  const readers = sources
+    .map((source) => ({
+      read: readerOf(source),
+      rank: "path" in source && source.path !== undefined ? pathRank(source.path) : "",
+    }))
+    .toSorted((a, b) => Number(a.rank > b.rank) - Number(a.rank < b.rank));
+  return (request, url) => {
+    let key: Bytes | undefined;
+    let matchedRank = "";
+    for (const { rank, read } of readers) {
+      if (matchedRank !== "" && rank !== matchedRank) break;
+      const found = read(request, url);
+      if (!found.ok) return found;
+      if (found.value === undefined) continue;
+      if (key !== undefined && compareBytes(key, found.value) !== 0) return TWO_KEYS;
+      key = found.value;
+      matchedRank = rank;
+    }
+    return ok(key);
   };
 }
 
@@ -56,7 +83,7 @@ function readerOf(source: Exclude<KeySource, string>): KeyReader {
   if (typeof text !== "string" || !["path", "header", "query", "cookie"].includes(kind)) {
     throw new TypeError(
       'key does not name one source; give "/tenants/:key", { header }, { query }, { cookie } ' +
-        "or a function",
+        "or a function, or a list of these",
     );
   }
   if (kind !== "path" && !(kind === "query" ? QUERY_NAME : NAME).test(text)) {

@@ -8,7 +8,7 @@ const PATH = "/tenants/:key";
 const SOURCES: KeySource[] = [PATH, { query: "t" }, { header: "t" }, { cookie: "t" }, () => "a"];
 
 /** The key, "none" or "400". Header lines are separated by `|`. */
-function read(source: KeySource, url: string, lines = ""): string {
+function read(source: KeySource | KeySource[], url: string, lines = ""): string {
   const pairs = lines.split("|").map((line) => line.split(": ") as [string, string]);
   const headers = Object.fromEntries(pairs.map(([name, value]) => [name.toLowerCase(), value]));
   const key = keyReader(source)({ headers, rawHeaders: pairs.flat() } as IncomingMessage, url);
@@ -114,4 +114,26 @@ test.each([
   [false, "* / /in /in/hooksx /x/in/hooks /x//in/hooks /x?/../in/hooks /in/x/hooks"],
 ])("a service could read these as under a path: %s for %s", (expected, urls) => {
   expect(urls.split(" ").filter((url) => mayBeUnder("/in/Hooks/")(url) !== expected)).toEqual([]);
+});
+
+test.each<[KeySource[], string, string, string]>([
+  [[PATH, "/ws/:key"], "/tenants/a", "", "a"],
+  [[PATH, "/ws/:key"], "/ws/a", "", "a"],
+  [[PATH, "/ws/:key"], "/other/a", "", "none"],
+  [[PATH, "/ws/:key"], "/ws/a/../../tenants/b", "", "400"],
+  [[PATH, "/:key"], "/tenants/a", "", "a"],
+  [[PATH, "/:key"], "/tenants//a", "", "400"],
+  [[PATH, "/tenants/:id/rooms/:key"], "/tenants/a/rooms/b", "", "b"],
+  [["/:key/:x", "/:x/:key"], "/a/b", "", "400"],
+  [[{ header: "t" }, { header: "u" }], "/", "t: a", "a"],
+  [[{ query: "t" }, { query: "u" }], "/?t=a&u=b", "", "400"],
+  [[PATH, { cookie: "t" }], "/tenants/a", "Cookie: t=a", "a"],
+  [[PATH, { header: "t" }], "/tenants/a", "t: b", "400"],
+])("the sources %j, in either order, read %s %s as %s", (sources, url, lines, key) => {
+  expect([read(sources, url, lines), read(sources.toReversed(), url, lines)]).toEqual([key, key]);
+});
+
+test("a list needs a source, and each must be valid", () => {
+  expect(() => keyReader([])).toThrow("key is an empty list");
+  expect(() => keyReader([PATH, "/ws"])).toThrow('"/ws"');
 });
