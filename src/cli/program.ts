@@ -18,6 +18,7 @@ import { etcdHint } from "./etcd-hints.ts";
 import { failureJson, failureLine, failureOf, usageError, type Failure } from "./failure.ts";
 import { addExamples, commandPath, commandWords, HELP_STYLE } from "./help.ts";
 import { printableSink } from "./render/printable-sink.ts";
+import { warnOfRepeatedFlags } from "./repeated-flags.ts";
 
 /** What a run of the program is given of the world. */
 export interface CliWorld {
@@ -107,10 +108,15 @@ export function createProgram(context: CliContext, world: CliWorld): Command {
   ]);
   for (const command of world.commands) command.register(program, context);
   program.hook("preAction", (_program, verb) => {
-    if (SERVICE_VERBS.includes(verbName(verb))) world.onService?.();
+    if (isService(verb)) world.onService?.();
     if (context instanceof Run) context.begin(program.opts());
   });
+  warnOfRepeatedFlags(program, context, isService);
   return program;
+}
+
+function isService(verb: Command): boolean {
+  return SERVICE_VERBS.includes(verbName(verb));
 }
 
 /** The words after `cadastre`: "node run". */

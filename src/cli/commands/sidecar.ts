@@ -24,6 +24,10 @@ export function sidecarCommand(world: VerbWorld): CommandModule {
         .command("sidecar")
         .description("Shard an HTTP service in any language, with a sidecar beside each instance.")
         .argument("<id>", "node id, different for each sidecar", parseName)
+        .hook("preAction", async (verb) => {
+          const { checkSidecarFlags } = await import("../sidecar/checks.ts");
+          checkSidecarFlags(verb.opts<SidecarFlags>());
+        })
         .action(async (id: string, flags: SidecarFlags) => {
           const { runSidecar } = await import("../sidecar/run.ts");
           await runSidecar(world, context, { ...flags, id });

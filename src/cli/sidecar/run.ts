@@ -19,13 +19,7 @@ import { dataFailure } from "../node/run-node.ts";
 import type { VerbWorld } from "../verb-world.ts";
 import { whenReplaced } from "./replaced-cluster.ts";
 import { tuneEngine } from "../engine.ts";
-import {
-  checkServable,
-  checkSidecarFlags,
-  keySourceOf,
-  missingKeyspace,
-  tlsModeOf,
-} from "./checks.ts";
+import { checkServable, keySourceOf, missingKeyspace, tlsModeOf } from "./checks.ts";
 import type { FrontFlags, SidecarFlags } from "./flags.ts";
 
 interface Parts extends Pick<FrontOptions, "logger" | "signal" | "tls"> {
@@ -53,7 +47,6 @@ export function runSidecar(
   context: CliContext,
   flags: SidecarFlags & { readonly id: string },
 ): Promise<void> {
-  checkSidecarFlags(flags);
   return run(world, context, flags, (parts) => {
     const { cadastre, signal, start, tls } = parts;
     const node = {
