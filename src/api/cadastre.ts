@@ -40,6 +40,7 @@ export class Cadastre {
   /**
    * Creates the keyspace unless it exists. Every process may call it at every start, also at the
    * same time. Throws ALREADY_EXISTS if it exists with another kind, hash function, data or mode.
+   * It never changes a keyspace, and warns of each other given term that the keyspace lacks.
    */
   async ensureKeyspace(
     name: string,

@@ -21,6 +21,7 @@ import { LEASE_MS_DEFAULT, renewMsMax } from "../wire/limits.ts";
 import { checkLimits, localError } from "./errors.ts";
 import type { Host } from "./host.ts";
 import { keyspacesByName } from "../client/shards/keyspace-list.ts";
+import { warnOfUnappliedTerms } from "./keyspace-terms.ts";
 
 const PARTITIONS_DEFAULT = 64;
 const CHOICES = {
@@ -66,11 +67,12 @@ export interface KeyspaceOptions extends PlacementSettings {
 }
 
 export async function ensureKeyspace(
-  { client, timers }: Host,
+  host: Host,
   name: string,
   options: KeyspaceOptions,
   signal: AbortSignal,
 ): Promise<KeyspaceRecord> {
+  const { client, timers } = host;
   const { leaseMs = LEASE_MS_DEFAULT, reassignAfterMs, requiredLabels, splitAt } = options;
   const { kind = splitAt === undefined ? "hash" : "range" } = options;
   const hashFunction = kind === "hash" ? (options.hashFunction ?? "xxh64") : undefined;
@@ -92,11 +94,18 @@ export async function ensureKeyspace(
     repairAfterMs: options.repairAfterMs,
     splitKeys: splitKeysOf(hashFunction, options),
   };
+  let isNew = false;
   for (let polls = 0; polls < READY_POLLS_MAX; polls++) {
     const record = (await keyspacesByName(client, { signal, withCounts: true })).get(name);
-    if (record?.state === "ready" && record.deleting !== true) return checked(record, options);
+    if (record?.state === "ready" && record.deleting !== true) {
+      checkFixedTerms(record, options);
+      if (!isNew) await warnOfUnappliedTerms(host, record, options, signal);
+      return record;
+    }
     if (record === undefined)
-      await client.keyspaces.createKeyspace(request, { signal }).catch(ignoreRace);
+      isNew = await client.keyspaces
+        .createKeyspace(request, { signal })
+        .then(() => true, ignoreRace);
     else await sleep(timers, READY_POLL_MS);
   }
   throw localError("TRANSIENT", `keyspace ${name} is still being created or deleted; try again`);
@@ -126,7 +135,7 @@ function splitKeysOf(hashFunction: HashFunction | undefined, options: KeyspaceOp
   throw new RangeError("splitAt has an empty or repeated key; remove it");
 }
 
-function checked(record: KeyspaceRecord, options: KeyspaceOptions): KeyspaceRecord {
+function checkFixedTerms(record: KeyspaceRecord, options: KeyspaceOptions): void {
   const { partitions, splitAt } = options;
   const impliedKind = splitAt === undefined ? partitions && "hash" : "range";
   const settings = [
@@ -146,7 +155,7 @@ function checked(record: KeyspaceRecord, options: KeyspaceOptions): KeyspaceReco
   }
   const { minInSync = 1, name } = record;
   const wanted = options.minInSync ?? 1;
-  if (minInSync >= wanted) return record;
+  if (minInSync >= wanted) return;
   throw localError(
     "ALREADY_EXISTS",
     `keyspace ${name} exists with minInSync ${minInSync}; raise it with ` +
@@ -155,6 +164,7 @@ function checked(record: KeyspaceRecord, options: KeyspaceOptions): KeyspaceReco
 }
 
 /** Another process has created the keyspace first. */
-function ignoreRace(error: unknown): void {
+function ignoreRace(error: unknown): false {
   if (!(error instanceof CoordinationError) || error.reason !== "ALREADY_EXISTS") throw error;
+  return false;
 }

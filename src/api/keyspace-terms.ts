@@ -1,0 +1,96 @@
+/**
+ * The terms of `ensureKeyspace` that an existing keyspace does not have. They get a warning and not
+ * an error, because an operator may have changed the keyspace on purpose.
+ */
+
+import { type Bytes, compareBytes } from "../base/bytes.ts";
+import { commandLine } from "../base/command-line.ts";
+import { keyToBytes } from "../base/key.ts";
+import { warnOfIgnored } from "../base/unknown-options.ts";
+import { CoordinationError } from "../client/errors.ts";
+import type { KeyspaceRecord } from "../wire/api.ts";
+import type { KeyspaceOptions } from "./ensure-keyspace.ts";
+import type { Host } from "./host.ts";
+
+/** Even with the longest keys, one lookup stays within the size limits of a call. */
+const KEYS_PER_LOOKUP = 100;
+const REPAIR_AFTER_MS_DEFAULT = 20_000;
+
+/** A difference in one of these is an error, or concerns the ranges. */
+type CheckedElsewhere =
+  | "kind"
+  | "hashFunction"
+  | "data"
+  | "mode"
+  | "replicas"
+  | "partitions"
+  | "splitAt";
+
+export async function warnOfUnappliedTerms(
+  host: Host,
+  record: KeyspaceRecord,
+  options: KeyspaceOptions,
+  signal: AbortSignal,
+): Promise<void> {
+  const { name, partitions, rangeCount, reassignAfterMs = 0 } = record;
+  const warn = (term: string, actual: string, remedy: string): void => {
+    const cause = `ensureKeyspace did not apply ${term}, because keyspace ${name} exists with`;
+    warnOfIgnored(`${cause} ${actual}; change the option, or ${remedy}`, host.log);
+  };
+  const settings = {
+    leaseMs: record.leaseDurationMs,
+    placement: record.placement ?? "manual",
+    reassignAfterMs,
+    requiredLabels: record.requiredLabels ?? {},
+    minInSync: record.minInSync ?? 1,
+    repairAfterMs: record.repairAfterMs ?? Math.max(reassignAfterMs, REPAIR_AFTER_MS_DEFAULT),
+  } satisfies Record<Exclude<keyof KeyspaceOptions, CheckedElsewhere>, unknown>;
+  for (const [option, actual] of Object.entries(settings)) {
+    const wanted = termText(options[option as keyof typeof settings] ?? actual);
+    if (wanted === termText(actual)) continue;
+    warn(
+      `${option} ${wanted}`,
+      termText(actual),
+      `use \`${commandLine("keyspace update", [name])}\``,
+    );
+  }
+  if (record.uncounted === true) return;
+  // After a split or merge the first count is unknown, and more ranges than asked for are normal.
+  const isOtherCount = (count: number): boolean =>
+    partitions === undefined ? rangeCount < count : partitions !== count;
+  const remedy = "use another name";
+  if (options.partitions && isOtherCount(options.partitions)) {
+    warn(`partitions ${options.partitions}`, String(rangeCount), remedy);
+  }
+  const keys = options.splitAt?.map(keyToBytes);
+  if (keys && (isOtherCount(keys.length + 1) || (await lacksBoundary(host, name, keys, signal)))) {
+    warn("splitAt", "other boundaries", remedy);
+  }
+}
+
+function termText(value: string | number | Readonly<Record<string, string>>): string {
+  if (typeof value !== "object") return String(value);
+  const labels = value instanceof Map ? [...value] : Object.entries(value);
+  return JSON.stringify(labels.map((pair) => pair.join("=")).toSorted());
+}
+
+async function lacksBoundary(
+  { client }: Host,
+  keyspace: string,
+  all: readonly Bytes[],
+  signal: AbortSignal,
+): Promise<boolean> {
+  try {
+    for (let from = 0; from < all.length; from += KEYS_PER_LOOKUP) {
+      const keys = all.slice(from, from + KEYS_PER_LOOKUP);
+      const { routes } = await client.directory.lookupBatch({ keyspace, keys }, { signal });
+      const startsRange = (key: Bytes): boolean =>
+        routes.some(({ descriptor }) => compareBytes(descriptor.span.startKey, key) === 0);
+      if (!keys.every(startsRange)) return true;
+    }
+  } catch (error) {
+    // The keyspace exists, so a comparison that cannot be made must not stop the program.
+    if (!(error instanceof CoordinationError)) throw error;
+  }
+  return false;
+}

@@ -1,0 +1,43 @@
+// What `ensureKeyspace` says when the keyspace exists with other terms.
+import { expect, test } from "vitest";
+import { expectedOf } from "../../src/client/expected-range.ts";
+import type { KeyspaceOptions } from "../../src/index.ts";
+import { there } from "../there.ts";
+import { processWarnings } from "../warnings.ts";
+import { World } from "./world.ts";
+
+const MANY = Array.from({ length: 150 }, (_, at) => `k${at}`);
+
+test.each<[string, KeyspaceOptions, KeyspaceOptions]>([
+  ["partitions 8", { partitions: 4 }, { partitions: 8 }],
+  ["partitions 2", { partitions: 4 }, { partitions: 2 }],
+  ["leaseMs 5000", { leaseMs: 4_000 }, { leaseMs: 5_000 }],
+  ["placement auto", { placement: "manual" }, { placement: "auto" }],
+  ["reassignAfterMs 9", { reassignAfterMs: 0 }, { reassignAfterMs: 9 }],
+  [
+    'requiredLabels ["a=1"]',
+    { requiredLabels: { b: "2", a: "1" } },
+    { requiredLabels: { a: "1" } },
+  ],
+  ["minInSync 1", { replicas: 3, minInSync: 2 }, { minInSync: 1 }],
+  ["repairAfterMs 9", { repairAfterMs: 0 }, { repairAfterMs: 9 }],
+  ["splitAt", { splitAt: ["m", "g"] }, { splitAt: ["m"] }],
+  ["splitAt", { splitAt: [...MANY, "m"] }, { splitAt: [...MANY, "n"] }],
+])("%s gets one warning, and equal or omitted terms get none", async (term, first, second) => {
+  const [{ cadastre }, warnings] = [new World(), processWarnings()];
+  const name = `terms-${first.splitAt?.length ?? 0}`;
+  for (const options of [first, first, {}]) await cadastre.ensureKeyspace(name, options);
+  expect(warnings).toEqual([]);
+  for (const options of [second, second]) await cadastre.ensureKeyspace(name, options);
+  expect(warnings).toEqual([expect.stringContaining(`did not apply ${term}, because`)]);
+});
+
+test("a later split is no reason to warn", async () => {
+  const [world, warnings] = [new World(), processWarnings()];
+  await world.keyspace({ splitAt: ["m"] });
+  const first = there((await world.ranges())[0]);
+  const split = { group: first.group, range: expectedOf(first), splitKey: Buffer.from("g") };
+  await world.cadastre.client.ownership.splitRange(split);
+  await world.keyspace({ splitAt: ["m"] });
+  expect([(await world.ranges()).length, warnings]).toEqual([3, []]);
+});
