@@ -12,6 +12,14 @@ import { localError, toError } from "./errors.ts";
 import type { Host } from "./host.ts";
 import type { JoinOptions } from "./node/join-options.ts";
 import { StorageNode } from "./node/storage-node.ts";
+import {
+  warnOfDeduplication,
+  warnOfJoinOptions,
+  warnOfKeyspaceOptions,
+  warnOfRoutesOptions,
+  warnOfShardingOptions,
+  warnOfWorkOptions,
+} from "./option-names.ts";
 import { Front } from "./proxy/front.ts";
 import { proxyListener } from "./proxy/listeners.ts";
 import type { ProxyListener, ShardingOptions } from "./proxy/options.ts";
@@ -46,6 +54,7 @@ export class Cadastre {
     name: string,
     options: KeyspaceOptions & WaitOptions = {},
   ): Promise<KeyspaceRecord> {
+    warnOfKeyspaceOptions(options, this.#host.log);
     this.#checkOpen();
     const { timers } = this.#host;
     return this.#waiting(options, (signal) =>
@@ -62,6 +71,8 @@ export class Cadastre {
    * before the next `await`. Also throws a NodeDataError if the data directory cannot be used.
    */
   async join(options: JoinOptions): Promise<StorageNode> {
+    warnOfJoinOptions(options, this.#host.log);
+    warnOfDeduplication(options.deduplication, this.#host.log);
     return this.#add(options, (signal, forget) =>
       StorageNode.join(this.#host, { ...options, signal }, forget),
     );
@@ -79,6 +90,7 @@ export class Cadastre {
    * }, { id: "w1" });
    */
   async work(keyspace: string, work: WorkFunction, options: WorkOptions): Promise<Worker> {
+    warnOfWorkOptions(options, this.#host.log);
     return this.#add({ ...options }, (signal, forget) =>
       Worker.start(this.#host, { keyspace, work, options: { ...options, signal } }, forget),
     );
@@ -98,6 +110,7 @@ export class Cadastre {
 
   /** Opens a cache of the keyspace's routes, which a watch keeps current. */
   async routes(keyspace: string, options: RoutesOptions = {}): Promise<Routes> {
+    warnOfRoutesOptions(options, this.#host.log);
     this.#checkOpen();
     return Routes.open(this.#host, keyspace, options);
   }
@@ -109,6 +122,7 @@ export class Cadastre {
    * @example http.createServer(cadastre.gateway({ keyspace: "tenants", key: "/tenants/:key" }));
    */
   gateway(options: ShardingOptions): ProxyListener {
+    warnOfShardingOptions(options, this.#host.log);
     this.#checkOpen();
     const { log } = this.#host;
     const warn = (error: unknown): void =>

@@ -3,6 +3,7 @@
  * each node's data directory, and the process's own clocks and signals.
  */
 
+import { warnOfTlsOptions } from "../client/grpc/option-names.ts";
 import { connect as connectClient, processTimers } from "../client/grpc/process-client.ts";
 import { startRenewalThread } from "../fence/grpc/renewal-thread.ts";
 import { openNodeData } from "../fence/stores/node-data.ts";
@@ -14,6 +15,7 @@ import { isAddress } from "./claim.ts";
 import { checkLimits } from "./errors.ts";
 import { NodeAgent } from "./http/node-agent.ts";
 import { type Logger, openLog } from "./observe/log.ts";
+import { warnOfConnectOptions } from "./option-names.ts";
 import { onSignals } from "./signals.ts";
 
 /** Below the 5 s after which Node's HTTP server closes an idle connection. */
@@ -42,8 +44,9 @@ export interface ConnectOptions {
  */
 export function connect(
   endpoints: string | readonly string[],
-  { logger, timeoutMs = 10_000, tls }: ConnectOptions = {},
+  options: ConnectOptions = {},
 ): Cadastre {
+  const { logger, timeoutMs = 10_000, tls } = options;
   const servers = [endpoints]
     .flat()
     .join(",")
@@ -56,13 +59,15 @@ export function connect(
   checkLimits({ timeoutMs });
   const clock = new OwnerClock();
   const log = openLog(logger, clock, processTimers);
+  warnOfConnectOptions(options, log);
+  warnOfTlsOptions(tls, log);
   const files = tls && tlsFilesOf(tls);
   if (files !== undefined && log !== undefined) {
     files.onProblem = ({ message }) => log.write("warn", "TLS reload failed", { problem: message });
   }
   return new Cadastre({
     log,
-    client: connectClient(servers, { defaultDeadlineMs: timeoutMs, tls }),
+    client: connectClient(servers, { defaultDeadlineMs: timeoutMs, tls, warningLog: log }),
     clock,
     timers: processTimers,
     agent: new NodeAgent({ keepAlive: true, timeout: IDLE_CONNECTION_MS }, files),

@@ -6,6 +6,7 @@
 import { type Bytes, compareBytes } from "../base/bytes.ts";
 import { commandLine } from "../base/command-line.ts";
 import { keyToBytes } from "../base/key.ts";
+import { REPAIR_AFTER_MS_DEFAULT } from "../base/lease-timing.ts";
 import { warnOfIgnored } from "../base/unknown-options.ts";
 import { CoordinationError } from "../client/errors.ts";
 import type { KeyspaceRecord } from "../wire/api.ts";
@@ -14,7 +15,6 @@ import type { Host } from "./host.ts";
 
 /** Even with the longest keys, one lookup stays within the size limits of a call. */
 const KEYS_PER_LOOKUP = 100;
-const REPAIR_AFTER_MS_DEFAULT = 20_000;
 
 /** A difference in one of these is an error, or concerns the ranges. */
 type CheckedElsewhere =

@@ -3,11 +3,12 @@
  * transport. The route cache decides where each attempt goes and what follows a failure.
  */
 
-import type { Agent } from "node:http";
 import { type ClientUnaryCall, Metadata, type requestCallback } from "@grpc/grpc-js";
 import { type Key, keyToBytes } from "../base/key.ts";
 import { failed, type Result } from "../base/result.ts";
+import { knownOptions } from "../base/unknown-options.ts";
 import { callNode } from "../client/grpc/node-call.ts";
+import { CACHE_OPTIONS } from "../client/option-names.ts";
 import type { CachedRoute } from "../client/routing/map/packed-route.ts";
 import type { RouteCache } from "../client/routing/route-cache.ts";
 import type {
@@ -36,6 +37,7 @@ import {
 } from "./http/received.ts";
 import { RESPONSE_BYTES_MAX } from "./http/response.ts";
 import { RouteObserver } from "./observe/route-observer.ts";
+import { warnOfFetchOptions, warnOfSendOptions } from "./option-names.ts";
 
 /** Twice the default lease, so that a request outlasts a failover. */
 export const DEADLINE_MS = 20_000;
@@ -81,30 +83,34 @@ export class Routes {
   readonly keyspace: string;
   readonly #cache: RouteCache;
   readonly #observer: RouteObserver;
-  readonly #agent: Agent;
+  readonly #host: Host;
   readonly #maxResponseBytes: number;
 
   constructor(
     cache: RouteCache,
     observer: RouteObserver,
-    agent: Agent,
+    host: Host,
     maxResponseBytes: number = RESPONSE_BYTES_MAX,
   ) {
     this.keyspace = cache.keyspace;
     this.#cache = cache;
     this.#observer = observer;
-    this.#agent = agent;
+    this.#host = host;
     this.#maxResponseBytes = maxResponseBytes;
   }
 
   /** See `Cadastre.routes`. */
   static async open(host: Host, keyspace: string, options: RoutesOptions): Promise<Routes> {
-    const { maxResponseBytes, ...cacheOptions } = options;
+    const { maxResponseBytes } = options;
     checkLimits({ maxResponseBytes });
     const observer = new RouteObserver(host, keyspace);
     const onEvent = observer.listener(options.onEvent);
-    const cache = await host.client.routes({ ...cacheOptions, keyspace, onEvent });
-    return new Routes(cache, observer, host.agent, maxResponseBytes);
+    const cache = await host.client.routes({
+      ...knownOptions(options, CACHE_OPTIONS),
+      keyspace,
+      onEvent,
+    });
+    return new Routes(cache, observer, host, maxResponseBytes);
   }
 
   /** The cached route of a key, or undefined. Never waits. */
@@ -155,6 +161,7 @@ export class Routes {
     send: (to: Target, control?: AttemptControl) => Promise<Result<Value, Refusal | Signal>>,
     options: SendOptions = {},
   ): Promise<Routed<Value>> {
+    warnOfSendOptions(options, this.#host.log);
     const attempt: SendTo<Value> = async (to, control) => {
       const result = await send(to, control);
       if (result.ok) return result;
@@ -188,8 +195,13 @@ export class Routes {
     options: FetchOptions & SendOptions,
     present: Presenter<Value>,
   ): Promise<Value> {
+    warnOfFetchOptions(options, this.#host.log);
     const request = plainRequest(options) ?? (await prepareRequest(options));
-    const transport = { agent: this.#agent, maxResponseBytes: this.#maxResponseBytes, present };
+    const transport = {
+      agent: this.#host.agent,
+      maxResponseBytes: this.#maxResponseBytes,
+      present,
+    };
     const send: SendTo<Value> = (to, control) => sendRequest(transport, to, request, control);
     return (await this.#route(key, send, options)).value;
   }

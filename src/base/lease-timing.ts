@@ -26,3 +26,5 @@ export const GRACE_MS = 4_000;
  * a renewal that was refused meanwhile (decision 0031).
  */
 export const SUCCESSION_GRACE_MS = 500;
+/** Long enough for a node to restart, so that it only has to catch up. */
+export const REPAIR_AFTER_MS_DEFAULT = 20_000;

@@ -42,6 +42,16 @@ export function optionCheck<Options>(
   };
 }
 
+/** The part of `options` that an inner entry point knows, so that it has nothing to warn of. */
+export function knownOptions<Options extends object, Name extends string>(
+  options: Options,
+  names: Readonly<Record<Name, true>>,
+): Pick<Options, Name & keyof Options> {
+  const known = Object.keys(names).filter((name) => name in options);
+  const entries = known.map((name) => [name, options[name as keyof Options]]);
+  return Object.fromEntries(entries) as Pick<Options, Name & keyof Options>;
+}
+
 const isNewProblem = firstTimes();
 
 /** Reports other input that was not applied, once. `problem` gives the cause and the remedy. */

@@ -8,15 +8,21 @@
 
 import { type GroupId, type Revision, ROOT_GROUP } from "../base/brands.ts";
 import { RECENT_REVISION_MS } from "../base/request-timing.ts";
-import type { Prng } from "../base/prng.ts";
 import type * as api from "../wire/api.ts";
 import { reasonRow } from "../wire/errors.ts";
 import { Caller, type CallOptions } from "./call.ts";
-import type { ChannelFactory } from "./channel.ts";
+import type { ClientOptions } from "./client-options.ts";
 import { CoordinationError, localRefusal, noSuchKeyspace } from "./errors.ts";
 import { type MethodCore, readStatus, stubs } from "./methods.ts";
-import type { Clock, Timers } from "./ports.ts";
-import { RequestIds } from "./request-ids.ts";
+import {
+  warnOfCallOptions,
+  warnOfClientOptions,
+  warnOfMapWatchOptions,
+  warnOfScanInput,
+  warnOfWatchInput,
+  warnOfWatchOptions,
+} from "./option-names.ts";
+import { isDecided, randomClientId, RequestIds } from "./request-ids.ts";
 import type {
   ClientCluster,
   ClientDirectory,
@@ -31,12 +37,12 @@ import { type ScanInput, scanRanges } from "./scan.ts";
 import { SeenRevisions } from "./seen-revisions.ts";
 import { Servers } from "./servers.ts";
 import { type ReadStatus, shareStatusReads } from "./status-reads.ts";
+import { warnOfSpan } from "./unknown-fields.ts";
 import { VersionGate } from "./version-gate.ts";
 import { type WatchContext, watchFrames, type WatchOptions } from "./watch.ts";
 import { ShardMapCache } from "./shards/map-cache.ts";
 import { type WatchedShardMap, watchShardMap } from "./shards/map-watch.ts";
 import { type Destination, Redirects } from "./shards/redirects.ts";
-import { movedTo } from "../wire/spans.ts";
 
 const DEFAULT_DEADLINE_MS = 5_000;
 const BACKGROUND_STATUS_MS = 2_000;
@@ -44,21 +50,6 @@ const BACKGROUND_STATUS_MS = 2_000;
 const STATUS_INTERVAL_MS = 10_000;
 /** How often it is asked who is there while the known servers are of no use. */
 const SEARCH_INTERVAL_MS = 1_000;
-
-/** Options and dependencies of a {@link Client}. */
-export interface ClientOptions {
-  /** Addresses of one or more servers. The client discovers the others from the cluster. */
-  readonly endpoints: readonly string[];
-  readonly channels: ChannelFactory;
-  readonly clock: Clock;
-  readonly timers: Timers;
-  /** Source of jitter and of the default client id. Seed it differently in each process. */
-  readonly prng: Prng;
-  /** Unique per process, 1 to 64 characters of [A-Za-z0-9_.-]. Default: random. */
-  readonly clientId?: string | undefined;
-  /** Deadline of calls that set none. Default: 5,000 ms. */
-  readonly defaultDeadlineMs?: number | undefined;
-}
 
 /**
  * A client of one cluster. Its methods mirror the gRPC services. Each retries by the rules of
@@ -71,6 +62,8 @@ export class Client {
   readonly keyspaces: ClientKeyspaces;
   readonly moves: ClientMoves;
   readonly cluster: ClientCluster;
+  /** Where warnings of ignored options go; undefined: to `process.emitWarning`. */
+  readonly warningLog: ClientOptions["warningLog"];
   readonly #options: ClientOptions;
   readonly #methods: MethodCore;
   readonly #readStatus: ReadStatus;
@@ -84,6 +77,8 @@ export class Client {
   #lastStatusMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: ClientOptions) {
+    this.warningLog = options.warningLog;
+    warnOfClientOptions(options, this.warningLog);
     this.#options = options;
     this.#servers = new Servers({ ...options, onLost: () => this.#searchServers() });
     this.#seen = new SeenRevisions(options.clock);
@@ -105,6 +100,7 @@ export class Client {
     this.cluster = {
       ...cluster,
       getStatus: async (_request, limits = {}) => {
+        warnOfCallOptions(limits, this.warningLog);
         const status = await readStatus(this.#methods, undefined, limits);
         this.#noteStatus(status);
         return status;
@@ -137,6 +133,7 @@ export class Client {
    * later ids of this client.
    */
   async newRequestId(group: GroupId, options: CallOptions = {}): Promise<api.RequestId> {
+    warnOfCallOptions(options, this.warningLog);
     if (!this.#knowsRevision(group)) await this.#readRevision(group, options);
     return this.#makeRequestId(group);
   }
@@ -182,6 +179,9 @@ export class Client {
    * `failIfCompacted`), INVALID, DENIED, NOT_FOUND, CLUSTER_MISMATCH.
    */
   watch(request: WatchInput = {}, options: WatchOptions = {}): AsyncIterable<api.WatchFrame> {
+    warnOfSpan(request.span, this.warningLog);
+    warnOfWatchInput(request, this.warningLog);
+    warnOfWatchOptions(options, this.warningLog);
     return watchFrames(this.#context, request, options);
   }
 
@@ -190,8 +190,9 @@ export class Client {
    * change. A map may repeat, and is never older than the last. Resumes and ends as {@link watch}
    * does; a router answers DENIED. Calls do not need this: the client keeps a copy of its own.
    */
-  watchShardMap({ signal }: Pick<WatchOptions, "signal"> = {}): AsyncIterable<WatchedShardMap> {
-    return watchShardMap(this.#context, signal);
+  watchShardMap(options: Pick<WatchOptions, "signal"> = {}): AsyncIterable<WatchedShardMap> {
+    warnOfMapWatchOptions(options, this.warningLog);
+    return watchShardMap(this.#context, options.signal);
   }
 
   /**
@@ -200,6 +201,7 @@ export class Client {
    * the scan took so long that its revision is no longer kept; start it again.
    */
   scan(input: ScanInput, options: CallOptions = {}): AsyncIterable<api.RangeRecord> {
+    warnOfScanInput(input, this.warningLog);
     return scanRanges(this, input, options);
   }
 
@@ -245,6 +247,7 @@ export class Client {
         this.#withRequestId(given, group, options, run),
       groupOfKeyspace: (keyspace, options) => this.#groupOfKeyspace(keyspace, options),
       shardMap: this.#shardMap,
+      warningLog: this.warningLog,
     };
   }
 
@@ -382,19 +385,4 @@ export class Client {
     this.#lastStatusMs = nowMs;
     return true;
   }
-}
-
-/**
- * Whether nobody needs to ask for the id again: a server decided against it, or has forgotten it,
- * or it was never applied and the caller does not know it.
- */
-function isDecided(error: CoordinationError, wasMadeHere: boolean): boolean {
-  if (error.reason === "EXPIRED_ID" || movedTo(error.refusal) !== undefined) return true;
-  if (error.outcome === "unknown") return false;
-  return wasMadeHere || error.retry === "never" || error.retry === "refresh";
-}
-
-function randomClientId(prng: Prng): string {
-  const word = (): string => prng.nextUint32().toString(16).padStart(8, "0");
-  return `client-${word()}${word()}`;
 }

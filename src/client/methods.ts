@@ -6,6 +6,7 @@
 import { type GroupId, ROOT_GROUP } from "../base/brands.ts";
 import { failed, type Result } from "../base/result.ts";
 import { WHOLE_SPAN } from "../base/span.ts";
+import type { WarningLog } from "../base/unknown-options.ts";
 import type * as api from "../wire/api.ts";
 import { type AnyMethod, type CallContext, methodOf } from "../wire/api-services.ts";
 import { encodeTyped } from "../wire/exact-request.ts";
@@ -13,8 +14,10 @@ import { byMethod, type NamedRow } from "../wire/methods.ts";
 import type { CallRules, Need } from "../wire/rpc.ts";
 import type { CallOptions, CallSpec } from "./call.ts";
 import { CoordinationError } from "./errors.ts";
+import { warnOfCallOptions } from "./option-names.ts";
 import type { Call, Stubs } from "./requests.ts";
 import type { ShardMapCache } from "./shards/map-cache.ts";
+import { warnOfFields } from "./unknown-fields.ts";
 
 /** What the methods need from the client. */
 export interface MethodCore {
@@ -34,6 +37,7 @@ export interface MethodCore {
   /** Throws NOT_FOUND. */
   groupOfKeyspace(keyspace: string, options: CallOptions): Promise<GroupId>;
   readonly shardMap: ShardMapCache;
+  readonly warningLog?: WarningLog | undefined;
 }
 
 /** The fields that mean the same in every request that has them. */
@@ -99,6 +103,8 @@ function stub(core: MethodCore, named: NamedRow, rules: Rules): Call<AnyRequest,
     return core.groupOfKeyspace(target, options).then(identified);
   };
   return (input, options = {}) => {
+    warnOfFields(named, input, core.warningLog);
+    warnOfCallOptions(options, core.warningLog);
     try {
       return start(input, options);
     } catch (error) {

@@ -9,7 +9,10 @@
  */
 
 import type { GroupId, Revision } from "../base/brands.ts";
+import type { Prng } from "../base/prng.ts";
 import type { RequestId } from "../wire/api.ts";
+import { movedTo } from "../wire/spans.ts";
+import type { CoordinationError } from "./errors.ts";
 
 const UNRESOLVED_MAX = 256;
 /** Ids that may be made after one that is not under way. A hundred such clients fill a group. */
@@ -79,4 +82,19 @@ export class RequestIds {
     }
     return ids;
   }
+}
+
+/**
+ * Whether nobody needs to ask for the id again: a server decided against it, or has forgotten it,
+ * or it was never applied and the caller does not know it.
+ */
+export function isDecided(error: CoordinationError, wasMadeHere: boolean): boolean {
+  if (error.reason === "EXPIRED_ID" || movedTo(error.refusal) !== undefined) return true;
+  if (error.outcome === "unknown") return false;
+  return wasMadeHere || error.retry === "never" || error.retry === "refresh";
+}
+
+export function randomClientId(prng: Prng): string {
+  const word = (): string => prng.nextUint32().toString(16).padStart(8, "0");
+  return `client-${word()}${word()}`;
 }

@@ -19,6 +19,12 @@ import type { Reason } from "../wire/errors.ts";
 import { type DrainLeft, tellAll, untilDrained } from "./group/giving-up.ts";
 import { refusedHere } from "./group/group-context.ts";
 import type { GroupSeat } from "./group/group-seat.ts";
+import {
+  warnOfCloseOptions,
+  warnOfLeaveOptions,
+  warnOfReleaseOptions,
+  warnOfSeatOptions,
+} from "./option-names.ts";
 import { SeatGroups } from "./seat-groups.ts";
 import type { Admission, JointAdmission } from "./guard/admission.ts";
 import { admit, admitAll, type GuardRequest, type GuardWorld } from "./guard/guard.ts";
@@ -50,6 +56,7 @@ export const DRAIN_MS = 5_000;
  * after `registerDeadlineMs`. A retry is safe, because an unused incarnation owns nothing.
  */
 export async function takeSeat(options: SeatOptions): Promise<Seat> {
+  warnOfSeatOptions(options, options.client.warningLog);
   const registered = await untilAvailable(() => registerProcess(options), options);
   return new Seat(options, registered);
 }
@@ -246,6 +253,7 @@ export class Seat {
     rangeIds: readonly string[] | "all",
     options: { readonly drain?: (() => Promise<void>) | undefined } = {},
   ): Promise<void> {
+    warnOfReleaseOptions(options, this.#options.client.warningLog);
     const given = this.#groups.map((group) => group.stopServing(rangeIds));
     for (const { stopping } of given) if (stopping !== undefined) await stopping;
     await options.drain?.();
@@ -283,6 +291,7 @@ export class Seat {
    * releases the rest, and closes the seat. Does not throw if the cluster is unavailable.
    */
   async leave(options: { readonly timeoutMs?: number | undefined } = {}): Promise<void> {
+    warnOfLeaveOptions(options, this.#options.client.warningLog);
     const owner = { nodeId: this.nodeId, incarnation: this.incarnation };
     const report = (error: unknown): void => {
       this.#emit(refusedEvent("release", asCoordinationError(error)));
@@ -307,6 +316,7 @@ export class Seat {
     readonly release: boolean;
     readonly drain?: (() => Promise<void>) | undefined;
   }): Promise<void> {
+    warnOfCloseOptions(options, this.#options.client.warningLog);
     if (options.release && !this.#stopping.signal.aborted) {
       try {
         await this.release("all", { drain: options.drain });

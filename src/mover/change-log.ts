@@ -7,6 +7,7 @@
 import { decode, encode, struct, uint } from "../base/codec.ts";
 import type { Bytes } from "../base/bytes.ts";
 import { spanContains } from "../base/span.ts";
+import { type OptionCheck, optionCheck } from "../base/unknown-options.ts";
 import { changeFields } from "./messages.ts";
 import {
   type Change,
@@ -16,6 +17,10 @@ import {
   type LoggedChange,
   type Receipt,
 } from "./range-mover.ts";
+
+const warnOfUnknown: OptionCheck = optionCheck<
+  NonNullable<ConstructorParameters<typeof ChangeLog>[0]>
+>("ChangeLog", { maxBytes: true });
 
 const RECORD = struct<LoggedChange>({ position: uint, ...changeFields });
 /** The heap that a record takes beside its keys and values, roughly. */
@@ -46,8 +51,9 @@ export class ChangeLog {
   #bytes = 0;
 
   /** The oldest changes are forgotten beyond `maxBytes`. Default: 32 MiB. */
-  constructor({ maxBytes = 32 * 1024 * 1024 }: { readonly maxBytes?: number | undefined } = {}) {
-    this.#maxBytes = maxBytes;
+  constructor(options: { readonly maxBytes?: number | undefined } = {}) {
+    warnOfUnknown(options);
+    this.#maxBytes = options.maxBytes ?? 32 * 1024 * 1024;
   }
 
   /** Takes the stored records in the order of their positions. Throws if one is damaged. */

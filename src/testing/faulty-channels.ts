@@ -9,6 +9,7 @@
 
 import type { Prng } from "../base/prng.ts";
 import { failed, type Result } from "../base/result.ts";
+import { type OptionCheck, optionCheck } from "../base/unknown-options.ts";
 import type { ChannelFactory, ServerChannel } from "../client/channel.ts";
 import { localRefusal } from "../client/errors.ts";
 import type { Header, Refusal, ShardMapFrame, WatchFrame, WatchRequest } from "../wire/api.ts";
@@ -18,6 +19,20 @@ import type { CutKind } from "./faulty-network.ts";
 import { FrameInbox } from "./frame-inbox.ts";
 import type { ProcessClock } from "./process-clock.ts";
 import type { VirtualClock } from "./virtual-clock.ts";
+
+const warnOfUnknown: OptionCheck = optionCheck<ConstructorParameters<typeof FaultyChannels>[0]>(
+  "FaultyChannels",
+  {
+    world: true,
+    prng: true,
+    quality: true,
+    serverAt: true,
+    onHarm: true,
+    onServe: true,
+    onWatch: true,
+    onBug: true,
+  },
+);
 
 /** What happens to each call and answer; chances are fractions of 1. */
 export interface ChannelQuality {
@@ -104,6 +119,7 @@ export class FaultyChannels {
   readonly #streams = new Set<OpenStream>();
 
   constructor(options: FaultyChannelsOptions) {
+    warnOfUnknown(options);
     this.#options = options;
     this.#quality = options.quality;
   }

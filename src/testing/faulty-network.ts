@@ -9,6 +9,7 @@
 
 import type { ServerId } from "../base/brands.ts";
 import type { Prng } from "../base/prng.ts";
+import { type OptionCheck, optionCheck } from "../base/unknown-options.ts";
 import type { Envelope } from "../raft/messages.ts";
 import type {
   ForwardAnswer,
@@ -19,6 +20,11 @@ import type {
 } from "../replica/ports.ts";
 import { type Meeter, PeerMeetings } from "./peer-meetings.ts";
 import type { VirtualClock } from "./virtual-clock.ts";
+
+const warnOfUnknown: OptionCheck = optionCheck<ConstructorParameters<typeof FaultyNetwork>[0]>(
+  "FaultyNetwork",
+  { world: true, prng: true, quality: true, onHarm: true, mayMeet: true },
+);
 
 /** What happens to each message of a link; chances are fractions of 1. */
 export interface LinkQuality {
@@ -98,6 +104,7 @@ export class FaultyNetwork {
     /** Decides whether two servers that can reach each other complete their handshake now. */
     readonly mayMeet?: (one: ServerId, other: ServerId) => boolean;
   }) {
+    warnOfUnknown(options);
     this.#world = options.world;
     this.#prng = options.prng;
     this.#quality = options.quality;

@@ -5,6 +5,7 @@
 
 import type { ServerId } from "../base/brands.ts";
 import type { Prng } from "../base/prng.ts";
+import { type OptionCheck, optionCheck } from "../base/unknown-options.ts";
 import type {
   SnapshotChunk,
   SnapshotFile,
@@ -14,6 +15,11 @@ import type {
 } from "../replica/ports.ts";
 import type { ProcessClock } from "./process-clock.ts";
 import type { VirtualClock } from "./virtual-clock.ts";
+
+const warnOfUnknown: OptionCheck = optionCheck<ConstructorParameters<typeof FaultySnapshots>[0]>(
+  "FaultySnapshots",
+  { world: true, prng: true, quality: true, isCut: true, onBroken: true },
+);
 
 export interface SnapshotQuality {
   readonly chunkBytes: number;
@@ -48,6 +54,7 @@ export class FaultySnapshots {
     readonly isCut: (from: ServerId, to: ServerId) => boolean;
     readonly onBroken?: () => void;
   }) {
+    warnOfUnknown(options);
     this.#world = options.world;
     this.#prng = options.prng;
     this.#quality = options.quality;

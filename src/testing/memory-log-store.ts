@@ -8,6 +8,7 @@
 
 import { assert, defined } from "../base/assert.ts";
 import type { GroupId, LogIndex, LogTimeMs, ReplicaId, Term } from "../base/brands.ts";
+import { type OptionCheck, optionCheck } from "../base/unknown-options.ts";
 import type { DurableStep, LoadedReplica, LogStore } from "../replica/ports.ts";
 import type { Configuration } from "../raft/configuration.ts";
 import {
@@ -19,6 +20,11 @@ import {
 } from "../raft/types.ts";
 import { StorageError } from "../storage/errors.ts";
 import { assertStepFits, type KnownLog, lastKeptIndex } from "../storage/log/step-contract.ts";
+
+const warnOfUnknown: OptionCheck = optionCheck<ConstructorParameters<typeof MemoryLogStore>[0]>(
+  "MemoryLogStore",
+  { replicas: true, onFatal: true, durable: true },
+);
 
 /** A replica as it is created: no entries, no vote. */
 export interface MemoryReplica {
@@ -43,6 +49,7 @@ export class MemoryLogStore implements LogStore {
     readonly onFatal?: (error: StorageError) => void;
     readonly durable?: ReadonlyMap<GroupId, MemoryLog>;
   }) {
+    warnOfUnknown(options);
     this.#replicas = options.replicas.toSorted((a, b) => a.group - b.group);
     this.#onFatal = options.onFatal ?? ignoreFailure;
     this.#durable = copyLogs(this.#replicas, options.durable);

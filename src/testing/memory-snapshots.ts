@@ -8,6 +8,7 @@ import { assert, defined } from "../base/assert.ts";
 import { type Bytes, concatBytes } from "../base/bytes.ts";
 import type { GroupId, ServerId } from "../base/brands.ts";
 import { crc32c } from "../base/crc32c.ts";
+import { type OptionCheck, optionCheck } from "../base/unknown-options.ts";
 import type { LogPosition } from "../raft/types.ts";
 import type {
   SnapshotChunk,
@@ -21,6 +22,10 @@ import type {
   Timers,
 } from "../replica/ports.ts";
 import { StorageError } from "../storage/errors.ts";
+
+const warnOfUnknown: OptionCheck = optionCheck<
+  ConstructorParameters<typeof MemorySnapshotNetwork>[0]
+>("MemorySnapshotNetwork", { timers: true, reaches: true, chunkBytes: true, chunkMs: true });
 
 export type SnapshotOperation =
   | "create"
@@ -199,6 +204,7 @@ export class MemorySnapshotNetwork {
   readonly #stores = new Map<ServerId, SnapshotStore>();
 
   constructor(options: MemorySnapshotNetworkOptions) {
+    warnOfUnknown(options);
     this.#options = options;
   }
 

@@ -8,8 +8,13 @@
 
 import { assert } from "../base/assert.ts";
 import type { MonotonicMs } from "../base/brands.ts";
+import { type OptionCheck, optionCheck } from "../base/unknown-options.ts";
 import type { Clock, Timers } from "../replica/ports.ts";
 import type { VirtualClock } from "./virtual-clock.ts";
+
+const warnOfUnknown: OptionCheck = optionCheck<
+  NonNullable<ConstructorParameters<typeof ProcessClock>[1]>
+>("ProcessClock", { rate: true, startMs: true, onRan: true });
 
 /** Timers are never early by the process's own clock, whatever the rounding. */
 const LATE_MS = 0.001;
@@ -37,6 +42,7 @@ export class ProcessClock implements Clock, Timers {
       readonly onRan?: () => void;
     } = {},
   ) {
+    warnOfUnknown(options);
     this.#world = world;
     this.#onRan = options.onRan ?? ((): void => {});
     this.#rate = options.rate ?? 1;

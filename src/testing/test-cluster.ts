@@ -9,7 +9,9 @@ import type { ConnectOptions } from "../api/connect.ts";
 import type { StorageNode } from "../api/node/storage-node.ts";
 import type { JoinOptions } from "../api/node/join-options.ts";
 import { openLog } from "../api/observe/log.ts";
+import { warnOfConnectOptions } from "../api/option-names.ts";
 import { Prng } from "../base/prng.ts";
+import { type OptionCheck, optionCheck } from "../base/unknown-options.ts";
 import { Client } from "../client/client.ts";
 import type { Clock, Timers } from "../client/ports.ts";
 import { systemClock, systemTimers } from "../server/transport/system.ts";
@@ -17,6 +19,10 @@ import { MemoryHttp } from "./memory-http.ts";
 import { MemoryNodeData } from "./memory-node-data.ts";
 import { MEMORY_ENDPOINT, MemoryServer } from "./memory-server.ts";
 import { MemoryTransfers } from "./mover/memory-transfers.ts";
+
+const warnOfUnknown: OptionCheck = optionCheck<TestClusterOptions>("createTestCluster", {
+  clock: true,
+});
 
 export interface TestClusterOptions {
   /** A VirtualClock lets a test skip over leases. Default: real time. */
@@ -37,6 +43,7 @@ export interface TestCluster {
 
 /** The cluster can be used at once. */
 export function createTestCluster(options: TestClusterOptions = {}): TestCluster {
+  warnOfUnknown(options);
   const clock = options.clock ?? systemClock;
   const timers = options.clock ?? systemTimers;
   const server = new MemoryServer(clock, timers);
@@ -46,12 +53,15 @@ export function createTestCluster(options: TestClusterOptions = {}): TestCluster
   const transfers = new MemoryTransfers(timers);
   return {
     transfers,
-    connect: ({ logger } = {}) => {
+    connect: (given = {}) => {
+      const log = openLog(given.logger, clock, timers);
+      warnOfConnectOptions(given, log);
       const connection = new TestConnection({
-        log: openLog(logger, clock, timers),
+        log,
         client: new Client({
           clock,
           timers,
+          warningLog: log,
           endpoints: [MEMORY_ENDPOINT],
           channels: () => server.channel(),
           prng: Prng.fromSeed(randomInt(2 ** 47)),

@@ -13,9 +13,15 @@
 import { assert } from "../base/assert.ts";
 import type { Bytes } from "../base/bytes.ts";
 import type { Prng } from "../base/prng.ts";
+import { type OptionCheck, optionCheck } from "../base/unknown-options.ts";
 import type { KeyValue, KeyValueStore, SyncedBatch } from "../storage/level/level-db.ts";
 import type { ProcessClock } from "./process-clock.ts";
 import type { VirtualClock } from "./virtual-clock.ts";
+
+const warnOfUnknown: OptionCheck = optionCheck<ConstructorParameters<typeof VirtualDisk>[0]>(
+  "VirtualDisk",
+  { world: true, prng: true, quality: true },
+);
 
 /** How the disk behaves; may be changed at any time. */
 export interface DiskQuality {
@@ -77,6 +83,7 @@ export class VirtualDisk {
     readonly prng: Prng;
     readonly quality: DiskQuality;
   }) {
+    warnOfUnknown(options);
     this.#world = options.world;
     this.#prng = options.prng;
     this.#quality = options.quality;

@@ -11,10 +11,16 @@
 import { assert } from "../base/assert.ts";
 import { type Bytes, EMPTY_BYTES } from "../base/bytes.ts";
 import type { Prng } from "../base/prng.ts";
+import { type OptionCheck, optionCheck } from "../base/unknown-options.ts";
 import { StorageError } from "../storage/errors.ts";
 import type { AppendFile, FileEntry, FileStore, ReadFile } from "../storage/files.ts";
 import type { ProcessClock } from "./process-clock.ts";
 import type { VirtualClock } from "./virtual-clock.ts";
+
+const warnOfUnknown: OptionCheck = optionCheck<ConstructorParameters<typeof VirtualFiles>[0]>(
+  "VirtualFiles",
+  { world: true, prng: true, syncMsMax: true },
+);
 
 interface Inode {
   content: Bytes;
@@ -50,6 +56,7 @@ export class VirtualFiles {
     readonly prng: Prng;
     readonly syncMsMax: number;
   }) {
+    warnOfUnknown(options);
     this.#world = options.world;
     this.#prng = options.prng;
     this.#syncMsMax = options.syncMsMax;

@@ -149,6 +149,8 @@ export interface MethodRow<Request, Answer> extends Access<Request, Answer> {
   readonly admission: "keepsRanges" | "other";
   /** Without an answer its outcome is unknown; a read is simply asked again. */
   readonly mutates: boolean;
+  /** The fields of the request, in camelCase. */
+  readonly fieldNames: readonly string[];
   readonly encodeRequest: (request: Request) => Buffer;
   /** INVALID names the field. */
   readonly decodeRequest: (bytes: Uint8Array) => Result<Request, Refusal>;
@@ -244,6 +246,7 @@ export function methodRow<Request, Answer>(
     isRoutine,
     admission,
     mutates: retry !== "read",
+    fieldNames: requestType.fields.map(({ name }) => name),
     encodeRequest: request.encode,
     decodeRequest: (bytes) => requestOrInvalid(request.decode(bytes)),
     encodeAnswer: answer.encode,

@@ -32,15 +32,16 @@ export class Application extends World {
   /** With `flushMs`, the node logs its events and has a `releasing` listener that takes so long. */
   async add(id: string, options: Partial<JoinOptions> & { flushMs?: number } = {}) {
     const mover = this.#isLocal ? new MemoryStore() : undefined;
-    const node = await this.join(id, { dataDir: id, mover, ...options });
+    const { flushMs, ...join } = options;
+    const node = await this.join(id, { dataDir: id, mover, ...join });
     this.nodes.set(
       id,
       node.on("warning", ({ message }) => this.warnings.push(message)),
     );
-    if (options.flushMs === undefined) return node;
+    if (flushMs === undefined) return node;
     const flush: () => unknown = async () => {
       this.log.push(`${id} releasing`);
-      await this.pass(options.flushMs ?? 0);
+      await this.pass(flushMs);
       this.log.push(`${id} flushed`);
     };
     return node.on("releasing", flush).on("acquired", ({ signal }) => {

@@ -12,7 +12,7 @@ describe.each([
   { name: "shared data", data: "shared" },
   { name: "local data", data: "local" },
   { name: "replicas", data: "local", replicas: 2 },
-] as const)("$name", (keyspace) => {
+] as const)("$name", ({ name: _name, ...keyspace }) => {
   test("balancing neither interrupts nor delays slow requests, and follows when they end", async () => {
     const app = await Application.start({ ...keyspace, splitAt: ["m"] });
     const a = await app.add("a");

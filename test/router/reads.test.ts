@@ -278,7 +278,8 @@ test.each([LOCAL, LINEARIZABLE])("a router hashes keys as a server does: %o", as
   const { route } = await cluster.result(directory.lookup({ ...asked, key: position }));
   const one = directory.lookup({ ...asked, hashKey: true });
   expect(await cluster.result(one)).toMatchObject({ route, position });
-  const many = directory.lookupBatch({ ...asked, keys: [asked.key], hashKeys: true });
+  const { key, ...shared } = asked;
+  const many = directory.lookupBatch({ ...shared, keys: [key], hashKeys: true });
   expect(await cluster.result(many)).toMatchObject({ routes: [route], positions: [position] });
   expect(lookups[read === LOCAL ? "cache" : "directory"]).toBe(3);
   const unhashed = directory.lookup(asked).catch((error: unknown) => error);

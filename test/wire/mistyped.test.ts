@@ -125,7 +125,7 @@ test("an omitted boolean is false, unless true is cautious or relied on", async 
 });
 
 test("every other omitted or mistyped value is rejected, or has a recorded meaning", async () => {
-  processWarnings();
+  const warnings = processWarnings();
   const shown = (value: unknown): string => inspect(value, { breakLength: Infinity });
   const lines: string[] = [];
   for (const { kind, name, send } of FIELDS) {
@@ -139,6 +139,7 @@ test("every other omitted or mistyped value is rejected, or has a recorded meani
     }
     if (meanings.length > 0) lines.push(`${name}: ${meanings.join(", ")}\n`);
   }
+  expect(warnings).toEqual([expect.stringContaining("read has no known kind")]);
   await expect(lines.toSorted().join("")).toMatchFileSnapshot("accepted-fields.txt");
 });
 

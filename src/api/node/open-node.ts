@@ -3,7 +3,9 @@
  * If any step fails, what was opened before it is closed again.
  */
 
+import { knownOptions } from "../../base/unknown-options.ts";
 import { untilAvailable } from "../../client/until-available.ts";
+import { SEAT_OPTIONS } from "../../fence/option-names.ts";
 import { freshNonce } from "../../fence/process/fresh-nonce.ts";
 import { type Seat, takeSeat } from "../../fence/seat.ts";
 import type { SeatEvent } from "../../fence/seat-events.ts";
@@ -77,7 +79,7 @@ export async function openNode<Node>(
     const epochs = options.epochs ?? data;
     attachment = await attachMover(options, { host, epochs, keyspaces, life, stopped });
     seat = await takeSeat({
-      ...world,
+      ...knownOptions(world, SEAT_OPTIONS),
       freshNonce,
       dataUuid: data.dataUuid,
       start: data.start,

@@ -22,6 +22,15 @@ import type { HttpHandler, HttpNode, HttpOptions } from "../http/answer.ts";
 import type { HttpResult } from "../http/response.ts";
 import { httpForwarder } from "../http/forward.ts";
 import { fastifyPlugin, httpListener } from "../http/listeners.ts";
+import {
+  warnOfGrpcOptions,
+  warnOfHttpOptions,
+  warnOfLeaveOptions,
+  warnOfProxyOptions,
+  warnOfRunAllOptions,
+  warnOfRunOptions,
+  warnOfShardingOptions,
+} from "../option-names.ts";
 import { shardingPlugin } from "../proxy/listeners.ts";
 import { NodeFronts } from "../proxy/node-fronts.ts";
 import type {
@@ -81,7 +90,11 @@ export class StorageNode extends EventEmitter<NodeEvents> {
       operations: new Operations(deduplication, host.clock),
       serialKeys: new SerialKeys(host.clock, options.maxInFlight),
       moving: parts.attachment?.start(parts.seat, (error) => this.#warn(error)),
-      queue: new RequestQueue({ ...options, clock: host.clock, timers: host.timers }),
+      queue: new RequestQueue({
+        maxInFlight: options.maxInFlight,
+        clock: host.clock,
+        timers: host.timers,
+      }),
       warn: (error) => this.#warn(error),
     });
     this.#http = {
@@ -158,6 +171,7 @@ export class StorageNode extends EventEmitter<NodeEvents> {
     handler: HttpHandler<IncomingMessage, HttpResult>,
     options: HttpOptions = {},
   ): RequestListener {
+    warnOfHttpOptions(options, this.#parts.host.log);
     const listener = httpListener(this.#http, handler, options);
     this.#parts.host.onHttpListener(this.address, listener);
     return listener;
@@ -168,6 +182,7 @@ export class StorageNode extends EventEmitter<NodeEvents> {
     handler: HttpHandler<FastifyRequest, HttpResult>,
     options: HttpOptions = {},
   ): FastifyPluginCallback {
+    warnOfHttpOptions(options, this.#parts.host.log);
     return fastifyPlugin(this.#http, handler, options, (listener) =>
       this.#parts.host.onHttpListener(this.address, listener),
     );
@@ -180,6 +195,7 @@ export class StorageNode extends EventEmitter<NodeEvents> {
    * @example app.use(node.middleware({ keyspace: "tenants", key: "/tenants/:key" }));
    */
   middleware(options: ShardingOptions): Middleware {
+    warnOfShardingOptions(options, this.#parts.host.log);
     return this.#fronts.middleware(options);
   }
 
@@ -199,6 +215,7 @@ export class StorageNode extends EventEmitter<NodeEvents> {
    * @example node.proxy({ keyspace: "tenants", key: "/tenants/:key", upstream: "127.0.0.1:3001" });
    */
   proxy(options: ProxyOptions): ProxyListener {
+    warnOfProxyOptions(options, this.#parts.host.log);
     return this.#fronts.proxy(options);
   }
 
@@ -207,6 +224,7 @@ export class StorageNode extends EventEmitter<NodeEvents> {
     handler: GrpcHandler<Request, Answer>,
     options: GrpcOptions<Request, Answer> = {},
   ): handleUnaryCall<Request, Answer> {
+    warnOfGrpcOptions(options, this.#parts.host.log);
     return grpcHandler(this.#gate, handler, options);
   }
 
@@ -221,6 +239,7 @@ export class StorageNode extends EventEmitter<NodeEvents> {
     options: RunOptions<Value> & Patience = {},
   ): Promise<Result<Value, Refusal>> {
     const arrivedAtMs = this.#gate.nowMs();
+    warnOfRunOptions(options, this.#parts.host.log);
     return this.#gate.limit(
       { claim: request },
       async () => {
@@ -239,31 +258,19 @@ export class StorageNode extends EventEmitter<NodeEvents> {
   runAll<Value>(
     requests: readonly Claim[],
     handler: (contexts: Some<RequestContext>) => Value | Promise<Value>,
-    {
-      isPosition,
-      readOnly,
-      scope,
-      serial,
-      ...patience
-    }: Omit<RunOptions, "forward"> & Patience = {},
+    given: Omit<RunOptions, "forward"> & Patience = {},
   ): Promise<Result<Value, Refusal>> {
     const arrivedAtMs = this.#gate.nowMs();
+    warnOfRunAllOptions(given, this.#parts.host.log);
+    const { isAbandoned, isPosition, readOnly, scope, serial, timeoutMs } = given;
+    const options = { isPosition, readOnly, scope, serial, arrivedAtMs, timeoutMs, isAbandoned };
     return this.#gate.limit(
       { claim: requests[0] },
       async () => {
         const claims = checkClaims(requests);
-        const options = {
-          isPosition,
-          readOnly,
-          scope,
-          serial,
-          arrivedAtMs,
-          timeoutMs: patience.timeoutMs,
-          isAbandoned: patience.isAbandoned,
-        };
         return claims.ok ? this.#gate.runAll(claims.value, handler, options) : claims;
       },
-      patience,
+      options,
     );
   }
 
@@ -273,6 +280,7 @@ export class StorageNode extends EventEmitter<NodeEvents> {
    * it still resolves, and the leases expire.
    */
   async leave(options: { readonly timeoutMs?: number | undefined } = {}): Promise<void> {
+    warnOfLeaveOptions(options, this.#parts.host.log);
     const { timeoutMs = drainTimesOf(this.#parts.options).leaveMs } = options;
     checkLimits({ timeoutMs });
     this.#parts.life.onLeaving();

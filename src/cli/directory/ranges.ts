@@ -41,10 +41,11 @@ export async function selectRanges(
   selection: Selection,
   options: CallOptions & { readonly nodeId?: string; readonly unownedOnly?: boolean },
 ): Promise<RangeRecord[]> {
+  const { nodeId, unownedOnly, ...call } = options;
   if (selection.kind === "ids") {
     const ranges: RangeRecord[] = [];
     for (const rangeId of selection.ids) {
-      const { range } = await client.directory.getRange({ rangeId }, options);
+      const { range } = await client.directory.getRange({ rangeId }, call);
       const owningKeyspace = range.descriptor.keyspace;
       if (owningKeyspace !== keyspace.name) {
         throw new CliError({
@@ -56,7 +57,6 @@ export async function selectRanges(
     }
     return ranges;
   }
-  const { nodeId, unownedOnly, ...call } = options;
   const { span } = selection;
   return allRanges(client, { keyspace: keyspace.name, span, nodeId, unownedOnly }, call);
 }

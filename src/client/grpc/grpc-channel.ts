@@ -37,6 +37,7 @@ import { cancelStream } from "./cancel.ts";
 import { connectionTo } from "./connection.ts";
 import { LookupBatches } from "./lookup-batches.ts";
 import { BURSTS, MutationPipeline, RENEWALS, type StreamTiming } from "./mutation-pipeline.ts";
+import { warnOfChannelOptions, warnOfTlsOptions } from "./option-names.ts";
 import { ResetBudget } from "./reset-budget.ts";
 import { sharedWatches, type SharedWatchesOptions } from "./shared-watches.ts";
 import { WatchIterator } from "./watch-iterator.ts";
@@ -64,13 +65,15 @@ const CONNECT_TIMEOUT_MS_DEFAULT = 2_000;
  * files cannot be used.
  */
 export function grpcChannel(address: string, options: GrpcChannelOptions = {}): ServerChannel {
+  warnOfChannelOptions(options);
+  warnOfTlsOptions(options.tls);
   return new GrpcChannel(address, options);
 }
 
 type Row = MethodRow<unknown, unknown>;
 type OpenCall = ClientUnaryCall | ClientReadableStream<Buffer> | ClientDuplexStream<Buffer, Buffer>;
 
-class GrpcChannel implements ServerChannel {
+export class GrpcChannel implements ServerChannel {
   readonly address: string;
   readonly services: ApiServices;
   readonly #connection: Connection;

@@ -6,8 +6,14 @@
 
 import type { ClientUnaryCall, requestCallback } from "@grpc/grpc-js";
 import { failed, ok, type Result } from "../../base/result.ts";
+import { type OptionCheck, optionCheck } from "../../base/unknown-options.ts";
 import { fromGrpcError, refusalInError } from "../../wire/status-details.ts";
 import type { Signal } from "../signals.ts";
+
+const warnOfUnknown: OptionCheck = optionCheck<NodeCall>("callNode", {
+  address: true,
+  mutates: true,
+});
 
 /** Describes a call to a storage node, for the signal that is returned if no response comes. */
 export interface NodeCall {
@@ -31,6 +37,7 @@ export function callNode<Answer>(
   call: NodeCall,
   start: (done: requestCallback<Answer>) => ClientUnaryCall,
 ): Promise<Result<Answer, Signal>> {
+  warnOfUnknown(call);
   return new Promise((resolve) => {
     const started = start((error, answer) => {
       if (error === null && answer !== undefined) return resolve(ok(answer));

@@ -9,9 +9,11 @@ import type { MonotonicMs } from "../../base/brands.ts";
 import { startTimer } from "../../base/long-timer.ts";
 import { Prng } from "../../base/prng.ts";
 import { tlsFilesOf } from "../../tls/tls-files.ts";
-import { Client, type ClientOptions } from "../client.ts";
+import { Client } from "../client.ts";
+import type { ClientOptions } from "../client-options.ts";
 import type { Clock, Timers } from "../ports.ts";
-import { grpcChannel, type GrpcChannelOptions } from "./grpc-channel.ts";
+import { GrpcChannel, type GrpcChannelOptions } from "./grpc-channel.ts";
+import { warnOfConnectOptions, warnOfTlsOptions } from "./option-names.ts";
 
 const SEED_LIMIT = 2 ** 48 - 1;
 
@@ -36,13 +38,19 @@ export const processTimers: Timers = {
  */
 export function connect(
   endpoints: readonly string[],
-  options: Pick<ClientOptions, "clientId" | "defaultDeadlineMs"> & GrpcChannelOptions = {},
+  options: Pick<ClientOptions, "clientId" | "defaultDeadlineMs" | "warningLog"> &
+    GrpcChannelOptions = {},
 ): Client {
+  const { clientId, defaultDeadlineMs, warningLog } = options;
+  warnOfConnectOptions(options, warningLog);
+  warnOfTlsOptions(options.tls, warningLog);
   if (options.tls !== undefined) tlsFilesOf(options.tls);
   return new Client({
-    ...options,
+    clientId,
+    defaultDeadlineMs,
+    warningLog,
     endpoints,
-    channels: (address) => grpcChannel(address, options),
+    channels: (address) => new GrpcChannel(address, options),
     clock: processClock,
     timers: processTimers,
     prng: Prng.fromSeed(randomInt(SEED_LIMIT)),

@@ -3,6 +3,7 @@
  * until it says something else of a key.
  */
 
+import type { WarningLog } from "../../base/unknown-options.ts";
 import type { GroupId, Revision } from "../../base/brands.ts";
 import type { Bytes } from "../../base/bytes.ts";
 import type { Prng } from "../../base/prng.ts";
@@ -24,6 +25,7 @@ export interface RoutingWorld {
     readonly directory: ClientDirectory;
     readonly keyspaces: ClientKeyspaces;
     readonly cluster: ClientCluster;
+    readonly warningLog?: WarningLog | undefined;
     watch(input: WatchInput, options: WatchOptions): AsyncIterable<WatchFrame>;
   };
   readonly clock: Clock;

@@ -6,6 +6,12 @@
 import { type Key, keyToBytes } from "../../base/key.ts";
 import { positionOf } from "../../keys/position.ts";
 import type { CallOptions } from "../call.ts";
+import {
+  warnOfCacheOptions,
+  warnOfCallOptions,
+  warnOfLookupRate,
+  warnOfRouteOptions,
+} from "../option-names.ts";
 import { linkAborts, type LinkedAbort, Waker } from "../wait.ts";
 import { Denials } from "./attempts/denials.ts";
 import { UnreachableOwners } from "./attempts/unreachable.ts";
@@ -63,6 +69,10 @@ export class RouteCache {
     options: RouteCacheOptions,
     limits: CallOptions,
   ): Promise<RouteCache> {
+    const { warningLog } = world.client;
+    warnOfCacheOptions(options, warningLog);
+    warnOfLookupRate(options.lookupRate, warningLog);
+    warnOfCallOptions(limits, warningLog);
     checkOptions(options);
     const endMs = world.clock.nowMs() + (limits.deadlineMs ?? world.defaultDeadlineMs);
     const saved = await restoreMap(options);
@@ -107,6 +117,7 @@ export class RouteCache {
     send: Send<Value>,
     options: ReplicaOptions,
   ): Promise<Routed<Value>> {
+    warnOfRouteOptions(options, this.#known.world.client.warningLog);
     const { clientId, closed } = this.#known.world;
     const operationId = options.operationId ?? { clientId, sequence: ++this.#lastSequence };
     const linked = options.signal && linkAborts(closed, options.signal);

@@ -11,6 +11,7 @@ import {
   receiveMessageOnPort,
   Worker,
 } from "node:worker_threads";
+import { type OptionCheck, optionCheck } from "../../base/unknown-options.ts";
 import type { TlsOptions } from "../../client/grpc/index.ts";
 import { onAbort } from "../../client/wait.ts";
 import { RemoteSender } from "../renewal/remote-sender.ts";
@@ -22,6 +23,10 @@ import type {
 } from "../renewal/renewal-sender.ts";
 import { commonClock } from "./common-clock.ts";
 import type { FromThread, ThreadStart, ToThread } from "./thread-messages.ts";
+
+const warnOfUnknown: OptionCheck = optionCheck<
+  NonNullable<Parameters<typeof startRenewalThread>[1]>
+>("startRenewalThread", { tls: true });
 
 /** A worker thread that sends lease renewals. */
 export interface RenewalThread {
@@ -38,8 +43,10 @@ export interface RenewalThread {
  */
 export function startRenewalThread(
   endpoints: readonly string[],
-  { tls }: { readonly tls?: TlsOptions | undefined } = {},
+  options: { readonly tls?: TlsOptions | undefined } = {},
 ): RenewalThread {
+  warnOfUnknown(options);
+  const { tls } = options;
   const { port1: port, port2 } = new MessageChannel();
   const start: ThreadStart = { endpoints, tls, port: port2 };
   const worker = new Worker(workerFile(), {

@@ -12,9 +12,16 @@
 
 import { failed, type Result } from "../../base/result.ts";
 import { TurnClock } from "../../base/turn-clock.ts";
+import { type OptionCheck, optionCheck } from "../../base/unknown-options.ts";
 import { localRefusal } from "../../client/errors.ts";
 import type { Clock, Timers } from "../../client/ports.ts";
 import type { Refusal } from "../../wire/api.ts";
+
+const warnOfUnknown: OptionCheck = optionCheck<RequestQueueOptions>("RequestQueue", {
+  clock: true,
+  timers: true,
+  maxInFlight: true,
+});
 
 export const IN_FLIGHT_MAX = 1_024;
 /** With so few requests in flight, refusing others would not shorten a turn of the event loop. */
@@ -70,6 +77,7 @@ export class RequestQueue {
   #lastRetryAtMs = -Infinity;
 
   constructor(options: RequestQueueOptions) {
+    warnOfUnknown(options);
     this.#clock = options.clock;
     this.#timers = options.timers;
     this.#turn = new TurnClock(options);

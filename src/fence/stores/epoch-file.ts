@@ -23,6 +23,7 @@ import {
   uint,
 } from "../../base/codec.ts";
 import type { Span } from "../../base/span.ts";
+import { type OptionCheck, optionCheck } from "../../base/unknown-options.ts";
 import { CHECKSUM_BYTES, openRecord, RecordWriter } from "../../storage/binary.ts";
 import { StorageError } from "../../storage/errors.ts";
 import { type FileStore, publishWhole } from "../../storage/files.ts";
@@ -30,6 +31,11 @@ import { NodeFileStore } from "../../storage/node-files.ts";
 import { EpochMap, spanKey } from "../epochs/epoch-map.ts";
 import type { EpochMemory, RememberedEpoch } from "../epochs/epochs.ts";
 import { NodeDataError, untrusted } from "../epochs/node-data-error.ts";
+
+const warnOfUnknown: OptionCheck = optionCheck<EpochFileOptions>("openEpochFile", {
+  dataDir: true,
+  mark: true,
+});
 
 const FILE = "cadastre-epochs";
 /** 1: the first. */
@@ -67,9 +73,11 @@ export interface EpochFile extends EpochMemory {
  * disk failures.
  */
 export async function openEpochFile(
-  { dataDir, mark }: EpochFileOptions,
-  files: FileStore = new NodeFileStore(dataDir),
+  options: EpochFileOptions,
+  files: FileStore = new NodeFileStore(options.dataDir),
 ): Promise<EpochFile> {
+  warnOfUnknown(options);
+  const { dataDir, mark } = options;
   const file = path.join(dataDir, FILE);
   const bytes = await translated(file, files.readWhole(FILE));
   const found = bytes === undefined ? undefined : decodeContent(bytes, file);

@@ -6,9 +6,17 @@
 
 import type { Bytes } from "../../base/bytes.ts";
 import { isValidSpan, type Span } from "../../base/span.ts";
+import { type OptionCheck, optionCheck } from "../../base/unknown-options.ts";
 import { Word } from "../hash/word.ts";
 import { xxh64 } from "../hash/xxh64.ts";
 import { type Tuple, type TupleElement, tupleSpan, tupleToKey } from "./tuple.ts";
+
+const warnOfUnknown: OptionCheck = optionCheck<Buckets & ObjectBounds>("a scan of buckets", {
+  tenant: true,
+  bucketCount: true,
+  start: true,
+  end: true,
+});
 
 /** A scan has a read open in each. */
 export const BUCKETS_MAX = 4_096;
@@ -56,6 +64,7 @@ export function bucketKey({ tenant, bucketCount }: Buckets, object: Tuple): Byte
  * {@link bucketOf} does.
  */
 export function spansOf({ tenant, bucketCount }: Buckets, bounds: ObjectBounds = {}): Span[] {
+  warnOfUnknown(bounds);
   checkCount(bucketCount);
   const { start = [], end } = bounds;
   const spans = Array.from({ length: bucketCount }, (_, bucket) => ({

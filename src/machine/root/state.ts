@@ -12,6 +12,7 @@ import {
   type ServerId,
 } from "../../base/brands.ts";
 import { FIRST_VERSION } from "../../base/cluster-version.ts";
+import { REPAIR_AFTER_MS_DEFAULT } from "../../base/lease-timing.ts";
 import { numberMap, type OrderedMap, stringMap } from "../../base/ordered-map.ts";
 import type { Feature } from "../common/feature.ts";
 import { RequestMemory } from "../common/requests/request-memory.ts";
@@ -136,9 +137,6 @@ export function keyspaceProfile(state: RootState, keyspaceId: number): KeyspaceP
 export function replicaCount(state: RootState, keyspaceId: number): number {
   return state.keyspaceReplicas.get(keyspaceId) ?? 1;
 }
-
-/** Long enough for a node to restart, so that it only has to catch up. */
-const REPAIR_AFTER_MS_DEFAULT = 20_000;
 
 /** How long the copies of a node that is down wait for it before they are replaced. */
 export function repairAfterMs(state: RootState, keyspaceId: number): number {

@@ -6,6 +6,7 @@
 import type { Bytes } from "../../base/bytes.ts";
 import { bytesMap, type OrderedMap } from "../../base/ordered-map.ts";
 import { type Span, spanContains, WHOLE_SPAN } from "../../base/span.ts";
+import { type OptionCheck, optionCheck } from "../../base/unknown-options.ts";
 import { ChangeLog } from "../../mover/change-log.ts";
 import {
   type Change,
@@ -18,12 +19,18 @@ import {
   type SnapshotPage,
 } from "../../mover/range-mover.ts";
 
+const warnOfUnknown: OptionCheck = optionCheck<
+  NonNullable<ConstructorParameters<typeof MemoryStore>[0]>
+>("MemoryStore", { logBytes: true });
+
 export class MemoryStore implements RangeMover {
   readonly #namespaces = new Map<string, OrderedMap<Bytes, Bytes>>();
   readonly #log: ChangeLog;
 
   /** `logBytes` bounds the change log. Default: 32 MiB. */
-  constructor({ logBytes }: { readonly logBytes?: number | undefined } = {}) {
+  constructor(options: { readonly logBytes?: number | undefined } = {}) {
+    warnOfUnknown(options);
+    const { logBytes } = options;
     this.#log = new ChangeLog({ maxBytes: logBytes });
   }
 

@@ -77,7 +77,11 @@ export async function fleet(
       return handle(request, response, id);
     };
     const service = face === "proxy" ? await listen(http.createServer(app)) : port;
-    const front: Middleware = node[face]({ ...OPTIONS, upstream: service.address, ...options });
+    const sharding = { ...OPTIONS, ...options };
+    const front: Middleware =
+      face === "proxy"
+        ? node.proxy({ upstream: service.address, ...sharding })
+        : node[face](sharding);
     front.attach(port.server);
     port.server.on("request", (request, response) =>
       front(request, response, () => app(request, response)),
