@@ -6,7 +6,7 @@
 export type { Cadastre } from "./api/cadastre.ts";
 export type { Claim } from "./api/claim.ts";
 export { connect, type ConnectOptions } from "./api/connect.ts";
-export type { KeyspaceOptions } from "./api/ensure-keyspace.ts";
+export type { KeyspaceOptions } from "./api/keyspace-terms.ts";
 export type { HttpContext, HttpHandler, HttpOptions } from "./api/http/answer.ts";
 export type { HttpAnswer, HttpResult } from "./api/http/response.ts";
 export type { AttemptControl } from "./client/routing/types.ts";
@@ -36,7 +36,8 @@ export type {
 } from "./api/proxy/options.ts";
 export type { GrpcTarget, Routes, RoutesOptions, SendOptions, Target } from "./api/routes.ts";
 export type { WorkContext, WorkFunction } from "./api/work/runs.ts";
-export type { Worker, WorkOptions } from "./api/work/worker.ts";
+export type { WorkOptions } from "./api/work/work-options.ts";
+export type { Worker } from "./api/work/worker.ts";
 export type { Key } from "./base/key.ts";
 export { failed, ok, type Result } from "./base/result.ts";
 export { CoordinationError } from "./client/errors.ts";

@@ -7,16 +7,16 @@ import type { Client } from "../client/client.ts";
 import { untilAvailable, type WaitOptions } from "../client/until-available.ts";
 import { linkAborts } from "../client/wait.ts";
 import type { KeyspaceRecord } from "../wire/api.ts";
-import { ensureKeyspace, type KeyspaceOptions } from "./ensure-keyspace.ts";
+import { ensureKeyspace } from "./ensure-keyspace.ts";
 import { localError, toError } from "./errors.ts";
 import type { Host } from "./host.ts";
+import type { KeyspaceOptions } from "./keyspace-terms.ts";
 import type { JoinOptions } from "./node/join-options.ts";
 import { StorageNode } from "./node/storage-node.ts";
 import {
   warnOfDeduplication,
   warnOfJoinOptions,
   warnOfKeyspaceOptions,
-  warnOfRoutesOptions,
   warnOfShardingOptions,
   warnOfWorkOptions,
 } from "./option-names.ts";
@@ -25,7 +25,8 @@ import { proxyListener } from "./proxy/listeners.ts";
 import type { ProxyListener, ShardingOptions } from "./proxy/options.ts";
 import { Routes, type RoutesOptions } from "./routes.ts";
 import type { WorkFunction } from "./work/runs.ts";
-import { Worker, type WorkOptions } from "./work/worker.ts";
+import { Worker } from "./work/worker.ts";
+import type { WorkOptions } from "./work/work-options.ts";
 
 /**
  * A connection to a cluster; one is enough for a process. Its methods throw a CoordinationError
@@ -110,7 +111,6 @@ export class Cadastre {
 
   /** Opens a cache of the keyspace's routes, which a watch keeps current. */
   async routes(keyspace: string, options: RoutesOptions = {}): Promise<Routes> {
-    warnOfRoutesOptions(options, this.#host.log);
     this.#checkOpen();
     return Routes.open(this.#host, keyspace, options);
   }

@@ -3,20 +3,25 @@
  * each node's data directory, and the process's own clocks and signals.
  */
 
-import { warnOfTlsOptions } from "../client/grpc/option-names.ts";
+import { optionCheck } from "../base/unknown-options.ts";
 import { connect as connectClient, processTimers } from "../client/grpc/process-client.ts";
 import { startRenewalThread } from "../fence/grpc/renewal-thread.ts";
 import { openNodeData } from "../fence/stores/node-data.ts";
 import { OwnerClock } from "../fence/process/owner-clock.ts";
 import { openTransfer } from "../mover/grpc/transfer.ts";
-import { tlsFilesOf, type TlsOptions } from "../tls/tls-files.ts";
+import { tlsFilesOf, type TlsOptions, warnOfTlsOptions } from "../tls/tls-files.ts";
 import { Cadastre } from "./cadastre.ts";
 import { isAddress } from "./claim.ts";
 import { checkLimits } from "./errors.ts";
 import { NodeAgent } from "./http/node-agent.ts";
 import { type Logger, openLog } from "./observe/log.ts";
-import { warnOfConnectOptions } from "./option-names.ts";
 import { onSignals } from "./signals.ts";
+
+const warnOfConnectOptions = optionCheck<ConnectOptions>("connect", {
+  timeoutMs: true,
+  tls: true,
+  logger: true,
+});
 
 /** Below the 5 s after which Node's HTTP server closes an idle connection. */
 const IDLE_CONNECTION_MS = 4_000;

@@ -5,23 +5,17 @@
 
 import { commandLine } from "../base/command-line.ts";
 import { type Bytes, compareBytes, EMPTY_BYTES } from "../base/bytes.ts";
-import { type Key, keyToBytes } from "../base/key.ts";
+import { keyToBytes } from "../base/key.ts";
 import { CoordinationError } from "../client/errors.ts";
 import { sleep } from "../client/wait.ts";
 import { partitionBounds } from "../keys/partitions.ts";
 import { type HashFunction, isHashed } from "../keys/position.ts";
-import type {
-  DataKind,
-  KeyspaceKind,
-  KeyspaceRecord,
-  LeaseMode,
-  PlacementSettings,
-} from "../wire/api.ts";
+import type { KeyspaceRecord } from "../wire/api.ts";
 import { LEASE_MS_DEFAULT, renewMsMax } from "../wire/limits.ts";
 import { checkLimits, localError } from "./errors.ts";
 import type { Host } from "./host.ts";
 import { keyspacesByName } from "../client/shards/keyspace-list.ts";
-import { warnOfUnappliedTerms } from "./keyspace-terms.ts";
+import { type KeyspaceOptions, warnOfUnappliedTerms } from "./keyspace-terms.ts";
 
 const PARTITIONS_DEFAULT = 64;
 const CHOICES = {
@@ -33,38 +27,6 @@ const CHOICES = {
 } as const satisfies { [Name in keyof KeyspaceOptions]: readonly KeyspaceOptions[Name][] };
 const READY_POLL_MS = 50;
 const READY_POLLS_MAX = 200;
-
-/** An existing keyspace must match the first four and `replicas`, if they are given. */
-export interface KeyspaceOptions extends PlacementSettings {
-  /** Default: "hash", or "range" if `splitAt` is given. */
-  readonly kind?: KeyspaceKind | undefined;
-  /** For a hash keyspace. Default: "xxh64". */
-  readonly hashFunction?: HashFunction | undefined;
-  /** Where a range's data lives: "none", "shared", or on its owner's disk. Default: "local". */
-  readonly data?: DataKind | undefined;
-  /** With "affinity", owners keep serving while the cluster is down. Default: "exclusive". */
-  readonly mode?: LeaseMode | undefined;
-  /** Default: "auto". */
-  readonly placement?: PlacementSettings["placement"];
-  /** Equal ranges of a hash keyspace, 1 to 10,000. Default: 64. */
-  readonly partitions?: number | undefined;
-  /** Range boundaries of a range keyspace. Default: one range. */
-  readonly splitAt?: readonly Key[] | undefined;
-  /** 1,500 to 600,000. A dead node's ranges move after this long. Default: 10,000. */
-  readonly leaseMs?: number | undefined;
-  /** Copies of each range, the owner's included, 1 to 7. The nodes need a mover. Default: 1. */
-  readonly replicas?: number | undefined;
-  /**
-   * Writes are refused while a range has fewer in-sync copies than this. At most `replicas`; use 2
-   * with three replicas. An existing keyspace must have at least this value. Default: 1.
-   */
-  readonly minInSync?: number | undefined;
-  /**
-   * How long a lost copy waits for its node before it is rebuilt on another, up to a day.
-   * Default: the larger of `reassignAfterMs` and 20,000.
-   */
-  readonly repairAfterMs?: number | undefined;
-}
 
 export async function ensureKeyspace(
   host: Host,

@@ -1,20 +1,58 @@
 /**
- * The terms of `ensureKeyspace` that an existing keyspace does not have. They get a warning and not
- * an error, because an operator may have changed the keyspace on purpose.
+ * The terms of `ensureKeyspace`. One that an existing keyspace does not have gets a warning and
+ * not an error, because an operator may have changed the keyspace on purpose.
  */
 
 import { type Bytes, compareBytes } from "../base/bytes.ts";
 import { commandLine } from "../base/command-line.ts";
-import { keyToBytes } from "../base/key.ts";
+import { type Key, keyToBytes } from "../base/key.ts";
 import { REPAIR_AFTER_MS_DEFAULT } from "../base/lease-timing.ts";
 import { warnOfIgnored } from "../base/unknown-options.ts";
 import { CoordinationError } from "../client/errors.ts";
-import type { KeyspaceRecord } from "../wire/api.ts";
-import type { KeyspaceOptions } from "./ensure-keyspace.ts";
+import type { HashFunction } from "../keys/position.ts";
+import type {
+  DataKind,
+  KeyspaceKind,
+  KeyspaceRecord,
+  LeaseMode,
+  PlacementSettings,
+} from "../wire/api.ts";
 import type { Host } from "./host.ts";
 
 /** Even with the longest keys, one lookup stays within the size limits of a call. */
 const KEYS_PER_LOOKUP = 100;
+
+/** An existing keyspace must match the first four and `replicas`, if they are given. */
+export interface KeyspaceOptions extends PlacementSettings {
+  /** Default: "hash", or "range" if `splitAt` is given. */
+  readonly kind?: KeyspaceKind | undefined;
+  /** For a hash keyspace. Default: "xxh64". */
+  readonly hashFunction?: HashFunction | undefined;
+  /** Where a range's data lives: "none", "shared", or on its owner's disk. Default: "local". */
+  readonly data?: DataKind | undefined;
+  /** With "affinity", owners keep serving while the cluster is down. Default: "exclusive". */
+  readonly mode?: LeaseMode | undefined;
+  /** Default: "auto". */
+  readonly placement?: PlacementSettings["placement"];
+  /** Equal ranges of a hash keyspace, 1 to 10,000. Default: 64. */
+  readonly partitions?: number | undefined;
+  /** Range boundaries of a range keyspace. Default: one range. */
+  readonly splitAt?: readonly Key[] | undefined;
+  /** 1,500 to 600,000. A dead node's ranges move after this long. Default: 10,000. */
+  readonly leaseMs?: number | undefined;
+  /** Copies of each range, the owner's included, 1 to 7. The nodes need a mover. Default: 1. */
+  readonly replicas?: number | undefined;
+  /**
+   * Writes are refused while a range has fewer in-sync copies than this. At most `replicas`; use 2
+   * with three replicas. An existing keyspace must have at least this value. Default: 1.
+   */
+  readonly minInSync?: number | undefined;
+  /**
+   * How long a lost copy waits for its node before it is rebuilt on another, up to a day.
+   * Default: the larger of `reassignAfterMs` and 20,000.
+   */
+  readonly repairAfterMs?: number | undefined;
+}
 
 /** A difference in one of these is an error, or concerns the ranges. */
 type CheckedElsewhere =
@@ -71,7 +109,7 @@ export async function warnOfUnappliedTerms(
 function termText(value: string | number | Readonly<Record<string, string>>): string {
   if (typeof value !== "object") return String(value);
   const labels = value instanceof Map ? [...value] : Object.entries(value);
-  return JSON.stringify(labels.map((pair) => pair.join("=")).toSorted());
+  return JSON.stringify(labels.map((pair) => pair.join("=")).toSorted((a, b) => (a < b ? -1 : 1)));
 }
 
 async function lacksBoundary(

@@ -1,24 +1,19 @@
 /**
- * The options that each entry point of `cadastre` knows. Any other gets a warning.
+ * The options that the methods of a connection and of a node know. Any other gets a warning.
  * The type checker keeps the lists complete.
  */
 
 import { type OptionCheck, optionCheck } from "../base/unknown-options.ts";
-import { CACHE_OPTIONS } from "../client/option-names.ts";
 import type { WaitOptions } from "../client/until-available.ts";
 import type { Patience } from "../fence/guard/request-queue.ts";
-import type { ConnectOptions } from "./connect.ts";
-import type { KeyspaceOptions } from "./ensure-keyspace.ts";
+import type { KeyspaceOptions } from "./keyspace-terms.ts";
 import type { HttpOptions } from "./http/answer.ts";
-import type { FetchOptions } from "./http/prepare.ts";
 import type { GrpcOptions } from "./node/grpc-handler.ts";
 import type { JoinOptions } from "./node/join-options.ts";
 import type { DeduplicationLimits } from "./node/operations.ts";
 import type { RunOptions } from "./node/request.ts";
-import type { StorageNode } from "./node/storage-node.ts";
 import type { ProxyOptions, ShardingOptions } from "./proxy/options.ts";
-import type { RoutesOptions, SendOptions } from "./routes.ts";
-import type { WorkOptions } from "./work/worker.ts";
+import type { WorkOptions } from "./work/work-options.ts";
 
 const WAIT = { wait: true, onWait: true, signal: true } as const;
 const WORK = {
@@ -34,14 +29,6 @@ const WORK = {
   leaveTimeoutMs: true,
   renewalThread: true,
   drainMs: true,
-} as const;
-const SEND = {
-  deadlineMs: true,
-  attemptMs: true,
-  hopsMax: true,
-  operationId: true,
-  maxStalenessMs: true,
-  signal: true,
 } as const;
 const RUN = {
   readOnly: true,
@@ -59,12 +46,6 @@ const SHARDING = {
   maxReplayBytes: true,
   privatePath: true,
 } as const;
-
-export const warnOfConnectOptions: OptionCheck = optionCheck<ConnectOptions>("connect", {
-  timeoutMs: true,
-  tls: true,
-  logger: true,
-});
 
 export const warnOfKeyspaceOptions: OptionCheck = optionCheck<KeyspaceOptions & WaitOptions>(
   "ensureKeyspace",
@@ -107,28 +88,6 @@ export const warnOfDeduplication: OptionCheck = optionCheck<DeduplicationLimits>
 });
 
 export const warnOfWorkOptions: OptionCheck = optionCheck<WorkOptions>("work", WORK);
-
-export const warnOfLeaveOptions: OptionCheck = optionCheck<
-  NonNullable<Parameters<StorageNode["leave"]>[0]>
->("leave", { timeoutMs: true });
-
-export const warnOfRoutesOptions: OptionCheck = optionCheck<RoutesOptions>("routes", {
-  ...CACHE_OPTIONS,
-  maxResponseBytes: true,
-});
-
-export const warnOfSendOptions: OptionCheck = optionCheck<SendOptions>("a routed call", SEND);
-
-export const warnOfFetchOptions: OptionCheck = optionCheck<
-  FetchOptions & SendOptions & Pick<RequestInit, "duplex">
->("a routed HTTP request", {
-  method: true,
-  headers: true,
-  body: true,
-  path: true,
-  duplex: true,
-  ...SEND,
-});
 
 export const warnOfHttpOptions: OptionCheck = optionCheck<HttpOptions>("a node's HTTP handler", {
   serial: true,

@@ -6,7 +6,7 @@
 import { type ClientUnaryCall, Metadata, type requestCallback } from "@grpc/grpc-js";
 import { type Key, keyToBytes } from "../base/key.ts";
 import { failed, type Result } from "../base/result.ts";
-import { knownOptions } from "../base/unknown-options.ts";
+import { knownOptions, optionCheck } from "../base/unknown-options.ts";
 import { callNode } from "../client/grpc/node-call.ts";
 import { CACHE_OPTIONS } from "../client/option-names.ts";
 import type { CachedRoute } from "../client/routing/map/packed-route.ts";
@@ -37,7 +37,31 @@ import {
 } from "./http/received.ts";
 import { RESPONSE_BYTES_MAX } from "./http/response.ts";
 import { RouteObserver } from "./observe/route-observer.ts";
-import { warnOfFetchOptions, warnOfSendOptions } from "./option-names.ts";
+
+const SEND = {
+  deadlineMs: true,
+  attemptMs: true,
+  hopsMax: true,
+  operationId: true,
+  maxStalenessMs: true,
+  signal: true,
+} as const;
+const warnOfRoutesOptions = optionCheck<RoutesOptions>("routes", {
+  ...CACHE_OPTIONS,
+  maxResponseBytes: true,
+});
+const warnOfSendOptions = optionCheck<SendOptions>("a routed call", SEND);
+const warnOfFetchOptions = optionCheck<FetchOptions & SendOptions & Pick<RequestInit, "duplex">>(
+  "a routed HTTP request",
+  {
+    method: true,
+    headers: true,
+    body: true,
+    path: true,
+    duplex: true,
+    ...SEND,
+  },
+);
 
 /** Twice the default lease, so that a request outlasts a failover. */
 export const DEADLINE_MS = 20_000;
@@ -101,6 +125,7 @@ export class Routes {
 
   /** See `Cadastre.routes`. */
   static async open(host: Host, keyspace: string, options: RoutesOptions): Promise<Routes> {
+    warnOfRoutesOptions(options, host.log);
     const { maxResponseBytes } = options;
     checkLimits({ maxResponseBytes });
     const observer = new RouteObserver(host, keyspace);

@@ -3,6 +3,7 @@
  */
 
 import type { Prng } from "../base/prng.ts";
+import { type OptionCheck, optionCheck, type OptionNames } from "../base/unknown-options.ts";
 import type { Client } from "../client/client.ts";
 import type { Clock, Timers } from "../client/ports.ts";
 import type { WaitOptions } from "../client/until-available.ts";
@@ -96,3 +97,51 @@ export interface SeatOptions extends WaitOptions {
   /** Closes the seat without releasing its ranges. */
   readonly signal?: AbortSignal | undefined;
 }
+
+export const SEAT_OPTIONS: OptionNames<SeatOptions> = {
+  client: true,
+  nodeId: true,
+  dataUuid: true,
+  addresses: true,
+  zone: true,
+  labels: true,
+  capacity: true,
+  reportLoad: true,
+  maxRequestsPerSecond: true,
+  keyspaces: true,
+  start: true,
+  voidProof: true,
+  clock: true,
+  timers: true,
+  epochs: true,
+  freshNonce: true,
+  openSender: true,
+  longestPauseMs: true,
+  onEvent: true,
+  prng: true,
+  drainMs: true,
+  decideBounds: true,
+  isHealthy: true,
+  copies: true,
+  users: true,
+  registerDeadlineMs: true,
+  signal: true,
+  wait: true,
+  onWait: true,
+};
+
+export type ReleaseOptions = { readonly drain?: (() => Promise<void>) | undefined };
+export type CloseOptions = ReleaseOptions & { readonly release: boolean };
+export type LeaveOptions = { readonly timeoutMs?: number | undefined };
+
+export const warnOfSeatOptions: OptionCheck = optionCheck<SeatOptions>("takeSeat", SEAT_OPTIONS);
+export const warnOfReleaseOptions: OptionCheck = optionCheck<ReleaseOptions>("seat.release", {
+  drain: true,
+});
+export const warnOfCloseOptions: OptionCheck = optionCheck<CloseOptions>("seat.close", {
+  release: true,
+  drain: true,
+});
+export const warnOfLeaveOptions: OptionCheck = optionCheck<LeaveOptions>("seat.leave", {
+  timeoutMs: true,
+});

@@ -19,12 +19,6 @@ import type { Reason } from "../wire/errors.ts";
 import { type DrainLeft, tellAll, untilDrained } from "./group/giving-up.ts";
 import { refusedHere } from "./group/group-context.ts";
 import type { GroupSeat } from "./group/group-seat.ts";
-import {
-  warnOfCloseOptions,
-  warnOfLeaveOptions,
-  warnOfReleaseOptions,
-  warnOfSeatOptions,
-} from "./option-names.ts";
 import { SeatGroups } from "./seat-groups.ts";
 import type { Admission, JointAdmission } from "./guard/admission.ts";
 import { admit, admitAll, type GuardRequest, type GuardWorld } from "./guard/guard.ts";
@@ -41,7 +35,16 @@ import {
   SeatEventQueue,
   type TimelessSeatEvent,
 } from "./seat-events.ts";
-import type { SeatOptions } from "./seat-options.ts";
+import {
+  type CloseOptions,
+  type LeaveOptions,
+  type ReleaseOptions,
+  type SeatOptions,
+  warnOfCloseOptions,
+  warnOfLeaveOptions,
+  warnOfReleaseOptions,
+  warnOfSeatOptions,
+} from "./seat-options.ts";
 import { UnknownEpochs } from "./guard/unknown-epochs.ts";
 
 export const DRAIN_MS = 5_000;
@@ -249,10 +252,7 @@ export class Seat {
    * node does not own are ignored. Throws a CoordinationError if the cluster cannot be reached: the
    * node still stops serving the ranges, and their leases expire.
    */
-  async release(
-    rangeIds: readonly string[] | "all",
-    options: { readonly drain?: (() => Promise<void>) | undefined } = {},
-  ): Promise<void> {
+  async release(rangeIds: readonly string[] | "all", options: ReleaseOptions = {}): Promise<void> {
     warnOfReleaseOptions(options, this.#options.client.warningLog);
     const given = this.#groups.map((group) => group.stopServing(rangeIds));
     for (const { stopping } of given) if (stopping !== undefined) await stopping;
@@ -290,7 +290,7 @@ export class Seat {
    * placed ranges over to other nodes, for at most `timeoutMs` (default 20,000). It then drains and
    * releases the rest, and closes the seat. Does not throw if the cluster is unavailable.
    */
-  async leave(options: { readonly timeoutMs?: number | undefined } = {}): Promise<void> {
+  async leave(options: LeaveOptions = {}): Promise<void> {
     warnOfLeaveOptions(options, this.#options.client.warningLog);
     const owner = { nodeId: this.nodeId, incarnation: this.incarnation };
     const report = (error: unknown): void => {
@@ -312,10 +312,7 @@ export class Seat {
    * wait for the leases to expire. Without it, the cluster sees the same as a crash. Does not throw
    * if the cluster is unavailable. Resolves when all background work has stopped.
    */
-  async close(options: {
-    readonly release: boolean;
-    readonly drain?: (() => Promise<void>) | undefined;
-  }): Promise<void> {
+  async close(options: CloseOptions): Promise<void> {
     warnOfCloseOptions(options, this.#options.client.warningLog);
     if (options.release && !this.#stopping.signal.aborted) {
       try {

@@ -9,7 +9,6 @@ import type { ConnectOptions } from "../api/connect.ts";
 import type { StorageNode } from "../api/node/storage-node.ts";
 import type { JoinOptions } from "../api/node/join-options.ts";
 import { openLog } from "../api/observe/log.ts";
-import { warnOfConnectOptions } from "../api/option-names.ts";
 import { Prng } from "../base/prng.ts";
 import { type OptionCheck, optionCheck } from "../base/unknown-options.ts";
 import { Client } from "../client/client.ts";
@@ -20,6 +19,10 @@ import { MemoryNodeData } from "./memory-node-data.ts";
 import { MEMORY_ENDPOINT, MemoryServer } from "./memory-server.ts";
 import { MemoryTransfers } from "./mover/memory-transfers.ts";
 
+const warnOfConnectOptions = optionCheck<NonNullable<Parameters<TestCluster["connect"]>[0]>>(
+  "a test cluster's connect",
+  { logger: true },
+);
 const warnOfUnknown: OptionCheck = optionCheck<TestClusterOptions>("createTestCluster", {
   clock: true,
 });

@@ -6,9 +6,17 @@
 
 import { createPrivateKey, type KeyObject, X509Certificate } from "node:crypto";
 import { createSecureContext, type SecureContext, type SecureContextOptions } from "node:tls";
+import { type OptionCheck, optionCheck } from "../base/unknown-options.ts";
 import { isAnchored, isValid, pathOf, periodOf } from "./chain.ts";
 import { type Identity, identityInNames } from "./identity.ts";
 import { readText, readTextSync, TlsError } from "./read-text.ts";
+
+export const warnOfTlsOptions: OptionCheck = optionCheck<TlsOptions>("tls", {
+  ca: true,
+  cert: true,
+  key: true,
+  tokenFile: true,
+});
 
 /** Paths of PEM files. They are read again for new connections, so rotation needs no restart. */
 export interface TlsOptions {

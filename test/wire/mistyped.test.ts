@@ -17,6 +17,7 @@ import { samplesOf } from "./arbitraries.ts";
 
 type Path = readonly string[];
 
+const ascending = (a: string, b: string): number => (a < b ? -1 : 1);
 const REJECTED = Symbol("rejected");
 const WRONG: Readonly<Record<string, readonly unknown[]>> = {
   BOOL: ["no", Number.NaN, {}, []],
@@ -36,7 +37,7 @@ function* fieldsOf(type: ProtoType, outer: Path = []): Generator<[Path, string]>
   }
 }
 
-function* partsOf(field: ProtoField, path: Path): Generator<[Path, string]> {
+function* partsOf(field: ProtoField, path: Path): Generator<[Path, string], void, void> {
   const kind = field.type.replaceAll(/TYPE_|\d/g, "");
   if (/^(set|required)?labels$/i.test(field.name)) return yield [path, "MAP"];
   yield [path, field.isRepeated ? "LIST" : kind];
@@ -116,7 +117,7 @@ test("an omitted boolean is false, unless true is cautious or relied on", async 
     for (const yes of [true, 1, "true", "1"])
       expect([name, yes, await send(yes)]).toEqual([name, yes, true]);
   }
-  expect(omittedIsTrue.toSorted()).toEqual([
+  expect(omittedIsTrue.toSorted(ascending)).toEqual([
     "changeMembers.dryRun",
     "grant.onlyUnowned",
     "reportEpochs.isLast",
@@ -140,7 +141,7 @@ test("every other omitted or mistyped value is rejected, or has a recorded meani
     if (meanings.length > 0) lines.push(`${name}: ${meanings.join(", ")}\n`);
   }
   expect(warnings).toEqual([expect.stringContaining("read has no known kind")]);
-  await expect(lines.toSorted().join("")).toMatchFileSnapshot("accepted-fields.txt");
+  await expect(lines.toSorted(ascending).join("")).toMatchFileSnapshot("accepted-fields.txt");
 });
 
 test.each([

@@ -5,7 +5,7 @@
 
 import { knownOptions } from "../../base/unknown-options.ts";
 import { untilAvailable } from "../../client/until-available.ts";
-import { SEAT_OPTIONS } from "../../fence/option-names.ts";
+import { SEAT_OPTIONS } from "../../fence/seat-options.ts";
 import { freshNonce } from "../../fence/process/fresh-nonce.ts";
 import { type Seat, takeSeat } from "../../fence/seat.ts";
 import type { SeatEvent } from "../../fence/seat-events.ts";

@@ -9,6 +9,7 @@ import type { handleUnaryCall } from "@grpc/grpc-js";
 import type { FastifyPluginCallback, FastifyRequest } from "fastify";
 import { type Key, keyToBytes } from "../../base/key.ts";
 import type { Result } from "../../base/result.ts";
+import { optionCheck } from "../../base/unknown-options.ts";
 import { limited } from "../../client/wait.ts";
 import { type Patience, RequestQueue } from "../../fence/guard/request-queue.ts";
 import type { Seat } from "../../fence/seat.ts";
@@ -25,7 +26,6 @@ import { fastifyPlugin, httpListener } from "../http/listeners.ts";
 import {
   warnOfGrpcOptions,
   warnOfHttpOptions,
-  warnOfLeaveOptions,
   warnOfProxyOptions,
   warnOfRunAllOptions,
   warnOfRunOptions,
@@ -49,6 +49,10 @@ import { Operations } from "./operations.ts";
 import type { NodeEvents, OwnedRanges } from "./owned-ranges.ts";
 import type { RequestContext, RunOptions, Some } from "./request.ts";
 import { SerialKeys } from "./serial.ts";
+
+const warnOfLeaveOptions = optionCheck<NonNullable<Parameters<StorageNode["leave"]>[0]>>("leave", {
+  timeoutMs: true,
+});
 
 const UNTRUSTED_QUIET_MS = 10_000;
 const LAST_LISTENERS_MS = 5_000;

@@ -7,23 +7,13 @@ import { EventEmitter } from "node:events";
 import type { Key } from "../../base/key.ts";
 import { isName } from "../claim.ts";
 import type { Host } from "../host.ts";
-import type { JoinOptions } from "../node/join-options.ts";
 import type { OwnedRange } from "../node/life/held-range.ts";
 import type { NodeEvents } from "../node/owned-ranges.ts";
 import { type NodeInsides, StorageNode } from "../node/storage-node.ts";
 import { outsideSpans } from "../observe/tracing.ts";
 import { partitionOf } from "../partition.ts";
 import { Runs, type WorkFunction } from "./runs.ts";
-
-type Shared =
-  | ("id" | "dataDir" | "zone" | "labels" | "capacity" | "isHealthy" | "decideBounds")
-  | ("leaveOnSignals" | "leaveTimeoutMs" | "renewalThread" | "wait" | "onWait" | "signal");
-
-/** The options of `cadastre.work`. */
-export interface WorkOptions extends Pick<JoinOptions, Shared> {
-  /** How long a hand-over waits for the function after `stopping` aborts. Default: 15,000 ms. */
-  readonly drainMs?: number | undefined;
-}
+import type { WorkOptions } from "./work-options.ts";
 
 /** Returned by `cadastre.work`. */
 export class Worker extends EventEmitter<Pick<NodeEvents, "warning" | "stopped">> {

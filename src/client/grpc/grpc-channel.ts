@@ -13,8 +13,9 @@ import {
   status,
 } from "@grpc/grpc-js";
 import { failed, ok, type Result } from "../../base/result.ts";
+import { optionCheck, type OptionNames } from "../../base/unknown-options.ts";
 import type { Connection } from "../../channel/connection.ts";
-import type { TlsOptions } from "../../tls/tls-files.ts";
+import { type TlsOptions, warnOfTlsOptions } from "../../tls/tls-files.ts";
 import type { Refusal, WatchFrame } from "../../wire/api.ts";
 import type {
   ApiServices,
@@ -37,10 +38,18 @@ import { cancelStream } from "./cancel.ts";
 import { connectionTo } from "./connection.ts";
 import { LookupBatches } from "./lookup-batches.ts";
 import { BURSTS, MutationPipeline, RENEWALS, type StreamTiming } from "./mutation-pipeline.ts";
-import { warnOfChannelOptions, warnOfTlsOptions } from "./option-names.ts";
 import { ResetBudget } from "./reset-budget.ts";
 import { sharedWatches, type SharedWatchesOptions } from "./shared-watches.ts";
 import { WatchIterator } from "./watch-iterator.ts";
+
+export const CHANNEL_OPTION_NAMES: OptionNames<GrpcChannelOptions> = {
+  connectTimeoutMs: true,
+  gathersLookups: true,
+  pipelinesMutations: true,
+  sharesWatchStreams: true,
+  tls: true,
+};
+const warnOfChannelOptions = optionCheck<GrpcChannelOptions>("grpcChannel", CHANNEL_OPTION_NAMES);
 
 export interface GrpcChannelOptions {
   /** How long to wait for a connection before closing it and connecting again. */

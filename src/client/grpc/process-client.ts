@@ -8,12 +8,19 @@ import { performance } from "node:perf_hooks";
 import type { MonotonicMs } from "../../base/brands.ts";
 import { startTimer } from "../../base/long-timer.ts";
 import { Prng } from "../../base/prng.ts";
-import { tlsFilesOf } from "../../tls/tls-files.ts";
+import { optionCheck } from "../../base/unknown-options.ts";
+import { tlsFilesOf, warnOfTlsOptions } from "../../tls/tls-files.ts";
 import { Client } from "../client.ts";
 import type { ClientOptions } from "../client-options.ts";
 import type { Clock, Timers } from "../ports.ts";
-import { GrpcChannel, type GrpcChannelOptions } from "./grpc-channel.ts";
-import { warnOfConnectOptions, warnOfTlsOptions } from "./option-names.ts";
+import { CHANNEL_OPTION_NAMES, GrpcChannel, type GrpcChannelOptions } from "./grpc-channel.ts";
+
+const warnOfConnectOptions = optionCheck<NonNullable<Parameters<typeof connect>[1]>>("connect", {
+  clientId: true,
+  defaultDeadlineMs: true,
+  warningLog: true,
+  ...CHANNEL_OPTION_NAMES,
+});
 
 const SEED_LIMIT = 2 ** 48 - 1;
 

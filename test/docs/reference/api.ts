@@ -8,7 +8,7 @@ const ROOT = new URL("../../../", import.meta.url);
 
 /** An export goes in the first section whose pattern matches its source file. */
 const SECTIONS: readonly (readonly [string, RegExp])[] = [
-  ["Connecting", /api\/(connect|cadastre|ensure-keyspace|observe)|tls-files|rpcs\/keyspaces/],
+  ["Connecting", /api\/(connect|cadastre|keyspace-terms|observe)|tls-files|rpcs\/keyspaces/],
   ["Storage nodes", /api\/(node\/(?!moving)|http\/(answer|response))|fence\/guard/],
   ["Routing", /api\/(routes|claim|http)|routing\/types/],
   ["Workers", /api\/work/],

@@ -5,7 +5,7 @@
  */
 
 import { Cadastre } from "../../../src/api/cadastre.ts";
-import type { KeyspaceOptions } from "../../../src/api/ensure-keyspace.ts";
+import type { KeyspaceOptions } from "../../../src/api/keyspace-terms.ts";
 import type { JoinOptions } from "../../../src/api/node/join-options.ts";
 import type { StorageNode } from "../../../src/api/node/storage-node.ts";
 import type { ServerId } from "../../../src/base/brands.ts";

@@ -1,0 +1,15 @@
+/**
+ * The options of a worker, most of which it shares with a storage node.
+ */
+
+import type { JoinOptions } from "../node/join-options.ts";
+
+type Shared =
+  | ("id" | "dataDir" | "zone" | "labels" | "capacity" | "isHealthy" | "decideBounds")
+  | ("leaveOnSignals" | "leaveTimeoutMs" | "renewalThread" | "wait" | "onWait" | "signal");
+
+/** The options of `cadastre.work`. */
+export interface WorkOptions extends Pick<JoinOptions, Shared> {
+  /** How long a hand-over waits for the function after `stopping` aborts. Default: 15,000 ms. */
+  readonly drainMs?: number | undefined;
+}
