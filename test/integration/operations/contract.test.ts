@@ -1,0 +1,116 @@
+// The contract of docs/operation-ids.md, as one table of cases for every path.
+import { setTimeout as sleep } from "node:timers/promises";
+import { expect, test } from "vitest";
+import { latch } from "../../api/world.ts";
+import { until } from "../cli/processes.ts";
+import { type Path, PATHS, type Request } from "./paths.ts";
+
+const REFUSED = "409 EXPIRED_ID unknown";
+const ALICE = { authorization: "Bearer alice", cookie: "a=1; b=2", "x-api-key": "one" };
+const OTHERS = [{}, ...Object.keys(ALICE).map((name) => ({ ...ALICE, [name]: "other" }))];
+/** A repeat has this long to start by mistake. A slow machine can only hide that, not fake it. */
+const OVERLAP_MS = 150;
+
+/** The application. The result of its nth run is "run n". */
+class Shop {
+  runs = 0;
+  before: () => unknown = () => {};
+
+  async work() {
+    const run = ++this.runs;
+    await this.before();
+    return `run ${run}`;
+  }
+
+  /** Keeps the first request running while `meanwhile` starts others. Returns every answer. */
+  async during(first: () => Promise<string>, meanwhile: () => Promise<string>[]) {
+    const held = latch();
+    this.before = () => held.opened;
+    const answers = [first()];
+    await until(() => this.runs > 0, "the first request runs");
+    answers.push(...meanwhile());
+    await sleep(OVERLAP_MS);
+    const { runs } = this;
+    held.open();
+    expect(runs, "runs at the same time").toBe(1);
+    return Promise.all(answers);
+  }
+}
+
+type Case = (
+  send: (request?: Partial<Request>) => Promise<string>,
+  shop: Shop,
+  path: Path,
+) => Promise<void>;
+
+const repeated = ({ keepsResults }: Path) => (keepsResults ? "run 1" : "run 2");
+
+const CASES: Record<string, Case> = {
+  "a later repeat": async (send, _, path) => {
+    expect([await send(), await send()]).toEqual(["run 1", repeated(path)]);
+  },
+
+  "a repeat while the first attempt runs": async (send, shop, path) => {
+    expect(await shop.during(send, () => [send()])).toEqual(["run 1", repeated(path)]);
+  },
+
+  "a repeat after the caller has given up on the first attempt": async (send, shop, path) => {
+    const caller = new AbortController();
+    const first = () => send({ signal: caller.signal }).catch(() => "gone");
+    expect(await shop.during(first, () => (caller.abort(), [send()]))).toEqual([
+      "gone",
+      repeated(path),
+    ]);
+  },
+
+  "a repeat after a failure": async (send, shop) => {
+    shop.before = () => shop.runs === 1 && Promise.reject(new Error("out of stock"));
+    expect(await send().catch(String)).toMatch(/^500|INTERNAL/);
+    expect(await send()).toBe("run 2");
+  },
+
+  "another route, key or id is another operation": async (send, _, { keepsResults }) => {
+    const requests = [{}, { route: "refund" as const }, { key: "pear" }, { id: "another" }];
+    const answers = [];
+    for (const request of [...requests, ...requests]) answers.push(await send(request));
+    const runs = keepsResults ? [1, 2, 3, 4, 1, 2, 3, 4] : [1, 2, 3, 4, 5, 6, 7, 8];
+    expect(answers).toEqual(runs.map((run) => `run ${run}`));
+  },
+
+  "other credentials afterwards": async (send, _, path) => {
+    await send();
+    for (const headers of OTHERS)
+      expect(await send({ headers })).toBe(path.isOutside ? REFUSED : "run 1");
+    const reordered = Object.fromEntries(Object.entries(ALICE).toReversed());
+    expect(await send({ headers: { accept: "text/plain", ...reordered } })).toBe(repeated(path));
+  },
+
+  "other credentials while the first attempt runs": async (send, shop, { isOutside }) => {
+    const answers = await shop.during(send, () => OTHERS.map((headers) => send({ headers })));
+    expect(answers).toEqual(["run 1", ...OTHERS.map(() => (isOutside ? REFUSED : "run 1"))]);
+  },
+
+  "credentials after an anonymous caller": async (send, _, { isOutside }) => {
+    expect([await send({ headers: {} }), await send()]).toEqual([
+      "run 1",
+      isOutside ? REFUSED : "run 1",
+    ]);
+  },
+
+  "a repeat whose first attempt never arrived": async (send) => {
+    expect(await send({ headers: { "cadastre-age": "20" } })).toBe("run 1");
+  },
+};
+
+test.each(PATHS.map((path) => [path.name, path] as const))("%s", async (_, path) => {
+  let shop = new Shop();
+  const send = await path.start(() => shop.work());
+  for (const [at, [name, run]] of Object.entries(CASES).entries()) {
+    shop = new Shop();
+    const usual = { id: `op-${at}`, key: "apple", route: "pay", headers: ALICE } as const;
+    const failure = await run((request) => send({ ...usual, ...request }), shop, path).catch(
+      String,
+    );
+    expect.soft(failure, name).toBeUndefined();
+  }
+});
