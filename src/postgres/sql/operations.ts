@@ -43,7 +43,9 @@ const CLAIM_VARIABLES = `
     cadastre.header(headers, 'epoch-floor', '^[0-9]{1,16}$', '0'),
     CASE WHEN headers ?| '{cadastre-key,cadastre-position}'
       THEN cadastre.header(headers, 'key', '') END,
-    cadastre.header(headers, 'operation', '^[!-~]{1,128}$'),
+    -- A counted repetition takes 30 times as long to match. Without a pattern, nothing matches.
+    cadastre.header(headers, 'operation',
+      CASE WHEN length(headers ->> 'cadastre-operation') <= 128 THEN '^[!-~]+$' END),
     coalesce(scope, '')
   )::text, 'UTF8'));
   earlier jsonb;

@@ -68,6 +68,7 @@ test("the SQL names a missing step or a bad header", () => {
     caller: "me",
     age: "-1",
   };
+  expect(psql({ operation: "x".repeat(129) })).toContain("22023: cadastre-operation is");
   for (const [name, value] of Object.entries(bad)) {
     expect(psql({ [name]: value })).toContain(`22023: cadastre-${name} is`);
   }
