@@ -28,7 +28,8 @@ function contextOf(at: number, isRequest?: boolean): FencedContext {
 
 async function prepare(name: string, create?: typeof postgresFence, isRequest?: boolean) {
   const admin = new pg.Pool({ connectionString: server.url });
-  await admin.query(`CREATE DATABASE postgres_${name}`).finally(() => admin.end());
+  await admin.query(`CREATE DATABASE postgres_${name}`);
+  await admin.end();
   const pool = new pg.Pool({
     connectionString: `${server.url}_${name}`,
     max: 1,
