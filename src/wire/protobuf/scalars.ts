@@ -194,7 +194,8 @@ function bytesField(field: ProtoField, isCopied: boolean): Field<Bytes, Bytes> {
   return {
     scalarTag,
     write: (writer, value) => {
-      if (!isBytes(value)) rejectType(writer, value, "a Uint8Array, such as Buffer.from(text)");
+      if (writer.checksTypes && !isBytes(value))
+        rejectType(writer, value, "a Uint8Array, such as Buffer.from(text)");
       writer.varint(scalarTag);
       writer.bytes(value);
     },
