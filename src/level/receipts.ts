@@ -88,7 +88,7 @@ export class LevelReceipts implements ReceiptTable {
     return this.#nowMs - this.#horizonMs;
   }
 
-  /** Stores a receipt from another node. Those of its table would flood the log, so they skip it. */
+  /** Stores another node's receipt. Those from its table would flood the log, so they skip it. */
   receive(batch: Batch, namespace: string, receipt: Receipt): void {
     const { ageMs, id } = receipt;
     // A receipt in the log hides the table's, and would replace it later.

@@ -32,7 +32,7 @@ export const UNKNOWN_REQUEST = "a frame cannot be read: tag";
 
 /** A node that knows tag 14 ends its session ids so. Earlier owners take an id for any text. */
 export const HORIZON_SUFFIX = "/horizon";
-/** In a copy's list of receipts, lower cursors are positions of its log. These lead into its table. */
+/** Cursors from this one on lead into a copy's receipt table. Lower ones are log positions. */
 export const TABLE_CURSORS: number = 2 ** 53 - 2 ** 32;
 
 export interface Frame {

@@ -40,17 +40,18 @@ export interface Receipt {
  * here directly, unless the log has its id, and `drop` must clear the range here too.
  */
 export interface ReceiptTable {
+  /** The library asks only if the log has no receipt with this id. */
   get(namespace: string, name: Pick<Receipt, "id" | "key">): Promise<Receipt | undefined>;
   /**
-   * The range's receipts after a given one, by key and then by id. Where the log has a later receipt
-   * with the same id, that one takes its place. An empty page is the last.
+   * The range's receipts after a given one, by key and then by id. Where the log has a later
+   * receipt with the same id, that one takes its place. An empty page is the last.
    */
   page(
     range: DataRange,
     after: Pick<Receipt, "id" | "key"> | undefined,
     maxBytes: number,
   ): Promise<Receipt[]>;
-  /** Every receipt that the table has let expire is at least this old, in ms. It may be Infinity. */
+  /** Every receipt that has expired is at least this old, in ms. It may be Infinity. */
   reachMs(): number;
 }
 

@@ -42,13 +42,9 @@ export function routedCaller(
 }
 
 /** It reads the raw headers, because an application's middleware may have changed the others. */
-function credentialsOf(
-  { rawHeaders = [] }: IncomingMessage,
-  id: string,
-  certificate: string,
-): string {
+function credentialsOf({ rawHeaders }: IncomingMessage, id: string, certificate: string): string {
   const lines = certificate === "" ? [] : [certificate];
-  for (let at = 0; at < rawHeaders.length; at += 2) {
+  for (let at = 0; at < (rawHeaders?.length ?? 0); at += 2) {
     const name = rawHeaders[at] as string;
     if (!CREDENTIAL.test(name)) continue;
     // A hop may join several Cookie headers into one.

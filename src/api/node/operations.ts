@@ -80,8 +80,10 @@ export class Operations {
     const finished = this.#finished.get(id)?.operation;
     if (finished === undefined) return this.#running.get(id);
     const { isConfirmed, isDenied, keptUntilMs } = finished;
-    if (isDenied === true && !hasSameCredentials(finished.caller, caller))
-      return void this.#forget(id);
+    if (isDenied === true && !hasSameCredentials(finished.caller, caller)) {
+      this.#forget(id);
+      return undefined;
+    }
     if (keptUntilMs === undefined && isConfirmed) return finished;
     if (finished.epoch === epoch && this.#clock.nowMs() < (keptUntilMs ?? Infinity))
       return finished;

@@ -20,7 +20,7 @@ import { LOOK_MS } from "./caller/open-calls.ts";
  * A hand-over waits so long for a write whose caller has left, because the service is still at it.
  */
 const ORPHAN_MS = 10_000;
-/** A write that nobody waits for holds back its repeats so long. It may never show that it ended. */
+/** An abandoned write holds back its repeats only this long, because it may never be answered. */
 export const UNATTENDED_MS = 60_000;
 const DOWN_RETRY_MS = 100;
 const LEFT = "the key's range left its owner during the request";

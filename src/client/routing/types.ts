@@ -115,7 +115,7 @@ export interface Destination {
   /** The value to pass to the node's guard: the key, or in a hash keyspace its hash. */
   readonly position: Bytes;
   readonly operationId: OperationId;
-  /** For a repeat: how long ago the first attempt that may have run was sent. Pass it to the node. */
+  /** For a repeat: the time since the first attempt that may have run. Pass it to the node. */
   readonly operationAgeMs?: number | undefined;
   /** The deadline to give the call, in ms from now. */
   readonly timeoutMs: number;

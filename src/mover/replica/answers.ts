@@ -48,7 +48,7 @@ export async function answer(
   return { kind: "compared", keys, nextKey };
 }
 
-/** The log's receipts, and then the table's. So an owner of 0.3.0 also takes back those it lacks. */
+/** Lists the log and then the table, so that an owner of 0.3.0 can void receipts in both. */
 async function listReceipts(
   store: RangeMover,
   copy: QuestionedCopy,

@@ -80,7 +80,7 @@ function checkAge(reachMs: number, ageMs: number): void {
   if (ageMs + AGE_MARGIN_MS <= reachMs) return;
   const message =
     `the operation began ${Math.ceil(ageMs)} ms ago, and the range's receipts vouch only for the ` +
-    `last ${Math.max(0, reachMs - AGE_MARGIN_MS)} ms; check whether it was applied, and use a new id`;
+    `last ${Math.max(0, reachMs - AGE_MARGIN_MS)} ms; read the data to see whether it was applied`;
   throw new Rejection("EXPIRED_ID", message, { metadata: { cause: "age" } });
 }
 

@@ -4,7 +4,7 @@
  * never with another caller's credentials.
  *
  * `routes.fetch` sends a repeat beside any attempt that is slow, and expects the node to run the
- * operation once. So its repeats are also turned away for a while after the first attempt has ended.
+ * operation once. So its repeats are also turned away for a while after that attempt has ended.
  */
 
 import { Recent } from "../../../base/recent.ts";
