@@ -15,7 +15,7 @@ const PROCESSES = tests("{integration,compat}/**/*");
 /** The tour runs the main job: storage nodes fail, join and drain under load. */
 const QUICK_PROCESSES = tests("integration/demo/tour", "integration/grpc/{unary,watch}");
 const BUSY = tests(
-  "integration/{history,leaders,sidecar-load,soak,stop,watchers}/*",
+  "integration/{counters,history,leaders,sidecar-load,soak,stop,watchers}/*",
   "integration/{chaos/one-minute,cli/manual,members/growth}",
 );
 /** The short forms of `npm run explore`, `npm run mutants` and the manual's simulations. */

@@ -12,24 +12,32 @@ import { backupOf, imageIn } from "../backup/support.ts";
 import { LINEARIZABLE, requestId, Sharded, WAIT } from "../server/shards/sharded.ts";
 import { SHARD } from "../sim/virtual-cluster.ts";
 import { moduleOf } from "./dev-cluster.ts";
-import { releasedBuild } from "./released-build.ts";
+import { LAST_RELEASE, type Release, releasedBuild } from "./released-build.ts";
 
 const CALLER = 7 as ServerId;
 const PAGE = { pageSize: 0, pageToken: "" };
 const AT = { keyspace: "a", key: utf8ToBytes("x") };
 const CALLERS = ["today's server", "a released server"];
 
-async function coresFor(caller: string, callerId: ServerId) {
-  const released = moduleOf<typeof today>(await releasedBuild("0.2.0"), "server/server-core.js");
+async function coresFor(caller: string, callerId: ServerId, release: Release = LAST_RELEASE) {
+  const file = release === "0.2.0" ? "server/server-core.js" : "server/process/server-core.js";
+  const released = moduleOf<typeof today>(await releasedBuild(release), file);
   const [ofCaller, ofOthers] = caller === CALLERS[0] ? [today, released] : [released, today];
   return (id: ServerId) => (id === callerId ? ofCaller : ofOthers).createServerCore;
 }
 
-async function mixed(caller: string, options: ConstructorParameters<typeof Sharded>[0] = {}) {
-  const coreOf = await coresFor(caller, CALLER);
+async function mixed(
+  caller: string,
+  options: ConstructorParameters<typeof Sharded>[0] = {},
+  release: Release = LAST_RELEASE,
+) {
+  const coreOf = await coresFor(caller, CALLER, release);
   const cluster = new Sharded({ count: 7, coreOf, ...options });
   await cluster.settled();
-  expect([cluster.root.version, cluster.holders(1)]).toEqual([3, [1, 2, 3]]);
+  expect([cluster.root.version, cluster.holders(1)]).toEqual([
+    release === "0.2.0" ? 3 : 4,
+    [1, 2, 3],
+  ]);
   // These ranges fill several pages of a backup.
   const splitKeys = Array.from({ length: 400 }, (_, at) => utf8ToBytes(`${100 + at}`.padEnd(600)));
   for (const keyspace of ["a", "b"]) {
@@ -95,8 +103,8 @@ test.each(CALLERS)("%s recovers a shard from a survivor of the other release", a
   expect(rangeCounts).toEqual([802]);
 });
 
-test("no recovery begins while released servers, which have no fence, are a quorum", async () => {
-  const { admin, cluster } = await mixed("today's server");
+test("no recovery begins while servers of 0.2.0, which have no fence, are a quorum", async () => {
+  const { admin, cluster } = await mixed("today's server", {}, "0.2.0");
   for (const id of [2, 3]) cluster.crash(id as ServerId);
   await cluster.clock.advance(3_000);
   const request = { apply: true, ownersStopped: true, acceptDataLoss: false, waitForNodes: [] };

@@ -24,7 +24,11 @@ const OPEN_UNIONS: Readonly<Record<string, string>> = {
   "mover/messages": "Request",
 };
 const FIRST_SERVICES = ["directory", "ownership", "keyspaces", "cluster"];
-const SERVICES = { "0.1.0": FIRST_SERVICES, "0.2.0": [...FIRST_SERVICES, "moves"] };
+const SERVICES = {
+  "0.1.0": FIRST_SERVICES,
+  "0.2.0": [...FIRST_SERVICES, "moves"],
+  "0.3.0": [...FIRST_SERVICES, "moves"],
+};
 
 afterAll(cleanUp);
 
@@ -49,7 +53,7 @@ test.each(RELEASES)(
       const values = Object.entries(moduleOf<object>(build, file));
       return Object.fromEntries(values.map(([name, value]) => [name, typeof value]));
     };
-    expect(entryPoints(released)).toHaveLength({ "0.1.0": 6, "0.2.0": 7 }[release]);
+    expect(entryPoints(released)).toHaveLength({ "0.1.0": 6, "0.2.0": 7, "0.3.0": 9 }[release]);
     for (const file of entryPoints(released)) {
       expect(kindsIn(TODAY, file), file).toMatchObject(kindsIn(released, file));
     }
@@ -75,13 +79,13 @@ test.each(RELEASES)(
   },
 );
 
-/** Private fields and unique symbols would make equal types of two builds incompatible. */
+/** Non-public fields and unique symbols would make equal types of two builds incompatible. */
 function copyDeclarations({ root }: Build, target: string): void {
   const dist = path.join(root, "dist");
   for (const file of readdirSync(dist, { recursive: true, encoding: "utf8" })) {
     if (!file.endsWith(".d.ts")) continue;
     const text = readFileSync(path.join(dist, file), "utf8")
-      .replaceAll(/^ +#private;$/gm, "")
+      .replaceAll(/^ +(#private|protected .*);$/gm, "")
       .replaceAll(/const (\w+): unique symbol/g, 'const $1: "$1"');
     mkdirSync(path.dirname(path.join(target, file)), { recursive: true });
     writeFileSync(path.join(target, file), text);
@@ -139,6 +143,7 @@ const GENERICS: Readonly<Record<string, string>> = {
   HttpHandler: "<string>",
   GrpcOptions: "<string, number>",
   Send: "<string>",
+  WriteOptions: "<string>",
   BucketScan: "<old_keys.KeyedRow>",
   SpanReader: "<old_keys.KeyedRow>",
 };

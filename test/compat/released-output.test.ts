@@ -1,6 +1,6 @@
 // The same script runs against a cluster of each build. Today's must give the same exit codes and
-// HTTP statuses, and every JSON field and metric that release 0.2.0 gave. That release passed this
-// test against 0.1.0, so it stands for both.
+// HTTP statuses, and every JSON field and metric that the last release gave. Each release passed
+// this test against the one before it, so the last stands for all.
 import { writeFileSync } from "node:fs";
 import path from "node:path";
 import { afterAll, expect, test } from "vitest";
@@ -9,7 +9,7 @@ import { freePorts } from "../integration/support/real-cluster.ts";
 import type { Finished } from "../integration/support/verbs.ts";
 import { DevCluster, TODAY, untilSaid, WAIT_MS } from "./dev-cluster.ts";
 import { shapeOf, shapeOfText } from "./json-shape.ts";
-import { type Build, releasedBuild } from "./released-build.ts";
+import { type Build, LAST_RELEASE, releasedBuild } from "./released-build.ts";
 
 /** RANGE stands for the first range of "fruit", MAP for a file to import, BACKUP for a new file. */
 const VERBS = [
@@ -63,7 +63,7 @@ test(
   "exit codes, JSON fields, HTTP routes and metrics are kept",
   { timeout: 600_000 },
   async () => {
-    const build = await releasedBuild("0.2.0");
+    const build = await releasedBuild(LAST_RELEASE);
     const [released, today] = await Promise.all([observe(build), observe(TODAY)]);
     const missing = [...released].flatMap(([what, facts]) =>
       facts.filter((fact) => !today.get(what)?.includes(fact)).map((fact) => `${what}: ${fact}`),

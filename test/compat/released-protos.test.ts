@@ -3,7 +3,7 @@ import { spawnSync } from "node:child_process";
 import path from "node:path";
 import { expect, test } from "vitest";
 import { ROOT } from "../integration/support/real-cluster.ts";
-import { releasedBuild } from "./released-build.ts";
+import { releasedBuild, RELEASES } from "./released-build.ts";
 
 /** Release 0.1.0 had no package options, and code for Go could not be generated without them. */
 const ADDED_OPTIONS = [
@@ -22,14 +22,14 @@ function breaking(protos: string, against: string, except: readonly string[] = [
   return { status, output: stdout + stderr };
 }
 
-test.each([
-  ["0.1.0", "hash_key"],
-  ["0.2.0", "min_in_sync"],
-] as const)("buf finds no breaking change since %s", async (release, addedField) => {
+test.each(RELEASES)("buf finds no breaking change since %s", async (release) => {
   const released = path.join((await releasedBuild(release)).root, "proto");
   const today = path.join(ROOT, "proto");
   const except = release === "0.1.0" ? ADDED_OPTIONS : [];
   expect(breaking(today, released, except)).toEqual({ status: 0, output: "" });
-  // In the other direction every addition is a removal, which shows that buf compared something.
-  expect(breaking(released, today).output).toContain(`"${addedField}"`);
+});
+
+test("buf does compare: in the other direction, it takes an addition for a removal", async () => {
+  const released = path.join((await releasedBuild("0.2.0")).root, "proto");
+  expect(breaking(released, path.join(ROOT, "proto")).output).toContain('"min_in_sync"');
 });

@@ -8,13 +8,13 @@ import { fork } from "node:child_process";
 import { once } from "node:events";
 import path from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
-import { COMMITS, releasedBuild } from "../../compat/released-build.ts";
+import { COMMITS, LAST_RELEASE, releasedBuild } from "../../compat/released-build.ts";
 import type { Setting } from "../bench.ts";
 import type { Steps } from "./build-program.ts";
 
 const ROOT = fileURLToPath(new URL("../../..", import.meta.url));
 
-export const RELEASE: string = `0.2.0 (${COMMITS["0.2.0"]})`;
+export const RELEASE: string = `${LAST_RELEASE} (${COMMITS[LAST_RELEASE]})`;
 
 export interface Programs<S> {
   readonly ours: S;
@@ -27,7 +27,7 @@ export async function startPrograms<S extends Steps<S>>(
   setting: Setting,
 ): Promise<Programs<S>> {
   const build = setting.withRelease
-    ? await releasedBuild("0.2.0").catch((error: Error) => {
+    ? await releasedBuild(LAST_RELEASE).catch((error: Error) => {
         setting.say(`the release is SKIPPED: ${error.message}`);
       })
     : undefined;

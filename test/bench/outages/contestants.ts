@@ -8,7 +8,7 @@ import { pathToFileURL } from "node:url";
 import type { Fleet } from "../../../src/cli/demo/tour/fleet.ts";
 import type { LocalFleet } from "../../../src/cli/demo/tour/local-fleet.ts";
 import type { connect } from "../../../src/index.ts";
-import { buildAt, COMMITS, releasedBuild } from "../../compat/released-build.ts";
+import { buildAt, COMMITS, LAST_RELEASE, releasedBuild } from "../../compat/released-build.ts";
 import { ROOT } from "../../integration/support/real-cluster.ts";
 import type { Finding, Setting } from "../bench.ts";
 import { OurCluster } from "../clusters/our-cluster.ts";
@@ -17,7 +17,7 @@ import { median, percentile, spreadOf } from "../statistics.ts";
 
 export const PAUSE_ROW: Omit<RowHead, "name" | "what"> = {
   unit: "ms",
-  against: `0.2.0 (${COMMITS["0.2.0"]})`,
+  against: `${LAST_RELEASE} (${COMMITS[LAST_RELEASE]})`,
   floor: atMost(1, "peer"),
   aim: atMost(50),
 };
@@ -44,7 +44,7 @@ export async function withContestants<Rig>(
   measure: (rigs: readonly Rig[]) => Promise<readonly Finding[]>,
 ): Promise<readonly Finding[]> {
   const skip = (error: Error): void => say(`the release is SKIPPED: ${error.message}`);
-  const released = withRelease && (await releasedBuild("0.2.0").catch(skip));
+  const released = withRelease && (await releasedBuild(LAST_RELEASE).catch(skip));
   const closes: (() => Promise<void>)[] = [];
   const onEnd: Contestant["onEnd"] = (close) => void closes.unshift(cleanups.add(close));
   try {

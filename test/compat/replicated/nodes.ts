@@ -1,5 +1,5 @@
 /**
- * `demo node` processes of any build that replicate the keyspace "kv", and the operator's part in
+ * Storage nodes of any build that replicate the keyspace "kv", and the operator's part in
  * it. `cleanUp` of integration/cli/processes.ts ends them.
  */
 
@@ -17,24 +17,52 @@ export const NODE_IDS: readonly string[] = ["a", "b", "c"];
 
 const POLL_MS = 100;
 
+/** Starts a node, and resolves when it can be granted ranges. */
+export type NodeProgram = (node: {
+  readonly id: string;
+  readonly build: Build;
+  readonly endpoints: readonly string[];
+  readonly port: number;
+  readonly dataDir: string;
+}) => Promise<Running>;
+
+const demoNode: NodeProgram = ({ build, dataDir, endpoints, id, port }) =>
+  new Verbs(build.binary, endpoints).startNode(
+    `demo node ${id} --listen 127.0.0.1:${port}`,
+    dataDir,
+  );
+
 export class ReplicatedNodes {
   readonly #client: Client;
   readonly #endpoints: readonly string[];
   readonly #folder: string;
+  readonly #program: NodeProgram;
   readonly #running = new Map<string, Running>();
 
   /** Each node keeps its data in a subfolder that is named like the node. */
-  constructor(client: Client, endpoints: readonly string[], folder: string) {
+  constructor(
+    client: Client,
+    endpoints: readonly string[],
+    folder: string,
+    program: NodeProgram = demoNode,
+  ) {
     this.#client = client;
     this.#endpoints = endpoints;
     this.#folder = folder;
+    this.#program = program;
   }
 
-  async start(id: string, { binary }: Build): Promise<void> {
-    const [port] = await freePorts(1);
-    const line = `demo node ${id} --listen 127.0.0.1:${port}`;
-    const verbs = new Verbs(binary, this.#endpoints);
-    this.#running.set(id, await verbs.startNode(line, path.join(this.#folder, id)));
+  async start(id: string, build: Build): Promise<void> {
+    const [port = 0] = await freePorts(1);
+    const [endpoints, dataDir] = [this.#endpoints, path.join(this.#folder, id)];
+    this.#running.set(id, await this.#program({ id, build, endpoints, port, dataDir }));
+  }
+
+  /** The ids of the nodes that a signal has ended, and that have not been started again. */
+  ended(): string[] {
+    return [...this.#running]
+      .filter(([, { child }]) => child.signalCode !== null)
+      .map(([id]) => id);
   }
 
   /** Returns the exit code. */

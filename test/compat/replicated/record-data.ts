@@ -7,14 +7,14 @@
  *     node --import ./test/typescript.mjs test/compat/replicated/record-data.ts
  */
 
-import { cpSync, rmSync, writeFileSync } from "node:fs";
 import path from "node:path";
-import { cleanUp, freshFolder, isAlive, until } from "../../integration/cli/processes.ts";
+import { cleanUp, freshFolder } from "../../integration/cli/processes.ts";
 import { DevCluster, libraryOf, WAIT_MS } from "../dev-cluster.ts";
 import { releasedBuild } from "../released-build.ts";
-import { isData, KEYS, toJson } from "../stored-contents.ts";
-import { BASE_PORT, clusterContents, DATA, type Expected, ONE_SERVER } from "./contents.ts";
+import { KEYS } from "../stored-contents.ts";
+import { BASE_PORT, DATA, type Expected, ONE_SERVER } from "./contents.ts";
 import { KEYSPACE, NODE_IDS, ReplicatedNodes } from "./nodes.ts";
+import { killAndSave } from "./recording.ts";
 
 const build = await releasedBuild("0.2.0");
 const { connect, DemoClient, NodeStubs } = libraryOf(build);
@@ -30,19 +30,7 @@ try {
   await nodes.untilCopied();
   await cluster.must("balancer pause --for 1h");
   const written = await writeHistory();
-  await Promise.all(NODE_IDS.map((id) => nodes.stop(id, "SIGKILL")));
-  // Once the leases have ended, the contents no longer depend on when a test reads them.
-  const hasNoSession = async (): Promise<boolean> =>
-    (await client.directory.listNodes({})).nodes.every(({ sessionOpen }) => !sessionOpen);
-  await until(hasNoSession, "all sessions have ended", WAIT_MS);
-  await nodes.untilEach("all leases have ended", ({ owner }) => owner === undefined);
-  const expected: Expected = { directory: await clusterContents(client), ...written };
-  const pids = [...cluster.file.servers, cluster.launcher].map(({ pid }) => pid);
-  for (const pid of pids) process.kill(pid, "SIGKILL");
-  await until(() => !pids.some(isAlive), "the server has ended");
-  rmSync(DATA, { recursive: true, force: true });
-  cpSync(folder, DATA, { recursive: true, filter: isData });
-  writeFileSync(path.join(DATA, "expected.json"), `${toJson(expected)}\n`);
+  await killAndSave({ client, cluster, folder, nodes }, DATA, written);
 } finally {
   stubs.close();
   client.close();

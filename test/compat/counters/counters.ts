@@ -1,0 +1,134 @@
+/**
+ * Counters on the nodes of node.mjs. Every increment answers with its count, so one that is lost or
+ * applied twice leaves a repeat or a gap among the answers.
+ */
+
+import assert from "node:assert/strict";
+import { randomUUID } from "node:crypto";
+import { fileURLToPath } from "node:url";
+import type { Routes } from "../../../src/index.ts";
+import { start, until } from "../../integration/cli/processes.ts";
+import { delay, freePorts } from "../../integration/support/real-cluster.ts";
+import { untilSaid, type Verbs, WAIT_MS } from "../../integration/support/verbs.ts";
+import { KEYSPACE, type NodeProgram } from "../replicated/nodes.ts";
+
+/** Written by record-data.ts. */
+export const COUNTERS_DATA: string = fileURLToPath(new URL("data", import.meta.url));
+export const COUNTER_KEYS: readonly string[] = Array.from({ length: 12 }, (_, at) => `k${at}`);
+export const CREDENTIALS = { authorization: "Bearer counter", cookie: "user=counter" };
+
+const PROGRAM = fileURLToPath(new URL("node.mjs", import.meta.url));
+const PAUSE_MS = 100;
+
+export interface Operation {
+  readonly key: string;
+  readonly operationId: string;
+}
+
+export interface Increment extends Operation {
+  readonly count: number;
+}
+
+/** Repeats the operation until it is acknowledged, and returns the number in its answer. */
+export type Send = (method: string, operation: Operation, body?: string) => Promise<number>;
+
+export function counterNode(...databaseUrl: [] | [string]): NodeProgram {
+  return async ({ build, dataDir, endpoints, id, port }) => {
+    const words = [build.root, endpoints.join(), id, `${port}`, dataDir, ...databaseUrl];
+    const node = start(PROGRAM, words);
+    await untilSaid(node, "listening");
+    return node;
+  };
+}
+
+export function newOperation(key: string): Operation {
+  return { key, operationId: randomUUID() };
+}
+
+export function throughRoutes(routes: Routes): Send {
+  return async (method, { key, operationId }, body) => {
+    const request = { method, path: `/c/${key}`, headers: CREDENTIALS, body };
+    return countIn(await routes.fetch(key, { ...request, operationId, deadlineMs: WAIT_MS }));
+  };
+}
+
+/** Returns the URL to which a key is appended. */
+export async function startGateway(verbs: Verbs): Promise<string> {
+  const address = `127.0.0.1:${(await freePorts(1)).join()}`;
+  verbs.spawn(`gateway --keyspace ${KEYSPACE} --key-path /c/:key --listen ${address}`);
+  const isUp = () => fetch(`http://${address}`).then(Boolean, () => false);
+  await until(isUp, "the gateway answers", WAIT_MS);
+  return `http://${address}/c/`;
+}
+
+export function throughGateway(url: string): Send {
+  return async (method, { key, operationId }, body) => {
+    const headers = { ...CREDENTIALS, "cadastre-operation": operationId };
+    for (const endMs = performance.now() + WAIT_MS; ; await delay(PAUSE_MS)) {
+      const answer = await fetch(url + key, { method, headers, body: body ?? null });
+      if (![502, 503].includes(answer.status) || performance.now() > endMs) return countIn(answer);
+      await answer.arrayBuffer();
+    }
+  };
+}
+
+async function countIn(answer: Response): Promise<number> {
+  const text = await answer.text();
+  assert.equal(answer.status, 200, text);
+  return Number(text);
+}
+
+export class Counters {
+  readonly acknowledged: Increment[];
+  readonly #writers: Promise<unknown>[] = [];
+  readonly #failures: unknown[] = [];
+  #isStopped = false;
+
+  constructor(acknowledged: readonly Increment[] = []) {
+    this.acknowledged = [...acknowledged];
+  }
+
+  async increment(send: Send, operation: Operation): Promise<Increment> {
+    const increment = { ...operation, count: await send("POST", operation) };
+    this.acknowledged.push(increment);
+    return increment;
+  }
+
+  incrementEach(send: Send): Promise<Increment[]> {
+    return Promise.all(COUNTER_KEYS.map((key) => this.increment(send, newOperation(key))));
+  }
+
+  /** Adds a caller for each counter, which increments it until `stop`. */
+  startWriters(send: Send, pauseMs: number): void {
+    const write = async (key: string): Promise<void> => {
+      for (; !this.#isStopped; await delay(pauseMs)) await this.increment(send, newOperation(key));
+    };
+    for (const key of COUNTER_KEYS) {
+      this.#writers.push(write(key).catch((error: unknown) => this.#failures.push(error)));
+    }
+  }
+
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    await Promise.all(this.#writers);
+  }
+
+  /** Stops the writers, and lists their failures and every counter that is not exact. */
+  async faults(send: Send): Promise<string[]> {
+    await this.stop();
+    const faults = this.#failures.map(String);
+    for (const key of COUNTER_KEYS) {
+      const counts = this.acknowledged.filter((one) => one.key === key).map(({ count }) => count);
+      const stored = await send("GET", newOperation(key));
+      if (stored !== counts.length) faults.push(`${key} is ${stored} after ${counts.length} steps`);
+      const wrong = counts.toSorted((a, b) => a - b).findIndex((count, at) => count !== at + 1);
+      if (wrong >= 0) faults.push(`the answers of ${key} skip or repeat a count after ${wrong}`);
+    }
+    return faults;
+  }
+}
+
+/** Sends the increments again, and returns them with the counts that the repeats were told. */
+export function repeated(send: Send, increments: readonly Increment[]): Promise<Increment[]> {
+  return Promise.all(increments.map(async (one) => ({ ...one, count: await send("POST", one) })));
+}

@@ -1,0 +1,61 @@
+// A storage node with counters, on the library of any build: node.mjs ROOT ENDPOINTS ID PORT DIR [URL]
+// POST increments a key and answers with the count, PUT stores the body, and GET reads. The data is
+// in cadastre/level, or with a URL in PostgreSQL.
+import { createServer } from "node:http";
+import { pathToFileURL } from "node:url";
+
+const [root, endpoints, id, port, dataDir, databaseUrl] = process.argv.slice(2);
+const load = (file) => import(pathToFileURL(`${root}/dist/${file}`).href);
+
+async function onLevel() {
+  const store = await (await load("level/index.js")).openLevelStore(`${dataDir}/values`);
+  const handler = async (context, { method }) => {
+    if (method === "GET") return { body: await store.get(context) };
+    if (method === "PUT") return store.put(context, context.body);
+    return store.update(context, (old) => {
+      const value = String(Number(old ?? 0) + 1);
+      return { value, result: { body: value } };
+    });
+  };
+  return { handler, mover: store };
+}
+
+async function onPostgres() {
+  const { Pool } = await import("pg");
+  const { postgresFence } = await load("postgres/index.js");
+  const fence = postgresFence(new Pool({ connectionString: databaseUrl }));
+  const upsert = "ON CONFLICT (key) DO UPDATE SET value";
+  const statements = {
+    GET: "SELECT value FROM kv WHERE key = $1",
+    PUT: `INSERT INTO kv VALUES ($1, $2) ${upsert} = $2`,
+    POST: `INSERT INTO kv VALUES ($1, '1') ${upsert} = kv.value::integer + 1 RETURNING value`,
+  };
+  const handler = (context, { method }) =>
+    fence.transaction(context, async (client) => {
+      const values = method === "PUT" ? [context.key, String(context.body)] : [context.key];
+      return { body: (await client.query(statements[method], values)).rows[0]?.value ?? "" };
+    });
+  return { handler };
+}
+
+const { handler, mover } = await (databaseUrl === undefined ? onLevel() : onPostgres());
+const cadastre = (await load("index.js")).connect(endpoints);
+const node = await cadastre.join({ id, address: `127.0.0.1:${port}`, dataDir, mover });
+node.on("warning", ({ message }) => process.stderr.write(`${message}\n`));
+const listener = node.http(handler);
+
+createServer((request, response) => {
+  // With this header, the node dies when the write is committed and only its answer is missing.
+  if ("x-die" in request.headers) {
+    const end = response.end.bind(response);
+    response.end = (...args) =>
+      response.statusCode === 200 ? process.kill(process.pid, "SIGKILL") : end(...args);
+  }
+  listener(request, response);
+}).listen(Number(port), "127.0.0.1", () => process.stdout.write("listening\n"));
+
+process.once("SIGTERM", async () => {
+  await cadastre.close();
+  await mover?.close();
+  process.exit(0);
+});

@@ -1,0 +1,93 @@
+/**
+ * Writes test/compat/counters/data with release 0.3.0: a server with a checkpoint of each group, a
+ * backup, and three `cadastre/level` nodes that have each owned every range and hold its receipts.
+ * The committed data must keep opening, so never run this to make a failing test pass:
+ *
+ *     node --import ./test/typescript.mjs test/compat/counters/record-data.ts
+ */
+
+import path from "node:path";
+import type * as library from "../../../src/index.ts";
+import {
+  cleanUp,
+  freshFolder,
+  type Running,
+  start,
+  until,
+} from "../../integration/cli/processes.ts";
+import { DevCluster, moduleOf, WAIT_MS } from "../dev-cluster.ts";
+import { releasedBuild } from "../released-build.ts";
+import { BASE_PORT, ONE_SERVER } from "../replicated/contents.ts";
+import { KEYSPACE, NODE_IDS, ReplicatedNodes } from "../replicated/nodes.ts";
+import { killAndSave } from "../replicated/recording.ts";
+import {
+  counterNode,
+  Counters,
+  COUNTERS_DATA,
+  startGateway,
+  throughGateway,
+  throughRoutes,
+} from "./counters.ts";
+
+const SMALL_LOG = { CADASTRE_STORAGE_CHECKPOINT_BYTES_MIN: "1024" };
+const COPIES = "--replicas 3 --min-in-sync 2 --repair-after 30m";
+
+const build = await releasedBuild("0.3.0");
+const folder = freshFolder();
+const startDev = () => DevCluster.start(build, path.join(folder, "dev"), BASE_PORT, ONE_SERVER);
+let cluster = await startDev();
+const cadastre = moduleOf<typeof library>(build, "index.js").connect(cluster.endpoints);
+const { client } = cadastre;
+const nodes = new ReplicatedNodes(client, cluster.endpoints, folder, counterNode());
+
+try {
+  // `dev` passes no settings on, so until the checkpoints are taken its server runs without it.
+  await stop(cluster.launcher);
+  const config = path.join(cluster.folder, "s1.yaml");
+  const server = start(build.binary, ["serve", "--config", config], { env: SMALL_LOG });
+  await cluster.must("keyspace create idle");
+  await Promise.all(NODE_IDS.map((id) => nodes.start(id, build)));
+  await cluster.must(
+    `keyspace create ${KEYSPACE} --kind hash --partitions 3 --placement auto ${COPIES}`,
+  );
+  await nodes.untilCopied();
+  await cluster.must("balancer pause --for 1h");
+  const counters = new Counters();
+  const direct = throughRoutes(await cadastre.routes(KEYSPACE));
+  for (const id of NODE_IDS) {
+    await nodes.handOver([id]);
+    await counters.incrementEach(direct);
+  }
+  await untilCheckpointed();
+  await stop(server);
+  cluster = await startDev();
+  await cluster.must("backup save", path.join(folder, "cluster.backup"));
+  await nodes.handOver(NODE_IDS);
+  await counters.incrementEach(throughGateway(await startGateway(cluster)));
+  const increments = counters.acknowledged;
+  await killAndSave({ client, cluster, folder, nodes }, COUNTERS_DATA, { increments });
+} finally {
+  await cadastre.close();
+  await cleanUp();
+}
+
+async function stop({ child, ended }: Running): Promise<void> {
+  child.kill("SIGTERM");
+  await ended;
+}
+
+/** Adds entries to both groups until their checkpoints hold all that has happened so far. */
+async function untilCheckpointed(): Promise<void> {
+  const groups = async () => (await client.cluster.getStatus()).groups;
+  const before = await groups();
+  const padding = { keyspace: "idle", importId: "padding" };
+  const rows = ["", "x".repeat(4_000)].map((key) => ({ startKey: Buffer.from(key) }));
+  let leaseDurationMs = 10_000;
+  const isCovered = async (): Promise<boolean> => {
+    await client.keyspaces.stageImport({ ...padding, part: 0, rows });
+    await client.keyspaces.abortImport(padding);
+    await client.keyspaces.updateKeyspace({ keyspace: "idle", leaseDurationMs: ++leaseDurationMs });
+    return (await groups()).every((one, at) => one.snapshotIndex >= (before[at]?.lastIndex ?? 0));
+  };
+  await until(isCovered, "both groups have taken a checkpoint", WAIT_MS);
+}
