@@ -1,6 +1,7 @@
 // A storage node with counters, on the library of any build: node.mjs ROOT ENDPOINTS ID PORT DIR [URL]
 // POST increments a key and answers with the count, PUT stores the body, and GET reads. The data is
 // in cadastre/level, or with a URL in PostgreSQL.
+import { once } from "node:events";
 import { createServer } from "node:http";
 import { pathToFileURL } from "node:url";
 
@@ -54,8 +55,7 @@ createServer((request, response) => {
   listener(request, response);
 }).listen(Number(port), "127.0.0.1", () => process.stdout.write("listening\n"));
 
-process.once("SIGTERM", async () => {
-  await cadastre.close();
-  await mover?.close();
-  process.exit(0);
-});
+await once(process, "SIGTERM");
+await cadastre.close();
+await mover?.close();
+process.exit(0);

@@ -43,5 +43,7 @@ app.get("/seen", (_request, response) => {
 const server = app.listen(Number(port), "127.0.0.1", () => process.stdout.write("listening\n"));
 sharded?.attach(server);
 new WebSocketServer({ server }).on("connection", (socket, { headers }) =>
-  socket.on("message", (data) => socket.send(`${headers["cadastre-key"]} ${data}`)),
+  socket.on("message", (data) =>
+    socket.send(Buffer.concat([Buffer.from(`${String(headers["cadastre-key"])} `), data])),
+  ),
 );

@@ -43,7 +43,7 @@ beforeAll(async () => {
     expect(new Set(COUNTER_KEYS.map((key) => routes.peek(key)?.descriptor.rangeId)).size).toBe(2);
     clients.push(throughRoutes(routes));
   }
-  for (const send of clients) counters.startWriters(send, 300);
+  for (const send of clients) counters.startWriters(send, 1_000);
   await nodes.handOver(["a"]);
 });
 
@@ -90,8 +90,11 @@ test("an old replica replays a new owner's operations, and a new replica an old 
   }
 });
 
+test("the nodes keep their receipts while the first server is upgraded", async () => {
+  await expectReplayedAfter(() => upgradeServers(1));
+});
+
 test("on mixed servers, a full copy takes the receipts to an old node and on to a new one", async () => {
-  await upgradeServers(1);
   await Promise.all([nodes.start("empty-old", released), nodes.start("empty-new", TODAY)]);
   await expectReplayedAfter(async () => {
     await expectReplayedAfter(() => nodes.handOver(["empty-old"]));
