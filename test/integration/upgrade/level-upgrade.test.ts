@@ -1,5 +1,6 @@
-// Servers and replicated `cadastre/level` nodes of the last release are upgraded one at a time, while
-// clients of both builds increment counters. The tests are the steps of one upgrade and run in order.
+// Servers and replicated `cadastre/level` nodes of the last release are upgraded one at a time,
+// while clients of both builds increment counters. The tests are the steps of one upgrade and run
+// in order.
 import { afterAll, beforeAll, expect, test } from "vitest";
 import * as library from "../../../src/index.ts";
 import {
