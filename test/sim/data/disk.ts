@@ -159,6 +159,6 @@ export class Disk {
   }
 }
 
-function newStore(options: DiskOptions): MemoryStore {
-  return options.hasTable ? new TabledStore(options) : new MemoryStore(options);
+function newStore({ hasTable, logBytes }: DiskOptions): MemoryStore {
+  return hasTable ? new TabledStore({ logBytes }) : new MemoryStore({ logBytes });
 }
