@@ -15,8 +15,8 @@ import {
   range,
   request,
   untilBackends,
-  watchWarnings,
 } from "../integration/postgres/database.ts";
+import { processWarnings } from "../warnings.ts";
 import {
   testRefusals,
   testRoundTrips,
@@ -36,7 +36,7 @@ const pay = (operationId: string, caller = "outside:ann") =>
 const isMigrated = async () => (await countOf("pg_tables WHERE tablename = 'installation'")) === 1;
 
 let warnings: string[] = [];
-beforeEach(() => void (warnings = watchWarnings()));
+beforeEach(() => void (warnings = processWarnings()));
 
 test("the first transaction migrates, and both releases share results and marks", async () => {
   const old = released.postgresFence(newPool());

@@ -1,7 +1,7 @@
 // A PostgreSQL server for one test file, with an unprivileged role, and hand-made contexts.
 import { randomUUID } from "node:crypto";
 import pg from "pg";
-import { afterAll, beforeEach, expect, onTestFinished, vi } from "vitest";
+import { afterAll, beforeEach, expect, onTestFinished } from "vitest";
 import type { Epoch } from "../../../src/base/brands.ts";
 import type { Rejection } from "../../../src/index.ts";
 import {
@@ -42,15 +42,6 @@ export function request(of: FencedContext, key = "k", id: string = randomUUID())
 /** Operation "x" on key "k", with a route, a caller or an age. */
 export function operation(origin: Partial<FencedContext> = {}): FencedContext {
   return { ...request(range("-", 5), "k", "x"), ...origin };
-}
-
-/** Collects the process's warnings for the rest of the test. */
-export function watchWarnings(): string[] {
-  const warnings: string[] = [];
-  const spy = vi.spyOn(process, "emitWarning");
-  spy.mockImplementation((warning) => void warnings.push(String(warning)));
-  onTestFinished(() => spy.mockRestore());
-  return warnings;
 }
 
 export async function increment(client: pg.ClientBase, key = "k"): Promise<number | undefined> {

@@ -16,8 +16,8 @@ import {
   range,
   request,
   untilBackends,
-  watchWarnings,
 } from "./database.ts";
+import { processWarnings } from "../../warnings.ts";
 import { testRefusals, testRoundTrips, testRoutes } from "./operation-cases.ts";
 
 const NEVER = 2 ** 30;
@@ -277,7 +277,7 @@ describe("failures", () => {
   });
 
   test("an unknown option is named, and the transaction runs", async () => {
-    const warnings = watchWarnings();
+    const warnings = processWarnings();
     const fence = postgresFence(newPool(), { retention: 5 } as object);
     expect(await fence.transaction(OLD, increment, { readonly: true } as object)).toBe(1);
     expect(warnings.join()).toMatch(/did you mean retentionMs.*did you mean readOnly/);
