@@ -103,10 +103,12 @@ const REFUSE_STRANGER = `
       RAISE USING
         ERRCODE = CASE WHEN my_generation < bound.generation THEN 'YC001' ELSE 'YC002' END,
         MESSAGE = format(
-          'keyspace %1$s belongs to cluster %2$s in this database, not to cluster %3$s; use '
-          'another database or keyspace name, or take it over with '
-          'CALL cadastre.rebind(%1$L, %3$L)',
-          mine.keyspace, bound.cluster, my_cluster);
+          'keyspace %1$s belongs to cluster %2$s in this database, not to cluster %3$s; %4$s '
+          'take it over with CALL cadastre.rebind(%1$L, %3$L)',
+          mine.keyspace, bound.cluster, my_cluster,
+          CASE WHEN my_generation < bound.generation
+            THEN 'connect this owner to the restored cluster, or, only if that one must stop,'
+            ELSE 'use another database or keyspace name, or' END);
     END IF;
   END IF;`;
 

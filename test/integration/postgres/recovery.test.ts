@@ -130,3 +130,11 @@ describe("recovery", () => {
     }
   });
 });
+
+test("an owner from before a restore is told to join the restored cluster", async () => {
+  const fence = postgresFence(newPool());
+  await fence.transaction(range("-", 2 ** 44, { clusterId: "restored" }), increment);
+  await expect(fence.transaction(range("-", 5, { clusterId: "lost" }), increment)).rejects.toThrow(
+    /connect this owner to the restored cluster, or, only if .*rebind/,
+  );
+});
