@@ -5,6 +5,8 @@
 import type { PostgresClient } from "./connection.ts";
 import { NestedTransactions } from "./nested-transactions.ts";
 
+type AnyFunction = (...args: unknown[]) => unknown;
+
 /**
  * Lends the client until `work` settles. A later query, such as one from the surviving branch of a
  * failed `Promise.all`, would run unfenced or inside another caller's transaction.
@@ -16,9 +18,12 @@ export async function lend<Client extends PostgresClient, T>(
 ): Promise<T> {
   let isOpen = true;
   const nested = new NestedTransactions(isolation);
-  const send = client.query.bind(client) as (...args: unknown[]) => unknown;
-  const query = (first: unknown, ...rest: unknown[]): unknown =>
-    isOpen ? send(rewriteQuery(first, nested), ...rest) : refuseQuery(rest.at(-1));
+  const send = client.query.bind(client) as AnyFunction;
+  const query = (first: unknown, ...rest: unknown[]): unknown => {
+    if (!isOpen) return refuseQuery(rest.at(-1));
+    const onEnd = nested.trackQuery();
+    return sendQuery(send, [rewriteQuery(first, nested), ...rest], onEnd);
+  };
   const get = (target: Client, name: string | symbol): unknown =>
     name === "query" ? query : name === "release" ? refuseRelease : Reflect.get(target, name);
   try {
@@ -28,6 +33,21 @@ export async function lend<Client extends PostgresClient, T>(
   } finally {
     isOpen = false;
   }
+}
+
+/** Calls `onEnd` before the caller sees the result. A cursor counts as ended at once. */
+function sendQuery(send: AnyFunction, args: unknown[], onEnd: () => void): unknown {
+  const callback = args.at(-1);
+  if (typeof callback === "function") {
+    return send(...args.slice(0, -1), (...results: unknown[]) => {
+      onEnd();
+      (callback as AnyFunction)(...results);
+    });
+  }
+  const result = send(...args);
+  if (result instanceof Promise) return result.finally(onEnd);
+  onEnd();
+  return result;
 }
 
 function refuseRelease(): never {

@@ -10,11 +10,15 @@ export const SAVEPOINT = "cadastre_nested";
 const MAY_CONTROL = /\b(?:begin|transaction|commit|end|rollback|abort)\b/i;
 const BEGIN = /^(?:begin|start transaction)\b/;
 const END = /^(commit|end|rollback|abort)(?: work| transaction)?(?: and no chain)?$/;
+const ROLLBACK_TO = /^rollback(?: work| transaction)? to\b/;
 const UNSUPPORTED = /^(?:(?:commit|end|rollback|abort) .*and chain$|prepare transaction\b)/;
 
 export class NestedTransactions {
   readonly #isolation: string;
   #openCount = 0;
+  #pendingCount = 0;
+  #isBeginPending = false;
+  /** Another branch of the work has used the client beside the latest transaction. */
   #areOverlapping = false;
   #hasAmbiguousRollback = false;
 
@@ -30,11 +34,22 @@ export class NestedTransactions {
       .join(";");
   }
 
+  /** Call it before `rewrite`, and call its result once the query has ended. */
+  trackQuery(): () => void {
+    // A transaction's own statements wait for its BEGIN.
+    this.#areOverlapping ||= this.#isBeginPending;
+    this.#pendingCount++;
+    return () => {
+      this.#pendingCount--;
+      this.#isBeginPending = false;
+    };
+  }
+
   /** Throws if a commit could keep or lose other writes than the work believes. */
   checkEnded(): void {
     if (this.#hasAmbiguousRollback) {
       throw new Error(
-        "one of several overlapping transactions rolled back, so nothing was committed; " +
+        "a transaction rolled back while overlapping other queries, so nothing was committed; " +
           "run them one after another inside the work",
       );
     }
@@ -47,6 +62,9 @@ export class NestedTransactions {
     if (BEGIN.test(words)) return this.#begin(words);
     if (UNSUPPORTED.test(words)) {
       return failWith("a fenced transaction cannot be chained or prepared; use BEGIN and COMMIT");
+    }
+    if (this.#openCount > 0 && ROLLBACK_TO.test(words)) {
+      this.#hasAmbiguousRollback ||= this.#areOverlapping;
     }
     const verb = END.exec(words)?.[1];
     if (verb === undefined) return text;
@@ -66,7 +84,8 @@ export class NestedTransactions {
         `the fenced transaction is only ${this.#isolation}; give the fence isolation: "${wanted}"`,
       );
     }
-    this.#areOverlapping = ++this.#openCount > 1;
+    this.#areOverlapping = ++this.#openCount > 1 || this.#pendingCount > 1;
+    this.#isBeginPending = true;
     const mode = words.includes("read only") ? "; SET TRANSACTION READ ONLY" : "";
     return `SAVEPOINT ${SAVEPOINT}${mode}`;
   }

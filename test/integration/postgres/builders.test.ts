@@ -70,6 +70,35 @@ describe.each(Object.entries(BUILDERS))("a transaction of %s", (_, nest) => {
     expect(await keys()).toBe("a,c");
   });
 
+  test.each([
+    ["rolls back", decline, "overlapping", ""],
+    ["rolls back a savepoint", running("SAVEPOINT s", "ROLLBACK TO s"), "overlapping", ""],
+    ["commits", running(insert("d")), "done", "a,b,c,d"],
+  ])(
+    "drops no write of a parallel branch in silence when it %s",
+    async (_how, body, said, kept) => {
+      const writes = running(insert("a"), insert("b"), insert("c"));
+      for (const isNested of [false, true]) {
+        const both = postgresFence(newPool()).transaction(OWNER, async (client) => {
+          const other = isNested ? nest(client, writes) : writes((text) => client.query(text));
+          await Promise.allSettled([other, nest(client, body)]);
+          return "done";
+        });
+        expect([await outcome(both), await keys()]).toEqual([expect.stringContaining(said), kept]);
+        await admin.query("TRUNCATE counters");
+      }
+    },
+  );
+
+  test("may roll back parallel statements of its own", async () => {
+    await postgresFence(newPool()).transaction(OWNER, async (client) => {
+      await Promise.all([nest(client, running(insert("a"))), client.query(insert("b"))]);
+      await client.query("SAVEPOINT s; ROLLBACK TO s");
+      await outcome(nest(client, (run) => Promise.all([insert("c"), "SELECT 1 / 0"].map(run))));
+    });
+    expect(await keys()).toBe("a,b");
+  });
+
   test("leaves the rest of the work fenced", async () => {
     const fence = postgresFence(newPool(), { graceMs: 1 });
     const stale = fence.transaction(OWNER, async (client) => {
@@ -107,6 +136,14 @@ describe.each(Object.entries(BUILDERS))("a transaction of %s", (_, nest) => {
     await expect(late).rejects.toThrow(/has ended|Failed query/);
     expect(await keys()).toBe("");
   });
+});
+
+test("a rollback does not drop a write that was sent before BEGIN had returned", async () => {
+  const both = postgresFence(newPool()).transaction(OWNER, async (client) => {
+    await Promise.all([client.query("BEGIN"), client.query(insert("b"))]);
+    await client.query("ROLLBACK");
+  });
+  await expect(both).rejects.toThrow("overlapping");
 });
 
 test.each([
