@@ -30,8 +30,8 @@ export type Outcome = Result<undefined, Signal>;
 /** What a leg to this node's service records about its operation. */
 export interface RunState {
   isAnswered: boolean;
-  /** The application in this process has not ended its response, even if the leg is over. */
-  isInHandler: boolean;
+  /** Of the application in this process. Its handler may outlast the leg. */
+  handler: "running" | "ended" | undefined;
 }
 
 export interface LegOptions {
@@ -74,7 +74,7 @@ export abstract class Leg implements OpenLeg {
 
   onCallerGone(): void {
     const { method, request } = this.call;
-    const isWorking = this.isReached && !this.isCommitted && request.complete;
+    const isWorking = this.isReached && (!this.isCommitted || this.#isWatched) && request.complete;
     if (isWorking && this.#options.passage && !isReadMethod(method))
       this.#orphanedAtMs = this.ageMs;
     else this.cut("the caller has left");
@@ -87,6 +87,11 @@ export abstract class Leg implements OpenLeg {
     this.abort();
     this.closeResponse(isPlanned);
     this.end();
+  }
+
+  /** The caller has left, and the response is read only to see its end. */
+  protected get isDiscarding(): boolean {
+    return this.#orphanedAtMs < Infinity && this.#isWatched;
   }
 
   /** Stops the receiver. */
@@ -153,11 +158,14 @@ export abstract class Leg implements OpenLeg {
     this.call.onLegEnded();
   }
 
-  /** If the caller may repeat the write, the connection to a service has to show when it ends. */
+  /** The caller may repeat the request, and only the connection shows when the service is done. */
+  get #isWatched(): boolean {
+    return this.call.isIdChosen && this.#options.run?.handler === undefined;
+  }
+
   #lookAtOrphan(): void {
-    const { passage, run } = this.#options;
-    const isWatched = this.call.isIdChosen && run?.isInHandler === false;
-    if (isWatched && this.ageMs - this.#orphanedAtMs <= UNATTENDED_MS) passage?.yieldToHandOver();
+    const isKept = this.#isWatched && this.ageMs - this.#orphanedAtMs <= UNATTENDED_MS;
+    if (isKept) this.#options.passage?.yieldToHandOver();
     else this.cut("the caller has left");
   }
 

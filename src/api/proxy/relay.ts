@@ -69,6 +69,7 @@ export class Relay extends Leg {
   override onCallerGone(): void {
     if (this.outgoing.writableEnded) super.onCallerGone();
     else this.cut("the caller has left");
+    if (this.isDiscarding) this.#incoming?.resume();
   }
 
   /** The caller reads more slowly than the receiver has sent. */
@@ -142,7 +143,7 @@ export class Relay extends Leg {
   }
 
   #pass(incoming: IncomingMessage, chunk: Uint8Array): void {
-    if (!this.#mayPass(incoming)) return;
+    if (this.isDiscarding || !this.#mayPass(incoming)) return;
     const { response, writers } = this.call.reply;
     if (!writers.write(chunk)) incoming.pause();
     // Compressing middleware adds this method, and holds events back until it is called.

@@ -7,7 +7,7 @@ import { describe, expect, onTestFinished, test } from "vitest";
 import { there } from "../../there.ts";
 import { Pki } from "../../tls/pki.ts";
 import { latch } from "../world.ts";
-import { fleet, listen, OPTIONS, PATHS, realWorld, send } from "./fleet.ts";
+import { fleet, type Handler, listen, open, OPTIONS, PATHS, realWorld, send } from "./fleet.ts";
 
 function post(to: { address: string }, headers = {}, more: http.RequestOptions = {}) {
   return send(to, undefined, {
@@ -45,6 +45,46 @@ describe.each(PATHS)("%s, entered at %s", (face, entry) => {
     const { port, world } = await withOrphan();
     await world.pass(65_000);
     expect((await post(port)).body).toBe("again");
+  });
+
+  test.each(["text/plain", "text/event-stream"])(
+    "a repeat waits for an abandoned %s response that has begun",
+    async (type) => {
+      let runs = 0;
+      const made = await fleet(face, (_, response) =>
+        ++runs > 1
+          ? response.end("again")
+          : response.setHeader("content-type", type).write("begun"),
+      );
+      (
+        await open(made[entry], undefined, {
+          method: "POST",
+          headers: { "cadastre-operation": "op" },
+        })
+      ).destroy();
+      const repeat = post(made[entry]);
+      await made.world.pass(2_000);
+      there(made.seen[0]).response.write("more");
+      await made.world.pass(2_000);
+      expect(runs).toBe(1);
+      there(made.seen[0]).response.end();
+      expect((await repeat).body).toBe("again");
+    },
+  );
+
+  test.each<[string, Handler]>([
+    ["its response", (_, response) => response.destroy()],
+    ["its response with an error", (_, response) => response.destroy(new Error("no source"))],
+    ["its socket", ({ socket }, response) => response.write("begun", () => socket.destroy())],
+  ])("a handler that has destroyed %s holds up no repeat", async (_, fail) => {
+    let runs = 0;
+    const made = await fleet(
+      face,
+      (...args) => (++runs > 1 ? args[1].end("again") : fail(...args)),
+      { deadlineMs: 8_000 },
+    );
+    await post(made[entry]).catch(() => {});
+    expect((await post(made[entry])).body).toBe("again");
   });
 
   test("a caller that was turned down may come back with other credentials", async () => {

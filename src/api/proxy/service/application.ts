@@ -4,6 +4,7 @@
  * handler cannot be stopped, so from then on its calls are ignored, and throw nothing.
  */
 
+import type { Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import { localRefusal } from "../../../client/errors.ts";
 import type { Call } from "../caller/call.ts";
@@ -63,6 +64,7 @@ class AppLeg extends Leg {
   /** Node's `write` calls `writeHead`, and could not cope with a cut between the two. */
   #isInWriter = false;
   #isTakenAway = false;
+  readonly #socket: Socket;
   readonly #run: RunState | undefined;
 
   constructor(call: Call, options: LegOptions) {
@@ -80,8 +82,9 @@ class AppLeg extends Leg {
       const method = Reflect.get(response, name) as Method;
       Reflect.set(response, name, (...args: unknown[]) => this.#write(name, method, args));
     }
+    this.#socket = call.request.socket;
     this.#run = options.run;
-    if (this.#run) this.#run.isInHandler = true;
+    if (this.#run) this.#run.handler = "running";
     this.isReached = true;
     this.accept();
   }
@@ -97,11 +100,20 @@ class AppLeg extends Leg {
     this.end();
   }
 
+  /** An application may end its response by destroying the connection, as Express does. */
+  override onCallerGone(): void {
+    const { errored, readableEnded, timeout } = this.#socket;
+    const isByPeer =
+      readableEnded || (errored !== null && this.call.reply.response.errored !== errored);
+    if (!isByPeer && !timeout) this.#leaveHandler();
+    super.onCallerGone();
+  }
+
   protected abort(): void {
     const { reply } = this.call;
     const { response } = reply;
-    // A handler that has lost its request's body or its stream often never ends the response.
-    if (this.isStream || !this.call.request.complete) this.#leaveHandler();
+    // A handler that has lost its request's body often never ends the response.
+    if (!this.call.request.complete) this.#leaveHandler();
     // Without a caller nothing can leave, and the application should see Node's own behaviour.
     if (this.call.isClosed) return;
     this.#isTakenAway = true;
@@ -119,7 +131,7 @@ class AppLeg extends Leg {
   }
 
   #leaveHandler(): void {
-    if (this.#run) this.#run.isInHandler = false;
+    if (this.#run) this.#run.handler = "ended";
   }
 
   #write(name: (typeof WRITERS)[number], method: Method, args: unknown[]): unknown {

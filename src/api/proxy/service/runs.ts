@@ -60,14 +60,14 @@ export class ServiceRuns {
       endedAtMs: Infinity,
       isSpent: false,
       isAnswered: false,
-      isInHandler: false,
+      handler: undefined,
     };
     this.#running.set(name, run);
     return ok(run);
   }
 
   end(call: Call, run: ServiceRun): void {
-    if (run.endedAtMs < Infinity) return;
+    if (this.#running.get(run.name) !== run) return;
     run.endedAtMs = this.#clock.nowMs();
     this.#running.delete(run.name);
     // V8 would keep replacing the table of an old Map in the old generation.
@@ -75,7 +75,7 @@ export class ServiceRuns {
     const { from, isIdChosen, isIdempotent, mayHaveRun, method, reply } = call;
     if (isReadMethod(method) || (run.isAnswered && isDenial(reply.response.statusCode))) return;
     run.isSpent = from === "routes" && (run.isAnswered || (mayHaveRun && !isIdempotent));
-    if (run.isInHandler || (isIdChosen && (run.isAnswered || mayHaveRun)))
+    if (run.handler === "running" || (isIdChosen && (run.isAnswered || mayHaveRun)))
       this.#ended.set(run.name, run);
   }
 
@@ -87,9 +87,10 @@ export class ServiceRuns {
       const message = "the service has had this operation, and a proxy keeps no responses";
       return localRefusal("EXPIRED_ID", message);
     }
-    if (agoMs >= (earlier.isInHandler ? UNATTENDED_MS : 0)) return undefined;
+    if (agoMs >= (earlier.handler === "running" ? UNATTENDED_MS : 0)) return undefined;
     const message = "the operation is still running; repeat it later";
     if (call.from === "routes") return localRefusal("UNCERTAIN", message);
+    if (earlier.handler === "ended") return undefined;
     // The proxy that took the request sends it again, as it does while a range is handed over.
     const metadata = { cause: STILL_RUNNING };
     return localRefusal("TRANSIENT", message, { metadata, retryAfterMs: RETRY_MS });
