@@ -43,8 +43,9 @@ export function receiptName(namespace: string, { id, key }: ReceiptName): string
 }
 
 export function nameToReceipt(name: string): ReceiptName {
-  const [, , key = "", ...id] = name.split("/");
-  return { id: id.join("/"), key: Buffer.from(key, "hex") };
+  const keyAt = name.indexOf("/", RECEIPT_BOUNDS.gte.length) + 1;
+  const idAt = name.indexOf("/", keyAt) + 1;
+  return { id: name.slice(idAt), key: Buffer.from(name.slice(keyAt, idAt - 1), "hex") };
 }
 
 export function receiptBoundsOf({ namespace, span: { endKey, startKey } }: DataRange): Bounds {

@@ -1,6 +1,6 @@
 /**
  * The receipt table of a LevelStore. A receipt enters it in the batch that removes its change from
- * the log, and is deleted when it has been there for the retention time, whatever else is written.
+ * the log, and expires when it has been there for the retention time, whatever else is written.
  *
  * The table has a clock of its own, which stands still while the store is closed. So neither a long
  * outage nor a jump of the wall clock costs a receipt.
@@ -35,7 +35,10 @@ export class LevelReceipts implements ReceiptTable {
   readonly #commits: GroupCommit;
   readonly #keptMs: number;
   readonly #offsetMs: number;
-  /** The time of the youngest receipt that has expired. */
+  /**
+   * Rows from before this time have expired, whether or not a sweep has deleted them. So copies
+   * differ little, although they sweep at different times.
+   */
   #horizonMs: number;
   /** Until the table gets its first row, it costs no read and no write. */
   #isUsed: boolean;
@@ -60,7 +63,7 @@ export class LevelReceipts implements ReceiptTable {
   async get(namespace: string, { id, key }: ReceiptName): Promise<Receipt | undefined> {
     if (!this.#isUsed) return undefined;
     const stored = await this.#database.get(receiptName(namespace, { id, key }));
-    return stored && this.#toReceipt({ id, key }, stored);
+    return stored && !this.#isExpired(stored) ? this.#toReceipt({ id, key }, stored) : undefined;
   }
 
   async page(
@@ -74,6 +77,7 @@ export class LevelReceipts implements ReceiptTable {
     const receipts: Receipt[] = [];
     let bytes = 0;
     await this.#database.each({ gte, lt }, (name, stored) => {
+      if (this.#isExpired(stored)) return true;
       const receipt = this.#toReceipt(nameToReceipt(name), stored);
       const logged = this.#database.log.receipt(receipt.id);
       const latest = logged === undefined ? receipt : { ...logged, key: receipt.key };
@@ -113,6 +117,7 @@ export class LevelReceipts implements ReceiptTable {
       if (change?.receipt !== undefined) this.#put(batch, change.namespace, change.receipt);
     }
     if (!this.#isUsed || batch.bytes === 0) return;
+    this.#horizonMs = Math.max(this.#horizonMs, this.#nowMs - this.#keptMs);
     const clock = Buffer.allocUnsafe(2 * TIME_BYTES);
     clock.writeDoubleBE(this.#nowMs);
     clock.writeDoubleBE(this.#horizonMs, TIME_BYTES);
@@ -148,16 +153,14 @@ export class LevelReceipts implements ReceiptTable {
     const addTo = (batch: Batch): void => {
       for (const name of names) {
         const stored = batch.get(name);
-        if (stored === undefined || !this.#isExpired(stored)) continue;
-        this.#horizonMs = Math.max(this.#horizonMs, stored.readDoubleBE());
-        batch.set(name, undefined);
+        if (stored !== undefined && this.#isExpired(stored)) batch.set(name, undefined);
       }
     };
     return this.#commits.submit({ names, isUpdate: true, isBulk: true, addTo });
   }
 
   #isExpired(stored: Buffer): boolean {
-    return this.#nowMs - stored.readDoubleBE() > this.#keptMs;
+    return stored.readDoubleBE() < this.#horizonMs;
   }
 
   #toReceipt({ id, key }: ReceiptName, stored: Buffer): Receipt {

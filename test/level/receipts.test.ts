@@ -1,5 +1,6 @@
 // The receipt table: receipts last by time, whatever else is written.
 import { expect, onTestFinished, test, vi } from "vitest";
+import { Batch } from "../../src/level/group-commit.ts";
 import type { LevelStore } from "../../src/level/index.ts";
 import { findReceipt } from "../../src/mover/store/reading.ts";
 import { ALL, at, freshFolder, open } from "./stores.ts";
@@ -26,22 +27,20 @@ function receive(store: LevelStore, ids: string[], ageMs?: number, result = Buff
   );
 }
 
-/** Writes, because writes start the sweeps, and then lists the table. */
+/** Writes, because receipts expire with a write, and then lists the table. */
 async function idsIn(store: LevelStore) {
   await store.put(at("other"), "");
   return (await store.receiptTable.page(ALL, undefined, Infinity)).map(({ id }) => id);
 }
 
-const swept = (store: LevelStore) => expect.poll(() => idsIn(store), { timeout: 15_000 });
-
 test("a receipt lasts five minutes of the store's time, and the reach tells what has expired", async () => {
   const [pass, folder] = [controlTime(), freshFolder()];
   let store = await open(folder, OPTIONS);
-  const reopen = async (afterMs: number) => {
+  const reopen = async (afterMs: number, retentionMs?: number) => {
     await store.put(at("other"), "");
     await store.close();
     pass(afterMs);
-    store = await open(folder, OPTIONS);
+    store = await open(folder, { ...OPTIONS, retentionMs });
   };
   await store.put(at("a", { receiptId: "young" }), "1");
   await overrunLog(store);
@@ -51,18 +50,22 @@ test("a receipt lasts five minutes of the store's time, and the reach tells what
     Array.from({ length: 4_500 }, (_, id) => `z${id}`),
     10_000,
   );
-  expect([await store.receipt("young"), store.receiptTable.reachMs()]).toEqual([
-    undefined,
-    Infinity,
-  ]);
+  expect(await store.receipt("young")).toBeUndefined();
   await reopen(600 * MINUTE_MS);
   pass(5 * MINUTE_MS);
-  await swept(store).toEqual(["young"]);
-  await reopen(600 * MINUTE_MS);
-  expect(store.receiptTable.reachMs()).toBeCloseTo(5 * MINUTE_MS + 10_000, -1);
+  const deleted = vi.spyOn(Batch.prototype, "set");
+  onTestFinished(() => deleted.mockRestore());
+  expect(await idsIn(store)).toEqual(["young"]);
+  const sweptCount = () =>
+    deleted.mock.calls.filter(([name, row]) => name.startsWith("receipt/") && !row).length;
+  await expect.poll(sweptCount, { timeout: 15_000 }).toBe(4_500);
   pass(3_000);
-  await swept(store).toEqual([]);
-  expect(store.receiptTable.reachMs()).toBeCloseTo(5 * MINUTE_MS + 3_000, -1);
+  expect(await idsIn(store)).toEqual([]);
+  // A longer retention brings nothing back, and does not claim to.
+  await reopen(0, 60 * MINUTE_MS);
+  expect(await idsIn(store)).toEqual([]);
+  expect(await store.receiptTable.get("kv", { id: "young", key })).toBeUndefined();
+  expect(store.receiptTable.reachMs()).toBeCloseTo(5 * MINUTE_MS + 2_000, -1);
 });
 
 test("the receipts of another table do not push changes out of the log", async () => {

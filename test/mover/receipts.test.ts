@@ -1,8 +1,12 @@
 // Receipts that have left the change log: the table that keeps them, and the horizon of a store
 // that has none.
 import { describe, expect, test } from "vitest";
+import { compareStrings } from "../../src/base/ordered-map.ts";
+import { WHOLE_SPAN } from "../../src/base/span.ts";
 import { localRefusal } from "../../src/client/errors.ts";
 import { type Claim, failed, type RouteError } from "../../src/index.ts";
+import { ReceiptCopy } from "../../src/mover/owner/receipt-copy.ts";
+import { answer as answerQuestion } from "../../src/mover/replica/answers.ts";
 import { checkRangeMover, MemoryStore } from "../../src/testing/index.ts";
 import { there } from "../there.ts";
 import { TabledStore } from "./tabled-store.ts";
@@ -124,6 +128,46 @@ test("a former owner's table loses the receipts of undone writes, and gets those
     expect(answers).toEqual(["1", "12", "12+"]);
   }
 });
+
+test.each([
+  [LOG_BYTES, 40 * LOG_BYTES],
+  [40 * LOG_BYTES, LOG_BYTES],
+  [LOG_BYTES, LOG_BYTES],
+])(
+  "with logs of %i and %i bytes, a comparison sends no receipt that the copy has",
+  async (...sizes) => {
+    const [ours, theirs] = sizes.map((logBytes) => new TabledStore({ logBytes })) as [
+      TabledStore,
+      TabledStore,
+    ];
+    const write = (store: TabledStore, id: string, fill = 0) =>
+      store.write({
+        namespace: "kv",
+        entries: [],
+        receipt: { id, key: Buffer.from(id.slice(-1)), result: Buffer.alloc(300, fill) },
+      });
+    for (let at = 0; at < 200; at++) {
+      for (const store of [ours, theirs]) write(store, `both${at}`);
+      if (at % 199 !== 0) continue;
+      write(ours, `missed${at}`);
+      write(theirs, `undone${at}`);
+      [ours, theirs].forEach((store, fill) => write(store, `redone${at}`, fill));
+    }
+    const range = { namespace: "kv", span: WHOLE_SPAN };
+    const ask = (question: never) =>
+      answerQuestion({ tail: { store: theirs } } as never, range, question);
+    const copy = new ReceiptCopy(ours, range, { ask, keepsHorizon: true } as never);
+    await copy.start(false);
+    const ids = [];
+    while (!copy.isDone) {
+      const { missing, names } = await copy.next(1);
+      ids.push(...[...missing, ...names].map(({ id }) => id));
+    }
+    expect(ids.toSorted(compareStrings).join()).toBe(
+      "missed0,missed199,redone0,redone199,undone0,undone199",
+    );
+  },
+);
 
 test("checkRangeMover accepts a table, and finds one that keeps a dropped range", async () => {
   const check = (isBroken: boolean) =>

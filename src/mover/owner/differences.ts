@@ -6,16 +6,8 @@
 import { type Bytes, bytesEqual, bytesToHex } from "../../base/bytes.ts";
 import { compareEndKeys, spansOverlap } from "../../base/span.ts";
 import { common, type Holding } from "../holding.ts";
-import { TABLE_CURSORS } from "../messages.ts";
-import {
-  type DataRange,
-  type Entry,
-  isVoid,
-  type RangeMover,
-  type Receipt,
-  type SnapshotPage,
-} from "../range-mover.ts";
-import { digestOf, type ReceiptPage, receiptsAfter, remainingKey } from "../store/reading.ts";
+import type { DataRange, Entry, RangeMover, SnapshotPage } from "../range-mover.ts";
+import { digestOf, remainingKey } from "../store/reading.ts";
 import { type Touched, touchedSince } from "../store/trail.ts";
 import { isAhead, isSameState } from "../version.ts";
 import type { Session } from "./session.ts";
@@ -49,42 +41,6 @@ export async function differenceByTrail(
     found.flatMap((one) => one.keys.map((key) => [bytesToHex(key), key] as const)),
   );
   return { keys: [...keys.values()], receipts: found.flatMap(({ receipts }) => receipts) };
-}
-
-/**
- * The receipts that only one side has in its log, or that differ, and the cursor of the copy's
- * receipt table. Without a session, the copy has neither.
- */
-export async function differingReceipts(
-  store: RangeMover,
-  range: DataRange,
-  session: Session | undefined,
-): Promise<{ receipts: Receipt[]; tableCursor: number | undefined }> {
-  const { all: ours } = await loggedReceipts((after) => receiptsAfter(store, range, after));
-  const ask = session && ((after: number) => session.ask({ kind: "receipts", after }, "receipts"));
-  const theirs = ask && (await loggedReceipts(ask));
-  for (const [id, receipt] of theirs?.all ?? []) {
-    const own = ours.get(id);
-    if (own === undefined) ours.set(id, receipt);
-    else if (bytesEqual(own.result, receipt.result)) ours.delete(id);
-  }
-  return { receipts: [...ours.values()], tableCursor: theirs?.after };
-}
-
-async function loggedReceipts(
-  read: (after: number) => Promise<ReceiptPage>,
-): Promise<{ all: Map<string, Receipt>; after: number | undefined }> {
-  const all = new Map<string, Receipt>();
-  let after: number | undefined = 0;
-  while (after !== undefined && after < TABLE_CURSORS) {
-    const page: ReceiptPage = await read(after);
-    for (const receipt of page.receipts) {
-      if (isVoid(receipt)) all.delete(receipt.id);
-      else all.set(receipt.id, receipt);
-    }
-    after = page.next;
-  }
-  return { all, after };
 }
 
 /**

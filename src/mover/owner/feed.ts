@@ -16,7 +16,6 @@ import {
   bytesOf,
   type Change,
   changeBytes,
-  type Receipt,
   type ReceiptName,
   voidReceipt,
 } from "../range-mover.ts";
@@ -24,9 +23,9 @@ import { entryOf, findReceipt, PAGE_BYTES, remainingKey } from "../store/reading
 import type { Tail } from "../store/tail.ts";
 import { isSameLog } from "../version.ts";
 import type { Claim } from "./claim.ts";
-import { differenceByTrail, differingEntries, differingReceipts } from "./differences.ts";
+import { differenceByTrail, differingEntries } from "./differences.ts";
+import { ReceiptCopy } from "./receipt-copy.ts";
 import type { Session } from "./session.ts";
-import { TableCopy } from "./table-copy.ts";
 
 /** Half of the largest frame. A copy that differs by more is partial while it is brought level. */
 const HELD_BACK_BYTES_MAX = 32 * PAGE_BYTES;
@@ -67,9 +66,8 @@ export class Feed {
   /** Where the last write up to there may lie. undefined: this owner has written nothing. */
   wroteAt: number | undefined;
   readonly #with: FeedParts;
-  /** Those with an age are in the copy's table. */
-  #receipts: (ReceiptName & Pick<Receipt, "ageMs">)[] = [];
-  #table: TableCopy | undefined;
+  #receipts: ReceiptName[] = [];
+  #receiptCopy: ReceiptCopy | undefined;
   #keys: Bytes[] = [];
   #nextKey: Bytes | undefined;
   #mode: "log" | "keys" | "compare" | "fresh" = "log";
@@ -88,7 +86,7 @@ export class Feed {
   }
 
   get #hasLists(): boolean {
-    return this.#receipts.length + this.#keys.length > 0 || this.#table?.isDone === false;
+    return this.#receipts.length + this.#keys.length > 0 || this.#receiptCopy?.isDone === false;
   }
 
   /** Finds the cheapest way to bring the copy level. */
@@ -193,9 +191,9 @@ export class Feed {
     await tail.pull();
     this.#readFrom(tail.position(range.namespace));
     this.#nextKey = range.span.startKey;
-    const found = await differingReceipts(tail.store, range, isFresh ? undefined : session);
-    this.#receipts = found.receipts;
-    this.#table = new TableCopy(tail.store, range, session, found.tableCursor);
+    this.#receipts = [];
+    this.#receiptCopy = new ReceiptCopy(tail.store, range, session);
+    await this.#receiptCopy.start(isFresh);
   }
 
   #readFrom(position: number): void {
@@ -208,20 +206,15 @@ export class Feed {
   async #nextPiece(maxBytes: number): Promise<Change[]> {
     const { progress, range, tail } = this.#with;
     const { namespace } = range;
-    if (this.#receipts.length + this.#keys.length === 0) {
-      const ofTable = await this.#nextOfTable(maxBytes);
-      return ofTable.length > 0 || this.#hasLists ? ofTable : this.#nextPage(maxBytes);
-    }
-    const piece: Change[] = [];
-    let bytes = 0;
+    const piece = await this.#compareReceipts(maxBytes);
+    if (piece.length === 0 && !this.#hasLists) return this.#nextPage(maxBytes);
+    let bytes = bytesOf(piece);
     while (bytes < maxBytes && this.#receipts.length > 0) {
       const names = this.#receipts.slice(0, RECEIPTS_AT_ONCE);
       const read = names.map(
         async (name) =>
-          (await findReceipt(tail.store, name.id, [{ namespace, key: name.key }])) ?? {
-            ageMs: name.ageMs,
-            ...voidReceipt(name),
-          },
+          (await findReceipt(tail.store, name.id, [{ namespace, key: name.key }])) ??
+          voidReceipt(name),
       );
       const before = piece.length;
       for (const receipt of await Promise.all(read)) {
@@ -241,14 +234,12 @@ export class Feed {
     return piece;
   }
 
-  async #nextOfTable(maxBytes: number): Promise<Change[]> {
-    if (this.#table?.isDone !== false) return [];
-    const { progress, range } = this.#with;
-    const { missing, surplus } = await this.#table.next(maxBytes);
-    this.#receipts = surplus.map(({ id, key }) => ({ id, key, ageMs: 0 }));
-    const piece = missing.map((receipt) => ({ namespace: range.namespace, entries: [], receipt }));
-    progress.copiedBytes += bytesOf(piece);
-    return piece;
+  async #compareReceipts(maxBytes: number): Promise<Change[]> {
+    if (this.#receipts.length > 0 || this.#receiptCopy?.isDone !== false) return [];
+    const { namespace } = this.#with.range;
+    const { missing, names } = await this.#receiptCopy.next(maxBytes);
+    this.#receipts = names;
+    return missing.map((receipt) => ({ namespace, entries: [], receipt }));
   }
 
   async #nextPage(maxBytes: number): Promise<Change[]> {

@@ -13,6 +13,7 @@ import {
   type ReceiptPage,
   receiptsAfter,
   remainingKey,
+  shortResult,
 } from "../store/reading.ts";
 import { touchedSince } from "../store/trail.ts";
 
@@ -61,7 +62,8 @@ async function listReceipts(
   }
   const ends = (copy.pageEnds ??= []);
   const range = { namespace: copy.namespace, span: copy.span };
-  const receipts = await table.page(range, ends[cursor - TABLE_CURSORS - 1], PAGE_BYTES);
+  const page = await table.page(range, ends[cursor - TABLE_CURSORS - 1], PAGE_BYTES);
+  const receipts = page.map((one) => ({ id: one.id, key: one.key, result: shortResult(one) }));
   const last = receipts.at(-1);
   return { receipts, next: last && TABLE_CURSORS + ends.push({ id: last.id, key: last.key }) };
 }

@@ -211,7 +211,8 @@ export class Receiver {
   async #apply(session: Inbound, batch: Batch): Promise<void> {
     const { holdings, trails } = this.#with;
     const store = this.#store;
-    const { catchUp, changes, from, nextKey, span, to } = batch;
+    const { catchUp, from, nextKey, span, to } = batch;
+    const changes = catchUp?.isLog === false ? batch.changes.map(withAgedVoid) : batch.changes;
     checkInside(session, batch);
     if (catchUp !== undefined && session.forks === undefined) {
       await keepIfPassedOver(this.#with, session, catchUp.forks);
@@ -295,6 +296,12 @@ function checkInside(session: Inbound, { changes, span }: Batch): void {
   if (!isInside || !spanCovers(session.span, span)) {
     throw new Error("the owner's store sent a key from outside the range");
   }
+}
+
+/** A patch may void much of a receipt table. With an age, those voids do not flood the log. */
+function withAgedVoid(change: Change): Change {
+  const { receipt } = change;
+  return receipt && isVoid(receipt) ? { ...change, receipt: { ...receipt, ageMs: 0 } } : change;
 }
 
 /** A store that was written for 0.2.0 may keep the first receipt of an id, and not the last. */

@@ -9,6 +9,7 @@ import type { DataRange, Entry, RangeMover, Receipt } from "../range-mover.ts";
 
 export const PAGE_BYTES: number = 1024 * 1024;
 const DIGEST_BYTES = 16;
+const SHORT_RESULT_BYTES = 256;
 
 export async function* pagesOf(
   store: RangeMover,
@@ -48,6 +49,13 @@ export async function findReceipt(
   return (
     await Promise.all(keys.map(({ key, namespace }) => table.get(namespace, { id, key })))
   ).find(Boolean);
+}
+
+/** Stands for a receipt's result in a comparison. */
+export function shortResult({ result }: Receipt): Bytes {
+  return result.length <= SHORT_RESULT_BYTES
+    ? result
+    : digestOf([{ key: result, value: undefined }]);
 }
 
 export interface ReceiptPage {
