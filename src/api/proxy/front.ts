@@ -145,7 +145,7 @@ export class Front {
     }
     const operationId = given ?? randomUUID();
     call.isIdChosen = given !== undefined;
-    call.caller = outsideCaller(call.request, operationId, call.certificate);
+    if (call.isOperation) call.caller = outsideCaller(call.request, operationId, call.certificate);
     const refusal = await this.#dispatcher.deliver({ call, key, operationId, operationAgeMs });
     if (refusal !== undefined) return this.#refuse(call, refusal, operationId);
     this.#totals[call.ownerId === this.#owner?.nodeId ? "local" : "forwarded"]++;
@@ -195,7 +195,7 @@ export class Front {
     call.isRepeat = REPEAT_HEADER in sent;
     call.isIdChosen =
       call.from === "routes" ? claim.operationId !== undefined : CHOSEN_HEADER in sent;
-    call.caller = routedCaller(call.request, claim.operationId ?? "", sent);
+    if (call.isOperation) call.caller = routedCaller(call.request, claim.operationId ?? "", sent);
     return owner.serve(call, claim);
   }
 

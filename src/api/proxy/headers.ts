@@ -60,11 +60,13 @@ export function contextHeaders(context: RequestContext): AddedHeaders {
     "cadastre-key": keyToHeader(context.keyBytes),
     "cadastre-epoch": String(epoch),
     "cadastre-operation": context.operationId,
-    "cadastre-route": digestOf(context.route ?? ""),
     "cadastre-position": hex(context.position),
     "cadastre-span": SPAN_TEXTS.get(span) ?? spanToText(span),
   };
-  if (context.caller !== undefined) headers["cadastre-caller"] = context.caller;
+  if (context.caller !== undefined) {
+    headers["cadastre-caller"] = context.caller;
+    headers["cadastre-route"] = digestOf(context.route ?? "");
+  }
   if (context.operationAgeMs !== undefined) headers[AGE_HEADER] = String(context.operationAgeMs);
   if (clusterId !== undefined) headers["cadastre-cluster"] = clusterId;
   if (context.epochFloor > 0) headers["cadastre-epoch-floor"] = String(context.epochFloor);

@@ -8,6 +8,7 @@ import type { Duplex } from "node:stream";
 import { STILL_RUNNING } from "../../../client/routing/attempts/attempt.ts";
 import type { Signal } from "../../../client/signals.ts";
 import { reasonRow } from "../../../wire/errors.ts";
+import { isReadMethod } from "../../http/answer.ts";
 import { certificateOf } from "../../http/caller.ts";
 import { ANSWERED_HEADER } from "../../http/response.ts";
 import { hasBody, OWNER_HEADER } from "../headers.ts";
@@ -61,7 +62,7 @@ export class Call {
   isRepeat = false;
   /** The caller has chosen the operation id, and so may send it again at any time. */
   isIdChosen = false;
-  /** Who sent the request, if it has a key (http/caller.ts). */
+  /** Who sent the request, if it has a key and `isOperation` (http/caller.ts). */
   caller: string | undefined;
   /** Another request with the same operation id was running, so the operation may take effect. */
   hasMetEarlier = false;
@@ -104,6 +105,11 @@ export class Call {
 
   get isIdempotent(): boolean {
     return IDEMPOTENT_METHODS.has(this.method);
+  }
+
+  /** False for a read under an id that only the proxy knows. No other caller can send it again. */
+  get isOperation(): boolean {
+    return this.isIdChosen || !isReadMethod(this.method);
   }
 
   get maySend(): boolean {

@@ -38,23 +38,23 @@ export class Owner {
   }
 
   /** Resolves when the response has begun. Until then the call counts toward `maxInFlight`. */
-  async serve(
+  serve(
     call: Call,
     claim: CheckedClaim,
     waiter?: Waiter,
     mayWait = true,
   ): Promise<Result<undefined, Refusal>> {
     const begun = this.#runs.begin(call, claim);
-    if (!begun.ok) return begun;
+    if (!begun.ok) return Promise.resolve(begun);
     const run = begun.value;
-    try {
-      return await this.#pass(call, claim, { mayWait, run, waiter });
-    } finally {
+    const passing = this.#pass(call, claim, { mayWait, run, waiter });
+    if (run === undefined) return passing;
+    return passing.finally(() => {
       // A stream that only reads may stay open for ever, and its caller may open it again.
       const isOpen = call.leg !== undefined && !(call.leg.isStream && isReadMethod(call.method));
-      if (run?.isAnswered === true && isOpen) call.afterLeg = () => this.#runs.end(call, run);
-      else if (run !== undefined) this.#runs.end(call, run);
-    }
+      if (run.isAnswered && isOpen) call.afterLeg = () => this.#runs.end(call, run);
+      else this.#runs.end(call, run);
+    });
   }
 
   #pass(

@@ -45,10 +45,9 @@ export class ServiceRuns {
     this.#clock = clock;
   }
 
-  /** undefined: the call has no id, or is a read under one that only the proxy knows. */
+  /** undefined: the call has no id that another could repeat. */
   begin(call: Call, { key, operationId }: CheckedClaim): Result<ServiceRun | undefined, Refusal> {
-    if (operationId === undefined || (!call.isIdChosen && isReadMethod(call.method)))
-      return ok(undefined);
+    if (operationId === undefined || !call.isOperation) return ok(undefined);
     const { caller } = call;
     const name = digestOf(`${operationId} ${routeOf(call)} ${keyToHeader(key)}`);
     const earlier = this.#running.get(name) ?? this.#ended.get(name);
