@@ -78,7 +78,6 @@ export async function fleet(
     };
     const service = face === "proxy" ? await listen(http.createServer(app)) : port;
     const sharding = { ...OPTIONS, ...options };
-    const target = face === "proxy" && { upstream: service.address };
     const front: Middleware =
       face === "proxy"
         ? node.proxy({ upstream: service.address, ...sharding })
