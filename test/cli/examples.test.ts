@@ -34,7 +34,7 @@ async function examplesOf(path: readonly string[]): Promise<string[]> {
 }
 
 /** Parses without running: the verb is found, and it would take its options and arguments. */
-function problemOf(example: string): string | undefined {
+async function problemOf(example: string): Promise<string | undefined> {
   const typed = example.match(/"[^"]*"|\S+/g) ?? [];
   const [npx, name, ...words] = typed.map((word) => word.replaceAll('"', ""));
   if (npx !== "npx" || name !== "cadastre") return "is not for npx";
@@ -51,7 +51,7 @@ function problemOf(example: string): string | undefined {
   const parsed = program();
   stub(parsed);
   try {
-    parsed.parse(words, { from: "user" });
+    await parsed.parseAsync(words, { from: "user" });
   } catch (error) {
     return String(error);
   }
@@ -64,7 +64,7 @@ test.each(pathsOf(program()).map((path) => ({ verb: path.join(" ") || "cadastre"
     const examples = await examplesOf(path);
     expect(examples.length).toBeGreaterThan(0);
     for (const example of examples) {
-      expect([example, problemOf(example)]).toEqual([example, undefined]);
+      expect([example, await problemOf(example)]).toEqual([example, undefined]);
       expect(example).toContain(["npx cadastre", ...path].join(" "));
     }
   },
