@@ -45,6 +45,8 @@ const VERBS = [
   "backup status",
   "top watchers",
   "release --node n1 --all --yes",
+  // No node has this label, so both builds list a problem. Others come and go with the timing.
+  "keyspace create unserved --data none --placement auto --require-label absent=yes",
   "status",
   "version",
   "cluster members",
@@ -73,6 +75,7 @@ test(
     const failing = VERBS.filter((verb) => !released.get(verb)?.includes("exit 0"));
     expect(failing).toEqual(["route apple --keyspace ring", ...VERBS.slice(-2)]);
     expect([...released].filter(([, facts]) => facts.length < 2)).toEqual([]);
+    expect(released.get("status")).toContain(".problems[].keyspaces[]: string");
   },
 );
 
