@@ -1,7 +1,7 @@
 /**
  * A long life in a short time: renewals and grants through three real servers until the log has
- * been compacted many times over. Disk and memory stay bounded, and a restart takes no longer for
- * all that went before. SOAK_REQUESTS=5000000 is the long form.
+ * been compacted many times over. Disk and memory stay bounded, and so does the log that a restart
+ * reads. SOAK_REQUESTS=5000000 is the long form.
  */
 
 import { readdir, stat } from "node:fs/promises";
@@ -10,6 +10,7 @@ import { expect, test } from "vitest";
 import { utf8ToBytes } from "../../../src/base/bytes.ts";
 import type { Revision } from "../../../src/base/brands.ts";
 import type { Client } from "../../../src/client/client.ts";
+import { CONFIG_DEFAULTS } from "../../../src/server/config/schema.ts";
 import type { Descriptor, GrantItem, Owner, RenewRequest } from "../../../src/wire/api.ts";
 import { METHODS } from "../../../src/wire/methods.ts";
 import { realClient } from "../support/clients.ts";
@@ -38,6 +39,7 @@ const SESSION_RENEWED_EVERY_MS = 10_000;
 /** Of all ten, how many are grants and releases; the rest are renewals. */
 const GRANTS_IN_TEN = 8;
 const SAMPLES = 20;
+const PATIENCE = { timeout: 30_000 };
 /**
  * Per server: two write buffers of LevelDB, the kept log twice (before and after a compaction of
  * its files), snapshots old and new.
@@ -51,8 +53,6 @@ const MEMORY_BYTES_MAX = 640 * 2 ** 20;
  */
 const MEMORY_GROWTH_BYTES_MAX = 160 * 2 ** 20;
 const LATE_GROWTH_BYTES_MAX = 96 * 2 ** 20;
-/** From the kill on, with a start of the process, until the server has caught up. */
-const RESTART_MS_MAX = 5_000;
 /** Of each server. */
 const CHECKPOINTS_MIN = 3;
 
@@ -64,7 +64,7 @@ interface Sample {
 }
 
 test(
-  `${REQUESTS} renewals and grants: disk and memory stay bounded, a restart stays short`,
+  `${REQUESTS} renewals and grants: disk and memory stay bounded, a restart reads little`,
   async () => {
     const cluster = await RealCluster.start(3, CONFIG);
     const load = new Load(cluster);
@@ -72,17 +72,23 @@ test(
       await load.prepare();
       const samples = await load.run();
       const checkpoints = await load.checkpoints();
+      // A leader may keep more of its log, for a follower that it has sent a snapshot.
+      const id = (await cluster.leaderOf(SHARD)) === 2 ? 3 : 2;
+      // A restart's time is mostly that of starting a process, so its work is bounded instead.
+      await expect.poll(() => logShareOf(cluster, id), PATIENCE).toBeLessThan(1);
       const startedAtMs = performance.now();
-      await cluster.kill(2);
-      await cluster.startServer(2);
-      await cluster.waitReady([2]);
+      await cluster.kill(id);
+      await cluster.startServer(id);
+      await cluster.waitReady([id]);
       const restartMs = performance.now() - startedAtMs;
       process.stdout.write(
         `${table(samples)}\n${checkpoints.join(" ")} checkpoints; ` +
-          `server 2 killed and ready again: ${restartMs.toFixed(0)} ms\n`,
+          `server ${id} killed and ready again: ${restartMs.toFixed(0)} ms\n`,
       );
       expect(Math.min(...checkpoints)).toBeGreaterThanOrEqual(CHECKPOINTS_MIN);
-      expect(restartMs).toBeLessThan(RESTART_MS_MAX);
+      await expect.poll(() => logShareOf(cluster, id), PATIENCE).toBeLessThan(1);
+      const baseIndex = () => cluster.metric(id, `cadastre_log_base_index{group="1"}`);
+      await expect.poll(async () => (await baseIndex()) ?? 0, PATIENCE).toBeGreaterThan(0);
       const early = samples[SAMPLES / 4] as Sample;
       const half = samples[SAMPLES / 2] as Sample;
       for (const { diskBytes, memoryBytes } of samples) {
@@ -100,6 +106,19 @@ test(
   },
   REQUESTS + 240_000,
 );
+
+/** The server's log, as a share of one interval between checkpoints and the tail behind it. */
+async function logShareOf(cluster: RealCluster, id: number): Promise<number> {
+  const { checkpointBytesMin, logTrailingBytes } = IS_SHORT ? STORAGE : CONFIG_DEFAULTS.storage;
+  // The snapshot may have come from the leader, so the metric of checkpoints would not do.
+  const folder = path.join(cluster.dataDir(id), "snapshots");
+  const files = await Promise.all(
+    (await readdir(folder)).map((one) => stat(path.join(folder, one))),
+  );
+  const intervalBytes = Math.max(checkpointBytesMin, ...files.map(({ size }) => size));
+  const logBytes = (await cluster.metric(id, `cadastre_log_bytes{group="1"}`)) ?? Infinity;
+  return logBytes / (intervalBytes + logTrailingBytes);
+}
 
 type GrantedRange = Pick<Descriptor, "rangeId" | "epoch" | "descriptorRevision">;
 
