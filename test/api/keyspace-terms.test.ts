@@ -32,6 +32,17 @@ test.each<[string, KeyspaceOptions, KeyspaceOptions]>([
   expect(warnings).toEqual([expect.stringContaining(`did not apply ${term}, because`)]);
 });
 
+test.each(Object.entries({ gpu: true, rack: 3, started: new Date(0), tags: ["x"] }))(
+  "label %s with the value %o still matches a keyspace of 0.3.0, and gets a warning",
+  async (name, value) => {
+    const [world, warnings] = [new World(), processWarnings()];
+    await world.keyspace({ data: "none", placement: "auto", requiredLabels: { [name]: "" } });
+    const node = await world.join("a", { labels: { [name]: value as never } });
+    await world.until(() => node.ranges().length > 0);
+    expect(warnings).toEqual([expect.stringContaining(`label "${name}" is no string`)]);
+  },
+);
+
 test("a later split is no reason to warn", async () => {
   const [world, warnings] = [new World(), processWarnings()];
   await world.keyspace({ splitAt: ["m"] });

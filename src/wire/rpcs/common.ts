@@ -68,19 +68,17 @@ const NAME_RULES = {
 /** Keyspaces, node ids, range ids, client ids, import ids. */
 export const name: Codec<string> = text(NAME_RULES);
 
-/** For text that only describes, such as a zone: values of these types are sent as their text. */
-export function orTextOf(codec: Codec<string>, ...types: readonly string[]): Codec<string> {
+/** For text that only describes, such as a zone: a number is sent as its text. */
+export function orNumber(codec: Codec<string>): Codec<string> {
   return mapped<string, string>(
     codec,
     (wire) => wire,
-    (value: unknown) => (types.includes(typeof value) ? String(value) : (value as string)),
+    (value: unknown) => (typeof value === "number" ? String(value) : (value as string)),
   );
 }
 
 /** Why a caller asks for a change. */
-export const reason: Codec<string | undefined> = optional(
-  orTextOf(text({ max: WHY_CHARS_MAX }), "number"),
-);
+export const reason: Codec<string | undefined> = optional(orNumber(text({ max: WHY_CHARS_MAX })));
 
 export const key: Codec<Bytes> = bytes(KEY_BYTES_MAX);
 
@@ -137,9 +135,23 @@ export const addresses: Codec<readonly string[]> = list(
   { max: ADDRESSES_MAX },
 );
 
-const labelValue = orTextOf(string, "number", "boolean");
+/**
+ * Earlier releases sent every value but a string as empty, and keyspaces have stored it so. Its
+ * text would match none of them, so it is still sent empty, and the client warns of it.
+ */
+const labelValue = mapped<string, string>(
+  string,
+  (wire) => wire,
+  (value: unknown) => (typeof value === "string" ? value : ""),
+);
+/** Earlier releases took a list too, with its indexes as the names. */
+const labelMap = mapped<Labels, Labels>(
+  mapOf(labelValue),
+  (wire) => wire,
+  (given) => (Array.isArray(given) ? Object.fromEntries(Object.entries(given)) : given),
+);
 
-export const labels: Codec<Labels> = refined(mapOf(labelValue), (all) => {
+export const labels: Codec<Labels> = refined(labelMap, (all) => {
   const entries = Object.entries(all);
   if (entries.length > LABELS_MAX) {
     return new Flaw(`has ${entries.length} labels, at most ${LABELS_MAX} allowed`);

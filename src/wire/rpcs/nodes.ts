@@ -23,7 +23,7 @@ import {
   owner,
   type RequestId,
   requestId,
-  orTextOf,
+  orNumber,
 } from "./common.ts";
 import {
   pageFields,
@@ -90,7 +90,7 @@ const ownAddresses = refined(addresses, (all) =>
 );
 
 const zone: Codec<string> = mapped(
-  optional(orTextOf(name, "number")),
+  optional(orNumber(name)),
   (given) => given ?? "",
   (value) => value,
 );
