@@ -6,8 +6,10 @@ import type { IncomingMessage, Server, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import type { FastifyPluginCallback } from "fastify";
 import { EMPTY_BYTES } from "../../base/bytes.ts";
+import { isReadMethod } from "../http/answer.ts";
 import type { Front } from "./front.ts";
 import type { Middleware, ProxyControls, ProxyListener } from "./options.ts";
+import { endIfAbandoned } from "./service/fastify-replies.ts";
 import { responseOn } from "./upgrade.ts";
 
 export function proxyListener(front: Front, onAttach?: (server: Server) => void): ProxyListener {
@@ -68,7 +70,12 @@ export function shardingPlugin(handle: Middleware): FastifyPluginCallback & Prox
         },
       });
     }
-    app.addHook("onRequest", (request, reply, next) => handle(request.raw, reply.raw, next));
+    app.addHook("onRequest", (request, reply, next) =>
+      handle(request.raw, reply.raw, () => {
+        if (request.raw.cadastre && !isReadMethod(request.method)) endIfAbandoned(reply);
+        return next();
+      }),
+    );
     // A forwarded stream is unknown to the application, and would keep its server open.
     app.addHook("preClose", async () => void handle.drain());
     done();

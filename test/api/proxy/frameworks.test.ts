@@ -1,7 +1,7 @@
 // The middleware inside Express, Fastify and a plain server.
 import http from "node:http";
 import express from "express";
-import { fastify } from "fastify";
+import { fastify, type FastifyReply } from "fastify";
 import { expect, test } from "vitest";
 import type { StorageNode } from "../../../src/index.ts";
 import { latch, World } from "../world.ts";
@@ -59,6 +59,34 @@ test.each(Object.keys(FRAMEWORKS))(
     ]);
   },
 );
+
+test.each<[string, (reply: FastifyReply, work: Promise<unknown>) => Promise<unknown>]>([
+  ["returns nothing", async (reply, work) => void (await work, reply.code(204))],
+  ["returns the reply", async (reply, work) => (void work.then(() => reply.send("late")), reply)],
+])("a repeat follows a Fastify handler that %s after its caller has left", async (_, handler) => {
+  const [world, port, work] = [await realWorld(), await listen(), latch()];
+  const node = await world.join("a", { address: port.address });
+  const app = fastify({ serverFactory: (listener) => port.server.on("request", listener) });
+  let runs = 0;
+  await app
+    .register(node.fastifyPlugin(OPTIONS))
+    .post("/t/:id", (_request, reply) => (++runs > 1 ? "again" : handler(reply, work.opened)))
+    .ready();
+  await world.grant(node);
+  const [caller, post] = [
+    new AbortController(),
+    { method: "POST", headers: { "cadastre-operation": "op" } },
+  ];
+  const first = send(port, "/t/apple", { ...post, signal: caller.signal }).catch(() => {});
+  await world.until(() => runs === 1);
+  caller.abort();
+  await first;
+  const repeat = send(port, "/t/apple", post);
+  await world.pass(2_000);
+  expect(runs).toBe(1);
+  work.open();
+  expect((await repeat).body).toBe("again");
+});
 
 test("a body parser in front is reported, also at the owner", async () => {
   const { node } = await World.withNode();
