@@ -9,6 +9,9 @@ import type { Refusal } from "../wire/api.ts";
 /** A caller is one of these prefixes, and then the digest of its credentials. */
 export const OUTSIDE = "outside:";
 export const LIBRARY = "library:";
+export const NO_CREDENTIALS = "none";
+/** Covers a repeat's way to its owner, which its stated age leaves out, and the drift of clocks. */
+export const AGE_MARGIN_MS = 1_000;
 /** 132 bits in base64url. */
 const DIGEST_CHARS = 22;
 
@@ -28,8 +31,11 @@ export function isSameCaller(first: string | undefined, again: string | undefine
   );
 }
 
+/** A program without credentials may prove itself in another way, so no outsider equals it. */
 export function hasSameCredentials(first: string | undefined, again: string | undefined): boolean {
-  return first?.slice(first.indexOf(":")) === again?.slice(again.indexOf(":"));
+  if (first === again) return true;
+  const [one, other] = [first, again].map((caller) => caller?.slice(caller.indexOf(":") + 1));
+  return one === other && one !== NO_CREDENTIALS;
 }
 
 export function otherCaller(): Refusal {

@@ -6,9 +6,10 @@
 import { type ClientUnaryCall, Metadata, type requestCallback } from "@grpc/grpc-js";
 import { type Key, keyToBytes } from "../base/key.ts";
 import { failed, type Result } from "../base/result.ts";
-import { knownOptions, optionCheck } from "../base/unknown-options.ts";
+import { knownOptions, optionCheck, warnOfIgnored } from "../base/unknown-options.ts";
 import { callNode } from "../client/grpc/node-call.ts";
 import { CACHE_OPTIONS } from "../client/option-names.ts";
+import { noteUncertain } from "../client/routing/attempts/age.ts";
 import type { CachedRoute } from "../client/routing/map/packed-route.ts";
 import type { RouteCache } from "../client/routing/route-cache.ts";
 import type {
@@ -23,7 +24,7 @@ import type {
 } from "../client/routing/types.ts";
 import type { Signal } from "../client/signals.ts";
 import type { Refusal } from "../wire/api.ts";
-import { type CheckedClaim, checkClaim, claimToHeaders } from "./claim.ts";
+import { ageIn, type CheckedClaim, checkClaim, claimToHeaders } from "./claim.ts";
 import { checkLimits } from "./errors.ts";
 import type { Host } from "./host.ts";
 import { hasTls, withoutScheme } from "./http/address.ts";
@@ -43,6 +44,7 @@ const SEND = {
   attemptMs: true,
   hopsMax: true,
   operationId: true,
+  operationAgeMs: true,
   maxStalenessMs: true,
   signal: true,
 } as const;
@@ -63,6 +65,9 @@ const warnOfFetchOptions = optionCheck<FetchOptions & SendOptions & Pick<Request
   },
 );
 
+const IGNORED_ID =
+  "a routed HTTP request ignores the header cadastre-operation; pass the option operationId";
+
 /** Twice the default lease, so that a request outlasts a failover. */
 export const DEADLINE_MS = 20_000;
 
@@ -78,6 +83,8 @@ export interface SendOptions extends Pick<RouteOptions, "attemptMs" | "hopsMax">
   readonly deadlineMs?: number | undefined;
   /** The id from a RouteError, to retry its operation, or an idempotency key of your own. */
   readonly operationId?: string | OperationId | undefined;
+  /** For your own retry of `operationId`: the time since its first attempt. Default: 0. */
+  readonly operationAgeMs?: number | undefined;
   /**
    * For reads: a replica may answer if its copy is at most this stale, in ms. The owner answers if
    * none does. Default: 0, only the owner.
@@ -222,19 +229,32 @@ export class Routes {
   ): Promise<Value> {
     warnOfFetchOptions(options, this.#host.log);
     const request = plainRequest(options) ?? (await prepareRequest(options));
+    const { headers } = request;
+    if (options.operationId === undefined && headers["cadastre-operation"] !== undefined) {
+      warnOfIgnored(IGNORED_ID, this.#host.log);
+    }
     const transport = {
       agent: this.#host.agent,
       maxResponseBytes: this.#maxResponseBytes,
       present,
     };
     const send: SendTo<Value> = (to, control) => sendRequest(transport, to, request, control);
-    return (await this.#route(key, send, options)).value;
+    return (await this.#route(key, send, options, ageIn(headers))).value;
   }
 
-  #route<Value>(given: Key, send: SendTo<Value>, options: SendOptions): Promise<Routed<Value>> {
+  #route<Value>(
+    given: Key,
+    send: SendTo<Value>,
+    options: SendOptions,
+    headerAgeMs = 0,
+  ): Promise<Routed<Value>> {
     const { attemptMs, deadlineMs = DEADLINE_MS, hopsMax, operationId: id } = options;
     const { maxStalenessMs = 0 } = options;
+    const { operationAgeMs: ageMs = headerAgeMs } = options;
     checkLimits({ attemptMs, deadlineMs, maxStalenessMs: maxStalenessMs || undefined });
+    if (!(Number.isFinite(ageMs) && ageMs >= 0)) {
+      throw new RangeError(`the operation's age is ${ageMs}; give a number of ms from 0`);
+    }
     const key = keyToBytes(given);
     if (!(key instanceof Uint8Array)) throw new TypeError("a key is a string or a Uint8Array");
     // In Node 20, a spread is many times slower when new fields follow it than when they lead.
@@ -244,6 +264,9 @@ export class Routes {
       return Promise.resolve(failed({ refusal: claim.error, isAnswered: true }));
     };
     const operationId = typeof id === "string" ? { clientId: id, sequence: 0 } : id;
+    const { clock } = this.#host;
+    // Our own repeats must go on counting from the stated age.
+    if (operationId && ageMs > 0) noteUncertain(operationId, clock, clock.nowMs() - ageMs);
     const signal = options.signal ?? undefined;
     const limits = { attemptMs, deadlineMs, hopsMax, operationId, signal, maxStalenessMs };
     return this.#observer.request(attempt, (observed) =>

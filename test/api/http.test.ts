@@ -4,8 +4,15 @@ import { fastify } from "fastify";
 import { describe, expect, test } from "vitest";
 import { httpForwarder } from "../../src/api/http/forward.ts";
 import { receiptToResponse, toStorable } from "../../src/api/http/response.ts";
-import { type HttpHandler, type HttpOptions, ok, type StorageNode } from "../../src/index.ts";
+import {
+  type HttpHandler,
+  type HttpOptions,
+  ok,
+  Rejection,
+  type StorageNode,
+} from "../../src/index.ts";
 import { MemoryHttp } from "../../src/testing/memory-http.ts";
+import { processWarnings } from "../warnings.ts";
 import { latch, LEASE_MS, World } from "./world.ts";
 
 type Handler = HttpHandler<{ method?: string | undefined; url?: string | undefined }>;
@@ -134,6 +141,30 @@ describe.each(Object.entries(WRAPPERS))("%s", (_name, serve) => {
     expect((await kv.fetch("apple", { method })).headers.get("by")).toBe("b");
     expect(kv.stats().misroutes).toBe(1);
   });
+});
+
+test.each([{ operationAgeMs: 90_000 }, { headers: { "Cadastre-Age": "90000" } }])(
+  "the library's own repeats count on from the age in %j",
+  async (stated) => {
+    const { world, node } = await World.withNode();
+    const ages: number[] = [];
+    node.http(({ operationAgeMs = 0 }) => {
+      if (ages.push(operationAgeMs) === 1) throw new Rejection("UNCERTAIN", "the store is silent");
+      return {};
+    });
+    const routes = await world.cadastre.routes("kv");
+    await routes.fetch("apple", { method: "POST", operationId: "op", ...stated });
+    expect(ages.map((ageMs) => Math.floor(ageMs / 10_000))).toEqual([9, 9]);
+    await expect(routes.fetch("apple", { operationAgeMs: -1 })).rejects.toThrow("age is -1");
+  },
+);
+
+test("an operation id in a header of routes.fetch gets a warning", async () => {
+  const [{ world, node }, warnings] = [await World.withNode(), processWarnings()];
+  node.http(() => ({}));
+  const routes = await world.cadastre.routes("kv");
+  await routes.fetch("apple", { headers: { "cadastre-operation": "op" } });
+  expect(warnings).toEqual([expect.stringContaining("pass the option operationId")]);
 });
 
 test("a handler that outlasts several attempts runs once", async () => {

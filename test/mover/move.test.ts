@@ -108,6 +108,8 @@ test("HTTP requests are forwarded with their body, and answered from receipts", 
     const response = await routes.fetch("k", {
       method: "PUT",
       path: "/p",
+      // Once a node has added its hop, this must not make it a proxy's request.
+      headers: { "x-forwarded-for": "192.0.2.1" },
       body,
       operationId: body,
     });

@@ -101,6 +101,17 @@ test("the client states the age of its repeats, also when it retries a RouteErro
   expect((await world.read("apple")).value).toBe("1");
 });
 
+test("a handler sees the age of a repeat grow, and a route even without a scope", async () => {
+  const world = await MoverWorld.start("a");
+  const claim = await world.claim({ operationId: "slow", operationAgeMs: 700 });
+  const seen = await world.node("a").run(claim, async (context) => {
+    const first = context.operationAgeMs;
+    await world.pass(3_000);
+    return [first, context.operationAgeMs, context.route];
+  });
+  expect(seen).toEqual({ ok: true, value: [700, 3_700, ""] });
+});
+
 test("a former owner's table loses the receipts of undone writes, and gets those it missed", async () => {
   const world = await MoverWorld.start(
     "abc",

@@ -7,10 +7,12 @@ import type { IncomingMessage } from "node:http";
 import type { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 import { compareStrings } from "../../base/ordered-map.ts";
-import { digestOf, LIBRARY, OUTSIDE } from "../operation.ts";
+import { digestOf, LIBRARY, NO_CREDENTIALS, OUTSIDE } from "../operation.ts";
 
 /** A client certificate ends at the first proxy, which passes its fingerprint on. */
 export const CERTIFICATE_HEADER = "cadastre-certificate";
+/** A node adds it when it forwards a request of the library. Every proxy removes it. */
+export const LIBRARY_HEADER = "cadastre-library";
 const CREDENTIAL = /^(?:authorization|cookie|x-api-key)$/i;
 const FINGERPRINTS = new WeakMap<Socket, string>();
 
@@ -34,11 +36,15 @@ export function routedCaller(
   id: string,
   sent: IncomingMessage["headers"] = request.headers,
 ): string {
-  // Proxies of every release add both headers. A node that forwards after a move adds the first.
-  const isForwarded = sent["cadastre-hops"] !== undefined && sent["x-forwarded-for"] !== undefined;
-  if (isForwarded) return outsideCaller(request, id, String(sent[CERTIFICATE_HEADER] ?? ""));
+  if (isFromProxy(sent)) return outsideCaller(request, id, String(sent[CERTIFICATE_HEADER] ?? ""));
   // A handler of `node.http` may be mounted behind the middleware.
   return request.cadastre?.caller ?? LIBRARY + credentialsOf(request, id, "");
+}
+
+/** Proxies of every release add both headers. A node that forwards after a move adds the first. */
+export function isFromProxy(sent: IncomingMessage["headers"]): boolean {
+  const hasBoth = sent["cadastre-hops"] !== undefined && sent["x-forwarded-for"] !== undefined;
+  return hasBoth && sent[LIBRARY_HEADER] === undefined;
 }
 
 /** It reads the raw headers, because an application's middleware may have changed the others. */
@@ -52,7 +58,9 @@ function credentialsOf({ rawHeaders }: IncomingMessage, id: string, certificate:
       lines.push(`${name.toLowerCase()}:${part}`);
   }
   // The id is a salt, so that stored digests do not show which operations share a password.
-  return lines.length === 0 ? "none" : digestOf([id, ...lines.toSorted(compareStrings)].join("\n"));
+  return lines.length === 0
+    ? NO_CREDENTIALS
+    : digestOf([id, ...lines.toSorted(compareStrings)].join("\n"));
 }
 
 /** A service that answers so has done nothing, so the id stays free for other credentials. */

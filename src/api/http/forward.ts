@@ -6,6 +6,7 @@
 import type { Agent } from "node:http";
 import { ok } from "../../base/result.ts";
 import type { HttpForwarder } from "./answer.ts";
+import { isFromProxy, LIBRARY_HEADER } from "./caller.ts";
 import { sendRequest } from "./fetch.ts";
 import { toWebResponse } from "./received.ts";
 import { FRAMING_HEADERS, RESPONSE_BYTES_MAX } from "./response.ts";
@@ -29,6 +30,7 @@ export function httpForwarder(agent: Agent): HttpForwarder {
   return async (to, { headers: given, method = "GET", url: path = "/" }, body) => {
     const passed = Object.entries(given).filter(([name]) => !HOP_HEADERS.has(name));
     const headers = Object.fromEntries(passed.map(([name, value]) => [name, String(value)]));
+    if (!isFromProxy(given)) headers[LIBRARY_HEADER] = "1";
     const request = { method, path, headers, body: body.length === 0 ? undefined : body };
     const answer = await sendRequest(transport, to, request);
     if (!answer.ok) return answer;

@@ -70,7 +70,10 @@ export interface AdmitOptions extends RunOptions<unknown>, Origin {
   readonly isPassage?: boolean;
 }
 
-type OperationFacts = Pick<RequestContext, "operationId" | "route" | "caller" | "operationAgeMs">;
+interface OperationFacts extends Pick<RequestContext, "operationId" | "route" | "caller"> {
+  /** Set for a repeat. */
+  readonly ageMs?: (() => number | undefined) | undefined;
+}
 
 export class Admitter {
   readonly #parts: AdmitterParts;
@@ -172,8 +175,9 @@ export class Admitter {
   }
 
   #operationOf(claim: CheckedClaim, options: AdmitOptions): OperationFacts {
-    const [{ operationId = randomUUID() }, { caller, scope: route }] = [claim, options];
-    return { operationId, route, caller, operationAgeMs: this.ageOf(claim, options) };
+    const [{ operationId = randomUUID() }, { caller, scope: route = "" }] = [claim, options];
+    const ageMs = claim.operationAgeMs ? () => this.ageOf(claim, options) : undefined;
+    return { operationId, route, caller, ageMs };
   }
 
   /** Whether a refused claim repeats an operation that has run on a range which is still here. */
@@ -250,7 +254,7 @@ function nameOf(
 export function contextOf(
   { key, keyspace }: CheckedClaim,
   facts: Pick<RequestContext, "position" | "rangeId" | "fenceToken" | "readOnly" | "signal">,
-  { caller, operationAgeMs, operationId, route }: OperationFacts,
+  { ageMs, caller, operationId, route }: OperationFacts,
   request?: RunningRequest,
 ): RequestContext {
   const { fenceToken, position, rangeId, readOnly, signal } = facts;
@@ -265,9 +269,10 @@ export function contextOf(
     operationId,
     route,
     caller,
-    operationAgeMs,
     readOnly,
   };
+  // A result may expire while a slow handler is on its way to the store, so the age keeps counting.
+  if (ageMs) Object.defineProperty(context, "operationAgeMs", { enumerable: true, get: ageMs });
   if (request === undefined) return Object.assign(context, { signal });
   Object.defineProperty(context, WATCHED, { value: { request, signal } });
   return Object.defineProperty(context, "signal", WATCHED_SIGNAL) as RequestContext;

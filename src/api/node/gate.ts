@@ -168,10 +168,8 @@ export class Gate {
     const { moving, serialKeys } = this.#parts;
     const run = (): T | Promise<T> => {
       if (moving === undefined) return handler(contexts);
-      return runWithReceipt(moving.mover, keeping === "all" ? id : undefined, contexts, handler, {
-        replay,
-        waitedMs: () => this.nowMs() - request.startMs,
-      });
+      const operation = keeping === "all" ? id : undefined;
+      return runWithReceipt(moving.mover, operation, contexts, handler, replay);
     };
     const signals = ranges.map(({ signal }) => signal);
     const isInterrupted = (): boolean =>

@@ -37,7 +37,7 @@ export interface RequestContext {
   readonly route?: string | undefined;
   /** A digest of an HTTP request's credentials, to store beside its result. It proves nothing. */
   readonly caller?: string | undefined;
-  /** How long ago the client sent the first attempt that may have run, if this is a repeat. */
+  /** For a repeat, the time since the first attempt that may have run. It grows as you work. */
   readonly operationAgeMs?: number | undefined;
   /** The request was declared read-only, so no write of it would be replicated in time. */
   readonly readOnly?: boolean | undefined;

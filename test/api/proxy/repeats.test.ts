@@ -164,6 +164,17 @@ describe("a gateway in front of node.http", () => {
     ]);
   });
 
+  test("shares nothing between an anonymous caller and a program without credentials", async () => {
+    const { gateway, world } = await start();
+    const routes = await world.cadastre.routes("kv");
+    const call = (operationId: string) =>
+      routes.fetch("apple", { method: "POST", path: "/t/apple", operationId });
+    await call("op");
+    expect((await post(gateway, { "cadastre-library": "1" })).status).toBe(409);
+    await post(gateway, { "cadastre-operation": "taken" });
+    await expect(call("taken")).rejects.toMatchObject({ reason: "EXPIRED_ID" });
+  });
+
   test("tells callers apart by their certificates", async () => {
     const pki = await Pki.create();
     onTestFinished(() => pki.remove());

@@ -13,18 +13,8 @@ import type { Refusal } from "../../../wire/api.ts";
 import type { Mover } from "../../../mover/mover.ts";
 import { namespaceOf, type Receipt } from "../../../mover/range-mover.ts";
 import { toStorable } from "../../http/response.ts";
-import { isSameCaller, otherCaller } from "../../operation.ts";
+import { AGE_MARGIN_MS, isSameCaller, otherCaller } from "../../operation.ts";
 import { Rejection, type RequestContext, type Some } from "../request.ts";
-
-/** Covers a repeat's way to this node, which its stated age leaves out, and the drift of clocks. */
-const AGE_MARGIN_MS = 1_000;
-
-export interface Repeating<T> {
-  /** Turns the result in a receipt into what the handler returns. */
-  readonly replay: (result: unknown) => T;
-  /** The time since the contexts were made. */
-  readonly waitedMs: () => number;
-}
 
 /**
  * The receipt to store with a handler's write. `result` is what the handler is going to return, and
@@ -50,7 +40,7 @@ export function runWithReceipt<T>(
   operation: string | undefined,
   contexts: Some<RequestContext>,
   handler: (contexts: Some<RequestContext>) => T | Promise<T>,
-  { replay, waitedMs }: Repeating<T>,
+  replay: (result: unknown) => T,
 ): Promise<T> {
   // The name includes the keys, which may be kilobytes long.
   const receiptId =
@@ -67,7 +57,7 @@ export function runWithReceipt<T>(
     if (first.operationAgeMs !== undefined) {
       for (const context of new Map(contexts.map((one) => [one.rangeId, one])).values()) {
         const range = { namespace: namespaceOf(context), span: context.fenceToken.span };
-        checkAge(await handlers.reachMs(range), first.operationAgeMs + waitedMs());
+        checkAge(await handlers.reachMs(range), first.operationAgeMs);
       }
     }
     // Spreading would count as the handler having read its signal.
