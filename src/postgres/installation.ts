@@ -8,8 +8,12 @@ import { throwSetupError } from "./failures.ts";
 import { installSql } from "./sql/schema.ts";
 
 const MIGRATION_RETRY_MS = 60_000;
-/** One message, so that a process which freezes cannot keep the installation's lock. */
-const INSTALL = `BEGIN ISOLATION LEVEL READ COMMITTED; ${installSql(1, "WARNING")}
+/**
+ * One message, so that a process which freezes cannot keep the installation's lock. A session's
+ * short statement timeout would fail a migration that is about to give up by itself.
+ */
+const INSTALL = `BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL statement_timeout = 0;
+${installSql("library")}
 SELECT nullif(current_setting('cadastre.obstacle', true), '') AS obstacle; COMMIT`;
 
 export interface InstalledSchema {

@@ -16,6 +16,11 @@ export const ISOLATION_LEVELS: readonly string[] = [
   "serializable",
 ];
 const SCOPE_CHARS_MAX = 16_384;
+/**
+ * The route of every id that the application passes. Without one, a caller who sent the same id to
+ * any route would get the application's result, or would keep its work from running.
+ */
+const APPLICATION_ROUTE = "\0application";
 
 /** A `RequestContext`, which fences its key, or a `WorkContext` or `OwnedRange`: its whole span. */
 export type FencedContext = Pick<RequestContext, "fenceToken"> & Partial<RequestContext>;
@@ -102,9 +107,10 @@ export function planOf(
   const isolation = options.isolation ?? defaults.isolation;
   const operationId = options.operationId ?? context.operationId;
   const readOnly = options.readOnly ?? context.readOnly ?? false;
-  // An id that the application has chosen is bound to nothing of the request but its key.
+  // The request's caller and age say nothing about another id that the application has chosen.
   const origin: Partial<RequestContext> = operationId === context.operationId ? context : {};
-  const { caller, operationAgeMs, route } = origin;
+  const { caller, operationAgeMs } = origin;
+  const route = options.operationId === undefined ? context.route : APPLICATION_ROUTE;
   const token = tokenHeaders(context);
   return {
     headers: JSON.stringify({

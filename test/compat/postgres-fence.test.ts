@@ -1,5 +1,6 @@
 // A fence that the real release 0.3.0 has installed and filled, and goes on using.
 import { pathToFileURL } from "node:url";
+import pg from "pg";
 import { beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { FENCE_SQL, postgresFence } from "../../src/postgres/index.ts";
 import { until } from "../integration/cli/processes.ts";
@@ -14,8 +15,10 @@ import {
   outcome,
   range,
   request,
+  server,
   untilBackends,
 } from "../integration/postgres/database.ts";
+import { startPostgres } from "../postgres/server.ts";
 import { processWarnings } from "../warnings.ts";
 import {
   testRefusals,
@@ -41,6 +44,7 @@ beforeEach(() => void (warnings = processWarnings()));
 test("the first transaction migrates, and both releases share results and marks", async () => {
   const old = released.postgresFence(newPool());
   await old.transaction(pay("old'\\"), increment);
+  await admin.query("UPDATE cadastre.marks SET raised_at = now() - interval '2 h'");
   await expectInTurn(
     [range("-", 4), "STALE_EPOCH"],
     [pay("old'\\"), 1],
@@ -74,6 +78,53 @@ test("a schema that 0.3.0 has created again is migrated again", async () => {
   await admin.query("DROP SCHEMA cadastre CASCADE");
   await released.postgresFence(newPool()).transaction(OWNER, increment);
   expect([await fence.transaction(OWNER, increment), await isMigrated()]).toEqual([3, true]);
+  await expectInTurn([{ ...pay("dropped"), operationAgeMs: 3_600_000 }, "EXPIRED_ID"]);
+});
+
+test("a blocked migration fails no transaction under a short statement timeout", async () => {
+  const commit = await hold(released.postgresFence(newPool()), request(OWNER, "held"));
+  const fence = postgresFence(newPool({ statement_timeout: 400 }));
+  expect([await outcome(fence.transaction(OWNER, increment)), await commit()]).toEqual([1, 1]);
+  expect(warnings).toEqual([expect.stringContaining("a long transaction")]);
+});
+
+test("a fence does not wait until the migrations of others have ended", async () => {
+  await released.postgresFence(newPool()).transaction(OWNER, increment);
+  await admin.query("BEGIN; SELECT pg_advisory_xact_lock(hashtextextended('cadastre.install', 0))");
+  onTestFinished(async () => void (await admin.query("ROLLBACK")));
+  await expectInTurn([OWNER, 2]);
+});
+
+test("a published schema is left to its operator, and the documented steps keep it replicating", async () => {
+  const replica = await startPostgres();
+  const subscriber = new pg.Client(replica.url);
+  onTestFinished(async () => {
+    await subscriber.query("DROP SUBSCRIPTION IF EXISTS everything");
+    await subscriber.end().then(() => replica.stop());
+    await admin.query("DROP PUBLICATION IF EXISTS everything");
+  });
+  await subscriber.connect();
+  await newPool().query(released.FENCE_SQL);
+  await admin.query("CREATE PUBLICATION everything FOR ALL TABLES");
+  await subscriber.query(
+    `${released.FENCE_SQL} CREATE TABLE counters (key text PRIMARY KEY, count integer)`,
+  );
+  await subscriber.query(
+    `CREATE SUBSCRIPTION everything CONNECTION '${server.url}' PUBLICATION everything`,
+  );
+  const untilCopied = (rows: string) =>
+    until(async () => (await subscriber.query(`SELECT FROM ${rows}`)).rowCount === 1, rows);
+  await expectInTurn([pay("1"), 1]);
+  await untilCopied("counters WHERE count = 1");
+  expect(warnings).toEqual([expect.stringMatching(/logical replication.*FENCE_SQL/)]);
+
+  await subscriber.query(`${FENCE_SQL} TRUNCATE cadastre.installation`);
+  await admin.query(FENCE_SQL);
+  await subscriber.query("ALTER SUBSCRIPTION everything REFRESH PUBLICATION");
+  await expectInTurn([pay("2"), 2], [STRANGER, "CLUSTER_MISMATCH"]);
+  for (const rows of ["counters WHERE count = 2", "cadastre.bindings", "cadastre.installation"]) {
+    await untilCopied(rows);
+  }
 });
 
 test("the schema's owner keeps its access when a superuser migrates", async () => {

@@ -35,7 +35,18 @@ export async function startPostgres(primary?: PostgresServer): Promise<PostgresS
     await run(postgresProgram("pg_basebackup"), copy, options);
   }
   const [port = 0] = await freePorts(1);
-  const args = ["-D", dir, "-h", "127.0.0.1", "-p", `${port}`, "-k", "", "-F"];
+  const args = [
+    "-D",
+    dir,
+    "-h",
+    "127.0.0.1",
+    "-p",
+    `${port}`,
+    "-k",
+    "",
+    "-F",
+    "--wal_level=logical",
+  ];
   const child = spawn(postgres, args, { ...options, stdio: ["ignore", "ignore", "pipe"] });
   const exited = once(child, "exit");
   const quit = (): void => void child.kill("SIGQUIT");

@@ -151,7 +151,9 @@ BEGIN
       my_generation := greatest(my_generation, bound.generation);
     END IF;
     INSERT INTO cadastre.bindings VALUES (mine.keyspace, my_cluster, my_generation)
-    ON CONFLICT (keyspace) DO UPDATE SET cluster = my_cluster, generation = my_generation;
+    ON CONFLICT (keyspace) DO UPDATE SET cluster = my_cluster, generation = my_generation,
+      is_rebound = bound.is_rebound AND bound.cluster = my_cluster,
+      superseded = array_remove(bound.superseded || bound.cluster, my_cluster);
   END IF;
   INSERT INTO cadastre.marks SELECT (mine).* ON CONFLICT DO NOTHING;
   IF FOUND THEN
@@ -249,9 +251,11 @@ BEGIN
     RAISE invalid_parameter_value USING MESSAGE =
       'the keyspace is unknown or the cluster id is malformed; copy both from the refusal';
   END IF;
-  -- A repeat must not erase the marks that the new cluster has raised since.
+  -- A repeat must not erase the marks that the new cluster has raised since. If the cluster got the
+  -- binding by using the keyspace, the marks of one that named no cluster may still be in its way.
   IF NOT EXISTS (
-    SELECT FROM cadastre.bindings WHERE keyspace = keyspace_name AND cluster = cluster_id
+    SELECT FROM cadastre.bindings
+    WHERE keyspace = keyspace_name AND cluster = cluster_id AND is_rebound
   ) THEN
     CALL cadastre.raise_epoch(barrier);
   END IF;
@@ -261,9 +265,10 @@ BEGIN
   -- Without any mark, the keyspace would be free for a third cluster.
   lowest := cadastre.mark_of(barrier || '{"cadastre-epoch": 0}');
   INSERT INTO cadastre.marks SELECT (lowest).* ON CONFLICT DO NOTHING;
-  INSERT INTO cadastre.bindings AS earlier VALUES (keyspace_name, cluster_id, 0)
-  ON CONFLICT (keyspace) DO UPDATE SET cluster = cluster_id, generation = 0,
-    retired = array_remove(earlier.retired || earlier.cluster, cluster_id);
+  INSERT INTO cadastre.bindings AS earlier VALUES (keyspace_name, cluster_id, 0, true)
+  ON CONFLICT (keyspace) DO UPDATE SET cluster = cluster_id, generation = 0, is_rebound = true,
+    retired = array_remove(earlier.retired || earlier.superseded || earlier.cluster, cluster_id),
+    superseded = '{}';
 END $$;`;
 
 export const EPOCH_ROUTINES: string = [HELPERS, EVICT, RAISE_EPOCH, CHECK_EPOCH, REBIND].join("\n");

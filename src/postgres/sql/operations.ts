@@ -6,6 +6,8 @@
  * result's route and caller, so there they are in a note: a row whose id is the result's and a "+".
  */
 
+import { AGE_MARGIN_MS } from "../../api/operation.ts";
+
 /** On average, each transaction can delete ten expired rows, and adds at most two. */
 export const SWEEP_CHANCE = 0.01;
 export const SWEEP = `DELETE FROM cadastre.operations WHERE id = ANY (ARRAY(
@@ -77,8 +79,9 @@ BEGIN
       CONTINUE;
     END IF;
     its_caller := nullif(split_part(its_origin, ' ', 2), '');
-    IF split_part(its_caller, ':', 2) <> split_part(my_caller, ':', 2)
-      AND NOT (its_caller LIKE 'library:%' AND my_caller LIKE 'library:%')
+    IF its_caller <> my_caller AND NOT (its_caller LIKE 'library:%' AND my_caller LIKE 'library:%')
+      AND (split_part(its_caller, ':', 2) <> split_part(my_caller, ':', 2)
+        OR my_caller LIKE '%:none')
     THEN
       RAISE SQLSTATE 'YC003' USING MESSAGE =
         'this operation id was used with other credentials; repeat it with those, or use a new id';
@@ -87,7 +90,7 @@ BEGIN
     EXIT claim;
   END LOOP;
   IF age_ms IS NOT NULL THEN
-    age_ms := age_ms + 1000 * extract(epoch FROM clock_timestamp() - now());
+    age_ms := age_ms + ${AGE_MARGIN_MS} + 1000 * extract(epoch FROM clock_timestamp() - now());
     IF age_ms > cadastre.header(headers, 'retention', '^[0-9]{1,16}$', '86400000')::bigint
       OR clock_timestamp() - least(age_ms, 1e12) * interval '1 ms' < ${since}
     THEN

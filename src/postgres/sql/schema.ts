@@ -40,13 +40,18 @@ CREATE TABLE cadastre.installation (
   -- Earlier results may have been dropped with an earlier schema.
   results_since timestamptz NOT NULL
 );
-INSERT INTO cadastre.installation
-VALUES (2, CASE installed WHEN 0 THEN clock_timestamp() ELSE '-infinity' END);
+-- Version 1 did not record when it was created, but that was before its oldest mark.
+INSERT INTO cadastre.installation SELECT 2, least(min(raised_at), clock_timestamp())
+FROM cadastre.marks;
 
 CREATE TABLE cadastre.bindings (
   keyspace text PRIMARY KEY,
   cluster text NOT NULL,
   generation integer NOT NULL,
+  -- The cluster got the keyspace from rebind, and not by using it.
+  is_rebound boolean NOT NULL DEFAULT false,
+  -- The clusters that a higher generation has displaced. The next rebind retires them.
+  superseded text[] NOT NULL DEFAULT '{}',
   -- The clusters that rebind has replaced. Not even a higher generation brings them back.
   retired text[] NOT NULL DEFAULT '{}'
 );
@@ -72,28 +77,43 @@ LOOP
   EXECUTE command;
 END LOOP;`;
 
+const FIND_VERSION = `
+-- Version 1 did not record its number.
+SELECT count(*) INTO installed FROM pg_tables
+WHERE schemaname = 'cadastre' AND tablename IN ('marks', 'installation');`;
+
+const SPARE_SUBSCRIBERS = `
+-- A subscriber stops all of its tables at the first row of a table or column that it lacks.
+IF installed > 0 AND EXISTS (SELECT FROM pg_publication_tables WHERE schemaname = 'cadastre') THEN
+  PERFORM set_config('cadastre.obstacle',
+    'it is published for logical replication, and its subscribers must be migrated first', true);
+  RETURN;
+END IF;`;
+
 /**
  * Transactions queue behind a migration that waits for its lock, so each attempt waits briefly.
  * If an older schema has to stay, the setting `cadastre.obstacle` says why.
  */
-export function installSql(attempts: number, whenBusy: "WARNING" | "EXCEPTION"): string {
+export function installSql(by: "library" | "operator"): string {
+  const [attempts, whenBusy] = by === "library" ? [1, "WARNING"] : [6, "EXCEPTION"];
   const steps = MIGRATIONS.map((sql, from) => `IF installed <= ${from} THEN${sql}\nEND IF;`);
   return `DO $install$
 DECLARE
   installed integer := 0;
   command text;
   own_timeout text := current_setting('lock_timeout');
-BEGIN FOR attempt IN 1..${attempts} LOOP BEGIN
+BEGIN FOR attempt IN 1..${attempts} LOOP BEGIN${FIND_VERSION}
+-- Processes that start together must not wait for each other's attempts in turn.
+IF installed = 1 THEN PERFORM set_config('lock_timeout', (attempt * 500)::text, true); END IF;
 PERFORM pg_advisory_xact_lock(hashtextextended('cadastre.install', 0));
--- Version 1 did not record its number.
-SELECT count(*) INTO installed FROM pg_tables
-WHERE schemaname = 'cadastre' AND tablename IN ('marks', 'installation');
+PERFORM set_config('lock_timeout', own_timeout, true);${FIND_VERSION}
 IF installed > 1 THEN SELECT version INTO installed FROM cadastre.installation; END IF;
 IF installed IS NULL THEN
   -- The tables were truncated, or copied without their rows.
   INSERT INTO cadastre.installation VALUES (2, clock_timestamp()) RETURNING version INTO installed;
 END IF;
 IF installed >= ${MIGRATIONS.length} THEN RETURN; END IF;
+${by === "library" ? SPARE_SUBSCRIBERS : ""}
 PERFORM set_config('lock_timeout', (attempt * 500)::text, true);
 ${[...steps, EPOCH_ROUTINES, OPERATION_ROUTINES, SHARE_GRANTS].join("\n")}
 UPDATE cadastre.installation SET version = ${MIGRATIONS.length}
@@ -118,4 +138,4 @@ END $install$;`;
  * One SQL statement that creates the schema `cadastre`, or migrates an older one. `postgresFence`
  * does that by itself. It is exported for migrations, and for services in other languages.
  */
-export const FENCE_SQL: string = installSql(6, "EXCEPTION");
+export const FENCE_SQL: string = installSql("operator");

@@ -4,6 +4,7 @@ import { randomBytes } from "node:crypto";
 import pg from "pg";
 import { expect, onTestFinished, test } from "vitest";
 import { type Cadastre, connect } from "../../../src/index.ts";
+import { FENCE_SQL } from "../../../src/postgres/index.ts";
 import {
   COUNTER_KEYS,
   counterNode,
@@ -44,6 +45,8 @@ test("counters in PostgreSQL stay exact", LONG, async () => {
   const admin = new pg.Client(server.url);
   await admin.connect();
   await admin.query("CREATE TABLE kv (key text PRIMARY KEY, value text)");
+  // A kill may come at once, and a schema vouches for no repeat from its first second.
+  await admin.query(`${FENCE_SQL} UPDATE cadastre.installation SET results_since = '-infinity'`);
   await admin.end();
   const terms = { data: "shared", leaseMs: 5_000 } as const;
   expect(await faultsAfterKills(counterNode(server.url), terms)).toEqual([]);

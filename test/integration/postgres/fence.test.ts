@@ -18,7 +18,7 @@ import {
   untilBackends,
 } from "./database.ts";
 import { processWarnings } from "../../warnings.ts";
-import { testRefusals, testRoundTrips, testRoutes } from "./operation-cases.ts";
+import { testAgeMargin, testRefusals, testRoundTrips, testRoutes } from "./operation-cases.ts";
 
 const NEVER = 2 ** 30;
 const STALE = "STALE_EPOCH";
@@ -162,6 +162,7 @@ describe("a stuck owner", () => {
 
 describe("routes", testRoutes);
 describe("refused repeats", testRefusals);
+describe("age", testAgeMargin);
 describe("cost", testRoundTrips);
 
 describe("operations", () => {

@@ -74,8 +74,31 @@ export function testRoutes(): void {
       await fence.transaction({ ...pay(), operationAgeMs: 99 * HOUR_MS }, increment, own),
     ).toBe(1);
     expect(await fence.transaction(refund(), increment, own)).toBe(1);
-    expect(await fence.transaction(pay(), increment, { operationId: "x" })).toBe(2);
-    expect(await fence.transaction(refund(), increment, { operationId: "x" })).toBe(3);
+  });
+
+  test.each(["before", "after"])(
+    "a caller who sends that id %s it shares nothing",
+    async (when) => {
+      const fence = postgresFence(newPool());
+      const turns = [
+        () => fence.transaction(refund(), increment),
+        () => fence.transaction({ ...pay(), operationId: "y" }, increment, { operationId: "x" }),
+      ];
+      const outcomes = [];
+      for (const turn of when === "before" ? turns : turns.toReversed())
+        outcomes.push(await turn());
+      expect(outcomes).toEqual([1, 2]);
+    },
+  );
+
+  test("a caller cannot tie the application's id to a route by sending it too", async () => {
+    const fence = postgresFence(newPool());
+    const outcomes = [];
+    for (const more of [{}, { route: "POST /pay?again" }, { operationId: "y" }, refund()]) {
+      const paid = fence.transaction({ ...pay(), ...more }, increment, { operationId: "x" });
+      outcomes.push(await outcome(paid));
+    }
+    expect(outcomes).toEqual([1, 1, 1, "EXPIRED_ID"]);
   });
 }
 
@@ -89,6 +112,9 @@ export function testRefusals(): void {
     ["outside:ann", "outside:none", "EXPIRED_ID"],
     ["outside:ann", "library:bob", "EXPIRED_ID"],
     ["library:ann", "outside:bob", "EXPIRED_ID"],
+    ["outside:none", "outside:none", 1],
+    ["library:none", "outside:none", "EXPIRED_ID"],
+    ["outside:none", "library:none", "EXPIRED_ID"],
   ])("after caller %s, caller %s gets %s", (first, second, expected) =>
     expectInTurn(
       [{ ...pay(), caller: first }, 1],
@@ -115,6 +141,20 @@ export function testRefusals(): void {
       [{ ...pay(), operationAgeMs: 99 * HOUR_MS }, 1],
       [{ ...refund(), operationAgeMs: 2 * HOUR_MS }, 2],
     );
+  });
+}
+
+export function testAgeMargin(): void {
+  test("a repeat's way to the owner counts as a second of its age", async () => {
+    const fence = postgresFence(newPool(), { retentionMs: HOUR_MS });
+    await fence.transaction(range("-", 5), increment);
+    await admin.query("UPDATE cadastre.installation SET results_since = '-infinity'");
+    const repeat = (operationAgeMs: number) =>
+      outcome(fence.transaction(operation({ operationAgeMs }), increment));
+    expect([await repeat(HOUR_MS - 999), await repeat(HOUR_MS - 60_000)]).toEqual([
+      "EXPIRED_ID",
+      2,
+    ]);
   });
 }
 

@@ -74,6 +74,24 @@ describe("clusters", () => {
     await expectInTurn([of("a", RESTORED), 2]);
   });
 
+  test("rebind clears the marks of an unnamed cluster after the new one has used other keys", async () => {
+    await expectInTurn(
+      [range("m-", 17), 1],
+      [range("-m", 3, { clusterId: "b" }), 2],
+      [range("m-", 4, { clusterId: "b" }), STALE],
+    );
+    await rebind("b");
+    await expectInTurn([range("m-", 4, { clusterId: "b" }), 3]);
+    await rebind("b");
+    await expectInTurn([range("m-", 3, { clusterId: "b" }), STALE]);
+  });
+
+  test("a cluster that a restore has displaced does not come back after a rebind", async () => {
+    await expectInTurn([of("a", RESTORED), 1], [of("b", 2 * RESTORED), 2]);
+    await rebind("c");
+    await expectInTurn([of("c", 3), 3], [of("a", RESTORED), STRANGER], [of("d", RESTORED), 4]);
+  });
+
   test("deleting the marks frees the keyspace", async () => {
     await expectInTurn([of("a", 5), 1]);
     await admin.query("DELETE FROM cadastre.marks");
@@ -101,7 +119,8 @@ describe("recovery", () => {
     await admin.query("DROP SCHEMA cadastre CASCADE");
     const repeat = fence.transaction(operation({ operationAgeMs: 60_000 }), increment);
     expect(await outcome(repeat)).toBe("EXPIRED_ID");
-    await expectInTurn([operation({ operationId: "later", operationAgeMs: 0 }), 2]);
+    await admin.query("UPDATE cadastre.installation SET results_since = now() - interval '1 h'");
+    await expectInTurn([operation({ operationId: "later", operationAgeMs: 60_000 }), 2]);
   });
 
   test("connections to a standby are discarded", async () => {
