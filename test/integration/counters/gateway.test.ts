@@ -4,7 +4,6 @@ import { randomBytes } from "node:crypto";
 import pg from "pg";
 import { expect, onTestFinished, test } from "vitest";
 import { type Cadastre, connect } from "../../../src/index.ts";
-import { FENCE_SQL } from "../../../src/postgres/index.ts";
 import {
   COUNTER_KEYS,
   counterNode,
@@ -23,6 +22,7 @@ import {
   type NodeProgram,
   ReplicatedNodes,
 } from "../../compat/replicated/nodes.ts";
+import { AGED_FENCE_SQL } from "../../postgres/aged-fence.ts";
 import { startPostgres } from "../../postgres/server.ts";
 import { cleanUp, freshFolder, until } from "../cli/processes.ts";
 import { comesTrue, RealCluster } from "../support/real-cluster.ts";
@@ -45,8 +45,7 @@ test("counters in PostgreSQL stay exact", LONG, async () => {
   const admin = new pg.Client(server.url);
   await admin.connect();
   await admin.query("CREATE TABLE kv (key text PRIMARY KEY, value text)");
-  // A kill may come at once, and a schema vouches for no repeat from its first second.
-  await admin.query(`${FENCE_SQL} UPDATE cadastre.installation SET results_since = '-infinity'`);
+  await admin.query(AGED_FENCE_SQL);
   await admin.end();
   const terms = { data: "shared", leaseMs: 5_000 } as const;
   expect(await faultsAfterKills(counterNode(server.url), terms)).toEqual([]);

@@ -6,10 +6,11 @@ import grpc from "@grpc/grpc-js";
 import express from "express";
 import { onTestFinished } from "vitest";
 import type { JoinOptions, RequestContext } from "../../../src/index.ts";
-import { FENCE_SQL, postgresFence } from "../../../src/postgres/index.ts";
+import { postgresFence } from "../../../src/postgres/index.ts";
 import { createTestCluster } from "../../../src/testing/index.ts";
 import { listen, OPTIONS, send, withSockets } from "../../api/proxy/fleet.ts";
 import { freshFolder, open } from "../../level/stores.ts";
+import { AGED_FENCE_SQL } from "../../postgres/aged-fence.ts";
 import { until } from "../cli/processes.ts";
 import { newPool } from "../postgres/database.ts";
 
@@ -126,8 +127,14 @@ const level: Start = async (work, entry) => {
   );
 };
 
+async function poolWithSchema() {
+  const pool = newPool();
+  await pool.query(AGED_FENCE_SQL);
+  return pool;
+}
+
 const fence: Start = async (work, entry) => {
-  const fenced = postgresFence(newPool());
+  const fenced = postgresFence(await poolWithSchema());
   const { node, serve } = await startNode(FORGETFUL);
   return serve(
     node.http((context) => fenced.transaction(context, work)),
@@ -156,19 +163,18 @@ async function behindSidecar(answer: Parameters<typeof application>[0], entry: E
   return serve(node.proxy({ ...OPTIONS, upstream }), entry);
 }
 
-const fenceBehindMiddleware: Start = (work, entry) => {
-  const fenced = postgresFence(newPool());
+const fenceBehindMiddleware: Start = async (work, entry) => {
+  const fenced = postgresFence(await poolWithSchema());
   return behindMiddleware(
     ({ cadastre }) => fenced.transaction(cadastre as RequestContext, work),
     entry,
   );
 };
 
-const sqlBehindSidecar: Start = (work, entry) => {
-  const pool = newPool();
-  const installed = pool.query(FENCE_SQL);
+const sqlBehindSidecar: Start = async (work, entry) => {
+  const pool = await poolWithSchema();
   return behindSidecar(async ({ headers }) => {
-    const client = await installed.then(() => pool.connect());
+    const client = await pool.connect();
     try {
       await client.query("CALL cadastre.raise_epoch($1)", [headers]);
       await client.query("BEGIN");

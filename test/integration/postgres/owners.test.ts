@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, afterEach, beforeEach, expect, test } from "vitest";
 import { connect } from "../../../src/index.ts";
-import { FENCE_SQL } from "../../../src/postgres/index.ts";
+import { AGED_FENCE_SQL } from "../../postgres/aged-fence.ts";
 import { cleanUp, freshFolder, type Running, scriptPath, start, until } from "../cli/processes.ts";
 import { freePorts, RealCluster, ROOT } from "../support/real-cluster.ts";
 import { admin, countOf, server } from "./database.ts";
@@ -80,8 +80,7 @@ async function expectUnbrokenSteps(): Promise<void> {
 }
 
 test("every routed request counts exactly once", async () => {
-  // The first fault comes at once, and a schema vouches for no repeat from its first second.
-  await admin.query(`${FENCE_SQL} UPDATE cadastre.installation SET results_since = '-infinity'`);
+  await admin.query(AGED_FENCE_SQL);
   const owners = await startOwners("requests");
   const routes = await cadastre.routes("requests");
   const done = new AbortController();
