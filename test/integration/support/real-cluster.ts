@@ -5,11 +5,11 @@
 
 import { type ChildProcess, spawn } from "node:child_process";
 import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
-import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { fileURLToPath } from "node:url";
 import type { TlsOptions } from "../../../src/tls/tls-files.ts";
+import { freePort } from "../../bench/ports.ts";
 import { httpsGet } from "./https.ts";
 
 export const ROOT = fileURLToPath(new URL("../../..", import.meta.url));
@@ -276,28 +276,14 @@ export function delay(ms: number): Promise<void> {
   });
 }
 
-/** Ports that are free now, outside the range that outgoing connections are given. */
-export async function freePorts(count: number): Promise<number[]> {
-  const ports: number[] = [];
-  while (ports.length < count) {
-    const port = 20_000 + Math.floor(Math.random() * 12_000);
-    if (!ports.includes(port) && (await isFree(port))) ports.push(port);
-  }
-  return ports;
+export function freePorts(count: number): Promise<number[]> {
+  return Promise.all(Array.from({ length: count }, freePort));
 }
 
 async function freeAddresses(): Promise<Omit<ServerAddresses, "id">> {
   const [grpc, peer, http] = (await freePorts(3)).map((port) => `127.0.0.1:${port}`);
   if (grpc === undefined || peer === undefined || http === undefined) throw new Error("three");
   return { grpc, peer, http };
-}
-
-function isFree(port: number): Promise<boolean> {
-  return new Promise((resolve) => {
-    const server = createServer();
-    server.once("error", () => resolve(false));
-    server.listen(port, "127.0.0.1", () => server.close(() => resolve(true)));
-  });
 }
 
 async function end(child: ChildProcess | undefined, signal: NodeJS.Signals): Promise<void> {
