@@ -2,8 +2,8 @@
  * Free loopback ports, outside the range that outgoing connections are given.
  *
  * A port that was handed out has no listener until its server has started, and again while that
- * server restarts. So it is reserved by a UDP socket with the same number, which leaves the TCP port
- * free. Every process that chooses ports here sees the reservation, and it ends with its process.
+ * server restarts. A UDP socket with the same number reserves it, and leaves the TCP port free.
+ * Every process that chooses ports here sees the reservation, which ends with its owner's process.
  */
 
 import { createSocket, type Socket } from "node:dgram";
