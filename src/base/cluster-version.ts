@@ -7,14 +7,16 @@
  *   3  moves and range replicas, updating storage nodes, roles, backup and restore
  *   4  a minimum of in-sync copies, owners that step down, data checks, purges,
  *      restore by position, packed entries
+ *   5  changing a keyspace's number of replicas, copies of empty ranges in batches
  */
 
 export const FIRST_VERSION = 1;
 export const PLACEMENT_VERSION = 2;
 export const MOVES_VERSION = 3;
 export const COPIES_VERSION = 4;
+export const GROWTH_VERSION = 5;
 /** The highest that this program supports. */
-export const SUPPORTED_VERSION: number = COPIES_VERSION;
+export const SUPPORTED_VERSION: number = GROWTH_VERSION;
 
 /** How long a request for a new feature waits for a cluster that is about to raise its version. */
 export const VERSION_WAIT_MS = 3_000;
